@@ -1,36 +1,56 @@
 # SPDX-License-Identifier: Apache-2.0
 """Terraform for tests: a root is copied away and initialised with providers that are on this machine, never fetched.
 
-Where they are found: what TF_CLI_CONFIG_FILE says; TF_PLUGIN_CACHE_DIR; the folders that Terraform itself looks into; a
-mirror below /opt. A test that finds neither the program nor the provider is skipped, by name.
+Where they are found: what TF_CLI_CONFIG_FILE says; a conda environment on PATH (tools/suite/conda.py); TF_PLUGIN_CACHE_DIR;
+the folders that Terraform itself looks into; a mirror below /opt. A test that lacks the program or the provider is skipped.
 """
+import atexit
 import functools
 import os
 import pathlib
+import shlex
 import shutil
 import subprocess
+import tempfile
 
 import pytest
 
 from manifests import ROOT
 
 PROVIDER = "hashicorp/aws"
+EITHER = ("tofu", "terraform")  # for tests that work with both; the part `systems` provides OpenTofu
 
 
 def _mirrors():
     home = pathlib.Path.home()
+    yield from (pathlib.Path(one).parent / "plugins" for one in os.get_exec_path())
     yield from (pathlib.Path(one) for one in [os.environ.get("TF_PLUGIN_CACHE_DIR")] if one)
     yield from (home / ".terraform.d/plugins", home / ".local/share/terraform/plugins",
                 pathlib.Path("/usr/local/share/terraform/plugins"), pathlib.Path("/usr/share/terraform/plugins"))
     yield from sorted(pathlib.Path("/opt").glob("*/"))
 
 
-@functools.lru_cache
-def program():
-    found = shutil.which("terraform")
+def program(*names):
+    """The first of these programs that is installed; by default Terraform."""
+    names = names or ("terraform",)
+    found = next(filter(None, map(shutil.which, names)), None)
     if not found:
-        pytest.skip("terraform is not installed")
+        pytest.skip(f"{' or '.join(names)} is not installed")
     return found
+
+
+def _mirror_of_scripts(providers):
+    """A mirror for Terraform and OpenTofu in which each provider is a script that starts the real one. Every command
+    computes the provider's checksum, which takes seconds for the real one's 1 GB."""
+    mirror = pathlib.Path(tempfile.mkdtemp(prefix="providers-"))
+    atexit.register(shutil.rmtree, mirror)
+    for provider in providers:
+        for registry in ("registry.terraform.io", "registry.opentofu.org"):
+            script = mirror.joinpath(registry, PROVIDER, *provider.parts[-3:])
+            script.parent.mkdir(parents=True)
+            script.write_text(f'#!/bin/sh\nexec {shlex.quote(str(provider))} "$@"\n')
+            script.chmod(0o755)
+    return mirror
 
 
 @functools.lru_cache
@@ -39,7 +59,10 @@ def options_of_init():
     if configured and pathlib.Path(configured).is_file() and "mirror" in pathlib.Path(configured).read_text():
         return ()
     for mirror in _mirrors():
-        if list(mirror.glob(f"registry.terraform.io/{PROVIDER}/*")):
+        unpacked = list(mirror.absolute().glob(f"registry.terraform.io/{PROVIDER}/*/*/terraform-provider-*"))
+        if unpacked:
+            return (f"-plugin-dir={_mirror_of_scripts(unpacked)}",)
+        if list(mirror.glob(f"registry.terraform.io/{PROVIDER}/*.zip")):
             return (f"-plugin-dir={mirror}",)
     pytest.skip(f"terraform finds no provider {PROVIDER} on this machine")
 
@@ -56,13 +79,14 @@ def environment(**more):
 class Root:
     """A copy of a root of deploy/, with the files beside it that it reads."""
 
-    def __init__(self, folder, name):
+    def __init__(self, folder, name, programs=()):
+        self.programs = programs
         for one in ("deploy", "hpa", "k8s"):
             shutil.copytree(ROOT / one, folder / one, ignore=shutil.ignore_patterns("state", ".terraform*", "*_override.tf"))
         self.path = folder / "deploy" / name
 
     def run(self, *arguments, timeout=300, **env):
-        return subprocess.run([program(), f"-chdir={self.path}", *arguments], capture_output=True, text=True, check=False,
+        return subprocess.run([program(*self.programs), f"-chdir={self.path}", *arguments], capture_output=True, text=True, check=False,
                               timeout=timeout, env=environment(**env))
 
     def must(self, *arguments, **more):

@@ -35,8 +35,8 @@ def test_it_is_valid(root):
 
 
 def test_what_must_hold_of_a_plan_holds(root):
-    ended = root.must("test", "-no-color", "-filter=tests/cluster.tftest.hcl")
-    runs = len(re.findall(r"^run ", text("tests/cluster.tftest.hcl"), re.MULTILINE))
+    ended = root.must("test", "-no-color", "-test-directory=tests/invariants")
+    runs = len(re.findall(r"^run ", text("tests/invariants/cluster.tftest.hcl"), re.MULTILINE))
     assert f"Success! {runs} passed, 0 failed." in ended and runs >= 16
 
 
@@ -45,9 +45,9 @@ def test_a_wrong_taint_would_be_noticed(tmp_path):
     changed = terraform.Root(tmp_path, "aws").init()
     nodes = changed.path / "nodes.tf"
     nodes.write_text(nodes.read_text().replace("for_each = local.workers.taints", "for_each = []"))
-    assertions = changed.path / "tests" / "cluster.tftest.hcl"
+    assertions = changed.path / "tests" / "invariants" / "cluster.tftest.hcl"
     assertions.write_text("\nrun ".join(assertions.read_text().split("\nrun ")[:2]))
-    failed = changed.run("test", "-no-color", "-filter=tests/cluster.tftest.hcl")
+    failed = changed.run("test", "-no-color", "-test-directory=tests/invariants")
     assert failed.returncode and "nothing but workers may be put on them" in failed.stderr
 
 
@@ -66,16 +66,17 @@ def test_a_cluster_whose_role_has_no_tag_keeps_efs_with_its_driver(tmp_path):
                '-var=source_ranges=["203.0.113.0/24"]')
 
 
-def test_a_dry_run_needs_no_account(tmp_path):
+@pytest.mark.parametrize("program", ["terraform", pytest.param("tofu", marks=pytest.mark.part("systems"))])
+def test_a_dry_run_needs_no_account(program, tmp_path):
     init = " ".join(terraform.options_of_init())
-    cloud = Cloud(tmp_path, **terraform.environment(TF_CLI_ARGS_init=init, REAL_TERRAFORM=terraform.program(),
+    cloud = Cloud(tmp_path, **terraform.environment(TF_CLI_ARGS_init=init, REAL_TERRAFORM=terraform.program(program),
                                                    PATH=f"{tmp_path}/bin:{os.environ['PATH']}"))
     (cloud.state / "nobody").touch()
     ended = cloud.up("--allow", "203.0.113.0/24", "--spot", "--dry-run", timeout=300)
     assert not ended.returncode, ended.stdout[-3000:] + ended.stderr
     plan, _, manifests = ended.stdout.partition("# ---- ")
-    assert re.search(r"Plan: \d\d to add, 0 to change, 0 to destroy", plan) and "made up" in plan
-    assert plan.count('capacity_type          = "SPOT"') == 3 and "on Spot, about" in plan
+    assert re.search(r"Plan: \d+ to add, 0 to change, 0 to destroy", plan) and "made up" in plan
+    assert len(re.findall(r'capacity_type += "SPOT"', plan)) == 3 and "on Spot, about" in plan
     objects = list(yaml.safe_load_all(manifests.partition("\n")[2].rpartition("deploy/up:")[0]))
     assert {"RabbitmqCluster", "ScaledObject", "Deployment"} <= {one["kind"] for one in objects}
     assert not any(" apply" in call or "upgrade" in call for call in cloud.calls())

@@ -10,10 +10,12 @@ from pathlib import Path
 from suite.download import Unavailable, call
 
 HOME = Path(__file__).resolve().parents[2] / "build" / "conda"
-# Programs that tests need and Debian 12 lacks or has in too old a version, and their packages.
+# Programs that tests need and Debian 12 lacks or has in too old a version, and their packages. The provider has the
+# version of deploy/aws/versions.tf; tests/deploy/terraform.py finds it in plugins/, beside the folder on PATH.
 PACKAGES = {"kubectl": "kubernetes-client", "terraform": "terraform", "moto_server": "moto", "uv": "uv",
             "garage": "garage", "weed": "seaweedfs", "rclone": "rclone", "helm": "kubernetes-helm", "etcd": "etcd",
-            "kube-apiserver": "kubernetes-server"}
+            "kube-apiserver": "kubernetes-server", "tofu": "opentofu",
+            "terraform-provider-aws": "terraform-provider-aws=5.100.0"}
 
 
 def is_available() -> bool:
@@ -22,8 +24,8 @@ def is_available() -> bool:
 
 @cache
 def install(package: str, *more: str) -> Path:
-    """A new environment with the newest version of the package, and with `more` packages. Raises Unavailable."""
-    prefix = HOME / package
+    """A new environment with the package (NAME for the newest, or NAME=VERSION) and `more`. Raises Unavailable."""
+    prefix = HOME / package.partition("=")[0]
     shutil.rmtree(prefix, ignore_errors=True)
     call(["micromamba", "create", "--yes", "--quiet", "--prefix", str(prefix), "--override-channels",
           "--channel", "conda-forge", package, *more])

@@ -33,6 +33,7 @@ BROKER_AND_STORE = EACH_KIND + behave(
 ) + ("faults/test_delayed_jobs_fail.py",)
 CLOUD_TOOLS = ("kubectl", "terraform")
 KUBERNETES = ("kube-apiserver", "etcd", "helm")  # the first one's package also has kube-controller-manager
+MOCKED_AWS = ("tofu", "terraform-provider-aws", "moto_server")
 S3_SERVERS = ("garage", "weed")
 
 QUICK = [Run(places=("unit", "model", *EACH_KIND), has_c_tests=True)]
@@ -49,6 +50,6 @@ PARTS = {
                    Run(places=(), has_c_tests=True, preset="tsan")],
     "fuzz": [Run(places=(), has_c_tests=True, c_prefix="fuzz_", preset="fuzz", packages=("fuzz",))],
     "systems": [Run(marks=("systems",), packages=("systems",),
-                    programs=(*CLOUD_TOOLS, *KUBERNETES, "moto_server", "uv"))],
+                    programs=("kubectl", *KUBERNETES, *MOCKED_AWS, "uv"))],
     "long": [Run(marks=("long",), packages=("bench",), programs=(*CLOUD_TOOLS, *S3_SERVERS, "rclone"))],
 }

@@ -10,7 +10,7 @@ ACCEPTED = {
     "grafana is not installed": "neither Debian nor conda-forge has it",
     "loki is not installed": "neither Debian nor conda-forge has it",
     "alloy is not installed": "neither Debian nor conda-forge has it",
-    "terraform finds no provider": "the tests fetch no providers, and no package has a current one",
+    "terraform finds no provider": "it takes 1 GB, so only the part systems installs it",
     "no schemas:": "the schemas belong to other projects and are not in the repository",
 }
 # Tests of memory use and of the sandbox cannot run under a sanitizer. The same tests must run in the release build.

@@ -20,6 +20,17 @@ mock_provider "aws" {
   mock_data "aws_eks_addon_version" {
     defaults = { version = "v1.2.3-eksbuild.4" }
   }
+
+  # Terraform leaves these unknown in a plan. OpenTofu fills them with random text, which the provider rejects.
+  mock_resource "aws_iam_role" {
+    defaults = { arn = "arn:aws:iam::123456789012:role/example" }
+  }
+  mock_resource "aws_launch_template" {
+    defaults = { id = "lt-00000000000000000" }
+  }
+  mock_resource "aws_eks_node_group" {
+    defaults = { resources = [{ autoscaling_groups = [{ name = "example" }], remote_access_security_group_id = "" }] }
+  }
 }
 
 run "plan" {

@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # Invariants of the cluster, checked with a mock provider: the nodes match the manifests, only the named networks have
 # access, and each role has one holder.
+#
+# This file needs Terraform 1.11 (override_during). It is not directly in tests/, because `init` parses the files there,
+# and would fail in OpenTofu and older Terraform. Run it with: terraform test -test-directory=tests/invariants
 
 mock_provider "aws" {
   mock_data "aws_availability_zones" {
