@@ -1,26 +1,24 @@
 # SPDX-License-Identifier: Apache-2.0
-"""deploy/up and deploy/down make and unmake an account for real, as far as moto has one: Terraform, its provider and the API are
-real programs on this machine; the cluster inside is stood in for.
+"""deploy/up and deploy/down create and remove the resources of deploy/aws in moto. OpenTofu and the provider are real;
+kubectl, helm, docker and the AWS CLI are mocks. moto_account.GAPS lists what is left out.
 
-Left out of the root, since moto does not have them or never finishes them: EKS's add-ons, pod identity associations, access
-entries, tags of Auto Scaling groups, the bucket's lifecycle, the rule that names the cluster's own security group.
+The provider waits a minute for each new lifecycle rule of a bucket.
 """
-import contextlib
 import json
 import os
 import re
 import shutil
-import socket
 import subprocess
 import sys
-import time
 
 import pytest
-import requests
+import yaml
 
+import moto_account
 import terraform
 from cloud import Cloud
 from manifests import ROOT
+from moto_account import GAPS, REGION, tags
 
 sys.path.insert(0, str(ROOT / "tests" / "compat"))
 
@@ -28,163 +26,195 @@ import versions  # noqa: E402
 
 pytestmark = [pytest.mark.part("systems"), pytest.mark.usefixtures("loopback_only")]
 
-LACKING = ("aws_eks_addon", "aws_eks_pod_identity_association", "aws_eks_access_entry", "aws_eks_access_policy_association",
-           "aws_autoscaling_group_tag", "aws_s3_bucket_lifecycle_configuration", "aws_vpc_security_group_ingress_rule")
-SERVICES = ("autoscaling", "ec2", "ecr", "efs", "eks", "iam", "logs", "s3", "s3control", "sts")
 ADDONS = ("vpc-cni", "kube-proxy", "eks-pod-identity-agent", "coredns", "metrics-server", "aws-ebs-csi-driver",
           "aws-efs-csi-driver")
-VARIABLES = ("-var=region=eu-central-1", "-var=name=mill", '-var=source_ranges=["203.0.113.0/24"]', "-var-file=eu-central-1-mill.tfvars")
+VARIABLES = ("-input=false", f"-var=region={REGION}", "-var=name=mill", '-var=source_ranges=["203.0.113.0/24"]',
+             f"-var-file={REGION}-mill.tfvars")
+# EKS creates an Auto Scaling group for each node group. moto only reports a name, so the test creates the groups.
+GROUPS_OF_EKS = """
+resource "aws_launch_configuration" "of_eks" {
+  image_id      = "%s"
+  instance_type = "m5.xlarge"
+}
+
+resource "aws_autoscaling_group" "of_eks" {
+  for_each             = toset(local.zones)
+  name                 = aws_eks_node_group.worker[each.key].resources[0].autoscaling_groups[0].name
+  launch_configuration = aws_launch_configuration.of_eks.name
+  availability_zones   = [each.key]
+  min_size             = 0
+  max_size             = 0
+  lifecycle {
+    ignore_changes = all
+  }
+}
+"""
 
 
 @pytest.fixture
-def moto(tmp_path):
-    if not shutil.which("moto_server"):
-        pytest.skip("moto_server is not installed")
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        port = probe.getsockname()[1]
-    url = f"http://127.0.0.1:{port}"
-    with open(tmp_path / "moto.log", "w", encoding="utf-8") as log:
-        server = subprocess.Popen(["moto_server", "-H", "127.0.0.1", "-p", str(port)], stdout=log, stderr=log,
-                                  env={**os.environ, "MOTO_IAM_LOAD_MANAGED_POLICIES": "true"})
-    try:
-        until = time.monotonic() + 60
-        while time.monotonic() < until and server.poll() is None:
-            with contextlib.suppress(requests.ConnectionError):
-                requests.get(url, timeout=60)
-                break
-            time.sleep(0.1)
-        if server.poll() is not None:
-            pytest.skip("moto_server does not start: " + (tmp_path / "moto.log").read_text()[-300:])
-        yield url
-    finally:
-        server.terminate()
-        server.wait(20)
+def account(tmp_path):
+    with moto_account.started(tmp_path) as made:
+        yield made
 
 
-def signed(service):
-    return {"Authorization": f"AWS4-HMAC-SHA256 Credential=nobody/20260101/eu-central-1/{service}/aws4_request, "
-                             "SignedHeaders=host, Signature=0"}
-
-
-def asked(url, service, query=""):
-    """The account's own answer, to somebody whose signature nobody checks."""
-    return requests.get(f"{url}/{query}", headers=signed(service), timeout=60).text
-
-
-def networks(url):
-    return set(re.findall(r"<vpcId>([^<]+)", asked(url, "ec2", "?Action=DescribeVpcs&Version=2016-11-15")))
-
-
-def buckets(url):
-    return re.findall(r"<Name>([^<]+)", asked(url, "s3"))
-
-
-def without_what_is_lacking(root):
-    for file in root.glob("*.tf"):
-        text = re.sub(rf'^resource "({"|".join(LACKING)})" .*?^}}\n', "", file.read_text(), flags=re.MULTILINE | re.DOTALL)
-        text = text.replace("aws_eks_addon.before_nodes, ", "")
-        file.write_text(text)
-
-
-def towards(root, url):
-    endpoints = "\n".join(f'    {service} = "{url}"' for service in SERVICES)
-    (root / "moto_override.tf").write_text(f"""
-provider "aws" {{
-  access_key                  = "nobody"
-  secret_key                  = "nobody"
-  skip_credentials_validation = true
-  skip_metadata_api_check     = true
-  s3_use_path_style           = true
-  endpoints {{
-{endpoints}
-  }}
-}}
-""")
-    (root / "eu-central-1-mill.tfvars").write_text(
-        'github_repository = "someone/mill"\nmax_workers = 6\naddon_versions = ' + json.dumps(dict.fromkeys(ADDONS, "v1")))
+def adapt_to_moto(root, account):
+    moto_account.work_around(GAPS["aws"], root)
+    nodes, head = root / "nodes.tf", 'resource "aws_autoscaling_group_tag" "worker" {\n'
+    image = account.ask("ec2", "describe_images", "min(Images[].ImageId)")
+    nodes.write_text(nodes.read_text().replace(head, head + "  depends_on = [aws_autoscaling_group.of_eks]\n")
+                     + GROUPS_OF_EKS % image)
 
 
 @pytest.fixture
-def cloud(tmp_path, moto):
-    init = " ".join(terraform.options_of_init())
-    cloud = Cloud(tmp_path, **terraform.environment(TF_CLI_ARGS_init=init, TF_CLI_ARGS_destroy="-refresh=false",
-                                                   REAL_TERRAFORM=terraform.program(), PATH=f"{tmp_path}/bin:{os.environ['PATH']}"))
+def cloud(tmp_path, account):
+    cloud = Cloud(tmp_path, **terraform.environment(
+        TF_CLI_ARGS_init=" ".join(terraform.options_of_init()), REAL_TERRAFORM=terraform.program(*terraform.EITHER),
+        PATH=f"{tmp_path}/bin:{os.environ['PATH']}", **account.env))
     root = cloud.tree / "deploy" / "aws"
-    without_what_is_lacking(root)
-    towards(root, moto)
+    adapt_to_moto(root, account)
+    (root / "moto_override.tf").write_text('provider "aws" {\n  s3_use_path_style = true\n}\n')
+    (root / f"{REGION}-mill.tfvars").write_text(
+        'github_repository = "someone/mill"\nmax_workers = 6\naddon_versions = ' + json.dumps(dict.fromkeys(ADDONS, "v1")))
     (cloud.state / "made").touch()
     return cloud
 
 
 def run_terraform(cloud, *arguments):
     """Terraform alone, on the state that deploy/up keeps."""
-    ended = subprocess.run([terraform.program(), f"-chdir={cloud.tree}/deploy/aws", *arguments], capture_output=True, text=True,
-                           check=False, timeout=500, env={**cloud.env, "TF_DATA_DIR": str(cloud.own / "data")})
+    ended = subprocess.run([cloud.env["REAL_TERRAFORM"], f"-chdir={cloud.tree}/deploy/aws", *arguments], capture_output=True,
+                           text=True, check=False, timeout=900, env={**cloud.env, "TF_DATA_DIR": str(cloud.own / "data")})
     assert not ended.returncode, ended.stdout[-5000:] + ended.stderr[-5000:]
     return ended.stdout
 
 
 def plan(cloud, *arguments):
-    """Resource -> its planned actions."""
-    run_terraform(cloud, "plan", "-input=false", "-refresh=false", "-out=plan", *VARIABLES, *arguments)
-    changes = json.loads(run_terraform(cloud, "show", "-json", "plan"))["resource_changes"]
-    return {one["address"]: one["change"]["actions"] for one in changes}
+    """Saves a plan in the file `plan`, and returns its changes."""
+    run_terraform(cloud, "plan", "-out=plan", *VARIABLES, *arguments)
+    return moto_account.planned_changes(run_terraform(cloud, "show", "-json", "plan"))
 
 
-def test_a_cluster_of_an_earlier_release_keeps_its_file_system_until_the_last_stage(cloud, moto, tmp_path):
-    root, earlier = cloud.tree / "deploy" / "aws", tmp_path / "earlier"
-    earlier.mkdir()
-    archive = versions.git("archive", next(one.commit for one in versions.versions() if one.name == "2"), "deploy/aws")
+def apply_release(name, cloud, account, folder):
+    """Applies the root of an earlier release, and then restores the current files."""
+    root = cloud.tree / "deploy" / "aws"
+    folder.mkdir()
+    archive = versions.git("archive", next(one.commit for one in versions.versions() if one.name == name), "deploy/aws")
     assert not archive.returncode, archive.stderr
-    subprocess.run(["tar", "-x", "-C", earlier], input=archive.stdout, check=True)
-    current = {file: file.read_text() for file in root.glob("*.tf")}
+    subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
+    adapt_to_moto(folder / "deploy" / "aws", account)
+    current = {file: file.read_text() for file in root.glob("*.tf") if file.name != "moto_override.tf"}
     for file in current:
         file.unlink()
-    without_what_is_lacking(earlier / "deploy" / "aws")
-    for file in (earlier / "deploy" / "aws").glob("*.tf"):
-        shutil.copy(file, root)
-    towards(root, moto)
+    earlier = [shutil.copy(file, root) for file in (folder / "deploy" / "aws").glob("*.tf")]
     run_terraform(cloud, "init", "-input=false")
-    run_terraform(cloud, "apply", "-auto-approve", *VARIABLES, "-target=aws_efs_mount_target.blobs", "-target=aws_iam_role.cluster")
+    run_terraform(cloud, "apply", "-auto-approve", *VARIABLES)
+    for file in earlier:
+        os.unlink(file)
     for file, text in current.items():
         file.write_text(text)
 
-    file_system = "aws_efs_file_system.blobs[0]"
-    for arguments in [], ["-var=efs=unmounted"]:
-        actions = plan(cloud, *arguments)
-        assert actions[file_system] == ["no-op"] and not [name for name in actions if "delete" in actions[name]]
-        assert actions['aws_iam_role.pod["efs"]'] == actions["aws_s3_bucket.blobs"] == ["create"]
-    assert plan(cloud, "-destroy")[file_system] == ["delete"]  # deploy/down works without an apply in between
-    run_terraform(cloud, "apply", "-auto-approve", *VARIABLES, "-target=aws_efs_file_system.blobs", "-target=aws_iam_role.cluster",
-                  "-target=aws_security_group.blobs")  # must not add the tag
-    assert plan(cloud)[file_system] == ["no-op"]
-    assert plan(cloud, "-var=efs=none")[file_system] == ["delete"]
+
+def file_systems(account):
+    """File system -> its mount targets."""
+    return {one: set(account.ask("efs", "describe_mount_targets", "MountTargets[].MountTargetId", FileSystemId=one))
+            for one in account.ask("efs", "describe_file_systems", "FileSystems[].FileSystemId")}
 
 
-def test_up_makes_an_account_and_down_unmakes_it_but_for_the_logs(cloud, moto):
-    before = networks(moto)
+def test_a_cluster_of_an_earlier_release_keeps_its_file_system_until_the_last_stage(cloud, account, tmp_path):
+    apply_release("2", cloud, account, tmp_path / "earlier")
+    contents, efs = account.contents(), file_systems(account)
+    assert [len(targets) for targets in efs.values()] == [3]
+    # deploy/down works without an apply in between.
+    assert plan(cloud, "-destroy")["aws_efs_file_system.blobs[0]"] == ["delete"]
 
-    ended = cloud.up("--allow", "203.0.113.0/24", "--yes", timeout=500)
+    changes = plan(cloud)
+    assert changes["aws_s3_bucket.blobs"] == ["create"]
+    assert not [address for address, actions in changes.items() if "delete" in actions]
+    run_terraform(cloud, "apply", "plan")
+    assert file_systems(account) == efs and account.contents() > contents
+    assert plan(cloud, "-var=efs=unmounted") == {}
+
+    run_terraform(cloud, "apply", "-auto-approve", *VARIABLES, "-var=efs=none")
+    assert file_systems(account) == {}
+
+
+def test_up_creates_the_resources_and_down_leaves_only_the_logs(cloud, account):
+    before = account.contents()
+
+    ended = cloud.up("--allow", "203.0.113.0/24", "--yes", timeout=900)
     assert not ended.returncode, ended.stdout[-5000:] + ended.stderr[-5000:]
     facts = dict(line.split("=", 1) for line in (cloud.own / "facts").read_text().splitlines())
     assert (facts["FILE_SYSTEM"], facts["EFS"]) == ("", "none") and facts["NODES_MAX"] == "9" and facts["CLUSTER"] == "mill"
-    state = json.loads((cloud.own / "terraform.tfstate").read_text())["resources"]
-    of = {(one["type"], one["name"]): [instance["attributes"] for instance in one["instances"]] for one in state}
-    assert len(of["aws_eks_node_group", "worker"]) == 3
-    default, = of["aws_default_security_group", "this"]
-    assert not default["ingress"] and not default["egress"]
-    assert not any(subnet["map_public_ip_on_launch"] for name in ("private", "public") for subnet in of["aws_subnet", name])
-    assert networks(moto) == before | {of["aws_vpc", "this"][0]["id"]}
     assert facts["BLOB_BUCKET"] in (cloud.state / "applied-millrace.yaml").read_text()
-    blobs = f"{moto}/{facts['BLOB_BUCKET'].split('/')[2]}"
-    requests.delete(f"{blobs}?policy", headers=signed("s3"), timeout=60).raise_for_status()  # it requires TLS, which moto lacks
-    requests.put(f"{blobs}/blobs/one", data=b"a blob", headers=signed("s3"), timeout=60).raise_for_status()
-    assert plan(cloud).get("aws_efs_file_system.blobs[0]") is None  # nor does the next run add one
+    blobs, logs = sorted(account.ask("s3", "list_buckets", "Buckets[].Name"))
+    assert facts["BLOB_BUCKET"] == f"s3://{blobs}/blobs/" and file_systems(account) == {}
+    check_network(account)
+    check_node_groups(account)
+    check_bucket(account, blobs, expires_after=[])
+    check_bucket(account, logs, expires_after=[21])
+    check_roles(account, blobs, logs)
+    assert plan(cloud) == {}
 
-    ended = cloud.run("down", "--yes", timeout=500)
+    account.ask("s3", "delete_bucket_policy", Bucket=blobs)  # it requires TLS, which this server lacks
+    account.ask("s3", "put_object", Bucket=blobs, Key="blobs/one", Body=b"a blob")
+    ended = cloud.run("down", "--yes", timeout=900)
     assert not ended.returncode, ended.stdout[-5000:] + ended.stderr[-5000:]
-    assert not json.loads((cloud.own / "terraform.tfstate").read_text())["resources"]
-    assert networks(moto) == before
-    bucket, = buckets(moto)
-    assert bucket.startswith("mill-logs-") and bucket in ended.stdout
+    assert account.contents() == before | {("list_buckets", logs)} and logs in ended.stdout
+
+
+def check_network(account):
+    vpc, = account.ask("ec2", "describe_vpcs", "Vpcs[?!IsDefault].VpcId")
+    in_vpc = [{"Name": "vpc-id", "Values": [vpc]}]
+    default, = account.ask("ec2", "describe_security_groups", "SecurityGroups", Filters=in_vpc)
+    assert not default["IpPermissions"] and not default["IpPermissionsEgress"]
+    assert account.ask("ec2", "describe_subnets", "Subnets[].MapPublicIpOnLaunch", Filters=in_vpc) == [False] * 6
+    access = account.ask("eks", "describe_cluster", "cluster.resourcesVpcConfig", name="mill")
+    assert access["publicAccessCidrs"] == ["203.0.113.0/24"]
+
+
+def check_node_groups(account):
+    """Each zone has an empty group of workers, whose tags describe the nodes of hpa/nodes.yaml to the Cluster Autoscaler."""
+    nodes = yaml.safe_load((ROOT / "hpa/nodes.yaml").read_text())["groups"][0]
+    template = "k8s.io/cluster-autoscaler/node-template"
+    expected = {f"{template}/taint/millrace/worker": "true:NoSchedule",
+                **{f"{template}/label/{key}": value for key, value in nodes["labels"].items()}}
+    system, *workers = (account.ask("eks", "describe_nodegroup", "nodegroup", clusterName="mill", nodegroupName=name)
+                        for name in sorted(account.ask("eks", "list_nodegroups", "nodegroups", clusterName="mill")))
+    assert system["scalingConfig"] == {"minSize": 3, "maxSize": 3, "desiredSize": 3}
+    assert len({subnet for group in workers for subnet in group["subnets"]}) == len(workers) == 3
+    for group in workers:
+        assert group["scalingConfig"] == {"minSize": 0, "maxSize": 6, "desiredSize": 0}
+        assert group["labels"] == nodes["labels"]
+        assert group["taints"] == [{"key": "millrace/worker", "value": "true", "effect": "NO_SCHEDULE"}]
+        names = [one["name"] for one in group["resources"]["autoScalingGroups"]]
+        assert tags(account.ask("autoscaling", "describe_auto_scaling_groups", "AutoScalingGroups[].Tags[]",
+                                AutoScalingGroupNames=names)).items() >= expected.items()
+
+
+def check_bucket(account, name, expires_after):
+    def ask(operation, path):
+        return account.ask("s3", operation, path, Bucket=name)
+
+    assert ask("get_public_access_block", "PublicAccessBlockConfiguration.*") == [True] * 4
+    assert ask("get_bucket_encryption", "*.Rules[][].ApplyServerSideEncryptionByDefault.SSEAlgorithm") == ["AES256"]
+    assert ask("get_bucket_lifecycle_configuration", "Rules[].Expiration.Days") == expires_after
+    assert ask("get_bucket_lifecycle_configuration", "Rules[].AbortIncompleteMultipartUpload.DaysAfterInitiation") == [1]
+    statement, = json.loads(ask("get_bucket_policy", "Policy"))["Statement"]
+    assert (statement["Effect"], statement["Condition"]) == ("Deny", {"Bool": {"aws:SecureTransport": "false"}})
+    assert statement["Resource"] == [f"arn:aws:s3:::{name}", f"arn:aws:s3:::{name}/*"]
+
+
+def check_roles(account, blobs, logs):
+    roles = {re.fullmatch(r"mill-(.+)-\w+", one["RoleName"])[1]: one for one in account.ask("iam", "list_roles", "Roles")}
+    assert set(roles) == {"cluster", "node", "autoscaler", "ebs", "gateway", "logs", "github-deploy", "github-look"}
+    allowed = {name: account.statements(role["RoleName"]) for name, role in roles.items()}
+    for name, holder in {"autoscaler": "cluster-autoscaler", "gateway": "millrace-api", "logs": "loki"}.items():
+        trust, = roles[name]["AssumeRolePolicyDocument"]["Statement"]
+        assert trust["Condition"]["StringEquals"]["aws:RequestTag/kubernetes-service-account"] == holder
+    assert [one["Resource"] for one in allowed["gateway"]] == [[f"arn:aws:s3:::{blobs}"], [f"arn:aws:s3:::{blobs}/blobs/*"]]
+    assert [one["Resource"] for one in allowed["logs"]] == [f"arn:aws:s3:::{logs}", f"arn:aws:s3:::{logs}/*"]
+    scale, = (one for one in allowed["autoscaler"] if "autoscaling:SetDesiredCapacity" in one["Action"])
+    assert scale["Condition"] == {"StringEquals": {"aws:ResourceTag/k8s.io/cluster-autoscaler/mill": "owned"}}
+    assert [name for name in roles if any("ecr:PutImage" in one["Action"] for one in allowed[name])] == ["github-deploy"]
+    assert set(account.ask("iam", "list_attached_role_policies", "AttachedPolicies[].PolicyName",
+                           RoleName=roles["node"]["RoleName"])) == {
+        "AmazonEKSWorkerNodePolicy", "AmazonEKS_CNI_Policy", "AmazonEC2ContainerRegistryPullOnly"}

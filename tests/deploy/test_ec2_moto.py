@@ -1,108 +1,46 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The root of deploy/ec2 applied, looked at and destroyed, against a service that answers as AWS does; and what cloud-init
-would be given.
+"""The root of deploy/ec2 is applied to moto, read back through AWS's API, and destroyed.
 
 Terraform's provider has fixed waits: ten seconds for an instance, twenty for a disk that is attached."""
 import base64
-import http.client
-import json
-import os
 import re
 import shutil
-import signal
 import subprocess
-import time
-import urllib.parse
-import urllib.request
 
 import pytest
 import yaml
 
+import moto_account
 import terraform
-from harness import free_port
 from manifests import ROOT
+from moto_account import ACCOUNT, GAPS, REGION, tags
 
 pytestmark = [pytest.mark.part("systems"), pytest.mark.usefixtures("loopback_only")]
 
 USER_DATA_MAX = 16384  # bytes, before base64
-
-
-@pytest.fixture(scope="module")
-def root(tmp_path_factory):
-    terraform.program()
-    made = terraform.Root(tmp_path_factory.mktemp("root"), "ec2")
-    made.must("init", "-input=false", "-no-color", f"-backend-config=path={made.path}/terraform.tfstate",
-              *terraform.options_of_init())
-    return made
-
-
-class Cloud:
-    def __init__(self, folder):
-        self.port = free_port()
-        self.log = (folder / "moto.log").open("wb")
-        self.process = subprocess.Popen(["moto_server", "-H", "127.0.0.1", "-p", str(self.port)], stdout=self.log,
-                                        stderr=self.log, start_new_session=True)
-
-    def get(self, path):
-        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=60)
-        try:
-            connection.request("GET", path)
-            return connection.getresponse().read()
-        finally:
-            connection.close()
-
-    def await_answer(self):
-        deadline = time.monotonic() + 60
-        while time.monotonic() < deadline:
-            assert self.process.poll() is None, "moto_server has ended"
-            try:
-                return self.get("/moto-api/data.json")
-            except OSError:
-                time.sleep(0.1)
-        raise AssertionError("moto_server does not answer")
-
-    def register_image(self, name):
-        """An image of the account itself, for the root to find."""
-        form = urllib.parse.urlencode({"Action": "RegisterImage", "Version": "2016-11-15", "Name": name,
-                                       "RootDeviceName": "/dev/xvda"})
-        told = "AWS4-HMAC-SHA256 Credential=test/20260101/eu-central-1/ec2/aws4_request, SignedHeaders=host, Signature=0"
-        asked = urllib.request.Request(f"http://127.0.0.1:{self.port}/", form.encode(), {"Authorization": told})
-        with urllib.request.urlopen(asked, timeout=30) as answer:
-            return re.search(r"<imageId>(ami-\w+)<", answer.read().decode())[1]
-
-    def stop(self):
-        os.killpg(self.process.pid, signal.SIGTERM)
-        self.process.wait(20)
-        self.log.close()
-
-    @property
-    def env(self):
-        return {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{self.port}", "AWS_ACCESS_KEY_ID": "test",
-                "AWS_SECRET_ACCESS_KEY": "test"}
-
-
-@pytest.fixture(scope="module")
-def cloud(loopback_only, tmp_path_factory):
-    if not shutil.which("moto_server"):
-        pytest.skip("moto_server is not installed")
-    made = Cloud(tmp_path_factory.mktemp("cloud"))
-    made.await_answer()
-    yield made
-    made.stop()
-
-
-ARGUMENTS = ("-input=false", "-no-color", "-auto-approve", "-parallelism=32", "-var=region=eu-central-1", "-var=name=mill",
-             '-var=ami_owners=["123456789012"]', "-var=ssh_public_key=ssh-ed25519 "
+VARIABLES = ("-input=false", "-no-color", "-parallelism=32", f"-var=region={REGION}", "-var=name=mill",
+             f'-var=ami_owners=["{ACCOUNT}"]', "-var=ssh_public_key=ssh-ed25519 "
              "AAAAC3NzaC1lZDI1NTE5AAAAIKUDxOcZg2nbL6vaVI0/xL1Kk6zpWUZLbdUVmfJXbXrp mill",
              '-var=client_ranges=["192.0.2.0/24"]', '-var=admin_ranges=["203.0.113.7/32"]')
 
 
-def test_a_dry_run_shows_the_real_plan_and_makes_nothing(cloud, tmp_path):
+@pytest.fixture(scope="module")
+def account(loopback_only, tmp_path_factory):
+    with moto_account.started(tmp_path_factory.mktemp("moto")) as made:
+        yield made
+
+
+def register_image(account, name):
+    return account.ask("ec2", "register_image", "ImageId", Name=name, RootDeviceName="/dev/xvda")
+
+
+def test_a_dry_run_shows_the_real_plan_and_makes_nothing(account, tmp_path):
     for name in ("kubectl", "ssh-keygen"):
         if not shutil.which(name):
             pytest.skip(f"{name} is not installed")
-    terraform.program()
-    cloud.register_image("debian-12-amd64-20260101-1")
+    terraform.program(*terraform.EITHER)
+    register_image(account, "debian-12-amd64-20250101-1")
+    before = account.contents()
     home = tmp_path / "home"
     own = home / ".config/millrace/ec2-eu-central-1-mill"
     own.mkdir(parents=True)
@@ -110,37 +48,93 @@ def test_a_dry_run_shows_the_real_plan_and_makes_nothing(cloud, tmp_path):
     ended = subprocess.run(
         [ROOT / "deploy/ec2/up", "eu-central-1", "mill", "--dry-run", "--allow", "192.0.2.0/24"], capture_output=True,
         text=True, check=False, timeout=200,
-        env=terraform.environment(HOME=str(home), TF_CLI_ARGS_init=" ".join(terraform.options_of_init()), **cloud.env))
+        env=terraform.environment(HOME=str(home), TF_CLI_ARGS_init=" ".join(terraform.options_of_init()), **account.env))
     assert not ended.returncode, ended.stderr
     assert re.search(r"Plan:\S* \d\d to add, 0 to change, 0 to destroy", ended.stdout)
     assert "    server: 10.64.0.10\n" in ended.stdout, "what is planned is what is rendered"
-    assert not list(own.glob("terraform.tfstate*"))
+    assert not list(own.glob("terraform.tfstate*")) and account.contents() == before
 
 
-def test_all_of_it_is_made_and_goes(root, cloud):
-    cloud.register_image("debian-11-amd64-20260101-1")
-    image = cloud.register_image("debian-12-amd64-20260101-1")
-    root.must("apply", *ARGUMENTS, **cloud.env)
-    state = json.loads(root.must("show", "-json", **cloud.env))["values"]["root_module"]["resources"]
-    by_address = {one["address"]: one["values"] for one in state}
+def test_apply_creates_the_fleet_and_destroy_leaves_nothing(account, tmp_path):
+    root = terraform.Root(tmp_path, "ec2", terraform.EITHER)
+    moto_account.work_around(GAPS["ec2"], root.path)
+    root.must("init", "-input=false", "-no-color", *terraform.options_of_init())
+    image = register_image(account, "debian-12-amd64-20260101-1")
+    register_image(account, "debian-11-amd64-20260101-1")
+    before = account.contents()
 
-    assert by_address["aws_instance.gateway[0]"]["ami"] == by_address["aws_launch_template.worker"]["image_id"] == image
-    assert len({by_address[f"aws_eip_association.gateway[{i}]"]["public_ip"] for i in range(2)}) == 2
-    urls = json.loads(root.must("output", "-json", **cloud.env))["urls"]["value"].split(",")
-    assert len(set(urls)) == 2 and all(re.fullmatch(r"http://[0-9.]+:30080", url) for url in urls)
-    assert all(not by_address[f"aws_instance.gateway[{i}]"]["iam_instance_profile"] for i in range(2))
-    check_user_data([one["values"] for one in state if "user_data" in one["values"]])
-    assert not re.search(r"K10[0-9a-f]{8}|PRIVATE KEY|BEGIN ", json.dumps(state)), "the state has a secret"
+    root.must("apply", "-auto-approve", *VARIABLES, **account.env)
+    instances = {tags(one["Tags"])["Name"]: one
+                 for one in account.ask("ec2", "describe_instances", "Reservations[].Instances[]")}
+    template = account.ask("ec2", "describe_launch_template_versions", "LaunchTemplateVersions[0].LaunchTemplateData",
+                           LaunchTemplateName="mill-worker")
+    assert {one["ImageId"] for one in (template, *instances.values())} == {image}
+    check_instances(account, instances, root.must("output", "-raw", "urls"))
+    check_workers(account)
+    check_role(account)
+    check_access_from_outside(account)
+    check_user_data([template["UserData"], *(
+        account.ask("ec2", "describe_instance_attribute", "UserData.Value", InstanceId=one["InstanceId"], Attribute="userData")
+        for one in instances.values())])
+    state = (root.path / "terraform.tfstate").read_text()
+    assert not re.search(r"K10[0-9a-f]{8}|PRIVATE KEY|BEGIN ", state), "the state has a secret"
 
-    root.must("destroy", *ARGUMENTS, **cloud.env)
-    assert root.must("state", "list", **cloud.env) == ""
+    # As the Cluster Autoscaler would. The plan must not take the worker away, and destroy must.
+    account.ask("autoscaling", "set_desired_capacity", AutoScalingGroupName="mill-worker", DesiredCapacity=1)
+    root.must("plan", "-out=plan", *VARIABLES, **account.env)
+    assert moto_account.planned_changes(root.must("show", "-json", "plan")) == {}
+
+    root.must("destroy", "-auto-approve", *VARIABLES, **account.env)
+    assert account.contents() == before
 
 
-def check_user_data(values):
+def check_instances(account, instances, urls):
+    assert {name: one["PrivateIpAddress"] for name, one in instances.items()} == {
+        "mill-server-1": "10.64.0.10", "mill-server-2": "10.64.1.11", "mill-server-3": "10.64.2.12",
+        "mill-gateway-1": "10.64.0.20", "mill-gateway-2": "10.64.1.21"}
+    for name, one in instances.items():
+        assert tags(one["Tags"])["kubernetes.io/cluster/mill"] == "owned"
+        assert ("IamInstanceProfile" in one) == ("server" in name)
+    addresses = dict(account.ask("ec2", "describe_addresses", "Addresses[].[InstanceId, PublicIp]"))
+    assert urls.split(",") == [f"http://{addresses[instances[f'mill-gateway-{n}']['InstanceId']]}:30080" for n in (1, 2)]
+    disks = account.ask("ec2", "describe_volumes", "Volumes[?Size==`200` && Encrypted].Attachments[].InstanceId")
+    assert sorted(disks) == sorted(instances[f"mill-server-{n}"]["InstanceId"] for n in (1, 2, 3))
+
+
+def check_workers(account):
+    """The Cluster Autoscaler can find the group and grow it from zero; its subnets have no route to the internet."""
+    group, = account.ask("autoscaling", "describe_auto_scaling_groups", "AutoScalingGroups")
+    assert (group["MinSize"], group["DesiredCapacity"], group["MaxSize"]) == (0, 0, 144)
+    assert [one["ProcessName"] for one in group["SuspendedProcesses"]] == ["AZRebalance"]
+    assert tags(group["Tags"]).items() >= {
+        "k8s.io/cluster-autoscaler/enabled": "true", "k8s.io/cluster-autoscaler/mill": "owned",
+        "k8s.io/cluster-autoscaler/node-template/label/millrace/worker": "true",
+        "k8s.io/cluster-autoscaler/node-template/taint/millrace/worker": "true:NoSchedule"}.items()
+    subnets = group["VPCZoneIdentifier"].split(",")
+    assert len(set(account.ask("ec2", "describe_subnets", "Subnets[].AvailabilityZone", SubnetIds=subnets))) == 3
+    for subnet in subnets:
+        assert account.ask("ec2", "describe_route_tables", "RouteTables[].Routes[].GatewayId",
+                           Filters=[{"Name": "association.subnet-id", "Values": [subnet]}]) == ["local"]
+
+
+def check_role(account):
+    role, = account.ask("iam", "list_roles", "Roles[].RoleName")
+    read, scale = account.statements(role)
+    assert all(re.match(r"\w+:(Describe|Get)", action) for action in read["Action"])
+    assert scale["Resource"] == f"arn:aws:autoscaling:{REGION}:{ACCOUNT}:autoScalingGroup:*:autoScalingGroupName/mill-worker"
+    assert scale["Condition"] == {"StringEquals": {"aws:ResourceTag/k8s.io/cluster-autoscaler/mill": "owned"}}
+
+
+def check_access_from_outside(account):
+    groups = account.ask("ec2", "describe_security_groups", "SecurityGroups[?starts_with(GroupName, 'mill-')]")
+    assert {(group["GroupName"], rule["FromPort"], source["CidrIp"])
+            for group in groups for rule in group["IpPermissions"] for source in rule["IpRanges"]} == {
+        ("mill-gateway", 30080, "192.0.2.0/24"), ("mill-gateway", 22, "203.0.113.7/32"), ("mill-server", 22, "203.0.113.7/32")}
+
+
+def check_user_data(encoded):
     """What cloud-init gets: YAML with files and a command, small enough, and every script of it clean."""
-    texts = set()
-    for one in values:
-        texts.add(base64.b64decode(one.get("user_data_base64") or one["user_data"]).decode())
+    texts = {base64.b64decode(one).decode() for one in encoded}
     assert len(texts) == 1 + 1 + 3  # gateways, workers; each server has its own name and volume
     for text in texts:
         assert text.startswith("#cloud-config\n") and len(text.encode()) < USER_DATA_MAX
