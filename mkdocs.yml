@@ -47,6 +47,7 @@ nav:
           - operate/machines.md
           - operate/blob-bucket.md
           - operate/kubernetes.md
+          - operate/helm.md
           - operate/scaling.md
           - operate/scaling-settings.md
           - operate/scaling-costs.md

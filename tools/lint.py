@@ -27,6 +27,7 @@ ROOT = Path(__file__).resolve().parent.parent
 BUILD = ROOT / "build" / "release"
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "millrace" / "lint"
 PAGE = ROOT / "api" / "page"
+CHART_TEMPLATES = ROOT / "deploy" / "helm" / "millrace" / "templates"
 OLD = ROOT / "tools" / "lint_old.txt"
 SUFFIXES = {".c": "C", ".h": "C", ".py": "Python", ".sh": "shell", ".yaml": "YAML", ".yml": "YAML"}
 SHEBANG = re.compile(r"#!.*\b(?:(python3)|(?:ba|da)?sh)\b")
@@ -69,6 +70,8 @@ def all_files() -> Iterator[Path]:
 
 def languages(path: Path) -> set[str]:
     """The languages of CHECKS that a file is written in."""
+    if path.parent == CHART_TEMPLATES:  # not YAML until Helm has rendered them, which tests/deploy/test_helm.py does
+        return set()
     name = "page" if path.parent == PAGE and path.suffix == ".js" else SUFFIXES.get(path.suffix)
     if not path.suffix:
         with path.open(errors="replace") as file:

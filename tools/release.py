@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks and prepares releases (docs/internals/releasing.md).
 
-release.py check            prints what prevents a release: the notes, manifests, Python client and CMakeLists.txt must
-                            have the same version, and the notes must be written and well-formed
+release.py check            prints what prevents a release: the notes, manifests, chart, Python client and
+                            CMakeLists.txt must have the same version, and the notes must be written and well-formed
 release.py version          prints the version
 release.py notes [VERSION]  prints the notes of a version (default: the newest), for a tag or a release page
 release.py begin VERSION    after a release: sets the next version everywhere, and adds its section to the notes
@@ -19,6 +19,8 @@ SECTIONS = ("New", "Changed", "Fixed", "Upgrade")
 VERSION_LINE = re.compile(r"^(project\(millrace VERSION )([0-9.]+)", re.MULTILINE)
 PACKAGE = "clients/python/millrace/__init__.py"
 PACKAGE_LINE = re.compile(r'^(__version__ = ")([0-9.]+)', re.MULTILINE)
+CHART = "deploy/helm/millrace/Chart.yaml"
+CHART_LINE = re.compile(r"^((?:version|appVersion): )([0-9.]+)", re.MULTILINE)
 IMAGE = re.compile(r"(\bmillrace-[a-z-]+(?::|, newTag: ))([0-9]+\.[0-9]+\.[0-9]+)")
 UNWRITTEN = "- Nothing yet."
 # Release notes describe the release. Dates, issues and commits belong in the git history.
@@ -61,6 +63,9 @@ def faults(root: Path) -> list[str]:
     package = PACKAGE_LINE.search((root / PACKAGE).read_text(encoding="utf-8"))
     if not package or package[2] != version:
         found.append(f"{PACKAGE}: __version__ is {package[2] if package else 'missing'}, the version is {version}")
+    for field, number in CHART_LINE.findall((root / CHART).read_text(encoding="utf-8")):
+        if number != version:
+            found.append(f"{CHART}: {field}{number}, the version is {version}")
     for file in manifests(root):
         for _, tag in IMAGE.findall(file.read_text(encoding="utf-8")):
             if tag != version:
@@ -91,6 +96,7 @@ def begin(root: Path, version: str) -> None:
         raise SystemExit(f"release.py: {version} is no version above {old}")
     replace(root / "CMakeLists.txt", VERSION_LINE, rf"\g<1>{version}")
     replace(root / PACKAGE, PACKAGE_LINE, rf"\g<1>{version}")
+    replace(root / CHART, CHART_LINE, rf"\g<1>{version}")
     for file in manifests(root):
         replace(file, IMAGE, rf"\g<1>{version}")
     section = f"## {version}\n\n" + "".join(f"### {name}\n\n{UNWRITTEN}\n\n" for name in SECTIONS)

@@ -19,7 +19,7 @@ OTHER_LISTS = "### Changed\n\n- B\n\n### Fixed\n\n- C\n\n### Upgrade\n\n- D"
 @pytest.fixture
 def copy(tmp_path):
     """A scratch copy of the files that the script reads and writes."""
-    for name in ("CMakeLists.txt", "CHANGELOG.md", release.PACKAGE):
+    for name in ("CMakeLists.txt", "CHANGELOG.md", release.PACKAGE, release.CHART):
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(ROOT / name, tmp_path / name)
     shutil.copytree(ROOT / "k8s", tmp_path / "k8s")
@@ -42,6 +42,12 @@ def test_a_python_client_of_another_version_is_reported(copy):
     package.write_text(package.read_text().replace(release.version_of(copy), "0.0.1"))
     assert [fault.partition(": ")[2] for fault in release.faults(copy)] == [
         f"__version__ is 0.0.1, the version is {release.version_of(copy)}"]
+
+
+def test_a_chart_of_another_version_is_reported(copy):
+    version, chart = release.version_of(copy), copy / release.CHART
+    chart.write_text(chart.read_text().replace(f"appVersion: {version}", "appVersion: 0.0.1"))
+    assert release.faults(copy) == [f"{release.CHART}: appVersion: 0.0.1, the version is {version}"]
 
 
 @pytest.mark.parametrize("text, fault", [

@@ -1,0 +1,113 @@
+{{/* SPDX-License-Identifier: Apache-2.0 */}}
+
+{{/* Takes a list of name and component. Selectors are immutable, so these must never change. */}}
+{{- define "millrace.selector" -}}
+{app.kubernetes.io/name: millrace-{{ first . }}, app.kubernetes.io/component: {{ last . }}}
+{{- end }}
+
+{{- define "millrace.labels" -}}
+{app.kubernetes.io/name: millrace-{{ first . }}, app.kubernetes.io/component: {{ last . }}, app.kubernetes.io/part-of: millrace}
+{{- end }}
+
+{{/* The metadata of an object without a component. Takes a list of the root context and the name. */}}
+{{- define "millrace.metadata" -}}
+metadata:
+  name: {{ last . }}
+  namespace: {{ (first .).Release.Namespace | quote }}
+  labels: {app.kubernetes.io/part-of: millrace}
+{{- end }}
+
+{{/* Takes a list of the root context and the image's name. */}}
+{{- define "millrace.image" -}}
+{{- $root := first . }}
+{{- $registry := $root.Values.image.registry | trimSuffix "/" }}
+{{- printf "%s/%s:%s" $registry (last .) ($root.Values.image.tag | default $root.Chart.AppVersion) | trimPrefix "/" | quote }}
+{{- end }}
+
+{{- define "millrace.brokerSecret" }}{{ .Values.rabbitmq.existingSecret | default "millrace-broker" }}{{ end }}
+{{- define "millrace.storeSecret" }}{{ .Values.redis.existingSecret | default "millrace-store" }}{{ end }}
+{{- define "millrace.keySecret" }}{{ .Values.keys.existingSecret | default "millrace-api-keys" }}{{ end }}
+
+{{/* The next four are conditions: they give "true" or nothing. */}}
+{{- define "millrace.usesS3" }}{{ if or .Values.buckets .Values.blobs.bucket.url }}true{{ end }}{{ end }}
+
+{{- define "millrace.hasBlobVolume" }}
+{{- if or (not .Values.blobs.bucket.url) .Values.blobs.bucket.keepVolume }}true{{ end }}
+{{- end }}
+
+{{/* False under helm template and Argo CD, where every lookup is empty. */}}
+{{- define "millrace.seesCluster" }}{{ if lookup "v1" "Namespace" "" "kube-system" }}true{{ end }}{{ end }}
+
+{{/* KEDA's CRD has the fallback behavior scalingModifiers from 2.20 on. */}}
+{{- define "millrace.usesFormula" }}
+{{- $isKnown := true }}
+{{- with lookup "apiextensions.k8s.io/v1" "CustomResourceDefinition" "" "scaledobjects.keda.sh" }}
+{{- $spec := (first .spec.versions).schema.openAPIV3Schema.properties.spec }}
+{{- $isKnown = dig "properties" "fallback" "properties" "behavior" "enum" list $spec | has "scalingModifiers" }}
+{{- end }}
+{{- if and .Values.scaling.formula $isKnown }}true{{ end }}
+{{- end }}
+
+{{/* YAML: each kind that has workers, with the common values that it does not replace. */}}
+{{- define "millrace.kinds" }}
+{{- range $kind, $own := .Values.workers.kinds }}
+{{- if or (ne $kind "run") $.Values.python.enabled }}
+{{- $values := omit $.Values.workers "kinds" }}
+{{- range $name, $value := $own }}{{ $_ := set $values $name $value }}{{ end }}
+{{ $kind }}: {{ toJson $values }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* What the specs of all pods share. Takes a list of the root context and the user's id. */}}
+{{- define "millrace.podDefaults" -}}
+enableServiceLinks: false {{- /* they would be variables named MILLRACE_*, which the programs refuse */}}
+securityContext:
+  runAsNonRoot: true
+  runAsUser: {{ last . }}
+  runAsGroup: {{ last . }}
+  fsGroup: {{ last . }}
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+{{- with (first .).Values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ quote . }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "millrace.containerSecurity" -}}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+{{- end }}
+
+{{/* The variables by which gateways and workers reach RabbitMQ and Redis. */}}
+{{- define "millrace.serverEnv" -}}
+- name: MILLRACE_AMQP_URL
+  valueFrom: {secretKeyRef: {name: {{ include "millrace.brokerSecret" . | quote }}, key: amqp-url}}
+- name: MILLRACE_REDIS_URL
+  valueFrom: {secretKeyRef: {name: {{ include "millrace.storeSecret" . | quote }}, key: redis-url}}
+{{- if .Values.tls.caSecret }}
+- {name: MILLRACE_TLS_CA_FILE, value: /etc/millrace/ca/ca.crt}
+{{- end }}
+{{- end }}
+
+{{- define "millrace.caVolume" -}}
+- name: ca
+  secret:
+    secretName: {{ quote .Values.tls.caSecret }}
+    items: [{key: ca.crt, path: ca.crt}]
+{{- end }}
+
+{{/* Takes a `volume` of the values. */}}
+{{- define "millrace.claimSpec" -}}
+accessModes: [{{ .accessMode | default "ReadWriteOnce" }}]
+{{- with .storageClass }}
+storageClassName: {{ quote . }}
+{{- end }}
+resources:
+  requests: {storage: {{ .size }}}
+{{- end }}

@@ -1,0 +1,9 @@
+{{- /* SPDX-License-Identifier: Apache-2.0 */ -}}
+{{- if include "millrace.hasBlobVolume" . -}}
+apiVersion: v1
+kind: PersistentVolumeClaim
+{{ include "millrace.metadata" (list . "millrace-blobs") }}
+  annotations: {helm.sh/resource-policy: keep} {{- /* like the servers' volumes, whose jobs refer to the blobs */}}
+spec:
+  {{- include "millrace.claimSpec" .Values.blobs.volume | nindent 2 }}
+{{- end }}

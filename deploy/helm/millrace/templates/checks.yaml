@@ -1,0 +1,100 @@
+{{- /* SPDX-License-Identifier: Apache-2.0
+Renders nothing. It stops an installation or upgrade that cannot work, before anything is changed. */ -}}
+{{- $namespace := .Release.Namespace }}
+
+{{- /* Values that the schema cannot check, or not with a useful message. */}}
+{{- range $server := list "rabbitmq" "redis" }}
+  {{- $values := get $.Values $server }}
+  {{- if not (or $values.embedded $values.existingSecret) }}
+    {{- fail (printf "%s.embedded is false: set %s.existingSecret to a secret with your server's URL" $server $server) }}
+  {{- end }}
+{{- end }}
+{{- if and .Values.rabbitmq.embedded (ne .Values.rabbitmq.vhost "/") }}
+  {{- fail "the embedded RabbitMQ has only the vhost /: remove rabbitmq.vhost, or set rabbitmq.embedded=false" }}
+{{- end }}
+{{- range $kind, $worker := include "millrace.kinds" . | fromYaml }}
+  {{- if gt (int $worker.minReplicas) (int $worker.maxReplicas) }}
+    {{- fail (printf "minReplicas of the kind %s is above its maxReplicas: lower the one or raise the other" $kind) }}
+  {{- end }}
+{{- end }}
+{{- $valueOf := dict
+  "AMQP_URL" "rabbitmq.existingSecret" "REDIS_URL" "redis.existingSecret" "TLS_CA_FILE" "tls.caSecret"
+  "API_KEY_FILE|PROGRAM_KEY_FILE|INSECURE" "keys" "COMMANDS_FILE" "commands" "ENVIRONMENTS_FILE" "python"
+  "BUCKETS_FILE|GATEWAY_URL" "buckets" "BLOB_(DIR|URL|KEY_FILE|BUCKET.*)" "blobs" "SLOTS|KINDS|MEMORY_MAX" "workers"
+  "TIMEOUT_MAX_SECONDS|GRACE_SECONDS" "timeLimitSeconds" "SCALE_HORIZON_SECONDS" "scaling.horizonSeconds"
+  "LISTEN|(METRICS_|PROBE_)?PORT" "gateway.service" "TLS_(CERT|KEY)_FILE" "ingress" }}
+{{- range $setting, $_ := .Values.settings }}
+  {{- range $pattern, $value := $valueOf }}
+    {{- if regexMatch (printf "^MILLRACE_(%s)$" $pattern) $setting }}
+      {{- fail (printf "settings.%s is managed by the chart: remove it, and see the value %s" $setting $value) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+
+{{- /* KEDA. */}}
+{{- if .Values.scaling.keda }}
+  {{- if not (.Capabilities.APIVersions.Has "keda.sh/v1alpha1") }}
+    {{- fail (print "the cluster has no KEDA (keda.sh/v1alpha1), which scales the workers. Install it:\n"
+      "  helm install keda keda --repo https://kedacore.github.io/charts -n keda --create-namespace\n"
+      "or run a fixed number of workers with --set scaling.keda=false.\n"
+      "helm template does not ask the cluster: add --api-versions keda.sh/v1alpha1") }}
+  {{- end }}
+  {{- $api := lookup "apiregistration.k8s.io/v1" "APIService" "" "v1beta1.external.metrics.k8s.io" }}
+  {{- $found := dig "spec" "service" "namespace" .Values.scaling.kedaNamespace $api }}
+  {{- if and .Values.networkPolicy.enabled (ne $found .Values.scaling.kedaNamespace) }}
+    {{- fail (printf "KEDA runs in the namespace %s, which the network policies would block: set scaling.kedaNamespace=%s" $found $found) }}
+  {{- end }}
+{{- end }}
+
+{{- /* Secrets: the name from the values, the name in use, and the keys that it needs. */}}
+{{- $secrets := list
+  (list .Values.rabbitmq.existingSecret (include "millrace.brokerSecret" .) (dict "amqp-url" true
+    "definitions" .Values.rabbitmq.embedded
+    "keda-host" .Values.scaling.keda "keda-username" .Values.scaling.keda "keda-password" .Values.scaling.keda))
+  (list .Values.redis.existingSecret (include "millrace.storeSecret" .) (dict "redis-url" true "password" .Values.redis.embedded))
+  (list .Values.keys.existingSecret (include "millrace.keySecret" .) (dict "keys" true "worker" .Values.blobs.bucket.url)) }}
+{{- with .Values.tls.caSecret }}
+  {{- $secrets = append $secrets (list . . (dict "ca.crt" true)) }}
+{{- end }}
+{{- range $secrets }}
+  {{- $name := index . 1 }}
+  {{- $secret := lookup "v1" "Secret" $namespace $name }}
+  {{- if and (first .) (not $secret) (include "millrace.seesCluster" $) }}
+    {{- fail (printf "the namespace %s has no secret %s: create it first (docs/operate/helm.md#secrets)" $namespace $name) }}
+  {{- end }}
+  {{- range $key, $isNeeded := last . }}
+    {{- if and $secret $isNeeded (not (hasKey ($secret.data | default dict) $key)) }}
+      {{- fail (printf "the secret %s lacks the key %s: add it (docs/operate/helm.md#secrets)" $name $key) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+
+{{- /* Immutable fields. The API server would refuse them too, but only after other objects have changed. */}}
+{{- range $server := list "rabbitmq" "redis" }}
+  {{- $values := get $.Values $server }}
+  {{- with and $values.embedded (lookup "apps/v1" "StatefulSet" $namespace (print "millrace-" $server)) }}
+    {{- $claim := (first .spec.volumeClaimTemplates).spec }}
+    {{- $size := $claim.resources.requests.storage }}
+    {{- $class := $claim.storageClassName | default "" }}
+    {{- if or (ne $size $values.volume.size) (ne $class $values.volume.storageClass) }}
+      {{- fail (printf "%s.volume cannot change in place: keep size %s and storageClass %q, or see docs/operate/helm.md#volumes" $server $size $class) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- $blobClaim := lookup "v1" "PersistentVolumeClaim" $namespace "millrace-blobs" }}
+{{- if and $blobClaim (include "millrace.hasBlobVolume" .) }}
+  {{- $mode := first $blobClaim.spec.accessModes }}
+  {{- $class := $blobClaim.spec.storageClassName | default "" }}
+  {{- if or (ne $mode .Values.blobs.volume.accessMode) (ne $class (.Values.blobs.volume.storageClass | default $class)) }}
+    {{- fail (printf "blobs.volume cannot change in place: keep accessMode %s and storageClass %q, or see docs/operate/helm.md#volumes" $mode $class) }}
+  {{- end }}
+{{- end }}
+
+{{- /* Changes that would make the stored blobs unreadable. */}}
+{{- $bucket := lookup "v1" "ConfigMap" $namespace "millrace-blob-bucket" | dig "data" "MILLRACE_BLOB_BUCKET" "" }}
+{{- if and $bucket (ne $bucket .Values.blobs.bucket.url) }}
+  {{- fail (printf "the fleet's blobs are in %s: keep that as blobs.bucket.url. To abandon them: kubectl -n %s delete configmap millrace-blob-bucket" $bucket $namespace) }}
+{{- end }}
+{{- if and .Release.IsUpgrade $blobClaim (not $bucket) (not (include "millrace.hasBlobVolume" .)) }}
+  {{- fail "the fleet's blobs are on the volume millrace-blobs: set blobs.bucket.keepVolume=true until they have expired" }}
+{{- end }}

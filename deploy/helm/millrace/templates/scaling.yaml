@@ -1,0 +1,89 @@
+{{- /* SPDX-License-Identifier: Apache-2.0
+A ScaledObject for each kind, as in hpa/. docs/operate/scaling-settings.md explains the fields. */ -}}
+{{- if .Values.scaling.keda }}
+{{- $usesFormula := include "millrace.usesFormula" . }}
+{{- $hasOwnCa := and .Values.tls.caSecret (not .Values.rabbitmq.embedded) -}}
+apiVersion: v1
+kind: Service
+metadata:
+  name: millrace-api-scaling
+  namespace: {{ quote .Release.Namespace }}
+  labels: {{ include "millrace.labels" (list "api" "gateway") }}
+spec:
+  selector: {{ include "millrace.selector" (list "api" "gateway") }}
+  ports:
+    - {name: scaling, port: 9090, targetPort: metrics}
+---
+apiVersion: keda.sh/v1alpha1
+kind: TriggerAuthentication
+{{ include "millrace.metadata" (list . "millrace-broker") }}
+spec:
+  secretTargetRef:
+    {{- range list "host" "username" "password" }}
+    - {parameter: {{ . }}, name: {{ include "millrace.brokerSecret" $ | quote }}, key: keda-{{ . }}}
+    {{- end }}
+{{- if $hasOwnCa }}
+    - {parameter: ca, name: {{ quote .Values.tls.caSecret }}, key: ca.crt}
+  {{- /* KEDA uses the CA only with tls: enable, which it does not accept in a trigger's metadata. */}}
+  configMapTargetRef:
+    - {parameter: tls, name: millrace-keda, key: tls}
+---
+apiVersion: v1
+kind: ConfigMap
+{{ include "millrace.metadata" (list . "millrace-keda") }}
+data: {tls: enable}
+{{- end }}
+{{- range $kind, $worker := include "millrace.kinds" . | fromYaml }}
+---
+apiVersion: keda.sh/v1alpha1
+kind: ScaledObject
+metadata:
+  name: millrace-worker-{{ $kind }}
+  namespace: {{ quote $.Release.Namespace }}
+  labels: {{ include "millrace.labels" (list "worker" $kind) }}
+spec:
+  scaleTargetRef: {name: millrace-worker-{{ $kind }}}
+  minReplicaCount: {{ $worker.minReplicas }}
+  maxReplicaCount: {{ $worker.maxReplicas }}
+  pollingInterval: 5
+  cooldownPeriod: 60
+  triggers:
+    - type: rabbitmq
+      name: jobs
+      metadata:
+        protocol: http
+        mode: QueueLength
+        value: {{ quote $worker.slots }}
+        useRegex: "true"
+        queueName: '^millrace\.{{ $kind }}(\..*)?$'
+        vhostName: {{ quote $.Values.rabbitmq.vhost }}
+      authenticationRef: {name: millrace-broker}
+    - type: metrics-api
+      name: slots
+      metadata:
+        url: http://millrace-api-scaling.{{ $.Release.Namespace }}.svc:9090/scaling
+        valueLocation: kinds.{{ $kind }}.slots
+        targetValue: {{ quote $worker.slots }}
+  {{- if $usesFormula }}
+  fallback: {behavior: scalingModifiers, failureThreshold: 3, replicas: 1}
+  {{- end }}
+  advanced:
+    {{- if $usesFormula }}
+    scalingModifiers:
+      formula: slots ?? jobs
+      target: {{ quote $worker.slots }}
+    {{- end }}
+    horizontalPodAutoscalerConfig:
+      behavior:
+        scaleUp:
+          stabilizationWindowSeconds: 0
+          selectPolicy: Max
+          policies:
+            - {type: Pods, value: 128, periodSeconds: 15}
+        scaleDown:
+          stabilizationWindowSeconds: 30
+          selectPolicy: Max
+          policies:
+            - {type: Percent, value: 100, periodSeconds: 15}
+{{- end }}
+{{- end }}

@@ -1,0 +1,143 @@
+{{- /* SPDX-License-Identifier: Apache-2.0
+A Deployment for each kind. k8s/base/worker.yaml and k8s/components/programs give the reasons for these fields. */ -}}
+{{- $usesS3 := include "millrace.usesS3" . }}
+{{- $hasBucket := .Values.blobs.bucket.url }}
+{{- $timeLimit := int .Values.timeLimitSeconds }}
+{{- $images := dict "image" "millrace-worker-image" "run" "millrace-worker-python" }}
+{{- $tmpLimits := dict "command" (empty $usesS3 | ternary "4Gi" "16Gi") "run" "16Gi" }}
+{{- $lists := dict "command" .Values.commands "run" .Values.python.environments }}
+{{- range $kind, $worker := include "millrace.kinds" . | fromYaml }}
+{{- $role := list "worker" $kind }}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: millrace-worker-{{ $kind }}
+  namespace: {{ quote $.Release.Namespace }}
+  labels: {{ include "millrace.labels" $role }}
+spec:
+  {{- if not $.Values.scaling.keda }}
+  replicas: {{ $worker.fixedReplicas }}
+  {{- end }}
+  revisionHistoryLimit: 3
+  strategy: {type: RollingUpdate, rollingUpdate: {maxUnavailable: 0, maxSurge: 25%}}
+  selector:
+    matchLabels: {{ include "millrace.selector" $role }}
+  template:
+    metadata:
+      labels: {{ include "millrace.labels" $role }}
+      annotations:
+        checksum/settings: {{ list $.Values.settings (get $lists $kind) | toJson | sha256sum | quote }}
+        cluster-autoscaler.kubernetes.io/safe-to-evict: "false"
+        karpenter.sh/do-not-disrupt: "true"
+    spec:
+      {{- include "millrace.podDefaults" (list $ 10001) | nindent 6 }}
+      priorityClassName: millrace-worker-{{ $.Release.Namespace }}
+      {{- if eq $kind "run" }} {{- /* runs clients' code */}}
+      automountServiceAccountToken: false
+      {{- else }}
+      serviceAccountName: millrace-worker
+      automountServiceAccountToken: true
+      {{- end }}
+      terminationGracePeriodSeconds: {{ add $timeLimit 30 }}
+      {{- with $worker.nodeSelector }}
+      nodeSelector: {{ toJson . }}
+      {{- end }}
+      {{- with $worker.tolerations }}
+      tolerations: {{ toJson . }}
+      {{- end }}
+      containers:
+        - name: worker
+          image: {{ include "millrace.image" (list $ (get $images $kind | default "millrace-worker")) }}
+          {{- include "millrace.containerSecurity" $ | nindent 10 }}
+          resources: {{ toJson $worker.resources }}
+          envFrom:
+            - configMapRef: {name: millrace-settings}
+          env:
+            {{- include "millrace.serverEnv" $ | nindent 12 }}
+            - {name: MILLRACE_KINDS, value: {{ $kind }}}
+            - {name: MILLRACE_SLOTS, value: {{ quote $worker.slots }}}
+            - {name: MILLRACE_MEMORY_MAX, value: {{ $worker.memoryMax }}}
+            - {name: MILLRACE_GRACE_SECONDS, value: {{ quote $timeLimit }}}
+            - {name: MILLRACE_PROBE_PORT, value: "9090"}
+            {{- if eq $kind "run" }}
+            - {name: MILLRACE_ENVIRONMENTS_FILE, value: /etc/millrace/environments/environments.json}
+            {{- if not (hasKey $.Values.settings "MILLRACE_PACKAGES_CACHE_MAX") }}
+            - {name: MILLRACE_PACKAGES_CACHE_MAX, value: 5G}
+            {{- end }}
+            {{- else }}
+            - name: MILLRACE_POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: MILLRACE_POD_NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            {{- if not (hasKey $.Values.settings "MILLRACE_POD_COST_SECONDS") }}
+            - {name: MILLRACE_POD_COST_SECONDS, value: "2"}
+            {{- end }}
+            {{- end }}
+            {{- if eq $kind "command" }}
+            - {name: MILLRACE_COMMANDS_FILE, value: /etc/millrace/commands/commands.json}
+            {{- end }}
+            {{- if $usesS3 }}
+            - {name: MILLRACE_GATEWAY_URL, value: "http://millrace-api:8080"}
+            {{- end }}
+            {{- if $hasBucket }}
+            - {name: MILLRACE_BLOB_URL, value: "http://millrace-api:8080"}
+            - {name: MILLRACE_BLOB_KEY_FILE, value: /etc/millrace/key/worker}
+            {{- end }}
+          ports:
+            - {name: metrics, containerPort: 9090}
+          startupProbe:
+            httpGet: {path: /healthz, port: metrics}
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 60
+          readinessProbe:
+            httpGet: {path: /readyz, port: metrics}
+            periodSeconds: 5
+            timeoutSeconds: 10
+            failureThreshold: 12
+          livenessProbe:
+            httpGet: {path: /healthz, port: metrics}
+            periodSeconds: 10
+            timeoutSeconds: 10
+            failureThreshold: 12
+          volumeMounts:
+            - {name: blobs, mountPath: /var/lib/millrace/blobs}
+            - {name: tmp, mountPath: /tmp}
+            {{- if eq $kind "command" }}
+            - {name: commands, mountPath: /etc/millrace/commands, readOnly: true}
+            {{- else if eq $kind "run" }}
+            - {name: environments, mountPath: /etc/millrace/environments, readOnly: true}
+            {{- end }}
+            {{- if $hasBucket }}
+            - {name: key, mountPath: /etc/millrace/key, readOnly: true}
+            {{- end }}
+            {{- if $.Values.tls.caSecret }}
+            - {name: ca, mountPath: /etc/millrace/ca, readOnly: true}
+            {{- end }}
+      volumes:
+        - name: blobs
+          {{- if $hasBucket }}
+          emptyDir: {}
+          {{- else }}
+          persistentVolumeClaim: {claimName: millrace-blobs}
+          {{- end }}
+        - name: tmp
+          emptyDir: { {{- with get $tmpLimits $kind }}sizeLimit: {{ . }}{{ end -}} }
+        {{- if eq $kind "command" }}
+        - name: commands
+          configMap: {name: millrace-commands}
+        {{- else if eq $kind "run" }}
+        - name: environments
+          configMap: {name: millrace-environments}
+        {{- end }}
+        {{- if $hasBucket }}
+        - name: key
+          secret:
+            secretName: {{ include "millrace.keySecret" $ | quote }}
+            items: [{key: worker, path: worker}]
+        {{- end }}
+        {{- if $.Values.tls.caSecret }}
+        {{- include "millrace.caVolume" $ | nindent 8 }}
+        {{- end }}
+{{- end }}

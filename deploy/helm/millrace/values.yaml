@@ -1,0 +1,99 @@
+# SPDX-License-Identifier: Apache-2.0
+# The defaults fit a laptop. docs/operate/helm.md has examples, and the keys that an existing secret needs.
+
+image:
+  registry: "" # such as registry.example.org/team; empty: the images are on the nodes
+  tag: "" # empty: the chart's appVersion
+  pullSecrets: [] # names
+
+python:
+  enabled: false # adds workers of the kind run, for the functions and programs that clients send
+  environments: # docs/guide/programs.md
+    python3: {interpreter: /usr/bin/python3, modules: [numpy, cloudpickle]}
+
+commands: # the programs of the kind command (docs/guide/commands.md)
+  sort:
+    argv: [/usr/bin/sort, "-k{column}"]
+    parameters: {column: {pattern: "[1-9]", default: "1"}}
+
+settings: {} # further MILLRACE_* settings of gateways and workers (docs/reference/settings.md)
+timeLimitSeconds: 1800 # of a job. A worker that is told to stop gets this long to finish
+
+keys:
+  existingSecret: "" # empty: millrace-api-keys, generated if it is missing
+
+gateway:
+  replicas: 2
+  resources:
+    requests: {cpu: 50m, memory: 64Mi}
+    limits: {cpu: "1", memory: 512Mi}
+  service: {type: ClusterIP, annotations: {}}
+
+ingress:
+  host: "" # empty: no Ingress
+  className: ""
+  tlsSecret: "" # the certificate of the host
+  annotations: {}
+
+workers:
+  slots: 1 # jobs that a pod runs at a time
+  minReplicas: 0 # pods of each kind
+  maxReplicas: 4
+  fixedReplicas: 1 # used instead of those two if scaling.keda is false
+  resources:
+    requests: {cpu: 50m, memory: 64Mi}
+    limits: {cpu: "1", memory: 3Gi}
+  nodeSelector: {}
+  tolerations: []
+  kinds: # a kind may replace any value above. memoryMax is for each slot, and all slots must fit the pod's limit
+    matrix: {memoryMax: 2560M}
+    hash: {memoryMax: 256M}
+    spin: {memoryMax: 128M}
+    image: {memoryMax: 1536M}
+    command: {memoryMax: 1024M}
+    run: {memoryMax: 2560M}
+
+scaling:
+  keda: true
+  kedaNamespace: keda
+  horizonSeconds: 240 # how soon a backlog should be worked off; a longer time needs fewer pods
+  formula: true # needs KEDA 2.20, and is left out if Helm finds an older one
+
+rabbitmq:
+  embedded: true # one broker, for a trial
+  existingSecret: "" # empty: millrace-broker, generated if it is missing
+  vhost: / # of your own broker, as in its amqp-url
+  image: docker.io/library/rabbitmq:4.2-management
+  volume: {size: 8Gi, storageClass: ""}
+
+redis:
+  embedded: true
+  existingSecret: "" # empty: millrace-store, generated if it is missing
+  image: docker.io/library/redis:7.2-bookworm
+  volume: {size: 8Gi, storageClass: ""}
+  maxMemory: 600mb # at most 60 % of the limit
+  resources:
+    requests: {cpu: 50m, memory: 128Mi}
+    limits: {cpu: "1", memory: 1Gi}
+
+tls:
+  caSecret: "" # a secret whose ca.crt verifies your own RabbitMQ and Redis; empty: the system's CAs
+
+blobs: # large inputs and results
+  volume: {size: 10Gi, storageClass: "", accessMode: ReadWriteOnce} # several nodes need ReadWriteMany, or the bucket
+  bucket:
+    url: "" # s3://BUCKET/PREFIX/ replaces the volume
+    region: ""
+    endpoint: "" # empty: AWS
+    credentials: environment # from s3.existingSecret; or container (Pod Identity), web-identity (IRSA)
+    keepVolume: false # for a fleet that has blobs: the gateways still read the older ones from the volume
+
+buckets: [] # the s3:// prefixes that jobs may read or write (docs/guide/buckets.md)
+
+s3: # the gateways' credentials for blobs.bucket and buckets
+  existingSecret: millrace-s3 # with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; need not exist
+  serviceAccountAnnotations: {}
+
+networkPolicy:
+  enabled: true
+  monitoringNamespace: monitoring # may read the metrics

@@ -1,0 +1,184 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the chart's values do, and which ones it refuses. test_helm_install.py has what needs a cluster."""
+import json
+import re
+
+import pytest
+import yaml
+
+from helm import BLOB_BUCKET, CHART, chart, template
+from manifests import ROOT
+from test_network import API, BROKER, KEDA, OTHER, WORKER, End, allows
+
+KINDS = ("matrix", "hash", "spin", "image", "command", "run")
+PYTHON = {"python": {"enabled": True}}
+OWN_SERVERS = {"rabbitmq": {"embedded": False, "existingSecret": "own-broker", "vhost": "jobs"},
+               "redis": {"embedded": False, "existingSecret": "own-store"},
+               "keys": {"existingSecret": "own-keys"}, "tls": {"caSecret": "own-ca"}}
+
+
+def refusal(values, **options):
+    done = template(values, **options)
+    assert done.returncode, "the values were accepted"
+    return done.stderr
+
+
+def test_without_a_cluster_the_output_is_repeatable_and_has_no_secret():
+    first, second = (template({}, "team").stdout for _ in range(2))
+    assert first == second and "kind: Secret" not in first
+    assert "deploy/secrets --worker-key team" in first
+
+
+@pytest.mark.parametrize("namespace", ["team", "123", "no"])
+def test_two_releases_share_no_object(namespace):
+    def names(cluster):
+        return {(one["kind"], one["metadata"].get("namespace"), one["metadata"]["name"]) for one in cluster.objects}
+
+    values = {**PYTHON, **OWN_SERVERS, "blobs": {"bucket": BLOB_BUCKET}, "ingress": {"host": "jobs.example.com"}}
+    ours = chart(values, namespace)
+    assert not names(ours) & names(chart(values))
+    assert {place for _, place, _ in names(ours)} == {namespace, None}
+    assert not re.search(r'[".-]default[".](?!:)', json.dumps(ours.objects).replace('\\"default\\"', ""))
+    assert {pod.spec["priorityClassName"] for pod in ours.pods} == {
+        one["metadata"]["name"] for one in ours.all("PriorityClass")}
+
+
+def test_own_servers_replace_the_embedded_ones():
+    cluster = chart({**PYTHON, **OWN_SERVERS})
+    assert not cluster.all("StatefulSet")
+    assert not re.search(r'"(millrace-store|millrace-api-keys)"', json.dumps(cluster.objects))
+    access = cluster.get("TriggerAuthentication", "millrace-broker")["spec"]
+    assert {ref["parameter"]: ref["name"] for ref in access["secretTargetRef"]} == {
+        "host": "own-broker", "username": "own-broker", "password": "own-broker", "ca": "own-ca"}
+    tls, = access["configMapTargetRef"]
+    assert (tls["parameter"], cluster.get("ConfigMap", tls["name"])["data"][tls["key"]]) == ("tls", "enable")
+    assert {one["spec"]["triggers"][0]["metadata"]["vhostName"] for one in cluster.all("ScaledObject")} == {"jobs"}
+    for server in OTHER, End(address="10.1.2.3"):
+        assert all(allows(cluster, pod, server, port) for pod in (API, WORKER) for port in (5671, 5672, 6379, 6380))
+        assert not allows(cluster, WORKER, server, 22)
+
+
+def test_a_kind_replaces_the_common_values_of_workers():
+    common = {"slots": 4, "maxReplicas": 30, "nodeSelector": {"pool": "workers"},
+              "tolerations": [{"key": "pool", "operator": "Exists"}]}
+    own = {"slots": 16, "minReplicas": 2, "nodeSelector": {"size": "large"}, "tolerations": [], "memoryMax": "1G",
+           "resources": {"limits": {"cpu": 16}}}
+    cluster = chart({**PYTHON, "workers": {**common, "kinds": {"run": own}}})
+    assert {pod.kind for pod in cluster.workers} == set(KINDS)
+    for pod in cluster.workers:
+        wanted = common | own if pod.kind == "run" else common
+        scaler = cluster.get("ScaledObject", pod.name)["spec"]
+        jobs, slots = (trigger["metadata"] for trigger in scaler["triggers"])
+        assert {pod.env(cluster)["MILLRACE_SLOTS"], jobs["value"], slots["targetValue"],
+                scaler["advanced"]["scalingModifiers"]["target"]} == {str(wanted["slots"])}
+        assert (scaler["minReplicaCount"], scaler["maxReplicaCount"]) == (wanted.get("minReplicas", 0), 30)
+        assert pod.spec["nodeSelector"] == wanted["nodeSelector"]
+        assert pod.spec.get("tolerations", []) == wanted["tolerations"]
+    python = cluster.pod("millrace-worker-run")
+    assert (python.container["resources"], python.env(cluster)["MILLRACE_MEMORY_MAX"]) == (own["resources"], "1G")
+
+
+def test_images_come_from_the_registry():
+    cluster = chart({**PYTHON, "image": {"registry": "example.org:5000/team/", "tag": "v7", "pullSecrets": ["pull"]}})
+    assert {pod.container["image"] for pod in [cluster.pod("millrace-api"), *cluster.workers]} == {
+        f"example.org:5000/team/millrace-{name}:v7" for name in ("api", "worker", "worker-image", "worker-python")}
+    assert all(pod.spec["imagePullSecrets"] == [{"name": "pull"}] for pod in cluster.pods)
+
+
+def test_settings_reach_the_pods_in_the_form_that_the_programs_read():
+    given = {"MILLRACE_UPLOAD_MAX": 10_000_000_000, "MILLRACE_LOSSES_MAX": 0, "MILLRACE_LOG": "debug",
+             "MILLRACE_TIMEOUT_SECONDS": 60, "MILLRACE_CONNECTIONS_MAX": 64, "MILLRACE_PACKAGES_CACHE_MAX": "1G",
+             "MILLRACE_POD_COST_SECONDS": 9}
+    cluster = chart({**PYTHON, "settings": given, "timeLimitSeconds": 7200})
+    for pod in cluster.pod("millrace-api"), *cluster.workers:
+        env = pod.env(cluster)
+        assert {name: env[name] for name in given} == {name: str(value) for name, value in given.items()}
+        assert env["MILLRACE_TIMEOUT_MAX_SECONDS"] == "7200"
+    for pod in cluster.workers:
+        assert (pod.env(cluster)["MILLRACE_GRACE_SECONDS"], pod.spec["terminationGracePeriodSeconds"]) == ("7200", 7230)
+
+
+def test_the_default_horizon_is_that_of_the_gateway():
+    default = re.search(r'"MILLRACE_SCALE_HORIZON_SECONDS", \d+, \d+, "(\d+)"',
+                        (ROOT / "common/settings.def").read_text())[1]
+    cluster = chart({})
+    assert cluster.pod("millrace-api").env(cluster)["MILLRACE_SCALE_HORIZON_SECONDS"] == default
+
+
+@pytest.mark.parametrize(("change", "replaced"), [
+    ({"settings": {"MILLRACE_LOG": "debug"}}, {"gateway", *KINDS}),
+    ({"timeLimitSeconds": 60}, {"gateway", *KINDS}),
+    ({"commands": {"sort": {"argv": ["/bin/sort"]}}}, {"gateway", "command"}),
+    ({"python": {"enabled": True, "environments": {"sh": {"interpreter": "/bin/sh"}}}}, {"gateway", "run"}),
+    ({"buckets": [{"prefix": "s3://photos/", "access": "read"}]}, {"gateway"}),
+    ({"blobs": {"bucket": {**BLOB_BUCKET, "region": "eu-west-1"}}}, {"gateway"}),
+    ({"scaling": {"horizonSeconds": 30}}, {"gateway"}),
+    ({"workers": {"maxReplicas": 9}}, set()),
+])
+def test_a_change_replaces_the_pods_that_read_it(change, replaced):
+    values = {**PYTHON, "blobs": {"bucket": BLOB_BUCKET}}
+    before, after = chart(values), chart(values | change)
+    assert {pod.kind for pod in after.pods
+            if pod.owner["spec"]["template"] != before.pod(pod.name).owner["spec"]["template"]} == replaced
+
+
+def test_without_keda_it_fails_or_runs_a_fixed_number_of_workers():
+    assert re.search("has no KEDA.*helm install keda.*scaling.keda=false", refusal({}, apis=()), re.DOTALL)
+    cluster = chart({"scaling": {"keda": False}, "workers": {"kinds": {"spin": {"fixedReplicas": 0}}}}, apis=())
+    assert not [one for one in cluster.objects if "keda" in one["apiVersion"]]
+    assert {pod.kind: pod.owner["spec"]["replicas"] for pod in cluster.workers} == {
+        "matrix": 1, "hash": 1, "spin": 0, "image": 1, "command": 1}
+
+
+def test_network_policies_follow_the_values():
+    cluster = chart({"scaling": {"kedaNamespace": "others"}})
+    assert allows(cluster, OTHER, BROKER, 15672) and allows(cluster, OTHER, API, 9090)
+    assert not allows(cluster, KEDA, BROKER, 15672)
+    builder = {"enabled": True, "environments": {"builder": {"uv": "/usr/local/bin/uv"}}}
+    assert chart({"python": builder}).get("NetworkPolicy", "millrace-programs-to-web")
+    assert not chart({**OWN_SERVERS, "networkPolicy": {"enabled": False}}).all("NetworkPolicy")
+
+
+@pytest.mark.parametrize(("values", "words"), [
+    ({"worker": {}}, "worker"),
+    ({"workers": {"maxReplica": 3}}, "maxReplica"),
+    ({"workers": {"kinds": {"matrx": {"memoryMax": "1G"}}}}, "matrx"),
+    ({"workers": {"kinds": {"run": {"resources": {"limit": {}}}}}}, "limit"),
+    ({"workers": {"resources": {"limits": {"memroy": "1Gi"}}}}, "memroy"),
+    ({"workers": {"slots": 0}}, "slots"),
+    ({"python": {"enabled": "yes"}}, "enabled"),
+    ({"settings": {"LOG": "debug"}}, "LOG"),
+    ({"ingress": {"host": "https://jobs.example.com"}}, "host"),
+    ({"blobs": {"bucket": {"url": "blobs"}}}, "url"),
+    ({"blobs": {"bucket": {"url": "s3://b/p/"}}}, "needs blobs.bucket.region"),
+    ({"redis": {"embedded": False}}, "set redis.existingSecret"),
+    ({"rabbitmq": {"embedded": False}}, "set rabbitmq.existingSecret"),
+    ({"rabbitmq": {"vhost": "jobs"}}, "only the vhost /"),
+    ({"workers": {"kinds": {"hash": {"minReplicas": 5}}}}, "minReplicas of the kind hash"),
+    ({"settings": {"MILLRACE_SLOTS": 4}}, "see the value workers"),
+    ({"settings": {"MILLRACE_TIMEOUT_MAX_SECONDS": 9000}}, "see the value timeLimitSeconds"),
+])
+def test_wrong_values_are_refused(values, words):
+    assert words in refusal(values)
+
+
+def test_the_schema_refuses_unknown_names_in_every_section_of_the_values():
+    schema = json.loads((CHART / "values.schema.json").read_text())
+
+    def open_sections(values, rule, path):
+        rule = schema["definitions"][rule["$ref"].rpartition("/")[2]] if "$ref" in rule else rule
+        if isinstance(values, dict) and rule.get("additionalProperties") is not False:
+            yield path
+        elif isinstance(values, dict) and "properties" in rule:
+            for name, inner in values.items():
+                yield from open_sections(inner, rule["properties"][name], name)
+
+    assert set(open_sections(yaml.safe_load((CHART / "values.yaml").read_text()), schema, "")) == {
+        "environments", "commands", "annotations", "serviceAccountAnnotations", "nodeSelector"}
+
+
+def test_the_values_in_the_manual_are_accepted():
+    blocks = re.findall(r"```yaml\n(.*?)```", (ROOT / "docs/operate/helm.md").read_text(), re.DOTALL)
+    assert blocks
+    for block in blocks:
+        assert chart(yaml.safe_load(block)).objects

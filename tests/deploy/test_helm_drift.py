@@ -1,0 +1,126 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The chart against the kustomize manifests, field by field. A change to either needs the same change in the other."""
+import json
+import os
+import re
+
+import pytest
+import yaml
+
+from helm import BLOB_BUCKET, chart
+from manifests import ROOT, Cluster, build, kubectl
+
+# The fields that may differ: a pattern for the start of their path, and the reason.
+ALLOWED = {
+    r"Namespace ": "helm creates it",
+    r".*/labels/app.kubernetes.io/part-of$": "some components omit this label",
+    r"NetworkPolicy [a-z0-9-]+/metadata/labels/": "a component labels its policies to set their namespace",
+    r".*/annotations/checksum/settings$": "replaces the hash in the names of ConfigMaps",
+    r"PersistentVolumeClaim .*/helm.sh/resource-policy$": "an uninstall keeps the data",
+    r"ValidatingAdmissionPolicyBinding .*/matchResources/": "each release has its own policy",
+    r"Deployment millrace-api/.*/(env/MILLRACE_(INSECURE|(API|PROGRAM)_KEY_FILE)|volume(s|Mounts)/keys)/":
+        "the chart always requires keys",
+    r"Deployment millrace-api/.*/env/MILLRACE_SCALE_HORIZON_SECONDS/": "the manifests use the gateway's default",
+    r"NetworkPolicy millrace-(nobody|names)/.*/values/4$": "the chart has no exporter for Redis",
+    r"NetworkPolicy millrace-to-managed-servers/spec/egress/0/(to/3|ports/3)/": "own servers may run in the cluster",
+}
+ALLOWED_IN_BASE = {
+    r"NetworkPolicy millrace-(nobody|names)/spec/podSelector": "the chart's namespace may be shared",
+    r"Service millrace-api/spec/type$": "ClusterIP is the default",
+}
+LAPTOP = {"gateway": {"service": {"type": "NodePort"}}}
+PYTHON = {"python": {"enabled": True}}
+# The values that correspond to the overlay `local` with these components.
+MIRRORED = {
+    (): {},
+    ("programs",): PYTHON,
+    ("blob-bucket", "programs"): {**PYTHON, "blobs": {"bucket": BLOB_BUCKET}},
+    ("blob-bucket-switch",): {"blobs": {"bucket": {**BLOB_BUCKET, "keepVolume": True}}},
+    ("programs", "../../hpa/components/no-formula"): {**PYTHON, "scaling": {"formula": False}},
+}
+BASE = {
+    "gateway": {"resources": {"requests": {"cpu": "1", "memory": "512Mi"}}},
+    "redis": {"maxMemory": "2500mb",
+              "resources": {"requests": {"cpu": "1", "memory": "4Gi"}, "limits": {"memory": "4Gi"}}},
+    "workers": {"slots": 4, "maxReplicas": 8,
+                "resources": {"requests": {"cpu": "3500m", "memory": "12Gi"}, "limits": {"cpu": "4", "memory": "12Gi"}},
+                "kinds": {"matrix": {"maxReplicas": 96}, "hash": {"maxReplicas": 16}, "image": {"maxReplicas": 16}}},
+}
+
+
+def leaves(value, path):
+    """Yields (path, value). Variables, volumes and mounts are identified by name, and JSON files by their content."""
+    if path.endswith(".json") and isinstance(value, str):
+        value = json.loads(value)
+    if path.endswith("/expression"):  # kustomize adds line breaks to folded text
+        value = " ".join(value.split())
+    if isinstance(value, list) and value:
+        is_named = path.endswith(("/env", "/volumes", "/volumeMounts"))
+        names = [one.get("subPath", one["name"]) for one in value] if is_named else range(len(value))
+        assert len(set(names)) == len(value), path
+        value = dict(zip(names, value))
+    if isinstance(value, dict) and value:
+        for name, inner in value.items():
+            yield from leaves(inner, f"{path}/{name}")
+    else:
+        yield path, value
+
+
+def fields(cluster, suffix):
+    """All fields of all objects, with a suffix removed from names."""
+    objects = json.loads(re.sub(rf'(?<=\w)-{suffix}"', '"', json.dumps(cluster.objects)))
+    return dict(leaf for one in objects for leaf in leaves(one, f"{one['kind']} {one['metadata']['name']}"))
+
+
+def differences(of_chart, of_kustomize, allowed=ALLOWED):
+    ours, theirs = fields(of_chart, of_chart.namespace), fields(of_kustomize, "[2456789bcdfghkmt]{10}")
+    pairs = {path: (ours.get(path, "missing"), theirs.get(path, "missing")) for path in sorted({*ours, *theirs})}
+    return [f"{path}: chart {one!r}, kustomize {other!r}" for path, (one, other) in pairs.items()
+            if one != other and not any(re.match(pattern, path) for pattern in allowed)]
+
+
+def laptop(*components):
+    built = build("local", [(ROOT / "k8s/components" / name).resolve() for name in components])
+    assert not built.returncode, built.stderr
+    return Cluster("local", built.stdout)
+
+
+@pytest.mark.parametrize("components", MIRRORED, ids=lambda names: "+".join(map(os.path.basename, names)) or "defaults")
+def test_the_chart_equals_the_laptop_overlay(components):
+    found = differences(chart(LAPTOP | MIRRORED[components]), laptop(*components))
+    assert not found, "\n".join(found)
+
+
+def test_the_chart_equals_the_base_with_hpa(tmp_path):
+    parts = {"resources": ["k8s/base", "hpa"], "components": ["k8s/components/rabbitmq-single"]}
+    (tmp_path / "kustomization.yaml").write_text(yaml.safe_dump(
+        {field: [os.path.relpath(ROOT / path, tmp_path) for path in paths] for field, paths in parts.items()}))
+    built = kubectl("kustomize", tmp_path)
+    assert not built.returncode, built.stderr
+    found = differences(chart(BASE, "millrace"), Cluster("base", built.stdout), ALLOWED | ALLOWED_IN_BASE)
+    assert not found, "\n".join(found)
+
+
+def test_data_buckets_equal_their_component():
+    listed = [{"prefix": "s3://photos/", "access": "read"}]
+    theirs = laptop("buckets")
+    data, = (one["data"] for one in theirs.all("ConfigMap") if "buckets.json" in one["data"])
+    data["buckets.json"] = json.dumps(listed)
+    found = differences(chart({**LAPTOP, "buckets": listed}), theirs)
+    assert not found, "\n".join(found)
+
+
+def test_policies_for_outgoing_connections_equal_their_components():
+    ours = chart({"redis": {"embedded": False, "existingSecret": "own"}, "commands": {"sort": {"network": True}},
+                  "settings": {"MILLRACE_CALLBACK_HOSTS": "hooks.example.com"}})
+    theirs = laptop("egress", "egress-programs")
+    theirs.objects.remove(theirs.get("NetworkPolicy", "millrace-store"))
+    found = [line for line in differences(ours, theirs) if line.startswith("NetworkPolicy")]
+    assert not found, "\n".join(found)
+
+
+def test_a_changed_field_and_a_missing_object_are_found():
+    ours = chart({**LAPTOP, "gateway": {**LAPTOP["gateway"], "replicas": 1}})
+    found = differences(ours, laptop())
+    assert "Deployment millrace-api/spec/replicas: chart 1, kustomize 2" in found
+    assert "PodDisruptionBudget millrace-api/spec/minAvailable: chart 'missing', kustomize 1" in found

@@ -1,0 +1,140 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Installs, upgrades and uninstalls the chart on a real API server that enforces Pod Security "restricted"."""
+import itertools
+import json
+
+import pytest
+
+from api_server import CRDS
+from helm import BLOB_BUCKET, Release
+
+pytestmark = pytest.mark.part("systems")
+
+NUMBERS = itertools.count(1)
+PYTHON = {"python": {"enabled": True}}
+CLUSTER_SCOPED = "priorityclasses,validatingadmissionpolicies,validatingadmissionpolicybindings"
+NAMESPACED = "deploy,sts,svc,cm,sa,role,rolebinding,netpol,pdb,ingress,scaledobjects,triggerauthentications"
+OURS = "--selector=app.kubernetes.io/part-of=millrace"
+
+
+@pytest.fixture
+def release(api_server):
+    return Release(api_server, f"team-{next(NUMBERS)}")
+
+
+def names(objects):
+    return {one["metadata"]["name"] for one in objects}
+
+
+def versions(objects):
+    """Changes if an object is replaced, or if its spec is."""
+    return {one["metadata"]["name"]: (one["metadata"]["uid"], one["metadata"].get("generation")) for one in objects}
+
+
+def test_passwords_keys_and_volumes_survive_upgrade_rollback_and_reinstallation(release):
+    release.install(PYTHON)
+    assert len(release.server.admit_pods(release.namespace)) == 9
+    release.kubectl("patch", "secret", "millrace-api-keys", "-p", json.dumps({"stringData": {"keys": "# revoked\n"}}))
+    release.kubectl("scale", "deployment", "millrace-worker-run", "--replicas=3")  # as the HPA does
+    secrets, data, pods = release.secrets(), versions(release.get("pvc,sts")), versions(release.get("deploy"))
+    assert set(secrets) == {"millrace-broker", "millrace-store", "millrace-api-keys"}
+
+    release.install(PYTHON)
+    assert versions(release.get("deploy")) == pods
+    release.install({**PYTHON, "settings": {"MILLRACE_LOG": "debug"}})
+    assert not versions(release.get("deploy")).items() & pods.items()
+    assert release.get("deploy", "millrace-worker-run")["spec"]["replicas"] == 3
+    release.helm("rollback", "fleet", "1")
+    assert (release.secrets(), versions(release.get("pvc,sts"))) == (secrets, data)
+
+    release.helm("uninstall", "fleet")
+    assert not release.get(NAMESPACED, OURS)
+    assert not [name for name in names(release.get(CLUSTER_SCOPED)) if name.endswith(release.namespace)]
+    release.install(PYTHON)
+    claim = release.get("pvc", "millrace-blobs")["metadata"]
+    assert claim["uid"] == data["millrace-blobs"][0] and "deletionTimestamp" not in claim
+    assert release.secrets() == secrets
+
+
+def test_a_second_release_has_its_own_passwords_and_leaves_the_first_alone(release):
+    other = Release(release.server, f"{release.namespace}-b")
+    release.install({})
+    before = versions(release.get(CLUSTER_SCOPED))
+    other.install({})
+    assert other.secrets()["millrace-store"] != release.secrets()["millrace-store"]
+    other.helm("uninstall", "fleet")
+    assert versions(release.get(CLUSTER_SCOPED)) == before
+
+
+def test_own_servers_bucket_and_ingress(release):
+    values = {**PYTHON, "rabbitmq": {"embedded": False, "existingSecret": "broker"}, "tls": {"caSecret": "ca"},
+              "redis": {"embedded": False, "existingSecret": "store"}, "keys": {"existingSecret": "keys"},
+              "blobs": {"bucket": BLOB_BUCKET}, "s3": {"serviceAccountAnnotations": {"role": "gateway"}},
+              "ingress": {"host": "jobs.example.com", "className": "traefik", "tlsSecret": "jobs"}}
+    own = {"broker": dict.fromkeys(("amqp-url", "keda-host", "keda-username", "keda-password"), "x"),
+           "store": {"redis-url": "x"}, "ca": {"ca.crt": "x"}, "keys": {"keys": "x"}}
+    assert "has no secret broker" in release.refusal(values)
+    release.create_secrets(own)
+    assert "the secret keys lacks the key worker" in release.refusal(values)
+    own["keys"]["worker"] = "x"
+    release.create_secrets(own)
+
+    assert "export MILLRACE_URL=https://jobs.example.com " in release.install(values).stdout
+    assert len(release.server.admit_pods(release.namespace)) == 7
+    assert release.secrets() == own and not release.get("pvc,sts")
+    ingress = release.get("ingress", "millrace-api")["spec"]
+    assert ingress["tls"] == [{"hosts": ["jobs.example.com"], "secretName": "jobs"}]
+    assert release.get("sa", "millrace-api")["metadata"]["annotations"]["role"] == "gateway"
+
+
+def test_upgrades_that_would_fail_halfway_or_lose_blobs_are_refused(release):
+    release.install({})
+    assert "keep size 8Gi" in release.refusal({"redis": {"volume": {"size": "20Gi"}}})
+    assert "keep accessMode ReadWriteOnce" in release.refusal({"blobs": {"volume": {"accessMode": "ReadWriteMany"}}})
+    assert "set blobs.bucket.keepVolume=true" in release.refusal({"blobs": {"bucket": BLOB_BUCKET}})
+
+    release.kubectl("delete", "statefulset", "millrace-redis")
+    larger = {"redis": {"volume": {"size": "20Gi"}}}
+    release.install({**larger, "blobs": {"bucket": {**BLOB_BUCKET, "keepVolume": True}}})
+    release.install({**larger, "blobs": {"bucket": BLOB_BUCKET}})
+    assert f"blobs are in {BLOB_BUCKET['url']}" in release.refusal(larger)
+
+
+def test_keda_in_another_namespace_is_noticed(release):
+    name = "v1beta1.external.metrics.k8s.io"
+    release.server.apply({"apiVersion": "apiregistration.k8s.io/v1", "kind": "APIService", "metadata": {"name": name},
+                          "spec": {"group": "external.metrics.k8s.io", "version": "v1beta1", "versionPriority": 100,
+                                   "groupPriorityMinimum": 100, "service": {"namespace": "tools", "name": "keda"}}})
+    try:
+        assert "set scaling.kedaNamespace=tools" in release.refusal({})
+        release.install({"scaling": {"kedaNamespace": "tools"}}, "--dry-run=server")
+    finally:
+        release.kubectl("delete", "apiservice", name)
+
+
+@pytest.mark.skipif(not CRDS.is_dir(), reason="no schemas: MILLRACE_SCHEMAS names a folder without crds")
+def test_the_formula_follows_the_version_of_keda_and_without_keda_the_workers_are_fixed(release):
+    def scaler():
+        return release.get("scaledobject", "millrace-worker-hash")["spec"]
+
+    def allow_behaviors(*behaviors):
+        path = "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/fallback/properties/behavior/enum"
+        release.kubectl("patch", "crd", "scaledobjects.keda.sh", "--type=json", "-p",
+                        json.dumps([{"op": "replace", "path": path, "value": behaviors}]))
+
+    try:
+        allow_behaviors("static", "currentReplicas")
+        assert "without the formula" in release.install({}).stdout
+        assert "fallback" not in scaler() and "scalingModifiers" not in scaler()["advanced"]
+        allow_behaviors("static", "currentReplicas", "scalingModifiers")
+        assert "without the formula" not in release.install({}).stdout
+        assert scaler()["fallback"] and scaler()["advanced"]["scalingModifiers"]
+
+        release.kubectl("scale", "deployment", "millrace-worker-hash", "--replicas=0")
+        release.install({"scaling": {"keda": False}, "workers": {"fixedReplicas": 2}}, "--force-conflicts")
+        assert release.get("deploy", "millrace-worker-hash")["spec"]["replicas"] == 2
+        release.kubectl("delete", "crd", "scaledobjects.keda.sh", "scaledjobs.keda.sh",
+                        "triggerauthentications.keda.sh", "clustertriggerauthentications.keda.sh")
+        assert "the cluster has no KEDA" in release.refusal({})
+    finally:
+        release.server.reset()
