@@ -117,6 +117,10 @@ def test_pause_and_cores_change_nothing():
     assert Cluster("local", build("local", ["cores", "pause"]).stdout).objects == rendered("local").objects
 
 
+def test_calendar_after_cpu_hpa_changes_nothing():
+    assert Cluster("local", build("local", ["cpu-hpa", "calendar"]).stdout).objects == rendered("local-cpu-hpa").objects
+
+
 def test_the_trigger_finds_its_number_in_a_real_gateways_answer(servers, make_fleet):
     fleet, port = make_fleet(servers), free_port()
     fleet.start_gateway(MILLRACE_METRICS_PORT=port)
