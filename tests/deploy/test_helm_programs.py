@@ -66,15 +66,17 @@ def closing():
         server.close()
 
 
-def type_notes(notes, release, gateway):
-    """Runs the notes' lines that print the key and that a colleague types, and returns the output."""
-    read_key = re.search(r"kubectl .* get secret .*", notes)[0]
-    key = release.server.run("sh", "-c", read_key).stdout
-    lines = notes.rpartition("in a clone of Millrace:")[2]
+def key_from(notes, release, pattern):
+    """Runs the line of the notes that prints a key."""
+    return release.server.run("sh", "-c", f"cd {ROOT} && {re.search(pattern, notes)[0]}").stdout.strip()
+
+
+def type_notes(notes, key, gateway):
+    """Runs the lines that a colleague types, except the installation of the client, and returns the output."""
+    lines = notes.partition("pip install")[2].partition("\n")[2]
     lines = lines.replace("=KEY", f"={key}").replace("http://127.0.0.1:8080", gateway.url)
     env = {"PATH": os.defpath, "PYTHONPATH": str(ROOT / "clients/python")}
-    done = subprocess.run(["sh", "-ec", re.sub(r"pip install \S+ && ", "", lines)], env=env, capture_output=True,
-                          text=True, check=False, timeout=240)
+    done = subprocess.run(["sh", "-ec", lines], env=env, capture_output=True, text=True, check=False, timeout=240)
     assert not done.returncode, done.stderr
     return done.stdout
 
@@ -82,6 +84,7 @@ def type_notes(notes, release, gateway):
 def test_a_trial_runs_a_colleagues_function(api_server, closing, make_fleet, tmp_path):
     release = Release(api_server, "trial")
     notes = release.install({"python": {"enabled": True}, "settings": {"MILLRACE_UPLOAD_MAX": 10 ** 10}}).stdout
+    key = key_from(notes, release, "deploy/keys add .*")
     servers = ServersOfACluster(release.cluster(), release.secrets())
     closing.append(servers)
     node = Node(release, make_fleet(servers), tmp_path)
@@ -90,7 +93,7 @@ def test_a_trial_runs_a_colleagues_function(api_server, closing, make_fleet, tmp
     for pod in node.cluster.workers:
         node.start(pod.name, **urls)
 
-    assert type_notes(notes, release, gateway) == "1024\n"
+    assert type_notes(notes, key, gateway) == "1024\n"
     assert node.fleet.call("GET", "/stats").status_code == 401
     broker = node.secrets["millrace-broker"]
     assert requests.get(f"{servers.management}/api/queues/%2F", timeout=60,
@@ -117,5 +120,5 @@ def test_own_servers_with_tls_and_a_bucket_run_a_colleagues_function(api_server,
         node = Node(release, make_fleet(servers), tmp_path)
         gateway = node.start("millrace-api")
         node.start("millrace-worker-run")
-        assert type_notes(notes, release, gateway) == "1024\n"
+        assert type_notes(notes, key_from(notes, release, "kubectl .* get secret .*"), gateway) == "1024\n"
     assert garage.keys(bucket, "blobs/")
