@@ -372,11 +372,9 @@ with Executor(sys.argv[1]) as fleet:
 
 
 @pytest.mark.parametrize("client", ["executor", "map"])
-def test_scaling__a_client_with_a_window_grows_the_fleet_and_the_same_work_at_once_does_not(make_local, servers, tmp_path,
-                                                                                            client):
+def test_scaling__a_client_with_a_window_grows_the_fleet_and_a_small_backlog_does_not(make_local, tmp_path, client):
     """With this horizon, one slot is enough for all the work that the fleet can see."""
-    local = make_local("--workers", "0..4", "--slots", "1", "--stabilise", "1", MILLRACE_SCALE_HORIZON_SECONDS="24h",
-                       **servers_of(servers)).up()
+    local = make_local("--workers", "0..4", "--slots", "1", "--stabilise", "1", MILLRACE_SCALE_HORIZON_SECONDS="24h").up()
     env = {"PATH": f"{BUILD}:/usr/bin:/bin", "XDG_CONFIG_HOME": f"{local.data}.config", "MILLRACE_URL": local.url,
            "PYTHONPATH": os.path.join(REPOSITORY, "clients", "python"), "XDG_STATE_HOME": str(tmp_path)}
     for job in [local.submit(0.05) for _ in range(20)]:
@@ -391,8 +389,7 @@ def test_scaling__a_client_with_a_window_grows_the_fleet_and_the_same_work_at_on
                "map": ["millrace", "map", "in", "out", "--", "sleep", "0.2"]}[client]
     with subprocess.Popen(command, env=env, cwd=tmp_path) as process:
         try:
-            eventually(lambda: local.workers() and local.workers()[0]["busy"], deadline=30, what="a busy worker")
-            eventually(lambda: sum(worker["busy"] for worker in local.workers()) == 4, deadline=60, what="four of them")
+            eventually(lambda: sum(worker["busy"] for worker in local.workers()) == 4, deadline=60, what="four busy workers")
             assert requests.get(f"{local.url}/scaling", timeout=60).json()["kinds"]["run"]["backlog_seconds"] == 0
         finally:
             process.kill()
