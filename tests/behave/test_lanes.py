@@ -51,6 +51,23 @@ def test_a_short_job_does_not_wait_for_another_senders_backlog(senders):
     assert last["state"] == "pending" or last["started"] > senders.job(one)["started"]
 
 
+def test_a_worker_of_a_large_fleet_reports_once_a_second_and_still_serves_a_new_sender(senders, servers):
+    store, reports = servers.store(), set()
+    store.zadd("workers", {f"other-{number}": 2**52 for number in range(127)})
+    start_lane_worker(senders, 1)
+    wait_for_lanes(senders)
+    many = submit_many(senders, "ann", 300, seconds=1)
+
+    def has_six_reports():
+        reports.update(ms for _, ms in store.zrange("lane-readers:spin", 0, -1, withscores=True))
+        return len(reports) >= 6
+
+    eventually(has_six_reports, deadline=60, what="six reports")
+    assert max(reports) - min(reports) >= 4 * 900  # the first may have reached Redis late
+    completed(senders, [submit(senders, "bob", "spin", seconds=0)])
+    assert senders.job(many[-1])["state"] == "pending"
+
+
 def test_a_single_sender_uses_only_the_kinds_queue(senders, servers):
     start_lane_worker(senders, 1)
     wait_for_lanes(senders)

@@ -16,6 +16,11 @@
 #define SILENT_MS 5000 /* a queue that reports no length for this long counts as empty: it may have no leader */
 #define SENDER_BYTES 129
 
+/* At each tick, the reports would be two thirds of what a busy worker costs Redis. In a large fleet a worker reports
+ * only once a second; the workers are out of step, so many of them still learn of a new sender at their next tick. */
+#define LARGE_FLEET_WORKERS 128
+#define LARGE_FLEET_REPORT_MS 900
+
 /* As in the store's last answer. */
 struct lane {
     bool   is_used;
@@ -279,6 +284,13 @@ static int64_t waiting_in(const struct worker *w, int kind, int lane)
     return sum;
 }
 
+static int64_t report_pause_ms(const struct worker *w)
+{
+    if (w->share.slots >= LARGE_FLEET_WORKERS * w->slot_count)
+        return LARGE_FLEET_REPORT_MS;
+    return worker_busy(w) ? 0 : REPORT_MS;
+}
+
 void lanes_tick(struct worker *w, int64_t now_ms)
 {
     struct store_lane report[KIND_COUNT * BROKER_LANES];
@@ -288,7 +300,7 @@ void lanes_tick(struct worker *w, int64_t now_ms)
         lanes_charge_slot(s, now_ms);
     if (now_ms < w->lanes_ms || w->is_reporting_lanes || w->phase != PHASE_SERVING || !store_is_up(w->store))
         return;
-    w->lanes_ms = now_ms + (worker_busy(w) ? 0 : REPORT_MS);
+    w->lanes_ms = now_ms + report_pause_ms(w);
     for (int kind = 0; kind < w->kind_count; kind++) {
         struct lanes *l = &w->lanes[kind];
 
