@@ -146,15 +146,16 @@ class Rig:
         self.gateway = self._start(self.gateway.program)
         self._wait_daemon(self.gateway, lambda: is_ready(self.port))
 
-    def start_worker(self, slots, cpus=None, **settings):
-        """cpus: those it may run on ("0" or "0,1"), None: all."""
+    def start_worker(self, slots, cpus=None, executors=None, **settings):
+        """cpus: those it may run on ("0" or "0,1"), None: all. executors: how many to wait for, None: one a slot."""
+        executors = slots if executors is None else executors
         ready = self._folder.file("ready", f"worker-{self._count}")
         program = self.daemon("millrace-worker", slots=slots, ready_file=ready, **settings)
         if cpus:
             program.argv[:0] = ["taskset", "--cpu-list", cpus]
         worker = self._start(program)
         self.workers.append(worker)
-        self._wait_daemon(worker, lambda: os.path.exists(ready) and len(measure.children(worker.pid)) >= slots)
+        self._wait_daemon(worker, lambda: os.path.exists(ready) and len(measure.children(worker.pid)) >= executors)
         return worker
 
     def start_for_programs(self, python, slots):
@@ -195,11 +196,11 @@ class Rig:
         return roles
 
     def redis_info(self, field):
-        """A number of INFO."""
+        """A number of INFO; for a command, as in "cmdstat_get:calls"."""
         with socket.create_connection(("127.0.0.1", self.redis_port), timeout=10) as connection:
-            connection.sendall(b"INFO\r\n")
+            connection.sendall(b"INFO all\r\n")
             text = b""
-            while not (found := re.search(rb"\r\n%s:([0-9.]+)\r\n" % field.encode(), text)):
+            while not (found := re.search(rb"\r\n%s[:=]([0-9.]+)[,\r]" % field.encode(), text)):
                 piece = connection.recv(65536)
                 if not piece:
                     raise Failed("Redis hung up")

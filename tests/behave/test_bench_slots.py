@@ -1,0 +1,39 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`./run bench slots` fills every slot, and counts what the capacity page is derived from."""
+import json
+import os
+import subprocess
+import sys
+
+import pytest
+
+from harness import REPOSITORY
+from local import environment
+
+
+def bench(*arguments):
+    return subprocess.run([sys.executable, os.path.join(REPOSITORY, "loadtest", "bench.py"), *arguments],
+                          env=environment(), capture_output=True, text=True, check=False)
+
+
+@pytest.mark.part("long")
+def test_the_same_slots_are_measured_in_large_and_in_small_workers():
+    done = bench("slots", "--quick", "--slots", "12")
+    assert done.returncode == 0, done.stdout + done.stderr
+    lines = {line.get("measure") or line["summary"]: line for line in map(json.loads, done.stdout.splitlines())}
+    for name, workers in (("large", 1), ("small", 3)):
+        assert lines[f"{name}_start"]["workers"] == workers
+        assert lines[f"{name}_jobs"]["jobs"] == 36
+        assert lines[f"{name}_seconds"]["ratio"] >= 1
+        assert lines[f"{name}_busy"]["executors_cores"] > 0
+        assert lines[f"{name}_busy"]["worker_children"] == 3 * 12 // workers
+    # docs/operate/capacity.md multiplies these counts of one worker of four slots.
+    large, small = lines["large_idle"], lines["small_idle"]
+    assert small["broker_connections"] - large["broker_connections"] == 2 * 2
+    assert small["redis_connections"] - large["redis_connections"] == 2 * 1
+
+
+@pytest.mark.parametrize("arguments", [("slots", "--slots", "0"), ("submit", "--slots", "8")])
+def test_a_size_that_cannot_apply_is_refused(arguments):
+    done = bench(*arguments)
+    assert done.returncode == 2 and "--slots takes a positive number" in done.stderr
