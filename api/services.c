@@ -516,4 +516,5 @@ static void close_http(struct gateway *gw)
     http_stop(gw->http);
     http_stop(gw->metrics_http);
     free(gw->description);
+    free(gw->scaling);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* scaling.c - gives the queue depths to demand.lua, and explains its numbers.
  *
- * Without Redis or the broker the answer is an error and never an old number, so that KEDA falls back on the length of
+ * Without Redis or the broker the answer is an error and not an old number, so that KEDA falls back on the length of
  * the queue.
  */
 #include "api/fleet/scaling.h"
@@ -13,6 +13,9 @@
 #include "api/gateway.h"
 #include "api/http/query.h"
 #include "api/reply/errors.h"
+#include "common/clock.h"
+
+#define CACHE_MS 1000
 
 struct ask {
     struct gateway *gw;
@@ -167,17 +170,32 @@ void scaling_put(const json_t *doc, struct buf *out)
     free(text);
 }
 
-static void answer(void *ctx, enum err e, const json_t *scaling)
+/* ---- the route ---- */
+
+static void answer_last(struct request *r)
 {
     struct buf body = {0};
+
+    buf_printf(&body, "%s\n", request_gateway(r)->scaling);
+    request_answer(r, 200, "application/json", &body);
+}
+
+static void answer(void *ctx, enum err e, const json_t *scaling)
+{
+    struct gateway *gw = request_gateway(ctx);
+    struct buf      text = {0};
 
     if (e) {
         request_fail(ctx, e, e == ERR_STORE_DOWN ? "Redis does not answer" : "RabbitMQ is not connected");
         return;
     }
-    scaling_put(scaling, &body);
-    buf_text(&body, "\n");
-    request_answer(ctx, 200, "application/json", &body);
+    scaling_put(scaling, &text);
+    buf_append(&text, "", 1);
+    free(gw->scaling);
+    gw->scaling = xstrdup(text.data);
+    gw->scaling_ms = mono_ms();
+    buf_free(&text);
+    answer_last(ctx);
 }
 
 static void scaling_end(struct request *r)
@@ -190,4 +208,15 @@ static void scaling_end(struct request *r)
         scaling_ask(request_gateway(r), answer, r);
 }
 
+static void cached_scaling_end(struct request *r)
+{
+    struct gateway *gw = request_gateway(r);
+
+    if (gw->scaling && mono_ms() - gw->scaling_ms < CACHE_MS)
+        answer_last(r);
+    else
+        scaling_ask(gw, answer, r);
+}
+
 const struct handler scaling_handler = {NULL, NULL, scaling_end, NULL};
+const struct handler cached_scaling_handler = {NULL, NULL, cached_scaling_end, NULL};

@@ -12,6 +12,9 @@ struct gateway;
 
 extern const struct handler scaling_handler;
 
+/* The same, but up to a second old: the autoscalers of all kinds ask for it, and need no key. */
+extern const struct handler cached_scaling_handler;
+
 /* scaling: the document of GET /scaling, borrowed. It is NULL with ERR_STORE_DOWN and ERR_BROKER_AWAY. */
 typedef void scaling_fn(void *ctx, enum err e, const json_t *scaling);
 

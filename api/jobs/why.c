@@ -277,10 +277,10 @@ static const struct {
     bool (*applies)(struct question *q);
     bool needs_workers; /* the answer includes the demand of the job's kind */
 } reasons[] = {
-    {"ended", has_ended, false},        {"tiles", has_tiles, true},          {"running", is_running, false},
-    {"after", comes_after, false},      {"delayed", is_delayed, false},      {"paused", is_paused, false},
-    {"retrying", is_backing_off, false}, {"outbox", is_in_outbox, false},    {"no-worker", has_no_worker, true},
-    {"too-large", is_too_large, false}, {"limited", is_limited, false},      {"queued", is_queued, true},
+    {"ended", has_ended, false},         {"tiles", has_tiles, true},      {"running", is_running, false},
+    {"after", comes_after, false},       {"delayed", is_delayed, false},  {"paused", is_paused, false},
+    {"retrying", is_backing_off, false}, {"outbox", is_in_outbox, false}, {"no-worker", has_no_worker, true},
+    {"too-large", is_too_large, false},  {"limited", is_limited, false},  {"queued", is_queued, true},
 };
 
 struct answer {

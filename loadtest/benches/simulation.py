@@ -26,10 +26,11 @@ from rig import REPOSITORY, Failed, clean_environment
 
 sys.path.insert(0, os.path.join(REPOSITORY, "hpa"))
 
+from fleet.scaler import HORIZON_SECONDS  # noqa: E402
 from fleet.supervisor import SCALE_SECONDS  # noqa: E402
 from simulator.broker import Job  # noqa: E402
 from simulator.cluster import Cluster  # noqa: E402
-from simulator.settings import Broker, Group, Policy, Rules, Scale, Settings, Workload, World  # noqa: E402
+from simulator.settings import Broker, Estimates, Group, Policy, Rules, Scale, Settings, Workload, World  # noqa: E402
 
 if TYPE_CHECKING:
     from bench import Options
@@ -39,7 +40,7 @@ Curve = list[tuple[float, int]]  # (seconds, workers)
 
 KIND = "spin"
 MAX_WORKERS, STABILISE_SECONDS = 4, 5.0
-BURST_SECONDS = 12
+BURST_SECONDS, JOB_SECONDS = 12, 0.08
 WORKER_START_SECONDS = 0.3  # from the fork to the confirmed consumer
 SEEDS = 20  # each gives the simulator's timers another phase, which changes the worker-seconds by up to a third
 # How far the real value may lie outside the range of the simulations. Half the stabilisation window, one worker less
@@ -78,7 +79,8 @@ def burst(url: str) -> Curve:
     try:
         with tempfile.TemporaryDirectory() as folder:
             done = subprocess.run([sys.executable, os.path.join(REPOSITORY, "loadtest", "bench.py"), "load", "--url",
-                                   url, "--report", folder, "--seconds", str(BURST_SECONDS)],
+                                   url, "--report", folder, "--seconds", str(BURST_SECONDS), "--spin",
+                                   str(JOB_SECONDS)],
                                   env=clean_environment(), capture_output=True, text=True, check=False)
         if done.returncode:
             raise Failed(f"the load test failed: {done.stdout}{done.stderr}")
@@ -103,14 +105,14 @@ def ended_jobs(url: str) -> Iterator[tuple[float, float]]:
 
 
 def like_run_up() -> Settings:
-    """One node with capacity for all workers, and a scaler that sees the queue without delay."""
+    """One node with capacity for all workers, and a scaler that asks the gateway without delay."""
     scale = Scale(f"millrace.{KIND}", value=1, max=MAX_WORKERS, polling=SCALE_SECONDS, cooldown=STABILISE_SECONDS,
-                  up=Rules(0, (Policy("Pods", MAX_WORKERS, SCALE_SECONDS),), tolerance=0.0),
+                  source="work", up=Rules(0, (Policy("Pods", MAX_WORKERS, SCALE_SECONDS),), tolerance=0.0),
                   down=Rules(STABILISE_SECONDS, (Policy("Percent", 100, SCALE_SECONDS),), tolerance=0.0))
     pod = Workload(KIND, KIND, "worker", cpu=1000, memory=1 << 30, cores=1.0, slots=1, grace=600.0, job_grace=600.0,
                    cost_after=0.0)
     return Settings({KIND: scale}, {KIND: pod}, (Group("workers", 100, 100_000, 1 << 40, min=1, max=1),), None,
-                    broker=Broker(0.01, 0.01),
+                    broker=Broker(0.01, 0.01), demand=Estimates(HORIZON_SECONDS, length="formula"),
                     world=World(hpa_sync=SCALE_SECONDS, image_pull=0.0, pod_start=WORKER_START_SECONDS))
 
 

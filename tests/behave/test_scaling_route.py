@@ -3,6 +3,7 @@
 
 import json
 import subprocess
+import time
 
 import pytest
 import requests
@@ -86,6 +87,17 @@ def test_keda_needs_no_key_and_gets_an_error_instead_of_an_old_number(servers, f
         refused(ask(), 503, code)
         server.restart()
         eventually(lambda: ask().status_code == 200, deadline=30)
+
+
+def test_the_metrics_port_runs_the_script_once_a_second(servers, fleet):
+    port = free_port()
+    fleet.start_gateway(MILLRACE_METRICS_PORT=port)
+    fleet.submit("spin", seconds=1)
+    store, began, runs = servers.store(), time.monotonic(), 0
+    for _ in range(50):
+        assert requests.get(f"http://127.0.0.1:{port}/scaling", timeout=60).json()["kinds"]["spin"]["slots"] == 1
+        runs += store.delete("work:backlog:spin")  # which each run writes
+    assert 1 <= runs <= 1 + time.monotonic() - began
 
 
 def test_why_and_the_events_say_how_many_workers_are_needed(fleet):
