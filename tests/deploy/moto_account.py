@@ -114,8 +114,9 @@ def started(folder):
         with socket.socket() as probe:
             return probe.connect_ex(("127.0.0.1", port)) == 0
 
-    server = Server(Program("moto", [shutil.which("moto_server"), "-H", "127.0.0.1", "-p", str(port)],
-                            {**os.environ, "MOTO_IAM_LOAD_MANAGED_POLICIES": "true"}, str(folder / "moto.log")), listens)
+    command = [shutil.which("moto_server"), "-H", "127.0.0.1", "-p", str(port)]
+    env = {**os.environ, "MOTO_IAM_LOAD_MANAGED_POLICIES": "true"}
+    server = Server(Program("moto", command, env, str(folder / "moto.log")), listens)
     try:
         server.wait_ready()
         yield Account(port)
