@@ -29,7 +29,7 @@ function is_role(text) { return text ~ /^(submit|read|admin|worker)$/ }
         next
     }
     hash = tolower(word[1])
-    printf "%d %s %s %s", NR, name == "" ? substr(hash, 1, 12) : name, hash, role
+    printf "%d %s %s %s", NR, (name == "" ? substr(hash, 1, 12) : name), hash, role
     while (++at <= count) printf " %s", word[at]
     print ""
 }

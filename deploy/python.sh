@@ -53,14 +53,14 @@ make_first_key() { # NAMESPACE URL
 print_invitation() { # NAMESPACE URL_FROM_HERE URL_FOR_THE_COLLEAGUE
     archive=millrace-client.tar.gz
     mkdir -p "$here/build"
-    (cd "$here/clients" && COPYFILE_DISABLE=1 tar -czf "../build/$archive" --exclude __pycache__ \
+    (cd "$here/clients" && COPYFILE_DISABLE=1 tar -czhf "../build/$archive" --exclude __pycache__ \
         python/pyproject.toml python/README.md python/LICENSE python/backend python/millrace)
     colleague_key=
     [ -z "$is_python_asked" ] || make_first_key "$1" "$2"
     if [ -n "$colleague_key" ]; then
         say "the key below is shown only now. For more keys: deploy/keys add NAME"
     else
-        say "existing keys stay valid. For KEY below: deploy/keys add NAME"
+        say "existing keys stay valid. For KEY below: deploy/keys add NAME, or deploy/keys replace NAME for a lost one"
     fi
     say "send your colleague the file $here/build/$archive and these two lines:"
     echo "python$python_version -m venv fleet && . fleet/bin/activate && pip install './${archive}[functions]'"

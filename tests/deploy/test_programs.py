@@ -327,14 +327,22 @@ with millrace.Executor() as fleet:
 """
 
 
+def test_python_workers_run_on_spot_nodes_too():
+    built = build("eks", [ROOT / "k8s/components/python", ROOT / "k8s/components/spot"])
+    assert not built.returncode, built.stderr
+    labels = Cluster("eks", built.stdout).get("Deployment", "millrace-worker-run")["metadata"]["labels"]
+    assert labels["millrace/python"] == "true"
+
+
 @pytest.fixture
 def python_fleet(gateway_of, stand_ins, tmp_path):
     """A real gateway and workers behind the stand-in cluster. The gateway reads the stand-in's secret, and curl is real.
     Returns the gateway, and a function that runs a script of deploy/ in the copy tmp_path/tree."""
     tree, state, programs = tmp_path / "tree", tmp_path / "state", tmp_path / "bin"
     for name in ("deploy", "k8s", "hpa", "clients"):
-        shutil.copytree(ROOT / name, tree / name)
-    shutil.copy(ROOT / "CMakeLists.txt", tree)
+        shutil.copytree(ROOT / name, tree / name, symlinks=True)
+    for name in ("CMakeLists.txt", "LICENSE"):
+        shutil.copy(ROOT / name, tree)
     shutil.copytree(stand_ins, programs, ignore=shutil.ignore_patterns("curl"))
     state.mkdir()
 

@@ -21,4 +21,6 @@ patches:
                   - {name: MILLRACE_INSECURE, $patch: delete}
   - target: {kind: Deployment, name: millrace-worker-run}
     patch: |-
-      - {op: add, path: /metadata/labels/millrace~1python, value: "true"}
+      apiVersion: apps/v1
+      kind: Deployment
+      metadata: {name: millrace-worker-run, labels: {millrace/python: "true"}}

@@ -35,7 +35,7 @@ Renders nothing. It stops an installation or upgrade that cannot work, before an
 {{- if .Values.scaling.keda }}
   {{- if not (.Capabilities.APIVersions.Has "keda.sh/v1alpha1") }}
     {{- fail (print "the cluster has no KEDA (keda.sh/v1alpha1), which scales the workers. Install it:\n"
-      "  helm install keda keda --repo https://kedacore.github.io/charts -n keda --create-namespace\n"
+      "  helm install keda keda --repo https://kedacore.github.io/charts -n keda --create-namespace --wait\n"
       "or run a fixed number of workers with --set scaling.keda=false.\n"
       "helm template does not ask the cluster: add --api-versions keda.sh/v1alpha1") }}
   {{- end }}

@@ -1,5 +1,5 @@
 {{- /* SPDX-License-Identifier: Apache-2.0
-The secrets of deploy/secrets, each generated only if it is missing. As hooks they are not part of the release, so no
+The secrets of deploy/secrets, each generated only if it is missing. Helm does not manage hooks, so no
 upgrade, rollback or uninstall changes a password or restores a revoked key. */ -}}
 
 {{- define "millrace.generatedSecret" -}}
