@@ -23,7 +23,7 @@ struct gateway {
     struct auth        *senders;                 /* keys that may send programs (auth/program_auth.h), or NULL */
     const struct route *routes;                  /* of the main port */
     char               *description;             /* owned: /openapi.json, built on the first request for it */
-    char               *scaling;                 /* owned: the last answer of /scaling, for the metrics port */
+    struct json_t      *scaling;                 /* owned: the last document of /scaling */
     int64_t             scaling_ms;              /* mono: when it was computed */
     bool                is_stopping;
 

@@ -467,7 +467,7 @@ const struct route gateway_routes[] = {
     {"GET", "/scaling", &scaling_handler, NULL, NULL, ACCESS_FLEET,
      .help = "Gives the slots that the work of each kind needs, and why.",
      .answers = ANSWERS({200, "Scaling"}),
-     .errors = ERRORS(ERR_PARAM, ERR_STORE_DOWN, ERR_BROKER_AWAY)},
+     .errors = ERRORS(ERR_PARAM, ERR_STORE_DOWN)},
     {"GET", "/metrics", &metrics_handler, NULL, NULL, ACCESS_FLEET,
      .help = "Gives metrics for Prometheus.",
      .answers = ANSWERS({200, "text/plain"})},

@@ -2,6 +2,7 @@
 /* services.c - the table of the gateway's services, then the functions that connect them to settings and servers. */
 #include "api/services.h"
 
+#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
@@ -516,5 +517,5 @@ static void close_http(struct gateway *gw)
     http_stop(gw->http);
     http_stop(gw->metrics_http);
     free(gw->description);
-    free(gw->scaling);
+    json_decref(gw->scaling);
 }

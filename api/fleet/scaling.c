@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* scaling.c - gives the queue depths to demand.lua, and explains its numbers.
  *
- * Without Redis or the broker the answer is an error and not an old number, so that KEDA falls back on the length of
- * the queue.
+ * Without Redis the answer is an error and not an old number, so that KEDA falls back on the length of the queue.
  */
 #include "api/fleet/scaling.h"
 
@@ -135,7 +134,10 @@ static void on_demand(void *ctx, const struct store_reply *reply)
 
         json_object_set_new(by_kind, kinds[i]->name, demand_to_json(kinds[i]->name, &d));
     }
-    ask->fn(ask->ctx, found ? ERR_OK : ERR_STORE_DOWN, found ? scaling : NULL);
+    json_decref(ask->gw->scaling);
+    ask->gw->scaling = found ? json_incref(scaling) : NULL;
+    ask->gw->scaling_ms = mono_ms();
+    ask->fn(ask->ctx, found ? scaling : NULL);
     json_decref(scaling);
     json_decref(found);
     free(ask);
@@ -156,10 +158,12 @@ static void on_depths(void *ctx)
 
 void scaling_ask(struct gateway *gw, scaling_fn *fn, void *ctx)
 {
-    if (broker_publisher_is_up(gw->broker))
-        depths_then(gw->depths, on_depths, xmemdup(&(struct ask){gw, fn, ctx}, sizeof(struct ask)));
-    else
-        fn(ctx, ERR_BROKER_AWAY, NULL);
+    depths_then(gw->depths, on_depths, xmemdup(&(struct ask){gw, fn, ctx}, sizeof(struct ask)));
+}
+
+const json_t *scaling_recent(const struct gateway *gw)
+{
+    return mono_ms() - gw->scaling_ms < CACHE_MS ? gw->scaling : NULL;
 }
 
 void scaling_put(const json_t *doc, struct buf *out)
@@ -172,30 +176,17 @@ void scaling_put(const json_t *doc, struct buf *out)
 
 /* ---- the route ---- */
 
-static void answer_last(struct request *r)
+static void answer(void *ctx, const json_t *scaling)
 {
     struct buf body = {0};
 
-    buf_printf(&body, "%s\n", request_gateway(r)->scaling);
-    request_answer(r, 200, "application/json", &body);
-}
-
-static void answer(void *ctx, enum err e, const json_t *scaling)
-{
-    struct gateway *gw = request_gateway(ctx);
-    struct buf      text = {0};
-
-    if (e) {
-        request_fail(ctx, e, e == ERR_STORE_DOWN ? "Redis does not answer" : "RabbitMQ is not connected");
+    if (!scaling) {
+        request_fail(ctx, ERR_STORE_DOWN, "Redis does not answer");
         return;
     }
-    scaling_put(scaling, &text);
-    buf_append(&text, "", 1);
-    free(gw->scaling);
-    gw->scaling = xstrdup(text.data);
-    gw->scaling_ms = mono_ms();
-    buf_free(&text);
-    answer_last(ctx);
+    scaling_put(scaling, &body);
+    buf_text(&body, "\n");
+    request_answer(ctx, 200, "application/json", &body);
 }
 
 static void scaling_end(struct request *r)
@@ -210,12 +201,12 @@ static void scaling_end(struct request *r)
 
 static void cached_scaling_end(struct request *r)
 {
-    struct gateway *gw = request_gateway(r);
+    const json_t *recent = scaling_recent(request_gateway(r));
 
-    if (gw->scaling && mono_ms() - gw->scaling_ms < CACHE_MS)
-        answer_last(r);
+    if (recent)
+        answer(r, recent);
     else
-        scaling_ask(gw, answer, r);
+        scaling_ask(request_gateway(r), answer, r);
 }
 
 const struct handler scaling_handler = {NULL, NULL, scaling_end, NULL};

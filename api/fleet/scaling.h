@@ -5,8 +5,6 @@
 
 #include <jansson.h>
 
-#include "common/err.h"
-
 struct buf;
 struct gateway;
 
@@ -15,11 +13,14 @@ extern const struct handler scaling_handler;
 /* The same, but up to a second old: the autoscalers of all kinds ask for it, and need no key. */
 extern const struct handler cached_scaling_handler;
 
-/* scaling: the document of GET /scaling, borrowed. It is NULL with ERR_STORE_DOWN and ERR_BROKER_AWAY. */
-typedef void scaling_fn(void *ctx, enum err e, const json_t *scaling);
+/* scaling: the document of GET /scaling, borrowed. NULL: Redis does not answer. */
+typedef void scaling_fn(void *ctx, const json_t *scaling);
 
 /* Calls fn once, perhaps before it returns. */
 void scaling_ask(struct gateway *gw, scaling_fn *fn, void *ctx);
+
+/* Returns that document, borrowed, if one was computed within the last second; else NULL. */
+const json_t *scaling_recent(const struct gateway *gw);
 
 /* Appends that document, or a part of it. */
 void scaling_put(const json_t *doc, struct buf *out);

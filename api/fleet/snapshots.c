@@ -79,11 +79,11 @@ static void on_workers(void *ctx, const struct store_reply *reply)
     replace(l, "workers", &json);
 }
 
-static void on_scaling(void *ctx, enum err e, const json_t *scaling)
+static void on_scaling(void *ctx, const json_t *scaling)
 {
     struct buf json = {0};
 
-    if (!e)
+    if (scaling)
         scaling_put(scaling, &json);
     replace(ctx, "scaling", &json);
 }

@@ -36,6 +36,7 @@ struct ask {
 struct depths {
     struct gateway *gw;
     int64_t         ready[KIND_COUNT];       /* < 0: the broker did not say */
+    int64_t         last_ready[KIND_COUNT];  /* of its last answer, also a late one */
     bool            has_bundles[KIND_COUNT]; /* among them: each is several jobs, perhaps */
     struct ask     *waiting;                 /* requests that want fresh counts */
     struct ticker ticker;
@@ -91,11 +92,15 @@ void depths_arrived(struct depths *d, const int64_t *ready)
 
         d->has_bundles[i] = bundles > 0;
         d->ready[i] = bundles < 0 || single < 0 ? -1 : single + bundles;
+        d->last_ready[i] = d->ready[i] < 0 ? d->last_ready[i] : d->ready[i];
     }
     serve_waiting(d);
 }
 
-int64_t depths_ready(const struct depths *d, int kind) { return d->ready[kind]; }
+int64_t depths_ready(const struct depths *d, int kind)
+{
+    return broker_publisher_is_up(d->gw->broker) ? d->last_ready[kind] : -1;
+}
 
 static void ask_broker(struct depths *d, struct ask wish)
 {

@@ -20,7 +20,7 @@ void depths_arrived(struct depths *d, const int64_t *ready);
 /* Asks the broker for the queue depths. Calls `then` when they arrive, or after a timeout. */
 void depths_then(struct depths *d, void (*then)(void *ctx), void *ctx);
 
-/* The ready messages of a kind at the last answer, or -1 if there was none. */
+/* The ready messages of a kind at the broker's last answer, or -1 while the broker is away. */
 int64_t depths_ready(const struct depths *d, int kind);
 
 /* depths_then, followed by store_stats. */

@@ -289,10 +289,15 @@ struct answer {
     char            kind[KIND_BYTES];
 };
 
-static void send_answer(void *ctx, enum err e, const json_t *scaling)
+static const json_t *demand_of(const json_t *scaling, const char *kind)
+{
+    return json_object_get(json_object_get(scaling, "kinds"), kind);
+}
+
+static void send_answer(void *ctx, const json_t *scaling)
 {
     struct answer *a = ctx;
-    const json_t  *demand = e ? NULL : json_object_get(json_object_get(scaling, "kinds"), a->kind);
+    const json_t  *demand = demand_of(scaling, a->kind);
 
     if (demand) {
         buf_text(&a->body, ",\"scaling\":");
@@ -308,6 +313,7 @@ static void answer_reason(struct request *r, const struct record *job, const jso
     struct buf      sentence = {0}, more = {0};
     struct question q = {job, fleet, &sentence, &more};
     struct answer  *a = xcalloc(1, sizeof *a);
+    const json_t   *recent = scaling_recent(request_gateway(r));
     size_t          i = 0;
 
     while (!reasons[i].applies(&q))
@@ -322,10 +328,12 @@ static void answer_reason(struct request *r, const struct record *job, const jso
     buf_append(&a->body, more.data, more.len);
     buf_free(&sentence);
     buf_free(&more);
-    if (reasons[i].needs_workers)
-        scaling_ask(request_gateway(r), send_answer, a);
+    if (!reasons[i].needs_workers)
+        send_answer(a, NULL);
+    else if (number(demand_of(recent, a->kind), "slots")) /* without any, it is from before this job */
+        send_answer(a, recent);
     else
-        send_answer(a, ERR_OK, NULL);
+        scaling_ask(request_gateway(r), send_answer, a);
 }
 
 static void on_found(void *ctx, const struct store_reply *reply)

@@ -141,6 +141,8 @@ static void predict_length(struct submit *s, const struct input *in)
         struct checksum *sum = checksum_new();
 
         checksum_add(sum, s->kind->name, strlen(s->kind->name) + 1);
+        if (s->kind->runs_programs) /* senders have different inputs */
+            checksum_add(sum, s->sender, strlen(s->sender) + 1);
         checksum_add(sum, likeness.data, likeness.len);
         checksum_hex(sum, hex);
         checksum_free(sum);

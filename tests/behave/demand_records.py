@@ -56,7 +56,7 @@ class Records:
         self.r.zadd("workers", {"w": self.now})
         self.r.set("worker:w", json.dumps({"kinds": [KIND], "slots": 4, **beat}))
 
-    def demand(self, ready=-1, horizon=HORIZON):
+    def demand(self, ready=0, horizon=HORIZON):
         text = script_text("demand")
         assert text.count("call('TIME')") == 1
         text = text.replace("call('TIME')", f"{{{self.now // 1000}, {self.now % 1000 * 1000}}}")

@@ -81,12 +81,20 @@ def test_keda_needs_no_key_and_gets_an_error_instead_of_an_old_number(servers, f
         return requests.get(f"http://127.0.0.1:{port}/scaling", timeout=60)
     fleet.submit("spin", seconds=1)
     assert ask().json()["kinds"]["spin"]["slots"] == 1
-    for server, code in (servers.redis, "store-down"), (servers.rabbitmq, "broker-away"):
-        server.kill9()
-        eventually(lambda: ask().status_code == 503)
-        refused(ask(), 503, code)
-        server.restart()
-        eventually(lambda: ask().status_code == 200, deadline=30)
+    servers.redis.kill9()
+    eventually(lambda: ask().status_code == 503)
+    refused(ask(), 503, "store-down")
+    servers.redis.restart()
+    eventually(lambda: ask().status_code == 200, deadline=30)
+
+
+def test_the_number_stays_while_the_broker_is_away(servers, fleet):
+    fleet.start_gateway()
+    submit_array(fleet, "spin", 7, params={"seconds": 3600})
+    servers.rabbitmq.kill9()
+    eventually(lambda: fleet.call("GET", "/readyz").json()["accepts_by"] == "outbox")
+    assert demand(fleet, "spin")["slots"] == 7
+    assert not servers.store().exists("work:backlog:spin")
 
 
 def test_the_metrics_port_runs_the_script_once_a_second(servers, fleet):

@@ -5,7 +5,7 @@ import json
 
 import pytest
 
-from demand_records import HORIZON, Records
+from demand_records import HORIZON, RUNNING, Records
 from store_scripts import KIND, Group, finish_member, make_pending, server, store  # noqa: F401  (fixtures)
 
 
@@ -60,6 +60,20 @@ def test_alternating_long_and_short_jobs_are_both_sampled(records):
     for number in range(1024):
         records.waiting(1, 100 if number % 2 else 0.001, age=1000 - number / 10)
     assert records.slots() == pytest.approx(512 * 100 / HORIZON, rel=0.2)
+
+
+def test_many_running_jobs_are_sampled_whatever_their_age(records):
+    records.running(512, 1000, elapsed=100)
+    records.running(100, 1000, elapsed=50, cores=16)
+    assert records.slots() == pytest.approx(512 + 1600, rel=0.02)
+
+
+def test_retries_count_when_they_are_due(records):
+    due, later = records.waiting(50, 1000), records.waiting(9, 1000)
+    records.r.zadd(f"ix:{KIND}", {**dict.fromkeys(due, 2 * RUNNING + records.ms(5)),
+                                  **dict.fromkeys(later, 2 * RUNNING + records.ms(-60))})
+    records.waiting(50, 1000)
+    assert records.slots(ready=100) == 100
 
 
 def test_jobs_that_may_not_start_yet_do_not_count(records):
@@ -153,7 +167,35 @@ def test_a_sender_needs_no_more_than_its_slot_limit(records):
     assert (found["slots"], found["limited"]) == (12, 55)
 
 
+def test_the_long_backlog_of_a_limited_sender_does_not_hide_newer_jobs(records):
+    records.waiting(20_000, 1000, sender="ann", age=5000)
+    records.waiting(150, sender="bob")
+    records.r.hset("slot-limits", "ann", 4)
+    assert records.slots() == pytest.approx(154, abs=16)
+
+
+def test_a_job_that_fits_no_worker_asks_for_no_more_of_them(records):
+    records.worker()
+    records.waiting(1, 10, cores=64)
+    records.demand()
+    records.now += 3_600_000
+    records.waiting(100, 24)
+    assert records.slots() == 1 + 10
+
+
 # ---- more slots than messages ----
+
+def test_a_short_job_of_several_cores_does_not_wait_for_long_ones(records):
+    records.running(2, 5000, elapsed=100)
+    records.waiting(1, 20, cores=4)
+    assert records.slots() == 6
+
+
+def test_a_product_has_a_slot_while_a_worker_joins_it(records):
+    parent, = records.running(1, 100, elapsed=50, total=2)
+    records.r.hset(f"sealed:{parent}", mapping={0: 1, 1: 1})
+    assert records.slots() == 1
+
 
 def test_a_job_counts_its_cores_and_its_memory(records):
     records.waiting(3, 1000, cores=4)

@@ -3,13 +3,14 @@
 -- uses: lengths supply
 -- demand(epoch, horizon, kinds): how many slots the work of each kind needs. docs/operate/scaling.md explains the rules;
 -- hpa/simulator/demand.py has the same ones, and a test compares the two.
--- horizon: seconds in which a backlog is to be worked off. kinds: JSON, KIND -> ready (messages in its queues, or -1),
--- bundles (whether it has any). Returns ok and JSON, KIND -> the fields of `Demand` in api/openapi/schemas.c.
+-- horizon: seconds in which a backlog is to be worked off. kinds: JSON, KIND -> ready (messages in its queues; -1 while
+-- the broker is away), bundles (whether it has any).
+-- Returns ok and JSON, KIND -> the fields of `Demand` in api/openapi/schemas.c.
 --
 -- Sums are extrapolated from samples of the records, so that no transition has to keep them.
 --
 --   work:backlog:KIND   since when every call has found work waiting; expires a minute after the last call
-local SAMPLE, RUNNING_SAMPLE = 128, 512
+local NEWEST, SAMPLE, RUNNING_SAMPLE = 128, 64, 512
 local WINDOW_SHARE, BINS = 0.4, 9 -- arrivals are counted over this share of the horizon, in so many intervals
 local SMALL_S, SMALL_USUAL_S = 0.005, 0.0001 -- of a job in a bundle: the most (WORK_US_MAX in bundler.c), and a guess
 local OVERHEAD_S = 0.1 -- a running job that is younger says nothing about its estimate
@@ -19,16 +20,36 @@ local recent = now - window_ms
 
 -- ---- jobs ----
 
--- Calls visit(id, weight) for at most SAMPLE members with scores from `from` to below `to`. They are spread evenly, but
--- with no fixed step, which could skip one of two alternating sorts of jobs.
-local function sample(key, from, to, visit)
+-- Returns the rank of the first member with a score from `from` to below `to`, and their number.
+local function ranks(key, from, to)
     from, to = string.format('%d', from), string.format('(%d', to)
-    local first, count = call('ZCOUNT', key, '-inf', '(' .. from), call('ZCOUNT', key, from, to)
-    local taken = math.min(count, SAMPLE)
+    return call('ZCOUNT', key, '-inf', '(' .. from), call('ZCOUNT', key, from, to)
+end
+
+-- Calls visit(id, weight, score) for at most `most` of these members. They are spread evenly, but differ from call to
+-- call and have no fixed step, which could always skip one sort of jobs.
+local function sample_evenly(key, first, count, most, visit)
+    local taken = math.min(count, most)
     for i = 0, taken - 1 do
-        local rank = first + math.floor((i + i * 0.618034 % 1) * count / taken)
-        visit(call('ZRANGE', key, rank, rank)[1], count / taken)
+        local start = math.floor(i * count / taken)
+        local weight = math.floor((i + 1) * count / taken) - start
+        local rank = first + start + math.floor((i + now % 1000) * 0.618034 % 1 * weight)
+        local member = call('ZRANGE', key, rank, rank, 'WITHSCORES')
+        visit(member[1], weight, member[2])
     end
+end
+
+-- Visits the newest members, and samples of ever larger parts before them, so that a few new jobs do not vanish behind
+-- a long backlog. Returns the number of members.
+local function sample(key, from, to, visit)
+    local first, count = ranks(key, from, to)
+    local left, size, most = count, NEWEST, NEWEST
+    while left > 0 do
+        local part = math.min(left, size)
+        sample_evenly(key, first + left - part, part, most, visit)
+        left, size, most = left - part, size * 8, SAMPLE
+    end
+    return count
 end
 
 -- The client of an open group may have more work than it has sent: it waits for ends before it sends more.
@@ -58,14 +79,17 @@ local function read_job(k, id)
     return job
 end
 
--- ---- sums, in slots; each sender with a slot limit has its own ----
+-- ---- sums; each sender with a slot limit has its own ----
+-- Slots: running, waiting; whole (of jobs that count in full); held (that running jobs do not free in time);
+-- largest (of one waiting job). Slot seconds: work, new_work (due in time); backlog (of all waiting jobs); bins.
 
 local function sums_of(k, sender)
     if not k.by_sender[sender] then
         local limit = sender ~= '' and tonumber(call('HGET', 'slot-limits', sender))
         local sums = not limit and k.all[1]
         if not sums then
-            sums = {limit = limit, running = 0, waiting = 0, whole = 0, work = 0, new_work = 0, backlog = 0, bins = {}}
+            sums = {limit = limit, running = 0, waiting = 0, whole = 0, work = 0, new_work = 0, backlog = 0, held = 0,
+                    largest = 0, bins = {}}
             table.insert(k.all, sums)
         end
         k.by_sender[sender] = sums
@@ -91,8 +115,11 @@ local function add_arrival(k, job, weight)
 end
 
 local function add_waiting(k, job, weight)
+    if job.slots > (tonumber(k.worker.slots) or math.huge) then -- more workers of this size would not run it
+        job.slots, job.seconds = 1, nil
+    end
     local sums, slots = sums_of(k, job.sender), weight * job.slots
-    sums.waiting, sums.largest = sums.waiting + slots, math.max(sums.largest or 0, job.slots)
+    sums.waiting, sums.largest = sums.waiting + slots, math.max(sums.largest, job.slots)
     if job.seconds then
         sums.backlog = sums.backlog + slots * length_of(k, job)
         sums.work = sums.work + slots * math.min(length_of(k, job), k.within)
@@ -107,40 +134,44 @@ local function add_running(k, job, weight)
     local sums, slots = sums_of(k, job.sender), weight * job.slots
     sums.running = sums.running + slots
     if not job.seconds then
-        sums.whole = sums.whole + slots
+        sums.whole, sums.held = sums.whole + slots, sums.held + slots
         return
     end
     local sum = has_just_arrived(job) and 'new_work' or 'work'
-    sums[sum] = sums[sum] + slots * math.min(math.abs(length_of(k, job) - job.elapsed), k.within)
+    local rest = slots * math.min(math.abs(length_of(k, job) - job.elapsed), k.within)
+    sums[sum], sums.held = sums[sum] + rest, sums.held + rest / k.within
     add_arrival(k, job, weight)
 end
 
--- Only some tiles of a product are queued at a time.
-local function add_unreleased_tiles(k, id, parent)
-    local count = parent.total - call('HLEN', 'sealed:' .. id) - call('SCARD', 'open:' .. id)
-    if count > 0 then
-        parent.seconds = parent.seconds and parent.seconds / parent.total
-        add_waiting(k, parent, count)
+-- Only some tiles of a product are queued at a time. The product itself has a slot while a worker splits or joins it.
+local function add_product(k, job)
+    local unreleased = job.total - call('HLEN', 'sealed:' .. job.id) - call('SCARD', 'open:' .. job.id)
+    if unreleased > 0 and not k.is_paused then
+        job.seconds = job.seconds and job.seconds / job.total
+        add_waiting(k, job, unreleased * job.weight)
+    end
+    if job.owner then
+        add_running(k, {slots = 1, sender = job.sender}, job.weight)
     end
 end
 
 -- ---- one kind ----
 
--- Returns the oldest running jobs with `elapsed` and `share`, and for how many jobs each stands. The jobs of a SIMD
--- pass share a slot, and its time.
+-- Returns a sample of the running jobs, with id, weight, elapsed and share. The jobs of a SIMD pass share a slot, and
+-- its time.
 local function read_running(k)
-    local found = call('ZRANGEBYSCORE', k.index, RUNNING, '(' .. WAITING, 'WITHSCORES', 'LIMIT', 0, RUNNING_SAMPLE)
+    local first, count = ranks(k.index, RUNNING, WAITING)
     local jobs, per_owner = {}, {}
-    for i = 1, #found, 2 do
-        local job = read_job(k, found[i])
-        job.id, job.elapsed, job.owner = found[i], (now - (found[i + 1] - RUNNING)) / 1000, job.owner or found[i]
-        per_owner[job.owner] = (per_owner[job.owner] or 0) + 1
+    sample_evenly(k.index, first, count, RUNNING_SAMPLE, function(id, weight, score)
+        local job = read_job(k, id)
+        job.id, job.weight, job.elapsed = id, weight, (now - (score - RUNNING)) / 1000
+        per_owner[job.owner or id] = (per_owner[job.owner or id] or 0) + 1
         table.insert(jobs, job)
-    end
+    end)
     for _, job in ipairs(jobs) do
-        job.share = 1 / per_owner[job.owner]
+        job.share = 1 / per_owner[job.owner or job.id]
     end
-    return jobs, call('ZCOUNT', k.index, RUNNING, '(' .. WAITING) / math.max(#jobs, 1)
+    return jobs
 end
 
 -- Returns by which factor the jobs of each class outlast their estimate. It is the median, so one job that hangs does
@@ -160,30 +191,30 @@ local function find_factors(running)
     return factors
 end
 
-local function add_live_jobs(k, running, weight)
+local function add_running_jobs(k)
+    local running = read_running(k)
+    k.factors = find_factors(running)
     for _, job in ipairs(running) do
-        if not job.total then
-            add_running(k, job, weight * job.share)
-        elseif not k.is_paused then
-            add_unreleased_tiles(k, job.id, job)
+        if job.total then
+            add_product(k, job)
+        else
+            add_running(k, job, job.weight * job.share)
         end
-    end
-    local function visit(id, count)
-        local job = read_job(k, id)
-        add_waiting(k, job, count)
-        add_arrival(k, job, count)
-    end
-    if not k.is_paused then
-        sample(k.index, 0, recent, visit)
-        sample(k.index, recent, now + SOON_MS, visit)
     end
 end
 
--- Adds messages without a pending record: those of lost workers, of other producers, and all after Redis has lost its
--- data. A few are always ahead of their records, and are ignored.
-local function add_unrecorded(k, pending)
-    if k.ready > 2 * pending and not k.is_paused then
-        add_waiting(k, {seconds = k.pace, class = '', slots = 1, sender = ''}, k.ready - pending)
+-- Adds pending jobs, retries that are due, and messages without such a record: those of lost workers, of other
+-- producers, and all after Redis has lost its data. A few messages are always ahead of their records, and are ignored.
+local function add_waiting_jobs(k)
+    local function visit(id, weight)
+        local job = read_job(k, id)
+        add_waiting(k, job, weight)
+        add_arrival(k, job, weight)
+    end
+    local count = sample(k.index, 0, recent, visit) + sample(k.index, recent, now + SOON_MS, visit) +
+        sample(k.index, WAITING, WAITING + now + SOON_MS, visit)
+    if k.ready > 2 * count then
+        add_waiting(k, {seconds = k.pace, class = '', slots = 1, sender = ''}, k.ready - count)
     end
 end
 
@@ -202,10 +233,11 @@ local function add_up(k)
     local has_backlog = false
     for _, s in ipairs(k.all) do
         local by_work = s.whole + math.max(arriving(s.bins), s.new_work / k.within) + s.work / k.within
-        local slots = math.min(s.running + s.waiting, by_work)
-        local allowed = s.limit and math.min(slots, math.max(s.limit, s.largest or 0)) or slots
+        local least = s.largest > 1 and s.held + s.largest or s.largest -- a job needs all its slots at once
+        local slots = math.min(s.running + s.waiting, math.max(by_work, least))
+        local allowed = s.limit and math.min(slots, math.max(s.limit, s.largest)) or slots
         has_backlog = has_backlog or s.backlog > 0 and allowed == slots
-        for name, value in pairs({slots = math.max(allowed, s.running, s.largest or 0), running = s.running,
+        for name, value in pairs({slots = math.max(allowed, s.running), running = s.running,
                                   waiting = s.waiting, arriving = arriving(s.bins), backlog_seconds = s.backlog,
                                   unknown = s.whole, limited = slots - allowed}) do
             d[name] = d[name] + value
@@ -232,16 +264,16 @@ local function demand_of(kind, k)
     sums_of(k, '')
     if k.ready > 0 or call('EXISTS', k.index) == 1 then
         k.worker = supply().worker_of(kind)
-        local running, weight = read_running(k)
-        k.factors = find_factors(running)
-        add_live_jobs(k, running, weight)
-        add_unrecorded(k, call('ZCOUNT', k.index, 0, now + SOON_MS))
+        add_running_jobs(k)
+        if not k.is_paused then
+            add_waiting_jobs(k)
+        end
         sample('listed:' .. kind, LISTED.completed + recent, LISTED.failed, function(id, count)
             add_arrival(k, read_job(k, id), count)
         end)
     end
     local d, has_backlog = add_up(k)
-    if has_backlog then
+    if has_backlog and k.ready >= 0 then -- without the broker, more workers would not help
         call('SET', backlog_key, since or string.format('%d', now), 'PX', '60000')
     elseif since then
         call('DEL', backlog_key)
