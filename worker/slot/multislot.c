@@ -6,7 +6,7 @@
  *
  * Another worker may have enough free slots meanwhile, so the message is requeued now and then. The interval grows with
  * the job's age: each requeue counts as a delivery, and the job must be able to outwait long jobs here. A worker that
- * can never run the job sends it through a delay queue.
+ * can never run the job sends it through a delay queue, unless it was cancelled.
  */
 #include "worker/slot/multislot.h"
 
@@ -90,6 +90,27 @@ static void on_polled(void *ctx, const struct store_reply *reply)
     slot_go(s, STEP_CLAIM);
 }
 
+/* If no worker can run a job, none claims it, and its message would circulate for ever after a cancel. */
+static void on_misfit_polled(void *ctx, const struct store_reply *reply)
+{
+    struct slot *s = ctx;
+    bool         is_cancelled;
+
+    if (s->worker->phase == PHASE_ENDED || s->step != STEP_AWAIT || !s->is_misfit)
+        return;
+    is_cancelled = reply->answer == STORE_OK && reply->record->state == JOB_CANCELLED &&
+                   strcmp(reply->record->id, s->delivery->msg->id) == 0;
+    slot_go(s, is_cancelled ? STEP_ACK : STEP_AWAIT);
+}
+
+static enum step poll_misfit(struct slot *s)
+{
+    s->is_misfit = true;
+    s->again_ms = mono_ms() + DEFER_MS;
+    store_get(s->worker->store, s->delivery->msg->id, false, on_misfit_polled, s);
+    return STEP_AWAIT;
+}
+
 enum step multislot_reserve(struct slot *s)
 {
     struct worker *w = s->worker;
@@ -99,8 +120,10 @@ enum step multislot_reserve(struct slot *s)
 
     if (!attempt_kind(s)->runs_programs)
         return STEP_CLAIM;
-    if (!fits_here(s, count))
+    if (s->is_misfit)
         return slot_defer(s, DEFER_MS);
+    if (!fits_here(s, count))
+        return poll_misfit(s);
     if (count == 1)
         return STEP_CLAIM;
     missing = count - count_reserved(s);
