@@ -24,7 +24,7 @@ struct ask {
 
 /* Of one kind, as `Demand` in api/openapi/schemas.c. */
 struct demand {
-    json_int_t slots, running, waiting, unknown, limited;
+    json_int_t slots, running, waiting, unknown, limited, too_large;
     json_int_t workers; /* 0: no worker tells its size */
     double     arriving, backlog_seconds, within_seconds;
     bool       is_paused;
@@ -39,6 +39,7 @@ static struct demand demand_read(const json_t *doc)
                            .waiting = llround(number(doc, "waiting")),
                            .unknown = llround(number(doc, "unknown")),
                            .limited = llround(number(doc, "limited")),
+                           .too_large = llround(number(doc, "too_large")),
                            .workers = llround(number(doc, "workers")),
                            .arriving = number(doc, "arriving"),
                            .backlog_seconds = number(doc, "backlog_seconds"),
@@ -75,14 +76,22 @@ static void put_reasons(struct buf *out, const struct demand *d)
     if (d->arriving >= 1)
         buf_printf(out, " New jobs keep %.0f busy.", d->arriving);
     if (d->backlog_seconds > 0) {
-        buf_text(out, " Waiting jobs would take one slot ");
+        buf_text(out, " The waiting work is estimated at ");
         put_duration(out, d->backlog_seconds);
-        buf_text(out, ", and should be done in ");
+        buf_text(out, " on one slot; the aim is to clear it in ");
         put_duration(out, d->within_seconds);
         buf_text(out, ".");
     }
-    if (d->unknown)
-        buf_printf(out, " Jobs of unknown length or in an open group count %lld.", (long long)d->unknown);
+    if (d->unknown) {
+        buf_text(out, " Jobs whose length is not known yet, or whose client may send more, count in full: ");
+        put_count(out, d->unknown, "slot");
+        buf_text(out, ".");
+    }
+    if (d->too_large) {
+        buf_text(out, " These workers are too small for ");
+        put_count(out, d->too_large, "job");
+        buf_text(out, ".");
+    }
     if (d->limited)
         buf_printf(out, " Without the slot limits of senders it would be %lld more.", (long long)d->limited);
     if (d->is_paused)
@@ -109,10 +118,10 @@ static json_t *explain(const char *kind, const struct demand *d)
 
 static json_t *demand_to_json(const char *kind, const struct demand *d)
 {
-    json_t *doc = json_pack("{s:I, s:I, s:I, s:f, s:f, s:f, s:I, s:I, s:b, s:o}", "slots", d->slots, "running",
+    json_t *doc = json_pack("{s:I, s:I, s:I, s:f, s:f, s:f, s:I, s:I, s:I, s:b, s:o}", "slots", d->slots, "running",
                             d->running, "waiting", d->waiting, "arriving", d->arriving, "backlog_seconds",
                             d->backlog_seconds, "within_seconds", d->within_seconds, "unknown", d->unknown, "limited",
-                            d->limited, "paused", d->is_paused, "says", explain(kind, d));
+                            d->limited, "too_large", d->too_large, "paused", d->is_paused, "says", explain(kind, d));
 
     if (d->workers)
         json_object_set_new(doc, "workers", json_integer(d->workers));

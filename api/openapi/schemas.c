@@ -363,6 +363,7 @@ const struct schema gateway_schemas[] = {
             {"within_seconds", "number", "When they should be done: the horizon, or less for an old backlog."},
             {"unknown", "integer", "Slots of jobs that count in full: of unknown length, or in an open group."},
             {"limited", "integer", "Slots that are left out because senders are at their limits."},
+            {"too_large", "integer", "Jobs that are left out because they need more slots than a worker has."},
             {"paused", "flag", "Waiting jobs do not count."}, {"says", "text", "The same for people."})},
     {"QueueStats", "A queue.",
      FIELDS({"ready", "integer", "Messages."}, {"delayed", "integer", "Jobs that may not start yet."},

@@ -214,7 +214,8 @@ def _flat(prefix, item):
 def known_kind(settings, kind):
     if kind not in settings.scales:
         raise SettingsError(f"no ScaledObject among the manifests is for kind '{kind}': there are "
-                            f"{', '.join(sorted(settings.scales))}")
+                            f"{', '.join(sorted(settings.scales))}"
+                            + ("; add --component k8s/components/programs" if kind == "run" else ""))
 
 
 def names(settings, kind):

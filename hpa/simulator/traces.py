@@ -108,6 +108,9 @@ def _rows(path, kind):
             reader = csv.DictReader(file)
             if not {"arrived", "seconds"} <= set(reader.fieldnames or ()):
                 raise SettingsError(f"{path}: its first line has to name the columns arrived and seconds")
+            if "cores" in reader.fieldnames:
+                raise SettingsError(f"{path}: the simulator gives each job one slot; remove the column cores, and repeat "
+                                    "a job of N cores N times")
             rows = []
             for row in reader:
                 try:

@@ -503,7 +503,7 @@ def fleet_calls(client):
     with client("GET", "/events", 200, stream=True):
         pass
     eventually(lambda: client("GET", "/accounts", 200, query="sender=ann").json()["days"], what="ann's usage")
-    for path in "/accounts", "/audit", "/workers", "/history", "/history/times", "/events", "/openapi.json":
+    for path in "/accounts", "/audit", "/workers", "/scaling", "/history", "/history/times", "/events", "/openapi.json":
         client("GET", path, 400, query="no_such=1")
 
 

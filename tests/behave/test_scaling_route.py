@@ -45,7 +45,7 @@ def test_ten_thousand_tiny_jobs_need_one_slot_and_long_ones_their_work(fleet):
     spin = demand(fleet, "spin")
     assert spin["backlog_seconds"] == pytest.approx(35_000, rel=1e-3) and 10 <= spin["slots"] <= 20
     assert spin["says"].startswith(f"The kind spin needs {spin['slots']} slots.")
-    assert "Waiting jobs would take one slot 10 hours, and should be done in 60 minutes." in spin["says"]
+    assert "estimated at 10 hours on one slot; the aim is to clear it in 60 minutes." in spin["says"]
 
 
 def test_a_command_is_known_when_it_has_run_and_until_redis_loses_its_data(servers, fleet):
@@ -114,7 +114,7 @@ def test_why_and_the_events_say_how_many_workers_are_needed(fleet):
     jobs = [fleet.submit("spin", seconds=7200, timeout=7300) for _ in range(5)]
     eventually(lambda: demand(fleet, "spin")["running"] == 2 and "workers" in demand(fleet, "spin"))
     says = ("The kind spin needs 3 workers, for 5 slots. Running jobs use 2 slots. "
-            "Waiting jobs would take one slot 6 hours, and should be done in 60 minutes.")
+            "The waiting work is estimated at 6 hours on one slot; the aim is to clear it in 60 minutes.")
     printed = subprocess.run([f"{BUILD}/millrace", "--url", gateway.url, "why", jobs[-1]], capture_output=True,
                              text=True, check=True).stdout
     assert printed.splitlines()[1:] == [says]

@@ -176,11 +176,11 @@ def test_the_long_backlog_of_a_limited_sender_does_not_hide_newer_jobs(records):
 
 def test_a_job_that_fits_no_worker_asks_for_no_more_of_them(records):
     records.worker()
-    records.waiting(1, 10, cores=64)
-    records.demand()
+    records.waiting(3, 10, cores=64)
+    assert (records.slots(), records.demand()["too_large"]) == (1, 3)
     records.now += 3_600_000
     records.waiting(100, 24)
-    assert records.slots() == 1 + 10
+    assert records.slots() == 10
 
 
 # ---- more slots than messages ----

@@ -113,7 +113,8 @@ class Keda:
         self._server.apply(
             {"apiVersion": "v1", "kind": "Service", "metadata": service,
              "spec": {"type": "ExternalName", "externalName": "127.0.0.1"}},
-            {"apiVersion": "apiregistration.k8s.io/v1", "kind": "APIService", "metadata": {"name": f"{version}.{group}"},
+            {"apiVersion": "apiregistration.k8s.io/v1", "kind": "APIService",
+             "metadata": {"name": f"{version}.{group}"},
              "spec": {"group": group, "version": version, "service": dict(service, port=metrics.server_port),
                       "insecureSkipTLSVerify": True, "groupPriorityMinimum": 100, "versionPriority": 100}})
         return metrics

@@ -316,6 +316,7 @@ def test_the_same_command_says_the_same():
     (["--nodes", __file__], "test_simulate.py: "),
     (["minute", "--explain", "9-3"], "--explain takes FROM-TO"),
     (["--kind", "nonsense"], "no ScaledObject among the manifests is for kind 'nonsense'"),
+    (["--kind", "run"], "add --component k8s/components/programs"),
     (["minute", "--explain", "soon"], "--explain takes FROM-TO"),
     (["--overlay", "local", "--set", "autoscaler.scan=1"], "no Cluster Autoscaler"),
 ])
@@ -326,6 +327,7 @@ def test_a_mistake_is_said_in_a_sentence(arguments, words):
 
 @pytest.mark.parametrize("text, words", [
     ("", "has to name the columns"), ("arrived,seconds\n", "no job in it"),
+    ("arrived,seconds,cores\n1,2,4\n", "remove the column cores"),
     ("arrived,seconds\n1,2\n3,long\n", "line 3"), ("arrived,seconds\n1,-2\n", "line 2"),
     ("arrived,seconds\n1,nan\n", "line 2"), ("arrived,seconds\n1e300,1\n", "within a year"),
     ("arrived,seconds\n1,\udcff\n", "is no CSV file"),

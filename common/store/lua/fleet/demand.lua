@@ -1,8 +1,8 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: lengths supply
--- demand(epoch, horizon, kinds): how many slots the work of each kind needs. docs/operate/scaling.md explains the rules;
--- hpa/simulator/demand.py has the same ones, and a test compares the two.
+-- demand(epoch, horizon, kinds): how many slots the work of each kind needs. docs/operate/scaling.md explains the
+-- rules; hpa/simulator/demand.py has the same ones, and a test compares the two.
 -- horizon: seconds in which a backlog is to be worked off. kinds: JSON, KIND -> ready (messages in its queues; -1 while
 -- the broker is away), bundles (whether it has any).
 -- Returns ok and JSON, KIND -> the fields of `Demand` in api/openapi/schemas.c.
@@ -66,9 +66,9 @@ end
 local function read_job(k, id)
     local r = call('HMGET', 'job:' .. id, 'estimate', 'history', 'cores', 'memory', 'sender', 'group', 'created',
                    'owner', 'total', 'parent', 'params0', 'errors')
-    local job = {seconds = lengths().expected(r[1], r[2]), class = r[2] or '', slots = supply().slots_on(k.worker, r[3], r[4]),
-                 sender = r[5] or '', created = tonumber(r[7]) or 0, owner = r[8], total = tonumber(r[9]),
-                 is_tile = r[10]}
+    local job = {seconds = lengths().expected(r[1], r[2]), class = r[2] or '', sender = r[5] or '', owner = r[8],
+                 slots = supply().slots_on(k.worker, r[3], r[4]), created = tonumber(r[7]) or 0,
+                 total = tonumber(r[9]), is_tile = r[10]}
     if k.bundles and not (r[1] or r[2] or r[10] or r[11] or r[12]) then -- only bundled jobs have none of these
         job.seconds = k.small_seconds
     end
@@ -102,12 +102,17 @@ local function length_of(k, job)
     return job.seconds * (k.factors[job.class] or 1)
 end
 
+-- More workers of the same size would not help a job that is too large for one.
+local function fits(k, job)
+    return job.slots <= (tonumber(k.worker.slots) or math.huge)
+end
+
 local function has_just_arrived(job)
     return job.created > recent and not job.is_tile and not job.total
 end
 
 local function add_arrival(k, job, weight)
-    if job.seconds and has_just_arrived(job) then
+    if job.seconds and has_just_arrived(job) and fits(k, job) then
         local bins = sums_of(k, job.sender).bins
         local bin = math.max(1, math.min(BINS, math.ceil((job.created - recent) / window_ms * BINS)))
         bins[bin] = (bins[bin] or 0) + weight * job.slots * math.min(length_of(k, job), horizon)
@@ -115,8 +120,9 @@ local function add_arrival(k, job, weight)
 end
 
 local function add_waiting(k, job, weight)
-    if job.slots > (tonumber(k.worker.slots) or math.huge) then -- more workers of this size would not run it
-        job.slots, job.seconds = 1, nil
+    if not fits(k, job) then
+        k.too_large = k.too_large + weight
+        return
     end
     local sums, slots = sums_of(k, job.sender), weight * job.slots
     sums.waiting, sums.largest = sums.waiting + slots, math.max(sums.largest, job.slots)
@@ -243,7 +249,8 @@ local function add_up(k)
             d[name] = d[name] + value
         end
     end
-    d.slots = math.ceil(d.slots - 1e-6)
+    d.too_large = k.too_large -- one worker stays for them: without it, its size would be unknown again
+    d.slots = math.max(math.ceil(d.slots - 1e-6), math.min(k.too_large, 1))
     return d, has_backlog
 end
 
@@ -258,7 +265,7 @@ local function demand_of(kind, k)
     local backlog_key, pace = 'work:backlog:' .. kind, call('HMGET', 'pace', kind .. '|jobs', kind .. '|seconds')
     local since = call('GET', backlog_key)
     k.index, k.is_paused, k.within = 'ix:' .. kind, call('HEXISTS', 'paused', kind) == 1, time_for_backlog(since)
-    k.all, k.by_sender, k.worker = {}, {}, {}
+    k.all, k.by_sender, k.worker, k.too_large = {}, {}, {}, 0
     k.pace = tonumber(pace[1] or 0) > 0 and tonumber(pace[2] or 0) > 0 and pace[2] / pace[1] or nil
     k.small_seconds = k.pace and k.pace <= SMALL_S and k.pace or SMALL_USUAL_S
     sums_of(k, '')

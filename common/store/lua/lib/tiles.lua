@@ -78,7 +78,8 @@ tiles = function()
         local id, now = id_of(parent, call('HGET', 'group:' .. parent, 'round'), number), (clock())
         local fields = {'max', p[2], 'parent', parent, 'member', number}
         local estimate = p[6] and p[7] and string.format('%.0f', math.ceil(p[6] / p[7])) or nil
-        for name, value in pairs({blobs = p[3] or nil, sender = p[4] or nil, history = p[5] or nil, estimate = estimate}) do
+        local inherited = {blobs = p[3] or nil, sender = p[4] or nil, history = p[5] or nil, estimate = estimate}
+        for name, value in pairs(inherited) do
             fields[#fields + 1], fields[#fields + 2] = name, value
         end
         transition.create_tile(id, p[1], now, unpack(fields))
