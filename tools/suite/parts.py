@@ -29,7 +29,7 @@ BROKER_AND_STORE = EACH_KIND + behave(
     "queue_type", "broker_module", "dead", "protocol", "server_setups", "after", "bundles", "lanes", "delay_queues",
     "fetched", "store_audit", "store_blobs", "store_bulk", "store_bundles", "store_fetched", "store_groups",
     "store_lanes", "store_list", "store_retain", "store_schedules", "store_scripts", "store_sets", "store_states",
-    "store_replace", "group_names",
+    "store_replace", "group_names", "store_demand", "scaling_route",
 ) + ("faults/test_delayed_jobs_fail.py",)
 CLOUD_TOOLS = ("kubectl", "terraform")
 KUBERNETES = ("kube-apiserver", "etcd", "helm")  # the first one's package also has kube-controller-manager
