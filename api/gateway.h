@@ -39,7 +39,7 @@ struct gateway {
     struct callbacks   *callbacks;   /* callbacks/callbacks.c; NULL without MILLRACE_CALLBACK_HOSTS */
     struct followers   *followers;   /* fleet/events.c */
     struct history     *history;     /* fleet/history.c */
-    struct depths      *depths;      /* fleet/stats.c */
+    struct depths      *depths;      /* fleet/depths.c */
     struct spill       *spills;      /* input/spill.c: a list */
     struct buckets     *buckets;     /* objects/buckets.c; NULL without MILLRACE_BUCKETS_FILE */
     struct broken_uploads *broken_uploads; /* objects/broken.c; likewise */

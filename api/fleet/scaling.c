@@ -8,7 +8,7 @@
 #include <math.h>
 #include <stdlib.h>
 
-#include "api/fleet/stats.h"
+#include "api/fleet/depths.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
 #include "api/reply/errors.h"
@@ -159,7 +159,7 @@ static void on_depths(void *ctx)
 
     for (int i = 0; i < KIND_COUNT; i++)
         buf_printf(&list, "%s\"%s\":{\"ready\":%lld,\"bundles\":%s}%s", i ? "," : "{", kinds[i]->name,
-                   (long long)depths_ready(ask->gw->depths, i), kinds[i]->work_us ? "true" : "false",
+                   (long long)depths_messages(ask->gw->depths, i), kinds[i]->work_us ? "true" : "false",
                    i == KIND_COUNT - 1 ? "}" : "");
     store_demand(ask->gw->store, ask->gw->settings.scale_horizon_s, list.data, on_demand, ask);
     buf_free(&list);

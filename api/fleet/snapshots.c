@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "api/fleet/depths.h"
 #include "api/fleet/history.h"
 #include "api/fleet/scaling.h"
 #include "api/fleet/stats.h"
@@ -69,6 +70,13 @@ static void on_stats(void *ctx, const struct store_reply *reply)
     replace(l, "status", &json);
 }
 
+static void on_depths(void *ctx)
+{
+    struct latest *l = ctx;
+
+    store_stats(l->all->gw->store, on_stats, l);
+}
+
 static void on_workers(void *ctx, const struct store_reply *reply)
 {
     struct latest *l = ctx;
@@ -98,7 +106,7 @@ static void rebuild(struct snapshots *all, enum snapshot which)
     if (which == SNAPSHOT_FLEET)
         store_history_append(all->gw->store, true, on_fleet, l);
     else if (which == SNAPSHOT_STATUS)
-        depths_then_stats(all->gw->depths, on_stats, l);
+        depths_then(all->gw->depths, on_depths, l);
     else if (which == SNAPSHOT_SCALING)
         scaling_ask(all->gw, on_scaling, l);
     else

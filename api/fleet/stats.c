@@ -1,9 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* stats.c - numbers about the fleet: /stats, /metrics, /healthz, /readyz, and the event `status`.
- *
- * The store counts jobs; only the broker knows how many messages are ready.
- * It is asked at every call, and its answer waited for at most 50 ms.
- */
+/* stats.c - numbers about the fleet: /stats, /metrics, /healthz, /readyz, and the event `status`. */
 #include "api/fleet/stats.h"
 
 #include <jansson.h>
@@ -13,133 +9,28 @@
 
 #include "api/auth/access.h"
 #include "api/fleet/accounts.h"
+#include "api/fleet/depths.h"
 #include "api/gateway.h"
 #include "api/queue/capacity.h"
-#include "api/queue/lanes.h"
 #include "api/reply/errors.h"
 #include "common/clock.h"
 #include "common/store/tally.h"
-#include "common/ticker.h"
 
-#define DEPTHS_WAIT_MS 50
 #define OUTBOX_FULL "the broker is away and the outbox is full"
-
-/* ---- queue depths ----------------------------------------------------------- */
-
-struct ask {
-    struct ask *next;
-    void (*then)(void *ctx); /* NULL: call store_stats with fn */
-    store_fn *fn;
-    void     *ctx;
-};
-
-struct depths {
-    struct gateway *gw;
-    int64_t         ready[KIND_COUNT];       /* < 0: the broker did not say */
-    int64_t         last_ready[KIND_COUNT];  /* of its last answer, also a late one */
-    bool            has_bundles[KIND_COUNT]; /* among them: each is several jobs, perhaps */
-    struct ask     *waiting;                 /* requests that want fresh counts */
-    struct ticker ticker;
-};
-
-static void serve_waiting(struct depths *d)
-{
-    struct ask *each = d->waiting, *next;
-
-    d->waiting = NULL;
-    ticker_cancel(&d->ticker);
-    for (; each; each = next) {
-        next = each->next;
-        if (each->then)
-            each->then(each->ctx);
-        else
-            store_stats(d->gw->store, each->fn, each->ctx);
-        free(each);
-    }
-}
-
-static void on_no_answer(void *ctx)
-{
-    struct depths *d = ctx;
-
-    for (int i = 0; i < KIND_COUNT; i++)
-        d->ready[i] = -1;
-    serve_waiting(d);
-}
-
-void depths_start(struct gateway *gw)
-{
-    struct depths *d = gw->depths = xcalloc(1, sizeof *d);
-
-    d->gw = gw;
-    ticker_init(&d->ticker, gw->loop, d);
-    for (int i = 0; i < KIND_COUNT; i++)
-        d->ready[i] = -1;
-}
-
-void depths_stop(struct gateway *gw)
-{
-    struct depths *d = gw->depths;
-
-    serve_waiting(d);
-    ticker_close(&d->ticker);
-}
-
-void depths_arrived(struct depths *d, const int64_t *ready)
-{
-    for (int i = 0; i < KIND_COUNT; i++) {
-        int64_t bundles = lanes_sum_bundles(d->gw, ready, i), single = lanes_sum(d->gw, ready, i);
-
-        d->has_bundles[i] = bundles > 0;
-        d->ready[i] = bundles < 0 || single < 0 ? -1 : single + bundles;
-        d->last_ready[i] = d->ready[i] < 0 ? d->last_ready[i] : d->ready[i];
-    }
-    serve_waiting(d);
-}
-
-int64_t depths_ready(const struct depths *d, int kind)
-{
-    return broker_publisher_is_up(d->gw->broker) ? d->last_ready[kind] : -1;
-}
-
-static void ask_broker(struct depths *d, struct ask wish)
-{
-    struct ask *ask = xmemdup(&wish, sizeof wish);
-
-    ask->next = d->waiting;
-    d->waiting = ask;
-    if (!broker_publisher_is_up(d->gw->broker) || d->gw->is_stopping) {
-        on_no_answer(d);
-        return;
-    }
-    if (!ask->next)
-        ticker_after(&d->ticker, DEPTHS_WAIT_MS, on_no_answer);
-    broker_ask_depths(d->gw->broker);
-}
-
-void depths_then(struct depths *d, void (*then)(void *ctx), void *ctx)
-{
-    ask_broker(d, (struct ask){.then = then, .ctx = ctx});
-}
-
-void depths_then_stats(struct depths *d, store_fn *fn, void *ctx) { ask_broker(d, (struct ask){.fn = fn, .ctx = ctx}); }
 
 /* ---- the two documents --------------------------------------------------------- */
 
 static int64_t number(json_t *object, const char *name) { return json_integer_value(json_object_get(object, name)); }
 
-/* {"ready","delayed","unacknowledged","oldest_seconds"} of one kind. The store knows what is pending: that stands for
- * ready while the broker is away, and where some travel in bundles. */
+/* {"ready","delayed","unacknowledged","oldest_seconds"} of one kind. */
 static json_t *queue_stats(const struct gateway *gw, int kind, json_t *counts)
 {
-    int64_t ready = gw->depths->ready[kind];
-    int64_t delayed = number(counts, "delayed"), pending = number(counts, "pending") - delayed;
+    int64_t delayed = number(counts, "delayed");
+    int64_t ready = depths_jobs(gw->depths, kind, number(counts, "pending") - delayed);
     int64_t paused = number(counts, "paused");
     char    since[WALL_TEXT_BYTES];
     json_t *queue;
 
-    if (ready < 0 || (gw->depths->has_bundles[kind] && ready < pending))
-        ready = pending;
     queue = json_pack("{s:I, s:I, s:I, s:f}", "ready", (json_int_t)ready, "delayed", (json_int_t)delayed,
                       "unacknowledged", (json_int_t)number(counts, "in-progress"), "oldest_seconds",
                       (double)number(counts, "oldest_ms") / 1000);
@@ -445,7 +336,9 @@ static void on_stats(void *ctx, const struct store_reply *reply)
 
 static void stats_ask(struct request *r) { store_stats(request_gateway(r)->store, on_stats, r); }
 
-static void stats_end(struct request *r) { depths_then_stats(request_gateway(r)->depths, on_stats, r); }
+static void on_depths(void *ctx) { stats_ask(ctx); }
+
+static void stats_end(struct request *r) { depths_then(request_gateway(r)->depths, on_depths, r); }
 
 static void readyz_end(struct request *r)
 {
