@@ -200,7 +200,7 @@ class Supervisor:
             if time.monotonic() >= logs_at:
                 logs_at = time.monotonic() + LOGS_SECONDS
                 logs.bound(self._folder.file("log"))
-            if time.monotonic() >= scale_at:
+            if self._pool.least < self._pool.most and time.monotonic() >= scale_at:
                 scale_at = time.monotonic() + SCALE_SECONDS
                 scaling, stats = self._get("/scaling"), self._get("/stats")
                 if scaling and stats:  # no answer: as many as before
