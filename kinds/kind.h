@@ -197,9 +197,9 @@ struct kind_spec {
     enum err (*check_process)(const struct args *args, struct fault *why);
     /* About how many microseconds it computes; what takes few may travel with others. NULL: nobody can say. */
     double (*work_us)(const struct args *args, const struct input *in);
-    /* For scaling: returns the expected microseconds, or 0 without a formula. Appends to `likeness` what the job has in
-     * common with others whose lengths predict its own or correct the formula. NULL: work_us is all that is known. */
-    double (*predict)(const struct args *args, const struct input *in, struct buf *likeness);
+    /* For scaling: returns the expected microseconds, or 0 without a formula. Appends to `history` a key, such as the
+     * program: the lengths of earlier jobs with that key predict this one, or correct the formula. NULL: use work_us. */
+    double (*predict)(const struct args *args, const struct input *in, struct buf *history);
     /* How many of its jobs one core of this machine advances in one pass (struct task_pass). NULL: one. */
     int (*pass_jobs)(void);
     /* Into how many members of a group the job falls; 1: it runs as it is. Sets args that fix the cut, so that

@@ -133,23 +133,23 @@ enum err message_read_spec(struct submit *s, const struct job_spec *spec, struct
 
 static void predict_length(struct submit *s, const struct input *in)
 {
-    struct buf likeness = {0};
+    struct buf history = {0};
     char       hex[CHECKSUM_BYTES] = "";
-    double     us = s->kind->predict ? s->kind->predict(s->args, in, &likeness) : s->work_us;
+    double     us = s->kind->predict ? s->kind->predict(s->args, in, &history) : s->work_us;
 
-    if (likeness.len) {
+    if (history.len) {
         struct checksum *sum = checksum_new();
 
         checksum_add(sum, s->kind->name, strlen(s->kind->name) + 1);
         if (s->kind->runs_programs) /* senders have different inputs */
             checksum_add(sum, s->sender, strlen(s->sender) + 1);
-        checksum_add(sum, likeness.data, likeness.len);
+        checksum_add(sum, history.data, history.len);
         checksum_hex(sum, hex);
         checksum_free(sum);
     }
     s->msg->estimate_us = us > 0 ? 1 + (int64_t)(us < ESTIMATE_US_MAX ? us : ESTIMATE_US_MAX) : 0;
     snprintf(s->msg->history, sizeof s->msg->history, "%.*s", HISTORY_BYTES - 1, hex);
-    buf_free(&likeness);
+    buf_free(&history);
 }
 
 /* input->refs is empty or ends with a NUL. */

@@ -23,9 +23,9 @@ static enum err check(const struct args *args, const struct input *in, const str
     return ERR_OK;
 }
 
-static double predict(const struct args *args, const struct input *in, struct buf *likeness)
+static double predict(const struct args *args, const struct input *in, struct buf *history)
 {
-    (void)in, (void)likeness;
+    (void)in, (void)history;
     return 1 + 1e6 * args->real[0];
 }
 

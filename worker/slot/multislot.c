@@ -91,23 +91,23 @@ static void on_polled(void *ctx, const struct store_reply *reply)
 }
 
 /* If no worker can run a job, none claims it, and its message would circulate for ever after a cancel. */
-static void on_misfit_polled(void *ctx, const struct store_reply *reply)
+static void on_cancel_polled(void *ctx, const struct store_reply *reply)
 {
     struct slot *s = ctx;
     bool         is_cancelled;
 
-    if (s->worker->phase == PHASE_ENDED || s->step != STEP_AWAIT || !s->is_misfit)
+    if (s->worker->phase == PHASE_ENDED || s->step != STEP_AWAIT || !s->cannot_run)
         return;
     is_cancelled = reply->answer == STORE_OK && reply->record->state == JOB_CANCELLED &&
                    strcmp(reply->record->id, s->delivery->msg->id) == 0;
     slot_go(s, is_cancelled ? STEP_ACK : STEP_AWAIT);
 }
 
-static enum step poll_misfit(struct slot *s)
+static enum step poll_for_cancel(struct slot *s)
 {
-    s->is_misfit = true;
+    s->cannot_run = true;
     s->again_ms = mono_ms() + DEFER_MS;
-    store_get(s->worker->store, s->delivery->msg->id, false, on_misfit_polled, s);
+    store_get(s->worker->store, s->delivery->msg->id, false, on_cancel_polled, s);
     return STEP_AWAIT;
 }
 
@@ -120,10 +120,10 @@ enum step multislot_reserve(struct slot *s)
 
     if (!attempt_kind(s)->runs_programs)
         return STEP_CLAIM;
-    if (s->is_misfit)
+    if (s->cannot_run)
         return slot_defer(s, DEFER_MS);
     if (!fits_here(s, count))
-        return poll_misfit(s);
+        return poll_for_cancel(s);
     if (count == 1)
         return STEP_CLAIM;
     missing = count - count_reserved(s);

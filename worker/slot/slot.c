@@ -207,7 +207,7 @@ static enum step enter_free(struct slot *s)
     lanes_charge_slot(s, mono_ms());
     delivery_free(s->delivery);
     s->delivery = NULL;
-    s->is_detached = s->is_second = s->is_misfit = s->is_dead = false;
+    s->is_detached = s->is_second = s->cannot_run = s->is_dead = false;
     s->copy_reason = COPY_DELAY;
     s->claimed_ms = 0;
     checkpoints_end(s);

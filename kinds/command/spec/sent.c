@@ -418,17 +418,17 @@ static enum err check_process(const struct args *args, struct fault *why)
 }
 
 /* Without their digits, the arguments are the same for all jobs of an array or a numeric sweep. */
-static double predict(const struct args *args, const struct input *in, struct buf *likeness)
+static double predict(const struct args *args, const struct input *in, struct buf *history)
 {
     const char *program = args_text(args, ROW_PROGRAM), *arg;
 
     (void)in;
-    buf_printf(likeness, "program %s", program ? program : "");
+    buf_printf(history, "program %s", program ? program : "");
     for (size_t at = 0; (arg = args_next(args, "arg", &at));) {
-        buf_append(likeness, "", 1);
+        buf_append(history, "", 1);
         for (; *arg; arg++)
             if (!strchr("0123456789.", *arg))
-                buf_append(likeness, arg, 1);
+                buf_append(history, arg, 1);
     }
     return 0;
 }

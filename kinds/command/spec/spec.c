@@ -40,10 +40,10 @@ static enum err check(const struct args *args, const struct input *in, const str
     return e ? e : check_input(c, in, limits, why);
 }
 
-static double predict(const struct args *args, const struct input *in, struct buf *likeness)
+static double predict(const struct args *args, const struct input *in, struct buf *history)
 {
     (void)in;
-    buf_text(likeness, args_text(args, ROW_COMMAND));
+    buf_text(history, args_text(args, ROW_COMMAND));
     return 0;
 }
 

@@ -33,12 +33,12 @@ static enum err check(const struct args *args, const struct input *in, const str
     return e ? e : input_check_raw(&image_spec, in, limits, why);
 }
 
-static double predict(const struct args *args, const struct input *in, struct buf *likeness)
+static double predict(const struct args *args, const struct input *in, struct buf *history)
 {
     const char *ops = args_text(args, ARG_OPS);
 
     (void)in;
-    buf_printf(likeness, "ops %s", ops ? ops : "");
+    buf_printf(history, "ops %s", ops ? ops : "");
     return 0;
 }
 

@@ -134,12 +134,12 @@ static double work_us(const struct args *args, const struct input *in)
 }
 
 /* Cores differ tenfold in speed, so products of a similar size correct the formula. Tiny ones are not worth it. */
-static double predict(const struct args *args, const struct input *in, struct buf *likeness)
+static double predict(const struct args *args, const struct input *in, struct buf *history)
 {
     double us = work_us(args, in);
 
     if (us > 5000)
-        buf_printf(likeness, "size %d", ilogb(us) / 3);
+        buf_printf(history, "size %d", ilogb(us) / 3);
     return us;
 }
 

@@ -62,7 +62,7 @@ local function expects_more(group)
     return open[group]
 end
 
--- Returns what the sums need of a job. k: its kind. `seconds` is nil if the job counts as a whole.
+-- Returns what the sums need of a job. k: its kind. `seconds` is nil if its length is unknown, or is not to be used.
 local function read_job(k, id)
     local r = call('HMGET', 'job:' .. id, 'estimate', 'history', 'cores', 'memory', 'sender', 'group', 'created',
                    'owner', 'total', 'parent', 'params0', 'errors')
@@ -80,7 +80,7 @@ local function read_job(k, id)
 end
 
 -- ---- sums; each sender with a slot limit has its own ----
--- Slots: running, waiting; whole (of jobs that count in full); held (that running jobs do not free in time);
+-- Slots: running, waiting; unknown (of jobs without `seconds`); held (that running jobs do not free in time);
 -- largest (of one waiting job). Slot seconds: work, new_work (due in time); backlog (of all waiting jobs); bins.
 
 local function sums_of(k, sender)
@@ -88,8 +88,8 @@ local function sums_of(k, sender)
         local limit = sender ~= '' and tonumber(call('HGET', 'slot-limits', sender))
         local sums = not limit and k.all[1]
         if not sums then
-            sums = {limit = limit, running = 0, waiting = 0, whole = 0, work = 0, new_work = 0, backlog = 0, held = 0,
-                    largest = 0, bins = {}}
+            sums = {limit = limit, running = 0, waiting = 0, unknown = 0, work = 0, new_work = 0, backlog = 0,
+                    held = 0, largest = 0, bins = {}}
             table.insert(k.all, sums)
         end
         k.by_sender[sender] = sums
@@ -130,7 +130,7 @@ local function add_waiting(k, job, weight)
         sums.backlog = sums.backlog + slots * length_of(k, job)
         sums.work = sums.work + slots * math.min(length_of(k, job), k.within)
     else
-        sums.whole = sums.whole + slots
+        sums.unknown = sums.unknown + slots
     end
 end
 
@@ -140,7 +140,7 @@ local function add_running(k, job, weight)
     local sums, slots = sums_of(k, job.sender), weight * job.slots
     sums.running = sums.running + slots
     if not job.seconds then
-        sums.whole, sums.held = sums.whole + slots, sums.held + slots
+        sums.unknown, sums.held = sums.unknown + slots, sums.held + slots
         return
     end
     local sum = has_just_arrived(job) and 'new_work' or 'work'
@@ -238,14 +238,14 @@ local function add_up(k)
     local d = {slots = 0, running = 0, waiting = 0, arriving = 0, backlog_seconds = 0, unknown = 0, limited = 0}
     local has_backlog = false
     for _, s in ipairs(k.all) do
-        local by_work = s.whole + math.max(arriving(s.bins), s.new_work / k.within) + s.work / k.within
+        local by_work = s.unknown + math.max(arriving(s.bins), s.new_work / k.within) + s.work / k.within
         local least = s.largest > 1 and s.held + s.largest or s.largest -- a job needs all its slots at once
         local slots = math.min(s.running + s.waiting, math.max(by_work, least))
         local allowed = s.limit and math.min(slots, math.max(s.limit, s.largest)) or slots
         has_backlog = has_backlog or s.backlog > 0 and allowed == slots
         for name, value in pairs({slots = math.max(allowed, s.running), running = s.running,
                                   waiting = s.waiting, arriving = arriving(s.bins), backlog_seconds = s.backlog,
-                                  unknown = s.whole, limited = slots - allowed}) do
+                                  unknown = s.unknown, limited = slots - allowed}) do
             d[name] = d[name] + value
         end
     end
