@@ -7,6 +7,7 @@ then runs three jobs for each slot, and at last has a job in every slot that doe
 
 import itertools
 import json
+import math
 import os
 import statistics
 import subprocess
@@ -16,12 +17,13 @@ from typing import Any
 
 import measure
 from bench import Options
-from report import Report
+from report import Report, note
 from rig import QUEUE_TYPES, Failed, Rig, built, clean_environment
 
 WORKER_SLOTS = {"large": 250, "small": 4}
 JOBS_PER_SLOT = 3
 RATIO_MAX = 1.25
+SLOTS_PER_CPU = 600  # watching more commands leaves no CPU for the servers, although the jobs sleep
 ROUTES = ("scaling", "stats", "metrics")
 REQUESTS = 10  # of each route
 WAIT_SECONDS = 600
@@ -39,30 +41,39 @@ class Size:
 
 def run(report: Report, options: Options) -> None:
     size = Size(options.slots or 40, 2, 1) if options.is_quick else Size(options.slots or 1000, 20, 8)
+    cpus_needed = math.ceil(size.slots / SLOTS_PER_CPU)
+    has_jobs = cpus_needed <= len(os.sched_getaffinity(0))
+    if not has_jobs:
+        note(f"jobs in {size.slots} slots need {cpus_needed} CPUs, so only the idle fleets are measured")
     for name, worker_slots in WORKER_SLOTS.items():
-        _measure_fleet(report, name, options.queue_types(QUEUE_TYPES)[0], size, worker_slots)
-        report.ratio(f"{name}_seconds", report.median(f"{name}_jobs", "seconds"), JOBS_PER_SLOT * size.job_seconds,
-                     at_most=None if options.is_quick else RATIO_MAX)
+        with Rig(options.queue_types(QUEUE_TYPES)[0]) as rig:
+            _measure_idle(report, name, rig, size, worker_slots)
+            if has_jobs:
+                _measure_jobs(report, name, rig, size)
+                report.ratio(f"{name}_seconds", report.median(f"{name}_jobs", "seconds"),
+                             JOBS_PER_SLOT * size.job_seconds, at_most=None if options.is_quick else RATIO_MAX)
+            for worker in rig.workers:
+                worker.terminate()  # all at once: the rig would wait for one after the other
 
 
-def _measure_fleet(report: Report, name: str, queue_type: str, size: Size, worker_slots: int) -> None:
-    with Rig(queue_type) as rig:
-        commands = os.path.join(rig.path, "commands.json")
-        with open(commands, "w", encoding="utf-8") as file:
-            json.dump(COMMANDS, file)
-        rig.start_gateway(commands_file=commands)
-        report.measured(f"{name}_empty", **_memory(rig))
-        report.measured(f"{name}_start", **_start_workers(rig, size.slots, worker_slots, commands))
-        report.measured(f"{name}_idle", **_cores(rig, size.watch_seconds), **_memory(rig), **_connections(rig))
-        report.measured(f"{name}_jobs", **_run_jobs(rig, size))
-        _submit(rig, 2 * size.slots, 3600)
-        _wait_running(rig, size.slots, size.slots)
-        cores = _cores(rig, size.watch_seconds)
-        report.measured(f"{name}_busy", **cores, **_memory(rig), **_processes(rig))
-        for route in ROUTES:
-            report.measured(f"{name}_{route}", **_requests(rig, f"/{route}", cores))
-        for worker in rig.workers:
-            worker.terminate()  # all at once: the rig would wait for one after the other
+def _measure_idle(report: Report, name: str, rig: Rig, size: Size, worker_slots: int) -> None:
+    commands = os.path.join(rig.path, "commands.json")
+    with open(commands, "w", encoding="utf-8") as file:
+        json.dump(COMMANDS, file)
+    rig.start_gateway(commands_file=commands)
+    report.measured(f"{name}_empty", **_memory(rig))
+    report.measured(f"{name}_start", **_start_workers(rig, size.slots, worker_slots, commands))
+    report.measured(f"{name}_idle", **_cores(rig, size.watch_seconds), **_memory(rig), **_connections(rig))
+
+
+def _measure_jobs(report: Report, name: str, rig: Rig, size: Size) -> None:
+    report.measured(f"{name}_jobs", **_run_jobs(rig, size))
+    _submit(rig, 2 * size.slots, 3600)
+    _wait_running(rig, size.slots, size.slots)
+    cores = _cores(rig, size.watch_seconds)
+    report.measured(f"{name}_busy", **cores, **_memory(rig), **_processes(rig))
+    for route in ROUTES:
+        report.measured(f"{name}_{route}", **_requests(rig, f"/{route}", cores))
 
 
 def _start_workers(rig: Rig, slots: int, worker_slots: int, commands: str) -> dict[str, float]:

@@ -11,16 +11,19 @@ from harness import REPOSITORY
 from local import environment
 
 
-def bench(*arguments):
-    return subprocess.run([sys.executable, os.path.join(REPOSITORY, "loadtest", "bench.py"), *arguments],
+def bench(*arguments, prefix=()):
+    return subprocess.run([*prefix, sys.executable, os.path.join(REPOSITORY, "loadtest", "bench.py"), *arguments],
                           env=environment(), capture_output=True, text=True, check=False)
+
+
+def lines_of(done):
+    assert done.returncode == 0, done.stdout + done.stderr
+    return {line.get("measure") or line["summary"]: line for line in map(json.loads, done.stdout.splitlines())}
 
 
 @pytest.mark.part("long")
 def test_the_same_slots_are_measured_in_large_and_in_small_workers():
-    done = bench("slots", "--quick", "--slots", "12")
-    assert done.returncode == 0, done.stdout + done.stderr
-    lines = {line.get("measure") or line["summary"]: line for line in map(json.loads, done.stdout.splitlines())}
+    lines = lines_of(bench("slots", "--quick", "--slots", "12"))
     for name, workers in (("large", 1), ("small", 3)):
         assert lines[f"{name}_start"]["workers"] == workers
         assert lines[f"{name}_jobs"]["jobs"] == 36
@@ -31,6 +34,15 @@ def test_the_same_slots_are_measured_in_large_and_in_small_workers():
     large, small = lines["large_idle"], lines["small_idle"]
     assert small["broker_connections"] - large["broker_connections"] == 2 * 2
     assert small["redis_connections"] - large["redis_connections"] == 2 * 1
+
+
+@pytest.mark.part("long")
+def test_slots_that_the_cpus_cannot_keep_busy_are_measured_idle():
+    one_cpu = ("taskset", "--cpu-list", str(min(os.sched_getaffinity(0))))
+    done = bench("slots", "--quick", "--slots", "604", prefix=one_cpu)
+    lines = lines_of(done)
+    assert "jobs in 604 slots need 2 CPUs" in done.stderr
+    assert lines["small_idle"]["redis_connections"] > 151 and "small_jobs" not in lines
 
 
 @pytest.mark.parametrize("arguments", [("slots", "--slots", "0"), ("submit", "--slots", "8")])
