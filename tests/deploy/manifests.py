@@ -41,6 +41,7 @@ RENDERINGS = {
     "eks-no-formula": ("eks", ("calendar", "no-formula")),
     "local-monitoring": ("local", (ROOT / "k8s/components/monitoring",)),
     "local-programs": ("local", (ROOT / "k8s/components/programs",)),
+    "local-programs-cpu-hpa": ("local", (ROOT / "k8s/components/programs", "cpu-hpa")),
     "eks-programs": ("eks", (ROOT / "k8s/components/programs",)),
 }
 
@@ -122,7 +123,7 @@ class Cluster:
         self.name = name
         self.objects = [one for one in yaml.safe_load_all(text) if one]
         self.namespace = "default" if name.startswith("local") else "millrace"
-        self.kinds = KINDS + [("run", "command")] * name.endswith("programs")
+        self.kinds = KINDS + [("run", "command")] * ("programs" in name)
 
     def all(self, kind):
         return [one for one in self.objects if one["kind"] == kind]

@@ -21,7 +21,7 @@ OVERLAYS = {
 # For each overlay, lists of components that are applied one after the other to the same fleet.
 CHANGES = {
     "local": ("python egress egress-programs buckets monitoring pause cores calendar tolerance",
-              "cpu-hpa", "scaledjob no-formula"),
+              "python cpu-hpa", "scaledjob no-formula"),
     "eks": ("programs egress egress-programs buckets spot https pause cores calendar tolerance",
             "blob-bucket-switch cpu-hpa", "blob-bucket https-blobs scaledjob no-formula"),
     "ec2": ("programs egress egress-programs buckets monitoring https-blobs calendar tolerance",
@@ -115,6 +115,7 @@ def test_components_are_admitted_and_leave_one_scaler_per_kind(api_server, overl
         fleet.assert_pods_are_admitted()
         scalers = [one["metadata"]["name"] for one in fleet.get("scaledobjects,scaledjobs,hpa")]
         assert sorted(name for name in scalers if name in WORKERS) == sorted(WORKERS), names
+        assert "cpu-hpa" not in names or not fleet.names("scaledobjects"), names
         assert not fleet.names("scaledjobs") & fleet.names("deployments"), names
 
 

@@ -162,12 +162,13 @@ def test_scaling_is_said_in_full(cluster):
         assert (behavior["scaleUp"].get("tolerance") == "0") == (cluster.name == "local-tolerance")
 
 
-@each_rendering("local-cpu-hpa", "eks-cpu-hpa")
+@each_rendering("local-cpu-hpa", "eks-cpu-hpa", "local-programs-cpu-hpa")
 def test_without_keda_nothing_of_it_is_left(cluster):
     assert not [one for one in cluster.objects if one["apiVersion"].startswith("keda.sh")]
     assert not [one for one in cluster.objects if one["metadata"]["name"].endswith("-scaling")]
-    overlay, _ = RENDERINGS[cluster.name]
-    by_backlog = {target(one): maximum(one) for one in rendered(overlay).all("ScaledObject")}
+    overlay, components = RENDERINGS[cluster.name]
+    with_keda = Cluster(overlay, build(overlay, components[:-1]).stdout)
+    by_backlog = {target(one): maximum(one) for one in with_keda.all("ScaledObject")}
     assert {target(one): maximum(one) for one in cluster.all("HorizontalPodAutoscaler")} == by_backlog
     for one in cluster.all("HorizontalPodAutoscaler"):
         cluster.pod(target(one)).request("cpu")  # utilization is of the request
