@@ -41,7 +41,7 @@ RENDERINGS = {
     "eks-no-formula": ("eks", ("calendar", "no-formula")),
     "local-monitoring": ("local", (ROOT / "k8s/components/monitoring",)),
     "local-programs": ("local", (ROOT / "k8s/components/programs",)),
-    "local-programs-cpu-hpa": ("local", (ROOT / "k8s/components/programs", "cpu-hpa")),
+    "local-programs-cpu-hpa": ("local", (ROOT / "k8s/components/programs", "cpu-hpa-programs")),
     "eks-programs": ("eks", (ROOT / "k8s/components/programs",)),
 }
 

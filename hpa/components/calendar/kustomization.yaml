@@ -15,13 +15,12 @@ patches:
           name: hours
           metadata: {timezone: Etc/UTC, start: 45 7 * * 1-5, end: 0 18 * * 1-5, desiredReplicas: "4"}
       - {op: replace, path: /spec/advanced/scalingModifiers/formula, value: "max(slots ?? jobs ?? 1, hours * 4 )"}
-replacements: # the factor is the overlay's slots of a pod; from the Deployment, since cpu-hpa replaces the ScaledObject
+replacements: # the factor is the overlay's slots of a pod; from the Deployment, since cpu-hpa deletes the ScaledObject
   - source:
       kind: Deployment
       name: millrace-worker-matrix
       fieldPath: spec.template.spec.containers.[name=worker].env.[name=MILLRACE_SLOTS].value
     targets:
       - select: {kind: ScaledObject, name: millrace-worker-matrix}
-        reject: [{kind: HorizontalPodAutoscaler}] # kustomize also selects by the kind that an object had before
         fieldPaths: [spec.advanced.scalingModifiers.formula]
         options: {delimiter: " ", index: 7}
