@@ -166,16 +166,21 @@ def test_a_job_too_large_for_every_worker_is_refused_or_waits_for_a_larger_one(f
     assert fleet.wait_end(early)["state"] == "completed"
 
 
-def test_the_message_of_a_cancelled_job_that_fits_no_worker_is_dropped(fleet):
+def test_the_message_of_an_ended_job_that_fits_no_worker_is_dropped(fleet):
+    store = fleet.servers.store()
+    store.set("epoch", int(store.get("epoch")) - 120_000_000)  # no job expires in the first minute of an epoch
     cancelled, waiting = (submit(fleet, "short", cores=4) for _ in range(2))
+    expired = submit(fleet, "short", cores=4, deadline=1)
     worker = start_worker(fleet, 2)
 
     def visits(job):
         return len(worker.events("job-too-large-here", job_id=job))
     assert fleet.call("DELETE", f"/jobs/{cancelled}").ok
-    before = visits(cancelled), visits(waiting)
-    eventually(lambda: visits(waiting) >= before[1] + 5, deadline=30)
-    assert visits(cancelled) <= before[0] + 2
+    assert fleet.wait_end(expired)["error"]["code"] == "expired"
+    before = {job: visits(job) for job in (cancelled, expired, waiting)}
+    eventually(lambda: visits(waiting) >= before[waiting] + 5, deadline=30)
+    assert visits(cancelled) <= before[cancelled] + 2
+    assert visits(expired) <= before[expired] + 2
 
 
 def test_cores_and_memory_set_the_programs_memory_limit(fleet):
