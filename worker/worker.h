@@ -186,7 +186,7 @@ struct slot {
     int64_t            requeue_ms;  /* AWAIT, mono: when to give up reserving slots */
     bool               is_detached; /* the delivery's channel or queue is gone; renewals report that */
     bool               is_second;   /* the claim after ASK */
-    bool               cannot_run;  /* AWAIT: this worker can never run the job, and has asked for its state */
+    bool               cannot_run;  /* this worker can never run the job */
     bool               is_dead;     /* the message must go to the dead queue before its ack */
     enum copy_reason   copy_reason;
     struct lease       lease;

@@ -120,7 +120,7 @@ void store_claim(struct store *s, struct lease *l, bool second, store_fn *fn, vo
     call_int(c, m->epoch);
     call_int(c, strtol(dice, NULL, 16));
     call_int(c, s->config.lease_ms);
-    call_int(c, second);
+    call_int(c, l->cannot_run ? 2 : second);
     call_born(c, m, NULL);
     call_run(c);
 }

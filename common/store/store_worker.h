@@ -10,8 +10,9 @@
 
 /* The caller sets msg and owner before the claim. With RUN or MINE the store sets the fields up to checkpoint. */
 struct lease {
-    const struct msg *msg;   /* borrowed until the attempt ends */
-    const char       *owner; /* "host-pid-start-slot", borrowed */
+    const struct msg *msg;        /* borrowed until the attempt ends */
+    const char       *owner;      /* "host-pid-start-slot", borrowed */
+    bool              cannot_run; /* the claim must not be granted: it answers TERMINAL, GONE or LATER */
     int64_t           fence, attempt, errors, claim_epoch, started_ms;
     int64_t           losses;             /* the job's losses if this claim replaced a lost owner, else -1 */
     bool              is_tiled;           /* the job is already split into tiles */

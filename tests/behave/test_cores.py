@@ -169,8 +169,10 @@ def test_a_job_too_large_for_every_worker_is_refused_or_waits_for_a_larger_one(f
 def test_the_message_of_an_ended_job_that_fits_no_worker_is_dropped(fleet):
     store = fleet.servers.store()
     store.set("epoch", int(store.get("epoch")) - 120_000_000)  # no job expires in the first minute of an epoch
-    cancelled, waiting = (submit(fleet, "short", cores=4) for _ in range(2))
+    cancelled, gone, waiting = (submit(fleet, "short", cores=4) for _ in range(3))
     expired = submit(fleet, "short", cores=4, deadline=1)
+    assert fleet.call("DELETE", f"/jobs/{gone}").ok
+    assert store.delete(f"job:{gone}")  # as after its retention
     worker = start_worker(fleet, 2)
 
     def visits(job):
@@ -181,6 +183,7 @@ def test_the_message_of_an_ended_job_that_fits_no_worker_is_dropped(fleet):
     eventually(lambda: visits(waiting) >= before[waiting] + 5, deadline=30)
     assert visits(cancelled) <= before[cancelled] + 2
     assert visits(expired) <= before[expired] + 2
+    assert visits(gone) <= 1
 
 
 def test_cores_and_memory_set_the_programs_memory_limit(fleet):

@@ -194,6 +194,16 @@ def test_claim_of_a_missing_record_depends_on_the_epoch_of_the_message(store):
     assert store.stats()["jobs"]["accepted"] == 1
 
 
+def test_claim_of_a_worker_that_cannot_run_the_job_is_never_granted(store, pending):
+    assert store.claim(pending, second=2) == ["later", 1000]
+    assert store.record(pending)["state"] == "pending"
+    job = Job(store)
+    assert store.claim(job, second=2) == "gone"
+    job.epoch = "0"
+    assert store.claim(job, second=2) == ["later", 1000]
+    assert store.record(job)["state"] == "pending"
+
+
 def test_claim_repeated_by_its_owner_gets_the_same_fence(store, pending):
     lease = store.leased(pending)
     assert store.claim(pending) == ["mine", lease.fence, 1, 0, lease.started, -1, 0]

@@ -6,7 +6,7 @@
  *
  * Another worker may have enough free slots meanwhile, so the message is requeued now and then. The interval grows with
  * the job's age: each requeue counts as a delivery, and the job must be able to outwait long jobs here. A worker that
- * can never run the job sends it through a delay queue, unless the job has ended.
+ * can never run the job says so in its claim, and is told to delay the message, or to ack it if the job has ended.
  */
 #include "worker/slot/multislot.h"
 
@@ -19,7 +19,6 @@
 
 #define REQUEUE_MS 5000 /* plus the job's age */
 #define POLL_MS 3000    /* of the job's state: nothing reports a cancel before the claim */
-#define DEFER_MS 1000
 
 static int slots_needed(const struct worker *w, const struct msg *m)
 {
@@ -77,40 +76,17 @@ static bool fits_here(struct slot *s, int count)
     return count <= w->slot_count;
 }
 
-static bool has_ended(const struct slot *s, const struct store_reply *reply)
-{
-    return reply->answer == STORE_OK && job_state_is_terminal(reply->record->state) &&
-           strcmp(reply->record->id, s->delivery->msg->id) == 0;
-}
-
 /* If the job has ended, the claim finds that out too, and leads to the ack. */
 static void on_polled(void *ctx, const struct store_reply *reply)
 {
     struct slot   *s = ctx;
     struct worker *w = s->worker;
 
-    if (w->phase == PHASE_ENDED || w->reserver != s || !has_ended(s, reply))
+    if (w->phase == PHASE_ENDED || w->reserver != s || reply->answer != STORE_OK ||
+        !job_state_is_terminal(reply->record->state) || strcmp(reply->record->id, s->delivery->msg->id) != 0)
         return;
     w->reserver = NULL;
     slot_go(s, STEP_CLAIM);
-}
-
-/* If no worker can run a job, none claims it, and its message would circulate for ever after a cancel or a deadline. */
-static void on_end_polled(void *ctx, const struct store_reply *reply)
-{
-    struct slot *s = ctx;
-
-    if (s->worker->phase == PHASE_ENDED || s->step != STEP_AWAIT || !s->cannot_run)
-        return;
-    slot_go(s, has_ended(s, reply) ? STEP_ACK : STEP_AWAIT);
-}
-
-static enum step poll_for_end(struct slot *s)
-{
-    s->cannot_run = true;
-    s->again_ms = mono_ms() + DEFER_MS;
-    store_get(s->worker->store, s->delivery->msg->id, false, on_end_polled, s);
-    return STEP_AWAIT;
 }
 
 enum step multislot_reserve(struct slot *s)
@@ -122,11 +98,8 @@ enum step multislot_reserve(struct slot *s)
 
     if (!attempt_kind(s)->runs_programs)
         return STEP_CLAIM;
-    if (s->cannot_run)
-        return slot_defer(s, DEFER_MS);
-    if (!fits_here(s, count))
-        return poll_for_end(s);
-    if (count == 1)
+    s->cannot_run = !fits_here(s, count);
+    if (s->cannot_run || count == 1)
         return STEP_CLAIM;
     missing = count - count_reserved(s);
     if (missing > 0 && w->reserver && !has_begun)

@@ -113,6 +113,8 @@ static enum log_event event_of(const struct slot *s, const struct move *move, co
         return strcmp(reply->code, "cancelled") ? EVENT_JOB_FAILED : EVENT_JOB_CANCELLED;
     if (s->step == STEP_SPLIT && move->answer == STORE_RETRYING && !s->lease.is_tiled)
         return EVENT_JOB_SPLIT;
+    if (move->answer == STORE_LATER && s->cannot_run)
+        return EVENT_COUNT; /* multislot.c has logged why */
     return move->event;
 }
 
@@ -259,7 +261,7 @@ static enum step enter_await(struct slot *s)
 /* The body is decoded only after the claim, so a body that crashes the worker counts as a loss. */
 static enum step enter_claim(struct slot *s)
 {
-    s->lease = (struct lease){.msg = s->delivery->msg, .owner = s->owner};
+    s->lease = (struct lease){.msg = s->delivery->msg, .owner = s->owner, .cannot_run = s->cannot_run};
     s->is_asked = true;
     store_claim(s->worker->store, &s->lease, s->is_second, on_answer, s);
     return STEP_CLAIM;
