@@ -93,7 +93,7 @@ def check_scaling_by_work(cluster):
         assert one["spec"]["fallback"]["behavior"] == "scalingModifiers", "a failing trigger would stop all scaling"
 
 
-@each_rendering(*(name for name in RENDERINGS if not name.endswith(("cpu-hpa", "no-formula"))))
+@each_rendering(*(name for name in RENDERINGS if "cpu-hpa" not in name and "no-formula" not in name))
 def test_every_kind_scales_by_the_gateways_number(cluster):
     check_scaling_by_work(cluster)
 
