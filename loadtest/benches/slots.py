@@ -7,7 +7,6 @@ then runs three jobs for each slot, and at last has a job in every slot that doe
 
 import itertools
 import json
-import math
 import os
 import statistics
 import subprocess
@@ -41,10 +40,10 @@ class Size:
 
 def run(report: Report, options: Options) -> None:
     size = Size(options.slots or 40, 2, 1) if options.is_quick else Size(options.slots or 1000, 20, 8)
-    cpus_needed = math.ceil(size.slots / SLOTS_PER_CPU)
-    has_jobs = cpus_needed <= len(os.sched_getaffinity(0))
+    slots_max = SLOTS_PER_CPU * len(os.sched_getaffinity(0))
+    has_jobs = options.slots is None or options.slots <= slots_max
     if not has_jobs:
-        note(f"jobs in {size.slots} slots need {cpus_needed} CPUs, so only the idle fleets are measured")
+        note(f"these CPUs can run jobs in at most {slots_max} slots, so only the idle fleets are measured")
     for name, worker_slots in WORKER_SLOTS.items():
         with Rig(options.queue_types(QUEUE_TYPES)[0]) as rig:
             _measure_idle(report, name, rig, size, worker_slots)

@@ -11,8 +11,8 @@ from harness import REPOSITORY
 from local import environment
 
 
-def bench(*arguments, prefix=()):
-    return subprocess.run([*prefix, sys.executable, os.path.join(REPOSITORY, "loadtest", "bench.py"), *arguments],
+def bench(*arguments):
+    return subprocess.run([sys.executable, os.path.join(REPOSITORY, "loadtest", "bench.py"), *arguments],
                           env=environment(), capture_output=True, text=True, check=False)
 
 
@@ -38,11 +38,13 @@ def test_the_same_slots_are_measured_in_large_and_in_small_workers():
 
 @pytest.mark.part("long")
 def test_slots_that_the_cpus_cannot_keep_busy_are_measured_idle():
-    one_cpu = ("taskset", "--cpu-list", str(min(os.sched_getaffinity(0))))
-    done = bench("slots", "--quick", "--slots", "604", prefix=one_cpu)
+    script = "import bench, benches.slots; benches.slots.SLOTS_PER_CPU = 0; raise SystemExit(bench.main())"
+    done = subprocess.run([sys.executable, "-c", script, "slots", "--quick", "--slots", "8"],
+                          cwd=os.path.join(REPOSITORY, "loadtest"), env=environment(), capture_output=True, text=True,
+                          check=False)
     lines = lines_of(done)
-    assert "jobs in 604 slots need 2 CPUs" in done.stderr
-    assert lines["small_idle"]["redis_connections"] > 151 and "small_jobs" not in lines
+    assert "only the idle fleets are measured" in done.stderr
+    assert lines["small_start"]["workers"] == 2 and "small_idle" in lines and "small_jobs" not in lines
 
 
 @pytest.mark.parametrize("arguments", [("slots", "--slots", "0"), ("submit", "--slots", "8")])
