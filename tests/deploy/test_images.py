@@ -2,12 +2,15 @@
 """The images of docker/: built from a plain checkout, as small as promised, and they run a job of each kind.
 
 Built with buildah on a base made by debootstrap, so no registry and no daemon is needed; some ten minutes and 5 GB.
+The image from which worker-python copies uv is made here too, with the uv that is installed.
 """
 
+import hashlib
 import os
 import re
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -15,16 +18,19 @@ import requests
 
 from checkout import clone
 from harness import REPOSITORY, eventually, free_port
-from rootfs import mirror
+from rootfs import BUILD_SECONDS, mirror
 
+pytestmark = pytest.mark.timeout(BUILD_SECONDS)
 DOCKER = Path(REPOSITORY, "docker")
 BASE = "debian:bookworm-slim"
+BLOB_DIR = "/var/lib/millrace/blobs"
 MB = 1_000_000
 # image: Dockerfile, target, most that it may add to the base
 IMAGES = {
     "millrace-api": ("Dockerfile.api", None, 60 * MB),
     "millrace-worker": ("Dockerfile.worker", "worker", 80 * MB),
     "millrace-worker-image": ("Dockerfile.worker", "worker-image", 230 * MB),
+    "millrace-worker-python": ("Dockerfile.worker", "worker-python", 250 * MB),
 }
 
 
@@ -42,11 +48,17 @@ class Buildah:
         container = self("from", "--pull-never", image)
         return container, Path(self("mount", container))
 
+    def make_image(self, image, source, destination):
+        container = self("from", "scratch")
+        self("add", "-q", container, source, destination)
+        self("commit", "-q", container, image)
+        self("rm", container)
+
 
 @pytest.fixture(scope="module")
 def buildah(tmp_path_factory):
-    if not shutil.which("buildah") or not shutil.which("debootstrap"):
-        pytest.skip("needs buildah and debootstrap")
+    if not all(map(shutil.which, ("buildah", "debootstrap", "uv"))):
+        pytest.skip("needs buildah, debootstrap and uv")
     folder = tmp_path_factory.mktemp("images")
     engine = Buildah(folder)
     root = folder / "base"
@@ -54,10 +66,9 @@ def buildah(tmp_path_factory):
     for unneeded in ("var/cache", "var/lib/apt/lists", "var/log"):  # as the image has none: they are no part of its size
         shutil.rmtree(root / unneeded)
         (root / unneeded).mkdir()
-    container = engine("from", "scratch")
-    engine("add", "-q", container, root, "/")
-    engine("commit", "-q", container, BASE)
-    engine("rm", container)
+    engine.make_image(BASE, root, "/")
+    uv_image, = re.findall(r"--from=(\S+) /uv ", (DOCKER / "Dockerfile.worker").read_text())
+    engine.make_image(uv_image, os.path.realpath(shutil.which("uv")), "/uv")
     checkout = folder / "checkout"
     clone(checkout)
     for image, (file, target, _) in IMAGES.items():
@@ -95,10 +106,13 @@ def test_an_image_adds_no_more_to_its_base_than_promised(buildah, image):
 class Container:
     """A process in an image's files, as its user, on the host's network."""
 
-    def __init__(self, buildah, image, blobs, env):
+    def __init__(self, buildah, image, blobs, env, volumes=()):
         self._buildah = buildah
         self.name = buildah("from", "--pull-never", image)
-        words = [*buildah._words, "run", "--isolation", "chroot", "--volume", f"{blobs}:/var/lib/millrace/blobs"]
+        buildah("config", "--volume", f"{BLOB_DIR}-", self.name)  # or buildah 1.28 may mount it over the shared folder
+        words = [*buildah._words, "run", "--isolation", "chroot", "--volume", f"{blobs}:{BLOB_DIR}"]
+        for volume in volumes:
+            words += ["--volume", volume]
         for key, value in env.items():
             words += ["--env", f"{key}={value}"]
         program = "/usr/bin/millrace-api" if image == "millrace-api" else "/usr/bin/millrace-worker"
@@ -112,16 +126,25 @@ class Container:
             self.process.kill()
 
 
-@pytest.mark.part("systems")
-def test_the_images_run_a_job(buildah, servers, tmp_path):
-    blobs = tmp_path / "blobs"
-    blobs.mkdir()
-    shutil.chown(blobs, 10001, 10001)
-    for folder in (blobs, *list(blobs.parents)[:-1]):
+@pytest.fixture
+def blobs(tmp_path):
+    """A folder that the images' user can reach and write."""
+    path = tmp_path / "blobs"
+    path.mkdir()
+    shutil.chown(path, 10001, 10001)
+    for folder in (path, *list(path.parents)[:-1]):
         folder.chmod(folder.stat().st_mode | 0o011)
-    port, probe = free_port(), free_port()
-    shared = {"MILLRACE_AMQP_URL": servers.amqp_url, "MILLRACE_REDIS_URL": servers.redis_url,
-              "MILLRACE_LISTEN": "127.0.0.1"}
+    return path
+
+
+def settings_for(servers):
+    return {"MILLRACE_AMQP_URL": servers.amqp_url, "MILLRACE_REDIS_URL": servers.redis_url,
+            "MILLRACE_LISTEN": "127.0.0.1"}
+
+
+@pytest.mark.part("systems")
+def test_the_images_run_a_job(buildah, servers, blobs):
+    port, probe, shared = free_port(), free_port(), settings_for(servers)
     running = [Container(buildah, "millrace-api", blobs, {**shared, "MILLRACE_PORT": port}),
                Container(buildah, "millrace-worker-image", blobs, {**shared, "MILLRACE_PROBE_PORT": probe,
                                                                   "MILLRACE_SLOTS": 1})]
@@ -135,6 +158,38 @@ def test_the_images_run_a_job(buildah, servers, tmp_path):
         assert answer["state"] == "completed", answer
         result = requests.get(url + made.json()["links"]["result"], timeout=60).json()
         assert result == {"C": [[19, 22], [43, 50]]}
+    finally:
+        for container in running:
+            container.stop()
+
+
+COLLEAGUE = """
+import millrace, numpy
+with millrace.Executor() as fleet:
+    print(fleet.submit(lambda n: numpy.linalg.matrix_power([[1, 1], [1, 0]], n)[0, 1], 10).result())
+"""
+
+
+@pytest.mark.part("systems")
+def test_the_python_image_runs_a_colleagues_function(buildah, servers, blobs, tmp_path):
+    settings = tmp_path / "settings"
+    settings.mkdir()
+    shutil.copy(Path(REPOSITORY, "k8s/components/programs/environments.json"), settings)
+    (settings / "keys").write_text(f"colleague:{hashlib.sha256(b'her-key').hexdigest()}:submit\n")
+    port, volumes = free_port(), [f"{settings}:/etc/millrace"]
+    shared = settings_for(servers) | {"MILLRACE_ENVIRONMENTS_FILE": "/etc/millrace/environments.json"}
+    gateway = shared | {"MILLRACE_PORT": port, "MILLRACE_API_KEY_FILE": "/etc/millrace/keys"}
+    worker = shared | {"MILLRACE_PROBE_PORT": free_port(), "MILLRACE_SLOTS": 1, "MILLRACE_KINDS": "run"}
+    running = [Container(buildah, "millrace-api", blobs, gateway, volumes),
+               Container(buildah, "millrace-worker-python", blobs, worker, volumes)]
+    env = {"PYTHONPATH": str(Path(REPOSITORY, "clients/python")), "MILLRACE_URL": f"http://127.0.0.1:{port}",
+           "MILLRACE_API_KEY": "her-key"}
+    try:
+        for probe in port, worker["MILLRACE_PROBE_PORT"]:
+            eventually(lambda probe=probe: requests.get(f"http://127.0.0.1:{probe}/readyz", timeout=2).ok, deadline=60)
+        done = subprocess.run([sys.executable, "-c", COLLEAGUE], env=env, capture_output=True, text=True, check=False)
+        assert done.stdout == "55\n", done.stderr
+        assert "uv " in buildah("run", "--isolation", "chroot", running[1].name, "uv", "--version")
     finally:
         for container in running:
             container.stop()
