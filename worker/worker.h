@@ -185,9 +185,8 @@ struct slot {
     struct slot       *reserved_by; /* RESERVED; NULL: released */
     int64_t            requeue_ms;  /* AWAIT, mono: when to give up reserving slots */
     bool               is_detached; /* the delivery's channel or queue is gone; renewals report that */
-    bool               is_second;   /* the claim after ASK */
-    bool               cannot_run;  /* this worker can never run the job */
     bool               is_dead;     /* the message must go to the dead queue before its ack */
+    enum claim_mode    claim_mode;
     enum copy_reason   copy_reason;
     struct lease       lease;
     int64_t            lease_epoch; /* for the successor: of the store that last had the record */

@@ -104,7 +104,7 @@ static void note(struct call *c, const struct msg *m)
         memcpy(c->kind, m->kind, sizeof c->kind);
 }
 
-void store_claim(struct store *s, struct lease *l, bool second, store_fn *fn, void *ctx)
+void store_claim(struct store *s, struct lease *l, enum claim_mode mode, store_fn *fn, void *ctx)
 {
     const struct msg *m = l->msg;
     struct call      *c = call_new(s, SCRIPT_claim, fn, ctx);
@@ -120,7 +120,7 @@ void store_claim(struct store *s, struct lease *l, bool second, store_fn *fn, vo
     call_int(c, m->epoch);
     call_int(c, strtol(dice, NULL, 16));
     call_int(c, s->config.lease_ms);
-    call_int(c, l->cannot_run ? 2 : second);
+    call_int(c, mode);
     call_born(c, m, NULL);
     call_run(c);
 }

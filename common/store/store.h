@@ -37,7 +37,7 @@ enum store_answer {
     STORE_MINE,      /* claim: this owner already runs this copy of the message */
     STORE_LATER,     /* claim: the job may not run for wait_ms */
     STORE_HELD,      /* claim: another owner's lease lasts for wait_ms */
-    STORE_ASK,       /* claim: ask again after 400 ms with second = true */
+    STORE_ASK,       /* claim: ask again after 400 ms with CLAIM_AFTER_ASK */
     STORE_STALE,     /* renew, finish, fail, drain: another fence holds the job */
     STORE_CANCELLED, /* renew, finish, fail, drain: the job was cancelled */
     STORE_RETRYING,  /* fail, split: publish the message to a delay queue, then ack */

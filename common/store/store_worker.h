@@ -10,9 +10,8 @@
 
 /* The caller sets msg and owner before the claim. With RUN or MINE the store sets the fields up to checkpoint. */
 struct lease {
-    const struct msg *msg;        /* borrowed until the attempt ends */
-    const char       *owner;      /* "host-pid-start-slot", borrowed */
-    bool              cannot_run; /* the claim must not be granted: it answers TERMINAL, GONE or LATER */
+    const struct msg *msg;   /* borrowed until the attempt ends */
+    const char       *owner; /* "host-pid-start-slot", borrowed */
     int64_t           fence, attempt, errors, claim_epoch, started_ms;
     int64_t           losses;             /* the job's losses if this claim replaced a lost owner, else -1 */
     bool              is_tiled;           /* the job is already split into tiles */
@@ -21,9 +20,16 @@ struct lease {
     const char       *report;             /* JSON of how the attempt ended (`ended` in lib.lua), borrowed, or NULL */
 };
 
-/* Recreates a missing record if the message is of an older epoch. second: the answer 400 ms ago was ASK.
+/* The values are those of claim.lua's argument `second`. */
+enum claim_mode {
+    CLAIM_FIRST,
+    CLAIM_AFTER_ASK,  /* the answer 400 ms ago was ASK */
+    CLAIM_CANNOT_RUN, /* this worker can never run the job: the answer is TERMINAL, GONE or LATER */
+};
+
+/* Recreates a missing record if the message is of an older epoch.
  * Answers RUN, MINE, TERMINAL, GONE, LATER, HELD, ASK. */
-void store_claim(struct store *s, struct lease *l, bool second, store_fn *fn, void *ctx);
+void store_claim(struct store *s, struct lease *l, enum claim_mode mode, store_fn *fn, void *ctx);
 
 /* Extends the lease and saves the checkpoint. detached (`away` in Redis): the message's AMQP channel is lost, but
  * the job still runs. Answers OK. */

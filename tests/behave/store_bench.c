@@ -265,7 +265,7 @@ struct msg *member_msg(struct bench *b, const char *group)
 void claimed(struct bench *b, struct lease *l)
 {
     l->owner = "host-1-1-0";
-    store_claim(b->store, l, false, on_answer, &b->seen);
+    store_claim(b->store, l, CLAIM_FIRST, on_answer, &b->seen);
     assert_int_equal(answer(b), STORE_RUN);
 }
 

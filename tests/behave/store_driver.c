@@ -57,8 +57,8 @@ static void store__answers_come_in_the_order_of_the_calls(void **state)
     store_create(b->store, m, "", on_answer, &b->seen);
     store_get(b->store, m->id, false, on_answer, &b->seen);
     store_accept(b->store, m, on_answer, &b->seen);
-    store_claim(b->store, &l, false, on_answer, &b->seen);
-    store_claim(b->store, &again, false, on_answer, &b->seen);
+    store_claim(b->store, &l, CLAIM_FIRST, on_answer, &b->seen);
+    store_claim(b->store, &again, CLAIM_FIRST, on_answer, &b->seen);
     await(b, &b->seen.count, 5);
     assert_int_equal(b->seen.all[0], STORE_OK);
     assert_int_equal(b->seen.all[1], STORE_GONE);
@@ -102,11 +102,11 @@ static void store__a_job_lost_too_often_keeps_the_whole_message(void **state)
     struct lease  l = {.msg = m}, other = {.msg = m, .owner = "host-2-1-0"};
 
     claimed(b, &l);
-    store_claim(b->store, &other, false, on_answer, &b->seen);
+    store_claim(b->store, &other, CLAIM_FIRST, on_answer, &b->seen);
     assert_int_equal(answer(b), STORE_ASK);
-    store_claim(b->store, &other, true, on_answer, &b->seen);
+    store_claim(b->store, &other, CLAIM_AFTER_ASK, on_answer, &b->seen);
     assert_int_equal(answer(b), STORE_RUN);
-    store_claim(b->store, &l, true, on_answer, &b->seen); /* losses_max is 1 */
+    store_claim(b->store, &l, CLAIM_AFTER_ASK, on_answer, &b->seen); /* losses_max is 1 */
     assert_int_equal(answer(b), STORE_TERMINAL);
     store_get(b->store, m->id, false, on_answer, &b->seen);
     assert_int_equal(answer(b), STORE_OK);
@@ -135,7 +135,7 @@ static void store__failures_follow_the_class_of_the_error(void **state)
     claimed(b, &l);
     store_fail(b->store, &l, &why, 60000, on_answer, &b->seen);
     assert_int_equal(answer(b), STORE_RETRYING);
-    store_claim(b->store, &l, false, on_answer, &b->seen);
+    store_claim(b->store, &l, CLAIM_FIRST, on_answer, &b->seen);
     assert_int_equal(answer(b), STORE_LATER);
     assert_in_range(b->seen.wait_ms, 59000, 60000);
     store_cancel(b->store, m->id, on_answer, &b->seen);
@@ -195,7 +195,7 @@ static void store__an_emptied_server_is_a_new_epoch_within_the_call(void **state
     assert_int_equal(state_of(b, done), JOB_COMPLETED);
     assert_int_equal(state_of(b, running), JOB_COMPLETED);
     assert_int_equal(state_of(b, cancelled), JOB_CANCELLED);
-    store_claim(b->store, &lc, false, on_answer, &b->seen);
+    store_claim(b->store, &lc, CLAIM_FIRST, on_answer, &b->seen);
     assert_int_equal(answer(b), STORE_TERMINAL);
     store_pull(b->store, KIND, 5, "", on_answer, &b->seen);
     assert_int_equal(answer(b), STORE_OK);
@@ -278,12 +278,12 @@ static void store__a_job_that_its_claim_ended_stays_ended(void **state)
     assert_int_equal(answer(b), STORE_OK);
     claimed(b, &l);
     started_ms = l.started_ms;
-    store_claim(b->store, &other, true, on_answer, &b->seen);
+    store_claim(b->store, &other, CLAIM_AFTER_ASK, on_answer, &b->seen);
     assert_int_equal(answer(b), STORE_RUN);
     cli(b, "SAVE");
-    store_claim(b->store, &l, true, on_answer, &b->seen); /* losses_max is 1 */
+    store_claim(b->store, &l, CLAIM_AFTER_ASK, on_answer, &b->seen); /* losses_max is 1 */
     assert_int_equal(answer(b), STORE_TERMINAL);
-    store_claim(b->store, &ll, false, on_answer, &b->seen);
+    store_claim(b->store, &ll, CLAIM_FIRST, on_answer, &b->seen);
     assert_int_equal(answer(b), STORE_TERMINAL);
     roll_back(b);
     assert_int_equal(state_of(b, lost), JOB_FAILED);

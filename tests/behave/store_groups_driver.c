@@ -122,7 +122,7 @@ static enum store_answer fail_member(struct group *g, int i)
 static enum store_answer claim_member(struct group *g, int i)
 {
     g->leases[i] = (struct lease){.msg = g->members[i], .owner = "host-2-1-0"};
-    store_claim(g->b->store, &g->leases[i], false, on_answer, &g->b->seen);
+    store_claim(g->b->store, &g->leases[i], CLAIM_FIRST, on_answer, &g->b->seen);
     return answer(g->b);
 }
 
@@ -343,7 +343,7 @@ static void groups__a_cancelled_group_takes_its_members_along(void **state)
     assert_int_equal(state_of(b, g.members[1]), JOB_CANCELLED);
     assert_int_equal(state_of(b, g.members[2]), JOB_CANCELLED);
     /* The parent's message comes back once more. */
-    store_claim(b->store, &g.visit, false, on_answer, &b->seen);
+    store_claim(b->store, &g.visit, CLAIM_FIRST, on_answer, &b->seen);
     assert_int_equal(answer(b), STORE_TERMINAL);
     cli(b, "FLUSHALL"); /* and its members' ends are said again with its own */
     assert_int_equal(state_of(b, g.parent), JOB_CANCELLED);

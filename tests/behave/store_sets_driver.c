@@ -126,7 +126,7 @@ static void sets__an_emptied_server_hears_of_them_again(void **state)
     assert_int_equal(look(b, cancelled), STORE_OK);
     assert_int_equal(b->seen.group.state, GROUP_ENDED);
     l.msg = dropped;
-    store_claim(b->store, &l, false, on_answer, &b->seen);
+    store_claim(b->store, &l, CLAIM_FIRST, on_answer, &b->seen);
     assert_int_equal(answer(b), STORE_TERMINAL);
     assert_int_equal(state_of(b, dropped), JOB_CANCELLED);
     msg_free(done);

@@ -6,7 +6,7 @@
  *
  * Another worker may have enough free slots meanwhile, so the message is requeued now and then. The interval grows with
  * the job's age: each requeue counts as a delivery, and the job must be able to outwait long jobs here. A worker that
- * can never run the job says so in its claim, and is told to delay the message, or to ack it if the job has ended.
+ * can never run the job claims with CLAIM_CANNOT_RUN. It then delays the message, or acks it if the job has ended.
  */
 #include "worker/slot/multislot.h"
 
@@ -98,8 +98,8 @@ enum step multislot_reserve(struct slot *s)
 
     if (!attempt_kind(s)->runs_programs)
         return STEP_CLAIM;
-    s->cannot_run = !fits_here(s, count);
-    if (s->cannot_run || count == 1)
+    s->claim_mode = fits_here(s, count) ? CLAIM_FIRST : CLAIM_CANNOT_RUN;
+    if (s->claim_mode == CLAIM_CANNOT_RUN || count == 1)
         return STEP_CLAIM;
     missing = count - count_reserved(s);
     if (missing > 0 && w->reserver && !has_begun)

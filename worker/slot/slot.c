@@ -113,7 +113,7 @@ static enum log_event event_of(const struct slot *s, const struct move *move, co
         return strcmp(reply->code, "cancelled") ? EVENT_JOB_FAILED : EVENT_JOB_CANCELLED;
     if (s->step == STEP_SPLIT && move->answer == STORE_RETRYING && !s->lease.is_tiled)
         return EVENT_JOB_SPLIT;
-    if (move->answer == STORE_LATER && s->cannot_run)
+    if (move->answer == STORE_LATER && s->claim_mode == CLAIM_CANNOT_RUN)
         return EVENT_COUNT; /* multislot.c has logged why */
     return move->event;
 }
@@ -209,7 +209,8 @@ static enum step enter_free(struct slot *s)
     lanes_charge_slot(s, mono_ms());
     delivery_free(s->delivery);
     s->delivery = NULL;
-    s->is_detached = s->is_second = s->cannot_run = s->is_dead = false;
+    s->is_detached = s->is_dead = false;
+    s->claim_mode = CLAIM_FIRST;
     s->copy_reason = COPY_DELAY;
     s->claimed_ms = 0;
     checkpoints_end(s);
@@ -248,7 +249,7 @@ static enum step enter_await(struct slot *s)
         return STEP_FREE; /* the broker delivers it to somebody anyway */
     if (s->worker->phase != PHASE_SERVING)
         return STEP_RETURN;
-    s->is_second = false;
+    s->claim_mode = CLAIM_FIRST;
     if (simd_is_virtual(s))
         return simd_await(s);
     if (child_is_held_back(c, mono_ms()) || !child_start(c, mono_ms())) {
@@ -261,15 +262,15 @@ static enum step enter_await(struct slot *s)
 /* The body is decoded only after the claim, so a body that crashes the worker counts as a loss. */
 static enum step enter_claim(struct slot *s)
 {
-    s->lease = (struct lease){.msg = s->delivery->msg, .owner = s->owner, .cannot_run = s->cannot_run};
+    s->lease = (struct lease){.msg = s->delivery->msg, .owner = s->owner};
     s->is_asked = true;
-    store_claim(s->worker->store, &s->lease, s->is_second, on_answer, s);
+    store_claim(s->worker->store, &s->lease, s->claim_mode, on_answer, s);
     return STEP_CLAIM;
 }
 
 static enum step enter_ask(struct slot *s)
 {
-    s->is_second = true;
+    s->claim_mode = CLAIM_AFTER_ASK;
     s->again_ms = mono_ms() + ASK_MS;
     return STEP_ASK;
 }
