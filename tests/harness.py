@@ -258,6 +258,11 @@ class Servers:
         """A Redis client for looking into the records."""
         return redis.Redis(self._address, self.redis_port, password=self._password or None, decode_responses=True)
 
+    def age_epoch(self):
+        """Makes Redis seem two minutes older. In the first minute of an epoch only a claim expires a job."""
+        store = self.store()
+        store.set("epoch", int(store.get("epoch")) - 120_000_000)
+
     def clear(self):
         """As new for the next test: no queue, no exchange, no key of ours. Starts what a test left dead."""
         self._revive()

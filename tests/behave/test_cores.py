@@ -167,12 +167,11 @@ def test_a_job_too_large_for_every_worker_is_refused_or_waits_for_a_larger_one(f
 
 
 def test_the_message_of_an_ended_job_that_fits_no_worker_is_dropped(fleet):
-    store = fleet.servers.store()
-    store.set("epoch", int(store.get("epoch")) - 120_000_000)  # no job expires in the first minute of an epoch
+    fleet.servers.age_epoch()
     cancelled, gone, waiting = (submit(fleet, "short", cores=4) for _ in range(3))
     expired = submit(fleet, "short", cores=4, deadline=1)
     assert fleet.call("DELETE", f"/jobs/{gone}").ok
-    assert store.delete(f"job:{gone}")  # as after its retention
+    assert fleet.servers.store().delete(f"job:{gone}")  # as after its retention
     worker = start_worker(fleet, 2)
 
     def visits(job):

@@ -104,8 +104,7 @@ def test_cancelled_job_leaves_the_delay_queues_and_never_reaches_the_work_queue(
 
 
 def test_a_deadline_counts_from_the_submit(fleet):
-    store = fleet.servers.store()
-    store.set("epoch", int(store.get("epoch")) - 120_000_000)  # no job expires in the first minute of an epoch
+    fleet.servers.age_epoch()
     job = fleet.submit("image", b"x", delay=1, deadline=2)
     record = fleet.wait_end(job)
     assert record["error"]["code"] == "expired", record

@@ -58,8 +58,7 @@ def test_pending_to_failed_when_the_deadline_passed(fleet):
 
 def test_pending_to_failed_without_any_worker(fleet):
     fleet.start_gateway()
-    store = fleet.servers.store()
-    store.set("epoch", int(store.get("epoch")) - 120_000_000)  # as if the store had been there for two minutes
+    fleet.servers.age_epoch()
     late, patient = fleet.submit("spin", seconds=0, deadline=1), fleet.submit("spin", seconds=0, deadline=3600)
     record = fleet.wait_end(late, deadline=20)
     assert record["state"] == "failed" and record["error"]["code"] == "expired" and record["attempt"] == 0
