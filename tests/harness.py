@@ -203,10 +203,10 @@ class Broker(Server):
     def kill9(self):
         """Not within the first seconds of a queue: RabbitMQ would lose it, and no test could be about us."""
         if self.is_alive():
-            eventually(self._has_saved_names, deadline=30, what="the names of the quorum queues on disk")
+            eventually(self.has_saved_names, deadline=30, what="the names of the quorum queues on disk")
         super().kill9()
 
-    def _has_saved_names(self):
+    def has_saved_names(self):
         unsaved = self._unsaved_queues() - self.deleted_folders
         assert not unsaved, unsaved
         return True

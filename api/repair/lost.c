@@ -18,14 +18,21 @@
 
 #define ROUND_MS 5000
 #define RECHECK_MS 30000
-#define UNKNOWN_MS 300000 /* after a failed probe: probing a leaderless queue may close the connection */
-#define SLACK_MS 1000     /* longest time from a queue to its worker */
-#define BEATS_MS 2500     /* until each worker has sent a beat (one a second) after the slack */
-#define BATCH 250         /* jobs that one script settles */
+#define SLACK_MS 1000 /* longest time from a queue to its worker */
+#define BEATS_MS 2500 /* until each worker has sent a beat (one a second) after the slack */
+#define BATCH 250     /* jobs that one script settles */
+
+/* The wait after a failed probe doubles each time. A queue without a leader blocks the channel for a minute, and then
+ * closes the connection. After such a probe the wait is long enough for both checks of the other kinds. */
+#define RETRY_FIRST_MS 10000
+#define RETRY_BLOCKED_MS 120000
+#define RETRY_MAX_MS 300000
+#define BLOCKED_MS 5000 /* a probe that takes this long to fail has blocked the channel */
 
 struct suspects {
-    json_t *jobs;   /* owned: id -> mark; NULL: none */
-    int64_t due_ms; /* mono: the earliest next check */
+    json_t *jobs;     /* owned: id -> mark; NULL: none */
+    int64_t due_ms;   /* mono: the earliest next check */
+    int64_t retry_ms; /* the wait after the last probe if that failed, else 0 */
 };
 
 struct losses {
@@ -164,12 +171,29 @@ static void on_beats(void *ctx)
     store_lost_find(l->gw->store, kinds[l->kind]->name, l->since_ms, l->until_ms, on_rechecked, l);
 }
 
+/* Also ends the round: the channel may be blocked or gone, so the probes of the next kinds would fail too. */
+static void back_off(struct losses *l)
+{
+    struct suspects *suspects = &l->suspects[l->kind];
+    int64_t          least_ms = mono_ms() - l->asked_ms >= BLOCKED_MS ? RETRY_BLOCKED_MS : RETRY_FIRST_MS;
+    int64_t          wait_ms = 2 * suspects->retry_ms > least_ms ? 2 * suspects->retry_ms : least_ms;
+
+    suspects->retry_ms = wait_ms < RETRY_MAX_MS ? wait_ms : RETRY_MAX_MS;
+    suspects->due_ms = mono_ms() + suspects->retry_ms;
+    end_round(l);
+}
+
 static void on_probed(void *ctx, const struct browsed *queues)
 {
     struct losses *l = ctx;
 
-    if (queues->outcome != BROWSE_OK || queues->total > 0) {
-        end_kind(l, queues->outcome == BROWSE_OK ? 0 : UNKNOWN_MS);
+    if (queues->outcome != BROWSE_OK) {
+        back_off(l);
+        return;
+    }
+    l->suspects[l->kind].retry_ms = 0;
+    if (queues->total > 0) {
+        end_kind(l, 0);
         return;
     }
     l->until_ms = l->since_ms + mono_ms() - l->asked_ms + SLACK_MS;
