@@ -115,6 +115,8 @@ def run(testbed, options, faults):
         problems = check.problems + [finding for finding in left if not finding.excuse]
         excused = check.excused + [finding for finding in left if finding.excuse]
         report.add(burst, problems, excused, time.monotonic() - began)
+        if not check.is_idle:
+            print("\n    ".join(["  the fleet is not idle:", *testbed.describe()]), flush=True)
         if problems:
             print(f"again: {command_for(options, number)}", flush=True)
             can_continue = options.minutes >= CLUSTER_MINUTES and check.is_idle

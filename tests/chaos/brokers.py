@@ -12,6 +12,19 @@ from fleet.servers import RabbitMQ
 from harness import Broker, Running, eventually, patience
 
 WATERMARK = 0.6  # RabbitMQ blocks publishers when it uses this share of the machine's memory
+QUEUE_COLUMNS = ("name", "messages_ready", "messages_unacknowledged", "consumers", "state")
+
+# Gateways declare lanes at any time. RabbitMQ 3.10 never elects a leader for a queue whose declaration a kill has
+# interrupted, and kill9() cannot see one that has no folder yet. See docs/operate/failure-modes.md.
+ELECT_LEADERS = """[catch ra:trigger_election({Name, node()}) || Queue <- rabbit_amqqueue:list(),
+                    {Name, _} <- [amqqueue:get_pid(Queue)], ra_leaderboard:lookup_leader(Name) == undefined]."""
+
+
+def rabbitmqctl(node, *words):
+    program = node.program
+    tool = os.path.join(os.path.dirname(program.argv[0]), "rabbitmqctl")
+    return subprocess.run([tool, "-q", "-n", program.env["RABBITMQ_NODENAME"], *words], env=program.env,
+                          capture_output=True, text=True, check=False)
 
 
 class Brokers:
@@ -53,6 +66,7 @@ class Brokers:
         port = self._ports[self.nodes.index(node)]
         eventually(lambda: accepts_connections(port), deadline=90, what="a broker that serves again")
         self.reroute()
+        eventually(lambda: rabbitmqctl(node, "eval", ELECT_LEADERS).returncode == 0, deadline=90, what="elections")
 
     def delete(self, queue):
         """Deletes the queue with its messages."""
@@ -63,11 +77,14 @@ class Brokers:
 
     def set_memory(self, node, watermark=WATERMARK):
         """Sets the share of the machine's memory at which the node blocks publishers."""
-        program = node.program
-        tool = os.path.join(os.path.dirname(program.argv[0]), "rabbitmqctl")
-        words = [tool, "-n", program.env["RABBITMQ_NODENAME"], "set_vm_memory_high_watermark", str(watermark)]
-        eventually(lambda: subprocess.run(words, env=program.env, capture_output=True, check=False).returncode == 0,
+        eventually(lambda: rabbitmqctl(node, "set_vm_memory_high_watermark", str(watermark)).returncode == 0,
                    deadline=90, what=f"the broker's memory limit set to {watermark}")
+
+    def describe_queues(self):
+        """Returns a header, and a line for each queue that is not empty, unused and running."""
+        ended = rabbitmqctl(self.nodes[0], "list_queues", "--timeout", "60", *QUEUE_COLUMNS)
+        rows = [line.split() for line in (ended.stdout + ended.stderr).splitlines()]
+        return [" ".join(row) for row in rows if row[1:] != ["0", "0", "0", "running"]]
 
     def close(self):
         for running in (*self.nodes, self.epmd):

@@ -12,7 +12,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import bucket_server
+import pika
 import pytest
+from brokers import Brokers
 from harness import BUILD, REPOSITORY
 from ledger import Job
 
@@ -95,6 +97,18 @@ def test_two_minutes_with_a_random_seed_find_no_problem(tmp_path, capsys):
     with capsys.disabled():
         print(f"\nchaos: MILLRACE_TEST_SEED={seed} repeats this run", file=sys.stderr)
     assert_no_problem(chaos(BUILD, tmp_path, "--minutes", "2", "--seed", seed))
+
+
+@pytest.mark.part("long")
+def test_a_queue_that_was_declared_just_before_the_kill_has_a_leader_after_the_restart(tmp_path):
+    with contextlib.closing(Brokers(str(tmp_path), 1)) as brokers:
+        node, address = brokers.nodes[0], pika.ConnectionParameters("127.0.0.1", brokers.port)
+        pika.BlockingConnection(address).channel().queue_declare("new", durable=True,
+                                                                 arguments={"x-queue-type": "quorum"})
+        node.process.kill()  # kill9() would wait until that is safe
+        brokers.restart(node)
+        with pika.BlockingConnection(address) as connection:
+            assert connection.channel().basic_get("new") == (None, None, None)
 
 
 # ---- with buckets -------------------------------------------------------------------------
@@ -188,3 +202,5 @@ def test_a_planted_bug_is_found_by_the_problem_that_it_causes(name, copy, tmp_pa
     print(ended.stdout[-20000:])
     assert ended.returncode == 1 and "\nagain: ./run chaos" in ended.stdout
     assert re.search(rf"^\d+\tproblem\t{bug.problem}", findings(ended), re.MULTILINE), findings(ended)[:4000]
+    if "\tstuck: " in findings(ended):
+        assert re.search(r"^    millrace\.\S+ \d+ \d+ [1-9]\d* running$", ended.stdout, re.MULTILINE)

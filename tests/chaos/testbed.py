@@ -15,6 +15,7 @@ import hashlib
 import json
 import math
 import os
+import re
 import subprocess
 import sys
 import threading
@@ -45,6 +46,9 @@ SETTINGS = {
 WORKER_KEY = "worker"
 GRACES = (0, 5, 30)  # each worker's grace period, in seconds
 REPLAY_WINDOW_SECONDS = 7  # programs can replay their last 5 s of writes; this adds a margin
+WARNING = re.compile(r'"time":"([^"]+)","level":"(?:warn|error)".*?"event":(.*)}')
+LAST_WARNINGS = 4
+WARNING_CHARACTERS = 200
 
 
 class Member:
@@ -190,6 +194,15 @@ class Testbed:
                 text += file.read()
                 self._read[member.usual.log] = file.tell()
         return text
+
+    def describe(self):
+        """Returns lines with the broker's queues and each program's last warnings, for a CI that keeps no logs."""
+        lines = self.broker.describe_queues()
+        for member in self.members:
+            log = Path(member.usual.log)
+            warnings = WARNING.findall(log.read_text(encoding="utf-8", errors="replace"))
+            lines += [f"{log.stem} {at} {event[:WARNING_CHARACTERS]}" for at, event in warnings[-LAST_WARNINGS:]]
+        return lines
 
     def record_deaths(self):
         """Records in each loss of this burst which roles had a program die around the same time."""
