@@ -15,6 +15,7 @@ and dies with this interpreter should that be killed.
 import contextlib
 import json
 import os
+import pathlib
 import shutil
 import signal
 import subprocess
@@ -203,10 +204,21 @@ class Broker(Server):
     def kill9(self):
         """Not within the first seconds of a queue: RabbitMQ would lose it, and no test could be about us."""
         if self.is_alive():
-            eventually(self.has_saved_names, deadline=30, what="the names of the quorum queues on disk")
+            eventually(self._has_saved_names, deadline=30, what="the names of the quorum queues on disk")
         super().kill9()
 
-    def has_saved_names(self):
+    @contextlib.contextmanager
+    def crashing_before_it_saves_names(self):
+        """Kills the broker after the block, as if the names of the quorum queues that the block declares had not yet
+        reached the disk. RabbitMQ 3.10 then elects no leader for these queues."""
+        eventually(self._has_saved_names, deadline=30, what="the names of the quorum queues on disk")
+        path, = pathlib.Path(self.program.env["RABBITMQ_MNESIA_BASE"]).glob("*/quorum/*/names.dets")
+        names = path.read_bytes()
+        yield
+        self.process.kill()
+        path.write_bytes(names)
+
+    def _has_saved_names(self):
         unsaved = self._unsaved_queues() - self.deleted_folders
         assert not unsaved, unsaved
         return True

@@ -40,6 +40,7 @@ struct losses {
     struct series  *again, *failed;
     struct ticker   ticker;
     int             kind;                                     /* being checked */
+    int             first_kind;                               /* of the next round */
     int64_t         ready[KIND_COUNT], consumers[KIND_COUNT]; /* nonzero also if unknown */
     int64_t         asked_ms;                                 /* mono */
     int64_t         since_ms, until_ms;                       /* by the store's clock */
@@ -171,7 +172,7 @@ static void on_beats(void *ctx)
     store_lost_find(l->gw->store, kinds[l->kind]->name, l->since_ms, l->until_ms, on_rechecked, l);
 }
 
-/* Also ends the round: the channel may be blocked or gone, so the probes of the next kinds would fail too. */
+/* Leaves the remaining kinds to the next round, because the channel may be blocked or gone. */
 static void back_off(struct losses *l)
 {
     struct suspects *suspects = &l->suspects[l->kind];
@@ -180,6 +181,7 @@ static void back_off(struct losses *l)
 
     suspects->retry_ms = wait_ms < RETRY_MAX_MS ? wait_ms : RETRY_MAX_MS;
     suspects->due_ms = mono_ms() + suspects->retry_ms;
+    l->first_kind = l->kind + 1;
     end_round(l);
 }
 
@@ -218,6 +220,7 @@ static void on_candidates(void *ctx, const struct store_reply *reply)
                      l);
     } else {
         drop(&l->suspects[l->kind].jobs);
+        l->suspects[l->kind].retry_ms = 0;
         end_kind(l, 0);
     }
 }
@@ -250,7 +253,8 @@ static void on_counted(void *ctx, const struct browsed *queues)
             l->ready[i] = lanes_sum_bundles(l->gw, queues->ready, i);
         l->consumers[i] = lanes_sum(l->gw, queues->consumers, i) + lanes_sum_bundles(l->gw, queues->consumers, i);
     }
-    l->kind = -1;
+    l->kind = l->first_kind - 1;
+    l->first_kind = 0;
     next_kind(l);
 }
 

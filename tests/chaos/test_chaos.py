@@ -103,9 +103,8 @@ def test_two_minutes_with_a_random_seed_find_no_problem(tmp_path, capsys):
 def test_a_queue_that_was_declared_just_before_the_kill_has_a_leader_after_the_restart(tmp_path):
     with contextlib.closing(Brokers(str(tmp_path), 1)) as brokers:
         node, address = brokers.nodes[0], pika.ConnectionParameters("127.0.0.1", brokers.port)
-        pika.BlockingConnection(address).channel().queue_declare("new", durable=True,
-                                                                 arguments={"x-queue-type": "quorum"})
-        node.process.kill()  # kill9() would wait until that is safe
+        with node.crashing_before_it_saves_names(), pika.BlockingConnection(address) as connection:
+            connection.channel().queue_declare("new", durable=True, arguments={"x-queue-type": "quorum"})
         brokers.restart(node)
         with pika.BlockingConnection(address) as connection:
             assert connection.channel().basic_get("new") == (None, None, None)

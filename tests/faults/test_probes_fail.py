@@ -49,15 +49,13 @@ def test_a_failed_probe_is_repeated_and_delays_no_other_kind(servers, make_fleet
 
 @pytest.mark.part("long")
 def test_a_lane_without_a_leader_does_not_hide_the_lost_messages_of_other_kinds(private_servers, make_fleet):
-    """RabbitMQ 3.10 elects no leader for a queue that it declared just before a crash."""
     fleet, broker = make_fleet(private_servers), private_servers.rabbitmq
     fleet.start_gateway()
     jobs = {"hash": fleet.submit_hash(b"x"), "matrix": fleet.submit_matrix([[1]], [[1]])}
-    eventually(broker.has_saved_names, deadline=30)
     queues = len(broker.quorum_folders())
-    private_servers.store().hset("lanes:hash", "top", 1)
-    eventually(lambda: len(broker.quorum_folders()) == queues + 2, what="a lane for single jobs and one for bundles")
-    broker.process.kill()  # kill9() would wait until that is safe
+    with broker.crashing_before_it_saves_names():
+        private_servers.store().hset("lanes:hash", "top", 1)
+        eventually(lambda: len(broker.quorum_folders()) == queues + 2, what="a lane, and its queue for bundles")
     broker.start()
     broker.wait_ready()
     lose_messages(private_servers, jobs)
