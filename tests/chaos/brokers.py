@@ -81,7 +81,7 @@ class Brokers:
                    deadline=90, what=f"the broker's memory limit set to {watermark}")
 
     def describe_queues(self):
-        """Returns a header, and a line for each queue that is not empty, unused and running."""
+        """Returns a header and a line for each queue, except running queues without messages and consumers."""
         ended = rabbitmqctl(self.nodes[0], "list_queues", "--timeout", "60", *QUEUE_COLUMNS)
         rows = [line.split() for line in (ended.stdout + ended.stderr).splitlines()]
         return [" ".join(row) for row in rows if row[1:] != ["0", "0", "0", "running"]]
