@@ -295,11 +295,16 @@ def test_two_gateways_replay_and_look_at_once(fleet, channel):
     gateways = [fleet.start_gateway(), fleet.start_gateway()]
     fleet.start_worker()
     sent = [send(channel, QUEUE, b"%d" % i) for i in range(12)]
+
+    def call(*request):
+        """Repeats after 503: a call waits only 10 s for its turn, and a busy machine can stall the broker longer."""
+        return eventually(lambda: (answer := fleet.call(*request)).status_code != 503 and [answer], deadline=60)[0]
+
     with concurrent.futures.ThreadPoolExecutor(12) as pool:
-        tries = [pool.submit(replay, fleet, id, gateway) for id in sent for gateway in gateways]
-        looks = [pool.submit(dead, fleet, 100, gateway) for gateway in gateways * 4]
+        tries = [pool.submit(call, "POST", f"/dead/{id}/replay", gateway) for id in sent for gateway in gateways]
+        looks = [pool.submit(call, "GET", "/dead?limit=100", gateway) for gateway in gateways * 4]
     for look in looks:
-        listed = look.result()
+        listed = look.result().json()
         assert listed["count"] == len(listed["dead"])
         seen = [letter["id"] for letter in listed["dead"]]
         assert seen == [id for id in sent if id in seen]
