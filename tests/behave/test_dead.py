@@ -304,7 +304,9 @@ def test_two_gateways_replay_and_look_at_once(fleet, channel):
         tries = [pool.submit(call, "POST", f"/dead/{id}/replay", gateway) for id in sent for gateway in gateways]
         looks = [pool.submit(call, "GET", "/dead?limit=100", gateway) for gateway in gateways * 4]
     for look in looks:
-        listed = look.result().json()
+        answer = look.result()
+        assert answer.status_code == 200, answer.text
+        listed = answer.json()
         assert listed["count"] == len(listed["dead"])
         seen = [letter["id"] for letter in listed["dead"]]
         assert seen == [id for id in sent if id in seen]
