@@ -15,6 +15,15 @@ from python_client import PACKAGE, millrace
 PYTHON = "/usr/bin/python3"
 KEY = "one"
 IMPORTS = "import concurrent.futures, multiprocessing, os, sys, threading, time, uuid, numpy, millrace\n"
+# Jobs that arrive together can start in either order, so this returns only when its call has the slot.
+OCCUPY = """
+def occupy_the_slot(executor):
+    future = executor.submit(time.sleep, 600)
+    with millrace.Client() as client:
+        while not (future.job and client.job(future.job).record["state"] == "in-progress"):
+            time.sleep(0.01)
+    return future
+"""
 
 
 @pytest.fixture(scope="module")
@@ -229,10 +238,10 @@ print(future.job)
 
 
 def test_an_exception_in_the_block_and_a_timeout_cancel_nothing_but_cancel_stops_a_running_call(run, fleet):
-    run("""
+    run(OCCUPY + """
 try:
     with millrace.Executor() as fleet:
-        endless, waiting = fleet.submit(time.sleep, 600), fleet.submit(abs, -1)
+        endless, waiting = occupy_the_slot(fleet), fleet.submit(abs, -1)
         try:
             waiting.result(0.2)
         except TimeoutError:
@@ -302,16 +311,15 @@ assert len([size for size in uploads if size > 100_000]) == 2
 
 
 def test_a_large_result_goes_from_worker_to_worker(run, fleet):
-    ended = run(COUNTING + """
+    ended = run(COUNTING + OCCUPY + """
 class Block:
     def __init__(self, number):
         self.array = numpy.full(500_000, number)
 def total(blocks):
     blocks["all"][0].array += 1
     return sum(int(block.array[-1]) for block in blocks["all"] if type(block) is Block)
-client = millrace.Client()
 with millrace.Executor() as fleet:
-    blocker = fleet.submit(time.sleep, 600)
+    blocker = occupy_the_slot(fleet)
     blocks = [fleet.submit(Block, number) for number in range(3)]
     sums = [fleet.submit(total, {"all": blocks}) for _ in range(2)]
     fleet.cancel([blocker])
