@@ -87,6 +87,8 @@ def is_ready(machine):
 
 @pytest.fixture(scope="module")
 def fleet(machine):
+    # The host has no network, so refresh_packages=false must also hold for old package lists.
+    machine.run("touch", "--no-create", "--date=@0", "/var/lib/apt/lists", "/var/lib/apt/periodic/update-success-stamp")
     assert play(machine) > 10
     return machine
 

@@ -24,6 +24,7 @@ build: "{{ repository }}/build/release"
 # false: what is to be copied to /usr/local lies in usr/local of the staging folder already.
 build_here: true
 staging: "{{ repository }}/build/staging"
+# false: apt uses the package lists that a host has, however old they are.
 refresh_packages: true
 
 # Made when they are missing; they stay on this machine and on the hosts.

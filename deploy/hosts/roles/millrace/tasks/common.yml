@@ -6,7 +6,7 @@
     name: "{{ libraries }}"
     install_recommends: false
     update_cache: "{{ refresh_packages }}"
-    cache_valid_time: 86400
+    cache_valid_time: "{{ 86400 if refresh_packages | bool else 0 }}" # any other value than 0 implies update_cache
 - name: Programs, units, manual
   ansible.builtin.unarchive: # one step for all files; a copy takes half a second for each
     src: "{{ staging }}.tar"

@@ -6,7 +6,7 @@
     name: [rabbitmq-server, redis-server]
     install_recommends: false
     update_cache: "{{ refresh_packages }}"
-    cache_valid_time: 86400
+    cache_valid_time: "{{ 86400 if refresh_packages | bool else 0 }}" # any other value than 0 implies update_cache
 - name: Room for RabbitMQ's settings
   ansible.builtin.file:
     path: /etc/rabbitmq/conf.d
