@@ -10,6 +10,9 @@ its processes live in a PID namespace whose first one dies with us.
 import os
 import shutil
 import subprocess
+import uuid
+from contextlib import suppress
+from pathlib import Path
 
 from fleet.process import Process, Program, children_of
 from fleet.servers import NO_BUSY_WAITING
@@ -28,6 +31,7 @@ mount -t overlay overlay -o lowerdir=/,upperdir=/mnt/above,workdir=/mnt/work /mn
 # What servers of this machine may have left is not what a plain host has.
 BOOT = """\
 set -e
+for cgroup in $CGROUPS; do echo 0 >"$cgroup/cgroup.procs"; done
 mount -t tmpfs none "$1"
 mkdir "$1/above" "$1/work" "$1/root"
 mount -t overlay overlay -o "lowerdir=$3,upperdir=$1/above,workdir=$1/work" "$1/root"
@@ -49,6 +53,26 @@ def why_not_here(*programs):
     return tried.stderr.strip() or f"status {tried.returncode}" if tried.returncode else ""
 
 
+def make_cgroups():
+    """A new cgroup below ours in each hierarchy that systemd uses. Hosts in one cgroup would share the cgroups of units
+    with the same name, and systemd cannot kill a unit whose cgroup has processes of another PID namespace."""
+    root, name = Path("/sys/fs/cgroup"), f"host-{uuid.uuid4().hex}"
+    mounts = {"name=systemd": root / "systemd", "": root / "unified" if (root / "unified").exists() else root}
+    ours = (line.split(":", 2) for line in Path("/proc/self/cgroup").read_text().splitlines())
+    cgroups = [mounts[hierarchy] / path.lstrip("/") / name for _, hierarchy, path in ours if hierarchy in mounts]
+    for cgroup in cgroups:
+        cgroup.mkdir()
+    return cgroups
+
+
+def remove_cgroup(cgroup):
+    """Returns False while processes are in it."""
+    with suppress(OSError):
+        for folder, _, _ in os.walk(cgroup, topdown=False):
+            os.rmdir(folder)
+    return not cgroup.exists()
+
+
 class Host:
     """address: of its one network card. visible: folders of this machine that it sees, at the same place. files: the
     folder below its memory, which stays as it is."""
@@ -58,8 +82,10 @@ class Host:
         os.makedirs(self._root)
         binds = [f"--bind-ro={path}" for path in visible]
         self.log = os.path.join(folder, "host.log")
+        self._cgroups = make_cgroups()
+        env = {"PATH": PATH, "CGROUPS": " ".join(map(str, self._cgroups))}
         self._holder = Process(Program(name, [*ALONE, "sh", "-c", BOOT, "boot", self._root, name, files,
-                                              f"--machine={name}", LANDLOCK, *binds], {"PATH": PATH}, self.log))
+                                              f"--machine={name}", LANDLOCK, *binds], env, self.log))
         try:
             self._wait_booted()
             self.run("ip", "link", "add", "lan", "type", "bridge")
@@ -96,3 +122,4 @@ class Host:
 
     def close(self):
         self._holder.kill()
+        eventually(lambda: all(map(remove_cgroup, self._cgroups)), deadline=120, what="the host's processes have ended")
