@@ -17,7 +17,7 @@ EXAMPLES = """
 import subprocess, sys, pytest
 def test_passes():
     subprocess.run([sys.executable, "-c", "import time\\nwhile time.process_time() < 0.2: pass"], check=True)
-def test_fails(): assert False
+def test_fails(): raise OSError("make:\\n" + "compiling\\n" * 1000 + "no space left")
 def test_lacks_a_fixture(nothing): pass
 def test_lacks_a_program(): pytest.skip("kubectl is not installed")
 def test_lacks_a_listed_program(): pytest.skip("loki is not installed")
@@ -51,7 +51,10 @@ def test_pytest__each_outcome_is_counted_and_strict_fails_an_unlisted_skip(tmp_p
         "lacks_a_program": ("skipped", "failed"), "lacks_a_listed_program": ("skipped", "skipped")}
     assert found["passes"].cpu_seconds >= 0.15  # includes its child; measured in ticks of 10 ms
     assert not report.total(list(found.values()))
-    assert capsys.readouterr().out.endswith("\n2 passed, 2 failed, 2 skipped\n")
+    *lines, totals = capsys.readouterr().out.splitlines()
+    assert totals == "2 passed, 2 failed, 2 skipped"
+    failure, = (line for line in lines if line.startswith("FAILED   test_examples::test_fails: OSError: make: "))
+    assert failure.endswith("no space left") and len(failure) < 1000
 
 
 def test_pytest__the_part_long_has_its_own_tests_and_the_long_forms(tmp_path):

@@ -9,6 +9,7 @@ from typing import Literal
 from xml.etree import ElementTree
 
 NAME_MAX = 200  # the name of a test includes its parameters, which may be a megabyte of input
+MESSAGE_HEAD, MESSAGE_TAIL = 200, 700  # of a failure's message; a program's output has the cause at its end
 TAP_LINE = re.compile(r"^(not ok|ok) \d+ (?:- |# (SKIP) )(.*)$", re.MULTILINE)
 
 
@@ -17,7 +18,7 @@ class Outcome:
     file: str
     test: str
     verdict: Literal["passed", "failed", "skipped"]
-    reason: str = ""  # of a skip, or of a failure that the test itself did not report
+    reason: str = ""  # of a skip or a failure, in one line
     seconds: float = 0.0
     cpu_seconds: float = 0.0
     variant: str = ""  # the build or the servers, unless they are the usual ones
@@ -69,12 +70,17 @@ def of_pytest(junit: Path) -> Iterator[Outcome]:
                           "passed", seconds=float(case.get("time", 0)),
                           cpu_seconds=0.0 if cpu is None else float(cpu.get("value", 0)))
         skipped = case.find("skipped")
-        if case.find("failure") is not None or case.find("error") is not None:
-            yield replace(outcome, verdict="failed")
+        if failures := [*case.findall("failure"), *case.findall("error")]:
+            yield replace(outcome, verdict="failed", reason=_one_line(failures[0].get("message", "")))
         elif skipped is not None:
             yield replace(outcome, verdict="skipped", reason=skipped.get("message", ""))
         else:
             yield outcome
+
+
+def _one_line(message: str) -> str:
+    line = " ".join(message.split())
+    return line if len(line) <= MESSAGE_HEAD + MESSAGE_TAIL else f"{line[:MESSAGE_HEAD]} .. {line[-MESSAGE_TAIL:]}"
 
 
 def _test_cases(junit: Path) -> list[ElementTree.Element]:
