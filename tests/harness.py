@@ -178,6 +178,15 @@ class Server(Running):
         self.wait_ready()
 
 
+def rabbitmqctl(node, *words):
+    """Runs it for a Running broker. It has no timeout: on a busy machine its start takes over a minute, and a command
+    that is given up may still take effect, in a broker that later tests use."""
+    program = node.program
+    tool = os.path.join(os.path.dirname(program.argv[0]), "rabbitmqctl")
+    return subprocess.run([tool, "-q", "-n", program.env["RABBITMQ_NODENAME"], *words], env=program.env,
+                          capture_output=True, text=True, check=False)
+
+
 class Broker(Server):
     def __init__(self, rabbitmq):
         super().__init__(rabbitmq.node, rabbitmq.is_ready)
@@ -195,11 +204,10 @@ class Broker(Server):
         super().sigstop()
 
     def ctl(self, *arguments):
-        """Runs rabbitmqctl and returns its output. It has no timeout: on a busy machine its start takes over a minute,
-        and a command that is given up may still take effect, in a broker that later tests use."""
-        tool = os.path.join(os.path.dirname(self.program.argv[0]), "rabbitmqctl")
-        return subprocess.run([tool, "-q", *arguments], env=self.program.env, check=True, stdout=subprocess.PIPE,
-                              text=True).stdout
+        """Returns the output of a rabbitmqctl that must succeed."""
+        ended = rabbitmqctl(self, *arguments)
+        assert ended.returncode == 0, ended.stderr
+        return ended.stdout
 
     def kill9(self):
         """Not within the first seconds of a queue: RabbitMQ would lose it, and no test could be about us."""

@@ -2,14 +2,13 @@
 """The brokers of a chaos run: one RabbitMQ, or a cluster of three."""
 
 import os
-import subprocess
 
 import pika
 
 from cluster import accepts_connections, start_cluster
 from fleet.folder import Folder
 from fleet.servers import RabbitMQ
-from harness import Broker, Running, eventually, patience
+from harness import Broker, Running, eventually, patience, rabbitmqctl
 
 WATERMARK = 0.6  # RabbitMQ blocks publishers when it uses this share of the machine's memory
 QUEUE_COLUMNS = ("name", "messages_ready", "messages_unacknowledged", "consumers", "state")
@@ -18,13 +17,6 @@ QUEUE_COLUMNS = ("name", "messages_ready", "messages_unacknowledged", "consumers
 # interrupted, and kill9() cannot see one that has no folder yet. See docs/operate/failure-modes.md.
 ELECT_LEADERS = """[catch ra:trigger_election({Name, node()}) || Queue <- rabbit_amqqueue:list(),
                     {Name, _} <- [amqqueue:get_pid(Queue)], ra_leaderboard:lookup_leader(Name) == undefined]."""
-
-
-def rabbitmqctl(node, *words):
-    program = node.program
-    tool = os.path.join(os.path.dirname(program.argv[0]), "rabbitmqctl")
-    return subprocess.run([tool, "-q", "-n", program.env["RABBITMQ_NODENAME"], *words], env=program.env,
-                          capture_output=True, text=True, check=False)
 
 
 class Brokers:
