@@ -138,11 +138,11 @@ def test_cancelling_a_job_frees_the_slots_reserved_for_it(fleet, gate):
     method, message, body = eventually(lambda: (got := channel.basic_get("millrace.command"))[0] and got)
     message.headers["created"] -= 86_400_000
     first = submit(fleet, "wait")
+    start_worker(fleet, 3)
+    fleet.wait_state(first, "in-progress")
     channel.basic_publish("", "millrace.command", body, message)
     channel.basic_ack(method.delivery_tag)
     connection.close()
-    start_worker(fleet, 3)
-    fleet.wait_state(first, "in-progress")
     eventually(lambda: fleet.stats()["workers"][0]["busy"] == 3, what="the large job has reserved the free slots")
     fleet.call("DELETE", f"/jobs/{large}")
     small = submit(fleet, "short")

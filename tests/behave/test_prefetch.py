@@ -95,11 +95,9 @@ def test_short_jobs_between_long_ones_cause_few_requeues(fleet, servers):
     for _ in range(10):
         fleet.submit("spin", seconds=0)
         fleet.submit("spin", seconds=0.1)
-    last = fleet.submit("spin", seconds=600)
-    for _ in range(15):
-        fleet.submit("spin", seconds=600)
+    endless = [fleet.submit("spin", seconds=600) for _ in range(16)]
     fleet.start_worker(MILLRACE_SLOTS=1, MILLRACE_GRACE_SECONDS=0)
-    eventually(lambda: fleet.job(last).get("progress"), deadline=30)
+    eventually(lambda: any(fleet.job(job).get("progress") for job in endless), deadline=30)
     counts = []
     with servers.amqp() as connection:
         channel = connection.channel()

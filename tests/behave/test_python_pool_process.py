@@ -21,6 +21,7 @@ def occupy_the_slot(executor):
     future = executor.submit(time.sleep, 600)
     with millrace.Client() as client:
         while not (future.job and client.job(future.job).record["state"] == "in-progress"):
+            assert not future.done(), future.exception()
             time.sleep(0.01)
     return future
 """
