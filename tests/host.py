@@ -28,7 +28,7 @@ mount -t tmpfs none /mnt && mkdir /mnt/above /mnt/work /mnt/root &&
 mount -t overlay overlay -o lowerdir=/,upperdir=/mnt/above,workdir=/mnt/work /mnt/root
 """
 
-# What servers of this machine may have left is not what a plain host has.
+# What servers of this machine may have left is not what a plain host has, nor are its other services and its timers.
 BOOT = """\
 set -e
 for cgroup in $CGROUPS; do echo 0 >"$cgroup/cgroup.procs"; done
@@ -37,6 +37,10 @@ mkdir "$1/above" "$1/work" "$1/root"
 mount -t overlay overlay -o "lowerdir=$3,upperdir=$1/above,workdir=$1/work" "$1/root"
 cd "$1/root"
 rm -rf var/lib/rabbitmq/mnesia var/lib/redis/* var/lib/millrace etc/millrace
+find etc/systemd/system '(' -path '*/multi-user.target.wants/*' -o -path '*/timers.target.wants/*' ')' \\
+    ! -name 'epmd.*' ! -name 'rabbitmq-server.*' ! -name 'redis-server.*' -delete
+mkdir -p etc/systemd/system.conf.d # RabbitMQ's unit stops it with rabbitmqctl
+printf '[Manager]\\nDefaultEnvironment="ERL_AFLAGS=%s"\\n' "$NO_BUSY_WAITING" >etc/systemd/system.conf.d/erlang.conf
 echo "127.0.0.1 localhost $2" >etc/hosts
 shift 3
 exec systemd-nspawn --quiet --directory=. --boot --register=no --keep-unit --private-network --resolv-conf=off \\
@@ -59,7 +63,8 @@ def make_cgroups():
     root, name = Path("/sys/fs/cgroup"), f"host-{uuid.uuid4().hex}"
     mounts = {"name=systemd": root / "systemd", "": root / "unified" if (root / "unified").exists() else root}
     ours = (line.split(":", 2) for line in Path("/proc/self/cgroup").read_text().splitlines())
-    cgroups = [mounts[hierarchy] / path.lstrip("/") / name for _, hierarchy, path in ours if hierarchy in mounts]
+    parents = (mounts[hierarchy] / path.lstrip("/") for _, hierarchy, path in ours if hierarchy in mounts)
+    cgroups = [parent / name for parent in parents if (parent / "cgroup.procs").exists()]  # else it is not mounted
     for cgroup in cgroups:
         cgroup.mkdir()
     return cgroups
@@ -83,7 +88,7 @@ class Host:
         binds = [f"--bind-ro={path}" for path in visible]
         self.log = os.path.join(folder, "host.log")
         self._cgroups = make_cgroups()
-        env = {"PATH": PATH, "CGROUPS": " ".join(map(str, self._cgroups))}
+        env = {"PATH": PATH, "CGROUPS": " ".join(map(str, self._cgroups)), "NO_BUSY_WAITING": NO_BUSY_WAITING}
         self._holder = Process(Program(name, [*ALONE, "sh", "-c", BOOT, "boot", self._root, name, files,
                                               f"--machine={name}", LANDLOCK, *binds], env, self.log))
         try:
@@ -99,6 +104,8 @@ class Host:
         eventually(self._is_booted, deadline=300, what=f"systemd is up; see {self.log}")
 
     def _is_booted(self):
+        if not self._holder.is_alive():
+            raise RuntimeError(f"the host did not boot: {Path(self.log).read_text(errors='replace')[-3000:]}")
         pid = self._holder.pid
         for _ in range(2):  # unshare, nspawn, the init of the host
             children = children_of(pid)
@@ -106,7 +113,8 @@ class Host:
                 return False
             pid = children[-1]
         self._enter = ["nsenter", f"--target={pid}", "--all", "--"]
-        asked = self.try_run("systemctl", "is-system-running")
+        # Until the boot, pid is a helper that still has this machine's network, and perhaps its systemd.
+        asked = self.try_run("sh", "-c", "grep -qx systemd /proc/1/comm && systemctl is-system-running")
         return asked.stdout.strip() in ("running", "degraded")
 
     def try_run(self, *words, **more):

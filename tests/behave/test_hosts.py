@@ -51,8 +51,9 @@ def machine(tmp_path_factory):
     folder = tmp_path_factory.mktemp("host")
     staging, shown = folder / "staging", folder / "shown"
     shown.mkdir()
-    subprocess.run(["cmake", "--install", BUILD, "--prefix", "/usr/local"], check=True, capture_output=True,
-                   env={**os.environ, "DESTDIR": str(staging)})
+    installed = subprocess.run(["cmake", "--install", BUILD, "--prefix", "/usr/local"], capture_output=True, text=True,
+                               env={**os.environ, "DESTDIR": str(staging)}, check=False)
+    assert installed.returncode == 0, installed.stderr
     (shown / "commands.json").write_text(json.dumps(COMMANDS))
     (shown / "hosts.ini").write_text(INVENTORY.format(address=ADDRESS, staging=staging,
                                                       commands=shown / "commands.json"))
@@ -66,8 +67,9 @@ def machine(tmp_path_factory):
 
 def play(machine):
     """Runs the playbook; how many tasks changed something."""
-    said = machine.run("env", "ANSIBLE_PIPELINING=1", "ansible-playbook", "-i", machine.shown / "hosts.ini",
-                       os.path.join(REPOSITORY, "deploy", "hosts", "site.yml"), timeout=800)
+    limit = ("timeout", 1500)  # unlike the timeout of subprocess, it leaves the output in the failure's message
+    said = machine.run("env", "ANSIBLE_PIPELINING=1", *limit, "ansible-playbook", "-i", machine.shown / "hosts.ini",
+                       os.path.join(REPOSITORY, "deploy", "hosts", "site.yml"))
     return int(said.rsplit("changed=", 1)[1].split()[0])
 
 
