@@ -30,6 +30,20 @@ COMMAND = [CHROMIUM, "--headless", "--disable-gpu", "--disable-quic", "--no-firs
 # Finds the first visible element that matches the selector and has the text in its content or its label.
 FIND = """(selector, text) => [...document.querySelectorAll(selector)].find((e) => e.checkVisibility()
     && `${e.textContent} ${e.getAttribute("aria-label") ?? ""} ${e.labels?.[0]?.textContent ?? ""}`.includes(text))"""
+# Returns the middle of the element that find() gives. The next click is dropped unless it is on that element, because
+# the page may move it first, for example to show a notice.
+AIM = """(find) => {
+    if (window.checkClick) removeEventListener("click", checkClick, true);
+    window.isClickDue = true;
+    window.checkClick = (event) => {
+        window.isClickDue = !find()?.contains(event.target);
+        if (isClickDue) event.preventDefault(), event.stopImmediatePropagation();
+    };
+    addEventListener("click", checkClick, {capture: true, once: true});
+    find()?.scrollIntoView({block: "center"});
+    const box = find()?.getBoundingClientRect();
+    return box && {x: box.x + box.width / 2, y: box.y + box.height / 2};
+}"""
 
 
 class Browser:
@@ -118,7 +132,11 @@ class Browser:
         return text.replace("\u00a0", " ").replace("\u202f", " ")
 
     def sees(self, text, selector="body", deadline=15):
-        eventually(lambda: text in self.text(selector), deadline=deadline, what=f"{text!r} on the page")
+        def is_shown():
+            shown = self.text(selector)
+            assert text in shown, f"{self.run('location.href')} shows {shown[:2000]!r}"
+            return True
+        eventually(is_shown, deadline=deadline, what=f"{text!r} on the page")
 
     def has(self, selector, text=""):
         return self.run(f"!!({FIND})({json.dumps(selector)}, {json.dumps(text)})")
@@ -147,12 +165,13 @@ class Browser:
 
     def click(self, selector, text=""):
         """Clicks the middle of the element with the mouse."""
-        found = f"({FIND})({json.dumps(selector)}, {json.dumps(text)})"
-        eventually(lambda: self.run(f"!!{found}"), what=f"{selector} with {text!r}")
-        at = self.run(f"(() => {{ const e = {found}; e.scrollIntoView({{block: 'center'}}); "
-                      "const b = e.getBoundingClientRect(); return [b.x + b.width / 2, b.y + b.height / 2]; })()")
-        for kind in "mousePressed", "mouseReleased":
-            self.call("Input.dispatchMouseEvent", type=kind, x=at[0], y=at[1], button="left", clickCount=1)
+        def try_click():
+            middle = self.run(f"({AIM})(() => ({FIND})({json.dumps(selector)}, {json.dumps(text)}))")
+            assert middle, "there is no such element"
+            for kind in "mousePressed", "mouseReleased":
+                self.call("Input.dispatchMouseEvent", type=kind, button="left", clickCount=1, **middle)
+            return not self.run("window.isClickDue")
+        eventually(try_click, what=f"a click on {selector} with {text!r}")
 
     def write(self, text, selector=None):
         """Replaces the field's content. Without a selector, types into the focused element."""
