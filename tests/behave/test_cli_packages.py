@@ -636,8 +636,9 @@ class TestBuilds:
 
     def test_a_line_that_the_builder_refuses_is_reported(self, ann, here):
         (here / "list.txt").write_text("-e .")
-        error = ann.run("submit", "--packages", "list.txt", "--", "true", status=JOB).stderr
-        assert len(error.splitlines()) == 1 and "-e" in error.partition("): ")[2], error
+        printed = ann.run("submit", "--packages", "list.txt", "--", "true", status=JOB).stderr
+        error, = (line for line in printed.splitlines() if "the fleet is building" not in line)  # if it takes a second
+        assert "-e" in error.partition("): ")[2], error
 
     def test_a_slow_build_is_announced_and_outlives_the_client(self, fleet, ann, here):
         (here / "list.txt").write_text("extra\nwords==2.0")
