@@ -37,7 +37,7 @@ class BullRig(Rig):
         self.gateway = self._start(self._program("gateway", FLEET_PORT=str(self.port)))
         self._wait_daemon(self.gateway, lambda: is_ready(self.port))
 
-    def start_worker(self, slots: int, cpus: object = None, **settings: object) -> Process:
+    def start_worker(self, slots: int, cpus: object = None, executors: object = None, **settings: object) -> Process:
         ready = self._folder.file("ready", f"bullmq-{self._count}")
         worker: Process = self._start(self._program("worker", FLEET_READY_FILE=ready, FLEET_SLOTS=str(slots)))
         self.workers.append(worker)
