@@ -28,7 +28,7 @@ mount -t tmpfs none /mnt && mkdir /mnt/above /mnt/work /mnt/root &&
 mount -t overlay overlay -o lowerdir=/,upperdir=/mnt/above,workdir=/mnt/work /mnt/root
 """
 
-# What servers of this machine may have left is not what a plain host has, nor are its other services and its timers.
+# Removes this machine's server data, and disables its timers and all its services except RabbitMQ and Redis.
 BOOT = """\
 set -e
 for cgroup in $CGROUPS; do echo 0 >"$cgroup/cgroup.procs"; done
@@ -39,7 +39,7 @@ cd "$1/root"
 rm -rf var/lib/rabbitmq/mnesia var/lib/redis/* var/lib/millrace etc/millrace
 find etc/systemd/system '(' -path '*/multi-user.target.wants/*' -o -path '*/timers.target.wants/*' ')' \\
     ! -name 'epmd.*' ! -name 'rabbitmq-server.*' ! -name 'redis-server.*' -delete
-mkdir -p etc/systemd/system.conf.d # RabbitMQ's unit stops it with rabbitmqctl
+mkdir -p etc/systemd/system.conf.d # for the rabbitmqctl in ExecStop of RabbitMQ's unit
 printf '[Manager]\\nDefaultEnvironment="ERL_AFLAGS=%s"\\n' "$NO_BUSY_WAITING" >etc/systemd/system.conf.d/erlang.conf
 echo "127.0.0.1 localhost $2" >etc/hosts
 shift 3
