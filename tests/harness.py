@@ -555,7 +555,12 @@ class Fleet:
             record = self.job(job, gateway)
             assert record and record["state"] in states, record
             return record
-        return eventually(reached, deadline=deadline, what=f"{job} in {states}")
+        record = eventually(reached, deadline=deadline, what=f"{job} in {states}")
+        if record["state"] == "in-progress":
+            # Redis may answer this read before it answers the worker's claim. After one more read it has sent
+            # both, so the test's next step cannot keep the worker from starting the job.
+            self.job(job, gateway)
+        return record
 
     def wait_end(self, job, deadline=30.0, gateway=None):
         """The record once it is terminal, by long poll."""

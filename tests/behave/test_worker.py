@@ -140,9 +140,10 @@ def test_a_slot_that_has_no_executor_does_not_throw_messages_about(private_bench
     idle = worker.executors()
     job = private_bench.put("spin", seconds=50)
     private_bench.wait(job, "in-progress")
+    busy = busy_one(idle)
     private_bench.servers.redis.sigstop()  # so its attempt has failed, and its slot is not yet free
     broken.touch()
-    os.kill(busy_one(idle), signal.SIGKILL)
+    os.kill(busy, signal.SIGKILL)
     eventually(lambda: len(worker.events("executor-broken")) >= 6, deadline=30)  # from here on seconds apart
     private_bench.servers.rabbitmq.restart()
     eventually(lambda: worker.events("job-rebound"), deadline=30)

@@ -69,6 +69,8 @@ class Bench:
     def wait(self, job, state, deadline=15.0):
         eventually(lambda: self.field(job, "state") == state, deadline,
                    what=f"{job} {state}; {self.redis.hgetall('job:' + job)}")
+        if state == "in-progress":
+            self.redis.ping()  # afterwards Redis has also answered the worker's claim; see Fleet.wait_state
 
     def assert_all_acked(self, kind):
         """Nothing waits, also no duplicate in a delay queue, and with its consumers gone nothing comes back."""
