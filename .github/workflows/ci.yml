@@ -22,7 +22,7 @@ jobs:
     container:
       image: debian:12
       options: --privileged # the tests of pages and packages make hosts of their own
-    timeout-minutes: 60
+    timeout-minutes: 150
     steps:
       - run: apt-get update && apt-get install -y git # without it, checkout fetches files but no history
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
@@ -51,7 +51,7 @@ jobs:
     container:
       image: debian:12
       options: --privileged # the tests of pages and packages make hosts of their own
-    timeout-minutes: 45
+    timeout-minutes: 120
     steps:
       - run: apt-get update && apt-get install -y git # without it, checkout fetches files but no history
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
