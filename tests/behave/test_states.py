@@ -155,7 +155,8 @@ def test_in_progress_to_failed_when_lost_too_often(make_fleet, servers):
     worker = fleet.start_worker()
     job = fleet.submit("spin", seconds=60)
     for attempt in (1, 2):
-        eventually(lambda: worker.events("job-started", job_id=job, attempt=attempt), deadline=20)
+        eventually(lambda: (r := fleet.job(job))["state"] == "in-progress" and r["attempt"] == attempt, deadline=20)
+        eventually(lambda: worker.events("job-started", job_id=job, attempt=attempt))
         os.kill(eventually(worker.executors)[0], signal.SIGKILL)
         eventually(lambda: fleet.job(job)["losses"] == attempt)
     record = fleet.wait_end(job)

@@ -136,7 +136,8 @@ def test_executor_out_of_memory_is_a_loss(servers, make_fleet):
     worker = fleet.start_worker()
     job = fleet.submit("spin", seconds=60)
     for losses in (1, 2, 3):
-        eventually(lambda: worker.events("job-started", job_id=job, attempt=losses), deadline=30)
+        eventually(lambda: (r := fleet.job(job))["state"] == "in-progress" and r["attempt"] == losses, deadline=30)
+        eventually(lambda: worker.events("job-started", job_id=job, attempt=losses))
         os.kill(eventually(worker.executors)[0], signal.SIGKILL)
         eventually(lambda: fleet.job(job)["losses"] == losses)
     assert fleet.wait_end(job)["error"]["code"] == "lost"
