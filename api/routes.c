@@ -3,7 +3,7 @@
  * is a kind and a content type in front of the same handler as POST /jobs/KIND.
  *
  * The same rows check the parameters (query.c) and are GET /openapi.json
- * (openapi.c). tests/behave/test_openapi.py makes every call, and finds what a
+ * (openapi.c). tests/behave/api/openapi/test_openapi.py makes every call, and finds what a
  * row lacks or says wrongly. */
 #include "api/routes.h"
 

@@ -4,7 +4,7 @@ foreach(folder IN ITEMS unit fuzz behave chaos)
         add_subdirectory(${folder})
     endif()
 endforeach()
-include(behave/store.cmake OPTIONAL)
+include(behave/store/store.cmake OPTIONAL)
 
 # Prints the generated reference pages of docs/. unit/test_tree checks that the committed pages match.
 add_executable(print-docs ${CMAKE_SOURCE_DIR}/tools/print_docs.c)

@@ -26,7 +26,7 @@ import sys
 
 import pytest
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "support"))
 
 from harness import Fleet, Gateway, Servers, Worker  # noqa: E402
 import cpu_times  # noqa: E402

@@ -16,7 +16,7 @@ struct request;
 
 /* access.c has the rule for each. */
 enum access {
-    ACCESS_UNSET, /* the row lacks a value: admins only, and tests/behave/test_roles.py fails */
+    ACCESS_UNSET, /* the row lacks a value: admins only, and tests/behave/api/auth/test_roles.py fails */
     ACCESS_OPEN,  /* needs no key */
     ACCESS_FLEET, /* the fleet's statistics and capabilities */
     ACCESS_WATCH, /* shows the jobs of all senders */

@@ -2,7 +2,7 @@
 """The slots that the gateways ask for: the rules of common/store/lua/fleet/demand.lua and lib/lengths.lua.
 
 It sees what the script sees: when jobs arrived and started, and the lengths of those that have ended. It leaves out
-what traces do not have, such as cores, tiles and slot limits. tests/behave/test_demand_simulated.py compares the two.
+what traces do not have, such as cores, tiles and slot limits. tests/behave/store/test_demand_simulated.py compares the two.
 """
 
 import math

@@ -25,7 +25,7 @@ from report import Report
 from rig import REPOSITORY, Failed, Rig, built, clean_environment
 from suite import conda
 
-sys.path.append(os.path.join(REPOSITORY, "tests"))
+sys.path.append(os.path.join(REPOSITORY, "tests", "support"))
 
 from network import inside  # noqa: E402
 from s3 import Garage  # noqa: E402

@@ -19,7 +19,7 @@ from bench import Options
 from report import Report
 from rig import QUEUE_TYPES, REPOSITORY, Failed, Rig, built, clean_environment, wait_for
 
-sys.path.append(os.path.join(REPOSITORY, "tests"))
+sys.path.append(os.path.join(REPOSITORY, "tests", "support"))
 
 from browser import Browser  # noqa: E402
 

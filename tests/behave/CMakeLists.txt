@@ -1,14 +1,14 @@
-# Helper programs and libraries for the tests in this folder.
-add_executable(broker_driver broker_driver.c)
+# Helper programs and libraries for the tests below this folder.
+add_executable(broker_driver broker/broker_driver.c)
 target_link_libraries(broker_driver broker)
-add_executable(blob_driver blob_driver.c)
+add_executable(blob_driver blob/blob_driver.c)
 target_link_libraries(blob_driver blob)
-add_library(hanging_dns SHARED hanging_dns.c)
+add_library(hanging_dns SHARED broker/hanging_dns.c)
 set_target_properties(hanging_dns PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 
 # An executor that corrupts its first product, which verification must detect.
 set(executor ${CMAKE_SOURCE_DIR}/worker/executor)
-add_executable(millrace-exec-flip flip.c ${executor}/main.c)
+add_executable(millrace-exec-flip kinds/matrix/flip.c ${executor}/main.c)
 target_compile_definitions(millrace-exec-flip PRIVATE MILLRACE_FLIP)
 target_link_libraries(millrace-exec-flip PRIVATE executor kind_runs_flip)
 
@@ -21,7 +21,7 @@ function(sources_of target out)
     set(${out} ${files} PARENT_SCOPE)
 endfunction()
 
-set(sample_kinds sample/spec.c ${CMAKE_SOURCE_DIR}/kinds/kind.c ${CMAKE_SOURCE_DIR}/common/config.c)
+set(sample_kinds worker/sample/spec.c ${CMAKE_SOURCE_DIR}/kinds/kind.c ${CMAKE_SOURCE_DIR}/common/config.c)
 sources_of(millrace-api sources)
 add_executable(sample-api ${sources} ${sample_kinds})
 target_link_libraries(sample-api PRIVATE gateway_libraries)
@@ -31,7 +31,7 @@ add_executable(sample-worker ${sources} ${more} ${sample_kinds})
 target_link_libraries(sample-worker PRIVATE reclaim unbundle broker store blob s3 curl_loaded kind_specs ground
     PkgConfig::libuv m)
 sources_of(executor sources)
-add_executable(millrace-exec-sample sample/main.c ${sources} ${sample_kinds})
+add_executable(millrace-exec-sample worker/sample/main.c ${sources} ${sample_kinds})
 target_link_libraries(millrace-exec-sample PRIVATE kind_raw kind_specs ground PkgConfig::libseccomp)
 foreach(name IN ITEMS sample-api sample-worker millrace-exec-sample)
     set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/sample)
@@ -41,8 +41,8 @@ set_target_properties(sample-api PROPERTIES OUTPUT_NAME millrace-api)
 set_target_properties(sample-worker PROPERTIES OUTPUT_NAME millrace-worker)
 
 # Runs the kind image on one file, inside or outside the sandbox.
-add_executable(image_driver image_driver.c)
+add_executable(image_driver kinds/image/image_driver.c)
 target_link_libraries(image_driver executor kind_image)
 
-add_executable(s3_driver s3_driver.c)
+add_executable(s3_driver s3/s3_driver.c)
 target_link_libraries(s3_driver s3 Threads::Threads)

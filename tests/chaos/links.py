@@ -9,7 +9,7 @@ import os
 import sys
 import threading
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "support"))
 
 from fleet.process import die_with  # noqa: E402
 from proxy import Proxy  # noqa: E402

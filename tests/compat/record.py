@@ -27,7 +27,7 @@ import pika  # type: ignore
 import requests
 from PIL import Image
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "support"))
 
 import features  # noqa: E402
 import interface  # noqa: E402

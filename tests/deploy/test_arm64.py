@@ -18,7 +18,7 @@ import rootfs
 from harness import BUILD, IS_SANITIZED, REPOSITORY, eventually
 from seccomp_filter import ALLOW, ARM64, KILL, X86_64, Filter, system_calls
 
-sys.path.insert(0, os.path.join(REPOSITORY, "tests", "behave"))
+sys.path.insert(0, os.path.join(REPOSITORY, "tests", "behave", "worker"))
 
 pytestmark = [pytest.mark.part("systems"), pytest.mark.timeout(rootfs.BUILD_SECONDS)]
 

@@ -66,4 +66,4 @@ def test_features_that_depend_on_library_versions_work(after_demo, name):
     """TLS to Redis uses internals of hiredis, and the kind image corrects the output of libvips."""
     root, _ = after_demo(RELEASE)
     rootfs.install(root, rootfs.FOR_PYTEST)
-    rootfs.run(root, f"python3 -m pytest -q --tb=short tests/behave/test_{name}.py")
+    rootfs.run(root, f"python3 -m pytest -q --tb=short $(find tests/behave -name test_{name}.py)")

@@ -20,7 +20,7 @@ Not shown by this model, and so not claimed by it:
 - clients' groups: their scripts take no part in who may claim, settle or ack, but that a cancelled group cancels its
   members at their claim, as a product that has ended does its tiles, which is modelled. Their books move in the script
   that moves the member, under its guards, so that a history that counts twice would end a job twice. What they are
-  after losses and replays is in tests/behave/test_store_sets.py, where the books are audited behind each test.
+  after losses and replays is in tests/behave/store/test_store_sets.py, where the books are audited behind each test.
 - `the result of a bundle counts also where a claim holds the job`: it saves that run. Without the rule whoever has the
   claim ends the job.
 - `a bundle is of the epoch of its oldest record`: else a client whose job lost its record is told to submit it again.

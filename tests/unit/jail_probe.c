@@ -3,7 +3,7 @@
  * second argument the jail of an executor that makes threads.
  *
  * Exit status 0: it was possible; 1: it failed, but the process lives; killed:
- * the filter said no. tests/behave/test_executor.py knows what each must get.
+ * the filter said no. tests/behave/worker/test_executor.py knows what each must get.
  */
 #include <fcntl.h>
 #include <pthread.h>

@@ -19,7 +19,7 @@ def anchors(page):
 @pytest.mark.parametrize("page", PAGES, ids=IDS)
 def test_tests_that_are_named_exist(page):
     file = None
-    for folder, name, test in re.findall(r"`(?:tests/)?(?:(\w+)/(test_\w+)\.py)?(?:::(test_\w+))?`", page.read_text()):
+    for folder, name, test in re.findall(r"`(?:tests/)?(?:([\w/]+)/(test_\w+)\.py)?(?:::(test_\w+))?`", page.read_text()):
         if folder:
             file = ROOT / "tests" / folder / f"{name}.py"
             assert file.exists(), f"{page.name} names {file}"

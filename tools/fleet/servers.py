@@ -20,7 +20,7 @@ from fleet.process import Program
 
 # The script behind Debian's wrapper: that one insists on the user rabbitmq.
 RABBITMQ_SERVER = ("/usr/lib/rabbitmq/bin/rabbitmq-server", "/opt/rabbitmq/sbin/rabbitmq-server")
-FIRST = []  # folders whose programs are taken before the system's; tests/harness.py names one for other versions
+FIRST = []  # folders whose programs are taken before the system's; tests/support/harness.py names one for other versions
 
 # In Erlang terms, since reading rabbitmq.conf costs 0.3 s at each start.
 # consumer_timeout: a week, above the longest job there can be; it closes the

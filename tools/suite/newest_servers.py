@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The newest RabbitMQ, Redis and Valkey: from conda-forge if micromamba is on PATH, otherwise from Debian unstable.
 
-The result is a folder build/servers/STORE, the value for MILLRACE_TEST_SERVERS (tests/harness.py). It has the
+The result is a folder build/servers/STORE, the value for MILLRACE_TEST_SERVERS (tests/support/harness.py). It has the
 programs epmd, erl, escript, rabbitmq-server and redis-server; the last one may be Valkey.
 """
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True)
 class Run:
-    marks: tuple[str, ...] = ("product",)  # the Python tests that are marked as these parts (tests/selection.py)
+    marks: tuple[str, ...] = ("product",)  # the Python tests of these parts (tests/support/selection.py)
     places: tuple[str, ...] = ("",)  # and are in these files or folders of tests/
     has_c_tests: bool = False
     c_prefix: str = ""  # only the C tests whose names begin with this
@@ -17,19 +17,18 @@ class Run:
 
 
 def behave(*names: str) -> tuple[str, ...]:
-    return tuple(f"behave/test_{name}.py" for name in names)
+    return tuple(f"behave/{name}" for name in names)
 
 
 def on_newest_servers(places: tuple[str, ...]) -> list[Run]:
     return [Run(places=places, newest_store=store) for store in ("redis-server", "valkey-server")]
 
 
-EACH_KIND = behave("each_kind")
+EACH_KIND = behave("kinds/test_each_kind.py")
 BROKER_AND_STORE = EACH_KIND + behave(
-    "queue_type", "broker_module", "dead", "protocol", "server_setups", "after", "bundles", "lanes", "delay_queues",
-    "fetched", "store_audit", "store_blobs", "store_bulk", "store_bundles", "store_fetched", "store_groups",
-    "store_lanes", "store_list", "store_retain", "store_schedules", "store_scripts", "store_sets", "store_states",
-    "store_replace", "group_names", "store_demand", "scaling_route",
+    "broker", "store", "worker/test_protocol.py", "api/repair/test_dead.py", "api/submit/test_after.py",
+    "api/submit/test_bundles.py", "api/queue/test_lanes.py", "api/queue/test_delay_queues.py",
+    "api/results/test_fetched.py", "api/groups/test_group_names.py", "api/fleet/test_scaling_route.py",
 ) + ("faults/test_delayed_jobs_fail.py",)
 CLOUD_TOOLS = ("kubectl", "terraform")
 KUBERNETES = ("kube-apiserver", "etcd", "helm")  # the first one's package also has kube-controller-manager

@@ -11,7 +11,7 @@ import pytest
 from demand_records import NOW, Records
 from store_scripts import KIND, LUA, server  # noqa: F401  (a fixture)
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "hpa"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "hpa"))
 
 from simulator import demand, kustomize, manifests, traces  # noqa: E402
 from simulator.cluster import Cluster  # noqa: E402

@@ -13,10 +13,10 @@ from pathlib import Path
 import numpy
 import pytest
 
-from harness import IS_SANITIZED, eventually, refused
+from harness import IS_SANITIZED, REPOSITORY, eventually, refused
 from test_ways_in import blobs, files, multiply, nothing_of_it, npy, operands, send_head, text
 
-HEADER = (Path(__file__).parents[2] / "api/input/ahead.h").read_text()
+HEADER = (Path(REPOSITORY) / "api/input/ahead.h").read_text()
 FROM, LEAST, MOST = (int(count) << int(shift) for count, shift in
                      re.findall(r"#define AHEAD_(?:FROM|LEAST|MOST) \((\d+)u << (10|20)\)", HEADER))
 NUMBER = "0.12345678901234567"

@@ -13,12 +13,12 @@ import pytest
 
 PARTS = ("product", "packages", "systems", "long")
 LONGEST_ID = 200
-TESTS = Path(__file__).parent
+TESTS = Path(__file__).parents[1]
 DEPLOY = TESTS / "deploy"
 # Files and folders with a test or a shared fixture that takes minutes. They start first, so that no process is still
 # busy with one of them when the others have ended.
 FIRST = ("deploy/test_debian13.py", "deploy/test_package.py", "deploy/test_arm64.py", "deploy/test_images.py",
-         "chaos", "docs", "behave/test_page_views.py", "model", "faults")
+         "chaos", "docs", "behave/page/test_page_views.py", "model", "faults")
 
 
 def pytest_addoption(parser):

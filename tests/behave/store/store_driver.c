@@ -8,7 +8,7 @@
 
 #include "common/clock.h"
 #include "common/log.h"
-#include "tests/behave/store_bench.h"
+#include "tests/behave/store/store_bench.h"
 #include "tests/unit/check.h"
 
 static void store__a_job_lives_from_create_to_pull(void **state)

@@ -28,7 +28,7 @@ import pika
 import redis
 import requests
 
-REPOSITORY = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+REPOSITORY = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path.insert(0, os.path.join(REPOSITORY, "tools"))
 
 from fleet.folder import Folder, free_port  # noqa: E402

@@ -324,7 +324,7 @@ def test_it_dies_with_its_parent_in_the_middle_of_a_job():
                "e = t.Executor(); e.send_job(t.SPIN, (3600,)); print(e.process.pid, flush=True)\n"
                "import time; time.sleep(600)\n")
     here = os.path.dirname(os.path.abspath(__file__))
-    parent = subprocess.Popen([sys.executable, "-c", program, f"{here}:{os.path.dirname(here)}"],
+    parent = subprocess.Popen([sys.executable, "-c", program, f"{here}:{here}/../../support"],
                               stdout=subprocess.PIPE)
     pid = int(parent.stdout.readline())
     assert os.path.exists(f"/proc/{pid}")

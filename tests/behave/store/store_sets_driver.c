@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "common/log.h"
-#include "tests/behave/store_bench.h"
+#include "tests/behave/store/store_bench.h"
 #include "tests/unit/check.h"
 
 static void make_set(struct bench *b, char id[JOB_ID_BYTES])

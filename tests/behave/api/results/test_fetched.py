@@ -5,7 +5,7 @@ import hashlib
 import os
 
 import pytest
-from harness import refused
+from harness import REPOSITORY, refused
 from callers import Caller, KeyFile
 
 FETCHED_MAX = 2_000_000
@@ -134,7 +134,7 @@ def test_fetched_results_are_evicted_before_a_full_redis_causes_a_refusal(adam, 
 def test_a_redis_user_limited_to_the_key_patterns_of_version_2_can_mark(adam, make_fleet):
     """The user's ACL allows only the key prefixes that the programs check when they connect."""
     redis = adam.fleet.servers.store()
-    with open(os.path.join(os.path.dirname(__file__), "../../common/store/lua/fleet/boot.lua"),
+    with open(os.path.join(REPOSITORY, "common/store/lua/fleet/boot.lua"),
               encoding="utf-8") as file:
         listed = file.read().split("KEYS_USED =")[1].split("local COMMANDS")[0].replace("'", " ").replace("..", " ")
     patterns = [f"~{key}*" if key.endswith(":") else f"~{key}" for key in listed.split()]

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* store_bench.c - the server is redis-server on a free port, redis-cli plays the operator. */
-#include "tests/behave/store_bench.h"
+#include "tests/behave/store/store_bench.h"
 
 #include <arpa/inet.h>
 #include <signal.h>

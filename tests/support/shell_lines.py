@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Ordinary shell command lines and the files that they need, for behave/test_like_a_shell.py. The expected result of
+"""Ordinary shell command lines and the files that they need, for test_like_a_shell.py. The expected result of
 each is whatever it produces in a local shell."""
 
 from dataclasses import dataclass, field

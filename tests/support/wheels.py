@@ -21,7 +21,7 @@ import threading
 import zipfile
 from pathlib import Path
 
-PACKER = Path(__file__).resolve().parents[1] / "clients" / "python" / "millrace" / "packer"
+PACKER = Path(__file__).resolve().parents[2] / "clients" / "python" / "millrace" / "packer"
 SCRIPT = "#!{python}\nimport sys\nfrom {module} import {function}\nsys.exit({function}())\n"
 
 
