@@ -13,7 +13,7 @@ import yaml
 
 import manifests
 from manifests import KINDS, ROOT, build
-from test_scaling import check_scaling_by_work
+from scaled_objects import check_scaling_by_work
 
 sys.path.insert(0, str(ROOT / "tests" / "compat"))
 

@@ -8,7 +8,6 @@ import re
 import shlex
 import shutil
 import subprocess
-import sys
 from pathlib import Path
 
 import numpy
@@ -17,8 +16,6 @@ import pytest
 import rootfs
 from harness import BUILD, IS_SANITIZED, REPOSITORY, eventually
 from seccomp_filter import ALLOW, ARM64, KILL, X86_64, Filter, system_calls
-
-sys.path.insert(0, os.path.join(REPOSITORY, "tests", "behave", "worker"))
 
 pytestmark = [pytest.mark.part("systems"), pytest.mark.timeout(rootfs.BUILD_SECONDS)]
 
@@ -119,23 +116,23 @@ def test_each_seccomp_filter_treats_system_calls_as_on_x86_64(sysroot, build, pr
 @pytest.fixture
 def traced_executor(sysroot, build, tmp_path, monkeypatch):
     """The arm64 millrace-exec with two threads; qemu writes its system calls to the file `trace`."""
-    import test_executor  # reads the native build when it is imported
+    import executor_process  # reads the native build when it is imported
 
     # The trace goes through a pipe, because the executor gives up the right to write files.
     command = shlex.join([*without_seccomp(sysroot, build), "-strace", f"{build}/millrace-exec"])
     wrapper = tmp_path / "millrace-exec"
     wrapper.write_text(f"#!/bin/bash\nexec {command} 2> >(exec cat >{tmp_path}/trace)\n", encoding="utf-8")
     wrapper.chmod(0o755)
-    monkeypatch.setattr(test_executor, "EXECUTOR", str(wrapper))
-    monkeypatch.setattr(test_executor, "DEADLINE", rootfs.BUILD_SECONDS)
-    executor = test_executor.Executor(threads=2)
+    monkeypatch.setattr(executor_process, "EXECUTOR", str(wrapper))
+    monkeypatch.setattr(executor_process, "DEADLINE", rootfs.BUILD_SECONDS)
+    executor = executor_process.Executor(threads=2)
     executor.lend_limits = lambda *_: None  # an address space limit would apply to qemu itself
     yield executor
     executor.close()
 
 
 def test_the_executor_uses_only_system_calls_that_its_filter_permits(sysroot, build, traced_executor, tmp_path):
-    from test_executor import HASH, chain
+    from executor_process import HASH, chain
 
     a, b = numpy.random.default_rng(7).standard_normal((2, 120, 120))
     numpy.testing.assert_allclose(traced_executor.multiply(a, b), a @ b, rtol=1e-12, atol=1e-10)

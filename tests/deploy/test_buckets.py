@@ -9,8 +9,8 @@ import pytest
 import yaml
 
 from manifests import ROOT, Cluster, build, settings
-from test_network import ANYBODY, API, DENIED, METADATA, WORKER, End, allows
-from test_schemas import faults
+from network_policies import ANYBODY, API, DENIED, METADATA, WORKER, End, allows
+from schemas import faults
 
 POD_IDENTITY = End(address="169.254.170.23")
 COMPONENTS = ("buckets", "blob-bucket-switch", "blob-bucket")

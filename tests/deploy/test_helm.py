@@ -8,7 +8,7 @@ import yaml
 
 from helm import BLOB_BUCKET, CHART, chart, template
 from manifests import ROOT
-from test_network import API, BROKER, KEDA, OTHER, WORKER, End, allows
+from network_policies import API, BROKER, KEDA, OTHER, WORKER, End, allows
 
 KINDS = ("matrix", "hash", "spin", "image", "command", "run")
 PYTHON = {"python": {"enabled": True}}

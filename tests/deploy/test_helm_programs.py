@@ -12,7 +12,7 @@ from certificates import Authority, amqps, rediss
 from harness import Servers, free_port
 from helm import Release
 from manifests import ROOT
-from test_programs import ServersOfACluster
+from cluster_servers import ServersOfACluster
 
 pytestmark = pytest.mark.part("systems")
 

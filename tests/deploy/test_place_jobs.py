@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from manifests import ROOT
-from test_schemas import faults
+from schemas import faults
 
 BUILD = ROOT / os.environ.get("MILLRACE_BUILD", "build/release")
 

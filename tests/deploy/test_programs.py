@@ -12,8 +12,6 @@ import resource
 import shutil
 import socket
 import subprocess
-import sys
-import tempfile
 from urllib.parse import urlsplit
 
 import pika
@@ -21,87 +19,9 @@ import pytest
 import redis
 import requests
 
-from harness import IS_SANITIZED, Broker, Fleet, Running, Server, eventually, free_port
+from cluster_servers import ServersOfACluster
+from harness import IS_SANITIZED, Fleet, eventually, free_port
 from manifests import KINDS, ROOT, Cluster, build, rendered
-
-sys.path.insert(0, str(ROOT / "tools"))
-
-from fleet.folder import Folder  # noqa: E402
-from fleet.process import Program  # noqa: E402
-from fleet.servers import RabbitMQ  # noqa: E402
-
-
-class ServersOfACluster:
-    """As harness.Servers, with what the overlay for a laptop and deploy/secrets say."""
-
-    def __init__(self, cluster, secrets):
-        self.path = tempfile.mkdtemp(prefix="millrace-test-")
-        self._folder = Folder(self.path)
-        self._folder.open()
-        self._running = []
-        self._secrets = secrets
-        try:
-            self._start_broker(cluster)
-            self._start_store(cluster)
-        except BaseException:
-            self.close()
-            raise
-
-    def _start_broker(self, cluster):
-        broker = RabbitMQ(self._folder)
-        config, = [one["data"] for one in cluster.all("ConfigMap") if "rabbitmq.conf" in one["data"]]
-        self.management = f"http://127.0.0.1:{free_port()}"
-        own = f"management.tcp.ip = 127.0.0.1\nmanagement.tcp.port = {self.management.rsplit(':', 1)[1]}\n"
-        definitions = self._write("definitions.json", self._secrets["millrace-broker"]["definitions"])
-        text = config["rabbitmq.conf"].replace("/etc/millrace/definitions.json", definitions)
-        broker.node.env["RABBITMQ_CONFIG_FILE"] = self._write("rabbitmq.conf", text + own)
-        self._write("advanced.config", config["advanced.config"])
-        self._write("enabled_plugins", "[rabbitmq_management].\n")
-        broker.node.env.pop("RABBITMQ_PLUGINS_DIR", None)  # where all plugins are, and not only those of a small fleet
-        self._run(Running(broker.epmd))
-        self.rabbitmq = self._run(Broker(broker))
-        self.amqp_url = self._secrets["millrace-broker"]["amqp-url"].replace(
-            "millrace-rabbitmq:5672", f"127.0.0.1:{broker.port}")
-        self.amqp_port = broker.port
-        self.rabbitmq.wait_ready(180)
-
-    def _write(self, name, text):
-        path = self._folder.file("rabbitmq", name)
-        with open(path, "w", encoding="utf-8") as file:
-            file.write(text)
-        return path
-
-    def _start_store(self, cluster):
-        container = cluster.pod("millrace-redis").container
-        self.password = self._secrets["millrace-store"]["password"]
-        env = {one["name"]: one.get("value", self.password) for one in container["env"]}
-        arguments = [one.replace("/data", self._folder.file("redis")) for one in container["args"]]
-        for name, value in env.items():
-            arguments = [one.replace(f"$({name})", value) for one in arguments]
-        port = free_port()
-        program = Program("redis", [*container["command"], *arguments, "--port", str(port), "--bind", "127.0.0.1"],
-                          {"PATH": os.environ["PATH"]}, self._folder.file("log", "redis.log"))
-        self.redis_url = self._secrets["millrace-store"]["redis-url"].replace("millrace-redis:6379", f"127.0.0.1:{port}")
-        self.redis_port = port
-        self.redis = self._run(Server(program, lambda: self.ask_store(container["readinessProbe"], env) == 0))
-        self.redis.wait_ready()
-
-    def ask_store(self, probe, env):
-        """The probe's own command; its exit status."""
-        command = probe["exec"]["command"]
-        asked = subprocess.run([command[0], "-p", str(self.redis_port), *command[1:]], env={**os.environ, **env},
-                               capture_output=True, check=False, timeout=20)
-        return asked.returncode
-
-    def _run(self, running):
-        self._running.append(running)
-        return running
-
-    def close(self):
-        for running in self._running:
-            running.process.kill()
-        self._folder.unlock()
-        shutil.rmtree(self.path, ignore_errors=True)
 
 
 @pytest.fixture(scope="module")

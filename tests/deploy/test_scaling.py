@@ -13,25 +13,15 @@ import requests
 from harness import free_port
 from manifests import (KINDS, RENDERINGS, ROOT, Cluster, build, defined, each_rendering, groups_of_nodes, kubectl,
                        quantity, rendered)
+from scaled_objects import check_scaling_by_work, queue_of, target, triggers_of
 
 PROGRAMS = ROOT / "k8s/components/programs"
 MIB = 1 << 20
 BUNDLES = ["millrace.hash.bundles", "millrace.matrix.bundles"]  # of kinds that have small jobs
 
 
-def queue_of(kind):
-    """As common/broker/topology.c names it, which the gateway declares for every kind."""
-    pattern = re.search(r'topology_work_queue\(.*?snprintf\(out, QUEUE_NAME_BYTES, "([^"]+)"',
-                        (ROOT / "common/broker/topology.c").read_text(), re.DOTALL)[1]
-    return pattern.replace("%s", kind)
-
-
 def scalers(cluster):
     return cluster.all("ScaledObject") + cluster.all("ScaledJob") + cluster.all("HorizontalPodAutoscaler")
-
-
-def target(scaler):
-    return scaler["spec"].get("scaleTargetRef", scaler["metadata"])["name"]
 
 
 def maximum(scaler):
@@ -68,29 +58,6 @@ def test_the_backlog_is_that_of_the_kind_as_the_gateway_declares_it(cluster):
         assert "excludeUnacknowledged" not in trigger["metadata"]
         cluster.get("TriggerAuthentication", trigger["authenticationRef"]["name"])
     assert queues == {queue_of(kind) for kind, _ in KINDS}
-
-
-def triggers_of(scaler):
-    return {trigger["name"]: trigger["metadata"] for trigger in scaler["spec"]["triggers"]}
-
-
-def check_scaling_by_work(cluster):
-    """Each ScaledObject asks this fleet's gateways about its own kind, and divides by the slots of its pods."""
-    service = cluster.get("Service", "millrace-api-scaling")
-    port, = service["spec"]["ports"]
-    gateway = cluster.pod("millrace-api")
-    assert service["metadata"]["namespace"] == cluster.namespace
-    assert gateway.port(port["targetPort"]) == int(gateway.env(cluster)["MILLRACE_METRICS_PORT"])
-    assert cluster.all("ScaledObject")
-    for one in cluster.all("ScaledObject"):
-        pod, triggers = cluster.pod(target(one)), triggers_of(one)
-        slots = pod.env(cluster)["MILLRACE_SLOTS"]
-        assert triggers["slots"] == {"url": f"http://millrace-api-scaling.{cluster.namespace}.svc:{port['port']}/scaling",
-                                     "valueLocation": f"kinds.{pod.kind}.slots", "targetValue": slots}
-        assert triggers["jobs"]["value"] == slots and re.search(triggers["jobs"]["queueName"], queue_of(pod.kind))
-        formula = f"max(slots ?? jobs ?? 1, hours * {slots} )" if "hours" in triggers else "slots ?? jobs"
-        assert one["spec"]["advanced"]["scalingModifiers"] == {"formula": formula, "target": slots}
-        assert one["spec"]["fallback"]["behavior"] == "scalingModifiers", "a failing trigger would stop all scaling"
 
 
 @each_rendering(*(name for name in RENDERINGS if "cpu-hpa" not in name and "no-formula" not in name))

@@ -1,24 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """The commands and programs in the manual, run in order as a reader would type them, print what the pages show."""
 import json
-import pathlib
 
 import pytest
 import yaml
 
 import pages
-from harness import REPOSITORY
-from reader import REFUSED, Sandbox, why_unavailable
-
-ROOT = pathlib.Path(REPOSITORY)
-PAGES = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", ROOT / "SECURITY.md", *sorted(ROOT.glob("docs/**/*.md")),
-         *sorted(ROOT.glob("loadtest/*.md")), *sorted(ROOT.glob("examples/*/*.md"))]
-BLOCKS = {str(page.relative_to(ROOT)): pages.blocks(page.read_text(encoding="utf-8")) for page in PAGES}
-
-
-def blocks(name):
-    """The page's blocks in a language that can be run."""
-    return [block for block in BLOCKS[name] if block.language in pages.LANGUAGES]
+from reader import REFUSED
+from manual import BLOCKS, ROOT, blocks, sandbox  # noqa: F401 (fixtures)
 
 
 def to_run(name):
@@ -31,17 +20,6 @@ def starts_a_fleet(name):
 
 # The README starts the fleet that the other pages use. Pages that start their own fleet come last.
 RUNNING = sorted(filter(to_run, BLOCKS), key=lambda name: (name != "README.md", starts_a_fleet(name), name))
-
-
-@pytest.fixture(scope="module")
-def sandbox(tmp_path_factory):
-    memory, outputs = (str(tmp_path_factory.mktemp(name)) for name in ("memory", "outputs"))
-    reason = why_unavailable(memory)
-    if reason:
-        pytest.skip(f"the sandbox cannot be created here: {reason}")
-    created = Sandbox(memory, outputs)
-    yield created
-    created.close()
 
 
 def with_marks(name):

@@ -2,7 +2,7 @@
 """The first example of the guide to sweeps, while its client, the gateway and a worker are killed."""
 
 import pages
-from test_pages import blocks, sandbox  # noqa: F401  (a fixture)
+from manual import blocks, sandbox  # noqa: F401  (a fixture)
 
 # The runs wait until the client is dead, so that the kills come in the middle of the sweep.
 WITH_KILLS = """

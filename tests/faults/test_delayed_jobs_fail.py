@@ -2,7 +2,7 @@
 """Gateways and servers fail while jobs wait in the delay queues for their start time. Each job runs exactly once."""
 
 from harness import DUE_QUEUES, eventually
-from test_servers_fail import HURRY
+from queue_tools import HURRY
 
 
 def delayed_count(servers):

@@ -11,8 +11,7 @@ from harness import LONG, eventually, thread_states
 from proxy import Proxy
 from replica import Replica
 from timing import BEFORE_LONGEST_WAIT, LONGEST_WAIT, release, start_holding_worker
-
-HURRY = {"MILLRACE_CONFIRM_DEADLINE_MS": 500, "MILLRACE_HEARTBEAT_SECONDS": 2}
+from queue_tools import HURRY
 
 
 def sha(data, rounds=1):

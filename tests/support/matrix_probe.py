@@ -98,3 +98,9 @@ class Probe:
         self.process.stdin.close()
         assert self.process.wait(60) == 0
         self.process.stdout.close()
+
+
+def to_file(array, version=(1, 0)):
+    buffer = io.BytesIO()
+    numpy.lib.format.write_array(buffer, array, version)
+    return buffer.getvalue()

@@ -188,3 +188,7 @@ LANGUAGES = {
 }
 
 LINES = FILES | SHELL | LEFTOVERS | PYTHON | LANGUAGES
+
+# Values that a shell would change unless they are quoted.
+HOSTILE = ["two words", "$HOME", "$(touch ran)", "`touch ran`", "; touch ran", "a'b", 'a"b', "back\\slash", "ends\\",
+           "*", "~", "#", "-n", "{1}", "{out}", "{", "}", "$", "a\nb", "a\tb", "größe", "!!", "%s", "a&b|c>ran", ""]

@@ -394,3 +394,31 @@ def finish_member(store, job, bound=0.5, check=None, **more):
     name = f"{job.parent}-{job.member}-{lease.fence}"
     assert store.finish(lease, b"", 0, check or CHECK % bound, name, 100, **more) == "ok"
     return lease
+
+
+def many_pending(store, count, kind=KIND):
+    """So many newer jobs, made by hand."""
+    now = store.now() + 1000
+    for first in range(0, count, 5000):
+        store.r.eval("""for i = ARGV[1], math.min(ARGV[1] + 4999, ARGV[4] - 1) do
+            local id = string.format('00000000-0000-0000-0000-%012x', i)
+            redis.call('HSET', 'job:' .. id, 'state', 'pending', 'kind', ARGV[3], 'created', ARGV[2] + i, 'max', 3)
+            redis.call('ZADD', 'ix:' .. ARGV[3], ARGV[2] + i, id)
+            redis.call('ZADD', 'jobs', ARGV[2] + i, id)
+        end""", 0, first, now, kind, count)
+    store.r.hincrby("count", f"accepted:{kind}", count)
+
+
+LONG = b"long" * 100  # a result
+
+
+def complete(store, job, result=LONG, is_blob=False):
+    lease = store.leased(job, copy=uuid.uuid4().hex)
+    job.blob = f"{job.id}-{lease.fence}"
+    assert store.finish(lease, b"" if is_blob else result, 0, "", job.blob if is_blob else "", len(result)) == "ok"
+    return job
+
+
+def run_tasks(store):
+    while store.call("tasks", DAY, KEPT_MAX)[2]:
+        pass

@@ -82,5 +82,11 @@ def test_nothing_is_left_of_a_merge():
             assert not marks.search(path.read_text()), path
 
 
+def test_no_test_file_imports_another():
+    """What several files need belongs in tests/support."""
+    imports = re.compile(r"^ *(from|import) test_", re.MULTILINE)
+    assert [path for path in ROOT.glob("tests/**/*.py") if imports.search(path.read_text())] == []
+
+
 def test_run_is_thin():
     assert len((ROOT / "run").read_text().splitlines()) <= 100

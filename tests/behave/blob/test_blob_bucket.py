@@ -15,8 +15,8 @@ import numpy
 import pytest
 import requests
 from output_jobs import is_archived
-from test_large_jobs import as_npy, integers
-from test_run_packages import archive
+from large_products import as_npy, integers
+from package_uploads import archive
 
 from blob_bucket_fleet import PREFIX, TRAILER_BYTES, BlobBucketFleet, files_of
 from callers import KeyFile

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """MILLRACE_QUEUE_TYPE=classic. The test has its own servers, because other tests must not find classic queues."""
-from test_states import QUICK
+from queue_tools import QUICK
 
 
 def test_jobs_complete_and_retry_on_classic_queues(make_fleet, bare_servers):

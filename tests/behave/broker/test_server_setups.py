@@ -13,7 +13,7 @@ import pytest
 import requests
 
 from harness import eventually, refused
-from test_dead import dead, send
+from queue_tools import dead, send
 
 
 @pytest.fixture

@@ -14,7 +14,7 @@ import pytest
 from cli import JOB, LOCAL, REFUSED, USAGE, Client
 from harness import eventually
 from PIL import Image
-from test_map import outputs
+from map_runs import outputs
 
 HASH = "-k", "hash", "-p", "iterations=1"
 UPPER = "--", "sh", "-c", "tr a-z A-Z"

@@ -3,81 +3,15 @@
 
 The gateway is a server of this file: each call takes the next answer of a list.
 """
-import collections
-import fcntl
-import http.server
 import json
 import os
 import socket
-import struct
 import subprocess
-import termios
-import threading
 import time
 
 import pytest
 from cli import AWAY, JOB, LOCAL, PROGRAM, REFUSED, Client
-from harness import eventually
-
-PROBLEM = "application/problem+json"
-ID = "00000000-0000-7000-8000-000000000000"  # any other word would be the name of a group
-
-
-Call = collections.namedtuple("Call", "command path headers client")
-
-
-class Handler(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-
-    def answer(self):
-        if self.server.record and self.path == f"/jobs/{ID}":
-            self.send(200, json.dumps(self.server.record))
-            return
-        self.server.calls.append(Call(self.command, self.path, self.headers, self.client_address))
-        self.server.answers.pop(0)(self)
-
-    do_GET = do_POST = do_PUT = do_DELETE = answer
-
-    def log_message(self, *_):
-        pass
-
-    def body(self):
-        length = int(self.headers.get("Content-Length", 0))
-        return self.rfile.read(length)
-
-    def send(self, status, text, content_type="application/json", length=None, **headers):
-        data = text if isinstance(text, bytes) else text.encode()
-        self.send_response(status)
-        self.send_header("Content-Type", content_type)
-        self.send_header("Content-Length", str(len(data) if length is None else length))
-        for name, value in headers.items():
-            self.send_header(name.replace("_", "-"), value)
-        self.end_headers()
-        self.wfile.write(data)
-
-    def hang_up(self):
-        """With a reset, as a process that dies with unread bytes does it."""
-        self.wfile.flush()
-        self.connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
-        self.connection.close()
-        self.close_connection = True
-
-
-class Server(http.server.ThreadingHTTPServer):
-    daemon_threads = True
-
-    def handle_error(self, request, client_address):
-        pass  # hang_up leaves closed files behind
-
-
-@pytest.fixture
-def gateway():
-    server = Server(("127.0.0.1", 0), Handler)
-    server.calls, server.answers, server.record = [], [], None
-    threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
-    yield server
-    server.shutdown()
-    server.server_close()
+from scripted_gateway import ID, PROBLEM, WHOLE, breaks_off, gateway, part, problem, rest, says  # noqa: F401 (fixtures)
 
 
 @pytest.fixture
@@ -89,22 +23,6 @@ def client(gateway):
 def completed(gateway):
     """`result` reads the record first. That request takes none of the answers, and is not among the calls."""
     gateway.record = {"id": ID, "state": "completed"}
-
-
-def says(status, doc, **headers):
-    def answer(call):
-        call.body()
-        call.send(status, json.dumps(doc), PROBLEM if status >= 400 else "application/json", **headers)
-    return answer
-
-
-def problem(status, code, detail="a detail", **headers):
-    return says(status, {"status": status, "code": code, "detail": detail}, **headers)
-
-
-def breaks_off(call):
-    call.body()
-    call.hang_up()
 
 
 # ---- repeating ------------------------------------------------------------------------
@@ -158,26 +76,6 @@ def test_a_long_poll_that_breaks_off_is_begun_again(gateway, client):
 
 
 # ---- downloads ---------------------------------------------------------------------------
-
-WHOLE = os.urandom(300000)
-
-
-def part(of, sent, **headers):
-    """The first bytes of an answer that was to be longer."""
-    def answer(call):
-        call.send(200, of[:sent], "application/octet-stream", length=len(of), **headers)
-        call.wfile.flush()
-        # A reset drops what the client's socket has not taken yet.
-        eventually(lambda: fcntl.ioctl(call.connection, termios.TIOCOUTQ, bytes(4)) == bytes(4))
-        call.hang_up()
-    return answer
-
-
-def rest(call):
-    start = int(call.headers["Range"].removeprefix("bytes=").removesuffix("-"))
-    assert call.headers["If-Range"] == '"one"'
-    call.send(206, WHOLE[start:], "application/octet-stream", ETag='"one"',
-              Content_Range=f"bytes {start}-{len(WHOLE) - 1}/{len(WHOLE)}")
 
 
 @pytest.mark.usefixtures("completed")

@@ -15,8 +15,8 @@ import requests
 from cli import AWAY, OK, PROGRAM, USAGE, Client
 from fleet.folder import free_port
 from harness import eventually
-from test_cli_gateway import breaks_off, gateway, problem, says  # noqa: F401 (gateway is a fixture)
-from test_map import Map, expected, fill, folders, journal, outputs  # noqa: F401 (folders is a fixture)
+from scripted_gateway import breaks_off, gateway, problem, says  # noqa: F401 (gateway is a fixture)
+from map_runs import Map, expected, fill, folders, journal, outputs  # noqa: F401 (folders is a fixture)
 from timing import release, start_holding_worker
 
 ITERATIONS = 200000  # some tens of ms of work

@@ -15,7 +15,7 @@ from cli import environment
 from harness import eventually
 from python_client import PACKAGE, millrace
 from millrace.environment import Environment
-from test_cli_gateway import gateway, says  # noqa: F401 (gateway is a fixture)
+from scripted_gateway import gateway, says  # noqa: F401 (gateway is a fixture)
 
 PYTHON = "/usr/bin/python3"
 KEY = "one"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The Python client against a misbehaving gateway: the fake from test_cli_gateway.py, which plays a list of answers."""
+"""The Python client against a misbehaving gateway: scripted_gateway.py, which plays a list of answers."""
 import json
 import os
 import socket
@@ -8,7 +8,7 @@ import threading
 import pytest
 
 from python_client import millrace
-from test_cli_gateway import WHOLE, breaks_off, gateway, part, problem, rest, says  # noqa: F401 (gateway is a fixture)
+from scripted_gateway import WHOLE, breaks_off, gateway, part, problem, rest, says  # noqa: F401 (gateway is a fixture)
 
 JOB = {"id": "a", "kind": "hash", "state": "pending"}
 READY = {"id": "a", "kind": "hash", "state": "completed"}

@@ -1,17 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """millrace.Pool, joblib and Dask on a real fleet. test_python_suites.py runs these libraries' own tests."""
-import hashlib
-import json
 import subprocess
 
 import pytest
 
-from cli import environment
 from harness import eventually
-from python_client import PACKAGE
 from suite import conda
+from library_fleet import PYTHON, start_fleet
 
-PYTHON = "/usr/bin/python3"
 # A call that never ends by itself, and a wait until the fleet runs or holds a number of jobs.
 PRELUDE = """
 import multiprocessing, time, millrace
@@ -32,20 +28,6 @@ def raised(function, *arguments):
     except Exception as error:
         return type(error)
 """
-
-
-def start_fleet(fleet_maker, servers, folder, python, slots):
-    """Returns a fleet for this interpreter. Its attribute `client` has the variables that a client needs."""
-    (folder / "environments.json").write_text(json.dumps({"python3": {"interpreter": python}}))
-    (folder / "keys").write_text(f"ann:{hashlib.sha256(b'one').hexdigest()}\n")
-    fleet = fleet_maker(servers, MILLRACE_ENVIRONMENTS_FILE=folder / "environments.json",
-                        MILLRACE_PROGRAM_KEY_FILE=folder / "keys")
-    fleet.start_gateway()
-    for count in slots:
-        fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=count)
-    fleet.client = environment(MILLRACE_URL=fleet.gateways[0].url, MILLRACE_API_KEY="one", PYTHONPATH=PACKAGE,
-                               PYTHONDONTWRITEBYTECODE=1, OPENBLAS_NUM_THREADS=1)
-    return fleet
 
 
 def output_of(fleet, folder, text, python=PYTHON):

@@ -19,7 +19,7 @@ from lacking import LANDLOCK, lacking
 from python_client import PACKAGE, millrace
 from millrace.gateways import Gateways
 from millrace.packing import input_head
-from test_cli_gateway import gateway, says  # noqa: F401 (gateway is a fixture)
+from scripted_gateway import gateway, says  # noqa: F401 (gateway is a fixture)
 from wheels import install, install_editable, make_venv, make_wheel, make_wheel_of, site_packages
 
 PYTHON = "/usr/bin/python3"

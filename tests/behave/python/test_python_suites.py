@@ -10,7 +10,7 @@ import shutil
 import subprocess
 
 import pytest
-from test_python_libraries import PYTHON, start_fleet
+from library_fleet import PYTHON, start_fleet
 
 pytestmark = pytest.mark.part("long")
 

@@ -8,12 +8,10 @@ import time
 
 import pytest
 
-from harness import eventually, refused
-from test_audit import purge
-from test_blobs import BYTES, JOB, files, get, put
-from test_dead import begin_calls
-from test_executor import IS_SANITIZED
-from test_groups import Group
+from harness import IS_SANITIZED, eventually, refused
+from queue_tools import begin_calls, purge
+from blob_calls import BYTES, JOB, files, get, put
+from group_calls import Group
 
 
 def test_without_the_store_a_submit_returns_503_and_leaves_no_blob(fleet, servers):

@@ -4,9 +4,8 @@
 import json
 
 import pytest
-from store_scripts import (  # noqa: F401  (some are fixtures)
-    DAY, KIND, Job, Store, make_pending, server, store)
-from test_store_list import many_pending
+from store_scripts import (DAY, KIND, Job, Store, make_pending, many_pending, server,  # noqa: F401  (some are fixtures)
+                           store)
 
 STEP = 250
 

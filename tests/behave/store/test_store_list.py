@@ -6,8 +6,8 @@ import uuid
 
 import pytest
 
-from store_scripts import (  # noqa: F401  (some are fixtures)
-    DAY, KIND, Group, Job, make_pending, server, store)
+from store_scripts import (DAY, KIND, Group, Job, make_pending, many_pending, server,  # noqa: F401  (some are fixtures)
+                           store)
 
 
 def names(store):
@@ -159,19 +159,6 @@ def test_each_state_is_found_in_the_order_of_the_list(store, limit, chunk):
         assert everything(store, state=state, kind=KIND, limit=limit, chunk=chunk) == ids, state
         assert everything(store, state=state, kind="spin") == []
     assert everything(store, kind=KIND, limit=limit, chunk=chunk) == every
-
-
-def many_pending(store, count, kind=KIND):
-    """So many newer jobs, made by hand."""
-    now = store.now() + 1000
-    for first in range(0, count, 5000):
-        store.r.eval("""for i = ARGV[1], math.min(ARGV[1] + 4999, ARGV[4] - 1) do
-            local id = string.format('00000000-0000-0000-0000-%012x', i)
-            redis.call('HSET', 'job:' .. id, 'state', 'pending', 'kind', ARGV[3], 'created', ARGV[2] + i, 'max', 3)
-            redis.call('ZADD', 'ix:' .. ARGV[3], ARGV[2] + i, id)
-            redis.call('ZADD', 'jobs', ARGV[2] + i, id)
-        end""", 0, first, now, kind, count)
-    store.r.hincrby("count", f"accepted:{kind}", count)
 
 
 def test_what_is_sought_is_found_at_once_behind_many_others(store):

@@ -6,18 +6,10 @@ import uuid
 
 import pytest
 
-from store_scripts import DAY, KEPT_MAX, KIND, Job, make_pending, server, store  # noqa: F401  (fixtures)
+from store_scripts import (DAY, KEPT_MAX, KIND, LONG, Job, complete, make_pending, run_tasks,  # noqa: F401  (fixtures)
+                           server, store)
 
 # ruff: noqa: F811  (the fixtures are imported)
-
-LONG = b"long" * 100
-
-
-def complete(store, job, result=LONG, is_blob=False):
-    lease = store.leased(job, copy=uuid.uuid4().hex)
-    job.blob = f"{job.id}-{lease.fence}"
-    assert store.finish(lease, b"" if is_blob else result, 0, "", job.blob if is_blob else "", len(result)) == "ok"
-    return job
 
 
 def completed(store, result=LONG, is_blob=False, **more):
@@ -36,11 +28,6 @@ def waiting(store, after, result_of=None):
 
 def reducing(store, *sources):
     return waiting(store, sources, sources)
-
-
-def run_tasks(store):
-    while store.call("tasks", DAY, KEPT_MAX)[2]:
-        pass
 
 
 def input_of(store, job):

@@ -6,8 +6,8 @@ import uuid
 
 import pytest
 
-from store_scripts import DAY, KEPT_MAX, make_pending, new_set_id, server, store  # noqa: F401  (fixtures)
-from test_store_needs import complete, run_tasks
+from store_scripts import (DAY, KEPT_MAX, complete, make_pending, new_set_id, run_tasks,  # noqa: F401  (fixtures)
+                           server, store)
 
 # ruff: noqa: F811  (the fixtures are imported)
 

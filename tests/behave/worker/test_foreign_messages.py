@@ -4,11 +4,10 @@ import hashlib
 import json
 import uuid
 
-import pika
 import pytest
 
 from harness import eventually
-from test_states import queue_length
+from queue_tools import publish, queue_length
 
 
 @pytest.fixture(scope="module")
@@ -17,15 +16,6 @@ def fleet(standing_servers, make_standing_fleet):
     fleet.start_gateway()
     fleet.start_worker()
     return fleet
-
-
-def publish(servers, kind="hash", body=b"x", message_id=None, headers=None, **properties):
-    """Publishes as a foreign producer would: with a plain AMQP client, and without the headers epoch and copy."""
-    connection = servers.amqp()
-    connection.channel().basic_publish(
-        "", f"millrace.{kind}", body,
-        pika.BasicProperties(message_id=message_id, headers=headers, delivery_mode=2, **properties))
-    connection.close()
 
 
 def test_any_amqp_client_can_be_a_producer(fleet):

@@ -14,6 +14,7 @@ import pytest
 from worker_bench import Bench, Blobs, new_id
 from harness import eventually
 from timing import release, start_holding_worker
+from large_products import as_npy, integers
 
 SHORT_LEASE = 3
 INLINE_MAX = 262144
@@ -66,11 +67,6 @@ class Large(Bench):
 def in_blob(number, array):
     return {"at": "blob", "blob": number, "offset": 128, "dtype": f"{array.dtype.kind}{array.dtype.itemsize}",
             "order": "C"}
-
-
-def integers(rows, cols, seed=0):
-    """Small ones as float64: their products are exact in any order."""
-    return numpy.random.default_rng(seed).integers(-9, 10, (rows, cols)).astype(numpy.float64)
 
 
 @pytest.fixture
@@ -330,12 +326,6 @@ def test_a_group_whose_workers_and_store_are_lost_together_keeps_what_was_sealed
 
 
 # ---- blobs by a gateway -----------------------------------------------------------------------
-
-
-def as_npy(array):
-    text = io.BytesIO()
-    numpy.save(text, array)
-    return text.getvalue()
 
 
 def post(fleet, a, b, query=""):

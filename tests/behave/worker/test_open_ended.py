@@ -9,9 +9,9 @@ import sys
 import time
 
 import pytest
-import test_executor
 from harness import BUILD, eventually, kinds, refused
-from test_executor import HASH, IS_SANITIZED, start  # noqa: F401
+import executor_process
+from executor_process import HASH, IS_SANITIZED, start  # noqa: F401
 from worker_bench import Bench
 
 INLINE = 262144
@@ -310,7 +310,7 @@ def test_a_program_that_vanishes_is_waited_for(fleet, tmp_path):
 KEEPS_WRITING = """#!/usr/bin/python3
 import os, socket, sys
 sys.path[:0] = {path!r}
-import test_executor as t
+import executor_process as t
 ours = socket.socket(fileno=3)
 socket.recv_fds(ours, 4096, 1)
 ours.send(bytes(t.Ready(t.READY, os.getpid(), b"")))
@@ -377,7 +377,7 @@ LARGE = INLINE + 1
 
 @pytest.fixture
 def sample(start, monkeypatch):  # noqa: F811
-    monkeypatch.setattr(test_executor, "EXECUTOR", os.path.join(BUILD, "sample", SAMPLE))
+    monkeypatch.setattr(executor_process, "EXECUTOR", os.path.join(BUILD, "sample", SAMPLE))
     return start()
 
 

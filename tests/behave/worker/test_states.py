@@ -6,9 +6,7 @@ import pytest
 
 from harness import eventually
 from timing import release, start_holding_worker
-
-# One attempt may take a second, the next comes after a second.
-QUICK = {"MILLRACE_BACKOFF_BASE_SECONDS": 1, "MILLRACE_BACKOFF_CAP_SECONDS": 1}
+from queue_tools import QUICK, queue_length
 
 
 @pytest.fixture
@@ -16,13 +14,6 @@ def servers(standing_servers):
     """Empty for each test, but with the queues that the one before had made."""
     standing_servers.empty()
     return standing_servers
-
-
-def queue_length(servers, queue):
-    connection = servers.amqp()
-    count = connection.channel().queue_declare(queue, passive=True).method.message_count
-    connection.close()
-    return count
 
 
 # ---- pending -----------------------------------------------------------------------

@@ -7,7 +7,7 @@ import json
 import uuid
 
 import pytest
-from test_run_packages import archive
+from package_uploads import archive
 
 from harness import kinds, refused
 from callers import Caller

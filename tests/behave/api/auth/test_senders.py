@@ -9,7 +9,7 @@ import pytest
 
 from cli import Client
 from harness import eventually, refused
-from test_list import listed
+from job_lists import listed
 
 KEYS = {"ann": "one", "bob": "two"}
 COMMANDS = {"print": {"argv": ["/bin/echo", "{sender}"], "input": "none",

@@ -8,9 +8,7 @@ import socket
 import pytest
 
 from harness import eventually, refused
-
-JOB = "0193489c-aaaa-7bbb-8ccc-0123456789ab"
-BYTES = bytes(range(256)) * 2000  # 512,000
+from blob_calls import BYTES, JOB, files, get, put
 
 
 @pytest.fixture
@@ -33,23 +31,6 @@ def standing_limited_fleet(standing_servers, make_standing_fleet):
 @pytest.fixture
 def limited_fleet(standing_limited_fleet):
     return standing_limited_fleet.renew()
-
-
-def files(fleet):
-    """All that lies in the directory, finished or not."""
-    return sorted(os.path.join(folder, name) for folder, _, names in os.walk(fleet.blob_dir) for name in names)
-
-
-def put(fleet, data=BYTES, name="", status=201, **more):
-    answer = fleet.call("PUT", f"/blobs{name}", data=data, **more)
-    assert answer.status_code == status, f"{answer.status_code} {answer.text}"
-    return answer.json()
-
-
-def get(fleet, blob, status=200, gateway=None, **headers):
-    answer = fleet.call("GET", f"/blobs/{blob}", gateway, headers={k.replace("_", "-"): v for k, v in headers.items()})
-    assert answer.status_code == status, f"{answer.status_code} {answer.text[:300]}"
-    return answer
 
 
 # -- in and out

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import psutil
 import pytest
-from test_run_packages import archive
+from package_uploads import archive
 
 from harness import refused
 

@@ -14,7 +14,7 @@ import numpy
 import pytest
 
 from harness import IS_SANITIZED, REPOSITORY, eventually, refused
-from test_ways_in import blobs, files, multiply, nothing_of_it, npy, operands, send_head, text
+from matrix_uploads import blobs, files, multiply, nothing_of_it, npy, operands, send_head, text
 
 HEADER = (Path(REPOSITORY) / "api/input/ahead.h").read_text()
 FROM, LEAST, MOST = (int(count) << int(shift) for count, shift in

@@ -7,7 +7,7 @@ import pytest
 
 from cli import REFUSED, USAGE, Client
 from harness import eventually, refused
-from test_list import listed
+from job_lists import listed
 from timing import release, start_holding_worker
 
 

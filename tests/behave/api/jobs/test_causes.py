@@ -5,10 +5,10 @@ import json
 import subprocess
 
 import pytest
-import test_kept_process
-import test_run
+import kept_jobs
+import run_jobs
 from cli import JOB, Client
-from test_run import KEY, run, submit
+from run_jobs import KEY, run, submit
 
 from harness import refused, seconds_to_start
 
@@ -20,7 +20,7 @@ TRACEBACK = ["Traceback (most recent call last):", '  File "<string>", line 2, i
 
 @pytest.fixture(scope="module")
 def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
-    fleet = test_run.start_gateway(standing_servers, make_standing_fleet, tmp_path_factory.mktemp("causes"))
+    fleet = run_jobs.start_gateway(standing_servers, make_standing_fleet, tmp_path_factory.mktemp("causes"))
     fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=1, MILLRACE_MEMORY_MAX="300M")
     fleet.python = ["python3"]
     return fleet
@@ -173,7 +173,7 @@ def test_a_deleted_job_leaves_the_index_of_raised_calls(fleet):
 
 def test_each_job_of_a_kept_process_has_its_own_report(fleet):
     def call(code):
-        return fleet.wait_end(test_kept_process.submit(fleet, code, attempts=1))
+        return fleet.wait_end(kept_jobs.submit(fleet, code, attempts=1))
 
     assert call("os.write(3, b'raised 2 KeyError: 1\\n')")["raised"] == {"calls": 2, "cause": "KeyError: 1"}
     assert "raised" not in call("")

@@ -8,8 +8,8 @@ import pytest
 
 from cli import Client
 from harness import eventually, refused
-from test_list import listed
-from test_foreign_messages import publish
+from job_lists import listed
+from queue_tools import publish
 
 COMMANDS = {
     "print": {"argv": ["/bin/echo", "{label}"], "input": "none",

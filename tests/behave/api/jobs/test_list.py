@@ -7,24 +7,7 @@ import pika
 import pytest
 
 from harness import refused
-
-
-def page(fleet, **params):
-    answer = fleet.call("GET", "/jobs", params=params)
-    assert answer.status_code == 200, answer.text
-    assert set(answer.json()) == {"jobs", "next"}
-    return answer.json()
-
-
-def listed(fleet, **params):
-    """Ids over all pages."""
-    ids, after = [], {}
-    while True:
-        answer = page(fleet, **params, **after)
-        ids += [record["id"] for record in answer["jobs"]]
-        if answer["next"] is None:
-            return ids
-        after = {"after": answer["next"]}
+from job_lists import listed, page
 
 
 @pytest.fixture

@@ -13,7 +13,7 @@ import jsonschema
 import pika
 import pytest
 from PIL import Image
-from test_run_packages import archive
+from package_uploads import archive
 
 from openapi_contract import Contract
 from harness import eventually

@@ -10,8 +10,7 @@ import pytest
 
 from cli import Client
 from harness import DUE_QUEUES, eventually, refused
-from test_audit import audit
-from test_states import queue_length
+from queue_tools import audit, queue_length
 from worker_bench import new_id
 
 

@@ -8,12 +8,7 @@ import pytest
 
 from harness import eventually, refused
 from proxy import Proxy
-
-
-def audit(fleet, gateway=None):
-    answer = fleet.call("GET", "/audit", gateway)
-    assert answer.status_code == 200, answer.text
-    return answer.json()
+from queue_tools import audit, purge
 
 
 def is_fine(report):
@@ -32,12 +27,6 @@ def submit_alone(fleet, data):
     """A hash with a message of its own: a deadline keeps it out of bundles. For a moment after the previous test the
     gateway still makes bundles for that test's worker, and later unpacks them, which restores a deleted record."""
     return fleet.submit("hash", data, iterations=1, deadline=3600)
-
-
-def purge(servers, kind):
-    connection = servers.amqp()
-    connection.channel().queue_purge(f"millrace.{kind}")
-    connection.close()
 
 
 @pytest.fixture

@@ -2,16 +2,15 @@
 """The dead queue, on a real fleet: what is in it and why, and another try for it."""
 import concurrent.futures
 import hashlib
-import http.client
 import json
 import random
 import time
 import uuid
 
-import pika
 import pytest
 
 from harness import eventually, refused
+from queue_tools import begin_calls, dead, send
 
 QUEUE = "millrace.dead"
 
@@ -26,36 +25,12 @@ def channel(servers):
         connection.close()
 
 
-def send(channel, queue, body=b"x", id=None, kind="hash", headers=None, **more):
-    """A foreign producer's message; its id."""
-    id = id or str(uuid.uuid4())
-    headers = {"params": '{"iterations":1}'} if headers is None else headers
-    channel.basic_publish("", queue, body, pika.BasicProperties(
-        message_id=id or None, type=kind, delivery_mode=2, headers=headers, **more), mandatory=True)
-    return id
-
-
-def dead(fleet, limit=100, gateway=None):
-    answer = fleet.call("GET", f"/dead?limit={limit}", gateway)
-    assert answer.status_code == 200, answer.text
-    return answer.json()
-
-
 def ids(fleet, **how):
     return [letter["id"] for letter in dead(fleet, **how)["dead"]]
 
 
 def replay(fleet, id, gateway=None):
     return fleet.call("POST", f"/dead/{id}/replay", gateway)
-
-
-def begin_calls(fleet, *calls):
-    """Connections whose (method, path) the gateway has read. One that is merely connected is cut when it stops."""
-    connections = [http.client.HTTPConnection(fleet.gateways[0].url.removeprefix("http://"), timeout=70) for _ in calls]
-    for connection, call in zip(connections, calls):
-        connection.request(*call, headers={"Connection": "close"})
-    assert fleet.call("GET", "/healthz").ok  # it came after them
-    return connections
 
 
 def counted(fleet, count):

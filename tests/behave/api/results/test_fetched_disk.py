@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness import eventually, refused
-from test_large import accepted, completed, put_blob, random_operand, submit_json
+from large_products import accepted, completed, put_blob, random_operand, submit_json
 
 BODY = b"x" * 2_000_000  # more than the disk has free after five_products()
 

@@ -8,7 +8,7 @@ import psutil
 import pytest
 
 from harness import refused
-from test_results import JSON, NPY, new_id, results  # noqa: F401  (a fixture)
+from stored_results import JSON, NPY, new_id, results  # noqa: F401  (a fixture)
 
 
 def reduced(results, job, side, query="", accept=JSON):

@@ -19,7 +19,8 @@ import xml.dom.minidom
 import pytest
 from PIL import Image
 
-from harness import BUILD, REPOSITORY, eventually, patience
+from harness import BUILD, REPOSITORY, eventually
+from map_runs import Map, expected, fill, folders, journal, outputs  # noqa: F401 (fixtures)
 
 SLOW = 400000  # iterations: some tens of ms of work a file
 
@@ -31,87 +32,16 @@ def fleet(fleet):
     return fleet
 
 
-@pytest.fixture
-def folders(tmp_path):
-    """An empty dataset, and where its output goes."""
-    dataset = tmp_path / "dataset"
-    dataset.mkdir()
-    return dataset, tmp_path / "output"
-
-
-def fill(dataset, count, start=0):
-    for number in range(start, start + count):
-        (dataset / f"leaf-{number:03}.txt").write_bytes(b"leaf %d" % number)
-
-
 def refuse(path):
     """Makes it a file that the gateway refuses for kind hash: it has more than 16 MiB."""
     path.touch()
     os.truncate(path, (16 << 20) + 1)
 
 
-class Map:
-    """A client under way; all it says is kept."""
-
-    def __init__(self, fleet, dataset, output, *options):
-        env = {key: value for key, value in os.environ.items() if not key.startswith("MILLRACE_")}
-        if fleet:
-            env["MILLRACE_URL"] = fleet.gateways[0].url
-        self.output = output
-        self._process = subprocess.Popen(
-            [os.path.join(BUILD, "millrace"), "map", *map(str, options), str(dataset), str(output)],
-            env=env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
-            errors="replace")
-
-    def send(self, number):
-        self._process.send_signal(number)
-
-    def end(self, seconds=90):
-        try:
-            self.out, self.err = self._process.communicate(timeout=seconds * patience())
-        except subprocess.TimeoutExpired:
-            self._process.kill()
-            self.out, self.err = self._process.communicate()
-            raise AssertionError(f"map goes on for {seconds} s: {self.out} {self.err}") from None
-        return self._process.returncode
-
-    def wait_outputs(self, least):
-        eventually(lambda: len(outputs(self.output)) >= least, deadline=60, what=f"{least} outputs")
-
-
 def run_map(fleet, dataset, output, *options, status=0):
     client = Map(fleet, dataset, output, *options)
     assert client.end() == status, f"{client.out}\n{client.err}"
     return client
-
-
-def outputs(output):
-    """Relative name -> (inode, mtime) of all files but the state and the report."""
-    found = {}
-    for folder, below, names in os.walk(output):
-        if ".millrace" in below:
-            below.remove(".millrace")
-        for name in names:
-            path = os.path.join(folder, name)
-            try:
-                there = os.stat(path)
-            except FileNotFoundError:
-                continue
-            found[os.path.relpath(path, output)] = (there.st_ino, there.st_mtime_ns)
-    found.pop("report.html", None)
-    return found
-
-
-def expected(data, iterations):
-    for _ in range(iterations):
-        data = hashlib.sha512(data).digest()
-    return data.hex()
-
-
-def journal(output, word):
-    """The fields of all lines that begin so."""
-    lines = (output / ".millrace" / "journal").read_text(errors="surrogateescape").splitlines()
-    return [line.split("\t")[1:] for line in lines if line.split("\t")[0] == word]
 
 
 def accepted(fleet):

@@ -8,7 +8,7 @@ import signal
 import pytest
 from cli import INTERRUPTED, JOB, REFUSED, USAGE, Client
 from harness import eventually
-from test_map import journal
+from map_runs import journal
 
 COMMAND = "--", "sh", "fit.sh", "{in}"
 LINE = "--with", ".", "in", "out", *COMMAND

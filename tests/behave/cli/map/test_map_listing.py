@@ -9,8 +9,8 @@ import urllib.parse
 import pytest
 from cli import AWAY, JOB, LOCAL, REFUSED, USAGE, Client
 from harness import IS_SANITIZED
-from test_map import outputs
-from test_map_gateway import MAP, Gateway
+from map_runs import outputs
+from map_stand_in import MAP, Gateway
 
 
 class Lister(Gateway):

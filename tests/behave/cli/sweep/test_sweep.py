@@ -14,7 +14,7 @@ import pytest
 from callers import Caller, KeyFile, start_fleet
 from cli import INTERRUPTED, JOB, LOCAL, PROGRAM, REFUSED, USAGE, Client
 from harness import eventually
-from test_sweep_lines import HOSTILE
+from shell_lines import HOSTILE
 
 DIVIDE = "import sys; print(60 // (int(sys.argv[2]) % 5))"
 FIXED = "import sys; print('fixed', sys.argv[2])"

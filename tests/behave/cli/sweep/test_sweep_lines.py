@@ -12,9 +12,7 @@ import subprocess
 import pytest
 
 from cli import LOCAL, USAGE, Client
-
-HOSTILE = ["two words", "$HOME", "$(touch ran)", "`touch ran`", "; touch ran", "a'b", 'a"b', "back\\slash", "ends\\",
-           "*", "~", "#", "-n", "{1}", "{out}", "{", "}", "$", "a\nb", "a\tb", "größe", "!!", "%s", "a&b|c>ran", ""]
+from shell_lines import HOSTILE
 
 
 @pytest.fixture

@@ -14,7 +14,7 @@ import tempfile
 import pytest
 
 from harness import BUILD, eventually, refused, seconds_to_start
-from test_command import expect_nothing_left, failed, family, is_alive, output, pids_of, run, script
+from command_jobs import expect_nothing_left, failed, family, is_alive, output, pids_of, run, script
 
 
 @pytest.fixture

@@ -5,30 +5,16 @@ import hashlib
 import json
 import os
 import pathlib
-import urllib.parse
 
 import psutil
 import pytest
-import test_run
-from test_run import KEY
+import run_jobs
+from run_jobs import KEY
 
 from harness import eventually, refused
 from lacking import LANDLOCK, lacking
+from kept_jobs import post, submit
 
-# Executes each job's input, and answers with the variable `result`.
-SERVER = """
-import json, mmap, os, socket, subprocess, sys, threading, time
-jobs = socket.socket(fileno=int(os.environ["MILLRACE_JOBS_FD"]))
-me, served = os.urandom(8).hex().encode(), 0
-while (message := socket.recv_fds(jobs, 1 << 16, 253))[0]:
-    job = json.loads(message[0])
-    files, result, last = dict(zip(job["files"], message[1])), me, b""
-    exec(os.read(files["input"], 1 << 20))
-    jobs.sendall(b"%d%s\\n" % (len(result), last) + result)
-    served += 1
-    for fd in files.values():
-        os.close(fd)
-"""
 CHANGE_THE_BLOB = """
 fd = files["data"]
 for attempt in ["os.fchmod(fd, 0o666)", "os.pwrite(fd, b'x', 0)", "os.ftruncate(fd, 1)", "os.utime(fd, (1, 1))",
@@ -53,7 +39,7 @@ def no_workers(standing_servers, make_standing_fleet, tmp_path_factory):
     folder = tmp_path_factory.mktemp("kept")
     (folder / "scratch").mkdir()
     (folder / "environments.json").write_text(json.dumps({
-        "python3": {"interpreter": test_run.PYTHON}, "other": {"interpreter": test_run.PYTHON}}))
+        "python3": {"interpreter": run_jobs.PYTHON}, "other": {"interpreter": run_jobs.PYTHON}}))
     (folder / "keys").write_text("".join(f"{name}:{hashlib.sha256(key).hexdigest()}\n"
                                          for name, key in [("ann", b"one"), ("bob", b"two")]))
     fleet = make_standing_fleet(standing_servers, MILLRACE_ENVIRONMENTS_FILE=folder / "environments.json",
@@ -71,17 +57,6 @@ def with_worker(fleet, slots=1, within=()):
     yield fleet
     worker.stop()
     eventually(lambda: not fleet.runs(), what="the end of the kept processes with their worker")
-
-
-def post(fleet, code="", *more, key=KEY, **params):
-    query = [("arg", one) for one in [*fleet.python, "-c", SERVER, *more]] + list(({"process": "t"} | params).items())
-    return fleet.call("POST", f"/jobs/run?{urllib.parse.urlencode(query)}", data=code + "\n", headers=key)
-
-
-def submit(fleet, *arguments, **more):
-    answer = post(fleet, *arguments, **more)
-    assert answer.status_code == 202, answer.text
-    return answer.json()["id"]
 
 
 def result(fleet, job):
@@ -160,18 +135,18 @@ class TestOneSlot:
         yield from with_worker(no_workers)
 
     def test_jobs_that_differ_get_a_new_process(self, fleet):
-        program = test_run.send(fleet, a_py="")
+        program = run_jobs.send(fleet, a_py="")
         for more, params in [([], {"process": "u"}), ([], {"env": "other"}), ([], {"memory": "200M"}), (["x"], {}),
                              ([], {"cores": 1}), ([], {"program": program})]:
             assert call(fleet) != call(fleet, "", *more, **params) == call(fleet, "", *more, **params), (more, params)
 
     @pytest.mark.parametrize("other", [lambda fleet: fleet.submit("hash", b"x", iterations=1),
-                                       lambda fleet: test_run.submit(fleet, "true").json()["id"]], ids=["hash", "run"])
+                                       lambda fleet: run_jobs.submit(fleet, "true").json()["id"]], ids=["hash", "run"])
     def test_any_other_job_ends_it_first(self, fleet, other):
         sleeper = start_sleeper(fleet)
         result(fleet, other(fleet))
         assert not sleeper.is_running()
-        assert call(fleet, program=test_run.send(fleet, a_py=f"# {sleeper.pid}"))
+        assert call(fleet, program=run_jobs.send(fleet, a_py=f"# {sleeper.pid}"))
 
     def test_a_cancel_and_the_time_limit_end_it(self, fleet):
         sleeper = start_sleeper(fleet)

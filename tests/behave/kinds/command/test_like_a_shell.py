@@ -2,41 +2,23 @@
 """A sent program gives the same result as the same line in a local shell (shell_lines.py), in both sandboxes. Where it
 cannot, the error names the cause."""
 
-import hashlib
 import io
-import json
 import os
 import pathlib
 import subprocess
 import tarfile
 
 import pytest
-from test_run import KEY, PYTHON, failed, output, submit
+from run_jobs import KEY, failed, output, submit
 
 from harness import BUILD, eventually, seconds_to_start
-from lacking import LANDLOCK, lacking
-from shell_lines import INPUT, LINES, POOLS, Link
+from lacking import LANDLOCK
+from shell_lines import LINES, POOLS
+from local_shell import SANDBOXES, compare_with_local_shell, no_workers, pack, send  # noqa: F401 (fixtures)
 
-ENVIRONMENTS = {"plain": {"interpreter": PYTHON},
-                "lib": {"interpreter": PYTHON, "environment": {"PYTHONPATH": "lib"}},
-                "science": {"interpreter": PYTHON, "modules": ["pandas", "sklearn.cluster", "sklearn.ensemble"]}}
-# Landlock is limited to the features of Linux 6.1, which leaves the most work to the executor.
-SANDBOXES = {"namespaces": [], "landlock": lacking("namespaces,scopes")}
 # A slot keeps one warm interpreter, so the lines of an environment run together.
 ROWS = [pytest.param(name, marks=[pytest.mark.part("long")] if LINES[name].is_long else [])
         for name in sorted(LINES, key=lambda name: LINES[name].env)]
-
-
-@pytest.fixture(scope="module")
-def no_workers(standing_servers, make_standing_fleet, tmp_path_factory):
-    folder = tmp_path_factory.mktemp("shell")
-    (folder / "environments.json").write_text(json.dumps(ENVIRONMENTS))
-    (folder / "keys").write_text(f"ann:{hashlib.sha256(b'one').hexdigest()}\n")
-    fleet = make_standing_fleet(standing_servers, MILLRACE_ENVIRONMENTS_FILE=folder / "environments.json",
-                                MILLRACE_PROGRAM_KEY_FILE=folder / "keys", TMPDIR=folder, LANG="C.UTF-8")
-    fleet.listed = folder / "environments.json"
-    fleet.start_gateway()
-    return fleet
 
 
 @pytest.fixture(scope="module", params=SANDBOXES)
@@ -50,40 +32,6 @@ def fleet(no_workers, request):
     worker.stop()
 
 
-def pack(files):
-    archive = io.BytesIO()
-    with tarfile.open(fileobj=archive, mode="w") as tar:
-        for name, content in files.items():
-            member, data = tarfile.TarInfo(name), content if isinstance(content, bytes) else content.encode()
-            if isinstance(content, Link):
-                member.type, member.linkname = tarfile.SYMTYPE, content
-            else:
-                member.size, member.mode = len(data), 0o755 if data.startswith((b"#", b"\x7fELF")) else 0o644
-            tar.addfile(member, io.BytesIO(data))
-    return archive.getvalue()
-
-
-def send(fleet, files):
-    return {"program": fleet.call("PUT", "/programs", data=pack(files), headers=KEY).json()["id"]} if files else {}
-
-
-def run_locally(line, home):
-    """Returns the line's result once all its processes have ended. They inherit a pipe, which cat reads until EOF."""
-    work, source, target = home / "work", home / "input", home / "result"
-    for folder in work, home / "tmp":
-        folder.mkdir()
-    source.write_text(INPUT)
-    subprocess.run(["tar", "xpm"], input=pack(line.files), cwd=work, check=True, umask=0o022)
-    words = [word.replace("{in}", str(source)).replace("{out}", str(target)) for word in line.words]
-    variables = {"HOME": str(home), "TMPDIR": str(home / "tmp"), "PATH": "/usr/bin:/bin", "LANG": "C.UTF-8",
-                 "OMP_NUM_THREADS": "1", **ENVIRONMENTS[line.env].get("environment", {})}
-    with source.open() as stdin:
-        ended = subprocess.run(["bash", "-o", "pipefail", "-c", '{ "$@" 9>&1 >&8 | cat; } 8>&1', "bash", *words],
-                               stdin=stdin, cwd=work, env=variables, capture_output=True, check=False)
-    assert ended.returncode == 0, ended.stderr
-    return target.read_bytes() if "{out}" in "".join(line.words) else ended.stdout
-
-
 @pytest.fixture(scope="module")
 def local_results():
     return {}
@@ -91,13 +39,7 @@ def local_results():
 
 @pytest.mark.parametrize("name", ROWS)
 def test_the_result_is_that_of_a_local_shell(fleet, local_results, tmp_path, name):
-    line = LINES[name]
-    job = submit(fleet, *line.words, data=INPUT, env=line.env, attempts=1, **send(fleet, line.files)).json()["id"]
-    if name not in local_results:
-        local_results[name] = run_locally(line, tmp_path)
-    record = fleet.wait_end(job, deadline=120)
-    assert record["state"] == "completed", record["error"]
-    assert fleet.result(job).content == local_results[name] != b""
+    compare_with_local_shell(fleet, local_results, tmp_path, name)
 
 
 def test_a_job_does_not_see_what_an_earlier_one_did_to_its_files(fleet):

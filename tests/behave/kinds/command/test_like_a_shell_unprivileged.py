@@ -7,8 +7,7 @@ import shutil
 import tempfile
 
 import pytest
-import test_like_a_shell
-from test_like_a_shell import SANDBOXES, no_workers  # noqa: F401 (a fixture)
+from local_shell import SANDBOXES, compare_with_local_shell, no_workers  # noqa: F401 (a fixture)
 
 from lacking import LANDLOCK
 
@@ -35,4 +34,4 @@ def fleet(no_workers, request):  # noqa: F811 (the fixture)
 @pytest.mark.parametrize("name", ["changes to sent files", "modes", "shutil", "signals", "pools", "late output",
                                   "a fork of Python"])
 def test_the_result_is_that_of_a_local_shell(fleet, tmp_path, name):
-    test_like_a_shell.test_the_result_is_that_of_a_local_shell(fleet, {}, tmp_path, name)
+    compare_with_local_shell(fleet, {}, tmp_path, name)

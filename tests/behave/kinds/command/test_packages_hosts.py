@@ -8,8 +8,8 @@ import re
 
 import psutil
 import pytest
-from test_run import PYTHON
-from test_run_packages import MIB, cached, pear
+from run_jobs import PYTHON
+from package_uploads import MIB, cached, pear
 
 from harness import refused
 from proxy import Proxy

@@ -9,8 +9,8 @@ import socket
 
 import psutil
 import pytest
-import test_run
-from test_run import PYTHON, failed, output, python, send, submit
+import run_jobs
+from run_jobs import PYTHON, failed, output, python, send, submit
 
 from harness import eventually
 from lacking import LANDLOCK, lacking
@@ -41,7 +41,7 @@ def allowed(fleet, options, *expressions, **more):
 
 @pytest.fixture(scope="module")
 def no_workers(standing_servers, make_standing_fleet, tmp_path_factory):
-    return test_run.start_gateway(standing_servers, make_standing_fleet, tmp_path_factory.mktemp("landlock"))
+    return run_jobs.start_gateway(standing_servers, make_standing_fleet, tmp_path_factory.mktemp("landlock"))
 
 
 @pytest.mark.skipif(LANDLOCK < 1, reason="this kernel has no Landlock")
@@ -57,11 +57,11 @@ class TestLandlock:
         worker.stop()
 
     @pytest.mark.parametrize("test", [
-        test_run.test_a_script_runs_on_a_file,
-        test_run.test_without_placeholders_the_program_uses_stdin_and_stdout,
-        test_run.test_program_continues_from_its_state,
-        test_run.test_killed_fork_fails_only_its_job,
-        test_run.test_program_has_a_network_only_if_its_environment_allows_it])
+        run_jobs.check_a_script_runs_on_a_file,
+        run_jobs.check_without_placeholders_the_program_uses_stdin_and_stdout,
+        run_jobs.check_program_continues_from_its_state,
+        run_jobs.check_killed_fork_fails_only_its_job,
+        run_jobs.check_program_has_a_network_only_if_its_environment_allows_it])
     def test_behaves_as_with_namespaces(self, fleet, test):
         test(fleet)
 
@@ -244,6 +244,6 @@ def test_without_landlock_a_worker_serves_one_sender_and_logs_it(no_workers):
     bobs_worker.stop()
     anns_worker = start("ann")
     assert fleet.wait_end(job)["state"] == "completed"
-    test_run.test_a_script_runs_on_a_file(fleet)
+    run_jobs.check_a_script_runs_on_a_file(fleet)
     assert not allowed(fleet, [], "socket.socket()", "os.kill(os.getppid(), 0)")
     anns_worker.stop()

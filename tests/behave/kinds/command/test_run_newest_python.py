@@ -5,7 +5,7 @@ import hashlib
 import json
 
 import pytest
-from test_run import failed, output, python, send
+from run_jobs import failed, output, python, send
 
 from shell_lines import POOLS
 from suite import conda

@@ -8,21 +8,13 @@ import subprocess
 import psutil
 import pytest
 from cli import PROGRAM
-from test_run import KEY, PYTHON, output, python, run, send, start_gateway, submit
+from run_jobs import KEY, PYTHON, SERVE, output, python, run, send, start_gateway, submit
 
 from harness import eventually, refused
 from proxy import Proxy
 
 SECRET = "s3cret-9f1"
 IS_WARM = "import sys; print('gc' in sys.modules and 'ctypes' in sys.modules)"
-SERVE = """import os, socket
-jobs = socket.socket(fileno=int(os.environ["MILLRACE_JOBS_FD"]))
-served = 0
-while socket.recv_fds(jobs, 65536, 253)[1]:
-    served += 1
-    result = f"{os.environ.get('A')} {served}".encode()
-    jobs.sendall(b"%d\\n" % len(result) + result)
-"""
 
 
 @pytest.fixture(scope="module")

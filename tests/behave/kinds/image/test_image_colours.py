@@ -9,12 +9,12 @@ import numpy
 import pytest
 from PIL import Image, ImageCms
 
-from test_image import FORMATS, array, chunk, distance, draw, image, refusal, save  # noqa: F401 (two are fixtures)
+from images import (FORMATS, SRGB, array, chunk, distance, draw, image, refusal, save,  # noqa: F401 (two are fixtures)
+                    swapped)
 
 RAMP = numpy.arange(256).reshape(16, 16)
 SHORT, LONG = 3, 4
 UNSIGNED, SIGNED, FLOAT = 1, 2, 3  # SampleFormat
-SRGB = ImageCms.createProfile("sRGB")
 
 
 def tiff(samples, bits=None, format=UNSIGNED, photometric=1, extra=None):
@@ -169,12 +169,6 @@ def test_cmyk_is_converted_to_rgb_with_the_embedded_profile(image, format):
         want = want if out.mode == "RGB" else image(save(want, "PNG"), "gray")
         for x in range(8, 64, 16):
             assert numpy.abs(numpy.subtract(out.getpixel((x, 32)), want.getpixel((x, 32)))).max() <= 4, (ops, x)
-
-
-def swapped():
-    """Returns a profile with the primaries of sRGB, but red and blue exchanged."""
-    profile = ImageCms.ImageCmsProfile(SRGB).tobytes()
-    return profile.replace(b"rXYZ", b"?", 1).replace(b"bXYZ", b"rXYZ", 1).replace(b"?", b"bXYZ", 1)
 
 
 @pytest.mark.parametrize("format", FORMATS)

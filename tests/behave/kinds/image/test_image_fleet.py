@@ -9,7 +9,7 @@ import pytest
 from PIL import Image
 
 from harness import BUILD, eventually, refused
-from test_image import draw, png_bomb, save
+from images import draw, png_bomb, save
 
 INLINE = 262144
 PROGRAM = "millrace-exec-image"

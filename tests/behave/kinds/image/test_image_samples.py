@@ -12,8 +12,7 @@ from PIL import Image, ImageCms
 from PIL.TiffImagePlugin import ImageFileDirectory_v2
 
 from harness import LONG
-from test_image import Refused, chunk, run, save
-from test_image_colours import SRGB, swapped
+from images import SRGB, Refused, chunk, run, save, swapped
 
 SIDE = 24
 SINGLE = ["rotate:90", "crop:22x22+1+1", "scale:1.7", "blur:6", "fit:17", "thumbnail:9x14", "blur:0.6", "scale:0.2"]

@@ -10,9 +10,9 @@ import subprocess
 import numpy
 import pytest
 
-import test_executor
+import executor_process
 from harness import BUILD, eventually
-from test_executor import IS_SANITIZED, MATRIX, start  # noqa: F401 (a fixture)
+from executor_process import IS_SANITIZED, MATRIX, start  # noqa: F401 (a fixture)
 
 HEADER = 128
 TYPES = {"f8": numpy.float64, "f4": numpy.float32, "i8": numpy.int64, "i4": numpy.int32}
@@ -153,7 +153,7 @@ def test_integers_that_overflow_are_refused(start, tmp_path):  # noqa: F811
 class TestWrongProduct:
     @pytest.fixture
     def flipping(self, start, monkeypatch):  # noqa: F811
-        monkeypatch.setattr(test_executor, "EXECUTOR", os.path.join(BUILD, "millrace-exec-flip"))
+        monkeypatch.setattr(executor_process, "EXECUTOR", os.path.join(BUILD, "millrace-exec-flip"))
         return start()
 
     @pytest.mark.parametrize("side", [1, 3, 50, 127])
@@ -182,7 +182,7 @@ def test_each_executor_names_its_kernel(start):  # noqa: F811
 
 
 def test_the_kernel_is_measured_on_demand():
-    done = subprocess.run([test_executor.EXECUTOR, "--kernel"], capture_output=True, text=True, check=True)
+    done = subprocess.run([executor_process.EXECUTOR, "--kernel"], capture_output=True, text=True, check=True)
     kernel = json.loads(done.stdout)
     assert kernel["library"] in ("openblas", "blis") and kernel["core"] and kernel["threads"] == 1
     assert math.isfinite(kernel["gflops"]) and kernel["gflops"] > 0

@@ -7,8 +7,8 @@ import numpy
 import pytest
 
 from harness import BUILD, eventually
-from test_large import (INLINE_MAX, accepted, assert_is_product, completed, npy, operand, philox, put_blob,
-                        random_operand, result, submit, submit_json)
+from large_products import (INLINE_MAX, accepted, assert_is_product, completed, npy, operand, philox, put_blob,
+                            random_operand, result, submit, submit_json)
 from timing import release, start_holding_worker
 
 

@@ -9,7 +9,7 @@ import numpy
 import pytest
 
 from harness import LONG
-from matrix_probe import FORM, Probe, Random
+from matrix_probe import FORM, Probe, Random, to_file
 
 ROUNDS = 5000 if LONG else 500
 DTYPES = ("<f8", "<f4", "<i8", "<i4")
@@ -21,12 +21,6 @@ def probe():
     probe = Probe()
     yield probe
     probe.close()
-
-
-def to_file(array, version=(1, 0)):
-    buffer = io.BytesIO()
-    numpy.lib.format.write_array(buffer, array, version)
-    return buffer.getvalue()
 
 
 def make_array(dice, rows, cols, dtype=None):

@@ -7,8 +7,7 @@ import random
 import numpy
 import pytest
 from harness import LONG
-from matrix_probe import FORM, Probe
-from test_matrix_form import to_file
+from matrix_probe import FORM, Probe, to_file
 
 ROUNDS = 4000 if LONG else 400
 EXPECTED = [[0.5, 1.5, 2.5], [3.5, 4.5, 5.5]]
