@@ -57,7 +57,7 @@ def test_the_python_client_trusts_a_fleet_with_tls(after_demo):
 @in_systems
 def test_the_unit_tests_and_the_store_client_tests_pass(after_demo):
     root, _ = after_demo(RELEASE)
-    rootfs.run(root, "ctest --test-dir build/release --output-on-failure --no-tests=error")
+    rootfs.run(root, "./run build; ctest --test-dir build/release --output-on-failure --no-tests=error")
 
 
 @in_systems
@@ -66,4 +66,4 @@ def test_features_that_depend_on_library_versions_work(after_demo, name):
     """TLS to Redis uses internals of hiredis, and the kind image corrects the output of libvips."""
     root, _ = after_demo(RELEASE)
     rootfs.install(root, rootfs.FOR_PYTEST)
-    rootfs.run(root, f"python3 -m pytest -q --tb=short $(find tests/behave -name test_{name}.py)")
+    rootfs.run(root, f"./run build; python3 -m pytest -q --tb=short $(find tests/behave -name test_{name}.py)")
