@@ -21,9 +21,11 @@ jobs:
     runs-on: ubuntu-24.04
     container:
       image: debian:12
-      options: --privileged # the tests of pages and packages make hosts of their own
+      options: --privileged --init # tests create namespaces and hosts, and wait until orphans are reaped
     timeout-minutes: 150
     steps:
+      # Ubuntu's AppArmor would deny the namespace sandbox to workers that are not root.
+      - run: echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
       - run: apt-get update && apt-get install -y git # without it, checkout fetches files but no history
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -40,19 +42,22 @@ jobs:
           name: test-times
           path: build/results
 
-  # The parts that .ci/run leaves out.
+  # The parts that .ci/run leaves out: product on each push, and the others every night.
   part:
-    if: github.event_name != 'pull_request'
     strategy:
       fail-fast: false
       matrix:
-        part: [servers, sanitizers, systems, long]
+        part: >-
+          ${{ fromJSON(github.event_name == 'schedule'
+          && '["packages", "servers", "sanitizers", "systems", "long"]' || '["product"]') }}
     runs-on: ubuntu-24.04
     container:
       image: debian:12
-      options: --privileged # the tests of pages and packages make hosts of their own
+      options: --privileged --init # tests create namespaces and hosts, and wait until orphans are reaped
     timeout-minutes: 120
     steps:
+      # Ubuntu's AppArmor would deny the namespace sandbox to workers that are not root.
+      - run: echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns
       - run: apt-get update && apt-get install -y git # without it, checkout fetches files but no history
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:

@@ -14,14 +14,17 @@ import yaml
 from harness import eventually
 from local import Local
 from manifests import ROOT
+from suite.parts import PARTS
 
 WORKFLOWS = sorted((ROOT / ".github" / "workflows").glob("*.yml"))
 SCRIPTS = [ROOT / "deploy" / "first-job", *sorted((ROOT / "deploy" / "ci").iterdir())]
 SCHEMAS = pathlib.Path(os.environ.get("MILLRACE_SCHEMAS", ROOT.parent / "shared" / "schemas"))
 ACTIONLINT = "actionlint@2.0.6"
 NEWER_THAN_IT = re.compile(r'^(label "ubuntu-24\.04" is unknown|undefined variable "vars")')
+ALLOW_NAMESPACES = "echo 0 >/proc/sys/kernel/apparmor_restrict_unprivileged_userns"
 CALLS = re.compile(r"^(\.ci/run|\./run (test --strict --part \$\{\{ matrix\.part \}\}|demo)|deploy/ci/[a-z-]+( \S+)*"
                    r"|kind create cluster --wait 180s --image kindest/node:v1\.\d+\.\d+@sha256:[0-9a-f]{64}"
+                   f"|{ALLOW_NAMESPACES}"
                    r"|apt-get update && apt-get install -y git)$")  # git: the checkout needs it for the history
 
 
@@ -91,6 +94,24 @@ def test_a_workflow_is_given_no_more_than_it_needs(workflow):
         is_deployment = "environment" in job or "rollout.yml" in job.get("uses", "")
         assert wants_token == is_deployment, name
         assert "uses" in job or job["timeout-minutes"], name
+
+
+def ci_jobs():
+    return yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())["jobs"]
+
+
+def test_the_containers_of_ci_reap_orphans_and_allow_user_namespaces():
+    for job in ci_jobs().values():
+        assert {"--privileged", "--init"} <= set(job["container"]["options"].split())
+        assert job["steps"][0] == {"run": ALLOW_NAMESPACES}
+
+
+def test_ci_runs_product_on_each_push_and_the_other_parts_every_night():
+    job = ci_jobs()["part"]
+    lists = re.search(r"== 'schedule' && '(.*)' \|\| '(.*)'", job["strategy"]["matrix"]["part"]).groups()
+    nightly, on_push = map(json.loads, lists)
+    assert "if" not in job and on_push == ["product"]
+    assert set(nightly) == set(PARTS) - {"product", "core", "ci", "fuzz"}  # .ci/run has the last three
 
 
 @pytest.mark.skipif(not shutil.which("shellcheck"), reason="shellcheck is not installed")
