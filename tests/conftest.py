@@ -31,6 +31,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "sup
 from harness import Fleet, Gateway, Servers, Worker  # noqa: E402
 import cpu_times  # noqa: E402
 import selection  # noqa: E402
+import watchdog  # noqa: E402
 
 LOG_LINES = 60  # of each process, the last ones
 
@@ -41,7 +42,7 @@ signal.signal(signal.SIGHUP, signal.SIG_DFL)
 
 
 def pytest_addoption(pluginmanager):
-    for plugin in cpu_times, selection:
+    for plugin in cpu_times, selection, watchdog:
         pluginmanager.register(plugin)
 
 

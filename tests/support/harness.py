@@ -28,6 +28,8 @@ import pika
 import redis
 import requests
 
+import crashes
+
 REPOSITORY = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path.insert(0, os.path.join(REPOSITORY, "tools"))
 
@@ -101,11 +103,12 @@ def events_of(log, *names, **fields):
 
 
 class Running:
-    """A process that a test may treat badly, and start again."""
+    """A process that a test may treat badly, and start again. If it crashes, the test fails (crashes.py)."""
 
     def __init__(self, program):
         self.program = program
         self.process = Process(program)
+        crashes.watch(self.process)
 
     @property
     def pid(self):
@@ -113,12 +116,20 @@ class Running:
 
     @property
     def returncode(self):
-        return self.process.returncode
+        return None if self.is_alive() else self.process.returncode
 
     def is_alive(self):
-        return self.process.is_alive()
+        if self.process.is_alive():
+            return True
+        crashes.expect_end(self.process)
+        return False
+
+    def _wait_until(self, is_ready, seconds):
+        answer = eventually(lambda: is_ready() if self.is_alive() else "ended", seconds, what=f"{self.program.name} ready")
+        assert answer != "ended", crashes.describe(self.process)
 
     def kill9(self):
+        crashes.expect_end(self.process)
         self.process.kill()
 
     def sigstop(self):
@@ -130,10 +141,12 @@ class Running:
         self.process.signal(signal.SIGCONT)
 
     def sigterm(self):
+        crashes.expect_end(self.process)
         self.process.terminate()
 
     def wait(self, seconds=10.0):
         """The exit status (negative: the signal); a process that goes on is a failure."""
+        crashes.expect_end(self.process)
         assert self.process.wait(seconds * patience()), f"{self.program.name} still runs {seconds} s later"
         return self.process.returncode
 
@@ -141,12 +154,14 @@ class Running:
         """SIGTERM, then SIGKILL; fine for one that is stopped, frozen or dead."""
         if self.is_alive():
             self.sigcont()
+        crashes.expect_end(self.process)
         self.process.stop(seconds * patience())
 
     def start(self):
         """Once more, on the same address and data."""
         assert not self.is_alive()
         self.process = Process(self.program)
+        crashes.watch(self.process)
 
     def log(self):
         with open(self.program.log, encoding="utf-8", errors="replace") as file:
@@ -165,11 +180,7 @@ class Server(Running):
         self._is_ready = is_ready
 
     def wait_ready(self, seconds=60.0):
-        eventually(lambda: self._is_ready() or self._has_ended(), deadline=seconds, what=f"{self.program.name} ready")
-        assert self.is_alive(), f"{self.program.name} ended at its start:\n{self.log()[-3000:]}"
-
-    def _has_ended(self):
-        return not self.is_alive()
+        self._wait_until(self._is_ready, seconds)
 
     def restart(self):
         """Killed, if it still runs, and started on the same data; returns when it serves again."""
@@ -397,10 +408,9 @@ class Gateway(Running):
         self.url = f"{'https' if program.env.get('MILLRACE_TLS_CERT_FILE') else 'http'}://{address}:{port}"
 
     def wait_ready(self, seconds=20.0):
-        eventually(lambda: self._answers(), deadline=seconds, what=f"{self.program.name} ready")
+        self._wait_until(self._answers, seconds)
 
     def _answers(self):
-        assert self.is_alive(), f"{self.program.name} ended: {self.process.status()}"
         return requests.get(self.url + "/readyz", timeout=2).json().get("accepts_by") == "broker"
 
     def clients(self):
@@ -421,11 +431,7 @@ class Worker(Running):
         return os.path.exists(self._ready_file)
 
     def wait_ready(self, seconds=20.0):
-        eventually(self._looks_ready, deadline=seconds, what=f"{self.program.name} ready")
-
-    def _looks_ready(self):
-        assert self.is_alive(), f"{self.program.name} ended: {self.process.status()}"
-        return self.is_ready()
+        self._wait_until(self.is_ready, seconds)
 
     def stop_without_grace(self, seconds=5.0):
         """A second SIGTERM makes it hand its jobs back. Signals that arrive together count once, so it is repeated."""
@@ -440,6 +446,20 @@ class Worker(Running):
         """The pids of its executor children."""
         with open(f"/proc/{self.pid}/task/{self.pid}/children", encoding="ascii") as file:
             return [int(word) for word in file.read().split()]
+
+    def executor_names(self):
+        """The file name of each executor's program, by pid. It comes from cmdline, since only root can read exe."""
+        names = {}
+        for pid in self.executors():
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # it has ended meanwhile
+                if path := pathlib.Path(f"/proc/{pid}/cmdline").read_text(encoding="utf-8").partition("\0")[0]:
+                    names[pid] = os.path.basename(path)
+        return names
+
+    def executor(self, name):
+        """The pid of the only executor that runs this program."""
+        pid, = [pid for pid, program in self.executor_names().items() if program == name]
+        return pid
 
 
 class Fleet:
