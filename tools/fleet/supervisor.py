@@ -136,8 +136,14 @@ class Supervisor:
 
     def _binary(self, name):
         path = os.path.join(BUILD, name)
+        try:
+            os.stat(path)
+        except FileNotFoundError:
+            raise Refused(f"{path} is missing: build it first (./run does)") from None
+        except OSError as error:
+            raise Refused(f"{path} cannot be run: {error.strerror}; check the folders above it") from None
         if not os.access(path, os.X_OK):
-            raise Refused(f"{path} is missing: build it first (./run does)")
+            raise Refused(f"{path} cannot be run: check its mode, and that its file system is not mounted noexec")
         return path
 
     def _daemon_environment(self):

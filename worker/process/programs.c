@@ -10,10 +10,12 @@
 
 #include "common/buf.h"
 #include "common/log.h"
+#include "common/sys/executable.h"
 #include "common/textfile.h"
 #include "kinds/command/spec/list.h"
 
 #define NO_ROOMS "this host or its container allows neither namespaces nor Landlock"
+#define NO_EXECUTOR "the program of no kind can be run; the events kind-not-served say why"
 #define ONE_KEY "; to serve one trusted owner, name that key alone in \"keys\" of every environment"
 
 void programs_find(const struct settings *settings, struct programs *out)
@@ -36,7 +38,6 @@ void programs_find(const struct settings *settings, struct programs *out)
         snprintf(out->path[i], PATH_MAX, "%s", *configured[i] ? configured[i] : here);
         if (!*configured[i] && !is_long)
             strcat(out->path[i], program_files[i]);
-        out->is_there[i] = !is_long && access(out->path[i], X_OK) == 0;
     }
 }
 
@@ -111,7 +112,8 @@ enum err programs_choose_kinds(const struct settings *settings, struct programs 
     enum err e = read_names(settings->kinds, is_wanted, why);
 
     for (int i = 0; i < KIND_COUNT && !e; i++) {
-        enum program_id program = kind_programs[i];
+        const char  *path = programs->path[kind_programs[i]];
+        struct fault cause;
 
         is_wanted[i] |= is_all;
         if (is_all && lacks(settings, i))
@@ -122,19 +124,22 @@ enum err programs_choose_kinds(const struct settings *settings, struct programs 
             log_event(EVENT_NO_ROOMS, LOG_TEXT("reason", NO_ROOMS ONE_KEY));
             is_wanted[i] = false;
         }
-        if (!is_wanted[i] || (programs->is_there[program] && !lacks(settings, i))) {
-            is_any |= is_wanted[i];
+        if (!is_wanted[i])
             continue;
-        }
         if (lacks(settings, i))
             return fault_set(why, ERR_CONFIG, "%s", lacks(settings, i));
+        if (!executable_check(path, &cause)) {
+            is_any = true;
+            continue;
+        }
         if (!is_all)
-            return fault_set(why, ERR_CONFIG, "MILLRACE_KINDS names '%s', whose program %.160s is not there",
-                             kinds[i]->name, programs->path[program]);
+            return fault_set(why, ERR_CONFIG, "MILLRACE_KINDS names '%s', whose program %s", kinds[i]->name,
+                             cause.detail);
         is_wanted[i] = false;
-        log_event(EVENT_KIND_NOT_SERVED, LOG_TEXT("kind", kinds[i]->name), LOG_TEXT("path", programs->path[program]));
+        log_event(EVENT_KIND_NOT_SERVED, LOG_TEXT("kind", kinds[i]->name), LOG_TEXT("path", path),
+                  LOG_TEXT("reason", cause.detail));
     }
     if (e || is_any)
         return e;
-    return fault_set(why, ERR_CONFIG, is_all ? "the program of no kind is there" : "MILLRACE_KINDS names no kind");
+    return fault_set(why, ERR_CONFIG, is_all ? NO_EXECUTOR : "MILLRACE_KINDS names no kind");
 }

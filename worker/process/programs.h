@@ -14,7 +14,6 @@
 
 struct programs {
     char              path[PROGRAM_COUNT][PATH_MAX]; /* as configured, else beside this program */
-    bool              is_there[PROGRAM_COUNT];       /* and may be run */
     enum sandbox_mode sandbox;                       /* of the programs that clients send */
     char              sender[KEY_NAME_BYTES];        /* SANDBOX_NONE: the one key whose programs run here */
 };
@@ -22,7 +21,7 @@ struct programs {
 void programs_find(const struct settings *settings, struct programs *out);
 
 /* Sets is_wanted for the kinds that the setting names: with commas, "" for all. Of all, those are left out whose
- * program is not there, which is logged, and commands where none are listed; one that is named is refused. For the kind
+ * program cannot run, which is logged, and commands where none are listed; one that is named is refused. For the kind
  * run it sets sandbox and sender. ERR_CONFIG. */
 enum err programs_choose_kinds(const struct settings *settings, struct programs *programs, bool is_wanted[KIND_COUNT],
                                struct fault *why) MUST_CHECK;

@@ -2,6 +2,7 @@
 /* program.c - sends the program of a run, and remembers where its files are. */
 #include "cli/map/run/program.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -11,6 +12,12 @@
 
 #define OLD_PROGRAM "the program is used as it was sent before"
 #define HOW_TO_SEND "add --with PATH to send changed files"
+
+/* Describes a path for which access(F_OK) has failed with this error. */
+static const char *unusable_as(int error)
+{
+    return error == EACCES ? "in a folder that this user may not enter" : "missing";
+}
 
 /* ---- what the journal remembers ---- */
 
@@ -131,7 +138,7 @@ static const char **find_earlier_paths(char *lines)
     for (size_t i = 0; is_usable && (with[i] = strsep(&lines, "\n")); i++) {
         is_usable = access(with[i], F_OK) == 0;
         if (!is_usable)
-            complain(OLD_PROGRAM ", because %s is missing now; " HOW_TO_SEND, with[i]);
+            complain(OLD_PROGRAM ", because %s is %s now; " HOW_TO_SEND, with[i], unusable_as(errno));
     }
     free(here);
     if (is_usable)
@@ -173,7 +180,7 @@ static void find_earlier_packages(const char *path, const char *id, struct packa
         return;
     }
     if (*path)
-        complain("the packages are used as they were sent before, because %s is missing now", path);
+        complain("the packages are used as they were sent before, because %s is %s now", path, unusable_as(errno));
     packages_recall(id, packages);
 }
 

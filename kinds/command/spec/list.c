@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "common/sys/executable.h"
 #include "common/textfile.h"
 #include "kinds/command/spec/entry.h"
 
@@ -151,13 +152,12 @@ enum err commands_read(enum list_of what, const char *path, struct commands **ou
 static enum err check_program(const struct commands *list, const struct command *c, const char *title,
                               const char *field, struct fault *why)
 {
-    struct stat s;
-    bool        is_there = stat(c->argv[0], &s) == 0;
+    struct fault cause;
 
-    if (is_there && S_ISREG(s.st_mode) && access(c->argv[0], X_OK) == 0)
+    if (!executable_check(c->argv[0], &cause))
         return ERR_OK;
-    return fault_set(why, ERR_CONFIG, "%.160s: %s '%.60s', %s: the program %.160s %s", list->path, title, c->name,
-                     field, c->argv[0], is_there ? "cannot be run by this user" : "is not there");
+    return fault_set(why, ERR_CONFIG, "%.160s: %s '%.60s', %s: the program %s", list->path, title, c->name, field,
+                     cause.detail);
 }
 
 enum err commands_check_programs(const struct commands *list, struct fault *why)

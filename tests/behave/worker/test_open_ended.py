@@ -43,18 +43,7 @@ def fleet(renewed_fleet):
 
 def executors(worker):
     """Names of the programs that its children run."""
-    names = []
-    for pid in worker.executors():
-        try:
-            names.append(os.path.basename(os.readlink(f"/proc/{pid}/exe")))
-        except FileNotFoundError:
-            pass  # ended meanwhile
-    return sorted(names)
-
-
-def pid_of(worker, name):
-    pid, = [pid for pid in worker.executors() if os.readlink(f"/proc/{pid}/exe").endswith("/" + name)]
-    return pid
+    return sorted(worker.executor_names().values())
 
 
 def files(fleet):
@@ -242,11 +231,11 @@ def test_an_executor_killed_in_the_middle_of_a_job_is_a_loss_and_the_job_complet
     job = fleet.submit("sample", b"x", bytes=INLINE + 1, wait=3)
     fleet.wait_state(job, "in-progress")
     eventually(lambda: fleet.job(job)["progress"] > 0)
-    main = pid_of(worker, EXEC)
-    os.kill(pid_of(worker, SAMPLE), signal.SIGKILL)
+    main = worker.executor(EXEC)
+    os.kill(worker.executor(SAMPLE), signal.SIGKILL)
     record = completed(fleet, job)
     assert record["losses"] == 1 and record["attempt"] == 2
-    assert pid_of(worker, EXEC) == main
+    assert worker.executor(EXEC) == main
     assert len(worker.events("executor-died")) == 1
 
 
@@ -255,7 +244,7 @@ def test_the_end_of_one_program_does_not_disturb_a_job_of_another(fleet):
     job = fleet.submit("sample", b"x", wait=4)
     eventually(lambda: fleet.job(job)["progress"] > 0)
     for _ in range(3):  # also when its next start is put off
-        pid = eventually(lambda: pid_of(worker, EXEC))
+        pid = eventually(lambda: worker.executor(EXEC))
         os.kill(pid, signal.SIGKILL)
         eventually(lambda: not os.path.exists(f"/proc/{pid}"))
         eventually(lambda: EXEC in executors(worker))
@@ -344,6 +333,7 @@ def test_kinds_whose_program_is_absent_are_not_served(fleet):
     worker = fleet.start_worker(MILLRACE_EXEC_SAMPLE="/nonexistent")
     line, = worker.events("kind-not-served")
     assert (line["kind"], line["path"]) == ("sample", "/nonexistent")
+    assert "is not there" in line["reason"]
     waits = fleet.submit("sample", b"x")
     completed(fleet, fleet.submit_hash(b"x"))
     assert fleet.job(waits)["state"] == "pending"
