@@ -77,7 +77,7 @@ class Leftovers:
     def _growth(self):
         for member in self._testbed.members:
             process = psutil.Process(member.running.pid)
-            descriptors, memory = process.num_fds(), process.memory_info().rss
+            descriptors, memory = count_descriptors(process), process.memory_info().rss
             before = self._first.setdefault(process, (descriptors, memory))
             if descriptors > before[0] + DESCRIPTORS:
                 yield f"{member.usual.name} has {descriptors} descriptors at rest; it had {before[0]}"
@@ -94,3 +94,12 @@ class Leftovers:
             print(f"{name}: {before:,.0f} in the second quarter, {after:,.0f} in the last")
             if after > before * GROWTH:
                 yield Finding("keeps growing", name)
+
+
+def count_descriptors(process):
+    """Only root can list those of a process that is not dumpable. Since Linux 6.2 the folder's size is their number;
+    before, it is 0."""
+    try:
+        return process.num_fds()
+    except psutil.AccessDenied:
+        return os.stat(f"/proc/{process.pid}/fd").st_size

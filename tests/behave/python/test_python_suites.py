@@ -8,6 +8,7 @@ import pathlib
 import re
 import shutil
 import subprocess
+import sys
 
 import pytest
 from library_fleet import PYTHON, start_fleet
@@ -82,6 +83,7 @@ def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
 
 
 @pytest.mark.timeout(2000)
+@pytest.mark.skipif(sys.version_info[:2] != (3, 11), reason="the list of excluded tests is for Python 3.11")
 def test_cpython_tests_of_executor_and_pool_pass(fleet, tmp_path):
     check_suite(fleet, tmp_path, ["cpython.py"], NOT_FOR_CPYTHON)
 

@@ -21,6 +21,7 @@ import requests
 from fleet import folder, logs, scaler
 from harness import BUILD, REPOSITORY, eventually, free_port, start_time_of
 from local import FLEET, Local, environment, run
+from users import inspects_processes
 
 
 def servers_of(servers):
@@ -93,6 +94,7 @@ def test_up__a_job_is_computed_and_its_result_is_right(steady):
     assert value == digest.hex()
 
 
+@inspects_processes
 def test_up__everything_listens_on_loopback_alone(steady):
     addresses = {connection.laddr.ip for process in steady.everyone()
                  for connection in process.connections() if connection.status == psutil.CONN_LISTEN}

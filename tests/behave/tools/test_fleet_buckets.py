@@ -14,6 +14,7 @@ import requests
 from fleet.authority import Authority
 from harness import BUILD, eventually
 from local import Local, environment
+from users import inspects_processes
 
 
 @pytest.fixture
@@ -45,6 +46,7 @@ def millrace(*words, **env):
     return done.stdout.strip()
 
 
+@inspects_processes
 def test_without_buckets_workers_get_no_setting_that_an_older_release_refuses(start):
     local = start(AWS_SECRET_ACCESS_KEY="secret")
     worker, gateway = environment_of(local, "worker-1"), environment_of(local, "gateway")

@@ -16,6 +16,7 @@ import pytest
 from harness import BUILD, eventually
 from executor_process import (BLOBS_MAX, EXECUTOR, HASH, HELLO, INLINE_MAX, IS_SANITIZED, JOB,  # noqa: F401 (fixtures)
                               MATRIX, SPIN, Job, chain, cpu_seconds, start)
+from users import inspects_processes
 
 JAIL_PROBE = os.path.join(BUILD, "jail-probe")
 
@@ -211,6 +212,7 @@ def test_a_job_with_another_number_of_descriptors_than_it_says_ends_it(executor,
         file.close()
 
 
+@inspects_processes
 def test_descriptors_are_closed_after_each_job(executor, tmp_path):
     before = sorted(os.listdir(f"/proc/{executor.process.pid}/fd"))
     for name in ("a", "b"):

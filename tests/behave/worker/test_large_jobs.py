@@ -15,6 +15,7 @@ from worker_bench import Bench, Blobs, new_id
 from harness import eventually
 from timing import release, start_holding_worker
 from large_products import as_npy, integers
+from users import IS_ROOT
 
 SHORT_LEASE = 3
 INLINE_MAX = 262144
@@ -91,7 +92,8 @@ def test_a_product_of_blobs_that_is_large_becomes_a_blob(bench):
     assert bench.blobs.unsealed() == []
     eventually(lambda: worker.events("job-completed", job_id=job))  # it holds the inputs until Redis has answered
     executor, = worker.executors()
-    assert not any("/blobs/" in os.readlink(f"/proc/{process}/fd/{fd}") for process in (worker.pid, executor)
+    readable = (worker.pid, executor) if IS_ROOT else (worker.pid,)  # an executor is not dumpable
+    assert not any("/blobs/" in os.readlink(f"/proc/{process}/fd/{fd}") for process in readable
                    for fd in os.listdir(f"/proc/{process}/fd"))
     bench.assert_all_acked("matrix")
 

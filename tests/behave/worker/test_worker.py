@@ -10,6 +10,7 @@ import pytest
 from worker_bench import Bench, new_id
 from harness import BUILD, eventually
 from timing import release, start_holding_worker
+from users import inspects_processes
 
 SHORT_LEASE = 3
 
@@ -51,6 +52,7 @@ def test_an_executor_is_replaced_after_its_number_of_jobs(bench):
     assert not worker.events("executor-died")
 
 
+@inspects_processes
 def test_an_executor_has_no_secrets(bench):
     worker = bench.fleet.start_worker(AWS_SECRET_ACCESS_KEY="hush", OPENBLAS_CORETYPE="Haswell")
     executor, = worker.executors()
@@ -62,6 +64,7 @@ def test_an_executor_has_no_secrets(bench):
     assert sum(link.startswith("socket:") for link in links) == 1, links
 
 
+@inspects_processes
 def test_a_kernel_that_is_slow_here_is_not_passed_on_and_said_so(bench):
     assert bench.fleet.start_worker().events("kernel", "kernel-slow")
     worker = bench.fleet.start_worker(OPENBLAS_CORETYPE="Nehalem")

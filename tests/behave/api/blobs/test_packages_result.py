@@ -12,6 +12,7 @@ import pytest
 from package_uploads import archive
 
 from harness import refused
+from users import inspects_processes
 
 MIB = 1 << 20
 RIGHTS = {"ann": "", "bob": "", "carl": ":bytes=5M"}
@@ -89,6 +90,7 @@ def test_the_request_is_checked(fleet):
     refused(store(fleet, waiting), 409, "wrong-state", "wait for it")
 
 
+@inspects_processes
 def test_a_repeat_does_not_read_the_archive(fleet):
     data = noise(16 * MIB)
     job, gateway = echo(fleet, data), psutil.Process(fleet.gateways[1].pid)

@@ -15,6 +15,7 @@ import pytest
 
 from harness import BUILD, eventually, refused, seconds_to_start
 from command_jobs import expect_nothing_left, failed, family, is_alive, output, pids_of, run, script
+from users import NOBODY, OBEYING_MODES, as_nobody
 
 
 @pytest.fixture
@@ -190,38 +191,19 @@ def test_output_is_limited_and_a_flood_on_stderr_is_harmless(commands, tmp_path)
 
 # ---- an unprivileged worker ----------------------------------------------------------------------------
 
-NOBODY = 65534
-
 
 @pytest.fixture
-def nobody(commands, monkeypatch):
-    """Like `commands`, but the worker runs as the user nobody, with at most 250 processes. fleet.place is a folder that
-    the worker may write to."""
-    if os.getuid():
-        pytest.skip("only root can switch to another user")
-    with tempfile.TemporaryDirectory(prefix="millrace-nobody-") as place:
-        os.chmod(place, 0o777)
-        wrapper = os.path.join(place, "millrace-worker")
-        with open(wrapper, "w", encoding="ascii") as file:
-            file.write(f"#!/bin/sh\nexec prlimit --nproc=250 setpriv --reuid={NOBODY} --regid={NOBODY} --clear-groups "
-                       f'{BUILD}/millrace-worker "$@"\n')
-        os.chmod(wrapper, 0o755)
-        scratch = os.path.join(place, "scratch")
-        os.mkdir(scratch)
-        os.chmod(scratch, 0o777)
-        monkeypatch.setenv("TMPDIR", scratch)
-
+def nobody(commands, tmp_path):
+    """Like `commands`, but the worker runs as the user nobody, with at most 250 processes."""
+    with as_nobody() as user:
         def start(entries):
-            path = os.path.join(place, "commands.json")
-            with open(path, "w", encoding="utf-8") as file:
-                json.dump(entries, file)
+            path = tmp_path / "nobody.json"
+            path.write_text(json.dumps(entries))
             fleet = commands(entries, worker=False, MILLRACE_BLOB_DIR="")
-            fleet.place, fleet.runs = place, lambda: os.listdir(scratch)
-            fleet.build = place
-            fleet.start_worker(MILLRACE_COMMANDS_FILE=path, MILLRACE_KINDS="command",
-                               MILLRACE_READY_FILE=os.path.join(place, "ready"), wait=False)
+            fleet.runs = lambda: os.listdir(user.scratch)
+            user.start_worker(fleet, ["prlimit", "--nproc=250"], MILLRACE_COMMANDS_FILE=user.copy(path),
+                              MILLRACE_KINDS="command")
             return fleet
-        monkeypatch.setenv("TMPDIR", scratch)
         yield start
 
 
@@ -238,7 +220,7 @@ print(os.getuid())
 
 
 def test_an_unprivileged_worker_ends_the_whole_process_tree(nobody):
-    pid_folder = tempfile.mkdtemp(prefix="millrace-family-")
+    pid_folder = tempfile.mkdtemp(prefix="millrace-family-", dir="/tmp")
     os.chmod(pid_folder, 0o777)
     try:
         place = pathlib.Path(pid_folder)
@@ -307,7 +289,8 @@ def test_gateway_and_worker_refuse_an_invalid_commands_file_at_startup(servers, 
     path = tmp_path / "list.json"
     path.write_text(text)
     fleet = make_fleet(servers, MILLRACE_COMMANDS_FILE=path)
-    for program in (fleet.start_gateway(wait=False), fleet.start_worker(wait=False)):
+    for start in fleet.start_gateway, fleet.start_worker:
+        program = start(wait=False)
         assert program.wait() == 2
         assert "list.json" in program.log() and words in program.log()
 
@@ -338,6 +321,20 @@ def test_only_the_worker_refuses_a_missing_or_non_executable_program(commands, t
         fleet = commands({"c": {"argv": [path]}}, worker=False)
         worker = fleet.start_worker(wait=False)
         assert worker.wait() == 2 and f"command 'c', argv: the program {path} {words}" in worker.log()
+
+
+@pytest.mark.parametrize("hidden", ["executor", "command"])
+def test_a_program_in_a_closed_folder_is_not_reported_as_missing(commands, tmp_path, hidden):
+    closed = tmp_path / "closed"
+    closed.mkdir()
+    path = shutil.copy("/bin/true", closed)
+    fleet = commands({"c": {"argv": [path if hidden == "command" else "/bin/true"]}}, worker=False)
+    closed.chmod(0)
+    worker = fleet.start_worker(wait=False, within=OBEYING_MODES, MILLRACE_KINDS="command",
+                                MILLRACE_EXEC_COMMAND=path if hidden == "executor" else "")
+    status = worker.wait()
+    closed.chmod(0o700)
+    assert status == 2 and f"{path} cannot be run by this user: permission denied for a folder" in worker.log()
 
 
 def test_the_command_executor_has_help_and_refuses_to_run_by_hand():

@@ -3,7 +3,6 @@
 
 import hashlib
 import json
-import os
 import re
 
 import psutil
@@ -13,6 +12,7 @@ from package_uploads import MIB, cached, pear
 
 from harness import refused
 from proxy import Proxy
+from users import inspects_processes
 
 ROLES = {"ann": "submit", "bob": "submit", "hosts": "worker"}
 ANN, BOB = ({"Authorization": f"Bearer {name}"} for name in ("ann", "bob"))
@@ -51,7 +51,7 @@ def test_two_keys__run_their_own_versions_side_by_side_and_cannot_use_the_other(
     worker.kill9()
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can read how much an executor has written")
+@inspects_processes
 def test_eight_slots_on_two_hosts__download_and_unpack_once_for_each_host(fleet, tmp_path):
     size, requests, hosts = 40 * MIB, bytearray(), []
     proxy = Proxy(int(fleet.gateways[0].url.rpartition(":")[2]))

@@ -5,11 +5,10 @@ import contextlib
 import gzip
 import io
 import json
-import os
 import platform
 import subprocess
+import sys
 import tarfile
-import tempfile
 
 import numpy
 import psutil
@@ -21,6 +20,7 @@ from run_jobs import (PYTHON, check_a_script_runs_on_a_file, check_killed_fork_f
                       check_program_has_a_network_only_if_its_environment_allows_it,
                       check_without_placeholders_the_program_uses_stdin_and_stdout, failed, output, python, run, send,
                       start_gateway, submit)
+from users import NOBODY, as_nobody
 
 
 @pytest.fixture(scope="module")
@@ -158,17 +158,20 @@ print(__name__, __file__ if '__file__' in globals() else None, sys.argv, sys.pat
 print(sys.stdin.read(), end='')
 threading.Thread(target=print, args=['thread']).start()
 """
+    failing = "def f(): raise KeyError('x')\nf()"
+    # Since 3.13 a new interpreter quotes the lines of -c in a traceback, and a fork does not.
+    tracebacks = [["fails.py"], ["-c", failing]] if sys.version_info < (3, 13) else [["fails.py"]]
     program = send(fleet, fit_py=script, package____main___py="import sys; print(sys.argv[1:], __package__)",
-                   package____init___py="")
+                   package____init___py="", fails_py=failing)
     for call in (["fit.py", "a", "b"], ["-c", script, "a"], ["-m", "package", "a"], ["fit.py"]):
         answers = [output(fleet, "python3", *options, *call, program=program, data=b"input").text
                    for options in ([], ["-E"])]
         assert answers[0] == answers[1] and len(answers[0]) > 10
     for call in (["-c", "import sys; sys.exit(3)"], ["-c", "import sys; sys.exit('words')"], ["-c", "1 +"], ["no.py"],
-                 ["-c", "def f(): raise KeyError('x')\nf()"], ["-c", "import os; os.kill(os.getpid(), 15)"],
+                 *tracebacks, ["-c", "import os; os.kill(os.getpid(), 15)"],
                  ["-c", "import os; os.abort()"], ["-m", "no_such"]):
-        forked, started = (run(fleet, "python3", *options, *call)["error"]["detail"].replace("/usr/bin/", "")
-                           for options in ([], ["-E"]))
+        records = (run(fleet, "python3", *options, *call, program=program) for options in ([], ["-E"]))
+        forked, started = (record["error"]["detail"].replace("/usr/bin/", "") for record in records)
         assert forked == started, call
 
 
@@ -319,23 +322,13 @@ if __name__ == '__main__':
     assert output(fleet, "python3", "fit.py", program=send(fleet, fit_py=code)).text == "10\n"
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="it changes the user")
-def test_unprivileged_worker_builds_the_same_sandbox(fleet):
+def test_unprivileged_worker_builds_the_same_sandbox(fleet, tmp_path):
     """The worker also shares no directory with the gateways, so it fetches the program over HTTP."""
-    with tempfile.TemporaryDirectory() as home:
-        os.chmod(home, 0o711)
-        place = os.path.join(home, "place")
-        os.mkdir(place)
-        os.chown(place, 65534, 65534)
-        environments = os.path.join(home, "environments.json")
-        with open(environments, "w", encoding="utf-8") as file:
-            json.dump({"python3": {"interpreter": PYTHON}}, file)
+    environments = tmp_path / "environments.json"
+    environments.write_text(json.dumps({"python3": {"interpreter": PYTHON}}))
+    with as_nobody() as user:
         script = "import os; print(os.getuid(), os.getppid(), sorted(os.listdir('/proc'))[:2]); open('/job/x', 'w')"
         program = send(fleet, fit_py=script)
         fleet.workers[0].stop()  # this is the last test
-        worker = fleet.start_worker(
-            within=["/usr/bin/setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"], MILLRACE_KINDS="run",
-            MILLRACE_ENVIRONMENTS_FILE=environments, TMPDIR=place, MILLRACE_BLOB_DIR=f"{place}/cache", wait=False,
-            MILLRACE_BLOB_URL=fleet.gateways[0].url, MILLRACE_READY_FILE="")
-        assert output(fleet, "python3", "fit.py", program=program).text == "65534 0 ['1', '2']\n"
-        worker.stop()
+        user.start_run_worker(fleet, environments)
+        assert output(fleet, "python3", "fit.py", program=program).text == f"{NOBODY} 0 ['1', '2']\n"

@@ -12,6 +12,7 @@ from run_jobs import KEY, PYTHON, SERVE, output, python, run, send, start_gatewa
 
 from harness import eventually, refused
 from proxy import Proxy
+from users import inspects_processes
 
 SECRET = "s3cret-9f1"
 IS_WARM = "import sys; print('gc' in sys.modules and 'ctypes' in sys.modules)"
@@ -69,6 +70,7 @@ def test_kept_process__serves_only_jobs_with_its_variables(fleet):
         "1 1", "1 2", "2 1", "None 1"]
 
 
+@inspects_processes
 def test_variables__are_in_no_process_outside_the_sandbox(fleet):
     job = submit(fleet, "sleep", "600", set=f"TOKEN={SECRET}").json()["id"]
     worker = psutil.Process(fleet.workers[0].pid)

@@ -10,6 +10,7 @@ from PIL import Image
 
 from harness import BUILD, eventually, refused
 from images import draw, png_bomb, save
+from users import inspects_processes
 
 INLINE = 262144
 PROGRAM = "millrace-exec-image"
@@ -50,8 +51,7 @@ def loaded(fleet, job):
 
 
 def executor(worker):
-    pid, = [pid for pid in worker.executors() if os.readlink(f"/proc/{pid}/exe").endswith("/" + PROGRAM)]
-    return pid
+    return worker.executor(PROGRAM)
 
 
 def threads(pid):
@@ -158,6 +158,7 @@ def test_a_crop_stands_in_a_url_as_it_is(fleet):
     assert loaded(fleet, job).size == (10, 20)
 
 
+@inspects_processes
 def test_other_kinds_do_not_load_what_images_need(fleet):
     worker = new_worker(fleet, MILLRACE_KINDS="")
     completed(fleet, fleet.submit("hash", b"x", iterations=1))
