@@ -291,7 +291,8 @@ def test_own_modules_are_sent_and_installed_ones_are_not(tmp_path, monkeypatch):
     import loose_parts.part  # noqa: F401
     with pytest.warns(UserWarning, match="model/.secret"):
         sent = names()
-    del sys.modules["model"]
+    for name in "helpers", "model", "loose_parts", "loose_parts.part":
+        del sys.modules[name]
     assert {"helpers.py", "model/__init__.py", "model/weights.txt", "loose_parts/part.py"} <= {*sent}
     assert {program.RUNNER, "cloudpickle/__init__.py"} <= {*sent}
     assert f"__pycache__/helpers.{sys.implementation.cache_tag}.pyc" in sent
@@ -309,6 +310,18 @@ def test_the_same_files_make_the_same_program(tmp_path):
     digests = {subprocess.check_output([PYTHON, *imports, "-c", packed]) for imports in ([], ["-X", "importtime"])}
     assert len(digests) == 1
     assert "data/table.csv" in names([tmp_path / "data"])
+
+
+@pytest.mark.skipif(sys.version_info >= (3, 14), reason="its bytecode is not reproducible")
+def test_the_runtime_is_not_compiled_again_and_gives_the_same_program(tmp_path, monkeypatch):
+    monkeypatch.setattr(sys, "pycache_prefix", str(tmp_path))
+    monkeypatch.setattr(sys, "dont_write_bytecode", False)
+    first = program.archive([])
+    with monkeypatch.context() as patch:
+        patch.delattr("builtins.compile")
+        second = program.archive([])
+    monkeypatch.setattr(program, "_imported_code", lambda *_: None)
+    assert len({first, second, program.archive([])}) == 1
 
 
 # ---- how many calls share a job

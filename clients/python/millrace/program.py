@@ -6,6 +6,8 @@ this process did. Installed packages are not part of it: the fleet's environment
 """
 from __future__ import annotations
 
+import functools
+import importlib.machinery
 import importlib.util
 import io
 import marshal
@@ -16,6 +18,7 @@ import stat
 import sys
 import sysconfig
 import tarfile
+import types
 import warnings
 from collections.abc import Iterable
 from pathlib import Path
@@ -55,7 +58,7 @@ def archive(paths: Iterable[Path], modules: Iterable[Path] = ()) -> bytes:
     packed, mtimes = io.BytesIO(), _ordered_times(chosen.entries)
     with tarfile.open(fileobj=packed, mode="w", format=tarfile.PAX_FORMAT) as tar:
         for name, path in sorted(chosen.entries.items()):
-            _add_path(tar, name, path, mtimes.get(name, 0))
+            _add_path(tar, name, path, mtimes.get(name, 0), is_runtime=path.parent in runtime)
         for alias, name in sorted(chosen.aliases().items()):
             _add_alias(tar, alias, name)
     return packed.getvalue()
@@ -73,9 +76,13 @@ def own_modules() -> set[Path]:
 
 
 def _is_installed(file: str) -> bool:
-    places = [sysconfig.get_path("stdlib"), sysconfig.get_path("platstdlib"), site.getusersitepackages()]
-    return not {"site-packages", "dist-packages"}.isdisjoint(Path(file).parts) or any(
-        Path(file).is_relative_to(place) for place in places)
+    path = Path(file)
+    return not {"site-packages", "dist-packages"}.isdisjoint(path.parts) or any(map(path.is_relative_to, _libraries()))
+
+
+@functools.cache
+def _libraries() -> tuple[str, ...]:
+    return sysconfig.get_path("stdlib"), sysconfig.get_path("platstdlib"), site.getusersitepackages()
 
 
 def _package(name: str) -> Path:
@@ -97,10 +104,27 @@ def _cache_name(name: str) -> str:
     return posixpath.join(folder, "__pycache__", f"{file}.{sys.implementation.cache_tag}.pyc")
 
 
-def _compiled(source: bytes, name: str) -> bytes:
-    """Returns the .pyc file. Each job gets a fresh copy of the sources, and would otherwise compile them again."""
+def _imported_code(path: Path, name: str) -> types.CodeType | None:
+    """Returns the code that an import loads, usually from __pycache__; None if it would not give compile()'s bytes."""
+    if sys.flags.optimize or MARSHAL_VERSION > 2:
+        return None
+    code = importlib.machinery.SourceFileLoader(name, str(path)).get_code(name)
+    return _with_filename(code, name) if code else None
+
+
+def _with_filename(code: types.CodeType, name: str) -> types.CodeType:
+    constants = (_with_filename(one, name) if isinstance(one, types.CodeType) else one for one in code.co_consts)
+    return code.replace(co_filename=name, co_consts=tuple(constants))
+
+
+def _compiled(source: bytes, name: str, runtime_path: Path | None) -> bytes:
+    """Returns the .pyc file. Each job gets a fresh copy of the sources, and would otherwise compile them again.
+
+    Only files of the runtime come from __pycache__, which misses an edit that keeps a file's size and second.
+    """
     try:
-        code = compile(source, name, "exec", dont_inherit=True, optimize=0)
+        imported = _imported_code(runtime_path, name) if runtime_path else None
+        code = imported or compile(source, name, "exec", dont_inherit=True, optimize=0)
     except (SyntaxError, ValueError):
         return b""
     unchecked = (1).to_bytes(4, "little") + bytes(8)  # an unchecked hash-based .pyc (PEP 552)
@@ -117,13 +141,13 @@ def _ordered_times(entries: dict[str, Path]) -> dict[str, int]:
     return {name: YEAR_2000 + ranks[time] for name, time in modified.items()}
 
 
-def _add_path(tar: tarfile.TarFile, name: str, path: Path, mtime: int) -> None:
+def _add_path(tar: tarfile.TarFile, name: str, path: Path, mtime: int, *, is_runtime: bool) -> None:
     if name.endswith("/"):
         _add_folder(tar, name)
         return
     data = path.read_bytes()
     _add(tar, name, data, 0o755 if path.stat().st_mode & stat.S_IXUSR else 0o644, mtime)
-    if name.endswith(".py") and (code := _compiled(data, name)):
+    if name.endswith(".py") and (code := _compiled(data, name, path if is_runtime else None)):
         _add(tar, _cache_name(name), code, 0o644, mtime)
 
 

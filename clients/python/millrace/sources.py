@@ -147,6 +147,8 @@ class Sources:
 def imports_of(code: types.CodeType) -> Iterator[str]:
     """The top-level modules in the absolute import statements of this code and of the functions in it."""
     for one in all_code(code):
+        if dis.opmap["IMPORT_NAME"] not in one.co_code[::2]:  # most functions have none, and dis is slow
+            continue
         steps = [step for step in dis.get_instructions(one) if step.opname != "EXTENDED_ARG"]
         for level, step in zip(steps, steps[2:]):  # the operands of an import are its level and its names
             if step.opname == "IMPORT_NAME" and not level.argval:
