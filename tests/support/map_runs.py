@@ -2,12 +2,27 @@
 """Runs `millrace map` on a folder, and reads its outputs and its journal."""
 
 import hashlib
+import json
 import os
 import subprocess
 
 import pytest
 
 from harness import BUILD, eventually, patience
+
+SLOW = "--command", "slow"  # jobs of slow_fleet that last long enough to be interrupted
+
+
+@pytest.fixture
+def slow_fleet(make_fleet, servers, tmp_path):
+    """Its commands copy their input after a pause, which costs no CPU time and is no shorter on a fast machine."""
+    commands = {name: {"argv": ["/bin/sh", "-c", f"sleep {seconds}; exec cat"]}
+                for name, seconds in [("slow", 0.15), ("slower", 4)]}
+    (tmp_path / "commands.json").write_text(json.dumps(commands))
+    fleet = make_fleet(servers, MILLRACE_COMMANDS_FILE=tmp_path / "commands.json")
+    fleet.start_gateway()
+    fleet.start_worker(MILLRACE_KINDS="command", MILLRACE_SLOTS=2)
+    return fleet
 
 
 @pytest.fixture

@@ -16,10 +16,8 @@ from cli import AWAY, OK, PROGRAM, USAGE, Client
 from fleet.folder import free_port
 from harness import eventually
 from scripted_gateway import breaks_off, gateway, problem, says  # noqa: F401 (gateway is a fixture)
-from map_runs import Map, expected, fill, folders, journal, outputs  # noqa: F401 (folders is a fixture)
+from map_runs import SLOW, Map, fill, folders, journal, outputs, slow_fleet  # noqa: F401 (fixtures)
 from timing import release, start_holding_worker
-
-ITERATIONS = 200000  # some tens of ms of work
 
 
 @pytest.fixture
@@ -66,18 +64,18 @@ def waits_at(one):
 
 
 @pytest.mark.parametrize("victim", [0, 1])
-def test_a_map_loses_and_doubles_nothing_when_a_gateway_is_killed(pair, folders, victim):
+def test_a_map_loses_and_doubles_nothing_when_a_gateway_is_killed(slow_fleet, folders, victim):
+    slow_fleet.start_gateway()
     dataset, output = folders
     fill(dataset, 60)
-    client = Map(None, dataset, output, "--url", both(pair), "--kind", "hash", "--param", f"iterations={ITERATIONS}", "-j", 6)
+    client = Map(None, dataset, output, "--url", both(slow_fleet), *SLOW, "-j", 6)
     client.wait_outputs(8)
-    pair.gateways[victim].kill9()
+    slow_fleet.gateways[victim].kill9()
     assert client.end() == OK, client.err
     assert len(outputs(output)) == len(journal(output, "done")) == 60 and not journal(output, "failed")
     for number in (0, 31, 59):
-        text = (output / f"leaf-{number:03}.json").read_text()
-        assert expected(b"leaf %d" % number, ITERATIONS) in text
-    jobs = pair.assert_adds_up(pair.gateways[1 - victim])
+        assert (output / f"leaf-{number:03}.txt").read_text() == f"leaf {number}"
+    jobs = slow_fleet.assert_adds_up(slow_fleet.gateways[1 - victim])
     assert jobs["accepted"] == jobs["completed"] == 60
 
 

@@ -20,9 +20,7 @@ import pytest
 from PIL import Image
 
 from harness import BUILD, REPOSITORY, eventually
-from map_runs import Map, expected, fill, folders, journal, outputs  # noqa: F401 (fixtures)
-
-SLOW = 400000  # iterations: some tens of ms of work a file
+from map_runs import SLOW, Map, expected, fill, folders, journal, outputs, slow_fleet  # noqa: F401 (fixtures)
 
 
 @pytest.fixture
@@ -323,22 +321,22 @@ def test_a_wrong_command_line_is_refused(folders, options, word):
 # ---- going on ------------------------------------------------------------------------
 
 
-def test_resume_after_kill_9_redoes_nothing_and_runs_nothing_twice(fleet, folders):
+def test_resume_after_kill_9_redoes_nothing_and_runs_nothing_twice(slow_fleet, folders):
     dataset, output = folders
     fill(dataset, 60)
-    client = Map(fleet, dataset, output, "-k", "hash", "-p", f"iterations={SLOW}", "-j", 8)
+    client = Map(slow_fleet, dataset, output, *SLOW, "-j", 8)
     client.wait_outputs(12)
     client.send(signal.SIGKILL)
     client.end()
     before = outputs(output)
     assert 12 <= len(before) < 60
-    client = run_map(fleet, dataset, output, "--resume")
+    client = run_map(slow_fleet, dataset, output, "--resume")
     after = outputs(output)
     assert len(after) == 60 and "60 of 60 files done" in client.out
     assert {name: after[name] for name in before} == before
-    assert accepted(fleet) == 60 and fleet.stats()["jobs"]["completed"] == 60
+    assert accepted(slow_fleet) == 60 and slow_fleet.stats()["jobs"]["completed"] == 60
     assert len(journal(output, "group")) == 1
-    assert json.loads((output / "leaf-059.json").read_text()) == {"value": expected(b"leaf 59", SLOW)}
+    assert (output / "leaf-059.txt").read_text() == "leaf 59"
 
 
 def test_resume_again_and_again_with_kills_at_any_moment(fleet, folders):
@@ -406,24 +404,24 @@ def test_resume_failed_does_the_failed_ones_again(fleet, folders):
     assert {name: after[name] for name in before} == before
 
 
-def test_files_that_ran_out_of_time_are_given_more_when_the_run_goes_on(fleet, folders):
+def test_files_that_ran_out_of_time_are_given_more_when_the_run_goes_on(slow_fleet, folders):
     dataset, output = folders
     fill(dataset, 2)
-    run_map(fleet, dataset, output, "-k", "hash", "-p", "iterations=15000000", "--timeout", 1, "--retries", 1, status=1)
+    run_map(slow_fleet, dataset, output, "--command", "slower", "--timeout", 1, "--retries", 1, status=1)
     assert len(journal(output, "failed")) == 2
-    client = run_map(fleet, dataset, output, "--dry-run", "--resume-failed", "--timeout", 60)
-    assert "POST /jobs/hash?iterations=15000000&attempts=1&timeout=60," in client.out
-    run_map(fleet, dataset, output, "--resume-failed", "--timeout", 60)
-    assert json.loads((output / "leaf-000.json").read_text())["value"]
+    client = run_map(slow_fleet, dataset, output, "--dry-run", "--resume-failed", "--timeout", 60)
+    assert "POST /jobs/command?command=slower&attempts=1&timeout=60," in client.out
+    run_map(slow_fleet, dataset, output, "--resume-failed", "--timeout", 60)
+    assert (output / "leaf-000.txt").read_text() == "leaf 0"
     assert journal(output, "limits") == [["1", "1"], ["1", "60"]]
-    assert "hash?iterations=15000000&amp;attempts=1&amp;timeout=60" in (output / "report.html").read_text()
+    assert "command?command=slower&amp;attempts=1&amp;timeout=60" in (output / "report.html").read_text()
 
 
 def test_two_clients_do_not_work_on_one_output(fleet, folders):
     dataset, output = folders
     fill(dataset, 30)
     fleet.workers[0].sigstop()  # so the first client cannot end before the second has tried
-    first = Map(fleet, dataset, output, "-k", "hash", "-p", f"iterations={SLOW}")
+    first = Map(fleet, dataset, output, "-k", "hash", "-p", "iterations=1")
     eventually(lambda: accepted(fleet), deadline=60, what="a job of the first client")
     second = run_map(fleet, dataset, output, "--resume", status=5)
     fleet.workers[0].sigcont()
@@ -434,10 +432,10 @@ def test_two_clients_do_not_work_on_one_output(fleet, folders):
 # ---- stopping ---------------------------------------------------------------------------
 
 
-def test_ctrl_c_waits_for_what_is_under_way(fleet, folders):
+def test_ctrl_c_waits_for_what_is_under_way(slow_fleet, folders):
     dataset, output = folders
     fill(dataset, 60)
-    client = Map(fleet, dataset, output, "-k", "hash", "-p", f"iterations={SLOW}", "-j", 6)
+    client = Map(slow_fleet, dataset, output, *SLOW, "-j", 6)
     client.wait_outputs(4)
     client.send(signal.SIGINT)
     assert client.end() == 130
@@ -445,11 +443,11 @@ def test_ctrl_c_waits_for_what_is_under_way(fleet, folders):
     assert 4 <= done < 60
     assert f"millrace map --resume {dataset} {output}" in client.err
     assert f"{done} of 60 files done, 0 failed, {60 - done} still to do" in client.out
-    jobs = fleet.stats()["jobs"]
+    jobs = slow_fleet.stats()["jobs"]
     assert jobs["accepted"] == jobs["completed"] == done
     assert (output / "report.html").exists()
-    run_map(fleet, dataset, output, "--resume")
-    assert accepted(fleet) == 60
+    run_map(slow_fleet, dataset, output, "--resume")
+    assert accepted(slow_fleet) == 60
 
 
 def test_a_second_ctrl_c_cancels_the_group(fleet, folders):
@@ -561,14 +559,13 @@ def _first_job(fleet, output):
     return fleet.call("GET", f"/groups/{group}/ends?after=0&limit=1").json()["ends"][0]["id"]
 
 
-def test_a_bar_fits_into_a_narrow_terminal(fleet, folders):
+def test_a_bar_fits_into_a_narrow_terminal(slow_fleet, folders):
     dataset, output = folders
     fill(dataset, 20)
     master, slave = os.openpty()
     fcntl.ioctl(slave, termios.TIOCSWINSZ, struct.pack("HHHH", 24, 20, 0, 0))
-    ended = subprocess.run([os.path.join(BUILD, "millrace"), "map", "-k", "hash", "-p", f"iterations={SLOW}", "--url",
-                            fleet.gateways[0].url, dataset, output], stderr=slave, stdout=subprocess.PIPE, timeout=60,
-                           check=True)
+    ended = subprocess.run([os.path.join(BUILD, "millrace"), "map", *SLOW, "--url", slow_fleet.gateways[0].url,
+                            dataset, output], stderr=slave, stdout=subprocess.PIPE, timeout=60, check=True)
     os.close(slave)
     shown = b""
     while chunk := _read(master):
@@ -589,52 +586,49 @@ def _read(terminal):
 # ---- trouble -------------------------------------------------------------------------------------
 
 
-def test_a_gateway_that_restarts_costs_time_alone(fleet, folders):
+def test_a_gateway_that_restarts_costs_time_alone(slow_fleet, folders):
     dataset, output = folders
     fill(dataset, 40)
-    client = Map(fleet, dataset, output, "-k", "hash", "-p", f"iterations={SLOW}", "-j", 8)
+    client = Map(slow_fleet, dataset, output, *SLOW, "-j", 8)
     client.wait_outputs(5)
-    fleet.gateways[0].kill9()
-    fleet.gateways[0].start()
+    slow_fleet.gateways[0].kill9()
+    slow_fleet.gateways[0].start()
     assert client.end() == 0, client.err
-    assert len(outputs(output)) == 40 and accepted(fleet) == 40
+    assert len(outputs(output)) == 40 and accepted(slow_fleet) == 40
 
 
-def test_a_gateway_that_stays_away_ends_the_run_for_later(fleet, folders):
+def test_a_gateway_that_stays_away_ends_the_run_for_later(slow_fleet, folders):
     dataset, output = folders
     fill(dataset, 40)
-    client = Map(fleet, dataset, output, "-k", "hash", "-p", f"iterations={SLOW}", "-j", 4, "--patience", 1)
+    client = Map(slow_fleet, dataset, output, *SLOW, "-j", 4, "--patience", 1)
     client.wait_outputs(3)
-    fleet.gateways[0].kill9()
+    slow_fleet.gateways[0].kill9()
     assert client.end() == 4
     assert "trying again" in client.err and "to go on" in client.err
-    fleet.gateways[0].start()
-    fleet.gateways[0].wait_ready()
-    run_map(fleet, dataset, output, "--resume")
-    assert len(outputs(output)) == 40 and accepted(fleet) == 40
+    slow_fleet.gateways[0].start()
+    slow_fleet.gateways[0].wait_ready()
+    run_map(slow_fleet, dataset, output, "--resume")
+    assert len(outputs(output)) == 40 and accepted(slow_fleet) == 40
 
 
-def test_a_store_that_loses_everything_is_survived(make_fleet, private_servers, folders):
+def test_a_store_that_loses_everything_is_survived(slow_fleet, folders):
     dataset, output = folders
     fill(dataset, 40)
-    fleet = make_fleet(private_servers)
-    fleet.start_gateway()
-    fleet.start_worker(MILLRACE_SLOTS=2)
-    client = Map(fleet, dataset, output, "-k", "hash", "-p", f"iterations={SLOW}", "-j", 8)
+    client = Map(slow_fleet, dataset, output, *SLOW, "-j", 8)
     client.wait_outputs(5)
-    private_servers.store().flushall()
+    slow_fleet.servers.store().flushall()
     assert client.end(120) == 0, client.err
     for number in range(40):
-        assert json.loads((output / f"leaf-{number:03}.json").read_text())
+        assert (output / f"leaf-{number:03}.txt").read_text() == f"leaf {number}"
 
 
-def test_results_that_are_gone_are_computed_again(fleet, folders):
+def test_results_that_are_gone_are_computed_again(slow_fleet, folders):
     dataset, output = folders
     fill(dataset, 30)
-    client = Map(fleet, dataset, output, "-k", "hash", "-p", f"iterations={SLOW}", "-j", 8)
+    client = Map(slow_fleet, dataset, output, *SLOW, "-j", 8)
     client.wait_outputs(3)
     client.send(signal.SIGKILL)
     client.end()
-    fleet.servers.store().flushall()  # group, keys and results of what was under way
-    run_map(fleet, dataset, output, "--resume")
+    slow_fleet.servers.store().flushall()  # group, keys and results of what was under way
+    run_map(slow_fleet, dataset, output, "--resume")
     assert len(outputs(output)) == 30
