@@ -15,9 +15,11 @@ import http.server
 import importlib.util
 import os
 import re
+import runpy
 import subprocess
 import sys
 import threading
+import venv
 import zipfile
 from pathlib import Path
 
@@ -63,7 +65,10 @@ def make_wheel_of(folder, package):
 
 def make_venv(prefix, wheels=(), *, python=sys.executable):
     """Makes a virtual environment with these wheels, but not their requirements, and returns its path."""
-    subprocess.run([python, "-m", "venv", "--without-pip", prefix], check=True)
+    if python == sys.executable:
+        venv.create(prefix, symlinks=True)
+    else:
+        subprocess.run([python, "-m", "venv", "--without-pip", prefix], check=True)
     for wheel in wheels:
         install(prefix, wheel)
     return Path(prefix)
@@ -115,7 +120,7 @@ def install_editable(prefix, name, folder, version="1.0"):
 def make_packer(folder):
     """Writes the packer's zip file into folder and returns its path."""
     path = Path(folder) / "packer.zip"
-    subprocess.run([sys.executable, PACKER / "bundle.py", path], check=True)
+    path.write_bytes(runpy.run_path(str(PACKER / "bundle.py"))["bundle"]())
     return path
 
 

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The packer of virtual environments (clients/python/millrace/packer), run from its zip file as the clients run it."""
+import ensurepip
 import gzip
 import hashlib
 import io
@@ -12,10 +13,13 @@ import subprocess
 import sys
 import sysconfig
 import tarfile
+import zipfile
+from pathlib import Path
 
 import pytest
 
-from wheels import PACKER, install, install_editable, make_packer, make_venv, make_wheel, site_packages
+from harness import LONG
+from wheels import PACKER, install, install_editable, make_packer, make_venv, make_wheel, make_wheel_of, site_packages
 
 PYTHON = "{}.{}".format(*sys.version_info)
 SITE = f"lib/python{PYTHON}/site-packages"
@@ -132,19 +136,29 @@ def test_the_bytecode_is_used_although_the_times_have_changed(packer, venv):
         f"hello True\n{host / SITE}/greet/__init__.py\n")
 
 
-def test_what_pip_installs_gives_the_same_bytes_at_any_path_time_and_umask(packer, tmp_path, greet):
+@pytest.fixture
+def pip_wheels():
+    """The wheels that venv installs, by name."""
+    folder = Path(sysconfig.get_config_var("WHEEL_PKG_DIR") or Path(ensurepip.__file__).with_name("_bundled"))
+    return {path.name.partition("-")[0]: path for path in folder.glob("*.whl")}
+
+
+@pytest.mark.long_form
+def test_what_pip_installs_gives_the_same_bytes_at_any_path_time_and_umask(packer, tmp_path, greet, pip_wheels):
     """pip compiles, records the wheel's URL, and starts a script through /bin/sh if the path has a space."""
+    with zipfile.ZipFile(pip_wheels["pip"]) as pip:
+        pip.extractall(tmp_path / "tools")
+    filler = make_wheel(tmp_path, "filler", "1", {"filler.bin": bytes(5 << 20)})  # the others are in different batches
+    wheels = [make_wheel_of(tmp_path, "cloudpickle"), filler, greet, *(pip_wheels.values() if LONG else ())]
     ids = []
     cpus = [str(cpu) for cpu in os.sched_getaffinity(0)]
     for name, umask, option in ("a", 0o022, "--compile"), ("b c/" + "d" * 130, 0o077, "--no-compile"):
         prefix = tmp_path / name
-        subprocess.run([sys.executable, "-m", "venv", prefix], check=True, umask=umask)
-        wheel = shutil.copy(greet, prefix)
-        subprocess.run([prefix / "bin" / "python", "-I", "-m", "pip", "-q", "--isolated", "--disable-pip-version-check",
-                        "install", "--no-index", "--no-cache-dir", option, wheel], check=True, umask=umask)
+        subprocess.run([sys.executable, "-m", "venv", "--without-pip", prefix], check=True, umask=umask)
+        subprocess.run([prefix / "bin" / "python", "-I", tmp_path / "tools" / "pip", "-q", "--isolated",
+                        "--disable-pip-version-check", "install", "--no-index", "--no-cache-dir", "--ignore-installed",
+                        option, *(shutil.copy(wheel, prefix) for wheel in wheels)], check=True, umask=umask)
         assert (prefix / "bin" / "greet").read_text().startswith("#!/bin/sh") == (" " in name)
-        if ids:
-            shutil.rmtree(site_packages(prefix) / "pip" / "_internal" / "__pycache__")
         ids.append(packer.pack(prefix, before=["taskset", "-c", cpus[0] if ids else ",".join(cpus)]))
     assert ids[0] == ids[1]
     assert bytes(tmp_path) not in gzip.decompress(packer.archive.read_bytes())
@@ -211,10 +225,11 @@ def test_a_separate_lib64_is_merged(packer, venv):
     assert packer.files(venv)[f"{SITE}/native.py"] == b"pass"
 
 
+@pytest.mark.long_form
 def test_a_large_file_is_packed_in_little_memory(packer, venv):
     large = site_packages(venv) / "greet" / "large.so"
     with open(large, "wb") as file:
-        for place in 0, (4 << 20) - 100, 400 << 20:
+        for place in 0, (4 << 20) - 100, (400 if LONG else 151) << 20:
             file.seek(place)
             file.write(random.Random(place).randbytes(1001))
     cpu = str(min(os.sched_getaffinity(0)))
