@@ -108,14 +108,15 @@ def test_the_playbook_installs_every_library_that_the_programs_load(installed):
     brought = set(re.findall(r"lib\S+", subprocess.run(
         ["dpkg-query", "--show", "--showformat=${Depends}\n", "libvips42", "gcc"], capture_output=True, text=True,
         check=True).stdout)) | {"libc6", "libstdc++6", "libgcc-s1"}
-    for library in needed:
-        owners = package_of(library)
+    for library, owners in packages_of(needed).items():
         assert owners & (listed | brought), f"{library} is of {owners}"
 
 
-def package_of(library):
-    found = subprocess.run(["dpkg-query", "--search", f"*/{library}"], capture_output=True, text=True, check=False).stdout
-    return {line.split(":")[0] for line in found.splitlines()}
+def packages_of(libraries):
+    """One search for all, because each start of dpkg-query reads the file lists of all packages."""
+    found = subprocess.run(["dpkg-query", "--search", *(f"*/{library}" for library in libraries)], capture_output=True,
+                           text=True, check=False).stdout.splitlines()
+    return {library: {line.split(":")[0] for line in found if line.endswith(f"/{library}")} for library in libraries}
 
 
 @pytest.mark.skipif(not shutil.which("ansible-playbook"), reason="ansible-playbook is not installed")
