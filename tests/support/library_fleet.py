@@ -20,5 +20,5 @@ def start_fleet(fleet_maker, servers, folder, python, slots):
     for count in slots:
         fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=count)
     fleet.client = environment(MILLRACE_URL=fleet.gateways[0].url, MILLRACE_API_KEY="one", PYTHONPATH=PACKAGE,
-                               PYTHONDONTWRITEBYTECODE=1, OPENBLAS_NUM_THREADS=1)
+                               OPENBLAS_NUM_THREADS=1)
     return fleet

@@ -31,7 +31,7 @@ def no_workers(standing_servers, make_standing_fleet, tmp_path_factory):
                                 MILLRACE_PROGRAM_KEY_FILE=folder / "keys")
     fleet.start_gateway()
     fleet.client = environment(MILLRACE_URL=fleet.gateways[0].url, MILLRACE_API_KEY="one", PYTHONPATH=PACKAGE,
-                               PYTHONDONTWRITEBYTECODE=1, OPENBLAS_NUM_THREADS=1)
+                               OPENBLAS_NUM_THREADS=1)
     return fleet
 
 
@@ -107,6 +107,7 @@ with millrace.Executor() as fleet:
     def test_reloaded_modules_and_changed_files_are_sent_again(self, run):
         run("""
 import importlib, pathlib, sys, millrace
+sys.dont_write_bytecode = True  # else Python misses an edit that keeps the file's size and second
 def write(name, text):
     pathlib.Path(name).parent.mkdir(exist_ok=True)
     pathlib.Path(name).write_text(text)

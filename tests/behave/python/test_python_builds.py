@@ -27,7 +27,6 @@ def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
 def settings(fleet, tmp_path, monkeypatch):
     monkeypatch.setenv("MILLRACE_URL", fleet.gateways[0].url)
     monkeypatch.setenv("MILLRACE_API_KEY", "ann")
-    monkeypatch.setattr("millrace.program.own_modules", set)  # else the modules of the tests would be sent
     monkeypatch.chdir(tmp_path)
 
 

@@ -39,7 +39,7 @@ def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
 def start(fleet, tmp_path):
     """Returns a context manager that starts a script in tmp_path, and kills it if it outlives the block."""
     env = environment(MILLRACE_URL=fleet.gateways[0].url, MILLRACE_API_KEY=KEY, PYTHONPATH=PACKAGE,
-                      PYTHONDONTWRITEBYTECODE=1)
+                      OPENBLAS_NUM_THREADS=1)
 
     @contextlib.contextmanager
     def start(text, **more):

@@ -94,8 +94,7 @@ def executor(fleet):
 @pytest.fixture
 def run(fleet, tmp_path_factory):
     """Returns a function that runs a script in a new folder, checks its exit status, and returns the process."""
-    env = environment(MILLRACE_URL=fleet.gateways[0].url, MILLRACE_API_KEY=KEY, PYTHONPATH=PACKAGE,
-                      PYTHONDONTWRITEBYTECODE=1)
+    env = environment(MILLRACE_URL=fleet.gateways[0].url, MILLRACE_API_KEY=KEY, PYTHONPATH=PACKAGE)
 
     def run(text, status=0, **modules):
         folder = tmp_path_factory.mktemp("script")

@@ -47,7 +47,6 @@ def settings(fleet, tmp_path, monkeypatch):
     monkeypatch.setenv("MILLRACE_URL", fleet.gateways[0].url)
     monkeypatch.setenv("MILLRACE_API_KEY", KEY)
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
-    monkeypatch.setattr("millrace.program.own_modules", set)  # else the modules of the tests would be sent
 
 
 @pytest.fixture
@@ -87,7 +86,7 @@ def run_in(venv, folder, text):
     install_editable(venv, "millrace-fleet", PACKAGE)
     (folder / "script.py").write_text(text)
     variables = {name: os.environ[name] for name in ("MILLRACE_URL", "MILLRACE_API_KEY", "XDG_CACHE_HOME")}
-    done = subprocess.run([venv / "bin" / "python", "-B", folder / "script.py"], env=environment(**variables),
+    done = subprocess.run([venv / "bin" / "python", folder / "script.py"], env=environment(**variables),
                           capture_output=True, text=True, timeout=300)
     assert done.returncode == 0, done.stderr
     return done

@@ -37,7 +37,7 @@ def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
     fleet.start_gateway()
     fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=1)
     fleet.client = environment(MILLRACE_URL=fleet.gateways[0].url, MILLRACE_API_KEY=KEY, PYTHONPATH=PACKAGE,
-                               PYTHONDONTWRITEBYTECODE=1, OPENBLAS_NUM_THREADS=1)
+                               OPENBLAS_NUM_THREADS=1)
     return fleet
 
 

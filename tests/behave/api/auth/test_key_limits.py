@@ -220,7 +220,7 @@ def test_the_python_executor_deletes_old_arrays_to_free_quota(fleet, tmp_path):
         with millrace.Executor(url="{fleet.gateways[0].url}", key="key-of-arrays") as executor:
             for n in range(3):
                 assert executor.submit(numpy.max, numpy.full(900_000, n)).result() == n"""
-    subprocess.run([sys.executable, "-B", "-c", script], env={"PYTHONPATH": PACKAGE}, cwd=tmp_path, timeout=120,
+    subprocess.run([sys.executable, "-c", script], env={"PYTHONPATH": PACKAGE}, cwd=tmp_path, timeout=120,
                    check=True)
     assert fleet.events("refused", by="arrays")
 

@@ -169,7 +169,7 @@ def test_python_sends_named_files_as_they_are_and_no_hidden_file_of_a_package(fl
         with millrace.Executor({fleet.gateways[0].url!r}, "one", files=["train/data", "test/data", "bin/tool"]) as pool:
             line = "./tool && bin/tool && tail -qn1 train/data test/data && ls -A model"
             print(pool.submit(subprocess.check_output, line, shell=True, text=True).result())"""
-    ended = subprocess.run([sys.executable, "-B", "-c", script], cwd=here, env=os.environ | {"PYTHONPATH": PACKAGE},
+    ended = subprocess.run([sys.executable, "-c", script], cwd=here, env=os.environ | {"PYTHONPATH": PACKAGE},
                            capture_output=True, text=True, check=False)
     assert ended.stdout.split() == ["#train/data", "#test/data", "__init__.py", "__pycache__"], ended.stderr
     assert "1 hidden in an imported package (model/.env)" in ended.stderr
