@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* boot.c - before anything else on a connection: log in, look at the server,
- * load the scripts, learn the epoch, say the ring again if it is a new one.
+ * load the scripts, learn the epoch, replay the ring unless a replay has ended in this epoch.
  *
  *   AUTH, SELECT, INFO, SCRIPT LOAD ... --INFO's answer--> boot.lua --epoch--> replay --> up
  */
@@ -147,23 +147,33 @@ static void on_booted(redisAsyncContext *ac, void *reply, void *data)
         store_lose(s, "it has no epoch");
         return;
     }
-    if (epoch == s->epoch) {
+    strcpy(s->epoch_text, r->str);
+    s->epoch = epoch;
+    if (epoch == s->replayed_epoch) {
         store_set_up(s);
         return;
     }
-    strcpy(s->epoch_text, r->str);
-    if (s->epoch) {
-        s->phase = PHASE_REPLAY;
-        s->replaying = ring_replay(s);
-        log_event(EVENT_STORE_EPOCH, LOG_INT("old", s->epoch), LOG_INT("new", epoch),
+    s->phase = PHASE_REPLAY;
+    s->replaying = ring_replay(s);
+    if (s->replayed_epoch)
+        log_event(EVENT_STORE_EPOCH, LOG_INT("old", s->replayed_epoch), LOG_INT("new", epoch),
                   LOG_INT("replayed", s->replaying));
-    }
-    s->epoch = epoch;
-    if (s->phase != PHASE_REPLAY || !s->replaying)
-        store_set_up(s);
+    if (!s->replaying)
+        boot_replayed(s);
 }
 
-void boot_replayed(struct store *s) { store_set_up(s); }
+void boot_load_for_replay(struct store *s, enum script script)
+{
+    redisAsyncCommand(link_context(s->link), on_check, s, "SCRIPT LOAD %s%s", SCRIPT_REPLAY_SHEBANG,
+                      strchr(scripts[script].text, '\n'));
+}
+
+void boot_replayed(struct store *s)
+{
+    s->replayed_epoch = s->epoch;
+    s->ring.replayed_ms = uv_now(s->loop);
+    store_set_up(s);
+}
 
 /* Who follows nobody is the primary itself, or was promoted: then the epoch that it has was made by another process. */
 static void on_maker(redisAsyncContext *ac, void *reply, void *data)

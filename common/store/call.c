@@ -135,16 +135,18 @@ static void answer_bare(struct call *c, enum store_answer answer)
 
 void call_down(struct call *c) { answer_bare(c, STORE_DOWN); }
 
-/* This server is not, or no longer, the one that keeps the records. Or our user has lost a right: then the next connect
- * is refused with the name of that right, and no further script breaks off in the middle. */
-static bool is_not_ours(const char *text)
+/* True if the error comes from this script or its data, so that another connection would not help. Every other error,
+ * also an unknown one, means that the server cannot keep the records now; docs/internals/delivery.md lists them. After
+ * an ACL error the next connect is refused with the name of the missing right, so no further script fails half way. */
+static bool is_script_error(const char *text)
 {
-    static const char *const codes[] = {"LOADING", "READONLY", "MASTERDOWN", "NOAUTH", "NOPERM"};
+    static const char *const refusals[] = {"The user executing the script can't", "ACL failure in script",
+                                           "Script killed", "on readonly replica"};
 
-    for (size_t i = 0; i < sizeof codes / sizeof *codes; i++)
-        if (starts_with(text, codes[i]))
-            return true;
-    return strstr(text, "The user executing the script can't") || strstr(text, "ACL failure in script");
+    for (size_t i = 0; i < sizeof refusals / sizeof *refusals; i++)
+        if (strstr(text, refusals[i]))
+            return false;
+    return starts_with(text, "ERR ") || starts_with(text, "WRONGTYPE ");
 }
 
 /* Also if nothing was freed for this call, it is sent once more: the step of another call may have made room. */
@@ -165,7 +167,7 @@ static void on_full(struct call *c)
 {
     struct call *step;
 
-    if (c->is_last_try || c->is_replay || c->store->config.is_replica) {
+    if (c->is_last_try || c->store->config.is_replica) {
         answer_bare(c, STORE_FULL);
         return;
     }
@@ -177,11 +179,11 @@ static void on_full(struct call *c)
 /* Takes c, whose script did not run, or not to its end. */
 static void on_error(struct call *c, const char *text)
 {
-    if (starts_with(text, "OOM")) {
+    if (starts_with(text, "OOM") && !c->is_replay) {
         on_full(c);
         return;
     }
-    if (is_not_ours(text)) {
+    if (!is_script_error(text)) {
         store_lose(c->store, text);
         call_down(c);
         return;
@@ -260,7 +262,7 @@ static void on_reply(redisAsyncContext *ac, void *reply, void *data)
             call_list_add(&s->waiting, c);
         return;
     }
-    if (is_error(r, "NOSCRIPT") && !c->by_text) {
+    if (is_error(r, "NOSCRIPT") && !c->by_text && !is_replay) { /* a replay must keep its order: it starts over */
         c->by_text = true;
         call_send(c);
         return;
@@ -299,7 +301,7 @@ void call_send(struct call *c)
         p = head;
     } else {
         p = put_bytes(p, "EVALSHA", 7);
-        p = put_bytes(p, script->sha, 40);
+        p = put_bytes(p, c->is_replay ? script->replay_sha : script->sha, 40);
     }
     p = put_bytes(p, "0", 1);
     p = put_bytes(p, s->epoch_text, strlen(s->epoch_text));

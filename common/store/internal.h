@@ -19,7 +19,8 @@
 
 struct script_text {
     const char *name;
-    const char *sha; /* SHA-1 in hex */
+    const char *sha;        /* SHA-1 in hex */
+    const char *replay_sha; /* of the text with SCRIPT_REPLAY_SHEBANG as its first line */
     const char *text;
     size_t      len;
 };
@@ -72,9 +73,9 @@ struct call {
     bool          by_text; /* EVAL instead of EVALSHA: the server did not know it */
     bool          is_replay;
     bool          is_last_try; /* Redis was out of memory, and has no fetched results left to give up */
-    uint64_t      sent_ms; /* loop clock */
-    struct buf    bytes;   /* CALL_HEAD, then the arguments as RESP */
-    store_fn     *fn;      /* NULL: nobody listens */
+    uint64_t      sent_ms;     /* loop clock */
+    struct buf    bytes;       /* CALL_HEAD, then the arguments as RESP */
+    store_fn     *fn;          /* NULL: nobody listens */
     void         *ctx;
     struct lease *lease;                 /* claim */
     char          subject[JOB_ID_BYTES]; /* job id, or kind, for logs and replays */
@@ -163,18 +164,17 @@ void notice_free(struct notice *n);
 struct ring {
     struct ring_block *first, *last; /* NULL when empty */
     size_t             bytes;        /* of all blocks */
+    uint64_t           replayed_ms;  /* loop time at which the last replay ended */
     bool               has_dropped;  /* said so already, since it was last empty */
 };
 void ring_init(struct ring *ring);
 void ring_free(struct ring *ring);
 
-/* Remembers c if its answer confirmed a transition that must survive. */
+/* Remembers c if its answer confirmed a transition that must survive. Such an answer, and that of writable.lua, also
+ * drops the entries that were 5 s old when c was sent. */
 void ring_keep(struct store *s, const struct call *c, const struct reply_parts *parts);
 
-/* Forgets what the server has outlived by 5 s: alive_ms is its last sign of life (loop clock). */
-void ring_trim(struct ring *ring, uint64_t alive_ms);
-
-/* Sends everything again, in order, and counts it as young. Returns how many. */
+/* Sends everything again, in order. Returns how many. */
 int ring_replay(struct store *s);
 
 /* ---- subscribe.c ----------------------------------------------------------- */
@@ -198,6 +198,9 @@ void boot_measure(struct store *s);
 
 /* Of a replica that is up: asks whether it still follows its primary, and gives the connection up if not. */
 void boot_check(struct store *s);
+
+/* Loads the script under its replay_sha. */
+void boot_load_for_replay(struct store *s, enum script script);
 
 /* The last replayed call has its answer. */
 void boot_replayed(struct store *s);
@@ -239,6 +242,7 @@ struct store {
     int              percent_full;   /* of its maxmemory, when last asked; 0 without */
     char             ip[256];        /* or the path */
     int64_t          epoch;
+    int64_t          replayed_epoch; /* the last epoch in which the whole ring was replayed */
     char             epoch_text[24];
     char             run_id[48];
 

@@ -7,7 +7,8 @@
  * gateway's accept, outbox, cancel, retry, pull, acts on many jobs, pauses, and what it did to groups. A replayed
  * finish or fail names the answer that it got: that stands, whatever the server knows by then. A drain is not kept: its
  * message is back in the broker and takes over the old claim at the price of one loss. An entry is forgotten once the
- * server has shown itself alive 5 s after it: a server that has gone proves nothing.
+ * server has accepted a write in the same epoch 5 s after it, and 5 s after the last replay. Reads and errors prove
+ * nothing: a primary that has been replaced still answers them.
  *
  * Entries come and go in order, a hundred thousand of them on a busy gateway:
  * they lie one behind the other in blocks, so that malloc sees the blocks only.
@@ -94,9 +95,13 @@ void ring_free(struct ring *ring)
         drop_first(ring);
 }
 
-void ring_trim(struct ring *ring, uint64_t alive_ms)
+/* writable_ms: when a call was sent that the server accepted as a write. The time of its answer would be too late if
+ * this process was stalled in between. */
+static void trim(struct ring *ring, uint64_t writable_ms)
 {
-    while (ring->first && first_of(ring)->at_ms + RING_MS <= alive_ms)
+    if (writable_ms < ring->replayed_ms + RING_MS)
+        return;
+    while (ring->first && first_of(ring)->at_ms + RING_MS <= writable_ms)
         drop_first(ring);
     if (!ring->first)
         ring->has_dropped = false;
@@ -109,7 +114,6 @@ static void add(struct store *s, const struct call *c, enum known known)
     struct ring_entry *e;
 
     assert(len <= UINT32_MAX && c->argc < UINT16_MAX);
-    ring_trim(ring, uv_now(s->loop));
     e = append(ring, entry_bytes(len));
     e->at_ms = uv_now(s->loop);
     e->len = (uint32_t)len;
@@ -236,8 +240,9 @@ void ring_keep(struct store *s, const struct call *c, const struct reply_parts *
     const struct store_reply *reply = &parts->reply;
 
     switch (c->script) {
+    case SCRIPT_writable:
+        break;
     case SCRIPT_accept:
-    case SCRIPT_outbox:
     case SCRIPT_pause:
         if (reply->answer == STORE_OK)
             add(s, c, KNOWN_NONE);
@@ -260,6 +265,7 @@ void ring_keep(struct store *s, const struct call *c, const struct reply_parts *
         if (reply->answer == STORE_OK || (reply->answer == STORE_RETRYING && !reply->is_other_tiling))
             add(s, c, KNOWN_NONE); /* another cut must not be the first that an emptied server hears of */
         break;
+    case SCRIPT_outbox:
     case SCRIPT_finish:
         if (reply->answer == STORE_OK)
             add(s, c, KNOWN_OK);
@@ -298,11 +304,12 @@ void ring_keep(struct store *s, const struct call *c, const struct reply_parts *
         add_pull(s, c, reply);
         break;
     default:
-        break;
+        return;
     }
+    trim(&s->ring, c->sent_ms);
 }
 
-static void say_again(struct store *s, struct ring_entry *e)
+static void say_again(struct store *s, const struct ring_entry *e)
 {
     struct call *c = call_new(s, (enum script)e->script, NULL, NULL);
 
@@ -311,17 +318,22 @@ static void say_again(struct store *s, struct ring_entry *e)
     buf_append(&c->bytes, e->bytes, e->len);
     if (e->known)
         call_text(c, known_words[e->known]);
-    e->at_ms = uv_now(s->loop);
     call_send(c);
 }
 
 int ring_replay(struct store *s)
 {
-    int count = 0;
+    bool is_loaded[SCRIPT_COUNT] = {0};
+    int  count = 0;
 
     for (struct ring_block *block = s->ring.first; block; block = block->next)
         for (size_t at = block->first; at < block->end; at += entry_bytes(entry_at(block, at)->len)) {
-            say_again(s, entry_at(block, at));
+            const struct ring_entry *e = entry_at(block, at);
+
+            if (!is_loaded[e->script])
+                boot_load_for_replay(s, (enum script)e->script);
+            is_loaded[e->script] = true;
+            say_again(s, e);
             count++;
         }
     return count;

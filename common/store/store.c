@@ -92,15 +92,6 @@ void store_expect(struct store *s)
 
 /* ---- the clock of the ring, and of a replica ----------------------------------------------------- */
 
-static void on_pong(redisAsyncContext *ac, void *reply, void *data)
-{
-    struct store *s = data;
-
-    (void)ac;
-    if (reply)
-        s->heard_ms = uv_now(s->loop);
-}
-
 static void on_trim(uv_timer_t *timer)
 {
     struct store *s = timer->data;
@@ -111,13 +102,10 @@ static void on_trim(uv_timer_t *timer)
         boot_check(s);
         return;
     }
-    ring_trim(&s->ring, s->heard_ms);
-    if (!s->ring.first) {
+    if (s->ring.first)
+        call_run(call_new(s, SCRIPT_writable, NULL, NULL)); /* its answer trims the ring */
+    else
         uv_timer_stop(timer);
-    } else if (!is_owed(s)) { /* nobody else asks for a sign of life */
-        store_expect(s);
-        redisAsyncCommand(link_context(s->link), on_pong, s, "PING");
-    }
 }
 
 void store_trim_later(struct store *s)

@@ -54,6 +54,8 @@ FAULTS = (
     Fault("store-emptied", 1, 0, 0, server_faults.store_emptied),
     Fault("store-full", 1, 0.5, 3, server_faults.store_full),
     Fault("store-failed-over", 1, 0.2, 2, server_faults.store_failed_over),
+    Fault("store-replaced", 1, 6, 9, server_faults.store_replaced),
+    Fault("store-replay-cut", 1, 0, 0, server_faults.store_replay_cut),
     Fault("disk-full", 1, 0.5, 4, server_faults.disk_full, needs_disk=True),
     Fault("blob-truncated", 1, 0, 0, server_faults.blob_truncated, buckets=False),
     Fault("s3-killed", 4, 0, 3, server_faults.s3_killed, buckets=True),

@@ -27,7 +27,7 @@ class Link:
         self._links.command(self._number, "cut", None)
 
     def set(self, name, value):
-        """Sets frozen, black_hole, lag_s or target; see proxy.py."""
+        """Sets frozen, black_hole, lag_s, cut_at or target; see proxy.py."""
         self._links.command(self._number, name, value)
 
 

@@ -8,6 +8,7 @@ import signal
 import time
 
 from program_faults import Busy
+from replica import REPLAY_BEGINS
 
 QUEUES = ("hash", "matrix", "spin")
 REPLAYED_SECONDS = 5  # programs replay only this many seconds of writes; older ones are lost as if they had died
@@ -120,16 +121,41 @@ def store_full(testbed, _):
 
 
 @on("store")
+def store_replay_cut(testbed, _):
+    """Empties Redis, and cuts each program's connection during its replay."""
+    for link in testbed.store.links:
+        link.set("cut_at", REPLAY_BEGINS)
+    with testbed.losing("store-emptied") as loss:
+        loss.jobs = set(testbed.store.empty())
+    yield
+
+
+def fail_over(testbed, since, until=None):
+    """The writes between these two times are lost. Without `until`, the primary accepts writes until it is killed."""
+    with testbed.losing("store-failed-over") as loss:
+        loss.began, loss.jobs = since, set(testbed.store.client().zrange("outbox", 0, -1))
+        testbed.store.primary.kill9()
+        if (until or time.time()) - since > REPLAYED_SECONDS:  # a slow machine has stretched the lag
+            loss.dead = {"gateway", "worker"}
+        testbed.store.fail_over()
+
+
+@on("store")
 def store_failed_over(testbed, _):
     """The last writes of the primary are lost."""
     since = testbed.store.lag()
     yield
-    with testbed.losing("store-failed-over") as loss:
-        loss.began, loss.jobs = since, set(testbed.store.client().zrange("outbox", 0, -1))
-        testbed.store.primary.kill9()
-        if time.time() - since > REPLAYED_SECONDS:  # a slow machine has stretched the lag
-            loss.dead = {"gateway", "worker"}
-        testbed.store.fail_over()
+    fail_over(testbed, since)
+
+
+@on("store")
+def store_replaced(testbed, _):
+    """As above, but the primary first answers NOREPLICAS for longer than programs keep their writes."""
+    since = testbed.store.lag()
+    testbed.store.refuse_writes()
+    until = time.time()
+    yield
+    fail_over(testbed, since, until)
 
 
 # ---- the S3 server ------------------------------------------------------------------------

@@ -83,6 +83,13 @@ class Stores:
         self._stream.set("frozen", True)
         return since
 
+    def refuse_writes(self):
+        """Returns when the primary has noticed the frozen replication. It refuses writes until its restart."""
+        client = self.client()
+        client.config_set("min-replicas-max-lag", 1)
+        client.config_set("min-replicas-to-write", 1)
+        eventually(lambda: client.info("replication")["min_slaves_good_slaves"] == 0, what="a primary without replicas")
+
     def fail_over(self):
         """Promotes the replica with the data that it has, and restarts the dead primary as its replica."""
         self._primary = 1 - self._primary

@@ -50,6 +50,8 @@ RULES = {
     'relay_forgets_last': 'the relay forgets an entry after its copy is confirmed',
     'redo_ring': 'each client replays its last transitions on a new epoch',
     'replay_renews_ring': 'an entry stays in the ring for the whole window after its last replay',
+    'replay_is_repeated': 'a replay that is interrupted starts over, although the epoch is the same',
+    'only_writes_trim_ring': 'a ring forgets nothing while the server refuses writes',
     'claimed_end_in_ring': 'the end that a claim gave a job (lost too often, too late) is in the ring, too',
     'ring_keeps_answer': 'a fail that was the last is replayed as the last, whatever the counters say now',
     # groups (groups.py)

@@ -42,6 +42,7 @@ def all_steps(world, rules):
     yield from process_faults(world)
     yield from channel_faults(world, rules)
     yield from redis_faults(world, rules)
+    yield from replay_faults(world, rules)
 
 
 # ---- time ------------------------------------------------------------------
@@ -151,6 +152,10 @@ def redis_faults(world, rules):
     if world.snapshot is not None:
         after = lose_redis(pay(world, 'roll back redis'), rules, world.snapshot)
         yield 'redis: comes back as it was at the fsync', True, after
+        if can(world, 'replace primary'):
+            after = world if 'only_writes_trim_ring' in rules else forget(world, rules)
+            after = lose_redis(pay(pay(after, 'replace primary'), 'roll back redis'), rules, world.snapshot)
+            yield 'redis: refuses writes for long; a replica takes over as it was at the fsync', True, after
         return
     nobody = (False,) * len(world.ghost.dying)
     taken = world._replace(snapshot=world.redis, ghost=world.ghost._replace(dying=nobody))
@@ -158,6 +163,21 @@ def redis_faults(world, rules):
     forgotten = forget(taken, rules)
     if forgotten != taken:
         yield 'redis: fsync; the rings forget what is older', False, forgotten
+
+
+def replay_faults(world, rules):
+    """A lost connection or an error reply interrupts a replay. The epoch stays."""
+    def again(actor):
+        return actor.ring if 'replay_is_repeated' in rules else ()
+
+    if not can(world, 'cut replay'):
+        return
+    after = pay(world, 'cut replay')
+    if world.gateway.redo:
+        yield 'gateway: its replay is interrupted', True, set_gateway(after, redo=again(world.gateway))
+    for w, me in enumerate(world.workers):
+        if me.redo:
+            yield f'worker {me.life}: its replay is interrupted', True, set_worker(after, w, redo=again(me))
 
 
 def forget(world, rules):
@@ -184,7 +204,7 @@ def lose_redis(world, rules, snapshot):
             world = mark(world, 'results', job, frozenset())
             if ghost.ended[job] and redis.group is None:
                 world = mark(world, 'excused', job)         # a replayed accept may have it end again
-    more = can_lose_redis(world)
+    more = can_lose_redis(world) or can(world, 'cut replay')
     for w, me in enumerate(world.workers):
         detach = 'lost' if me.detach and 'detach_retold' in rules else me.detach
         world = set_worker(world, w, redo=me.ring, ring=me.ring if more else (), detach=detach)

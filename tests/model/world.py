@@ -16,7 +16,7 @@ FAULTS = (
     'crash worker', 'crash gateway', 'lose channel', 'crash broker', 'lose confirm', 'refuse publish',
     'lose reply', 'roll back redis', 'flush redis', 'run lease over', 'expire record', 'expire unconfirmed',
     'lose ladder copy', 'lose message', 'cancel', 'retry', 'drain', 'pass deadline', 'transient error', 'permanent error',
-    'lose executor', 'age bundle',
+    'lose executor', 'age bundle', 'cut replay', 'replace primary',
 )
 
 

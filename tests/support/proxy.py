@@ -3,7 +3,8 @@
 
 It stands between one program and one server, on loopback. `black_hole` swallows
 what the client sends from now on, `freeze` lets nothing pass either way, `lag_s`
-holds up each piece for so long, `cut` resets every connection.
+holds up each piece for so long, `cut` resets every connection. `cut_at` is a
+pattern: the next piece from a client that matches is dropped, and its connection closed.
 """
 import selectors
 import socket
@@ -22,6 +23,7 @@ class Proxy:
         self.edit = lambda data: data  # what the server says
         self.edit_request = lambda data: data  # what the client sends
         self.refusing = False
+        self.cut_at = None
         self._pairs = {}
         self._stopping = False
         self._listener = socket.create_server(("127.0.0.1", self.port))
@@ -78,6 +80,8 @@ class Proxy:
         other, is_client = self._pairs[one]
         try:
             data = one.recv(65536)
+            if is_client and self.cut_at and self.cut_at.search(data):
+                data, self.cut_at = b"", None
             if data and self.lag_s:
                 threading.Event().wait(self.lag_s)
             if data and not (is_client and self.black_hole):

@@ -1,9 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """A second Redis that follows the first, and may become it."""
+import re
+
 import redis
 
 from harness import Program, Running, eventually, free_port
 from proxy import Proxy
+
+# Only in a replay does a call follow directly on the text of a script. The exception, boot.lua, has one argument.
+REPLAY_BEGINS = re.compile(rb"\n\r\n\*(?!4\r)\d+\r\n\$7\r\nEVALSHA")
 
 
 class Replica(Running):

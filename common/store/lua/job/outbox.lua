@@ -1,9 +1,10 @@
 #!lua
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: rare tiles transition
--- outbox(epoch, id, msg_epoch, born, bound, packed[, 'new']): accepts a job without the broker's confirm, and keeps its
--- message for the relay. If the job is already counted, its message is in the outbox or has reached the broker. 'new':
--- the job had no record to create. Returns full above `bound` bytes. Refused when memory is full.
+-- outbox(epoch, id, msg_epoch, born, bound, packed[, 'new'][, 'ok']): accepts a job without the broker's confirm, and
+-- keeps its message for the relay. If the job is already counted, its message is in the outbox or has reached the
+-- broker. 'new': the job had no record to create. Returns full above `bound` bytes, except to a replay ('ok'), whose
+-- job has had its 202. Refused when memory is full.
 local id, packed = ARGV[2], ARGV[6]
 local key = 'job:' .. id
 local r = call('HMGET', key, 'state', 'kind', 'created', 'idem', 'ties')
@@ -15,7 +16,7 @@ if state and state ~= 'unconfirmed' then
     tiles().fill_in(id, ARGV[4])
     return 'ok'
 end
-if (tonumber(call('GET', 'outbox:bytes')) or 0) + #packed > tonumber(ARGV[5]) then
+if ARGV[#ARGV] ~= 'ok' and (tonumber(call('GET', 'outbox:bytes')) or 0) + #packed > tonumber(ARGV[5]) then
     return 'full'
 end
 if not state then

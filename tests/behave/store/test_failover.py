@@ -1,0 +1,202 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Redis refuses writes, is replaced, or fails again during the replay: every id that a client got stays known.
+
+The tests check these ids, because the counters of /stats and the audit roll back together with the records."""
+
+import contextlib
+import re
+
+import pytest
+
+from harness import eventually
+from proxy import Proxy
+from replica import REPLAY_BEGINS, Replica
+
+RING_SECONDS = 5
+PRODUCT = pytest.mark.part("product")
+
+
+@pytest.fixture
+def link(servers):
+    with contextlib.closing(Proxy(servers.redis_port)) as proxy:
+        yield proxy
+
+
+@pytest.fixture
+def linked(servers, link):
+    """The setting for a program that reaches Redis through `link`."""
+    return {"MILLRACE_REDIS_URL": link.url(servers.redis_url)}
+
+
+@contextlib.contextmanager
+def configured(store, name, value):
+    before = store.config_get(name)[name]
+    store.config_set(name, value)
+    try:
+        yield
+    finally:
+        store.config_set(name, before)
+
+
+def outlast_ring(store):
+    """Waits until a ring that went by time alone would be empty."""
+    end = store.time()[0] + RING_SECONDS + 2
+    eventually(lambda: store.time()[0] > end, deadline=30, every=0.2)
+
+
+def await_state(fleet, jobs, state):
+    eventually(lambda: all(fleet.call("GET", f"/jobs/{job}").json().get("state") == state for job in jobs),
+               what=f"{jobs} {state}")
+
+
+def call_about(job):
+    """Matches a script call that names the job; its group is the script's SHA-1."""
+    return re.compile(rb"EVALSHA\r\n\$40\r\n(\w{40})(?=(?:(?!EVALSHA).)*" + job.encode() + b")", re.DOTALL)
+
+
+def intercept(link, job, action):
+    """Calls action before the next call about the job reaches Redis. If it returns a SHA-1, that script runs instead.
+    Returns a list that is empty until then."""
+    seen, pattern = [], call_about(job)
+
+    def edit(data):
+        if seen or not (call := pattern.search(data)):
+            return data
+        sha = action()
+        seen.append(call)
+        return data[:call.start(1)] + sha.encode() + data[call.end(1):] if isinstance(sha, str) else data
+    link.edit_request = edit
+    return seen
+
+
+def answer_with(store, error):
+    """An action for intercept."""
+    return lambda: store.script_load(f"return redis.error_reply([[{error}]])")
+
+
+def test_a_planned_failover_loses_no_accepted_job(servers, link, linked, fleet, tmp_path):
+    """As with Sentinel, the old primary keeps running and keeps its clients."""
+    old = servers.store()
+    gateway = fleet.start_gateway(**linked)
+    fleet.start_worker(**linked)
+    with (configured(old, "repl-diskless-sync-delay", 0), contextlib.closing(Replica(servers, tmp_path)) as replica,
+          configured(old, "min-replicas-max-lag", 600)):
+        eventually(lambda: old.incr("heard") and old.wait(1, 100))
+        with configured(old, "min-replicas-to-write", 1):
+            fleet.wait_end(fleet.submit_hash(b"replicated"))
+            replica.hold_up()
+            jobs = [fleet.submit_hash(b"%d" % i) for i in range(3)]
+            await_state(fleet, jobs, "completed")
+            results = [fleet.result(job).content for job in jobs]
+            replica.promote()
+            old.client_kill_filter(_type="slave")
+            outlast_ring(old)
+            readiness = fleet.call("GET", "/readyz").status_code
+            link.target = replica.port
+            await_state(fleet, jobs, "completed")
+        assert [fleet.result(job).content for job in jobs] == results
+        assert readiness == 503
+        assert any(line["reason"].startswith("NOREPLICAS") for line in gateway.events("store-down"))
+        fleet.stop()
+
+
+def test_a_primary_that_accepts_writes_again_is_used_again(servers, fleet):
+    gateway = fleet.start_gateway()
+    job = fleet.submit_hash(b"waits")
+    with configured(servers.store(), "min-replicas-to-write", 1):
+        eventually(lambda: gateway.events("store-down"))
+        assert fleet.call("GET", "/readyz").status_code == 503
+    await_state(fleet, [job], "pending")
+    assert not gateway.events("store-epoch")
+
+
+REFUSALS = ("NOREPLICAS x", "MISCONF x", "BUSY x", "READONLY x", "MASTERDOWN x", "LOADING x", "NOAUTH x", "NOPERM x",
+            "REDIRECT x", "UNBLOCKED x", "MOVED x", "CLUSTERDOWN x", "NEWCODE x", "OOM x", "NOSCRIPT x",
+            "ERR ACL failure in script: x", "ERR The user executing the script can't x", "ERR Script killed by user",
+            "ERR Can not run script with write flag on readonly replica")
+
+
+@PRODUCT
+def test_a_replay_that_redis_refuses_is_repeated(servers, link, linked, fleet):
+    gateway, store = fleet.start_gateway(**linked), servers.store()
+    for error in REFUSALS:
+        job = fleet.submit_hash(b"waits")
+        intercept(link, job, answer_with(store, error))
+        store.flushall()
+        fleet.call("GET", "/jobs")  # notices the loss at once
+        eventually(lambda job=job: store.exists(f"job:{job}"), what=f"a replay after {error}")
+        await_state(fleet, [job], "pending")
+        assert gateway.events("store-down", reason=error)
+
+
+@pytest.mark.parametrize("error", ["ERR user_script:1: x", pytest.param("WRONGTYPE x", marks=PRODUCT)])
+def test_a_script_that_fails_does_not_stop_the_replay(servers, link, linked, fleet, error):
+    gateway, store = fleet.start_gateway(**linked), servers.store()
+    first, second = fleet.submit_hash(b"first"), fleet.submit_hash(b"second")
+    intercept(link, first, answer_with(store, error))
+    store.flushall()
+    await_state(fleet, [second], "pending")
+    assert gateway.events("store-script-failed", reason=error) and not gateway.events("store-down", reason=error)
+
+
+def test_a_gateway_repeats_a_replay_whose_connection_was_cut(servers, link, linked, fleet):
+    fleet.start_gateway(**linked)
+    jobs = [fleet.submit_hash(b"%d" % i) for i in range(3)]
+    link.cut_at = call_about(jobs[1])
+    servers.store().flushall()
+    eventually(lambda: not link.cut_at)
+    await_state(fleet, jobs, "pending")
+
+
+def test_a_worker_repeats_a_replay_whose_connection_was_cut(servers, link, linked, fleet):
+    fleet.start_gateway()
+    worker = fleet.start_worker(**linked)
+    job = fleet.submit_hash(b"ends")
+    eventually(lambda: worker.events("job-completed", job_id=job))
+    link.cut_at = REPLAY_BEGINS
+    servers.store().flushall()
+    eventually(lambda: not link.cut_at)
+    await_state(fleet, [job], "completed")
+
+
+@PRODUCT
+def test_a_second_loss_during_the_replay_loses_no_job(servers, link, linked, fleet):
+    fleet.start_gateway(**linked)
+    store = servers.store()
+    jobs = [fleet.submit_hash(b"%d" % i) for i in range(3)]
+    seen = intercept(link, jobs[1], store.flushall)
+    store.flushall()
+    eventually(lambda: seen)
+    await_state(fleet, jobs, "pending")
+
+
+@PRODUCT
+def test_the_ring_is_kept_after_a_slow_replay(servers, link, linked, fleet):
+    gateway, store = fleet.start_gateway(**linked), servers.store()
+    job = fleet.submit_hash(b"waits")
+    seen = intercept(link, job, gateway.sigstop)
+    store.flushall()
+    eventually(lambda: seen)
+    outlast_ring(store)
+    gateway.sigcont()
+    await_state(fleet, [job], "pending")
+    fleet.submit_hash(b"trims the ring")
+    store.flushall()
+    await_state(fleet, [job], "pending")
+
+
+@pytest.mark.parametrize("full", ["redis", pytest.param("outbox", marks=PRODUCT)])
+def test_a_replay_restores_the_outbox_beyond_the_limits(servers, fleet, full):
+    store = servers.store()
+    with contextlib.closing(Proxy(servers.amqp_port)) as broker:
+        fleet.start_gateway(MILLRACE_AMQP_URL=broker.url(servers.amqp_url))
+        broker.refusing = True
+        broker.cut()
+        eventually(lambda: fleet.call("GET", "/readyz").json().get("accepts_by") == "outbox")
+        job = fleet.submit_hash(b"only in the outbox")
+        with configured(store, "maxmemory", int(full == "redis")):
+            store.eval("#!lua flags=allow-oom\nredis.call('FLUSHALL') redis.call('SET', 'outbox:bytes', ARGV[1])", 0,
+                       1 << 40 if full == "outbox" else 0)
+            await_state(fleet, [job], "pending")
+            assert store.exists(f"ob:{job}")
+            assert fleet.call("PUT", "/enqueue?iterations=1", data=b"new").status_code == 503
