@@ -95,7 +95,7 @@ def test_every_header_that_is_published_is_in_the_document(servers, fleet):
     connection = servers.amqp()
     method, properties, body = connection.channel().basic_get("millrace.hash", auto_ack=True)
     connection.close()
-    document = (LUA.parents[3] / "docs" / "reference" / "protocol.md").read_text()
+    document = (LUA.parents[2] / "docs" / "reference" / "protocol.md").read_text()
     assert properties.message_id == answer.json()["id"] and uuid.UUID(properties.message_id).version == 7
     assert properties.type == "hash" and properties.delivery_mode == 2 and body == b"x"
     ours = {name for name in properties.headers if not name.startswith("x-")}  # those are the broker's
