@@ -1,21 +1,32 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measured figures are in docs/internals/peers.md; the README repeats some of its rows."""
 import pathlib
+import re
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 
 
-def first_table(text):
-    """Returns first cell -> the other cells for each row. The header's key is ""."""
-    table = text[text.index("\n| "):].partition("\n\n")[0]
-    rows = [[cell.strip() for cell in line.strip("|").split("|")] for line in table.splitlines() if line]
-    return {cells[0]: cells[1:] for cells in rows}
+def rows(text):
+    """Returns first cell -> heading -> cell, for the rows of all tables whose second column is Millrace."""
+    found = {}
+    for table in re.findall(r"^\| \| Millrace .*\n(?:\|.*\n)+", text, re.MULTILINE):
+        header, _, *lines = ([cell.strip() for cell in line[1:-1].split("|")] for line in table.splitlines())
+        found |= {cells[0]: dict(zip(header[1:], cells[1:])) for cells in lines}
+    return found
+
+
+def last_number(cell):
+    return float(cell.split()[-1].replace(",", ""))
 
 
 def test_readme__figures_match_the_peers_page():
-    readme = first_table((ROOT / "README.md").read_text(encoding="utf-8").partition("\n## Figures\n")[2])
-    peers = first_table((ROOT / "docs" / "internals" / "peers.md").read_text(encoding="utf-8"))
+    """Each row must also name the best peer."""
+    readme = rows((ROOT / "README.md").read_text(encoding="utf-8"))
+    measured = rows((ROOT / "docs" / "internals" / "peers.md").read_text(encoding="utf-8"))
     assert len(readme) > 2
-    for name, cells in readme.items():
-        in_peers = peers[name][:len(cells)]
-        assert cells == in_peers, f"README.md: {name!r}: docs/internals/peers.md has {in_peers}"
+    for name, row in readme.items():
+        peers = {peer: cell for peer, cell in measured[name].items()
+                 if peer not in ("Millrace", "ratio", "target") and cell != "-"}
+        best = (max if "per second" in name else min)(peers.values(), key=last_number)
+        assert row["Millrace"] == measured[name]["Millrace"], name
+        assert row["best peer"] == peers[row["which"].removeprefix("Celery, ")] == best, name
