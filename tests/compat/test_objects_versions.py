@@ -8,12 +8,14 @@ from buckets import BucketFleet
 from harness import BUILD
 
 
-@pytest.mark.parametrize("version", versions.versions(), ids=lambda version: f"v{version.name}")
+@pytest.mark.part("product")
+@pytest.mark.parametrize("version", [one for one in versions.versions() if not one.is_since(3)],
+                         ids=lambda version: f"v{version.name}")
 def test_an_older_worker_fails_jobs_with_objects(fleet, garage, tmp_path, version):
     b = BucketFleet(fleet, garage, tmp_path)
     b.put("in/a", b"one")
     try:
-        fleet.build = versions.programs(version)
+        fleet.build = versions.programs(version, ("millrace-worker", "millrace-exec"))
     except versions.NoHistory as error:
         pytest.skip(str(error))
     fleet.start_worker(MILLRACE_KINDS="hash")

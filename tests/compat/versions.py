@@ -1,24 +1,27 @@
 # SPDX-License-Identifier: Apache-2.0
 """Lists the released versions and builds their programs.
 
-`programs(version)` builds a version from the git history into build/versions/COMMIT, and reuses that build later.
+`programs(version)` builds a version from the git history into ~/.cache/millrace/versions, for all checkouts.
 """
 
 import fcntl
+import hashlib
 import os
+import platform
 import shutil
 import subprocess
 from dataclasses import dataclass
-from typing import List
+from typing import List, Sequence
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 REPOSITORY = os.path.dirname(os.path.dirname(HERE))
 TABLE = os.path.join(HERE, "versions.txt")
+CACHE = os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "millrace", "versions")
 TARGETS = ("millrace", "millrace-api", "millrace-worker", "millrace-exec", "millrace-exec-image",
            "millrace-exec-command")
 LEFT_OUT = ("tests", "docs", "deploy", "loadtest", "k8s", "hpa")  # not needed for the build
-# Compiles quickly: little optimisation, no debug information, and no build type's flags.
-OPTIONS = ("-DCMAKE_BUILD_TYPE=", "-DCMAKE_C_FLAGS=-O1", "-DCMAKE_CXX_FLAGS=-O1")
+# Compiles quickly: no optimisation and no debug information. An empty build type would mean -O2 -g.
+OPTIONS = ("-DCMAKE_BUILD_TYPE=None", "-DCMAKE_C_FLAGS=-O0", "-DCMAKE_CXX_FLAGS=-O0")
 
 
 class NoHistory(Exception):
@@ -65,11 +68,14 @@ def extract(commit: str, folder: str) -> None:
     archive = git("archive", commit, "--", ".", *(f":(exclude){name}" for name in LEFT_OUT))
     if archive.returncode:
         raise RuntimeError(archive.stderr.decode(errors="replace"))
-    subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
+    # With the commit's time, Ninja would never finish on a machine whose clock is behind it.
+    subprocess.run(["tar", "-x", "--touch", "-C", folder], input=archive.stdout, check=True)
 
 
 def _home(version: Version) -> str:
-    return os.path.join(REPOSITORY, "build", "versions", version.commit)
+    """Systems may share a home directory, and the programs run only with the libraries of the one that built them."""
+    recipe = repr((platform.freedesktop_os_release(), platform.machine(), OPTIONS, TARGETS))
+    return os.path.join(CACHE, f"{version.commit}-{hashlib.sha256(recipe.encode()).hexdigest()[:12]}")
 
 
 def tree(version: Version) -> str:
@@ -77,21 +83,21 @@ def tree(version: Version) -> str:
     return os.path.join(_home(version), "source")
 
 
-def programs(version: Version) -> str:
-    """The folder with the version's programs. Builds them if necessary. Raises NoHistory."""
-    home, done = _home(version), os.path.join(_home(version), "done")
+def programs(version: Version, targets: Sequence[str] = TARGETS) -> str:
+    """The folder with the version's programs. Builds those of `targets` that are missing, or older than a library of
+    the system. Raises NoHistory."""
+    home = _home(version)
+    folder = os.path.join(home, "bin")
     os.makedirs(home, exist_ok=True)
     with open(home + ".lock", "w", encoding="utf-8") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # several tests may need the build at once
-        if not os.path.exists(done):
+        if not os.path.exists(os.path.join(folder, "build.ninja")):
             shutil.rmtree(home)
             os.makedirs(tree(version))
             extract(version.commit, tree(version))
-            _run("cmake", "-G", "Ninja", "-S", tree(version), "-B", os.path.join(home, "bin"), *OPTIONS)
-            _run("cmake", "--build", os.path.join(home, "bin"), "--target", *TARGETS)
-            with open(done, "w", encoding="utf-8"):
-                pass
-    return os.path.join(home, "bin")
+            _run("cmake", "-G", "Ninja", "-S", tree(version), "-B", folder, *OPTIONS)
+        _run("cmake", "--build", folder, "--target", *targets)
+    return folder
 
 
 def _run(*words: str) -> None:
