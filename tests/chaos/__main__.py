@@ -41,13 +41,12 @@ def main():
     faults = [fault for fault in FAULTS if fault.buckets in (None, options.buckets)
               and matches(fault.name, options.faults)
               and not (options.without and matches(fault.name, options.without))]
-    has_previous_release = any(fault.name.endswith("release-before") for fault in faults)
-    if has_previous_release:
+    if any(fault.name.endswith("release-before") for fault in faults):
         previous_release()  # build it now rather than during a burst
     faulthandler.register(signal.SIGUSR1)  # SIGUSR1 prints the stack of every thread
     adopt_orphans()
     folder = tempfile.mkdtemp(prefix="millrace-chaos-")
-    testbed = Testbed(folder, brokers, has_previous_release, options.buckets)
+    testbed = Testbed(folder, brokers, options.buckets)
     try:
         problems = run(testbed, options, [fault for fault in faults if testbed.allows(fault)])
     finally:

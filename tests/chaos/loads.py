@@ -53,8 +53,6 @@ class User:
             return None
         if params.keys() & {"program", "packages"} and b'"no-blob"' in answer.body and self.testbed.lost:
             return None
-        if "packages" in params and answer.status == 400 and self.testbed.has_previous_release:
-            return None
         if answer.status != 202:
             self.ledger.unexpected.append(f"POST {path}: {answer.status} {answer.body[:300]}")
             return None
@@ -168,11 +166,8 @@ def sent_packages(user):
     files = {f"share/{number}": text for number in range(count)}
     manifest = {"format": 1, "abi": sysconfig.get_config_var("SOABI"), "files": count, "bytes": count * len(text)}
     answer = user.client.request("PUT", "/packages", tar_of({"manifest.json": json.dumps(manifest), **files}, "gz"))
-    if answer.status == 404 and user.testbed.has_previous_release:
-        return
-    ends = ("completed", "failed") if user.testbed.has_previous_release else ("completed",)  # its workers refuse them
     for own in "abc":
-        user.submit("run", b"", (text * count + own).encode().__eq__, ends, packages=answer.json()["id"],
+        user.submit("run", b"", (text * count + own).encode().__eq__, packages=answer.json()["id"],
                     set=f"OWN={own}", arg=["sh", "-c", "cat $VIRTUAL_ENV/share/* && printf $OWN"])
 
 
@@ -255,7 +250,7 @@ def sweep(user):
 
     write(script, 'test $(($1 % 3)) != 0 && echo "$1"')
     if millrace("sweep", "--name", name, "--detach", "--with", script, "--array", f"1-{count}", "--", "sh", "job.sh"):
-        return  # a gateway of the previous release refuses it
+        return  # the submit broke off, so there is no whole sweep to check
     write(script, 'echo "$1"')
     status, numbers = 1, []
     while status and not user.client.is_over() and not user.testbed.lost:

@@ -95,9 +95,8 @@ class Loss:
 
 
 class Testbed:
-    def __init__(self, folder, brokers=1, has_previous_release=False, has_buckets=False):
+    def __init__(self, folder, brokers=1, has_buckets=False):
         self.folder = folder
-        self.has_previous_release = has_previous_release  # its programs may run at any time
         # Long-lived threads, because the kernel ends a program when the thread that started it exits
         # (fleet/process.py).
         self.fault_threads = ThreadPoolExecutor(FAULTS_PER_BURST)

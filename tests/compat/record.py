@@ -8,9 +8,13 @@ vVERSION/. COMMIT, which may be HEAD, adds a new version to versions.txt. The st
 so an older version cannot be recorded again.
 
 For each unfinished job, this version completes an identical one. Later versions must compute the same result.
-features.py has the steps for keys, bundles, lanes, delayed jobs, schedules, programs and checkpoints.
+features.py has the steps for keys, bundles, lanes, delayed jobs, schedules, programs and checkpoints. scenarios.py has
+those for sweeps, Python and buckets; they need `garage` in PATH, and network namespaces.
 """
 
+import contextlib
+import functools
+import gzip
 import io
 import json
 import os
@@ -20,6 +24,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from pathlib import Path
 from typing import Any, Dict, List, Optional
 
 import numpy
@@ -32,9 +37,11 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(
 import features  # noqa: E402
 import interface  # noqa: E402
 import recording  # noqa: E402
+import scenarios  # noqa: E402
 import stored  # noqa: E402
 import versions  # noqa: E402
 from harness import Fleet, Servers, eventually  # type: ignore  # noqa: E402
+from s3 import Garage  # type: ignore  # noqa: E402
 from stored import request  # noqa: E402
 
 INLINE_MAX = 1024  # the minimum, so that small inputs already become blobs and recordings stay small
@@ -97,14 +104,18 @@ class Recorder:
 
     def __init__(self, servers: Any, folder: str, programs: str, draft: str) -> None:
         self.servers, self.folder, self.programs, self.draft = servers, folder, programs, draft
-        self.fleet = Fleet(servers, folder, MILLRACE_INLINE_MAX=INLINE_MAX, MILLRACE_LOG="debug",
-                           **stored.settings(draft))
-        self.fleet.build = programs
+        self.fleet = self.new_fleet(folder)
         self.requests = make_requests()
         self.jobs: List[Dict[str, Any]] = []
         self.groups: Dict[str, str] = {}  # name -> id
         self.results: Dict[str, Any] = {}  # by name of the request
         self.more: Dict[str, Any] = {}
+
+    def new_fleet(self, folder: str) -> Any:
+        fleet = Fleet(self.servers, folder, MILLRACE_INLINE_MAX=INLINE_MAX, MILLRACE_LOG="debug",
+                      **stored.settings(self.draft))
+        fleet.build = self.programs
+        return fleet
 
     def submit(self, name: str, ends: str, group: str = "", key: Optional[str] = None, sender: Optional[str] = None,
                **params: Any) -> str:
@@ -154,9 +165,9 @@ class Recorder:
             with open(os.path.join(dataset, "deeper" if number % 2 else "", f"leaf {number}.txt"), "wb") as file:
                 file.write(b"leaf %d" % number)
         words = [os.path.join(self.programs, "millrace"), "map", "--url", self.fleet.gateways[0].url,
-                 "-k", "hash", "-p", f"iterations={ITERATIONS}", dataset]
-        subprocess.run([*words, output + "-whole"], check=True, capture_output=True)
-        with subprocess.Popen([*words, output, "-j", "2", "--joblog", output + ".joblog"],
+                 "-k", "hash", "-p", f"iterations={ITERATIONS}", "dataset"]  # relative: the group's description has it
+        subprocess.run([*words, "map-whole"], cwd=self.folder, check=True, capture_output=True)
+        with subprocess.Popen([*words, "map", "-j", "2", "--joblog", "map.joblog"], cwd=self.folder,
                               stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as client:
             eventually(lambda: stored.outputs(output), 30, every=0.001)
             client.kill()
@@ -164,11 +175,14 @@ class Recorder:
         eventually(lambda: not self.fleet.stats()["queues"]["hash"]["ready"] and
                    not self.fleet.stats()["jobs"]["in-progress"], 30, what="the end of the jobs that map had sent")
 
-    def submit_stuck(self, worker: Any, name: str = "hash-alone", **params: Any) -> str:
-        """Submits a job that stays in progress, because the worker's only executor is stopped."""
+    def stop_executor(self, worker: Any) -> None:
         self.stopped = eventually(lambda: [pid for pid in worker.executors()
                                            if worker.events("executor-ready", executor_pid=pid)], 30)[0]
         os.kill(self.stopped, signal.SIGSTOP)
+
+    def submit_stuck(self, worker: Any, name: str = "hash-alone", **params: Any) -> str:
+        """Submits a job that stays in progress, because the worker's only executor is stopped."""
+        self.stop_executor(worker)
         job = self.submit(name, "completed", **params)
         self.fleet.wait_state(job, "in-progress")
         return job
@@ -200,12 +214,15 @@ class Recorder:
         assert self.fleet.call("POST", f"/kinds/matrix/{verb}").status_code == 200
 
     def leave_running(self) -> None:
-        """Leaves one job in progress and one retrying. A worker stays alive so that the gateways create bundles."""
+        """Leaves a job and a tile in progress, and a job retrying. Workers stay alive so that gateways make bundles."""
         self.make_group("open")
         self.control_matrix_kind("pause")  # otherwise the worker would finish the tiles
-        self.submit_stuck(self.start_hashing("hash,matrix"), group="open", key="stuck")
+        self.stop_executor(self.start_hashing("matrix"))
         self.control_matrix_kind("resume")
-        short_timeout = self.start_hashing(MILLRACE_TIMEOUT_SECONDS=1, MILLRACE_BACKOFF_BASE_SECONDS=64)
+        self.submit_stuck(self.start_hashing(), group="open", key="stuck")
+        # Jitter may halve the delay, which must outlast the remaining steps.
+        short_timeout = self.start_hashing(MILLRACE_TIMEOUT_SECONDS=1, MILLRACE_BACKOFF_BASE_SECONDS=128,
+                                           MILLRACE_BACKOFF_CAP_SECONDS=128)
         self.more["retrying"] = self.submit_stuck(short_timeout)
         self.fleet.wait_state(self.more["retrying"], "retrying")
         short_timeout.stop()
@@ -270,12 +287,27 @@ def fill_and_dump(recorder: Recorder) -> None:
     recording.dump_data(recorder.servers, recorder.fleet.blob_dir, recorder.draft)
 
 
-def check_no_local_path(draft: str, *paths: str) -> None:
+def record_scenarios(recorder: Recorder, sources: str) -> None:
+    """Each gets empty servers and a new fleet."""
+    with contextlib.closing(Garage()) as s3:
+        for step in scenarios.record_sweep, scenarios.record_python, functools.partial(scenarios.record_bucket, s3=s3):
+            recorder.kill_all()
+            recorder.servers.clear()
+            folder = tempfile.mkdtemp(dir=recorder.folder)
+            recorder.fleet = recorder.new_fleet(folder)
+            step(scenarios.User(recorder.fleet, Path(folder), sources), recorder.draft)
+        check_nothing_local(recorder.draft, s3.key_id, s3.secret, s3.endpoint)
+
+
+def check_nothing_local(draft: str, *texts: str) -> None:
     for folder, _, names in os.walk(draft):
         for name in names:
             with open(os.path.join(folder, name), "rb") as file:
                 content = file.read()
-            assert not any(os.fsencode(path) in content for path in paths), f"{name} has a path of this machine"
+            if content.startswith(b"\x1f\x8b"):
+                content = gzip.decompress(content)
+            for text in texts:
+                assert os.fsencode(text) not in content, f"{file.name} has {text}, which belongs to this machine"
 
 
 def write_recording(recorder: Recorder, version: versions.Version) -> None:
@@ -293,7 +325,6 @@ def write_recording(recorder: Recorder, version: versions.Version) -> None:
     gateway = interface.Gateway(recorder.fleet.gateways[1].url, stored.key_of("root"))
     recording.write_json(os.path.join(draft, "interface.json"),
                          interface.of(versions.tree(version), recorder.programs, gateway))
-    check_no_local_path(draft, recorder.folder, recorder.servers.path, versions.REPOSITORY + os.sep)
 
 
 def record(version: versions.Version) -> None:
@@ -307,6 +338,8 @@ def record(version: versions.Version) -> None:
     recorder = Recorder(servers, folder, programs, draft)
     try:
         write_recording(recorder, version)
+        record_scenarios(recorder, versions.tree(version))
+        check_nothing_local(draft, folder, servers.path, versions.REPOSITORY + os.sep, versions.CACHE)
         for name in os.listdir(version.folder) if os.path.isdir(version.folder) else ():
             if name.startswith("client"):  # the client programs are not generated
                 shutil.copy(os.path.join(version.folder, name), os.path.join(draft, name))
@@ -341,6 +374,8 @@ def find_version(name: str, commit: str) -> versions.Version:
 def main() -> None:
     if len(sys.argv) not in (2, 3) or not sys.argv[1].isdigit():
         sys.exit(__doc__)
+    if reason := Garage.why_not_here():
+        sys.exit(f"cannot record a bucket: {reason}")
     version = find_version(sys.argv[1], "".join(sys.argv[2:]))
     record(version)
     print(f"recorded: {version.folder}")

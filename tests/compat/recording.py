@@ -4,6 +4,7 @@
     store.json    Redis: key, type, value, time to live in ms
     broker.json   RabbitMQ: exchanges, queues and bindings with their arguments, messages with their properties
     blobs/        the blob directory
+    bucket.json   the objects of a bucket by key, if the fleet had one
 
 Bytes are written as Latin-1 text, so that people can read and compare recordings. A recording is loaded as if its fleet
 had stopped a moment ago: all its timestamps are shifted by the time since the recording. Nothing else changes.
@@ -92,8 +93,8 @@ def _read_value(store: Any, key: bytes, kind: str) -> Any:
         return sorted(text_of(member) for member in store.smembers(key))
     if kind == "zset":
         return {text_of(member): f"{score:.17g}" for member, score in store.zrange(key, 0, -1, withscores=True)}
-    if kind == "stream":
-        return [[text_of(at), {text_of(name): text_of(value) for name, value in fields.items()}]
+    if kind == "stream":  # pairs, because the scripts read an entry's fields by position
+        return [[text_of(at), [[text_of(name), text_of(value)] for name, value in fields.items()]]
                 for at, fields in store.xrange(key)]
     raise ValueError(f"{text_of(key)} is a {kind}: recording.py cannot save it yet")
 
@@ -102,8 +103,10 @@ def dump_store(port: int) -> Rows:
     store = redis.Redis("127.0.0.1", port)
     rows = []
     for key in sorted(store.scan_iter(count=1000)):
-        kind = text_of(store.type(key))
-        rows.append({"key": text_of(key), "type": kind, "ttl": store.pttl(key), "value": _read_value(store, key, kind)})
+        kind, ttl, _ = store.pipeline().type(key).pttl(key).persist(key).execute()  # it must not expire while read
+        if kind != b"none":
+            rows.append({"key": text_of(key), "type": text_of(kind), "ttl": ttl,
+                         "value": _read_value(store, key, text_of(kind))})
     return rows
 
 
@@ -121,7 +124,7 @@ def load_store(port: int, rows: Rows, clock: Clock) -> None:
             pipe.zadd(key, {bytes_of(member): score for member, score in value.items()})
         else:
             for at, fields in value:
-                pipe.xadd(key, {bytes_of(name): bytes_of(each) for name, each in fields.items()}, id=at)
+                pipe.xadd(key, {bytes_of(name): bytes_of(each) for name, each in dict(fields).items()}, id=at)
         if row["ttl"] >= 0:
             pipe.pexpire(key, max(1, row["ttl"]))
     pipe.execute()
@@ -210,6 +213,23 @@ def end_delays(servers: Any, folder: str) -> None:
             _publish(channel, "", message["key"] if ".delay." in message["queue"] else "millrace.due", message)
 
 
+# ---- a bucket
+
+
+def dump_bucket(s3: Any, bucket: str) -> Dict[str, str]:
+    return {key: text_of(s3.get(bucket, key)) for key in s3.keys(bucket)}
+
+
+def load_bucket(s3: Any, bucket: str, objects: Dict[str, str]) -> None:
+    """Creates or empties the bucket, and stores the objects."""
+    if bucket not in [each["Name"] for each in s3.call("list_buckets")["Buckets"]]:
+        s3.call("create_bucket", Bucket=bucket)
+    for key in s3.keys(bucket):
+        s3.delete(bucket, key)
+    for key, text in objects.items():
+        s3.put(bucket, key, bytes_of(text))
+
+
 # ---- a whole recording
 
 
@@ -234,6 +254,7 @@ def dump_data(servers: Any, blobs: str, folder: str) -> None:
 def load(servers: Any, blobs: str, folder: str) -> None:
     """Loads a recording into empty servers and a blob directory that does not exist yet."""
     clock = Clock(read_json(os.path.join(folder, "about.json"))["made_ms"])
-    shutil.copytree(os.path.join(folder, "blobs"), blobs, copy_function=shutil.copyfile)
+    if os.path.isdir(os.path.join(folder, "blobs")):
+        shutil.copytree(os.path.join(folder, "blobs"), blobs, copy_function=shutil.copyfile)
     load_store(servers.redis_port, read_json(os.path.join(folder, "store.json")), clock)
     load_broker(servers, read_json(os.path.join(folder, "broker.json")), clock)

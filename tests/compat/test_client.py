@@ -67,7 +67,7 @@ def run_program(fleet, version, program, folder, client, sources):
     path = with_intended_changes(os.path.join(version.folder, program), f"v{version.name}/{program}", folder)
     env = {**os.environ, "MILLRACE_URL": fleet.gateways[0].url, "MILLRACE_AMQP_URL": fleet.servers.amqp_url,
            "MILLRACE_API_KEY": KEY, "PATH": f"{client}:{os.environ['PATH']}",
-           "PYTHONPATH": os.path.join(sources, "clients", "python")}
+           "PYTHONPATH": os.path.join(sources, "clients", "python"), "XDG_CACHE_HOME": str(folder / "cache")}
     interpreter = "/usr/bin/python3" if program.endswith(".py") else "/bin/sh"
     ended = subprocess.run([interpreter, path], env=env, cwd=folder, capture_output=True, text=True, timeout=600)
     assert ended.returncode == 0, ended.stdout + ended.stderr + WHAT_TO_DO

@@ -177,7 +177,8 @@ def bundled_hashes(version):
     """The ids in the first bundle queue. Also asserts that the recording has messages in each type of queue."""
     messages = recording.read_json(os.path.join(version.folder, "broker.json"))["messages"]
     queues = {re.sub("^millrace.|.[0-9]+$", "", message["queue"]) for message in messages}
-    assert {"due", "delay", "hash.lane", "hash.bundles", "hash.bundles.lane", "matrix.bundles.lane"} <= queues
+    assert {"due", "delay", "hash.lane", "hash.bundles", "hash.bundles.lane"} <= queues
+    assert queues & {"matrix.bundles", "matrix.bundles.lane"}  # the first lane has no suffix
     return [job for message in messages if message["queue"] == "millrace.hash.bundles"
             for job in re.findall('"id":"([^"]+)"', message["body"])]
 

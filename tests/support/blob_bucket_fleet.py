@@ -11,8 +11,8 @@ TRAILER_BYTES = 256
 class BlobBucketFleet:
     """Starts the programs of `fleet`. Its first two gateways serve the workers in turn."""
 
-    def __init__(self, fleet, s3, **gateway_env):
-        self.fleet, self.s3, self.bucket = fleet, s3, s3.bucket()
+    def __init__(self, fleet, s3, bucket=None, **gateway_env):
+        self.fleet, self.s3, self.bucket = fleet, s3, bucket or s3.bucket()
         self.settings = {"MILLRACE_BLOB_BUCKET": f"s3://{self.bucket}/{PREFIX}",
                          "MILLRACE_BLOB_BUCKET_REGION": s3.region, "MILLRACE_BLOB_BUCKET_ENDPOINT": s3.endpoint,
                          "MILLRACE_BLOB_BUCKET_CREDENTIALS": "environment", **s3.environment, **gateway_env}
