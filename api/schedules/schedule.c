@@ -119,18 +119,12 @@ void schedule_free(struct schedule *s)
     free(s);
 }
 
-/* Rejects what release 0.2.0 accepted but ran at unintended times. */
-static enum err check_misleading(const json_t *document, struct fault *why)
-{
-    enum err e = cron_check(text_of(document, "cron", ""), why);
-
-    return e ? e : zone_check(text_of(document, "zone", "UTC"), why);
-}
-
 enum err schedule_check(const struct schedule *s, int64_t now_ms, struct fault *why)
 {
-    enum err e = check_misleading(s->document, why);
+    enum err e = cron_check(text_of(s->document, "cron", ""), why);
 
+    if (!e)
+        e = zone_check(text_of(s->document, "zone", "UTC"), why);
     if (!e && schedule_next(s, now_ms) < 0)
         e = fault_set(why, ERR_PARAM, "cron matches no date, so the schedule would never be due");
     return e;
@@ -220,7 +214,7 @@ void schedule_to_json(const char *prefix, const char *id, const json_t *fields, 
         buf_printf(out, ",\"%s\":", name);
         verbatim_put(value, out);
     }
-    if (check_misleading(document, &why))
+    if (cron_is_misleading(text_of(document, "cron", ""), &why) || zone_check(text_of(document, "zone", "UTC"), &why))
         put_text(out, "warning", why.detail);
     json_decref(document);
     put_text(out, "sender", text_of(fields, "sender", ""));

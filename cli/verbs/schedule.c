@@ -51,6 +51,8 @@ static enum outcome create(struct cli *cli, const json_t *job)
     t.body_len = body.len;
     t.idempotency = line_text(&cli->line, IDEMPOTENCY, NULL);
     o = job_submit(cli, &t, 0, &schedule);
+    if (*text_of(schedule, "warning"))
+        complain("warning: %s", text_of(schedule, "warning"));
     print_created(cli, schedule);
     buf_free(&body);
     return o;
