@@ -14,7 +14,8 @@ target_include_directories(glib_loaded INTERFACE ${glib-2.0_INCLUDE_DIRS})
 # The tests' variants of the gateway link these too.
 add_library(gateway_libraries INTERFACE)
 target_link_libraries(gateway_libraries INTERFACE curl_loaded glib_loaded reclaim unbundle store broker blob s3 kind_specs
-    ticker ground PkgConfig::libmicrohttpd PkgConfig::gnutls PkgConfig::libcrypto PkgConfig::libuv PkgConfig::zlib)
+    evictor ticker ground PkgConfig::libmicrohttpd PkgConfig::gnutls PkgConfig::libcrypto PkgConfig::libuv
+    PkgConfig::zlib)
 
 file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.c */*.c)
 list(REMOVE_ITEM sources page/pack_page.c)

@@ -496,6 +496,7 @@ static enum err open_http(struct gateway *gw, struct fault *why)
     metrics.port = (int)s->metrics_port;
     metrics.tls_cert_file = ""; /* probes and Prometheus connect by IP address, which few certificates list */
     metrics.connections_max = METRICS_CONNECTIONS; /* few, because this port needs no key */
+    metrics.closes_connections = true;             /* or the pools of clients would hold them all */
     metrics.routes = metrics_routes;
     metrics.metrics = NULL;
     metrics.auth = NULL;

@@ -1,12 +1,14 @@
 # `ground` is the library that every program links. Only store links hiredis, and only broker links librabbitmq.
 file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.c *.cc job/*.c net/*.c sys/*.c)
-list(REMOVE_ITEM sources sha256.c ticker.c net/tls.c net/curl.c)
+list(REMOVE_ITEM sources sha256.c ticker.c net/tls.c net/curl.c net/evictor.c)
 add_library(ground STATIC ${sources})
 target_link_libraries(ground PUBLIC PkgConfig::jansson PRIVATE PkgConfig::libxxhash PkgConfig::zlib ${CMAKE_DL_LIBS})
 
-# The ticker is separate because programs without libuv link ground too.
+# The ticker and the evictor are separate because programs without libuv link ground too.
 add_library(ticker STATIC ticker.c)
 target_link_libraries(ticker PUBLIC PkgConfig::libuv)
+add_library(evictor STATIC net/evictor.c)
+target_link_libraries(evictor PUBLIC ticker ground)
 
 # SHA-256 is separate because it needs libcrypto.
 add_library(sha256 STATIC sha256.c)

@@ -72,7 +72,7 @@ RULES = [
     (r"common/net/curl\.[ch]", GROUND, r"curl/.*"),
     (r"common/checksum\.c", GROUND, r"xxhash\.h|xxh_x86dispatch\.h"),
     (r"common/(sha256|net/tls)\.c", GROUND, r"openssl/.*"),
-    (r"common/ticker\.[ch]", GROUND, r"uv\.h"),
+    (r"common/(ticker|net/evictor)\.[ch]", GROUND, r"uv\.h"),
     (r"common/(job/msg|job/input_objects|verbatim)\.[ch]", GROUND, r"jansson\.h"),
     (r"common/inflate\.c", GROUND, r"zlib\.h"),
     (r"common/.*", GROUND, r"(?!)"),

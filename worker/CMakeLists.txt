@@ -2,7 +2,7 @@
 set(core inbox/consume_pick.c process/cpus.c process/goods.c process/kernel.c process/order.c process/outcome.c
     process/programs.c report/pod.c report/probe.c)
 add_library(worker_core STATIC ${core})
-target_link_libraries(worker_core PUBLIC kind_specs blob ground PRIVATE curl_loaded)
+target_link_libraries(worker_core PUBLIC kind_specs blob ground PRIVATE curl_loaded evictor)
 target_include_directories(worker_core PRIVATE ${libmicrohttpd_INCLUDE_DIRS})
 
 file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.c inbox/*.c objects/*.c process/*.c report/*.c slot/*.c)

@@ -22,6 +22,7 @@
 #include "common/inflate.h"
 #include "api/http/origin.h"
 #include "common/net/address.h"
+#include "common/net/evictor.h"
 #include "common/clock.h"
 #include "common/job/job.h"
 #include "common/log.h"
@@ -127,6 +128,7 @@ static void on_connection(void *ctx, struct MHD_Connection *connection, void **l
             c->https = https_new(MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session,
                                    c->fd, pem_files_current(h->certificate), on_silence, c);
         c->since_ms = mono_ms();
+        c->entry = evictor_add(h->evictor, c->fd, c);
         c->http = h;
         c->connection = connection;
         c->next = h->connections;
@@ -137,10 +139,20 @@ static void on_connection(void *ctx, struct MHD_Connection *connection, void **l
         if (c->next)
             c->next->before = c->before;
         *(c->before ? &c->before->next : &h->connections) = c->next;
+        evictor_remove(h->evictor, c->entry);
         https_free(c->https);
         free(c);
         *link = NULL;
     }
+}
+
+/* A request protects its connection from eviction, unless it only waits for a body that would be dropped. */
+static bool is_in_use(const void *connection)
+{
+    const struct connection *c = connection;
+    const struct request    *r = c->request;
+
+    return r && (c->part == IN_ANSWER || r->is_suspended || (r->has_started && r->route->handler->body));
 }
 
 static void connection_enter(struct connection *c, int part)
@@ -504,6 +516,8 @@ static void run(struct http *h)
         http_mark_dirty(h);
 }
 
+static void run_soon(void *h) { http_mark_dirty(h); }
+
 /* Also where it all happens when nothing was answered: the check phase is next. */
 static void on_poll(uv_poll_t *poll, int status, int events)
 {
@@ -602,6 +616,7 @@ enum err http_start(uv_loop_t *loop, const struct http_config *config, struct ht
         free(h);
         return e;
     }
+    h->evictor = evictor_open(loop, &(struct evictor_config){config->connections_max, is_in_use, run_soon, h});
     h->epoll_fd = MHD_get_daemon_info(h->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
     uv_poll_init(loop, &h->poll, h->epoll_fd);
     uv_check_init(loop, &h->check);
@@ -660,6 +675,7 @@ void http_stop(struct http *h)
     run(h); /* answers on their way leave */
     uv_poll_stop(&h->poll);
     MHD_stop_daemon(h->daemon);
+    evictor_close(h->evictor);
     h->open_handles = 5;
     uv_close((uv_handle_t *)&h->voices, on_closed);
     uv_close((uv_handle_t *)&h->poll, on_closed);

@@ -129,6 +129,7 @@ struct http_config {
     int                  connections_max;
     int                  streams_max; /* streamed answers at one time: each holds a descriptor or a block */
     int                  idle_s;
+    bool                 closes_connections; /* after each answer: no keep-alive */
     const struct route  *routes;   /* ends with method NULL, borrowed */
     struct gateway      *gateway;  /* handed to handlers by request_gateway */
     struct metrics      *metrics;  /* NULL: requests are not counted */

@@ -41,6 +41,7 @@ struct http {
     int                 backlogs; /* requests with has_backlog */
     int                 epoll_fd;
     struct connection  *connections;
+    struct evictor     *evictor;
     struct pem_files   *certificate;            /* NULL: plain HTTP */
     struct proxies     *proxies;                /* owned */
     bool                has_warned_of_prefix;
@@ -53,6 +54,7 @@ struct connection {
     struct http           *http;
     struct MHD_Connection *connection;
     struct request        *request; /* the present one, NULL in a head */
+    struct evictor_entry  *entry;
     int                    fd;
     struct https          *https;     /* NULL: plain HTTP */
     bool                   is_silent; /* in its handshake: suspended until something comes */

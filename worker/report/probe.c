@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/net/address.h"
+#include "common/net/evictor.h"
 #include "common/library.h"
 
 #define CONNECTIONS_MAX 16
@@ -23,6 +24,7 @@ static struct {
     enum MHD_Result (*run)(struct MHD_Daemon *);
     enum MHD_Result (*get_timeout)(struct MHD_Daemon *, MHD_UNSIGNED_LONG_LONG *);
     const union MHD_DaemonInfo *(*get_daemon_info)(struct MHD_Daemon *, enum MHD_DaemonInfoType, ...);
+    const union MHD_ConnectionInfo *(*get_connection_info)(struct MHD_Connection *, enum MHD_ConnectionInfoType, ...);
     struct MHD_Response *(*create_response_from_buffer)(size_t, void *, enum MHD_ResponseMemoryMode);
     enum MHD_Result (*add_response_header)(struct MHD_Response *, const char *, const char *);
     enum MHD_Result (*queue_response)(struct MHD_Connection *, unsigned, struct MHD_Response *);
@@ -40,6 +42,7 @@ static enum err load(struct fault *why)
         FUNCTION(start_daemon),        FUNCTION(stop_daemon),     FUNCTION(run),
         FUNCTION(get_timeout),         FUNCTION(get_daemon_info), FUNCTION(create_response_from_buffer),
         FUNCTION(add_response_header), FUNCTION(queue_response),  FUNCTION(destroy_response),
+        FUNCTION(get_connection_info),
     };
 
     return mhd.run ? ERR_OK
@@ -53,6 +56,7 @@ static enum err load(struct fault *why)
 struct probe {
     struct probe_config config;
     struct MHD_Daemon  *daemon;
+    struct evictor     *evictor;
     uv_poll_t           poll;
 };
 
@@ -130,8 +134,21 @@ static enum MHD_Result on_access(void *ctx, struct MHD_Connection *connection, c
 
 /* ---- life ------------------------------------------------------------------------- */
 
-static void run(struct probe *p)
+static void on_connection(void *ctx, struct MHD_Connection *connection, void **entry,
+                          enum MHD_ConnectionNotificationCode code)
 {
+    const struct probe *p = ctx;
+
+    if (code == MHD_CONNECTION_NOTIFY_STARTED)
+        *entry = evictor_add(p->evictor,
+                             mhd.get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd, NULL);
+    else if (*entry)
+        evictor_remove(p->evictor, *entry);
+}
+
+static void run(void *probe)
+{
+    const struct probe    *p = probe;
     MHD_UNSIGNED_LONG_LONG timeout_ms;
     int                    steps = 0;
 
@@ -160,6 +177,7 @@ enum err probe_open(uv_loop_t *loop, const struct probe_config *config, struct p
     p->config = *config;
     p->daemon =
         mhd.start_daemon(flags, 0, NULL, NULL, on_access, p, MHD_OPTION_SOCK_ADDR, (struct sockaddr *)&address,
+                         MHD_OPTION_NOTIFY_CONNECTION, on_connection, p,
                          MHD_OPTION_CONNECTION_LIMIT, (unsigned)CONNECTIONS_MAX, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
                          (size_t)CONNECTION_BYTES, MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_S, MHD_OPTION_END);
     if (!p->daemon) {
@@ -167,6 +185,7 @@ enum err probe_open(uv_loop_t *loop, const struct probe_config *config, struct p
         return fault_set(why, ERR_CONFIG, "cannot listen on %.60s port %d: is the port taken, or the address not here?",
                          config->listen, config->port);
     }
+    p->evictor = evictor_open(loop, &(struct evictor_config){CONNECTIONS_MAX, NULL, run, p});
     uv_poll_init(loop, &p->poll, mhd.get_daemon_info(p->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd);
     p->poll.data = p;
     uv_poll_start(&p->poll, UV_READABLE, on_poll);
@@ -188,5 +207,6 @@ void probe_close(struct probe *p)
         return;
     uv_poll_stop(&p->poll);
     mhd.stop_daemon(p->daemon);
+    evictor_close(p->evictor);
     uv_close((uv_handle_t *)&p->poll, on_closed);
 }
