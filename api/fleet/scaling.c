@@ -27,7 +27,7 @@ struct demand {
     json_int_t slots, running, waiting, unknown, limited, too_large;
     json_int_t workers; /* 0: no worker tells its size */
     double     arriving, backlog_seconds, within_seconds;
-    bool       is_paused;
+    bool       is_paused, is_standby;
 };
 
 static double number(const json_t *doc, const char *name) { return json_number_value(json_object_get(doc, name)); }
@@ -44,6 +44,7 @@ static struct demand demand_read(const json_t *doc)
                            .arriving = number(doc, "arriving"),
                            .backlog_seconds = number(doc, "backlog_seconds"),
                            .within_seconds = number(doc, "within_seconds"),
+                           .is_standby = json_is_true(json_object_get(doc, "standby")),
                            .is_paused = json_is_true(json_object_get(doc, "paused"))};
 }
 
@@ -73,6 +74,8 @@ static void put_reasons(struct buf *out, const struct demand *d)
         put_count(out, d->running, "slot");
         buf_text(out, ".");
     }
+    if (d->is_standby)
+        buf_text(out, " Jobs have just run, so a slot stays ready for the next one.");
     if (d->arriving >= 1)
         buf_printf(out, " New jobs keep %.0f busy.", d->arriving);
     if (d->backlog_seconds > 0) {
@@ -123,6 +126,7 @@ static json_t *demand_to_json(const char *kind, const struct demand *d)
                             d->backlog_seconds, "within_seconds", d->within_seconds, "unknown", d->unknown, "limited",
                             d->limited, "too_large", d->too_large, "paused", d->is_paused, "says", explain(kind, d));
 
+    json_object_set_new(doc, "standby", json_boolean(d->is_standby));
     if (d->workers)
         json_object_set_new(doc, "workers", json_integer(d->workers));
     return doc;

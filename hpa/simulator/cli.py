@@ -49,7 +49,7 @@ def parser():
     option("--kind", default="matrix", help="of the jobs of a built-in trace; several, with commas: in equal shares "
            "(matrix)")
     option("--rate", type=number_between(0.001, 1e6), default=1000.0, help="jobs per minute, at the peak (1000)")
-    option("--job-seconds", type=number_between(1e-6, YEAR), default=20.0, help="their mean length (20)")
+    option("--job-seconds", type=number_between(1e-6, YEAR), help="their mean length (20, except in small)")
     option("--cv", type=number_between(0, 100), default=0.5,
            help="standard deviation of the lengths over the mean (0.5)")
     option("--seed", type=int, default=1, help="another one: other arrivals, lengths and coincidences")

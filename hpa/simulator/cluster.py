@@ -98,7 +98,7 @@ class Cluster:
         hpa.Autoscaler(clock, diary, scale, deployment, triggers, settings.world.hpa_sync)
 
     def _ended(self, job):
-        self.gateways[job.kind].demand.lengths.learn(job.program, job.seconds)
+        self.gateways[job.kind].demand.ended(job)
         if self._client:
             self.clock.after(0, self._client.ended)
 

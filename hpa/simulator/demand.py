@@ -2,7 +2,8 @@
 """The slots that the gateways ask for: the rules of common/store/lua/fleet/demand.lua and lib/lengths.lua.
 
 It sees what the script sees: when jobs arrived and started, and the lengths of those that have ended. It leaves out
-what traces do not have, such as cores, tiles and slot limits. tests/behave/store/test_demand_simulated.py compares the two.
+what traces do not have, such as cores, tiles and slot limits. tests/behave/store/test_demand_simulated.py
+compares the two.
 """
 
 import math
@@ -49,16 +50,29 @@ class Lengths:
 class Demand:
     """Of one kind."""
 
-    def __init__(self, horizon: float) -> None:
+    def __init__(self, horizon: float, standby: float) -> None:
         self.lengths = Lengths()
         self._horizon, self._window = horizon, WINDOW_SHARE * horizon
         self._recent: deque[Job] = deque()
         self._backlog_since: float | None = None
+        self._standby = min(standby, horizon)
+        self.ends = self._ends_seen = 0
+        self._active_until = -math.inf
 
     def arrived(self, job: Job) -> None:
         self._recent.append(job)
         while self._recent[0].submitted <= job.submitted - self._window:
             self._recent.popleft()
+
+    def ended(self, job: Job) -> None:
+        self.lengths.learn(job.program, job.seconds)
+        self.ends += 1
+
+    def was_active(self, now: float) -> bool:
+        """Whether this call or a recent one has found that more jobs have ended."""
+        if self.ends != self._ends_seen:
+            self._ends_seen, self._active_until = self.ends, now + self._standby
+        return now < self._active_until - 1e-6
 
     def note_backlog(self, now: float, waiting: Iterable[Job]) -> None:
         """The side effect of a call of the script."""
@@ -68,7 +82,7 @@ class Demand:
         elif self._backlog_since is None:
             self._backlog_since = now
 
-    def slots(self, now: float, running: Running, waiting: Sequence[Job]) -> int:
+    def slots(self, now: float, running: Running, waiting: Sequence[Job], is_paused: bool) -> int:
         within, lengths = self._time_for_backlog(now), self._corrected_lengths(now, running)
         unknown, work, new_work = 0, 0.0, 0.0
         for job in waiting:
@@ -85,7 +99,8 @@ class Demand:
                 work += min(abs(lengths[job.program] - (now - began)), within)
         self.note_backlog(now, waiting)
         by_work = unknown + max(self._arriving(now, lengths), new_work / within) + work / within
-        return math.ceil(max(min(len(running) + len(waiting), by_work), len(running), bool(waiting)) - 1e-6)
+        needs_one = (self.was_active(now) and not is_paused) or bool(waiting)
+        return math.ceil(max(min(len(running) + len(waiting), by_work), len(running), needs_one) - 1e-6)
 
     def _time_for_backlog(self, now: float) -> float:
         late = 0 if self._backlog_since is None else max(0, now - self._backlog_since - 2 * self._horizon)

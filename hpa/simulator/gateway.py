@@ -21,7 +21,7 @@ class Gateway:
     def __init__(self, clock: Clock, diary: Diary, settings: Settings, queue: Queue, crew: Crew) -> None:
         self._clock, self._diary, self._queue, self._crew = clock, diary, queue, crew
         self._rules, self._scaling = settings.bundles, settings.demand
-        self.demand = Demand(self._scaling.horizon)
+        self.demand = Demand(self._scaling.horizon, self._scaling.standby)
         if self._scaling.history_lost_at is not None:
             clock.at(self._scaling.history_lost_at, self.demand.lengths.lose_history)
         self._pending: list[Job] = []
@@ -50,12 +50,13 @@ class Gateway:
 
     def slots_needed(self) -> int:
         running = {job: began for job, began in self._crew.running.items() if isinstance(job, Job)}
-        return self.demand.slots(self._clock.now, running, list(self._waiting()))
+        return self.demand.slots(self._clock.now, running, list(self._waiting()), self._queue.is_paused)
 
     def needs_slots(self) -> bool:
         """The same as slots_needed() > 0, but fast: KEDA asks for this more often."""
         self.demand.note_backlog(self._clock.now, self._waiting())
-        return bool(self._crew.running) or any(self._waiting())
+        stands_by = self.demand.was_active(self._clock.now) and not self._queue.is_paused
+        return stands_by or bool(self._crew.running) or any(self._waiting())
 
     # ---- submits ----
 

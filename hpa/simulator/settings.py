@@ -163,6 +163,7 @@ class Bundles:
 class Estimates:
     """What the gateways know when they compute the slots that the work needs. Only `horizon` is in the manifests."""
     horizon: float = 240
+    standby: float = 15           # seconds for which a kind keeps a slot after a job
     length: str = "history"       # of a job, known by history or formula; unknown: its program runs for the first time
     error: float = 1              # what is known at the start, divided by the true mean
     history_lost_at: float = None

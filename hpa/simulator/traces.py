@@ -25,6 +25,7 @@ class Shape:
     is_at_once: bool = False  # the same jobs, but all at the start
     window: object = None     # slots of the fleet -> jobs that the client keeps in it; None: all
     has_open_group: bool = False
+    job_seconds: float = 20.0  # the mean, unless the caller gives one
 
 
 def _burst(_time, peak):
@@ -49,6 +50,7 @@ def _day(time, peak):
 
 SHAPES = {
     "burst": Shape("the peak rate for half an hour, out of nothing", 30 * MINUTE, _burst),
+    "small": Shape("that burst with jobs of 100 us, such as small products", 30 * MINUTE, _burst, job_seconds=1e-4),
     "minute": Shape("the peak rate for one minute, out of nothing", MINUTE, _burst),
     "step": Shape("a tenth of the peak; the peak from the 10th to the 40th minute; a tenth again", 50 * MINUTE, _step),
     "spike": Shape("a twentieth of the peak, and in the 11th minute the peak", 30 * MINUTE, _spike),
@@ -66,13 +68,13 @@ class Trace:
     """Built in. Of several kinds each has the same share. rate: the peak of all, per minute. cv: standard deviation of
     the lengths over their mean. limit: no job is longer (the time limit of an attempt ends it)."""
 
-    def __init__(self, name, kinds, rate=1000.0, job_seconds=20.0, cv=0.5, limit=math.inf, seed=1):
+    def __init__(self, name, kinds, rate=1000.0, job_seconds=None, cv=0.5, limit=math.inf, seed=1):
         self.name, self.seconds, self.kinds = name, SHAPES[name].seconds, list(kinds)
         self._rate, self._shape, self._seed = rate, SHAPES[name], seed
         self.window = self._shape.window
         self._limit = limit
         self._sigma = math.sqrt(math.log(1 + cv * cv))
-        self._mu = math.log(job_seconds) - self._sigma ** 2 / 2
+        self._mu = math.log(job_seconds or self._shape.job_seconds) - self._sigma ** 2 / 2
 
     def jobs(self):
         dice = random.Random(f"{self._seed}/trace {self.name}")

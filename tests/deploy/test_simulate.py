@@ -53,6 +53,13 @@ def test_the_shipped_settings_reach_the_targets_and_a_day_takes_seconds():
     assert int(table[0]["jobs"]) == pytest.approx(30_000, rel=0.02) and int(table[3]["nodes"]) <= 10
 
 
+def test_steady_small_jobs_lose_their_worker_only_at_the_end():
+    def removals(*changes):
+        return simulate("small", "--explain", "0-3000", *changes).count("no job for more than 60 s")
+    assert removals() == 1
+    assert removals("--set", "demand.standby=0") > 10
+
+
 def test_they_do_with_other_dice_too():
     simulate("burst", "minute", "--targets", "--seed", 2)
 

@@ -16,7 +16,9 @@ HORIZON_SECONDS = 2  # for the gateway; short, because a worker starts at once a
 
 def workers_wanted(demands, slots, least, most):
     """demands: {kind: {"slots": n}}, as GET /scaling gives them."""
-    needed = sum(demand["slots"] for demand in demands.values())
+    needed = sum(demand["slots"] for demand in demands.values() if not demand.get("standby"))
+    if any(demand.get("standby") for demand in demands.values()):
+        needed = max(needed, 1)  # local workers serve all kinds, so one stands by for all
     return max(least, min(most, -(-needed // slots)))
 
 

@@ -21,8 +21,9 @@ from simulator.settings import with_changes  # noqa: E402
 def write_state(records, estimator, now, running, waiting):
     """What Redis would hold at this moment, apart from what the script itself keeps there."""
     for key in records.r.scan_iter():
-        if key != b"epoch" and not key.startswith(b"work:backlog:"):
+        if key != b"epoch" and not key.startswith((b"work:backlog:", b"work:ended:")):
             records.r.delete(key)
+    records.r.hset("count", f"completed:{KIND}", estimator.ends)
     records.r.hset("set:open", "created", 1)
     for seconds in estimator.lengths.expected().values():
         records.history("p", seconds)
@@ -49,10 +50,11 @@ def test_the_script_agrees_with_each_decision(server, monkeypatch, shape, rate, 
     scale = dataclasses.replace(settings.scales[KIND], min=1, polling=1e9)  # so only the HPA asks
     simulated = demand.Demand.slots
 
-    def both(estimator, now, running, waiting):
+    def both(estimator, now, running, waiting, is_paused):
         records.now = NOW + round(1000 * now)
         write_state(records, estimator, now, running, waiting)
-        pairs.append((records.slots(horizon=settings.demand.horizon), simulated(estimator, now, running, waiting)))
+        pairs.append((records.slots(horizon=settings.demand.horizon),
+                      simulated(estimator, now, running, waiting, is_paused)))
         return pairs[-1][1]
     monkeypatch.setattr(demand.Demand, "slots", both)
     monkeypatch.setattr("simulator.cluster.REST_MAX_SECONDS", 900)  # the minimum keeps a node for ever

@@ -81,6 +81,39 @@ def test_jobs_that_may_not_start_yet_do_not_count(records):
     assert records.slots() == 0
 
 
+# ---- standby ----
+
+@pytest.mark.parametrize("horizon, seconds", [(240, 15), (2, 2)])
+@pytest.mark.parametrize("key, field", [("count", "completed:{}"), ("count", "failed:{}"),
+                                        ("hist", "retries:{}|count"), ("hist", "again:{}|count")])
+def test_an_attempt_between_two_calls_keeps_a_slot_for_a_while(records, key, field, horizon, seconds):
+    records.r.hset(key, field.format(KIND), 7)
+    assert records.slots(horizon=horizon) == 0
+    records.r.hincrby(key, field.format(KIND))
+    for ms, slots in (5000, 1), (1000 * seconds - 1, 1), (1, 0):
+        records.now += ms
+        found = records.demand(horizon=horizon)
+        assert (found["slots"], found["standby"]) == (slots, bool(slots))
+
+
+@pytest.mark.parametrize("age, slots", [(14, 1), (16, 0)])
+def test_the_first_call_finds_recent_jobs_too(records, age, slots):
+    records.completed(1, 1e-5, age=age)
+    assert [records.slots(), records.slots()] == [slots, slots]
+
+
+def test_no_slot_stands_by_for_cancelled_jobs_or_a_paused_kind_or_beside_work(records):
+    records.demand()
+    records.r.hincrby("count", f"cancelled:{KIND}")
+    assert records.slots() == 0
+    records.r.hincrby("count", f"completed:{KIND}")
+    records.r.hset("paused", KIND, 1)
+    assert records.slots() == 0
+    records.r.delete("paused")
+    records.running(2, 1000)
+    assert (records.slots(), records.demand()["standby"]) == (2, False)
+
+
 # ---- lengths ----
 
 def test_a_program_counts_a_slot_per_job_until_three_have_run(records):

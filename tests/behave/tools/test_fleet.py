@@ -69,6 +69,12 @@ def test_scaler__wants_the_slots_of_all_kinds_rounded_up_within_bounds(hashes, s
     assert scaler.workers_wanted({"hash": {"slots": hashes}, "spin": {"slots": spins}}, slots, *bounds) == wanted
 
 
+@pytest.mark.parametrize("spins, wanted", [(0, 1), (3, 3)])
+def test_scaler__keeps_one_worker_for_all_kinds_on_standby(spins, wanted):
+    standby = {"slots": 1, "standby": True}
+    assert scaler.workers_wanted({"hash": standby, "matrix": standby, "spin": {"slots": spins}}, 1, 0, 8) == wanted
+
+
 def test_scaler__grows_at_once_and_shrinks_to_the_largest_wish_of_the_window():
     stabiliser = scaler.Stabiliser(seconds=10)
     wishes = [(0, 1), (1, 5), (2, 3), (8, 2), (11, 2), (11.5, 2), (12.5, 2), (23, 0)]

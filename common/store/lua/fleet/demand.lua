@@ -10,10 +10,12 @@
 -- Sums are extrapolated from samples of the records, so that no transition has to keep them.
 --
 --   work:backlog:KIND   since when every call has found work waiting; expires a minute after the last call
+--   work:ended:KIND     "TIME COUNTS": the counters of ended attempts, and when a call found them changed; expires alike
 local NEWEST, SAMPLE, RUNNING_SAMPLE = 128, 64, 512
 local WINDOW_SHARE, BINS = 0.4, 9 -- arrivals are counted over this share of the horizon, in so many intervals
 local SMALL_S, SMALL_USUAL_S = 0.005, 0.0001 -- of a job in a bundle: the most (WORK_US_MAX in bundler.c), and a guess
 local OVERHEAD_S = 0.1 -- a running job that is younger says nothing about its estimate
+local STANDBY_S = 15 -- the period of the HPA, so that it misses no job, whoever else calls
 local horizon, now = tonumber(ARGV[2]), clock()
 local window_ms = math.floor(1000 * horizon * WINDOW_SHARE)
 local recent = now - window_ms
@@ -261,6 +263,26 @@ local function time_for_backlog(since)
     return horizon * math.max(2 ^ (-3 * late / horizon), 1 / 256)
 end
 
+-- Returns whether an attempt has ended lately. Short jobs come and go between two calls, and only the counters show all
+-- of them: the indexes have a job under the time of its submit, which may be long before its start. They serve only
+-- if there are no earlier counts to compare with. A cancelled job may never have needed a worker.
+local function was_active(kind)
+    local key, from = 'work:ended:' .. kind, now - 1000 * math.min(STANDBY_S, horizon)
+    local ends = call('HMGET', 'count', 'completed:' .. kind, 'failed:' .. kind)
+    local retries = call('HMGET', 'hist', 'retries:' .. kind .. '|count', 'again:' .. kind .. '|count')
+    local counts = table.concat({ends[1] or 0, ends[2] or 0, retries[1] or 0, retries[2] or 0}, ' ')
+    local changed, before = string.match(call('GET', key) or '', '^(%d+) (.*)$')
+    if not before then
+        local _, completed = ranks('listed:' .. kind, LISTED.completed + from, LISTED.failed)
+        local _, failed = ranks('listed:' .. kind, LISTED.failed + from, LISTED.cancelled)
+        changed = completed + failed > 0 and now or 0
+    elseif before ~= counts then
+        changed = now
+    end
+    call('SET', key, string.format('%d %s', changed, counts), 'PX', '60000')
+    return tonumber(changed) > from
+end
+
 local function demand_of(kind, k)
     local backlog_key, pace = 'work:backlog:' .. kind, call('HMGET', 'pace', kind .. '|jobs', kind .. '|seconds')
     local since = call('GET', backlog_key)
@@ -285,6 +307,8 @@ local function demand_of(kind, k)
     elseif since then
         call('DEL', backlog_key)
     end
+    d.standby = was_active(kind) and d.slots == 0 and not k.is_paused
+    d.slots = d.standby and 1 or d.slots
     d.within_seconds, d.paused = k.within, k.is_paused
     d.workers = tonumber(k.worker.slots) and math.ceil(d.slots / math.max(k.worker.slots, 1))
     return d

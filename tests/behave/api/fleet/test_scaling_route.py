@@ -37,6 +37,20 @@ def test_an_idle_fleet_needs_nothing(fleet):
     assert {kind: each["slots"] for kind, each in scaling["kinds"].items()} == dict.fromkeys(fleet.stats()["queues"], 0)
 
 
+def test_a_job_between_two_polls_keeps_a_slot_however_it_passed(fleet):
+    fleet.start_gateway()
+    fleet.start_worker()
+    fleet.await_bundles()
+    for kind, state, submit in [("matrix", "completed", lambda: fleet.submit_matrix([[2]], [[3]])),
+                                ("command", "completed", lambda: fleet.submit("command", command="one")),
+                                ("spin", "completed", lambda: fleet.submit("spin", seconds=0, delay=1)),
+                                ("image", "failed", lambda: fleet.submit("image", b"\xff\xd8\xff", ops="gray"))]:
+        assert demand(fleet, kind)["slots"] == 0
+        assert fleet.wait_end(submit())["state"] == state
+        found = demand(fleet, kind)
+        assert (found["slots"], found["standby"]) == (1, True) and "Jobs have just run" in found["says"]
+
+
 def test_ten_thousand_tiny_jobs_need_one_slot_and_long_ones_their_work(fleet):
     fleet.start_gateway()
     submit_array(fleet, "hash", 10_000, params={"iterations": 140}, input="x")
