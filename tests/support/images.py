@@ -74,14 +74,14 @@ def refusal(tmp_path):
 
 def draw(width=96, height=64, mode="RGB", noise=0):
     """Smooth, and different in every corner."""
-    y, x = numpy.mgrid[0:height, 0:width]
+    y, x = numpy.indices((height, width), numpy.uint32, sparse=True)
     bands = [x * 255 // max(1, width - 1), y * 255 // max(1, height - 1), (x + y) * 255 // max(1, width + height - 2),
              255 - x * 200 // max(1, width - 1)]
     count = {"L": 1, "RGB": 3, "RGBA": 4}[mode]
-    pixels = numpy.stack(bands[:count], axis=2).astype(numpy.int64)
+    pixels = numpy.dstack([numpy.broadcast_to(band.astype(numpy.uint8), (height, width)) for band in bands[:count]])
     if noise:
-        pixels += numpy.random.default_rng(1).integers(-noise, noise, pixels.shape)
-    pixels = pixels.clip(0, 255).astype(numpy.uint8)
+        noisy = pixels + numpy.random.default_rng(1).integers(-noise, noise, pixels.shape)
+        pixels = noisy.clip(0, 255).astype(numpy.uint8)
     return Image.fromarray(pixels[:, :, 0] if count == 1 else pixels, mode)
 
 

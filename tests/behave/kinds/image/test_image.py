@@ -373,12 +373,12 @@ def test_more_than_one_page_is_refused(refusal):
 
 @pytest.mark.parametrize("ops", ["rotate:45", "rotate:90", "flip:v", "convert:webp", "convert:tiff"])
 def test_memory_is_bounded_and_says_so(refusal, ops):
-    file = save(draw(3000, 2000), "PNG")
+    file = save(draw(3000, 2000), "PNG", compress_level=1)
     assert refusal(file, ops, memory_max=16 << 20).startswith("out-of-memory: this image takes ")
 
 
 def test_long_images_need_little_memory(image):
-    file = save(draw(4000, 8000), "PNG")  # 92 MiB of pixels, line by line
+    file = save(draw(4000, 8000), "PNG", compress_level=1)  # 92 MiB of pixels, line by line
     assert image(file, "scale:0.1,blur:1,convert:jpeg", memory_max=64 << 20).size == (400, 800)
 
 
