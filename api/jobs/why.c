@@ -294,6 +294,11 @@ static const json_t *demand_of(const json_t *scaling, const char *kind)
     return json_object_get(json_object_get(scaling, "kinds"), kind);
 }
 
+static bool has_work(const json_t *demand)
+{
+    return number(demand, "slots") && !json_is_true(json_object_get(demand, "standby"));
+}
+
 static void send_answer(void *ctx, const json_t *scaling)
 {
     struct answer *a = ctx;
@@ -330,7 +335,7 @@ static void answer_reason(struct request *r, const struct record *job, const jso
     buf_free(&more);
     if (!reasons[i].needs_workers)
         send_answer(a, NULL);
-    else if (number(demand_of(recent, a->kind), "slots")) /* without any, it is from before this job */
+    else if (has_work(demand_of(recent, a->kind))) /* without any, it is from before this job */
         send_answer(a, recent);
     else
         scaling_ask(request_gateway(r), send_answer, a);

@@ -51,6 +51,14 @@ def test_a_job_between_two_polls_keeps_a_slot_however_it_passed(fleet):
         assert (found["slots"], found["standby"]) == (1, True) and "Jobs have just run" in found["says"]
 
 
+def test_a_waiting_job_is_not_explained_with_an_earlier_standby(servers, fleet):
+    fleet.start_gateway()
+    eventually(lambda: servers.store().hincrby("count", "completed:spin") and demand(fleet, "spin")["standby"])
+    job = fleet.submit("spin", seconds=60)
+    found = fleet.call("GET", f"/jobs/{job}/why").json()["scaling"]
+    assert (found["waiting"], found["standby"]) == (1, False)
+
+
 def test_ten_thousand_tiny_jobs_need_one_slot_and_long_ones_their_work(fleet):
     fleet.start_gateway()
     submit_array(fleet, "hash", 10_000, params={"iterations": 140}, input="x")
