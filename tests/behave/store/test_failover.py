@@ -5,12 +5,14 @@ The tests check these ids, because the counters of /stats and the audit roll bac
 
 import contextlib
 import re
+import time
 
 import pytest
 
 from harness import eventually
 from proxy import Proxy
 from replica import REPLAY_BEGINS, Replica
+from store_scripts import script_text
 
 RING_SECONDS = 5
 PRODUCT = pytest.mark.part("product")
@@ -18,7 +20,12 @@ PRODUCT = pytest.mark.part("product")
 
 @pytest.fixture
 def link(servers):
+    """A proxy to Redis behind which an idle program keeps its ring, however slow the test is: writable.lua still
+    reports a new epoch and refusals, but fails instead of returning ok."""
+    text, load = script_text("writable"), servers.store().script_load
+    real, failing = (load(each).encode() for each in (text, text.removesuffix("return 'ok'\n") + "error('held')"))
     with contextlib.closing(Proxy(servers.redis_port)) as proxy:
+        proxy.edit_request = lambda data: data.replace(real, failing)
         yield proxy
 
 
@@ -44,9 +51,25 @@ def outlast_ring(store):
     eventually(lambda: store.time()[0] > end, deadline=30, every=0.2)
 
 
+def within_ring(action, prepare=lambda: None):
+    """Repeats both until the action is so fast that its last write leaves its first in the ring. Returns its result."""
+    for _ in range(10):
+        prepare()
+        start = time.monotonic()
+        result = action()
+        if time.monotonic() - start < RING_SECONDS - 1:
+            return result
+    return pytest.skip("this machine needs longer for a few jobs than the ring keeps them")
+
+
+def submit_together(fleet, count):
+    return within_ring(lambda: [fleet.submit_hash(b"%d" % i) for i in range(count)])
+
+
 def await_state(fleet, jobs, state):
     eventually(lambda: all(fleet.call("GET", f"/jobs/{job}").json().get("state") == state for job in jobs),
                what=f"{jobs} {state}")
+    return jobs
 
 
 def call_about(job):
@@ -57,9 +80,10 @@ def call_about(job):
 def intercept(link, job, action):
     """Calls action before the next call about the job reaches Redis. If it returns a SHA-1, that script runs instead.
     Returns a list that is empty until then."""
-    seen, pattern = [], call_about(job)
+    seen, pattern, earlier_edit = [], call_about(job), link.edit_request
 
     def edit(data):
+        data = earlier_edit(data)
         if seen or not (call := pattern.search(data)):
             return data
         sha = action()
@@ -85,11 +109,11 @@ def test_a_planned_failover_loses_no_accepted_job(servers, link, linked, fleet, 
         with configured(old, "min-replicas-to-write", 1):
             fleet.wait_end(fleet.submit_hash(b"replicated"))
             replica.hold_up()
-            jobs = [fleet.submit_hash(b"%d" % i) for i in range(3)]
-            await_state(fleet, jobs, "completed")
+            jobs = within_ring(lambda: await_state(fleet, submit_together(fleet, 3), "completed"))
             results = [fleet.result(job).content for job in jobs]
             replica.promote()
             old.client_kill_filter(_type="slave")
+            link.edit_request = lambda data: data  # from now on, the programs must keep their rings themselves
             outlast_ring(old)
             readiness = fleet.call("GET", "/readyz").status_code
             link.target = replica.port
@@ -100,8 +124,8 @@ def test_a_planned_failover_loses_no_accepted_job(servers, link, linked, fleet, 
         fleet.stop()
 
 
-def test_a_primary_that_accepts_writes_again_is_used_again(servers, fleet):
-    gateway = fleet.start_gateway()
+def test_a_primary_that_accepts_writes_again_is_used_again(servers, linked, fleet):
+    gateway = fleet.start_gateway(**linked)
     job = fleet.submit_hash(b"waits")
     with configured(servers.store(), "min-replicas-to-write", 1):
         eventually(lambda: gateway.events("store-down"))
@@ -132,7 +156,7 @@ def test_a_replay_that_redis_refuses_is_repeated(servers, link, linked, fleet):
 @pytest.mark.parametrize("error", ["ERR user_script:1: x", pytest.param("WRONGTYPE x", marks=PRODUCT)])
 def test_a_script_that_fails_does_not_stop_the_replay(servers, link, linked, fleet, error):
     gateway, store = fleet.start_gateway(**linked), servers.store()
-    first, second = fleet.submit_hash(b"first"), fleet.submit_hash(b"second")
+    first, second = submit_together(fleet, 2)
     intercept(link, first, answer_with(store, error))
     store.flushall()
     await_state(fleet, [second], "pending")
@@ -141,7 +165,7 @@ def test_a_script_that_fails_does_not_stop_the_replay(servers, link, linked, fle
 
 def test_a_gateway_repeats_a_replay_whose_connection_was_cut(servers, link, linked, fleet):
     fleet.start_gateway(**linked)
-    jobs = [fleet.submit_hash(b"%d" % i) for i in range(3)]
+    jobs = submit_together(fleet, 3)
     link.cut_at = call_about(jobs[1])
     servers.store().flushall()
     eventually(lambda: not link.cut_at)
@@ -163,7 +187,7 @@ def test_a_worker_repeats_a_replay_whose_connection_was_cut(servers, link, linke
 def test_a_second_loss_during_the_replay_loses_no_job(servers, link, linked, fleet):
     fleet.start_gateway(**linked)
     store = servers.store()
-    jobs = [fleet.submit_hash(b"%d" % i) for i in range(3)]
+    jobs = submit_together(fleet, 3)
     seen = intercept(link, jobs[1], store.flushall)
     store.flushall()
     eventually(lambda: seen)
@@ -173,23 +197,30 @@ def test_a_second_loss_during_the_replay_loses_no_job(servers, link, linked, fle
 @PRODUCT
 def test_the_ring_is_kept_after_a_slow_replay(servers, link, linked, fleet):
     gateway, store = fleet.start_gateway(**linked), servers.store()
-    job = fleet.submit_hash(b"waits")
-    seen = intercept(link, job, gateway.sigstop)
+    jobs = []
+
+    def stall_a_replay():
+        jobs[:] = [fleet.submit_hash(b"waits")]
+        seen = intercept(link, jobs[0], gateway.sigstop)
+        store.flushall()
+        eventually(lambda: seen)
+        outlast_ring(store)
+
+    def end_it_and_write():
+        gateway.sigcont()
+        await_state(fleet, jobs, "pending")
+        fleet.submit_hash(b"trims the ring")
+
+    within_ring(end_it_and_write, prepare=stall_a_replay)
     store.flushall()
-    eventually(lambda: seen)
-    outlast_ring(store)
-    gateway.sigcont()
-    await_state(fleet, [job], "pending")
-    fleet.submit_hash(b"trims the ring")
-    store.flushall()
-    await_state(fleet, [job], "pending")
+    await_state(fleet, jobs, "pending")
 
 
 @pytest.mark.parametrize("full", ["redis", pytest.param("outbox", marks=PRODUCT)])
-def test_a_replay_restores_the_outbox_beyond_the_limits(servers, fleet, full):
+def test_a_replay_restores_the_outbox_beyond_the_limits(servers, linked, fleet, full):
     store = servers.store()
     with contextlib.closing(Proxy(servers.amqp_port)) as broker:
-        fleet.start_gateway(MILLRACE_AMQP_URL=broker.url(servers.amqp_url))
+        fleet.start_gateway(MILLRACE_AMQP_URL=broker.url(servers.amqp_url), **linked)
         broker.refusing = True
         broker.cut()
         eventually(lambda: fleet.call("GET", "/readyz").json().get("accepts_by") == "outbox")
