@@ -50,6 +50,12 @@ def test_probes_are_answered_behind_idle_connections(ports, port, sent):
         assert [status(ports[port], path) for path in ("/healthz", "/readyz")] == [200, 200]
 
 
+@pytest.mark.parametrize("port, closes", [("metrics", True), ("worker", True), ("main", False)])
+def test_only_the_main_port_keeps_connections_alive(ports, port, closes):
+    answer = requests.get(f"http://127.0.0.1:{ports[port]}/healthz", timeout=60)
+    assert (answer.headers.get("Connection") == "close") == closes
+
+
 def test_uploads_and_waiting_requests_are_not_evicted(fleet, ports):
     job, port = fleet.submit_hash(b"no worker takes it"), ports["main"]
     upload = b"PUT /enqueue?iterations=1 HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2\r\n\r\na"
