@@ -209,6 +209,14 @@ def test_gateway_ends_in_order_on_sigterm(fleet):
 # ---- everything at once ------------------------------------------------------------------------
 
 
+def hash_chain(data, length):
+    """Each item is the digest of the one before, so one chain holds the inputs and results of many different jobs."""
+    chain = [data]
+    while len(chain) < length:
+        chain.append(hashlib.sha512(chain[-1]).digest())
+    return chain
+
+
 @pytest.mark.long_form
 def test_two_thousand_jobs_over_four_workers_that_are_killed_at_random(servers, make_fleet):
     """At the end accepted = completed, each result right, none handed out twice."""
@@ -218,6 +226,7 @@ def test_two_thousand_jobs_over_four_workers_that_are_killed_at_random(servers, 
     dice = random.Random(2026)
     count = 10000 if LONG else 2000
     workers = [fleet.start_worker(wait=False) for _ in range(4)]
+    chains = {rounds: hash_chain(b"%d" % rounds, count + rounds) for rounds in (1, 100, 20000)}
     expected = {}
     kills = 0
 
@@ -230,9 +239,9 @@ def test_two_thousand_jobs_over_four_workers_that_are_killed_at_random(servers, 
         kills += 1
 
     for i in range(count):
-        rounds = dice.choice((1, 100, 20000))
-        job = fleet.submit_hash(b"%d" % i, rounds, gateway=fleet.gateways[i % 2])
-        expected[job] = (b"%d" % i, rounds)
+        rounds = dice.choice(list(chains))
+        job = fleet.submit_hash(chains[rounds][i], rounds, gateway=fleet.gateways[i % 2])
+        expected[job] = chains[rounds][i + rounds].hex()
         if i % (count // 20) == count // 40:
             kill_one()
     while fleet.stats()["jobs"]["completed"] < count * 0.95:
@@ -248,5 +257,5 @@ def test_two_thousand_jobs_over_four_workers_that_are_killed_at_random(servers, 
             assert item["id"] not in pulled
             pulled[item["id"]] = item["value"]
     assert set(pulled) == set(expected)
-    for job, (data, rounds) in expected.items():
-        assert pulled[job] == sha(data, rounds)
+    for job, value in expected.items():
+        assert pulled[job] == value

@@ -108,11 +108,14 @@ def test_a_broker_out_of_memory_blocks_nobody(servers, make_fleet):
 def test_a_broker_that_is_killed_under_a_running_job_costs_nothing(servers, fleet):
     """The worker says that it lost its delivery, goes on, and settles without an ack: no loss, no second run."""
     fleet.start_gateway()
-    fleet.start_worker()
-    fleet.start_worker()
-    job = fleet.submit("spin", seconds=12)
+    workers = [start_holding_worker(fleet) for _ in range(2)]
+    job = fleet.submit("spin", seconds=2)
     fleet.wait_state(job, "in-progress")
     servers.rabbitmq.restart()
+    eventually(lambda: all(len(worker.events("broker-connected", connection="consume")) > 1 for worker in workers),
+               deadline=30, what="both workers are connected again")
+    for worker in workers:
+        release(worker)
     record = fleet.wait_end(job, 60)
     assert (record["state"], record["attempt"], record["losses"]) == ("completed", 1, 0)
     assert fleet.wait_end(fleet.submit("spin", seconds=0), 30)["state"] == "completed"
@@ -336,9 +339,10 @@ def test_an_evicting_redis_is_not_used(private_servers, make_fleet):
 class Load(threading.Thread):
     """Submits hashes one after the other until told to end; a 5xx is tried again under the same key.
 
-    The pause bounds what an outage of seconds collects: each job is asked for at the end."""
+    The pauses bound what an outage of seconds collects: each job is asked for at the end."""
 
     PAUSE_SECONDS = 0.02
+    OUTAGE_PAUSE_SECONDS = 0.2
 
     def __init__(self, fleet, name):
         super().__init__(daemon=True)
@@ -360,6 +364,8 @@ class Load(threading.Thread):
                 number += 1
             elif answer.status_code != 503:
                 self.other_codes.add(answer.status_code)
+            if not answer.ok or answer.json().get("held") == "outbox":
+                self.ending.wait(self.OUTAGE_PAUSE_SECONDS)
 
     def end(self):
         self.ending.set()

@@ -13,10 +13,10 @@ from concurrent.futures import ThreadPoolExecutor
 import pika
 import pytest
 
-from harness import eventually
+from harness import LONG, eventually
 from proxy import Proxy
 
-JOBS = 400
+JOBS = 400 if LONG else 200
 QUEUE = "millrace.hash.bundles"
 FINISHED = re.compile(rb"ok\r\n\$1\r\n[aob]\r\n")  # Redis's reply to the finish of a one-job bundle
 
@@ -41,8 +41,8 @@ def kill_store(fleet):
 
 
 @pytest.mark.parametrize("kill", [kill_gateway, kill_worker, kill_broker, kill_store])
-def test_each_job_completes_once(private_servers, make_fleet, kill):
-    fleet = make_fleet(private_servers)
+@pytest.mark.long_form
+def test_each_job_completes_once(fleet, kill):
     fleet.start_gateway()
     fleet.start_worker(MILLRACE_SLOTS=2)
     first = fleet.await_bundles()
@@ -54,7 +54,7 @@ def test_each_job_completes_once(private_servers, make_fleet, kill):
                                 data=b"%d" % number,
                                 headers={"Idempotency-Key": f"job {number}"})
             return answer.ok and answer.json()["id"]
-        return eventually(accepted, deadline=90)
+        return eventually(accepted, deadline=90, every=0.2)
 
     with ThreadPoolExecutor(16) as clients:
         sent = [clients.submit(send, number) for number in range(JOBS)]
@@ -226,8 +226,7 @@ def test_a_bundle_that_killed_two_workers_is_unbundled(fleet, servers):
 
 
 @pytest.mark.parametrize("kill", [kill_broker, kill_store])
-def test_a_bundle_completes_if_a_server_is_killed_while_it_runs(private_servers, make_fleet, kill):
-    fleet = make_fleet(private_servers)
+def test_a_bundle_completes_if_a_server_is_killed_while_it_runs(fleet, kill):
     fleet.start_gateway()
     fleet.start_worker()
     first = fleet.await_bundles()

@@ -30,6 +30,12 @@ def hold(worker, slots):
         eventually(lambda pid=executor.pid: set(thread_states(pid)) == {"T"}, what="the executor is frozen")
 
 
+def busy_executor(worker):
+    """Waits until one of the worker's executors has computed for half a second, and returns it as a psutil.Process."""
+    return eventually(lambda: next((each for each in _executors(worker) if each.cpu_times().user > 0.5), None),
+                      what="an executor that computes")
+
+
 def release(worker):
     """Lets the jobs of a holding worker run."""
     for executor in _executors(worker):

@@ -404,7 +404,7 @@ def test_broker__classic_queues_have_no_argument_that_rabbitmq_4_3_refuses(serve
 
 # ---- bad days ----
 #
-# Who kills the broker takes private_servers: RabbitMQ 3.10 loses its dead-lettering
+# Who kills the broker takes servers: RabbitMQ 3.10 loses its dead-lettering
 # processes, and refuses every publish from then on, when a quorum queue is deleted (as
 # the next test's clean start does) while it still recovers.
 
@@ -430,21 +430,21 @@ def test_broker__a_queue_of_the_wrong_type_is_named_and_tried_again(servers, cha
     assert driver.outcome() == "confirmed"
 
 
-def test_broker__survives_kill_9_and_restart_of_the_broker(private_servers, make_driver):
-    driver = make_driver(private_servers, channels=2).up()
+def test_broker__survives_kill_9_and_restart_of_the_broker(servers, make_driver):
+    driver = make_driver(servers, channels=2).up()
     driver.say("consume 0 hash")
     driver.expect("consuming")
     assert driver.outcome() == "confirmed"
     driver.expect("delivery")
-    private_servers.rabbitmq.kill9()
+    servers.rabbitmq.kill9()
     driver.expect("publisher", up=False)
     assert driver.outcome(deadline_ms=NEVER_MS) == "down"
     driver.expect("lost", channel=0)
     driver.expect("lost", channel=1)
     driver.expect("consumer", up=False)
     driver.say("ack 0")  # of a channel that is gone: no effect, no harm
-    private_servers.rabbitmq.start()
-    private_servers.rabbitmq.wait_ready()
+    servers.rabbitmq.start()
+    servers.rabbitmq.wait_ready()
     driver.up()
     driver.say("consume 0 hash")
     driver.expect("delivery", bad="ok")
@@ -453,11 +453,11 @@ def test_broker__survives_kill_9_and_restart_of_the_broker(private_servers, make
     eventually(lambda: driver.outstanding() == 0)
 
 
-def test_broker__answers_every_publish_when_the_broker_is_killed_under_load(private_servers, make_driver):
-    driver = make_driver(private_servers, channels=0).up()
+def test_broker__answers_every_publish_when_the_broker_is_killed_under_load(servers, make_driver):
+    driver = make_driver(servers, channels=0).up()
     driver.say("flood hash 30000 64 1024 20000")
     eventually(lambda: "flooded" not in [event["event"] for event in driver.events], deadline=1)
-    private_servers.rabbitmq.restart()
+    servers.rabbitmq.restart()
     flooded = driver.expect("flooded", deadline=60)
     counts = [flooded[name] for name in ("confirmed", "returned", "nacked", "unknown", "down")]
     assert sum(counts) == 30000 and flooded["unknown"] <= 64

@@ -9,7 +9,7 @@ import pika
 import pytest
 from worker_bench import Bench, new_id
 from harness import BUILD, eventually
-from timing import release, start_holding_worker
+from timing import busy_executor, release, start_holding_worker
 from users import inspects_processes
 
 SHORT_LEASE = 3
@@ -18,11 +18,6 @@ SHORT_LEASE = 3
 @pytest.fixture
 def bench(servers, fleet):
     return Bench(servers, fleet)
-
-
-@pytest.fixture
-def private_bench(private_servers, make_fleet):
-    return Bench(private_servers, make_fleet(private_servers))
 
 
 @pytest.mark.parametrize("text, said", [("#!/bin/false\n", "executor-broken"), ("", "executor-cannot-start")])
@@ -74,15 +69,15 @@ def test_a_kernel_that_is_slow_here_is_not_passed_on_and_said_so(bench):
         assert "Nehalem" not in file.read()
 
 
-def test_the_ready_file_says_whether_the_broker_confirmed_a_consumer(private_bench):
-    worker = private_bench.fleet.start_worker()
-    private_bench.servers.rabbitmq.kill9()
+def test_the_ready_file_says_whether_the_broker_confirmed_a_consumer(bench):
+    worker = bench.fleet.start_worker()
+    bench.servers.rabbitmq.kill9()
     eventually(lambda: not worker.is_ready())
-    private_bench.servers.rabbitmq.start()
-    private_bench.servers.rabbitmq.wait_ready()
+    bench.servers.rabbitmq.start()
+    bench.servers.rabbitmq.wait_ready()
     eventually(worker.is_ready, deadline=30)
     os.kill(worker.executors()[0], signal.SIGKILL)
-    private_bench.wait(private_bench.put("hash", b"x", iterations=1), "completed")
+    bench.wait(bench.put("hash", b"x", iterations=1), "completed")
     worker.sigterm()
     assert worker.wait() == 0 and not worker.is_ready()
 
@@ -121,68 +116,60 @@ def test_an_attempt_that_was_taken_over_is_stopped_and_its_message_settled(bench
     bench.assert_all_acked("spin")
 
 
-def test_a_job_that_comes_back_to_the_worker_that_runs_it_is_rebound(private_bench):
-    worker = start_holding_worker(private_bench.fleet, MILLRACE_SLOTS=2)
-    job = private_bench.put("spin", seconds=0)
-    private_bench.wait(job, "in-progress")
-    private_bench.servers.rabbitmq.restart()
+def test_a_job_that_comes_back_to_the_worker_that_runs_it_is_rebound(bench):
+    worker = start_holding_worker(bench.fleet, MILLRACE_SLOTS=2)
+    job = bench.put("spin", seconds=0)
+    bench.wait(job, "in-progress")
+    bench.servers.rabbitmq.restart()
     eventually(lambda: worker.events("job-rebound"), deadline=30)
-    eventually(lambda: private_bench.field(job, "away") == "0")
+    eventually(lambda: bench.field(job, "away") == "0")
     release(worker)
-    private_bench.wait(job, "completed", deadline=40)
-    assert private_bench.field(job, "attempt") == "1" and private_bench.field(job, "losses") in (None, "0")
-    private_bench.assert_all_acked("spin")
+    bench.wait(job, "completed", deadline=40)
+    assert bench.field(job, "attempt") == "1" and bench.field(job, "losses") in (None, "0")
+    bench.assert_all_acked("spin")
 
 
-def test_a_slot_that_has_no_executor_does_not_throw_messages_about(private_bench, tmp_path):
+def test_a_slot_that_has_no_executor_does_not_throw_messages_about(bench, tmp_path):
     """It got the channel of another one, with a consumer that it would not have been given itself."""
     path, broken = tmp_path / "executor", tmp_path / "broken"
     path.write_text(f'#!/bin/sh\n[ -e {broken} ] && exit 1\nexec {os.path.join(BUILD, "millrace-exec")}\n')
     path.chmod(0o755)
-    worker = private_bench.fleet.start_worker(MILLRACE_SLOTS=2, MILLRACE_KINDS="spin", MILLRACE_EXEC=path)
-    idle = worker.executors()
-    job = private_bench.put("spin", seconds=50)
-    private_bench.wait(job, "in-progress")
-    busy = busy_one(idle)
-    private_bench.servers.redis.sigstop()  # so its attempt has failed, and its slot is not yet free
+    worker = bench.fleet.start_worker(MILLRACE_SLOTS=2, MILLRACE_KINDS="spin", MILLRACE_EXEC=path)
+    job = bench.put("spin", seconds=50)
+    bench.wait(job, "in-progress")
+    busy = busy_executor(worker).pid
+    [idle] = set(worker.executors()) - {busy}
+    os.kill(idle, signal.SIGSTOP)  # its job only has to occupy the slot
+    bench.servers.redis.sigstop()  # so its attempt has failed, and its slot is not yet free
     broken.touch()
     os.kill(busy, signal.SIGKILL)
     eventually(lambda: len(worker.events("executor-broken")) >= 6, deadline=30)  # from here on seconds apart
-    private_bench.servers.rabbitmq.restart()
+    bench.servers.rabbitmq.restart()
     eventually(lambda: worker.events("job-rebound"), deadline=30)
-    private_bench.servers.redis.sigcont()
+    bench.servers.redis.sigcont()
     eventually(lambda: worker.events("job-retrying"))
-    others = [private_bench.put("spin", seconds=50) for _ in range(2)]
-    eventually(lambda: "in-progress" in [private_bench.field(one, "state") for one in (job, *others)])
+    others = [bench.put("spin", seconds=50) for _ in range(2)]
+    eventually(lambda: "in-progress" in [bench.field(one, "state") for one in (job, *others)])
     starts = len(worker.events("executor-broken"))
     eventually(lambda: len(worker.events("executor-broken")) >= starts + 2, deadline=30)
     worker.kill9()
-    eventually(lambda: private_bench.ready("spin") == 3)
-    assert max(private_bench.take("spin").headers.get("x-delivery-count", 0) for _ in range(3)) < 10
+    eventually(lambda: bench.ready("spin") == 3)
+    assert max(bench.take("spin").headers.get("x-delivery-count", 0) for _ in range(3)) < 10
 
 
-def busy_one(pids):
-    """Which of them computes."""
-    def times():
-        for pid in pids:
-            with open(f"/proc/{pid}/stat", encoding="ascii") as file:
-                yield int(file.read().rsplit(")", 1)[1].split()[11])
-    return eventually(lambda: next((pid for pid, ticks in zip(pids, times()) if ticks > 50), None))
-
-
-def test_a_failed_attempt_waits_for_the_broker_and_not_with_an_ack(private_bench):
-    worker = private_bench.fleet.start_worker(MILLRACE_ATTEMPTS_MAX=2, MILLRACE_BACKOFF_BASE_SECONDS=1)
-    job = private_bench.put("spin", seconds=30, timeout=2)
-    private_bench.wait(job, "in-progress")
+def test_a_failed_attempt_waits_for_the_broker_and_not_with_an_ack(bench):
+    worker = bench.fleet.start_worker(MILLRACE_ATTEMPTS_MAX=2, MILLRACE_BACKOFF_BASE_SECONDS=1)
+    job = bench.put("spin", seconds=30, timeout=2)
+    bench.wait(job, "in-progress")
     worker.sigstop()  # the kill may wait for the broker's disk, and must come before the time limit is noticed
-    private_bench.servers.rabbitmq.kill9()
+    bench.servers.rabbitmq.kill9()
     worker.sigcont()
-    private_bench.wait(job, "retrying")
-    private_bench.servers.rabbitmq.start()
-    private_bench.servers.rabbitmq.wait_ready()
-    private_bench.wait(job, "failed", deadline=40)
-    assert private_bench.field(job, "errors") == "2"
-    private_bench.assert_all_acked("spin")
+    bench.wait(job, "retrying")
+    bench.servers.rabbitmq.start()
+    bench.servers.rabbitmq.wait_ready()
+    bench.wait(job, "failed", deadline=40)
+    assert bench.field(job, "errors") == "2"
+    bench.assert_all_acked("spin")
 
 
 def test_a_drain_without_redis_gives_the_message_back_all_the_same(bench):

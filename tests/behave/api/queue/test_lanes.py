@@ -41,7 +41,7 @@ def lane_messages(servers, queue):
 def test_a_short_job_does_not_wait_for_another_senders_backlog(senders):
     start_lane_worker(senders, 2)
     wait_for_lanes(senders)
-    many = [submit(senders, "ann", "spin", seconds=1) for _ in range(60)]
+    many = submit_many(senders, "ann", 60, seconds=1)
     one = submit(senders, "bob", "spin", seconds=0.1)
     why = senders.call("GET", f"/jobs/{one}/why").json()
     assert why.get("ahead", 0) == 0, why
@@ -78,11 +78,11 @@ def test_a_single_sender_uses_only_the_kinds_queue(senders, servers):
 
 
 def test_bundled_and_large_jobs_of_two_senders_take_turns(senders):
-    """There are about ten seconds of work, and neither sender waits for all jobs of the other."""
+    """There are several seconds of work, and neither sender waits for all jobs of the other."""
     start_lane_worker(senders, 1, MILLRACE_PASS_JOBS=1)
     wait_for_lanes(senders)
     senders.call("POST", "/kinds/hash/pause")
-    small = [submit(senders, "ann", "hash", b"x", iterations=4000) for _ in range(1500)]
+    small = submit_many(senders, "ann", 2000, "hash", iterations=4000)
     large = [submit(senders, "bob", "hash", b"x", iterations=500_000) for _ in range(20)]
     senders.call("POST", "/kinds/hash/resume")
     fifth = senders.wait_end(large[4], 60)

@@ -5,24 +5,29 @@ import contextlib
 
 from cli import Client
 from harness import refused
+from job_lists import page
 from senders import completed, start_lane_worker, submit, submit_many, with_senders
 from python_client import millrace
+from timing import hold, release
 
 
 @contextlib.contextmanager
 def slot_blocked(fleet):
     """Occupies the only slot, so that the jobs submitted in the block all wait in the queues."""
-    start_lane_worker(fleet)
+    worker = start_lane_worker(fleet, MILLRACE_LOG="debug")
+    hold(worker, 1)
     blocker = fleet.submit("hash", b"x", iterations=1_000_000_000)
     fleet.wait_state(blocker, "in-progress")
     yield
+    release(worker)
     fleet.call("DELETE", f"/jobs/{blocker}")
 
 
 def started_during(fleet, jobs, others):
     """Counts the `others` that started between the first and the last start of `jobs`."""
     starts = [record["started"] for record in completed(fleet, jobs)]
-    return sum(min(starts) < (fleet.job(other).get("started") or "") < max(starts) for other in others)
+    records = {record["id"]: record for record in page(fleet, limit=1000)["jobs"]}
+    return sum(min(starts) < (records[other].get("started") or "") < max(starts) for other in others)
 
 
 def test_every_client_sets_priority_and_the_record_shows_it(fleet):

@@ -9,6 +9,7 @@ import pytest
 from harness import eventually, refused
 from proxy import Proxy
 from queue_tools import audit, purge
+from timing import start_holding_worker
 
 
 def is_fine(report):
@@ -135,7 +136,7 @@ def test_what_is_held_in_the_outbox_is_backed_and_what_the_broker_has_is_not_tol
 
 
 def test_jobs_whose_messages_were_purged_are_suspected(standing_servers, fleet):
-    fleet.start_worker(MILLRACE_KINDS="spin")
+    start_holding_worker(fleet, MILLRACE_KINDS="spin")
     alive = [fleet.submit("spin", seconds=30), fleet.submit("spin", seconds=0)]
     fleet.wait_state(alive[0], "in-progress")
     lost = [submit_alone(fleet, b"%d" % i) for i in range(3)]

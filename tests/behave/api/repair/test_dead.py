@@ -177,10 +177,9 @@ def test_a_broker_that_stood_still_in_the_middle_of_a_look_is_looked_at_again(ma
     connection.close()
 
 
-def test_a_gateway_that_stops_answers_who_looks_at_a_frozen_broker(make_fleet, private_servers):
-    fleet = make_fleet(private_servers)
+def test_a_gateway_that_stops_answers_who_looks_at_a_frozen_broker(fleet, servers):
     gateway = fleet.start_gateway()
-    private_servers.rabbitmq.sigstop()
+    servers.rabbitmq.sigstop()
     calls = begin_calls(fleet, ("GET", "/dead"), ("POST", f"/dead/{uuid.uuid4()}/replay"))
     gateway.sigterm()
     assert [call.getresponse().status for call in calls] == [503, 503]

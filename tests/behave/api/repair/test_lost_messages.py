@@ -9,6 +9,7 @@ import pytest
 from harness import eventually
 from store_scripts import (  # noqa: F401  (some are fixtures)
     DAY, KIND, Job, finish_member, group, make_pending, server, store)
+from timing import busy_executor
 
 RUNNING = 1e13
 MINUTE = 60_000
@@ -159,8 +160,9 @@ def test_lost__a_fleet_ends_purged_jobs_and_leaves_others_alone(standing_servers
     channel.basic_qos(prefetch_count=1)
     taken = next(channel.consume("millrace.spin"))
     assert taken[1].message_id == held
-    fleet.start_worker(MILLRACE_SLOTS=2, MILLRACE_KINDS="hash,spin")
+    worker = fleet.start_worker(MILLRACE_SLOTS=2, MILLRACE_KINDS="hash,spin")
     running = fleet.submit("spin", seconds=100)
+    busy_executor(worker).suspend()
     long_ago = int(time.time() * 1000) - MINUTE
     for kind, jobs in {"hash": (small, large), "matrix": [unserved], "spin": [held]}.items():
         redis.zadd(f"ix:{kind}", {job: long_ago for job in jobs})
