@@ -9,6 +9,12 @@ def page(fleet, **params):
     return answer.json()
 
 
+def start_times(fleet, jobs):
+    """When each job started, or "" if it has not. One request reads them all, in a fleet with at most 1,000 jobs."""
+    records = {record["id"]: record for record in page(fleet, limit=1000)["jobs"]}
+    return [records[job].get("started", "") for job in jobs]
+
+
 def listed(fleet, **params):
     """Ids over all pages."""
     ids, after = [], {}

@@ -74,11 +74,9 @@ def chromium(tmp_path_factory):
 def visit(fleet, chromium):
     """Returns a function that opens a view with a key. Afterwards checks the console, and deletes all jobs."""
     def open_view(view, name="adam"):
-        logged = len(chromium.console)
-        chromium.open(f"{fleet.gateways[0].url}/#/")
-        chromium.run(f"fetch('session', {{method: 'POST', headers: {{Authorization: 'Bearer {name}'}}}}).then(() => 0)")
         chromium.open("about:blank")
-        del chromium.console[logged:]  # that page may have made a call of the previous role with the new session
+        [cookie] = fleet.call("POST", "/session", headers=User(fleet, name).headers).cookies
+        chromium.call("Network.setCookie", url=fleet.gateways[0].url, name=cookie.name, value=cookie.value)
         chromium.open(f"{fleet.gateways[0].url}/#/{view}")
         chromium.sees(f"Signed in as {name}")
         return chromium

@@ -47,13 +47,15 @@ def statuses(fleet, jobs):
 
 
 def test_shared_jobs_give_correct_digests(fleet):
-    start_pass(fleet, 1, MILLRACE_PASS_JOBS=16)
+    _, [endless] = start_pass(fleet, 1, MILLRACE_PASS_JOBS=16)
     inputs = [(os.urandom(400_000 if i % 5 == 0 else i), 40_000 + 1111 * i) for i in range(40)]  # some are blobs
     wanted = {fleet.submit_hash(data, rounds): (data, rounds) for data, rounds in inputs}
-    for job, (data, rounds) in wanted.items():
+    for job in wanted:
         assert fleet.wait_end(job, 60)["attempt"] == 1
-        assert fleet.result(job).json() == {"value": chain(data, rounds)}
     assert fleet.call("GET", "/audit").json()["ok"]
+    fleet.call("DELETE", f"/jobs/{endless}")  # it would use a core while the digests are checked
+    for job, (data, rounds) in wanted.items():
+        assert fleet.result(job).json() == {"value": chain(data, rounds)}
 
 
 @pytest.mark.parametrize("which", [0, 2], ids=["first", "joined"])

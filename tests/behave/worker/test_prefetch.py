@@ -7,7 +7,9 @@ import json
 import pytest
 
 from harness import eventually
+from job_lists import start_times
 from proxy import Proxy
+from senders import submit_many
 
 
 def short_jobs(fleet, count):
@@ -46,7 +48,7 @@ def test_jobs_held_during_a_long_job_are_requeued_once(fleet, servers):
 
 def test_a_bundle_runs_between_long_jobs(fleet):
     fleet.start_gateway()
-    long = [fleet.submit("spin", seconds=0.2) for _ in range(150)]
+    long = submit_many(fleet, None, 150, seconds=0.2)
     fleet.start_worker(MILLRACE_SLOTS=1)
 
     def bundled_job():
@@ -55,7 +57,7 @@ def test_a_bundle_runs_between_long_jobs(fleet):
         return "bundle" in eventually(lambda: fleet.events("job-completed", job_id=small["id"]))[0] and small
     smalls = [eventually(bundled_job, deadline=60) for _ in range(5)]
     assert fleet.job(long[-1])["state"] == "pending"
-    starts = [fleet.job(job).get("started", "") for job in long]  # only now: reading them takes long on a slow machine
+    starts = start_times(fleet, long)
     assert max(sum(small["created"] < start < small["finished"] for start in starts) for small in smalls) < 8
 
 

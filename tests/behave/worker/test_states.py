@@ -241,7 +241,7 @@ def test_a_retried_hash_gives_the_digest_of_the_first_input(make_fleet, servers)
     fleet = make_fleet(servers, MILLRACE_LOSSES_MAX=0)
     fleet.start_gateway()
     worker = start_holding_worker(fleet)
-    data, rounds = b"\xff\x00\n" * 333, 2_000_000
+    data, rounds = b"\xff\x00\n" * 333, 200_000
     job = fleet.submit_hash(data, rounds)
     fleet.wait_state(job, "in-progress")
     os.kill(worker.executors()[0], signal.SIGKILL)

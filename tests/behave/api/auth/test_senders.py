@@ -8,7 +8,7 @@ import threading
 import pytest
 
 from cli import Client
-from harness import eventually, refused
+from harness import LONG, eventually, refused
 from job_lists import listed
 
 KEYS = {"ann": "one", "bob": "two"}
@@ -46,12 +46,13 @@ def test_the_record_the_lists_and_the_log_name_the_sender(fleet):
     assert jobs["bob"] in client.out("ls", "--sender", "bob") and "bob" in client.out("status", jobs["bob"])
 
 
+@pytest.mark.long_form
 def test_jobs_in_a_bundle_have_the_same_sender(fleet):
     fleet.await_bundles()
-    jobs = {}
+    jobs, each = {}, 60 if LONG else 20
 
     def send(name, number):
-        for i in range(60):
+        for i in range(each):
             more = {"label": "x"} if i % 4 == 0 else {}  # with a label, the record precedes the message
             jobs[submit_as(fleet, name, "hash", f"{name} {number} {i}".encode(), iterations=1, **more)] = name
     threads = [threading.Thread(target=send, args=(name, number))
@@ -60,7 +61,7 @@ def test_jobs_in_a_bundle_have_the_same_sender(fleet):
         thread.start()
     for thread in threads:
         thread.join()
-    assert len(jobs) == 720
+    assert len(jobs) == len(threads) * each
     for job, name in jobs.items():
         assert fleet.wait_end(job).get("sender") == name
     bundles = {}

@@ -5,7 +5,7 @@ import contextlib
 
 from cli import Client
 from harness import refused
-from job_lists import page
+from job_lists import start_times
 from senders import completed, start_lane_worker, submit, submit_many, with_senders
 from python_client import millrace
 from timing import hold, release
@@ -26,8 +26,7 @@ def slot_blocked(fleet):
 def started_during(fleet, jobs, others):
     """Counts the `others` that started between the first and the last start of `jobs`."""
     starts = [record["started"] for record in completed(fleet, jobs)]
-    records = {record["id"]: record for record in page(fleet, limit=1000)["jobs"]}
-    return sum(min(starts) < (records[other].get("started") or "") < max(starts) for other in others)
+    return sum(min(starts) < start < max(starts) for start in start_times(fleet, others))
 
 
 def test_every_client_sets_priority_and_the_record_shows_it(fleet):

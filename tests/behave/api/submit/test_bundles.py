@@ -16,7 +16,7 @@ import pika
 import pytest
 import requests
 
-from harness import eventually, refused
+from harness import LONG, eventually, refused
 
 QUEUE = "millrace.hash.bundles"
 READERS = "readers:hash"  # exists while a worker consumes QUEUE
@@ -41,13 +41,15 @@ def start_worker(fleet, **settings):
     return worker
 
 
-def submit_many(fleet, count, clients=8, headers=lambda i: {}, **params):
-    """Submits hashes from several clients at once. Returns {id: input}."""
+def submit_many(fleet, count, clients=8, headers=lambda i: {}, halfway=lambda: None, **params):
+    """Submits hashes from several clients at once, one of which calls halfway(). Returns {id: input}."""
     jobs, url = {}, fleet.gateways[0].url
 
     def client(number):
         with requests.Session() as session:
             for i in range(number, count, clients):
+                if i == count // 2:
+                    halfway()
                 data = f"{i} of {count}".encode()
                 answer = session.post(f"{url}/jobs/hash", params={"iterations": 2, **params}, data=data,
                                       headers=headers(i))
@@ -129,12 +131,11 @@ def test_without_a_bundle_consumer_each_job_has_its_own_message(fleet, servers):
     check_results(fleet, jobs)
 
 
+@pytest.mark.long_form
 def test_no_job_is_lost_when_a_worker_is_killed(fleet):
     worker = start_worker(fleet, MILLRACE_SLOTS=2)
-    killer = threading.Timer(0.3, worker.kill9)
-    killer.start()
-    jobs = submit_many(fleet, 1000)
-    killer.join()
+    count = 1000 if LONG else 300
+    jobs = submit_many(fleet, count, halfway=worker.kill9)
     fleet.start_worker(MILLRACE_SLOTS=2)
     check_results(fleet, jobs)
     fleet.assert_adds_up()
