@@ -7,6 +7,7 @@ test file imports the fixtures server, store, pending and group from here.
 """
 
 import functools
+import hashlib
 import json
 import pathlib
 import re
@@ -27,6 +28,12 @@ LIVE = ("pending", "in-progress", "retrying")
 STATES = LIVE + ("completed", "failed", "cancelled")
 SCRIPTS = {path.stem: path for path in LUA.glob("*/*.lua") if path.parent.name != "lib"}
 CHECK = '{"method":"freivalds","probes":2,"bound":%s}'
+# One call for all records, since some tests leave thousands.
+STATES_AND_TTLS = """local records = {}
+for _, key in ipairs(redis.call('KEYS', 'job:*')) do
+    records[key:sub(5)] = {redis.call('HGET', key, 'state'), redis.call('PTTL', key)}
+end
+return cjson.encode(records)"""
 
 
 def declared(path):
@@ -44,6 +51,20 @@ def script_text(name):
         used += [other for other in declared(LUA / "lib" / f"{library}.lua") if other not in used]
     libraries = "".join((LUA / "lib" / f"{library}.lua").read_text() for library in ("lib", *sorted(used)))
     return text.replace("\n", "\n" + libraries, 1)
+
+
+@functools.cache
+def script_sha(name):
+    return hashlib.sha1(script_text(name).encode()).hexdigest()
+
+
+def load_scripts(client):
+    """Loads the scripts that the server lacks, and returns the SHA-1 of each script by name."""
+    shas = {name: script_sha(name) for name in SCRIPTS}
+    for name, is_loaded in zip(shas, client.script_exists(*shas.values())):
+        if not is_loaded:
+            client.script_load(script_text(name))
+    return shas
 
 
 def decoded(reply):
@@ -118,7 +139,7 @@ class Store:
 
     def __init__(self, client):
         self.r = client
-        self.shas = {name: client.script_load(script_text(name)) for name in SCRIPTS}
+        self.shas = load_scripts(client)
         self.run_id = "first-run"
         self.boot()
 
@@ -138,7 +159,7 @@ class Store:
 
     def snapshot(self):
         """What stands on the disk."""
-        return {key: (max(0, self.r.pttl(key)), self.r.dump(key)) for key in self.r.scan_iter()}
+        return {key: (max(0, self.r.pttl(key)), self.r.dump(key)) for key in self.r.keys()}
 
     def roll_back(self, snapshot):
         """Forgets all that came later; a restart is a new epoch as well."""
@@ -222,15 +243,14 @@ class Store:
         """The books balance, and every record stands where the index says."""
         jobs = self.stats()["jobs"]
         assert jobs["accepted"] == sum(n for state, n in jobs.items() if state != "accepted"), jobs
-        found = {}
-        for key in self.r.scan_iter("job:*"):
-            state = self.r.hget(key, "state")
-            if state in (b"pending", b"in-progress", b"retrying"):
-                found.setdefault(state.decode(), set()).add(key[4:].decode())
-                assert self.r.pttl(key) == -1, "a counted record must not expire"
+        found, records = {}, json.loads(self.r.eval(STATES_AND_TTLS, 0))
+        for job, (state, ttl) in records.items():
+            if state in LIVE:
+                found.setdefault(state, set()).add(job)
+                assert ttl == -1, "a counted record must not expire"
             else:
-                assert self.r.pttl(key) > 0, "an uncounted or ended record must expire"
-        inputs = {key[3:].decode(): self.r.strlen(key) for key in self.r.scan_iter("in:*") if self.r.pttl(key) > 0}
+                assert ttl > 0, "an uncounted or ended record must expire"
+        inputs = {key[3:].decode(): self.r.strlen(key) for key in self.r.keys("in:*") if self.r.pttl(key) > 0}
         entries = dict(entry.decode().split("|") for entry in self.r.zrange("kept", 0, -1))
         assert self.kept() == sum(map(int, entries.values())), "the sum is that of its entries"
         assert inputs == {job: int(entries.get(job, -1)) for job in inputs}, "each kept input is counted"
@@ -239,11 +259,11 @@ class Store:
             assert {i.decode() for i in index} == found.get(state, set()), state
         names = {job.decode() for job in self.r.zrange("jobs", 0, -1)}
         assert {job for jobs in found.values() for job in jobs} <= names, "each counted job is listed"
-        self.audit_listed()
+        self.audit_listed(records)
         self.audit_ties({job for jobs in found.values() for job in jobs})
         self.audit_sets(found)
 
-    def audit_listed(self):
+    def audit_listed(self, records):
         """Each job that has ended is in the index of its state, which knows how many it lacks."""
         at = dict(self.r.zrange("jobs", 0, -1, withscores=True))
         for place, state in enumerate(("completed", "failed", "cancelled"), 1):
@@ -251,23 +271,22 @@ class Store:
             field = f"{state}:{KIND}"
             lacks = int(self.r.hget("count", field) or 0) - len(index)
             assert lacks == int(self.r.hget("unlisted", field) or 0), state
-            for key in self.r.scan_iter("job:*"):
-                if self.r.hget(key, "state") == state.encode() and key[4:] in at:
-                    assert index.get(key[4:]) == place * 10**13 + at[key[4:]], state
+            for job in at.keys() & {job.encode() for job, (found, _) in records.items() if found == state}:
+                assert index.get(job) == place * 10**13 + at[job], state
 
     def audit_ties(self, live):
         """What groups and blobs leave behind ends with their jobs."""
-        for key in self.r.scan_iter("blob:*"):
+        for key in self.r.keys("blob:*"):
             needing = {job.decode() for job, till in self.r.zrange(key, 0, -1, withscores=True) if till == float("inf")}
             assert needing <= live, "a blob is needed without end by live jobs alone"
             assert (self.r.pttl(key) == -1) == bool(needing)
-        for key in [*self.r.scan_iter("group:*"), *self.r.scan_iter("sealed:*"), *self.r.scan_iter("open:*")]:
+        for key in [*self.r.keys("group:*"), *self.r.keys("sealed:*"), *self.r.keys("open:*")]:
             assert self.r.pttl(key) > 0 or key.decode().split(":")[1] in live, key
 
     def audit_sets(self, found):
         """Each set has its live members by state, counts the others, and lasts while there are any."""
-        sets = {key.decode()[4:] for key in self.r.scan_iter("set:*")}
-        assert {key.decode().split(":")[1] for key in self.r.scan_iter("set-*")} <= sets
+        sets = {key.decode()[4:] for key in self.r.keys("set:*")}
+        assert {key.decode().split(":")[1] for key in self.r.keys("set-*")} <= sets
         for name in sets:
             view = self.view(name)
             assert view["accepted"] == sum(view[state] for state in STATES), view

@@ -14,7 +14,7 @@ from senders import submit_many
 
 def short_jobs(fleet, count):
     """Jobs with a deadline are not bundled."""
-    return [fleet.submit("spin", seconds=0, deadline=3600) for _ in range(count)]
+    return submit_many(fleet, None, count, seconds=0, deadline=3600)
 
 
 def test_a_killed_worker_costs_no_loss_for_prefetched_jobs(fleet):
