@@ -8,7 +8,7 @@ vVERSION/. COMMIT, which may be HEAD, adds a new version to versions.txt. The st
 so an older version cannot be recorded again.
 
 For each unfinished job, this version completes an identical one. Later versions must compute the same result.
-features.py has the steps for keys, bundles, lanes, delayed jobs, schedules, programs and checkpoints. scenarios.py has
+features.py has the steps for keys, bundles, lanes, delayed jobs, schedules, programs and checkpoints. user_steps.py has
 those for sweeps, Python and buckets; they need `garage` in PATH, and network namespaces.
 """
 
@@ -37,7 +37,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(
 import features  # noqa: E402
 import interface  # noqa: E402
 import recording  # noqa: E402
-import scenarios  # noqa: E402
+import user_steps  # noqa: E402
 import stored  # noqa: E402
 import versions  # noqa: E402
 from harness import Fleet, Servers, eventually  # type: ignore  # noqa: E402
@@ -290,12 +290,13 @@ def fill_and_dump(recorder: Recorder) -> None:
 def record_scenarios(recorder: Recorder, sources: str) -> None:
     """Each gets empty servers and a new fleet."""
     with contextlib.closing(Garage()) as s3:
-        for step in scenarios.record_sweep, scenarios.record_python, functools.partial(scenarios.record_bucket, s3=s3):
+        record_bucket = functools.partial(user_steps.record_bucket, s3=s3)
+        for step in user_steps.record_sweep, user_steps.record_python, record_bucket:
             recorder.kill_all()
             recorder.servers.clear()
             folder = tempfile.mkdtemp(dir=recorder.folder)
             recorder.fleet = recorder.new_fleet(folder)
-            step(scenarios.User(recorder.fleet, Path(folder), sources), recorder.draft)
+            step(user_steps.User(recorder.fleet, Path(folder), sources), recorder.draft)
         check_nothing_local(recorder.draft, s3.key_id, s3.secret, s3.endpoint)
 
 

@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The current programs continue a released version's sweep, named map and jobs in a bucket (scenarios.py)."""
+"""The current programs continue a released version's sweep, named map and jobs in a bucket (user_steps.py)."""
 
 import os
 
 import pytest
 
 import recording
-import scenarios
+import user_steps
 import stored
 import versions
 from harness import REPOSITORY, eventually
@@ -36,7 +36,7 @@ def user(make_fleet, standing_servers, version, tmp_path):
     standing_servers.empty()
     fleet = make_fleet(standing_servers, MILLRACE_INLINE_MAX=read(version, "about.json")["inline_max"],
                        **stored.settings(version.folder))
-    return scenarios.User(fleet, tmp_path, REPOSITORY)
+    return user_steps.User(fleet, tmp_path, REPOSITORY)
 
 
 def assert_same_answers(fleet, version, scenario):
@@ -55,7 +55,7 @@ def test_an_unfinished_sweep_continues_and_is_retried_with_a_new_program(user, v
     assert_same_answers(fleet, version, "sweep")
     fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=2)
     eventually(lambda: fleet.call("GET", "/groups/fits").json()["jobs"]["completed"] == 3, 60)
-    (user.folder / "fit.sh").write_text("printf 'fixed '\n" + scenarios.FIT)
+    (user.folder / "fit.sh").write_text("printf 'fixed '\n" + user_steps.FIT)
     user.millrace("retry", "fits", "--with", "fit.sh")
     assert user.millrace("results", "fits", "--wait", "--csv").splitlines() == [
         "seed,state,output,error", "007,completed,007 kg,", "bad,completed,fixed bad kg,",
@@ -71,8 +71,8 @@ def test_the_gateway_answers_as_the_version_did_about_a_named_map_and_packages(u
 
 def test_a_pending_job_and_the_rerun_of_a_named_map_get_the_stored_packages(user, version):
     about = read(version, "python", "about.json")
-    if about["abi"] != scenarios.ABI:
-        pytest.skip(f"the recorded pickles and packages need {about['abi']}, and this Python is {scenarios.ABI}")
+    if about["abi"] != user_steps.ABI:
+        pytest.skip(f"the recorded pickles and packages need {about['abi']}, and this Python is {user_steps.ABI}")
     load(user.fleet, version, "python")
     stored.start_gateways(user.fleet, version.folder)
     user.fleet.start_worker(MILLRACE_KINDS="run")
@@ -86,11 +86,11 @@ def test_a_pending_job_and_the_rerun_of_a_named_map_get_the_stored_packages(user
 def test_jobs_with_objects_and_blobs_in_a_bucket_complete(garage, user, version):
     fleet, pending = user.fleet, read(version, "bucket", "about.json")["pending"]
     load(fleet, version, "bucket")
-    recording.load_bucket(garage, scenarios.BUCKET, read(version, "bucket", "bucket.json"))
-    programs = scenarios.start_bucket_gateways(user, garage, version.folder)
+    recording.load_bucket(garage, user_steps.BUCKET, read(version, "bucket", "bucket.json"))
+    programs = user_steps.start_bucket_gateways(user, garage, version.folder)
     assert_same_answers(fleet, version, "bucket")
     programs.start_worker(MILLRACE_KINDS="command,run", MILLRACE_GATEWAY_URL=fleet.gateways[0].url)
     user.millrace("wait", *pending.values())
-    assert garage.get(scenarios.BUCKET, "data/late") == b"AN OBJECT\n"
-    assert fleet.result(pending["blobs"]).content == scenarios.LARGE.upper()
+    assert garage.get(user_steps.BUCKET, "data/late") == b"AN OBJECT\n"
+    assert fleet.result(pending["blobs"]).content == user_steps.LARGE.upper()
     fleet.assert_adds_up()

@@ -88,5 +88,11 @@ def test_no_test_file_imports_another():
     assert [path for path in ROOT.glob("tests/**/*.py") if imports.search(path.read_text())] == []
 
 
+def test_no_two_modules_of_the_tests_have_one_name():
+    """Their folders share one sys.path, so the first would hide the second, but only in a run of both."""
+    names = [path.name for path in ROOT.glob("tests/*/*.py") if path.name != "conftest.py"]
+    assert {name for name in names if names.count(name) > 1} == set()
+
+
 def test_run_is_thin():
     assert len((ROOT / "run").read_text().splitlines()) <= 100
