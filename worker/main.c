@@ -79,7 +79,7 @@ static bool is_ours(const struct worker *w, pid_t pid)
         for (int program = 0; program < PROGRAM_COUNT; program++)
             if (w->slots[i].children[program].pid == pid)
                 return true;
-    return false;
+    return environments_has_child(w, pid);
 }
 
 /* As the first process of a container we inherit what executors that were killed leave behind. One of ours that ended

@@ -217,3 +217,13 @@ void environments_free(struct worker *w)
     free(all);
     w->environments = NULL;
 }
+
+bool environments_has_child(const struct worker *w, pid_t pid)
+{
+    const struct environments *all = w->environments;
+
+    for (size_t i = 0; all && i < all->count; i++)
+        if (all->queries[i].process.pid == pid && uv_is_active((const uv_handle_t *)&all->queries[i].process))
+            return true;
+    return false;
+}

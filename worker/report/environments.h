@@ -10,4 +10,7 @@ void environments_report(struct worker *w); /* call whenever the store comes up 
 void environments_close(struct worker *w);  /* before the loop's last iteration */
 void environments_free(struct worker *w);   /* after it */
 
+/* True for an interpreter that libuv has yet to reap. If other code reaps it, its environment is never reported. */
+bool environments_has_child(const struct worker *w, pid_t pid);
+
 #endif
