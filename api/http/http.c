@@ -152,7 +152,8 @@ static bool is_in_use(const void *connection)
     const struct connection *c = connection;
     const struct request    *r = c->request;
 
-    return r && (c->part == IN_ANSWER || r->is_suspended || (r->has_started && r->route->handler->body));
+    return r &&
+           (c->part == IN_ANSWER || r->is_suspended || r->is_deferred || (r->has_started && r->route->handler->body));
 }
 
 static void connection_enter(struct connection *c, int part)
