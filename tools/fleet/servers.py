@@ -43,6 +43,16 @@ RABBITMQ_CONFIG = """\
 # rabbitmqctl needs a minute.
 NO_BUSY_WAITING = "+sbwt none +sbwtdcpu none +sbwtdio none"
 
+# RabbitMQ loads all modules of these applications at its start, one by one. Loading them in one call saves a third of
+# the start's CPU time. Only ERL_AFLAGS comes before the boot on the command line. Other Erlang programs read it too, so
+# the list is an argument of the node alone.
+PRELOADED = ("kernel stdlib sasl compiler syntax_tools tools inets ssl public_key xmerl mnesia os_mon ra ranch osiris "
+             "cuttlefish observer_cli rabbit_common rabbitmq_prelaunch rabbit")
+PRELOAD = ("catch code:ensure_modules_loaded([list_to_atom(filename:rootname(File)) || "
+           "{ok, [Names]} <- [init:get_argument(preloaded)], Name <- Names, "
+           "Folder <- [code:lib_dir(list_to_atom(Name))], is_list(Folder), "
+           'File <- filelib:wildcard("*.beam", Folder ++ "/ebin")])')
+
 NOT_IN_PATHS = "'\"`$\\\n"  # it asks `df` for the room on its disk through a shell, and waits for ever where that fails
 
 
@@ -77,7 +87,7 @@ class RabbitMQ:
         return {
             **clean_environment(),
             "HOME": home,  # where the cookie is
-            "ERL_AFLAGS": NO_BUSY_WAITING,
+            "ERL_AFLAGS": f"{NO_BUSY_WAITING} -eval '{PRELOAD}'",
             "ERL_CRASH_DUMP": os.path.join(home, "erl_crash.dump"),
             "ERL_EPMD_ADDRESS": "127.0.0.1",
             "ERL_EPMD_PORT": str(ports["epmd"]),
@@ -98,7 +108,7 @@ class RabbitMQ:
             "RABBITMQ_SCHEDULER_BIND_TYPE": "u",  # bound to a core, its threads wait behind others while another idles
             "RABBITMQ_SCHEMA_DIR": os.path.join(home, "schema"),
             "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS":
-                "-start_epmd false -kernel inet_dist_use_interface {127,0,0,1}",
+                f"-preloaded {PRELOADED} -start_epmd false -kernel inet_dist_use_interface {{127,0,0,1}}",
             "RABBITMQ_SERVER_START_ARGS": "-noinput",
         }
 
