@@ -55,11 +55,11 @@ def test_delayed_jobs_start_on_time_if_only_the_broker_kept_its_data(servers, fl
     assert delayed_count(servers) == 1
 
 
-def test_an_expired_message_without_a_target_queue_is_dead_lettered_again(servers, fleet):
+def test_an_expired_message_without_a_target_queue_is_dead_lettered_again(fleet, bare_servers):
     """This can happen while the broker boots. With RabbitMQ's default retry after three minutes, the test times out."""
     gateway = fleet.start_gateway()
     gateway.stop()
-    with servers.amqp() as connection:
+    with bare_servers.amqp() as connection:
         channel = connection.channel()
         channel.queue_delete("millrace.due")
         channel.confirm_delivery()

@@ -157,12 +157,12 @@ def test_a_deleted_queue_loses_no_job_that_is_held(servers, fleet):
     assert fleet.wait_end(fleet.submit("spin", seconds=0))["state"] == "completed"
 
 
-def test_a_queue_that_is_made_anew_is_served(servers, fleet):
+def test_a_queue_that_is_made_anew_is_served(fleet, bare_servers):
     """RabbitMQ 3.10 keeps the old consumer, sets a message aside for it, and delivers nothing."""
     fleet.start_gateway()
     fleet.start_worker(MILLRACE_SLOTS=1, MILLRACE_KINDS="spin")
     fleet.wait_end(fleet.submit("spin", seconds=0.1))
-    with servers.amqp() as connection:
+    with bare_servers.amqp() as connection:
         channel = connection.channel()
         channel.queue_delete("millrace.spin")
         channel.queue_declare("millrace.spin", durable=True, arguments={

@@ -23,7 +23,9 @@ from harness import eventually
 CHROMIUM = shutil.which("chromium")
 COMMAND = [CHROMIUM, "--headless", "--disable-gpu", "--disable-quic", "--no-first-run",
            "--disable-background-networking", "--disable-component-update", "--disable-sync", "--hide-scrollbars",
-           "--remote-debugging-port=0",
+           # Even a headless window renders the popups of its address bar, which costs more than most pages.
+           "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIOmniboxFullPopup,PreloadTopChromeWebUI",
+           "--disable-extensions", "--remote-debugging-port=0",
            "--remote-allow-origins=*", "--lang=en-US",
            "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1"]
 

@@ -12,7 +12,7 @@ import pytest
 
 from fleet.process import children_of
 
-START = pytest.StashKey[float]()
+SO_FAR = pytest.StashKey[float]()  # at the end of the previous test
 
 
 def tree_seconds(pid):
@@ -24,13 +24,14 @@ def tree_seconds(pid):
     return 0.0
 
 
-@pytest.hookimpl(tryfirst=True)
-def pytest_runtest_setup(item):
-    item.stash[START] = tree_seconds(os.getpid())
+def pytest_collection_finish(session):
+    session.stash[SO_FAR] = tree_seconds(os.getpid())
 
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_teardown(item):
     yield
+    before, now = item.session.stash[SO_FAR], tree_seconds(os.getpid())
+    item.session.stash[SO_FAR] = now
     # A killed server takes the time of its unreaped children with it, so the difference can be negative.
-    item.user_properties.append(("cpu_seconds", round(max(0.0, tree_seconds(os.getpid()) - item.stash[START]), 2)))
+    item.user_properties.append(("cpu_seconds", round(max(0.0, now - before), 2)))

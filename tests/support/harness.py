@@ -45,6 +45,8 @@ if "MILLRACE_TEST_SERVERS" in os.environ:  # a folder of programs: other version
 BUILD = os.path.abspath(os.environ.get("MILLRACE_BUILD", os.path.join(REPOSITORY, "build", "release")))
 IS_SANITIZED = os.path.basename(BUILD) in ("asan", "tsan")  # not what anybody installs
 LONG = os.environ.get("MILLRACE_TEST_LONG") == "1"
+# Several brokers share the CPUs, so more Erlang threads would only spend time on waking each other.
+SMALL_NODE = "+S 1:1 +SDcpu 1:1 +SDio 2 +P 65536"
 TERMINAL = ("completed", "failed", "cancelled")
 
 
@@ -84,7 +86,7 @@ def eventually(condition, deadline=10.0, every=0.02, what=None):
             answer = error
         if time.monotonic() > start + deadline * patience():
             raise AssertionError(f"not within {deadline} s: {what or condition}; last answer: {answer!r}")
-        time.sleep(max(every, min(0.2, (time.monotonic() - start) / 20)))
+        time.sleep(max(every, min(0.2, (time.monotonic() - start) / 10)))
 
 
 def thread_states(pid):
@@ -200,11 +202,12 @@ def rabbitmqctl(node, *words):
 
 class Broker(Server):
     def __init__(self, rabbitmq):
+        rabbitmq.node.env["RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS"] += f" {SMALL_NODE}"
         super().__init__(rabbitmq.node, rabbitmq.is_ready)
         self._unsaved_queues = rabbitmq.unsaved_queues
         self.quorum_folders = rabbitmq.quorum_folders
         self.deleted_folders = set()  # of quorum queues; RabbitMQ may fail to remove one
-        self.is_disturbed = False  # a test did more to it than gateways and workers do
+        self.is_disturbed = False  # its queues may differ from those that gateways and workers declare
 
     def start(self):
         self.is_disturbed = True
@@ -252,7 +255,7 @@ class Servers:
     def __init__(self, address="127.0.0.1", password="", metrics_port=0):
         self._address, self._password = address, password
         self.path = tempfile.mkdtemp(prefix="millrace-test-")
-        self._running = []
+        self._running, self._connections = [], []
         try:
             folder = Folder(self.path)
             folder.open()
@@ -281,9 +284,10 @@ class Servers:
         shutil.rmtree(self.path, ignore_errors=True)
 
     def amqp(self):
-        """A new pika connection; the caller closes it."""
-        self.rabbitmq.is_disturbed = True
-        return pika.BlockingConnection(pika.URLParameters(self.amqp_url))
+        """A new pika connection; the caller closes it. A test that declares queues takes the fixture bare_servers."""
+        connection = pika.BlockingConnection(pika.URLParameters(self.amqp_url))
+        self._connections = [*(other for other in self._connections if other.is_open), connection]
+        return connection
 
     def store(self):
         """A Redis client for looking into the records."""
@@ -299,12 +303,16 @@ class Servers:
         self._revive()
         self.store().flushall()
         self._clear_broker()
+        self.rabbitmq.is_disturbed = True  # the test may declare queues in its own way
 
     def reset(self):
         """As clear(), but the usual queues stay if the last test only used them. To delete and declare them costs
         0.7 CPU seconds, more than most tests."""
         self._revive()
-        if self.rabbitmq.is_disturbed or len(self.rabbitmq.quorum_folders()) != len([*queues(), TRIAL]):
+        has_usual_queues = len(self.rabbitmq.quorum_folders()) == len([*queues(), TRIAL])
+        may_hold_messages = any(connection.is_open for connection in self._connections)
+        self._connections = []
+        if self.rabbitmq.is_disturbed or may_hold_messages or not has_usual_queues:
             self.clear()
         else:
             self.empty()
@@ -356,7 +364,7 @@ def empty_broker(servers, is_used):
         if not is_used:
             channel.queue_delete("millrace.sample")  # a kind that few tests have
         for queue in queues():
-            if not is_used:
+            if not is_used and not queue[-1].isdigit():  # a delay queue has no consumers
                 eventually(lambda queue=queue: channel.queue_declare(queue, passive=True).method.consumer_count == 0,
                            what=f"nobody consumes from {queue}")
             channel.queue_purge(queue)
@@ -544,6 +552,7 @@ class Fleet:
 
     def call(self, method, path, gateway=None, **more):
         more.setdefault("timeout", 70)
+        more.setdefault("proxies", {"no_proxy": "127.0.0.1"})  # the search for proxies is 40 % of a call's CPU time
         return requests.request(method, (gateway or self.gateways[0]).url + path, **more)
 
     def submit(self, kind, data=b"", gateway=None, headers=None, **params):

@@ -613,9 +613,11 @@ def test_every_view_is_accessible(fleet, browser, home, commands, axe, theme, wi
                  f"groups/{group}", "schedules", "workers", "accounts", "dead", "try"):
         browser.open(f"{home}/#/{view}")
         eventually(lambda: browser.run("!!document.querySelector('main h1')?.textContent"), what=view)
-        browser.run(f"{axe};0")
-        found[view] = browser.run("axe.run().then(({violations}) => violations.filter(({impact}) => /serious|critical/"
-                                  ".test(impact)).map(({id, nodes}) => `${id}: ${nodes[0].html}`))")
+        if not browser.run("'axe' in window"):
+            browser.run(f"{axe};0")
+        found[view] = browser.run("axe.run({resultTypes: ['violations']}).then(({violations}) => violations"
+                                  ".filter(({impact}) => /serious|critical/.test(impact))"
+                                  ".map(({id, nodes}) => `${id}: ${nodes[0].html}`))")
         assert browser.run("document.documentElement.scrollWidth") <= width, f"{view} is wider than its window"
     browser.prefer(prefers_color_scheme="light")
     browser.resize(1280, 800)
