@@ -8,7 +8,6 @@ from buckets import BucketFleet
 from harness import BUILD
 
 
-@pytest.mark.part("product")
 @pytest.mark.parametrize("version", [one for one in versions.versions() if not one.is_since(3)],
                          ids=lambda version: f"v{version.name}")
 def test_an_older_worker_fails_jobs_with_objects(fleet, garage, tmp_path, version):

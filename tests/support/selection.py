@@ -4,17 +4,25 @@
     @pytest.mark.part(NAME)   the test belongs to this part of the suite (tools/suite/parts.py)
     @pytest.mark.long_form    the test also runs in the part `long`, where harness.LONG is true
 
-A test without a mark belongs to `product`, or to `packages` if it is in tests/deploy.
+A test without a mark belongs to `product`, or to `packages` if it is in tests/deploy. The tests of `product`
+that tests/core.txt lists also belong to `core`.
 """
 
+import functools
+import gc
+import itertools
+import os
 from pathlib import Path
 
 import pytest
+
+from core_list import CoreList
 
 PARTS = ("product", "packages", "systems", "long")
 LONGEST_ID = 200
 TESTS = Path(__file__).parents[1]
 DEPLOY = TESTS / "deploy"
+CORE = CoreList((TESTS / "core.txt").read_text(encoding="utf-8"))
 # Files and folders with a test or a shared fixture that takes minutes. They start first, so that no process is still
 # busy with one of them when the others have ended.
 FIRST = ("deploy/test_debian13.py", "deploy/test_package.py", "deploy/test_arm64.py", "deploy/test_images.py",
@@ -23,7 +31,7 @@ FIRST = ("deploy/test_debian13.py", "deploy/test_package.py", "deploy/test_arm64
 
 def pytest_addoption(parser):
     parser.addoption("--only", default="", help="only tests whose file or name contains this")
-    parser.addoption("--part", action="append", choices=PARTS, help="only tests of this part; may be repeated")
+    parser.addoption("--part", action="append", choices=("core", *PARTS), help="only tests of these parts")
 
 
 def pytest_configure(config):
@@ -37,16 +45,36 @@ def pytest_make_parametrize_id(val):
     return f"{ascii(val[:LONGEST_ID // 4])}..{len(val)}" if is_long else None
 
 
+def relative(path):
+    return Path(os.path.relpath(path, TESTS))
+
+
+def pytest_ignore_collect(collection_path, config):
+    """The files that `core` does not need may import packages that ./run test does not install."""
+    if config.getoption("part") == ["core"] and collection_path.match("test_*.py"):
+        return not CORE.has_file(relative(collection_path)) or None
+    return None
+
+
+def check_core_list(items):
+    """Otherwise a renamed test would leave `core` unnoticed."""
+    for path, tests in itertools.groupby(sorted(items, key=lambda item: item.path), lambda item: item.path):
+        if unknown := CORE.unknown(relative(path), [item.name for item in tests]):
+            raise pytest.UsageError(f"{path.name} has no {', '.join(unknown)}: correct tests/core.txt")
+
+
 def parts_of(item):
     mark = item.get_closest_marker("part")
     part = mark.args[0] if mark else "packages" if DEPLOY in item.path.parents else "product"
     if part not in PARTS:
         raise pytest.UsageError(f"{item.nodeid} would never run: its part {part!r} is not one of {PARTS}")
-    return {part, "long"} if item.get_closest_marker("long_form") else {part}
+    parts = {part, "long"} if item.get_closest_marker("long_form") else {part}
+    return parts | {"core"} if part == "product" and CORE.has_test(relative(item.path), item.name) else parts
 
 
-def rank(item):
-    places = (item.path, *item.path.parents)
+@functools.cache
+def rank(path):
+    places = (path, *path.parents)
     return next((number for number, name in enumerate(FIRST) if TESTS / name in places), len(FIRST))
 
 
@@ -54,10 +82,16 @@ def rank(item):
 def pytest_collection_modifyitems(config, items):
     """Tests that share a module-scoped fixture stay in one process; the others go to any free process."""
     parts, pattern = set(config.getoption("part") or PARTS), config.getoption("only")
+    if "core" in parts:
+        check_core_list(items)
     chosen = {item: None for item in items if parts & parts_of(item) and pattern in item.nodeid}
     config.hook.pytest_deselected(items=[item for item in items if item not in chosen])
-    items[:] = sorted(chosen, key=rank)
+    items[:] = sorted(chosen, key=lambda item: rank(item.path))
     for item in items:
         scopes = {fixture.scope for fixtures in item._fixtureinfo.name2fixturedefs.values() for fixture in fixtures}
         if "module" in scopes:
             item.add_marker(pytest.mark.xdist_group(item.path.stem))
+
+
+def pytest_collection_finish():
+    gc.freeze()  # the garbage collector would visit the objects of all collected tests again and again

@@ -9,8 +9,10 @@ from pathlib import Path
 import pytest
 
 import selection
+from core_list import CoreList
 from harness import REPOSITORY
-from suite import outcomes, parts, report, skips
+from suite import line_coverage, outcomes, parts, report, skips
+from suite.choice import Choice
 
 TESTS = Path(REPOSITORY, "tests")
 EXAMPLES = """
@@ -83,5 +85,67 @@ def test_a_run_in_which_nothing_passed_fails():
 
 def test_parts__cover_every_mark_and_name_only_existing_paths():
     runs = [run for runs in (*parts.PARTS.values(), parts.QUICK) for run in runs]
-    assert {mark for run in runs if run.places == ("",) for mark in run.marks} == set(selection.PARTS)
-    assert [place for run in runs for place in run.places if not (TESTS / place).exists()] == []
+    assert {mark for run in runs if run.places == ("",) for mark in run.marks} == {"core", *selection.PARTS}
+    places = [*(place.partition("::")[0] for run in runs for place in run.places), *selection.CORE.places]
+    assert [place for place in (*places, *selection.FIRST) if not (TESTS / place).exists()] == []
+
+
+def test_core__has_tests_of_every_area_of_the_product():
+    files = [path.relative_to(TESTS) for path in TESTS.glob("behave/**/test_*.py")]
+    left_out = {path.parent for path in files} - {path.parent for path in files if selection.CORE.has_file(path)}
+    assert [place for place, names in selection.CORE.places.items() if names and place.suffix != ".py"] == []
+    assert left_out == {Path("behave/loadtest"), Path("behave/hosts")}  # benchmarks and deployment
+
+
+LISTED = CoreList("# note\n\nunit\nunit/a.py\n    not test_x\n    not test_y[1]\nb.py\n    test_x\n    test_y[a b]\n")
+
+
+@pytest.mark.parametrize(("path", "expected"), [
+    ("unit/other.py", ["test_x[0]", "test_xx", "test_y[1]", "test_y[a b]"]), ("unit/a.py", ["test_xx", "test_y[a b]"]),
+    ("b.py", ["test_x[0]", "test_y[a b]"]), ("units.py", [])])
+def test_core__takes_the_tests_that_its_list_names(path, expected):
+    tests = ["test_x[0]", "test_xx", "test_y[1]", "test_y[a b]"]
+    assert [test for test in tests if LISTED.has_test(Path(path), test)] == expected
+
+
+def test_core__finds_the_lines_that_name_no_test():
+    assert LISTED.unknown(Path("unit/a.py"), ["test_x[0]", "test_y[2]"]) == ["not test_y[1]"]
+    assert LISTED.unknown(Path("b.py"), ["test_xx", "test_y[a b]"]) == ["test_x"]
+
+
+@pytest.mark.parametrize(("word", "folder"), [
+    ("cli", "behave/cli"), ("./api/groups/", "behave/api/groups"), ("common/store", "behave/store"),
+    ("clients/python", "behave/python"), ("api/page", "behave/page"), ("tests/behave/s3", "behave/s3"),
+    ("compat", "compat"), ("fuzz", "fuzz"), ("data", ""), ("deploy/test_aws", ""), ("../..", ""), ("", "")])
+def test_choice__a_word_is_a_folder_of_tests_or_a_pattern(word, folder):
+    assert Choice.of(word) == Choice("" if folder else word, folder)
+
+
+def test_choice__a_folder_narrows_the_places_of_a_run_and_has_its_c_tests():
+    store = Choice.of("store")
+    assert store.places(("",)) == store.places(("unit", "behave")) == ("behave/store",)
+    assert store.places(("behave/store/test_a.py", "behave/stores")) == ("behave/store/test_a.py",)
+    assert Choice().places(("unit", "model")) == ("unit", "model")
+    programs = ["store-sets-driver", "test_cron", "replay_cron", "test_philox"]
+    assert list(filter(store.has_c_test, programs)) == ["store-sets-driver"]
+    assert list(filter(Choice.of("api/schedules").has_c_test, programs)) == ["test_cron", "replay_cron"]
+
+
+def test_cost__counts_grandchildren_and_warns_only_above_the_budget(capsys):
+    used = report.Stopwatch()
+    with used.running():
+        spin = "import time\nwhile time.process_time() < 0.2: pass"
+        subprocess.run(["sh", "-c", '"$@"; true', "sh", sys.executable, "-c", spin], check=True)
+    assert used.cpu_seconds >= 0.15
+    report.cost("core", report.Stopwatch(7, 10), 10)
+    assert capsys.readouterr().out.strip() == "core took 7 s, and 10 CPU seconds of a budget of 10"
+    report.cost("core", report.Stopwatch(7, 11), 10)
+    assert "over budget" in capsys.readouterr().out
+
+
+def test_coverage__a_line_that_product_missed_does_not_raise_the_share():
+    core = {"a.c": {"reached": [1, 4], "missed": [2, 3]}, "b.py": {"reached": [1], "missed": []}}
+    assert line_coverage.summary(core, {"a.c": {"reached": [1, 2, 3], "missed": [4]}}) == [
+        "C lines reached: 2 of 4 (50.0 %); of those that the last run of product reached: 1 of 3 (33.3 %)",
+        "Python lines reached: 1 of 1 (100.0 %)"]
+    assert "sources have changed" in line_coverage.summary(core, {"a.c": {"reached": [1, 2, 3], "missed": [5]}})[0]

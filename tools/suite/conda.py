@@ -44,7 +44,8 @@ def provide(programs: tuple[str, ...]) -> list[str]:
     for program in programs:
         if is_available() and not shutil.which(program):
             try:
-                folders.append(str(install(PACKAGES[program]) / "bin"))
+                earlier = HOME / PACKAGES[program] / "bin"
+                folders.append(str(earlier if (earlier / program).exists() else install(PACKAGES[program]) / "bin"))
             except Unavailable as reason:
                 print(f"no {program} from conda-forge: {reason}", flush=True)
     return folders

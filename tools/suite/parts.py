@@ -12,7 +12,7 @@ class Run:
     c_prefix: str = ""  # only the C tests whose names begin with this
     preset: str = "release"
     newest_store: str = ""  # run on the newest RabbitMQ and this store instead of the system's servers
-    packages: tuple[str, ...] = ()  # sections of tools/packages.txt that the run also needs
+    packages: tuple[str, ...] = ("product",)  # sections of tools/packages.txt that the run also needs
     programs: tuple[str, ...] = ()  # taken from conda-forge unless they are installed (conda.py)
 
 
@@ -34,13 +34,23 @@ CLOUD_TOOLS = ("kubectl", "terraform")
 KUBERNETES = ("kube-apiserver", "etcd", "helm")  # the first one's package also has kube-controller-manager
 MOCKED_AWS = ("tofu", "terraform-provider-aws", "moto_server")
 S3_SERVERS = ("garage", "weed")
+FOR_PACKAGES = ("product", "lint", "packages")
 
-QUICK = [Run(places=("unit", "model", *EACH_KIND), has_c_tests=True)]
-BY_PATTERN = [Run(marks=("product", "packages"), has_c_tests=True, packages=("lint", "packages"),
-                  programs=(*CLOUD_TOOLS, *KUBERNETES, *S3_SERVERS, "uv"))]
+# What .ci/run adds to core: the package, the manifests, an upgrade, the manual, the page, and jobs through a bucket.
+CI = ("deploy/test_package.py", "deploy/test_python_package.py", "deploy/test_manifests.py", "deploy/test_network.py",
+      "deploy/test_schemas.py", "deploy/test_scaling.py", "deploy/test_helm.py", "deploy/test_helm_drift.py",
+      "compat/test_upgrade.py::test_upgrade_and_rollback_under_load_lose_no_job[v3]", "docs", "behave/page",
+      "behave/api/objects/test_objects.py::test_each_kind_reads_and_writes_objects_without_a_blob_directory[garage]")
+
+QUICK = [Run(marks=("core",), places=("unit", "model", *EACH_KIND), has_c_tests=True, packages=())]
+PRODUCT_AND_PACKAGES = [Run(marks=("product", "packages"), has_c_tests=True, packages=FOR_PACKAGES,
+                            programs=(*CLOUD_TOOLS, *KUBERNETES, *S3_SERVERS, "uv"))]
 PARTS = {
+    "core": [Run(marks=("core",), has_c_tests=True, packages=(), programs=("garage", "uv"))],
+    "ci": [Run(marks=("product", "packages"), places=CI, packages=("product", "packages"),
+               programs=("kubectl", "helm", "garage", "uv"))],
     "product": [Run(has_c_tests=True, programs=(*S3_SERVERS, "uv"))],
-    "packages": [Run(marks=("packages",), packages=("lint", "packages"),
+    "packages": [Run(marks=("packages",), packages=FOR_PACKAGES,
                      programs=(*CLOUD_TOOLS, *KUBERNETES, "garage", "uv")),
                  *on_newest_servers(EACH_KIND)],
     "servers": on_newest_servers(BROKER_AND_STORE),
@@ -48,7 +58,10 @@ PARTS = {
     "sanitizers": [Run(places=("unit", "behave"), has_c_tests=True, preset="asan", programs=(*S3_SERVERS, "uv")),
                    Run(places=(), has_c_tests=True, preset="tsan")],
     "fuzz": [Run(places=(), has_c_tests=True, c_prefix="fuzz_", preset="fuzz", packages=("fuzz",))],
-    "systems": [Run(marks=("systems",), packages=("systems",),
+    "systems": [Run(marks=("systems",), packages=("product", "systems"),
                     programs=("kubectl", *KUBERNETES, *MOCKED_AWS, "uv"))],
-    "long": [Run(marks=("long",), packages=("bench",), programs=(*CLOUD_TOOLS, *S3_SERVERS, "rclone"))],
+    "long": [Run(marks=("long",), packages=("product", "bench"), programs=(*CLOUD_TOOLS, *S3_SERVERS, "rclone"))],
 }
+SUBSETS = ("core", "ci")  # of product and packages, so --all leaves them out
+# The budgets in CPU seconds. Ten minutes of two cores are 1,200, and tests that wait leave some of them unused.
+CPU_BUDGETS = {"core": 1000}

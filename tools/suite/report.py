@@ -1,8 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """What ./run test prints at the end of a part and at the very end, and the file with the time of each test."""
 
+import contextlib
 import csv
+import os
 from collections import Counter, defaultdict
+from collections.abc import Iterator
+from dataclasses import dataclass
 from pathlib import Path
 
 from suite.outcomes import Outcome
@@ -10,7 +14,23 @@ from suite.outcomes import Outcome
 SHOWN = 10  # how many of the slowest tests and files are printed
 
 
-def times(part: str, outcomes: list[Outcome], seconds: float, folder: Path) -> None:
+@dataclass
+class Stopwatch:
+    """Adds up wall time, and the CPU time of the child processes that have ended, with their descendants."""
+
+    seconds: float = 0.0
+    cpu_seconds: float = 0.0
+
+    @contextlib.contextmanager
+    def running(self) -> Iterator[None]:
+        start = os.times()
+        yield
+        end = os.times()
+        self.seconds += end.elapsed - start.elapsed
+        self.cpu_seconds += end.children_user + end.children_system - start.children_user - start.children_system
+
+
+def times(outcomes: list[Outcome], folder: Path) -> None:
     path = folder / "times.csv"
     with path.open("w", encoding="utf-8", newline="") as file:
         table = csv.writer(file)
@@ -27,7 +47,17 @@ def times(part: str, outcomes: list[Outcome], seconds: float, folder: Path) -> N
     for name, cpu_seconds in sorted(by_file.items(), key=lambda item: -item[1])[:SHOWN]:
         if cpu_seconds:
             print(f"{cpu_seconds:7.1f} s  {name}")
-    print(f"{part} took {seconds:.0f} s; {path} has the time of each test\n", flush=True)
+    print(f"{path} has the time of each test")
+
+
+def cost(part: str, used: Stopwatch, cpu_budget: int | None) -> None:
+    """Only warns above the budget, because the cause may be a slow machine."""
+    budget = f" of a budget of {cpu_budget}" if cpu_budget else ""
+    print(f"{part} took {used.seconds:.0f} s, and {used.cpu_seconds:.0f} CPU seconds{budget}")
+    if cpu_budget and used.cpu_seconds > cpu_budget:
+        print("warning: that is over budget. Unless this machine is slow, make the files above cheaper, "
+              "or take variants out of tests/core.txt")
+    print(flush=True)
 
 
 def total(outcomes: list[Outcome]) -> bool:

@@ -14,19 +14,20 @@ from dataclasses import replace
 from pathlib import Path
 
 from suite import conda, newest_servers, outcomes
+from suite.choice import TESTS, Choice
 from suite.download import Unavailable
 from suite.outcomes import Outcome
 from suite.parts import Run
 
 REPOSITORY = Path(__file__).resolve().parents[2]
-TESTS = REPOSITORY / "tests"
 PYTHON = "/usr/bin/python3"  # Debian's own: another one on PATH may lack the modules
 CPUS = len(os.sched_getaffinity(0))
 PROCESSES_PER_CPU = 3
 TEST_SECONDS = 1800  # a test that takes longer is considered hung
 KEPT = ("MILLRACE_TEST_SEED", "MILLRACE_TEST_SERVERS", "MILLRACE_SCHEMAS")  # settings of the tests, not of the product
+# Without cached bytecode, each client script would compile the Python package again.
+DROPPED = ("MILLRACE_", "OPENBLAS_", "PYTEST_", "PYTHONDONTWRITEBYTECODE")
 OUTPUT_BYTES = "10000000"  # ctest would cut the output of a test, and with it the TAP lines, at 1 kB
-TEST_DEFINITION = re.compile(r"^static void (\w+)\(", re.MULTILINE)
 NO_TEST_MATCHED = 5  # exit status of pytest
 
 
@@ -38,12 +39,15 @@ def results_folder(part: str) -> Path:
     return folder
 
 
-def execute(run: Run, pattern: str, folder: Path) -> list[Outcome]:
-    """Runs those tests whose names contain the pattern. Exits if the installation or the build fails."""
+def prepare(run: Run) -> dict[str, str]:
+    """Installs and builds what the run needs, or exits. Returns the environment of its tests."""
     for words in ("install", *run.packages), ("build", run.preset):
         if subprocess.run([REPOSITORY / "run", *words], check=False).returncode:
             sys.exit(1)
-    env = _environment(run)
+    return _environment(run)
+
+
+def execute(run: Run, choice: Choice, env: dict[str, str], folder: Path) -> list[Outcome]:
     variant = "" if run.preset == "release" else run.preset
     if run.newest_store:
         try:
@@ -52,30 +56,28 @@ def execute(run: Run, pattern: str, folder: Path) -> list[Outcome]:
             return [Outcome(f"tests on the newest {run.newest_store}", "", "skipped", str(reason))]
         print(f"on {variant}:", flush=True)
     name = run.newest_store or run.preset
-    found = _ctest(run, pattern, env, folder / f"ctest-{name}.xml") if run.has_c_tests else []
-    if run.places:
-        found += _pytest(run, pattern, env, folder / f"pytest-{name}.xml")
+    found = _ctest(run, choice, env, folder / f"ctest-{name}.xml") if run.has_c_tests else []
+    if choice.places(run.places):
+        found += _pytest(run, choice, env, folder / f"pytest-{name}.xml")
     return [replace(outcome, variant=variant) for outcome in found]
 
 
 def _environment(run: Run) -> dict[str, str]:
-    env = {name: value for name, value in os.environ.items()
-           if name in KEPT or not name.startswith(("MILLRACE_", "OPENBLAS_", "PYTEST_"))}
-    env.update(CMOCKA_MESSAGE_OUTPUT="TAP", PYTHONDONTWRITEBYTECODE="1",
-               MILLRACE_BUILD=str(REPOSITORY / "build" / run.preset),
+    env = {name: value for name, value in os.environ.items() if name in KEPT or not name.startswith(DROPPED)}
+    env.update(CMOCKA_MESSAGE_OUTPUT="TAP", MILLRACE_BUILD=str(REPOSITORY / "build" / run.preset),
                PATH=os.pathsep.join([env["PATH"], *conda.provide(run.programs)]))
     if "long" in run.marks:
         env["MILLRACE_TEST_LONG"] = "1"
     return env
 
 
-def _ctest(run: Run, pattern: str, env: dict[str, str], junit: Path) -> list[Outcome]:
+def _ctest(run: Run, choice: Choice, env: dict[str, str], junit: Path) -> list[Outcome]:
     ctest = ["ctest", "--test-dir", env["MILLRACE_BUILD"]]
     listing = subprocess.run([*ctest, "--show-only"], capture_output=True, text=True, check=True).stdout
     programs = [name for name in re.findall(r"^ +Test +#\d+: (\S+)", listing, re.MULTILINE)
-                if name.startswith(run.c_prefix) and _matches(name, pattern)]
+                if name.startswith(run.c_prefix) and choice.has_c_test(name)]
     if not programs:
-        return [] if pattern else [Outcome("ctest", "", "failed", "the build has no tests")]
+        return [Outcome("ctest", "", "failed", "the build has no tests")] if choice.is_all else []
     command = [*ctest, "--output-on-failure", "--output-junit", str(junit), "--parallel", str(CPUS),
                "--test-output-size-passed", OUTPUT_BYTES, "--test-output-size-failed", OUTPUT_BYTES,
                "--tests-regex", "^(" + "|".join(map(re.escape, programs)) + ")$"]
@@ -85,20 +87,14 @@ def _ctest(run: Run, pattern: str, env: dict[str, str], junit: Path) -> list[Out
     return list(outcomes.of_ctest(junit, programs))
 
 
-def _matches(program: str, pattern: str) -> bool:
-    """Whether the pattern is in the program's name, or in the name of a test in its source."""
-    sources = (source.read_text(encoding="utf-8") for source in TESTS.rglob(f"{program}.c"))
-    return pattern in program or any(pattern in test for text in sources for test in TEST_DEFINITION.findall(text))
-
-
-def _pytest(run: Run, pattern: str, env: dict[str, str], junit: Path) -> list[Outcome]:
+def _pytest(run: Run, choice: Choice, env: dict[str, str], junit: Path) -> list[Outcome]:
     command = [PYTHON, "-m", "pytest", "-q", "-p", "no:cacheprovider", "--tb=short", f"--junit-xml={junit}",
                f"--timeout={TEST_SECONDS}", f"--numprocesses={PROCESSES_PER_CPU * CPUS}", "--dist=loadgroup",
-               f"--only={pattern}", *(f"--part={mark}" for mark in run.marks),
-               *(str(TESTS / place) for place in run.places)]
+               f"--only={choice.pattern}", *(f"--part={mark}" for mark in run.marks),
+               *(str(TESTS / place) for place in choice.places(run.places))]
     status = subprocess.run(command, cwd=REPOSITORY, env=env, check=False).returncode
     found = list(outcomes.of_pytest(junit))
-    is_fine = status == 0 or (status == NO_TEST_MATCHED and pattern)
+    is_fine = status == 0 or (status == NO_TEST_MATCHED and not choice.is_all)
     if not is_fine and not any(outcome.verdict == "failed" for outcome in found):
         found.append(Outcome("pytest", "", "failed", f"exit status {status}"))
     return found

@@ -17,6 +17,9 @@
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
+#ifdef MILLRACE_COVERAGE
+#include <gcov.h>
+#endif
 
 #include "worker/frame.h"
 
@@ -241,6 +244,9 @@ enum err jail_enter(int fd, uint64_t memory_max, enum jail_threads threads, stru
 {
     enum err e;
 
+#ifdef MILLRACE_COVERAGE
+    __gcov_dump(); /* instead of at exit, when the filter would kill the process for opening a file */
+#endif
     mallopt(M_ARENA_MAX, 1); /* further arenas would look into /proc when they shrink */
     e = close_others(fd, why);
     if (!e)

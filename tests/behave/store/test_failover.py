@@ -15,7 +15,6 @@ from replica import REPLAY_BEGINS, Replica
 from store_scripts import script_text
 
 RING_SECONDS = 5
-PRODUCT = pytest.mark.part("product")
 
 
 @pytest.fixture
@@ -140,7 +139,6 @@ REFUSALS = ("NOREPLICAS x", "MISCONF x", "BUSY x", "READONLY x", "MASTERDOWN x",
             "ERR Can not run script with write flag on readonly replica")
 
 
-@PRODUCT
 def test_a_replay_that_redis_refuses_is_repeated(servers, link, linked, fleet):
     gateway, store = fleet.start_gateway(**linked), servers.store()
     for error in REFUSALS:
@@ -153,7 +151,7 @@ def test_a_replay_that_redis_refuses_is_repeated(servers, link, linked, fleet):
         assert gateway.events("store-down", reason=error)
 
 
-@pytest.mark.parametrize("error", ["ERR user_script:1: x", pytest.param("WRONGTYPE x", marks=PRODUCT)])
+@pytest.mark.parametrize("error", ["ERR user_script:1: x", "WRONGTYPE x"])
 def test_a_script_that_fails_does_not_stop_the_replay(servers, link, linked, fleet, error):
     gateway, store = fleet.start_gateway(**linked), servers.store()
     first, second = submit_together(fleet, 2)
@@ -183,7 +181,6 @@ def test_a_worker_repeats_a_replay_whose_connection_was_cut(servers, link, linke
     await_state(fleet, [job], "completed")
 
 
-@PRODUCT
 def test_a_second_loss_during_the_replay_loses_no_job(servers, link, linked, fleet):
     fleet.start_gateway(**linked)
     store = servers.store()
@@ -194,7 +191,6 @@ def test_a_second_loss_during_the_replay_loses_no_job(servers, link, linked, fle
     await_state(fleet, jobs, "pending")
 
 
-@PRODUCT
 def test_the_ring_is_kept_after_a_slow_replay(servers, link, linked, fleet):
     gateway, store = fleet.start_gateway(**linked), servers.store()
     jobs = []
@@ -216,7 +212,7 @@ def test_the_ring_is_kept_after_a_slow_replay(servers, link, linked, fleet):
     await_state(fleet, jobs, "pending")
 
 
-@pytest.mark.parametrize("full", ["redis", pytest.param("outbox", marks=PRODUCT)])
+@pytest.mark.parametrize("full", ["redis", "outbox"])
 def test_a_replay_restores_the_outbox_beyond_the_limits(servers, linked, fleet, full):
     store = servers.store()
     with contextlib.closing(Proxy(servers.amqp_port)) as broker:
