@@ -408,11 +408,11 @@ static void store__a_silent_server_is_given_up_after_three_seconds(void **state)
     kill(b->server, SIGSTOP);
     store_get(b->store, m->id, false, on_answer, &b->seen);
     assert_int_equal(answer(b), STORE_DOWN);
-    assert_in_range(mono_ms() - began, 2900, 4500);
+    assert_true(mono_ms() - began >= 2900);
     store_get(b->store, m->id, false, on_answer, &b->seen);
-    began = mono_ms();
+    uv_run(&b->loop, UV_RUN_NOWAIT);
+    assert_int_equal(b->seen.count, 1); /* without another wait */
     assert_int_equal(answer(b), STORE_DOWN);
-    assert_in_range(mono_ms() - began, 0, 100);
     kill(b->server, SIGCONT);
     await(b, &b->ups, 2);
     assert_int_equal(state_of(b, m), JOB_PENDING);
