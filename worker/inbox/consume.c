@@ -134,6 +134,8 @@ void consumers_slot(struct slot *s)
     if (c->role != CHANNEL_SLOT || c->state != CHANNEL_IDLE || s->step != STEP_FREE || w->phase != PHASE_SERVING)
         return;
     kind = consume_pick_first(look(s, &outlook), c->kind);
+    if (kind < 0 && w->is_paused[c->kind] && !child_is_failing(slot_child(s, c->kind)))
+        channel_set_served(w, c, true); /* as if the pause had come after the consumer */
     if (kind < 0 || !child_is_at_hand(slot_child(s, kind)))
         return; /* again when an executor is ready */
     c->idle_ms = mono_ms();

@@ -184,6 +184,20 @@ def spin_queue_counts(fleet):
         return queue.message_count, queue.consumer_count
 
 
+def test_a_worker_that_learns_of_a_pause_before_it_consumes_becomes_ready(gateway):
+    servers = gateway.servers
+    gateway.call("POST", "/kinds/hash/pause")
+    servers.rabbitmq.sigstop()
+    try:
+        worker = gateway.start_worker(wait=False, MILLRACE_KINDS="hash")
+        eventually(lambda: servers.store().zcard("workers"), deadline=30, what="a heartbeat")
+    finally:
+        servers.rabbitmq.sigcont()
+    worker.wait_ready()
+    gateway.call("POST", "/kinds/hash/resume")
+    assert gateway.wait_end(submit_unbundled(gateway))["state"] == "completed"
+
+
 def test_the_store_refuses_a_claim_for_a_paused_kind(gateway):
     """This stops a worker that has not learned of the pause yet, or is of an older version."""
     gateway.servers.store().hset("paused", "hash", 1)
