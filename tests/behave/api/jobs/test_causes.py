@@ -14,8 +14,8 @@ from harness import refused, seconds_to_start
 
 DIVISION = "ZeroDivisionError: division by zero"
 DIVIDE = "python3", "-c", "def fit(): return 1 / 0\nprint('result so far'); fit()"
-TRACEBACK = ["Traceback (most recent call last):", '  File "<string>", line 2, in <module>',
-             '  File "<string>", line 1, in fit', DIVISION]
+TRACEBACK = subprocess.run([run_jobs.PYTHON, *DIVIDE[1:]], capture_output=True, text=True,
+                           check=False).stderr.splitlines()  # its form depends on the version of Python
 
 
 @pytest.fixture(scope="module")
@@ -193,7 +193,8 @@ def test_the_client_prints_the_cause_and_then_the_traceback(fleet, client):
     assert (waited.stdout, waited.stderr.splitlines()) == (f"{job} failed command-failed: {DIVISION}\n", indented)
     assert client.out("why", job).splitlines() == [f"It failed: {DIVISION}.", *indented]
     status = client.out("status", job)
-    assert status.splitlines()[3:8] == [f"cause      {DIVISION}", *[" " * 13 + line for line in TRACEBACK]]
+    shown = [f"cause      {DIVISION}", *[" " * 13 + line for line in TRACEBACK]]
+    assert status.splitlines()[3:3 + len(shown)] == shown
     assert status.count("in fit") == 1
 
 

@@ -7,7 +7,6 @@ import io
 import json
 import platform
 import subprocess
-import sys
 import tarfile
 
 import numpy
@@ -159,8 +158,6 @@ print(sys.stdin.read(), end='')
 threading.Thread(target=print, args=['thread']).start()
 """
     failing = "def f(): raise KeyError('x')\nf()"
-    # Since 3.13 a new interpreter quotes the lines of -c in a traceback, and a fork does not.
-    tracebacks = [["fails.py"], ["-c", failing]] if sys.version_info < (3, 13) else [["fails.py"]]
     program = send(fleet, fit_py=script, package____main___py="import sys; print(sys.argv[1:], __package__)",
                    package____init___py="", fails_py=failing)
     for call in (["fit.py", "a", "b"], ["-c", script, "a"], ["-m", "package", "a"], ["fit.py"]):
@@ -168,7 +165,7 @@ threading.Thread(target=print, args=['thread']).start()
                    for options in ([], ["-E"])]
         assert answers[0] == answers[1] and len(answers[0]) > 10
     for call in (["-c", "import sys; sys.exit(3)"], ["-c", "import sys; sys.exit('words')"], ["-c", "1 +"], ["no.py"],
-                 *tracebacks, ["-c", "import os; os.kill(os.getpid(), 15)"],
+                 ["fails.py"], ["-c", failing], ["-c", "import os; os.kill(os.getpid(), 15)"],
                  ["-c", "import os; os.abort()"], ["-m", "no_such"]):
         records = (run(fleet, "python3", *options, *call, program=program) for options in ([], ["-E"]))
         forked, started = (record["error"]["detail"].replace("/usr/bin/", "") for record in records)
