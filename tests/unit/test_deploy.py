@@ -2,6 +2,7 @@
 """What is installed on hosts stays true: units, examples of settings and the playbook name what there is."""
 import os
 import pathlib
+import platform
 import re
 import shutil
 import subprocess
@@ -96,6 +97,7 @@ def test_systemd_understands_the_unit(installed, unit):
 
 
 @pytest.mark.skipif(BUILD.name in ("asan", "tsan"), reason="what is installed is no sanitized build")
+@pytest.mark.skipif(platform.freedesktop_os_release().get("VERSION_ID") != "12", reason="the playbook is for Debian 12")
 def test_the_playbook_installs_every_library_that_the_programs_load(installed):
     """Those that the C library's own packages and a listed library's dependencies do not bring."""
     listed = set(re.findall(r"^  - (\S+)$", (ROLE / "defaults" / "main.yml").read_text(), re.MULTILINE))

@@ -192,7 +192,7 @@ def test_schedule_17_a_full_redis_takes_no_work_but_ends_what_it_has(store):
     try:
         for refused in (lambda: store.create(new), lambda: store.outbox(accepted_late),
                         lambda: store.call("retry", new.id)):
-            with pytest.raises(redis.ResponseError, match="OOM"):
+            with pytest.raises(redis.ResponseError, match="used memory > 'maxmemory'"):
                 refused()
         assert store.accept(accepted_late) == "ok"
         assert store.renew(lease) == "ok"

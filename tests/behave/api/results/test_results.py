@@ -259,7 +259,8 @@ def test_a_piece_that_goes_behind_the_first_bytes_breaks_the_answer_off(results)
     os.unlink(results.path(f"{group}-69-169"))
     with pytest.raises(requests.exceptions.ChunkedEncodingError):
         results.get(group, accept=JSON)
-    cut = results.get(group)  # this client does not compare the two by itself
+    cut = results.get(group, stream=True)
+    cut.raw.enforce_content_length = False  # the default before urllib3 2
     assert len(cut.content) < int(cut.headers["Content-Length"])
     assert results.get(group, "?rows=:690").status_code == 200
 

@@ -363,7 +363,10 @@ def test_what_can_be_read_in_two_ways_is_refused_with_all_behind_it(fleet, metho
     behind = b"0\r\n\r\nPUT /enqueue?iterations=1 HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\nx"
     head, _, body = all_of(raw(fleet, method + b" HTTP/1.1\r\nHost: localhost\r\n" + framing + b"\r\n\r\n" + behind,
                                close=False)).partition(b"\r\n\r\n")
-    assert head.startswith(b"HTTP/1.1 400 ") and b"application/problem+json" in head and b"Connection: close" in head
+    assert head.startswith(b"HTTP/1.1 400 ") and b"Connection: close" in head and b"HTTP/1.1 " not in body
+    if b" : " in framing and b"Content-Type" not in head:
+        return  # libmicrohttpd 1.0 refuses this header itself
+    assert b"application/problem+json" in head
     if method.startswith(b"HEAD"):
         assert not body
     else:
