@@ -81,8 +81,9 @@ def test_a_program_written_for_the_version_works(fleet, version, program, tmp_pa
 
 @pytest.mark.part("packages")
 @pytest.mark.parametrize("program", ["client.py", "client.sh"])
-@pytest.mark.parametrize("version", versions.versions()[-1:], indirect=True, ids=lambda version: f"v{version.name}")
+@pytest.mark.parametrize("version", versions.versions()[1:], indirect=True, ids=lambda version: f"v{version.name}")
 def test_the_clients_of_the_last_release_work_with_this_fleet(fleet, version, program, tmp_path):
+    """Also those of each earlier release since 0.2.0."""
     run_program(fleet, version, program, tmp_path, versions.programs(version), versions.tree(version))
 
 

@@ -61,7 +61,8 @@ class TestLandlock:
         run_jobs.check_without_placeholders_the_program_uses_stdin_and_stdout,
         run_jobs.check_program_continues_from_its_state,
         run_jobs.check_killed_fork_fails_only_its_job,
-        run_jobs.check_program_has_a_network_only_if_its_environment_allows_it])
+        run_jobs.check_program_has_a_network_only_if_its_environment_allows_it],
+        ids=lambda check: check.__name__.replace("check_", "test_"))
     def test_behaves_as_with_namespaces(self, fleet, test):
         test(fleet)
 
