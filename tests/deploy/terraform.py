@@ -15,6 +15,7 @@ import tempfile
 
 import pytest
 
+from harness import patience
 from manifests import ROOT
 
 PROVIDER = "hashicorp/aws"
@@ -87,7 +88,7 @@ class Root:
 
     def run(self, *arguments, timeout=300, **env):
         return subprocess.run([program(*self.programs), f"-chdir={self.path}", *arguments], capture_output=True, text=True, check=False,
-                              timeout=timeout, env=environment(**env))
+                              timeout=timeout * patience(), env=environment(**env))
 
     def must(self, *arguments, **more):
         ended = self.run(*arguments, **more)
