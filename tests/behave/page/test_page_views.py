@@ -461,7 +461,8 @@ def test_running_view_lists_jobs_by_slot(fleet, browser, home):
 def test_utilisation_band_counts_a_shared_slot_once(fleet, browser, home):
     store, names = fleet.servers.store(), [f"copy-{i}" for i in range(25)]
     worker = fleet.stats()["workers"][0] | {"kinds": ["hash"], "slots": 2, "busy": 1}
-    jobs = [{"slot": 0, "id": f"job-{i}", "kind": "hash", "since": worker["started"]} for i in range(17)]
+    jobs = [{"slot": 0, "id": f"00000000-0000-0000-0000-{i:012}", "kind": "hash", "since": worker["started"]}
+            for i in range(17)]
     is_half_full = """(() => {
         const band = document.querySelector('canvas[aria-label^="25"]'),
             copy = new OffscreenCanvas(1, 10).getContext("2d", {willReadFrequently: true});
@@ -476,6 +477,7 @@ def test_utilisation_band_counts_a_shared_slot_once(fleet, browser, home):
         browser.open(f"{home}/#/running")
         eventually(lambda: browser.run(is_half_full), deadline=20)
     finally:
+        browser.open("about:blank")  # or the page would ask how these jobs have ended
         store.zrem("workers", *names)
 
 
