@@ -10,7 +10,7 @@ import requests
 
 from harness import eventually, free_port, patience
 
-CROWD = 300
+CONNECTIONS = 300
 HEAD = b"GET /healthz HTTP/1.1\r\nHost: localhost\r\n"
 SENT = {"nothing": b"", "half a head": HEAD, "no body": HEAD + b"Content-Length: 9\r\n\r\n",
         "a request": HEAD + b"\r\n"}
@@ -24,13 +24,13 @@ def fleet(standing_servers, make_standing_fleet):
 @pytest.fixture(scope="module")
 def ports(fleet):
     metrics, probe = free_port(), free_port()
-    gateway = fleet.start_gateway(MILLRACE_METRICS_PORT=metrics, MILLRACE_CONNECTIONS_MAX=CROWD - 20)
+    gateway = fleet.start_gateway(MILLRACE_METRICS_PORT=metrics, MILLRACE_CONNECTIONS_MAX=CONNECTIONS - 20)
     fleet.start_worker(MILLRACE_PROBE_PORT=probe, MILLRACE_KINDS="spin")
     return {"main": urllib.parse.urlsplit(gateway.url).port, "metrics": metrics, "worker": probe}
 
 
 @contextlib.contextmanager
-def clients(port, sent, count=CROWD):
+def clients(port, sent, count=CONNECTIONS):
     with contextlib.ExitStack() as stack:
         opened = []
         for _ in range(count):
