@@ -347,13 +347,11 @@ def status_of(code: object) -> int:
     return 1
 
 
-def compile_command(text: str) -> types.CodeType:
+def register_command(code: types.CodeType, text: str) -> None:
     """Since Python 3.13, tracebacks quote the lines of -c. Unless the job's are registered, they quote this file's."""
-    code = compile(text, "<string>", "exec", dont_inherit=True)
     linecache = sys.modules.get("linecache")
     if register := getattr(linecache, "_register_code", None):
         register(code if hasattr(linecache, "_interactive_cache") else "<string>", text, "<string>")
-    return code
 
 
 def execute(argv: list[str]) -> int:
@@ -368,7 +366,8 @@ def execute(argv: list[str]) -> int:
     if argv[1] == "-c":
         sys.argv = argv[1:2] + argv[3:]
         sys.path[0] = ""
-        code = compile_command(argv[2])
+        code = compile(argv[2], "<string>", "exec", dont_inherit=True)
+        register_command(code, argv[2])
     elif os.path.isdir(argv[1]):
         sys.path[0] = os.path.abspath(argv[1])
         runpy._run_module_as_main("__main__", False)  # type: ignore[attr-defined]
