@@ -76,6 +76,7 @@ def serve() -> None:
     ours = itertools.dropwhile("atexit".__ne__, sys.modules)  # every interpreter has the modules before it
     preloaded.update({name.partition(".")[0] for name in ours} - set(sys.builtin_module_names))
     find_thread_setters()
+    forget_own_lines()
     call("prctl", SUBREAPER, 1, 0, 0, 0)
     gc.collect()
     gc.freeze()  # keeps the existing objects' pages shared with the forks
@@ -347,8 +348,15 @@ def status_of(code: object) -> int:
     return 1
 
 
+def forget_own_lines() -> None:
+    """Since Python 3.13, tracebacks quote the text of -c for any code from a string. Here that text is this file."""
+    if linecache := sys.modules.get("linecache"):
+        linecache.cache.pop("<string>", None)
+        getattr(linecache, "_interactive_cache", {}).clear()
+
+
 def register_command(code: types.CodeType, text: str) -> None:
-    """Since Python 3.13, tracebacks quote the lines of -c. Unless the job's are registered, they quote this file's."""
+    """Lets tracebacks quote the job's text of -c, as Python does since 3.13."""
     linecache = sys.modules.get("linecache")
     if register := getattr(linecache, "_register_code", None):
         register(code if hasattr(linecache, "_interactive_cache") else "<string>", text, "<string>")
