@@ -189,6 +189,7 @@ def _replaced(testbed, rng, candidates, program):
         member.start()
 
 
+@functools.cache
 def previous_release():
     """The folder with the previous release's programs. The first call builds them, which may take minutes."""
     return versions.programs(versions.versions()[-1])

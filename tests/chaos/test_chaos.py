@@ -15,11 +15,13 @@ import bucket_server
 import pika
 import pytest
 from brokers import Brokers
+from faults import FAULTS
 from harness import BUILD, REPOSITORY
 from ledger import Job
+from plan import Seed, plan
 
 CHAOS = os.path.join(REPOSITORY, "tests", "chaos")
-FIXED_SEED = "56"  # its first bursts empty Redis, fail it over, kill the broker and a kept process, and delete no queue
+FIXED_SEED = "66"
 PLANTED_SEED = "8"
 UNCHANGED = ("millrace", "millrace-exec", "millrace-exec-image", "millrace-exec-command")  # no bug is planted in these
 LOST = r"(stuck: \S+|failed: message-lost)"  # before and after a gateway has noticed that the job has no message
@@ -84,6 +86,15 @@ def assert_no_problem(ended):
     excused = re.findall(r"^excused: (\d+) jobs", ended.stdout, re.MULTILINE)
     assert sum(map(int, excused)) == len(findings(ended).splitlines())
     assert not re.search(r"[0-9a-f]{8}-[0-9a-f]{4}-", ended.stdout), "ids belong into the file"
+
+
+def test_the_fixed_seed_plans_the_main_faults():
+    """Each new row of FAULTS changes all plans, and may need another seed. A deleted queue would excuse lost jobs."""
+    faults = [fault for fault in FAULTS
+              if fault.brokers == 1 and not fault.buckets and not fault.name.endswith("release-before")]
+    first, second = ({each.fault for each in plan(Seed.read(FIXED_SEED), burst, faults)} for burst in (0, 1))
+    assert first >= {"broker-killed", "kept-process-killed", "store-emptied", "store-replaced"}
+    assert "queue-deleted" not in first | second
 
 
 def test_one_minute_with_a_fixed_seed_finds_no_problem(tmp_path):
