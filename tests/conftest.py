@@ -195,8 +195,9 @@ def _shared_garage():
     yield from _s3_server("Garage")
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def _shared_seaweedfs():
+    """Ends with the file: its master can get into a busy loop, which would take a core from all later tests."""
     yield from _s3_server("SeaweedFS")
 
 
