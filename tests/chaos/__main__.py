@@ -20,7 +20,7 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import harness  # noqa: E402, F401 - puts the package `fleet` on the path
 import bucket_server  # noqa: E402
 from burst import Burst  # noqa: E402
-from faults import FAULTS  # noqa: E402
+from faults import choose_faults, matches  # noqa: E402
 from fleet.process import adopt_orphans  # noqa: E402
 from program_faults import previous_release  # noqa: E402
 from leftovers import Leftovers  # noqa: E402
@@ -38,9 +38,7 @@ def main():
     brokers = 3 if options.minutes >= CLUSTER_MINUTES else 1
     if options.buckets and (reason := bucket_server.why_not_here()):
         sys.exit(f"chaos: {reason}; --buckets needs root, and micromamba to install Garage")
-    faults = [fault for fault in FAULTS if fault.buckets in (None, options.buckets)
-              and matches(fault.name, options.faults)
-              and not (options.without and matches(fault.name, options.without))]
+    faults = choose_faults(brokers, options.buckets, options.faults, options.without)
     if any(fault.name.endswith("release-before") for fault in faults):
         previous_release()  # build it now rather than during a burst
     faulthandler.register(signal.SIGUSR1)  # SIGUSR1 prints the stack of every thread
@@ -48,7 +46,7 @@ def main():
     folder = tempfile.mkdtemp(prefix="millrace-chaos-")
     testbed = Testbed(folder, brokers, options.buckets)
     try:
-        problems = run(testbed, options, [fault for fault in faults if testbed.allows(fault)])
+        problems = run(testbed, options, [fault for fault in faults if testbed.has_disk or not fault.needs_disk])
     finally:
         testbed.close()
     if problems:
@@ -56,10 +54,6 @@ def main():
         return 1
     shutil.rmtree(folder)
     return 0
-
-
-def matches(name, words):
-    return any(word in name for word in words.split(","))
 
 
 def read_options():

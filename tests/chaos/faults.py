@@ -62,3 +62,13 @@ FAULTS = (
     Fault("s3-frozen", 3, 0.5, 9, server_faults.s3_frozen, buckets=True),
     Fault("s3-slow", 3, 1, 6, server_faults.s3_slow, buckets=True),
 )
+
+
+def matches(name, words):
+    return any(word in name for word in words.split(","))
+
+
+def choose_faults(brokers=1, buckets=False, only="", without=""):
+    """The faults of a run. `only` and `without` are the words of --faults and --without."""
+    return [fault for fault in FAULTS if fault.brokers <= brokers and fault.buckets in (None, buckets)
+            and matches(fault.name, only) and not (without and matches(fault.name, without))]

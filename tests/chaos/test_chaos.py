@@ -15,7 +15,7 @@ import bucket_server
 import pika
 import pytest
 from brokers import Brokers
-from faults import FAULTS
+from faults import choose_faults
 from harness import BUILD, REPOSITORY
 from ledger import Job
 from plan import Seed, plan
@@ -90,8 +90,7 @@ def assert_no_problem(ended):
 
 def test_the_fixed_seed_plans_the_main_faults():
     """Each new row of FAULTS changes all plans, and may need another seed. A deleted queue would excuse lost jobs."""
-    faults = [fault for fault in FAULTS
-              if fault.brokers == 1 and not fault.buckets and not fault.name.endswith("release-before")]
+    faults = choose_faults(without="release-before")
     first, second = ({each.fault for each in plan(Seed.read(FIXED_SEED), burst, faults)} for burst in (0, 1))
     assert first >= {"broker-killed", "kept-process-killed", "store-emptied", "store-replaced"}
     assert "queue-deleted" not in first | second

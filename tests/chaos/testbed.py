@@ -172,9 +172,6 @@ class Testbed:
         return subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={BLOB_BYTES}", "tmpfs", self.blobs],
                               capture_output=True, check=False).returncode == 0
 
-    def allows(self, fault):
-        return fault.brokers <= len(self.broker.nodes) and (self.has_disk or not fault.needs_disk)
-
     @property
     def running(self):
         """Every program that the testbed has started."""
