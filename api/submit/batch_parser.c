@@ -21,8 +21,9 @@ struct batch_parser {
     size_t     at;       /* offset of the first unread line */
     size_t     line_len; /* of that line, or the bytes searched so far for its end */
     bool       has_line; /* that line is complete, or too long */
+    bool       is_cut;   /* that line is too long, and its start has been discarded */
+    bool       is_read;  /* that line has had its answer, so its rest is skipped */
     bool       has_ended;
-    bool       is_dropping; /* input is skipped up to the next newline */
     json_t    *line;        /* owned: the current job's line, or NULL */
     int64_t    index, last; /* current and last number of its range; both 0 without one */
     bool       is_array;
@@ -59,14 +60,39 @@ static bool is_blank(const char *text, size_t len)
     return true;
 }
 
-/* The rest of an overlong line may be still to come. */
+/* The search includes the last byte searched before, which may have become a newline (textfile_split_objects). */
+static const char *find_newline(const struct batch_parser *p)
+{
+    size_t from = p->at + (p->line_len ? p->line_len - 1 : 0);
+
+    return memchr(p->text.data + from, '\n', p->text.len - from);
+}
+
+/* Of an overlong line whose end is still to come, keeps only what decides whether a '{' begins the next line. */
+static void cut_line(struct batch_parser *p)
+{
+    const char *last = p->text.data + p->text.len - 1, *kept = " ";
+    bool        has_cr = false;
+
+    for (; last > p->text.data + p->at && is_blank(last, 1); last--)
+        has_cr |= *last == '\r';
+    if (*last == '}')
+        kept = has_cr ? "}\r" : "}";
+    p->text.len = p->at;
+    buf_text(&p->text, kept);
+}
+
 static void drop_line(struct batch_parser *p)
 {
-    const char *rest = p->text.data + p->at + p->line_len;
-    const char *end = memchr(rest, '\n', p->text.len - p->at - p->line_len);
+    const char *end = find_newline(p);
 
-    p->at = end ? (size_t)(end + 1 - p->text.data) : p->text.len;
-    p->is_dropping = !end && !p->has_ended;
+    p->is_cut = !end && !p->has_ended;
+    if (p->is_cut) {
+        cut_line(p);
+    } else {
+        p->at = end ? (size_t)(end + 1 - p->text.data) : p->text.len;
+        p->is_read = false;
+    }
     p->line_len = 0;
     p->has_line = false;
 }
@@ -75,15 +101,13 @@ static void drop_line(struct batch_parser *p)
 static void find_line(struct batch_parser *p)
 {
     while (!p->has_line && p->at < p->text.len) {
-        const char *line = p->text.data + p->at;
-        size_t      left = p->text.len - p->at;
-        const char *end = memchr(line + p->line_len, '\n', left - p->line_len);
+        const char *line = p->text.data + p->at, *end = find_newline(p);
 
-        p->line_len = end ? (size_t)(end - line) : left;
-        if (!end && !p->has_ended && left <= p->line_max)
-            return;
+        p->line_len = end ? (size_t)(end - line) : p->text.len - p->at;
+        if (!end && !p->has_ended && p->line_len - 1 <= p->line_max)
+            return; /* it still fits if its last byte becomes a newline */
         p->has_line = true;
-        if (is_blank(line, p->line_len))
+        if (p->is_read || is_blank(line, p->line_len))
             drop_line(p);
     }
 }
@@ -91,24 +115,14 @@ static void find_line(struct batch_parser *p)
 static enum err append(void *ctx, const char *bytes, size_t len, struct fault *why)
 {
     struct batch_parser *p = ctx;
-    const char          *end = p->is_dropping ? memchr(bytes, '\n', len) : NULL;
 
     (void)why;
-    if (p->is_dropping && !end)
-        return ERR_OK;
-    if (end) {
-        len -= (size_t)(end + 1 - bytes);
-        bytes = end + 1;
-        p->is_dropping = false;
-    }
     if (p->at)
         memmove(p->text.data, p->text.data + p->at, p->text.len - p->at);
     p->text.len -= p->at;
     p->at = 0;
     buf_append(&p->text, bytes, len);
     textfile_split_objects(&p->text, p->text.len - len);
-    if (!p->has_line && p->line_len)
-        p->line_len--; /* the last byte searched may have become a newline */
     find_line(p);
     return ERR_OK;
 }
@@ -171,7 +185,7 @@ static enum err read_line(struct batch_parser *p, struct fault *why)
     json_error_t error;
     enum err     e;
 
-    if (p->line_len > p->line_max)
+    if (p->is_cut || p->line_len > p->line_max)
         return fault_set(why, ERR_TOO_LARGE,
                          "the line has more than %zu bytes; upload a large input with PUT /blobs, and name it as blob",
                          p->line_max);
@@ -301,6 +315,7 @@ enum err batch_parser_next(struct batch_parser *p, struct job_spec *out, struct 
         p->line = NULL;
         p->index = p->last = 0;
         e = read_line(p, why);
+        p->is_read = true;
         drop_line(p);
         find_line(p);
     }

@@ -8,7 +8,8 @@
 #include "common/buf.h"
 
 #define LINE_BYTES 200
-#define JOBS_MAX 1000 /* an array may have a billion jobs */
+#define SHORT_LINE_BYTES 14 /* so that many lines are near the limit */
+#define JOBS_MAX 1000       /* an array may have a billion jobs */
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -35,10 +36,18 @@ static void print_job(struct batch_parser *parser, struct buf *out)
     buf_text(out, spec.blob ? spec.blob : "");
 }
 
-/* Each chunk has its own allocation, so that ASan detects a read past its end. */
-static struct buf read_all(const uint8_t *data, size_t size, size_t chunk)
+static void print_jobs(struct batch_parser *parser, int *count, struct buf *out)
 {
-    struct batch_parser *parser = batch_parser_new(LINE_BYTES);
+    for (; *count < JOBS_MAX && batch_parser_has_next(parser); ++*count)
+        print_job(parser, out);
+}
+
+/* Each chunk has its own allocation, so that ASan detects a read past its end. If its size is odd, the jobs are taken
+ * as they arrive. */
+static struct buf read_all(const uint8_t *data, size_t size, size_t chunk, size_t line_max)
+{
+    struct batch_parser *parser = batch_parser_new(line_max);
+    int                  count = 0;
     struct buf           out = {0};
 
     for (size_t at = 0; at < size; at += chunk) {
@@ -47,22 +56,29 @@ static struct buf read_all(const uint8_t *data, size_t size, size_t chunk)
 
         batch_parser_feed(parser, copy, len);
         free(copy);
+        if (chunk % 2)
+            print_jobs(parser, &count, &out);
     }
     batch_parser_end(parser);
-    for (int i = 0; i < JOBS_MAX && batch_parser_has_next(parser); i++)
-        print_job(parser, &out);
+    print_jobs(parser, &count, &out);
     batch_parser_free(parser);
     return out;
 }
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+static void compare(const uint8_t *data, size_t size, size_t line_max)
 {
-    struct buf whole = read_all(data, size, SIZE_MAX / 2),
-               chunked = read_all(data, size, 1 + (size ? data[size - 1] % 7 : 0));
+    struct buf whole = read_all(data, size, SIZE_MAX / 2, line_max),
+               chunked = read_all(data, size, 1 + (size ? data[size - 1] % 7 : 0), line_max);
 
     if (whole.len != chunked.len || (whole.len && memcmp(whole.data, chunked.data, whole.len) != 0))
         abort();
     buf_free(&whole);
     buf_free(&chunked);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    compare(data, size, LINE_BYTES);
+    compare(data, size, SHORT_LINE_BYTES);
     return 0;
 }

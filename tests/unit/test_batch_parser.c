@@ -95,6 +95,35 @@ static void parser__an_overlong_line_is_skipped_up_to_its_newline(void **state)
     expect(text, "a ;!too-large;b ;");
 }
 
+/* Expects `wanted` of a body with this many blanks between two texts. */
+static void expect_padded(const char *before, int blanks, const char *after, const char *wanted)
+{
+    char text[4 * LINE_MAX_BYTES];
+
+    snprintf(text, sizeof text, "%s%*s%s", before, blanks, "", after);
+    expect(text, wanted);
+}
+
+static void parser__an_overlong_line_is_reported_unless_all_of_it_is_blank(void **state)
+{
+    (void)state;
+    expect_padded("", 2 * LINE_MAX_BYTES, "{\"kind\":\"a\"}\n{\"kind\":\"b\"}", "!too-large;b ;");
+    expect_padded("", 2 * LINE_MAX_BYTES, "\n{\"kind\":\"b\"}", "b ;");
+}
+
+static void parser__a_cr_ends_a_line_of_any_length(void **state)
+{
+    const int room = LINE_MAX_BYTES - (int)strlen("{\"kind\":\"a\"}");
+
+    (void)state;
+    for (int blanks = room - 1; blanks < 3 * LINE_MAX_BYTES; blanks++) {
+        const char *wanted = blanks > room ? "!too-large;b ;" : "a ;b ;";
+
+        expect_padded("{\"kind\":\"a\"", blanks, "}\r{\"kind\":\"b\"}", wanted);
+        expect_padded("{\"kind\":\"a\"}\r", blanks, "{\"kind\":\"b\"}", wanted);
+    }
+}
+
 static void parser__numbers_stay_as_they_were_written(void **state)
 {
     (void)state;
@@ -131,6 +160,8 @@ int main(void)
         cmocka_unit_test(parser__a_cr_ends_a_line_only_between_two_objects),
         cmocka_unit_test(parser__a_range_is_a_job_for_each_number),
         cmocka_unit_test(parser__an_overlong_line_is_skipped_up_to_its_newline),
+        cmocka_unit_test(parser__an_overlong_line_is_reported_unless_all_of_it_is_blank),
+        cmocka_unit_test(parser__a_cr_ends_a_line_of_any_length),
         cmocka_unit_test(parser__numbers_stay_as_they_were_written),
         cmocka_unit_test(parser__the_index_is_replaced_inside_an_object),
         cmocka_unit_test(parser__byte_order_marks_and_utf16_are_decoded),
