@@ -38,12 +38,13 @@ metadata:
 {{/* False under helm template and Argo CD, where every lookup is empty. */}}
 {{- define "millrace.seesCluster" }}{{ if lookup "v1" "Namespace" "" "kube-system" }}true{{ end }}{{ end }}
 
-{{/* KEDA's CRD has the fallback behavior scalingModifiers from 2.20 on. */}}
+{{/* KEDA's CRD has the fallback behavior scalingModifiers from 2.20 on. A CRD that lists no fields counts as new. */}}
 {{- define "millrace.usesFormula" }}
 {{- $isKnown := true }}
 {{- with lookup "apiextensions.k8s.io/v1" "CustomResourceDefinition" "" "scaledobjects.keda.sh" }}
-{{- $spec := (first .spec.versions).schema.openAPIV3Schema.properties.spec }}
-{{- $isKnown = dig "properties" "fallback" "properties" "behavior" "enum" list $spec | has "scalingModifiers" }}
+{{- with dig "schema" "openAPIV3Schema" "properties" "spec" dict (first .spec.versions) }}
+{{- $isKnown = dig "properties" "fallback" "properties" "behavior" "enum" list . | has "scalingModifiers" }}
+{{- end }}
 {{- end }}
 {{- if and .Values.scaling.formula $isKnown }}true{{ end }}
 {{- end }}
