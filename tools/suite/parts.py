@@ -59,7 +59,7 @@ PARTS = {
                    Run(places=(), has_c_tests=True, preset="tsan")],
     "fuzz": [Run(places=(), has_c_tests=True, c_prefix="fuzz_", preset="fuzz", packages=("fuzz",))],
     "systems": [Run(marks=("systems",), packages=("product", "systems"),
-                    programs=("kubectl", *KUBERNETES, *MOCKED_AWS, "uv"))],
+                    programs=("kubectl", *KUBERNETES, *MOCKED_AWS, "garage", "uv"))],
     "long": [Run(marks=("long",), packages=("product", "bench"), programs=(*CLOUD_TOOLS, *S3_SERVERS, "rclone"))],
 }
 SUBSETS = ("core", "ci")  # of product and packages, so --all leaves them out
