@@ -55,6 +55,7 @@ struct gateway {
     struct requeue     *requeue;     /* repair/requeue.c */
     struct sweep       *sweep;       /* repair/sweep.c; NULL without blobs */
     struct tasks       *tasks;       /* repair/tasks.c */
+    struct holds       *holds;       /* reply/hold.c */
     struct longpolls   *longpolls;   /* reply/longpoll.c */
     struct outputs     *outputs;     /* results/output.c */
     struct archiver    *archiver;    /* results/output_archive.c */

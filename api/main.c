@@ -2,7 +2,7 @@
 /* main.c - millrace-api, the HTTP gateway: starts the services (services.c) and runs the event loop.
  *
  * On SIGTERM or SIGINT the gateway accepts no new connections, answers long polls with the current state, and lets
- * submits and streamed responses finish. Then the services stop. A second signal ends the process at once.
+ * submits, held requests and streamed responses finish. Then the services stop. A second signal ends it at once.
  */
 #include <malloc.h>
 #include <signal.h>
@@ -11,6 +11,7 @@
 
 #include "api/auth/auth.h"
 #include "api/gateway.h"
+#include "api/reply/hold.h"
 #include "api/services.h"
 #include "common/clock.h"
 #include "common/log.h"
@@ -33,9 +34,10 @@ struct ending {
 
 static void on_stop_poll(uv_timer_t *poll)
 {
-    struct ending *end = poll->data;
+    struct ending  *end = poll->data;
+    struct gateway *gw = end->gw;
 
-    if ((end->gw->submits || http_streams(end->gw->http) || store_tally_flush(end->gw->store)) &&
+    if ((gw->submits || http_streams(gw->http) || holds_are_pending(gw) || store_tally_flush(gw->store)) &&
         mono_ms() < end->until_ms)
         return;
     uv_timer_stop(poll);

@@ -39,6 +39,7 @@
 #include "api/page/page.h"
 #include "api/repair/audit.h"
 #include "api/repair/dead.h"
+#include "api/reply/hold.h"
 #include "api/results/output.h"
 #include "api/results/pull.h"
 #include "api/results/result.h"
@@ -174,7 +175,7 @@ const struct route gateway_routes[] = {
      .segment = "name of a kind",
      .answers = ANSWERS({200, "KindState"}),
      .errors = ERRORS(ERR_PARAM, ERR_NOT_FOUND, ERR_STORE_DOWN)},
-    {"GET", "/jobs/*/result", &result_handler, NULL, NULL, ACCESS_SEE_JOB,
+    {"GET", "/jobs/*/result", &result_handler, NULL, NULL, ACCESS_SEE_JOB, .hold = HOLD_UNLESS_REPLICA,
      .help = "Gives the result of a job, in the form that Accept asks for.",
      .segment = JOB,
      .params = PARAMS(WAIT, {"rows", "window", .help = "Of a product: only these rows, A up to, not including, B."},
@@ -208,7 +209,7 @@ const struct route gateway_routes[] = {
     {"POST", "/jobs/*", &submit_handler, NULL, NULL, ACCESS_SUBMIT,
      .help = "Submits a job.",
      SUBMIT_WITH(OF_PROGRAMS)},
-    {"GET", "/jobs/*", &job_get_handler, NULL, NULL, ACCESS_SEE_JOB,
+    {"GET", "/jobs/*", &job_get_handler, NULL, NULL, ACCESS_SEE_JOB, .hold = HOLD_UNLESS_REPLICA,
      .help = "Gives the record of a job.",
      .segment = JOB,
      .params = PARAMS(WAIT),
@@ -357,7 +358,7 @@ const struct route gateway_routes[] = {
      .headers = PARAMS(IN_PART),
      .answers = ANSWERS({200, "application/octet-stream"}, {206, "application/octet-stream"}, {304, NULL}),
      .errors = ERRORS(ERR_NOT_FOUND, ERR_PRECONDITION, ERR_RANGE, ERR_NO_BLOBS)},
-    {"POST", "/blobs/*/urls", &blob_urls_handler, NULL, NULL, ACCESS_PUT_RESULT,
+    {"POST", "/blobs/*/urls", &blob_urls_handler, NULL, NULL, ACCESS_PUT_RESULT, .hold = HOLD_NEVER,
      .help = "Signs a URL with which a worker reads or writes a blob in the fleet's bucket.",
      .segment = BLOB,
      .body = "BlobStep",
@@ -464,7 +465,7 @@ const struct route gateway_routes[] = {
      .help = "Gives the numbers of jobs, queues and workers.",
      .answers = ANSWERS({200, "Stats"}),
      .errors = ERRORS(ERR_STORE_DOWN)},
-    {"GET", "/scaling", &scaling_handler, NULL, NULL, ACCESS_FLEET,
+    {"GET", "/scaling", &scaling_handler, NULL, NULL, ACCESS_FLEET, .hold = HOLD_NEVER,
      .help = "Gives the slots that the work of each kind needs, and why.",
      .answers = ANSWERS({200, "Scaling"}),
      .errors = ERRORS(ERR_PARAM, ERR_STORE_DOWN)},

@@ -36,6 +36,7 @@
 #include "api/repair/requeue.h"
 #include "api/repair/sweep.h"
 #include "api/repair/tasks.h"
+#include "api/reply/hold.h"
 #include "api/reply/longpoll.h"
 #include "api/results/output.h"
 #include "api/results/output_archive.h"
@@ -113,6 +114,7 @@ static const struct service {
     {.start = relay_start, .stop = relay_stop},
     {.start = broken_uploads_start, .stop = broken_uploads_stop},
     {.stop = buckets_stop}, /* a submit goes on when its lookup ends */
+    {.start = holds_start, .stop = holds_stop},
     {.open = open_http, .drain = stop_listening, .stop = refuse_requests},
 };
 
@@ -317,8 +319,12 @@ static void on_missed(void *ctx) { on_ended(ctx, NULL, NULL); }
 
 static void on_store(void *ctx, bool is_up)
 {
-    if (is_up)
-        lanes_on_store(((struct gateway *)ctx)->lanes);
+    struct gateway *gw = ctx;
+
+    if (!is_up)
+        return;
+    lanes_on_store(gw->lanes);
+    holds_on_store_up(gw);
 }
 
 static void on_outbox(void *ctx)
@@ -343,6 +349,7 @@ static enum err open_store(struct gateway *gw, struct fault *why)
                                        .kept_max = s->kept_max,
                                        .inline_max = s->inline_max,
                                        .fetched_max = s->fetched_max,
+                                       .hold_ms = s->hold_s * 1000,
                                        .tls = tls};
     const struct store_config replica = {.url = s->redis_read_url, .is_replica = true, .tls = tls};
     enum err                  e = store_open(gw->loop, &store, &events, gw, &gw->store, why);

@@ -118,7 +118,7 @@ static void check_next(struct check *k, bool is_own)
     else if (k->next == k->count)
         finish(k, STORE_OK);
     else
-        store_get(k->store, k->jobs[k->next++], false, on_record, k);
+        store_get(store_held(k->store), k->jobs[k->next++], false, on_record, k);
 }
 
 static struct check *check_new(const struct gateway *gw, const char *sender, size_t capacity, access_fn *fn, void *ctx)

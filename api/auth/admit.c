@@ -12,6 +12,9 @@
 #include "api/auth/quota.h"
 #include "api/auth/session.h"
 #include "api/gateway.h"
+#include "api/reply/errors.h"
+#include "api/reply/hold.h"
+#include "api/reply/reads.h"
 #include "common/clock.h"
 
 #define RECHECK_MS 2000 /* how often the key of a long request is looked up again */
@@ -49,6 +52,50 @@ struct http_client admit_identify(const struct request *r, const struct auth *ke
                                 .is_public = request_route(r)->access == ACCESS_OPEN};
 }
 
+static bool needs_store(const struct request *r)
+{
+    const struct route  *route = request_route(r);
+    const struct caller *c = request_caller(r);
+
+    if (route->hold == HOLD_NEVER)
+        return false;
+    if (route->hold == HOLD_UNLESS_REPLICA && !access_sole_sender(c) && read_uses_replica(r))
+        return false;
+    for (const enum err *e = route->errors; e && *e; e++)
+        if (*e == ERR_STORE_DOWN)
+            return true;
+    return route->space && c->quota.bytes; /* an upload that is counted */
+}
+
+static void on_hold_ended(void *ctx, bool may_continue)
+{
+    struct request *r = ctx;
+
+    if (!may_continue)
+        request_fail(r, ERR_STORE_DOWN, NO_STORE);
+    else if (request_has_lost_key(r))
+        request_fail(r, ERR_KEY, "the key of this call was removed or changed meanwhile");
+    else
+        request_release(r);
+}
+
+/* Held requests continue together, which would exceed a rate that their client has kept to. So they are not counted,
+ * and only as many are held as the rate allows during the longest outage. */
+static void hold_for_store(struct request *r)
+{
+    const struct caller *c = request_caller(r);
+    struct hold          hold = {.request = r, .fn = on_hold_ended, .ctx = r};
+
+    if (c->quota.rate) {
+        hold.sender = c->name;
+        hold.sender_max = c->quota.rate * (1 + request_gateway(r)->settings.hold_s / c->quota.window_s);
+    }
+    if (holds_add(&hold))
+        request_hold(r);
+    else
+        request_fail(r, ERR_STORE_DOWN, NO_STORE);
+}
+
 void admit_request(struct request *r)
 {
     const struct caller *c = request_caller(r);
@@ -62,6 +109,8 @@ void admit_request(struct request *r)
                                     : "send a key that the gateway knows: Authorization: Bearer KEY");
     else if (access_check(r, &why))
         request_fail_why(r, &why);
+    else if (store_is_holding(request_gateway(r)->store) && needs_store(r))
+        hold_for_store(r);
     else if (c->quota.rate)
         quota_count_request(r);
 }

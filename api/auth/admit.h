@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* admit.h - finds the key of each request, and checks its role and its rate limit. */
+/* admit.h - finds the key of each request, checks its role and its rate limit, and holds it while Redis is away. */
 #ifndef MILLRACE_ADMIT_H
 #define MILLRACE_ADMIT_H
 

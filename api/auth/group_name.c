@@ -60,7 +60,7 @@ static void on_listed(void *ctx, const struct store_reply *reply)
     else if (i < reply->group_count)
         finish(s, STORE_OK, reply->groups[i].id);
     else if (reply->has_more)
-        store_group_list(s->gw->store, s->name, CHUNK, reply->position, reply->last_id, on_listed, s);
+        store_group_list(store_held(s->gw->store), s->name, CHUNK, reply->position, reply->last_id, on_listed, s);
     else
         finish(s, *s->common ? STORE_OK : STORE_GONE, s->common);
 }
@@ -75,7 +75,7 @@ void group_name_find(const struct gateway *gw, const struct caller *c, const cha
     }
     s = xmalloc(sizeof *s);
     *s = (struct search){gw, xstrdup(c->name ? c->name : ""), xstrdup(name), fn, ctx, ""};
-    store_group_list(gw->store, s->name, CHUNK, 0, "", on_listed, s);
+    store_group_list(store_held(gw->store), s->name, CHUNK, 0, "", on_listed, s);
 }
 
 static void on_found(void *ctx, enum store_answer answer, const char *id)

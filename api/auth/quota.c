@@ -156,7 +156,7 @@ static void send_batch(struct queue *q)
     if (q->is_rate)
         store_quota_rate(gw->store, q->sender, q->quota.rate, q->quota.window_s * 1000, q->in_flight, on_answer, q);
     else
-        store_quota_admit(gw->store, &quota, needs, q->in_flight, on_answer, q);
+        store_quota_admit(store_held(gw->store), &quota, needs, q->in_flight, on_answer, q);
 }
 
 static void queue_free(struct queue *q)

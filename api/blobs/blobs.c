@@ -448,7 +448,7 @@ static void on_looked_up(void *ctx, enum err e, const struct fault *why, const s
     if (!request_conditions_of_change(r, e ? NULL : etag))
         return;
     request_gateway(r)->submits++;
-    store_blobs_needed(request_gateway(r)->store, &name, 1, 0, on_needed, r);
+    store_blobs_needed(store_held(request_gateway(r)->store), &name, 1, 0, on_needed, r);
 }
 
 static void delete_end(struct request *r)

@@ -95,7 +95,7 @@ static void environments_end(struct request *r)
     if (query_only(r, &why))
         request_fail_why(r, &why);
     else
-        store_environments(request_gateway(r)->store, NULL, 0, on_versions, r);
+        store_environments(store_held(request_gateway(r)->store), NULL, 0, on_versions, r);
 }
 
 const struct handler environments_handler = {NULL, NULL, environments_end, NULL};

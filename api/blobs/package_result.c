@@ -187,7 +187,7 @@ enum err package_result_new(struct request *r, const char *job, struct package_r
 void package_result_store(struct package_result *p)
 {
     p->gw->submits++;
-    store_lend(p->gw->store, p->job, access_sole_sender(request_caller(p->request)), on_lent, p);
+    store_lend(store_held(p->gw->store), p->job, access_sole_sender(request_caller(p->request)), on_lent, p);
 }
 
 void package_result_free(struct package_result *p)

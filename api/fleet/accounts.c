@@ -121,7 +121,7 @@ static void accounts_end(struct request *r)
         return;
     }
     request_set_state(r, xstrdup(period));
-    store_accounts(request_gateway(r)->store, period, filter ? filter : "", on_accounts, r);
+    store_accounts(store_held(request_gateway(r)->store), period, filter ? filter : "", on_accounts, r);
 }
 
 static void accounts_gone(struct request *r) { free(request_state(r)); }

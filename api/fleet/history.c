@@ -216,8 +216,8 @@ static void history_end(struct request *r)
         request_fail_why(r, &why);
         return;
     }
-    store_history(request_gateway(r)->store, hours == 1 ? 10 : 60, hours * 3600 * 1000 + 2 * step_of(hours) * 1000,
-                  on_read, r);
+    store_history(store_held(request_gateway(r)->store), hours == 1 ? 10 : 60,
+                  hours * 3600 * 1000 + 2 * step_of(hours) * 1000, on_read, r);
 }
 
 const struct handler history_handler = {NULL, NULL, history_end, NULL};

@@ -194,7 +194,9 @@ static void put_unconfirmed(const struct gateway *gw, struct buf *out)
 static void put_warnings(const struct gateway *gw, struct buf *out)
 {
     int               percent = store_percent_full(gw->store);
-    const char *const warnings[] = {store_is_durable(gw->store) ? NULL : "store-not-durable",
+    const char *const warnings[] = {store_is_holding(gw->store) ? "store-down" : NULL,
+                                    store_is_durable(gw->store) ? NULL : "store-not-durable",
+                                    store_is_guarded(gw->store) ? NULL : "store-not-guarded",
                                     percent >= STORE_FULL_PERCENT  ? "store-full"
                                     : percent >= STORE_NEARLY_FULL ? "store-nearly-full"
                                                                    : NULL};
@@ -208,6 +210,8 @@ static void put_warnings(const struct gateway *gw, struct buf *out)
     }
     if (*before == ',' && !before[1])
         buf_text(out, "]");
+    if (!store_is_guarded(gw->store))
+        buf_text(out, ",\"store_needs\":[\"min-replicas-to-write 1\",\"min-replicas-max-lag 2\"]");
 }
 
 static void put_ready(const struct gateway *gw, const char *how, struct buf *out)
@@ -240,7 +244,7 @@ static void answer_outbox_room(struct request *r, json_t *store)
 {
     int64_t bytes = number(json_object_get(store, "outbox"), "bytes");
 
-    if (!store)
+    if (!store && !store_is_holding(request_gateway(r)->store))
         request_fail(r, ERR_STORE_DOWN, "Redis does not answer");
     else if (bytes < request_gateway(r)->settings.outbox_max)
         answer_ready(r, "outbox");
@@ -336,7 +340,7 @@ static void on_stats(void *ctx, const struct store_reply *reply)
 
 static void stats_ask(struct request *r) { store_stats(request_gateway(r)->store, on_stats, r); }
 
-static void on_depths(void *ctx) { stats_ask(ctx); }
+static void on_depths(void *ctx) { store_stats(store_held(request_gateway(ctx)->store), on_stats, ctx); }
 
 static void stats_end(struct request *r) { depths_then(request_gateway(r)->depths, on_depths, r); }
 
@@ -346,7 +350,7 @@ static void readyz_end(struct request *r)
 
     if (gw->is_stopping)
         request_fail(r, ERR_BUSY, "this gateway is stopping");
-    else if (!store_is_up(gw->store))
+    else if (!store_is_up(gw->store) && !store_is_holding(gw->store))
         request_fail(r, ERR_STORE_DOWN, "Redis is not connected");
     else if (broker_publisher_is_up(gw->broker))
         capacity_ask(gw->capacity, answer_ready_by_broker, r);

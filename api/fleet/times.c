@@ -67,7 +67,7 @@ static void times_end(struct request *r)
     if (query_only(r, &why) || query_duration(r, "period", UNIT_SECONDS, &seconds, &why))
         request_fail_why(r, &why);
     else
-        store_history_times(request_gateway(r)->store, seconds * 1000, on_read, r);
+        store_history_times(store_held(request_gateway(r)->store), seconds * 1000, on_read, r);
 }
 
 const struct handler times_handler = {NULL, NULL, times_end, NULL};

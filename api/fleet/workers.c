@@ -52,7 +52,7 @@ static void workers_end(struct request *r)
     if (query_only(r, &why))
         request_fail_why(r, &why);
     else
-        store_workers(request_gateway(r)->store, on_workers, r);
+        store_workers(store_held(request_gateway(r)->store), on_workers, r);
 }
 
 const struct handler workers_handler = {NULL, NULL, workers_end, NULL};

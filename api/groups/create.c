@@ -188,7 +188,7 @@ static void on_end(struct request *r)
     access_new_id(r, id);
     access_own_key(request_caller(r), key);
     digest_given(c, digest);
-    store_group_make(request_gateway(r)->store, &group, key, digest, on_made, r);
+    store_group_make(store_held(request_gateway(r)->store), &group, key, digest, on_made, r);
 }
 
 static void on_gone(struct request *r)

@@ -57,7 +57,7 @@ static void discard_end(struct request *r)
         return;
     }
     what.is_fetched = is_fetched;
-    store_group_discard(request_gateway(r)->store, request_segment(r), &what, on_discarded, r);
+    store_group_discard(store_held(request_gateway(r)->store), request_segment(r), &what, on_discarded, r);
 }
 
 const struct handler group_discard_handler = {NULL, NULL, discard_end, NULL};

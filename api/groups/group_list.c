@@ -59,7 +59,7 @@ static void on_listed(void *ctx, const struct store_reply *reply)
 
 static void read_chunk(struct group_page *p)
 {
-    store_group_list(request_gateway(p->request)->store, request_query(p->request, "name"),
+    store_group_list(store_held(request_gateway(p->request)->store), request_query(p->request, "name"),
                      p->limit < CHUNK ? p->limit : CHUNK, p->after, p->after_id, on_listed, p);
 }
 

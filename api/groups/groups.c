@@ -41,7 +41,7 @@ static const char *group_of(struct request *r)
 
 static void ask_group(struct request *r, const char *id, bool watch, store_fn *fn, void *ctx)
 {
-    store_group_get(request_gateway(r)->store, id, watch, fn, ctx);
+    store_group_get(store_held(request_gateway(r)->store), id, watch, fn, ctx);
 }
 
 static bool group_has_ended(const struct store_reply *reply) { return reply->group->state == GROUP_ENDED; }
@@ -76,7 +76,7 @@ static void ask_ends(struct request *r, const char *id, bool watch, store_fn *fn
     int64_t after, limit;
 
     if (!read_window(r, &after, &limit, NULL)) /* it was read once already */
-        store_group_ends(request_gateway(r)->store, id, after, limit, watch, fn, ctx);
+        store_group_ends(store_held(request_gateway(r)->store), id, after, limit, watch, fn, ctx);
 }
 
 static bool has_ends(const struct store_reply *reply)
@@ -133,7 +133,7 @@ static void group_close_end(struct request *r)
     const char *id = group_of(r);
 
     if (id)
-        store_group_close(request_gateway(r)->store, id, on_closed, r);
+        store_group_close(store_held(request_gateway(r)->store), id, on_closed, r);
 }
 
 /* A batch is cancelled: the next, until none is live. Each is a call of its own, so that others have their turn. */
@@ -144,7 +144,7 @@ static void on_cancelled(void *ctx, const struct store_reply *reply)
 
     if (reply->answer == STORE_OK &&
         group->jobs[JOB_PENDING] + group->jobs[JOB_IN_PROGRESS] + group->jobs[JOB_RETRYING]) {
-        store_group_cancel(request_gateway(r)->store, request_segment(r), on_cancelled, r);
+        store_group_cancel(store_held(request_gateway(r)->store), request_segment(r), on_cancelled, r);
         return;
     }
     if (reply->answer == STORE_OK)
@@ -158,7 +158,7 @@ static void group_delete_end(struct request *r)
     const char *id = group_of(r);
 
     if (id)
-        store_group_cancel(request_gateway(r)->store, id, on_cancelled, r);
+        store_group_cancel(store_held(request_gateway(r)->store), id, on_cancelled, r);
 }
 
 const struct handler group_get_handler = {NULL, NULL, group_get_end, longpoll_gone};

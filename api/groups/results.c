@@ -301,7 +301,7 @@ static void request_result(struct results *s, const char *id)
 
     s->lines++;
     wait_begin(s);
-    store_result(s->gw->store, e->id, false, on_result, e);
+    store_result(store_held(s->gw->store), e->id, false, on_result, e);
 }
 
 static void end_page(struct results *s, const struct store_reply *reply)
@@ -359,9 +359,9 @@ static void request_page(struct results *s)
     if (s->is_following && !s->is_ordered)
         longpoll_listen(s->listener);
     if (s->is_ordered)
-        store_group_order(s->gw->store, s->id, s->cursor, PAGE, s->is_following, on_ordered, s);
+        store_group_order(store_held(s->gw->store), s->id, s->cursor, PAGE, s->is_following, on_ordered, s);
     else
-        store_group_results(s->gw->store, s->id, s->after, PAGE, s->is_following, on_ends, s);
+        store_group_results(store_held(s->gw->store), s->id, s->after, PAGE, s->is_following, on_ends, s);
 }
 
 static void on_poll(void *ctx)
@@ -426,7 +426,7 @@ static void check_for_missing_jobs(struct results *s)
 {
     s->is_checked = true;
     wait_begin(s);
-    store_group_get(s->gw->store, s->id, false, on_checked, s);
+    store_group_get(store_held(s->gw->store), s->id, false, on_checked, s);
 }
 
 /* ---- entries ------------------------------------------------------------------------------ */
@@ -646,7 +646,7 @@ static void on_group(void *ctx, const struct store_reply *reply)
     } else if (reply->answer != STORE_OK) {
         answer_store_error(r, reply->answer);
     } else if (reply->item_count && !strcmp(reply->items->data, s->cursor)) { /* still searching for that job */
-        store_group_order(s->gw->store, s->id, s->cursor, 0, false, on_group, r);
+        store_group_order(store_held(s->gw->store), s->id, s->cursor, 0, false, on_group, r);
     } else {
         if (!s->is_continued) {
             s->ended = count_ended(reply->group);
@@ -720,9 +720,9 @@ static void results_end(struct request *r)
     s->listener = longpoll_listener_new(s->gw, s->id, on_news, s);
     s->is_continued = *s->cursor;
     if (s->is_continued)
-        store_group_order(s->gw->store, s->id, s->cursor, 0, false, on_group, r);
+        store_group_order(store_held(s->gw->store), s->id, s->cursor, 0, false, on_group, r);
     else
-        store_group_get(s->gw->store, s->id, false, on_group, r);
+        store_group_get(store_held(s->gw->store), s->id, false, on_group, r);
 }
 
 static void results_gone(struct request *r)

@@ -99,8 +99,8 @@ static void on_chunk(void *ctx, const struct store_reply *reply)
         add_cells(s, reply->data, reply->data_len / STORE_CELL_BYTES);
         if (s->count < CELLS_MAX && (*reply->last_id || s->part == STORE_LIVE)) {
             s->part = *reply->last_id ? s->part : STORE_ENDS;
-            store_group_states(store, request_segment(r), s->part, *reply->last_id ? reply->last_id : "0", CHUNK,
-                               on_chunk, s);
+            store_group_states(store_held(store), request_segment(r), s->part, *reply->last_id ? reply->last_id : "0",
+                               CHUNK, on_chunk, s);
             return;
         }
         answer_group_states(s, reply->group);
@@ -122,7 +122,8 @@ static void group_states_end(struct request *r)
     if (query_only(r, &why) || query_range(r, "ids", &s.from, &s.to, &why))
         request_fail_why(r, &why);
     else
-        store_group_states(request_gateway(r)->store, id, STORE_LIVE, "0", CHUNK, on_chunk, xmemdup(&s, sizeof s));
+        store_group_states(store_held(request_gateway(r)->store), id, STORE_LIVE, "0", CHUNK, on_chunk,
+                           xmemdup(&s, sizeof s));
 }
 
 static void put_grid(const struct record *record, struct buf *out)
@@ -167,7 +168,7 @@ static void job_states_end(struct request *r)
     if (query_only(r, &why) || query_range(r, "ids", &from, &to, &why))
         request_fail_why(r, &why);
     else
-        store_tile_states(request_gateway(r)->store, id, from, to, on_tiles, r);
+        store_tile_states(store_held(request_gateway(r)->store), id, from, to, on_tiles, r);
 }
 
 const struct handler group_states_handler = {NULL, NULL, group_states_end, NULL};

@@ -80,7 +80,7 @@ struct call_answer {
 #define CALL_LINES "application/x-ndjson of " /* before a type: a JSON document of that type in each line */
 
 /* One row per method and path. A segment "*" matches any one segment, whose
- * text request_segment returns. What follows space describes the call
+ * text request_segment returns. What follows hold describes the call
  * (openapi.c); query.c checks parameters by it, too. */
 struct route {
     const char           *method;
@@ -91,6 +91,7 @@ struct route {
                                     kind has a reader for. NULL: raw bytes are taken too */
     int access;                  /* enum access of auth/access.h: who may make the call, and about whose jobs */
     int space;                   /* enum space_use of input/space.h: whether the body may become a blob */
+    int hold;                    /* enum hold_rule of reply/hold.h: whether it waits during an outage of Redis */
 
     const char               *help;    /* one sentence */
     const char               *segment; /* what "*" stands for; NULL: there is none, or it is a kind */
@@ -165,6 +166,7 @@ const char *request_query(const struct request *r, const char *name);  /* NULL: 
 const char *request_cookie(const struct request *r, const char *name); /* NULL: absent */
 int64_t     request_body_length(const struct request *r); /* -1: not known, chunked or compressed; 0: no body */
 bool        request_is_head(const struct request *r); /* HEAD, on a GET route */
+int64_t     request_arrival_ms(const struct request *r); /* mono: when its head had arrived */
 
 /* The address of the client, as trusted proxies tell it. */
 #define PEER_BYTES ADDRESS_TEXT_BYTES

@@ -476,6 +476,7 @@ const struct route *request_route(const struct request *r) { return r->route; }
 struct caller *request_caller(const struct request *r) { return r->client.caller; }
 const char    *request_segment(const struct request *r) { return r->segment ? r->segment : ""; }
 bool           request_is_head(const struct request *r) { return r->is_head; }
+int64_t        request_arrival_ms(const struct request *r) { return r->start_us / 1000; }
 bool           request_wants_body(const struct request *r) { return !request_is_done(r) && !r->http->is_refusing; }
 void           request_set_state(struct request *r, void *state) { r->state = state; }
 void          *request_state(const struct request *r) { return r->state; }

@@ -79,7 +79,7 @@ static void on_step(void *ctx, const struct store_reply *reply)
         mono_ms() < b->until_ms)
         ticker_after(&b->ticker, tasks_pause_ms(b->step_ms), run_step);
     else
-        store_bulk_get(b->gw->store, b->id, on_progress, b);
+        store_bulk_get(store_held(b->gw->store), b->id, on_progress, b);
 }
 
 static void run_step(void *ctx)
@@ -87,7 +87,7 @@ static void run_step(void *ctx)
     struct bulk *b = ctx;
 
     b->step_ms = mono_ms();
-    store_task_step(b->gw->store, b->task, on_step, b);
+    store_task_step(store_held(b->gw->store), b->task, on_step, b);
 }
 
 static void on_begun(void *ctx, const struct store_reply *reply)
@@ -99,7 +99,7 @@ static void on_begun(void *ctx, const struct store_reply *reply)
     else if (mono_ms() < b->until_ms)
         run_step(b);
     else
-        store_bulk_get(b->gw->store, b->id, on_progress, b);
+        store_bulk_get(store_held(b->gw->store), b->id, on_progress, b);
 }
 
 /* Requires a condition, so that no request hits all jobs by accident. states: those that the verb applies to. */
@@ -139,7 +139,7 @@ static void begin(struct request *r, const char *verb, const char *states)
     snprintf(b->task, sizeof b->task, TASK_PREFIX "%s", b->id);
     ticker_init(&b->ticker, gw->loop, b);
     gw->submits++;
-    store_bulk_begin(gw->store, b->id, verb, filter.data, is_dry == 1, on_begun, b);
+    store_bulk_begin(store_held(gw->store), b->id, verb, filter.data, is_dry == 1, on_begun, b);
 }
 
 static void on_program(void *ctx, enum err e, const struct fault *why, const struct blob_info *info)
@@ -197,7 +197,7 @@ static void act_get_end(struct request *r)
     if (query_only(r, &why))
         request_fail_why(r, &why);
     else
-        store_bulk_get(request_gateway(r)->store, request_segment(r), on_found, r);
+        store_bulk_get(store_held(request_gateway(r)->store), request_segment(r), on_found, r);
 }
 
 const struct handler jobs_retry_handler = {NULL, NULL, retry_end, NULL};

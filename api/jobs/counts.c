@@ -96,7 +96,7 @@ static bool continue_pass(struct counting *c, const struct store_reply *reply, c
         c->is_partial |= reply->has_more;
         return false;
     }
-    store_counts(request_gateway(c->request)->store, filter->data, reply->position, reply->last_id, fn, c);
+    store_counts(store_held(request_gateway(c->request)->store), filter->data, reply->position, reply->last_id, fn, c);
     return true;
 }
 
@@ -129,7 +129,7 @@ static void on_raised_counted(void *ctx, const struct store_reply *reply)
     if (continue_pass(c, reply, &c->raised_filter, on_raised_counted))
         return;
     c->until_ms = mono_ms() + COUNTING_MS;
-    store_counts(request_gateway(c->request)->store, c->filter.data, 0, "", on_counted, c);
+    store_counts(store_held(request_gateway(c->request)->store), c->filter.data, 0, "", on_counted, c);
 }
 
 static void counts_end(struct request *r)
@@ -151,7 +151,7 @@ static void counts_end(struct request *r)
     for (int state = JOB_PENDING; state < JOB_STATE_COUNT; state++)
         json_object_set_new(c->states, job_state_name(state), json_integer(0));
     buf_printf(&c->raised_filter, "{\"raised\":true%s%s", c->filter.data[1] == '}' ? "" : ",", c->filter.data + 1);
-    store_counts(request_gateway(r)->store, c->raised_filter.data, 0, "", on_raised_counted, c);
+    store_counts(store_held(request_gateway(r)->store), c->raised_filter.data, 0, "", on_raised_counted, c);
 }
 
 const struct handler job_counts_handler = {NULL, NULL, counts_end, NULL};

@@ -138,7 +138,7 @@ static void job_cancel_end(struct request *r)
     const char *id = request_job_id(r);
 
     if (id)
-        store_cancel(request_gateway(r)->store, id, on_cancelled, r);
+        store_cancel(store_held_until_sent(request_gateway(r)->store), id, on_cancelled, r);
 }
 
 static void on_retried(void *ctx, const struct store_reply *reply)
@@ -156,7 +156,7 @@ static void job_retry_end(struct request *r)
     const char *id = request_job_id(r);
 
     if (id)
-        store_retry(request_gateway(r)->store, id, on_retried, r);
+        store_retry(store_held_until_sent(request_gateway(r)->store), id, on_retried, r);
 }
 
 const struct handler job_cancel_handler = {NULL, NULL, job_cancel_end, NULL};

@@ -98,7 +98,8 @@ static void on_listed(void *ctx, const struct store_reply *reply)
 
 static void ask(struct listing *l)
 {
-    store_list(request_gateway(l->request)->store, l->filter.data, l->limit, l->after, l->after_id, on_listed, l);
+    store_list(store_held(request_gateway(l->request)->store), l->filter.data, l->limit, l->after, l->after_id,
+               on_listed, l);
 }
 
 static void list_end(struct request *r)

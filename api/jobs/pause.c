@@ -38,7 +38,7 @@ static void set_paused(struct request *r, bool is_paused)
     if (kind_find(kind) < 0)
         fault_set(&why, ERR_NOT_FOUND, "there is no kind '%.60s'", kind);
     else if (!query_only(r, &why)) {
-        store_pause(request_gateway(r)->store, kind, is_paused, on_paused, r);
+        store_pause(store_held(request_gateway(r)->store), kind, is_paused, on_paused, r);
         return;
     }
     request_fail_why(r, &why);

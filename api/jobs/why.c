@@ -362,7 +362,7 @@ static void why_end(struct request *r)
     if (query_only(r, &why))
         request_fail_why(r, &why);
     else if (request_job_id(r))
-        store_why(request_gateway(r)->store, request_segment(r), on_found, r);
+        store_why(store_held(request_gateway(r)->store), request_segment(r), on_found, r);
 }
 
 const struct handler why_handler = {NULL, NULL, why_end, NULL};

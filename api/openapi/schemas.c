@@ -381,6 +381,9 @@ const struct schema gateway_schemas[] = {
      FIELDS({"ready", "flag", ""}, {"accepts_by", "text", "`broker`, or `outbox` while RabbitMQ does not confirm."},
             {"unconfirmed?", "Kind[]", "Kinds whose queue does not confirm."},
             {"no_worker_for?", "Kind[]", "Kinds with jobs that no worker takes."},
-            {"warnings?", "text[]", "`store-not-durable`, `store-nearly-full`, `store-full`."})},
+            {"warnings?", "text[]",
+             "`store-down` (requests are held), `store-not-durable`, `store-not-guarded`, `store-nearly-full`, "
+             "`store-full`."},
+            {"store_needs?", "text[]", "With `store-not-guarded`: the settings for Redis."})},
     {0},
 };

@@ -147,7 +147,7 @@ static void on_published(void *ctx, enum broker_outcome outcome)
         bundle_end(bundle, outcome, NULL);
         return;
     }
-    store_accept_all(b->gw->store,
+    store_accept_all(store_held(b->gw->store),
                      &(struct store_batch){.epoch = bundle->msg->epoch,
                                            .sent_ms = bundle->msg->created_ms,
                                            .kind = kinds[kind]->name,

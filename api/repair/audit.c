@@ -208,7 +208,7 @@ static void check_next(struct audits *a)
     a->part = a->found.each[a->at].kind;
     while (a->at < a->found.count && count < PART && a->found.each[a->at].kind == a->part)
         ids[count++] = a->found.each[a->at++].id;
-    store_audit_check(a->gw->store, kinds[a->part]->name, ids, count, on_checked, a);
+    store_audit_check(store_held(a->gw->store), kinds[a->part]->name, ids, count, on_checked, a);
 }
 
 static void check_again(struct audits *a)
@@ -305,7 +305,7 @@ static void ask_oldest(struct audits *a)
     while (a->part < KIND_COUNT && !candidates(a, a->part))
         a->part++;
     if (a->part < KIND_COUNT)
-        store_audit_oldest(a->gw->store, kinds[a->part]->name, candidates(a, a->part), on_oldest, a);
+        store_audit_oldest(store_held(a->gw->store), kinds[a->part]->name, candidates(a, a->part), on_oldest, a);
     else
         next_round(a);
 }
@@ -348,7 +348,7 @@ static void on_step(void *ctx, const struct store_reply *reply)
 static void next_step(struct audits *a)
 {
     a->asked_ms = mono_ms();
-    store_audit_walk(a->gw->store, a->since_ms, on_step, a);
+    store_audit_walk(store_held(a->gw->store), a->since_ms, on_step, a);
 }
 
 /* ---- the counters --------------------------------------------------------------------------- */
@@ -399,7 +399,7 @@ static void on_counted(void *ctx, const struct browsed *seen)
         a->consumers[i] = lanes_sum(a->gw, seen->consumers, i) + lanes_sum_bundles(a->gw, seen->consumers, i);
     }
     a->balance.delayed = a->has_broker ? seen->delayed : 0;
-    store_stats(a->gw->store, on_books, a);
+    store_stats(store_held(a->gw->store), on_books, a);
 }
 
 static void on_before(void *ctx, const struct store_reply *reply)
@@ -413,7 +413,7 @@ static void on_before(void *ctx, const struct store_reply *reply)
     broker_count(a->gw->broker, on_counted, a);
 }
 
-static void count_messages(struct audits *a) { store_stats(a->gw->store, on_before, a); }
+static void count_messages(struct audits *a) { store_stats(store_held(a->gw->store), on_before, a); }
 
 static void begin(struct audits *a)
 {

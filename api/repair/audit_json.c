@@ -87,10 +87,26 @@ static int put_sums(const struct audits *a, struct buf *out)
     return count;
 }
 
+/* gap: [from, to] in ms. The counters roll back with the records, so no sum shows such a loss. */
+static void put_gap(const json_t *gap, struct buf *out)
+{
+    int64_t from_ms = json_integer_value(json_array_get(gap, 0));
+    char    from[WALL_TEXT_BYTES], to[WALL_TEXT_BYTES];
+
+    wall_format(from_ms, from);
+    wall_format(json_integer_value(json_array_get(gap, 1)), to);
+    if (from_ms)
+        buf_printf(out, "\"writes from %s to %s: Redis restarted, failed over or was restored, and may lack some\"",
+                   from, to);
+    else
+        buf_printf(out, "\"writes before %s: Redis lost all its data\"", to);
+}
+
 static void put_unchecked(const struct audits *a, struct buf *out)
 {
     const char *before = "", *set;
     json_t     *value;
+    size_t      index;
 
     buf_text(out, ",\"unchecked\":[");
     if (!a->has_broker) {
@@ -110,6 +126,12 @@ static void put_unchecked(const struct audits *a, struct buf *out)
     json_object_foreach(json_object_get(a->walk, "moving"), set, value)
     {
         buf_printf(out, "%s\"bytes of %s: they did not hold still\"", before, set);
+        before = ",";
+    }
+    json_array_foreach(json_object_get(a->walk, "gaps"), index, value)
+    {
+        buf_text(out, before);
+        put_gap(value, out);
         before = ",";
     }
     buf_text(out, "]");

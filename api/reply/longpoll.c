@@ -279,7 +279,7 @@ void longpoll_start(struct request *r, const char *id, const struct longpoll *po
     w->poll = poll;
     w->set = gw->longpolls;
     w->request = r;
-    w->until_ms = wait_ms ? mono_ms() + wait_ms : 0;
+    w->until_ms = wait_ms ? request_arrival_ms(r) + wait_ms : 0;
     ticker_init(&w->ticker, gw->loop, w);
     request_set_state(r, w);
     ask(w);

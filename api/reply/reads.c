@@ -12,11 +12,13 @@
 #include <string.h>
 
 #include "api/gateway.h"
+#include "api/reply/hold.h"
 
 #define LATE_MS 200 /* a replica that owes an answer for so long keeps nobody else waiting */
 
 struct reading {
     struct gateway *gw;
+    struct request *request;
     char            id[JOB_ID_BYTES];
     bool            with_result;
     store_fn       *fn;
@@ -26,15 +28,26 @@ struct reading {
 static void ask_store(struct gateway *gw, const char *id, bool watch, bool with_result, store_fn *fn, void *ctx)
 {
     if (with_result)
-        store_result(gw->store, id, watch, fn, ctx);
+        store_result(store_held(gw->store), id, watch, fn, ctx);
     else
-        store_get(gw->store, id, watch, fn, ctx);
+        store_get(store_held(gw->store), id, watch, fn, ctx);
 }
 
 static bool is_believed(const struct reading *reading, const struct store_reply *reply)
 {
     return reply->answer == STORE_OK && reply->epoch == store_epoch(reading->gw->store) &&
            reply->record->state != JOB_FAILED && (!reading->with_result || job_has_ended(reply));
+}
+
+static void ask_primary(void *ctx, bool may_continue)
+{
+    struct reading *reading = ctx;
+
+    if (may_continue)
+        ask_store(reading->gw, reading->id, false, reading->with_result, reading->fn, reading->ctx);
+    else
+        reading->fn(reading->ctx, &(struct store_reply){.answer = STORE_DOWN});
+    free(reading);
 }
 
 static void on_read(void *ctx, const struct store_reply *reply)
@@ -44,11 +57,21 @@ static void on_read(void *ctx, const struct store_reply *reply)
     bool            is_given = is_believed(reading, reply);
 
     series_add(gw->replica_reads[is_given], 1);
-    if (is_given)
+    if (is_given) {
         reading->fn(reading->ctx, reply);
-    else
-        ask_store(gw, reading->id, false, reading->with_result, reading->fn, reading->ctx);
-    free(reading);
+        free(reading);
+    } else if (!store_is_holding(gw->store)) {
+        ask_primary(reading, true);
+    } else if (!holds_add(&(struct hold){.request = reading->request, .fn = ask_primary, .ctx = reading})) {
+        ask_primary(reading, false);
+    }
+}
+
+bool read_uses_replica(const struct request *r)
+{
+    const struct store *replica = request_gateway(r)->replica;
+
+    return !request_query(r, "wait") && replica && store_is_up(replica) && !store_is_late(replica, LATE_MS);
 }
 
 void read_job(struct request *r, const char *id, bool watch, bool with_result, store_fn *fn, void *ctx)
@@ -56,12 +79,12 @@ void read_job(struct request *r, const char *id, bool watch, bool with_result, s
     struct gateway *gw = request_gateway(r);
     struct reading *reading;
 
-    if (request_query(r, "wait") || !gw->replica || !store_is_up(gw->replica) || store_is_late(gw->replica, LATE_MS)) {
+    if (!read_uses_replica(r)) {
         ask_store(gw, id, watch, with_result, fn, ctx);
         return;
     }
     reading = xcalloc(1, sizeof *reading);
-    *reading = (struct reading){.gw = gw, .with_result = with_result, .fn = fn, .ctx = ctx};
+    *reading = (struct reading){.gw = gw, .request = r, .with_result = with_result, .fn = fn, .ctx = ctx};
     memcpy(reading->id, id, sizeof reading->id);
     store_read(gw->replica, id, with_result, on_read, reading);
 }

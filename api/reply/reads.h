@@ -11,6 +11,9 @@ struct request;
  * first, and the primary if that reply is not sufficient. watch: as for store_get. */
 void read_job(struct request *r, const char *id, bool watch, bool with_result, store_fn *fn, void *ctx);
 
+/* Whether read_job would try the replica now. */
+bool read_uses_replica(const struct request *r);
+
 /* reply: a STORE_OK reply of read_job. */
 bool job_has_ended(const struct store_reply *reply);
 

@@ -71,7 +71,7 @@ static void read_store(struct reader *rd)
     ticker_cancel(&rd->ticker);
     rd->is_reading = true;
     rd->refs++;
-    store_output_read(rd->all->gw->store, rd->id, rd->cursor.next, READ_BYTES, on_output, rd);
+    store_output_read(store_held(rd->all->gw->store), rd->id, rd->cursor.next, READ_BYTES, on_output, rd);
 }
 
 /* Resumes an idle stream, which has new text or has ended. */
@@ -325,7 +325,7 @@ static enum err read_parameters(struct request *r, struct reader *rd, struct fau
     if (e)
         return e;
     rd->is_following = follow;
-    rd->until_ms = wait_s ? mono_ms() + (wait_s < WAIT_MAX_S ? wait_s : WAIT_MAX_S) * 1000 : 0;
+    rd->until_ms = wait_s ? request_arrival_ms(r) + (wait_s < WAIT_MAX_S ? wait_s : WAIT_MAX_S) * 1000 : 0;
     return read_form(r, rd, why);
 }
 

@@ -70,6 +70,7 @@ static void pull_end(struct request *r)
     const char *given = request_header(r, "Idempotency-Key");
     int64_t     top = read_top(request_query(r, "top"));
     char        key[IDEMPOTENCY_BYTES];
+    struct store *store = request_gateway(r)->store;
 
     if (!top)
         request_fail(r, ERR_PARAM, "top is required: how many results at most, a plain decimal from 1");
@@ -78,7 +79,7 @@ static void pull_end(struct request *r)
     else {
         snprintf(key, sizeof key, "%s", given ? given : "");
         access_own_key(request_caller(r), key);
-        store_pull(request_gateway(r)->store, "hash", top, key, on_pulled, r);
+        store_pull(*key ? store_held(store) : store_held_until_sent(store), "hash", top, key, on_pulled, r);
     }
 }
 

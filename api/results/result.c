@@ -533,9 +533,9 @@ static void delete_end(struct request *r)
     if (query_number(r, "fetched", &is_fetched, &why))
         request_fail_why(r, &why);
     else if (is_fetched)
-        store_mark_fetched(request_gateway(r)->store, id, on_discarded, r);
+        store_mark_fetched(store_held(request_gateway(r)->store), id, on_discarded, r);
     else
-        store_discard(request_gateway(r)->store, id, on_discarded, r);
+        store_discard(store_held(request_gateway(r)->store), id, on_discarded, r);
 }
 
 const struct handler result_delete_handler = {NULL, NULL, delete_end, NULL};

@@ -165,7 +165,7 @@ static void on_quota(void *ctx, const struct denial *denial)
         return;
     }
     snprintf(due, sizeof due, "%lld", (long long)schedule_next(p->schedule, wall_ms()));
-    store_schedule(request_gateway(r)->store,
+    store_schedule(store_held_until_sent(request_gateway(r)->store),
                    (const char *const[]){"make", p->id, p->text.data, sender_of(r), due, p->key, p->needs, NULL},
                    on_created, r);
 }
@@ -230,7 +230,7 @@ static void post_end(struct request *r)
     if (read_post(r, p, &why))
         request_fail_why(r, &why);
     else if (*p->key)
-        store_schedule(request_gateway(r)->store,
+        store_schedule(store_held(request_gateway(r)->store),
                        (const char *const[]){"find", p->key, p->text.data, sender_of(r), NULL}, on_found, r);
     else
         check_new(r);
@@ -275,12 +275,13 @@ static void list_end(struct request *r)
     if (query_only(r, &why))
         request_fail_why(r, &why);
     else
-        store_schedule(request_gateway(r)->store, (const char *const[]){"list", NULL}, on_listed, r);
+        store_schedule(store_held(request_gateway(r)->store), (const char *const[]){"list", NULL}, on_listed, r);
 }
 
 /* Runs a verb of schedule.lua on the schedule in the path. */
 static void call_store(struct request *r, const char *verb, store_fn *fn)
 {
+    struct store *store = request_gateway(r)->store;
     const char  *id = request_segment(r);
     struct fault why;
 
@@ -289,7 +290,8 @@ static void call_store(struct request *r, const char *verb, store_fn *fn)
     else if (!job_id_is_valid(id))
         request_fail(r, ERR_NOT_FOUND, "the path names no schedule: an id is a UUID");
     else
-        store_schedule(request_gateway(r)->store, (const char *const[]){verb, id, NULL}, fn, r);
+        store_schedule(strcmp(verb, "forget") != 0 ? store_held(store) : store_held_until_sent(store),
+                       (const char *const[]){verb, id, NULL}, fn, r);
 }
 
 static void resume(void *ctx, const struct store_reply *reply)
@@ -307,8 +309,8 @@ static void resume(void *ctx, const struct store_reply *reply)
         request_fail_why(r, &why);
     } else {
         snprintf(due, sizeof due, "%lld", (long long)schedule_next(s, wall_ms()));
-        store_schedule(request_gateway(r)->store, (const char *const[]){"resume", request_segment(r), due, NULL},
-                       on_changed, r);
+        store_schedule(store_held(request_gateway(r)->store),
+                       (const char *const[]){"resume", request_segment(r), due, NULL}, on_changed, r);
     }
     json_decref(fields);
     schedule_free(s);

@@ -173,6 +173,7 @@ static void submit_next(struct batch *b)
         snprintf(key, sizeof key, "%s:%" PRId64, b->key, a->number);
     spec.key = key;
     spec.first_denial = &b->denial;
+    spec.client = &b->request;
     spec.group = request_segment(b->request);
     submit_spec(b->request, &spec, on_outcome, a);
     b->uses_results = b->uses_results || b->gw->result_lookups > lookups;
@@ -186,9 +187,12 @@ static bool has_writers(const struct batch *b)
            b->gw->writers + b->gw->result_lookups * INPUT_BLOBS_MAX < SPILL_WRITERS_MAX / 2;
 }
 
+/* During an outage of Redis, one held job is enough to resume the batch. */
+static int in_flight_max(const struct batch *b) { return store_is_holding(b->gw->store) ? 1 : IN_FLIGHT_MAX; }
+
 static bool may_submit(const struct batch *b)
 {
-    return b->request && !b->is_closed && !b->gw->is_stopping && b->in_flight < IN_FLIGHT_MAX &&
+    return b->request && !b->is_closed && !b->gw->is_stopping && b->in_flight < in_flight_max(b) &&
            b->ready.len - b->sent < ANSWERS_MAX && has_writers(b);
 }
 
@@ -222,7 +226,7 @@ static enum err read_head(struct batch *b, struct request *r, struct fault *why)
         e = query_number(r, "first", &b->number, why);
     if (!e)
         e = request_copy_header(r, "Idempotency-Key", b->key, sizeof b->key, why);
-    if (!e && !store_is_up(b->gw->store))
+    if (!e && !store_is_up(b->gw->store) && !store_is_holding(b->gw->store))
         e = fault_set(why, ERR_STORE_DOWN, NO_STORE);
     return e;
 }

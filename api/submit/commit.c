@@ -10,6 +10,7 @@
 #include "api/queue/delayed.h"
 #include "api/queue/lane_router.h"
 #include "api/queue/relay.h"
+#include "api/reply/hold.h"
 #include "api/submit/identity.h"
 #include "api/submit/message.h"
 #include "common/clock.h"
@@ -119,14 +120,23 @@ static void adopt(struct submit *s, const struct store_reply *reply)
     }
     s->outcome.state = job_state_name(reply->record->state);
     s->outcome.is_reused = identity_may_reuse(m->options);
-    store_accept(s->gw->store, m, on_accepted_again, s);
+    store_accept(store_held(s->gw->store), m, on_accepted_again, s);
+}
+
+/* A client that gave up during an outage of Redis will submit again. Its close may have arrived only behind the body.
+ */
+static bool is_abandoned(const struct submit *s)
+{
+    return s->client && holds_occurred_since(s->gw, s->arrival_ms) && (!*s->client || request_has_left(*s->client));
 }
 
 static void on_created(void *ctx, const struct store_reply *reply)
 {
     struct submit *s = ctx;
 
-    if (reply->answer == STORE_OK) {
+    if (is_abandoned(s)) {
+        refuse(s, STORE_DOWN);
+    } else if (reply->answer == STORE_OK) {
         s->msg->epoch = reply->epoch;
         choose_bundle(s);
         s->go(s, PUBLISH);
@@ -149,7 +159,7 @@ static void create_record(struct submit *s)
     FAULT_POINT("submit-create", 0);
     s->has_record = true;
     lane_router_expect(s->gw->lane_router, s->msg, small_us(s));
-    store_create(s->gw->store, s->msg, own.len ? own.data : "", on_created, s);
+    store_create(store_held(s->gw->store), s->msg, own.len ? own.data : "", on_created, s);
     buf_free(&own);
 }
 
@@ -159,7 +169,12 @@ void commit_record(struct submit *s)
     const char *after = m->options[JOB_OPTION_after];
 
     if (s->is_check) {
-        store_schedule(s->gw->store, (const char *const[]){"check", m->group, after ? after : "", NULL}, on_checked, s);
+        store_schedule(store_held(s->gw->store), (const char *const[]){"check", m->group, after ? after : "", NULL},
+                       on_checked, s);
+        return;
+    }
+    if (is_abandoned(s)) {
+        refuse(s, STORE_DOWN);
         return;
     }
     if (!s->has_record) { /* the first time in this step */
@@ -182,7 +197,7 @@ static void on_left_out(void *ctx, const struct store_reply *reply)
 {
     struct submit *s = ctx;
 
-    if (reply->answer == STORE_OK)
+    if (reply->answer == STORE_OK || (reply->answer == STORE_DOWN && store_is_holding(s->gw->store)))
         s->go(s, RECORD);
     else
         refuse(s, reply->answer);
@@ -272,7 +287,7 @@ static void on_held(void *ctx, const struct store_reply *reply)
 void commit_accept(struct submit *s)
 {
     if (s->is_confirmed)
-        store_accept(s->gw->store, s->msg, on_accepted, s);
+        store_accept(store_held(s->gw->store), s->msg, on_accepted, s);
     else
-        store_outbox(s->gw->store, s->msg, s->has_record, s->gw->settings.outbox_max, on_held, s);
+        store_outbox(store_held(s->gw->store), s->msg, s->has_record, s->gw->settings.outbox_max, on_held, s);
 }

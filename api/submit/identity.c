@@ -118,7 +118,7 @@ void identity_assign(struct submit *s)
     } else if (may_reuse) { /* by content */
         set_digest(s);
         snprintf(key, sizeof key, "reuse:%s", m->digest);
-        store_reuse(s->gw->store, key, objects_output_etag(s), on_reuse_key, s);
+        store_reuse(store_held(s->gw->store), key, objects_output_etag(s), on_reuse_key, s);
     } else if (*m->idempotency) {
         set_digest(s);
         if (s->fn)

@@ -141,7 +141,7 @@ void objects_find_earlier(struct submit *s)
 {
     const struct msg *m = s->msg;
 
-    store_objects(s->gw->store,
+    store_objects(store_held(s->gw->store),
                   (const char *const[]){"earlier", s->has_derived_id ? m->id : m->idempotency, m->digest, NULL},
                   on_earlier, s);
 }

@@ -107,7 +107,7 @@ static void ask_next(struct submit *s)
         return;
     }
     s->gw->result_lookups++;
-    store_lend(s->gw->store, f->jobs[f->found], access_sole_sender(&s->caller), on_lent, s);
+    store_lend(store_held(s->gw->store), f->jobs[f->found], access_sole_sender(&s->caller), on_lent, s);
 }
 
 void result_files_find(struct submit *s)

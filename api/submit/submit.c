@@ -27,6 +27,7 @@ static struct submit *submit_new(struct gateway *gw, struct request *r, const st
     s->go = go;
     s->gw = gw;
     s->request = r;
+    s->arrival_ms = r ? request_arrival_ms(r) : 0;
     s->msg = msg_new();
     s->spill = spill_new(gw);
     caller_copy(caller, &s->caller);
@@ -235,6 +236,7 @@ static void on_start(struct request *r)
     struct fault   why;
 
     request_set_state(r, s);
+    s->client = &s->request;
     if (message_read_head(s, &why))
         request_fail_why(r, &why);
 }
@@ -281,6 +283,7 @@ static void start_spec(struct submit *s, const struct job_spec *spec, submit_fn 
     s->fn = fn;
     s->ctx = ctx;
     s->first_denial = spec->first_denial;
+    s->client = spec->client;
     s->is_check = spec->is_check;
     s->gw->submits++;
     if (message_read_spec(s, spec, &why))

@@ -58,6 +58,9 @@ struct submit {
     const char     *sender;  /* the caller's name, or "" */
     struct outcome  outcome;
 
+    struct request *const *client;     /* as in job_spec */
+    int64_t                arrival_ms; /* of that request */
+
     submit_fn     *fn; /* NULL without a job spec, from which the next fields come */
     void          *ctx;
     struct denial *first_denial;

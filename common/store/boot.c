@@ -112,8 +112,10 @@ static void on_measured(redisAsyncContext *ac, void *reply, void *data)
     const redisReply *r = reply;
 
     (void)ac;
-    if (r && r->type == REDIS_REPLY_STRING)
-        read_fullness(data, r->str);
+    if (!r || r->type != REDIS_REPLY_STRING)
+        return;
+    read_fullness(data, r->str);
+    guard_check(data, r->str);
 }
 
 void boot_measure(struct store *s)
@@ -121,7 +123,7 @@ void boot_measure(struct store *s)
     if (s->phase != PHASE_UP)
         return;
     store_expect(s);
-    redisAsyncCommand(link_context(s->link), on_measured, s, "INFO memory");
+    redisAsyncCommand(link_context(s->link), on_measured, s, "INFO memory replication");
 }
 
 /* A replica that hears nothing tells what was true when it last did. */
@@ -214,7 +216,7 @@ static void on_info(redisAsyncContext *ac, void *reply, void *data)
     if (s->config.is_replica)
         ask_epoch(s);
     else
-        redisAsyncCommand(ac, on_booted, s, "EVALSHA %s 0 %s", scripts[SCRIPT_boot].sha, s->run_id);
+        redisAsyncCommand(ac, on_booted, s, "EVALSHA %s 0 %s %s", scripts[SCRIPT_boot].sha, s->run_id, s->epoch_text);
 }
 
 static void on_checked(redisAsyncContext *ac, void *reply, void *data)
@@ -259,6 +261,6 @@ void boot_again(struct store *s)
     if (s->config.is_replica)
         ask_epoch(s);
     else
-        redisAsyncCommand(link_context(s->link), on_booted, s, "EVAL %b 0 %s", scripts[SCRIPT_boot].text,
-                          scripts[SCRIPT_boot].len, s->run_id);
+        redisAsyncCommand(link_context(s->link), on_booted, s, "EVAL %b 0 %s %s", scripts[SCRIPT_boot].text,
+                          scripts[SCRIPT_boot].len, s->run_id, s->epoch_text);
 }

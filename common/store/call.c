@@ -45,6 +45,8 @@ struct call *call_new(struct store *s, enum script script, store_fn *fn, void *c
     c->script = script;
     c->fn = fn;
     c->ctx = ctx;
+    c->held_rule = s->held.next_rule;
+    s->held.next_rule = HELD_NEVER;
     buf_reserve(&c->bytes, 512);
     c->bytes.len = CALL_HEAD;
     return c;
@@ -135,6 +137,12 @@ static void answer_bare(struct call *c, enum store_answer answer)
 
 void call_down(struct call *c) { answer_bare(c, STORE_DOWN); }
 
+void call_unanswered(struct call *c)
+{
+    if (!held_keep_unanswered(c))
+        call_down(c);
+}
+
 /* True if the error comes from this script or its data, so that another connection would not help. Every other error,
  * also an unknown one, means that the server cannot keep the records now; docs/internals/delivery.md lists them. After
  * an ACL error the next connect is refused with the name of the missing right, so no further script fails half way. */
@@ -185,7 +193,7 @@ static void on_error(struct call *c, const char *text)
     }
     if (!is_script_error(text)) {
         store_lose(c->store, text);
-        call_down(c);
+        call_unanswered(c);
         return;
     }
     log_event(EVENT_STORE_SCRIPT_FAILED, LOG_TEXT("job_id", c->subject), LOG_TEXT("script", scripts[c->script].name),
@@ -211,6 +219,10 @@ static void deliver(struct call *c, const redisReply *r)
     if (!reply_read(c, r, &parts)) {
         log_event(EVENT_STORE_BAD_ANSWER, LOG_TEXT("job_id", c->subject), LOG_TEXT("script", scripts[c->script].name));
         call_down(c);
+        return;
+    }
+    if (held_keep_unsettled(c, parts.reply.answer)) {
+        reply_free(&parts);
         return;
     }
     parts.reply.epoch = s->epoch;
@@ -250,7 +262,7 @@ static void on_reply(redisAsyncContext *ac, void *reply, void *data)
     if (!r) {
         if (s->phase != PHASE_CLOSED)
             s->phase = PHASE_AWAY; /* what the listener calls now must not go to this connection */
-        call_down(c);
+        call_unanswered(c);
         return;
     }
     s->heard_ms = uv_now(s->loop);
@@ -336,6 +348,8 @@ void call_run(struct call *c)
         call_list_add(&s->waiting, c);
         break;
     case PHASE_AWAY:
+        if (held_keep_unanswered(c))
+            break;
         call_list_add(&s->refused, c);
         uv_idle_start(&s->refuser, store_on_refuse);
         break;

@@ -65,6 +65,8 @@ const char *secure_write(redisAsyncContext *ac, struct tls *tls, bool *is_blocke
 
 #define CALL_HEAD 160 /* room in front of the arguments for what changes: sha, epoch, counts */
 
+enum held_rule { HELD_NEVER, HELD_UNTIL_SENT, HELD_ALWAYS };
+
 struct call {
     struct call  *next;
     struct store *store;
@@ -80,6 +82,9 @@ struct call {
     struct lease *lease;                 /* claim */
     char          subject[JOB_ID_BYTES]; /* job id, or kind, for logs and replays */
     char          kind[KIND_BYTES];      /* of a member: it may be cancelled by this; else "" */
+
+    enum held_rule held_rule;
+    uint64_t       held_until_ms; /* loop clock; 0: it has not been held */
 };
 
 struct call *call_new(struct store *s, enum script script, store_fn *fn, void *ctx);
@@ -119,6 +124,32 @@ struct call *call_list_take(struct call_list *list);
 
 /* Takes c and tells its listener that there was no answer. */
 void call_down(struct call *c);
+
+/* Takes c, for which there is no connection any more: holds it, or ends it with call_down. */
+void call_unanswered(struct call *c);
+
+/* ---- held.c -------------------------------------------------------------- */
+
+struct held {
+    struct call_list calls;
+    enum held_rule   next_rule; /* for the next call_new */
+    uv_timer_t       timer;
+    uint64_t         until_ms;   /* loop time at which the current outage is too long */
+    uint64_t         settled_ms; /* loop time by which the other programs have replayed their rings */
+    int64_t          lost_epoch; /* before the current outage; 0: there is none */
+};
+
+/* Each takes c if it returns true. */
+bool held_keep_unanswered(struct call *c);
+bool held_keep_unsettled(struct call *c, enum store_answer answer);
+
+void held_on_lost(struct store *s); /* a connection that was up */
+void held_on_up(struct store *s);
+
+/* ---- guard.c ------------------------------------------------------------- */
+
+/* info: the text of INFO, with the section replication. */
+void guard_check(struct store *s, const char *info);
 
 /* ---- reply.c ------------------------------------------------------------- */
 
@@ -193,7 +224,7 @@ void boot_start(struct store *s);
 /* A script met another epoch: boot again on this connection. */
 void boot_again(struct store *s);
 
-/* Asks how much of its memory is taken, if it is up. */
+/* If it is up, asks how much of its memory is taken, and whether it is guarded. */
 void boot_measure(struct store *s);
 
 /* Of a replica that is up: asks whether it still follows its primary, and gives the connection up if not. */
@@ -239,6 +270,7 @@ struct store {
     bool             is_resolving, is_connected, was_up;
     bool             follows_nobody; /* the server of a replica's url */
     bool             is_durable;     /* it writes each change to a file */
+    bool             is_guarded;
     int              percent_full;   /* of its maxmemory, when last asked; 0 without */
     char             ip[256];        /* or the path */
     int64_t          epoch;
@@ -251,6 +283,7 @@ struct store {
     struct call_list refused; /* to be answered DOWN by the idle handle */
     int              replaying;
 
+    struct held          held;
     struct ring          ring;
     struct subscription *subscription; /* NULL when nobody listens */
     struct reservation  *reservations;

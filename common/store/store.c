@@ -21,6 +21,7 @@
 #define TRIM_MS 1000
 #define BACKOFF_MIN_MS 50
 #define BACKOFF_MAX_MS 2000
+#define HOLDING_FAILURES_MAX 3 /* while clients are held, the backoff stays at 200 to 400 ms */
 
 static void connect_start(struct store *s);
 
@@ -45,7 +46,7 @@ static void answer_down(struct call_list *list)
         return;
     call_list_init(list); /* what the listeners call next is for the next round */
     while ((c = call_list_take(&now)))
-        call_down(c);
+        call_unanswered(c);
 }
 
 void store_on_refuse(uv_idle_t *idle)
@@ -155,6 +156,10 @@ static void on_lost(struct store *s, const char *why)
     s->phase = PHASE_AWAY;
     s->is_connected = false;
     s->was_up = false;
+    if (was_up)
+        held_on_lost(s);
+    if (store_is_holding(s) && s->failures > HOLDING_FAILURES_MAX)
+        s->failures = HOLDING_FAILURES_MAX;
     uv_timer_stop(&s->silence);
     add_reason(s, why);
     if (s->address && s->address->ai_next) {
@@ -201,6 +206,7 @@ void store_set_up(struct store *s)
         if (!s->is_durable && !s->config.is_replica)
             log_event(EVENT_STORE_NOT_DURABLE, LOG_TEXT("host", s->url.host), LOG_INT("port", s->url.port));
     }
+    held_on_up(s);
     if (waiting.first) {
         call_list_init(&s->waiting);
         while ((c = call_list_take(&waiting)))
@@ -324,16 +330,18 @@ enum err store_open(uv_loop_t *loop, const struct store_config *config, const st
     if (events)
         s->events = *events;
     s->ctx = ctx;
-    s->is_durable = true;
+    s->is_durable = s->is_guarded = true;
     call_list_init(&s->sent);
     call_list_init(&s->waiting);
     call_list_init(&s->refused);
+    call_list_init(&s->held.calls);
     ring_init(&s->ring);
     uv_idle_init(loop, &s->refuser);
     uv_timer_init(loop, &s->again);
     uv_timer_init(loop, &s->silence);
     uv_timer_init(loop, &s->trimmer);
-    s->refuser.data = s->again.data = s->silence.data = s->trimmer.data = s;
+    uv_timer_init(loop, &s->held.timer);
+    s->refuser.data = s->again.data = s->silence.data = s->trimmer.data = s->held.timer.data = s;
     if (s->events.ended || s->events.outbox)
         s->subscription = subscription_new(s);
     connect_start(s);
@@ -358,16 +366,18 @@ void store_close(struct store *s)
             fn(c->ctx, &down);
     }
     link_close(s->link);
+    answer_down(&s->held.calls);
     answer_down(&s->waiting);
     answer_down(&s->refused);
     tally_close(s->tally);
-    s->open_handles = 4 + s->is_resolving;
+    s->open_handles = 5 + s->is_resolving;
     if (s->is_resolving)
         uv_cancel((uv_req_t *)&s->resolving);
     uv_close((uv_handle_t *)&s->refuser, on_handle_closed);
     uv_close((uv_handle_t *)&s->again, on_handle_closed);
     uv_close((uv_handle_t *)&s->silence, on_handle_closed);
     uv_close((uv_handle_t *)&s->trimmer, on_handle_closed);
+    uv_close((uv_handle_t *)&s->held.timer, on_handle_closed);
 }
 
 bool store_is_up(const struct store *s) { return s->phase == PHASE_UP; }

@@ -160,6 +160,7 @@ struct store_config {
     int64_t     inline_max;  /* bytes of the largest message body; for store_task_step */
     int64_t     fetched_max; /* bytes of all results that are marked as fetched */
     int64_t     slot_bytes;  /* memory of one slot of this worker */
+    int64_t     hold_ms;     /* the longest outage for store_held */
     bool        is_replica;  /* only for store_read; up while it follows its primary, whose epoch it reports */
 
     struct tls_files tls; /* for rediss, borrowed */
@@ -176,6 +177,20 @@ bool    store_is_up(const struct store *s);               /* connected and boote
 bool    store_is_late(const struct store *s, int64_t ms); /* a reply has been pending for longer than ms */
 bool    store_is_durable(const struct store *s);          /* Redis writes an append-only file; true while unknown */
 int64_t store_epoch(const struct store *s);               /* 0 before the first boot */
+
+/* False if, at the last store_overdue, Redis had replicas and would have kept accepting writes without them. */
+bool store_is_guarded(const struct store *s);
+
+/* Marks the next call, for which a client waits, and returns s: store_get(store_held(s), ..). While store_is_holding,
+ * that call does not answer DOWN: it is sent when Redis is back, even if it was sent before. Unmarked calls overtake
+ * it. For 7 s after a restart or failover, it is also repeated while the job or group is unknown. */
+struct store *store_held(struct store *s);
+
+/* The same for a call that would answer differently the second time. Once it was sent, an outage ends it with DOWN. */
+struct store *store_held_until_sent(struct store *s);
+
+bool store_is_holding(const struct store *s); /* it is not up, but was less than hold_ms ago */
+bool store_has_held_calls(const struct store *s);
 
 /* The used percentage of Redis' maxmemory at the last store_overdue; 0 without a limit. From STORE_NEARLY_FULL on,
  * fetched results are dropped, and records without a result expire early. A call that Redis refuses for lack of memory

@@ -189,7 +189,7 @@ def test_an_unroutable_publish_goes_to_the_outbox(servers, make_fleet):
 
 
 def test_redis_down_is_a_503_and_a_result_made_meanwhile_is_kept(servers, fleet):
-    fleet.start_gateway()
+    fleet.start_gateway(MILLRACE_HOLD_SECONDS=1)
     worker = start_holding_worker(fleet, MILLRACE_LEASE_SECONDS=600)
     job = fleet.submit("spin", seconds=0)
     fleet.wait_state(job, "in-progress")
@@ -212,7 +212,7 @@ def test_redis_down_is_a_503_and_a_result_made_meanwhile_is_kept(servers, fleet)
 
 
 def test_a_frozen_redis_is_answered_for_within_seconds(servers, fleet):
-    gateway = fleet.start_gateway()
+    gateway = fleet.start_gateway(MILLRACE_HOLD_SECONDS=1)
     job = fleet.submit_hash(b"x")
     servers.redis.sigstop()
     assert fleet.call("GET", f"/jobs/{job}").status_code == 503

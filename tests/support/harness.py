@@ -419,7 +419,8 @@ class Gateway(Running):
         self._wait_until(self._answers, seconds)
 
     def _answers(self):
-        return requests.get(self.url + "/readyz", timeout=2).json().get("accepts_by") == "broker"
+        ready = requests.get(self.url + "/readyz", timeout=2).json()
+        return ready.get("accepts_by") == "broker" and "store-down" not in ready.get("warnings", ())
 
     def clients(self):
         """How many are connected."""

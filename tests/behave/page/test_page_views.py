@@ -15,6 +15,7 @@ from PIL import Image
 from browser import CHROMIUM, Browser
 from harness import eventually
 from npm import install
+from replica import Replica
 
 pytestmark = pytest.mark.skipif(not CHROMIUM, reason="chromium is not installed")
 
@@ -128,6 +129,15 @@ def test_page_reports_a_lost_gateway_and_recovers(fleet, browser):
     gateway.start()
     eventually(lambda: "does not answer" not in browser.text(), what="the notice is gone")
     browser.console[:] = [text for text in browser.console if "ERR_" not in text]  # logged by the browser itself
+
+
+def test_page_names_the_settings_that_guard_a_failover(private_servers, make_fleet, browser, tmp_path):
+    with contextlib.closing(Replica(private_servers, tmp_path)):
+        gateway = make_fleet(private_servers).start_gateway()
+        eventually(lambda: gateway.events("store-not-guarded"), deadline=30)
+        browser.open(gateway.url)
+        browser.sees("min-replicas-to-write 1 and min-replicas-max-lag 2")
+        browser.open("about:blank")
 
 
 def test_page_names_the_server_that_is_down(private_servers, make_fleet, browser):

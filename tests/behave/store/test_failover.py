@@ -8,6 +8,7 @@ import re
 import time
 
 import pytest
+import redis
 
 from harness import eventually
 from proxy import Proxy
@@ -114,11 +115,11 @@ def test_a_planned_failover_loses_no_accepted_job(servers, link, linked, fleet, 
             old.client_kill_filter(_type="slave")
             link.edit_request = lambda data: data  # from now on, the programs must keep their rings themselves
             outlast_ring(old)
-            readiness = fleet.call("GET", "/readyz").status_code
+            readiness = fleet.call("GET", "/readyz").text
             link.target = replica.port
             await_state(fleet, jobs, "completed")
         assert [fleet.result(job).content for job in jobs] == results
-        assert readiness == 503
+        assert "store-down" in readiness
         assert any(line["reason"].startswith("NOREPLICAS") for line in gateway.events("store-down"))
         fleet.stop()
 
@@ -128,9 +129,46 @@ def test_a_primary_that_accepts_writes_again_is_used_again(servers, linked, flee
     job = fleet.submit_hash(b"waits")
     with configured(servers.store(), "min-replicas-to-write", 1):
         eventually(lambda: gateway.events("store-down"))
-        assert fleet.call("GET", "/readyz").status_code == 503
+        assert "store-down" in fleet.call("GET", "/readyz").text
     await_state(fleet, [job], "pending")
     assert not gateway.events("store-epoch")
+
+
+def test_a_primary_with_replicas_and_without_the_guard_gets_a_warning(servers, fleet, tmp_path):
+    store, gateway = servers.store(), fleet.start_gateway()
+
+    def await_warnings(*warnings):
+        eventually(lambda: fleet.call("GET", "/readyz").json().get("warnings", []) == list(warnings), deadline=30)
+
+    with configured(store, "repl-diskless-sync-delay", 0), contextlib.closing(Replica(servers, tmp_path)):
+        await_warnings("store-not-guarded")
+        needs = fleet.call("GET", "/readyz").json()["store_needs"]
+        assert all(setting in gateway.events("store-not-guarded")[0]["remedy"] for setting in needs)
+        with configured(store, *needs[0].split()):
+            with configured(store, *needs[1].split()):
+                await_warnings()
+            await_warnings("store-not-guarded")  # Redis' default lag of 10 s is too long
+
+
+def test_the_audit_names_the_time_of_writes_that_a_failover_has_lost(servers, link, linked, fleet, tmp_path):
+    gateway = fleet.start_gateway(**linked)
+    assert fleet.call("GET", "/audit").json()["unchecked"] == []
+    with (configured(servers.store(), "repl-diskless-sync-delay", 0),
+          contextlib.closing(Replica(servers, tmp_path)) as replica):
+        replica.hold_up()
+        lost = fleet.job(fleet.submit_hash(b"lost"))
+        gateway.kill9()
+        replica.promote()
+        link.target = replica.port
+        gateway.start()
+        gateway.wait_ready()
+        audit = fleet.call("GET", "/audit").json()
+        start, end = re.match(r"writes from (\S+) to (\S+):", *audit["unchecked"]).groups()
+        assert audit["ok"] and not fleet.job(lost["id"]) and start <= lost["created"] <= end
+
+        redis.Redis(port=replica.port).flushall()
+        assert re.fullmatch(r"writes before \S+ Redis lost all its data", *fleet.call("GET", "/audit").json()["unchecked"])
+        fleet.stop()
 
 
 REFUSALS = ("NOREPLICAS x", "MISCONF x", "BUSY x", "READONLY x", "MASTERDOWN x", "LOADING x", "NOAUTH x", "NOPERM x",

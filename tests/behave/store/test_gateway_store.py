@@ -15,20 +15,20 @@ from group_calls import Group
 
 
 def test_without_the_store_a_submit_returns_503_and_leaves_no_blob(fleet, servers):
-    fleet.start_gateway()
+    fleet.start_gateway(MILLRACE_HOLD_SECONDS=0)
     servers.redis.kill9()
     refused(fleet.call("PUT", "/enqueue?iterations=1", data=b"x" * 500000), 503, "store-down")
     assert files(fleet) == []
 
 
 def test_without_the_store_the_audit_returns_503(fleet, servers):
-    fleet.start_gateway()
+    fleet.start_gateway(MILLRACE_HOLD_SECONDS=0)
     servers.redis.kill9()
     refused(fleet.call("GET", "/audit"), 503, "store-down")
 
 
 def test_without_the_store_a_blob_cannot_be_deleted(fleet, servers):
-    fleet.start_gateway()
+    fleet.start_gateway(MILLRACE_HOLD_SECONDS=0)
     blob = put(fleet)["id"]
     servers.redis.kill9()
     eventually(lambda: fleet.call("DELETE", f"/blobs/{blob}").status_code == 503, what="the store is down")

@@ -91,3 +91,14 @@ def test_a_wrong_byte_sum_is_reported_only_if_it_does_not_change(store):
         part = step(store, part["since"])
     assert part["found"] == [] and part["moving"] == {"outbox": 1}
     store.r.set("outbox:bytes", len(jobs) * len(b"packed"))
+
+
+def test_a_gap_begins_at_the_last_history_entry_and_older_gaps_are_merged_or_dropped(store):
+    now = int(store.epoch) // 1000
+    recent = [[now - 9000 + 1000 * n, now - 8500 + 1000 * n] for n in range(5)]
+    store.r.mset({"epoch": (now - 4500) * 1000, "work:gaps": json.dumps([[1, 2], *recent])})
+    store.r.xadd("history:10", {"fleet": ""}, id=f"{now - 2000}-0")
+    older = [[recent[0][0], recent[1][1]], *recent[2:]]
+    for _ in range(2):  # the second restart extends the gap: nothing was recorded in between
+        store.new_epoch()
+        assert walk(store)[1]["gaps"] == [*older, [now - 2000, int(store.epoch) // 1000]]

@@ -1,6 +1,7 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- boot(run_id): returns the epoch of this data set in this Redis process. Every client calls it first on a connection.
+-- boot(run_id, known): returns the epoch of this data set in this Redis process. Every client calls it first on a
+-- connection. known: the caller's last epoch, or ''.
 -- A new process may have lost the last seconds of data, and an empty one has lost everything: both start a new epoch.
 -- This script runs without lib.lua, which checks the epoch.
 --
@@ -13,13 +14,14 @@ local KEYS_USED = 'act: after: batch: begun: blob: callbacks count deadlines don
     'slot-limits slots: spent unlisted work: account: account:added: quota: quota:kept: quota:owners work:audit ' ..
     'quota:bytes: quota:waiting: work:cancel: work:found work:list worker: workers works ' ..
     'group:idem: blob:result- work:needed work:needed: work:uploads listed:raised history:hist: work:backlog: ' ..
-    'work:length: work:ended:'
+    'work:length: work:ended: work:gaps'
 local COMMANDS = 'COPY DECRBY DEL EXISTS GET HDEL HEXISTS HGET HGETALL HINCRBY HINCRBYFLOAT HKEYS HLEN HMGET HSET ' ..
     'HSETNX HSTRLEN INCRBY MSET PERSIST PEXPIRE PEXPIREAT PTTL SADD SCARD SET SMEMBERS SREM STRLEN TIME XADD ' ..
     'XLEN XRANGE XREVRANGE ZADD ZCARD ZCOUNT ZMSCORE ZRANGE ZRANGEBYSCORE ZRANK ZREM ZREMRANGEBYRANK ' ..
     'ZREMRANGEBYSCORE ZREVRANGE ZREVRANK ZSCAN ZSCORE'
 -- Time for every client to reconnect and replay: up to 4 s to notice a dead connection, and 2 s to retry (store.c).
 local SETTLING_MS = 7000
+local GAPS_MAX, GAPS_KEPT_MS = 5, 86400000
 local CHANNELS = 'millrace:ended millrace:group millrace:outbox'
 
 local function may(...)
@@ -61,6 +63,30 @@ local function lacking()
     return rules
 end
 
+-- Returns a time in ms up to which this data set has all writes: gateways append to history:10 every 10 s.
+local function complete_until(epoch)
+    local top = redis.call('XREVRANGE', 'history:10', '+', '-', 'COUNT', 1)[1]
+    return math.max(math.floor((tonumber(epoch) or 0) / 1000), top and tonumber(string.match(top[1], '^%d+')) or 0)
+end
+
+-- Records for the audit that writes between these times may be missing.
+local function add_gap(from, to)
+    local gaps = {}
+    for _, gap in ipairs(cjson.decode(redis.call('GET', 'work:gaps') or '[]')) do
+        if gap[2] >= from then
+            from = math.min(from, gap[1])
+        elseif gap[2] > to - GAPS_KEPT_MS then
+            gaps[#gaps + 1] = gap
+        end
+    end
+    gaps[#gaps + 1] = {math.min(from, to), to}
+    if #gaps > GAPS_MAX then
+        local oldest = table.remove(gaps, 1)
+        gaps[1][1] = oldest[1]
+    end
+    redis.call('SET', 'work:gaps', cjson.encode(gaps), 'PX', GAPS_KEPT_MS)
+end
+
 local rules = lacking()
 if rules ~= '' then
     return redis.error_reply('NOPERM this Redis user lacks rights that jobs need: ACL SETUSER its-name' .. rules)
@@ -74,5 +100,8 @@ local epoch = string.format('%.0f', math.max((tonumber(old) or 0) + 1, t[1] * 10
 redis.call('MSET', 'epoch', epoch, 'run_id', ARGV[1])
 if old then
     redis.call('SET', 'settling', 1, 'PX', SETTLING_MS)
+end
+if old or tonumber(ARGV[2] or '') then
+    add_gap(old and complete_until(old) or 0, math.floor(epoch / 1000))
 end
 return epoch

@@ -10,7 +10,8 @@
 -- audit(epoch, 'walk', since): one step of a walk through all indexes, the outbox and the kept inputs. There is one
 -- walk at a time, in work:audit. Each gateway that wants a result runs steps until a walk that began at `since` (0:
 -- now) or later is over. Returns since and is_over; at the end also outbox and owned (live jobs per kind in the outbox,
--- and with an owner), found, more (findings beyond FOUND_MAX) and moving (sets whose byte sum kept changing).
+-- and with an owner), found, more (findings beyond FOUND_MAX), moving (sets whose byte sum kept changing) and gaps
+-- (work:gaps).
 local STEP = 250 -- entries in one step
 local FOUND_MAX = 2000
 local SUM_TRIES = 4 -- walks through a set whose sum does not match
@@ -261,8 +262,9 @@ local function outcome(since)
         texts[#texts + 1] = kept[i]
     end
     local sums = string.sub(cjson.encode(parts), 2, -2)
-    return {'ok', string.format('{"since":%.0f,"is_over":true,%s,"more":%s,"found":[%s]}', since, sums,
-                                call('HGET', key, 'more') or '0', table.concat(texts, ','))}
+    return {'ok', string.format('{"since":%.0f,"is_over":true,%s,"more":%s,"found":[%s],"gaps":%s}', since, sums,
+                                call('HGET', key, 'more') or '0', table.concat(texts, ','),
+                                call('GET', 'work:gaps') or '[]')}
 end
 
 local since = kind == '0' and now or tonumber(kind)

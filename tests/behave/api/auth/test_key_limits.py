@@ -259,7 +259,7 @@ def test_after_redis_is_emptied_bundled_jobs_keep_their_sender_and_limits_hold(f
 
 
 def test_a_stopping_gateway_answers_requests_that_wait_for_redis(fleet):
-    gateway = fleet.start_gateway()
+    gateway = fleet.start_gateway(MILLRACE_HOLD_SECONDS=0)
     clients = [http.client.HTTPConnection(gateway.url.removeprefix("http://"), timeout=70) for _ in range(3)]
     fleet.servers.redis.sigstop()
     try:

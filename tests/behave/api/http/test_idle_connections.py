@@ -18,7 +18,7 @@ SENT = {"nothing": b"", "half a head": HEAD, "no body": HEAD + b"Content-Length:
 
 @pytest.fixture(scope="module")
 def fleet(standing_servers, make_standing_fleet):
-    return make_standing_fleet(standing_servers, MILLRACE_IDLE_SECONDS=3600)
+    return make_standing_fleet(standing_servers, MILLRACE_IDLE_SECONDS=3600, MILLRACE_HOLD_SECONDS=0)
 
 
 @pytest.fixture(scope="module")

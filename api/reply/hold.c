@@ -1,0 +1,148 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* hold.c - the queue of held requests. Their bodies are still unread, so each costs only its connection.
+ *
+ * A request that had begun before the outage is not in this queue: the store keeps its call (store_held).
+ */
+#include "api/reply/hold.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "api/gateway.h"
+#include "common/clock.h"
+#include "common/ticker.h"
+
+#define CHECK_MS 250 /* for clients that have left, and for the end of the time */
+#define RELEASE_MS 2
+#define RELEASE_COUNT 16 /* in each RELEASE_MS: all at once would exceed the limits on uploads and streams */
+#define WRITERS_BUSY 128 /* blobs being written; half of what input/spill.h allows */
+#define BUSY_MS 50       /* then only one request is released in this time */
+#define PROGRESS_MS 500  /* for a released request to become a submit or get its answer */
+
+struct entry {
+    struct entry *next;
+    struct hold   hold;
+};
+
+struct holds {
+    struct gateway *gw;
+    struct entry   *first, **last;
+    int64_t         count, max;
+    int64_t         store_up_ms, released_ms; /* mono: the last time of each */
+    struct series  *gauge;
+    struct ticker   ticker;
+};
+
+static void end_hold(struct holds *all, struct entry **at, bool may_continue)
+{
+    struct entry *e = *at;
+
+    *at = e->next;
+    if (!*at)
+        all->last = at;
+    series_set(all->gauge, (double)--all->count);
+    e->hold.fn(e->hold.ctx, may_continue);
+    free(e);
+}
+
+/* Returns the time until the next call. */
+static int64_t release_some(struct holds *all)
+{
+    bool is_busy = all->gw->writers >= WRITERS_BUSY;
+
+    all->released_ms = mono_ms();
+    for (int i = is_busy ? 1 : RELEASE_COUNT; i > 0 && all->first; i--)
+        end_hold(all, &all->first, !request_has_left(all->first->hold.request));
+    return is_busy ? BUSY_MS : RELEASE_MS;
+}
+
+static void end_expired(struct holds *all)
+{
+    bool is_over = !store_is_holding(all->gw->store);
+
+    for (struct entry **at = &all->first; *at;) {
+        if (is_over || request_has_left((*at)->hold.request))
+            end_hold(all, at, false);
+        else
+            at = &(*at)->next;
+    }
+}
+
+static void on_tick(void *ctx)
+{
+    struct holds *all = ctx;
+    int64_t       next_ms = CHECK_MS;
+
+    if (store_is_up(all->gw->store))
+        next_ms = release_some(all);
+    else
+        end_expired(all);
+    if (all->first)
+        ticker_after(&all->ticker, next_ms, on_tick);
+}
+
+static int64_t count_of(const struct holds *all, const char *sender)
+{
+    int64_t count = 0;
+
+    for (const struct entry *e = all->first; e; e = e->next)
+        count += e->hold.sender && !strcmp(e->hold.sender, sender);
+    return count;
+}
+
+bool holds_add(const struct hold *hold)
+{
+    struct holds *all = request_gateway(hold->request)->holds;
+    struct entry *e;
+
+    if (all->count >= all->max || (hold->sender && count_of(all, hold->sender) >= hold->sender_max))
+        return false;
+    if (!all->first)
+        ticker_after(&all->ticker, CHECK_MS, on_tick);
+    e = xmalloc(sizeof *e);
+    *e = (struct entry){.hold = *hold};
+    *all->last = e;
+    all->last = &e->next;
+    series_set(all->gauge, (double)++all->count);
+    return true;
+}
+
+bool holds_occurred_since(const struct gateway *gw, int64_t since_ms)
+{
+    return store_is_holding(gw->store) || (gw->settings.hold_s && since_ms < gw->holds->store_up_ms);
+}
+
+bool holds_are_pending(const struct gateway *gw)
+{
+    return gw->holds->first || store_has_held_calls(gw->store) || mono_ms() - gw->holds->released_ms < PROGRESS_MS;
+}
+
+void holds_on_store_up(struct gateway *gw)
+{
+    struct holds *all = gw->holds;
+
+    all->store_up_ms = mono_ms();
+    if (all->first || gw->is_stopping) /* a stopping gateway also waits for the calls that the store has sent again */
+        on_tick(all);
+}
+
+void holds_start(struct gateway *gw)
+{
+    struct holds *all = gw->holds = xcalloc(1, sizeof *all);
+
+    all->gw = gw;
+    all->last = &all->first;
+    all->max = gw->settings.connections_max / 2; /* the other half serves probes and refusals */
+    all->gauge = metrics_series(gw->metrics, METRIC_HTTP_HELD, "");
+    ticker_init(&all->ticker, gw->loop, all);
+}
+
+void holds_stop(struct gateway *gw)
+{
+    struct holds *all = gw->holds;
+
+    all->max = 0;
+    while (all->first)
+        end_hold(all, &all->first, false);
+    ticker_close(&all->ticker);
+}
