@@ -11,7 +11,6 @@ import json
 import os
 import shutil
 import subprocess
-import sys
 from pathlib import Path
 
 import numpy
@@ -19,11 +18,9 @@ import pytest
 
 import builds
 import host
+import pages
 import rootfs
 from harness import BUILD, IS_SANITIZED, REPOSITORY, eventually
-
-sys.path.insert(0, os.path.join(REPOSITORY, "tests", "docs"))
-import pages  # noqa: E402
 
 DAEMONS = ("millrace-api", "millrace-worker")
 MODULES = "/usr/lib/python3/dist-packages"
