@@ -164,9 +164,11 @@ def test_the_images_run_a_job(buildah, servers, blobs):
 
 
 COLLEAGUE = """
-import millrace, numpy
+import ctypes, getpass, millrace, numpy
 with millrace.Executor() as fleet:
     print(fleet.submit(lambda n: numpy.linalg.matrix_power([[1, 1], [1, 0]], n)[0, 1], 10).result())
+    print(fleet.submit(getpass.getuser).result())
+    print(fleet.submit(lambda: ctypes.CDLL("libgomp.so.1").omp_get_num_threads()).result())
 """
 
 
@@ -188,7 +190,7 @@ def test_the_python_image_runs_a_colleagues_function(buildah, servers, blobs, tm
         for probe in port, worker["MILLRACE_PROBE_PORT"]:
             eventually(lambda probe=probe: requests.get(f"http://127.0.0.1:{probe}/readyz", timeout=2).ok, deadline=60)
         done = subprocess.run([sys.executable, "-c", COLLEAGUE], env=env, capture_output=True, text=True, check=False)
-        assert done.stdout == "55\n", done.stderr
+        assert done.stdout == "55\nmillrace\n1\n", done.stderr
         assert "uv " in buildah("run", "--isolation", "chroot", running[1].name, "uv", "--version")
     finally:
         for container in running:
