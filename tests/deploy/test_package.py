@@ -8,7 +8,6 @@ Runs on this machine's release. The part `systems` also builds and tests the pac
 import base64
 import io
 import json
-import os
 import shutil
 import subprocess
 from pathlib import Path
