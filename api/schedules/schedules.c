@@ -282,8 +282,8 @@ static void list_end(struct request *r)
 static void call_store(struct request *r, const char *verb, store_fn *fn)
 {
     struct store *store = request_gateway(r)->store;
-    const char  *id = request_segment(r);
-    struct fault why;
+    const char   *id = request_segment(r);
+    struct fault  why;
 
     if (query_only(r, &why))
         request_fail_why(r, &why);

@@ -9,7 +9,8 @@
 #include "common/log.h"
 #include "common/store/internal.h"
 
-#define LAG_MAX_S 2 /* Redis compares whole seconds once a second, so writes go on for up to 4 s; the ring keeps 5 s */
+/* Redis compares whole seconds once a second, so writes go on for up to 4 s. The ring keeps 5 s. */
+#define LAG_MAX_S 2
 
 static void set_guarded(struct store *s, bool is_guarded)
 {

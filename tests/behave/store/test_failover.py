@@ -167,7 +167,8 @@ def test_the_audit_names_the_time_of_writes_that_a_failover_has_lost(servers, li
         assert audit["ok"] and not fleet.job(lost["id"]) and start <= lost["created"] <= end
 
         redis.Redis(port=replica.port).flushall()
-        assert re.fullmatch(r"writes before \S+ Redis lost all its data", *fleet.call("GET", "/audit").json()["unchecked"])
+        audit = fleet.call("GET", "/audit").json()
+        assert re.fullmatch(r"writes before \S+ Redis lost all its data", *audit["unchecked"])
         fleet.stop()
 
 

@@ -128,7 +128,8 @@ def test_a_submit_in_flight_makes_one_job(fleet, outage, is_run):
         jobs.extend(ids_of(submit))
 
     for script in "create", "accept":
-        interrupt(script, "PUT", f"{ENQUEUE}&group={group.id}", data=bytes(1 << 20), headers={"Idempotency-Key": script})
+        interrupt(script, "PUT", f"{ENQUEUE}&group={group.id}", data=bytes(1 << 20),
+                  headers={"Idempotency-Key": script})
         interrupt(script, "POST", f"/groups/{group.id}/jobs", data=LINES)
     fleet.start_worker()
     for script in "bundle_create", "bundle":
