@@ -1,0 +1,169 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The script redis-node with real servers: no order of starts, stops and crashes loses data."""
+import concurrent.futures
+import os
+import signal
+import threading
+
+import pytest
+import redis
+
+from redis_nodes import Nodes, until
+
+
+@pytest.fixture
+def stopped(tmp_path):
+    made = Nodes(tmp_path)
+    yield made
+    made.kill()
+
+
+@pytest.fixture
+def nodes(stopped):
+    stopped.start()
+    assert stopped.assert_complete() is stopped[0]
+    return stopped
+
+
+def test_one_node_becomes_three_and_one_again(stopped):
+    first, second, third = nodes = stopped
+    for _ in range(2):  # the second time, the other disks have outdated data
+        first.start(is_single=True)
+        nodes.write()
+        assert first.client.smembers("values") == nodes.written and first.guard()[0] == 0
+        for node in (second, third):
+            node.start()
+            until(node.is_ready)
+            assert nodes.write() is first and first.guard() == (1, 2)
+        first.stop()
+        first.start()
+        assert nodes.assert_complete() is not first
+        third.stop()
+        nodes.write()
+        second.stop()
+        first.stop()
+
+
+def test_replicas_wait_for_old_programs_and_an_undone_step_removes_the_guard(stopped):
+    single, replica, _ = stopped
+    single.start(is_single=True)
+    stopped.write()
+    old_program = single.connect()
+    old_program.evalsha(old_program.script_load("return 1"), 0)
+    replica.start()
+    replica.await_log("older than 0.4.0")
+    assert not replica.is_ready() and single.guard()[0] == 0 and not single.client.info()["connected_slaves"]
+    old_program.connection_pool.disconnect()
+    stopped.assert_complete()
+    replica.stop()
+    assert single.guard()[0] == 0
+
+
+def test_rolling_restarts_lose_no_acknowledged_write(nodes):
+    def write():
+        while not is_done.wait(0.005):
+            nodes.write()
+
+    is_done = threading.Event()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        writer = pool.submit(write)
+        try:
+            for node in (*nodes, *reversed(nodes)):
+                node.stop()
+                node.start()
+                until(node.is_ready)
+        finally:
+            is_done.set()
+        writer.result()
+    assert nodes.assert_complete().address == nodes[2].command("primary").stdout.strip()
+
+
+def test_a_primary_that_restarts_at_once_with_an_empty_disk_becomes_a_replica(nodes):
+    nodes[0].kill()
+    nodes[0].erase()
+    nodes[0].start()
+    assert nodes.assert_complete() is not nodes[0]
+
+
+def test_a_silent_primary_is_replaced_and_then_follows(nodes):
+    nodes[0].signal_all(signal.SIGSTOP)
+    successor = nodes.write(among=nodes[1:])
+    nodes[0].signal_all(signal.SIGCONT)
+    until(lambda: nodes[0].client.info("replication")["role"] == "slave")
+    assert nodes.assert_complete() is successor
+
+
+def test_an_outdated_former_primary_and_an_empty_node_wait_for_the_newest_data(nodes):
+    outdated, empty, newest = nodes
+    outdated.kill()
+    nodes.assert_complete()
+    nodes.kill()
+    empty.erase()
+    for node in (outdated, empty):  # as a StatefulSet starts them
+        node.start()
+        until(node.is_ready)
+        with pytest.raises(redis.ReadOnlyError):
+            node.client.set("key", 1)
+    newest.start()
+    assert nodes.assert_complete() is newest
+
+
+def test_of_two_replicas_of_a_lost_primary_the_later_one_wins(nodes):
+    ticks = nodes[2].connect(db=1)
+    nodes[1].kill()
+    nodes.assert_complete()
+    before = ticks.get("ticks")
+    until(lambda: ticks.get("ticks") != before)
+    nodes.kill()
+    nodes[0].erase()
+    nodes.start()
+    assert nodes.assert_complete() is nodes[2]
+
+
+def test_two_empty_nodes_do_not_outvote_the_third(nodes):
+    for node in nodes[:2]:
+        node.kill()
+        node.erase()
+    nodes.start()
+    assert nodes.assert_complete() is nodes[2]
+
+
+def test_all_stop_at_once(nodes):
+    for node in nodes:
+        node.process.terminate()
+    for node in nodes:
+        node.stop()
+    nodes.start()
+    nodes.assert_complete()
+
+
+def test_the_operator_promotes_a_node_if_another_is_lost(nodes):
+    lost, empty, kept = nodes
+    assert f"{lost.address} is the primary" in kept.command("promote").stderr
+    nodes.kill()
+    empty.erase()
+    for node in (empty, kept):
+        node.start()
+        node.await_log(f"waiting for {lost.address}")
+    assert "there is no primary" in kept.command("primary").stderr
+    assert f"{lost.address} - unavailable -\n{empty.address} 0 replica 0\n" in kept.command("status").stdout
+    assert "with the newest data" in empty.command("promote").stderr
+    assert kept.command("promote").returncode == 0
+    assert nodes.assert_complete() is kept
+    lost.start()
+    assert nodes.assert_complete() is kept
+
+
+def test_a_sentinel_needs_the_password_and_is_restarted_until_redis_exits(nodes):
+    node = nodes[1]
+    sentinel = redis.Redis(node.address, node.sentinel_port, password=node.env["REDISCLI_AUTH"])
+    pid = until(sentinel.info)["process_id"]
+    os.kill(pid, signal.SIGKILL)
+    until(lambda: sentinel.info()["process_id"] != pid)
+    assert sentinel.sentinel_master("millrace")["num-other-sentinels"] == 2
+    with pytest.raises(redis.AuthenticationError):
+        redis.Redis(node.address, node.sentinel_port).sentinel_masters()
+    os.kill(node.client.info()["process_id"], signal.SIGKILL)
+    assert node.process.wait(120) == 1
+    with pytest.raises(redis.ConnectionError):
+        sentinel.ping()
