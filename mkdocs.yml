@@ -57,6 +57,7 @@ nav:
           - operate/capacity.md
           - operate/load-test.md
           - operate/builder.md
+          - operate/redis.md
           - operate/backup.md
       - Secure:
           - operate/keys.md

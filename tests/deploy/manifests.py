@@ -42,6 +42,7 @@ RENDERINGS = {
     "local-monitoring": ("local", (ROOT / "k8s/components/monitoring",)),
     "local-programs": ("local", (ROOT / "k8s/components/programs",)),
     "local-programs-cpu-hpa": ("local", (ROOT / "k8s/components/programs", "cpu-hpa-programs")),
+    "eks-redis-zones": ("eks", (ROOT / "k8s/components/redis-zones",)),
     "eks-programs": ("eks", (ROOT / "k8s/components/programs",)),
 }
 
@@ -97,6 +98,12 @@ class Pod:
         container, = self.spec["containers"]
         return container
 
+    def matches(self, selector):
+        if self.owner["kind"] != "StatefulSet":
+            return selects(selector, self.labels)
+        return any(selects(selector, {**self.labels, "statefulset.kubernetes.io/pod-name": f"{self.name}-{number}"})
+                   for number in range(self.owner["spec"]["replicas"]))
+
     def env(self, cluster):
         """Name -> value, or None where it comes from a secret or the pod itself."""
         values = {}
@@ -145,7 +152,7 @@ class Cluster:
         return one
 
     def selected(self, selector, namespace):
-        return [pod for pod in self.pods if pod.namespace == namespace and selects(selector, pod.labels)]
+        return [pod for pod in self.pods if pod.namespace == namespace and pod.matches(selector)]
 
 
 def pods_of(one):

@@ -79,7 +79,7 @@ def kubectl(arguments):
     if line.startswith("config view --minify"):
         return print(said("namespace-of-context"), end="")
     known = re.match(r"wait --for=condition=(Available deployment --all|Ready scaledobject -l \S+)|rollout status \S+|"
-                     r"get (pod|deployment) -l|get configmap -o name|get crd|annotate pod|"
+                     r"get (pod|deployment) -l|get statefulset|get configmap -o name|get crd|annotate pod|"
                      r"delete (horizontalpodautoscaler|scaled|trigger|(service|networkpolicy) millrace-api-slots)", line)
     return None if known else f"the scripts' kubectl {line} is not foreseen"
 

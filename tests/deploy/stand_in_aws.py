@@ -5,7 +5,7 @@ that remember what they were told, as far as the scripts ask. Every call is a li
 What a test puts there changes the answers: `nobody` (no credentials), `push-fails`, `cluster-lost`, `no-answer`, `volumes`
 and `disks` (what stays behind), `interface` (what a node leaves), `status` and `version` (of the cluster),
 `unfinished-RELEASE` (a killed Helm was at it), `efs` and `efs-before` (the stage in the plan and in the state; `old`: a state
-from before there were stages).
+from before there were stages), `redis` (its StatefulSet and claims).
 REAL_KUBECTL is what `kubectl kustomize` is passed on to, REAL_TERRAFORM, where it is set, all of terraform.
 """
 import base64
@@ -123,6 +123,8 @@ def kubectl(arguments):
         return print("statefulset/millrace-redis")
     if line == "-n millrace get deployment -o name":
         return print("deployment/millrace-api")
+    if "pvc/data-millrace-redis-0" in arguments:
+        return print(said("redis"))
     if "jsonpath={.data.client}" in arguments:
         return print(base64.b64encode(b"the key").decode(), end="")
     if "ingress[0].hostname" in line:

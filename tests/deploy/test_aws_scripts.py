@@ -91,6 +91,18 @@ def test_manifests_are_of_this_cluster(made):
     assert {one["metadata"]["name"] for one in made.applied("classes.yaml")} == {"millrace-disk"}
 
 
+def redis_nodes(cloud):
+    return next(one["spec"]["replicas"] for one in cloud.applied() if one["kind"] == "StatefulSet")
+
+
+def test_a_new_cluster_gets_three_redis_nodes_and_an_existing_one_only_on_request(made, cloud):
+    assert redis_nodes(made) == 3
+    (cloud.state / "redis").write_text("data-millrace-redis-0")
+    assert not cloud.up(*ALLOW).returncode and redis_nodes(cloud) == 1
+    assert not cloud.up("--redis-nodes", "3").returncode and redis_nodes(cloud) == 3
+    assert cloud.up("--redis-nodes", "2").returncode == 2
+
+
 def render(cloud, **facts):
     """The manifests for the facts of release 0.3, and these."""
     folder = cloud.own / "dry"

@@ -17,6 +17,8 @@ ALLOWED = {
     r"NetworkPolicy [a-z0-9-]+/metadata/labels/": "a component labels its policies to set their namespace",
     r".*/annotations/checksum/settings$": "replaces the hash in the names of ConfigMaps",
     r"PersistentVolumeClaim .*/helm.sh/resource-policy$": "an uninstall keeps the data",
+    r"StatefulSet millrace-redis/.*/checksum/script$": "replaces the hash in the name of the script's ConfigMap",
+    r"\w+ millrace-redis-.*/annotations/(helm.sh|argocd)": "kubectl apply keeps removed objects anyway",
     r"ValidatingAdmissionPolicyBinding .*/matchResources/": "each release has its own policy",
     r"Deployment millrace-api/.*/(env/MILLRACE_(INSECURE|(API|PROGRAM)_KEY_FILE)|volume(s|Mounts)/keys)/":
         "the chart always requires keys",
@@ -34,6 +36,7 @@ PYTHON = {"python": {"enabled": True}}
 MIRRORED = {
     (): {},
     ("programs",): PYTHON,
+    ("programs", "redis-sentinel"): {**PYTHON, "redis": {"replicas": 3}},
     ("blob-bucket", "programs"): {**PYTHON, "blobs": {"bucket": BLOB_BUCKET}},
     ("blob-bucket-switch",): {"blobs": {"bucket": {**BLOB_BUCKET, "keepVolume": True}}},
     ("programs", "../../hpa/components/no-formula"): {**PYTHON, "scaling": {"formula": False}},

@@ -126,6 +126,8 @@ def test_every_variable_is_a_setting_of_its_program_within_bounds(cluster):
     assert len(ours(cluster)) == 1 + len(cluster.kinds)
     for pod in ours(cluster):
         for name, value in pod.env(cluster).items():
+            if name == "REDIS_PASSWORD":  # only a part of the URL of three nodes
+                continue
             who, kind, least, most, words = settings()[name]
             shared = any(name in one["data"] for one in cluster.all("ConfigMap"))
             assert shared or who in READERS[pod.app], f"{pod.name} does not read {name}"

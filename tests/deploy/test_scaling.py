@@ -294,9 +294,9 @@ def test_the_maxima_fit_the_nodes_and_each_other():
     assert f"--max-nodes-total={sum(group['max'] for group in nodes.values())}" in flags
 
 
-def test_the_rest_fits_the_system_nodes():
+@each_rendering("eks", "eks-redis-zones")
+def test_the_rest_fits_the_system_nodes(cluster):
     """Nobody of it goes to a worker node, whose taint it does not tolerate; what must lie apart does."""
-    cluster = rendered("eks")
     taint, = groups_of_nodes()["millrace-worker"]["taints"]
     needs = {"cpu": 0, "memory": 0}
     for pod in cluster.pods:

@@ -68,6 +68,7 @@ rabbitmq:
 
 redis:
   embedded: true
+  replicas: 1 # or 3, for automatic failover (docs/operate/redis.md)
   existingSecret: "" # empty: millrace-store, generated if it is missing
   image: docker.io/library/redis:7.2-bookworm
   volume: {size: 8Gi, storageClass: ""}

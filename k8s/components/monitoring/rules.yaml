@@ -61,6 +61,13 @@ spec:
           annotations:
             summary: '{{ $labels.pod }} has had no RabbitMQ or no Redis for two minutes'
             runbook: docs/operate/monitoring.md#millraceserveraway
+        - alert: MillraceRedisReplicaMissing # silent with a single Redis
+          expr: (max(redis_connected_slaves) or vector(0)) < 2 and count(redis_up) > 1
+          for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: 'the Redis primary has {{ $value }} of two replicas, and refuses writes without any'
+            runbook: docs/operate/monitoring.md#millraceredisreplicamissing
         - alert: MillraceConfirmSlow
           expr: histogram_quantile(0.99, sum by (le) (rate(millrace_confirm_seconds_bucket[5m]))) > 0.5
           for: 10m

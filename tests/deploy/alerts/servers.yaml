@@ -13,6 +13,25 @@ tests:
       - {alertname: MillraceNoGateway, eval_time: 16m, exp_alerts: [{exp_labels: {severity: critical}}]}
       - {alertname: MillraceNoGateway, eval_time: 26m, exp_alerts: []}
 
+  - name: one of three Redis nodes fails
+    interval: 1m
+    input_series:
+      - {series: 'redis_up{instance="a"}', values: '1x30'}
+      - {series: 'redis_up{instance="b"}', values: '1x30'}
+      - {series: 'redis_up{instance="c"}', values: '1x15 0x15'}
+      - {series: 'redis_connected_slaves{instance="a"}', values: '2x15 1x15'}
+      - {series: 'redis_connected_slaves{instance="b"}', values: '0x30'}
+    alert_rule_test:
+      - {alertname: MillraceRedisReplicaMissing, eval_time: 24m, exp_alerts: []}
+      - {alertname: MillraceRedisReplicaMissing, eval_time: 28m, exp_alerts: [{exp_labels: {severity: warning}}]}
+  - name: a single Redis
+    interval: 1m
+    input_series:
+      - {series: 'redis_up{instance="a"}', values: '1x30'}
+      - {series: 'redis_connected_slaves{instance="a"}', values: '0x30'}
+    alert_rule_test:
+      - {alertname: MillraceRedisReplicaMissing, eval_time: 28m, exp_alerts: []}
+
   - name: a gateway without RabbitMQ, and a worker without Redis
     interval: 1m
     input_series:

@@ -28,7 +28,9 @@ metadata:
 {{- define "millrace.storeSecret" }}{{ .Values.redis.existingSecret | default "millrace-store" }}{{ end }}
 {{- define "millrace.keySecret" }}{{ .Values.keys.existingSecret | default "millrace-api-keys" }}{{ end }}
 
-{{/* The next four are conditions: they give "true" or nothing. */}}
+{{/* The next five are conditions: they give "true" or nothing. */}}
+{{- define "millrace.hasSentinel" }}{{ if eq (int .Values.redis.replicas) 3 }}true{{ end }}{{ end }}
+
 {{- define "millrace.usesS3" }}{{ if or .Values.buckets .Values.blobs.bucket.url }}true{{ end }}{{ end }}
 
 {{- define "millrace.hasBlobVolume" }}
@@ -89,8 +91,14 @@ securityContext:
 {{- define "millrace.serverEnv" -}}
 - name: MILLRACE_AMQP_URL
   valueFrom: {secretKeyRef: {name: {{ include "millrace.brokerSecret" . | quote }}, key: amqp-url}}
+{{- if include "millrace.hasSentinel" . }}
+- name: REDIS_PASSWORD
+  valueFrom: {secretKeyRef: {name: {{ include "millrace.storeSecret" . | quote }}, key: password}}
+- {name: MILLRACE_REDIS_URL, value: "redis://:$(REDIS_PASSWORD)@millrace-redis-nodes:6379/0"}
+{{- else }}
 - name: MILLRACE_REDIS_URL
   valueFrom: {secretKeyRef: {name: {{ include "millrace.storeSecret" . | quote }}, key: redis-url}}
+{{- end }}
 {{- if .Values.tls.caSecret }}
 - {name: MILLRACE_TLS_CA_FILE, value: /etc/millrace/ca/ca.crt}
 {{- end }}

@@ -90,6 +90,26 @@ Renders nothing. It stops an installation or upgrade that cannot work, before an
   {{- end }}
 {{- end }}
 
+{{- /* One Redis node or three. */}}
+{{- if include "millrace.hasSentinel" . }}
+  {{- if not .Values.redis.embedded }}
+    {{- fail "redis.replicas is only for the embedded Redis: remove it, or set redis.embedded=true" }}
+  {{- end }}
+  {{- with (lookup "v1" "Secret" $namespace (include "millrace.storeSecret" .)).data }}
+    {{- if or (regexMatch "[/%]" (b64dec .password)) (regexMatch "/0*[1-9][0-9]*$" (get . "redis-url" | b64dec)) }}
+      {{- fail "three Redis nodes need database 0 and a password without / and %: change the secret first (docs/operate/redis.md#limits)" }}
+    {{- end }}
+  {{- end }}
+{{- else if .Values.redis.embedded }}
+  {{- $set := lookup "apps/v1" "StatefulSet" $namespace "millrace-redis" }}
+  {{- if and (eq (dig "spec" "replicas" 0 $set | int) 3) (lt (dig "status" "readyReplicas" 0 $set | int) 3) }}
+    {{- $first := lookup "v1" "Pod" $namespace "millrace-redis-0" }}
+    {{- if not (and $first (has "redis-server" (first $first.spec.containers).command)) }}
+      {{- fail "not all three Redis nodes are ready, so the one that would remain may lack data: wait, or see docs/operate/redis.md#back-to-one-node" }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+
 {{- /* Changes that would make the stored blobs unreadable. */}}
 {{- $bucket := lookup "v1" "ConfigMap" $namespace "millrace-blob-bucket" | dig "data" "MILLRACE_BLOB_BUCKET" "" }}
 {{- if and $bucket (ne $bucket .Values.blobs.bucket.url) }}

@@ -1,6 +1,7 @@
 {{- /* SPDX-License-Identifier: Apache-2.0
-k8s/base/redis.yaml gives the reasons for these fields. */ -}}
+k8s/base/redis.yaml and k8s/components/redis-sentinel give the reasons for these fields. */ -}}
 {{- if .Values.redis.embedded }}
+{{- $hasSentinel := include "millrace.hasSentinel" . }}
 {{- $role := list "redis" "store" -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -9,23 +10,38 @@ metadata:
   namespace: {{ quote .Release.Namespace }}
   labels: {{ include "millrace.labels" $role }}
 spec:
-  replicas: 1
+  replicas: {{ .Values.redis.replicas | default 1 }}
   serviceName: millrace-redis
   selector:
     matchLabels: {{ include "millrace.selector" $role }}
   template:
     metadata:
       labels: {{ include "millrace.labels" $role }}
+      {{- if $hasSentinel }}
+      annotations: {checksum/script: {{ .Files.Get "files/redis/redis-node" | sha256sum | quote }}}
+      {{- end }}
     spec:
       {{- include "millrace.podDefaults" (list . 999) | nindent 6 }}
       priorityClassName: millrace-critical-{{ .Release.Namespace }}
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: 60
+      {{- if $hasSentinel }}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            {{- range list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: {{ . }}
+                labelSelector:
+                  matchLabels: {app.kubernetes.io/name: millrace-redis}
+            {{- end }}
+      {{- end }}
       containers:
         - name: redis
           image: {{ quote .Values.redis.image }}
           {{- include "millrace.containerSecurity" . | nindent 10 }}
-          command: [redis-server]
+          command: [{{ if $hasSentinel }}/etc/millrace/redis-node, run{{ else }}redis-server{{ end }}]
           args:
             - --dir
             - /data
@@ -47,8 +63,20 @@ spec:
             - {name: REDIS_MAXMEMORY, value: {{ .Values.redis.maxMemory }}}
             - name: REDISCLI_AUTH
               valueFrom: {secretKeyRef: {name: {{ include "millrace.storeSecret" . | quote }}, key: password}}
+            {{- if $hasSentinel }}
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - {name: REDIS_NODE, value: $(POD_NAME)-node}
+            - {name: REDIS_NODES, value: millrace-redis-0-node millrace-redis-1-node millrace-redis-2-node}
+            - {name: REDIS_RUN_DIR, value: /run/redis}
+            - {name: SENTINEL_BIND, value: "* -::*"}
+            - {name: REDIS_DNS_SECONDS, value: "30"}
+            {{- end }}
           ports:
             - {name: redis, containerPort: 6379}
+            {{- if $hasSentinel }}
+            - {name: sentinel, containerPort: 26379}
+            {{- end }}
           resources: {{ toJson .Values.redis.resources }}
           startupProbe:
             exec: {command: [redis-cli, -e, ping]}
@@ -56,8 +84,13 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 300
           readinessProbe:
+            {{- if $hasSentinel }}
+            exec: {command: [/etc/millrace/redis-node, ready]}
+            periodSeconds: 2
+            {{- else }}
             exec: {command: [redis-cli, -e, ping]}
             periodSeconds: 10
+            {{- end }}
             timeoutSeconds: 10
           livenessProbe:
             tcpSocket: {port: redis}
@@ -66,6 +99,15 @@ spec:
             failureThreshold: 6
           volumeMounts:
             - {name: data, mountPath: /data}
+      {{- if $hasSentinel }}
+            - {name: script, mountPath: /etc/millrace, readOnly: true}
+            - {name: run, mountPath: /run/redis}
+      volumes:
+        - name: script
+          configMap: {name: millrace-redis-node, defaultMode: 365} # 0555
+        - name: run
+          emptyDir: {medium: Memory, sizeLimit: 1Mi}
+      {{- end }}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim
