@@ -37,6 +37,7 @@ class Node:
                     "REDISCLI_AUTH": PASSWORD, "REDIS_RUN_DIR": str(folder / "run"), "REDIS_PORT": str(port),
                     "SENTINEL_PORT": str(sentinel_port)}
         self.client = self.connect(client_name="test")
+        self.sentinel = redis.Redis(address, sentinel_port, password=PASSWORD, socket_timeout=5, decode_responses=True)
 
     def connect(self, **options):
         return redis.Redis(self.address, self.port, password=PASSWORD, socket_timeout=5, **options)

@@ -85,6 +85,21 @@ def test_a_primary_that_restarts_at_once_with_an_empty_disk_becomes_a_replica(no
     assert nodes.assert_complete() is not nodes[0]
 
 
+def test_a_sentinel_that_starts_during_a_failover_learns_the_new_primary(nodes):
+    def all_monitor_the_successor(some):
+        return {node.sentinel.sentinel_get_master_addr_by_name("millrace")[0] for node in some} == {successor.address}
+
+    former, successor, leader = nodes
+    successor.client.config_set("replica-priority", 1)
+    successor.client.execute_command("ACL SETUSER default -psync -sync")  # so the failover cannot end
+    until(lambda: successor.sentinel.sentinel_set("millrace", "quorum", 3))
+    until(lambda: leader.sentinel.sentinel_set("millrace", "failover-timeout", 600_000))
+    former.kill()
+    until(lambda: all_monitor_the_successor([leader]))
+    former.start()
+    until(lambda: all_monitor_the_successor(nodes))
+
+
 def test_a_silent_primary_is_replaced_and_then_follows(nodes):
     nodes[0].signal_all(signal.SIGSTOP)
     successor = nodes.write(among=nodes[1:])
@@ -118,6 +133,24 @@ def test_of_two_replicas_of_a_lost_primary_the_later_one_wins(nodes):
     nodes[0].erase()
     nodes.start()
     assert nodes.assert_complete() is nodes[2]
+
+
+def test_no_node_follows_an_outdated_replica_that_was_promoted(nodes):
+    newest, empty, outdated = nodes
+    outdated.kill()
+    newest.connect(db=1).incrby("ticks", 3600)  # an hour later
+    nodes.assert_complete()
+    nodes.kill()
+    empty.erase()
+    outdated.start(is_single=True)
+    until(outdated.client.ping)
+    newest.start()
+    newest.await_log(f"waiting for {empty.address}")
+    empty.start()
+    newest.await_log("becoming the primary")
+    outdated.kill()
+    outdated.start()
+    assert nodes.assert_complete() is newest
 
 
 def test_two_empty_nodes_do_not_outvote_the_third(nodes):
@@ -156,7 +189,7 @@ def test_the_operator_promotes_a_node_if_another_is_lost(nodes):
 
 def test_a_sentinel_needs_the_password_and_is_restarted_until_redis_exits(nodes):
     node = nodes[1]
-    sentinel = redis.Redis(node.address, node.sentinel_port, password=node.env["REDISCLI_AUTH"])
+    sentinel = node.sentinel
     pid = until(sentinel.info)["process_id"]
     os.kill(pid, signal.SIGKILL)
     until(lambda: sentinel.info()["process_id"] != pid)
