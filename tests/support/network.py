@@ -95,6 +95,17 @@ class Network:
     def mend(self, machine):
         self.head.run("ip", "link", "set", machine.name, "up")
 
+    @contextlib.contextmanager
+    def separated(self, machine, others):
+        """Packets between the machine and these others vanish without an error: they go to an unused MAC address."""
+        entries = [(sender, (receiver.address, "dev", "bridge" if sender is self.head else "uplink"))
+                   for other in others for sender, receiver in ((machine, other), (other, machine))]
+        for sender, entry in entries:
+            sender.run("ip", "neighbour", "replace", *entry, "lladdr", "02:00:00:00:00:01", "nud", "permanent")
+        yield
+        for sender, entry in entries:
+            sender.run("ip", "neighbour", "delete", *entry)
+
     def close(self):
         for machine in self.machines:
             machine.holder.kill()
