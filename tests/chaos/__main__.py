@@ -19,6 +19,7 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 import harness  # noqa: E402, F401 - puts the package `fleet` on the path
 import bucket_server  # noqa: E402
+import network  # noqa: E402
 from burst import Burst  # noqa: E402
 from faults import choose_faults, matches  # noqa: E402
 from fleet.process import adopt_orphans  # noqa: E402
@@ -38,13 +39,15 @@ def main():
     brokers = 3 if options.minutes >= CLUSTER_MINUTES else 1
     if options.buckets and (reason := bucket_server.why_not_here()):
         sys.exit(f"chaos: {reason}; --buckets needs root, and micromamba to install Garage")
-    faults = choose_faults(brokers, options.buckets, options.faults, options.without)
+    if options.sentinel and (reason := network.why_not_here()):
+        sys.exit(f"chaos: {reason}; --sentinel needs root for network namespaces")
+    faults = choose_faults(brokers, options.buckets, options.faults, options.without, options.sentinel)
     if any(fault.name.endswith("release-before") for fault in faults):
         previous_release()  # build it now rather than during a burst
     faulthandler.register(signal.SIGUSR1)  # SIGUSR1 prints the stack of every thread
     adopt_orphans()
     folder = tempfile.mkdtemp(prefix="millrace-chaos-")
-    testbed = Testbed(folder, brokers, options.buckets)
+    testbed = Testbed(folder, brokers, options.buckets, options.sentinel)
     try:
         problems = run(testbed, options, [fault for fault in faults if testbed.has_disk or not fault.needs_disk])
     finally:
@@ -71,6 +74,8 @@ def read_options():
                         help="only loads whose names contain one of these")
     parser.add_argument("--buckets", action="store_true",
                         help="an S3 server holds the blobs and many inputs and outputs, and has faults too")
+    parser.add_argument("--sentinel", action="store_true",
+                        help="three Redis nodes with Sentinel, which are killed, cut off and restarted")
     options = parser.parse_args()
     if not loads_of(options):
         names = ", ".join(load.__name__ for load, _ in all_loads(options))
@@ -89,7 +94,7 @@ def loads_of(options):
 def command_for(options, burst):
     """The command line that starts a run at this burst."""
     more = "".join(f" --{name} {words}" for name in ("faults", "without", "loads") if (words := getattr(options, name)))
-    more += " --buckets" if options.buckets else ""
+    more += "".join(f" --{name}" for name in ("buckets", "sentinel") if getattr(options, name))
     return f"./run chaos --minutes {options.minutes:g} --seed {options.seed.number}:{burst}{more}"
 
 

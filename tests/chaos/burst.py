@@ -39,7 +39,7 @@ class Burst:
         """Runs the load and the faults, restores the fleet, and returns the finished Check."""
         # After a loss of data, late copies of the last burst's messages may still be counted as new jobs.
         before = None if self.testbed.store_lost_data() else self.testbed.counts()
-        self.testbed.lost.clear()
+        self.testbed.forget_losses()
         threads = [threading.Thread(target=self._run_user, args=(number,), daemon=True) for number in range(USERS)]
         threads.append(threading.Thread(target=self._pull, daemon=True))
         for thread in threads:

@@ -45,6 +45,16 @@ EXCUSES = (
     ("handed out twice", "store-failed-over", lambda loss, job, lost: "gateway" in loss.dead),
     ("completed: None", "store-emptied", lambda loss, job, lost: job.sent < loss.at),  # it had been cancelled
     ("completed: None", "store-failed-over", lambda loss, job, lost: job.sent < loss.at and "gateway" in loss.dead),
+    # The rows of "What a failover can cost".
+    ("completed twice", "redis-failover", lambda loss, job, lost: was_live(loss, job)),
+    ("object of another attempt", "redis-failover", lambda loss, job, lost: was_live(loss, job)),
+    ("failed: message-lost", "redis-failover", lambda loss, job, lost: job.id in loss.jobs),
+    ("gone", "redis-failover",
+     lambda loss, job, lost: was_accept_lost(loss, job) and (job.in_outbox or job.id in loss.jobs)),
+    ("handed out twice", "redis-failover", lambda loss, job, lost: was_live(loss, job) and "gateway" in loss.dead),
+    ("completed: None", "redis-failover", lambda loss, job, lost: was_live(loss, job) and "gateway" in loss.dead),
+    *((f"call failed: {code}", "redis-failover", lambda loss, job, lost: was_live(loss, job) and loss.dead)
+      for code in STORE_ERRORS),
     ("failed: no-blob", "blob-truncated", lambda loss, job, lost: True),
     ("failed: io", "blob-truncated", lambda loss, job, lost: True),
     ("result: 410", "blob-truncated", lambda loss, job, lost: loss.blob.startswith(job.id)),
@@ -58,6 +68,16 @@ EXCUSES = (
 def was_store_emptied(lost):
     """Whether Redis was emptied. A job whose message was lost as well then exists nowhere."""
     return any(loss.fault == "store-emptied" for loss in lost)
+
+
+def was_live(loss, job):
+    """Whether the job was submitted before the failover ended, and not known to have ended before it began."""
+    return job.sent < loss.at and not 0 < job.done < loss.began
+
+
+def was_accept_lost(loss, job):
+    """Whether the job was accepted during a failover in which a gateway died with its writes."""
+    return "gateway" in loss.dead and loss.began < job.accepted and job.sent < loss.at
 
 
 def was_in_queue(loss, job):
@@ -189,7 +209,7 @@ class Check:
     def _excuse(self, job, what):
         """The fault that explains this verdict, or an empty string."""
         for excusable, fault, explains in EXCUSES:
-            losses = [loss for loss in self.testbed.lost if loss.fault == fault]
+            losses = [loss for loss in self.testbed.lost + self.testbed.failovers if loss.fault == fault]
             if what == excusable and any(explains(loss, job, self.testbed.lost) for loss in losses):
                 return fault
         return ""
@@ -215,7 +235,8 @@ class Check:
         after = self.testbed.counts()
         accepted = after.get("accepted:hash", 0) - self._before.get("accepted:hash", 0)
         known = sum(job.kind == "hash" for job in self.ledger.jobs.values())
-        if not known <= accepted <= known + self.ledger.unanswered:
+        doubled = self.ledger.repeated if self.testbed.failovers else 0  # a key may be repeated before its replay
+        if not known <= accepted <= known + self.ledger.unanswered + doubled:
             detail = f"{accepted} accepted; the clients know {known}, {self.ledger.unanswered} submits had no answer"
             self.problems.append(Finding("hashes are miscounted", detail))
 

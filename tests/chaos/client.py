@@ -2,15 +2,16 @@
 """An HTTP client that retries, each time on a randomly chosen gateway, until it gets a response."""
 
 import http.client
+import itertools
 import json
 import time
 import urllib.parse
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 RETRY_STATUSES = (429, 502, 503, 504, 507)
 PAUSE_SECONDS = 0.1
 SENDERS = ("ann", "bob", "carl")  # each sender's key is its name
-TIMEOUT_SECONDS = 20  # socket timeout; longer than any long poll
+TIMEOUT_SECONDS = 20  # socket timeout; longer than any long poll, and than a gateway holds a request
 
 
 class Unanswered(Exception):
@@ -21,6 +22,7 @@ class Unanswered(Exception):
 class Answer:
     status: int
     body: bytes
+    repeats: int = 0  # of the request
 
     def json(self):
         return json.loads(self.body)
@@ -38,9 +40,9 @@ class Client:
 
     def request(self, method, path, body=b"", **headers):
         """Returns the first response that needs no retry. Headers are keywords, such as idempotency_key."""
-        while True:
+        for repeats in itertools.count():
             try:
-                return self.request_once(method, path, body, **headers)
+                return replace(self.request_once(method, path, body, **headers), repeats=repeats)
             except Unanswered:
                 if self.is_over():
                     raise

@@ -3,7 +3,7 @@
 
 import threading
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 LIVE = ("pending", "in-progress", "retrying")  # a job in one of these states has not ended
 
@@ -20,6 +20,8 @@ class Job:
     done: float = 0.0  # when a client learned that the job had ended
     ran: bool = False  # a worker's log shows that the job had ended
     output: str = ""  # the key of its output object, whose bytes `value` checks
+    accepted: float = field(default_factory=time.time)
+    in_outbox: bool = False  # according to its 202
 
 
 class Ledger:
@@ -29,6 +31,7 @@ class Ledger:
         self.pulled = {}  # id -> value, of hashes
         self.twice = []  # ids that pullCompleted returned again
         self.unanswered = 0  # submits without a response or an idempotency key, which may have created a job
+        self.repeated = 0  # submits that were sent again with the same idempotency key
         self.calls = []  # (job, verdict) of Python calls without the right value; the job's id is a description
         self.unexpected = []  # responses that no client should get
 

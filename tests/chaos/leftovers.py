@@ -46,8 +46,7 @@ class Leftovers:
 
     def _objects(self):
         deaths, self._gateway_deaths = self._gateway_deaths, sum(len(one.deaths) for one in self._testbed.gateways)
-        store_loss = next(filter(self._testbed.has_lost, ("store-emptied", "store-failed-over")), "")
-        return self._testbed.buckets.leftovers(store_loss, self._gateway_deaths > deaths)
+        return self._testbed.buckets.leftovers(self._testbed.store_lost_data(), self._gateway_deaths > deaths)
 
     def _orphans(self):
         """This process adopts orphans, so they are among its children."""

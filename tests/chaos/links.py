@@ -12,11 +12,12 @@ import threading
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "support"))
 
 from fleet.process import die_with  # noqa: E402
+from harness import free_port  # noqa: E402
 from proxy import Proxy  # noqa: E402
 
 
 class Link:
-    """A handle for one proxy. The program connects to `port`."""
+    """A handle for the proxies between one program and one server. The program connects to `port`."""
 
     def __init__(self, links, number, port):
         self._links, self._number, self.port = links, number, port
@@ -43,9 +44,9 @@ class Links:
         self._process.start()
         self.pid = self._process.pid
 
-    def open(self, target):
-        """Returns a new link to the port `target`."""
-        port = self.command(None, "open", target)
+    def open(self, target, routes=(("127.0.0.1", "127.0.0.1"),)):
+        """Returns a new link to the port `target`. Each route is an address of the server and that of its proxy."""
+        port = self.command(None, "open", (target, routes))
         self._count += 1
         return Link(self, self._count - 1, port)
 
@@ -66,10 +67,12 @@ def _serve(pipe, parent):
         number, verb, value = pipe.recv()
         answer = None
         if verb == "open":
-            proxies.append(Proxy(value))
-            answer = proxies[-1].port
+            (target, routes), answer = value, free_port()
+            proxies.append([Proxy(target, *route, answer) for route in routes])
         elif verb == "cut":
-            proxies[number].cut()
+            for proxy in proxies[number]:
+                proxy.cut()
         else:
-            setattr(proxies[number], verb, value)
+            for proxy in proxies[number]:
+                setattr(proxy, verb, value)
         pipe.send(answer)

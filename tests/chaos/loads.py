@@ -49,6 +49,7 @@ class User:
         media = "application/json" if path.startswith("/matrix") else "application/octet-stream"
         sent = time.time()
         answer = self.client.request("POST", path, body, idempotency_key=self.name(), content_type=media)
+        self.ledger.repeated += answer.repeats
         if answer.status in (404, 409) and "group" in params and self.testbed.store_lost_data():
             return None
         if params.keys() & {"program", "packages"} and b'"no-blob"' in answer.body and self.testbed.lost:
@@ -56,7 +57,7 @@ class User:
         if answer.status != 202:
             self.ledger.unexpected.append(f"POST {path}: {answer.status} {answer.body[:300]}")
             return None
-        return self.ledger.add_job(Job(answer.json()["id"], kind, value, ends, sent))
+        return self.ledger.add_job(Job(answer.json()["id"], kind, value, ends, sent, in_outbox=is_in_outbox(answer)))
 
     def hash(self, iterations=1, **more):
         data = self.name().encode()
@@ -76,6 +77,10 @@ class User:
     def name(self):
         """Returns a unique name that is reproducible from the seed."""
         return str(uuid.UUID(int=self.rng.getrandbits(128)))
+
+
+def is_in_outbox(answer):
+    return answer.json().get("held") == "outbox"
 
 
 def sha512(data, iterations=1):
@@ -100,7 +105,7 @@ def hash_without_key(user):
     except Unanswered:
         user.ledger.unanswered += 1
         return
-    user.ledger.add_job(Job(answer.json()["id"], "hash", sha512(data), sent=sent))
+    user.ledger.add_job(Job(answer.json()["id"], "hash", sha512(data), sent=sent, in_outbox=is_in_outbox(answer)))
 
 
 def large_hash(user):
@@ -206,7 +211,8 @@ def retried(user):
 
 
 def group(user):
-    """A group reports the end of each of its jobs exactly once."""
+    """A group reports the end of each of its jobs exactly once, or after a failover at least once."""
+    repeated = user.ledger.repeated
     name = user.client.request("POST", "/groups").json()["id"]
     jobs = [user.hash(group=name) for _ in range(user.rng.randrange(1, 20))]
     user.client.request("POST", f"/groups/{name}/close")
@@ -218,7 +224,10 @@ def group(user):
         page = answer.json()
         ended += [end["id"] for end in page["ends"]]
         after, state = page["next"], page["state"]
-    if sorted(ended) != sorted(job.id for job in jobs if job):
+    members = {job.id for job in jobs if job}
+    if user.testbed.failovers:  # a key that is repeated before its replay makes a second member
+        ended = set(ended) & members if user.ledger.repeated > repeated else set(ended)
+    if sorted(ended) != sorted(members):
         user.ledger.unexpected.append(f"group {name} of {len(jobs)} jobs reported the ends of {len(ended)}")
 
 

@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A Redis primary and its replica, which may be promoted without the last writes."""
+"""The Redis servers of a run: a primary and a replica, or with --sentinel three nodes."""
 
 import os
 import time
 
 import redis
 
+import sentinel
 from fleet.folder import Folder
 from fleet.servers import Redis
 from harness import Server, eventually
@@ -30,10 +31,54 @@ return gone
 
 
 class Stores:
-    """`links` holds the programs' links to Redis. They follow the primary."""
+    """`links` holds the programs' links to Redis. Subclasses have `servers`, open_link(), and client() for the
+    primary."""
 
-    def __init__(self, folder, links):
-        self.links = []
+    within = ()  # the words before the name of a gateway or worker
+
+    def __init__(self, proxies):
+        self.links, self._proxies = [], proxies
+
+    def empty(self):
+        """Deletes all data. Returns the ids of the jobs that cannot be recovered."""
+        return self.client().eval(EMPTY, 0)
+
+    def progress(self):
+        """Returns id -> progress for the running hashes, the only jobs of a run that compute for long."""
+        client = self.client()
+        return {job: client.hget(f"job:{job}", "progress") for job in client.zrangebyscore("ix:hash", RUNNING, "+inf")}
+
+
+class SentinelStores(Stores):
+    """Three nodes. Their name resolves to three loopback addresses, on each of which a link leads to one node."""
+
+    def __init__(self, nodes, proxies):
+        super().__init__(proxies)
+        self.nodes, self.within = nodes, nodes.within
+        self.servers = [*nodes, *(machine.holder for machine in nodes.network.machines)]
+        self.routes = {node.address: f"127.0.1.{number}" for number, node in enumerate(nodes, 1)}
+        nodes.resolve_to(self.routes.values())
+
+    def client(self):
+        return self.nodes.wait_healthy().client()
+
+    def open_link(self):
+        link = self._proxies.open(sentinel.PORT, list(self.routes.items()))
+        self.links.append(link)
+        return link, sentinel.url_of(link.port)
+
+    def wait_replicated(self, primary):
+        """Returns when both replicas have all writes that were made before the call."""
+        offset = primary.replication()["master_repl_offset"]
+        sentinel.until(lambda: all(node.replication()["master_repl_offset"] >= offset for node in self.nodes),
+                       "replicas that have caught up")
+
+
+class PairedStores(Stores):
+    """A primary and its replica, which a fault may promote without the last writes."""
+
+    def __init__(self, folder, proxies):
+        super().__init__(proxies)
         self._folders = [Folder(os.path.join(folder, name)) for name in ("store-0", "store-1")]
         for each in self._folders:
             each.open()
@@ -43,7 +88,7 @@ class Stores:
         for server in self.servers:
             server.wait_ready()
         self._primary = 0
-        self._stream = links.open(self._ports[0])  # the replication link
+        self._stream = proxies.open(self._ports[0])  # the replication link
         self._start_replication()
 
     @property
@@ -57,14 +102,11 @@ class Stores:
     def client(self):
         return redis.Redis(port=self.port, decode_responses=True)
 
-    def empty(self):
-        """Deletes all data. Returns the ids of the jobs that cannot be recovered."""
-        return self.client().eval(EMPTY, 0)
-
-    def progress(self):
-        """Returns id -> progress for the running hashes, the only jobs of a run that compute for long."""
-        client = self.client()
-        return {job: client.hget(f"job:{job}", "progress") for job in client.zrangebyscore("ix:hash", RUNNING, "+inf")}
+    def open_link(self):
+        """Returns a link for one program, and its URL. The link follows the primary."""
+        link = self._proxies.open(self.port)
+        self.links.append(link)
+        return link, f"redis://127.0.0.1:{link.port}/0"
 
     def kill(self):
         """Kills the primary without losing data. fsync is turned off first, because Redis delays writes while a slow

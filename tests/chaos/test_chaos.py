@@ -2,6 +2,7 @@
 """One minute of chaos with a fixed seed. The part `long` adds a random seed, and planted bugs that chaos must find."""
 
 import contextlib
+import json
 import os
 import random
 import re
@@ -12,12 +13,15 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import bucket_server
+import network
 import pika
 import pytest
 from brokers import Brokers
+from check import EXCUSES
 from faults import choose_faults
 from harness import BUILD, REPOSITORY
 from ledger import Job
+from losses import Failover
 from plan import Seed, plan
 
 CHAOS = os.path.join(REPOSITORY, "tests", "chaos")
@@ -118,6 +122,44 @@ def test_a_queue_that_was_declared_just_before_the_kill_has_a_leader_after_the_r
         brokers.restart(node)
         with pika.BlockingConnection(address) as connection:
             assert connection.channel().basic_get("new") == (None, None, None)
+
+
+# ---- with Sentinel ------------------------------------------------------------------------
+
+
+@pytest.mark.part("long")
+def test_two_minutes_with_sentinel_find_no_problem(tmp_path):
+    if reason := network.why_not_here():
+        pytest.skip(f"no network namespaces here: {reason}")
+    ended = chaos(BUILD, tmp_path, "--minutes", "2", "--seed", FIXED_SEED, "--sentinel")
+    assert_no_problem(ended)
+    assert "\n| redis-" in ended.stdout
+
+
+def test_a_failover_excuses_only_the_writes_of_a_program_that_died_before_its_replay(tmp_path):
+    def log(name, event, **fields):
+        with open(tmp_path / name, "a", encoding="ascii") as file:
+            print(json.dumps({"event": event, **fields}), file=file)
+
+    def excused(verdict):
+        return {job for job in ("replicated", "dies", "replays", "lives") for what, fault, explains in EXCUSES
+                if (what, fault) == (verdict, failover.fault) and explains(failover, Job(job, "hash"), [])}
+
+    workers = "dies", "replays", "lives"
+    for name in *workers, "gateway":
+        log(name, "job-completed", job_id="replicated")
+    failover = Failover("old", tmp_path.iterdir())
+    for name in workers:
+        log(name, "job-completed", job_id=name)
+    log("replays", "store-up", ip="new")
+    failover.record_death("worker", tmp_path / "replays")
+    assert not failover.dead
+
+    log("dies", "store-up", ip="old")
+    failover.record_death("worker", tmp_path / "dies")
+    assert excused("failed: message-lost") == {"dies"} and not excused("gone") and not excused("handed out twice")
+    failover.record_death("gateway", tmp_path / "gateway")
+    assert excused("gone") == {"dies"}
 
 
 # ---- with buckets -------------------------------------------------------------------------

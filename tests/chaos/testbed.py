@@ -13,7 +13,6 @@ destroyed, which may excuse a job's outcome.
 import contextlib
 import hashlib
 import json
-import math
 import os
 import re
 import subprocess
@@ -21,7 +20,6 @@ import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass, field
 from pathlib import Path
 
 import requests
@@ -31,9 +29,11 @@ from brokers import Brokers
 from bucket_server import Buckets
 from client import SENDERS
 from harness import BUILD, Fleet, eventually, patience
+from losses import Failover, Loss
 from plan import FAULTS_PER_BURST
 from s3 import Garage
-from stores import Stores
+from sentinel import three_nodes
+from stores import PairedStores, SentinelStores
 
 BLOB_BYTES = 96 << 20  # the size of the tmpfs for blobs
 COMMANDS = {"upper": {"argv": ["/usr/bin/tr", "a-z", "A-Z"]}, "fail": {"argv": ["/bin/false"]}}
@@ -54,11 +54,12 @@ WARNING_CHARACTERS = 200
 class Member:
     """A gateway or worker with its links."""
 
-    def __init__(self, running, own, point):
+    def __init__(self, running, own, point, on_death):
         self.running, self.links, self.point = running, own, point
         self.usual = running.program
         self.busy = threading.Lock()
         self.deaths = []  # time.time()
+        self._on_death = on_death
 
     @property
     def port(self):
@@ -68,6 +69,7 @@ class Member:
     def kill(self):
         self.deaths.append(time.time())
         self.running.kill9()
+        self._on_death()
 
     def start(self, program=None):
         """Starts the usual program, or the given one, and waits briefly until it is ready."""
@@ -79,38 +81,28 @@ class Member:
             self.running.wait_ready(5)
 
 
-@dataclass
-class Loss:
-    """Data that a fault has destroyed. Only a Loss can excuse a job's outcome."""
-
-    fault: str
-    began: float  # time.time()
-    at: float = math.inf  # the loss had happened by this time
-    jobs: set = field(default_factory=set)
-    # The roles ("gateway", "worker") of programs that died before they could replay.
-    dead: set = field(default_factory=set)
-    kind: str = ""
-    blob: str = ""
-    replay_seconds: float = 0.0  # how long programs may take to replay what was lost
-
-
 class Testbed:
-    def __init__(self, folder, brokers=1, has_buckets=False):
+    def __init__(self, folder, brokers=1, has_buckets=False, has_sentinel=False):
         self.folder = folder
         # Long-lived threads, because the kernel ends a program when the thread that started it exits
         # (fleet/process.py).
         self.fault_threads = ThreadPoolExecutor(FAULTS_PER_BURST)
+        self.has_disk = self._mount()  # before the namespaces, which see no later mount
+        self._closing = contextlib.ExitStack()
+        nodes = self._closing.enter_context(three_nodes(folder)) if has_sentinel else None
         self.proxies = links.Links()
-        self.store = Stores(folder, self.proxies)
+        if nodes:
+            self.store = SentinelStores(nodes, self.proxies)
+        else:
+            self.store = self._closing.enter_context(contextlib.closing(PairedStores(folder, self.proxies)))
         self.broker = Brokers(folder, brokers)
         self.buckets = Buckets(Garage()) if has_buckets else None
         self.busy = {name: threading.Lock() for name in ("store", "broker", "disk", "s3")}
-        self.lost = []
+        self._losses, self.failovers = [], []  # of this burst
         self._read = {}  # log path -> offset read so far
         self.scratch = os.path.join(folder, "scratch")  # the commands' TMPDIR
         os.makedirs(self.scratch)
         self.amqp_url = self.redis_url = ""  # each program has its own
-        self.has_disk = self._mount()
         self.fleet = Fleet(self, folder, MILLRACE_COMMANDS_FILE=self._write("commands.json", COMMANDS),
                            MILLRACE_ENVIRONMENTS_FILE=self._write("environments.json", ENVIRONMENTS),
                            TMPDIR=self.scratch, **SETTINGS, **executors())
@@ -135,16 +127,20 @@ class Testbed:
         return self.gateways + self.workers
 
     def _member(self, role, number, **env):
-        own = {"broker": self.proxies.open(self.broker.port), "store": self.proxies.open(self.store.port)}
+        store_link, redis_url = self.store.open_link()
+        own = {"broker": self.proxies.open(self.broker.port), "store": store_link}
         self.broker.links.append(own["broker"])
-        self.store.links.append(own["store"])
         if self.buckets:
             env |= self._bucket_settings(role, number, own)
         point = os.path.join(self.folder, f"{role}-{number}.point")
         start = self.fleet.start_gateway if role == "gateway" else self.fleet.start_worker
         running = start(wait=False, MILLRACE_AMQP_URL=f"amqp://guest:guest@127.0.0.1:{own['broker'].port}/%2F",
-                        MILLRACE_REDIS_URL=f"redis://127.0.0.1:{own['store'].port}/0", FAULT_POINT_FILE=point, **env)
-        return Member(running, own, point)
+                        MILLRACE_REDIS_URL=redis_url, FAULT_POINT_FILE=point, within=self.store.within, **env)
+
+        def on_death():
+            for failover in self.failovers:
+                failover.record_death(role, running.program.log)
+        return Member(running, own, point, on_death)
 
     def _bucket_settings(self, role, number, own):
         """Also adds the program's link to the S3 server or to a gateway to `own`."""
@@ -200,11 +196,19 @@ class Testbed:
             lines += [f"{log.stem} {at} {event[:WARNING_CHARACTERS]}" for at, event in warnings[-LAST_WARNINGS:]]
         return lines
 
+    @property
+    def lost(self):
+        """The losses of this burst. A failover counts only if a program has died with its writes."""
+        return self._losses + [failover for failover in self.failovers if failover.dead]
+
+    def forget_losses(self):
+        self._losses, self.failovers = [], []
+
     def record_deaths(self):
         """Records in each loss of this burst which roles had a program die around the same time."""
         for role, members in (("gateway", self.gateways), ("worker", self.workers)):
             times = [at for member in members for at in member.deaths]
-            for loss in self.lost:
+            for loss in self._losses:
                 if any(loss.began - REPLAY_WINDOW_SECONDS < at < loss.at + loss.replay_seconds for at in times):
                     loss.dead.add(role)
 
@@ -212,13 +216,24 @@ class Testbed:
     def losing(self, fault, **what):
         """Encloses the step that destroys something. The loss is listed first, since a client may notice it at once."""
         loss = Loss(fault, time.time(), **what)
-        self.lost.append(loss)
+        self._losses.append(loss)
         yield loss
         loss.at, loss.replay_seconds = time.time(), REPLAY_WINDOW_SECONDS * patience()
 
+    @contextlib.contextmanager
+    def failing_over(self):
+        """Encloses a fault after which the Sentinels may replace the primary. Yields that node."""
+        old = self.store.nodes.wait_healthy()
+        failover = Failover(self.store.routes[old.address], [member.usual.log for member in self.members])
+        self.failovers.append(failover)
+        self.store.wait_replicated(old)
+        yield old
+        self.store.nodes.wait_healthy()
+        failover.at = time.time()
+
     def store_lost_data(self):
-        """Whether Redis has lost data in this burst."""
-        return self.has_lost("store-emptied") or self.has_lost("store-failed-over")
+        """The fault by which Redis has lost data in this burst, or an empty string."""
+        return next(filter(self.has_lost, ("store-emptied", "store-failed-over", "redis-failover")), "")
 
     def has_lost(self, fault):
         """Whether this fault has destroyed data in this burst."""
@@ -235,7 +250,7 @@ class Testbed:
                 member.start()
             member.running.sigcont()
         for url in self.urls:
-            eventually(lambda url=url: requests.get(f"{url}/readyz", timeout=5).ok, deadline=60, what=f"{url} serves")
+            eventually(lambda url=url: has_store(url), deadline=60, what=f"{url} serves")
         for worker in self.workers:
             worker.running.wait_ready(60)
 
@@ -243,11 +258,17 @@ class Testbed:
         self.fleet.stop()
         self.proxies.close()
         self.broker.close()
-        self.store.close()
+        self._closing.close()
         if self.buckets:
             self.buckets.server.close()
         if self.has_disk:
             subprocess.run(["umount", "--lazy", self.blobs], check=False)
+
+
+def has_store(url):
+    """A gateway that holds requests is ready too, but warns."""
+    answer = requests.get(f"{url}/readyz", timeout=5)
+    return answer.ok and "store-down" not in answer.json().get("warnings", ())
 
 
 def executors():

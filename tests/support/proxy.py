@@ -14,9 +14,9 @@ from harness import free_port
 
 
 class Proxy:
-    def __init__(self, port):
-        self.target = port
-        self.port = free_port()
+    def __init__(self, port, host="127.0.0.1", own_address="127.0.0.1", own_port=0):
+        self.target, self._host = port, host
+        self.port = own_port or free_port()
         self.black_hole = False
         self.frozen = False
         self.lag_s = 0
@@ -26,7 +26,7 @@ class Proxy:
         self.cut_at = None
         self._pairs = {}
         self._stopping = False
-        self._listener = socket.create_server(("127.0.0.1", self.port))
+        self._listener = socket.create_server((own_address, self.port))
         self._selector = selectors.DefaultSelector()
         self._selector.register(self._listener, selectors.EVENT_READ)
         self._thread = threading.Thread(target=self._run, daemon=True)
@@ -68,7 +68,7 @@ class Proxy:
             client.close()
             return
         try:
-            server = socket.create_connection(("127.0.0.1", self.target))
+            server = socket.create_connection((self._host, self.target))
         except OSError:
             client.close()
             return
