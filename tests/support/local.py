@@ -25,11 +25,12 @@ class Local:
         self._arguments = ["--data", self.data, "--port", str(self.port), *arguments]
         self._env = {**environment(), "XDG_CONFIG_HOME": self.data + ".config", **env}
         self._output = self.data + ".out"
+        self.command = [sys.executable, FLEET]
         self.process = None
 
     def up(self):
         with open(self._output, "wb") as output:
-            self.process = subprocess.Popen([sys.executable, FLEET, "up", *self._arguments], env=self._env,
+            self.process = subprocess.Popen([*self.command, "up", *self._arguments], env=self._env,
                                             stdin=subprocess.DEVNULL, stdout=output, stderr=output,
                                             start_new_session=True)
         eventually(self._is_ready, deadline=60, what="ready: URL")
@@ -66,13 +67,16 @@ class Local:
         """All processes of the fleet, helpers of servers and executors included."""
         return psutil.Process(self.process.pid).children(recursive=True)
 
+    def call(self, method, path, **more):
+        return requests.request(method, self.url + path, timeout=60, verify=f"{self.data}/tls/authority.pem", **more)
+
     def submit(self, seconds):
         answer = requests.post(f"{self.url}/jobs/spin?seconds={seconds}", timeout=60)
         assert answer.status_code == 202, answer.text
         return answer.json()["id"]
 
     def job(self, job):
-        return requests.get(f"{self.url}/jobs/{job}", timeout=60).json()
+        return self.call("GET", f"/jobs/{job}").json()
 
     def completes(self, job, deadline=30):
         eventually(lambda: self.job(job).get("state") == "completed", deadline=deadline, what=f"{job} completed")

@@ -8,6 +8,7 @@
     buckets     the workers' environment, if the fleet uses buckets
     builder     the entry that lets the fleet build packages with the user's uv
     servers     how a private RabbitMQ and Redis are started
+    relocation  RabbitMQ's files in a data folder that was moved or copied
     folder      the data folder: lock, ports and names that survive a restart
     process     one child process, from fork to the last signal
     demo        what a stranger sees first

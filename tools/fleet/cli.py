@@ -8,7 +8,7 @@ import sys
 import time
 
 from fleet import process, program_access
-from fleet.folder import Folder, Refused
+from fleet.folder import Folder, Refused, kill_leftovers
 from fleet.scaler import STABILISATION_SECONDS
 from fleet.supervisor import BUILD, REPOSITORY, Supervisor, seconds_of
 
@@ -200,7 +200,7 @@ def _down(options):
     state = folder.read()
     pid, start = state.get("supervisor", (0, None))
     if folder.try_lock():
-        process.kill_recorded(state.get("processes", {}).values())
+        kill_leftovers(state)
         print(f"nothing runs on {folder.path}")
         return 0
     if start is None or process.start_time_of(pid) != start:

@@ -48,7 +48,7 @@ class Folder:
             raise Refused(f"a fleet already runs on {self.path} (process {holder}); "
                           f"stop it by ./run down --data {self.path}, or choose another --data")
         self.state = self.read()
-        process.kill_recorded(self.state.get("processes", {}).values())
+        kill_leftovers(self.state)
         self.state["processes"] = {}
         self.state["supervisor"] = [os.getpid(), process.start_time_of(os.getpid())]
         self._choose_addresses()
@@ -107,11 +107,12 @@ class Folder:
 
     def _choose_addresses(self):
         """Ports stay as they were unless somebody else took one; the node name stays for ever,
-        since RabbitMQ keeps its data under it."""
+        since RabbitMQ keeps its data under it. A copy of this folder has the same ports and password, so the ports are
+        reserved: otherwise two fleets that start together would use each other's servers."""
         self.state.setdefault("node", self._node_of_data() or f"millrace-{secrets.token_hex(4)}@localhost")
         ports = self.state.setdefault("ports", {})
         for name in ("epmd", "amqp", "dist", "redis"):
-            if name not in ports or not process.port_is_free(ports[name]):
+            if name not in ports or not process.port_is_free(ports[name]) or not _reserve(ports[name]):
                 ports[name] = free_port(taken=ports.values())
 
     def _node_of_data(self):
@@ -121,6 +122,14 @@ class Folder:
         except FileNotFoundError:
             return None
         return next((name for name in names if re.fullmatch(r"millrace-[0-9a-f]{8}@localhost", name)), None)
+
+
+def kill_leftovers(state):
+    """Kills what a dead supervisor has left. The caller holds the folder's lock, so if the supervisor of this state
+    is alive, the folder is a copy, and the processes are the original's."""
+    pid, start = state.get("supervisor", (0, None))
+    if start is None or process.start_time_of(pid) != start:
+        process.kill_recorded(state.get("processes", {}).values())
 
 
 _reservations = []  # sockets, for as long as this process lives

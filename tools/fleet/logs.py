@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Limits the size of a fleet's log folder.
+"""Limits the size of a fleet's logs, and quotes from them when a start fails.
 
 The programs inherit their log files and cannot reopen them, so a full log is copied and then truncated. All writers
 append, and continue at the new end. gateway.log is copied to gateway.old.log, which replaces the previous copy.
@@ -9,8 +9,11 @@ import contextlib
 import os
 import shutil
 
+from fleet.lines import short
+
 FULL_BYTES = 64 << 20  # a program's logs take at most twice this, plus what it writes between two checks
 OLD = ".old.log"
+QUOTED_LINES = 8
 
 
 def bound(folder: str, full_bytes: int = FULL_BYTES) -> None:
@@ -21,6 +24,24 @@ def bound(folder: str, full_bytes: int = FULL_BYTES) -> None:
             with contextlib.suppress(OSError):
                 if os.path.getsize(path) >= full_bytes:
                     _rotate(path)
+
+
+def sizes(folder: str) -> dict[str, int]:
+    """The size of each log, by its path."""
+    return {entry.path: entry.stat(follow_symlinks=False).st_size for entry in os.scandir(folder)}
+
+
+def excerpt(path: str, offset: int) -> str:
+    """The lines after `offset` that best explain a failure: RabbitMQ's first errors, or any other log's end."""
+    try:
+        with open(path, "rb") as file:
+            file.seek(offset)
+            lines = file.read().decode(errors="replace").splitlines()
+    except OSError as error:
+        return f"{path}: {error.strerror}"
+    errors = [line for line in lines if " [error] <" in line]  # hundreds of lines about their consequences follow
+    title, quoted = ("The first errors in", errors[:QUOTED_LINES]) if errors else ("The end of", lines[-QUOTED_LINES:])
+    return "\n    ".join([f"{title} {path}:", *map(short, quoted)])
 
 
 def _rotate(path: str) -> None:

@@ -15,6 +15,7 @@ import socket
 import subprocess
 import urllib.parse
 
+from fleet import relocation
 from fleet.folder import Refused
 from fleet.process import Program
 
@@ -72,6 +73,7 @@ class RabbitMQ:
         self.url = f"amqp://{user}:{password}@{address}:{self.port}/%2F"
         env = self._environment(folder, address)
         server = os.path.realpath(_find(*RABBITMQ_SERVER))
+        relocation.adopt(env)
         if not metrics_port:
             env.update(_needed_plugins(server, folder.file("rabbitmq", "plugins")))
         self.epmd = Program("epmd", [_find("epmd")], env, folder.file("log", "epmd.log"))

@@ -24,7 +24,6 @@ from fleet import buckets, logs, process, program_access, scaler
 from fleet.authority import Authority
 from fleet.folder import Refused, free_port
 from fleet.keys import KeyMirror
-from fleet.lines import short
 from fleet.pool import Keeper, Pool
 from fleet.process import Program
 from fleet.servers import RabbitMQ, Redis, known_settings
@@ -55,6 +54,7 @@ class Supervisor:
         self._signals = 0
         self._is_recorded = True  # who runs
         self._servers = []
+        self._log_sizes = {}  # before this start
         self._keys = None  # a KeyMirror, if the gateway requires keys
         self._offered = {}  # settings that let this user send programs
         listen = os.environ.get("MILLRACE_LISTEN", "127.0.0.1")
@@ -68,6 +68,7 @@ class Supervisor:
         """Returns when all is down again. on_ready(url) is called once it serves."""
         self._folder.open()
         self._folder.state["grace_seconds"] = grace_seconds()  # `down` is as patient
+        self._log_sizes = logs.sizes(self._folder.file("log"))
         process.adopt_orphans()
         self._listen_to_signals()
         try:
@@ -185,18 +186,24 @@ class Supervisor:
         """what: for the complaint when time runs out; None goes on without one."""
         deadline = time.monotonic() + seconds
         while not is_true():
-            self._step()
+            self._step(is_starting=True)
             if self._signals:
                 raise Stopped
             for keeper in self._all_keepers():
-                if keeper.deaths >= 3:
-                    raise Refused(f"{keeper.program.name} does not start ({keeper.last_end}). "
-                                  f"The end of {keeper.program.log}:\n{_tail(keeper.program.log)}")
+                if keeper.deaths >= (1 if self._is_server(keeper) else 3):
+                    raise Refused(f"{keeper.program.name} does not start ({keeper.last_end}). {self._excerpt(keeper)}")
             if time.monotonic() > deadline:
                 if what is None:
                     return
-                raise Refused(f"{what} did not get ready within {seconds} s; see {self._folder.file('log')}")
+                raise Refused(f"{what} did not get ready within {seconds} s; see {self._folder.file('log')}\n"
+                              + "\n".join(map(self._excerpt, self._all_keepers())))
             self._sleep(0.02)
+
+    def _is_server(self, keeper):
+        return any(keeper.program is server.node for server in self._servers)
+
+    def _excerpt(self, keeper):
+        return logs.excerpt(keeper.program.log, self._log_sizes.get(keeper.program.log, 0))
 
     # -- while it is up ----------------------------------------------------
 
@@ -208,8 +215,10 @@ class Supervisor:
                 logs.bound(self._folder.file("log"))
             if self._pool.least < self._pool.most and time.monotonic() >= scale_at:
                 scale_at = time.monotonic() + SCALE_SECONDS
-                scaling, stats = self._get("/scaling"), self._get("/stats")
-                if scaling and stats:  # no answer: as many as before
+                # Without Redis, which this loop must restart, /scaling fails at once, but the gateway holds /stats.
+                scaling = self._get("/scaling")
+                stats = scaling and self._get("/stats")
+                if stats:  # no answer: as many as before
                     self._pool.scale(scaling, stats, self._say)
             self._step()
             self._sleep(TICK_SECONDS)
@@ -217,11 +226,13 @@ class Supervisor:
     def _all_keepers(self):
         return self._keepers + (self._pool.workers if self._pool else [])
 
-    def _step(self):
+    def _step(self, is_starting=False):
         if self._keys:
             self._keys.refresh(self._say)
         now = time.monotonic()
-        changed = [keeper.step(now, self._say) for keeper in self._keepers]
+        # A server that ends during the start is not started again, so its keeper must not announce that.
+        changed = [keeper.step(now, (lambda _: None) if is_starting and self._is_server(keeper) else self._say)
+                   for keeper in self._keepers]
         if self._pool:
             changed.append(self._pool.step(now, self._say))
         running = [keeper.process for keeper in self._all_keepers() if keeper.process]
@@ -321,10 +332,3 @@ def grace_seconds():
         return round(seconds_of(os.environ.get("MILLRACE_GRACE_SECONDS", "30").strip())) + 10
     except (ValueError, OverflowError):  # the workers refuse the setting, and say why
         return 10
-
-
-def _tail(path, lines=8):
-    if not os.path.exists(path):
-        return "    (there is none)"
-    with open(path, encoding="utf-8", errors="replace") as file:
-        return "\n".join("    " + short(line.rstrip("\n")) for line in file.readlines()[-lines:])

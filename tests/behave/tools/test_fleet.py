@@ -199,6 +199,21 @@ def test_up__a_malformed_setting_ends_it_with_the_words_of_the_daemon(tmp_path):
     assert "MILLRACE_RETENTION_SECONDS" in refused.stderr
 
 
+@pytest.mark.parametrize("server, file, cause", [
+    ("redis", "redis/appendonlydir/appendonly.aof.manifest", "Invalid AOF manifest"),
+    ("rabbitmq", "rabbitmq/data/{node}/quorum/{node}/00000001.wal", "unknown_wal_file_format"),
+], ids=["redis", "rabbitmq"])
+def test_up__a_server_that_dies_ends_it_at_once_with_the_cause(tmp_path, server, file, cause):
+    damaged, log = tmp_path / file.format(node="millrace-00000000@localhost"), tmp_path / "log" / f"{server}.log"
+    for path, line in (damaged, "garbage\n"), (log, "date [error] <0.1.0> of an earlier start\n"):
+        path.parent.mkdir(parents=True)
+        path.write_text(line * 10)
+    refused = run("up", "--data", str(tmp_path), "--port", "0")
+    assert refused.returncode == 1 and "starts again" not in refused.stdout
+    assert f"{server} does not start" in refused.stderr and cause in refused.stderr
+    assert len(re.findall("Redis is starting|Starting RabbitMQ", log.read_text())) <= 1
+
+
 @pytest.mark.parametrize("argument, value", [
     ("--workers", "4..2"), ("--workers", "0"), ("--workers", "-1..2"), ("--workers", "few"),
     ("--port", "70000"), ("--slots", "x"),
@@ -251,6 +266,26 @@ def test_supervision__what_cannot_be_written_ends_nothing(steady):
                 os.rmdir(path)
     eventually(lambda: steady.state()["processes"].get("worker-1", [old])[0] != old, what="worker-1 is noted")
     assert steady.process.poll() is None
+
+
+def test_supervision__asks_for_nothing_that_the_gateway_holds_while_redis_is_down(make_local):
+    local = make_local("--workers", "0..1", MILLRACE_HOLD_SECONDS="45")
+    local.command[1:1] = ["-c", "import http.client, runpy, sys; http.client.HTTPConnection.debuglevel = 1; "
+                                "sys.stdout.reconfigure(line_buffering=True); "
+                                "runpy.run_path(sys.argv.pop(1) + '/__main__.py')"]  # prints its requests
+    log = os.path.join(local.up().data, "log", "redis.log")
+    os.unlink(log)
+    os.mkdir(log)  # so Redis cannot be started
+    before = len(local.output())
+    os.kill(local.pid_of("redis"), signal.SIGKILL)
+
+    def since_the_first_refusal():
+        return local.output()[before:].partition("HTTP/1.1 503")[2]
+
+    eventually(lambda: since_the_first_refusal().count("GET /scaling") >= 2)
+    assert "GET /stats" not in since_the_first_refusal()
+    os.rmdir(log)
+    local.completes(local.submit(0))
 
 
 def test_supervision__restarts_are_never_more_than_five_seconds_apart():

@@ -1,0 +1,50 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Lets RabbitMQ start on data that were moved, copied or restored from another path.
+
+Each quorum queue has a file `config`, an Erlang term with the absolute path of the queues' folder. RabbitMQ 3.10 uses
+that path instead of its own setting. So a moved queue does not start, and a copied one works on the original's files.
+"""
+
+import contextlib
+import os
+import re
+import stat
+import subprocess
+from collections.abc import Mapping
+from pathlib import Path
+
+# Erlang prints a path as a string, or as a list of numbers if it has characters beyond Latin-1.
+STORED_PATH = re.compile(rb'(\b(?:wal_)?data_dir\s*=>\s*)(?:"(?:[^"\\]|\\.)*"|\[[\d,\s]*\])')
+
+
+def adopt(env: Mapping[str, str]) -> None:
+    """Prepares the files of the stopped node that has this environment. A further call completes an interrupted one."""
+    with contextlib.suppress(FileNotFoundError):
+        cookie = Path(env["HOME"], ".erlang.cookie")
+        if cookie.stat().st_mode & (stat.S_IRWXG | stat.S_IRWXO):  # a restore lost its mode, and Erlang would refuse it
+            cookie.chmod(0o400)
+    node = env["RABBITMQ_NODENAME"]
+    for queues in Path(env["RABBITMQ_MNESIA_BASE"], node).glob(f"*/{node}"):
+        term = _erlang_term(str(queues), env)
+        for config in queues.glob("*/config"):
+            _store_path(config, term)
+
+
+def _erlang_term(path: str, env: Mapping[str, str]) -> bytes:
+    """Beyond ASCII, Erlang decodes file names by rules that depend on its version and the locale, so it is asked."""
+    if path.isascii():
+        return f'"{path}"'.encode()  # servers.py refuses quotes and backslashes
+    return subprocess.run(["erl", "-noinput", "-eval", 'io:write(os:getenv("QUEUES")), halt().'],
+                          env={**env, "QUEUES": path}, stdout=subprocess.PIPE, check=True).stdout
+
+
+def _store_path(config: Path, term: bytes) -> None:
+    old = config.read_bytes()
+    new = STORED_PATH.sub(lambda found: found[1] + term, old)
+    if new != old:
+        draft = config.with_suffix(".new")
+        with draft.open("wb") as file:
+            file.write(new)
+            file.flush()
+            os.fsync(file.fileno())  # a queue whose file is empty after a power cut never starts again
+        draft.replace(config)
