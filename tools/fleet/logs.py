@@ -7,6 +7,7 @@ append, and continue at the new end. gateway.log is copied to gateway.old.log, w
 
 import contextlib
 import os
+import re
 import shutil
 
 from fleet.lines import short
@@ -14,6 +15,7 @@ from fleet.lines import short
 FULL_BYTES = 64 << 20  # a program's logs take at most twice this, plus what it writes between two checks
 OLD = ".old.log"
 QUOTED_LINES = 8
+RABBITMQ_ERROR = re.compile(r" \[error\] <[\d.]+> (?!Channel error|operation )")  # every first start has channel errors
 
 
 def bound(folder: str, full_bytes: int = FULL_BYTES) -> None:
@@ -39,7 +41,7 @@ def excerpt(path: str, offset: int) -> str:
             lines = file.read().decode(errors="replace").splitlines()
     except OSError as error:
         return f"{path}: {error.strerror}"
-    errors = [line for line in lines if " [error] <" in line]  # hundreds of lines about their consequences follow
+    errors = [line for line in lines if RABBITMQ_ERROR.search(line)]  # the later ones are consequences
     title, quoted = ("The first errors in", errors[:QUOTED_LINES]) if errors else ("The end of", lines[-QUOTED_LINES:])
     return "\n    ".join([f"{title} {path}:", *map(short, quoted)])
 

@@ -6,6 +6,7 @@ that path instead of its own setting. So a moved queue does not start, and a cop
 """
 
 import contextlib
+import json
 import os
 import re
 import stat
@@ -13,8 +14,17 @@ import subprocess
 from collections.abc import Mapping
 from pathlib import Path
 
+from fleet.folder import Refused
+
 # Erlang prints a path as a string, or as a list of numbers if it has characters beyond Latin-1.
-STORED_PATH = re.compile(rb'(\b(?:wal_)?data_dir\s*=>\s*)(?:"(?:[^"\\]|\\.)*"|\[[\d,\s]*\])')
+STORED_PATH = re.compile(rb'(\b(?:wal_)?data_dir\s*=>\s*)("[^"]*"|\[[\d,\s]*\])')
+WILDCARD = re.compile(r"[*?{]|\[.*\]")
+
+
+def why_unsafe(path: str) -> str | None:
+    """Why RabbitMQ cannot reopen data below this path, or None."""
+    found = WILDCARD.search(path)
+    return f"RabbitMQ 3.10 reads the {found[0]} in its path as a wildcard, and can lose queued jobs" if found else None
 
 
 def adopt(env: Mapping[str, str]) -> None:
@@ -38,13 +48,21 @@ def _erlang_term(path: str, env: Mapping[str, str]) -> bytes:
                           env={**env, "QUEUES": path}, stdout=subprocess.PIPE, check=True).stdout
 
 
+def _path_of(term: bytes) -> str:
+    return term[1:-1].decode("latin-1") if term.startswith(b'"') else "".join(map(chr, json.loads(term)))
+
+
 def _store_path(config: Path, term: bytes) -> None:
-    old = config.read_bytes()
-    new = STORED_PATH.sub(lambda found: found[1] + term, old)
-    if new != old:
-        draft = config.with_suffix(".new")
-        with draft.open("wb") as file:
-            file.write(new)
-            file.flush()
-            os.fsync(file.fileno())  # a queue whose file is empty after a power cut never starts again
-        draft.replace(config)
+    text = config.read_bytes()
+    outdated = {_path_of(stored) for _, stored in STORED_PATH.findall(text)} - {_path_of(term)}
+    if not outdated:
+        return
+    if reason := why_unsafe(str(config)):
+        old = outdated.pop().rpartition("/rabbitmq/data/")[0]
+        raise Refused(f"the data folder was at {old}. {reason}; move the folder back, or to a path without it")
+    draft = config.with_suffix(".new")
+    with draft.open("wb") as file:
+        file.write(STORED_PATH.sub(lambda found: found[1] + term, text))
+        file.flush()
+        os.fsync(file.fileno())  # a queue whose file is empty after a power cut never starts again
+    draft.replace(config)

@@ -192,8 +192,9 @@ class Redis:
             options.update(unixsocket=path, unixsocketperm=700)
         argv = [_find("redis-server")]
         if password:  # not among the arguments, which all users see
-            argv.append(folder.file("redis", "password.conf"))
-            with open(os.open(argv[1], os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w", encoding="utf-8") as file:
+            config = folder.file("redis", "password.conf")
+            argv.append(glob.escape(config))  # Redis reads it as a pattern, and starts without a password if none matches
+            with open(os.open(config, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w", encoding="utf-8") as file:
                 file.write(f"requirepass {password}\n")
         for name, value in options.items():
             argv += [f"--{name}", str(value)]

@@ -20,7 +20,7 @@ import ssl
 import subprocess
 import time
 
-from fleet import buckets, logs, process, program_access, scaler
+from fleet import buckets, logs, process, program_access, relocation, scaler
 from fleet.authority import Authority
 from fleet.folder import Refused, free_port
 from fleet.keys import KeyMirror
@@ -110,6 +110,8 @@ class Supervisor:
         password = self._folder.password()
         if "MILLRACE_AMQP_URL" not in os.environ:
             rabbitmq = RabbitMQ(self._folder, password=password)
+            if reason := relocation.why_unsafe(self._folder.path):
+                self._say(f"warning: move the data folder before the next start. {reason}")
             self._servers.append(rabbitmq)
             self._keepers += [Keeper(rabbitmq.epmd), Keeper(rabbitmq.node)]
         if "MILLRACE_REDIS_URL" not in os.environ:

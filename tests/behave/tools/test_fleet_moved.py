@@ -135,14 +135,16 @@ def test_a_copy_does_not_take_ports_on_which_the_original_is_about_to_listen(tmp
     assert not set(original.state["ports"].values()) & set(copy.state["ports"].values())
 
 
-def test_a_folder_moves_between_paths_beyond_ascii_and_between_locales(make_local, tmp_path):
-    local = make_local(tmp_path / "données", LC_ALL="C").up()
-    jobs = Jobs(local)
-    for name, locale in ("日本 [1]", "C.UTF-8"), ("für später", "C"):
-        local.stop()
-        os.rename(local.data, tmp_path / name)
-        local = make_local(tmp_path / name, LC_ALL=locale).up()
-    jobs.assert_all_in(local)
+def test_a_folder_moves_between_locales_and_paths_beyond_ascii_but_not_to_a_wildcard(make_local, tmp_path):
+    old, new = make_local(tmp_path / "日本 [1]", LC_ALL="C.UTF-8").up(), make_local(tmp_path / "für später", LC_ALL="C")
+    assert "warning: move the data folder" in old.output()
+    jobs = Jobs(old)
+    old.stop()
+    unsafe = Path(old.data).rename(tmp_path / "{copy}")
+    refused = run("up", "--data", unsafe, "--port", "0")
+    assert refused.returncode == 1 and f"was at {old.data}. " in refused.stderr
+    unsafe.rename(new.data)
+    jobs.assert_all_in(new.up())
 
 
 @pytest.mark.part("packages")
