@@ -88,6 +88,7 @@ static enum err open_client(struct buckets *b, const struct rule *rule, void **o
     *kept = config.credentials;
     if (s3_bucket_open(&config, &client.bucket, why))
         return ERR_CONFIG;
+    s3_bucket_set_encryption(client.bucket, rule->encryption, rule->kms_key);
     buf_printf(&name, "%s\n%s", rule->region, rule->endpoint);
     kept = shared_find(&b->threads, &name);
     client.threads = *kept = *kept ? *kept : s3_threads_new(b->loop, THREADS);
@@ -101,6 +102,7 @@ static enum err connect_rule(struct buckets *b, struct rule *rule, struct fault 
     void     **kept;
 
     buf_printf(&name, "%s\n%s\n%s\n%s", rule->credentials, rule->region, rule->endpoint, rule->prefix.bucket);
+    buf_printf(&name, "\n%s\n%s", rule->encryption, rule->kms_key);
     kept = shared_find(&b->clients, &name);
     if (!*kept && open_client(b, rule, kept, why))
         return ERR_CONFIG;

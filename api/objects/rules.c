@@ -2,6 +2,7 @@
 /* rules.c - reads the entries of the buckets file, and matches addresses against them. */
 #include "api/objects/rules.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -33,8 +34,10 @@ static enum err check_members(json_t *entry, struct fault *why)
         const char *name;
         json_type   type;
         bool        is_required;
-    } members[] = {{"prefix", JSON_STRING, true}, {"access", JSON_STRING, true}, {"credentials", JSON_STRING, true},
-                   {"region", JSON_STRING, true}, {"keys", JSON_ARRAY, false},   {"endpoint", JSON_STRING, false}};
+    } members[] = {{"prefix", JSON_STRING, true},      {"access", JSON_STRING, true},
+                   {"credentials", JSON_STRING, true}, {"region", JSON_STRING, true},
+                   {"keys", JSON_ARRAY, false},        {"endpoint", JSON_STRING, false},
+                   {"encryption", JSON_STRING, false}, {"kms_key", JSON_STRING, false}};
     const size_t count = sizeof members / sizeof *members;
 
     if (!json_is_object(entry))
@@ -46,7 +49,8 @@ static enum err check_members(json_t *entry, struct fault *why)
             i++;
         if (i == count)
             return fault_set(why, ERR_CONFIG,
-                             "unknown member '%.60s'; use prefix, access, credentials, region, keys and endpoint",
+                             "unknown member '%.60s'; use prefix, access, credentials, region, keys, endpoint, "
+                             "encryption and kms_key",
                              json_object_iter_key(at));
     }
     for (size_t i = 0; i < count; i++) {
@@ -79,6 +83,25 @@ static enum err read_prefix(const char *text, struct object_address *out, struct
     return ERR_OK;
 }
 
+/* Both texts become the values of headers. */
+static enum err read_encryption(const json_t *entry, struct rule *out, struct fault *why)
+{
+    const char *algorithm = text_of(entry, "encryption"), *key = text_of(entry, "kms_key");
+    bool        uses_kms = strcmp(algorithm, "aws:kms") == 0 || strcmp(algorithm, "aws:kms:dsse") == 0;
+
+    if (*algorithm && !uses_kms && strcmp(algorithm, "AES256") != 0)
+        return fault_set(why, ERR_CONFIG, "\"encryption\" must be AES256, aws:kms or aws:kms:dsse, not '%.40s'",
+                         algorithm);
+    if (*key && !uses_kms)
+        return fault_set(why, ERR_CONFIG, "\"kms_key\" needs \"encryption\": \"aws:kms\"");
+    for (const char *c = key; *c; c++)
+        if (!isgraph((unsigned char)*c))
+            return fault_set(why, ERR_CONFIG, "\"kms_key\" must be the ARN or id of a key, without blanks");
+    out->encryption = algorithm;
+    out->kms_key = key;
+    return ERR_OK;
+}
+
 static enum err read_rule(json_t *entry, struct rule *out, struct fault *why)
 {
     const char *access = text_of(entry, "access");
@@ -95,7 +118,7 @@ static enum err read_rule(json_t *entry, struct rule *out, struct fault *why)
     out->credentials = text_of(entry, "credentials");
     out->region = text_of(entry, "region");
     out->endpoint = text_of(entry, "endpoint");
-    return ERR_OK;
+    return read_encryption(entry, out, why);
 }
 
 /* Endpoints are not compared, because one server may have several names. */

@@ -15,7 +15,8 @@ struct rule {
     enum bucket_access    access;
     const json_t         *keys; /* names of API keys; NULL: everyone */
     const char           *credentials, *region, *endpoint;
-    struct client        *client; /* for buckets.c */
+    const char           *encryption, *kms_key; /* "": none */
+    struct client        *client;               /* for buckets.c */
 };
 
 struct rules {

@@ -23,6 +23,8 @@ struct s3_bucket {
     const char            *scheme;
     char                  *host; /* of the endpoint; NULL: AWS */
     struct s3_credentials *credentials;
+    char                  *encryption; /* NULL: the bucket's default */
+    char                  *kms_key;    /* or NULL */
     atomic_bool            keeps_dots; /* the endpoint has shown that ".." is a name like any other */
     pthread_mutex_t        lock;       /* guards server */
     struct s3_server       server;
@@ -88,9 +90,25 @@ void s3_bucket_close(struct s3_bucket *b)
     if (!b)
         return;
     pthread_mutex_destroy(&b->lock);
+    free(b->kms_key);
+    free(b->encryption);
     free(b->host);
     free(b->name);
     free(b);
+}
+
+void s3_bucket_set_encryption(struct s3_bucket *b, const char *algorithm, const char *kms_key)
+{
+    b->encryption = *algorithm ? xstrdup(algorithm) : NULL;
+    b->kms_key = *kms_key ? xstrdup(kms_key) : NULL;
+}
+
+void s3_object_headers(const struct s3_bucket *b, const char *content_type, struct s3_pair out[S3_OBJECT_HEADERS])
+{
+    out[0] = (struct s3_pair){"content-type", content_type && *content_type ? content_type : NULL};
+    out[1] = (struct s3_pair){"x-amz-server-side-encryption", b->encryption};
+    out[2] = (struct s3_pair){"x-amz-server-side-encryption-aws-kms-key-id", b->kms_key};
+    out[3] = (struct s3_pair){0};
 }
 
 /* ---- signing ---- */

@@ -32,6 +32,11 @@ enum err s3_sign(struct s3_bucket *b, const struct s3_call *call, const struct s
  * a request. s3_request and s3_sign check their key. */
 enum err s3_check_key(struct s3_bucket *b, const struct s3_call *call, const char *key, struct fault *why) MUST_CHECK;
 
+#define S3_OBJECT_HEADERS 4 /* with the end of the list */
+
+/* The headers of a request that creates an object; the values are borrowed. content_type may be NULL or "". */
+void s3_object_headers(const struct s3_bucket *b, const char *content_type, struct s3_pair out[S3_OBJECT_HEADERS]);
+
 /* What a signature assumes about the server. */
 struct s3_server {
     char    region[S3_REGION_BYTES];

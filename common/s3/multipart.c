@@ -16,8 +16,9 @@ enum err s3_upload_begin(struct s3_bucket *b, const struct s3_call *call, const 
                          char upload[S3_UPLOAD_ID_BYTES], struct fault *why)
 {
     const struct s3_pair query[] = {{"uploads", ""}, {0}};
-    const struct s3_pair headers[] = {{"content-type", content_type && *content_type ? content_type : NULL}, {0}};
+    struct s3_pair       headers[S3_OBJECT_HEADERS];
 
+    s3_object_headers(b, content_type, headers);
     return s3_request(b, call, &(struct s3_request){"POST", key, query, headers, .read = read_upload, .ctx = upload},
                       NULL, why);
 }
@@ -54,8 +55,11 @@ static bool read_put(void *ctx, const struct s3_answer *a) { return s3_answer_ve
 static enum err complete_empty(struct s3_bucket *b, const struct s3_call *call, const char *key, const char *upload,
                                struct object_version *out, struct fault *why)
 {
-    enum err e = s3_request(b, call, &(struct s3_request){"PUT", key, .read = read_put, .ctx = out}, NULL, why);
+    struct s3_pair headers[S3_OBJECT_HEADERS];
+    enum err       e;
 
+    s3_object_headers(b, NULL, headers);
+    e = s3_request(b, call, &(struct s3_request){"PUT", key, NULL, headers, .read = read_put, .ctx = out}, NULL, why);
     out->size = 0;
     return e ? e : s3_upload_abort(b, call, key, upload, why);
 }

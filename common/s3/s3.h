@@ -50,6 +50,10 @@ struct s3_bucket_config {
 enum err s3_bucket_open(const struct s3_bucket_config *config, struct s3_bucket **out, struct fault *why) MUST_CHECK;
 void     s3_bucket_close(struct s3_bucket *b); /* accepts NULL */
 
+/* Requests server-side encryption for the objects of multipart uploads; call it before the first request. algorithm and
+ * kms_key are copied, and "" leaves their header out. The URLs of s3_sign_put do not request it. */
+void s3_bucket_set_encryption(struct s3_bucket *b, const char *algorithm, const char *kms_key);
+
 /* ---- objects ---- */
 
 enum err s3_head(struct s3_bucket *b, const struct s3_call *call, const char *key, struct object_version *out,

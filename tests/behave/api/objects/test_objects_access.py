@@ -115,6 +115,24 @@ def test_credentials_that_the_server_refuses_fail_at_once(fleet, s3, tmp_path):
     assert b.failed(b.submit("hash", b"x", iterations=1, output="out/a"), "bucket-denied")["attempt"] == 1
 
 
+def test_an_output_is_created_with_the_encryption_of_its_entry(b):
+    header = "x-amz-server-side-encryption"
+    members = {"plain": {}, "aes": {"encryption": "AES256"}, "kms": {"encryption": "aws:kms", "kms_key": "alias/a"}}
+    b.file.write_text(json.dumps([b.s3.entry(b.address(f"{name}/"), "write", **more) for name, more in members.items()]))
+    eventually(lambda: b.fleet.call("GET", f"/objects?prefix={b.address('kms/')}").ok)
+    b.start_worker()
+    for name, more in members.items():
+        b.s3.relay.requests.clear()
+        b.completed(b.shell("echo a", b"x", output=f"{name}/a"))
+        b.completed(b.shell("true", b"x", output=f"{name}/empty"))  # Garage needs a PutObject for it
+        writes = [one for one in b.s3.relay.requests if one.method in ("PUT", "POST")]
+        sent = {(one.method, one.headers[header], one.headers[header + "-aws-kms-key-id"])
+                for one in writes if "uploadId" not in one.query}
+        assert sent == {(method, more.get("encryption"), more.get("kms_key")) for method in ("PUT", "POST")}
+        assert not any(header in one.headers for one in writes if "uploadId" in one.query)
+        assert b.get(f"{name}/a") == b"a\n"
+
+
 ENTRY = {"prefix": "s3://data/", "access": "read", "credentials": "environment", "region": "x",
          "endpoint": "http://127.0.0.1:9"}
 
@@ -124,6 +142,9 @@ ENTRY = {"prefix": "s3://data/", "access": "read", "credentials": "environment",
     ([ENTRY, ENTRY | {"key": ["ann"]}], "entry 2: unknown member 'key'"),
     ([ENTRY | {"keys": "ann"}], "a list of names"),
     ([ENTRY | {"access": "rw"}], "read or write"),
+    ([ENTRY | {"encryption": "kms"}], "AES256, aws:kms or"),
+    ([ENTRY | {"kms_key": "alias/a"}], "aws:kms"),
+    ([ENTRY | {"encryption": "aws:kms", "kms_key": "alias/a\n"}], "without blanks"),
     ([ENTRY | {"prefix": "s3://data/ann"}], "end with a slash"),
     ([ENTRY | {"prefix": "data/"}], "s3://BUCKET/KEY"),
     ([ENTRY | {"credentials": "magic"}], "environment"),
