@@ -28,11 +28,13 @@
 #include "worker/slot/simd.h"
 #include "worker/slot/slot.h"
 #include "worker/slot/staging.h"
+#include "worker/slot/stranded.h"
 #include "worker/slot/successor.h"
 
 #define TICK_MS 250      /* leases, limits, stalled steps: nothing here needs it finer */
 #define HANDBACK_MS 5000 /* the store answers or gives up within 3 s */
 #define LEAVE_MS 3500
+#define STRANDED_MS 60000 /* outlasts the restart or failover of a server */
 #define CACHE_SWEEP_MS (60 * 1000) /* where blobs come from a gateway: copies that nobody used are dropped */
 #define CACHE_KEEP_MS (60 * 60 * 1000)
 
@@ -62,13 +64,26 @@ static void check_end(struct worker *w)
     store_leave(w->store, w->id, on_left, w);
 }
 
-static void hand_back(struct worker *w)
+static void hand_back(struct worker *w, enum log_event reason)
 {
-    log_event(EVENT_WORKER_HANDS_BACK, LOG_TEXT("worker", w->id));
+    log_event(reason, LOG_TEXT("worker", w->id));
     w->phase = PHASE_HANDBACK;
     w->phase_end_ms = mono_ms() + HANDBACK_MS;
     slots_stop(w, true);
     bundles_requeue(w);
+}
+
+/* After an uninstall the servers never return, and the grace period may be hours. */
+static void check_grace(struct worker *w, int64_t now_ms)
+{
+    if (now_ms >= w->phase_end_ms)
+        hand_back(w, EVENT_WORKER_HANDS_BACK);
+    else if (!worker_is_stranded(w))
+        w->stranded_ms = 0;
+    else if (!w->stranded_ms)
+        w->stranded_ms = now_ms;
+    else if (now_ms - w->stranded_ms >= STRANDED_MS)
+        hand_back(w, EVENT_WORKER_GIVES_UP);
 }
 
 /* ---- what comes in --------------------------------------------------------------- */
@@ -100,7 +115,7 @@ static void on_signal(uv_signal_t *handle, int number)
 
     if (number != SIGCHLD) {
         if (w->phase == PHASE_GRACE)
-            hand_back(w);
+            hand_back(w, EVENT_WORKER_HANDS_BACK);
         slots_drain(w);
         return;
     }
@@ -145,8 +160,8 @@ static void on_tick(uv_timer_t *timer)
     lanes_tick(w, now_ms);
     watch_tick(w, now_ms);
     sweep_cache(w, now_ms);
-    if (w->phase == PHASE_GRACE && now_ms >= w->phase_end_ms)
-        hand_back(w);
+    if (w->phase == PHASE_GRACE)
+        check_grace(w, now_ms);
     else if ((w->phase == PHASE_HANDBACK || w->phase == PHASE_LEAVING) && now_ms >= w->phase_end_ms)
         finish(w);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* bundle_impl.h - what bundle.c, bundle_round.c and bundle_settle.c share. */
+/* bundle_impl.h - the state of a bundle, for the files of this folder. */
 #ifndef MILLRACE_BUNDLE_IMPL_H
 #define MILLRACE_BUNDLE_IMPL_H
 
