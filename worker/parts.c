@@ -165,6 +165,7 @@ enum err parts_open_blobs(struct worker *w, struct fault *why)
     char                  *key = NULL;
     struct blob_config     config = {.dir = settings->blob_dir,
                                      .url = settings->blob_url,
+                                     .cache_bytes = settings->blob_cache_max,
                                      .patience_ms = settings->blob_patience_s * 1000,
                                      .tls = tls_files_of(settings)};
     struct fault           inner;

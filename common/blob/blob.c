@@ -16,6 +16,7 @@
 #include "common/log.h"
 
 #define CALLS_MAX 32 /* threads for blob_run */
+#define DOWNLOADS_MAX 5 /* of one fetch */
 #define TICK_MS 1000
 #define TOUCH_TICKS 600 /* well below STALE_MS */
 
@@ -143,6 +144,8 @@ enum err blob_store_open(uv_loop_t *loop, const struct blob_config *config, stru
         goto out;
     if (b->bucket)
         b->calls = s3_threads_new(loop, CALLS_MAX);
+    if (b->remote && config->cache_bytes)
+        b->dir.limit = cache_limit_new(config->cache_bytes, w.bytes + w.draft_bytes);
     b->tender = tender_new(b);
     *out = b;
     return ERR_OK;
@@ -233,22 +236,44 @@ static enum err download(struct fetch *f)
     return e;
 }
 
+static enum err open_fetched(struct blob_store *b, struct fetch *f, int *fd)
+{
+    enum err e = dir_find(&b->dir, f->name, fd, &f->info, &f->why);
+
+    if (!e && b->remote)
+        cache_mark_open(*fd);
+    return e;
+}
+
+/* Another download may evict the new copy before it is open. ERR_NO_BLOB would then fail the job for good. */
+static enum err download_and_open(struct fetch *f)
+{
+    for (int i = 0; i < DOWNLOADS_MAX; i++) {
+        enum err e = download(f);
+
+        if (e)
+            return e;
+        e = open_fetched(f->job.store, f, &f->fd);
+        if (e != ERR_NO_BLOB)
+            return e;
+    }
+    return fault_set(&f->why, ERR_IO, "blob %s was evicted after each download; give the cache more space", f->name);
+}
+
 static void fetch_run(struct pool_job *job)
 {
     struct fetch      *f = (struct fetch *)job;
     struct blob_store *b = job->store;
 
     f->is_away = false;
-    f->e = dir_find(&b->dir, f->name, &f->fd, &f->info, &f->why);
+    f->e = open_fetched(b, f, &f->fd);
     if (!b->remote)
         return;
     if (f->e && f->e != ERR_NO_BLOB && dir_remove(&b->dir, f->name, &(int64_t){0}, NULL) == ERR_OK)
         f->e = ERR_NO_BLOB; /* a copy that is damaged */
     if (f->e == ERR_NO_BLOB) {
-        f->e = download(f);
+        f->e = download_and_open(f);
         f->is_new = !f->e;
-        if (!f->e)
-            f->e = dir_find(&b->dir, f->name, &f->fd, &f->info, &f->why);
     }
     if (!f->e)
         (void)futimens(f->fd, NULL); /* lent out: the cache keeps it on */
@@ -283,8 +308,11 @@ static void fetch_end(struct pool_job *job, bool is_closing, bool has_begun)
         int      fd = f->fd;
 
         if (!e && i > 0) /* a descriptor of its own: offsets are not shared */
-            e = dir_find(&b->dir, f->name, &fd, &f->info, &f->why);
-        f->waiters[i].done(f->waiters[i].ctx, e, e ? &f->why : NULL, e ? -1 : fd, e ? NULL : &f->info);
+            e = open_fetched(b, f, &fd);
+        if (b->remote && !f->e && e == ERR_NO_BLOB) /* evicted meanwhile */
+            blob_fetch(b, f->name, f->waiters[i].done, f->waiters[i].ctx);
+        else
+            f->waiters[i].done(f->waiters[i].ctx, e, e ? &f->why : NULL, e ? -1 : fd, e ? NULL : &f->info);
     }
     free(f->waiters);
 }

@@ -47,6 +47,7 @@ struct blob_config {
     const char *url;         /* NULL or "": dir is shared. Else http://host:port of a gateway, dir a cache */
     const char *key;         /* bearer key for url; NULL or "": none */
     int64_t     quota_bytes; /* of all blobs in dir; 0: as much as the disk holds */
+    int64_t     cache_bytes; /* with a url: unused copies are deleted to stay within this; 0: no limit */
     int64_t     patience_ms; /* behind a url: fetches and seals are repeated for so long while the gateway is away */
     struct tls_files tls;    /* for a url with https. Authorities are trusted beside those of the system. The names live
                                 as long as the store */
@@ -196,7 +197,7 @@ void blob_purge(struct blob_store *b, const char *const *names, size_t count, bl
 /* Walks through the directory and the bucket: names up to `limit` sealed blobs that are older than age_ms, and
  * removes temporary files that nobody has written to for an hour. Also measures for the quota. The next call goes
  * on behind where this one reached its limit. Behind a url nothing is named: what the cache has not lent out for
- * age_ms is removed from it, and more where the disk has little room left. */
+ * age_ms is removed from it, and more where the disk has little room left or the cache is above its limit. */
 void blob_sweep(struct blob_store *b, int64_t age_ms, size_t limit, blob_names_fn *done, void *ctx);
 
 #endif

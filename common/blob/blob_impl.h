@@ -42,6 +42,8 @@
 struct dir {
     int  fd;       /* of DIR */
     char boot[40]; /* of this run of the kernel; "" when it cannot be had */
+
+    struct cache_limit *limit; /* owned; NULL unless this is a cache with a limit */
 };
 
 /* What NAME.sum says. */
@@ -91,6 +93,11 @@ void names_free(struct names *n);
 /* Adds the names that begin with prefix, a whole UUID or more. ERR_IO. */
 enum err dir_list(const struct dir *d, const char *prefix, struct names *out, struct fault *why) MUST_CHECK;
 
+struct cached_copy {
+    char    name[BLOB_NAME_BYTES];
+    int64_t size, used_ms; /* the second is wall time */
+};
+
 struct walk {
     int64_t      older_than_ms; /* name what was modified before this wall time */
     size_t       limit;         /* so many at most */
@@ -99,6 +106,8 @@ struct walk {
     int          from;          /* directory to begin with; then: to begin with next time */
     struct names names;
     int64_t      bytes, count; /* of what is left */
+    int64_t      draft_bytes;  /* of the files that are being written */
+    struct buf  *copies;       /* optional: gets a struct cached_copy for each blob that is left and may be removed */
 };
 /* Goes through all of the directory once; also removes what crashes have left. ERR_IO: not all could be read. */
 enum err dir_walk(const struct dir *d, struct walk *w, const atomic_bool *is_closing) MUST_CHECK;
@@ -110,6 +119,19 @@ bool cache_give_up(const struct dir *d, int64_t *idle_ms, const atomic_bool *is_
 
 /* The same, until the disk has room for others than the cache. */
 void cache_leave_room(const struct dir *d, const atomic_bool *is_closing);
+
+struct cache_limit *cache_limit_new(int64_t max_bytes, int64_t used_bytes);
+void                cache_limit_free(struct cache_limit *limit); /* accepts NULL */
+
+/* The limit does not delete this copy until fd and all its duplicates are closed. */
+void cache_mark_open(int fd);
+
+/* draft_room for a copy. First deletes other copies, if the cache would exceed its limit. */
+enum err cache_reserve(const struct dir *d, const struct draft *f, int64_t size, const atomic_bool *is_closing,
+                       struct fault *why) MUST_CHECK;
+
+/* Deletes copies if the cache is above its limit, as after a job with larger inputs. */
+void cache_trim(const struct dir *d, const atomic_bool *is_closing);
 
 /* Opens a draft with room for a copy of size bytes; other copies go if the disk is full. ERR_DISK_FULL, ERR_IO. */
 enum err cache_begin_copy(const struct dir *d, const char *name, int64_t size, int64_t *idle_ms,

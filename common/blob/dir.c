@@ -94,6 +94,8 @@ void dir_close(struct dir *d)
     if (d->fd >= 0)
         close(d->fd);
     d->fd = -1;
+    cache_limit_free(d->limit);
+    d->limit = NULL;
 }
 
 void dir_path(char out[PATH_BYTES], const char *name, const char *suffix)

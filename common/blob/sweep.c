@@ -53,6 +53,12 @@ static bool visit_blob(const struct dir *d, struct walk *w, const char *name, co
         return true;
     w->bytes += st->st_size;
     w->count++;
+    if (w->copies && !(w->keeps_originals && is_original(d, name))) {
+        struct cached_copy copy = {.size = st->st_size, .used_ms = modified_ms(st)};
+
+        memcpy(copy.name, name, strnlen(name, sizeof copy.name - 1));
+        buf_append(w->copies, &copy, sizeof copy);
+    }
     if (is_old && !w->is_removing && has_place)
         names_add(&w->names, name);
     return !is_old || w->is_removing || has_place;
@@ -114,7 +120,7 @@ static int64_t disk_now_ms(const struct dir *d, int64_t now)
 }
 
 /* A draft must be stale by both clocks: to a gateway that is an hour ahead, every upload in progress looks so. */
-static enum err visit_drafts(const struct dir *d, int64_t now)
+static enum err visit_drafts(const struct dir *d, struct walk *w, int64_t now)
 {
     DIR           *entries = open_folder(d, "tmp");
     struct dirent *entry;
@@ -122,10 +128,14 @@ static enum err visit_drafts(const struct dir *d, int64_t now)
 
     if (!entries)
         return ERR_IO;
-    while ((entry = readdir(entries)))
-        if (!fstatat(dirfd(entries), entry->d_name, &st, AT_SYMLINK_NOFOLLOW) && S_ISREG(st.st_mode) &&
-            now - modified_ms(&st) > STALE_MS && disk_now_ms(d, now) - modified_ms(&st) > STALE_MS)
+    while ((entry = readdir(entries))) {
+        if (fstatat(dirfd(entries), entry->d_name, &st, AT_SYMLINK_NOFOLLOW) || !S_ISREG(st.st_mode))
+            continue;
+        if (now - modified_ms(&st) > STALE_MS && disk_now_ms(d, now) - modified_ms(&st) > STALE_MS)
             (void)unlinkat(dirfd(entries), entry->d_name, 0);
+        else
+            w->draft_bytes += st.st_size;
+    }
     closedir(entries);
     return ERR_OK;
 }
@@ -133,7 +143,7 @@ static enum err visit_drafts(const struct dir *d, int64_t now)
 enum err dir_walk(const struct dir *d, struct walk *w, const atomic_bool *is_closing)
 {
     int64_t  now = wall_ms();
-    enum err e = visit_drafts(d, now);
+    enum err e = visit_drafts(d, w, now);
     int      next = w->from;
     bool     has_met_limit = false;
 
@@ -178,7 +188,7 @@ enum err cache_begin_copy(const struct dir *d, const char *name, int64_t size, i
     do {
         e = f->fd < 0 ? draft_open(d, name, f, why) : ERR_OK;
         if (!e)
-            e = draft_room(f, size, why);
+            e = cache_reserve(d, f, size, is_closing, why);
     } while (e == ERR_DISK_FULL && cache_give_up(d, idle_ms, is_closing));
     return e;
 }
@@ -214,6 +224,7 @@ void cache_leave_room(const struct dir *d, const atomic_bool *is_closing)
 {
     int64_t idle_ms = CACHE_IDLE_MS;
 
+    cache_trim(d, is_closing);
     while (is_tight(d) && cache_give_up(d, &idle_ms, is_closing))
         ;
 }

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* blob_driver.c - common/blob on a loop, driven by lines on standard input.
  *
- *   blob_driver DIR URL KEY QUOTA_BYTES PATIENCE_MS        URL "": DIR is shared
+ *   blob_driver DIR URL KEY QUOTA_BYTES PATIENCE_MS CACHE_BYTES        URL "": DIR is shared
  *
  *   put NAME FILE HEAD [SHA256]   a blob of FILE's bytes, the first HEAD of them given at the seal
  *   given NAME FILE SUM           the same, written through the descriptor with this checksum
- *   fetch NAME FILE               copied to FILE
+ *   fetch NAME FILE               copied to FILE; with "-" it stays open instead
  *   list PREFIX     delete NAME     sweep AGE_MS     usage     close
  *
  * Every answer is a line of JSON on standard output; "close" leaves what is
@@ -91,7 +91,7 @@ static void copy(int fd, int64_t size, const char *path)
 
 static void on_opened(void *ctx, enum err e, const struct fault *why, int fd, const struct blob_info *info)
 {
-    if (!e)
+    if (!e && strcmp(((struct asked *)ctx)->file, "-") != 0)
         copy(fd, info->size, ((struct asked *)ctx)->file);
     on_done(ctx, e, why, info);
 }
@@ -243,13 +243,14 @@ int main(int argc, char **argv)
     struct blob_config config;
     struct fault       why;
 
-    if (argc != 6)
+    if (argc != 7)
         return 2;
     uv_loop_init(&d.loop);
     config = (struct blob_config){.dir = argv[1],
                                   .url = argv[2],
                                   .key = argv[3],
                                   .quota_bytes = strtoll(argv[4], NULL, 10),
+                                  .cache_bytes = strtoll(argv[6], NULL, 10),
                                   .patience_ms = strtoll(argv[5], NULL, 10)};
     if (blob_store_open(&d.loop, &config, &d.blobs, &why)) {
         fprintf(stderr, "%s\n", why.detail);

@@ -452,3 +452,14 @@ def test_a_client_moves_its_program_to_the_bucket_where_it_outlasts_the_older_co
 def test_a_wrong_setting_is_named_at_the_start(make_site, garage, name, value):
     gateway = make_site(garage, gateways=0).start_gateway(wait=False, **{f"MILLRACE_{name}": value})
     assert gateway.wait() != 0 and f"MILLRACE_{name}" in gateway.log()
+
+
+def test_a_worker_keeps_its_cache_within_the_limit(make_site, garage):
+    site = make_site(garage, gateways=1)
+    worker = site.start_worker(MILLRACE_BLOB_CACHE_MAX="2500K", MILLRACE_SLOTS=1)
+    for size in MIB, MIB, MIB, 3 * MIB, MIB, MIB:
+        data = os.urandom(size)
+        job = site.fleet.submit("hash", data, iterations=1)
+        site.fleet.wait_end(job)
+        assert site.fleet.result(job).json()["value"] == hashlib.sha512(data).hexdigest()
+    assert len(files_of(worker)) == 2

@@ -176,10 +176,10 @@ class Blobs:
 
 
 class Driver:
-    def __init__(self, cache, url, key=KEY, quota=0, patience_ms=0):
+    def __init__(self, cache, url, key=KEY, quota=0, patience_ms=0, limit=0):
         self.cache = pathlib.Path(cache)
         self._process = subprocess.Popen(
-            [os.path.join(BUILD, "blob_driver"), str(cache), url, key, str(quota), str(patience_ms)],
+            [os.path.join(BUILD, "blob_driver"), str(cache), url, key, str(quota), str(patience_ms), str(limit)],
             text=True,
             stdin=subprocess.PIPE, stdout=subprocess.PIPE,
             env={**os.environ, "http_proxy": "http://127.0.0.1:1"})  # a gateway is not asked for through a proxy
@@ -452,6 +452,71 @@ def test_a_cache_leaves_room_on_its_disk(blobs, small_disk, tmp_path):
     driver.ask("sweep", 3_600_000)
     assert driver.files() == [more] and driver.ask("usage")["count"] == 1
     driver.close()
+
+
+@pytest.fixture
+def limited(blobs, tmp_path):
+    """Its cache has space for two blobs of offer()."""
+    started = Driver(tmp_path / "cache", blobs.url, limit=2500)
+    yield started
+    started.close()
+
+
+def offer(blobs, size=1000):
+    blob = name()
+    blobs.kept[blob] = (DATA[:size], 0)
+    return blob
+
+
+def fetch_as_of(driver, blob, seconds_ago=0, to=os.devnull):
+    assert driver.ask("fetch", blob, to)["err"] == "ok"
+    os.utime(next(driver.cache.glob(f"*/{blob}")), times=(time.time() - seconds_ago,) * 2)
+    return blob
+
+
+def test_cache_limit__evicts_the_least_recently_used_copy(blobs, limited):
+    first = fetch_as_of(limited, offer(blobs), 20)
+    fetch_as_of(limited, offer(blobs), 10)
+    limited.ask("fetch", first, os.devnull)
+    third = fetch_as_of(limited, offer(blobs))
+    assert limited.files() == sorted([first, third]) and blobs.asked("GET", first) == 1
+
+
+def test_cache_limit__keeps_and_counts_a_copy_while_any_worker_has_it_open(blobs, limited):
+    other = Driver(limited.cache, blobs.url)
+    in_use = fetch_as_of(other, offer(blobs), 20, to="-")
+    limited.ask("sweep", 3_600_000)
+    fetch_as_of(limited, offer(blobs), 10)
+    third = fetch_as_of(limited, offer(blobs))
+    assert limited.files() == sorted([in_use, third])
+    other.close()
+    fourth = fetch_as_of(limited, offer(blobs))
+    assert limited.files() == sorted([third, fourth])
+
+
+def test_cache_limit__admits_a_larger_blob_until_the_next_sweep(blobs, limited):
+    in_use = fetch_as_of(limited, offer(blobs), to="-")
+    fetch_as_of(limited, offer(blobs))
+    large = fetch_as_of(limited, offer(blobs, 9000))
+    assert limited.files() == sorted([in_use, large])
+    limited.ask("sweep", 3_600_000)
+    assert limited.files() == [in_use]
+
+
+def test_cache_limit__fails_none_of_many_concurrent_fetches(blobs, limited):
+    wanted = [offer(blobs, 2000) for _ in range(40)] * 2
+    for blob in wanted:
+        limited.say("fetch", blob, os.devnull)
+    assert {limited.hear()["err"] for _ in wanted} == {"ok"}
+
+
+def test_cache_limit__spares_the_blobs_of_a_gateway(blobs, limited, file):
+    gateway, original = Driver(limited.cache, ""), name()
+    gateway.ask("put", original, file(DATA[:9000]), 0)
+    gateway.close()
+    (limited.cache / "served").mkdir()
+    large = fetch_as_of(limited, offer(blobs, 9000))
+    assert limited.files() == sorted([original, large])
 
 
 def test_a_copy_that_is_damaged_is_fetched_anew(blobs, driver, tmp_path):
