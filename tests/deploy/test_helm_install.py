@@ -112,6 +112,20 @@ def test_keda_in_another_namespace_is_noticed(release):
         release.kubectl("delete", "apiservice", name)
 
 
+def test_a_keda_whose_crd_lists_no_fields_of_the_spec_gets_the_formula(release):
+    def set_schema(schema):
+        release.kubectl("patch", "crd", "scaledobjects.keda.sh", "--type=json", "-p",
+                        json.dumps([{"op": "replace", "path": "/spec/versions/0/schema", "value": schema}]))
+
+    before = release.get("crd", "scaledobjects.keda.sh")["spec"]["versions"][0]["schema"]
+    anything = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
+    try:
+        set_schema({"openAPIV3Schema": {**anything, "properties": {"spec": anything}}})
+        assert "formula: slots ?? jobs" in release.install({}, "--dry-run=server").stdout
+    finally:
+        set_schema(before)
+
+
 @pytest.mark.skipif(not CRDS.is_dir(), reason="no schemas: MILLRACE_SCHEMAS names a folder without crds")
 def test_the_formula_follows_the_version_of_keda_and_without_keda_the_workers_are_fixed(release):
     def scaler():

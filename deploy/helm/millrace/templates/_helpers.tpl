@@ -44,8 +44,8 @@ metadata:
 {{- define "millrace.usesFormula" }}
 {{- $isKnown := true }}
 {{- with lookup "apiextensions.k8s.io/v1" "CustomResourceDefinition" "" "scaledobjects.keda.sh" }}
-{{- with dig "schema" "openAPIV3Schema" "properties" "spec" dict (first .spec.versions) }}
-{{- $isKnown = dig "properties" "fallback" "properties" "behavior" "enum" list . | has "scalingModifiers" }}
+{{- with dig "schema" "openAPIV3Schema" "properties" "spec" "properties" dict (first .spec.versions) }}
+{{- $isKnown = dig "fallback" "properties" "behavior" "enum" list . | has "scalingModifiers" }}
 {{- end }}
 {{- end }}
 {{- if and .Values.scaling.formula $isKnown }}true{{ end }}
