@@ -122,6 +122,20 @@ def test_a_change_replaces_the_pods_that_read_it(change, replaced):
             if pod.owner["spec"]["template"] != before.pod(pod.name).owner["spec"]["template"]} == replaced
 
 
+def test_the_chart_knows_the_names_of_all_settings():
+    table = re.sub(r"#ifdef.*?#endif", "", (ROOT / "common/settings.def").read_text(), flags=re.DOTALL)
+    names = re.findall(r'^SETTING\(.*?"(\w+)"', table, re.MULTILINE)
+    assert (CHART / "setting-names.txt").read_text().split() == sorted(names)
+
+
+def test_a_pod_has_its_settings_without_a_config_map_that_an_upgrade_changes():
+    cluster = chart({"settings": {"MILLRACE_READY_FILE": "/tmp/$(a)", "MILLRACE_POD_NAME": "a"}})
+    for pod in cluster.pod("millrace-api"), *cluster.workers:
+        env = pod.env(cluster)
+        assert "envFrom" not in pod.container and len(env) == len(pod.container["env"])
+        assert env["MILLRACE_READY_FILE"] == "/tmp/$$(a)"
+
+
 def test_without_keda_it_fails_or_runs_a_fixed_number_of_workers():
     assert re.search("has no KEDA.*helm install keda.*scaling.keda=false", refusal({}, apis=()), re.DOTALL)
     cluster = chart({"scaling": {"keda": False}, "workers": {"kinds": {"spin": {"fixedReplicas": 0}}}}, apis=())
@@ -148,6 +162,7 @@ def test_network_policies_follow_the_values():
     ({"workers": {"slots": 0}}, "slots"),
     ({"python": {"enabled": "yes"}}, "enabled"),
     ({"settings": {"LOG": "debug"}}, "LOG"),
+    ({"settings": {"MILLRACE_LOG": "debug", "MILLRACE_LOGG": "debug"}}, "has no setting MILLRACE_LOGG, so"),
     ({"ingress": {"host": "https://jobs.example.com"}}, "host"),
     ({"blobs": {"bucket": {"url": "blobs"}}}, "url"),
     ({"blobs": {"bucket": {"url": "s3://b/p/"}}}, "needs blobs.bucket.region"),

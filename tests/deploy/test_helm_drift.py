@@ -69,8 +69,19 @@ def leaves(value, path):
         yield path, value
 
 
+def inline_config_maps(cluster):
+    """The chart lists the settings in each pod; the manifests take them from a ConfigMap."""
+    for pod in cluster.pods:
+        if "envFrom" in pod.container:
+            own = {one["name"]: one for one in pod.container["env"]}
+            pod.container["env"] = [own.get(name, {"name": name, "value": value})
+                                    for name, value in pod.env(cluster).items()]
+            del pod.container["envFrom"]
+
+
 def fields(cluster, suffix):
     """All fields of all objects, with a suffix removed from names."""
+    inline_config_maps(cluster)
     objects = json.loads(re.sub(rf'(?<=\w)-{suffix}"', '"', json.dumps(cluster.objects)))
     return dict(leaf for one in objects for leaf in leaves(one, f"{one['kind']} {one['metadata']['name']}"))
 

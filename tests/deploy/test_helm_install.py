@@ -100,6 +100,11 @@ def test_upgrades_that_would_fail_halfway_or_lose_blobs_are_refused(release):
     assert f"blobs are in {BLOB_BUCKET['url']}" in release.refusal(larger)
 
 
+def test_an_unknown_setting_is_only_a_warning_with_images_of_another_version(release):
+    done = release.install({"image": {"tag": "next"}, "settings": {"MILLRACE_NEW": 1}})
+    assert "has no setting MILLRACE_NEW. Unless" in done.stdout
+
+
 def test_keda_in_another_namespace_is_noticed(release):
     name = "v1beta1.external.metrics.k8s.io"
     release.server.apply({"apiVersion": "apiregistration.k8s.io/v1", "kind": "APIService", "metadata": {"name": name},

@@ -62,6 +62,35 @@ metadata:
 {{- end }}
 {{- end }}
 
+{{/* YAML: the settings that gateways and workers share, as strings. */}}
+{{- define "millrace.settings" }}
+{{- $defaults := dict
+  "MILLRACE_LISTEN" "0.0.0.0"
+  "MILLRACE_QUEUE_TYPE" "quorum"
+  "MILLRACE_BLOB_DIR" "/var/lib/millrace/blobs"
+  "MILLRACE_TIMEOUT_SECONDS" .Values.timeLimitSeconds
+  "MILLRACE_TIMEOUT_MAX_SECONDS" .Values.timeLimitSeconds }}
+{{- range $name, $value := mergeOverwrite $defaults .Values.settings }}
+{{- /* Helm would print 1000000 as 1e+06, and the programs expect 1 for true. */}}
+{{ $name }}: {{ kindIs "string" $value | ternary $value (int64 $value) | quote }}
+{{- end }}
+{{- end }}
+
+{{/* The same as variables of a pod, so that the old ReplicaSet keeps its settings when an upgrade has a wrong one. Helm would
+change or delete its ConfigMap. Kubernetes expands $(NAME) here, hence $$, and sets the pod's name and namespace itself. */}}
+{{- define "millrace.settingsEnv" }}
+{{- range $name, $value := omit (include "millrace.settings" . | fromYaml) "MILLRACE_POD_NAME" "MILLRACE_POD_NAMESPACE" }}
+- {name: {{ $name }}, value: {{ replace "$" "$$" $value | quote }}}
+{{- end }}
+{{- end }}
+
+{{/* The names in `settings` that the programs of the chart's version refuse, with commas. */}}
+{{- define "millrace.unknownSettings" }}
+{{- $unknown := keys .Values.settings }}
+{{- range .Files.Lines "setting-names.txt" }}{{ $unknown = without $unknown (trim .) }}{{ end }}
+{{- sortAlpha $unknown | join ", " }}
+{{- end }}
+
 {{/* What the specs of all pods share. Takes a list of the root context and the user's id. */}}
 {{- define "millrace.podDefaults" -}}
 enableServiceLinks: false {{- /* they would be variables named MILLRACE_*, which the programs refuse */}}

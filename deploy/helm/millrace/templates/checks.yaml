@@ -30,6 +30,11 @@ Renders nothing. It stops an installation or upgrade that cannot work, before an
     {{- end }}
   {{- end }}
 {{- end }}
+{{- with include "millrace.unknownSettings" . }}
+  {{- if has $.Values.image.tag (list "" $.Chart.AppVersion) }} {{- /* other images may have more settings; NOTES.txt warns */}}
+    {{- fail (printf "Millrace %s has no setting %s, so no pod would start: correct the name in settings (docs/reference/settings.md)" $.Chart.AppVersion .) }}
+  {{- end }}
+{{- end }}
 
 {{- /* KEDA. */}}
 {{- if .Values.scaling.keda }}

@@ -40,12 +40,12 @@ spec:
         - name: api
           image: {{ include "millrace.image" (list . "millrace-api") }}
           {{- include "millrace.containerSecurity" . | nindent 10 }}
+          {{- if $bucket.url }}
           envFrom:
-            - configMapRef: {name: millrace-settings}
-            {{- if $bucket.url }}
             - configMapRef: {name: millrace-blob-bucket}
-            {{- end }}
+          {{- end }}
           env:
+            {{- include "millrace.settingsEnv" . | trim | nindent 12 }}
             {{- include "millrace.serverEnv" . | nindent 12 }}
             - {name: MILLRACE_METRICS_PORT, value: "9090"}
             - {name: MILLRACE_API_KEY_FILE, value: /etc/millrace/keys/keys}

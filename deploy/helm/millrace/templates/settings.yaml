@@ -1,19 +1,11 @@
 {{- /* SPDX-License-Identifier: Apache-2.0
-Each pod has a checksum of the values that it reads from these, so a change replaces it. */ -}}
-{{- $defaults := dict
-  "MILLRACE_LISTEN" "0.0.0.0"
-  "MILLRACE_QUEUE_TYPE" "quorum"
-  "MILLRACE_BLOB_DIR" "/var/lib/millrace/blobs"
-  "MILLRACE_TIMEOUT_SECONDS" .Values.timeLimitSeconds
-  "MILLRACE_TIMEOUT_MAX_SECONDS" .Values.timeLimitSeconds -}}
+Each pod has a checksum of the values that it reads from these, so a change replaces it.
+Only the pods of chart 0.3.0 read millrace-settings. They need it if they restart during an upgrade. */ -}}
 apiVersion: v1
 kind: ConfigMap
 {{ include "millrace.metadata" (list . "millrace-settings") }}
 data:
-  {{- range $name, $value := mergeOverwrite $defaults .Values.settings }}
-  {{- /* Helm would print 1000000 as 1e+06, and the programs expect 1 for true. */}}
-  {{ $name }}: {{ kindIs "string" $value | ternary $value (int64 $value) | quote }}
-  {{- end }}
+  {{- include "millrace.settings" . | trim | nindent 2 }}
 ---
 apiVersion: v1
 kind: ConfigMap

@@ -27,7 +27,7 @@ spec:
     metadata:
       labels: {{ include "millrace.labels" $role }}
       annotations:
-        checksum/settings: {{ list $.Values.settings (get $lists $kind) | toJson | sha256sum | quote }}
+        checksum/settings: {{ get $lists $kind | toJson | sha256sum | quote }}
         cluster-autoscaler.kubernetes.io/safe-to-evict: "false"
         karpenter.sh/do-not-disrupt: "true"
     spec:
@@ -51,9 +51,8 @@ spec:
           image: {{ include "millrace.image" (list $ (get $images $kind | default "millrace-worker")) }}
           {{- include "millrace.containerSecurity" $ | nindent 10 }}
           resources: {{ toJson $worker.resources }}
-          envFrom:
-            - configMapRef: {name: millrace-settings}
           env:
+            {{- include "millrace.settingsEnv" $ | trim | nindent 12 }}
             {{- include "millrace.serverEnv" $ | nindent 12 }}
             - {name: MILLRACE_KINDS, value: {{ $kind }}}
             - {name: MILLRACE_SLOTS, value: {{ quote $worker.slots }}}
