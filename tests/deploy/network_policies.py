@@ -53,6 +53,16 @@ def says(cluster, end, direction, other, port):
         for spec in selecting for rule in spec.get(field, ()))
 
 
+def allows_on_eks(cluster, source, address, port):
+    """AWS's agent pools the exceptions of a pod's policies: only blocks within an excepted network open it again."""
+    blocks = [(peer, rule) for spec in policies_of(cluster, source, "Egress") for rule in spec.get("egress", ())
+              for peer in rule["to"] if "ipBlock" in peer]
+    excepted = [ipaddress.ip_network(cidr) for peer, _ in blocks for cidr in peer["ipBlock"].get("except", ())]
+    narrowest = max((one.prefixlen for one in excepted if ipaddress.ip_address(address) in one), default=0)
+    return any(has_port(rule, port) and is_meant(peer, End(address=address))
+               and ipaddress.ip_network(peer["ipBlock"]["cidr"]).prefixlen >= narrowest for peer, rule in blocks)
+
+
 def has_port(rule, port):
     return any(one["port"] <= port <= one.get("endPort", one["port"]) for one in rule["ports"])
 

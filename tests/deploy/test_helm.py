@@ -8,7 +8,7 @@ import yaml
 
 from helm import BLOB_BUCKET, CHART, chart, template
 from manifests import ROOT
-from network_policies import API, BROKER, KEDA, OTHER, WORKER, End, allows
+from network_policies import API, BROKER, KEDA, OTHER, WORKER, End, allows, allows_on_eks
 
 KINDS = ("matrix", "hash", "spin", "image", "command", "run")
 PYTHON = {"python": {"enabled": True}}
@@ -136,6 +136,20 @@ def test_a_pod_has_its_settings_without_a_config_map_that_an_upgrade_changes():
         assert env["MILLRACE_READY_FILE"] == "/tmp/$$(a)"
 
 
+def test_on_eks_the_policy_for_s3_does_not_block_private_servers():
+    cluster = chart({**OWN_SERVERS, "blobs": {"bucket": BLOB_BUCKET}})
+    for address in "10.1.2.3", "100.64.1.2", "172.31.1.2", "192.168.1.2":
+        assert all(allows_on_eks(cluster, pod, address, port) for pod in (API, WORKER) for port in (5671, 6379))
+        assert not allows_on_eks(cluster, API, address, 443)
+
+
+def test_dns_on_the_node_is_opened_by_its_address():
+    addresses = ["172.20.0.10", "fd00::a"]
+    cluster = chart({"networkPolicy": {"dnsAddresses": addresses}, "blobs": {"bucket": BLOB_BUCKET}})
+    assert all(allows_on_eks(cluster, pod, address, 53) for pod in (API, WORKER, BROKER) for address in addresses)
+    assert not allows(cluster, API, End(address="172.20.0.11"), 53)
+
+
 def test_without_keda_it_fails_or_runs_a_fixed_number_of_workers():
     assert re.search("has no KEDA.*helm install keda.*scaling.keda=false", refusal({}, apis=()), re.DOTALL)
     cluster = chart({"scaling": {"keda": False}, "workers": {"kinds": {"spin": {"fixedReplicas": 0}}}}, apis=())
@@ -163,6 +177,7 @@ def test_network_policies_follow_the_values():
     ({"python": {"enabled": "yes"}}, "enabled"),
     ({"settings": {"LOG": "debug"}}, "LOG"),
     ({"settings": {"MILLRACE_LOG": "debug", "MILLRACE_LOGG": "debug"}}, "has no setting MILLRACE_LOGG, so"),
+    ({"networkPolicy": {"dnsAddresses": ["10.0.0.10/32"]}}, "dnsAddresses"),
     ({"ingress": {"host": "https://jobs.example.com"}}, "host"),
     ({"blobs": {"bucket": {"url": "blobs"}}}, "url"),
     ({"blobs": {"bucket": {"url": "s3://b/p/"}}}, "needs blobs.bucket.region"),

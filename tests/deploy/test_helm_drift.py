@@ -24,7 +24,7 @@ ALLOWED = {
         "the chart always requires keys",
     r"Deployment millrace-api/.*/env/MILLRACE_SCALE_HORIZON_SECONDS/": "the manifests use the gateway's default",
     r"NetworkPolicy millrace-(nobody|names)/.*/values/4$": "the chart has no exporter for Redis",
-    r"NetworkPolicy millrace-to-managed-servers/spec/egress/0/(to/3|ports/3)/": "own servers may run in the cluster",
+    r"NetworkPolicy millrace-to-managed-servers/spec/egress/0/(to/7|ports/3)/": "own servers may run in the cluster",
 }
 ALLOWED_IN_BASE = {
     r"NetworkPolicy millrace-(nobody|names)/spec/podSelector": "the chart's namespace may be shared",

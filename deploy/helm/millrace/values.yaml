@@ -98,3 +98,4 @@ s3: # the gateways' credentials for blobs.bucket and buckets
 networkPolicy:
   enabled: true
   monitoringNamespace: monitoring # may read the metrics
+  dnsAddresses: [] # of DNS servers that are not pods of kube-system, such as 169.254.20.10

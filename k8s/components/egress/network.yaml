@@ -35,6 +35,11 @@ spec:
   egress:
     - to:
         - ipBlock: {cidr: 0.0.0.0/0, except: [169.254.0.0/16]}
+        # AWS's agent pools the exceptions of all policies of a pod, and opens an excepted network only where it is named.
+        - ipBlock: {cidr: 10.0.0.0/8}
+        - ipBlock: {cidr: 100.64.0.0/10}
+        - ipBlock: {cidr: 172.16.0.0/12}
+        - ipBlock: {cidr: 192.168.0.0/16}
         - ipBlock: {cidr: "2000::/3"}
         - ipBlock: {cidr: "fc00::/7"}
       ports:

@@ -27,6 +27,9 @@ spec:
     - to:
         - namespaceSelector:
             matchLabels: {kubernetes.io/metadata.name: kube-system}
+        {{- range .Values.networkPolicy.dnsAddresses }}
+        - ipBlock: {cidr: "{{ . }}/{{ contains ":" . | ternary 128 32 }}"}
+        {{- end }}
       ports:
         - {protocol: UDP, port: 53}
         - {protocol: TCP, port: 53}
