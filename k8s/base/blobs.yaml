@@ -5,6 +5,8 @@ kind: PersistentVolumeClaim
 metadata:
   name: millrace-blobs
   namespace: millrace
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false # a switch to a bucket must not delete the blobs
 spec:
   accessModes: [ReadWriteOnce] # of a node: enough where there is one; overlays/eks says ReadWriteMany
   resources:

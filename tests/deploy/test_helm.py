@@ -150,6 +150,11 @@ def test_dns_on_the_node_is_opened_by_its_address():
     assert not allows(cluster, API, End(address="172.20.0.11"), 53)
 
 
+def test_argo_cd_does_not_prune_the_blobs():
+    claim = chart({}).get("PersistentVolumeClaim", "millrace-blobs")
+    assert claim["metadata"]["annotations"]["argocd.argoproj.io/sync-options"] == "Prune=false"
+
+
 def test_without_keda_it_fails_or_runs_a_fixed_number_of_workers():
     assert re.search("has no KEDA.*helm install keda.*scaling.keda=false", refusal({}, apis=()), re.DOTALL)
     cluster = chart({"scaling": {"keda": False}, "workers": {"kinds": {"spin": {"fixedReplicas": 0}}}}, apis=())

@@ -3,7 +3,9 @@
 apiVersion: v1
 kind: PersistentVolumeClaim
 {{ include "millrace.metadata" (list . "millrace-blobs") }}
-  annotations: {helm.sh/resource-policy: keep} {{- /* like the servers' volumes, whose jobs refer to the blobs */}}
+  annotations: {{- /* It stays like the servers' volumes, whose jobs refer to the blobs. */}}
+    helm.sh/resource-policy: keep
+    argocd.argoproj.io/sync-options: Prune=false
 spec:
   {{- include "millrace.claimSpec" .Values.blobs.volume | nindent 2 }}
 {{- end }}
