@@ -22,7 +22,7 @@ ALLOWED = {
     r"ValidatingAdmissionPolicyBinding .*/matchResources/": "each release has its own policy",
     r"Deployment millrace-api/.*/(env/MILLRACE_(INSECURE|(API|PROGRAM)_KEY_FILE)|volume(s|Mounts)/keys)/":
         "the chart always requires keys",
-    r"Deployment millrace-api/.*/env/MILLRACE_SCALE_HORIZON_SECONDS/": "the manifests use the gateway's default",
+    r".*/MILLRACE_SCALE_HORIZON_SECONDS(/|$)": "the chart gives it to the gateways, the overlay local to all pods",
     r"NetworkPolicy millrace-(nobody|names)/.*/values/4$": "the chart has no exporter for Redis",
     r"NetworkPolicy millrace-to-managed-servers/spec/egress/0/(to/7|ports/3)/": "own servers may run in the cluster",
 }

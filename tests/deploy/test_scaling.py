@@ -334,3 +334,9 @@ def test_somebody_hears_when_a_maximum_is_reached():
     rules = [rule for one in rendered("eks").all("PrometheusRule") for group in one["spec"]["groups"]
              for rule in group["rules"]]
     assert {"MillraceWorkersAtMaximum", "MillraceNodesAtMaximum"} <= {rule["alert"] for rule in rules}
+
+
+@each_rendering("local", "eks", "ec2")
+def test_only_a_cluster_that_boots_no_nodes_has_a_short_horizon(cluster):
+    horizon = cluster.pod("millrace-api").env(cluster).get("MILLRACE_SCALE_HORIZON_SECONDS")
+    assert horizon == ("30" if cluster.name == "local" else None)

@@ -13,6 +13,11 @@ resources:
   - ../../../hpa
 components:
   - ../../components/rabbitmq-single
+configMapGenerator:
+  - name: millrace-settings
+    namespace: millrace
+    behavior: merge
+    literals: [MILLRACE_SCALE_HORIZON_SECONDS=30] # the default allows for nodes that boot; here a pod starts in seconds
 patches:
   - patch: |-
       apiVersion: v1
