@@ -74,17 +74,6 @@ point_kubectl() {
     chmod 600 "$KUBECONFIG"
 }
 
-# Runs a command again, each ten seconds, until it succeeds or so many times have passed.
-until_true() { # TIMES COMMAND..
-    times=$1
-    shift
-    until "$@"; do
-        times=$((times - 1))
-        [ "$times" -gt 0 ] || return 1
-        sleep "${MILLRACE_PAUSE:-10}"
-    done
-}
-
 ask() {
     [ -z "$has_yes" ] || return 0
     [ -t 0 ] || fail "nobody is there to ask; --yes answers"

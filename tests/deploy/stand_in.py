@@ -5,7 +5,7 @@ scripts ask, remembers what it was told to make, and writes down every call.
 STAND_IN_STATE is its folder: `calls` has a line for each call, `secrets/NAMESPACE/NAME/KEY` what was made; `cluster` says what kind of
 cluster it is, `version` its minor version, `keda` whether KEDA is there, in part or whole, and `unreachable` that its nodes
 are not; what contains `broken` fails. `node` and `port` are the gateway's address, `python` is what a program prints, and
-`own-programs` says that an overlay has added workers for programs.
+`own-programs` says that an overlay has added workers for programs. `health` is that of KEDA's triggers.
 """
 import base64
 import json
@@ -74,6 +74,8 @@ def kubectl(arguments):
         return shutil.copy(pathlib.Path(arguments[2]) / "kustomization.yaml", STATE / "applied.yaml") and None
     if arguments[0] == "port-forward":
         return tunnel()
+    if ".status.health" in line:
+        return print(said("health", "Happy Happy"), end="")
     if line == "config current-context":
         return print("test")
     if line.startswith("config view --minify"):

@@ -141,7 +141,7 @@ def kubectl(arguments):
     if "secret" in arguments or "namespace" in arguments and "delete" not in arguments or "create" in arguments:
         return stand_in.kubectl(arguments)
     known = ("delete", "wait", "rollout", "get crd", "get statefulset", "apply --server-side", "get pod -l", "get deployment -l",
-             "get configmap -o name")
+             "get configmap -o name", ".status.health")
     return None if any(one in line for one in known) else f"the scripts' kubectl {line} is not foreseen"
 
 

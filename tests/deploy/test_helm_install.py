@@ -7,6 +7,7 @@ import pytest
 
 from api_server import CRDS
 from helm import BLOB_BUCKET, Release
+from manifests import ROOT
 
 pytestmark = pytest.mark.part("systems")
 
@@ -103,6 +104,18 @@ def test_upgrades_that_would_fail_halfway_or_lose_blobs_are_refused(release):
 def test_an_unknown_setting_is_only_a_warning_with_images_of_another_version(release):
     done = release.install({"image": {"tag": "next"}, "settings": {"MILLRACE_NEW": 1}})
     assert "has no setting MILLRACE_NEW. Unless" in done.stdout
+
+
+def test_the_deploy_scripts_find_a_failing_trigger(release):
+    release.install({})
+    subresource = ["--subresource=status"] if CRDS.is_dir() else []
+    for health, exit_status in ("Happy", 0), ("Failing", 1):
+        status = {"health": {"s0-rabbitmq": {"status": health}, "s1-metric-api": {"status": "Happy"}}}
+        release.kubectl("patch", "scaledobject", "millrace-worker-hash", "--type=merge", *subresource,
+                        "-p", json.dumps({"status": status}))
+        done = release.server.run("sh", "-c", '. "$0"; has_healthy_triggers "$1"', ROOT / "deploy/common.sh",
+                                  release.namespace, check=False)
+        assert (done.returncode, done.stderr) == (exit_status, "")
 
 
 def test_keda_in_another_namespace_is_noticed(release):

@@ -29,7 +29,7 @@ def script(stand_ins, tmp_path):
     def run(name, *arguments):
         return subprocess.run([tree / "deploy" / name, *arguments], capture_output=True, text=True, check=False,
                               timeout=120, env={"PATH": f"{stand_ins}:{os.environ['PATH']}",
-                                                "STAND_IN_STATE": str(state)})
+                                                "STAND_IN_STATE": str(state), "MILLRACE_PAUSE": "0"})
 
     run.state, run.tree = state, tree
     return run
@@ -163,6 +163,12 @@ def test_one_command_installs_hands_over_applies_and_multiplies(script):
     steps = [next(index for index, call in enumerate(said) if word in call) for word in (
         "keda-2.", "docker build", "create secret", "apply -k", "rollout status deployment/millrace-api", "Ready scaledobject")]
     assert steps == sorted(steps)
+
+
+def test_a_failing_trigger_is_reported_although_the_scalers_are_ready(script):
+    (script.state / "health").write_text("Happy Failing")
+    ended = script("local", "--no-images")
+    assert ended.returncode == 1 and "KEDA cannot read the queues or the gateways" in ended.stderr
 
 
 def test_a_second_run_changes_nothing(script):

@@ -93,9 +93,11 @@ spec:
             runbook: docs/operate/monitoring.md#millracenoconsumers
     - name: millrace-scaling
       rules:
-        - alert: MillraceScalerErrors # a failing trigger slots alone is the next alert
+        - alert: MillraceScalerErrors # in a fallback the counters stop and the value is -1. Trigger slots alone: the next alert
           expr: |-
             sum by (scaledObject) (increase(keda_scaler_detail_errors_total{scaledObject=~"millrace-.*", scaler!="slots"}[5m])) > 0
+            or
+            min by (scaledObject) (keda_scaler_metrics_value{scaledObject=~"millrace-.*", scaler="jobs"}) < 0
             or
             sum by (scaledObject) (increase(keda_scaled_object_errors_total{scaledObject=~"millrace-.*"}[5m])) > 0
             unless
@@ -103,7 +105,7 @@ spec:
           for: 5m
           labels: {severity: critical}
           annotations:
-            summary: 'KEDA cannot scale {{ $labels.scaledObject }}: its pods stay as many as they are'
+            summary: 'KEDA cannot read the queue of {{ $labels.scaledObject }}, or cannot scale it'
             runbook: docs/operate/monitoring.md#millracescalererrors
         - alert: MillraceScalingByQueue # KEDA reports -1 for a trigger that its fallback has replaced by nil
           expr: |-

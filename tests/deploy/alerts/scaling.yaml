@@ -14,6 +14,16 @@ tests:
       - alertname: MillraceScalerErrors
         eval_time: 15m
         exp_alerts: [{exp_labels: {severity: critical, scaledObject: millrace-worker-hash}}]
+  - name: the fallback has replaced the trigger jobs, so its errors are no longer counted
+    interval: 1m
+    input_series:
+      - {series: 'keda_scaler_detail_errors_total{scaledObject="millrace-worker-hash", scaler="jobs"}', values: '0 3x25'}
+      - {series: 'keda_scaler_metrics_value{scaledObject="millrace-worker-hash", scaler="jobs"}', values: '0 -1x20 0x5'}
+    alert_rule_test:
+      - alertname: MillraceScalerErrors
+        eval_time: 20m
+        exp_alerts: [{exp_labels: {severity: critical, scaledObject: millrace-worker-hash}}]
+      - {alertname: MillraceScalerErrors, eval_time: 24m, exp_alerts: []}
   - name: a ScaledObject that is not taken
     interval: 1m
     input_series:
