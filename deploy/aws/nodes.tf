@@ -144,6 +144,7 @@ locals {
   template_tags = merge(
     { for key, value in local.workers.labels : "${local.template}/label/${key}" => value },
     { for taint in local.workers.taints : "${local.template}/taint/${taint.key}" => "${taint.value}:${taint.effect}" },
+    { "${local.template}/resources/ephemeral-storage" = "34Gi" }, # the volume, less what the kubelet reserves
   )
   group_tags = {
     for pair in setproduct(local.zones, keys(local.template_tags)) :

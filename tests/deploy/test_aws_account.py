@@ -176,6 +176,7 @@ def check_node_groups(account):
     nodes = yaml.safe_load((ROOT / "hpa/nodes.yaml").read_text())["groups"][0]
     template = "k8s.io/cluster-autoscaler/node-template"
     expected = {f"{template}/taint/millrace/worker": "true:NoSchedule",
+                f"{template}/resources/ephemeral-storage": "34Gi",
                 **{f"{template}/label/{key}": value for key, value in nodes["labels"].items()}}
     system, *workers = (account.ask("eks", "describe_nodegroup", "nodegroup", clusterName="mill", nodegroupName=name)
                         for name in sorted(account.ask("eks", "list_nodegroups", "nodegroups", clusterName="mill")))

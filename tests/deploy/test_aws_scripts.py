@@ -121,6 +121,13 @@ def test_the_facts_of_an_older_cluster_keep_its_file_system_and_add_no_setting(c
     assert "BUCKET" not in text and "MILLRACE_GATEWAY_URL" not in text
 
 
+@pytest.mark.parametrize(("facts", "requests"), [({}, 0), ({"DISK_TAG": "true"}, 5)])
+def test_workers_request_disk_for_their_cache_only_if_the_node_groups_have_the_tag(cloud, facts, requests):
+    text = render(cloud, EFS="none", BLOB_BUCKET="s3://mill-blobs-1/blobs/", **facts)
+    assert " ".join(text.split()).count("MILLRACE_BLOB_CACHE_MAX value: 8G ") == 5
+    assert text.count("ephemeral-storage: 8Gi") == requests
+
+
 @pytest.mark.parametrize(("stage", "mounts"), [("store", 6), ("fallback", 1), ("unmounted", 0)])
 def test_each_stage_of_efs_has_its_mounts_and_the_data_prefixes(cloud, stage, mounts):
     listed = r'[{"prefix":"s3://photos/a \u0026 b\\n/","access":"read"}]'

@@ -155,6 +155,15 @@ def test_argo_cd_does_not_prune_the_blobs():
     assert claim["metadata"]["annotations"]["argocd.argoproj.io/sync-options"] == "Prune=false"
 
 
+@pytest.mark.parametrize(("values", "limit"), [
+    ({}, "2G"), ({"workers": {"slots": 16}}, "8G"), ({"settings": {"MILLRACE_BLOB_CACHE_MAX": "50G"}}, "50G"),
+    ({"image": {"tag": "0.3.0"}}, None),
+])
+def test_with_a_bucket_the_cache_of_workers_is_limited(values, limit):
+    cluster = chart({"blobs": {"bucket": BLOB_BUCKET}, **values})
+    assert {pod.env(cluster).get("MILLRACE_BLOB_CACHE_MAX") for pod in cluster.workers} == {limit}
+
+
 def test_without_keda_it_fails_or_runs_a_fixed_number_of_workers():
     assert re.search("has no KEDA.*helm install keda.*scaling.keda=false", refusal({}, apis=()), re.DOTALL)
     cluster = chart({"scaling": {"keda": False}, "workers": {"kinds": {"spin": {"fixedReplicas": 0}}}}, apis=())

@@ -24,6 +24,7 @@ ALLOWED = {
         "the chart always requires keys",
     r".*/MILLRACE_SCALE_HORIZON_SECONDS(/|$)": "the chart gives it to the gateways, the overlay local to all pods",
     r"NetworkPolicy millrace-(nobody|names)/.*/values/4$": "the chart has no exporter for Redis",
+    r".*/env/MILLRACE_BLOB_CACHE_MAX/value$": "the chart's limit follows the slots",
     r"NetworkPolicy millrace-to-managed-servers/spec/egress/0/(to/7|ports/3)/": "own servers may run in the cluster",
 }
 ALLOWED_IN_BASE = {

@@ -12,6 +12,7 @@ spec:
           env:
             - {name: MILLRACE_BLOB_URL, value: "http://millrace-api:8080"}
             - {name: MILLRACE_BLOB_KEY_FILE, value: /etc/millrace/key/worker}
+            - {name: MILLRACE_BLOB_CACHE_MAX, value: 8G} # the kubelet evicts pods before the disk is full
           volumeMounts:
             - {name: key, mountPath: /etc/millrace/key, readOnly: true}
       volumes:

@@ -72,8 +72,8 @@ run "tags_describe_the_nodes_of_an_empty_group" {
   command = plan
 
   assert {
-    condition     = length(aws_autoscaling_group_tag.worker) == 3 * 3
-    error_message = "each of the three groups must have tags for two labels and a taint"
+    condition     = length(aws_autoscaling_group_tag.worker) == 3 * 4
+    error_message = "each of the three groups must have tags for two labels, a taint and the disk"
   }
   assert {
     condition = alltrue([

@@ -2,6 +2,8 @@
 A Deployment for each kind. k8s/base/worker.yaml and k8s/components/programs give the reasons for these fields. */ -}}
 {{- $usesS3 := include "millrace.usesS3" . }}
 {{- $hasBucket := .Values.blobs.bucket.url }}
+{{- /* Workers before 0.4.0 would refuse the setting. */}}
+{{- $limitsCache := not (or (hasKey .Values.settings "MILLRACE_BLOB_CACHE_MAX") (regexMatch "^v?0[.][1-3][.]" .Values.image.tag)) }}
 {{- $timeLimit := int .Values.timeLimitSeconds }}
 {{- $images := dict "image" "millrace-worker-image" "run" "millrace-worker-python" }}
 {{- $tmpLimits := dict "command" (empty $usesS3 | ternary "4Gi" "16Gi") "run" "16Gi" }}
@@ -82,6 +84,9 @@ spec:
             {{- if $hasBucket }}
             - {name: MILLRACE_BLOB_URL, value: "http://millrace-api:8080"}
             - {name: MILLRACE_BLOB_KEY_FILE, value: /etc/millrace/key/worker}
+            {{- if $limitsCache }}
+            - {name: MILLRACE_BLOB_CACHE_MAX, value: {{ min 8 (mul 2 $worker.slots) }}G}
+            {{- end }}
             {{- end }}
           ports:
             - {name: metrics, containerPort: 9090}
