@@ -19,6 +19,8 @@ locals {
       { Action = ["s3:ListBucket"], Resource = distinct([for one in local.data : split("/", one.arn)[0]]) },
       { Action = local.reading, Resource = distinct([for one in local.data : "${one.arn}*"]) },
       { Action = local.writing, Resource = distinct([for one in local.data : "${one.arn}*" if one.access == "write"]) },
+      { Action = ["kms:Decrypt"], Resource = distinct(compact([for one in local.data : one.kms_key])) },
+      { Action = ["kms:GenerateDataKey"], Resource = distinct(compact([for one in local.data : one.kms_key if one.access == "write"])) },
     ] : merge({ Effect = "Allow" }, statement) if length(statement.Resource) > 0
   ]
 
@@ -27,6 +29,8 @@ locals {
     for one in var.data_prefixes : merge(
       { prefix = one.prefix, access = one.access, credentials = "container", region = coalesce(one.region, var.region) },
       one.keys == null ? {} : { keys = one.keys },
+      one.encryption == "" ? {} : { encryption = one.encryption },
+      startswith(one.encryption, "aws:kms") && one.kms_key != "" ? { kms_key = one.kms_key } : {},
     )
   ]
 }

@@ -107,9 +107,16 @@ variable "nat_per_zone" {
 }
 
 variable "data_prefixes" {
-  description = "the prefixes in S3 that jobs may read or write; keys: only these API keys may; region: if it is not the cluster's"
-  type        = list(object({ prefix = string, access = string, keys = optional(list(string)), region = optional(string) }))
-  default     = []
+  description = "the prefixes in S3 that jobs may read or write; keys: only these API keys may; region: if it is not the cluster's; kms_key: the ARN of the objects' key; encryption: the header that the bucket demands"
+  type = list(object({
+    prefix     = string
+    access     = string
+    keys       = optional(list(string))
+    region     = optional(string)
+    kms_key    = optional(string, "")
+    encryption = optional(string, "")
+  }))
+  default = []
 
   validation {
     condition     = alltrue([for one in var.data_prefixes : can(regex("^s3://[a-z0-9][a-z0-9.-]+/([^*?$]*/)?$", one.prefix))])
@@ -118,6 +125,14 @@ variable "data_prefixes" {
   validation {
     condition     = alltrue([for one in var.data_prefixes : contains(["read", "write"], one.access)])
     error_message = "data_prefixes: access is read or write."
+  }
+  validation {
+    condition     = alltrue([for one in var.data_prefixes : can(regex("^(arn:[a-z-]+:kms:[a-z0-9-]+:[0-9]{12}:key/[a-z0-9-]+)?$", one.kms_key))])
+    error_message = "data_prefixes: kms_key is the ARN of a key, arn:aws:kms:REGION:ACCOUNT:key/ID. IAM does not resolve an alias."
+  }
+  validation {
+    condition     = alltrue([for one in var.data_prefixes : contains(["", "AES256", "aws:kms", "aws:kms:dsse"], one.encryption)])
+    error_message = "data_prefixes: encryption is AES256, aws:kms or aws:kms:dsse."
   }
 }
 

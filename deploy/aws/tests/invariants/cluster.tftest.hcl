@@ -336,6 +336,28 @@ run "data_prefixes_give_the_policy_and_the_buckets_file" {
   }
 }
 
+run "the_gateways_may_use_the_kms_key_of_a_prefix" {
+  command = plan
+
+  variables {
+    data_prefixes = [
+      { prefix = "s3://photos/", access = "read", kms_key = "arn:aws:kms:eu-west-1:111122223333:key/a" },
+      { prefix = "s3://thumbs/", access = "write", kms_key = "arn:aws:kms:eu-west-1:111122223333:key/b", encryption = "aws:kms" },
+    ]
+  }
+
+  assert {
+    condition = toset(flatten([
+      for one in local.gateway_statements : [for key in one.Resource : "${one.Action[0]} ${basename(key)}"] if startswith(one.Action[0], "kms:")
+    ])) == toset(["kms:Decrypt a", "kms:Decrypt b", "kms:GenerateDataKey b"])
+    error_message = "the gateways must decrypt with each key, and encrypt only where they write"
+  }
+  assert {
+    condition     = [for one in jsondecode(output.buckets_file) : "${try(one.encryption, "")} ${try(basename(one.kms_key), "")}"] == [" ", "aws:kms b"]
+    error_message = "the buckets file must name a key only together with its encryption"
+  }
+}
+
 run "a_prefix_with_a_wildcard_is_refused" {
   command = plan
 
