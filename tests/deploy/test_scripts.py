@@ -161,13 +161,14 @@ def test_one_command_installs_hands_over_applies_and_multiplies(script):
     for one in applied(script)["images"]:
         assert f"minikube -p mill image load {one['newName']}:{one['newTag']}" in said
     steps = [next(index for index, call in enumerate(said) if word in call) for word in (
-        "keda-2.", "docker build", "create secret", "apply -k", "rollout status deployment/millrace-api", "Ready scaledobject")]
+        "keda-2.", "docker build", "create secret", "apply -k", "rollout status deployment/millrace-api", "Ready scaledobject",
+        ".status.health")]
     assert steps == sorted(steps)
 
 
 def test_a_failing_trigger_is_reported_although_the_scalers_are_ready(script):
     (script.state / "health").write_text("Happy Failing")
-    ended = script("local", "--no-images")
+    ended = script("/bin/sh", "-c", '. "$0"; await_scalers default', ROOT / "deploy/common.sh")
     assert ended.returncode == 1 and "KEDA cannot read the queues or the gateways" in ended.stderr
 
 
