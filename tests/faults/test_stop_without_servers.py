@@ -19,7 +19,8 @@ def await_program(worker):
     """Returns the shell of the worker's job, once that has set its trap."""
     def find():
         with contextlib.suppress(psutil.NoSuchProcess):
-            return [one.parent() for one in psutil.Process(worker.pid).children(recursive=True) if one.name() == "sleep"]
+            below = psutil.Process(worker.pid).children(recursive=True)
+            return [one.parent() for one in below if one.name() == "sleep"]
         return []
     return eventually(find, deadline=60, every=0.2)[0]
 

@@ -118,7 +118,8 @@ def test_credentials_that_the_server_refuses_fail_at_once(fleet, s3, tmp_path):
 def test_an_output_is_created_with_the_encryption_of_its_entry(b):
     header = "x-amz-server-side-encryption"
     members = {"plain": {}, "aes": {"encryption": "AES256"}, "kms": {"encryption": "aws:kms", "kms_key": "alias/a"}}
-    b.file.write_text(json.dumps([b.s3.entry(b.address(f"{name}/"), "write", **more) for name, more in members.items()]))
+    b.file.write_text(json.dumps([b.s3.entry(b.address(f"{name}/"), "write", **more)
+                                  for name, more in members.items()]))
     eventually(lambda: b.fleet.call("GET", f"/objects?prefix={b.address('kms/')}").ok)
     b.start_worker()
     for name, more in members.items():
