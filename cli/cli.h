@@ -13,6 +13,7 @@
 #include <stdio.h>
 
 #include "cli/messages.h"
+#include "cli/patience.h"
 
 struct buf;
 struct http;
@@ -109,6 +110,8 @@ struct cli {
     struct http *http; /* NULL for verbs that are offline */
     bool         is_json;
     struct buf  *no_job; /* if set, the 404 of a call about a job is put here and not reported: the id may be a group's */
+
+    struct patience patience;
 };
 
 /* help.c */

@@ -26,7 +26,8 @@ const struct option common_options[] = {
     [OPTION_JSON -
         COMMON] = {"json", 0, OPTION_FLAG, NULL, "print the gateway's JSON, a line for each answer", 0, 0, NULL},
     [OPTION_PATIENCE - COMMON] = {"patience", 0, OPTION_SECONDS, "DURATION",
-                                  "how long to go on trying while the gateway is away or busy (10)", 0, 86400, NULL},
+                                  "how long to retry while the fleet is away or busy (10; waits for jobs: 300)",
+                                  0, 86400, NULL},
     [OPTION_HELP - COMMON] = {"help", 'h', OPTION_FLAG, NULL, "what the verb does and takes", 0, 0, NULL},
     [OPTION_VERSION - COMMON] = {"version", 0, OPTION_FLAG, NULL, "the version of this program", 0, 0, NULL},
     {0},

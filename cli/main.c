@@ -34,7 +34,7 @@ static enum outcome connect_gateway(struct cli *cli)
 {
     const char        *ca_file = variable("MILLRACE_TLS_GATEWAY_CA_FILE", variable("MILLRACE_TLS_CA_FILE", NULL));
     char              *text = NULL;
-    struct http_config config = {.patience_ms = line_count(&cli->line, OPTION_PATIENCE, 10) * 1000};
+    struct http_config config = {.patience = &cli->patience};
     struct fault       why;
     enum outcome       o;
 
@@ -47,7 +47,8 @@ static enum outcome connect_gateway(struct cli *cli)
         config.key = text = local_key(config.url);
         config.key_source = "the file that `./run up` wrote into ~/.config/millrace";
     }
-    config.notice = isatty(STDERR_FILENO) ? notice_retry : NULL;
+    cli->patience.fixed_ms = line_count(&cli->line, OPTION_PATIENCE, -1) * 1000;
+    cli->patience.is_terminal = isatty(STDERR_FILENO);
     if (config.key && !text && config.key[0] == '@') {
         if (textfile_read_key(config.key + 1, &text, &why))
             return give_up(EXIT_LOCAL, "the file of the key, %s", why.detail);

@@ -32,9 +32,3 @@ enum outcome give_up(enum outcome status, const char *fmt, ...)
     buf_free(&line);
     return status;
 }
-
-void notice_retry(void *ctx, const char *reason)
-{
-    (void)ctx;
-    complain("%s; trying again", reason);
-}

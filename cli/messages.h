@@ -18,7 +18,4 @@ enum outcome give_up(enum outcome status, const char *fmt, ...) PRINTF_LIKE(2, 3
 /* Writes the same line, for callers that continue. */
 #define complain(...) ((void)give_up(EXIT_OK, __VA_ARGS__))
 
-/* The notice callback of struct http_config: reports that a request is being retried. */
-void notice_retry(void *ctx, const char *reason);
-
 #endif

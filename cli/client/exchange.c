@@ -105,7 +105,8 @@ static ssize_t read_piped(struct outgoing *f, char *out, size_t len)
         memcpy(out, start->data + at, len);
         return (ssize_t)len;
     }
-    got = read(f->fd, out, len);
+    got = f->piped->has_ended ? 0 : read(f->fd, out, len); /* a terminal would wait for more */
+    f->piped->has_ended = !got;
     if (got > 0 && at + (size_t)got > PIPED_BYTES_MAX)
         f->exchange->is_overrun = true;
     else if (got > 0)
@@ -134,7 +135,6 @@ static size_t on_read(char *out, size_t size, size_t count, void *ctx)
     }
     f->at += got;
     f->exchange->t->sent += (uint64_t)got;
-    f->exchange->is_consumed |= f->size < 0;
     return (size_t)got;
 }
 
@@ -143,7 +143,7 @@ static int on_seek(void *ctx, curl_off_t offset, int origin)
 {
     struct outgoing *f = ctx;
 
-    if (f->size < 0 || origin != SEEK_SET || lseek(f->fd, offset, SEEK_SET) < 0)
+    if (origin != SEEK_SET || (f->piped ? f->exchange->is_overrun : lseek(f->fd, offset, SEEK_SET) < 0))
         return CURL_SEEKFUNC_CANTSEEK;
     f->exchange->t->sent -= (uint64_t)(f->at - offset);
     f->at = offset;
@@ -359,6 +359,8 @@ bool exchange_begin(struct exchange *x, const char *url, const char *bearer)
     if (!set_body(x))
         return false;
     set_headers(x, bearer);
+    if (x->ca_file)
+        curl_easy_setopt(x->easy, CURLOPT_CAINFO, x->ca_file);
     curl_easy_setopt(x->easy, CURLOPT_CUSTOMREQUEST, t->method);
     curl_easy_setopt(x->easy, CURLOPT_PATH_AS_IS, 1L);
     curl_easy_setopt(x->easy, CURLOPT_PRIVATE, x);
@@ -525,7 +527,10 @@ enum verdict exchange_end(struct exchange *x, CURLcode code, const char *url)
     } else {
         v = judge_break(x, code, url);
     }
-    if ((v == VERDICT_LATER ? x->is_overrun : x->is_consumed) || (t->into_fd >= 0 && t->received && !*x->etag))
+    if (v != VERDICT_END && x->is_overrun)
+        snprintf(t->reason + strlen(t->reason), sizeof t->reason - strlen(t->reason),
+                 "; piped input above %u MiB cannot be sent again, so give it as a file", PIPED_BYTES_MAX >> 20);
+    if (x->is_overrun || (t->into_fd >= 0 && t->received && !*x->etag))
         v = VERDICT_END; /* what was read cannot be read again, what was written not be taken back */
     close_attempt(x);
     return v;

@@ -10,9 +10,9 @@
 #define FORM_PARTS_MAX 4
 #define ETAG_BYTES 160
 
-/* What cannot be read twice, such as a pipe. It stays open and its beginning is kept, to be sent again after a 429. */
+/* What cannot be read twice, such as a pipe. It stays open and its beginning is kept, to be sent again. */
 struct piped {
-    bool       is_open;
+    bool       is_open, has_ended;
     int        fd;
     struct buf start;
 };
@@ -37,6 +37,7 @@ struct exchange {
     struct exchange   *prev, *next; /* in one of the client's two lists */
     struct transfer   *t;           /* borrowed */
     const char        *proxy;       /* borrowed; NULL: none */
+    const char        *ca_file;     /* likewise */
     CURL              *easy;
     struct curl_slist *headers;
     curl_mime         *mime;
@@ -45,7 +46,6 @@ struct exchange {
     struct piped       pipes[FORM_PARTS_MAX]; /* by the place in files */
     bool               is_overrun;            /* more was read of one than is kept */
     int                into_fd;               /* of t->into; -1: not open */
-    bool               is_consumed;           /* something was read that cannot be read twice */
     bool               is_settled;            /* by a callback: outcome and reason are there */
     bool               is_too_long;
     char               etag_now[ETAG_BYTES], etag[ETAG_BYTES]; /* of this answer; of the bytes received so far */

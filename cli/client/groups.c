@@ -192,6 +192,7 @@ void group_watch_init(struct group_watch *w, struct cli *cli, const json_t *grou
 {
     *w = (struct group_watch){cli, json_deep_copy(group), false, mono_ms(), mono_ms() + QUIET_MS};
     w->is_over = is_over(w);
+    patience_await(&cli->patience, "the jobs of %s", group_title(group));
 }
 
 void group_watch_fini(struct group_watch *w) { json_decref(w->group); }

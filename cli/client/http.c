@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "cli/client/exchange.h"
+#include "cli/client/probe.h"
 #include "cli/interrupt.h"
 #include "cli/query.h"
 #include "common/clock.h"
@@ -21,6 +22,8 @@
 #define LIMIT_SPREAD_MS 250 /* so that it is not always the same call that comes too late */
 #define LIMIT_NOTICE_MS 60000
 #define POLL_MAX_MS 60000
+#define STOPPED_MS 2000 /* a poll that returns this late was suspended, as by Ctrl-Z */
+#define AFTER_SIGNAL_MS 5000
 #define SPARES_MAX 64 /* handles kept for the next transfers */
 #define CONNECTIONS_KEPT                                                                                               \
     128L /* else libcurl keeps fewer the fewer calls there are, and closes and opens all the time */
@@ -34,14 +37,14 @@ struct http {
     char   *bearer; /* "Authorization: Bearer KEY"; NULL */
     char   *ca_file;
     char   *proxy; /* NULL: none */
-    int64_t patience_ms;
     const char *key_source;
-    void (*notice)(void *ctx, const char *text);
-    void            *notice_ctx;
+    struct patience *patience;
+    struct probe     probe;
     struct exchange *waiting, *running;
     int              count;    /* in both lists */
     uint64_t         ended;    /* transfers, ever */
     int              forgiven; /* signals that end no blocking call any more */
+    bool             is_brief; /* a blocking call ends after AFTER_SIGNAL_MS */
     int              watched;  /* -1: none */
     CURL            *spares[SPARES_MAX];
     int              spare_count;
@@ -141,8 +144,7 @@ static void conclude(struct http *h, struct exchange *x)
 static void begin(struct http *h, struct exchange *x)
 {
     curl_easy_reset(x->easy);
-    if (h->ca_file)
-        curl_easy_setopt(x->easy, CURLOPT_CAINFO, h->ca_file);
+    x->ca_file = h->ca_file;
     x->proxy = h->proxy;
     x->gateway = h->current;
     x->has_others = h->url_count > 1;
@@ -178,7 +180,7 @@ static int64_t next_wait(const struct http *h, struct exchange *x)
         wait = rounds <= 5 ? BACKOFF_MIN_MS << (rounds - 1) : BACKOFF_MAX_MS;
         wait = wait / 2 + mono_us() % (wait / 2 + 1);
     }
-    return now + wait - x->failing_since_ms > h->patience_ms ? -1 : wait;
+    return patience_allows_retry(h->patience, now - x->failing_since_ms, wait, x->t->reason) ? wait : -1;
 }
 
 /* Of many transfers that a gateway fails at once, the first one turns all of them to the next gateway. */
@@ -192,10 +194,7 @@ int64_t http_limit_wait(struct http *h, int64_t retry_after_ms, const char *reas
 {
     if (mono_ms() >= h->limit_notice_ms) {
         h->limit_notice_ms = mono_ms() + LIMIT_NOTICE_MS;
-        if (h->notice)
-            h->notice(h->notice_ctx, reason);
-        else /* also in a log: this wait has no end of its own */
-            complain("%s; trying again", reason);
+        patience_report_limit(h->patience, reason); /* also in a log: this wait has no end of its own */
     }
     return (retry_after_ms > 0 ? retry_after_ms : LIMIT_WAIT_MS) + mono_us() % LIMIT_SPREAD_MS;
 }
@@ -223,8 +222,14 @@ static void advise_on_key(const struct http *h, struct transfer *t)
 static void attempt_ended(struct http *h, struct exchange *x, CURLcode code)
 {
     enum verdict verdict = exchange_end(x, code, h->urls[x->gateway]);
-    int64_t      wait = verdict == VERDICT_AGAIN ? next_wait(h, x) : -1;
+    int64_t      wait;
 
+    if (x->t->status / 100 == 2 || *x->t->code) { /* not the error page of a proxy */
+        h->patience->expects_fleet = true;
+        h->patience->has_run_out &= x->t->status >= 500;
+        probe_reset(&h->probe);
+    }
+    wait = verdict == VERDICT_AGAIN ? next_wait(h, x) : -1;
     if (x->t->status == 401 && !strcmp(x->t->code, "no-key"))
         advise_on_key(h, x->t);
     if (verdict == VERDICT_LATER) {
@@ -238,8 +243,6 @@ static void attempt_ended(struct http *h, struct exchange *x, CURLcode code)
         conclude(h, x);
         return;
     }
-    if (h->notice && x->failures == 1)
-        h->notice(h->notice_ctx, x->t->reason);
     curl_multi_remove_handle(h->multi, x->easy);
     unlink_from(&h->running, x);
     link_into(&h->waiting, x);
@@ -278,8 +281,50 @@ static void reap(struct http *h)
         if (message->msg != CURLMSG_DONE)
             continue;
         curl_easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, (char **)&x);
-        attempt_ended(h, x, code);
+        if (x == &h->probe.exchange)
+            probe_ended(&h->probe, code);
+        else
+            attempt_ended(h, x, code);
     }
+}
+
+static uint64_t bytes_moved(const struct http *h)
+{
+    uint64_t sum = 0;
+
+    for (const struct exchange *x = h->running; x; x = x->next)
+        sum += x->t->sent + x->t->received + x->t->answer.len;
+    return sum;
+}
+
+static void perform(struct http *h)
+{
+    uint64_t before = bytes_moved(h);
+    int      ignored;
+
+    curl_multi_perform(h->multi, &ignored);
+    if (bytes_moved(h) != before)
+        probe_reset(&h->probe);
+    reap(h);
+}
+
+/* True if a signal came, or the watched descriptor is readable. Only the time spent here counts as the gateway's
+ * silence, and not if this process was stopped meanwhile. */
+static bool poll_once(struct http *h, int64_t wait_ms)
+{
+    struct curl_waitfd extra[] = {{.fd = interrupt_fd(), .events = CURL_WAIT_POLLIN},
+                                  {.fd = h->watched, .events = CURL_WAIT_POLLIN}};
+    bool               is_probing = h->running && patience_reports_outages(h->patience);
+    int64_t            most_ms = is_probing ? h->probe.left_ms : POLL_MAX_MS, start_ms = mono_ms(), waited_ms;
+    uint64_t           drained;
+
+    wait_ms = wait_ms < most_ms ? wait_ms : most_ms;
+    if (curl_multi_poll(h->multi, extra, h->watched < 0 ? 1 : 2, (int)wait_ms, NULL))
+        abort(); /* out of memory, or misuse */
+    waited_ms = mono_ms() - start_ms;
+    if (is_probing && waited_ms < wait_ms + STOPPED_MS)
+        probe_count_silence(&h->probe, h->urls[h->running->gateway], waited_ms);
+    return (extra[0].revents && read(extra[0].fd, &drained, sizeof drained) > 0) || extra[1].revents;
 }
 
 /* ---- the client --------------------------------------------------------------------- */
@@ -374,18 +419,12 @@ enum outcome http_new(const struct http_config *config, struct http **out, struc
     h->key_source = config->key_source;
     h->ca_file = config->ca_file ? xstrdup(config->ca_file) : NULL;
     h->proxy = config->proxy ? xstrdup(config->proxy) : NULL;
-    http_set_patience(h, config->patience_ms, config->notice, config->notice_ctx);
+    h->patience = config->patience;
+    probe_init(&h->probe, h->multi, h->patience, h->proxy, h->ca_file);
     h->watched = -1;
     curl_multi_setopt(h->multi, CURLMOPT_MAXCONNECTS, CONNECTIONS_KEPT);
     *out = h;
     return EXIT_OK;
-}
-
-void http_set_patience(struct http *h, int64_t patience_ms, void (*notice)(void *ctx, const char *text), void *ctx)
-{
-    h->patience_ms = patience_ms;
-    h->notice = notice;
-    h->notice_ctx = ctx;
 }
 
 void http_free(struct http *h)
@@ -398,6 +437,7 @@ void http_free(struct http *h)
         http_abort(h, h->waiting->t);
     while (h->spare_count)
         curl_easy_cleanup(h->spares[--h->spare_count]);
+    probe_fini(&h->probe);
     curl_multi_cleanup(h->multi);
     curl_global_cleanup();
     while (h->url_count)
@@ -430,42 +470,44 @@ void http_watch(struct http *h, int fd) { h->watched = fd; }
 int http_run(struct http *h, int64_t timeout_ms)
 {
     int64_t  until = timeout_ms < 0 ? INT64_MAX : mono_ms() + timeout_ms;
-    uint64_t ended = h->ended, drained;
+    uint64_t ended = h->ended;
 
     for (;;) {
-        struct curl_waitfd extra[] = {{.fd = interrupt_fd(), .events = CURL_WAIT_POLLIN},
-                                      {.fd = h->watched, .events = CURL_WAIT_POLLIN}};
-        int64_t            wait, left;
-        int                ignored;
+        int64_t wait, left;
 
-        curl_multi_perform(h->multi, &ignored);
-        reap(h);
+        perform(h);
         wait = begin_due(h);
         left = until - mono_ms();
         if (h->ended != ended || (!h->count && timeout_ms < 0) || left <= 0)
             return h->count;
-        wait = wait < 0 || wait > left ? left : wait;
-        if (curl_multi_poll(h->multi, extra, h->watched < 0 ? 1 : 2, wait < POLL_MAX_MS ? (int)wait : POLL_MAX_MS,
-                            NULL))
-            abort(); /* out of memory, or misuse */
-        if ((extra[0].revents && read(extra[0].fd, &drained, sizeof drained) > 0) || extra[1].revents)
+        if (poll_once(h, wait < 0 || wait > left ? left : wait))
             return h->count;
     }
 }
 
 enum outcome http_do(struct http *h, struct transfer *t)
 {
+    int64_t until = h->is_brief ? mono_ms() + AFTER_SIGNAL_MS : INT64_MAX;
+
     http_start(h, t);
     while (t->exchange) {
-        if (interrupt_count() > h->forgiven)
+        int64_t left = until - mono_ms();
+
+        if (interrupt_count() > h->forgiven || left <= 0)
             http_abort(h, t);
         else
-            http_run(h, -1);
+            http_run(h, h->is_brief ? left : -1);
     }
     return t->outcome;
 }
 
 void http_forgive(struct http *h) { h->forgiven = interrupt_count(); }
+
+void http_forgive_briefly(struct http *h)
+{
+    http_forgive(h);
+    h->is_brief = h->forgiven > 0;
+}
 
 void http_abort(struct http *h, struct transfer *t)
 {

@@ -13,8 +13,8 @@
  *
  * Files go out and come in through buffers of a fixed size. While the gateway
  * cannot be reached, answers 503, 502 or 504, or breaks off, a call is repeated
- * with growing waits (or as Retry-After says) as long as the client's patience
- * lasts, counted from the first failure in a row; but one that may have been
+ * with growing waits (or as Retry-After says) as long as patience.h
+ * allows, counted from the first failure in a row; but one that may have been
  * carried out already and is not repeatable ends at once. A download goes on
  * where it broke off while the gateway still has the same bytes (ETag).
  *
@@ -45,10 +45,8 @@ struct http_config {
     const char *key_source;  /* where the key is from, for the advice after a 401: "--key"; static */
     const char *ca_file;     /* PEM: authorities that are trusted beside those of the system; NULL: none; copied */
     const char *proxy;       /* MILLRACE_PROXY; NULL: none; copied, and its password is in no message */
-    int64_t     patience_ms; /* 0: no gateway is asked twice */
-    /* once for each transfer that begins to be repeated; NULL: nobody wants to know */
-    void (*notice)(void *ctx, const char *text);
-    void *notice_ctx;
+
+    struct patience *patience; /* borrowed until http_free */
 };
 
 /* One part of a form: a file. */
@@ -66,7 +64,7 @@ struct transfer {
     struct buf              variables;    /* owned: of a job, from transfer_add_variable */
     const void             *body;         /* in memory; NULL: none */
     size_t                  body_len;
-    const char             *body_file; /* or a file; what is no plain file is sent once, chunked; NULL */
+    const char             *body_file; /* or a file; what is no plain file is sent chunked; NULL */
     const struct form_part *form;      /* or files as a form, ends with name NULL; NULL */
 
     /* ---- where an answer of 2xx goes: into answer, or */
@@ -104,9 +102,6 @@ void transfer_add_variable(struct transfer *t, const char *pair);
 enum outcome http_new(const struct http_config *config, struct http **out, struct fault *why);
 void         http_free(struct http *h); /* ends what still runs without calling done; accepts NULL */
 
-/* From now on, instead of what the configuration said. */
-void http_set_patience(struct http *h, int64_t patience_ms, void (*notice)(void *ctx, const char *text), void *ctx);
-
 /* A limit of the key was reached: gives notice of the reason, now and then, and returns the ms to wait. retry_after_ms:
  * what the gateway said; not above 0: nothing. */
 int64_t http_limit_wait(struct http *h, int64_t retry_after_ms, const char *reason);
@@ -117,6 +112,9 @@ const char *http_url(const struct http *h);
 /* One call, to its end; others go on beside it. A signal ends it, also one that came before, unless forgiven. */
 enum outcome http_do(struct http *h, struct transfer *t);
 void         http_forgive(struct http *h); /* the signals so far */
+
+/* http_forgive for a cleanup. If there was a signal, http_do ends after 5 s: the gateway may hold a call for longer. */
+void http_forgive_briefly(struct http *h);
 
 /* Begins a call; t must stay where it is until done. */
 void http_start(struct http *h, struct transfer *t);

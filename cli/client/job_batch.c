@@ -23,7 +23,6 @@
 void job_batch_init(struct job_batch *b, struct cli *cli, const char *group, const char *key)
 {
     *b = (struct job_batch){.cli = cli, .number = 1, .limit = JOBS_MAX};
-    b->patience_ms = line_count(&cli->line, OPTION_PATIENCE, 10) * 1000;
     job_id_new(b->own_key);
     b->key = key ? key : b->own_key;
     if (group) {
@@ -128,10 +127,10 @@ static enum outcome show_all(struct job_batch *b, const struct buf *answers, int
     return ferror(stdout) ? EXIT_LOCAL : EXIT_OK;
 }
 
-/* Sends the lines, and retries after a 5xx until --patience runs out. */
+/* Sends the lines, and retries after a 5xx until the patience runs out. */
 static enum outcome send_all(struct job_batch *b, const char *lines, size_t len, struct transfer *t)
 {
-    int64_t until = mono_ms() + b->patience_ms, pause = PAUSE_MS;
+    int64_t failed_ms = 0, pause = PAUSE_MS;
 
     for (;; pause = pause * 2 < PAUSE_MAX_MS ? pause * 2 : PAUSE_MAX_MS) {
         transfer_init(t, "POST", "%s%" PRId64, b->path.data, b->number);
@@ -141,7 +140,8 @@ static enum outcome send_all(struct job_batch *b, const char *lines, size_t len,
         t->body_len = len;
         if (http_do(b->cli->http, t) || !has_server_error(&t->answer, t->reason, sizeof t->reason))
             return t->outcome;
-        if (mono_ms() + pause > until || interrupt_count())
+        failed_ms = failed_ms ? failed_ms : mono_ms();
+        if (interrupt_count() || !patience_allows_retry(&b->cli->patience, mono_ms() - failed_ms, pause, t->reason))
             return t->outcome = interrupt_count() ? EXIT_INTERRUPTED : EXIT_AWAY;
         transfer_free(t);
         http_run(b->cli->http, pause);

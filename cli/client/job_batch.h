@@ -16,15 +16,14 @@
 
 struct job_batch {
     struct cli  *cli;
-    const char  *key;         /* borrowed */
-    struct buf   path;        /* the URL path, without the number of the first job */
-    struct buf   lines;       /* jobs not yet sent */
-    int          count;       /* jobs in lines */
-    int64_t      number;      /* of the first job in lines */
-    int          limit;       /* jobs in the next request; shrinks after a 429 */
-    int64_t      accepted;    /* jobs so far */
-    int64_t      patience_ms; /* for a 5xx; by default that of --patience */
-    bool         is_quiet;    /* prints no ids */
+    const char  *key;      /* borrowed */
+    struct buf   path;     /* the URL path, without the number of the first job */
+    struct buf   lines;    /* jobs not yet sent */
+    int          count;    /* jobs in lines */
+    int64_t      number;   /* of the first job in lines */
+    int          limit;    /* jobs in the next request; shrinks after a 429 */
+    int64_t      accepted; /* jobs so far */
+    bool         is_quiet; /* prints no ids */
     enum outcome worst;
     char         own_key[JOB_ID_BYTES];
 };

@@ -136,6 +136,7 @@ enum outcome job_wait(struct cli *cli, const char *id, json_t **out)
     int  seconds = FIRST_WAIT_SECONDS;
     bool is_told = false;
 
+    patience_await(&cli->patience, "job %s", id);
     for (;; seconds = WAIT_SECONDS) {
         enum outcome   o;
         enum job_state state;
@@ -167,7 +168,7 @@ enum outcome job_complete(struct cli *cli, const char *id, json_t **out)
     } else if (o == EXIT_JOB) {
         complain("job %s is %s: there is no result", id, text_of(*out, "state"));
     }
-    if (o == EXIT_INTERRUPTED)
+    if (o == EXIT_INTERRUPTED || o == EXIT_AWAY)
         complain("job %s goes on; millrace result -w %s fetches its result, millrace cancel %s ends it", id, id, id);
     return o;
 }

@@ -328,7 +328,7 @@ static enum outcome prepare(struct map *m)
     if (set_target(m))
         return refuse(m);
     heed_options(m);
-    http_set_patience(m->cli->http, m->options.patience_ms, notice_retry, NULL);
+    m->cli->patience.expects_fleet = true; /* a map may be started before its fleet */
     o = make_plan(m);
     if (!o && !m->is_new)
         o = take_up(m);
@@ -393,7 +393,7 @@ static enum run_end go(struct map *m, double *wall_s)
                                  .joblog = m->joblog,
                                  .jobs = m->options.jobs,
                                  .halt = m->options.halt,
-                                 .patience_ms = m->options.patience_ms,
+                                 .patience = &m->cli->patience,
                                  .name = m->options.name,
                                  .retain_s = m->options.retain_s,
                                  .description = description,
@@ -529,6 +529,7 @@ static enum outcome start(struct map *m)
         return EXIT_USAGE;
     if (map_options_read_program(&m->cli->line, &m->options))
         return EXIT_USAGE;
+    patience_await(&m->cli->patience, "the jobs of the map");
     o = open_state(m);
     if (!o)
         o = map_send_program(m->cli, &m->options, &m->state, m->dataset, &m->sources);

@@ -60,8 +60,10 @@ static void report_failure(const char *path, json_t *record)
 static enum outcome await(struct cli *cli, const char *path, const char *id)
 {
     json_t      *record;
-    enum outcome o = job_call(cli, "GET", id, SILENT_WAIT, &record);
+    enum outcome o;
 
+    patience_await(&cli->patience, "job %s", id);
+    o = job_call(cli, "GET", id, SILENT_WAIT, &record);
     if (!o && !job_state_is_terminal(job_state_from_name(text_of(record, "state")))) {
         complain("the fleet is building %s (job %s)", path, id);
         json_decref(record);

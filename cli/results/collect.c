@@ -17,7 +17,6 @@
 #include "cli/scratch.h"
 #include "common/clock.h"
 
-#define PATIENCE_SECONDS 300
 #define INLINE_BYTES 262144 /* a larger result is downloaded by itself */
 #define TICK_MS 100
 #define LOOK_MS 3000
@@ -42,14 +41,6 @@ struct collection {
     bool               has_gaps; /* the gateway has said that it left out jobs */
     int                error;    /* errno of the spool */
 };
-
-int64_t collect_be_patient(struct cli *cli)
-{
-    int64_t patience_ms = line_count(&cli->line, OPTION_PATIENCE, PATIENCE_SECONDS) * 1000;
-
-    http_set_patience(cli->http, patience_ms, notice_retry, NULL);
-    return patience_ms;
-}
 
 /* ---- reading ---- */
 
@@ -275,14 +266,15 @@ enum outcome collect_results(struct cli *cli, const json_t *group, const char *t
                        "the results of a Python map are Python objects; read them with "
                        "millrace.Executor().attach(\"%s\")",
                        title);
-    collect_be_patient(cli);
     group_watch_init(&c.watch, cli, group);
     count = c.size ? c.size : count_jobs(&c, "accepted");
     output_init(&c.output, cli, options, count);
     progress_init(&c.progress, isatty(STDERR_FILENO), (size_t)count, 0, 0, mono_ms());
+    cli->patience.progress = &c.progress;
     c.error = spool_open(&c.spool);
     o = c.error ? give_up(EXIT_LOCAL, SCRATCH_ERROR, strerror(c.error)) : read_all(&c);
     progress_wipe(&c.progress);
+    cli->patience.progress = NULL;
     if (!o)
         o = conclude(&c);
     else if (is_waiting)

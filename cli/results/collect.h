@@ -5,9 +5,6 @@
 
 #include "cli/results/output.h"
 
-/* Lets the client outlast a restart of the gateway, unless --patience is given. Returns the patience in ms. */
-int64_t collect_be_patient(struct cli *cli);
-
 /* Writes the results so far, or with is_waiting all of them as they come. Progress, failures and a summary go to
  * standard error. EXIT_JOB: some job has given no result. title: the name or id for commands that are
  * suggested, as the user gave it; the name of a group that was given by its id may stand for a newer one. */

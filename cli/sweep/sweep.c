@@ -400,7 +400,7 @@ static enum outcome create_group(struct sweep *s)
     return o;
 }
 
-static enum outcome submit_all(struct sweep *s, int64_t patience_ms)
+static enum outcome submit_all(struct sweep *s)
 {
     char        *params = json_dumps(s->params, JSON_COMPACT);
     enum outcome o, last;
@@ -411,7 +411,6 @@ static enum outcome submit_all(struct sweep *s, int64_t patience_ms)
     free(params);
     job_batch_init(&s->batch, s->cli, text_of(s->group, "id"), text_of(s->group, "id"));
     s->batch.is_quiet = true;
-    s->batch.patience_ms = patience_ms;
     o = for_each_run(s, submit_run);
     s->batch.count = o ? 0 : s->batch.count;
     last = job_batch_end(&s->batch);
@@ -431,8 +430,8 @@ static enum outcome close_group(struct sweep *s, enum outcome submitted)
     enum outcome o = EXIT_OK;
 
     if (submitted) {
-        http_forgive(s->cli->http);
-        http_set_patience(s->cli->http, 0, NULL, NULL);
+        http_forgive_briefly(s->cli->http);
+        s->cli->patience.fixed_ms = 0;
     }
     if (submitted != EXIT_AWAY)
         o = group_call(s->cli, "POST", text_of(s->group, "id"), "/close", &closed);
@@ -466,6 +465,7 @@ static enum outcome start(struct sweep *s)
 {
     enum outcome o = check_size(s);
 
+    patience_await(&s->cli->patience, "the fleet to accept the sweep");
     if (!o)
         o = for_each_run(s, check_output);
     if (!o)
@@ -474,7 +474,7 @@ static enum outcome start(struct sweep *s)
         o = send_program(s);
     if (!o)
         o = create_group(s);
-    return o ? o : close_group(s, submit_all(s, collect_be_patient(s->cli)));
+    return o ? o : close_group(s, submit_all(s));
 }
 
 static enum outcome run(struct cli *cli)

@@ -41,6 +41,7 @@ static enum outcome run(struct cli *cli)
     json_t         *job;
     enum outcome    o;
 
+    patience_await(&cli->patience, "the fleet to accept the job");
     transfer_init(&t, is_object(file) ? "POST" : "PUT", "%s?iterations=%lld",
                   is_object(file) ? "/jobs/hash" : "/enqueue", (long long)line_count(&cli->line, TIMES_OPTION, 1));
     job_set_input(&t, file);

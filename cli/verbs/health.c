@@ -8,6 +8,7 @@ static const struct column fields[] = {
     {"unconfirmed", "unconfirmed", cell_text},
     {"no worker for", "no_worker_for", cell_text},
     {"warnings", "warnings", cell_text},
+    {"Redis needs", "store_needs", cell_text},
     {0},
 };
 
@@ -23,6 +24,7 @@ const struct verb verb_health = {
     .name = "health",
     .operands = "",
     .summary = "Check that the gateway accepts jobs",
-    .text = "It needs no key. The exit status is 4 if the gateway is not ready within --patience.\n",
+    .text = "It needs no key. The exit status is 4 if the gateway is not ready within --patience.\n"
+            "While it holds requests in a short outage of Redis, it is ready, with the warning store-down.\n",
     .run = run,
 };

@@ -189,7 +189,12 @@ static enum outcome show_group(struct cli *cli, const json_t *group)
     return o;
 }
 
-static enum outcome run(struct cli *cli) { return for_each_id(cli, show_job, show_group); }
+static enum outcome run(struct cli *cli)
+{
+    if (line_has(&cli->line, FOLLOW_OPTION))
+        patience_await(&cli->patience, "the output of %s", cli->line.operands[0]);
+    return for_each_id(cli, show_job, show_group);
+}
 
 const struct verb verb_logs = {
     .name = "logs",

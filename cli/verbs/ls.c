@@ -45,7 +45,7 @@ static json_t *get_title(struct cli *cli, const char *id)
     group = http_do(cli->http, &t) ? NULL : json_loadb(t.answer.data, t.answer.len, 0, NULL);
     title = json_string(*text_of(group, "name") ? text_of(group, "name") : id);
     if (t.outcome == EXIT_AWAY) /* the other groups must not wait for the gateway again */
-        http_set_patience(cli->http, 0, NULL, NULL);
+        cli->patience.fixed_ms = 0;
     json_decref(group);
     transfer_free(&t);
     return title;

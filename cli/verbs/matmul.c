@@ -99,6 +99,7 @@ static enum outcome run(struct cli *cli)
     json_t      *job;
     enum outcome o;
 
+    patience_await(&cli->patience, "the fleet to accept the job");
     if (!file)
         return give_up(EXIT_USAGE, "matmul needs -o FILE, where the product goes");
     o = submit(cli, file, &job);

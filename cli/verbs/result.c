@@ -45,7 +45,12 @@ static enum outcome fetch_group(struct cli *cli, const json_t *group)
                            line_has(&cli->line, WAIT_OPTION));
 }
 
-static enum outcome run(struct cli *cli) { return for_each_id(cli, fetch, fetch_group); }
+static enum outcome run(struct cli *cli)
+{
+    if (line_has(&cli->line, WAIT_OPTION))
+        patience_await(&cli->patience, "the result of %s", cli->line.operands[0]);
+    return for_each_id(cli, fetch, fetch_group);
+}
 
 const struct verb verb_result = {
     .name = "result",

@@ -28,7 +28,11 @@ static enum outcome collect(struct cli *cli, const json_t *group)
     return o ? o : collect_results(cli, group, cli->line.operands[0], &output, line_has(&cli->line, WAIT));
 }
 
-static enum outcome run(struct cli *cli) { return for_each_id(cli, refuse_job, collect); }
+static enum outcome run(struct cli *cli)
+{
+    patience_await(&cli->patience, "the results of %s", cli->line.operands[0]);
+    return for_each_id(cli, refuse_job, collect);
+}
 
 const struct verb verb_results = {
     .name = "results",

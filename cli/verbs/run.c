@@ -87,6 +87,7 @@ static enum outcome run(struct cli *cli)
     if (!cli->line.program || !*cli->line.program)
         return give_up(EXIT_USAGE, "give the command after \"--\", as in: -- python3 fit.py {in} {out}");
     job_spec_hint_at_sweep(cli->line.program);
+    patience_await(&cli->patience, "the fleet to accept the job");
     o = submit(cli, &job);
     if (!o)
         o = job_complete(cli, text_of(job, "id"), &record);

@@ -145,7 +145,7 @@ static void add_last(struct cli *cli, json_t *schedule)
     if (*text_of(schedule, "last_job") && !http_do(cli->http, &t))
         job = json_loadb(t.answer.data, t.answer.len, 0, NULL);
     if (t.outcome == EXIT_AWAY) /* the other schedules must not wait for the gateway again */
-        http_set_patience(cli->http, 0, NULL, NULL);
+        cli->patience.fixed_ms = 0;
     error = json_object_get(job, "error");
     if (!strcmp(text_of(job, "state"), "failed"))
         json_object_set_new(schedule, "last",

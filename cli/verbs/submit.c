@@ -222,7 +222,7 @@ static enum outcome submit_named(struct cli *cli, json_t *job, int64_t from, int
         return o;
     job_batch_init(&b, cli, text_of(group, "id"), NULL);
     o = end_batch(&b, add_numbered(&b, job, from, to));
-    http_forgive(cli->http);
+    http_forgive_briefly(cli->http);
     if (o != EXIT_AWAY)
         closing = group_call(cli, "POST", text_of(group, "id"), "/close", &closed);
     if (o && b.accepted)

@@ -32,7 +32,11 @@ static enum outcome await_group(struct cli *cli, const json_t *group)
     return o;
 }
 
-static enum outcome run(struct cli *cli) { return for_each_id(cli, await, await_group); }
+static enum outcome run(struct cli *cli)
+{
+    patience_await(&cli->patience, "%s", cli->line.operands[0]);
+    return for_each_id(cli, await, await_group);
+}
 
 const struct verb verb_wait = {
     .name = "wait",

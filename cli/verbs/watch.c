@@ -126,6 +126,7 @@ static enum outcome run(struct cli *cli)
     buf_append(&path, "", 1);
     stream_init(&w.stream, path.data, on_event, &w);
     buf_free(&path);
+    patience_await(&cli->patience, "the events of %s", w.id ? w.id : "the fleet");
     o = follow(&w);
     http_abort(cli->http, &w.stream.call);
     transfer_free(&w.stream.call);

@@ -24,6 +24,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
 
     def answer(self):
+        if self.path == "/readyz":  # a client's probe, which may come whenever an answer is slow
+            self.server.probes.append(self.headers)
+            self.server.readyz(self)
+            return
         if self.server.record and self.path == f"/jobs/{ID}":
             self.send(200, json.dumps(self.server.record))
             return
@@ -35,7 +39,14 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def log_message(self, *_):
         pass
 
+    def chunks(self):
+        while size := int(self.rfile.readline(), 16):
+            yield self.rfile.read(size + 2)[:-2]
+        self.rfile.readline()
+
     def body(self):
+        if self.headers["Transfer-Encoding"] == "chunked":
+            return b"".join(self.chunks())
         length = int(self.headers.get("Content-Length", 0))
         return self.rfile.read(length)
 
@@ -68,8 +79,11 @@ class Server(http.server.ThreadingHTTPServer):
 def gateway():
     server = Server(("127.0.0.1", 0), Handler)
     server.calls, server.answers, server.record = [], [], None
+    server.probes, server.readyz = [], says(200, {"ready": True})
+    server.released = threading.Event()
     threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
     yield server
+    server.released.set()
     server.shutdown()
     server.server_close()
 
@@ -90,6 +104,21 @@ def breaks_off(call):
     call.hang_up()
 
 
+def held(answer):
+    """Reads and sends nothing until the test sets `gateway.released`."""
+    def hold(call):
+        call.server.released.wait()
+        answer(call)
+    return hold
+
+
+def proxy_error(**headers):
+    return lambda call: call.send(503, "<html>", "text/html", **headers)
+
+
+# What a client should report, and the answer to its probe.
+OUTAGES = {"cannot reach its Redis": says(200, {"ready": True, "warnings": ["store-down"]}),
+           "does not answer": held(breaks_off)}
 WHOLE = os.urandom(300000)
 
 

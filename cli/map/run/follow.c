@@ -221,23 +221,27 @@ void follow_resolve(struct run *run)
     transfer_free(&t);
 }
 
-/* below: behind the group's own path. */
-static void call(struct run *run, const char *method, const char *below)
+/* below: behind the group's own path. False: the fleet has not answered. */
+static bool call(struct run *run, const char *method, const char *below)
 {
     struct transfer t;
 
-    http_set_patience(run->config->http, LAST_CALL_MS, NULL, NULL);
+    run->config->patience->fixed_ms = LAST_CALL_MS;
     transfer_init(&t, method, "/groups/%s%s", run->config->state->group.id, below);
     http_do(run->config->http, &t); /* a group that stays open, or is gone, does no harm */
     transfer_free(&t);
+    return t.outcome == EXIT_OK || t.outcome == EXIT_REFUSED;
 }
 
 void follow_close(struct run *run) { call(run, "POST", "/close"); }
 
 void follow_cancel(struct run *run)
 {
-    http_forgive(run->config->http);
-    call(run, "DELETE", "");
+    http_forgive_briefly(run->config->http);
+    if (!call(run, "DELETE", "") && *run->config->state->group.id)
+        progress_say(run->config->progress,
+                     "the fleet does not answer, so the jobs may go on; `millrace cancel %s` ends them",
+                     run->config->state->group.id);
 }
 
 void follow_free(struct run *run)

@@ -16,7 +16,6 @@
 #include "common/textfile.h"
 
 #define JOBS_DEFAULT 64
-#define PATIENCE_DEFAULT 300
 
 enum {
     KIND,
@@ -244,7 +243,6 @@ enum err map_options_read(const struct line *line, struct map_options *out, stru
         .joblog = line_text(line, JOBLOG, NULL),
         .limits = {line_count(line, RETRIES, 0), line_count(line, TIMEOUT, 0)},
         .jobs = (unsigned)line_count(line, JOBS, JOBS_DEFAULT),
-        .patience_ms = line_count(line, OPTION_PATIENCE, PATIENCE_DEFAULT) * 1000,
         .program_option = program_option_given(line, PROGRAM),
         .is_dry = line_has(line, DRY_RUN),
         .resumes = line_has(line, RESUME) || line_has(line, RESUME_FAILED),

@@ -20,7 +20,6 @@ struct map_options {
     const char       *joblog; /* NULL: none */
     unsigned          jobs;   /* files under way at a time, at most */
     struct halt       halt;
-    int64_t           patience_ms; /* how long the gateway may be away */
     bool              is_dry, resumes, redoes_failed;
 };
 

@@ -14,7 +14,6 @@
 #define BATCH_MS 50 /* the first of a batch waits no longer */
 #define SWEEP_MS 100
 #define ROUND_MS 200
-#define NOTICE_MS 10000
 #define LEAVE_MS 8000 /* less than `docker stop` and the like give before they kill */
 
 void run_stop(struct run *run, enum run_end how, bool is_abrupt, const char *fmt, ...)
@@ -116,7 +115,8 @@ static void heed_deadline(struct run *run, int64_t now)
 {
     if (interrupt_is_final() && !run->leave_ms) {
         run->leave_ms = now + LEAVE_MS;
-        http_set_patience(run->config->http, LEAVE_MS, NULL, NULL);
+        run->config->patience->fixed_ms = LEAVE_MS;
+        http_forgive_briefly(run->config->http);
     }
     if (!run->leave_ms || now < run->leave_ms || run->is_abrupt)
         return;
@@ -173,21 +173,6 @@ static bool goes_on(struct run *run)
 
 /* ---- from the first to the last ----------------------------------------------------------- */
 
-struct troubled {
-    struct progress *progress;
-    int64_t          said_ms;
-};
-
-static void notice(void *ctx, const char *reason)
-{
-    struct troubled *t = ctx;
-
-    if (t->said_ms && mono_ms() - t->said_ms < NOTICE_MS)
-        return;
-    t->said_ms = mono_ms();
-    progress_say(t->progress, "%s; trying again", reason);
-}
-
 static void open_slots(struct run *run)
 {
     run->slots = xcalloc(run->config->jobs, sizeof *run->slots);
@@ -213,11 +198,10 @@ static void leave_all(struct run *run)
 
 enum run_end map_run(const struct run_config *config, bool *has_begun, struct fault *why)
 {
-    struct troubled troubled = {.progress = config->progress};
-    struct run      run = {.config = config, .why = why, .is_in_doubt = true, .position = config->state->position};
+    struct run run = {.config = config, .why = why, .is_in_doubt = true, .position = config->state->position};
 
     run.batch = (struct batch){.plan = config->plan, .state = config->state, .ended = run_ended, .ctx = &run};
-    http_set_patience(config->http, config->patience_ms, notice, &troubled);
+    config->patience->progress = config->progress;
     open_slots(&run);
     blocked_reset(&run);
     heed_signals(&run); /* one may have come while the plan was made */
@@ -232,7 +216,8 @@ enum run_end map_run(const struct run_config *config, bool *has_begun, struct fa
         follow_close(&run);
     fetched_end(&run);
     progress_show(config->progress, mono_ms(), true);
-    http_set_patience(config->http, 0, NULL, NULL);
+    config->patience->progress = NULL;
+    config->patience->fixed_ms = 0;
     *has_begun = run.has_begun;
     return run.stop;
 }

@@ -36,7 +36,7 @@ struct run_config {
     FILE            *joblog; /* NULL: none */
     unsigned         jobs;
     struct halt      halt;
-    int64_t          patience_ms; /* how long the gateway may be away */
+    struct patience *patience;    /* that of http */
     const char      *name;        /* of a new group; NULL: as the last one, or after the output folder */
     int64_t          retain_s;    /* of a new group; -1: as the last one, or the gateway's default */
     const char      *description; /* of a new group */

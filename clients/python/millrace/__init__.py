@@ -5,7 +5,9 @@ HTTP client
     client, job, group      Client, Job and Group
     many, matmul            batches of jobs; matrix products
     gateways, connections   retries and failover; the connection pool of one gateway
-    body, download, polls   request bodies; resumable downloads; long-poll timeouts
+    patience                how long a request is retried; timeouts; the notice of an outage
+    silence, probe          detects that a request is silent; asks the gateway why
+    body, download          request bodies; resumable downloads
     settings, parameters, durations, encoding, errors
 
 Executor, in the client

@@ -36,13 +36,15 @@ class Client:
     key        the bearer key, or @FILE to read it from a file. Default: MILLRACE_API_KEY
     ca_file    PEM file with the CA of an https gateway that the system does not trust. Default:
                MILLRACE_TLS_GATEWAY_CA_FILE, else MILLRACE_TLS_CA_FILE
-    patience   seconds to keep retrying a request while no gateway accepts it
+    patience   seconds to keep retrying a request while no gateway accepts it. Default: 10, and 300 while a job or
+               a group is awaited
     """
 
-    def __init__(self, url: str | None = None, key: str | None = None, *, patience: Duration = 10,
+    def __init__(self, url: str | None = None, key: str | None = None, *, patience: Duration | None = None,
                  ca_file: str | None = None) -> None:
         urls = addresses(url)
-        self._gateways = Gateways(urls, bearer_key(key, urls), seconds_of(patience), trust(ca_file, urls))
+        seconds = None if patience is None else seconds_of(patience)
+        self._gateways = Gateways(urls, bearer_key(key, urls), seconds, trust(ca_file, urls))
 
     def __enter__(self) -> Client:
         return self

@@ -11,15 +11,16 @@ import ssl
 import threading
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from typing import NamedTuple
+from typing import NamedTuple, cast
 from urllib.parse import urlsplit
 
 from .body import Body
 from .settings import PORTS, Proxy
+from .silence import OnSilence, WatchedSocket, ignore, is_socket_timeout
 
-SILENCE_SECONDS = 150  # a long poll is silent for a minute
+SLOW_CONNECT_SECONDS = 2.5
 FAULTS = (OSError, http.client.HTTPException)
-PROBES = {"TCP_KEEPIDLE": 10, "TCP_KEEPINTVL": 3, "TCP_KEEPCNT": 9}  # detect a dead host sooner than that
+PROBES = {"TCP_KEEPIDLE": 10, "TCP_KEEPINTVL": 3, "TCP_KEEPCNT": 9}  # detect a dead host during a long poll
 
 
 class Request(NamedTuple):
@@ -61,10 +62,12 @@ class Connections:
         self._lock = threading.Lock()
 
     @contextmanager
-    def answer_to(self, request: Request) -> Iterator[http.client.HTTPResponse]:
+    def answer_to(self, request: Request, on_silence: OnSilence,
+                  on_slow_connect: OnSilence) -> Iterator[http.client.HTTPResponse]:
         """Yields the response; use read() for its body. A refusal may arrive before the whole request is sent."""
         # The gateway may be closing an idle connection, and then it is unknown whether the request arrived.
-        connection = self._acquire() if request.is_repeatable else self._connect()
+        connection = (self._acquire() if request.is_repeatable else None) or self._connect(on_slow_connect)
+        _watched(connection).on_silence = on_silence
         try:
             is_whole = _send(connection, self._addressed(request))
             response = _response(connection)
@@ -92,7 +95,7 @@ class Connections:
         return request._replace(path=f"http://{host}{self._parts.path}{request.path}",
                                 headers={**request.headers, **self.proxy.headers})
 
-    def _acquire(self) -> http.client.HTTPConnection:
+    def _acquire(self) -> http.client.HTTPConnection | None:
         with self._lock:
             if self._pid != os.getpid():  # after a fork, the connections belong to the parent
                 self._idle, self._pid = [], os.getpid()
@@ -101,35 +104,53 @@ class Connections:
                 if not _has_input(connection.sock):  # a readable idle socket was closed by the gateway
                     return connection
                 connection.close()
-        return self._connect()
+        return None
 
     def _release(self, connection: http.client.HTTPConnection) -> None:
+        _watched(connection).on_silence = ignore  # a reference cycle would keep a dropped client's sockets open
         with self._lock:
             self._idle.append(connection)
 
-    def _new(self) -> http.client.HTTPConnection:
+    def _new(self, seconds: float) -> http.client.HTTPConnection:
         gateway = self._parts.hostname or "", self._parts.port or PORTS[self._parts.scheme]
         host, port = (self.proxy.host, self.proxy.port) if self.proxy else gateway
         if self._parts.scheme != "https":
-            return http.client.HTTPConnection(host, port, timeout=self._connect_seconds)
-        connection = http.client.HTTPSConnection(host, port, timeout=self._connect_seconds, context=self._trust)
+            return http.client.HTTPConnection(host, port, timeout=seconds)
+        connection = http.client.HTTPSConnection(host, port, timeout=seconds, context=self._trust)
         if self.proxy:
             connection.set_tunnel(*gateway, headers=dict(self.proxy.headers))
         return connection
 
-    def _connect(self) -> http.client.HTTPConnection:
-        connection = self._new()
+    def _open(self, seconds: float) -> http.client.HTTPConnection:
+        connection = self._new(seconds)
         try:
             connection.connect()
-        except FAULTS as error:
+        except BaseException:
             connection.close()
+            raise
+        return connection
+
+    def _open_in_two_steps(self, on_slow: OnSilence) -> http.client.HTTPConnection:
+        """connect() cannot be resumed after a timeout, so the second step starts anew."""
+        try:
+            return self._open(SLOW_CONNECT_SECONDS)
+        except TimeoutError as error:
+            if not is_socket_timeout(error):
+                raise
+        on_slow(SLOW_CONNECT_SECONDS)
+        return self._open(self._connect_seconds - SLOW_CONNECT_SECONDS)
+
+    def _connect(self, on_slow: OnSilence) -> http.client.HTTPConnection:
+        try:
+            connection = self._open_in_two_steps(on_slow)
+        except FAULTS as error:
             refusal = re.match(r"Tunnel connection failed: (4\d\d)", str(error))  # the status is only in the message
             raise (ProxyRefused(int(refusal[1])) if refusal else NotSent(error)) from error
-        connection.sock.settimeout(SILENCE_SECONDS)
         connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         for name, value in PROBES.items():
             if hasattr(socket, name):
                 connection.sock.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
+        connection.sock = WatchedSocket(connection.sock)
         return connection
 
 
@@ -142,6 +163,10 @@ def read(response: http.client.HTTPResponse, limit: int | None = None) -> bytes:
     if not data and response.length:
         raise Lost("the answer broke off")
     return data
+
+
+def _watched(connection: http.client.HTTPConnection) -> WatchedSocket:
+    return cast(WatchedSocket, connection.sock)
 
 
 def _response(connection: http.client.HTTPConnection) -> http.client.HTTPResponse:
@@ -165,12 +190,14 @@ def _send(connection: http.client.HTTPConnection, request: Request) -> bool:
         connection.endheaders()
     except OSError as error:
         raise Lost(error) from error
-    is_secure = isinstance(connection.sock, ssl.SSLSocket)  # TLS may receive records that are not a response
+    is_secure = isinstance(_watched(connection).sock, ssl.SSLSocket)  # not every TLS record is a response
     for number, block in enumerate(body.blocks() if body else ()):
         if number and not is_secure and _has_input(connection.sock):
             return False
         try:
             connection.sock.sendall(block)
+        except TimeoutError as error:
+            raise Lost(error) from error
         except OSError:
             return False  # the response may give the reason
     return True

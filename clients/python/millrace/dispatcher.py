@@ -18,7 +18,7 @@ import threading
 import time
 from collections.abc import Iterable, Sequence
 from concurrent.futures import CancelledError
-from contextlib import suppress
+from contextlib import AbstractContextManager, suppress
 from queue import Empty, SimpleQueue
 from typing import Any
 
@@ -28,6 +28,8 @@ from .delivery import Delivery, JobLost
 from .ends import End, Ends
 from .errors import GatewayAway, JobCancelled, Refused
 from .futures import Future
+from .group import wait_for_jobs
+from .patience import cleanup
 from .progress import Progress
 from .slots import Slots
 
@@ -126,8 +128,14 @@ class Dispatcher:
             future.finish(None, CancelledError())
         with self._lock:
             batches = list(self._sent.values()) if running else []
-        for batch in batches:
-            self._cancel_if_unwanted(batch)
+        with self._cleanup():
+            for batch in batches:
+                self._cancel_if_unwanted(batch)
+
+    def _cleanup(self, is_interrupted: bool = False) -> AbstractContextManager[None]:
+        """Pool and joblib cancel their calls while they handle a KeyboardInterrupt."""
+        return cleanup(is_interrupted or is_ctrl_c(sys.exc_info()[1]),
+                       f"`millrace cancel {self._delivery.cursor.group.id}` ends the calls")
 
     def _cancel_if_unwanted(self, batch: Batch) -> None:
         if all(task.future.done() for task in batch.tasks):
@@ -235,7 +243,8 @@ class Dispatcher:
 
     def _follow(self, ends: Ends) -> None:
         try:
-            ends.follow()
+            with wait_for_jobs(ends.cursor.group):
+                ends.follow()
         except Exception as error:
             with self._lock:
                 if ends is self._ends:
@@ -259,7 +268,7 @@ class Dispatcher:
             for batch in due:
                 batch.checked = now
         with suppress(Exception):  # the sender and the follower report a fleet that does not answer
-            self._slots.refresh()
+            self._slots.check_while_waiting()
             self._delivery.delete_unneeded()
             for batch in due:
                 if end := self._delivery.look_up(batch.job):
@@ -349,19 +358,20 @@ class Dispatcher:
         while wait and not threads.is_ours() and not self._has_ended.wait(futures.SIGNAL_SECONDS):
             pass
 
-    def abort(self) -> None:
+    def abort(self, is_interrupted: bool = False) -> None:
         """Takes no lock: a thread that Ctrl-C has interrupted may hold one."""
         was_idle = not self._has_sender and not self.is_closed
         self.is_closed = True
         if self.is_in_this_process():
             atexit.unregister(self._close_at_exit)
             self._cancel_unsent()
-            try:
-                self._delivery.cancel_all()
-            finally:
-                self._wake_sender()
-                if was_idle:
-                    self._end()
+            with self._cleanup(is_interrupted):
+                try:
+                    self._delivery.cancel_all()
+                finally:
+                    self._wake_sender()
+                    if was_idle:
+                        self._end()
 
     def close_or_abort(self, is_interrupted: bool) -> None:
         """Waits for the calls, or cancels them after Ctrl-C."""
@@ -376,7 +386,7 @@ class Dispatcher:
 
     def _abort_and_wait(self) -> None:
         """The wait is limited: Ctrl-C can leave a lock of `threading` held, which blocks our threads for ever."""
-        self.abort()
+        self.abort(is_interrupted=True)
         end = time.monotonic() + ABORT_SECONDS
         while self.is_in_this_process() and not self._has_ended.is_set() and time.monotonic() < end:
             time.sleep(0.01)

@@ -38,6 +38,10 @@ class GatewayAway(MillraceError, ConnectionError):
     """No gateway answered in time, or all kept failing."""
 
 
+class OutageTimeout(GatewayAway, TimeoutError):
+    """The timeout of a wait has passed while the fleet was away. Programs may catch either base class."""
+
+
 class Refused(MillraceError):
     """The gateway rejected the request. Repeating it unchanged will not help."""
 

@@ -21,12 +21,14 @@ from .client import Client
 from .delivery import Delivery, Options
 from .dispatcher import Dispatcher, is_ctrl_c
 from .durations import Duration, seconds_of
-from .errors import Refused
+from .errors import OutageTimeout, Refused
 from .futures import Future
 from .group import Group
 from .named import NamedMap
+from .named_ends import WAIT_SECONDS
 from .named_sending import Sender
 from .packing import Call, Series
+from .patience import WAITING_SECONDS
 from .progress import Progress, check_tqdm
 from .slots import Slots
 from .variables import Variables
@@ -59,7 +61,7 @@ class Executor(concurrent.futures.Executor):
                  max_workers: int | None = None, max_tasks_per_child: int | None = None, mp_context: object = None,
                  fresh: bool = False, env: str | None = None, files: Iterable[str | os.PathLike[str]] = (),
                  packages: requirements.Wanted | None = None, variables: Mapping[str, str] | None = None,
-                 progress: bool = False, patience: Duration = 300, **parameters: Any) -> None:
+                 progress: bool = False, patience: Duration = WAITING_SECONDS, **parameters: Any) -> None:
         if url is not None and not isinstance(url, str):
             url, max_workers = None, url
         if hasattr(key, "get_start_method"):  # mp_context, by position
@@ -134,7 +136,7 @@ class Executor(concurrent.futures.Executor):
         self._dispatcher.check_open()
         sender = self._sender()
         group = sender.send_map(fn, zip(*iterables), Series(is_steady), name, chunksize, retain)
-        named: NamedMap[T] = NamedMap(group, sender, self._options.has_progress)
+        named: NamedMap[T] = NamedMap(group, sender, self._slots, self._options.has_progress)
         if detach:
             return named
         self._awaited.append(group)
@@ -143,7 +145,7 @@ class Executor(concurrent.futures.Executor):
     def attach(self, name: str) -> NamedMap[Any]:
         """Returns the key's newest map with this name, or the map whose group has this id."""
         self._follow_fork()
-        return NamedMap(self._client.find_group(name), self._sender(), self._options.has_progress)
+        return NamedMap(self._client.find_group(name), self._sender(), self._slots, self._options.has_progress)
 
     def _sender(self) -> Sender:
         return Sender(self._client, self._delivery, self._options, self._limit)
@@ -208,7 +210,17 @@ class Executor(concurrent.futures.Executor):
     def _wait_for_named_maps(self) -> None:
         while self._awaited and self._dispatcher.is_in_this_process():
             with self._client, suppress(Refused):  # the group has expired
-                self._awaited.pop().wait()
+                self._wait_for_group(self._awaited.pop())
+
+    def _wait_for_group(self, group: Group) -> None:
+        while True:
+            try:
+                group.wait(WAIT_SECONDS)
+                return
+            except OutageTimeout:
+                continue  # until the patience runs out
+            except TimeoutError:
+                self._slots.check_group(group)
 
     def abort(self) -> None:
         """Stops accepting calls, and cancels both queued and running ones, except those of named maps."""

@@ -2,14 +2,13 @@
 """Sends requests to a fleet, with retries and failover to the next gateway where that is safe.
 
 The rules match the `millrace` program (docs/start/client.md). A lost connection or a 502, 503 or 504 is retried with
-exponential backoff or after Retry-After, until `patience` seconds have passed. A 429 does not count as a failure: the
+exponential backoff or after Retry-After, for as long as patience.py allows. A 429 does not count as a failure: the
 request waits for the key's quota indefinitely.
 """
 from __future__ import annotations
 
 import json
 import logging
-import random
 import ssl
 import time
 from collections.abc import Callable
@@ -20,13 +19,14 @@ from typing import Any, NamedTuple
 from .connections import Connections, Lost, NotSent, ProxyRefused, Request, read
 from .download import Receiver
 from .errors import GatewayAway, refusal
+from .patience import Patience, Retries
+from .probe import NO_ANSWER, SILENT_SECONDS, USER_AGENT, Probe
 from .settings import http_proxy
 
 OVER_LIMIT = 429
 AGAIN = (502, 503, 504)
 NOTICE_SECONDS = 60  # minimum interval between warnings about a 429
 CONNECT_SECONDS, CONNECT_SOON_SECONDS = 10, 3  # the shorter one applies if there are several gateways
-PAUSE_SECONDS, PAUSE_MAX_SECONDS = 0.1, 3.0
 RETRY_AFTER_MAX_SECONDS = 86400
 
 
@@ -49,12 +49,13 @@ class Failure(NamedTuple):
 class Gateways:
     """The gateways of one fleet. Thread-safe."""
 
-    def __init__(self, urls: list[str], key: str, patience: float, trust: ssl.SSLContext | None) -> None:
+    def __init__(self, urls: list[str], key: str, patience: float | None, trust: ssl.SSLContext | None) -> None:
         seconds = CONNECT_SECONDS if len(urls) == 1 else CONNECT_SOON_SECONDS
         self._gateways = [Connections(url, seconds, trust, http_proxy()) for url in urls]
+        self._probes = [Probe(gateway) for gateway in self._gateways]
         self._current = 0
-        self._headers = {"User-Agent": "millrace-python", **({"Authorization": f"Bearer {key}"} if key else {})}
-        self._patience = patience
+        self._headers = {**USER_AGENT, **({"Authorization": f"Bearer {key}"} if key else {})}
+        self._patience = Patience(patience)
         self._notice_at = 0.0
         self.make_room: Callable[[], None] = lambda: None  # called when the key's byte quota is full
 
@@ -65,16 +66,16 @@ class Gateways:
         check   returns a Failure if a successful response must be retried anyway
         """
         request = request._replace(headers={**self._headers, **request.headers})
-        patience = Patience(self._patience, len(self._gateways))
+        retries = Retries(self._patience, len(self._gateways))
         while True:
             number, received = self._current, into.received if into else 0
-            outcome = _attempt(self._gateways[number], request, into)
+            outcome = Attempt(self._gateways[number], self._probes[number], self._patience, retries).run(request, into)
             if isinstance(outcome, Answer) and outcome.status == OVER_LIMIT:
                 if '"bytes"' in ",".join(outcome.headers.get_all("RateLimit", [])):
                     self.make_room()
                 reason = refusal(self._gateways[number].url, outcome.status, outcome.body).detail
                 self.wait_for_limit(_retry_after(outcome.headers), reason)
-                patience = Patience(self._patience, len(self._gateways))
+                retries = Retries(self._patience, len(self._gateways))
                 continue
             if isinstance(outcome, Answer):
                 failure = check(outcome) if check else None
@@ -82,13 +83,10 @@ class Gateways:
                     return outcome
                 outcome = failure
             if into and into.received > received:
-                patience = Patience(self._patience, len(self._gateways))  # the download made progress
-            pause = patience.next_pause(outcome.retry_after)
-            if pause is None:
-                raise outcome.fault
+                retries = Retries(self._patience, len(self._gateways))  # the download made progress
             if self._current == number:  # only the first thread that fails switches the gateway
                 self._current = (number + 1) % len(self._gateways)
-            time.sleep(pause)
+            retries.pause_or_raise(outcome.fault, outcome.retry_after)
 
     def wait_for_limit(self, retry_after: float | None, reason: str) -> None:
         """Sleeps after a 429. Logs a warning now and then, so that the program does not seem to hang."""
@@ -102,53 +100,49 @@ class Gateways:
             gateway.close()
 
 
-class Patience:
-    """The backoff of one request."""
+class Attempt:
+    """Sends a request once, to one gateway."""
 
-    def __init__(self, seconds: float, gateways: int) -> None:
-        self._until = time.monotonic() + seconds
-        self._gateways = gateways
-        self._failures = 0
-        self._jitter = random.Random()  # not the global generator, which the program may have seeded
+    def __init__(self, gateway: Connections, probe: Probe, patience: Patience, retries: Retries) -> None:
+        self._gateway, self._probe, self._patience = gateway, probe, patience
+        self._deadline = retries.deadline
 
-    def next_pause(self, retry_after: float | None) -> float | None:
-        """Returns the seconds to wait, or None to give up. An untried gateway is always tried, at once."""
-        self._failures += 1
-        rounds, rest = divmod(self._failures, self._gateways)
-        if not rounds:
-            return 0
-        pause = 0.0
-        if not rest:
-            growing = min(PAUSE_SECONDS * 2 ** min(rounds - 1, 10), PAUSE_MAX_SECONDS)
-            pause = self._jitter.uniform(growing / 2, growing) if retry_after is None else retry_after
-        return pause if time.monotonic() + pause <= self._until else None
+    def run(self, request: Request, into: Receiver | None) -> Answer | Failure:
+        try:
+            answer = self._exchange(request, into)
+        except Lost as lost:
+            fault = _away(self._gateway, lost)
+            is_final = isinstance(lost.__cause__, ssl.SSLCertVerificationError) or isinstance(lost, ProxyRefused)
+            if is_final or not (request.is_repeatable or isinstance(lost, NotSent)):
+                raise fault from lost
+            return Failure(fault)
+        if answer.status < 400 or answer.status == OVER_LIMIT:
+            return answer
+        refused = refusal(self._gateway.url, answer.status, answer.body)
+        if answer.status not in AGAIN:
+            raise refused
+        return Failure(GatewayAway(str(refused)), _retry_after(answer.headers))
 
+    def _exchange(self, request: Request, into: Receiver | None) -> Answer:
+        if into:
+            request = request._replace(headers={**request.headers, **into.headers()})
+        with self._gateway.answer_to(request, self._on_silence, lambda _: self._on_outage(NO_ANSWER)) as response:
+            if response.status < 300 or response.headers.get_content_type() == "application/problem+json":
+                self._patience.note_answer(response.status)
+            if into and response.status in (200, 206):
+                into.take(response)
+                return Answer(response.status, response.headers, b"")
+            return Answer(response.status, response.headers, read(response))
 
-def _attempt(gateway: Connections, request: Request, into: Receiver | None) -> Answer | Failure:
-    try:
-        answer = _exchange(gateway, request, into)
-    except Lost as lost:
-        fault = _away(gateway, lost)
-        may_repeat = request.is_repeatable or isinstance(lost, NotSent)
-        if isinstance(lost.__cause__, ssl.SSLCertVerificationError) or isinstance(lost, ProxyRefused) or not may_repeat:
-            raise fault from lost
-        return Failure(fault)
-    if answer.status < 400 or answer.status == OVER_LIMIT:
-        return answer
-    refused = refusal(gateway.url, answer.status, answer.body)
-    if answer.status not in AGAIN:
-        raise refused
-    return Failure(GatewayAway(str(refused)), _retry_after(answer.headers))
+    def _on_silence(self, seconds: float) -> None:
+        """A healthy gateway may take longer than the timeout, such as for a large result."""
+        if (seconds >= SILENT_SECONDS or time.monotonic() >= self._deadline) and (finding := self._probe.find_outage()):
+            self._on_outage(finding)
 
-
-def _exchange(gateway: Connections, request: Request, into: Receiver | None) -> Answer:
-    if into:
-        request = request._replace(headers={**request.headers, **into.headers()})
-    with gateway.answer_to(request) as response:
-        if into and response.status in (200, 206):
-            into.take(response)
-            return Answer(response.status, response.headers, b"")
-        return Answer(response.status, response.headers, read(response))
+    def _on_outage(self, finding: str) -> None:
+        self._patience.report_once(f"{self._gateway.url} {finding}")
+        if time.monotonic() >= self._deadline:
+            raise TimeoutError(f"the gateway {finding}")
 
 
 def _away(gateway: Connections, lost: Lost) -> GatewayAway:

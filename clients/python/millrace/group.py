@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 from .body import Data
 from .durations import Duration
 from .job import Job
-from .polls import polls
+from .patience import Wait, cleanup
 
 if TYPE_CHECKING:
     from .client import Client
@@ -35,8 +35,9 @@ class Group:
     def __enter__(self) -> Group:
         return self
 
-    def __exit__(self, *_: object) -> None:
-        self.close()
+    def __exit__(self, kind: object = None, *_: object) -> None:
+        with cleanup(kind is KeyboardInterrupt, f"`millrace group close {self.id}` closes the group"):
+            self.close()
 
     def submit(self, kind: str, data: Data = b"", /, **parameters: Any) -> Job:
         """As Client.submit()."""
@@ -59,9 +60,10 @@ class Group:
 
     def wait(self, timeout: Duration | None = None) -> Group:
         """Waits until the group is closed and all its jobs have ended, or raises TimeoutError."""
-        for seconds in polls(timeout):
-            if self._request("GET", "", wait=seconds).record["state"] == "ended":
-                return self
+        with wait_for_jobs(self, timeout) as wait:
+            for seconds in wait.polls():
+                if self._request("GET", "", wait=seconds).record["state"] == "ended":
+                    return self
         raise TimeoutError(f"group {self.id} is {self.record['state']}: {self.record['jobs']}")
 
     def as_completed(self, timeout: Duration | None = None) -> Iterator[Job]:
@@ -70,12 +72,16 @@ class Group:
         A job whose record is gone has the state "expired". Warns at the end if jobs may have been missed.
         """
         after = count = 0
-        for seconds in polls(timeout):
-            page = self.ends(after, seconds)
+        wait = wait_for_jobs(self, timeout)
+        for seconds in wait.polls():
+            with wait:
+                page = self.ends(after, seconds)
             yield from (Job(self._client, record) for record in page["ends"])
             after, count = page["next"], count + len(page["ends"])
             if page["state"] == "ended" and not page["ends"]:
-                if self.refresh().record.get("incomplete") or count < self.record["jobs"]["accepted"]:
+                with wait:
+                    self.refresh()
+                if self.record.get("incomplete") or count < self.record["jobs"]["accepted"]:
                     warnings.warn(f"group {self.id} may have had more than these {count} jobs: Redis lost its data, or "
                                   "the group has forgotten its first ends. Ask for the other jobs by their ids",
                                   RuntimeWarning, stacklevel=2)
@@ -91,3 +97,7 @@ class Group:
     def _request(self, method: str, path: str, **parameters: Any) -> Group:
         self.record = self._client.call(method, f"/groups/{self.id}{path}", is_repeatable=True, **parameters).json()
         return self
+
+
+def wait_for_jobs(group: Group, timeout: Duration | None = None) -> Wait:
+    return Wait(f"the jobs of {group.name or group.id}", timeout)

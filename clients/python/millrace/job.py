@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from .durations import Duration
 from .errors import JobCancelled, JobFailed, Refused, ResultInBucket
-from .polls import polls
+from .patience import Wait
 
 if TYPE_CHECKING:
     from numpy.typing import NDArray
@@ -54,9 +54,10 @@ class Job:
 
     def wait(self, timeout: Duration | None = None) -> Job:
         """Waits until the job has completed, failed or been cancelled, or raises TimeoutError."""
-        for seconds in polls(timeout):
-            if self._fetch_record(wait=seconds).state in ENDS:
-                return self
+        with Wait(f"job {self.id}", timeout) as wait:
+            for seconds in wait.polls():
+                if self._fetch_record(wait=seconds).state in ENDS:
+                    return self
         raise TimeoutError(f"job {self.id} is {self.state}; wait() again, or cancel()")
 
     def _fetch_record(self, **parameters: Any) -> Job:
@@ -67,15 +68,16 @@ class Job:
 
     def result(self, timeout: Duration | None = None, *, headers: dict[str, str] | None = None) -> bytes:
         """Returns the result as bytes."""
-        for seconds in polls(timeout):
-            try:
-                body = self._client.call("GET", f"/jobs/{self.id}/result", headers=headers, wait=seconds).body
-            except Refused as refused:
-                self._raise_unless_pending(refused)
-                continue
-            if len(body) < WRITTEN_BYTES and b'"etag"' in body:  # only the record tells it from a program's own JSON
-                self.refresh()._raise_if_written()
-            return body
+        with Wait(f"job {self.id}", timeout) as wait:
+            for seconds in wait.polls():
+                try:
+                    body = self._client.call("GET", f"/jobs/{self.id}/result", headers=headers, wait=seconds).body
+                except Refused as refused:
+                    self._raise_unless_pending(refused)
+                    continue
+                if len(body) < WRITTEN_BYTES and b'"etag"' in body:  # may also be a program's own JSON
+                    self.refresh()._raise_if_written()
+                return body
         raise TimeoutError(f"job {self.id} has no result yet; ask again, or cancel()")
 
     def json(self, timeout: Duration | None = None) -> Any:
@@ -94,11 +96,12 @@ class Job:
         self.wait(timeout)._raise_if_written()
         kinds = {".npy": NPY["Accept"], ".csv": "text/csv", ".tsv": "text/tab-separated-values"}
         accept = kinds.get(os.path.splitext(path)[1]) if self.record["kind"] == "matrix" else None
-        try:
-            self._client.fetch(f"/jobs/{self.id}/result", path, headers={"Accept": accept or "*/*"})
-        except Refused as refused:
-            self._raise_unless_pending(refused)
-            raise
+        with Wait(f"the result of job {self.id}"):
+            try:
+                self._client.fetch(f"/jobs/{self.id}/result", path, headers={"Accept": accept or "*/*"})
+            except Refused as refused:
+                self._raise_unless_pending(refused)
+                raise
 
     def _raise_if_written(self) -> None:
         if self.written:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import sys
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
@@ -12,6 +13,7 @@ import numpy.typing
 
 from .body import Body
 from .errors import MillraceError
+from .patience import cleanup
 
 if TYPE_CHECKING:
     from .client import Client
@@ -54,9 +56,10 @@ def _product_of_blobs(client: Client, left: Array | str, right: Array | str, tim
                 operands[name] = {"blob": blobs[-1]}
         return _product(client, operands, timeout)
     finally:
-        for blob in blobs:
-            with suppress(MillraceError):  # the fleet deletes it later anyway
-                client.delete_blob(blob)
+        with cleanup(is_urgent=sys.exc_info()[1] is not None):
+            for blob in blobs:
+                with suppress(MillraceError):  # the fleet deletes it later anyway
+                    client.delete_blob(blob)
 
 
 def _product(client: Client, operands: Mapping[str, Any], timeout: float | None) -> Array:
@@ -64,7 +67,7 @@ def _product(client: Client, operands: Mapping[str, Any], timeout: float | None)
     try:
         product = job.array(timeout)
     except BaseException:
-        with suppress(MillraceError):
+        with suppress(MillraceError), cleanup(is_urgent=True, remedy=f"`millrace cancel {job.id}` ends the product"):
             job.cancel()  # the caller never learns the job's id
         raise
     with suppress(MillraceError):

@@ -14,6 +14,7 @@ from .named_results import ArgumentsGone, CallResult, Reader
 from .named_sending import Layout, PlannedJob, Sender
 from .packing import Series, Setup
 from .progress import Progress
+from .slots import Slots
 
 T = TypeVar("T")
 
@@ -25,8 +26,8 @@ class NamedMap(Generic[T]):
     missing.
     """
 
-    def __init__(self, group: Group, sender: Sender, has_progress: bool) -> None:
-        self.group, self._sender, self._has_progress = group, sender, has_progress
+    def __init__(self, group: Group, sender: Sender, slots: Slots, has_progress: bool) -> None:
+        self.group, self._sender, self._slots, self._has_progress = group, sender, slots, has_progress
         self._layout = Layout.of(group)
         if missing := describe_missing(group):
             hazards.warn(missing)
@@ -79,7 +80,7 @@ class NamedMap(Generic[T]):
         self.group.cancel()
 
     def _chains(self, timeout: Duration | None) -> Chains:
-        return Chains(self._sender.client, self.group, self._layout.jobs(), timeout)
+        return Chains(self._sender.client, self.group, self._layout.jobs(), self._slots, timeout)
 
     def _read(self, chains: Iterable[Chain], only_failed: bool = False) -> Iterator[CallResult[T]]:
         reader, progress = Reader(self._sender, self._layout, only_failed), Progress(self._has_progress)

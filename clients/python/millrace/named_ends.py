@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import http.client
 import json
-import math
 import time
 from collections import defaultdict
 from collections.abc import Iterator
@@ -16,11 +15,12 @@ from typing import Any, NamedTuple
 
 from .client import Client
 from .connections import FAULTS, Lost
-from .durations import Duration, seconds_of
+from .durations import Duration
 from .ends import End, end_of_line
 from .errors import MillraceError
-from .group import Group
+from .group import Group, wait_for_jobs
 from .job import ENDS
+from .slots import Slots
 
 INLINE_BYTES = 16 * 1024  # a larger result is downloaded when its turn has come
 PAGE_LINES = 2000
@@ -62,9 +62,9 @@ class Page:
 class Chains:
     """One reading of a map with this number of jobs. The timeout starts now."""
 
-    def __init__(self, client: Client, group: Group, jobs: int, timeout: Duration | None) -> None:
-        self._client, self._group, self._jobs = client, group, jobs
-        self._until = math.inf if timeout is None else time.monotonic() + seconds_of(timeout)
+    def __init__(self, client: Client, group: Group, jobs: int, slots: Slots, timeout: Duration | None) -> None:
+        self._client, self._group, self._jobs, self._slots = client, group, jobs, slots
+        self._waiting = wait_for_jobs(group, timeout)
         self._position = 0  # of the last line
         self._awaited = 0  # the position of the last end that ended a wait; a replaced job's end has no line
         self._idle: tuple[Any, float] | None = None  # the counts without a live job, and since when they are so
@@ -83,7 +83,8 @@ class Chains:
         missing = set(range(1, self._jobs + 1))
         replaced: defaultdict[int, dict[str, End]] = defaultdict(dict)
         while missing:
-            lines = self._read()
+            with self._waiting:
+                lines = self._read()
             for line in lines:
                 if (index := line.get("index", 0)) not in missing or line["state"] not in ENDS:
                     continue
@@ -93,7 +94,8 @@ class Chains:
                 elif line["state"] == "completed":
                     replaced[index][line["id"]] = end_of_line(line)
             if missing and len(lines) < PAGE_LINES:
-                self._wait(len(missing), has_read=bool(lines))
+                with self._waiting:
+                    self._wait(len(missing), has_read=bool(lines))
 
     def _read(self) -> list[dict[str, Any]]:
         page = Page()
@@ -112,8 +114,9 @@ class Chains:
                 f"the fleet no longer has {missing} of the {self._jobs} jobs of the map {self._group.name!r}: they "
                 "have expired or were deleted, or Redis has lost its data. as_completed() gives the other results. "
                 "Start a new map for the rest; retain= keeps it for longer"))
-        if (seconds := round(min(self._until - time.monotonic(), WAIT_SECONDS), 3)) <= 0:
+        if (seconds := round(min(self._waiting.until - time.monotonic(), WAIT_SECONDS), 3)) <= 0:
             raise TimeoutError(f"{missing} jobs of the map {self._group.name!r} have not ended; they keep running")
+        self._slots.check_group(self._group)
         self._awaited = self._group.ends(max(self._awaited, self._position), seconds)["next"]
 
     def _has_stopped(self) -> bool:

@@ -27,6 +27,7 @@ from .errors import GatewayAway, MillraceError, Refused
 from .futures import Future
 from .group import Group
 from .packing import FILES_MAX, Call, Limits, Pickled, Piece, Report, Series, Setup, Snapshot, Span, input_head
+from .patience import cleanup
 from .portable import Copies, Found, Table
 from .raised import one_line
 from .sources import Version
@@ -120,7 +121,7 @@ class Sender:
             self._submit(group, jobs, self._delivery.environment)
         except BaseException as error:
             if not isinstance(error, GatewayAway):
-                with suppress(MillraceError):
+                with suppress(MillraceError), cleanup(isinstance(error, KeyboardInterrupt)):
                     group.close()
             error.add_note(f"The submit of the map {name!r} broke off. Calls that were sent keep running: stop them "
                            f"with `millrace cancel {group.id}`, and start the map again.")

@@ -60,11 +60,19 @@ def test_what_may_have_been_done_is_not_done_again(gateway, client):
     assert len(gateway.calls) == 1
 
 
-def test_a_pipe_is_not_sent_twice(gateway, client):
-    gateway.answers = [problem(503, "busy", Retry_After="0"), says(202, {"id": "wrong"})]
-    gateway.answers[0] = lambda call: (call.rfile.readline(), call.send(503, "{}", Retry_After="0"), call.hang_up())
-    client.run("submit", "hash", "iterations=1", "-f", "-", input="y" * 100000, status=AWAY)
-    assert len(gateway.calls) == 1
+@pytest.mark.parametrize("size", [0, 300000, 4 << 20])
+def test_a_small_pipe_is_sent_again_whole(gateway, client, size):
+    data, bodies = os.urandom(size), []
+    gateway.answers = [lambda call: (call.rfile.readline(), call.hang_up()), problem(503, "store-down"), breaks_off,
+                       lambda call: (bodies.append(call.body()), call.send(202, '{"id":"a"}'))]
+    client.run("submit", "hash", "iterations=1", "-f", "-", "--patience", 100, input=data, text=False)
+    assert bodies == [data] and len({call.headers["Idempotency-Key"] for call in gateway.calls}) == 1
+
+
+def test_a_large_pipe_is_not_sent_twice(gateway, client):
+    gateway.answers = [problem(503, "busy"), says(202, {"id": "wrong"})]
+    ended = client.run("submit", "hash", "iterations=1", "-f", "-", input="y" * (4 << 20) + "y", status=AWAY)
+    assert len(gateway.calls) == 1 and "give it as a file" in ended.stderr
 
 
 def test_a_long_poll_that_breaks_off_is_begun_again(gateway, client):

@@ -417,14 +417,29 @@ def test_another_major_version_of_numpy_is_a_warning(fleet, monkeypatch):
             assert executor.submit(sum, [1, 2]).result() == 3
 
 
-def test_fleet_without_workers_warns_and_a_lost_fleet_fails_all_calls(gateway):  # noqa: F811
+@pytest.mark.filterwarnings("error::UserWarning")
+def test_a_lost_fleet_fails_all_calls(gateway):  # noqa: F811
     gateway.answers = [environments(("py", PYTHON, {"python": HERE})), says(201, {"id": "a", "state": "open"}),
                        says(200, {"workers": []})]  # no further answers
-    with pytest.warns(UserWarning, match="no worker of the fleet takes functions now"):
-        executor = millrace.Executor(f"http://127.0.0.1:{gateway.server_address[1]}", patience=0)
+    executor = millrace.Executor(f"http://127.0.0.1:{gateway.server_address[1]}", patience=0)
     with executor:
         errors = [future.exception() for future in [executor.submit(abs, number) for number in range(20)]]
     assert {type(error) for error in errors} == {millrace.GatewayAway}
+
+
+@pytest.mark.parametrize("wait", ["fleet.submit(abs, 1).result()", "list(fleet.map(abs, [1], name='a'))",
+                                  "fleet.map(abs, [1], name='b'); fleet.shutdown()"], ids=["call", "map", "shutdown"])
+def test_calls_that_wait_without_a_worker_warn(fleet, start, wait):
+    with start(f"""
+import millrace.slots
+millrace.slots.START_SECONDS, millrace.slots.Slots.refresh = 0, lambda slots: None
+fleet = millrace.Executor(delay=3600)
+{wait}
+""") as script:
+        assert "no worker of the fleet takes functions now" in script.stderr.readline()
+    with millrace.Client(fleet.gateways[0].url, KEY) as client:
+        for job in list(client.jobs(state="pending")):
+            job.cancel()
 
 
 def test_missing_file_is_reported_at_once(fleet, tmp_path):

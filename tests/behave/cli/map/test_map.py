@@ -600,7 +600,7 @@ def test_a_gateway_that_restarts_costs_time_alone(slow_fleet, folders):
 def test_a_gateway_that_stays_away_ends_the_run_for_later(slow_fleet, folders):
     dataset, output = folders
     fill(dataset, 40)
-    client = Map(slow_fleet, dataset, output, *SLOW, "-j", 4, "--patience", 1)
+    client = Map(slow_fleet, dataset, output, *SLOW, "-j", 4, "--patience", 2)
     client.wait_outputs(3)
     slow_fleet.gateways[0].kill9()
     assert client.end() == 4
