@@ -68,6 +68,7 @@ struct gateway {
     int due_queue;                /* delayed messages arrive here when their delay has passed */
 
     int     writers;         /* blobs that spills are writing */
+    int     released_bodies; /* requests with a large body that were held, and are in progress now */
     int     result_lookups; /* store calls in flight for result= */
     int     aheads;          /* bodies that the thread pool is parsing (input/ahead.h) */
     int64_t announced_bytes; /* that bodies in flight may yet write to blobs (input/space.h) */

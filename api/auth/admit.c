@@ -17,7 +17,8 @@
 #include "api/reply/reads.h"
 #include "common/clock.h"
 
-#define RECHECK_MS 2000 /* how often the key of a long request is looked up again */
+#define RECHECK_MS 2000       /* how often the key of a long request is looked up again */
+#define SMALL_BODY_BYTES 1024 /* the lowest MILLRACE_INLINE_MAX */
 
 static struct caller find_caller(const struct request *r, const struct auth *keys)
 {
@@ -67,6 +68,17 @@ static bool needs_store(const struct request *r)
     return route->space && c->quota.bytes; /* an upload that is counted */
 }
 
+static void resume(struct request *r)
+{
+    struct caller *c = request_caller(r);
+
+    if (request_body_length(r) < 0 || request_body_length(r) > SMALL_BODY_BYTES) {
+        c->counter = &request_gateway(r)->released_bodies;
+        ++*c->counter;
+    }
+    request_release(r);
+}
+
 static void on_hold_ended(void *ctx, bool may_continue)
 {
     struct request *r = ctx;
@@ -76,7 +88,7 @@ static void on_hold_ended(void *ctx, bool may_continue)
     else if (request_has_lost_key(r))
         request_fail(r, ERR_KEY, "the key of this call was removed or changed meanwhile");
     else
-        request_release(r);
+        resume(r);
 }
 
 /* Held requests continue together, which would exceed a rate that their client has kept to. So they are not counted,
@@ -117,6 +129,8 @@ void admit_request(struct request *r)
 
 void admit_release(struct caller *c)
 {
+    if (c->counter)
+        --*c->counter;
     caller_free(c);
     free(c);
 }

@@ -16,6 +16,7 @@ struct caller {
     bool         is_recalled; /* made by caller_recall: its programs were checked when the schedule was accepted */
     struct quota quota;
     int64_t      checked_ms; /* mono: when request_has_lost_key last found the key */
+    int         *counter;    /* that admit_release decrements, or NULL */
 };
 
 /* Rebuilds the caller of an earlier request, such as a schedule's, from its name. keys may be NULL. Returns false and

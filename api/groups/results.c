@@ -73,6 +73,7 @@ struct results {
     bool                is_ordered; /* by submit time; then cursor is used, not after */
     char                cursor[STORE_CURSOR_BYTES];
     int64_t             after;                   /* position of the last end that was read */
+    int64_t             epoch;                   /* of the store that had this end */
     bool                has_positions;           /* the request has from= */
     int64_t             inline_max;              /* bytes of the largest result that is sent */
     struct waiter      *listener;                /* owned */
@@ -325,10 +326,33 @@ static void add_end(struct results *s, const struct store_end *end)
         buf_text(&e->head, ",\"output\":true");
 }
 
+/* If Redis has lost ends that were sent, their replays have new positions, and those jobs would get a second line. */
+static void on_last_end(void *ctx, const struct store_reply *reply)
+{
+    struct results *s = ctx;
+
+    s->epoch = reply->epoch;
+    s->is_caught_up = false;
+    s->is_broken = s->is_broken || !reply->end_count || reply->ends->position != s->after;
+    end_page(s, reply);
+}
+
+/* With from=, clients expect repeats. A group that was lost altogether gets the line `incomplete`. */
+static bool may_have_lost_sent_ends(const struct results *s, const struct store_reply *reply)
+{
+    return reply->answer == STORE_OK && s->after && reply->epoch != s->epoch && !s->has_positions &&
+           !reply->group->is_incomplete;
+}
+
 static void on_ends(void *ctx, const struct store_reply *reply)
 {
     struct results *s = ctx;
 
+    if (may_have_lost_sent_ends(s, reply)) {
+        store_group_results(store_held(s->gw->store), s->id, s->after - 1, 1, false, on_last_end, s);
+        return;
+    }
+    s->epoch = reply->epoch;
     s->is_caught_up = reply->answer == STORE_OK && reply->end_count < PAGE;
     s->is_last = s->is_caught_up && (!s->is_following || reply->group->state == GROUP_ENDED);
     if (s->has_positions && reply->has_forgotten)

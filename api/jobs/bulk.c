@@ -134,7 +134,8 @@ static void begin(struct request *r, const char *verb, const char *states)
         return;
     }
     b = xmalloc(sizeof *b);
-    *b = (struct bulk){.request = r, .gw = gw, .verb = verb, .filter = filter, .until_ms = mono_ms() + wait_s * 1000};
+    *b = (struct bulk){
+        .request = r, .gw = gw, .verb = verb, .filter = filter, .until_ms = request_arrival_ms(r) + wait_s * 1000};
     memcpy(b->id, id, sizeof id);
     snprintf(b->task, sizeof b->task, TASK_PREFIX "%s", b->id);
     ticker_init(&b->ticker, gw->loop, b);

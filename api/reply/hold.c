@@ -14,9 +14,9 @@
 
 #define CHECK_MS 250 /* for clients that have left, and for the end of the time */
 #define RELEASE_MS 2
-#define RELEASE_COUNT 16 /* in each RELEASE_MS: all at once would exceed the limits on uploads and streams */
-#define WRITERS_BUSY 128 /* blobs being written; half of what input/spill.h allows */
-#define BUSY_MS 50       /* then only one request is released in this time */
+#define RELEASE_COUNT 16 /* in each RELEASE_MS: all at once would exceed the limit on streams */
+#define BODIES_MAX 100   /* released and still in progress; each may write two of the blobs that input/spill.h allows */
+#define STALLED_MS 100   /* if those are slow, further requests are released at this interval */
 #define PROGRESS_MS 500  /* for a released request to become a submit or get its answer */
 
 struct entry {
@@ -45,15 +45,14 @@ static void end_hold(struct holds *all, struct entry **at, bool may_continue)
     free(e);
 }
 
-/* Returns the time until the next call. */
-static int64_t release_some(struct holds *all)
+static void release_some(struct holds *all)
 {
-    bool is_busy = all->gw->writers >= WRITERS_BUSY;
-
-    all->released_ms = mono_ms();
-    for (int i = is_busy ? 1 : RELEASE_COUNT; i > 0 && all->first; i--)
+    for (int i = 0; i < RELEASE_COUNT && all->first; i++) {
+        if (all->gw->released_bodies >= BODIES_MAX && mono_ms() - all->released_ms < STALLED_MS)
+            return;
+        all->released_ms = mono_ms();
         end_hold(all, &all->first, !request_has_left(all->first->hold.request));
-    return is_busy ? BUSY_MS : RELEASE_MS;
+    }
 }
 
 static void end_expired(struct holds *all)
@@ -71,14 +70,14 @@ static void end_expired(struct holds *all)
 static void on_tick(void *ctx)
 {
     struct holds *all = ctx;
-    int64_t       next_ms = CHECK_MS;
+    bool          is_back = store_is_up(all->gw->store) && !store_is_holding(all->gw->store);
 
-    if (store_is_up(all->gw->store))
-        next_ms = release_some(all);
+    if (is_back)
+        release_some(all);
     else
         end_expired(all);
     if (all->first)
-        ticker_after(&all->ticker, next_ms, on_tick);
+        ticker_after(&all->ticker, is_back ? RELEASE_MS : CHECK_MS, on_tick);
 }
 
 static int64_t count_of(const struct holds *all, const char *sender)
@@ -122,8 +121,9 @@ void holds_on_store_up(struct gateway *gw)
     struct holds *all = gw->holds;
 
     all->store_up_ms = mono_ms();
-    if (all->first || gw->is_stopping) /* a stopping gateway also waits for the calls that the store has sent again */
-        on_tick(all);
+    if (gw->is_stopping) /* it also waits for the calls that the store has sent again */
+        all->released_ms = all->store_up_ms;
+    on_tick(all);
 }
 
 void holds_start(struct gateway *gw)

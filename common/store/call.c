@@ -139,7 +139,7 @@ void call_down(struct call *c) { answer_bare(c, STORE_DOWN); }
 
 void call_unanswered(struct call *c)
 {
-    if (!held_keep_unanswered(c))
+    if (!held_keep(c))
         call_down(c);
 }
 
@@ -192,6 +192,7 @@ static void on_error(struct call *c, const char *text)
         return;
     }
     if (!is_script_error(text)) {
+        c->may_have_run = starts_with(text, "ERR "); /* Redis gives the other codes before it starts a script */
         store_lose(c->store, text);
         call_unanswered(c);
         return;
@@ -221,7 +222,7 @@ static void deliver(struct call *c, const redisReply *r)
         call_down(c);
         return;
     }
-    if (held_keep_unsettled(c, parts.reply.answer)) {
+    if (parts.reply.answer == STORE_LATER && held_keep_for_later(c)) {
         reply_free(&parts);
         return;
     }
@@ -267,11 +268,12 @@ static void on_reply(redisAsyncContext *ac, void *reply, void *data)
     }
     s->heard_ms = uv_now(s->loop);
     if (is_word(r, "epoch")) {
+        c->may_have_run = false;
         boot_again(s);
         if (is_replay)
             call_free(c);
         else
-            call_list_add(&s->waiting, c);
+            call_run(c);
         return;
     }
     if (is_error(r, "NOSCRIPT") && !c->by_text && !is_replay) { /* a replay must keep its order: it starts over */
@@ -328,6 +330,7 @@ void call_send(struct call *c)
     }
     store_expect(s);
     c->sent_ms = uv_now(s->loop);
+    c->may_have_run = true;
     call_list_add(&s->sent, c); /* first: the send may fail */
     status = redisAsyncFormattedCommand(link_context(s->link), on_reply, c, start, len);
     assert(status == REDIS_OK); /* a dying connection has no phase that sends */
@@ -339,6 +342,8 @@ void call_run(struct call *c)
 {
     struct store *s = c->store;
 
+    if (held_keep(c))
+        return;
     switch (s->phase) {
     case PHASE_UP:
         call_send(c);
@@ -348,8 +353,6 @@ void call_run(struct call *c)
         call_list_add(&s->waiting, c);
         break;
     case PHASE_AWAY:
-        if (held_keep_unanswered(c))
-            break;
         call_list_add(&s->refused, c);
         uv_idle_start(&s->refuser, store_on_refuse);
         break;

@@ -85,6 +85,7 @@ struct call {
 
     enum held_rule held_rule;
     uint64_t       held_until_ms; /* loop clock; 0: it has not been held */
+    bool           may_have_run;
 };
 
 struct call *call_new(struct store *s, enum script script, store_fn *fn, void *ctx);
@@ -135,13 +136,15 @@ struct held {
     enum held_rule   next_rule; /* for the next call_new */
     uv_timer_t       timer;
     uint64_t         until_ms;   /* loop time at which the current outage is too long */
-    uint64_t         settled_ms; /* loop time by which the other programs have replayed their rings */
     int64_t          lost_epoch; /* before the current outage; 0: there is none */
+    uint64_t         reconnected_ms; /* loop time at which the last outage ended; 0: there was none */
+    bool             is_settling;
+    char             name[COPY_BYTES]; /* of this process, in its heartbeats */
 };
 
 /* Each takes c if it returns true. */
-bool held_keep_unanswered(struct call *c);
-bool held_keep_unsettled(struct call *c, enum store_answer answer);
+bool held_keep(struct call *c);
+bool held_keep_for_later(struct call *c); /* it has answered LATER */
 
 void held_on_lost(struct store *s); /* a connection that was up */
 void held_on_up(struct store *s);

@@ -210,7 +210,7 @@ void store_set_up(struct store *s)
     if (waiting.first) {
         call_list_init(&s->waiting);
         while ((c = call_list_take(&waiting)))
-            call_send(c);
+            call_run(c);
     }
     if (!was_up && s->subscription)
         subscription_start(s->subscription, s->ip);
@@ -335,6 +335,7 @@ enum err store_open(uv_loop_t *loop, const struct store_config *config, const st
     call_list_init(&s->waiting);
     call_list_init(&s->refused);
     call_list_init(&s->held.calls);
+    job_copy_new(s->held.name);
     ring_init(&s->ring);
     uv_idle_init(loop, &s->refuser);
     uv_timer_init(loop, &s->again);

@@ -178,18 +178,23 @@ bool    store_is_late(const struct store *s, int64_t ms); /* a reply has been pe
 bool    store_is_durable(const struct store *s);          /* Redis writes an append-only file; true while unknown */
 int64_t store_epoch(const struct store *s);               /* 0 before the first boot */
 
+/* Whether an outage has ended less than ms ago. */
+bool store_reconnected_within(const struct store *s, int64_t ms);
+
 /* False if, at the last store_overdue, Redis had replicas and would have kept accepting writes without them. */
 bool store_is_guarded(const struct store *s);
 
 /* Marks the next call, for which a client waits, and returns s: store_get(store_held(s), ..). While store_is_holding,
  * that call does not answer DOWN: it is sent when Redis is back, even if it was sent before. Unmarked calls overtake
- * it. For 7 s after a restart or failover, it is also repeated while the job or group is unknown. */
+ * it. It is also repeated while it answers LATER. */
 struct store *store_held(struct store *s);
 
 /* The same for a call that would answer differently the second time. Once it was sent, an outage ends it with DOWN. */
 struct store *store_held_until_sent(struct store *s);
 
-bool store_is_holding(const struct store *s); /* it is not up, but was less than hold_ms ago */
+/* True during the first hold_ms of an outage, and after a restart or failover until the other programs have replayed
+ * their rings (7 s at most). The event `state` reports the end of that. */
+bool store_is_holding(const struct store *s);
 bool store_has_held_calls(const struct store *s);
 
 /* The used percentage of Redis' maxmemory at the last store_overdue; 0 without a limit. From STORE_NEARLY_FULL on,

@@ -4,15 +4,17 @@
 import contextlib
 import hashlib
 import json
-import re
 import socket
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+import redis
+import requests
 
 from callers import Caller, KeyFile
 from group_calls import Group
 from harness import eventually, refused
+from output_jobs import write_commands
 from proxy import Proxy
 from replica import Replica
 from store_scripts import script_text
@@ -46,9 +48,9 @@ class Outage:
                 return data
             self.link.edit_request, self.link.refusing = lambda data: data, True
             if is_run:
-                with socket.create_connection(("127.0.0.1", self.link.target)) as redis:
-                    redis.sendall(data[data.rindex(b"*", 0, data.index(sha)):])
-                    redis.recv(1)
+                with socket.create_connection(("127.0.0.1", self.link.target)) as server:
+                    server.sendall(data[data.rindex(b"*", 0, data.index(sha)):])
+                    server.recv(1)
             raise ConnectionResetError
         self.link.edit_request = edit
 
@@ -185,13 +187,12 @@ def test_at_most_half_of_the_connections_are_held(fleet, outage):
 
 
 def test_more_large_bodies_are_held_than_can_be_written_at_once(outage):
-    outage.start_gateway(MILLRACE_INLINE_MAX=1024)
+    outage.start_gateway()
     outage.begin()
-    with contextlib.ExitStack() as stack:
-        clients = [stack.enter_context(outage.send_raw(f"PUT {ENQUEUE}", bytes(2000))) for _ in range(400)]
-        outage.await_held(400)
-        outage.end()
-        assert {client.recv(12) for client in clients} == {b"HTTP/1.1 202"}
+    submits = [outage.send("PUT", ENQUEUE, data=bytes(600_000)) for _ in range(400)]
+    outage.await_held(400)
+    outage.end()
+    assert all(map(ids_of, submits))
 
 
 @pytest.mark.parametrize("start, body", [(f"PUT {ENQUEUE}", b"x"), ("POST /jobs", LINES.encode())])
@@ -207,26 +208,82 @@ def test_a_client_that_has_left_makes_no_job(fleet, outage, start, body):
         outage.await_held(1)
         large.shutdown(socket.SHUT_WR)
         outage.end()
-        assert large.recv(12) != b"HTTP/1.1 202"
+        assert large.recv(12) == b"HTTP/1.1 503"
     job = fleet.submit_hash(b"stays")
     assert [each["id"] for each in fleet.call("GET", "/jobs").json()["jobs"]] == [job]
 
 
-def test_a_held_read_waits_for_the_replay_of_another_gateway(servers, fleet, outage):
+@pytest.mark.parametrize("late", ["gateway", "worker"])
+def test_after_a_failover_requests_wait_for_the_replays_of_other_programs(servers, fleet, outage, tmp_path, late):
+    store = servers.store()
     outage.start_gateway()
-    other, store = fleet.start_gateway(), servers.store()
+    linked = {"MILLRACE_REDIS_URL": outage.link.url(servers.redis_url)}
+    programs = {"gateway": fleet.start_gateway(**linked), "worker": fleet.start_worker(**linked)}
+    eventually(lambda: store.zcard("workers"))
+    with contextlib.closing(Replica(servers, tmp_path)) as replica:
+        replica.hold_up()
+        job = fleet.wait_end(fleet.submit_hash(b"x", gateway=programs["gateway"]))["id"]
+        eventually(lambda: programs["worker"].events("job-completed"))
+        programs[late].sigstop()
+        outage.begin()
+        read = outage.send("GET", f"/jobs/{job}/result")
+        outage.await_held(1)
+        replica.promote()
+        new = redis.Redis(port=replica.port)
+        new.pipeline().eval(script_text("boot"), 0, new.info()["run_id"]).persist("settling").execute()  # no time limit
+        outage.link.target = replica.port
+        outage.end()
+        eventually(lambda: new.info("commandstats").get("cmdstat_evalsha", {"calls": 0})["calls"] > 100, deadline=30)
+        assert not read.done()
+        programs[late].sigcont()
+        assert read.result().json().get("value") == hashlib.sha512(b"x").hexdigest()
+        fleet.stop()
+
+
+def test_requests_stop_waiting_for_a_worker_that_died_with_redis(servers, fleet, outage):
+    outage.start_gateway()
+    worker = fleet.start_worker()
+    job = fleet.wait_end(fleet.submit_hash(b"x"))["id"]
+    eventually(lambda: servers.store().zcard("workers"))
+    worker.kill9()
+    servers.redis.restart()
+    outage.await_begin()
+    assert [each["id"] for each in fleet.call("POST", "/pullCompleted?top=1").json()] == [job]
+
+
+def test_a_submit_outlasts_a_redis_that_is_silent(servers, fleet, outage):
+    outage.start_gateway()
+    servers.redis.sigstop()
+    submit = outage.send("PUT", ENQUEUE, data=b"x")
+    outage.await_begin()
+    servers.redis.sigcont()
+    assert ids_of(submit) and fleet.stats()["jobs"]["accepted"] == 1
+
+
+def test_a_cancel_that_redis_has_refused_is_sent_again(servers, fleet, outage):
+    outage.start_gateway()
+    job = fleet.submit_hash(b"x")
+    load = servers.store().script_load
+    real, refusing = load(script_text("cancel")).encode(), load("return redis.error_reply('NOREPLICAS x')").encode()
+    outage.link.edit_request = lambda data: data.replace(real, refusing)
+    cancel = outage.send("DELETE", f"/jobs/{job}")
+    eventually(lambda: outage.gateway.events("store-down"))
+    outage.link.edit_request = lambda data: data
+    assert cancel.result().json().get("state") == "cancelled"
+
+
+def test_a_held_job_is_not_too_large_because_the_large_worker_has_not_reported_yet(servers, fleet, outage, tmp_path):
+    commands = {"MILLRACE_COMMANDS_FILE": write_commands(tmp_path)}
+    outage.start_gateway(**commands)
     outage.begin()
-    job = fleet.submit_hash(b"x", gateway=other)
-    other.sigstop()
-    store.flushall()
-    read = outage.send("GET", f"/jobs/{job}")
+    fleet.start_worker(MILLRACE_KINDS="command", **commands)
+    eventually(lambda: servers.store().zcard("workers"))
+    request = "POST", "/jobs/command?command=flood&cores=2&delay=600"
+    submit = outage.send(*request)
     outage.await_held(1)
-    asked = []
-    outage.link.edit_request = lambda data: asked.extend(re.findall(job.encode(), data)) or data
     outage.end()
-    eventually(lambda: len(asked) > 1 or read.done())
-    other.sigcont()
-    assert read.result().json().get("state") == "pending"
+    assert ids_of(submit)
+    eventually(lambda: fleet.call(*request).status_code == 400, deadline=20, every=1)
 
 
 def test_a_read_is_held_only_if_the_read_replica_cannot_answer(servers, fleet, outage, tmp_path):
@@ -253,6 +310,25 @@ def test_a_stream_of_results_continues_after_the_outage(fleet, outage):
     outage.end()
     fleet.start_worker()
     assert sorted(ids_of(stream)) == sorted(jobs)
+
+
+@pytest.mark.parametrize("is_lost", [False, True])
+def test_a_stream_of_results_breaks_off_if_a_failover_would_repeat_a_line(servers, fleet, outage, is_lost):
+    outage.start_gateway()
+    fleet.start_worker()
+    group, store = Group(fleet), servers.store()
+    first = group.hash()
+    lines = fleet.call("GET", f"/groups/{group.id}/results?follow=1", stream=True).iter_lines(1)
+    assert json.loads(next(lines))["id"] == first
+    outage.begin()
+    store.set("run_id", "of the old primary")
+    if is_lost:
+        store.delete(f"set-ends:{group.id}")
+    outage.end()
+    second = group.hash()
+    group.close()
+    with pytest.raises(requests.exceptions.ChunkedEncodingError) if is_lost else contextlib.nullcontext():
+        assert [json.loads(line)["id"] for line in lines if line] == [second]
 
 
 def test_a_key_may_hold_what_its_rate_allows_and_loses_its_requests_when_removed(fleet, outage, tmp_path):

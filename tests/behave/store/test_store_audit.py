@@ -102,3 +102,12 @@ def test_a_gap_begins_at_the_last_history_entry_and_older_gaps_are_merged_or_dro
     for _ in range(2):  # the second restart extends the gap: nothing was recorded in between
         store.new_epoch()
         assert walk(store)[1]["gaps"] == [*older, [now - 2000, int(store.epoch) // 1000]]
+
+
+def test_a_running_program_reports_an_empty_redis_that_a_new_program_reached_first(store):
+    known = int(store.epoch) - 1000
+    store.r.flushall()
+    store.boot()
+    assert walk(store)[1]["gaps"] == []
+    store.r.evalsha(store.shas["boot"], 0, store.run_id, known)
+    assert walk(store)[1]["gaps"] == [[0, int(store.epoch) // 1000]]

@@ -13,7 +13,9 @@ for kind in string.gmatch(ARGV[6] or '', '%S+') do
     call('SET', 'readers:' .. kind, 1, 'PX', 5000)
 end
 call('ZADD', 'workers', now, ARGV[2])
-call('ZREMRANGEBYSCORE', 'workers', '-inf', now - 5000)
+if call('EXISTS', 'settling') == 0 then -- settled.lua waits for the workers of the previous epoch
+    call('ZREMRANGEBYSCORE', 'workers', '-inf', now - 5000)
+end
 
 -- Tracks the run time of about the last PACE_MAX jobs of a kind, for why.lua: both sums are halved at that count.
 local PACE_MAX = 200

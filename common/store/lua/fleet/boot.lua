@@ -14,7 +14,7 @@ local KEYS_USED = 'act: after: batch: begun: blob: callbacks count deadlines don
     'slot-limits slots: spent unlisted work: account: account:added: quota: quota:kept: quota:owners work:audit ' ..
     'quota:bytes: quota:waiting: work:cancel: work:found work:list worker: workers works ' ..
     'group:idem: blob:result- work:needed work:needed: work:uploads listed:raised history:hist: work:backlog: ' ..
-    'work:length: work:ended: work:gaps'
+    'work:length: work:ended: work:gaps work:gateways'
 local COMMANDS = 'COPY DECRBY DEL EXISTS GET HDEL HEXISTS HGET HGETALL HINCRBY HINCRBYFLOAT HKEYS HLEN HMGET HSET ' ..
     'HSETNX HSTRLEN INCRBY MSET PERSIST PEXPIRE PEXPIREAT PTTL SADD SCARD SET SMEMBERS SREM STRLEN TIME XADD ' ..
     'XLEN XRANGE XREVRANGE ZADD ZCARD ZCOUNT ZMSCORE ZRANGE ZRANGEBYSCORE ZRANK ZREM ZREMRANGEBYRANK ' ..
@@ -22,6 +22,7 @@ local COMMANDS = 'COPY DECRBY DEL EXISTS GET HDEL HEXISTS HGET HGETALL HINCRBY H
 -- Time for every client to reconnect and replay: up to 4 s to notice a dead connection, and 2 s to retry (store.c).
 local SETTLING_MS = 7000
 local GAPS_MAX, GAPS_KEPT_MS = 5, 86400000
+local HISTORY_MS = 10000 -- the id of an entry of history:10 is up to this much older than the entry
 local CHANNELS = 'millrace:ended millrace:group millrace:outbox'
 
 local function may(...)
@@ -63,17 +64,23 @@ local function lacking()
     return rules
 end
 
--- Returns a time in ms up to which this data set has all writes: gateways append to history:10 every 10 s.
-local function complete_until(epoch)
-    local top = redis.call('XREVRANGE', 'history:10', '+', '-', 'COUNT', 1)[1]
-    return math.max(math.floor((tonumber(epoch) or 0) / 1000), top and tonumber(string.match(top[1], '^%d+')) or 0)
+local function ms_of(epoch)
+    return math.floor((tonumber(epoch) or 0) / 1000)
 end
 
--- Records for the audit that writes between these times may be missing.
+-- Returns the time of the last entry of history:10 up to this id, or 0. The data set has all writes before that entry.
+local function last_history(id)
+    local top = redis.call('XREVRANGE', 'history:10', id, '-', 'COUNT', 1)[1]
+    return top and tonumber(string.match(top[1], '^%d+')) or 0
+end
+
+-- Records for the audit that writes between these times may be missing, unless a gap with this end is known.
 local function add_gap(from, to)
     local gaps = {}
     for _, gap in ipairs(cjson.decode(redis.call('GET', 'work:gaps') or '[]')) do
-        if gap[2] >= from then
+        if gap[2] == to then
+            return
+        elseif gap[2] >= from then
             from = math.min(from, gap[1])
         elseif gap[2] > to - GAPS_KEPT_MS then
             gaps[#gaps + 1] = gap
@@ -91,8 +98,11 @@ local rules = lacking()
 if rules ~= '' then
     return redis.error_reply('NOPERM this Redis user lacks rights that jobs need: ACL SETUSER its-name' .. rules)
 end
-local old = redis.call('GET', 'epoch')
+local old, known = redis.call('GET', 'epoch'), ARGV[2] ~= '' and ARGV[2]
 if old and redis.call('GET', 'run_id') == ARGV[1] then
+    if known and ms_of(known) < ms_of(old) then -- an older program, or a new one on an empty Redis, has recorded no gap
+        add_gap(last_history(ms_of(old) - HISTORY_MS), ms_of(old))
+    end
     return old
 end
 local t = redis.call('TIME')
@@ -101,7 +111,7 @@ redis.call('MSET', 'epoch', epoch, 'run_id', ARGV[1])
 if old then
     redis.call('SET', 'settling', 1, 'PX', SETTLING_MS)
 end
-if old or tonumber(ARGV[2] or '') then
-    add_gap(old and complete_until(old) or 0, math.floor(epoch / 1000))
+if old or known then
+    add_gap(math.max(ms_of(old), last_history('+')), ms_of(epoch))
 end
 return epoch

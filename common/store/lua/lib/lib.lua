@@ -5,6 +5,7 @@
 -- Keys. A library or script that has keys of its own describes them.
 --   epoch, run_id   set by boot.lua: microseconds as decimal text; the run id of the Redis process
 --   settling        exists briefly after a restart or failover, while clients replay their last calls
+--   work:gateways   zset of gateways by their last heartbeat (settled.lua)
 --   work:gaps       JSON [[from, to], ..] in ms: writes of these times may be missing (boot.lua). from 0: all earlier
 --   job:ID          hash, the job's record. A hash without `state` is not a record, only a mark (pulled, forgotten).
 --     state         unconfirmed, pending, in-progress, retrying, completed, failed or cancelled
