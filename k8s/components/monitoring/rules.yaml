@@ -62,7 +62,10 @@ spec:
             summary: '{{ $labels.pod }} has had no RabbitMQ or no Redis for two minutes'
             runbook: docs/operate/monitoring.md#millraceserveraway
         - alert: MillraceRedisReplicaMissing # silent with a single Redis
-          expr: (max(redis_connected_slaves) or vector(0)) < 2 and count(redis_up) > 1
+          expr: |-
+            (max(redis_connected_slaves) or vector(0)) < 2
+            unless
+            (count(redis_up) or vector(0)) < 2
           for: 10m
           labels: {severity: warning}
           annotations:
