@@ -187,6 +187,19 @@ def test_the_operator_promotes_a_node_if_another_is_lost(nodes):
     assert nodes.assert_complete() is kept
 
 
+def test_the_links_of_sentinels_to_a_new_node_are_closed_and_no_others(nodes):
+    def ids():
+        return [(server.client_id(), link.client_id()) for server, link in zip(servers, links)]
+
+    node = nodes[0]
+    servers = node.client, node.sentinel
+    links = [redis.Redis(node.address, port, password=node.env["REDISCLI_AUTH"], client_name="sentinel-0-cmd")
+             for port in (node.port, node.sentinel_port)]
+    before = until(ids)
+    until(lambda: all(old[0] == new[0] and old[1] != new[1] for old, new in zip(before, ids())))
+    nodes.assert_complete()
+
+
 def test_a_sentinel_needs_the_password_and_is_restarted_until_redis_exits(nodes):
     node = nodes[1]
     sentinel = node.sentinel
