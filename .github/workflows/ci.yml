@@ -49,7 +49,7 @@ jobs:
       matrix:
         part: >-
           ${{ fromJSON(github.event_name == 'schedule'
-          && '["packages", "servers", "sanitizers", "systems", "long"]' || '["product"]') }}
+          && '["packages", "servers", "sanitizers", "systems", "cluster", "long"]' || '["product"]') }}
     runs-on: ubuntu-24.04
     container:
       image: debian:12
@@ -66,6 +66,8 @@ jobs:
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with:
           init-shell: none # on PATH is enough: the tests take the newest servers, kubectl and Terraform from conda-forge
+      - if: matrix.part == 'cluster'
+        run: deploy/ci/delegate-cgroups
       - run: ./run test --strict --part ${{ matrix.part }}
       - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         if: always()

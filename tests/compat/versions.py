@@ -55,7 +55,7 @@ def git(*words: str) -> "subprocess.CompletedProcess[bytes]":
                           check=False)
 
 
-def extract(commit: str, folder: str) -> None:
+def extract(commit: str, folder: str, left_out: Sequence[str] = LEFT_OUT) -> None:
     """Writes the sources of a commit into a folder. Raises NoHistory."""
     try:
         found = git("cat-file", "-e", f"{commit}^{{commit}}")
@@ -65,7 +65,7 @@ def extract(commit: str, folder: str) -> None:
         raise NoHistory(f"This clone lacks commit {commit}, from which an older version is built. To get the whole "
                         "history: git fetch --unshallow (in a workflow: fetch-depth: 0). "
                         + found.stderr.decode(errors="replace").strip())
-    archive = git("archive", commit, "--", ".", *(f":(exclude){name}" for name in LEFT_OUT))
+    archive = git("archive", commit, "--", ".", *(f":(exclude){name}" for name in left_out))
     if archive.returncode:
         raise RuntimeError(archive.stderr.decode(errors="replace"))
     # With the commit's time, Ninja would never finish on a machine whose clock is behind it.

@@ -24,6 +24,8 @@ from harness import eventually
 from manifests import SCHEMAS
 
 CRDS = SCHEMAS / "crds"
+LOOPBACK = "127.0.0.1"
+SERVICE_RANGE, SERVICE_ADDRESS = "10.96.0.0/16", "10.96.0.1"  # pods reach the API server at the range's first address
 # The custom resources that Millrace's manifests use: API version -> kinds.
 CUSTOM_KINDS = {
     "keda.sh/v1alpha1": ("ScaledObject", "ScaledJob", "TriggerAuthentication"),
@@ -73,10 +75,10 @@ def pod_of(owner):
 class ApiServer:
     """`env` is the whole environment for kubectl, helm and the scripts of deploy/, as the cluster's administrator."""
 
-    def __init__(self, folder):
-        self.folder = folder
+    def __init__(self, folder, address):
+        self.folder, self.address = folder, address
         self.port = free_port()
-        self.url = f"https://127.0.0.1:{self.port}"
+        self.url = f"https://{address}:{self.port}"
         self.certificate, self.key = folder / "server.crt", folder / "server.key"
         self.token = secrets.token_hex(16)
         self.env = {"PATH": os.environ["PATH"], "HOME": str(folder), "KUBECONFIG": str(folder / "kubeconfig")}
@@ -140,7 +142,8 @@ class ApiServer:
 
     def write_configuration(self):
         self.run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2", "-subj", "/CN=test",
-                 "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", self.key, "-out", self.certificate)
+                 "-addext", f"subjectAltName=IP:{self.address},IP:{SERVICE_ADDRESS}",
+                 "-keyout", self.key, "-out", self.certificate)
         (self.folder / "tokens").write_text(f"{self.token},admin,admin,system:masters\n")
         (self.folder / "admission.json").write_text(json.dumps({
             "apiVersion": "apiserver.config.k8s.io/v1", "kind": "AdmissionConfiguration",
@@ -161,13 +164,16 @@ class ApiServer:
         return clients
 
     def _start_api_server(self, etcd):
+        reconciler = "none" if self.address == LOOPBACK else "lease"  # Endpoints may not name loopback
         server = self.start(
-            "kube-apiserver", f"--etcd-servers={etcd}", "--bind-address=127.0.0.1", f"--secure-port={self.port}",
-            "--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none",  # Endpoints may not name loopback
+            "kube-apiserver", f"--etcd-servers={etcd}", f"--bind-address={self.address}", f"--secure-port={self.port}",
+            f"--advertise-address={self.address}", f"--endpoint-reconciler-type={reconciler}",
+            f"--kubelet-client-certificate={self.certificate}", f"--kubelet-client-key={self.key}",
+            "--kubelet-preferred-address-types=InternalIP",
             f"--tls-cert-file={self.certificate}", f"--tls-private-key-file={self.key}",
             f"--token-auth-file={self.folder / 'tokens'}", "--authorization-mode=RBAC",
             f"--admission-control-config-file={self.folder / 'admission.json'}",
-            "--service-cluster-ip-range=10.96.0.0/16", "--service-account-issuer=https://kubernetes.default.svc",
+            f"--service-cluster-ip-range={SERVICE_RANGE}", "--service-account-issuer=https://kubernetes.default.svc",
             f"--service-account-key-file={self.key}", f"--service-account-signing-key-file={self.key}")
 
         def is_ready():
@@ -189,10 +195,10 @@ class ApiServer:
 
 
 @contextlib.contextmanager
-def running(folder):
-    """The caller must be in a network namespace that has only loopback."""
+def running(folder, address=LOOPBACK):
+    """The caller must be in a network namespace without a route out."""
     need("kubectl", "etcd", "kube-apiserver")
-    server = ApiServer(folder)
+    server = ApiServer(folder, address)
     server.write_configuration()
     try:
         server.reset()

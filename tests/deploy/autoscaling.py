@@ -99,6 +99,8 @@ class Keda:
             call(self._server, "PATCH", self._scale, {"spec": {"replicas": int(should_run)}})
 
     def close(self):
+        group, version = METRICS_API.split("/")
+        self._server.kubectl("delete", "apiservice", f"{version}.{group}")  # or API discovery would fail from now on
         self._metrics.shutdown()
         self._metrics.server_close()
 

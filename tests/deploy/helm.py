@@ -47,9 +47,9 @@ class Release:
     def get(self, *words):
         return self.server.get(self.namespace, *words)
 
-    def install(self, values, *words, check=True):
+    def install(self, values, *words, check=True, chart=CHART):
         """Installs or upgrades. Returns helm's CompletedProcess."""
-        return self.helm("upgrade", "--install", "--create-namespace", "--reset-values", "fleet", CHART, "-f", "-",
+        return self.helm("upgrade", "--install", "--create-namespace", "--reset-values", "fleet", chart, "-f", "-",
                          *words, stdin=json.dumps(values), check=check)
 
     def refusal(self, values):

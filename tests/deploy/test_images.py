@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The images of docker/: built from a plain checkout, as small as promised, and they run a job of each kind.
 
-Built with buildah on a base made by debootstrap, so no registry and no daemon is needed; some ten minutes and 5 GB.
-The image from which worker-python copies uv is made here too, with the uv that is installed.
+They take some ten minutes and 5 GB to build (buildah.py).
 """
 
 import hashlib
@@ -16,65 +15,30 @@ from pathlib import Path
 import pytest
 import requests
 
+from buildah import BASE, IMAGES, Buildah
 from checkout import clone
 from harness import REPOSITORY, eventually, free_port
-from rootfs import BUILD_SECONDS, mirror
+from rootfs import BUILD_SECONDS
 
 pytestmark = pytest.mark.timeout(BUILD_SECONDS)
 DOCKER = Path(REPOSITORY, "docker")
-BASE = "debian:bookworm-slim"
 BLOB_DIR = "/var/lib/millrace/blobs"
 MB = 1_000_000
-# image: Dockerfile, target, most that it may add to the base
-IMAGES = {
-    "millrace-api": ("Dockerfile.api", None, 60 * MB),
-    "millrace-worker": ("Dockerfile.worker", "worker", 80 * MB),
-    "millrace-worker-image": ("Dockerfile.worker", "worker-image", 230 * MB),
-    "millrace-worker-python": ("Dockerfile.worker", "worker-python", 250 * MB),
-}
-
-
-class Buildah:
-    def __init__(self, folder):
-        self._words = ["buildah", "--root", folder / "store", "--runroot", folder / "run"]
-
-    def __call__(self, *words, **more):
-        done = subprocess.run([*self._words, *words], check=False, capture_output=True, text=True, **more)
-        assert done.returncode == 0, f"{words}: {done.stderr[-3000:]}"
-        return done.stdout.strip()
-
-    def mounted(self, image):
-        """A new container of the image, and where its files are."""
-        container = self("from", "--pull-never", image)
-        return container, Path(self("mount", container))
-
-    def make_image(self, image, source, destination):
-        container = self("from", "scratch")
-        self("add", "-q", container, source, destination)
-        self("commit", "-q", container, image)
-        self("rm", container)
+# The most that an image may add to the base.
+ADDED_MAX = {"millrace-api": 60 * MB, "millrace-worker": 80 * MB, "millrace-worker-image": 230 * MB,
+             "millrace-worker-python": 250 * MB}
 
 
 @pytest.fixture(scope="module")
 def buildah(tmp_path_factory):
-    if not all(map(shutil.which, ("buildah", "debootstrap", "uv"))):
-        pytest.skip("needs buildah, debootstrap and uv")
+    if not all(map(shutil.which, ("buildah", "mmdebstrap", "uv"))):
+        pytest.skip("needs buildah, mmdebstrap and uv")
     folder = tmp_path_factory.mktemp("images")
     engine = Buildah(folder)
-    root = folder / "base"
-    subprocess.run(["debootstrap", "--variant=minbase", "bookworm", root, *mirror()], check=True, capture_output=True)
-    for unneeded in ("var/cache", "var/lib/apt/lists", "var/log"):  # as the image has none: they are no part of its size
-        shutil.rmtree(root / unneeded)
-        (root / unneeded).mkdir()
-    engine.make_image(BASE, root, "/")
-    uv_image, = re.findall(r"--from=(\S+) /uv ", (DOCKER / "Dockerfile.worker").read_text())
-    engine.make_image(uv_image, os.path.realpath(shutil.which("uv")), "/uv")
     checkout = folder / "checkout"
     clone(checkout)
-    for image, (file, target, _) in IMAGES.items():
-        aim = ["--target", target] if target else []
-        engine("bud", "--isolation", "chroot", "--pull-never", "--layers", "-f", f"docker/{file}", *aim, "-t", image,
-               ".", cwd=checkout)
+    for image, (file, target) in IMAGES.items():
+        engine.build(image, checkout, checkout / "docker" / file, target)
     yield engine
     engine("rm", "--all")
     engine("rmi", "--all", "--force")
@@ -98,7 +62,7 @@ def test_an_image_adds_no_more_to_its_base_than_promised(buildah, image):
     container, root = buildah.mounted(image)
     added = size(root) - size(base)
     print(f"{image}: {added / MB:.0f} MB above its base")
-    assert 0 < added <= IMAGES[image][2]
+    assert 0 < added <= ADDED_MAX[image]
     config = buildah("inspect", "--format", "{{.OCIv1.Config.User}} {{.OCIv1.Config.Entrypoint}}", container)
     assert config.startswith("10001:10001 [/usr/bin/millrace-")
 
@@ -110,7 +74,7 @@ class Container:
         self._buildah = buildah
         self.name = buildah("from", "--pull-never", image)
         buildah("config", "--volume", f"{BLOB_DIR}-", self.name)  # or buildah 1.28 may mount it over the shared folder
-        words = [*buildah._words, "run", "--isolation", "chroot", "--volume", f"{blobs}:{BLOB_DIR}"]
+        words = [*buildah.words, "run", "--isolation", "chroot", "--volume", f"{blobs}:{BLOB_DIR}"]
         for volume in volumes:
             words += ["--volume", volume]
         for key, value in env.items():
@@ -210,9 +174,9 @@ def test_docker_and_the_compose_file_name_the_same_images():
     """No engine is needed for that."""
     text = Path(REPOSITORY, "compose.yaml").read_text()
     for image in ("millrace-api", "millrace-worker-image"):
-        file, target, _ = IMAGES[image]
+        file, target = IMAGES[image]
         assert f"image: {image}\n" in text and f"docker/{file}" in text
         assert target is None or f"target: {target}" in text
-    for file in {file for file, _, _ in IMAGES.values()}:
+    for file in {file for file, _ in IMAGES.values()}:
         targets = re.findall(r"^FROM \S+ AS (\S+)$", (DOCKER / file).read_text(), re.MULTILINE)
-        assert {target for name, target, _ in IMAGES.values() if name == file and target} <= set(targets)
+        assert {target for name, target in IMAGES.values() if name == file and target} <= set(targets)

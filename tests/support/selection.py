@@ -18,7 +18,7 @@ import pytest
 
 from core_list import CoreList
 
-PARTS = ("product", "packages", "systems", "long")
+PARTS = ("product", "packages", "systems", "cluster", "long")
 LONGEST_ID = 200
 TESTS = Path(__file__).parents[1]
 DEPLOY = TESTS / "deploy"
@@ -68,6 +68,8 @@ def parts_of(item):
     part = mark.args[0] if mark else "packages" if DEPLOY in item.path.parents else "product"
     if part not in PARTS:
         raise pytest.UsageError(f"{item.nodeid} would never run: its part {part!r} is not one of {PARTS}")
+    if part == "cluster" and TESTS / part not in item.path.parents:
+        raise pytest.UsageError(f"{item.nodeid} would never run: move it to tests/cluster")
     parts = {part, "long"} if item.get_closest_marker("long_form") else {part}
     return parts | {"core"} if part == "product" and CORE.has_test(relative(item.path), item.name) else parts
 

@@ -63,8 +63,9 @@ def test_pytest__the_part_long_has_its_own_tests_and_the_long_forms(tmp_path):
     assert set(run_pytest(tmp_path, EXAMPLES, "long")[1]) == {"has_a_long_form", "is_long"}
 
 
-def test_pytest__a_misspelt_part_is_an_error(tmp_path):
-    ended, _ = run_pytest(tmp_path, EXAMPLES.replace('part("long")', 'part("lnog")'), "product")
+@pytest.mark.parametrize("part", ["lnog", "cluster"])
+def test_pytest__a_misspelt_or_misplaced_part_is_an_error(tmp_path, part):
+    ended, _ = run_pytest(tmp_path, EXAMPLES.replace('part("long")', f'part("{part}")'), "product")
     assert ended.returncode == pytest.ExitCode.USAGE_ERROR and "test_is_long would never run" in ended.stderr
 
 
@@ -85,7 +86,8 @@ def test_a_run_in_which_nothing_passed_fails():
 
 def test_parts__cover_every_mark_and_name_only_existing_paths():
     runs = [run for runs in (*parts.PARTS.values(), parts.QUICK) for run in runs]
-    assert {mark for run in runs if run.places == ("",) for mark in run.marks} == {"core", *selection.PARTS}
+    whole = [run for run in runs if run.places in (("",), ("cluster",))]  # no other folder may use the mark cluster
+    assert {mark for run in whole for mark in run.marks} == {"core", *selection.PARTS}
     places = [*(place.partition("::")[0] for run in runs for place in run.places), *selection.CORE.places]
     assert [place for place in (*places, *selection.FIRST) if not (TESTS / place).exists()] == []
 

@@ -22,13 +22,18 @@ def is_available() -> bool:
     return shutil.which("micromamba") is not None
 
 
+def create(prefix: Path, *arguments: str) -> None:
+    """Raises Unavailable."""
+    call(["micromamba", "create", "--yes", "--quiet", "--prefix", str(prefix), "--override-channels",
+          "--channel", "conda-forge", *arguments])
+
+
 @cache
 def install(package: str, *more: str) -> Path:
     """A new environment with the package (NAME for the newest, or NAME=VERSION) and `more`. Raises Unavailable."""
     prefix = HOME / package.partition("=")[0]
     shutil.rmtree(prefix, ignore_errors=True)
-    call(["micromamba", "create", "--yes", "--quiet", "--prefix", str(prefix), "--override-channels",
-          "--channel", "conda-forge", package, *more])
+    create(prefix, package, *more)
     return prefix
 
 

@@ -11,6 +11,7 @@ class Run:
     has_c_tests: bool = False
     c_prefix: str = ""  # only the C tests whose names begin with this
     preset: str = "release"
+    needs_build: bool = True  # false if the tests build their own programs
     newest_store: str = ""  # run on the newest RabbitMQ and this store instead of the system's servers
     packages: tuple[str, ...] = ("product",)  # sections of tools/packages.txt that the run also needs
     programs: tuple[str, ...] = ()  # taken from conda-forge unless they are installed (conda.py)
@@ -31,7 +32,7 @@ BROKER_AND_STORE = EACH_KIND + behave(
     "api/results/test_fetched.py", "api/groups/test_group_names.py", "api/fleet/test_scaling_route.py",
 ) + ("faults/test_delayed_jobs_fail.py",)
 CLOUD_TOOLS = ("kubectl", "terraform")
-KUBERNETES = ("kube-apiserver", "etcd", "helm")  # the first one's package also has kube-controller-manager
+KUBERNETES = ("kube-apiserver", "etcd", "helm")  # the first one's package also has the controllers and the kubelet
 MOCKED_AWS = ("tofu", "terraform-provider-aws", "moto_server")
 S3_SERVERS = ("garage", "weed")
 FOR_PACKAGES = ("product", "lint", "packages")
@@ -60,6 +61,8 @@ PARTS = {
     "fuzz": [Run(places=(), has_c_tests=True, c_prefix="fuzz_", preset="fuzz", packages=("fuzz",))],
     "systems": [Run(marks=("systems",), packages=("product", "systems"),
                     programs=("kubectl", *KUBERNETES, *MOCKED_AWS, "garage", "uv"))],
+    "cluster": [Run(marks=("cluster",), places=("cluster",), packages=("cluster",), needs_build=False,
+                    programs=("kubectl", *KUBERNETES, "uv"))],
     "long": [Run(marks=("long",), packages=("product", "bench"), programs=(*CLOUD_TOOLS, *S3_SERVERS, "rclone"))],
 }
 SUBSETS = ("core", "ci")  # of product and packages, so --all leaves them out

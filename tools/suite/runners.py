@@ -41,7 +41,8 @@ def results_folder(part: str) -> Path:
 
 def prepare(run: Run) -> dict[str, str]:
     """Installs and builds what the run needs, or exits. Returns the environment of its tests."""
-    for words in ("install", *run.packages), ("build", run.preset):
+    build = [("build", run.preset)] if run.needs_build else []
+    for words in ("install", *run.packages), *build:
         if subprocess.run([REPOSITORY / "run", *words], check=False).returncode:
             sys.exit(1)
     return _environment(run)

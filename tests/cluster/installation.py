@@ -1,0 +1,108 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A release of the chart whose pods run, and a client that calls it through its Service."""
+
+import contextlib
+
+import requests
+
+from harness import Fleet, eventually
+from helm import CHART, Release
+
+LOG_LINES = 40
+
+
+class Client(Fleet):
+    """Only for Fleet's requests. Each has a new connection, so kube-proxy chooses a gateway for it."""
+
+    def __init__(self, url, key):
+        super().__init__(None, "")
+        self.url, self.key = url, key
+
+    def call(self, method, path, gateway=None, **more):
+        with requests.Session() as session:
+            session.trust_env = False
+            session.headers["Authorization"] = f"Bearer {self.key}"
+            return session.request(method, self.url + path, timeout=120, **more)
+
+
+def is_ready(pod):
+    conditions = {condition["type"]: condition["status"] for condition in pod["status"].get("conditions", ())}
+    return conditions.get("Ready") == "True" and "deletionTimestamp" not in pod["metadata"]
+
+
+def is_rolled_out(owner):
+    counts = {owner["status"].get(field, 0) for field in ("replicas", "updatedReplicas", "readyReplicas")}
+    is_seen = owner["status"].get("observedGeneration") == owner["metadata"]["generation"]
+    return is_seen and counts == {owner["spec"]["replicas"]}
+
+
+class Installation(Release):
+    client = values = None  # of the last `roll_out`
+
+    def roll_out(self, values, chart=CHART):
+        """Installs or upgrades, and waits until that is done."""
+        self.install(values, chart=chart)
+        self.wait_ready()
+        self.values = values
+        self.client = Client(self.url_of("millrace-api"), self.secrets()["millrace-api-keys"]["client"].strip())
+        eventually(lambda: self.client.call("GET", "/readyz").ok, deadline=60, what="the Service has a gateway")
+
+    def wait_ready(self):
+        """Until only ready pods of the newest templates are left."""
+        def are_all_ready():
+            waiting = [one["metadata"]["name"] for one in self.get("pods,deployments,statefulsets")
+                       if not (is_ready if one["kind"] == "Pod" else is_rolled_out)(one)]
+            assert not waiting, waiting
+            return True
+
+        eventually(are_all_ready, deadline=300, every=2, what="all pods are ready")
+
+    def url_of(self, service):
+        spec = self.get("service", service)["spec"]
+        return f"http://{spec['clusterIP']}:{spec['ports'][0]['port']}"
+
+    def pods(self, component):
+        """By their names."""
+        found = self.get("pods", f"--selector=app.kubernetes.io/component={component}")
+        return {pod["metadata"]["name"]: pod for pod in found}
+
+    def replace_pod(self, name):
+        self.kubectl("delete", "pod", name)
+        self.wait_ready()
+
+    def restarted_pods(self):
+        return [pod["metadata"]["name"] for pod in self.get("pods")
+                if any(container["restartCount"] for container in pod["status"].get("containerStatuses", ()))]
+
+    def redis_cli(self, pod, *words):
+        return self.kubectl("exec", pod, "-c", "redis", "--", "redis-cli", *words).stdout
+
+    def redis_roles(self):
+        """For each pod in the order of their numbers, "master" or "slave"."""
+        return [self.redis_cli(pod, "role").split()[0] for pod in sorted(self.pods("store"))]
+
+    def redis_primary(self):
+        return f"millrace-redis-{self.redis_roles().index('master')}"
+
+    def describe(self):
+        """The pods, the warnings and the end of each log."""
+        commands = (("get", "pods", "-o", "wide"), ("events", "--types=Warning"),
+                    ("logs", "--selector=app.kubernetes.io/name", "--prefix", "--ignore-errors", f"--tail={LOG_LINES}"))
+        return "\n".join(self.server.kubectl("-n", self.namespace, *words, check=False).stdout for words in commands)
+
+
+@contextlib.contextmanager
+def installed(server, namespace, values, chart=CHART):
+    """Meanwhile the namespace is kubectl's default."""
+    fleet = Installation(server, namespace)
+    server.kubectl("config", "set-context", "--current", f"--namespace={namespace}")
+    try:
+        fleet.roll_out(values, chart)
+    except AssertionError:
+        print(fleet.describe())
+        raise
+    else:
+        yield fleet
+    finally:
+        fleet.helm("uninstall", "fleet", "--ignore-not-found")
+        fleet.kubectl("delete", "pods", "--all", "--now")

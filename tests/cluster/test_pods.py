@@ -1,0 +1,232 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The Helm chart with our images in real pods (node.py): first use, scaling, upgrades, lost pods, backup and restore.
+
+The tests of a class share a release. Each also runs alone, since it first rolls out the values that it needs.
+"""
+
+import contextlib
+import io
+import itertools
+import os
+import re
+import sys
+
+import pytest
+from PIL import Image
+
+import backup_page
+import network
+import node
+import node_images
+from api_server import need
+from autoscaling import Keda
+from compat import versions
+from harness import eventually
+from installation import installed, is_ready
+from manifests import ROOT
+from rootfs import BUILD_SECONDS
+from traffic import has_result, under_load
+
+pytestmark = [pytest.mark.part("cluster"), pytest.mark.timeout(BUILD_SECONDS)]
+RELEASED = "3"  # in tests/compat/versions.txt: 0.3.0, the first version with a chart
+# The longest hold, so that a slow machine refuses nothing either. under_load prints how much of it was needed.
+HOLD = {"settings": {"MILLRACE_HOLD_SECONDS": "45"}}
+TRIAL = HOLD | {"python": {"enabled": True}, "scaling": {"horizonSeconds": 30}}
+FIXED = {"scaling": {"keda": False},
+         "workers": {"fixedReplicas": 0, "kinds": {"hash": {"fixedReplicas": 1}, "command": {"fixedReplicas": 1}}}}
+ONE_REDIS = FIXED | HOLD
+THREE_REDIS = ONE_REDIS | {"redis": {"replicas": 3}}
+IDLE_CYCLES_MAX = 1000  # of a Sentinel's event loop in a second; some 30 are normal
+FUNCTION = """
+import millrace
+
+def inspect(n):
+    import ctypes, getpass, numpy
+    ctypes.CDLL("libgomp.so.1")
+    return getpass.getuser(), numpy.linalg.matrix_power([[1, 1], [1, 0]], n)[0, 1]
+
+with millrace.Executor() as fleet:
+    print(*fleet.submit(inspect, 10).result())
+"""
+
+
+@pytest.fixture(scope="module")
+def released_tree(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("released")
+    commit, = (version.commit for version in versions.versions() if version.name == RELEASED)
+    try:
+        versions.extract(commit, folder, left_out=("tests",))
+    except versions.NoHistory as reason:
+        pytest.skip(str(reason))
+    return folder
+
+
+@pytest.fixture(scope="module")
+def server(released_tree, tmp_path_factory):
+    if os.geteuid():
+        pytest.skip("a Kubernetes node needs root")
+    if reason := network.why_not_here():
+        pytest.skip(f"network namespaces cannot be made: {reason}")
+    need("micromamba", "kubelet", "kubectl", "helm", "etcd", "uv", "buildah", "mmdebstrap", "dnsmasq", "iptables")
+    archives = itertools.chain(node_images.servers(ROOT), node_images.ours(ROOT), node_images.servers(released_tree),
+                               node_images.ours(released_tree, ("millrace-api", "millrace-worker")))
+    with node.running(tmp_path_factory.mktemp("kubernetes"), archives) as running:
+        yield running.server
+
+
+@pytest.fixture(autouse=True)
+def no_container_restarts(fleet):
+    """Otherwise the kubelet would hide a crash or a failed liveness probe."""
+    earlier = fleet.restarted_pods()
+    yield
+    assert set(fleet.restarted_pods()) <= set(earlier)
+
+
+def store_result(client):
+    """Completes a job whose result is large enough to be a blob. Returns its id and its result."""
+    lines = [os.urandom(500).hex() + "\n" for _ in range(2000)]
+    job = client.submit("command", "".join(lines), command="sort")
+    assert client.wait_end(job, deadline=120)["state"] == "completed"
+    return job, "".join(sorted(lines)).encode()
+
+
+@contextlib.contextmanager
+def keeping_results(client):
+    job, result = store_result(client)
+    yield job
+    is_same = client.result(job).content == result  # pytest would take minutes to print the difference
+    assert is_same
+
+
+def run_backup_page(fleet, heading, folder):
+    script, = backup_page.scripts(heading)
+    fleet.server.run("env", f"--chdir={folder}", "bash", "-ec", script, env={"IMAGE": node_images.PAUSE})
+
+
+def check_backup_and_restore(fleet, folder):
+    client = fleet.client
+    with keeping_results(client) as saved:
+        run_backup_page(fleet, "Back up a cluster", folder)
+        later, _ = store_result(client)
+        fleet.kubectl("exec", "deployment/millrace-api", "--", "sh", "-c", "rm /var/lib/millrace/blobs/??/*")
+        assert not client.call("GET", f"/jobs/{saved}/result").ok
+        fleet.kubectl("delete", "secret", "millrace-api-keys")
+        run_backup_page(fleet, "Restore a cluster", folder)
+        fleet.roll_out(fleet.values)
+    assert client.job(later) is None
+    assert has_result(client, client.submit_hash(b"new"), b"new")
+
+
+def check_three_nodes(fleet):
+    def is_idle(pod):
+        stats = fleet.redis_cli(pod, "-p", "26379", "info", "stats")
+        return int(re.search(r"eventloop_cycles_per_sec:(\d+)", stats)[1]) < IDLE_CYCLES_MAX
+
+    assert sorted(fleet.redis_roles()) == ["master", "slave", "slave"]
+    eventually(lambda: "store-not-guarded" not in fleet.client.call("GET", "/readyz").text, what="the guard is on")
+    eventually(lambda: all(map(is_idle, fleet.pods("store"))), deadline=60, every=2, what="no Sentinel spins")
+
+
+class TestNewInstallation:
+    """Each kind keeps its first pod, since only one test runs the stand-in for KEDA."""
+
+    @pytest.fixture(scope="class")
+    def fleet(self, server):
+        with installed(server, "new", TRIAL) as fleet:
+            yield fleet
+
+    def test_a_product(self, fleet):
+        job = fleet.client.submit_matrix([[1, 2], [3, 4]], [[5, 6], [7, 8]])
+        fleet.client.wait_end(job)
+        assert fleet.client.result(job).json() == {"C": [[19, 22], [43, 50]]}
+
+    def test_a_picture(self, fleet):
+        picture = io.BytesIO()
+        Image.new("RGB", (4, 2)).save(picture, "PNG")
+        job = fleet.client.submit("image", picture.getvalue(), ops="rotate:90")
+        fleet.client.wait_end(job)
+        assert Image.open(io.BytesIO(fleet.client.result(job).content)).size == (2, 4)
+
+    def test_a_python_function(self, fleet):
+        env = {"PYTHONPATH": str(ROOT / "clients/python"), "MILLRACE_URL": fleet.client.url,
+               "MILLRACE_API_KEY": fleet.client.key}
+        assert fleet.server.run(sys.executable, "-c", FUNCTION, env=env).stdout == "millrace 55\n"
+
+    def test_the_hpa_adds_pods_for_a_backlog_and_removes_them(self, fleet):
+        scaled = fleet.get("scaledobject", "millrace-worker-spin")
+        with contextlib.closing(Keda(fleet.server, scaled, fleet.url_of("millrace-api-scaling"))) as keda:
+            def wait_for_pods(count):
+                def is_reached():
+                    keda.step()
+                    return list(map(is_ready, fleet.pods("spin").values())) == [True] * count
+                eventually(is_reached, deadline=240, every=2, what=f"{count} pods")
+
+            wait_for_pods(0)
+            most = scaled["spec"]["maxReplicaCount"]
+            jobs = [fleet.client.submit("spin", seconds=1500) for _ in range(most + 1)]
+            try:
+                wait_for_pods(most)
+                eventually(lambda: [fleet.client.job(job)["state"] for job in jobs].count("in-progress") == most,
+                           deadline=60, what="each pod runs a job")
+            finally:
+                for job in jobs:
+                    fleet.client.call("DELETE", f"/jobs/{job}").raise_for_status()
+            wait_for_pods(0)
+
+    @pytest.mark.parametrize("component", ["gateway", "hash", "broker", "store"])
+    def test_a_pod_is_deleted_under_load(self, fleet, component):
+        with under_load(fleet.client):
+            fleet.replace_pod(min(fleet.pods(component)))
+
+    def test_backup_and_restore(self, fleet, tmp_path):
+        check_backup_and_restore(fleet, tmp_path)
+
+
+class TestOlderInstallation:
+    @pytest.fixture(scope="class")
+    def fleet(self, server, released_tree):
+        with installed(server, "old", FIXED, released_tree / "deploy/helm/millrace") as fleet:
+            yield fleet
+
+    @pytest.fixture
+    def three_nodes(self, fleet):
+        if fleet.values != THREE_REDIS:
+            fleet.roll_out(ONE_REDIS)
+            fleet.roll_out(THREE_REDIS)
+
+    def test_an_upgrade_under_load_replaces_the_programs_and_not_redis(self, fleet):
+        def program_versions():
+            return {fleet.kubectl("exec", pod, "--", program, "--version").stdout
+                    for component, program in (("gateway", "millrace-api"), ("hash", "millrace-worker"))
+                    for pod in fleet.pods(component)}
+
+        before, redis = program_versions(), fleet.get("pod", "millrace-redis-0")["metadata"]["uid"]
+        with keeping_results(fleet.client), under_load(fleet.client):
+            fleet.roll_out(ONE_REDIS)
+        assert not program_versions() & before
+        assert fleet.get("pod", "millrace-redis-0")["metadata"]["uid"] == redis
+
+    def test_one_redis_becomes_three_under_load(self, fleet):
+        fleet.roll_out(ONE_REDIS)
+        with keeping_results(fleet.client), under_load(fleet.client):
+            fleet.roll_out(THREE_REDIS)
+        check_three_nodes(fleet)
+
+    def test_each_of_three_redis_pods_is_deleted_under_load(self, fleet, three_nodes):
+        with under_load(fleet.client):
+            for pod in fleet.pods("store"):
+                fleet.replace_pod(pod)
+                assert fleet.redis_primary() != pod
+        check_three_nodes(fleet)
+
+    def test_backup_and_restore_of_three(self, fleet, three_nodes, tmp_path):
+        check_backup_and_restore(fleet, tmp_path)
+        check_three_nodes(fleet)
+
+    def test_three_become_one_under_load_while_another_pod_is_the_primary(self, fleet, three_nodes):
+        if fleet.redis_primary() == "millrace-redis-0":
+            fleet.replace_pod("millrace-redis-0")
+        assert fleet.redis_primary() != "millrace-redis-0"
+        with keeping_results(fleet.client), under_load(fleet.client):
+            fleet.roll_out(ONE_REDIS)
+        assert fleet.redis_roles() == ["master"]
