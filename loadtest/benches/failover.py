@@ -56,7 +56,7 @@ def _measure(report: Report, fleet: Fleet, events: Sequence[Callable[[Any], None
             for side, outcome in outcomes.items():
                 counts = {name: len(getattr(outcome, name)) for name in COUNTS}
                 report.measured(f"{event.__name__}_{side}", submits=outcome.submits, **counts,
-                                longest_wait_s=outcome.longest_wait_s)
+                                longest_wait_s=outcome.longest_wait_s, client_late_s=outcome.client_late_s)
             if outcomes["held"].refused:
                 note(f"the first refusal: {outcomes['held'].refused[0]}")
     finally:

@@ -78,7 +78,8 @@ class Submit:
     headers: dict
     job: str = ""  # empty if it was refused
     refusal: str = ""
-    seconds: float = 0.0
+    late_seconds: float = 0.0  # from its time in the schedule until it was sent
+    seconds: float = 0.0  # from then until its answer
 
     @property
     def value(self):
@@ -92,6 +93,7 @@ class Outcome:
     lost: list  # ids of accepted jobs that have no right result, or are missing from their group's ends
     duplicates: list  # ids of jobs whose input has a second result or a second end
     longest_wait_s: float
+    client_late_s: float  # the most that the client fell behind its schedule
 
 
 class Load:
@@ -146,8 +148,9 @@ class Load:
         return futures
 
     def _send(self, submit, due):
+        sent = time.monotonic()
         status, document = self._call("POST", submit.path, submit.data, submit.headers)
-        submit.seconds = time.monotonic() - due
+        submit.late_seconds, submit.seconds = sent - due, time.monotonic() - sent
         if status == 202:
             submit.job = document["id"]
         else:
@@ -169,7 +172,8 @@ class Load:
             elif values[submit.value] > 1 or ends[submit.job] > 1 or self._has_lost_key(submit):
                 duplicates.append(submit.job)
         refused = [submit.refusal for submit in self.submits if not submit.job]
-        return Outcome(len(self.submits), refused, lost, duplicates, max(submit.seconds for submit in self.submits))
+        return Outcome(len(self.submits), refused, lost, duplicates, max(submit.seconds for submit in self.submits),
+                       max(submit.late_seconds for submit in self.submits))
 
     def _has_lost_key(self, submit):
         """Whether a repeated request makes a second job."""
