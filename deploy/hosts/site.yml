@@ -15,12 +15,39 @@
   tasks:
     - ansible.builtin.import_role: {name: millrace, tasks_from: programs}
 
+- name: What Redis runs now
+  tags: always
+  hosts: &redis_hosts servers{{ ':millrace_redis' if 'millrace_redis' in groups else '' }} # Ansible warns of a missing group
+  become: true
+  gather_facts: false
+  tasks:
+    - ansible.builtin.import_role: {name: millrace, tasks_from: redis_inspect}
+
+- name: From three Redis nodes to one
+  tags: redis
+  hosts: *redis_hosts
+  become: true
+  gather_facts: false
+  any_errors_fatal: true
+  tasks:
+    - ansible.builtin.import_role: {name: millrace, tasks_from: redis_shrink}
+      when: redis_step == 'shrink'
+
 - name: RabbitMQ and Redis
   hosts: servers
   become: true
   gather_facts: false
   tasks:
     - ansible.builtin.import_role: {name: millrace, tasks_from: servers}
+
+- name: Three Redis nodes
+  tags: redis
+  hosts: *redis_hosts
+  become: true
+  gather_facts: false
+  tasks:
+    - ansible.builtin.import_role: {name: millrace, tasks_from: redis_nodes}
+      when: redis_step == 'keep'
 
 - name: What gateways and workers have in common
   hosts: gateways:workers
@@ -44,3 +71,20 @@
   serial: 1
   tasks:
     - ansible.builtin.import_role: {name: millrace, tasks_from: gateway}
+
+# Only now do all programs know the three addresses, and keep their jobs in a failover.
+- name: From one Redis node to three
+  hosts: [*redis_hosts, gateways, workers]
+  become: true
+  gather_facts: false
+  tasks:
+    - ansible.builtin.import_role: {name: millrace, tasks_from: redis_grow}
+      when: redis_step | default('') == 'grow'
+
+- name: No name for former Redis nodes
+  hosts: gateways:workers
+  become: true
+  gather_facts: false
+  tasks:
+    - ansible.builtin.import_role: {name: millrace, tasks_from: redis_name}
+      when: not redis_node_hosts

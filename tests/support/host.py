@@ -39,6 +39,7 @@ cd "$1/root"
 rm -rf var/lib/rabbitmq/mnesia var/lib/redis/* var/lib/millrace etc/millrace
 find etc/systemd/system '(' -path '*/multi-user.target.wants/*' -o -path '*/timers.target.wants/*' ')' \\
     ! -name 'epmd.*' ! -name 'rabbitmq-server.*' ! -name 'redis-server.*' -delete
+for unit in $DISABLED; do rm -f etc/systemd/system/*.wants/"$unit".*; done
 mkdir -p etc/systemd/system.conf.d # for the rabbitmqctl in ExecStop of RabbitMQ's unit
 printf '[Manager]\\nDefaultEnvironment="ERL_AFLAGS=%s"\\n' "$NO_BUSY_WAITING" >etc/systemd/system.conf.d/erlang.conf
 echo "127.0.0.1 localhost $2" >etc/hosts
@@ -80,15 +81,17 @@ def remove_cgroup(cgroup):
 
 class Host:
     """address: of its one network card. visible: folders of this machine that it sees, at the same place. files: the
-    folder below its memory, which stays as it is."""
+    folder below its memory, which stays as it is. disabled: servers that do not start."""
 
-    def __init__(self, name, address, folder, visible, files="/"):
+    def __init__(self, name, address, folder, visible, files="/", disabled=()):
+        self.address = address
         self._root = os.path.join(folder, "host")
         os.makedirs(self._root)
         binds = [f"--bind-ro={path}" for path in visible]
         self.log = os.path.join(folder, "host.log")
         self._cgroups = make_cgroups()
-        env = {"PATH": PATH, "CGROUPS": " ".join(map(str, self._cgroups)), "NO_BUSY_WAITING": NO_BUSY_WAITING}
+        env = {"PATH": PATH, "CGROUPS": " ".join(map(str, self._cgroups)), "NO_BUSY_WAITING": NO_BUSY_WAITING,
+               "DISABLED": " ".join(disabled)}
         self._holder = Process(Program(name, [*ALONE, "sh", "-c", BOOT, "boot", self._root, name, files,
                                               f"--machine={name}", LANDLOCK, *binds], env, self.log))
         try:
@@ -112,15 +115,26 @@ class Host:
             if not children:
                 return False
             pid = children[-1]
+        self.pid = pid
         self._enter = ["nsenter", f"--target={pid}", "--all", "--"]
         # Until the boot, pid is a helper that still has this machine's network, and perhaps its systemd.
         asked = self.try_run("sh", "-c", "grep -qx systemd /proc/1/comm && systemctl is-system-running")
         return asked.stdout.strip() in ("running", "degraded")
 
-    def try_run(self, *words, **more):
+    def connect(self, other):
+        """Joins the other host to this one's network."""
+        self.run("ip", "link", "set", "lan", "address", "02:00:00:00:00:01")  # else it changes with the bridge's ports
+        subprocess.run(["nsenter", f"--target={self.pid}", "--net", "ip", "link", "add", f"to{other.pid}", "up", "master", "lan",
+                        "type", "veth", "peer", "name", "uplink", "netns", str(other.pid)], env={"PATH": PATH}, check=True)
+        other.run("ip", "link", "set", "uplink", "master", "lan", "up")
+
+    def command(self, *words):
+        """The command line that runs these words on the host."""
         env = [f"PATH={PATH}", "HOME=/root", "LANG=C.UTF-8", f"ERL_AFLAGS={NO_BUSY_WAITING}"]
-        return subprocess.run([*self._enter, "env", "-i", *env, *map(str, words)],
-                              capture_output=True, text=True, check=False, **more)
+        return [*self._enter, "env", "-i", *env, *map(str, words)]
+
+    def try_run(self, *words, **more):
+        return subprocess.run(self.command(*words), capture_output=True, text=True, check=False, **more)
 
     def run(self, *words, **more):
         """What it printed."""

@@ -8,14 +8,14 @@ container can be made.
 import hashlib
 import json
 import os
-import subprocess
 
 import numpy
 import pytest
 from PIL import Image
 
 import host
-from harness import BUILD, IS_SANITIZED, REPOSITORY, eventually
+import playbook
+from harness import IS_SANITIZED, REPOSITORY, eventually
 from lacking import LANDLOCK
 
 pytestmark = pytest.mark.part("packages")
@@ -51,9 +51,7 @@ def machine(tmp_path_factory):
     folder = tmp_path_factory.mktemp("host")
     staging, shown = folder / "staging", folder / "shown"
     shown.mkdir()
-    installed = subprocess.run(["cmake", "--install", BUILD, "--prefix", "/usr/local"], capture_output=True, text=True,
-                               env={**os.environ, "DESTDIR": str(staging)}, check=False)
-    assert installed.returncode == 0, installed.stderr
+    playbook.stage(staging)
     (shown / "commands.json").write_text(json.dumps(COMMANDS))
     (shown / "hosts.ini").write_text(INVENTORY.format(address=ADDRESS, staging=staging,
                                                       commands=shown / "commands.json"))

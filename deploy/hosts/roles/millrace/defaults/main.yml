@@ -5,6 +5,8 @@
 server_address: "{{ hostvars[groups['servers'][0]].address | default(groups['servers'][0]) }}"
 gateway_address: "{{ hostvars[groups['gateways'][0]].address | default(groups['gateways'][0]) }}"
 gateway_port: 8080
+# Only with the group millrace_redis, and for all hosts: 1 turns its three nodes back into a single Redis.
+redis_replicas: 3
 
 # Lines for the environment of the daemons, as in docs/reference/settings.md; millrace_settings may stand at a host or a group.
 millrace_settings: {}

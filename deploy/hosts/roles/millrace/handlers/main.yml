@@ -8,3 +8,4 @@
     name: redis-server
     daemon_reload: true
     state: restarted
+  when: redis_is_single # tasks/redis_nodes.yml restarts three nodes in turn

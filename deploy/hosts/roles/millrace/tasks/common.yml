@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 # What gateways and workers have in common: programs, libraries, the user, where the servers are.
 
+- name: One name for the Redis nodes
+  ansible.builtin.import_tasks: redis_name.yml
+  when: redis_node_hosts | length > 0
 - name: Libraries
   ansible.builtin.apt:
     name: "{{ libraries }}"

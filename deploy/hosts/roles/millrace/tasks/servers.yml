@@ -27,24 +27,9 @@
     force: false
     mode: "0644"
   notify: Restart RabbitMQ
-- name: Redis's settings
-  ansible.builtin.blockinfile:
-    path: /etc/redis/redis.conf
-    marker: "# {mark} millrace"
-    block: "{{ lookup('ansible.builtin.template', 'redis.conf.j2') }}"
-  notify: Restart Redis
-  no_log: true
-- name: Room beside Redis's unit
-  ansible.builtin.file:
-    path: /etc/systemd/system/redis-server.service.d
-    state: directory
-    mode: "0755"
-- name: Redis waits for its address when the host starts
-  ansible.builtin.template:
-    src: redis.unit.j2
-    dest: /etc/systemd/system/redis-server.service.d/millrace.conf
-    mode: "0644"
-  notify: Restart Redis
+- name: A single Redis
+  ansible.builtin.import_tasks: redis_settings.yml
+  when: redis_is_single
 - name: Both run with them
   ansible.builtin.meta: flush_handlers
 - name: Both start with the host
@@ -53,6 +38,7 @@
     enabled: true
     state: started
   loop: [rabbitmq-server, redis-server]
+  when: item != 'redis-server' or redis_is_single
 - name: RabbitMQ answers
   ansible.builtin.command: rabbitmqctl await_startup --timeout 120
   changed_when: false

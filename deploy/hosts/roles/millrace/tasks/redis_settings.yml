@@ -1,0 +1,21 @@
+# SPDX-License-Identifier: Apache-2.0
+# The settings of a single Redis, which each of three nodes also has.
+
+- name: Redis's settings
+  ansible.builtin.blockinfile:
+    path: /etc/redis/redis.conf
+    marker: "# {mark} millrace"
+    block: "{{ lookup('ansible.builtin.template', 'redis.conf.j2') }}"
+  notify: Restart Redis
+  no_log: true
+- name: The folder for drop-ins of Redis's unit
+  ansible.builtin.file:
+    path: /etc/systemd/system/redis-server.service.d
+    state: directory
+    mode: "0755"
+- name: Redis waits for its address when the host starts
+  ansible.builtin.template:
+    src: redis.unit.j2
+    dest: /etc/systemd/system/redis-server.service.d/millrace.conf
+    mode: "0644"
+  notify: Restart Redis

@@ -1,0 +1,74 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Three hosts on one network, and the playbook run from this machine. `head` has RabbitMQ and the programs."""
+
+import json
+import os
+import re
+import shlex
+import subprocess
+
+import host
+from harness import BUILD, REPOSITORY
+
+ADDRESSES = {"head": "192.0.2.1", "left": "192.0.2.2", "right": "192.0.2.3"}
+
+
+def stage(folder):
+    """Installs the programs where the playbook expects them with build_here=false."""
+    subprocess.run(["cmake", "--install", BUILD, "--prefix", "/usr/local"], stdout=subprocess.DEVNULL,
+                   env={**os.environ, "DESTDIR": str(folder)}, check=True)
+
+
+class Site:
+    def __init__(self, folder):
+        self.folder, self.hosts = folder, {}
+        stage(folder / "staging")
+
+    def boot(self, name):
+        """Creates the host, or replaces it with a newly installed one. The first must be head, which has the bridge."""
+        if name in self.hosts:
+            self.hosts.pop(name).close()
+            (self.folder / name / "host").rmdir()
+        disabled = () if name == "head" else ("rabbitmq-server", "epmd")
+        made = self.hosts[name] = host.Host(name, ADDRESSES[name], str(self.folder / name), [], disabled=disabled)
+        if name != "head":
+            self.hosts["head"].connect(made)
+        ssh = self.folder / name / "ssh"  # Ansible passes the remote command as the last argument
+        ssh.write_text(f'#!/bin/sh\nshift $(($# - 1))\nexec {shlex.join(made.command("sh", "-c"))} "$1"\n')
+        ssh.chmod(0o755)
+
+    def try_play(self, *options, nodes=tuple(ADDRESSES)):
+        """Returns the ended process. nodes: the group millrace_redis."""
+        groups = {"servers": ["head"], "gateways": ["head"], "workers": ["head"], "millrace_redis": nodes}
+        hosts = {name: {"address": address, "ansible_ssh_executable": f"{self.folder}/{name}/ssh"}
+                 for name, address in ADDRESSES.items()}
+        inventory = {group: {"hosts": {name: hosts[name] for name in names}}
+                     for group, names in groups.items() if names}
+        inventory["all"] = {"vars": {
+            "ansible_python_interpreter": "/usr/bin/python3", "ansible_user": "root", "ansible_pipelining": True,
+            "ansible_ssh_transfer_method": "piped", "build_here": False, "refresh_packages": False,
+            "secrets": f"{self.folder}/secrets", "staging": f"{self.folder}/staging",
+            "gateway_settings": {"MILLRACE_HOLD_SECONDS": 45}}}  # so that the machine's speed does not decide
+        (self.folder / "hosts.json").write_text(json.dumps(inventory))
+        env = {**os.environ, "HOME": str(self.folder), "ANSIBLE_LOG_PATH": f"{self.folder}/ansible.log"}
+        return subprocess.run(["timeout", "1500", "ansible-playbook", "-i", self.folder / "hosts.json", *options,
+                               f"{REPOSITORY}/deploy/hosts/site.yml"], env=env,
+                              stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+
+    def play(self, *options, **groups):
+        """Returns how many tasks changed something."""
+        done = self.try_play(*options, **groups)
+        assert done.returncode == 0, done.stdout[-6000:] + done.stderr
+        assert "host pattern" not in done.stderr
+        return changes(done)
+
+    def secret(self, name):
+        return (self.folder / "secrets" / name).read_text().strip()
+
+    def close(self):
+        for each in self.hosts.values():
+            each.close()
+
+
+def changes(played):
+    return sum(map(int, re.findall(r" changed=(\d+)", played.stdout)))
