@@ -120,6 +120,7 @@ class Nodes(list):
         def check():
             for node in running:
                 assert node.client.smembers("values") == self.written, node.address
+                assert not node.client.info("persistence")["aof_buffer_length"], "a kill would lose the last write"
                 assert node.guard() == (1, 2)
                 assert node.client.config_get("replica-priority") == {"replica-priority": "100"}
             return primary.client.info("replication")["connected_slaves"] == len(running) - 1

@@ -115,6 +115,7 @@ def test_an_outdated_former_primary_and_an_empty_node_wait_for_the_newest_data(n
     nodes.kill()
     empty.erase()
     for node in (outdated, empty):  # as a StatefulSet starts them
+        node.env["REDIS_PODS"] = outdated.address
         node.start()
         until(node.is_ready)
         with pytest.raises(redis.ReadOnlyError):
@@ -161,6 +162,17 @@ def test_two_empty_nodes_do_not_outvote_the_third(nodes):
     assert nodes.assert_complete() is nodes[2]
 
 
+def test_a_node_that_stopped_just_before_the_others_does_not_win(nodes):
+    nodes[0].stop()
+    nodes.start()
+    nodes.assert_complete().process.send_signal(signal.SIGSTOP)  # only the script, which adds the ticks
+    nodes[0].stop()
+    nodes.assert_complete()
+    nodes.kill()
+    nodes.start()
+    assert nodes.assert_complete() is not nodes[0]
+
+
 def test_all_stop_at_once(nodes):
     for node in nodes:
         node.process.terminate()
@@ -178,6 +190,8 @@ def test_the_operator_promotes_a_node_if_another_is_lost(nodes):
     for node in (empty, kept):
         node.start()
         node.await_log(f"waiting for {lost.address}")
+        assert node is kept or "no other node answers" in node.command("promote").stderr
+    assert "no failover is possible" in kept.command("status").stdout
     assert "there is no primary" in kept.command("primary").stderr
     assert f"{lost.address} - unavailable -\n{empty.address} 0 replica 0\n" in kept.command("status").stdout
     assert "with the newest data" in empty.command("promote").stderr
@@ -207,6 +221,7 @@ def test_a_sentinel_needs_the_password_and_is_restarted_until_redis_exits(nodes)
     os.kill(pid, signal.SIGKILL)
     until(lambda: sentinel.info()["process_id"] != pid)
     assert sentinel.sentinel_master("millrace")["num-other-sentinels"] == 2
+    until(lambda: "OK 3 usable Sentinels" in node.command("status").stdout)
     with pytest.raises(redis.AuthenticationError):
         redis.Redis(node.address, node.sentinel_port).sentinel_masters()
     os.kill(node.client.info()["process_id"], signal.SIGKILL)

@@ -24,6 +24,12 @@ def test_only_the_nodes_reach_the_sentinels():
     assert not any(allows(cluster, *connection) for connection in DENIED)
 
 
+def test_the_services_select_by_the_label_of_the_policies():
+    """Otherwise EKS blocks their addresses."""
+    selectors = [one["spec"]["selector"] for one in chart(THREE).all("Service") if "redis" in one["metadata"]["name"]]
+    assert [one.get("app.kubernetes.io/name") for one in selectors] == ["millrace-redis"] * 5
+
+
 def test_variables_are_defined_before_their_use():
     """Kubernetes leaves any other reference as it is."""
     for cluster in (chart(THREE), rendered("eks-redis-zones")):

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Programs find the pods through the headless Service. The nodes find each other through a Service each, whose address
 # outlasts the pod. All publish unready pods: a node needs the others to become ready, and to hand over when it stops.
+# Each selector has the label that the network policies select: only then does EKS allow the Service's address.
 apiVersion: v1
 kind: Service
 metadata:
@@ -22,7 +23,7 @@ metadata:
   labels: {app.kubernetes.io/name: millrace-redis, app.kubernetes.io/component: store, app.kubernetes.io/part-of: millrace}
 spec:
   publishNotReadyAddresses: true
-  selector: {statefulset.kubernetes.io/pod-name: millrace-redis-0}
+  selector: {app.kubernetes.io/name: millrace-redis, statefulset.kubernetes.io/pod-name: millrace-redis-0}
   ports:
     - {name: redis, port: 6379, targetPort: redis}
     - {name: sentinel, port: 26379, targetPort: sentinel}
@@ -35,7 +36,7 @@ metadata:
   labels: {app.kubernetes.io/name: millrace-redis, app.kubernetes.io/component: store, app.kubernetes.io/part-of: millrace}
 spec:
   publishNotReadyAddresses: true
-  selector: {statefulset.kubernetes.io/pod-name: millrace-redis-1}
+  selector: {app.kubernetes.io/name: millrace-redis, statefulset.kubernetes.io/pod-name: millrace-redis-1}
   ports:
     - {name: redis, port: 6379, targetPort: redis}
     - {name: sentinel, port: 26379, targetPort: sentinel}
@@ -48,7 +49,7 @@ metadata:
   labels: {app.kubernetes.io/name: millrace-redis, app.kubernetes.io/component: store, app.kubernetes.io/part-of: millrace}
 spec:
   publishNotReadyAddresses: true
-  selector: {statefulset.kubernetes.io/pod-name: millrace-redis-2}
+  selector: {app.kubernetes.io/name: millrace-redis, statefulset.kubernetes.io/pod-name: millrace-redis-2}
   ports:
     - {name: redis, port: 6379, targetPort: redis}
     - {name: sentinel, port: 26379, targetPort: sentinel}

@@ -39,7 +39,7 @@ kind: Service
 {{ include "millrace.keptRedisMetadata" (list $ (printf "millrace-redis-%d-node" .)) }}
 spec:
   publishNotReadyAddresses: true
-  selector: {statefulset.kubernetes.io/pod-name: millrace-redis-{{ . }} }
+  selector: {app.kubernetes.io/name: millrace-redis, statefulset.kubernetes.io/pod-name: millrace-redis-{{ . }} }
   ports:
     - {name: redis, port: 6379, targetPort: redis}
     - {name: sentinel, port: 26379, targetPort: sentinel}
