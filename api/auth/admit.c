@@ -68,11 +68,16 @@ static bool needs_store(const struct request *r)
     return route->space && c->quota.bytes; /* an upload that is counted */
 }
 
+static bool has_large_body(const struct request *r)
+{
+    return request_body_length(r) < 0 || request_body_length(r) > SMALL_BODY_BYTES;
+}
+
 static void resume(struct request *r)
 {
     struct caller *c = request_caller(r);
 
-    if (request_body_length(r) < 0 || request_body_length(r) > SMALL_BODY_BYTES) {
+    if (has_large_body(r)) {
         c->counter = &request_gateway(r)->released_bodies;
         ++*c->counter;
     }
@@ -96,7 +101,7 @@ static void on_hold_ended(void *ctx, bool may_continue)
 static void hold_for_store(struct request *r)
 {
     const struct caller *c = request_caller(r);
-    struct hold          hold = {.request = r, .fn = on_hold_ended, .ctx = r};
+    struct hold          hold = {.request = r, .fn = on_hold_ended, .ctx = r, .has_large_body = has_large_body(r)};
 
     if (c->quota.rate) {
         hold.sender = c->name;

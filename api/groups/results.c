@@ -326,6 +326,16 @@ static void add_end(struct results *s, const struct store_end *end)
         buf_text(&e->head, ",\"output\":true");
 }
 
+/* A group that was lost altogether continues, and gets the line `incomplete`. */
+static void on_ends_lost(void *ctx, const struct store_reply *reply)
+{
+    struct results *s = ctx;
+
+    if (reply->answer == STORE_OK && !reply->group->is_incomplete)
+        s->is_broken = true;
+    end_page(s, reply);
+}
+
 /* If Redis has lost ends that were sent, their replays have new positions, and those jobs would get a second line. */
 static void on_last_end(void *ctx, const struct store_reply *reply)
 {
@@ -333,15 +343,16 @@ static void on_last_end(void *ctx, const struct store_reply *reply)
 
     s->epoch = reply->epoch;
     s->is_caught_up = false;
-    s->is_broken = s->is_broken || !reply->end_count || reply->ends->position != s->after;
-    end_page(s, reply);
+    if (reply->end_count && reply->ends->position == s->after)
+        end_page(s, reply);
+    else
+        store_group_get(store_held(s->gw->store), s->id, false, on_ends_lost, s);
 }
 
-/* With from=, clients expect repeats. A group that was lost altogether gets the line `incomplete`. */
+/* With from=, clients expect repeats. */
 static bool may_have_lost_sent_ends(const struct results *s, const struct store_reply *reply)
 {
-    return reply->answer == STORE_OK && s->after && reply->epoch != s->epoch && !s->has_positions &&
-           !reply->group->is_incomplete;
+    return reply->answer == STORE_OK && s->after && reply->epoch != s->epoch && !s->has_positions;
 }
 
 static void on_ends(void *ctx, const struct store_reply *reply)

@@ -16,7 +16,7 @@
 #define RELEASE_MS 2
 #define RELEASE_COUNT 16 /* in each RELEASE_MS: all at once would exceed the limit on streams */
 #define BODIES_MAX 100   /* released and still in progress; each may write two of the blobs that input/spill.h allows */
-#define STALLED_MS 100   /* if those are slow, further requests are released at this interval */
+#define STALLED_MS 100   /* if those are slow, further ones are released at this interval */
 #define PROGRESS_MS 500  /* for a released request to become a submit or get its answer */
 
 struct entry {
@@ -47,20 +47,32 @@ static void end_hold(struct holds *all, struct entry **at, bool may_continue)
 
 static void release_some(struct holds *all)
 {
-    for (int i = 0; i < RELEASE_COUNT && all->first; i++) {
-        if (all->gw->released_bodies >= BODIES_MAX && mono_ms() - all->released_ms < STALLED_MS)
-            return;
-        all->released_ms = mono_ms();
-        end_hold(all, &all->first, !request_has_left(all->first->hold.request));
+    int64_t now_ms = mono_ms();
+    int     left = RELEASE_COUNT;
+
+    for (struct entry **at = &all->first; *at && left;) {
+        const struct hold *hold = &(*at)->hold;
+
+        if (hold->has_large_body && all->gw->released_bodies >= BODIES_MAX && now_ms - all->released_ms < STALLED_MS) {
+            at = &(*at)->next;
+            continue;
+        }
+        all->released_ms = now_ms;
+        left--;
+        end_hold(all, at, !request_has_left(hold->request));
     }
 }
 
+/* Each request also has its own deadline, because a Redis that keeps crashing starts one outage after the other. */
 static void end_expired(struct holds *all)
 {
-    bool is_over = !store_is_holding(all->gw->store);
+    bool    is_over = !store_is_holding(all->gw->store);
+    int64_t oldest_ms = mono_ms() - all->gw->settings.hold_s * 1000 - STORE_SETTLING_MS;
 
     for (struct entry **at = &all->first; *at;) {
-        if (is_over || request_has_left((*at)->hold.request))
+        const struct request *r = (*at)->hold.request;
+
+        if (is_over || request_arrival_ms(r) < oldest_ms || request_has_left(r))
             end_hold(all, at, false);
         else
             at = &(*at)->next;

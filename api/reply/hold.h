@@ -23,7 +23,8 @@ struct hold {
     struct request *request; /* must stay unanswered until fn is called */
     hold_fn        *fn;
     void           *ctx;
-    const char     *sender; /* borrowed; if not NULL, at most sender_max of its requests are held */
+    bool            has_large_body; /* fn counts the request in the gateway's released_bodies */
+    const char     *sender;         /* borrowed; if not NULL, at most sender_max of its requests are held */
     int64_t         sender_max;
 };
 

@@ -123,8 +123,7 @@ static void adopt(struct submit *s, const struct store_reply *reply)
     store_accept(store_held(s->gw->store), m, on_accepted_again, s);
 }
 
-/* A client that gave up during an outage of Redis will submit again. Its close may have arrived only behind the body.
- */
+/* A client that gave up during an outage of Redis will submit again. Its close shows only after its body. */
 static bool is_abandoned(const struct submit *s)
 {
     return s->client && holds_occurred_since(s->gw, s->arrival_ms) && (!*s->client || request_has_left(*s->client));

@@ -9,8 +9,7 @@
 #include "common/store/internal.h"
 
 #define TICK_MS 200
-#define BEAT_MS 2000     /* well below ALIVE_MS of settled.lua */
-#define SETTLING_MS 8000 /* a little more than in boot.lua */
+#define BEAT_MS 2000 /* well below ALIVE_MS of settled.lua */
 
 static void on_tick(uv_timer_t *timer);
 
@@ -92,7 +91,7 @@ static bool keep(struct call *c)
     struct store *s = c->store;
 
     if (!c->held_until_ms)
-        c->held_until_ms = uv_now(s->loop) + (uint64_t)s->config.hold_ms + SETTLING_MS;
+        c->held_until_ms = uv_now(s->loop) + (uint64_t)s->config.hold_ms + STORE_SETTLING_MS;
     if (uv_now(s->loop) >= c->held_until_ms)
         return false;
     call_list_add(&s->held.calls, c);
@@ -121,11 +120,12 @@ void held_on_lost(struct store *s)
 
 void held_on_up(struct store *s)
 {
+    if (!s->config.hold_ms)
+        return;
     if (s->held.lost_epoch) {
         s->held.reconnected_ms = uv_now(s->loop);
         s->held.is_settling = s->held.is_settling || s->held.lost_epoch != s->epoch;
     }
     s->held.lost_epoch = 0;
-    if (s->config.hold_ms)
-        on_tick(&s->held.timer);
+    on_tick(&s->held.timer);
 }

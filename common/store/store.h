@@ -35,7 +35,7 @@ enum store_answer {
     STORE_TERMINAL,  /* claim: the job has ended; ack the message */
     STORE_RUN,       /* claim: granted */
     STORE_MINE,      /* claim: this owner already runs this copy of the message */
-    STORE_LATER,     /* claim: the job may not run for wait_ms */
+    STORE_LATER,     /* claim: the job may not run for wait_ms. pull, settled: other programs may still replay */
     STORE_HELD,      /* claim: another owner's lease lasts for wait_ms */
     STORE_ASK,       /* claim: ask again after 400 ms with CLAIM_AFTER_ASK */
     STORE_STALE,     /* renew, finish, fail, drain: another fence holds the job */
@@ -178,7 +178,7 @@ bool    store_is_late(const struct store *s, int64_t ms); /* a reply has been pe
 bool    store_is_durable(const struct store *s);          /* Redis writes an append-only file; true while unknown */
 int64_t store_epoch(const struct store *s);               /* 0 before the first boot */
 
-/* Whether an outage has ended less than ms ago. */
+/* Whether an outage has ended less than ms ago. Always false without hold_ms. */
 bool store_reconnected_within(const struct store *s, int64_t ms);
 
 /* False if, at the last store_overdue, Redis had replicas and would have kept accepting writes without them. */
@@ -194,6 +194,7 @@ struct store *store_held_until_sent(struct store *s);
 
 /* True during the first hold_ms of an outage, and after a restart or failover until the other programs have replayed
  * their rings (7 s at most). The event `state` reports the end of that. */
+#define STORE_SETTLING_MS 8000 /* those 7 s (boot.lua), with a margin */
 bool store_is_holding(const struct store *s);
 bool store_has_held_calls(const struct store *s);
 

@@ -168,6 +168,18 @@ def test_beyond_the_time_all_get_503(fleet, outage, seconds):
         refused(answer, 503, "store-down")
 
 
+def test_a_request_is_not_held_for_ever_if_redis_never_settles(servers, fleet, outage):
+    outage.start_gateway(MILLRACE_HOLD_SECONDS=1)
+    outage.begin()
+    store = servers.store()
+    store.zadd("workers", {"dead": int(store.get("epoch")) // 1000})
+    store.set("epoch", int(store.get("epoch")) + 1000)
+    store.set("settling", 1)
+    outage.end()
+    eventually(lambda: outage.gateway.events("store-epoch"))
+    refused(fleet.call("GET", "/jobs"), 503, "store-down")
+
+
 def test_a_gateway_that_never_reached_redis_holds_nothing(fleet, outage):
     outage.link.refusing = True
     outage.start_gateway(wait=False)
@@ -312,23 +324,27 @@ def test_a_stream_of_results_continues_after_the_outage(fleet, outage):
     assert sorted(ids_of(stream)) == sorted(jobs)
 
 
-@pytest.mark.parametrize("is_lost", [False, True])
-def test_a_stream_of_results_breaks_off_if_a_failover_would_repeat_a_line(servers, fleet, outage, is_lost):
-    outage.start_gateway()
+@pytest.mark.parametrize("lost", ["nothing", "ends", "group"])
+def test_a_stream_of_results_breaks_off_if_a_failover_would_repeat_a_line(servers, fleet, outage, lost):
+    fleet.start_gateway(MILLRACE_HOLD_SECONDS=0)
     fleet.start_worker()
     group, store = Group(fleet), servers.store()
-    first = group.hash()
+    first, second = group.hash(), group.hash(delay=3600)
+    group.close()
+    fleet.gateways.pop().stop()  # or its replay would restore the group
+    outage.start_gateway()
     lines = fleet.call("GET", f"/groups/{group.id}/results?follow=1", stream=True).iter_lines(1)
     assert json.loads(next(lines))["id"] == first
     outage.begin()
     store.set("run_id", "of the old primary")
-    if is_lost:
+    if lost != "nothing":
         store.delete(f"set-ends:{group.id}")
+    if lost == "group":
+        store.hset(f"set:{group.id}", "remade", 1)
     outage.end()
-    second = group.hash()
-    group.close()
-    with pytest.raises(requests.exceptions.ChunkedEncodingError) if is_lost else contextlib.nullcontext():
-        assert [json.loads(line)["id"] for line in lines if line] == [second]
+    fleet.call("DELETE", f"/jobs/{second}")
+    with pytest.raises(requests.exceptions.ChunkedEncodingError) if lost == "ends" else contextlib.nullcontext():
+        assert [json.loads(line)["id"] for line in lines if line] == [second, *[group.id] * (lost == "group")]
 
 
 def test_a_key_may_hold_what_its_rate_allows_and_loses_its_requests_when_removed(fleet, outage, tmp_path):
