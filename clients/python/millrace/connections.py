@@ -5,7 +5,6 @@ from __future__ import annotations
 import http.client
 import os
 import re
-import select
 import socket
 import ssl
 import threading
@@ -16,7 +15,7 @@ from urllib.parse import urlsplit
 
 from .body import Body
 from .settings import PORTS, Proxy
-from .silence import OnSilence, WatchedSocket, ignore, is_socket_timeout
+from .silence import OnSilence, WatchedSocket, has_input, ignore, is_socket_timeout
 
 SLOW_CONNECT_SECONDS = 2.5
 FAULTS = (OSError, http.client.HTTPException)
@@ -101,7 +100,7 @@ class Connections:
                 self._idle, self._pid = [], os.getpid()
             while self._idle:
                 connection = self._idle.pop()
-                if not _has_input(connection.sock):  # a readable idle socket was closed by the gateway
+                if not has_input(connection.sock):  # a readable idle socket was closed by the gateway
                     return connection
                 connection.close()
         return None
@@ -192,7 +191,7 @@ def _send(connection: http.client.HTTPConnection, request: Request) -> bool:
         raise Lost(error) from error
     is_secure = isinstance(_watched(connection).sock, ssl.SSLSocket)  # not every TLS record is a response
     for number, block in enumerate(body.blocks() if body else ()):
-        if number and not is_secure and _has_input(connection.sock):
+        if number and not is_secure and has_input(connection.sock):
             return False
         try:
             connection.sock.sendall(block)
@@ -201,11 +200,3 @@ def _send(connection: http.client.HTTPConnection, request: Request) -> bool:
         except OSError:
             return False  # the response may give the reason
     return True
-
-
-def _has_input(sock: socket.socket) -> bool:
-    if not hasattr(select, "poll"):  # Windows; elsewhere select() fails for descriptors above 1023
-        return bool(select.select([sock], [], [], 0)[0])
-    poll = select.poll()
-    poll.register(sock, select.POLLIN)
-    return bool(poll.poll(0))

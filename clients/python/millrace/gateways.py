@@ -22,6 +22,7 @@ from .errors import GatewayAway, refusal
 from .patience import Patience, Retries
 from .probe import NO_ANSWER, SILENT_SECONDS, USER_AGENT, Probe
 from .settings import http_proxy
+from .silence import Unanswered
 
 OVER_LIMIT = 429
 AGAIN = (502, 503, 504)
@@ -142,7 +143,7 @@ class Attempt:
     def _on_outage(self, finding: str) -> None:
         self._patience.report_once(f"{self._gateway.url} {finding}")
         if time.monotonic() >= self._deadline:
-            raise TimeoutError(f"the gateway {finding}")
+            raise Unanswered(f"the gateway {finding}")
 
 
 def _away(gateway: Connections, lost: Lost) -> GatewayAway:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import warnings
+from collections import OrderedDict
 from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
@@ -15,6 +16,7 @@ if TYPE_CHECKING:
     from .client import Client
 
 ENDS_AT_ONCE = 1000
+REMEMBERED_ENDS = 200_000  # a failover repeats the ends of a few seconds; a group may stay open for months
 
 
 class Group:
@@ -72,12 +74,14 @@ class Group:
         A job whose record is gone has the state "expired". Warns at the end if jobs may have been missed.
         """
         after = count = 0
+        completed: OrderedDict[str, None] = OrderedDict()
         wait = wait_for_jobs(self, timeout)
         for seconds in wait.polls():
             with wait:
                 page = self.ends(after, seconds)
-            yield from (Job(self._client, record) for record in page["ends"])
-            after, count = page["next"], count + len(page["ends"])
+            records = list(_without_repeats(page["ends"], completed))
+            yield from (Job(self._client, record) for record in records)
+            after, count = page["next"], count + len(records)
             if page["state"] == "ended" and not page["ends"]:
                 with wait:
                     self.refresh()
@@ -97,6 +101,18 @@ class Group:
     def _request(self, method: str, path: str, **parameters: Any) -> Group:
         self.record = self._client.call(method, f"/groups/{self.id}{path}", is_repeatable=True, **parameters).json()
         return self
+
+
+def _without_repeats(records: list[dict[str, Any]], completed: OrderedDict[str, None]) -> Iterator[dict[str, Any]]:
+    """Skips the jobs in `completed`, and adds to it. A job in another state may be retried, and then ends again."""
+    for record in records:
+        if record["id"] in completed:
+            continue
+        if record["state"] == "completed":
+            completed[record["id"]] = None
+            if len(completed) > REMEMBERED_ENDS:
+                completed.popitem(last=False)
+        yield record
 
 
 def wait_for_jobs(group: Group, timeout: Duration | None = None) -> Wait:

@@ -16,6 +16,7 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
+from typing import NoReturn
 
 from .durations import Duration, seconds_of
 from .errors import GatewayAway, OutageTimeout
@@ -34,18 +35,21 @@ _wait: ContextVar[Wait | None] = ContextVar("wait", default=None)
 class Wait:
     """A wait for accepted work, whose timeout starts now. It applies to the requests in its `with` blocks.
 
-    awaited completes "waits for". A generator must not yield inside such a block.
+    awaited completes "waits for". A generator must not yield inside such a block. Once a request has given up, the
+    block's further requests fail at once: a loop that ignores errors would otherwise wait again for each.
     """
 
     def __init__(self, awaited: str, timeout: Duration | None = None) -> None:
         self.awaited = awaited
         self.until = math.inf if timeout is None else time.monotonic() + seconds_of(timeout)
+        self.fault: GatewayAway | None = None
 
     def __enter__(self) -> Wait:
         self._token = _wait.set(self)
         return self
 
     def __exit__(self, *_: object) -> None:
+        self.fault = None
         _wait.reset(self._token)
 
     def polls(self) -> Iterator[float]:
@@ -62,11 +66,12 @@ def cleanup(is_urgent: bool, remedy: str = "") -> Iterator[None]:
     if not is_urgent:
         yield
         return
-    try:
-        with Wait("the cleanup", CLEANUP_SECONDS):
+    with Wait("the cleanup", CLEANUP_SECONDS) as wait:
+        try:
             yield
-    except GatewayAway:
-        if remedy:
+        except GatewayAway as fault:
+            wait.fault = fault
+        if wait.fault and remedy:
             logging.getLogger("millrace").warning("millrace: the fleet does not answer; %s", remedy)
 
 
@@ -105,6 +110,8 @@ class Retries:
         self._since = time.monotonic()
         self._failures = 0
         wait = _wait.get()
+        if wait and wait.fault:
+            raise wait.fault
         self.deadline = max(wait.until, self._since) + GRACE_SECONDS if wait else math.inf
 
     def pause_or_raise(self, fault: GatewayAway, retry_after: float | None) -> None:
@@ -118,14 +125,14 @@ class Retries:
             return
         pause, seconds = self._next_pause(retry_after), patience.seconds()
         if now + pause - self._since > seconds:
-            raise fault
+            _give_up(fault)
         if now + pause - self._since >= UNREPORTED_SECONDS:
             patience.report_once(f"{str(fault).rstrip('.')}; trying again for up to {seconds:g} s", pause)
         time.sleep(max(min(pause, self.deadline - now), 0))
         if now + pause >= self.deadline:
             if now - patience.failing_since > seconds:  # ends a loop that waits again after each TimeoutError
-                raise fault
-            raise OutageTimeout(f"the wait for {_awaited()} has timed out: {fault}")
+                _give_up(fault)
+            _give_up(OutageTimeout(f"the wait for {_awaited()} has timed out: {fault}"))
 
     def _next_pause(self, retry_after: float | None) -> float:
         rounds, rest = divmod(self._failures, self._gateways)
@@ -133,6 +140,12 @@ class Retries:
             return 0
         growing = min(PAUSE_SECONDS * 2 ** min(rounds - 1, 10), PAUSE_MAX_SECONDS)
         return retry_after or random.SystemRandom().uniform(growing / 2, growing)  # leaves a seeded generator alone
+
+
+def _give_up(fault: GatewayAway) -> NoReturn:
+    if wait := _wait.get():
+        wait.fault = fault
+    raise fault
 
 
 def _awaited() -> str:

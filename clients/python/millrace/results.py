@@ -21,6 +21,7 @@ from .download import MemoryDownload
 from .ends import End
 from .errors import MillraceError, Refused
 from .packing import Outcome, Report, Snapshot, Span
+from .patience import cleanup
 
 if TYPE_CHECKING:
     from .client import Client
@@ -124,7 +125,8 @@ class Results:
     def _delete_all(self, process: int) -> None:
         if process == os.getpid():
             self._unneeded.extend(result.job for result in self._remote)
-            self.delete_unneeded()
+            with cleanup(is_urgent=True):
+                self.delete_unneeded()
 
 
 def download(client: Client, path: str) -> memoryview:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import select
 import socket
 import time
 from collections.abc import Callable
@@ -12,6 +13,10 @@ TICK_SECONDS = 0.5
 SILENCE_SECONDS = 150  # a long poll is silent for a minute
 
 OnSilence = Callable[[float], None]  # gets the seconds of silence so far; an OSError from it ends the request
+
+
+class Unanswered(TimeoutError):
+    """From an OnSilence that takes time: ends the request, unless its answer has arrived meanwhile."""
 
 
 def ignore(_seconds: float) -> None:
@@ -53,6 +58,14 @@ def is_socket_timeout(error: BaseException | None) -> bool:
     return isinstance(error, TimeoutError) and error.errno is None and str(error).endswith("timed out")
 
 
+def has_input(sock: socket.socket) -> bool:
+    if not hasattr(select, "poll"):  # Windows; elsewhere select() fails for descriptors above 1023
+        return bool(select.select([sock], [], [], 0)[0])
+    poll = select.poll()
+    poll.register(sock, select.POLLIN)
+    return bool(poll.poll(0))
+
+
 class _Reader(io.RawIOBase):
     """The file of socket.makefile() cannot be read after a timeout."""
 
@@ -67,7 +80,12 @@ class _Reader(io.RawIOBase):
         return self._file.fileno()
 
     def readinto(self, buffer: Any) -> int:
-        return self._watched.transfer(self._watched.sock.recv_into, buffer)
+        while True:
+            try:
+                return self._watched.transfer(self._watched.sock.recv_into, buffer)
+            except Unanswered:
+                if not has_input(self._watched.sock):
+                    raise
 
     def close(self) -> None:
         self._file.close()

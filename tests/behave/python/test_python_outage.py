@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The patience, the timeouts and the notices of the Python client in an outage."""
+import contextlib
+import os
 import socket
 import warnings
 from concurrent.futures import ThreadPoolExecutor
@@ -8,6 +10,8 @@ import pytest
 
 from harness import eventually
 from python_client import millrace
+from millrace.patience import cleanup
+from millrace.results import Results
 from millrace.slots import Slots
 from scripted_gateway import OUTAGES, breaks_off, gateway, held, problem, proxy_error, says  # noqa: F401 (a fixture)
 
@@ -134,6 +138,38 @@ def test_the_cleanup_after_ctrl_c_is_short_and_names_the_remedy(gateway, client,
     with pytest.raises(KeyboardInterrupt), millrace.Group(client, RECORD):
         raise KeyboardInterrupt
     assert clock.now < 5 and "millrace group close a" in caplog.text
+
+
+def test_a_cleanup_that_ignores_errors_waits_only_once(gateway, client, clock, caplog):  # noqa: F811
+    gateway.answers = [STORE_DOWN] * 20
+    with cleanup(is_urgent=True, remedy="the remedy"):
+        for _ in range(20):  # as Executor.cancel() does for its jobs
+            with contextlib.suppress(millrace.MillraceError):
+                millrace.Job(client, RECORD).cancel()
+    assert clock.now < 5 and "the remedy" in caplog.text
+
+
+def test_deleting_results_does_not_delay_the_exit(gateway, url, clock):  # noqa: F811
+    gateway.answers = [STORE_DOWN] * 7
+    with millrace.Client(url, patience=300) as client:
+        results = Results(client)
+        results._unneeded.append("a")
+        results._delete_all(os.getpid())
+    assert 0 < clock.now < 5
+
+
+def test_a_result_that_arrives_during_an_unanswered_probe_is_returned(gateway, client):  # noqa: F811
+    gateway.answers = [lambda call: (eventually(lambda: gateway.probes), says(200, 7)(call))]
+    gateway.readyz = OUTAGES["does not answer"]
+    assert millrace.Job(client, RECORD).json(0) == 7
+
+
+def test_a_completed_job_is_yielded_once_although_a_failover_repeats_its_end(gateway, client):  # noqa: F811
+    pages = [("a", "completed"), ("b", "failed")], [("a", "completed"), ("b", "completed")], []
+    gateway.answers = [says(200, {"ends": [{"id": job, "state": state} for job, state in page], "next": number,
+                                  "state": "ended"}) for number, page in enumerate(pages, 1)]
+    gateway.answers.append(says(200, {**RECORD, "jobs": {"accepted": 2}}))
+    assert [job.id for job in millrace.Group(client, RECORD).as_completed()] == ["a", "b", "b"]
 
 
 def test_missing_workers_are_reported_once_after_calls_have_waited_for_30_seconds(gateway, client, clock):  # noqa: F811
