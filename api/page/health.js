@@ -19,7 +19,7 @@ const WARNINGS = {
     "store-not-durable": ["Redis may lose jobs when it crashes.", "Switch its append-only file on: appendonly yes."],
     "store-not-guarded": [
         "A failover of Redis may lose jobs.",
-        "Set min-replicas-to-write 1 and min-replicas-max-lag 2 on all its nodes.",
+        "Run two replicas, and set min-replicas-to-write 1 and min-replicas-max-lag 2 on all its nodes.",
     ],
     "store-nearly-full": ["Redis is nearly full.", "Give it more memory, or remove results that nobody needs."],
     "store-full": ["Redis is full.", "Give it more memory, or remove results that nobody needs."],

@@ -15,8 +15,10 @@
 static void set_guarded(struct store *s, bool is_guarded)
 {
     if (s->is_guarded && !is_guarded)
-        log_event(EVENT_STORE_NOT_GUARDED, LOG_TEXT("host", s->url.host), LOG_INT("port", s->url.port),
-                  LOG_TEXT("remedy", "set min-replicas-to-write 1 and min-replicas-max-lag 2 on all nodes"));
+        log_event(
+            EVENT_STORE_NOT_GUARDED, LOG_TEXT("host", s->url.host), LOG_INT("port", s->url.port),
+            LOG_TEXT("remedy",
+                     "run two replicas, and set min-replicas-to-write 1 and min-replicas-max-lag 2 on all nodes"));
     s->is_guarded = is_guarded;
 }
 
