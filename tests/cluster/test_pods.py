@@ -7,6 +7,7 @@ The tests of a class share a release. Each also runs alone, since it first rolls
 import contextlib
 import io
 import itertools
+import json
 import os
 import re
 import sys
@@ -110,7 +111,8 @@ def check_backup_and_restore(fleet, folder):
         later, _ = store_result(client)
         fleet.kubectl("exec", "deployment/millrace-api", "--", "sh", "-c", "rm /var/lib/millrace/blobs/??/*")
         assert not client.call("GET", f"/jobs/{saved}/result").ok
-        fleet.kubectl("delete", "secret", "millrace-api-keys")
+        other_keys = {"stringData": {"keys": f"other:{'0' * 64}:admin\n"}}  # as on a new cluster
+        fleet.kubectl("patch", "secret", "millrace-api-keys", "--patch", json.dumps(other_keys))
         run_backup_page(fleet, "Restore a cluster", folder)
         fleet.roll_out(fleet.values)
     assert client.job(later) is None

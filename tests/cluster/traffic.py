@@ -84,8 +84,8 @@ def under_load(client):
         finally:
             is_over.set()
             running.result()
-            print(f"{len(traffic.accepted)} accepted, {len(traffic.refusals)} refused, "
+            refused = dict(collections.Counter(traffic.refusals))
+            print(f"{len(traffic.accepted)} accepted, refused: {refused or 'none'}, "
                   f"the longest submit took {max(traffic.seconds):.1f} s")
     lost = [job for job, data in traffic.accepted if not has_result(client, job, data)]
-    refused = dict(collections.Counter(traffic.refusals))
     assert not lost and not refused, f"{len(lost)} lost: {lost[:10]}; refused: {refused}"

@@ -28,8 +28,8 @@ class Buildah:
         self._folder = folder
         self.words = ["buildah", "--root", folder / "store", "--runroot", folder / "run"]
 
-    def __call__(self, *words, **more):
-        done = subprocess.run([*self.words, *words], check=False, capture_output=True, text=True, **more)
+    def __call__(self, *words, within=()):
+        done = subprocess.run([*within, *self.words, *words], check=False, capture_output=True, text=True)
         assert done.returncode == 0, f"{words}: {done.stdout[-3000:]}{done.stderr[-3000:]}"
         return done.stdout.strip()
 
@@ -45,7 +45,8 @@ class Buildah:
             if not self._has(uv_image):
                 self._make_image(uv_image, os.path.realpath(shutil.which("uv")), "/uv")
         self("bud", "--isolation", "chroot", "--pull-never", "--layers", "--force-rm", "-f", dockerfile,
-             *(["--target", target] if target else []), *options, "-t", image, context)
+             *(["--target", target] if target else []), *options, "-t", image, context,
+             within=("unshare", "--mount"))  # an interrupted build would leave its mounts behind
 
     def _has(self, image):
         return subprocess.run([*self.words, "images", image], capture_output=True, check=False).returncode == 0
