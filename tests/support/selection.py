@@ -56,20 +56,26 @@ def pytest_ignore_collect(collection_path, config):
     return None
 
 
+def report_error(item, message):
+    """Fails the run with a collection error. xdist would drop the message of a UsageError."""
+    item.ihook.pytest_collectreport(report=pytest.CollectReport(item.nodeid.partition("::")[0], "failed", message, []))
+
+
 def check_core_list(items):
     """Otherwise a renamed test would leave `core` unnoticed."""
-    for path, tests in itertools.groupby(sorted(items, key=lambda item: item.path), lambda item: item.path):
+    for path, group in itertools.groupby(sorted(items, key=lambda item: item.path), lambda item: item.path):
+        tests = list(group)
         if unknown := CORE.unknown(relative(path), [item.name for item in tests]):
-            raise pytest.UsageError(f"{path.name} has no {', '.join(unknown)}: correct tests/core.txt")
+            report_error(tests[0], f"{path.name} has no {', '.join(unknown)}: correct tests/core.txt")
 
 
 def parts_of(item):
     mark = item.get_closest_marker("part")
     part = mark.args[0] if mark else "packages" if DEPLOY in item.path.parents else "product"
     if part not in PARTS:
-        raise pytest.UsageError(f"{item.nodeid} would never run: its part {part!r} is not one of {PARTS}")
+        report_error(item, f"{item.nodeid} would never run: its part {part!r} is not one of {PARTS}")
     if part == "cluster" and TESTS / part not in item.path.parents:
-        raise pytest.UsageError(f"{item.nodeid} would never run: move it to tests/cluster")
+        report_error(item, f"{item.nodeid} would never run: move it to tests/cluster")
     parts = {part, "long"} if item.get_closest_marker("long_form") else {part}
     return parts | {"core"} if part == "product" and CORE.has_test(relative(item.path), item.name) else parts
 
