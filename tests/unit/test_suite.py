@@ -36,10 +36,10 @@ add_test(silent true)
 """
 
 
-def run_pytest(folder, text, part):
+def run_pytest(folder, text, part, *more):
     (folder / "test_examples.py").write_text(text)
     ended = subprocess.run([sys.executable, "-m", "pytest", "-p", "selection", "-p", "cpu_times", f"--part={part}",
-                            "--junit-xml=junit.xml"], cwd=folder, capture_output=True, text=True, check=False,
+                            "--junit-xml=junit.xml", *more], cwd=folder, capture_output=True, text=True, check=False,
                            env={"PYTHONPATH": f"{TESTS}/support:{REPOSITORY}/tools", "PYTHONDONTWRITEBYTECODE": "1",
                                 "PATH": os.defpath})
     return ended, {outcome.test.removeprefix("test_"): outcome for outcome in outcomes.of_pytest(folder / "junit.xml")}
@@ -65,8 +65,9 @@ def test_pytest__the_part_long_has_its_own_tests_and_the_long_forms(tmp_path):
 
 @pytest.mark.parametrize("part", ["lnog", "cluster"])
 def test_pytest__a_misspelt_or_misplaced_part_is_an_error(tmp_path, part):
-    ended, _ = run_pytest(tmp_path, EXAMPLES.replace('part("long")', f'part("{part}")'), "product")
-    assert ended.returncode == pytest.ExitCode.USAGE_ERROR and "test_is_long would never run" in ended.stderr
+    ended, found = run_pytest(tmp_path, EXAMPLES.replace('part("long")', f'part("{part}")'), "product", "-n1")
+    assert "test_is_long would never run" in ended.stdout
+    assert found["examples"].verdict == "failed"
 
 
 def test_ctest__a_program_that_dies_or_did_not_run_is_a_failure(tmp_path):
