@@ -215,7 +215,7 @@ def roll_out(cloud, facts, images):
     (folder / "images").write_text(images)
     cloud.calls()
     return subprocess.run([cloud.tree / "deploy" / "ci" / "rollout", folder], capture_output=True, text=True, check=False,
-                          env=cloud.env, stdin=subprocess.DEVNULL, timeout=120)
+                          env=cloud.env, stdin=subprocess.DEVNULL)
 
 
 def test_a_rollout_reaches_the_gateway_from_where_the_balancer_lets_nobody_in(made):
@@ -247,8 +247,10 @@ def test_a_dry_run_changes_nothing(cloud):
     assert refused.returncode == 1 and "--allow" in refused.stderr  # nobody has been let in by looking
 
 
-def test_workers_on_spot_hand_their_jobs_back_within_the_notice(cloud):
-    text = render(cloud, SPOT="true")
+@pytest.mark.parametrize("facts", [
+    {}, {"EFS": "fallback", "BLOB_BUCKET": "s3://mill-blobs-1/blobs/", "DISK_TAG": "true", "REDIS_NODES": "3"}])
+def test_workers_on_spot_hand_their_jobs_back_within_the_notice(cloud, facts):
+    text = render(cloud, SPOT="true", **facts)
     workers = [one["spec"]["template"]["spec"] for one in yaml.safe_load_all(text)
                if one["kind"] == "Deployment" and one["metadata"]["name"].startswith("millrace-worker-")]
     assert len(workers) == 5

@@ -1,4 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
+# Part of the 120 s is over before the node gets the notice, and a worker needs 30 s to requeue its jobs and exit.
+# MILLRACE_LOSSES_MAX allows for nodes that vanish without a notice.
+# Keep comments up here: after a JSON patch, kustomize turns one at the end of a line into invalid YAML.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -6,9 +9,9 @@ metadata:
 spec:
   template:
     spec:
-      terminationGracePeriodSeconds: 110 # of the 120 some are gone before the node is told
+      terminationGracePeriodSeconds: 110
       containers:
         - name: worker
           env:
-            - {name: MILLRACE_GRACE_SECONDS, value: "80"} # and half a minute for handing back and leaving
-            - {name: MILLRACE_LOSSES_MAX, value: "20"} # nodes that went without a notice
+            - {name: MILLRACE_GRACE_SECONDS, value: "80"}
+            - {name: MILLRACE_LOSSES_MAX, value: "20"}
