@@ -28,7 +28,13 @@ def _build(folder, above):
     for name in rules.get("resources", ()):
         target = folder / name
         documents += _build(target, []) if target.is_dir() else load(target)
-    documents += [_config_map(folder, item) for item in rules.get("configMapGenerator", ())]
+    for item in rules.get("configMapGenerator", ()):
+        config_map = _config_map(folder, item)
+        if item.get("behavior") == "merge":
+            target = {"kind": "ConfigMap", "name": item["name"]}
+            documents = [merged(old, config_map) if _is_meant(old, target) else old for old in documents]
+        else:
+            documents.append(config_map)
     for name in rules.get("components", ()):
         documents = _build(folder / name, documents)
     for patch in rules.get("patches", ()):
