@@ -128,7 +128,7 @@ variable "data_prefixes" {
   }
   validation {
     condition     = alltrue([for one in var.data_prefixes : can(regex("^(arn:[a-z-]+:kms:[a-z0-9-]+:[0-9]{12}:key/[a-z0-9-]+)?$", one.kms_key))])
-    error_message = "data_prefixes: kms_key is the ARN of a key, arn:aws:kms:REGION:ACCOUNT:key/ID. IAM does not resolve an alias."
+    error_message = "data_prefixes: kms_key is the ARN of a key, which ends in :key/ID. IAM does not resolve an alias."
   }
   validation {
     condition     = alltrue([for one in var.data_prefixes : contains(["", "AES256", "aws:kms", "aws:kms:dsse"], one.encryption)])

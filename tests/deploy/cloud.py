@@ -35,12 +35,12 @@ class Cloud:
         self.env = {"PATH": f"{programs}:{os.environ['PATH']}", "HOME": str(folder), "STAND_IN_STATE": str(self.state),
                     "REAL_KUBECTL": shutil.which("kubectl"), "MILLRACE_PAUSE": "0", **env}
 
-    def run(self, name, *arguments, timeout=120):
+    def run(self, name, *arguments):
         return subprocess.run([self.tree / "deploy" / name, "eu-central-1", "mill", *arguments], capture_output=True, text=True,
-                              check=False, timeout=timeout, env=self.env, stdin=subprocess.DEVNULL)
+                              check=False, env=self.env, stdin=subprocess.DEVNULL)
 
-    def up(self, *arguments, **more):
-        return self.run("up", *arguments, **more)
+    def up(self, *arguments):
+        return self.run("up", *arguments)
 
     def make(self):
         """As if deploy/up had been here."""

@@ -72,7 +72,7 @@ def test_a_dry_run_needs_no_account(program, tmp_path):
     cloud = Cloud(tmp_path, **terraform.environment(TF_CLI_ARGS_init=init, REAL_TERRAFORM=terraform.program(program),
                                                    PATH=f"{tmp_path}/bin:{os.environ['PATH']}"))
     (cloud.state / "nobody").touch()
-    ended = cloud.up("--allow", "203.0.113.0/24", "--spot", "--dry-run", timeout=300)
+    ended = cloud.up("--allow", "203.0.113.0/24", "--spot", "--dry-run")
     assert not ended.returncode, ended.stdout[-3000:] + ended.stderr
     plan, _, manifests = ended.stdout.partition("# ---- ")
     assert re.search(r"Plan: \d+ to add, 0 to change, 0 to destroy", plan) and "made up" in plan

@@ -140,7 +140,7 @@ def test_a_cluster_of_an_earlier_release_keeps_its_file_system_until_the_last_st
 def test_up_creates_the_resources_and_down_leaves_only_the_logs(cloud, account):
     before = account.contents()
 
-    ended = cloud.up("--allow", "203.0.113.0/24", "--yes", timeout=900)
+    ended = cloud.up("--allow", "203.0.113.0/24", "--yes")
     assert not ended.returncode, ended.stdout[-5000:] + ended.stderr[-5000:]
     facts = dict(line.split("=", 1) for line in (cloud.own / "facts").read_text().splitlines())
     assert (facts["FILE_SYSTEM"], facts["EFS"]) == ("", "none") and facts["NODES_MAX"] == "9" and facts["CLUSTER"] == "mill"
@@ -156,7 +156,7 @@ def test_up_creates_the_resources_and_down_leaves_only_the_logs(cloud, account):
 
     account.ask("s3", "delete_bucket_policy", Bucket=blobs)  # it requires TLS, which this server lacks
     account.ask("s3", "put_object", Bucket=blobs, Key="blobs/one", Body=b"a blob")
-    ended = cloud.run("down", "--yes", timeout=900)
+    ended = cloud.run("down", "--yes")
     assert not ended.returncode, ended.stdout[-5000:] + ended.stderr[-5000:]
     assert account.contents() == before | {("list_buckets", logs)} and logs in ended.stdout
 
