@@ -49,8 +49,6 @@ nav:
           - operate/kubernetes.md
           - operate/helm.md
           - operate/scaling.md
-          - operate/scaling-settings.md
-          - operate/scaling-costs.md
           - operate/aws.md
           - operate/ec2.md
           - operate/cicd.md
@@ -62,10 +60,9 @@ nav:
       - Secure:
           - operate/keys.md
           - operate/tls.md
-          - operate/proxies.md
       - Watch:
           - operate/page.md
-          - operate/fleet.md
+          - operate/activity.md
           - operate/monitoring.md
           - operate/logs.md
           - operate/audit.md
@@ -85,5 +82,5 @@ nav:
       - internals/delivery.md
       - internals/reliability.md
       - internals/testing.md
-      - internals/peers.md
+      - internals/measurements.md
       - internals/releasing.md

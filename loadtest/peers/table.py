@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The table of docs/internals/peers.md, from the lines of ./run bench peers:
+"""The table of docs/internals/measurements.md, from the lines of ./run bench peers:
 
     ./run bench peers > lines
     python3 loadtest/peers/table.py < lines           prints it
@@ -14,7 +14,7 @@ import re
 import statistics
 import sys
 
-PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs" / "internals" / "peers.md"
+PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs" / "internals" / "measurements.md"
 WRITTEN = re.compile("(?<=<!-- begin: loadtest/peers/table.py --page -->\n).*(?=<!-- end -->\n)", re.DOTALL)
 
 SIDES = (("millrace", "Millrace"), ("celery", "FastAPI + Celery as it comes"), ("celery_tuned", "tuned"),

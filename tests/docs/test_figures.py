@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Measured figures are in docs/internals/peers.md; the README repeats some of its rows."""
+"""Measured figures are in docs/internals/measurements.md; the README repeats some of its rows."""
 import pathlib
 import re
 
@@ -19,10 +19,10 @@ def last_number(cell):
     return float(cell.split()[-1].replace(",", ""))
 
 
-def test_readme__figures_match_the_peers_page():
+def test_readme__figures_match_the_measurements():
     """Each row must also name the best peer."""
     readme = rows((ROOT / "README.md").read_text(encoding="utf-8"))
-    measured = rows((ROOT / "docs" / "internals" / "peers.md").read_text(encoding="utf-8"))
+    measured = rows((ROOT / "docs" / "internals" / "measurements.md").read_text(encoding="utf-8"))
     assert len(readme) > 2
     for name, row in readme.items():
         peers = {peer: cell for peer, cell in measured[name].items()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The table of docs/internals/peers.md: medians of the lines of ./run bench peers, a row and a column each."""
+"""The table of docs/internals/measurements.md: medians of the lines of ./run bench peers, a row and a column each."""
 import json
 import os
 import pathlib
@@ -9,7 +9,7 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 TABLE = ROOT / "loadtest" / "peers" / "table.py"
-PAGE = ROOT / "docs" / "internals" / "peers.md"
+PAGE = ROOT / "docs" / "internals" / "measurements.md"
 HOST = {"bench": "peers", "measure": "host", "date": "2026-12-24", "cpu": "Z80", "cpus": 2, "memory_gb": 3.9,
         "others_share": 0.012, "stolen_share": 0}
 
@@ -43,7 +43,7 @@ def everything():
 
 def copy_of_the_page(folder):
     """The script, and the page where it looks for it."""
-    script, page = folder / "loadtest" / "peers" / "table.py", folder / "docs" / "internals" / "peers.md"
+    script, page = folder / "loadtest" / "peers" / "table.py", folder / "docs" / "internals" / "measurements.md"
     for path, source in ((script, TABLE), (page, PAGE)):
         path.parent.mkdir(parents=True)
         path.write_text(source.read_text())

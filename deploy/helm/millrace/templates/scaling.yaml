@@ -1,5 +1,5 @@
 {{- /* SPDX-License-Identifier: Apache-2.0
-A ScaledObject for each kind, as in hpa/. docs/operate/scaling-settings.md explains the fields. */ -}}
+A ScaledObject for each kind, as in hpa/. docs/operate/scaling.md explains the fields. */ -}}
 {{- if .Values.scaling.keda }}
 {{- $usesFormula := include "millrace.usesFormula" . }}
 {{- $hasOwnCa := and .Values.tls.caSecret (not .Values.rabbitmq.embedded) -}}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A gateway behind nginx, under a path prefix, with the configuration of docs/operate/proxies.md."""
+"""A gateway behind nginx, under a path prefix, with the configuration of docs/operate/tls.md."""
 
 import hashlib
 import io
@@ -45,7 +45,7 @@ def is_served(url):
 def site(fleet, tmp_path_factory):
     """Starts nginx and returns its origin. Outside the two prefixes it answers 404."""
     folder, port = tmp_path_factory.mktemp("nginx"), free_port()
-    page = Path(REPOSITORY, "docs/operate/proxies.md").read_text(encoding="utf-8")
+    page = Path(REPOSITORY, "docs/operate/tls.md").read_text(encoding="utf-8")
     block = re.search(r"```nginx\n(.*?)```", page, re.DOTALL)[1].replace("http://127.0.0.1:8080", fleet.gateways[0].url)
     stripped = re.sub(r".*X-Forwarded-Prefix.*", "", block).replace("/millrace", STRIPPED)
     temporary = "".join(f"{name}_temp_path {name};" for name in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
