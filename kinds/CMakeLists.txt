@@ -14,8 +14,8 @@ files_of(matrix_spec matrix/spec
 files_of(image_spec image/spec spec ops)
 files_of(command_spec command/spec spec list entry fill sent multipart language manifest variables build)
 # The program of a warm interpreter, as a text.
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS command/run/warm.py)
-file(READ command/run/warm.py warm_python HEX)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS command/run/guard/warm.py)
+file(READ command/run/guard/warm.py warm_python HEX)
 string(REGEX REPLACE "(..)" "0x\\1," warm_python "${warm_python}")
 file(CONFIGURE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/warm_python.c CONTENT
     "extern const char warm_python[];\nconst char warm_python[] = {@warm_python@ 0};\n" @ONLY)
@@ -28,9 +28,11 @@ add_library(kind_raw STATIC raw.c)
 target_link_libraries(kind_raw PUBLIC ground)
 
 # Programs of others: linked by the program that runs them.
-files_of(command_run command/run run launch sent cache venv platform sandbox landlock warm guard tree walls folder filelist
-    collect state unpack media tail progress hint syscall_proxy copy descriptors exec leftovers process
-    kept answer handover cause failure build)
+files_of(command_run command/run run sent build kept launch failure)
+files_of(command_guard command/run/guard guard tree exec warm leftovers handover)
+files_of(command_sandbox command/run/sandbox sandbox landlock walls syscall_proxy descriptors process)
+files_of(command_output command/run/output tail cause hint progress answer)
+files_of(command_files command/run/files folder copy filelist unpack collect media state cache venv platform)
 # The builder's program with the packer, as a zip file in an array.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(packer_folder ${PROJECT_SOURCE_DIR}/clients/python/millrace/packer)
@@ -39,7 +41,8 @@ add_custom_command(OUTPUT builder_zip.c DEPENDS ${builder_sources} VERBATIM
     COMMAND Python3::Interpreter -I ${packer_folder}/bundle.py packer.zip
     COMMAND Python3::Interpreter -I ${CMAKE_CURRENT_SOURCE_DIR}/command/builder/bundle.py packer.zip builder.zip
     COMMAND ${CMAKE_COMMAND} -DIN=builder.zip -DNAME=builder_zip -P ${PROJECT_SOURCE_DIR}/tools/embed.cmake)
-add_library(kind_command STATIC ${command_run} ${CMAKE_CURRENT_BINARY_DIR}/builder_zip.c)
+add_library(kind_command STATIC ${command_run} ${command_guard} ${command_sandbox} ${command_output} ${command_files}
+    ${CMAKE_CURRENT_BINARY_DIR}/builder_zip.c)
 target_link_libraries(kind_command PUBLIC kind_raw kind_specs PRIVATE sha256 PkgConfig::libseccomp)
 
 files_of(matrix_run matrix/run

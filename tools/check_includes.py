@@ -52,6 +52,12 @@ LAYERS = {
         "job/ net/ sys/",
         "*",
     ],
+    "kinds/command/run": [
+        "run sent build kept launch launch_impl failure",
+        "guard/",
+        "sandbox/ output/",
+        "files/",
+    ],
 }
 
 GROUND = r"common/((job|net|sys)/)?[a-z0-9_]+\.(h|def)"
@@ -85,9 +91,9 @@ RULES = [
     (r"kinds/image/run/(?:sniff\.|gamma\.|metadata/).*", RUNS, r"(?!)"),
     (r"kinds/image/run/lossless\.[ch]", RUNS, r"turbojpeg\.h"),
     (r"kinds/image/run/.*", RUNS, r"vips/.*"),
-    (r"kinds/command/run/walls\.c", rf"{GROUND}|kinds/command/run/(walls|descriptors)\.h", r"seccomp\.h"),
-    (r"kinds/command/run/syscall_proxy\.c", RUNS, r"seccomp\.h"),
-    (r"kinds/command/run/platform\.c", RUNS, r"jansson\.h"),
+    (r"kinds/command/run/sandbox/walls\.c", rf"{GROUND}|kinds/command/run/sandbox/(walls|descriptors)\.h", r"seccomp\.h"),
+    (r"kinds/command/run/sandbox/syscall_proxy\.c", RUNS, r"seccomp\.h"),
+    (r"kinds/command/run/files/platform\.c", RUNS, r"jansson\.h"),
     (r"kinds/\w+/.*", RUNS, r"(?!)"),
     (r"kinds/.*", rf"{GROUND}|{SPECS}|kinds/(task|raw|crew|checkpoint_files)\.h", r"jansson\.h"),
     (r"api/http/(http|request)\.c|api/http/http_impl\.h", rf"{GROUND}|api/.*", r"microhttpd\.h|uv\.h"),
@@ -98,7 +104,7 @@ RULES = [
     (r"cli/client/(http|exchange)\.[ch]", rf"{GROUND}|cli/.*", r"curl/.*|jansson\.h"),
     (r"cli/map/core/.*", rf"{GROUND}|cli/(messages|progress|query|replace|scratch)\.h|cli/map/core/.*", r"jansson\.h"),
     (r"cli/.*", rf"{GROUND}|cli/.*", r"jansson\.h"),
-    (r"worker/executor/.*", rf"{GROUND}|{SPECS}|kinds/(task|crew|checkpoint_files|matrix/run/kernel|image/run/prepare|command/run/folder|command/run/tree)\.h|worker/frame\.h|worker/executor/.*",
+    (r"worker/executor/.*", rf"{GROUND}|{SPECS}|kinds/(task|crew|checkpoint_files|matrix/run/kernel|image/run/prepare|command/run/(files/folder|guard/tree))\.h|worker/frame\.h|worker/executor/.*",
      r"seccomp\.h"),
     (r"worker/report/probe\.c", rf"{GROUND}|worker/report/probe\.h", r"microhttpd\.h|uv\.h"),
     (r"worker/report/pod\.c", rf"{GROUND}|worker/report/pod\.h", r"uv\.h"),
@@ -108,25 +114,31 @@ RULES = [
 LIBRARIES = re.compile(r"(amqp|hiredis|microhttpd|jansson|uv\.h|openssl|gnutls|cblas|blis|seccomp|curl|xxh|vips|turbojpeg|zlib|expat)")
 
 
+def program_of(name):
+    return next((program for program in LAYERS if name.startswith(program + "/")), None)
+
+
 def place(name):
-    """Returns (row, folder) of a file in its program's LAYERS. The folder is "" for a module and for "*"."""
-    program, rest = name.split("/", 1)
-    word = re.match(r"[^/.]+/?", rest)[0]
-    rows = {listed: row for row, layer in enumerate(LAYERS[program]) for listed in layer.split()}
-    return rows.get(word, rows["*"]), word if word in rows and word.endswith("/") else ""
+    """Returns (row, folder) of a file in its program's LAYERS, or None. The folder is "" for a module and for "*"."""
+    program = program_of(name)
+    word = re.match(r"[^/.]+/?", name.removeprefix(program + "/"))[0]
+    rows = {listed: (row, listed if listed.endswith("/") else "")
+            for row, layer in enumerate(LAYERS[program]) for listed in layer.split()}
+    return rows.get(word, rows.get("*"))
 
 
-def breaks_layers(name, header):
-    program = name.split("/")[0]
-    if program not in LAYERS or not header.startswith(program + "/"):
+def breaks_layers(name, used):
+    if not program_of(name) or program_of(name) != program_of(used):
         return False
-    source, target = place(name), place(header)
-    return source != target and target[0] <= source[0]
+    source, target = place(name), place(used)
+    return None not in (source, target) and source != target and target[0] <= source[0]
 
 
 def faults():
     for path in sorted(ROOT.glob("*/**/*.[ch]")):
         name = path.relative_to(ROOT).as_posix()
+        if program_of(name) and not place(name):
+            yield f"{name}: is in no layer; add it to LAYERS in tools/check_includes.py"
         rule = next((r for r in RULES if re.fullmatch(r[0], name)), None)
         if rule is None:
             continue

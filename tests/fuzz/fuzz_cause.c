@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "common/text.h"
-#include "kinds/command/run/cause.h"
-#include "kinds/command/run/tail.h"
+#include "kinds/command/run/output/cause.h"
+#include "kinds/command/run/output/tail.h"
 
 #define FEW_BYTES 50
 

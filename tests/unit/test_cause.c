@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "kinds/command/run/cause.h"
-#include "kinds/command/run/progress.h"
-#include "kinds/command/run/tail.h"
+#include "kinds/command/run/output/cause.h"
+#include "kinds/command/run/output/progress.h"
+#include "kinds/command/run/output/tail.h"
 #include "tests/unit/check.h"
 
 #define TRACEBACK "Traceback (most recent call last):\n  File \"a.py\", line 1, in <module>\n    f()\n    ^^^\n"

@@ -10,11 +10,11 @@
 
 #include "common/buf.h"
 #include "kinds/command/spec/fill.h"
-#include "kinds/command/run/folder.h"
-#include "kinds/command/run/media.h"
-#include "kinds/command/run/filelist.h"
-#include "kinds/command/run/progress.h"
-#include "kinds/command/run/tail.h"
+#include "kinds/command/run/files/filelist.h"
+#include "kinds/command/run/files/folder.h"
+#include "kinds/command/run/files/media.h"
+#include "kinds/command/run/output/progress.h"
+#include "kinds/command/run/output/tail.h"
 #include "tests/unit/check.h"
 
 /* ---- the list ------------------------------------------------------------------------ */

@@ -30,6 +30,8 @@ def test_every_include_follows_the_rules():
     ("cli/verbs/ls.c", "cli/place/place.h", True),
     ("common/buf.c", "common/job/job.h", True),
     ("api/openapi/openapi.c", "api/routes.h", True),
+    ("kinds/command/run/guard/warm.c", "kinds/command/run/launch.h", True),
+    ("kinds/command/run/output/hint.c", "kinds/command/run/sandbox/walls.h", True),
 ])
 def test_a_folder_includes_only_itself_and_lower_layers(name, header, is_refused):
     assert check_includes.breaks_layers(name, header) == is_refused

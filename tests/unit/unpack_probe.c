@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "kinds/command/run/unpack.h"
+#include "kinds/command/run/files/unpack.h"
 
 static void add(void *ctx, const void *bytes, size_t len) { (void)ctx, (void)bytes, (void)len; }
 

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "kinds/command/run/walls.h"
+#include "kinds/command/run/sandbox/walls.h"
 
 int main(int argc, char **argv)
 {

@@ -5,7 +5,8 @@
  * do, its children could not either. So there is no filter here. It holds no socket but the one to its worker, gains no
  * privilege from any file, leaves no core, cannot be looked into by others of this user, and dies with the worker.
  * Untrusted bytes pass through it uninterpreted; the programs that do interpret them stand behind walls of their own,
- * each run anew (kinds/command/run/walls.h), in a tree of processes that ends with the run (kinds/command/run/guard.h).
+ * each run anew (kinds/command/run/sandbox/walls.h), in a tree of processes that ends with the run
+ * (kinds/command/run/guard/guard.h).
  */
 #include <errno.h>
 #include <signal.h>
@@ -14,9 +15,9 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "kinds/command/run/folder.h"
+#include "kinds/command/run/files/folder.h"
 #include "kinds/command/spec/list.h"
-#include "kinds/command/run/tree.h"
+#include "kinds/command/run/guard/tree.h"
 #include "worker/executor/serve.h"
 
 #define NAME "millrace-exec-command"

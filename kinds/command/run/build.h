@@ -3,7 +3,7 @@
 #ifndef MILLRACE_COMMAND_RUN_BUILD_H
 #define MILLRACE_COMMAND_RUN_BUILD_H
 
-#include "kinds/command/run/guard.h"
+#include "kinds/command/run/guard/guard.h"
 #include "kinds/command/spec/list.h"
 #include "kinds/task.h"
 

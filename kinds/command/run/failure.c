@@ -9,9 +9,9 @@
 #include <string.h>
 #include <sys/wait.h>
 
-#include "kinds/command/run/cause.h"
-#include "kinds/command/run/hint.h"
 #include "kinds/command/run/launch_impl.h"
+#include "kinds/command/run/output/cause.h"
+#include "kinds/command/run/output/hint.h"
 #include "kinds/command/spec/variables.h"
 
 #define MEMORY_CAUSE "out of memory: the limit is %llu MiB (%s)"

@@ -13,10 +13,10 @@
 #include <unistd.h>
 
 #include "common/clock.h"
-#include "kinds/command/run/answer.h"
-#include "kinds/command/run/descriptors.h"
-#include "kinds/command/run/handover.h"
+#include "kinds/command/run/guard/handover.h"
 #include "kinds/command/run/launch_impl.h"
+#include "kinds/command/run/output/answer.h"
+#include "kinds/command/run/sandbox/descriptors.h"
 
 #define IDLE_MS 60000
 #define CLOSED_MS 5000 /* a process that has closed its socket may take this long to exit */

@@ -8,7 +8,7 @@
 #ifndef MILLRACE_COMMAND_KEPT_H
 #define MILLRACE_COMMAND_KEPT_H
 
-#include "kinds/command/run/cache.h"
+#include "kinds/command/run/files/cache.h"
 #include "kinds/command/run/launch.h"
 #include "kinds/command/spec/sent.h"
 

@@ -4,7 +4,7 @@
 #ifndef MILLRACE_COMMAND_LAUNCH_H
 #define MILLRACE_COMMAND_LAUNCH_H
 
-#include "kinds/command/run/guard.h"
+#include "kinds/command/run/guard/guard.h"
 #include "kinds/command/spec/fill.h"
 #include "kinds/command/spec/list.h"
 #include "kinds/task.h"

@@ -4,13 +4,13 @@
 #ifndef MILLRACE_COMMAND_LAUNCH_IMPL_H
 #define MILLRACE_COMMAND_LAUNCH_IMPL_H
 
-#include "kinds/command/run/collect.h"
+#include "kinds/command/run/files/collect.h"
+#include "kinds/command/run/files/state.h"
+#include "kinds/command/run/guard/leftovers.h"
 #include "kinds/command/run/launch.h"
-#include "kinds/command/run/leftovers.h"
-#include "kinds/command/run/progress.h"
-#include "kinds/command/run/state.h"
-#include "kinds/command/run/syscall_proxy.h"
-#include "kinds/command/run/tail.h"
+#include "kinds/command/run/output/progress.h"
+#include "kinds/command/run/output/tail.h"
+#include "kinds/command/run/sandbox/syscall_proxy.h"
 
 #define LAUNCH_JOBS_VARIABLE "MILLRACE_JOBS_FD"
 

@@ -12,9 +12,9 @@
 #include "common/buf.h"
 #include "common/clock.h"
 #include "kinds/command/run/build.h"
+#include "kinds/command/run/files/venv.h"
 #include "kinds/command/run/kept.h"
 #include "kinds/command/run/launch.h"
-#include "kinds/command/run/venv.h"
 #include "kinds/command/spec/build.h"
 #include "kinds/command/spec/variables.h"
 

@@ -17,7 +17,7 @@ static const char python_probe[] =
     "platform = {'abi': sysconfig.get_config_var('SOABI') or '', 'machine': os.uname()[4], 'glibc': glibc}\n"
     "print(json.dumps({'versions': found, 'platform': platform, 'executable': sys.executable}))\n";
 
-extern const char warm_python[]; /* run/warm.py, embedded by the build */
+extern const char warm_python[]; /* run/guard/warm.py, embedded by the build */
 
 static const struct language languages[] = {{"python", "-c", python_probe, warm_python, "cm"}};
 

@@ -10,7 +10,7 @@ struct language {
     /* Program text that prints {"versions":{..},"platform":{..}}, as GET /environments has them, and the path
      * "executable". Its arguments are the modules. */
     const char *probe;
-    /* Program text that imports the modules in its arguments and serves requests (run/warm.h); may be NULL. */
+    /* Program text that imports the modules in its arguments and serves requests (run/guard/warm.h); may be NULL. */
     const char *warm;
     const char *options; /* option letters that the warm interpreter supports, each with a value: "-c TEXT" */
 };

@@ -1,0 +1,310 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* cache.c - an entry is made under a temporary name and then renamed, so it appears atomically. */
+#include "kinds/command/run/files/cache.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/tempdir.h"
+
+#define ORPHAN_S 60   /* age of an abandoned temporary folder; a live one is locked sooner */
+#define SPARE_SHARE 8 /* of the disk: unused entries leave it free for downloads and the jobs' folders */
+#define SPARE_MAX (UINT64_C(2) << 30)
+#define FILES "files"
+#define BYTES "bytes"
+
+static const char *const kind_names[CACHE_KINDS] = {[CACHE_PROGRAMS] = "programs", [CACHE_PACKAGES] = "packages"};
+
+static enum err refuse(struct fault *why, const char *what, const char *path)
+{
+    return fault_set(why, disk_err(), "%s %.200s of the worker's cache: %s", what, path, strerror(errno));
+}
+
+static void name_cache(enum cache_kind kind, char path[FOLDER_PATH_BYTES])
+{
+    snprintf(path, FOLDER_PATH_BYTES, "%s/millrace-%s-%d", tempdir(), kind_names[kind], (int)geteuid());
+}
+
+/* Opens a cache folder, which must be private to our user. *fd is owned. */
+static enum err open_cache(const char *path, int *fd, struct fault *why)
+{
+    struct stat s;
+
+    *fd = open(path, OPEN_FOLDER);
+    if (*fd < 0)
+        return refuse(why, "opening the folder", path);
+    if (fstat(*fd, &s) == 0 && s.st_uid == geteuid() && !(s.st_mode & (S_IRWXG | S_IRWXO)))
+        return ERR_OK;
+    close(*fd);
+    return fault_set(why, ERR_IO, "the folder %.200s is not private to this user; remove it or set TMPDIR", path);
+}
+
+/* False if the folder fd was renamed or deleted before we had its lock. */
+static bool is_still_called(int cache, const char *name, int fd)
+{
+    struct stat ours, current;
+
+    return fstat(fd, &ours) == 0 && fstatat(cache, name, &current, AT_SYMLINK_NOFOLLOW) == 0 &&
+           ours.st_ino == current.st_ino;
+}
+
+/* ---- lookup and eviction ---- */
+
+/* Locks the entry and marks it as used. Returns false if it is not in the cache. */
+static bool lock_entry(int cache, const char *path, const char *name, struct cached *out)
+{
+    int fd = openat(cache, name, OPEN_FOLDER);
+
+    if (fd < 0)
+        return false;
+    if (flock(fd, LOCK_SH) || !is_still_called(cache, name, fd)) {
+        close(fd);
+        return false;
+    }
+    (void)futimens(fd, NULL);
+    out->lock = fd;
+    snprintf(out->path, sizeof out->path, "%.400s/%.95s/" FILES, path, name);
+    return true;
+}
+
+/* Renames the entry's folder and deletes it. Returns false if the entry is in use. */
+static bool remove_entry(int cache, const char *path, const char *name)
+{
+    struct folder f = {.fd = openat(cache, name, OPEN_FOLDER)};
+    char          old[CACHE_NAME_BYTES + 1];
+
+    if (f.fd < 0 || flock(f.fd, LOCK_EX | LOCK_NB) || !is_still_called(cache, name, f.fd)) {
+        folder_leave(&f);
+        return false;
+    }
+    snprintf(old, sizeof old, ".%.95s", name);
+    if (*name != '.' && renameat2(cache, name, cache, old, RENAME_NOREPLACE)) {
+        folder_leave(&f);
+        return false;
+    }
+    snprintf(f.path, sizeof f.path, "%.400s/%s", path, *name == '.' ? name : old);
+    folder_remove(&f);
+    return true;
+}
+
+struct cache_scan {
+    uint64_t        bytes;                    /* of all entries */
+    char            victim[CACHE_NAME_BYTES]; /* the least recently used entry; "": none */
+    struct timespec used;                     /* the victim's last use */
+};
+
+static bool is_later(struct timespec a, struct timespec b)
+{
+    return a.tv_sec != b.tv_sec ? a.tv_sec > b.tv_sec : a.tv_nsec > b.tv_nsec;
+}
+
+/* Finds the least recently used entry among those used after `after`. Also deletes abandoned temporary folders. */
+static void scan(int cache, const char *path, struct timespec after, struct cache_scan *out)
+{
+    int            own = openat(cache, ".", OPEN_FOLDER);
+    DIR           *stream = own < 0 ? NULL : fdopendir(own);
+    struct dirent *entry;
+
+    *out = (struct cache_scan){0};
+    while (stream && (entry = readdir(stream))) {
+        char        file[300];
+        struct stat folder, sum;
+
+        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
+            continue;
+        snprintf(file, sizeof file, "%s/" BYTES, entry->d_name);
+        if (fstatat(cache, entry->d_name, &folder, 0))
+            continue;
+        if (entry->d_name[0] == '.' && time(NULL) - folder.st_mtim.tv_sec > ORPHAN_S)
+            (void)remove_entry(cache, path, entry->d_name);
+        if (entry->d_name[0] == '.' || fstatat(cache, file, &sum, 0))
+            continue;
+        out->bytes += (uint64_t)sum.st_size;
+        if (is_later(folder.st_mtim, after) && (!*out->victim || is_later(out->used, folder.st_mtim))) {
+            out->used = folder.st_mtim;
+            snprintf(out->victim, sizeof out->victim, "%.95s", entry->d_name);
+        }
+    }
+    if (stream)
+        closedir(stream);
+}
+
+/* Evicts unlocked entries, least recently used first, until the cache has at most max bytes; at least one if is_full.
+ * Returns true if any was evicted. */
+static bool evict(int cache, const char *path, uint64_t max, bool is_full)
+{
+    struct cache_scan now;
+    bool              is_any = false;
+
+    scan(cache, path, (struct timespec){0}, &now);
+    while (*now.victim && (now.bytes > max || (is_full && !is_any))) {
+        is_any = remove_entry(cache, path, now.victim) || is_any;
+        scan(cache, path, now.used, &now);
+    }
+    return is_any;
+}
+
+bool cache_evict(void)
+{
+    bool is_any = false;
+
+    for (int kind = 0; kind < CACHE_KINDS && !is_any; kind++) {
+        char path[FOLDER_PATH_BYTES];
+        int  cache;
+
+        name_cache((enum cache_kind)kind, path);
+        if (open_cache(path, &cache, &(struct fault){0}))
+            continue;
+        is_any = evict(cache, path, UINT64_MAX, true);
+        close(cache);
+    }
+    return is_any;
+}
+
+static uint64_t cached_bytes(void)
+{
+    uint64_t bytes = 0;
+
+    for (int kind = 0; kind < CACHE_KINDS; kind++) {
+        char              path[FOLDER_PATH_BYTES];
+        struct cache_scan all;
+        int               cache;
+
+        name_cache((enum cache_kind)kind, path);
+        if (open_cache(path, &cache, &(struct fault){0}))
+            continue;
+        scan(cache, path, (struct timespec){0}, &all);
+        bytes += all.bytes;
+        close(cache);
+    }
+    return bytes;
+}
+
+static uint64_t missing_bytes(uint64_t wanted)
+{
+    struct statvfs disk;
+
+    if (statvfs(tempdir(), &disk) || !disk.f_blocks || (uint64_t)disk.f_bavail * disk.f_frsize >= wanted)
+        return 0;
+    return wanted - (uint64_t)disk.f_bavail * disk.f_frsize;
+}
+
+bool cache_free_space(uint64_t bytes)
+{
+    for (uint64_t missing; (missing = missing_bytes(bytes));)
+        if (missing > cached_bytes() || !cache_evict())
+            return false;
+    return true;
+}
+
+uint64_t cache_disk_bytes(void)
+{
+    struct statvfs disk;
+
+    return statvfs(tempdir(), &disk) == 0 && disk.f_blocks ? (uint64_t)disk.f_blocks * disk.f_frsize : UINT64_MAX;
+}
+
+/* ---- adding an entry ---- */
+
+/* f: the entry's temporary folder, locked. Returns ERR_OK without filling it if a killed process has left files there.
+ */
+static enum err fill(int cache, const struct cache_entry *entry, struct folder *f, struct fault *why)
+{
+    int      root = -1, sum = -1;
+    enum err e = ERR_OK;
+
+    if (mkdirat(f->fd, FILES, S_IRWXU))
+        return errno == EEXIST ? ERR_OK : refuse(why, "making the folder", f->path);
+    if ((root = openat(f->fd, FILES, OPEN_FOLDER)) < 0 ||
+        (sum = openat(f->fd, BYTES, O_WRONLY | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR)) < 0 ||
+        ftruncate(sum, (off_t)entry->bytes))
+        e = refuse(why, "making the folder", f->path);
+    if (!e)
+        e = entry->fill(entry->ctx, root, why);
+    if (!e && renameat2(cache, strrchr(f->path, '/') + 1, cache, entry->name, RENAME_NOREPLACE) == 0)
+        folder_leave(f);
+    else if (!e && errno != EEXIST) /* EEXIST: an executor of an older version was faster */
+        e = refuse(why, "renaming the folder", f->path);
+    if (root >= 0)
+        close(root);
+    if (sum >= 0)
+        close(sum);
+    return e;
+}
+
+static enum err make_entry(int cache, const char *path, const struct cache_entry *entry, struct folder *f,
+                           struct fault *why)
+{
+    uint64_t share = cache_disk_bytes() / SPARE_SHARE;
+    enum err e = entry->check ? entry->check(entry->ctx, why) : ERR_OK;
+
+    if (e)
+        return e;
+    (void)evict(cache, path, entry->others_max, false);
+    if (!cache_free_space(entry->bytes + (share < SPARE_MAX ? share : SPARE_MAX)) && !cache_free_space(entry->bytes))
+        return fault_set(why, ERR_DISK_FULL, "the disk of %.200s lacks %llu free bytes", path,
+                         (unsigned long long)entry->bytes);
+    e = fill(cache, entry, f, why);
+    return e == ERR_DISK_FULL && cache_evict() ? ERR_OK : e;
+}
+
+/* Makes the entry, or waits while another process makes it. After ERR_OK the caller looks for it again. */
+static enum err add_entry(int cache, const char *path, const struct cache_entry *entry, struct fault *why)
+{
+    struct folder f = {.fd = -1};
+    char          name[CACHE_NAME_BYTES + 1];
+    enum err      e = ERR_OK;
+
+    snprintf(name, sizeof name, ".%.95s", entry->name);
+    snprintf(f.path, sizeof f.path, "%.400s/%s", path, name);
+    if (mkdirat(cache, name, S_IRWXU) && errno != EEXIST)
+        return refuse(why, "making the folder", f.path);
+    f.fd = openat(cache, name, OPEN_FOLDER);
+    if (f.fd < 0) {
+        e = errno == ENOENT ? ERR_OK : refuse(why, "opening the folder", f.path);
+    } else if (flock(f.fd, LOCK_EX | LOCK_NB)) {
+        /* A shared lock, because the folder may be in use as the entry by the time that we get it. */
+        if (errno != EWOULDBLOCK || (flock(f.fd, LOCK_SH) && errno != EINTR))
+            e = refuse(why, "locking the folder", f.path);
+    } else if (is_still_called(cache, name, f.fd)) {
+        if (faccessat(cache, entry->name, F_OK, 0))
+            e = make_entry(cache, path, entry, &f, why);
+        folder_remove(&f);
+    }
+    folder_leave(&f);
+    return e;
+}
+
+enum err cache_open(const struct cache_entry *entry, struct cached *out, struct fault *why)
+{
+    char     path[FOLDER_PATH_BYTES];
+    int      cache = -1;
+    enum err e;
+
+    name_cache(entry->kind, path);
+    if (mkdir(path, S_IRWXU) && errno != EEXIST)
+        return refuse(why, "making the folder", path);
+    e = open_cache(path, &cache, why);
+    if (e)
+        return e;
+    while (!e && !lock_entry(cache, path, entry->name, out))
+        e = add_entry(cache, path, entry, why);
+    close(cache);
+    return e;
+}
+
+void cache_close(struct cached *c)
+{
+    if (c->lock >= 0)
+        close(c->lock);
+    c->lock = -1;
+}

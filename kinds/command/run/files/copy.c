@@ -1,0 +1,148 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* copy.c - recursive copy of a folder, with fts(3). */
+#include "kinds/command/run/files/copy.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <fts.h>
+#include <limits.h>
+#include <search.h>
+#include <stdbool.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/sendfile.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/buf.h"
+#include "kinds/command/run/files/folder.h"
+
+/* An earlier mtime means "no time", as in reproducible archives; zip could not store it. */
+#define YEAR_1981 347155200
+
+struct copying {
+    int             folder;
+    struct timespec time;   /* shared by all files without a time, or the copy order would decide what make rebuilds */
+    void           *linked; /* a tree of struct linked (tsearch) */
+};
+
+/* A file with several hard links, and the name of its first copy. */
+struct linked {
+    ino_t inode;
+    char  name[];
+};
+
+/* copy_file_range shares the blocks on XFS and Btrfs; some file systems and seccomp profiles refuse it. */
+static bool copy_bytes(int from, int to, off_t size)
+{
+    while (size > 0) {
+        ssize_t copied = copy_file_range(from, NULL, to, NULL, (size_t)size, 0);
+
+        if (copied <= 0)
+            copied = sendfile(to, from, NULL, (size_t)size);
+        if (copied == 0)
+            errno = EIO;
+        if (copied <= 0)
+            return false;
+        size -= copied;
+    }
+    return true;
+}
+
+static bool copy_file(const FTSENT *entry, int folder, const char *name, struct timespec now)
+{
+    struct timespec time = entry->fts_statp->st_mtime < YEAR_1981 ? now : entry->fts_statp->st_mtim;
+    mode_t          mode = (entry->fts_statp->st_mode & ACCESSPERMS) | S_IWUSR;
+    int             from = open(entry->fts_path, O_RDONLY | O_CLOEXEC);
+    int             to = from < 0 ? -1 : openat(folder, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
+    bool            is_copied =
+        to >= 0 && copy_bytes(from, to, entry->fts_statp->st_size) && !futimens(to, (struct timespec[]){time, time});
+
+    if (from >= 0)
+        close(from);
+    if (to >= 0)
+        close(to);
+    return is_copied;
+}
+
+static int compare_inodes(const void *a, const void *b)
+{
+    ino_t x = ((const struct linked *)a)->inode, y = ((const struct linked *)b)->inode;
+
+    return (x > y) - (x < y);
+}
+
+/* Preserves hard links: each costs an archive only 512 bytes, so copying them could fill terabytes. */
+static bool copy_linked_file(struct copying *c, const FTSENT *entry, const char *name)
+{
+    struct linked *file = xmalloc(sizeof *file + strlen(name) + 1), **first;
+
+    file->inode = entry->fts_statp->st_ino;
+    memcpy(file->name, name, strlen(name) + 1);
+    first = tsearch(file, &c->linked, compare_inodes);
+    if (!first)
+        abort(); /* out of memory, as in buf.h */
+    if (*first == file)
+        return copy_file(entry, c->folder, name, c->time);
+    free(file);
+    return linkat(c->folder, (*first)->name, c->folder, name, 0) == 0;
+}
+
+static bool copy_link(const char *path, int folder, const char *name)
+{
+    char target[PATH_MAX] = "";
+
+    return readlink(path, target, sizeof target - 1) > 0 && symlinkat(target, folder, name) == 0;
+}
+
+/* False: see errno. */
+static bool copy_entry(struct copying *c, const FTSENT *entry, const char *name)
+{
+    switch (entry->fts_info) {
+    case FTS_D:
+        return mkdirat(c->folder, name, ACCESSPERMS) == 0;
+    case FTS_DP:
+        return true;
+    case FTS_F:
+        return entry->fts_statp->st_nlink > 1 ? copy_linked_file(c, entry, name)
+                                              : copy_file(entry, c->folder, name, c->time);
+    case FTS_SL:
+        return copy_link(entry->fts_path, c->folder, name);
+    default:
+        errno = entry->fts_errno;
+        return false;
+    }
+}
+
+static enum err refuse(struct fault *why, const char *name)
+{
+    return fault_set(why, disk_err(), "copying %.200s of the program to the private folder: %s", name, strerror(errno));
+}
+
+enum err copy_folder(const char *from, int to, struct fault *why)
+{
+    struct stat made;
+    FTS *walk = fstat(to, &made) ? NULL : fts_open((char *[]){(char *)from, NULL}, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
+    struct copying c = {.folder = to};
+    const FTSENT  *entry;
+    mode_t         mask;
+    enum err       e = ERR_OK;
+
+    if (!walk)
+        return refuse(why, "the files");
+    c.time = made.st_mtim;
+    mask = umask(S_IWGRP | S_IWOTH);
+    while (!e && (entry = fts_read(walk))) {
+        const char *name = entry->fts_level ? entry->fts_path + strlen(from) + 1 : ".";
+        bool        is_top = !entry->fts_level && entry->fts_info == FTS_D;
+
+        if (!is_top && !copy_entry(&c, entry, name))
+            e = refuse(why, name);
+    }
+    if (!e && errno) /* fts_read clears errno at the regular end */
+        e = refuse(why, "the files");
+    umask(mask);
+    tdestroy(c.linked, free);
+    fts_close(walk);
+    return e;
+}

@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* platform.c - runs the language's probe, the same that a worker runs for GET /environments. */
+#include "kinds/command/run/files/platform.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <jansson.h>
+#include <spawn.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "kinds/command/spec/language.h"
+
+/* Returns what the probe has printed (owned), or NULL. */
+static json_t *run_probe(const char *interpreter, char *const *envp)
+{
+    const struct language     *language = language_of(interpreter);
+    char *const                argv[] = {(char *)interpreter, (char *)language->option, (char *)language->probe, NULL};
+    posix_spawn_file_actions_t actions;
+    json_t                    *doc = NULL;
+    int                        ends[2];
+    pid_t                      pid;
+    bool                       is_started;
+
+    if (pipe2(ends, O_CLOEXEC))
+        return NULL;
+    posix_spawn_file_actions_init(&actions);
+    posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
+    posix_spawn_file_actions_addchdir_np(&actions, "/");
+    is_started = posix_spawn(&pid, interpreter, &actions, NULL, argv, envp) == 0;
+    posix_spawn_file_actions_destroy(&actions);
+    close(ends[1]);
+    if (is_started)
+        doc = json_loadfd(ends[0], 0, NULL);
+    close(ends[0]);
+    while (is_started && waitpid(pid, NULL, 0) < 0 && errno == EINTR)
+        continue;
+    return doc;
+}
+
+enum err platform_probe(const struct command *environment, struct platform *out, struct fault *why)
+{
+    const char *interpreter = environment->argv[0], *executable, *abi, *glibc;
+    json_t *doc = run_probe(interpreter, environment->environment ? environment->environment : (char *const[]){NULL});
+    bool    is_read = doc &&
+                   json_unpack(doc, "{s:s, s:{s:s, s:s}}", "executable", &executable, "platform", "abi", &abi, "glibc",
+                               &glibc) == 0 &&
+                   realpath(executable, out->executable);
+
+    if (is_read) {
+        snprintf(out->abi, sizeof out->abi, "%s", abi);
+        snprintf(out->glibc, sizeof out->glibc, "%s", glibc);
+    }
+    json_decref(doc);
+    return is_read ? ERR_OK
+                   : fault_set(why, ERR_IO, "the interpreter %.200s does not start on this worker", interpreter);
+}

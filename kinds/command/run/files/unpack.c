@@ -1,0 +1,232 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* unpack.c - creates the files, folders and links that untar.h reports. */
+#include "kinds/command/run/files/unpack.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/buf.h"
+#include "common/inflate.h"
+#include "common/sha256.h"
+#include "common/sys/untar.h"
+#include "kinds/command/run/files/folder.h"
+
+#define CHUNK_BYTES (256UL * 1024)
+#define HEADERS_MAX (16UL * 1024) /* bytes of a tar for one entry, besides its contents */
+#define FOLDERS_FREE 1024         /* a compressed tar may imply these folders, and one more for each entry */
+
+static enum err refuse(struct fault *why, const char *what, const char *path)
+{
+    return fault_set(why, disk_err(), "%s %.200s: %s", what, path, strerror(errno));
+}
+
+struct unpacking {
+    const struct unpack_order *order;
+    struct untar              *tar;
+    struct unpacker           *gzip;                             /* NULL: the tar is not compressed */
+    int                        file;                             /* currently being written; -1: none */
+    time_t                     mtime;                            /* of that file */
+    uint64_t                   files, folders, bytes, tar_bytes; /* so far */
+};
+
+static enum err refuse_excess(struct fault *why)
+{
+    return fault_set(why, ERR_BODY, "the archive has more files, folders or bytes than it announces");
+}
+
+/* Opens or creates the parent folder of path without following symlinks; -1 with errno. *name: the basename. */
+static int open_parent(struct unpacking *u, const char *path, const char **name)
+{
+    int at = openat(u->order->root, ".", OPEN_FOLDER);
+
+    for (const char *slash; at >= 0 && (slash = strchr(path, '/')); path = slash + 1) {
+        char *part = strndup(path, (size_t)(slash - path));
+        bool  is_new = part && mkdirat(at, part, S_IRWXU) == 0;
+        int   next = is_new || (part && errno == EEXIST) ? openat(at, part, OPEN_FOLDER) : -1;
+
+        u->folders += is_new;
+        free(part);
+        close(at);
+        at = next;
+    }
+    *name = path;
+    return at;
+}
+
+static int create_entry(struct unpacking *u, int parent, const char *name, const struct untar_entry *entry)
+{
+    mode_t mode = S_IRUSR | S_IRGRP | S_IROTH | (entry->is_executable ? S_IXUSR | S_IXGRP | S_IXOTH : 0) |
+                  (u->order->is_writable ? S_IWUSR : 0);
+    const char *target_name;
+    int         other, rc;
+
+    /* A later entry replaces an earlier one of the same name. A folder is replaced only by a non-folder, if empty. */
+    if (unlinkat(parent, name, 0) && errno == EISDIR && entry->type != UNTAR_FOLDER)
+        (void)unlinkat(parent, name, AT_REMOVEDIR);
+    if (entry->type == UNTAR_FOLDER)
+        return mkdirat(parent, name, S_IRWXU) && errno != EEXIST ? -1 : 0;
+    if (entry->type == UNTAR_LINK)
+        return symlinkat(entry->target, parent, name);
+    if (entry->type == UNTAR_FILE) {
+        u->mtime = entry->mtime;
+        u->file = openat(parent, name, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, mode);
+        return u->file < 0 ? -1 : 0;
+    }
+    other = open_parent(u, entry->target, &target_name);
+    rc = other < 0 ? -1 : linkat(other, target_name, parent, name, 0);
+    if (other >= 0)
+        close(other);
+    return rc;
+}
+
+static enum err begin_entry(void *ctx, const struct untar_entry *entry, struct fault *why)
+{
+    struct unpacking *u = ctx;
+    const char       *name;
+    int               parent;
+    enum err          e;
+
+    if (u->gzip && (++u->files > u->order->files_max || u->folders > u->order->files_max + FOLDERS_FREE ||
+                    entry->size > u->order->bytes_max - u->bytes))
+        return refuse_excess(why);
+    u->bytes += entry->size;
+    parent = open_parent(u, entry->path, &name);
+    e = parent < 0 || create_entry(u, parent, name, entry) ? refuse(why, "unpacking", entry->path) : ERR_OK;
+    if (parent >= 0)
+        close(parent);
+    return e;
+}
+
+static enum err put_bytes(void *ctx, const char *bytes, size_t len, struct fault *why)
+{
+    struct unpacking *u = ctx;
+
+    while (len) {
+        ssize_t written = write(u->file, bytes, len);
+
+        if (written < 0 && errno == EINTR)
+            continue;
+        if (written < 0)
+            return refuse(why, "writing", "a file");
+        bytes += written;
+        len -= (size_t)written;
+    }
+    return ERR_OK;
+}
+
+static enum err end_entry(void *ctx, struct fault *why)
+{
+    struct unpacking *u = ctx;
+    enum err          e = ERR_OK;
+
+    if (!u->order->is_writable && futimens(u->file, (struct timespec[]){{.tv_nsec = UTIME_OMIT}, {.tv_sec = u->mtime}}))
+        e = refuse(why, "setting the time of", "a file");
+    close(u->file);
+    u->file = -1;
+    return e;
+}
+
+static enum err refuse_gzip(struct fault *why)
+{
+    return fault_set(why, ERR_BODY, "the archive is cut short or damaged: it is no valid gzip file");
+}
+
+/* chunk has CHUNK_BYTES, and is overwritten. */
+static enum err feed(struct unpacking *u, char *chunk, size_t len, struct fault *why)
+{
+    enum err e = ERR_OK;
+
+    if (!u->gzip)
+        return untar_feed(u->tar, chunk, len, why);
+    unpacker_feed(u->gzip, chunk, len);
+    while (!e && len) {
+        if (unpacker_read(u->gzip, chunk, CHUNK_BYTES, &len, why))
+            return refuse_gzip(why);
+        u->tar_bytes += len;
+        if (u->tar_bytes > u->order->bytes_max + (u->order->files_max + 1) * HEADERS_MAX)
+            return refuse_excess(why);
+        e = untar_feed(u->tar, chunk, len, why);
+    }
+    return e;
+}
+
+static enum err feed_all(struct unpacking *u, int fd, uint64_t bytes, const struct unpack_check *check,
+                         struct fault *why)
+{
+    char    *chunk = xmalloc(CHUNK_BYTES);
+    enum err e = ERR_OK;
+
+    for (uint64_t at = 0; at < bytes && !e;) {
+        ssize_t got = pread(fd, chunk, CHUNK_BYTES, (off_t)at);
+
+        if (got > 0) {
+            check->add(check->ctx, chunk, (size_t)got);
+            at += (uint64_t)got;
+            e = feed(u, chunk, (size_t)got, why);
+        } else if (!got || errno != EINTR) {
+            e = fault_set(why, ERR_IO, "reading the archive: %s", got ? strerror(errno) : "it is too short");
+        }
+    }
+    free(chunk);
+    return e;
+}
+
+enum err unpack(int fd, uint64_t bytes, const struct unpack_order *order, const struct unpack_check *check,
+                struct fault *why)
+{
+    static const struct untar_callbacks face = {begin_entry, put_bytes, end_entry};
+    struct unpacking                    u = {.order = order, .file = -1};
+    enum err                            e = order->is_gzip ? unpacker_new("gzip", &u.gzip, why) : ERR_OK;
+
+    u.tar = untar_new(&face, &u);
+    if (!e)
+        e = feed_all(&u, fd, bytes, check, why);
+    if (!e && !check->is_valid(check->ctx))
+        e = fault_set(why, ERR_DIGEST, "an archive of %llu bytes has the wrong checksum", (unsigned long long)bytes);
+    if (!e && u.gzip && unpacker_end(u.gzip, why))
+        e = refuse_gzip(why);
+    if (!e)
+        e = untar_end(u.tar, why);
+    if (u.file >= 0)
+        close(u.file);
+    untar_free(u.tar);
+    unpacker_free(u.gzip);
+    return e;
+}
+
+/* ---- archives that are named by their SHA-256 ---- */
+
+struct archive_sum {
+    struct sha256 *sum;
+    const char    *id;
+};
+
+static void add_to_sum(void *ctx, const void *bytes, size_t len)
+{
+    const struct archive_sum *s = ctx;
+
+    sha256_add(s->sum, bytes, len);
+}
+
+static bool matches_id(void *ctx)
+{
+    const struct archive_sum *s = ctx;
+    char                      found[SHA256_HEX_BYTES];
+
+    sha256_hex(s->sum, found);
+    return strcmp(found, s->id) == 0;
+}
+
+enum err unpack_archive(const struct archive *a, const struct unpack_order *order, struct fault *why)
+{
+    struct archive_sum s = {sha256_new(), a->id};
+    enum err           e = unpack(a->fd, a->bytes, order, &(struct unpack_check){&s, add_to_sum, matches_id}, why);
+
+    sha256_free(s.sum);
+    return e == ERR_DIGEST ? fault_set(why, ERR_IO, "the archive does not match its id %s", a->id) : e;
+}

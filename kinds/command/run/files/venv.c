@@ -1,0 +1,163 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* venv.c - checks an archive of packages against the interpreter and the limits, and unpacks it into the cache. */
+#include "kinds/command/run/files/venv.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/sha256.h"
+#include "kinds/command/run/files/platform.h"
+#include "kinds/command/spec/manifest.h"
+
+#define BLOCK_BYTES 4096 /* a file or folder takes up to this much more than its size */
+#define JOBS_SHARE 16    /* the jobs' own folders need a share of the disk too */
+#define JOBS_MAX (UINT64_C(256) << 20)
+#define BUILD_REMEDY "Pass a requirements.txt as the packages, so that the fleet builds them"
+
+struct order {
+    const struct archive *packages;
+    struct manifest       manifest;
+    const struct command *environment;
+    const char           *listed;   /* its interpreter */
+    struct platform       platform; /* known only when the packages are to be unpacked */
+};
+
+static enum err check_platform(void *ctx, struct fault *why)
+{
+    struct order          *o = ctx;
+    const struct manifest *m = &o->manifest;
+    const struct platform *here = &o->platform;
+    enum err               e = platform_probe(o->environment, &o->platform, why);
+
+    if (!e && strcmp(m->abi, here->abi) != 0)
+        e = fault_set(why, ERR_PARAM, "the packages are for %s, and %.200s on this worker is %s. " BUILD_REMEDY, m->abi,
+                      o->listed, here->abi);
+    if (!e && strverscmp(m->glibc, here->glibc) > 0)
+        e = fault_set(why, ERR_PARAM, "the packages need glibc %s, and this worker has %s. " BUILD_REMEDY, m->glibc,
+                      here->glibc);
+    return e;
+}
+
+/* Replaces what the archive has under that name. */
+static bool put_link(int folder, const char *name, const char *target)
+{
+    (void)unlinkat(folder, name, 0);
+    return symlinkat(target, folder, name) == 0;
+}
+
+static bool put_configuration(int root, const char *interpreter)
+{
+    int  fd;
+    bool is_written;
+
+    (void)unlinkat(root, "pyvenv.cfg", 0);
+    fd = openat(root, "pyvenv.cfg", O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IRGRP | S_IROTH);
+    is_written = fd >= 0 && dprintf(fd, "home = %.*s\ninclude-system-site-packages = false\n",
+                                    (int)(strrchr(interpreter, '/') - interpreter), interpreter) > 0;
+    return fd >= 0 && close(fd) == 0 && is_written;
+}
+
+static enum err add_interpreter(const struct order *o, int root, struct fault *why)
+{
+    const char       *executable = o->platform.executable;
+    const char *const names[] = {"python", "python3", strrchr(o->listed, '/') + 1, strrchr(executable, '/') + 1};
+    int      bin = mkdirat(root, "bin", S_IRWXU) == 0 || errno == EEXIST ? openat(root, "bin", OPEN_FOLDER) : -1;
+    bool     is_done = bin >= 0 && put_configuration(root, executable);
+    enum err e = ERR_OK;
+
+    for (size_t i = 0; i < sizeof names / sizeof *names && is_done; i++)
+        is_done = put_link(bin, names[i], executable);
+    is_done = is_done && (symlinkat("lib", root, "lib64") == 0 || errno == EEXIST); /* Fedora's Python looks there */
+    if (!is_done)
+        e = fault_set(why, disk_err() == ERR_DISK_FULL ? ERR_DISK_FULL : ERR_BODY,
+                      "adding bin/python3 and pyvenv.cfg to the packages: %s", strerror(errno));
+    if (bin >= 0)
+        close(bin);
+    return e;
+}
+
+static enum err fill(const void *ctx, int root, struct fault *why)
+{
+    const struct order *o = ctx;
+    struct unpack_order order = {.root = root,
+                                 .is_gzip = true,
+                                 .files_max = o->manifest.files + 1,
+                                 .bytes_max = o->manifest.bytes + MANIFEST_MAX};
+    enum err            e = unpack_archive(o->packages, &order, why);
+
+    return e ? e : add_interpreter(o, root, why);
+}
+
+/* Files are not synced, so a crash of the host may truncate them. The boot id keeps those from being used. */
+static void name_entry(const struct order *o, char name[CACHE_NAME_BYTES])
+{
+    char           boot[64], hex[SHA256_HEX_BYTES];
+    int            fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
+    ssize_t        len = fd < 0 ? 0 : read(fd, boot, sizeof boot);
+    struct sha256 *sum = sha256_new();
+    char          *real = realpath(o->listed, NULL); /* changes when /usr/bin/python3 gets another version */
+
+    if (fd >= 0)
+        close(fd);
+    sha256_add(sum, boot, len > 0 ? (size_t)len : 0);
+    if (real)
+        sha256_add(sum, real, strlen(real) + 1);
+    free(real);
+    sha256_add(sum, strrchr(o->listed, '/'), strlen(strrchr(o->listed, '/')));
+    sha256_hex(sum, hex);
+    sha256_free(sum);
+    snprintf(name, CACHE_NAME_BYTES, "%.64s-%.16s", o->packages->id, hex);
+}
+
+/* Refuses what can never fit. *bytes: what the packages take on the disk. */
+static enum err check_size(const struct order *o, const struct package_limits *limits, uint64_t *bytes,
+                           struct fault *why)
+{
+    uint64_t disk = cache_disk_bytes(), spare = disk / JOBS_SHARE < JOBS_MAX ? disk / JOBS_SHARE : JOBS_MAX;
+
+    if (manifest_check_limits(&o->manifest, o->packages->bytes, limits, why))
+        return why->err = ERR_PARAM;
+    *bytes = o->manifest.bytes + (o->manifest.files + 1) * BLOCK_BYTES;
+    if (*bytes <= limits->cache_max && *bytes <= disk - spare)
+        return ERR_OK;
+    return fault_set(why, ERR_PARAM,
+                     "the packages need %llu bytes on the worker; leave some out, or have the operator %s",
+                     (unsigned long long)*bytes,
+                     *bytes > limits->cache_max ? "raise MILLRACE_PACKAGES_CACHE_MAX"
+                                                : "set TMPDIR to a larger disk for the workers");
+}
+
+/* The executor's limit on file size is that of the job's result. */
+static enum err open_without_file_limit(const struct cache_entry *entry, struct cached *out, struct fault *why)
+{
+    struct rlimit before;
+    bool          is_raised = getrlimit(RLIMIT_FSIZE, &before) == 0 &&
+                     setrlimit(RLIMIT_FSIZE, &(struct rlimit){before.rlim_max, before.rlim_max}) == 0;
+    enum err e = cache_open(entry, out, why);
+
+    if (is_raised)
+        (void)setrlimit(RLIMIT_FSIZE, &before);
+    return e;
+}
+
+enum err venv_open(const struct archive *packages, const struct command *environment,
+                   const struct package_limits *limits, struct cached *out, struct fault *why)
+{
+    struct order       o = {.packages = packages, .environment = environment, .listed = environment->argv[0]};
+    char               name[CACHE_NAME_BYTES];
+    struct cache_entry entry = {.kind = CACHE_PACKAGES, .name = name, .check = check_platform, .fill = fill, .ctx = &o};
+    enum err           e = manifest_read(packages->fd, &o.manifest, why);
+
+    if (!e)
+        e = check_size(&o, limits, &entry.bytes, why);
+    if (e)
+        return e;
+    name_entry(&o, name);
+    entry.others_max = limits->cache_max - entry.bytes;
+    return open_without_file_limit(&entry, out, why);
+}

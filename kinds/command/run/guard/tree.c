@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* tree.c - all generations are killed at a time, parents first: who has been sent a SIGKILL forks no more, so its list
+ * of children is whole when it is read. Who is missed, because its parent ended meanwhile, has become a child of ours
+ * and is found by the next round: so nobody is left in the end, however fast they fork, and nobody is killed who is not
+ * ours. */
+#include "kinds/command/run/guard/tree.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/buf.h"
+#include "common/sys/proctree.h"
+
+void tree_adopt(void) { prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); }
+
+void tree_kill_below(pid_t parent)
+{
+    struct buf pids = {0};
+    int        pid;
+
+    proctree_children(&pids, parent);
+    for (size_t at = 0; at < pids.len; at += sizeof pid) {
+        memcpy(&pid, pids.data + at, sizeof pid);
+        kill(pid, SIGKILL);
+        proctree_children(&pids, pid);
+    }
+    buf_free(&pids);
+}
+
+void tree_kill(void)
+{
+    static const struct timespec moment = {.tv_nsec = 1000 * 1000};
+
+    for (;;) {
+        pid_t pid;
+
+        tree_kill_below(getpid());
+        do
+            pid = waitpid(-1, NULL, WNOHANG);
+        while (pid > 0);
+        if (pid < 0 && errno == ECHILD)
+            return;
+        nanosleep(&moment, NULL); /* they are on their way out */
+    }
+}

@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* answer.c - an incremental parser; the answer may arrive in pieces of any size. */
+#include "kinds/command/run/output/answer.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "kinds/command/run/output/tail.h"
+
+#define DIGITS_MAX 18
+
+static enum err refuse_line(const struct answer *a)
+{
+    struct tail line = {0};
+    char        shown[TAIL_BYTES + 1];
+
+    tail_add(&line, a->line, a->line_len);
+    tail_print(&line, shown);
+    return fault_set(&a->outlet.task->why, ERR_COMMAND,
+                     "the program broke the protocol of process=: its answer must begin with the line 'LENGTH' or "
+                     "'LENGTH last', not '%.100s'",
+                     shown);
+}
+
+static enum err read_line(struct answer *a)
+{
+    struct task *task = a->outlet.task;
+    size_t       digits = strspn(a->line, "0123456789");
+
+    a->is_last = strcmp(a->line + digits, " last\n") == 0;
+    if (!digits || digits > DIGITS_MAX || (!a->is_last && a->line[digits] != '\n'))
+        return refuse_line(a);
+    a->has_length = true;
+    a->length = strtoull(a->line, NULL, 10);
+    if (a->length > task->room_max && task->output_fd < 0)
+        task->output_fd = task->create_output(task->ctx);
+    return outlet_check_size(task, a->length);
+}
+
+enum err answer_add(struct answer *a, const char *bytes, size_t len)
+{
+    enum err e = ERR_OK;
+
+    for (; len && !a->has_length && !e; bytes++, len--) {
+        a->line[a->line_len++] = *bytes;
+        if (*bytes == '\n' || a->line_len == sizeof a->line - 1)
+            e = read_line(a);
+    }
+    if (e || !len)
+        return e;
+    if (len > a->length - a->outlet.len)
+        return fault_set(&a->outlet.task->why, ERR_COMMAND,
+                         "the program broke the protocol of process=: it sent more than the %llu bytes that it had "
+                         "announced",
+                         (unsigned long long)a->length);
+    return outlet_write(&a->outlet, bytes, len);
+}
+
+bool answer_is_complete(const struct answer *a) { return a->has_length && a->outlet.len == a->length; }

@@ -1,0 +1,481 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* sandbox.c - the sandbox's root is a small tmpfs into which parts of the host are bind-mounted. The whole tree is made
+ * read-only before the writable folders are mounted. */
+#include "kinds/command/run/sandbox/sandbox.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <glob.h>
+#include <linux/capability.h>
+#include <linux/securebits.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "common/clock.h"
+
+#define PATH_BYTES 4096
+#define SYSTEM_VALID_MS 1000 /* matching the patterns reads /etc several times, too often for jobs of milliseconds */
+
+/* From /etc and /var, only what libraries and interpreters need, often through a symlink from /usr: private keys are
+ * stored next to the certificates, and passwords in Java's "management" and Maven's settings.xml. */
+static const char *const system_patterns[] = {
+    "/usr",
+    "/bin",
+    "/sbin",
+    "/lib",
+    "/lib32",
+    "/lib64",
+    "/libx32",
+    "/etc/alternatives",
+    "/etc/ca-certificates",
+    "/etc/crypto-policies",
+    "/etc/fonts",
+    "/etc/fpc*.cfg",
+    "/etc/ghostscript",
+    "/etc/gnucobol",
+    "/etc/groff",
+    "/etc/group",
+    "/etc/hosts",
+    "/etc/ImageMagick-*",
+    "/etc/java-*/[!m]*",
+    "/etc/ld.so.cache",
+    "/etc/ld.so.conf",
+    "/etc/ld.so.conf.d",
+    "/etc/locale.alias",
+    "/etc/localtime",
+    "/etc/magic",
+    "/etc/matplotlibrc",
+    "/etc/maven/logging",
+    "/etc/maven/m2.conf",
+    "/etc/mime.types",
+    "/etc/mono/config",
+    "/etc/nsswitch.conf",
+    "/etc/octave*",
+    "/etc/os-release",
+    "/etc/papersize",
+    "/etc/passwd",
+    "/etc/perl",
+    "/etc/php/*/cli",
+    "/etc/php/*/mods-available",
+    "/etc/pki/ca-trust",
+    "/etc/pki/tls/cert.pem",
+    "/etc/pki/tls/certs",
+    "/etc/pki/tls/openssl.cnf",
+    "/etc/protocols",
+    "/etc/python3*",
+    "/etc/R",
+    "/etc/resolv.conf",
+    "/etc/services",
+    "/etc/ssl/ca-bundle.pem",
+    "/etc/ssl/cert.pem",
+    "/etc/ssl/certs",
+    "/etc/ssl/openssl.cnf",
+    "/etc/texmf",
+    "/etc/timezone",
+    "/etc/X11/rgb.txt",
+    "/etc/xml",
+    "/var/cache/fontconfig",
+    "/var/lib/ghostscript",
+    "/var/lib/texmf",
+    "/sys/devices/system/cpu",
+};
+
+static glob_t system_paths;
+
+void sandbox_find_system(void)
+{
+    static int64_t valid_until_ms;
+
+    if (system_paths.gl_pathv && mono_ms() < valid_until_ms)
+        return;
+    valid_until_ms = mono_ms() + SYSTEM_VALID_MS;
+    globfree(&system_paths);
+    for (size_t i = 0; i < sizeof system_patterns / sizeof *system_patterns; i++)
+        if (glob(system_patterns[i], GLOB_NOMAGIC | (i ? GLOB_APPEND : 0), NULL, &system_paths) == GLOB_NOSPACE)
+            abort();
+}
+
+const char *const *sandbox_system(void)
+{
+    sandbox_find_system();
+    return (const char *const *)system_paths.gl_pathv;
+}
+
+const char *const sandbox_devices[] = {"/dev/null", "/dev/zero", "/dev/full", "/dev/random", "/dev/urandom", NULL};
+
+/* ---- read-only mounts ---- */
+
+static enum err refuse(struct fault *why, const char *what, const char *path)
+{
+    return fault_set(why, ERR_IO, "setting up the sandbox: %s %.300s: %s", what, path, strerror(errno));
+}
+
+static void make_parents(char *path)
+{
+    for (char *slash = strchr(path + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
+        *slash = '\0';
+        (void)mkdir(path, 0755);
+        *slash = '/';
+    }
+}
+
+static int make_entry(const char *path, bool is_folder)
+{
+    int fd = is_folder ? -1 : open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
+
+    return is_folder ? mkdir(path, 0755) : fd < 0 ? -1 : close(fd);
+}
+
+static void make_mount_point(char *path, bool is_folder)
+{
+    if (make_entry(path, is_folder) && errno == ENOENT) {
+        make_parents(path);
+        (void)make_entry(path, is_folder);
+    }
+}
+
+static enum err bind_at(const char *root, const char *from, const char *to, struct fault *why)
+{
+    char        path[PATH_BYTES];
+    struct stat s;
+
+    snprintf(path, sizeof path, "%s%s", root, to);
+    if (stat(from, &s))
+        return refuse(why, "checking", from);
+    make_mount_point(path, S_ISDIR(s.st_mode));
+    return mount(from, path, NULL, MS_BIND | MS_REC, NULL) ? refuse(why, "mounting", to) : ERR_OK;
+}
+
+/* Makes a host path visible in the new root; a symlink stays a symlink. Skips paths that are missing or visible. */
+static enum err expose(const char *root, const char *from, struct fault *why)
+{
+    char        path[PATH_BYTES], target[PATH_BYTES];
+    struct stat s;
+    ssize_t     len;
+
+    snprintf(path, sizeof path, "%s%s", root, from);
+    if (lstat(from, &s) || lstat(path, &(struct stat){0}) == 0)
+        return ERR_OK;
+    len = S_ISLNK(s.st_mode) ? readlink(from, target, sizeof target - 1) : -1;
+    if (len < 0)
+        return bind_at(root, from, from, why);
+    target[len] = '\0';
+    if (strncmp(from, "/etc/", 5) == 0) /* the link's target may be invisible, so bind the target itself */
+        return stat(from, &s) ? ERR_OK : bind_at(root, from, from, why);
+    make_parents(path);
+    return symlink(target, path) ? refuse(why, "linking", from) : ERR_OK;
+}
+
+/* The folder above "bin" if it contains "lib"; otherwise the interpreter's own folder. */
+static void prefix_of(const char *interpreter, char out[PATH_BYTES])
+{
+    char  library[PATH_BYTES + 8];
+    char *slash;
+
+    snprintf(out, PATH_BYTES, "%s", interpreter);
+    slash = strrchr(out, '/');
+    *slash = '\0';
+    slash = strrchr(out, '/');
+    if (!slash || slash == out || strcmp(slash, "/bin") != 0)
+        return;
+    *slash = '\0';
+    snprintf(library, sizeof library, "%s/lib", out);
+    if (access(library, F_OK))
+        *slash = '/';
+}
+
+struct sandbox_prefixes sandbox_prefixes(const struct sandbox *box)
+{
+    struct sandbox_prefixes prefixes = {0};
+    char                   *found = realpath(box->interpreter, NULL);
+
+    prefix_of(box->interpreter, prefixes.called);
+    if (found)
+        prefix_of(found, prefixes.real);
+    free(found);
+    return prefixes;
+}
+
+/* Exposes the interpreter and box->folders. Paths below /tmp need a second call, once /tmp is mounted. */
+static enum err expose_extras(const struct sandbox *box, const char *root, bool is_in_tmp, struct fault *why)
+{
+    struct mount_attr       read_only = {.attr_set = MOUNT_ATTR_RDONLY | MOUNT_ATTR_NOSUID};
+    struct sandbox_prefixes prefixes = sandbox_prefixes(box);
+    char                    path[PATH_BYTES];
+    enum err                e = ERR_OK;
+
+    for (size_t i = 0; !e; i++) {
+        const char *from = i == 0         ? prefixes.called
+                           : i == 1       ? prefixes.real
+                           : box->folders ? box->folders[i - 2]
+                                          : NULL;
+
+        if (!from)
+            break;
+        if (!*from || (strncmp(from, "/tmp/", 5) == 0) != is_in_tmp)
+            continue;
+        snprintf(path, sizeof path, "%s%s", root, from);
+        if (is_in_tmp && (access(from, F_OK) || access(path, F_OK) == 0))
+            continue; /* missing or visible: there will be no new mount to write-protect */
+        e = expose(root, from, why);
+        if (!e && is_in_tmp && mount_setattr(AT_FDCWD, path, AT_RECURSIVE, &read_only, sizeof read_only))
+            e = refuse(why, "write-protecting", from);
+    }
+    return e;
+}
+
+static enum err expose_devices(const char *root, struct fault *why)
+{
+    static const char *const links[][2] = {
+        {"/proc/self/fd", "/dev/fd"}, {"fd/0", "/dev/stdin"}, {"fd/1", "/dev/stdout"}, {"fd/2", "/dev/stderr"}};
+    char     path[PATH_BYTES];
+    enum err e = ERR_OK;
+
+    for (size_t i = 0; sandbox_devices[i] && !e; i++)
+        e = bind_at(root, sandbox_devices[i], sandbox_devices[i], why);
+    for (size_t i = 0; i < sizeof links / sizeof *links && !e; i++) {
+        snprintf(path, sizeof path, "%s%s", root, links[i][1]);
+        if (symlink(links[i][0], path))
+            e = refuse(why, "linking", links[i][1]);
+    }
+    return e;
+}
+
+static enum err expose_all(const struct sandbox *box, const char *root, struct fault *why)
+{
+    enum err e = ERR_OK;
+
+    for (const char *const *path = sandbox_system(); *path && !e; path++)
+        e = expose(root, *path, why);
+    if (!e)
+        e = expose_extras(box, root, false, why);
+    if (!e && box->packages)
+        e = bind_at(root, box->packages, SANDBOX_PACKAGES, why);
+    return e ? e : expose_devices(root, why);
+}
+
+/* ---- writable mounts ---- */
+
+static enum err make_writable(const struct sandbox *box, const char *root, int home, int scratch, struct fault *why)
+{
+    static const char *const mount_points[] = {"/job", "/tmp", "/dev/shm"};
+    const int                folders[] = {home, scratch, -1};
+    char                     path[PATH_BYTES], from[64], options[64];
+
+    snprintf(options, sizeof options, "mode=1777,size=%llu", (unsigned long long)box->memory_max);
+    for (size_t i = 0; i < sizeof mount_points / sizeof *mount_points; i++) {
+        snprintf(path, sizeof path, "%s%s", root, mount_points[i]);
+        snprintf(from, sizeof from, "/proc/self/fd/%d", folders[i]);
+        if (folders[i] < 0 ? mount("shm", path, "tmpfs", MS_NOSUID | MS_NODEV, options)
+                           : mount(from, path, NULL, MS_BIND, NULL))
+            return refuse(why, "mounting", mount_points[i]);
+    }
+    return ERR_OK;
+}
+
+static enum err make_read_only(const char *root, struct fault *why)
+{
+    static const char *const mount_points[] = {"/job", "/tmp", "/dev/shm", "/proc"};
+    struct mount_attr        read_only = {.attr_set = MOUNT_ATTR_RDONLY | MOUNT_ATTR_NOSUID};
+    char                     path[PATH_BYTES];
+
+    for (size_t i = 0; i < sizeof mount_points / sizeof *mount_points; i++) {
+        snprintf(path, sizeof path, "%s%s", root, mount_points[i]);
+        make_mount_point(path, true);
+    }
+    return mount_setattr(AT_FDCWD, root, AT_RECURSIVE, &read_only, sizeof read_only)
+               ? refuse(why, "write-protecting", "its root")
+               : ERR_OK;
+}
+
+/* ---- setup and processes ---- */
+
+static bool write_text(const char *path, const char *text)
+{
+    int  fd = open(path, O_WRONLY | O_CLOEXEC);
+    bool is_written = fd >= 0 && write(fd, text, strlen(text)) == (ssize_t)strlen(text);
+
+    if (fd >= 0)
+        close(fd);
+    return is_written;
+}
+
+/* Maps our uid and gid to the same numbers in the new user namespace. */
+static enum err map_user(uid_t uid, gid_t gid, struct fault *why)
+{
+    char users[64], groups[64];
+
+    snprintf(users, sizeof users, "%d %d 1", (int)uid, (int)uid);
+    snprintf(groups, sizeof groups, "%d %d 1", (int)gid, (int)gid);
+    prctl(PR_SET_DUMPABLE, 1); /* otherwise root owns these files */
+    if (write_text("/proc/self/setgroups", "deny") && write_text("/proc/self/uid_map", users) &&
+        write_text("/proc/self/gid_map", groups))
+        return ERR_OK;
+    return refuse(why, "mapping", "the user");
+}
+
+/* Mounts the new root over the private folder's "tmp", which is opened first and then mounted as /tmp. */
+static enum err build_root(const struct sandbox *box, struct fault *why)
+{
+    char     root[PATH_BYTES], proc[PATH_BYTES + 8];
+    int      home = open(box->folder->path, O_PATH | O_CLOEXEC);
+    int      scratch = openat(home, FOLDER_TMP, O_PATH | O_CLOEXEC);
+    enum err e = ERR_OK;
+
+    snprintf(root, sizeof root, "%s/" FOLDER_TMP, box->folder->path);
+    snprintf(proc, sizeof proc, "%s/proc", root);
+    if (scratch < 0 || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) ||
+        mount("room", root, "tmpfs", MS_NOSUID | MS_NODEV, "mode=0755"))
+        return refuse(why, "making", root);
+    e = expose_all(box, root, why);
+    if (!e)
+        e = make_read_only(root, why);
+    if (!e)
+        e = make_writable(box, root, home, scratch, why);
+    if (!e)
+        e = expose_extras(box, root, true, why);
+    /* /proc is read-only because root can write to /proc/sys without capabilities. If parts of the host's /proc are
+     * masked, as in a container, the kernel refuses the mount and the sandbox has no /proc. */
+    if (!e)
+        (void)mount("proc", proc, "proc", MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL);
+    if (!e && (chdir(root) || syscall(SYS_pivot_root, ".", ".") || umount2(".", MNT_DETACH) ||
+               chdir(SANDBOX_HOME "/" SANDBOX_WORK)))
+        e = refuse(why, "entering", root);
+    close(home);
+    close(scratch);
+    return e;
+}
+
+/* The init process: reports the program's wait status, and reaps until no process is left. */
+static _Noreturn void run_init(pid_t program, int status_fd)
+{
+    int   status = 0;
+    pid_t pid;
+
+    close_range((unsigned)status_fd + 1, ~0U, 0);
+    if (status_fd > 0)
+        close_range(0, (unsigned)status_fd - 1, 0);
+    while ((pid = waitpid(-1, &status, 0)) > 0 || errno == EINTR) {
+        if (pid != program)
+            continue;
+        (void)!write(status_fd, &status, sizeof status);
+        program = 0; /* an orphan may reuse the pid */
+    }
+    _exit(EXIT_SUCCESS);
+}
+
+/* Runs in the init process. On failure, writes the fault to `failed` and exits. */
+static void set_up_init(const struct sandbox *box, uid_t uid, gid_t gid, int failed)
+{
+    struct fault why;
+
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    setsid();
+    if (!map_user(uid, gid, &why) && !build_root(box, &why))
+        return;
+    (void)!write(failed, &why, sizeof why);
+    _exit(EXIT_FAILURE);
+}
+
+pid_t sandbox_fork_owner(void)
+{
+    struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
+    struct __user_cap_data_struct   sets[2];
+    const unsigned                  capability = CAP_SYS_ADMIN;
+    uid_t                           uid = geteuid();
+    gid_t                           gid = getegid();
+    struct fault                    why;
+    pid_t                           pid = (pid_t)syscall(SYS_clone, CLONE_NEWUSER | SIGCHLD, NULL, NULL, NULL, NULL);
+
+    if (pid)
+        return pid;
+    if (map_user(uid, gid, &why) || syscall(SYS_capget, &header, sets))
+        _exit(EXIT_FAILURE);
+    sets[0].inheritable |= 1U << capability;
+    if (syscall(SYS_capset, &header, sets) || prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_RAISE, capability, 0, 0))
+        _exit(EXIT_FAILURE);
+    return 0;
+}
+
+/* Joins the owner's user namespace; this works only once. */
+static bool join_owner(pid_t owner)
+{
+    int  fd = (int)syscall(SYS_pidfd_open, owner, 0);
+    bool is_joined = fd >= 0 && setns(fd, CLONE_NEWUSER) == 0;
+
+    if (fd >= 0)
+        close(fd);
+    return is_joined;
+}
+
+pid_t sandbox_open(const struct sandbox *box, pid_t owner, int alive, int failed)
+{
+    uid_t uid = geteuid();
+    gid_t gid = getegid();
+    pid_t pid = join_owner(owner) ? namespaces_fork() : -1;
+    char  byte;
+
+    if (pid)
+        return pid;
+    set_up_init(box, uid, gid, failed);
+    signal(SIGCHLD, SIG_IGN); /* reaps orphans automatically */
+    alive = dup2(alive, STDIN_FILENO);
+    close_range(STDIN_FILENO + 1, ~0U, 0);
+    while (read(alive, &byte, 1) < 0 && errno == EINTR)
+        continue;
+    _exit(EXIT_SUCCESS);
+}
+
+pid_t sandbox_fork(const struct sandbox *box, int *ended, int failed)
+{
+    uid_t        uid = geteuid();
+    gid_t        gid = getegid();
+    int          status_fd[2];
+    struct fault why;
+    pid_t        pid;
+
+    if (pipe2(status_fd, O_CLOEXEC))
+        return -1;
+    pid = namespaces_fork();
+    if (pid) {
+        close(status_fd[1]);
+        if (pid < 0)
+            close(status_fd[0]);
+        *ended = pid < 0 ? -1 : status_fd[0];
+        return pid;
+    }
+    close(status_fd[0]);
+    set_up_init(box, uid, gid, failed);
+    pid = fork();
+    if (pid < 0) {
+        refuse(&why, "forking", "the program");
+        (void)!write(failed, &why, sizeof why);
+        _exit(EXIT_FAILURE);
+    }
+    if (pid > 0)
+        run_init(pid, status_fd[1]);
+    close(status_fd[1]);
+    return 0;
+}
+
+enum err sandbox_drop_capabilities(const struct sandbox *box, struct fault *why)
+{
+    struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
+    struct __user_cap_data_struct   none[2] = {0};
+
+    /* SECBIT_NOROOT keeps exec from giving root its capabilities back. Outside namespaces we may not set that bit, and
+     * no_new_privs has the same effect. */
+    if ((sandbox_has_namespaces(box) && prctl(PR_SET_SECUREBITS, SECBIT_NOROOT | SECBIT_NOROOT_LOCKED)) ||
+        syscall(SYS_capset, &header, none))
+        return fault_set(why, ERR_IO, "giving up capabilities: %s", strerror(errno));
+    return ERR_OK;
+}

@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* sandbox.h - what a sent program can see: the system's programs and libraries, its interpreter and its own files.
+ *
+ * The sandbox consists of unprivileged user, mount, pid and ipc namespaces. The private folder is mounted at /job. Only
+ * /job, /tmp and /dev/shm are writable, and they end with the run. Other processes, other jobs' files, the files of the
+ * worker's user and most of /etc, which may hold passwords, are invisible.
+ *
+ *   guard --sandbox_fork--> init process (pid 1) --fork--> the program (sandbox_fork returns 0 there)
+ *
+ * When the init process dies, the kernel kills everything in the sandbox. If the host allows no namespaces, landlock.h
+ * enforces as much of the same struct sandbox as it can. */
+#ifndef MILLRACE_COMMAND_SANDBOX_H
+#define MILLRACE_COMMAND_SANDBOX_H
+
+#include <limits.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/types.h>
+
+#include "common/sys/sandbox_mode.h"
+#include "common/err.h"
+#include "kinds/command/run/files/folder.h"
+
+#define SANDBOX_HOME "/job"          /* the private folder */
+#define SANDBOX_PACKAGES "/packages" /* the virtual environment */
+#define SANDBOX_WORK "work"          /* the program's working directory, inside the private folder */
+
+struct sandbox {
+    enum sandbox_mode    mode;
+    const struct folder *folder;
+    const char          *program;     /* folder whose files are copied to SANDBOX_WORK; NULL: none */
+    const char          *packages;    /* folder of a virtual environment, shown read-only; NULL: none */
+    const char          *interpreter; /* absolute path; its whole installation is visible */
+    char *const         *folders;     /* more absolute paths to show read-only; NULL-terminated, or NULL */
+    uint64_t             memory_max;  /* size of /dev/shm in bytes, whose files count for no process; > 0 */
+};
+
+/* Returns the paths that every program may read, NULL-terminated and borrowed; some may not exist. */
+const char *const *sandbox_system(void);
+
+/* Renews that list if it is older than a second. Call it before a fork, or each child has to. */
+void sandbox_find_system(void);
+
+/* The devices that every program may read and write; NULL-terminated. */
+extern const char *const sandbox_devices[];
+
+/* The interpreter's installation prefixes; "": none. They differ for a virtual environment, which links to another. */
+struct sandbox_prefixes {
+    char called[PATH_MAX], real[PATH_MAX];
+};
+struct sandbox_prefixes sandbox_prefixes(const struct sandbox *box);
+
+/* Accepts NULL: a listed command has no sandbox. */
+static inline bool sandbox_has_namespaces(const struct sandbox *box) { return box && box->mode == SANDBOX_NAMESPACES; }
+
+/* Forks a warm interpreter into a new user namespace. The child keeps, even across exec, the capability to join the
+ * namespaces created below that one. Returns as fork does; the child exits if its setup fails. */
+pid_t sandbox_fork_owner(void);
+
+/* Creates a sandbox for a fork of `owner` (from sandbox_fork_owner) to join, and moves the caller into the owner's user
+ * namespace. Returns the init process, or -1 with errno. Init exits when the write end of the pipe `alive` is closed.
+ * failed: as for sandbox_fork; init closes it when the sandbox is ready. */
+pid_t sandbox_open(const struct sandbox *box, pid_t owner, int alive, int failed);
+
+/* Forks into a new sandbox. Returns 0 in the program's process; in the caller, the init process or -1 with errno.
+ * *ended (owned) delivers the program's wait status. If the setup fails, a struct fault is written to `failed`. */
+pid_t sandbox_fork(const struct sandbox *box, int *ended, int failed);
+
+/* Drops all capabilities: the last step of the setup in the program's process. ERR_IO. */
+enum err sandbox_drop_capabilities(const struct sandbox *box, struct fault *why) MUST_CHECK;
+
+#endif
