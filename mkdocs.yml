@@ -27,7 +27,6 @@ nav:
           - guide/commands.md
           - guide/sending-files.md
           - guide/packages.md
-          - guide/output.md
           - guide/failures.md
           - guide/checkpoints.md
       - Many jobs:
@@ -39,7 +38,6 @@ nav:
           - guide/place.md
       - Built-in kinds:
           - guide/matrix.md
-          - guide/verification.md
           - guide/hash.md
           - guide/image.md
   - Operate:
@@ -76,6 +74,7 @@ nav:
       - reference/metrics.md
       - reference/compatibility.md
       - reference/protocol.md
+      - reference/kept-process.md
       - reference/licences.md
   - Internals:
       - internals/design.md
