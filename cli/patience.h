@@ -6,7 +6,7 @@
  *   otherwise                                                  10 s
  *
  * So a wrong address fails soon. An outage is reported once: by every command on a terminal, and elsewhere by those
- * that wait for jobs. clients/python/millrace/patience.py has the same times.
+ * that wait for jobs. clients/python/millrace/_http/patience.py has the same times.
  */
 #ifndef MILLRACE_CLI_PATIENCE_H
 #define MILLRACE_CLI_PATIENCE_H

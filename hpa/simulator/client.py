@@ -7,7 +7,7 @@ from collections.abc import Callable
 from simulator.broker import Job
 from simulator.clock import Clock
 
-COUNT_SECONDS = 5  # how often the Executor counts the fleet's slots (clients/python/millrace/slots.py)
+COUNT_SECONDS = 5  # how often the Executor counts the fleet's slots (clients/python/millrace/_executor/slots.py)
 
 
 class WindowClient:

@@ -12,14 +12,14 @@ from harness import REPOSITORY
 PACKAGE = os.path.join(REPOSITORY, "clients", "python")
 sys.path.insert(0, PACKAGE)
 
-import millrace.program  # noqa: E402
+import millrace._program.program  # noqa: E402
 
 SUITE = [os.path.join(REPOSITORY, name) for name in ("tests", "tools", "loadtest", "hpa")]
-_own_modules = millrace.program.own_modules
+_own_modules = millrace._program.program.own_modules
 
 
 def _own_modules_outside_the_suite():
     return {path for path in _own_modules() if not any(map(path.is_relative_to, SUITE))}
 
 
-millrace.program.own_modules = _own_modules_outside_the_suite
+millrace._program.program.own_modules = _own_modules_outside_the_suite

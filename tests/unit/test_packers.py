@@ -15,7 +15,7 @@ import pytest
 
 from harness import BUILD
 from python_client import millrace  # noqa: F401 (puts the package on the path)
-from millrace import files, program
+from millrace._program import files, program
 
 RUNTIME = program.RUNNER, "cloudpickle", "millrace"
 

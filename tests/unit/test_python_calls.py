@@ -13,11 +13,13 @@ import numpy
 import pytest
 
 from python_client import PACKAGE
-from millrace import environment, program, rebuild
-from millrace.pace import BUDGET_SECONDS, CALLS_MAX, WAY_SECONDS, Cost, Pace
-from millrace.packing import Call, Limits, Packer, Series
-from millrace.snapshots import Snapshots
-from millrace.sources import Sources
+from millrace import rebuild
+from millrace._executor.pace import BUDGET_SECONDS, CALLS_MAX, WAY_SECONDS, Cost, Pace
+from millrace._executor.packing import Packer
+from millrace._pickles.records import Call, Limits, Series
+from millrace._pickles.snapshots import Snapshots
+from millrace._program import environment, program
+from millrace._program.sources import Sources
 from millrace.unpacking import RemoteTraceback, unpack
 
 PYTHON = sys.executable
@@ -176,7 +178,7 @@ LARGE_GLOBALS = ["list(range(200_000))", "__import__('numpy').zeros(200_000)", "
 
 @pytest.mark.parametrize("table", LARGE_GLOBALS)
 def test_one_changed_item_of_a_large_global_variable_reaches_the_next_call(table, monkeypatch):
-    monkeypatch.setattr("millrace.snapshots.REPEAT_SECONDS", float("inf"))
+    monkeypatch.setattr("millrace._pickles.snapshots.REPEAT_SECONDS", float("inf"))
     read, snapshots = by_value(f"TABLE = {table}\ndef read(): return TABLE", "read"), Snapshots()
     first, second = [snapshots.take(Call(read, (), {}), ()).definitions.pickled for _ in range(2)]
     read()[1] = 7
@@ -185,7 +187,7 @@ def test_one_changed_item_of_a_large_global_variable_reaches_the_next_call(table
 
 @pytest.mark.parametrize("table", LARGE_GLOBALS[:2])
 def test_a_global_that_is_slow_to_pickle_is_reused_with_a_warning_until_a_call_has_ended(table, monkeypatch):
-    monkeypatch.setattr("millrace.snapshots.REPEAT_SECONDS", -1)
+    monkeypatch.setattr("millrace._pickles.snapshots.REPEAT_SECONDS", -1)
     read, snapshots = by_value(f"TABLE = {table}\ndef read(): return TABLE", "read"), Snapshots()
 
     def take():
@@ -268,7 +270,8 @@ def test_a_virtual_environment_is_not_the_interpreter_that_it_links_to(tmp_path)
 
 def test_the_packer_is_not_sent_with_the_program():
     names = tarfile.open(fileobj=io.BytesIO(program.archive([], program.own_modules()))).getnames()
-    assert "millrace/serving.py" in names and not [name for name in names if name.startswith("millrace/packer/")]
+    assert "millrace/_worker/serving.py" in names
+    assert not [name for name in names if name.startswith("millrace/packer/")]
 
 
 def names(extra=()):
@@ -305,7 +308,8 @@ def test_the_same_files_make_the_same_program(tmp_path):
     packed = f"""if True:
         import sys, hashlib, pathlib
         sys.path.insert(0, {PACKAGE!r})
-        from millrace import environment, program, rebuild
+        from millrace import rebuild
+        from millrace._program import environment, program
         print(hashlib.sha256(program.archive([pathlib.Path({str(tmp_path / 'data')!r})])).hexdigest())"""
     digests = {subprocess.check_output([PYTHON, *imports, "-c", packed]) for imports in ([], ["-X", "importtime"])}
     assert len(digests) == 1

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from python_client import millrace
-from millrace.requirements import read
+from millrace._program.requirements import read
 
 HEADER = '# /// script\n# dependencies = [\n#   "greet",\n# ]\n#\n# ///\n'
 

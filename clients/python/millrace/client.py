@@ -10,17 +10,17 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote, urlencode
 
-from .body import Body, Data, File, body_of
-from .connections import Request
-from .download import Download, Receiver
+from ._http.body import Body, Data, File, body_of
+from ._http.connections import Request
+from ._http.download import Download, Receiver
+from ._http.gateways import Answer, Gateways
+from ._http.settings import addresses, bearer_key, trust
 from .durations import Duration, seconds_of
 from .errors import Refused
-from .gateways import Answer, Gateways
 from .group import Group
 from .job import Job
 from .many import Reply, submit_many
 from .parameters import plain
-from .settings import addresses, bearer_key, trust
 
 if TYPE_CHECKING:
     from numpy.typing import NDArray

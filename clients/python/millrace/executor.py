@@ -15,23 +15,24 @@ from contextlib import suppress
 from itertools import islice, repeat
 from typing import Any, Literal, TypeVar, overload
 
-from . import dask, requirements
-from .backlog import Task
+from ._executor import dask
+from ._executor.backlog import Task
+from ._executor.delivery import Delivery, Options
+from ._executor.dispatcher import Dispatcher, is_ctrl_c
+from ._executor.named_sending import Sender
+from ._executor.slots import Slots
+from ._http.patience import WAITING_SECONDS
+from ._pickles.records import Call, Series
+from ._program import requirements
+from ._program.variables import Variables
 from .client import Client
-from .delivery import Delivery, Options
-from .dispatcher import Dispatcher, is_ctrl_c
 from .durations import Duration, seconds_of
 from .errors import OutageTimeout, Refused
 from .futures import Future
 from .group import Group
 from .named import NamedMap
 from .named_ends import WAIT_SECONDS
-from .named_sending import Sender
-from .packing import Call, Series
-from .patience import WAITING_SECONDS
 from .progress import Progress, check_tqdm
-from .slots import Slots
-from .variables import Variables
 
 T = TypeVar("T")
 

@@ -11,8 +11,8 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 
 if TYPE_CHECKING:
-    from .packing import Pickled
-    from .results import RemoteValue
+    from ._executor.results import RemoteValue
+    from ._pickles.records import Pickled
 
 T = TypeVar("T")
 SIGNAL_SECONDS = 1  # step of unlimited waits: a Ctrl-C just before a wait, or in another thread, does not end it

@@ -7,10 +7,10 @@ from collections import OrderedDict
 from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
-from .body import Data
+from ._http.body import Data
+from ._http.patience import Wait, cleanup
 from .durations import Duration
 from .job import Job
-from .patience import Wait, cleanup
 
 if TYPE_CHECKING:
     from .client import Client

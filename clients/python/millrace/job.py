@@ -6,9 +6,9 @@ import io
 import os
 from typing import TYPE_CHECKING, Any
 
+from ._http.patience import Wait
 from .durations import Duration
 from .errors import JobCancelled, JobFailed, Refused, ResultInBucket
-from .patience import Wait
 
 if TYPE_CHECKING:
     from numpy.typing import NDArray

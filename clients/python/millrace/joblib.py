@@ -21,10 +21,10 @@ from typing import Any
 import joblib
 from joblib._parallel_backends import AutoBatchingMixin, FallbackToBackend, ParallelBackendBase, SequentialBackend
 
-from .dispatcher import is_ctrl_c
+from ._executor.dispatcher import is_ctrl_c
+from ._pickles.records import Call, Series
 from .executor import Executor
 from .futures import Future
-from .packing import Call, Series
 from .pool import timeout_error
 
 AHEAD = 20  # calls per slot that joblib dispatches before the first has finished

@@ -7,10 +7,10 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from .body import Body
-from .connections import Request
+from ._http.body import Body
+from ._http.connections import Request
+from ._http.gateways import OVER_LIMIT, Answer, Failure, Gateways
 from .errors import GatewayAway, Refused
-from .gateways import OVER_LIMIT, Answer, Failure, Gateways
 from .parameters import plain
 
 JOBS_MAX, BYTES_MAX = 10_000, 4 * 1024 ** 2  # per request; the last line may exceed BYTES_MAX

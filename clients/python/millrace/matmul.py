@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Any
 import numpy
 import numpy.typing
 
-from .body import Body
+from ._http.body import Body
+from ._http.patience import cleanup
 from .errors import MillraceError
-from .patience import cleanup
 
 if TYPE_CHECKING:
     from .client import Client

@@ -6,15 +6,15 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import groupby
 from typing import Any, Generic, TypeVar
 
-from . import hazards
+from ._executor.named_sending import Layout, PlannedJob, Sender
+from ._executor.slots import Slots
+from ._pickles import hazards
+from ._pickles.records import Series, Setup
 from .durations import Duration
 from .group import Group
 from .named_ends import Chain, Chains, describe_missing
 from .named_results import ArgumentsGone, CallResult, Reader
-from .named_sending import Layout, PlannedJob, Sender
-from .packing import Series, Setup
 from .progress import Progress
-from .slots import Slots
 
 T = TypeVar("T")
 

@@ -13,14 +13,14 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
+from ._executor.ends import End, end_of_line
+from ._executor.slots import Slots
+from ._http.connections import FAULTS, Lost
 from .client import Client
-from .connections import FAULTS, Lost
 from .durations import Duration
-from .ends import End, end_of_line
 from .errors import MillraceError
 from .group import Group, wait_for_jobs
 from .job import ENDS
-from .slots import Slots
 
 INLINE_BYTES = 16 * 1024  # a larger result is downloaded when its turn has come
 PAGE_LINES = 2000

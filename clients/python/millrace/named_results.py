@@ -10,18 +10,18 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
 
 from . import rebuild, unpacking
-from .delivery import failure_of
-from .ends import End
+from ._executor.delivery import failure_of
+from ._executor.ends import End
+from ._executor.named_sending import Layout, Sender
+from ._executor.results import download, head_of_success, show_output
+from ._pickles.portable import Table
+from ._pickles.records import Outcome, Setup
+from ._worker.named_calling import find_pack
 from .errors import JobFailed, MillraceError, Refused
-from .named_calling import find_pack
 from .named_ends import Chain
-from .named_sending import Layout, Sender
-from .packing import Outcome, Setup
-from .portable import Table
-from .results import download, head_of_success, show_output
 
 if TYPE_CHECKING:
-    from .calling import Packed
+    from ._worker.calling import Packed
 
 T = TypeVar("T")
 GONE = 404, 410

@@ -15,10 +15,10 @@ from concurrent.futures import Future
 from itertools import chain, islice
 from typing import Any, Generic, TypeVar
 
-from . import threads
+from ._executor import threads
+from ._pickles.records import Call, Series
 from .executor import Executor
 from .futures import SIGNAL_SECONDS
-from .packing import Call, Series
 from .rebuild import call_each
 
 T = TypeVar("T")

@@ -10,8 +10,8 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from . import rebuild
-from .packing import Outcome, Report, Snapshot, Span
-from .watching import FileUse
+from ._pickles.records import Outcome, Report, Snapshot, Span
+from ._worker.watching import FileUse
 
 FRAME_WITHOUT_SOURCE = re.compile(r'^( *)File "(.+)", line (\d+), in .*\n(?!\1  )', re.MULTILINE)
 FIRST_LINE = re.compile(rb".*\n")

@@ -145,8 +145,8 @@ with millrace.Executor(initializer=prepare, initargs=[1000]) as fleet:
 
     def test_submit_blocks_while_queued_calls_hold_too_much_memory(self, run):
         run("""
-import millrace.dispatcher
-millrace.dispatcher.WAITING_BYTES, millrace.dispatcher.WAITING_SECONDS = 15_000, 900
+import millrace._executor.dispatcher
+millrace._executor.dispatcher.WAITING_BYTES, millrace._executor.dispatcher.WAITING_SECONDS = 15_000, 900
 with millrace.Executor() as fleet:
     futures = []
     for number in range(20):

@@ -109,7 +109,7 @@ def test_lost_packages_are_built_again_and_a_failure_of_that_only_once(fleet):
 
 
 def test_a_build_that_waits_is_logged_and_can_be_cancelled(fleet, monkeypatch, caplog):
-    monkeypatch.setattr("millrace.packages.NOTICE_SECONDS", 0.1)
+    monkeypatch.setattr("millrace._program.packages.NOTICE_SECONDS", 0.1)
     publish(fleet, "waiting")
     (worker,) = fleet.workers
     worker.sigstop()

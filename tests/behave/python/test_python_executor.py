@@ -14,7 +14,7 @@ import pytest
 from cli import environment
 from harness import eventually
 from python_client import PACKAGE, millrace
-from millrace.environment import Environment
+from millrace._program.environment import Environment
 from scripted_gateway import gateway, says  # noqa: F401 (gateway is a fixture)
 
 PYTHON = "/usr/bin/python3"
@@ -331,9 +331,9 @@ def test_ctrl_c_inside_threading_cancels_and_returns(run, fleet):
     script raises one at each place there where the interpreter checks for signals, one place per executor."""
     output = run("""
 import sys, threading
-import millrace.dispatcher, millrace.futures
+import millrace._executor.dispatcher, millrace.futures
 
-millrace.dispatcher.ABORT_SECONDS = millrace.futures.SIGNAL_SECONDS = 0.05  # only to shorten the test
+millrace._executor.dispatcher.ABORT_SECONDS = millrace.futures.SIGNAL_SECONDS = 0.05  # only to shorten the test
 tried, waits = set(), 0
 
 def interrupt(frame, event, _):
@@ -431,8 +431,8 @@ def test_a_lost_fleet_fails_all_calls(gateway):  # noqa: F811
                                   "fleet.map(abs, [1], name='b'); fleet.shutdown()"], ids=["call", "map", "shutdown"])
 def test_calls_that_wait_without_a_worker_warn(fleet, start, wait):
     with start(f"""
-import millrace.slots
-millrace.slots.START_SECONDS, millrace.slots.Slots.refresh = 0, lambda slots: None
+import millrace._executor.slots
+millrace._executor.slots.START_SECONDS, millrace._executor.slots.Slots.refresh = 0, lambda slots: None
 fleet = millrace.Executor(delay=3600)
 {wait}
 """) as script:

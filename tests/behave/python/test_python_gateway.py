@@ -82,7 +82,7 @@ def test_a_repeated_submit_has_the_same_key_and_body(gateway, client, tmp_path):
 
 def test_retry_after_is_honoured(gateway, client, monkeypatch):  # noqa: F811
     pauses = []
-    monkeypatch.setattr("millrace.gateways.time.sleep", pauses.append)
+    monkeypatch.setattr("millrace._http.gateways.time.sleep", pauses.append)
     gateway.answers = [problem(503, "busy", Retry_After="7"), problem(429, "busy", Retry_After="5"), says(200, JOB)]
     client.job("a")
     assert pauses == [7, 5]

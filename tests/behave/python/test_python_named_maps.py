@@ -16,7 +16,8 @@ import pytest
 
 from cli import JOB, REFUSED, Client, environment
 from python_client import PACKAGE, millrace
-from millrace import named_ends, named_sending
+from millrace import named_ends
+from millrace._executor import named_sending
 
 PYTHON = "/usr/bin/python3"
 KEY = "one"
@@ -365,8 +366,8 @@ with Executor(initializer=start, attempts=1, **{options}) as fleet:
     ("raise KeyboardInterrupt", -signal.SIGINT, "ended")])
 def test_a_submit_that_broke_off_says_so(run, executor, monkeypatch, stop, status, state):
     sender = run(f"""
-import os, signal, millrace.named_sending
-millrace.named_sending.LINES_AT_ONCE = 3
+import os, signal, millrace._executor.named_sending
+millrace._executor.named_sending.LINES_AT_ONCE = 3
 submit_lines = millrace.Client.submit_lines
 
 def only_once(*arguments):

@@ -10,9 +10,9 @@ import pytest
 
 from harness import eventually
 from python_client import millrace
-from millrace.patience import cleanup
-from millrace.results import Results
-from millrace.slots import Slots
+from millrace._executor.results import Results
+from millrace._executor.slots import Slots
+from millrace._http.patience import cleanup
 from scripted_gateway import OUTAGES, breaks_off, gateway, held, problem, proxy_error, says  # noqa: F401 (a fixture)
 
 RECORD = {"id": "a", "kind": "hash", "state": "pending"}

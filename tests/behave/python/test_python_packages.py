@@ -17,8 +17,8 @@ import pytest
 from cli import environment
 from lacking import LANDLOCK, lacking
 from python_client import PACKAGE, millrace
-from millrace.gateways import Gateways
-from millrace.packing import input_head
+from millrace._executor.packing import input_head
+from millrace._http.gateways import Gateways
 from scripted_gateway import gateway, says  # noqa: F401 (gateway is a fixture)
 from wheels import install, install_editable, make_venv, make_wheel, make_wheel_of, site_packages
 
@@ -398,7 +398,8 @@ def test_a_rerun_keeps_the_environment_unless_the_executor_names_one():
 @pytest.mark.parametrize("how", [RAISES, EXITS])
 def test_a_map_that_was_stored_without_its_setup_is_rerun_with_the_packages_of_its_records(venv, monkeypatch, how):
     with monkeypatch.context() as patch:
-        patch.setattr("millrace.named_sending.input_head", lambda *given, setup: input_head(*given, setup=None))
+        patch.setattr("millrace._executor.named_sending.input_head",
+                      lambda *given, setup: input_head(*given, setup=None))
         fail_one(how, "earlier", packages=venv)
     with millrace.Executor() as executor:
         assert list(executor.attach("earlier").rerun(lambda *_: eval(GREET))) == [0, "1"]

@@ -211,7 +211,7 @@ with millrace.Executor(1, multiprocessing.get_context("spawn")) as fleet:
 
 def test_a_job_over_its_budget_returns_the_calls_that_it_has_not_started(run):
     run("""
-millrace.pace.Pace.calls = lambda pace, function, waiting, *_: waiting  # as after many short calls
+millrace._executor.pace.Pace.calls = lambda pace, function, waiting, *_: waiting  # as after many short calls
 with millrace.Executor(1) as fleet:
     blocker = fleet.submit(lambda: time.sleep(600))
     while not blocker.job:
@@ -270,8 +270,8 @@ def test_ctrl_c_without_a_with_block_cancels_the_calls(fleet):
 
 def test_thousands_of_slots_are_filled_with_a_few_threads(run, fleet):
     run("""
-import millrace.slots
-millrace.slots.Slots.refresh = lambda slots: setattr(slots, "count", 1000)
+import millrace._executor.slots
+millrace._executor.slots.Slots.refresh = lambda slots: setattr(slots, "count", 1000)
 with millrace.Executor(delay="1h") as fleet:
     futures = [fleet.submit(abs, number) for number in range(1200)]
     while not futures[-1].job:
@@ -285,10 +285,10 @@ with millrace.Executor(delay="1h") as fleet:
 # ---- large data and futures as arguments ------------------------------------------------------
 
 COUNTING = """
-import millrace.download
+import millrace._http.download
 downloads, uploads = [], []
-take, upload = millrace.download.MemoryDownload.take, millrace.Client.upload
-millrace.download.MemoryDownload.take = lambda self, response: downloads.append(response.length) or take(self, response)
+take, upload = millrace._http.download.MemoryDownload.take, millrace.Client.upload
+MemoryDownload.take = lambda self, response: downloads.append(response.length) or take(self, response)
 millrace.Client.upload = lambda client, file: uploads.append(getattr(file, "length", None) or len(file)) or upload(
     client, file)
 """
@@ -351,7 +351,7 @@ with millrace.Executor() as fleet:
 # ---- futures that must end --------------------------------------------------------------------
 
 def test_calls_end_although_redis_loses_their_jobs_and_the_group(fleet, monkeypatch):
-    monkeypatch.setattr("millrace.dispatcher.CHECK_SECONDS", 0.1)
+    monkeypatch.setattr("millrace._executor.dispatcher.CHECK_SECONDS", 0.1)
     with millrace.Executor(fleet.gateways[0].url, KEY, delay=2) as executor:  # a delayed job is only in Redis
         future = executor.submit(abs, -1)
         eventually(lambda: future.job, what="the call is sent")

@@ -1,0 +1,247 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The requests of an Executor: turns batches of calls into jobs, and their ends into outcomes."""
+from __future__ import annotations
+
+import base64
+import functools
+import os
+import re
+import sys
+import uuid
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from .._pickles import hazards
+from .._pickles.records import Call, Limits, Outcome, Pickled, Series, Snapshot, Span
+from .._program.environment import Environment
+from .._program.requirements import Requirements
+from .._program.sources import Sources, Version
+from .._program.variables import Variables
+from ..client import Client
+from ..errors import GatewayAway, JobCancelled, JobFailed, MillraceError, Refused
+from ..futures import Future
+from ..job import ENDS
+from .arrays import Arrays
+from .backlog import Batch
+from .ends import Cursor, End, Ends, end_of_record
+from .pace import BUDGET_SECONDS, Cost
+from .packing import FILES_MAX, Packer
+from .results import Results, show_output
+
+JOB_BYTES = 32 * 1024 ** 2  # limit for the calls of a job, and for their results; a single call may exceed it
+LINE_BYTES = 128 * 1024  # a larger input is uploaded as a blob
+NEW_PARAMETERS = re.compile(r"\b(process|result)\b")  # a 0.2.0 gateway refuses these
+
+
+class Options(NamedTuple):
+    """The arguments of Executor that concern its jobs."""
+
+    env: str | None
+    files: Sequence[str | os.PathLike[str]]
+    initializer: functools.partial[Any] | None  # bound to its arguments
+    is_fresh: bool
+    calls_per_process: int | None
+    parameters: dict[str, Any]
+    packages: Path | Requirements | None
+    variables: Variables
+    has_progress: bool
+
+
+class JobLost(Exception):
+    """The fleet has lost a job, its result or something that it needs. Sending its calls again helps."""
+
+    def __init__(self, cause: MillraceError) -> None:
+        self.cause = cause
+
+
+class Delivery:
+    def __init__(self, client: Client, options: Options) -> None:
+        self._client, self._options = client, options
+        self.environment = Environment(client, options.env, options.packages, options.variables, options.has_progress)
+        self.environment.check_parameters(options.parameters)
+        self.environment.check_variables()
+        self.sources = Sources(options.files, self.environment.editable)
+        from .._pickles.snapshots import Snapshots  # needs cloudpickle; Sources reports if it is missing
+        self.snapshots = Snapshots(options.initializer)
+        self.environment.send_packages()  # after the checks, which are quick
+        self._arrays, self._results = Arrays(client), Results(client)
+        client.when_full(self._make_room)
+        self._process = None if options.is_fresh else uuid.uuid4().hex  # jobs with this token may share a process
+        self._is_old_fleet = self._is_cancelled = False
+        self._new_group()
+
+    def _new_group(self) -> None:
+        name = os.path.basename(sys.argv[0]) or "python"  # shown to users
+        self.cursor = Cursor(self._client.group(name, retain=0))  # it may stay open for months
+        self._results.group = self.cursor.group.id
+
+    def prepare(self, call: Call, series: Series | None) -> tuple[Snapshot, Version]:
+        """Snapshots the call and the program's files. Raises whatever pickling the call raises."""
+        snapshot = self.snapshots.take(call, self.sources.current().modules, series)
+        return snapshot, self.sources.current(snapshot.definitions.imports)
+
+    # -- submitting
+
+    def submit(self, batches: Sequence[Batch]) -> Iterator[tuple[Batch, BaseException | None]]:
+        """Submits a job per batch, in order. Yields each batch with its job set, or with the reason why it has none."""
+        lines: dict[Batch, dict[str, Any]] = {}
+        for number, batch in enumerate(batches):
+            if lines and not _is_small(batch):  # their jobs need not wait for its upload, and may free the quota for it
+                yield from self._submit_lines(lines)
+            try:
+                lines[batch] = self._line(batch)
+            except GatewayAway as error:
+                yield from ((one, error) for one in [*lines, *batches[number:]])
+                return
+            except BaseException as error:
+                yield batch, error
+        yield from self._submit_lines(lines)
+
+    def _submit_lines(self, lines: dict[Batch, dict[str, Any]]) -> Iterator[tuple[Batch, BaseException | None]]:
+        """Empties lines."""
+        try:
+            for batch, answer in zip(list(lines), self._client.submit_lines(list(lines.values()), self.cursor.group)):
+                del lines[batch]
+                if isinstance(answer, Refused):
+                    yield batch, self._diagnose(answer)
+                else:
+                    batch.job = answer["id"]
+                    yield batch, None
+        except Exception as error:
+            cause = self._diagnose(error) if isinstance(error, Refused) else error
+            yield from ((batch, cause) for batch in lines)
+            lines.clear()
+
+    def _diagnose(self, refused: Refused) -> Exception:
+        """Removes the cause of a refusal if that is possible, and then returns JobLost."""
+        if refused.code == "no-blob":  # the fleet deletes unused blobs after a day
+            self._arrays.forget()
+            self.environment.forget()
+        elif refused.status == 400 and NEW_PARAMETERS.search(refused.detail):
+            self._is_old_fleet = True
+        elif refused.status == 404 and "group" in refused.detail and not self._is_cancelled:
+            with suppress(MillraceError):
+                self._new_group()
+        else:
+            return refused
+        return JobLost(refused)
+
+    def _line(self, batch: Batch) -> dict[str, Any]:
+        """Uploads what the job needs, and returns its line for a batch request."""
+        packer = Packer(functools.partial(self._arrays.blob_of, user=batch), self._value)
+        limits = Limits(batch.budget, JOB_BYTES, self._options.calls_per_process)
+        body = packer.pack([task.snapshot for task in batch.tasks], limits)
+        batch.load = max(body.length / JOB_BYTES, (len(packer.blobs) + len(packer.results)) / FILES_MAX)
+        parameters = self.environment.parameters(batch.tasks[0].version) | self._options.parameters
+        parameters["process"] = None if self._is_old_fleet else self._process
+        if body.length <= LINE_BYTES and not packer.blobs and not packer.results:
+            return {"kind": "run", "params": parameters, "base64": base64.b64encode(b"".join(body.blocks())).decode()}
+        batch.input_blob = self._client.upload(body)
+        parameters["blob"] = [f"{batch.input_blob}/input", *(f"{blob}/{blob}" for blob in packer.blobs)]
+        parameters["result"] = [f"{job}/{job}" for job in packer.results] or None
+        return {"kind": "run", "params": parameters}
+
+    def _value(self, future: Future[Any], has_room: bool) -> Pickled | list[Span]:
+        """Returns the value of a finished future: its place in the result of a job if the worker can read it there."""
+        if future.remote and future.remote.result.owner is self._results and has_room and not self._is_old_fleet:
+            return future.remote.spans
+        future.pickled = future.pickled or self.snapshots.take_result(future.result(), future.definitions)
+        return future.pickled
+
+    # -- ends
+
+    def ends(self, on_end: Callable[[End], None]) -> Ends:
+        return Ends(self._client, self.cursor, on_end)
+
+    def look_up(self, job: str) -> End | None:
+        """Returns None while the job is live."""
+        try:
+            record = self._client.job(job).record
+        except Refused as refused:
+            return End(job, "expired", {}) if refused.status in (404, 410) else None
+        return end_of_record(record)._replace(has_output=True) if record["state"] in ENDS else None
+
+    def collect(self, batch: Batch, end: End) -> tuple[list[Outcome], Cost]:
+        """Returns the outcomes of the calls that the job has run. An exception may be the fault of a single call."""
+        if end.has_output and (end.state == "completed" or len(batch.tasks) == 1):
+            show_output(self._client, end.job)
+        _raise_unless_completed(end)
+        calls = [task.snapshot for task in batch.tasks]
+        try:
+            report = self._results.read(end, calls, is_wanted=not all(task.future.is_argument for task in batch.tasks))
+        except Refused as refused:
+            raise JobLost(refused) if refused.status in (404, 410) else refused
+        self.environment.explain(report, batch.tasks[0].version)
+        hazards.check_state(report, calls[:len(report.outcomes)])
+        times = [one.seconds or 0 for one in report.outcomes] or [BUDGET_SECONDS]  # none: out of memory
+        seconds = max(times) if report.is_over_budget else sum(times) / len(times)  # more slow calls may follow
+        load = max(batch.load / len(calls), report.size / JOB_BYTES / len(times))
+        return report.outcomes, Cost(seconds, load, report.cost)
+
+    # -- cancelling and cleaning up
+
+    def cancel_job(self, job: str) -> None:
+        with suppress(MillraceError):  # it has ended already
+            self._client.call("DELETE", f"/jobs/{job}", is_repeatable=True)
+
+    def cancel_all(self) -> None:
+        """Running jobs end with JobCancelled, and no more can be sent."""
+        self._is_cancelled = True
+        self.cursor.group.cancel()
+
+    def release(self, batch: Batch) -> None:
+        self._arrays.release(batch)
+        if batch.input_blob:
+            self._arrays.discard(batch.input_blob)
+
+    def tidy(self) -> None:
+        """Call after each job."""
+        self._arrays.delete_discarded()
+        self._arrays.trim()
+        if self._results.is_deletion_due():
+            self._results.delete_unneeded()
+
+    def delete_unneeded(self) -> None:
+        self._arrays.delete_discarded()
+        self._results.delete_unneeded()
+
+    def _make_room(self) -> None:
+        self.delete_unneeded()
+        self._arrays.trim(0)
+
+    def forget_arrays(self) -> None:
+        self._arrays.trim(0)
+
+    def disconnect(self) -> None:
+        """Closes the connections; the next job reconnects."""
+        self.delete_unneeded()
+        self._client.close()
+
+    def close(self) -> None:
+        with suppress(MillraceError):  # the fleet cleans up by itself after a day
+            self.cursor.group.close()
+            self._make_room()
+        self._results.close()
+        self._client.close()
+
+
+def _is_small(batch: Batch) -> bool:
+    calls = [task.snapshot for task in batch.tasks]
+    return (not any(call.futures or call.call.buffers for call in calls)
+            and sum(call.new_bytes for call in calls) <= LINE_BYTES)
+
+
+def failure_of(end: End) -> MillraceError | None:
+    """Returns the exception for a job that failed or was cancelled."""
+    if end.state == "failed":
+        return JobFailed.from_error(end.job, end.error)
+    return JobCancelled(end.job) if end.state == "cancelled" else None
+
+
+def _raise_unless_completed(end: End) -> None:
+    if failure := failure_of(end):
+        raise failure
+    if end.state != "completed":
+        raise JobLost(JobFailed(end.job, "lost", "the fleet has lost this call's job several times; check its Redis"))

@@ -1,0 +1,163 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Sends requests to a fleet, with retries and failover to the next gateway where that is safe.
+
+The rules match the `millrace` program (docs/start/client.md). A lost connection or a 502, 503 or 504 is retried with
+exponential backoff or after Retry-After, for as long as patience.py allows. A 429 does not count as a failure: the
+request waits for the key's quota indefinitely.
+"""
+from __future__ import annotations
+
+import json
+import logging
+import ssl
+import time
+from collections.abc import Callable
+from email.message import Message
+from email.utils import mktime_tz, parsedate_tz
+from typing import Any, NamedTuple
+
+from ..errors import GatewayAway, refusal
+from .connections import Connections, Lost, NotSent, ProxyRefused, Request, read
+from .download import Receiver
+from .patience import Patience, Retries
+from .probe import NO_ANSWER, SILENT_SECONDS, USER_AGENT, Probe
+from .settings import http_proxy
+from .silence import Unanswered
+
+OVER_LIMIT = 429
+AGAIN = (502, 503, 504)
+NOTICE_SECONDS = 60  # minimum interval between warnings about a 429
+CONNECT_SECONDS, CONNECT_SOON_SECONDS = 10, 3  # the shorter one applies if there are several gateways
+RETRY_AFTER_MAX_SECONDS = 86400
+
+
+class Answer(NamedTuple):
+    status: int
+    headers: Message
+    body: bytes  # empty if it went to a file
+
+    def json(self) -> Any:
+        return json.loads(self.body)
+
+
+class Failure(NamedTuple):
+    """A failed attempt that may be retried."""
+
+    fault: GatewayAway
+    retry_after: float | None = None
+
+
+class Gateways:
+    """The gateways of one fleet. Thread-safe."""
+
+    def __init__(self, urls: list[str], key: str, patience: float | None, trust: ssl.SSLContext | None) -> None:
+        seconds = CONNECT_SECONDS if len(urls) == 1 else CONNECT_SOON_SECONDS
+        self._gateways = [Connections(url, seconds, trust, http_proxy()) for url in urls]
+        self._probes = [Probe(gateway) for gateway in self._gateways]
+        self._current = 0
+        self._headers = {**USER_AGENT, **({"Authorization": f"Bearer {key}"} if key else {})}
+        self._patience = Patience(patience)
+        self._notice_at = 0.0
+        self.make_room: Callable[[], None] = lambda: None  # called when the key's byte quota is full
+
+    def send(self, request: Request, into: Receiver | None = None,
+             check: Callable[[Answer], Failure | None] | None = None) -> Answer:
+        """Returns a response with a status below 400, or raises.
+
+        check   returns a Failure if a successful response must be retried anyway
+        """
+        request = request._replace(headers={**self._headers, **request.headers})
+        retries = Retries(self._patience, len(self._gateways))
+        while True:
+            number, received = self._current, into.received if into else 0
+            outcome = Attempt(self._gateways[number], self._probes[number], self._patience, retries).run(request, into)
+            if isinstance(outcome, Answer) and outcome.status == OVER_LIMIT:
+                if '"bytes"' in ",".join(outcome.headers.get_all("RateLimit", [])):
+                    self.make_room()
+                reason = refusal(self._gateways[number].url, outcome.status, outcome.body).detail
+                self.wait_for_limit(_retry_after(outcome.headers), reason)
+                retries = Retries(self._patience, len(self._gateways))
+                continue
+            if isinstance(outcome, Answer):
+                failure = check(outcome) if check else None
+                if not failure:
+                    return outcome
+                outcome = failure
+            if into and into.received > received:
+                retries = Retries(self._patience, len(self._gateways))  # the download made progress
+            if self._current == number:  # only the first thread that fails switches the gateway
+                self._current = (number + 1) % len(self._gateways)
+            retries.pause_or_raise(outcome.fault, outcome.retry_after)
+
+    def wait_for_limit(self, retry_after: float | None, reason: str) -> None:
+        """Sleeps after a 429. Logs a warning now and then, so that the program does not seem to hang."""
+        if time.monotonic() >= self._notice_at:
+            self._notice_at = time.monotonic() + NOTICE_SECONDS
+            logging.getLogger("millrace").warning("millrace waits: %s", reason)
+        time.sleep(retry_after or 1)
+
+    def close(self) -> None:
+        for gateway in self._gateways:
+            gateway.close()
+
+
+class Attempt:
+    """Sends a request once, to one gateway."""
+
+    def __init__(self, gateway: Connections, probe: Probe, patience: Patience, retries: Retries) -> None:
+        self._gateway, self._probe, self._patience = gateway, probe, patience
+        self._deadline = retries.deadline
+
+    def run(self, request: Request, into: Receiver | None) -> Answer | Failure:
+        try:
+            answer = self._exchange(request, into)
+        except Lost as lost:
+            fault = _away(self._gateway, lost)
+            is_final = isinstance(lost.__cause__, ssl.SSLCertVerificationError) or isinstance(lost, ProxyRefused)
+            if is_final or not (request.is_repeatable or isinstance(lost, NotSent)):
+                raise fault from lost
+            return Failure(fault)
+        if answer.status < 400 or answer.status == OVER_LIMIT:
+            return answer
+        refused = refusal(self._gateway.url, answer.status, answer.body)
+        if answer.status not in AGAIN:
+            raise refused
+        return Failure(GatewayAway(str(refused)), _retry_after(answer.headers))
+
+    def _exchange(self, request: Request, into: Receiver | None) -> Answer:
+        if into:
+            request = request._replace(headers={**request.headers, **into.headers()})
+        with self._gateway.answer_to(request, self._on_silence, lambda _: self._on_outage(NO_ANSWER)) as response:
+            if response.status < 300 or response.headers.get_content_type() == "application/problem+json":
+                self._patience.note_answer(response.status)
+            if into and response.status in (200, 206):
+                into.take(response)
+                return Answer(response.status, response.headers, b"")
+            return Answer(response.status, response.headers, read(response))
+
+    def _on_silence(self, seconds: float) -> None:
+        """A healthy gateway may take longer than the timeout, such as for a large result."""
+        if (seconds >= SILENT_SECONDS or time.monotonic() >= self._deadline) and (finding := self._probe.find_outage()):
+            self._on_outage(finding)
+
+    def _on_outage(self, finding: str) -> None:
+        self._patience.report_once(f"{self._gateway.url} {finding}")
+        if time.monotonic() >= self._deadline:
+            raise Unanswered(f"the gateway {finding}")
+
+
+def _away(gateway: Connections, lost: Lost) -> GatewayAway:
+    hint = ". Does a fleet run there? MILLRACE_URL or Client(url) names another" if isinstance(lost, NotSent) else ""
+    route = " through MILLRACE_PROXY" if gateway.proxy and not isinstance(lost, ProxyRefused) else ""
+    return GatewayAway(f"{gateway.url}{route}: {lost}{hint}")
+
+
+def _retry_after(headers: Message) -> float | None:
+    """Returns Retry-After in seconds, or None. A proxy may send a date instead of a number."""
+    text = headers.get("Retry-After", "").strip()
+    date = parsedate_tz(text)
+    try:
+        seconds = mktime_tz(date) - time.time() if date else int(text)
+    except (ValueError, OverflowError):
+        return None
+    return min(seconds, RETRY_AFTER_MAX_SECONDS) if seconds > 0 else None

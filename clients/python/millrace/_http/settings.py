@@ -1,0 +1,95 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reads a fleet's URLs, key and proxy from arguments or the environment, as the `millrace` program does."""
+from __future__ import annotations
+
+import base64
+import os
+import re
+import ssl
+from typing import NamedTuple
+from urllib.parse import unquote_to_bytes, urlsplit
+
+from ..encoding import as_utf8
+
+DEFAULT_URL = "http://127.0.0.1:8080"
+GATEWAYS_MAX = 16
+PORTS = {"http": 80, "https": 443}
+
+
+class Proxy(NamedTuple):
+    host: str
+    port: int
+    headers: dict[str, str]  # the proxy's credentials; not sent to the gateway
+
+
+def http_proxy() -> Proxy | None:
+    """Parses MILLRACE_PROXY. HTTPS_PROXY and the like are ignored, because most fleets are on the local network."""
+    text = os.environ.get("MILLRACE_PROXY")
+    if not text:
+        return None
+    parts = urlsplit(text)
+    has_form = re.fullmatch(r"http://[^/?#\s]+:[0-9]+/?", text) and int(text.rstrip("/").rpartition(":")[2]) < 65536
+    if not (has_form and parts.hostname and parts.port):
+        raise ValueError("MILLRACE_PROXY must be http://HOST:PORT or http://USER:PASSWORD@HOST:PORT")
+    login = base64.b64encode(unquote_to_bytes(f"{parts.username}:{parts.password or ''}")).decode()
+    return Proxy(parts.hostname, parts.port, {"Proxy-Authorization": f"Basic {login}"} if parts.username else {})
+
+
+def addresses(url: str | None) -> list[str]:
+    """Splits `url` (default: MILLRACE_URL) at commas and whitespace, and validates each gateway URL."""
+    text = url or os.environ.get("MILLRACE_URL") or DEFAULT_URL
+    found = [word.rstrip("/") for word in re.split(r"[,\s]+", text) if word]
+    for word in found:
+        parts = urlsplit(word)
+        if parts.scheme not in PORTS or not parts.hostname or parts.query or parts.fragment:
+            raise ValueError(f"{word!r} is not the URL of a gateway, such as http://HOST:PORT")
+    if not 1 <= len(found) <= GATEWAYS_MAX:
+        raise ValueError(f"{text!r} names {len(found)} gateways; 1 to {GATEWAYS_MAX} are possible")
+    return found
+
+
+def bearer_key(key: str | None, urls: list[str]) -> str:
+    """Returns `key`, else MILLRACE_API_KEY, else the key of a local fleet, else ''.
+
+    '@FILE' means the first non-blank line of that file.
+    """
+    key = key or os.environ.get("MILLRACE_API_KEY") or _key_of_this_machine(urls)
+    if key.startswith("@"):
+        key = _first_line(key[1:])
+    if re.search(r"[^!-~]", key):
+        raise ValueError("the key contains whitespace or other characters that are not allowed")
+    return key
+
+
+def _key_of_this_machine(urls: list[str]) -> str:
+    """Finds the key file of `./run up`. It is used only for a gateway on this machine, and only if it is private."""
+    parts = urlsplit(urls[0])
+    if len(urls) > 1 or parts.hostname not in ("127.0.0.1", "::1", "localhost") or parts.path:
+        return ""
+    if http_proxy() or not hasattr(os, "geteuid"):  # on Windows the file's owner cannot be checked
+        return ""
+    config = os.environ.get("XDG_CONFIG_HOME", "")
+    folder = config if config.startswith("/") else os.path.expanduser("~/.config")
+    path = os.path.join(folder, "millrace", f"{parts.port or PORTS[parts.scheme]}.key")
+    try:
+        status = os.stat(path)
+    except OSError:
+        return ""
+    return f"@{path}" if status.st_uid == os.geteuid() and not status.st_mode & 0o077 else ""
+
+
+def trust(ca_file: str | None, urls: list[str]) -> ssl.SSLContext | None:
+    """Returns a TLS context that trusts the system's CAs and those in the file; None if no URL is https."""
+    if not any(url.startswith("https") for url in urls):
+        return None
+    context = ssl.create_default_context()
+    file = ca_file or os.environ.get("MILLRACE_TLS_GATEWAY_CA_FILE") or os.environ.get("MILLRACE_TLS_CA_FILE")
+    if file:
+        context.load_verify_locations(file)
+    return context
+
+
+def _first_line(path: str) -> str:
+    with open(path, "rb") as file:
+        text = as_utf8(file.read(65536)).decode(errors="replace")
+    return next((line.strip() for line in text.splitlines() if line.strip()), "")

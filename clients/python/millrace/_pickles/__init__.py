@@ -1,0 +1,2 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Pickles calls and results, in the client and on workers."""

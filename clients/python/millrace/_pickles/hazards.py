@@ -1,0 +1,118 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Warns about calls that would succeed on a fleet, but with a different result than their author expects."""
+from __future__ import annotations
+
+import io
+import mmap
+import os
+import random
+import sys
+import types
+import warnings
+from collections.abc import Collection, Sequence
+from typing import Any
+
+from .records import Report, Snapshot
+from .state import Place, variables_of
+
+PACKAGE = os.path.dirname(os.path.dirname(__file__)) + os.sep
+HIDDEN_GENERATORS = (("random", "_inst"), ("numpy.random.mtrand", "_rand"))  # used by random(), numpy.random.rand()
+SHARED = ("multiprocessing.shared_memory", "multiprocessing.managers")  # modules whose objects are handles
+OWN_GENERATOR = ("Make the generator inside the function, from a seed that is an argument, or call random.random() or "
+                 "numpy.random.random() there.")
+RETURN_INSTEAD = "Return the values instead."
+
+
+def warn(text: str) -> None:
+    """Attributes the warning to the user's code, so that Python shows it once per calling line."""
+    level, frame = 1, sys._getframe()
+    while frame.f_back and (frame.f_code.co_filename.startswith(PACKAGE)
+                            or frame.f_globals.get("__name__", "").startswith(("cloudpickle", "joblib"))):
+        level, frame = level + 1, frame.f_back
+    warnings.warn(text, RuntimeWarning, stacklevel=level)
+
+
+def hidden_generator(thing: Any) -> tuple[str, str] | None:
+    """Returns (module, name) if thing is a library's global random generator."""
+    if type(thing).__name__ in ("Random", "RandomState"):
+        for module, name in HIDDEN_GENERATORS:
+            if getattr(sys.modules.get(module), name, None) is thing:
+                return module, name
+    return None
+
+
+def check_argument(thing: Any) -> None:
+    """Checks an object in the arguments of a call."""
+    if hidden_generator(thing):
+        warn("a call has a copy of this process's global random generator in its function or arguments, so all calls "
+             f"that draw from it get the same numbers. {OWN_GENERATOR}")
+    _check_shared(thing)
+
+
+def check_variable(thing: Any) -> None:
+    """Checks an object in the globals or the closure of a function."""
+    if _is_generator(thing):
+        warn("a function uses a random generator in a global or enclosing variable. Each process starts with a "
+             f"copy of it, so calls repeat the same numbers. {OWN_GENERATOR}")
+    _check_shared(thing)
+
+
+def check_module_variable(place: Place) -> None:
+    """Checks a variable of an own module that a call may read. Each process imports the module again."""
+    value = variables_of(place[0]).get(place[1])
+    if _is_generator(value) and not hidden_generator(value):
+        warn(f"each process on a worker makes the random generator {'.'.join(place)} anew. If it has a fixed seed, "
+             f"calls that draw from it repeat the same numbers. {OWN_GENERATOR}")
+
+
+def check_state(report: Report, calls: Sequence[Snapshot]) -> None:
+    """Compares the variables that a job reported with their values here when the calls were submitted."""
+    states = {id(call.state): call.state for call in calls}.values()
+    if places := sorted({place for state in states for place, here in state.variables.items()
+                         if report.variables.get(place, here) != here}):
+        warn(f"the fleet has other values than this process in {', '.join(map('.'.join, places))}: a worker imports "
+             "the modules anew, without what the program has set in them. If the calls need these values, set them in "
+             "Executor(initializer=), or pass them as arguments. If a module reads them from a file, the worker may "
+             "lack it: a path from __file__ that leaves the package, as in a src layout, leads elsewhere there.")
+    for name in report.missing:
+        if any(name in state.environment for state in states):
+            warn(f"a call looked for the environment variable {name}, which is set here but is not sent to the fleet. "
+                 "Set it with Executor(variables=), or pass its value as an argument.")
+
+
+def check_function(function: types.FunctionType, variables: Collection[str], attributes: Collection[str]) -> None:
+    """Checks a function of the main file. variables, attributes: the names that it uses."""
+    for call, is_used in ("globals()", "globals" in variables), ("__subclasses__()", "__subclasses__" in attributes):
+        if is_used:
+            warn(f"{function.__qualname__} uses {call}, which on a worker has only what the sent functions mention by "
+                 "name. Move the code into a module of its own, which is sent whole.")
+
+
+def _is_generator(thing: Any) -> bool:
+    kind = type(thing)
+    return (issubclass(kind, random.Random) and not issubclass(kind, random.SystemRandom)
+            or kind.__name__ in ("Generator", "RandomState") and kind.__module__.startswith("numpy.random"))
+
+
+def _check_shared(thing: Any) -> None:
+    kind = type(thing)
+    if hasattr(kind, "__array_interface__") and _is_shared_array(thing):
+        warn("a writable memmap or an array in shared memory reaches the fleet as a copy: what calls write to it is "
+             f"lost. {RETURN_INSTEAD} If they only read it, open it with mode='r' or pass a copy.")
+    elif kind is io.TextIOWrapper and "+" in getattr(thing, "mode", ""):
+        warn(f"the open file {thing.name} reaches the fleet as a copy: what calls write to it is lost. "
+             f"{RETURN_INSTEAD}")
+    elif kind.__module__ in SHARED:
+        warn(f"a {kind.__name__} of multiprocessing is not shared with the fleet, and calls that use it fail. "
+             f"{RETURN_INSTEAD}")
+
+
+def _is_shared_array(array: Any) -> bool:
+    if not getattr(getattr(array, "flags", None), "writeable", False):
+        return False
+    owner = array
+    while hasattr(owner, "__array_interface__") or isinstance(owner, memoryview):
+        if getattr(owner, "mode", None) == "c":  # a memmap that copies on write
+            return False
+        owner = owner.obj if isinstance(owner, memoryview) else getattr(owner, "base", None)
+    return isinstance(owner, mmap.mmap) or hasattr(owner, "_wrapper")  # _wrapper: a multiprocessing.RawArray

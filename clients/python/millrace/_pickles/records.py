@@ -1,0 +1,125 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The records of calls and their outcomes, which the other folders exchange."""
+from __future__ import annotations
+
+import hashlib
+import weakref
+from collections.abc import Callable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from .state import Place, settings
+
+if TYPE_CHECKING:
+    from .._executor.results import RemoteValue
+    from .._worker.watching import FileUse
+    from ..futures import Future
+
+LARGE_BYTES = 256 * 1024  # a piece of this size is uploaded by itself: a larger input would become a blob anyway
+
+Span = tuple[str, int, int]  # the id of a blob or job, and an offset and a length in that blob or result
+
+
+class Call(NamedTuple):
+    function: Callable[..., Any]
+    arguments: Sequence[Any]
+    named: Mapping[str, Any]
+
+
+class Piece:
+    """Bytes of a pickle or of a large array, which the snapshots of many calls may share."""
+
+    __slots__ = "data", "_key", "__weakref__"
+
+    def __init__(self, data: bytes, key: str = "") -> None:
+        self.data, self._key = data, key
+
+    def key(self) -> str:
+        """Pieces with the same key share an upload. It is a checksum, unless one was given."""
+        self._key = self._key or hashlib.sha256(self.data).hexdigest()
+        return self._key
+
+
+class Pickled(NamedTuple):
+    parts: list[Piece]
+    buffers: list[Piece]  # its large arrays
+
+
+class Definitions(NamedTuple):
+    """The functions and classes of a call that a worker cannot import, with their global variables."""
+
+    pickled: Pickled
+    objects: list[Any]  # call and result pickles refer to these by index
+    imports: frozenset[str]  # modules that they import at run time
+    roots: Sequence[Any]  # those that the call itself names
+    own: list[Any]  # the functions and classes of own modules that they refer to
+
+
+class State(NamedTuple):
+    """The process state at submit that the pickles do not contain (state.py)."""
+
+    modules: frozenset[str]  # own modules that the call's pickles refer to
+    variables: dict[Place, int]  # fingerprints of the variables that the call may read
+    environment: frozenset[str]  # the names in os.environ
+    argv: tuple[str, ...] | None  # sent only if the call may read it: it may hold secrets
+
+
+class Snapshot(NamedTuple):
+    """A call as it was when it was submitted (snapshots.py)."""
+
+    definitions: Definitions
+    call: Pickled
+    state: State
+    new_bytes: int  # size of the pieces that no other snapshot shares
+    futures: Sequence[Future[Any]]  # in its arguments; the pickle refers to them by index
+
+
+class Series:
+    """A cache of what the calls of one map() share, so that it is pickled once.
+
+    is_steady: no user code runs between the calls, so no array can change.
+    """
+
+    def __init__(self, is_steady: bool) -> None:
+        self.is_steady = is_steady
+        self.settings = settings()  # joblib submits from other threads too
+        self.definitions: dict[tuple[int, ...], Definitions] = {}  # by the id() of their roots
+        self.states: dict[tuple[int, ...], State] = {}  # by the id() of a call's functions and classes
+        self.arrays: dict[tuple[int, int], tuple[weakref.ref[Any], Piece]] = {}  # by address and length, with the owner
+
+
+class Outcome(NamedTuple):
+    """Either the value that a call has returned, or its exception."""
+
+    value: Any
+    error: BaseException | None
+    seconds: float | None  # None: the function was not called
+    remote: RemoteValue | None = None  # instead of value
+
+
+class Report(NamedTuple):
+    """The result of a job."""
+
+    outcomes: list[Outcome]  # of the calls that it has started
+    cost: float  # seconds that the worker spent outside the calls
+    is_over_budget: bool
+    size: int  # in bytes
+    numpy: str | None  # NumPy version loaded on the worker
+    files: FileUse
+    variables: dict[Place, int]  # fingerprints of the own modules' variables that the job did not change
+    missing: list[str]  # environment variables that the calls did not find
+
+
+class Limits(NamedTuple):
+    """A job starts no further call once it has reached one of these."""
+
+    seconds: float
+    result_bytes: int
+    calls_per_process: int | None
+
+
+class Setup(NamedTuple):
+    """What a job of a named map runs with, and its rerun needs again."""
+
+    env: str
+    packages: str | None  # their id
+    variables: tuple[str, ...]  # only the names: the values may be secrets

@@ -1,0 +1,264 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Chooses the fleet's environment (docs/guide/programs.md) for this program's functions, and sends the program and
+its packages."""
+from __future__ import annotations
+
+import copy
+import os
+import re
+import sys
+import threading
+import time
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from .. import rebuild
+from .._pickles import hazards
+from .._pickles.records import Report, Setup
+from ..errors import MillraceError, Refused, WrongPython
+from ..unpacking import RemoteTraceback, add_note
+from . import lookups, program
+from .requirements import Requirements
+from .sources import Archive, Version
+from .variables import Variables
+
+if TYPE_CHECKING:
+    from ..client import Client
+    from .packages import Packages
+
+HERE = "{}.{}".format(*sys.version_info[:2])
+ARGUMENTS = ["python3", program.RUNNER, "{in}", "{out}"]
+REPORT_SECONDS = 10  # time that new workers may need to report an interpreter's versions
+RESERVED_VARIABLE = "MILLRACE_TRIAL"
+TOO_LONG = re.compile(r"too long|\d bytes")
+MISSING_NAME = re.compile(r"(?:name|local variable) '(\w+)' is not defined")
+
+Listed = dict[str, Any]  # an entry of GET /environments
+
+
+class Environment:
+    def __init__(self, client: Client, name: str | None, packages: Path | Requirements | None = None,
+                 variables: Variables | None = None, has_progress: bool = False) -> None:
+        """name None chooses the best match for this process. Raises WrongPython if none has this Python version, and
+        MillraceError if the fleet cannot take the packages or the variables. Sends nothing."""
+        self._client = client
+        self._variables = variables or Variables({})
+        end = time.monotonic() + REPORT_SECONDS
+        while _is_best_pending((document := client.call("GET", "/environments").json())["environments"]):
+            if name is not None or time.monotonic() > end:
+                break
+            time.sleep(0.2)
+        listed, self._takes_packages = document["environments"], "packages" in document
+        if not self._takes_packages and (packages or self._variables.parameter()):
+            raise MillraceError(f"this gateway is too old for {'packages' if packages else 'variables'}=: upgrade the "
+                                "fleet")
+        self._packages = _packages_for(client, packages, document, name, has_progress) if packages else None
+        self.name = self._packages.env if self._packages else ranked(listed, name)[0]
+        self.editable = self._packages.editable if self._packages else set()
+        self._others = [one["name"] for one in _usable(listed) if _python(one) == HERE and one["name"] != self.name]
+        self._is_named = name is not None
+        self._possible = {one["name"] for one in _usable(listed) if _python(one) in (HERE, "")}
+        self._sent: set[str] = set()  # ids of programs
+        self._lock = threading.Lock()
+
+    def for_rerun(self, earlier: Setup) -> Environment:
+        """Returns this environment, with the earlier job's packages and name unless the user has chosen others. Raises
+        MillraceError if it lacks variables of that job."""
+        from .packages import Inherited
+
+        if missing := [name for name in earlier.variables if name not in self._variables.names()]:
+            raise MillraceError(f"these calls ran with variables that this executor lacks: {', '.join(missing)}. Their "
+                                "values cannot be read back, so nothing was run again. Attach the map with "
+                                f"Executor(variables={{{', '.join(f'{name!r}: ...' for name in earlier.variables)}}})")
+        if self._packages:
+            return self
+        same = copy.copy(self)
+        if not self._is_named and earlier.env in self._possible:
+            same.name, same._others = earlier.env, sorted({self.name, *self._others} - {earlier.env})
+        elif not self._is_named:
+            hazards.warn(f"these calls ran in the environment {earlier.env!r}, which the fleet no longer offers to "
+                         f"this program. They run again in {self.name!r}; choose another with Executor(env=).")
+        if earlier.packages:
+            same._packages = Inherited(self._client, earlier.packages, same.name)
+        return same
+
+    def setup(self) -> Setup:
+        """Sends the packages if necessary."""
+        return Setup(self.name, self.send_packages(), self._variables.names())
+
+    def parameters(self, version: Version) -> dict[str, Any]:
+        """Sends the program and the packages if necessary, and returns the parameters of a job that runs calls with
+        them. They are for a batch line: a URL must not have the variables."""
+        return {"program": self._send_program(version), "env": self.name, "arg": ARGUMENTS,
+                "packages": self.send_packages(), "set": self._variables.parameter()}
+
+    def send_packages(self) -> str | None:
+        """Returns the id of the packages, when the fleet has them."""
+        return self._packages.id() if self._packages else None
+
+    def check_variables(self) -> None:
+        """Raises ValueError if the gateway would refuse them. It checks them in order, and the trial job cannot be
+        accepted: its last variable is reserved."""
+        if variables := self._variables.parameter():
+            trial = {"env": self.name, "arg": ARGUMENTS, "set": [*variables, f"{RESERVED_VARIABLE}="]}
+            for reply in self._client.submit_lines([{"kind": "run", "params": trial, "input": "-"}], None):
+                if not isinstance(reply, Refused) or RESERVED_VARIABLE in reply.detail:
+                    continue
+                if reply.status == 413 or TOO_LONG.search(reply.detail):
+                    raise ValueError(f"the variables are too long, and {self._variables.longest()} is the longest: "
+                                     f"send large values with files=. The fleet answered: {reply.detail}")
+                if reply.status == 400:
+                    raise ValueError(f"the fleet refuses variables=: {reply.detail}")
+
+    def check_parameters(self, parameters: dict[str, Any]) -> None:
+        """Raises ValueError if the gateway would refuse jobs with these parameters. The trial job cannot be accepted:
+        its program does not exist."""
+        if not parameters:
+            return
+        trial: dict[str, Any] = {"env": self.name, "arg": ARGUMENTS, **parameters, "program": "0" * 64}
+        try:
+            self._client.submit("run", b"-", **trial)
+        except Refused as refused:
+            if refused.code == "bad-parameter":
+                raise ValueError(f"Executor() passes its other arguments to each job: {refused.detail}") from None
+
+    def explain(self, report: Report, version: Version) -> None:
+        """Warns of differences between this process and the job, and adds notes to the errors that they cause."""
+        here, there = rebuild.numpy_version(), report.numpy
+        if here and there and _major(here) != _major(there):
+            place = self._packages.origin if self._packages else f"the environment {self.name!r}"
+            other = "" if self._packages else ", or choose another environment with env="
+            hazards.warn(f"this process has NumPy {here} and {place} has {there}. They compute with other types in "
+                         "places, and cannot read all of each other's objects: install the same major version on both "
+                         f"sides{other}.")
+        lookups.check(report, version)
+        for error in (one.error for one in report.outcomes if one.error is not None):
+            if isinstance(error.__cause__, RemoteTraceback) and (note := self._advice(error, report, version)):
+                add_note(error, note)
+
+    def _advice(self, error: BaseException, report: Report, version: Version) -> str | None:
+        if isinstance(error, ModuleNotFoundError):
+            return self._module_advice()
+        if isinstance(error, FileNotFoundError) and isinstance(error.filename, str):
+            if os.path.exists(error.filename):
+                return lookups.advice(error.filename, version)
+            return lookups.advice_outside_module(error.filename, report.files, version)
+        missing = MISSING_NAME.match(str(error)) if isinstance(error, NameError) else None
+        if missing and missing[1] in vars(sys.modules["__main__"]):
+            return (f"{missing[1]} was not sent, because the function names it only inside a string. Mention it in the "
+                    "function's code, or pass it as an argument.")
+        return None
+
+    def _module_advice(self) -> str:
+        own = "Send a module of your own with Executor(files=[PATH])."
+        if self._packages:
+            return (f"The call ran with the packages of {self._packages.origin}, which hide those of the workers, and "
+                    f"the module was neither among them nor sent. {self._packages.remedy}. {own}")
+        others = f" (the fleet also has {', '.join(self._others)})" if self._others else ""
+        bring = ('Bring your packages with Executor(packages="local") from a virtual environment, or with '
+                 'Executor(packages=["NAME", ...]). Or have' if self._takes_packages else "Have")
+        return (f"The call ran in the environment {self.name!r}, and the module was neither there nor sent. {own} "
+                f"{bring} a package installed for that environment's interpreter on the workers, or choose another "
+                f"environment with env={others}.")
+
+    def _send_program(self, version: Version) -> str:
+        """Uploads the program unless the fleet has it, and returns its id."""
+        archive = version.archive()
+        with self._lock:
+            if archive.digest not in self._sent and not self._client.has(f"/programs/{archive.digest}"):
+                self._put(archive, version)
+            self._sent.add(archive.digest)
+        return archive.digest
+
+    def forget(self) -> None:
+        """Call when the fleet may have lost the program or the packages: they will be sent again."""
+        with self._lock:
+            self._sent.clear()
+        if self._packages:
+            self._packages.forget()
+
+    def _put(self, archive: Archive, version: Version) -> None:
+        try:
+            self._client.call("PUT", "/programs", archive.data)
+        except Refused as refused:
+            refused.add_note("These files were sent: " + ", ".join(sorted(map(str, version.paths))))
+            raise
+
+
+def _packages_for(client: Client, wanted: Path | Requirements, document: dict[str, Any], name: str | None,
+                  has_progress: bool) -> Packages:
+    from .packages import Built, Packed  # most programs need neither subprocess nor tempfile
+
+    names = ranked(document["environments"], name, has_packages=True)
+    if isinstance(wanted, Requirements):
+        return Built(client, wanted, names[0])
+    by_name = {one["name"]: one for one in document["environments"]}
+    return Packed(client, wanted, {**document, "environments": [by_name[one] for one in names]}, name, has_progress)
+
+
+def ranked(environments: list[Listed], name: str | None, *, has_packages: bool = False) -> list[str]:
+    """Returns the names of the environments that can run the calls, the best first, or raises. Versions are unknown
+    until a worker starts, so calling.py checks too. has_packages: they hide the environment's NumPy."""
+    names = [one["name"] for one in environments]
+    if name is not None and name not in names:
+        raise MillraceError(f"the fleet has no environment {name!r}, only {', '.join(names) or 'none'}")
+    candidates = _usable(environments) if name is None else [environments[names.index(name)]]
+    fitting = [one for one in candidates if _python(one) == HERE]
+    if not fitting and (known := [one for one in candidates if _python(one)]):
+        versions = ", ".join(f"{one['versions']['python']} ({one['name']})" for one in known)
+        raise WrongPython(f"this is Python {HERE}, and the fleet has {versions}: functions need the same version on "
+                          "both sides. Start this program with that Python, or list one of this version in "
+                          "MILLRACE_ENVIRONMENTS_FILE")
+    fitting = fitting or [one for one in candidates if name is not None or "python" in one["interpreter"]]
+    if not fitting:
+        raise MillraceError("the fleet has no environment with Python that this key may use: see "
+                            "docs/guide/programs.md for how to add one")
+    numpy = _own_numpy() if len(fitting) > 1 and not has_packages else None
+    return [one["name"] for one in sorted(fitting, key=lambda one: _fit(one, numpy), reverse=True)]  # ties keep order
+
+
+def _usable(environments: list[Listed]) -> list[Listed]:
+    """The environments that the key may use; gateways before 0.3.0 omit "allowed". If there are none, returns all, so
+    that the gateway's refusal of the job gives the reason."""
+    return [one for one in environments if one.get("allowed", True)] or environments
+
+
+def _is_best_pending(environments: list[Listed]) -> bool:
+    """Whether workers have reported the versions of other Pythons, but not yet of this interpreter."""
+    own = [one for one in _usable(environments) if _is_this_interpreter(one["interpreter"])]
+    return bool(own) and not any(map(_python, own)) and any(map(_python, environments))
+
+
+def _fit(environment: Listed, here: str | None) -> tuple[bool, ...]:
+    """here: the version of NumPy to match."""
+    versions, interpreter = environment["versions"], environment["interpreter"]
+    there = versions.get("numpy")
+    return (_is_this_interpreter(interpreter),
+            bool(here) and here == there,
+            bool(here and there and _major(here) == _major(there)),
+            bool(here and there),
+            versions.get("python") == "{}.{}.{}".format(*sys.version_info),
+            os.path.realpath(interpreter) == os.path.realpath(sys.executable))  # the base of a virtual environment
+
+
+def _is_this_interpreter(path: str) -> bool:
+    """A virtual environment links to the same file as its base but has other packages, so the folder counts too."""
+    pairs = (path, sys.executable), (os.path.dirname(path), os.path.dirname(sys.executable))
+    return all(os.path.realpath(there) == os.path.realpath(here) for there, here in pairs)
+
+
+def _own_numpy() -> str | None:
+    import importlib.metadata  # slow to import, and needed only to choose among several environments
+    try:
+        return rebuild.numpy_version() or importlib.metadata.version("numpy")
+    except importlib.metadata.PackageNotFoundError:
+        return None
+
+
+def _python(environment: Listed) -> str:
+    """Returns major.minor, such as "3.11"; empty if it is unknown or the interpreter is not Python."""
+    return ".".join(environment["versions"].get("python", "").split(".")[:2])
+
+
+def _major(version: str) -> str:
+    return version.partition(".")[0]

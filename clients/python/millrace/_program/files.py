@@ -1,0 +1,173 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Selects the local files that are sent with a program, and their names in the archive.
+
+docs/guide/sending-files.md has the rules. tests/unit/test_packers.py checks this module and the C client
+(cli/program/pack.c) against the same cases. Names use forward slashes on every system; a folder's name ends with one.
+"""
+from __future__ import annotations
+
+import functools
+import os
+import posixpath
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from pathlib import Path, PurePath
+
+from .. import ignore
+
+BYTES_MAX = 1 << 30  # in total; more suggests the wrong folder
+EXAMPLES_MAX = 3
+# Hidden files that tools leave in packages. They are omitted without a warning.
+LITTER = {".DS_Store", ".gitattributes", ".gitignore", ".gitkeep", ".ipynb_checkpoints", ".mypy_cache", ".pytest_cache",
+          ".ruff_cache"}
+# Why a file is omitted: the singular and the plural text.
+Reason = tuple[str, str]
+IGNORED = "by .gitignore", "by .gitignore"
+HIDDEN = "hidden in an imported package", "hidden in imported packages"
+FOLDER_LINK = "link to a folder", "links to folders"
+SPECIAL = "broken link or special file", "broken links or special files"
+Omitted = dict[str, tuple[Reason, Path]]  # by the names that the files would have had
+
+
+def name_of(path: PurePath) -> str:
+    """Returns the name in the archive: a relative path unchanged, else (absolute or with "..") its last part."""
+    if path.anchor or ".." in path.parts:
+        return "" if path.name == ".." else path.name
+    return "/".join(path.parts)
+
+
+def is_ignored_by_git(path: Path) -> bool:
+    """Whether a .gitignore of its repository lists this absolute path itself, rather than a folder above it."""
+    place, rules = _rules_above(path.parent)
+    rules += ignore.read(path.parent / ".gitignore", place)
+    return ignore.is_ignored(rules, (*place, os.fsencode(path.name)), path.is_dir())
+
+
+class Selection:
+    """Collects the files of a program. Its methods raise OSError if something cannot be read, and ValueError if two
+    files would have the same name."""
+
+    def __init__(self) -> None:
+        self.entries: dict[str, Path] = {}  # files and empty folders, by their names in the program
+        self._named: set[str] = set()
+        self._omitted: Omitted = {}
+        self._folders: set[Path] = set()  # whose contents were added
+        self._bytes = 0
+
+    def add_file(self, name: str, path: Path) -> None:
+        """Adds a file or, if the name ends with a slash, an empty folder."""
+        if name not in self.entries:
+            self.entries[name] = path
+            self._bytes += 0 if name.endswith("/") else path.stat().st_size
+        elif not name.endswith("/") and not path.samefile(self.entries[name]):
+            raise _clash(name, self.entries[name], path)
+        if self._bytes > BYTES_MAX:
+            raise ValueError(f"the program has more than {BYTES_MAX >> 20} MiB with {path}; list fewer paths in files=")
+
+    def add_module(self, path: Path, *, is_quiet: bool) -> None:
+        """Adds an imported file or package. Ignores .gitignore, which often lists generated and compiled modules.
+
+        is_quiet: omitted files are not reported.
+        """
+        omitted = {} if is_quiet else self._omitted
+        walked = self._walk(path, path.name + "/", (), None, omitted) if path.is_dir() else [(path.name, path)]
+        for name, found in walked:
+            if name not in self.entries:  # as in an import, the first one wins
+                self.add_file(name, found)
+
+    def add_named(self, paths: Iterable[Path]) -> None:
+        """Adds the paths that the user named. Call it last: it also checks all names for conflicts."""
+        for path in sorted(paths):
+            name = name_of(path)
+            if path.is_dir():
+                name = posixpath.join(name, "")
+                place, rules = ((), []) if path.parts else _rules_above(Path.cwd())
+                for inner, found in self._walk(path, name, place, rules, self._omitted):
+                    self.add_file(inner, found)
+            elif path.is_file():
+                self.add_file(name, path)
+            else:
+                path.stat()
+                raise ValueError(f"{path} is neither a file nor a folder")
+            self._named.add(name)
+        for name, path in self.entries.items():
+            while name := posixpath.dirname(name):
+                if name in self.entries:
+                    raise _clash(name, self.entries[name], path)
+
+    def aliases(self) -> dict[str, str]:
+        """Maps short names to the entries that they are hard links to.
+
+        Version 0.2.0 sent data/a.csv as a.csv only, and functions rely on that. An ambiguous short name gets no link.
+        """
+        short = {name: posixpath.basename(name.rstrip("/")) for name in self._named if "/" in name.rstrip("/")}
+        uses = Counter([*short.values(), *{name.partition("/")[0] for name in self.entries}])
+        found: dict[str, str] = {}
+        for named, last in short.items():
+            if uses[last] == 1:
+                inside = [name for name in self.entries if name.startswith(named)] if named.endswith("/") else [named]
+                found |= {last + name.removeprefix(named.rstrip("/")): name for name in inside}
+        return found
+
+    def notice(self) -> str:
+        """Returns one line that counts the omitted files, or "" if there are none."""
+        missing = self._missing()
+        counts = []
+        for reason in IGNORED, HIDDEN, FOLDER_LINK, SPECIAL:
+            if names := sorted(name for name in missing if missing[name] == reason):
+                examples = names[:EXAMPLES_MAX] + ["..."] * (len(names) > EXAMPLES_MAX)
+                counts.append(f"{len(names)} {reason[len(names) > 1]} ({', '.join(examples)})")
+        has_remedy = any(reason != SPECIAL for reason in missing.values())
+        remedy = "; to send one, name it in files=" if has_remedy else ""
+        return f"left out of the program: {', '.join(counts)}{remedy}" if counts else ""
+
+    def _missing(self) -> dict[str, Reason]:
+        """Returns the omitted files that were not added under any name: src/pk/a.py may be there as pk/a.py."""
+        if not (names := self._omitted.keys() - self.entries.keys() - self._named):
+            return {}
+        real = functools.cache(os.path.realpath)
+        added = {(real(path.parent), path.name) for path in (*self.entries.values(), *self._folders)}
+        return {name: reason for name, (reason, path) in self._omitted.items()
+                if name in names and (real(path.parent), path.name) not in added}
+
+    def _walk(self, folder: Path, prefix: str, place: ignore.Parts, rules: list[ignore.Rule] | None,
+              omitted: Omitted) -> Iterator[tuple[str, Path]]:
+        """Yields (name, path) for all files and empty folders below folder. Records the rest in omitted.
+
+        place: the folder's path as the rules see it. rules: those of the parent folders; None in an imported package.
+        """
+        self._folders.add(folder)
+        if rules is not None:
+            rules = rules + ignore.read(folder / ".gitignore", place)
+        is_empty = True
+        for path in folder.iterdir():
+            name = prefix + path.name + ("/" if path.is_dir() else "")
+            inner = (*place, os.fsencode(path.name))
+            is_folder = name.endswith("/") and not path.is_symlink()
+            if path.name == ".git" or is_folder and path.name == "__pycache__" or rules is None and path.name in LITTER:
+                continue
+            if rules is None and path.name.startswith("."):
+                omitted[name] = HIDDEN, path
+            elif rules and ignore.is_ignored(rules, inner, is_folder):
+                omitted[name] = IGNORED, path
+            elif is_folder or path.is_file():
+                is_empty = False
+                yield from self._walk(path, name, inner, rules, omitted) if is_folder else [(name, path)]
+            else:
+                omitted[name] = FOLDER_LINK if name.endswith("/") else SPECIAL, path
+        if is_empty and prefix:
+            yield prefix, folder
+
+
+def _clash(name: str, one: Path, other: Path) -> ValueError:
+    return ValueError(f"{one} and {other} would have the same name, {name}; start in a folder above both, and name "
+                      "them by relative paths")
+
+
+def _rules_above(here: Path) -> tuple[ignore.Parts, list[ignore.Rule]]:
+    """Returns a folder's path within its repository, and the rules of its parent folders."""
+    top = next((folder for folder in [here, *here.parents[:-1]] if (folder / ".git").exists()), here)
+    parts = here.relative_to(top).parts
+    place = tuple(map(os.fsencode, parts))
+    return place, [rule for depth in range(len(parts))
+                   for rule in ignore.read(top.joinpath(*parts[:depth], ".gitignore"), place[:depth])]

@@ -1,0 +1,145 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Warns when the calls of a job saw different files than they would locally. watching.py is the worker's side."""
+from __future__ import annotations
+
+import fnmatch
+import glob
+import os
+import sys
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import islice
+from pathlib import Path, PurePosixPath
+
+from .._pickles import hazards
+from .._pickles.records import Report
+from .._worker.watching import FileUse
+from .files import name_of
+from .program import PACKAGE
+from .sources import Version
+
+MATCHES_MAX = 100_000  # matches compared per pattern
+
+
+def check(report: Report, version: Version) -> None:
+    """Gives at most one warning of each type, with an example."""
+    use = report.files
+    if use.created:
+        hazards.warn("files that calls write into their working directory stay on the worker and are deleted with "
+                     "their process. Return their content instead, or use the module tempfile for scratch files.")
+    if use.changed:
+        hazards.warn(f"calls have changed or removed sent files ({', '.join(use.changed)}). A worker has its own "
+                     "copies, so the changes are lost. Return the new content instead, and write it in this process.")
+    raised = {os.path.normpath(one.error.filename) for one in report.outcomes
+              if isinstance(one.error, FileNotFoundError) and isinstance(one.error.filename, str)}
+    for texts in _missed(use, version, raised), _searched(use, version):
+        if text := next(texts, None):
+            hazards.warn(text)
+
+
+def advice(path: str, version: Version) -> str:
+    """Returns advice for a file or folder that exists locally, but that a call did not find."""
+    if name := _sent_name(path, version):
+        return (f"{path} exists here, but the worker has it as {name}. Use that relative path: absolute paths, also "
+                "those made from __file__ of the main file, mean this machine.")
+    return (f"{path} exists here, but not on the worker. Send it with Executor(files=[PATH]), and open it by a "
+            "relative path.")
+
+
+def advice_outside_module(path: str, use: FileUse, version: Version) -> str | None:
+    """Returns advice if a module finds a file here by going up from its __file__, and on the worker came to path."""
+    if not os.path.isabs(path) or _is_in(path, [use.folder]):
+        return None
+    for folder in sorted({module.parent for module in version.imported if module.name != PACKAGE.name}):
+        here = os.path.normpath(folder / os.path.relpath(path, use.folder))
+        if here != path and os.path.exists(here):
+            name = _sent_name(here, version)
+            remedy = (f"open it by the relative path {name}" if name
+                      else "send it with Executor(files=[PATH]) and open it by a relative path")
+            return (f"{here} exists here, but a path from a module's __file__ does not lead to it on the worker, which "
+                    f"has the modules of {folder} directly in its working directory. Move it into the package, or "
+                    f"{remedy}.")
+    return None
+
+
+def _missed(use: FileUse, version: Version, raised: set[str]) -> Iterator[str]:
+    """Yields warnings about missing files. raised: the paths that an exception already names."""
+    for path, is_own in use.missing:
+        if path not in raised and (is_own or not os.path.isabs(path) or _is_in(path, [use.folder, *_roots(version)])):
+            for here in _places(path, use, version):
+                if os.path.exists(here):
+                    yield f"a call did not find a file: {advice(here, version)}"
+            if is_own and (text := advice_outside_module(path, use, version)):
+                yield f"a call did not find a file: {text}"
+
+
+def _searched(use: FileUse, version: Version) -> Iterator[str]:
+    """Yields warnings about glob patterns. A harmless pattern is checked once per archive: it may cover a large
+    tree."""
+    for pattern in use.patterns:
+        name = os.path.relpath(pattern, use.folder) if _is_in(pattern, [use.folder]) else pattern
+        if os.path.isabs(name) or pattern in (archive := version.packed()).searched:
+            continue
+        parts = PurePosixPath(name).parts
+        if parts and glob.has_magic(parts[0]):  # otherwise the call names the alias on purpose
+            for alias, target in archive.aliases.items():
+                if _matches(alias.split("/"), parts) or _matches(alias.split("/")[:1], parts):
+                    yield (f"a call searched for {name} and found {alias}, which is a second name of the sent file "
+                           f"{target}. Search below {target.partition('/')[0]}, or name that folder in files=.")
+        for base in _bases(version) if os.path.isabs(pattern) else [""]:
+            for match in islice(glob.iglob(name, root_dir=base or None, recursive=True), MATCHES_MAX):
+                here = os.path.join(base, match)
+                if Path(match).as_posix() not in archive.names and not _is_code(here):
+                    yield f"a call searched for {name} and missed a file: {advice(here, version)}"
+        archive.searched.add(pattern)
+
+
+def _matches(names: Sequence[str], patterns: Sequence[str]) -> bool:
+    if not names or not patterns:
+        return not names and not patterns
+    if patterns[0] == "**":
+        return _matches(names, patterns[1:]) or _matches(names[1:], patterns)
+    return fnmatch.fnmatchcase(names[0], patterns[0]) and _matches(names[1:], patterns[1:])
+
+
+def _places(path: str, use: FileUse, version: Version) -> list[str]:
+    """Returns the local paths that a path on the worker may correspond to."""
+    if _is_in(path, [use.folder]):
+        return [os.path.join(base, os.path.relpath(path, use.folder)) for base in _bases(version)]
+    if use.home and _is_in(path, [use.home]):
+        return [os.path.join(os.path.expanduser("~"), os.path.relpath(path, use.home))]
+    return [path]
+
+
+def _bases(version: Version) -> list[str]:
+    """Returns the local folders that the job's directory corresponds to. Modules find nearby files through __file__."""
+    return sorted({os.getcwd(), *(str(path.parent) for path in version.imported if path.name != PACKAGE.name)})
+
+
+def _roots(version: Version) -> list[str]:
+    """Returns the folders of the user's files. Lookups elsewhere come from libraries."""
+    folders = [os.getcwd(), os.path.dirname(_main_file()), *(os.path.abspath(path) for path in version.paths)]
+    return [folder for folder in folders if folder != os.path.dirname(folder)]
+
+
+def _sent_name(path: str, version: Version) -> str | None:
+    here = Path(os.path.realpath(path))
+    places = [(sent, name_of(sent)) for sent in version.paths - version.imported]
+    for sent, name in [*places, *((module, module.name) for module in version.imported), (Path(), "")]:
+        if here.is_relative_to(sent.resolve()):
+            found = Path(name, here.relative_to(sent.resolve())).as_posix()
+            if found in version.packed().names and (found != "." or Path() in version.paths):
+                return found if found != os.path.normpath(path) else None
+    return None
+
+
+def _is_in(path: str, folders: Iterable[str]) -> bool:
+    return any(Path(path).is_relative_to(folder) for folder in folders)
+
+
+def _is_code(path: str) -> bool:
+    """Such files are ignored, or every listing of the working directory would cause a warning."""
+    return "__pycache__" in Path(path).parts or os.path.abspath(path) == _main_file()
+
+
+def _main_file() -> str:
+    return os.path.abspath(getattr(sys.modules["__main__"], "__file__", None) or "-")

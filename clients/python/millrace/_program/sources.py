@@ -1,0 +1,225 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Decides which of the program's own files the calls need, and when they must be sent again. program.py packs them.
+
+Workers should run the code that this process runs. So a module is sent again when it was reloaded, not when its file
+was saved. Any other file is sent again when it has changed.
+"""
+from __future__ import annotations
+
+import functools
+import hashlib
+import importlib.machinery
+import importlib.util
+import io
+import os
+import sys
+import tarfile
+import threading
+import types
+import weakref
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from pathlib import Path, PurePosixPath
+from typing import Any
+
+from .._pickles import hazards
+from .._pickles.mentions import all_code, imports_of
+from . import program
+from .files import is_ignored_by_git
+
+# Per module: its __spec__, which a reload replaces, and the checksum of its source when it was first sent.
+_first_sent: weakref.WeakKeyDictionary[types.ModuleType, tuple[Any, bytes]] = weakref.WeakKeyDictionary()
+
+
+class Archive:
+    def __init__(self, files: set[Path], imported: set[Path]) -> None:
+        self.data = program.archive(files, imported)
+        self.digest = hashlib.sha256(self.data).hexdigest()
+        self.searched: set[str] = set()  # the patterns that lookups.py has compared with it
+
+    @functools.cached_property
+    def names(self) -> set[str]:
+        """The names of all files and folders in the archive."""
+        paths = [PurePosixPath(member.name) for member in self._members()]
+        return {str(one) for path in paths for one in (path, *path.parents)}
+
+    @functools.cached_property
+    def aliases(self) -> dict[str, str]:
+        """Maps the name of each hard link to its target."""
+        return {member.name: member.linkname for member in self._members() if member.islnk()}
+
+    def _members(self) -> list[tarfile.TarInfo]:
+        with tarfile.open(fileobj=io.BytesIO(self.data)) as tar:
+            return tar.getmembers()
+
+
+class Version:
+    """The files for the calls that are submitted between two imports or reloads of own modules.
+
+    files      the paths that the user named
+    imported   the files and folders of own modules
+    modules    the own modules that are loaded, by name
+    """
+
+    def __init__(self, files: set[Path], imported: set[Path], modules: dict[str, types.ModuleType]) -> None:
+        self.imported, self.modules, self._files = imported, modules, files
+        self.paths = files | imported
+        self._specs = [getattr(module, "__spec__", None) for module in modules.values()]
+        self._loaded = {getattr(module, "__file__", None) for module in modules.values()}
+        self._lock = threading.Lock()
+        self.may_be_stale = False  # a call was submitted since the files were last checked
+        self._pack(self._stamps())
+
+    def is_reloaded(self) -> bool:
+        return any(sys.modules.get(name) is not module or getattr(module, "__spec__", None) is not spec
+                   for (name, module), spec in zip(self.modules.items(), self._specs))
+
+    def archive(self) -> Archive:
+        with self._lock:
+            if self.may_be_stale:
+                self.may_be_stale = False  # cleared first: a call may be submitted meanwhile
+                try:
+                    if (stamps := self._stamps()) != self._packed_stamps:
+                        self._pack(stamps)
+                except BaseException:
+                    self.may_be_stale = True  # else the next job would run with the old files
+                    raise
+            return self._archive
+
+    def packed(self) -> Archive:
+        """Returns the last archive without checking the files for changes."""
+        return self._archive
+
+    def _pack(self, stamps: dict[str, tuple[int, ...]]) -> None:
+        for module in self.modules.values():
+            if _is_edited(module):
+                hazards.warn(f"{module.__file__} has changed since it was imported. The fleet runs the new code and "
+                             f"this process the old: call importlib.reload({module.__name__}), or restart the program.")
+        self._archive, self._packed_stamps = Archive(self._files, self.imported), stamps
+
+    def _stamps(self) -> dict[str, tuple[int, ...]]:
+        """Returns inode, size and times of each file, except loaded modules, to detect writes."""
+        stamps: dict[str, tuple[int, ...]] = {}
+        files = (file for path in self.paths - {program.PACKAGE} for file in _files_below(path))
+        for file in (file for file in files if os.path.abspath(file) not in self._loaded):
+            with suppress(OSError):  # removed meanwhile, or a dangling link
+                status = os.stat(file)
+                stamps[file] = status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns
+        return stamps
+
+
+class Sources:
+    """Tracks the files of one executor. Thread-safe.
+
+    files      the paths that the user named
+    editable   modules that are sent even if nothing seems to import them, unless .gitignore lists them
+    """
+
+    def __init__(self, files: Iterable[str | os.PathLike[str]], editable: Iterable[Path] = ()) -> None:
+        self._files, self._editable = {Path(file) for file in files}, set(editable)
+        self._ignored = set(filter(is_ignored_by_git, self._editable))
+        program.check(self._files)
+        self._imports: frozenset[str] = frozenset()
+        self._module_count = 0  # len(sys.modules) at the last check
+        self._version: Version | None = None
+        self._lock = threading.Lock()
+
+    def current(self, imports: frozenset[str] = frozenset()) -> Version:
+        """Returns the version for a call submitted now. imports: the modules that it imports at run time."""
+        with self._lock:
+            version = self._version
+            is_reloaded = version is not None and version.is_reloaded()
+            if not version or is_reloaded or self._module_count != len(sys.modules) or not imports <= self._imports:
+                count, imports = len(sys.modules), imports | self._imports
+                loaded = program.own_modules()
+                modules = _modules_in(loaded)
+                if not version or is_reloaded or modules != version.modules or imports != self._imports:
+                    editable = {place for path in self._editable - self._ignored for place in _preferred(path)}
+                    paths = loaded | editable | _imported_later(imports, modules, editable - loaded, self._ignored)
+                    if not version or is_reloaded or (paths, modules) != (version.imported, version.modules):
+                        version = self._version = Version(self._files, paths, modules)
+                self._module_count, self._imports = count, imports
+            version.may_be_stale = True
+            return version
+
+
+def _modules_in(paths: set[Path]) -> dict[str, types.ModuleType]:
+    """Returns the loaded modules in these paths, except this package, which looks like an own module in a checkout."""
+    names = set(map(_name_of, paths)) - {program.PACKAGE.name}
+    return {name: module for name, module in list(sys.modules.items())
+            if name.partition(".")[0] in names and isinstance(module, types.ModuleType)}
+
+
+def _preferred(editable: Path) -> list[Path]:
+    """Returns the own module of the same name that this process has imported or would import, else the editable one.
+    The parts of a namespace package hide nothing."""
+    places = _own_places(_name_of(editable))
+    return places if any(place.is_file() or (place / "__init__.py").exists() for place in places) else [editable]
+
+
+def _name_of(module: Path) -> str:
+    return module.name.partition(".")[0]
+
+
+def _imported_later(imports: Iterable[str], modules: dict[str, types.ModuleType], sent: set[Path],
+                    editable: set[Path]) -> set[Path]:
+    """Own modules that are not loaded yet, but named in imports or by an import statement of another own module.
+
+    sent: more modules to search for import statements. editable: more modules that those may name.
+    """
+    found: set[Path] = set()
+    names, seen = set(imports), set(sys.modules) | set(sys.stdlib_module_names)
+    files = [file for module in modules.values() if (file := getattr(module, "__file__", None))]
+    files += [file for path in sent for file in _files_below(path)]
+    while True:
+        names.update(name for file in files if (code := _compiled(file)) for name in imports_of(code))
+        paths = {path for name in names - seen for path in _own_places(name)}
+        paths.update(place for path in editable if _name_of(path) in names - seen for place in _preferred(path))
+        if not paths:
+            return found
+        found, seen = found | paths, seen | names
+        files = [file for path in paths for file in _files_below(path)]
+
+
+def _own_places(name: str) -> list[Path]:
+    try:
+        spec = importlib.util.find_spec(name)
+    except (ImportError, ValueError):
+        return []
+    places = (spec.submodule_search_locations or [spec.origin or ""]) if spec else []
+    return [Path(place) for place in places if os.path.exists(place) and not program._is_installed(place)]
+
+
+def _files_below(path: Path) -> Iterator[str]:
+    if not path.is_dir():
+        yield str(path)
+    for folder, inner, names in os.walk(path):
+        inner[:] = [name for name in inner if name not in (".git", "__pycache__")]
+        yield from (os.path.join(folder, name) for name in names)
+
+
+def _compiled(file: str) -> types.CodeType | None:
+    with suppress(OSError, SyntaxError, ValueError):
+        if file.endswith(".py"):
+            return compile(Path(file).read_bytes(), file, "exec", dont_inherit=True)
+    return None
+
+
+def _is_edited(module: types.ModuleType) -> bool:
+    """Whether the module's file differs from what was sent before, or from the functions that are loaded."""
+    spec, file = getattr(module, "__spec__", None), getattr(module, "__file__", "")
+    if not spec or type(spec.loader) is not importlib.machinery.SourceFileLoader or not os.path.isfile(file):
+        return False
+    digest = hashlib.sha256(Path(file).read_bytes()).digest()
+    if module in _first_sent and _first_sent[module][0] is spec:
+        return _first_sent[module][1] != digest
+    values = list(vars(module).values())
+    values += [value for kind in values if issubclass(type(kind), type) for value in vars(kind).values()]
+    functions = [value.__code__ for value in values if issubclass(type(value), types.FunctionType)]
+    code = _compiled(file)
+    written = set(all_code(code)) if code else set()
+    names = {one.co_qualname for one in written}  # a reload keeps the functions that the file no longer has
+    if any(one.co_filename == file and one.co_qualname in names and one not in written for one in functions):
+        return True
+    _first_sent[module] = spec, digest
+    return False
