@@ -285,9 +285,10 @@ with millrace.Executor(delay="1h") as fleet:
 # ---- large data and futures as arguments ------------------------------------------------------
 
 COUNTING = """
-import millrace._http.download
+import millrace
+from millrace._http.download import MemoryDownload
 downloads, uploads = [], []
-take, upload = millrace._http.download.MemoryDownload.take, millrace.Client.upload
+take, upload = MemoryDownload.take, millrace.Client.upload
 MemoryDownload.take = lambda self, response: downloads.append(response.length) or take(self, response)
 millrace.Client.upload = lambda client, file: uploads.append(getattr(file, "length", None) or len(file)) or upload(
     client, file)
