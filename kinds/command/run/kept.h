@@ -4,7 +4,7 @@
  *   kept_start -> (kept_keeper.wait -> kept_reuse)* -> kept_keeper.end
  *
  * An executor has at most one, with its guard and folder. Jobs and results travel over a socket, as
- * docs/guide/programs.md describes. Any error ends the process. */
+ * docs/reference/kept-process.md describes. Any error ends the process. */
 #ifndef MILLRACE_COMMAND_KEPT_H
 #define MILLRACE_COMMAND_KEPT_H
 

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Gets jobs on a worker and returns their results: one job through files, or many through the socket of a kept process
-(docs/guide/programs.md)."""
+(docs/reference/kept-process.md)."""
 from __future__ import annotations
 
 import json
