@@ -62,7 +62,7 @@ class Report:
                 print(burst, finding.excuse or "problem", finding.what, detail, sep="\t", file=file)
 
     def table(self):
-        """Prints the Markdown table that docs/internals/reliability.md shows."""
+        """Prints the recovery times of each fault as a Markdown table."""
         print("\n| fault | times | recovery, median | longest |\n|---|---|---|---|")
         for fault, times in sorted(self._times.items()):
             known = [seconds for seconds in times if seconds is not None]

@@ -29,7 +29,7 @@ class Gap(NamedTuple):
     reason: str
 
 
-# What moto cannot do, for each root. docs/operate/ROOT.md has the same rows.
+# What moto cannot do, for each root.
 GAPS = {
     "aws": (
         Gap("aws_eks_addon", (), "not implemented"),

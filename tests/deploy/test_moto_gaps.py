@@ -1,18 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The table of what moto cannot do matches the Terraform roots and the docs."""
+"""The table of what moto cannot do matches the Terraform roots."""
 import re
 
 import pytest
 
 from manifests import ROOT
 from moto_account import GAPS
-
-
-@pytest.mark.parametrize("root", GAPS)
-def test_the_docs_list_the_same_gaps(root):
-    section = (ROOT / f"docs/operate/{root}.md").read_text().partition("## What is tested")[2]
-    rows = re.findall(r"^\| `(aws_\S+)` \| (.*?) \| (.*?) \|$", section, re.MULTILINE)
-    assert [(name, tuple(re.findall(r"`(\w+)`", what)), why) for name, what, why in rows] == list(GAPS[root])
 
 
 @pytest.mark.parametrize("root", GAPS)

@@ -25,8 +25,7 @@ def test_readme__figures_match_the_measurements():
     measured = rows((ROOT / "docs" / "internals" / "measurements.md").read_text(encoding="utf-8"))
     assert len(readme) > 2
     for name, row in readme.items():
-        peers = {peer: cell for peer, cell in measured[name].items()
-                 if peer not in ("Millrace", "ratio", "target") and cell != "-"}
+        peers = {peer: cell for peer, cell in measured[name].items() if peer != "Millrace" and cell != "-"}
         best = (max if "per second" in name else min)(peers.values(), key=last_number)
         assert row["Millrace"] == measured[name]["Millrace"], name
         assert row["best peer"] == peers[row["which"].removeprefix("Celery, ")] == best, name

@@ -30,7 +30,7 @@ def test_the_same_slots_are_measured_in_large_and_in_small_workers():
         assert lines[f"{name}_seconds"]["ratio"] >= 1
         assert lines[f"{name}_busy"]["executors_cores"] > 0
         assert lines[f"{name}_busy"]["worker_children"] == 3 * 12 // workers
-    # docs/operate/capacity.md multiplies these counts of one worker of four slots.
+    # Each further worker has two connections to RabbitMQ and one to Redis.
     large, small = lines["large_idle"], lines["small_idle"]
     assert small["broker_connections"] - large["broker_connections"] == 2 * 2
     assert small["redis_connections"] - large["redis_connections"] == 2 * 1
