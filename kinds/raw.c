@@ -5,7 +5,8 @@
 #include <assert.h>
 #include <errno.h>
 #include <string.h>
-#include <unistd.h>
+
+#include "common/sys/io.h"
 
 enum err raw_input(struct task *task, struct filemap *out)
 {
@@ -36,24 +37,17 @@ enum err outlet_check_size(struct task *task, uint64_t len)
 static enum err write_file(struct outlet *o, const char *bytes, size_t len)
 {
     struct task *task = o->task;
+    uint64_t     end = o->len + len;
 
     checksum_add(o->sum, bytes, len);
-    while (len) {
-        ssize_t written = pwrite(task->output_fd, bytes, len, (off_t)o->len);
-
-        if (written < 0 && errno == EINTR)
-            continue;
-        if (written < 0 && (errno == ENOSPC || errno == EDQUOT))
-            return fault_set(&task->why, ERR_DISK_FULL, "no room for the result behind byte %llu",
-                             (unsigned long long)o->len);
-        if (written <= 0)
-            return fault_set(&task->why, ERR_IO, "writing the result at byte %llu: %s", (unsigned long long)o->len,
-                             written ? strerror(errno) : "nothing was written");
-        bytes += written;
-        len -= (size_t)written;
-        o->len += (uint64_t)written;
-    }
-    return ERR_OK;
+    o->len += io_write_at(task->output_fd, bytes, len, (int64_t)o->len);
+    if (o->len == end)
+        return ERR_OK;
+    if (errno == ENOSPC || errno == EDQUOT)
+        return fault_set(&task->why, ERR_DISK_FULL, "no room for the result behind byte %llu",
+                         (unsigned long long)o->len);
+    return fault_set(&task->why, ERR_IO, "writing the result at byte %llu: %s", (unsigned long long)o->len,
+                     strerror(errno));
 }
 
 /* From here on the result is a file: first what is there already. */

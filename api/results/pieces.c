@@ -2,7 +2,6 @@
 /* pieces.c - see the header. */
 #include "api/results/pieces.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,6 +10,7 @@
 
 #include "common/blob/reading.h"
 #include "common/buf.h"
+#include "common/sys/io.h"
 
 #define AHEAD_BYTES (2 << 20) /* asked of the disk beyond what is read, so that the loop seldom waits for it */
 
@@ -194,24 +194,12 @@ static bool read_piece(void *ctx, int64_t piece, uint64_t offset, void *out, siz
 {
     struct pieces *p = ctx;
     struct file   *file = open_file(p, piece);
-    char          *to = out;
 
     if (!file || offset > file->size || len > file->size - offset)
         return false;
     file->last = ++p->readings;
     ask_ahead(file, offset, offset + len);
-    while (len) {
-        ssize_t got = pread(file->fd, to, len, (off_t)offset);
-
-        if (got < 0 && errno == EINTR)
-            continue;
-        if (got <= 0)
-            return false;
-        to += got;
-        offset += (uint64_t)got;
-        len -= (size_t)got;
-    }
-    return true;
+    return io_read_at(file->fd, out, len, (int64_t)offset) == len;
 }
 
 bool pieces_may_block(const struct pieces *p) { return p->sources; }

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "cli/query.h"
+#include "common/sys/io.h"
 #include "common/text.h"
 
 #define CONNECT_MAX_MS 10000L
@@ -259,22 +260,12 @@ static bool begin_again(struct exchange *x)
 static bool write_all(struct exchange *x, const char *bytes, size_t len)
 {
     struct transfer *t = x->t;
-    int              fd = t->into ? x->into_fd : t->into_fd;
+    size_t           written = io_write(t->into ? x->into_fd : t->into_fd, bytes, len);
 
-    while (len) {
-        ssize_t put = write(fd, bytes, len);
-
-        if (put < 0 && errno == EINTR)
-            continue;
-        if (put < 0) {
-            local_fault(x, t->into ? t->into : "output", strerror(errno));
-            return false;
-        }
-        bytes += put;
-        len -= (size_t)put;
-        t->received += (uint64_t)put;
-    }
-    return true;
+    t->received += written;
+    if (written < len)
+        local_fault(x, t->into ? t->into : "output", strerror(errno));
+    return written == len;
 }
 
 static size_t on_write(char *bytes, size_t size, size_t count, void *ctx)

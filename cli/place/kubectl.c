@@ -12,31 +12,17 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/sys/io.h"
 #include "common/textfile.h"
 
 #define OUTPUT_BYTES_MAX ((size_t)1 << 30)
-
-static bool write_all(int fd, const char *bytes, size_t len)
-{
-    while (len) {
-        ssize_t put = write(fd, bytes, len);
-
-        if (put < 0 && errno == EINTR)
-            continue;
-        if (put < 0)
-            return false;
-        bytes += put;
-        len -= (size_t)put;
-    }
-    return true;
-}
 
 /* A descriptor to read input from; -1 with errno. */
 static int open_input(const struct buf *input)
 {
     int fd = input ? memfd_create("jobs", MFD_CLOEXEC) : open("/dev/null", O_RDONLY | O_CLOEXEC);
 
-    if (fd >= 0 && input && (!write_all(fd, input->data, input->len) || lseek(fd, 0, SEEK_SET) < 0)) {
+    if (fd >= 0 && input && (io_write(fd, input->data, input->len) < input->len || lseek(fd, 0, SEEK_SET) < 0)) {
         close(fd);
         return -1;
     }

@@ -15,6 +15,7 @@
 #include "cli/program/editable.h"
 #include "cli/program/ignore.h"
 #include "cli/program/omitted.h"
+#include "common/sys/io.h"
 #include "common/sys/tar.h"
 
 #define DEPTH_MAX 64
@@ -468,21 +469,14 @@ static enum err put(void *ctx, const void *bytes, size_t len)
 static enum err put_file(struct packing *p, const struct entry *entry, struct buf *out)
 {
     int      fd = open(entry->path, O_RDONLY | O_CLOEXEC);
-    uint64_t left = entry->size;
+    size_t   size = entry->size;
     enum err e = fd < 0 ? io_error(p, entry->path)
-                        : tar_begin_file(entry->name, left, entry->is_executable, entry->mtime, put, out);
+                        : tar_begin_file(entry->name, size, entry->is_executable, entry->mtime, put, out);
 
-    while (!e && left) {
-        ssize_t got = read(fd, buf_reserve(out, left), left);
-
-        if (got < 0 && errno == EINTR)
-            continue;
-        if (got <= 0)
-            e = got ? io_error(p, entry->path)
-                    : fault_set(p->why, ERR_IO, "%.300s changed while it was read", entry->path);
-        out->len += got > 0 ? (size_t)got : 0;
-        left -= got > 0 ? (uint64_t)got : 0;
-    }
+    if (!e && io_read_at(fd, buf_reserve(out, size), size, 0) < size)
+        e = errno ? io_error(p, entry->path)
+                  : fault_set(p->why, ERR_IO, "%.300s changed while it was read", entry->path);
+    out->len += e ? 0 : size;
     if (fd >= 0)
         close(fd);
     return e ? e : tar_end_file(entry->size, put, out);

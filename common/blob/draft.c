@@ -18,6 +18,7 @@
 
 #include "common/blob/blob_impl.h"
 #include "common/clock.h"
+#include "common/sys/io.h"
 
 #define READ_BYTES (256 * 1024)
 #define ORPHAN_MS (60 * 1000) /* a seal has long put the blob beside its sum */
@@ -80,20 +81,7 @@ enum err draft_room(const struct draft *f, int64_t size, struct fault *why)
 
 enum err draft_write(const struct draft *f, const void *bytes, size_t len, int64_t offset, struct fault *why)
 {
-    const char *at = bytes;
-
-    while (len) {
-        ssize_t put = pwrite(f->fd, at, len, (off_t)offset);
-
-        if (put < 0 && errno == EINTR)
-            continue;
-        if (put <= 0)
-            return io_fault(why, put ? errno : EIO, "writing", f->path + 4);
-        at += put;
-        len -= (size_t)put;
-        offset += put;
-    }
-    return ERR_OK;
+    return io_write_at(f->fd, bytes, len, offset) < len ? io_fault(why, errno, "writing", f->path + 4) : ERR_OK;
 }
 
 enum err draft_sha256(const struct draft *f, int64_t size, const atomic_bool *is_closing, char out[SHA256_BYTES],
@@ -108,18 +96,15 @@ enum err draft_sha256(const struct draft *f, int64_t size, const atomic_bool *is
     if (!digest || EVP_DigestInit_ex(digest, EVP_sha256(), NULL) != 1)
         abort(); /* out of memory */
     while (!e && at < size) {
-        size_t  want = size - at < READ_BYTES ? (size_t)(size - at) : READ_BYTES;
-        ssize_t got = pread(f->fd, bytes, want, (off_t)at);
+        size_t want = size - at < READ_BYTES ? (size_t)(size - at) : READ_BYTES;
 
-        if (got < 0 && errno == EINTR)
-            continue;
         if (atomic_load(is_closing))
             e = closing_fault(why);
-        else if (got <= 0)
-            e = io_fault(why, got ? errno : EIO, "reading back", f->path + 4);
-        else if (EVP_DigestUpdate(digest, bytes, (size_t)got) != 1)
+        else if (io_read_at(f->fd, bytes, want, at) < want)
+            e = io_fault(why, errno ? errno : EIO, "reading back", f->path + 4);
+        else if (EVP_DigestUpdate(digest, bytes, want) != 1)
             e = fault_set(why, ERR_INTERNAL, "SHA-256 cannot be computed");
-        at += got;
+        at += (int64_t)want;
     }
     if (!e && EVP_DigestFinal_ex(digest, raw, NULL) != 1)
         e = fault_set(why, ERR_INTERNAL, "SHA-256 cannot be computed");
@@ -132,17 +117,8 @@ enum err draft_sha256(const struct draft *f, int64_t size, const atomic_bool *is
 
 enum err file_read(int fd, const char *name, int64_t offset, void *out, size_t len, struct fault *why)
 {
-    for (char *to = out; len;) {
-        ssize_t got = pread(fd, to, len, (off_t)offset);
-
-        if (got < 0 && errno == EINTR)
-            continue;
-        if (got <= 0)
-            return fault_set(why, ERR_IO, "the blob %s cannot be read: %s", name, strerror(got ? errno : EIO));
-        to += got;
-        offset += got;
-        len -= (size_t)got;
-    }
+    if (io_read_at(fd, out, len, offset) < len)
+        return fault_set(why, ERR_IO, "the blob %s cannot be read: %s", name, strerror(errno ? errno : EIO));
     return ERR_OK;
 }
 

@@ -7,19 +7,14 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/sys/io.h"
+
 static enum err read_file(void *ctx, int64_t offset, void *out, size_t len, struct fault *why)
 {
-    for (size_t done = 0; done < len;) {
-        ssize_t n = pread(*(const int *)ctx, (char *)out + done, len - done, offset + (int64_t)done);
-
-        if (n > 0)
-            done += (size_t)n;
-        else if (!n)
-            return fault_set(why, ERR_IO, "the file to upload is shorter than expected");
-        else if (errno != EINTR)
-            return fault_set(why, ERR_IO, "cannot read the file to upload: %s", strerror(errno));
-    }
-    return ERR_OK;
+    if (io_read_at(*(const int *)ctx, out, len, offset) == len)
+        return ERR_OK;
+    return errno ? fault_set(why, ERR_IO, "cannot read the file to upload: %s", strerror(errno))
+                 : fault_set(why, ERR_IO, "the file to upload is shorter than expected");
 }
 
 struct s3_source s3_file_source(const int *fd, int64_t size) { return (struct s3_source){size, read_file, (void *)fd}; }

@@ -17,6 +17,7 @@
 #include "common/s3/retry.h"
 #include "common/s3/source.h"
 #include "common/s3/xml.h"
+#include "common/sys/io.h"
 
 #define MIB (INT64_C(1) << 20)
 #define PART_MIN_BYTES (16 * MIB)
@@ -138,18 +139,10 @@ static enum err receive(void *ctx, const struct s3_answer *a, int64_t offset, co
         return e;
     if ((int64_t)len > p->end - p->start)
         return changed(p->transfer, why);
-    while (len) {
-        ssize_t n = pwrite(p->transfer->fd, bytes, len, p->start);
-
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n < 0)
-            return fault_set(why, errno == ENOSPC || errno == EDQUOT ? ERR_DISK_FULL : ERR_IO,
-                             "cannot store %s locally: %s", p->transfer->config->address, strerror(errno));
-        bytes += n;
-        len -= (size_t)n;
-        p->start += n;
-    }
+    if (io_write_at(p->transfer->fd, bytes, len, p->start) < len)
+        return fault_set(why, errno == ENOSPC || errno == EDQUOT ? ERR_DISK_FULL : ERR_IO,
+                         "cannot store %s locally: %s", p->transfer->config->address, strerror(errno));
+    p->start += (int64_t)len;
     return ERR_OK;
 }
 

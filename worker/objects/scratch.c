@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/sys/io.h"
 #include "common/tempdir.h"
 
 static enum err refuse(int code, struct fault *why)
@@ -48,24 +49,10 @@ enum err scratch_open(int64_t size, int *fd, int *reader, struct fault *why)
 
 enum err scratch_write(int fd, int64_t offset, const void *bytes, size_t len, struct fault *why)
 {
-    for (size_t done = 0; done < len;) {
-        ssize_t written = pwrite(fd, (const char *)bytes + done, len - done, offset + (off_t)done);
-
-        if (written < 0 && errno != EINTR)
-            return refuse(errno, why);
-        done += written > 0 ? (size_t)written : 0;
-    }
-    return ERR_OK;
+    return io_write_at(fd, bytes, len, offset) < len ? refuse(errno, why) : ERR_OK;
 }
 
 enum err scratch_read(int fd, int64_t offset, void *out, size_t len, struct fault *why)
 {
-    for (size_t done = 0; done < len;) {
-        ssize_t got = pread(fd, (char *)out + done, len - done, offset + (off_t)done);
-
-        if (got == 0 || (got < 0 && errno != EINTR))
-            return refuse(got ? errno : EIO, why);
-        done += got > 0 ? (size_t)got : 0;
-    }
-    return ERR_OK;
+    return io_read_at(fd, out, len, offset) < len ? refuse(errno ? errno : EIO, why) : ERR_OK;
 }

@@ -9,6 +9,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/sys/io.h"
+
 #define PIECE_BYTES 4096 /* of a single line, which has some hundred as a rule */
 
 static void put_field(struct buf *out, const char *field)
@@ -135,18 +137,9 @@ bool journal_number(const char *field, int64_t *out)
 
 enum err journal_append(int fd, struct buf *lines, struct fault *why)
 {
-    enum err e = ERR_OK;
-    size_t   at = 0;
+    size_t at = io_write(fd, lines->data, lines->len);
 
-    while (!e && at < lines->len) {
-        ssize_t written = write(fd, lines->data + at, lines->len - at);
-
-        if (written >= 0)
-            at += (size_t)written;
-        else if (errno != EINTR)
-            e = fault_set(why, ERR_IO, "the journal cannot be written: %s", strerror(errno));
-    }
     if (at)
         memmove(lines->data, lines->data + at, lines->len -= at);
-    return e;
+    return lines->len ? fault_set(why, ERR_IO, "the journal cannot be written: %s", strerror(errno)) : ERR_OK;
 }

@@ -12,6 +12,7 @@
 #include "cli/messages.h"
 #include "cli/scratch.h"
 #include "common/buf.h"
+#include "common/sys/io.h"
 
 struct frame {
     char    *bytes; /* owned; NULL: unused */
@@ -37,13 +38,8 @@ static void write_page(struct pages *p, const struct frame *f)
 {
     if (p->fd < 0 && (p->fd = scratch_open()) < 0)
         die();
-    for (size_t at = 0; at < PAGE_BYTES;) {
-        ssize_t put = pwrite(p->fd, f->bytes + at, PAGE_BYTES - at, (off_t)(f->page * PAGE_BYTES + at));
-
-        if (put < 0 && errno != EINTR)
-            die();
-        at += put > 0 ? (size_t)put : 0;
-    }
+    if (io_write_at(p->fd, f->bytes, PAGE_BYTES, (off_t)(f->page * PAGE_BYTES)) < PAGE_BYTES)
+        die();
 }
 
 static void read_page(const struct pages *p, struct frame *f)

@@ -12,6 +12,7 @@
 
 #include "common/buf.h"
 #include "common/sys/executable.h"
+#include "common/sys/io.h"
 #include "common/textfile.h"
 #include "kinds/command/spec/entry.h"
 
@@ -32,18 +33,6 @@ static enum err refuse(const char *path, const char *what, struct fault *why)
     return fault_set(why, ERR_CONFIG, "%.160s: %s", path, what);
 }
 
-static bool write_all(int fd, const struct buf *text)
-{
-    for (size_t at = 0; at < text->len;) {
-        ssize_t put = write(fd, text->data + at, text->len - at);
-
-        if (put < 0)
-            return false;
-        at += (size_t)put;
-    }
-    return true;
-}
-
 enum err commands_copy(const char *path, int *fd, struct fault *why)
 {
     struct buf text = {0};
@@ -54,7 +43,7 @@ enum err commands_copy(const char *path, int *fd, struct fault *why)
         e = textfile_check(&text, path, why);
     if (!e)
         copy = memfd_create("millrace-commands", MFD_CLOEXEC | MFD_ALLOW_SEALING);
-    if (!e && (copy < 0 || !write_all(copy, &text) ||
+    if (!e && (copy < 0 || io_write(copy, text.data, text.len) < text.len ||
                fcntl(copy, F_ADD_SEALS, F_SEAL_WRITE | F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL)))
         e = refuse(path, strerror(errno), why);
     buf_free(&text);

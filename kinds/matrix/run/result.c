@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/sys/io.h"
 #include "kinds/matrix/spec/npy.h"
 
 #define WRITE_BACK_BYTES (8u << 20) /* handed to the disk at one time */
@@ -25,21 +26,14 @@ void *result_place(const struct task *task) { return task->output ? (char *)task
 /* All of the bytes at this place of the file. */
 static enum err write_piece(int fd, const char *bytes, size_t len, uint64_t at, struct fault *why)
 {
-    while (len) {
-        ssize_t written = pwrite(fd, bytes, len, (off_t)at);
+    size_t written = io_write_at(fd, bytes, len, (int64_t)at);
 
-        if (written < 0 && errno == EINTR)
-            continue;
-        if (written < 0 && (errno == ENOSPC || errno == EDQUOT))
-            return fault_set(why, ERR_DISK_FULL, "no room for the product behind byte %llu", (unsigned long long)at);
-        if (written <= 0)
-            return fault_set(why, ERR_IO, "writing the product at byte %llu: %s", (unsigned long long)at,
-                             written ? strerror(errno) : "nothing was written");
-        bytes += written;
-        len -= (size_t)written;
-        at += (uint64_t)written;
-    }
-    return ERR_OK;
+    if (written == len)
+        return ERR_OK;
+    at += written;
+    if (errno == ENOSPC || errno == EDQUOT)
+        return fault_set(why, ERR_DISK_FULL, "no room for the product behind byte %llu", (unsigned long long)at);
+    return fault_set(why, ERR_IO, "writing the product at byte %llu: %s", (unsigned long long)at, strerror(errno));
 }
 
 /* A wish: what goes wrong with the bytes is told by the sync of the seal. */

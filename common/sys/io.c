@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* io.c - see the header. */
+#include "common/sys/io.h"
+
+#include <errno.h>
+#include <stdbool.h>
+#include <unistd.h>
+
+/* Adds the result of a system call to *done. Returns false if the loop must stop. */
+static bool advance(size_t *done, ssize_t result, int errno_if_zero)
+{
+    if (result > 0)
+        *done += (size_t)result;
+    else if (!result)
+        errno = errno_if_zero;
+    return result > 0 || errno == EINTR;
+}
+
+size_t io_write(int fd, const void *bytes, size_t len)
+{
+    size_t done = 0;
+
+    while (done < len && advance(&done, write(fd, (const char *)bytes + done, len - done), EIO))
+        continue;
+    return done;
+}
+
+size_t io_write_at(int fd, const void *bytes, size_t len, int64_t offset)
+{
+    size_t done = 0;
+
+    while (done < len && advance(&done, pwrite(fd, (const char *)bytes + done, len - done, offset + (off_t)done), EIO))
+        continue;
+    return done;
+}
+
+size_t io_read_at(int fd, void *out, size_t len, int64_t offset)
+{
+    size_t done = 0;
+
+    while (done < len && advance(&done, pread(fd, (char *)out + done, len - done, offset + (off_t)done), 0))
+        continue;
+    return done;
+}
