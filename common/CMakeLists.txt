@@ -12,7 +12,7 @@ target_link_libraries(evictor PUBLIC ticker ground)
 
 # SHA-256 is separate because it needs libcrypto.
 add_library(sha256 STATIC sha256.c)
-target_link_libraries(sha256 PRIVATE PkgConfig::libcrypto)
+target_link_libraries(sha256 PRIVATE ground PkgConfig::libcrypto)
 
 # TLS for broker and store. librabbitmq depends on libssl anyway.
 add_library(tls STATIC net/tls.c)

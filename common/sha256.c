@@ -3,8 +3,9 @@
 #include "common/sha256.h"
 
 #include <openssl/evp.h>
-#include <stdio.h>
 #include <stdlib.h>
+
+#include "common/hex.h"
 
 #define DIGEST_BYTES 32
 
@@ -24,8 +25,7 @@ void sha256_hex(struct sha256 *s, char out[SHA256_HEX_BYTES])
     unsigned char raw[DIGEST_BYTES];
 
     EVP_DigestFinal_ex((EVP_MD_CTX *)s, raw, NULL);
-    for (size_t i = 0; i < DIGEST_BYTES; i++)
-        snprintf(out + 2 * i, 3, "%02x", raw[i]);
+    hex_write(out, raw, DIGEST_BYTES);
 }
 
 void sha256_free(struct sha256 *s) { EVP_MD_CTX_free((EVP_MD_CTX *)s); }

@@ -6,7 +6,6 @@
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 #include <openssl/rand.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -14,6 +13,7 @@
 
 #include "api/auth/keyfile.h"
 #include "common/buf.h"
+#include "common/hex.h"
 #include "common/log.h"
 
 #define HEX_BYTES KEY_HASH_DIGITS
@@ -43,18 +43,12 @@ static void digest(const struct digest_part *parts, int count, unsigned char raw
     EVP_MD_CTX_free(ctx);
 }
 
-static void to_hex(const unsigned char raw[static DIGEST_BYTES], char out[static 2 * DIGEST_BYTES + 1])
-{
-    for (size_t i = 0; i < DIGEST_BYTES; i++)
-        snprintf(out + 2 * i, 3, "%02x", raw[i]);
-}
-
 void digest_hex(const struct digest_part *parts, int count, char out[65])
 {
     unsigned char raw[DIGEST_BYTES];
 
     digest(parts, count, raw);
-    to_hex(raw, out);
+    hex_write(out, raw, DIGEST_BYTES);
 }
 
 /* Another secret for each purpose, from the hash of a key. */
@@ -252,10 +246,10 @@ static void put_signature(const struct key *key, const struct buf *signed_text, 
     char          text[65];
 
     derive("millrace callback", key->hash, secret);
-    to_hex(secret, text);
+    hex_write(text, secret, DIGEST_BYTES);
     if (!HMAC(EVP_sha256(), text, HEX_BYTES, (const unsigned char *)signed_text->data, signed_text->len, raw, NULL))
         abort(); /* no memory, or a libcrypto without SHA-256 */
-    to_hex(raw, text);
+    hex_write(text, raw, DIGEST_BYTES);
     buf_printf(out, ",v1=%s", text);
     OPENSSL_cleanse(secret, sizeof secret);
 }
@@ -320,8 +314,7 @@ bool session_seal(const char *authorization, int64_t until_ms, struct buf *out)
         !cipher(true, hash, sealed, plain, (int)body, sealed + HEAD_BYTES, sealed + HEAD_BYTES + body))
         abort(); /* no memory, or a libcrypto without AES */
     OPENSSL_cleanse(plain, sizeof plain);
-    for (size_t i = 0; i < FRAME_BYTES + len; i++)
-        buf_printf(out, "%02x", sealed[i]);
+    hex_put(out, sealed, FRAME_BYTES + len);
     return true;
 }
 

@@ -10,7 +10,6 @@
  */
 #include "api/http/http_impl.h"
 
-#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,6 +18,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/hex.h"
 #include "common/inflate.h"
 #include "api/http/origin.h"
 #include "common/net/address.h"
@@ -126,7 +126,7 @@ static void on_connection(void *ctx, struct MHD_Connection *connection, void **l
         c->fd = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
         if (h->certificate)
             c->https = https_new(MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session,
-                                   c->fd, pem_files_current(h->certificate), on_silence, c);
+                                 c->fd, pem_files_current(h->certificate), on_silence, c);
         c->since_ms = mono_ms();
         c->entry = evictor_add(h->evictor, c->fd, c);
         c->http = h;
@@ -536,20 +536,12 @@ static void on_tick(uv_timer_t *tick)
         pem_files_poll(h->certificate);
 }
 
-static int hex_digit(char c)
-{
-    static const char digits[] = "0123456789abcdef";
-    const char       *at = c ? strchr(digits, tolower((unsigned char)c)) : NULL;
-
-    return at ? (int)(at - digits) : -1;
-}
-
 size_t http_unescape(char *text)
 {
     char *out = text;
 
     for (const char *in = text; *in; in++) {
-        int high = *in == '%' ? hex_digit(in[1]) : -1, low = high >= 0 ? hex_digit(in[2]) : -1;
+        int high = *in == '%' ? hex_value(in[1]) : -1, low = high >= 0 ? hex_value(in[2]) : -1;
         int byte = low >= 0 ? high * 16 + low : 0;
 
         *out++ = byte ? (char)byte : *in;

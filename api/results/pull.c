@@ -8,20 +8,9 @@
 #include "api/auth/access.h"
 #include "api/gateway.h"
 #include "api/reply/errors.h"
+#include "common/hex.h"
 
 #define TOP_MAX 1000 /* in one answer; ask again for more */
-
-static void put_hex(struct buf *out, const unsigned char *bytes, size_t len)
-{
-    static const char digits[] = "0123456789abcdef";
-    char             *at = buf_reserve(out, 2 * len);
-
-    for (size_t i = 0; i < len; i++) {
-        *at++ = digits[bytes[i] >> 4];
-        *at++ = digits[bytes[i] & 15];
-    }
-    out->len += 2 * len;
-}
 
 static void on_pulled(void *ctx, const struct store_reply *reply)
 {
@@ -41,7 +30,7 @@ static void on_pulled(void *ctx, const struct store_reply *reply)
         const struct store_item *item = &reply->items[i];
 
         buf_printf(&body, "%s{\"id\":\"%s\",\"value\":\"", i ? "," : "", item->id);
-        put_hex(&body, item->data, item->len);
+        hex_put(&body, item->data, item->len);
         buf_text(&body, "\"}");
     }
     buf_text(&body, "]\n");
@@ -67,9 +56,9 @@ static int64_t read_top(const char *text)
 
 static void pull_end(struct request *r)
 {
-    const char *given = request_header(r, "Idempotency-Key");
-    int64_t     top = read_top(request_query(r, "top"));
-    char        key[IDEMPOTENCY_BYTES];
+    const char   *given = request_header(r, "Idempotency-Key");
+    int64_t       top = read_top(request_query(r, "top"));
+    char          key[IDEMPOTENCY_BYTES];
     struct store *store = request_gateway(r)->store;
 
     if (!top)

@@ -11,6 +11,7 @@
 
 #include "cli/client/jobs.h"
 #include "common/clock.h"
+#include "common/hex.h"
 #include "common/job/job_options.h"
 #include "common/sha256.h"
 #include "common/textfile.h"
@@ -77,8 +78,7 @@ static enum outcome make_key(struct buf *key, char hash[SHA256_HEX_BYTES])
     if (getrandom(bytes, sizeof bytes, 0) != sizeof bytes)
         return give_up(EXIT_LOCAL, "the system gives no random bytes: %s", strerror(errno));
     buf_text(key, PREFIX);
-    for (size_t i = 0; i < sizeof bytes; i++)
-        buf_printf(key, "%02x", bytes[i]);
+    hex_put(key, bytes, sizeof bytes);
     sum = sha256_new();
     sha256_add(sum, key->data, key->len);
     sha256_hex(sum, hash);

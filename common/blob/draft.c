@@ -18,6 +18,7 @@
 
 #include "common/blob/blob_impl.h"
 #include "common/clock.h"
+#include "common/hex.h"
 #include "common/sys/io.h"
 
 #define READ_BYTES (256 * 1024)
@@ -108,8 +109,8 @@ enum err draft_sha256(const struct draft *f, int64_t size, const atomic_bool *is
     }
     if (!e && EVP_DigestFinal_ex(digest, raw, NULL) != 1)
         e = fault_set(why, ERR_INTERNAL, "SHA-256 cannot be computed");
-    for (size_t i = 0; i < sizeof raw && !e; i++)
-        snprintf(out + 2 * i, 3, "%02x", raw[i]);
+    if (!e)
+        hex_write(out, raw, sizeof raw);
     EVP_MD_CTX_free(digest);
     free(bytes);
     return e;

@@ -8,6 +8,7 @@
 #include <sys/random.h>
 
 #include "common/clock.h"
+#include "common/hex.h"
 
 #define BIT(state) (1u << (state))
 
@@ -60,16 +61,6 @@ static void random_bytes(unsigned char *out, size_t len)
     used += len;
 }
 
-static void put_hex(char *out, const unsigned char *bytes, int from, int count)
-{
-    static const char digits[] = "0123456789abcdef";
-
-    for (int i = 0; i < count; i++) {
-        out[2 * i] = digits[bytes[from + i] >> 4];
-        out[2 * i + 1] = digits[bytes[from + i] & 15];
-    }
-}
-
 void job_id_new(char out[JOB_ID_BYTES])
 {
     static _Thread_local int64_t last_us;
@@ -90,13 +81,12 @@ void job_id_new(char out[JOB_ID_BYTES])
     b[6] = (unsigned char)(0x70 | (fraction >> 8));
     b[7] = (unsigned char)fraction;
     b[8] = (unsigned char)(0x80 | (b[8] & 0x3f));
-    put_hex(out, b, 0, 4);
-    put_hex(out + 9, b, 4, 2);
-    put_hex(out + 14, b, 6, 2);
-    put_hex(out + 19, b, 8, 2);
-    put_hex(out + 24, b, 10, 6);
+    hex_write(out, b, 4);
+    hex_write(out + 9, b + 4, 2);
+    hex_write(out + 14, b + 6, 2);
+    hex_write(out + 19, b + 8, 2);
+    hex_write(out + 24, b + 10, 6);
     out[8] = out[13] = out[18] = out[23] = '-';
-    out[36] = 0;
 }
 
 bool job_id_is_valid(const char *text)
@@ -136,6 +126,5 @@ void job_copy_new(char out[COPY_BYTES])
     unsigned char b[16];
 
     random_bytes(b, sizeof b);
-    put_hex(out, b, 0, 16);
-    out[32] = 0;
+    hex_write(out, b, 16);
 }

@@ -6,16 +6,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/hex.h"
+
 bool url_unescape(const char *p, const char *end, char *out, size_t size)
 {
     while (p < end && size > 1) {
         if (*p == '%') {
-            char hex[3] = {0};
-
-            if (end - p < 3 || !isxdigit((unsigned char)p[1]) || !isxdigit((unsigned char)p[2]))
+            if (end - p < 3 || hex_value(p[1]) < 0 || hex_value(p[2]) < 0)
                 return false;
-            memcpy(hex, p + 1, 2);
-            *out = (char)strtol(hex, NULL, 16);
+            *out = (char)(hex_value(p[1]) * 16 + hex_value(p[2]));
             if (!*out++)
                 return false;
             p += 3;

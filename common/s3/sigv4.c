@@ -10,15 +10,11 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/hex.h"
+
 #define ALGORITHM "AWS4-HMAC-SHA256"
 #define SCOPE_FORMAT "%.8s/%s/s3/aws4_request"
 #define UNRESERVED "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~"
-
-static void put_hex(const unsigned char digest[SHA256_DIGEST_LENGTH], char out[SIGV4_HEX_BYTES])
-{
-    for (size_t i = 0; i < SHA256_DIGEST_LENGTH; i++)
-        snprintf(out + 2 * i, 3, "%02x", digest[i]);
-}
 
 /* out may be the key. */
 static void hmac(const void *key, size_t key_len, const char *text, unsigned char out[SHA256_DIGEST_LENGTH])
@@ -121,7 +117,7 @@ void sigv4_signature(const char *canonical, const char *time, const char *region
     struct buf    text = {0}, first_key = {0};
 
     SHA256((const unsigned char *)canonical, strlen(canonical), digest);
-    put_hex(digest, out);
+    hex_write(out, digest, sizeof digest);
     buf_printf(&text, ALGORITHM "\n%s\n" SCOPE_FORMAT "\n%s", time, time, region, out);
     buf_printf(&first_key, "AWS4%s", secret);
     snprintf(day, sizeof day, "%.8s", time);
@@ -130,7 +126,7 @@ void sigv4_signature(const char *canonical, const char *time, const char *region
     hmac(digest, sizeof digest, "s3", digest);
     hmac(digest, sizeof digest, "aws4_request", digest);
     hmac(digest, sizeof digest, text.data, digest);
-    put_hex(digest, out);
+    hex_write(out, digest, sizeof digest);
     buf_free(&first_key);
     buf_free(&text);
 }

@@ -14,6 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/hex.h"
 #include "common/s3/retry.h"
 #include "common/s3/source.h"
 #include "common/s3/xml.h"
@@ -217,8 +218,7 @@ static bool contradicts_md5(struct part *p, const char *etag)
     if (!s3_md5_end(&p->md5, digest) || (encryption && strcmp(encryption, "AES256") != 0) ||
         strlen(etag) != sizeof hex - 1 || etag[strspn(etag, "0123456789abcdefABCDEF")])
         return false;
-    for (size_t i = 0; i < sizeof digest; i++)
-        snprintf(hex + 2 * i, 3, "%02x", digest[i]);
+    hex_write(hex, digest, sizeof digest);
     return strcasecmp(etag, hex) != 0;
 }
 

@@ -7,6 +7,8 @@
 
 #include <math.h>
 
+#include "common/hex.h"
+
 #define DIGEST_BYTES 64
 #define INPUT_MAX (16 << 20) /* bytes */
 
@@ -40,18 +42,10 @@ static int pass_jobs(void)
 
 static enum err render_json(const void *raw, size_t len, struct buf *out, struct fault *why)
 {
-    const unsigned char *digest = raw;
-
     if (len != DIGEST_BYTES)
         return fault_set(why, ERR_INTERNAL, "a digest of %zu bytes", len);
     buf_text(out, "{\"value\":\"");
-    for (size_t i = 0; i < len; i++) {
-        char *hex = buf_reserve(out, 2);
-
-        hex[0] = "0123456789abcdef"[digest[i] >> 4];
-        hex[1] = "0123456789abcdef"[digest[i] & 15];
-        out->len += 2;
-    }
+    hex_put(out, raw, len);
     buf_text(out, "\"}");
     return ERR_OK;
 }

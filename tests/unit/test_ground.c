@@ -6,6 +6,7 @@
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/err.h"
+#include "common/hex.h"
 #include "common/metrics.h"
 #include "common/text.h"
 #include "tests/unit/check.h"
@@ -145,6 +146,24 @@ static void metrics__renders_counters_and_cumulated_buckets(void **state)
     metrics_free(NULL);
 }
 
+static void hex__is_written_in_lower_case_and_read_in_either(void **state)
+{
+    struct buf text = {0};
+
+    (void)state;
+    buf_text(&text, "x");
+    hex_put(&text, "\x00\x9a\xff", 3);
+    assert_string_equal(text.data, "x009aff");
+    assert_int_equal(text.len, 7);
+    buf_free(&text);
+    for (int c = 0; c < 256; c++) {
+        char digit[2] = {(char)c}, *end;
+        long value = strtol(digit, &end, 16);
+
+        assert_int_equal(hex_value((char)c), end == digit ? -1 : value);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -156,6 +175,7 @@ int main(void)
         cmocka_unit_test(clock__formats_rfc3339_with_milliseconds),
         cmocka_unit_test(clock__reads_times_of_any_offset),
         cmocka_unit_test(metrics__renders_counters_and_cumulated_buckets),
+        cmocka_unit_test(hex__is_written_in_lower_case_and_read_in_either),
     };
 
     return cmocka_run_group_tests_name("ground", tests, NULL, NULL);

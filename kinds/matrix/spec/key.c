@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* key.c - the keys of the document, a byte at a time, with their escapes. */
+#include "common/hex.h"
 #include "kinds/matrix/spec/notation.h"
 #include "kinds/matrix/spec/reader_impl.h"
 
@@ -23,14 +24,6 @@ static enum err close_key(struct matrix_reader *r)
                          operand_name(r));
     r->state = AFTER_KEY;
     return ERR_OK;
-}
-
-static int hex_value(char c)
-{
-    if (is_digit(c))
-        return c - '0';
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
 static void end_unit(struct matrix_reader *r, unsigned unit)
