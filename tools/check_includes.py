@@ -79,7 +79,7 @@ RULES = [
     (r"common/checksum\.c", GROUND, r"xxhash\.h|xxh_x86dispatch\.h"),
     (r"common/(sha256|net/tls)\.c", GROUND, r"openssl/.*"),
     (r"common/(ticker|net/evictor)\.[ch]", GROUND, r"uv\.h"),
-    (r"common/(job/msg|job/input_objects|verbatim)\.[ch]", GROUND, r"jansson\.h"),
+    (r"common/(job/msg|job/input_objects|member|verbatim)\.[ch]", GROUND, r"jansson\.h"),
     (r"common/inflate\.c", GROUND, r"zlib\.h"),
     (r"common/.*", GROUND, r"(?!)"),
     # What every program links (spec) knows nothing of what the executor alone links (run).

@@ -14,26 +14,25 @@
 #include "api/queue/capacity.h"
 #include "api/reply/errors.h"
 #include "common/clock.h"
+#include "common/member.h"
 #include "common/store/tally.h"
 
 #define OUTBOX_FULL "the broker is away and the outbox is full"
 
 /* ---- the two documents --------------------------------------------------------- */
 
-static int64_t number(json_t *object, const char *name) { return json_integer_value(json_object_get(object, name)); }
-
 /* {"ready","delayed","unacknowledged","oldest_seconds"} of one kind. */
 static json_t *queue_stats(const struct gateway *gw, int kind, json_t *counts)
 {
-    int64_t delayed = number(counts, "delayed");
-    int64_t ready = depths_jobs(gw->depths, kind, number(counts, "pending") - delayed);
-    int64_t paused = number(counts, "paused");
+    int64_t delayed = count_of(counts, "delayed");
+    int64_t ready = depths_jobs(gw->depths, kind, count_of(counts, "pending") - delayed);
+    int64_t paused = count_of(counts, "paused");
     char    since[WALL_TEXT_BYTES];
     json_t *queue;
 
     queue = json_pack("{s:I, s:I, s:I, s:f}", "ready", (json_int_t)ready, "delayed", (json_int_t)delayed,
-                      "unacknowledged", (json_int_t)number(counts, "in-progress"), "oldest_seconds",
-                      (double)number(counts, "oldest_ms") / 1000);
+                      "unacknowledged", (json_int_t)count_of(counts, "in-progress"), "oldest_seconds",
+                      (double)count_of(counts, "oldest_ms") / 1000);
     wall_format(paused, since);
     if (paused)
         json_object_set_new(queue, "paused", json_string(since));
@@ -51,14 +50,14 @@ static json_t *all_queue_stats(const struct gateway *gw, json_t *store)
 }
 
 /* A counter that the scripts keep beside the histograms. */
-static double count_of(json_t *histograms, const char *name)
+static double counter(json_t *histograms, const char *name)
 {
     return json_number_value(json_object_get(json_object_get(histograms, name), "count"));
 }
 
 static json_t *raised_calls(json_t *store)
 {
-    return json_integer((json_int_t)count_of(json_object_get(store, "histograms"), "raised"));
+    return json_integer((json_int_t)counter(json_object_get(store, "histograms"), "raised"));
 }
 
 static void answer_stats(struct request *r, json_t *store)
@@ -68,7 +67,7 @@ static void answer_stats(struct request *r, json_t *store)
     struct buf      body = {0};
     char           *text;
 
-    all = json_pack("{s:I, s:O, s:o, s:O, s:O, s:{s:b}}", "epoch", (json_int_t)number(store, "epoch"), "jobs",
+    all = json_pack("{s:I, s:O, s:o, s:O, s:O, s:{s:b}}", "epoch", (json_int_t)count_of(store, "epoch"), "jobs",
                     json_object_get(store, "jobs"), "queues", queues, "outbox", json_object_get(store, "outbox"),
                     "workers", json_object_get(store, "workers"), "store", "durable", store_is_durable(gw->store));
     json_object_set_new(all, "raised", raised_calls(store));
@@ -106,30 +105,30 @@ static void set_kind_metrics(struct metrics *m, const char *kind, json_t *counts
 
     for (int s = JOB_PENDING; s < JOB_STATE_COUNT; s++) {
         snprintf(labels, sizeof labels, "kind=\"%s\",state=\"%s\"", kind, job_state_name(s));
-        set_gauge(m, METRIC_JOBS, labels, (double)number(counts, job_state_name(s)));
+        set_gauge(m, METRIC_JOBS, labels, (double)count_of(counts, job_state_name(s)));
     }
     snprintf(name, sizeof name, "wait:%s", kind);
     set_histogram(m, METRIC_WAIT_SECONDS, kind, json_object_get(histograms, name));
     snprintf(name, sizeof name, "run:%s", kind);
     set_histogram(m, METRIC_RUN_SECONDS, kind, json_object_get(histograms, name));
     snprintf(labels, sizeof labels, "kind=\"%s\"", kind);
-    set_gauge(m, METRIC_OLDEST, labels, (double)number(counts, "oldest_ms") / 1000);
-    set_gauge(m, METRIC_PAUSED, labels, number(counts, "paused") > 0);
+    set_gauge(m, METRIC_OLDEST, labels, (double)count_of(counts, "oldest_ms") / 1000);
+    set_gauge(m, METRIC_PAUSED, labels, count_of(counts, "paused") > 0);
     if (kinds[kind_find(kind)]->runs_programs)
-        set_gauge(m, METRIC_SLOTS_WANTED, labels, (double)number(counts, "slots"));
+        set_gauge(m, METRIC_SLOTS_WANTED, labels, (double)count_of(counts, "slots"));
     snprintf(name, sizeof name, "retries:%s", kind);
-    set_gauge(m, METRIC_RETRIES, labels, count_of(histograms, name));
+    set_gauge(m, METRIC_RETRIES, labels, counter(histograms, name));
     snprintf(name, sizeof name, "losses:%s", kind);
-    set_gauge(m, METRIC_LOSSES, labels, count_of(histograms, name));
+    set_gauge(m, METRIC_LOSSES, labels, counter(histograms, name));
 }
 
 /* Jobs accepted, less those in all states: of one moment, as the script counted them. */
 static double books_difference(json_t *jobs)
 {
-    int64_t difference = number(jobs, "accepted");
+    int64_t difference = count_of(jobs, "accepted");
 
     for (int s = JOB_PENDING; s < JOB_STATE_COUNT; s++)
-        difference -= number(jobs, job_state_name(s));
+        difference -= count_of(jobs, job_state_name(s));
     return (double)difference;
 }
 
@@ -143,11 +142,11 @@ static void set_fleet_metrics(struct gateway *gw, json_t *store)
     for (int i = 0; i < KIND_COUNT; i++)
         set_kind_metrics(m, kinds[i]->name, json_object_get(by_kind, kinds[i]->name), histograms);
     set_gauge(m, METRIC_BOOKS, "", books_difference(json_object_get(store, "jobs")));
-    set_gauge(m, METRIC_OUTBOX_COUNT, "", (double)number(outbox, "count"));
-    set_gauge(m, METRIC_OUTBOX_BYTES, "", (double)number(outbox, "bytes"));
-    set_gauge(m, METRIC_DEAD, "", count_of(histograms, "dead"));
-    set_gauge(m, METRIC_UNVERIFIED, "", count_of(histograms, "unverified"));
-    set_gauge(m, METRIC_EPOCH, "", (double)number(store, "epoch"));
+    set_gauge(m, METRIC_OUTBOX_COUNT, "", (double)count_of(outbox, "count"));
+    set_gauge(m, METRIC_OUTBOX_BYTES, "", (double)count_of(outbox, "bytes"));
+    set_gauge(m, METRIC_DEAD, "", counter(histograms, "dead"));
+    set_gauge(m, METRIC_UNVERIFIED, "", counter(histograms, "unverified"));
+    set_gauge(m, METRIC_EPOCH, "", (double)count_of(store, "epoch"));
 }
 
 /* accounts: NULL where none were asked for. */
@@ -242,7 +241,7 @@ static void answer_ready_by_broker(void *ctx) { answer_ready(ctx, "broker"); }
 /* The broker is away: ready while the outbox has room. */
 static void answer_outbox_room(struct request *r, json_t *store)
 {
-    int64_t bytes = number(json_object_get(store, "outbox"), "bytes");
+    int64_t bytes = count_of(json_object_get(store, "outbox"), "bytes");
 
     if (!store && !store_is_holding(request_gateway(r)->store))
         request_fail(r, ERR_STORE_DOWN, "Redis does not answer");
@@ -261,9 +260,9 @@ static json_t *worker_totals(json_t *workers)
     for (size_t i = 0; i < json_array_size(workers); i++) {
         json_t *worker = json_array_get(workers, i);
 
-        busy += number(worker, "busy") > 0;
-        slots += number(worker, "slots");
-        busy_slots += number(worker, "busy");
+        busy += count_of(worker, "busy") > 0;
+        slots += count_of(worker, "slots");
+        busy_slots += count_of(worker, "busy");
     }
     return json_pack("{s:I, s:I, s:I, s:I}", "count", (json_int_t)json_array_size(workers), "busy", busy, "slots",
                      slots, "busy_slots", busy_slots);
@@ -277,7 +276,7 @@ static json_t *queues_with_pending(const struct gateway *gw, json_t *store)
 
     json_object_foreach(queues, kind, queue)
     {
-        json_object_set_new(queue, "pending", json_integer(number(json_object_get(by_kind, kind), "pending")));
+        json_object_set_new(queue, "pending", json_integer(count_of(json_object_get(by_kind, kind), "pending")));
     }
     return queues;
 }
@@ -304,7 +303,7 @@ void status_to_json(struct gateway *gw, const struct store_reply *reply, struct 
     buf_text(out, "{\"health\":");
     if (broker_publisher_is_up(gw->broker))
         put_ready(gw, "broker", out);
-    else if (number(json_object_get(store, "outbox"), "bytes") < gw->settings.outbox_max)
+    else if (count_of(json_object_get(store, "outbox"), "bytes") < gw->settings.outbox_max)
         put_ready(gw, "outbox", out);
     else
         buf_text(out, "{\"ready\":false,\"detail\":\"" OUTBOX_FULL "\"}");

@@ -6,18 +6,10 @@
 #include <string.h>
 
 #include "common/buf.h"
+#include "common/member.h"
 
 #define CAUSES_MAX 50
 #define LABELS_MAX 3 /* as in counts.lua */
-
-static json_int_t count_of(const json_t *cause) { return json_integer_value(json_object_get(cause, "count")); }
-
-static const char *text_of(const json_t *cause, const char *name)
-{
-    const char *text = json_string_value(json_object_get(cause, name));
-
-    return text ? text : "";
-}
 
 /* Returns an owned entry for the jobs of both. newer may be NULL. */
 static json_t *merge(const json_t *older, const json_t *newer)
@@ -29,8 +21,8 @@ static json_t *merge(const json_t *older, const json_t *newer)
     while (json_array_size(labels) > LABELS_MAX)
         json_array_remove(labels, LABELS_MAX);
     return json_pack("{s:s, s:s, s:I, s:s, s:o}", "cause", text_of(older, "cause"), "code", text_of(older, "code"),
-                     "count", count_of(older) + count_of(newer), "example", text_of(older, "example"), "labels",
-                     labels);
+                     "count", count_of(older, "count") + count_of(newer, "count"), "example", text_of(older, "example"),
+                     "labels", labels);
 }
 
 void causes_add(json_t *sums, const json_t *step)
@@ -52,8 +44,8 @@ static int compare(const void *left, const void *right)
 {
     const json_t *a = *(json_t *const *)left, *b = *(json_t *const *)right;
 
-    if (count_of(a) != count_of(b))
-        return count_of(a) > count_of(b) ? -1 : 1;
+    if (count_of(a, "count") != count_of(b, "count"))
+        return count_of(a, "count") > count_of(b, "count") ? -1 : 1;
     return strcmp(text_of(a, "cause"), text_of(b, "cause"));
 }
 

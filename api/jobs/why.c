@@ -16,6 +16,7 @@
 #include "api/reply/errors.h"
 #include "api/reply/job_error.h"
 #include "api/reply/record_json.h"
+#include "common/member.h"
 
 #define SPREAD_LEAST 0.15 /* relative error of a forecast, in each direction */
 #define SPREAD_FEW 0.5    /* added when few jobs are ahead */
@@ -26,11 +27,6 @@ struct question {
     struct buf          *sentence; /* without its full stop */
     struct buf          *more;     /* further JSON members, each with a leading comma */
 };
-
-static int64_t number(const json_t *object, const char *name)
-{
-    return json_integer_value(json_object_get(object, name));
-}
 
 static void put_failure(struct question *q)
 {
@@ -97,7 +93,7 @@ static bool comes_after(struct question *q)
 
 static bool is_delayed(struct question *q)
 {
-    if (q->job->state != JOB_PENDING || q->job->queued_ms <= number(q->fleet, "now"))
+    if (q->job->state != JOB_PENDING || q->job->queued_ms <= count_of(q->fleet, "now"))
         return false;
     buf_text(q->sentence, "It was submitted with a later start time");
     json_put_time(q->more, "until", q->job->queued_ms);
@@ -106,7 +102,7 @@ static bool is_delayed(struct question *q)
 
 static bool is_paused(struct question *q)
 {
-    int64_t since = number(json_object_get(json_object_get(q->fleet, "kinds"), q->job->kind), "paused");
+    int64_t since = count_of(json_object_get(json_object_get(q->fleet, "kinds"), q->job->kind), "paused");
 
     if (!since)
         return false;
@@ -119,7 +115,7 @@ static bool is_backing_off(struct question *q)
 {
     const struct record *job = q->job;
 
-    if (job->state != JOB_RETRYING || job->next_attempt_ms <= number(q->fleet, "now"))
+    if (job->state != JOB_RETRYING || job->next_attempt_ms <= count_of(q->fleet, "now"))
         return false;
     buf_printf(q->sentence, "Its last run ended with %s, and it runs again later", job->error_code);
     json_put_time(q->more, "until", job->next_attempt_ms);
@@ -128,7 +124,7 @@ static bool is_backing_off(struct question *q)
 
 static bool is_in_outbox(struct question *q)
 {
-    if (!number(q->fleet, "is_held"))
+    if (!count_of(q->fleet, "is_held"))
         return false;
     buf_text(q->sentence, "It is kept in Redis until RabbitMQ takes it");
     return true;
@@ -137,7 +133,7 @@ static bool is_in_outbox(struct question *q)
 /* Adds a worker's slots to the class with the same kinds. Returns whether the worker accepts this kind. */
 static bool add_slots(struct forecast *f, const json_t *worker, int kind)
 {
-    struct slots  found = {.count = (int)number(worker, "slots")};
+    struct slots  found = {.count = (int)count_of(worker, "slots")};
     const json_t *name;
     size_t        i;
     int           at = 0;
@@ -178,9 +174,9 @@ static struct supply count_slots(const struct question *q, struct forecast *f)
 
         if (!add_slots(f, worker, kind_find(q->job->kind)))
             continue;
-        sum.slots += number(worker, "slots");
-        sum.idle += number(worker, "slots") - number(worker, "busy");
-        sum.overdue += number(json_object_get(q->fleet, "overdue"), id);
+        sum.slots += count_of(worker, "slots");
+        sum.idle += count_of(worker, "slots") - count_of(worker, "busy");
+        sum.overdue += count_of(json_object_get(q->fleet, "overdue"), id);
     }
     return sum;
 }
@@ -207,7 +203,7 @@ static bool is_too_large(struct question *q)
 
 static bool is_limited(struct question *q)
 {
-    int64_t limit = number(q->fleet, "limit"), taken = number(q->fleet, "taken");
+    int64_t limit = count_of(q->fleet, "limit"), taken = count_of(q->fleet, "taken");
 
     if (!taken || taken + job_options_slots(q->job->options[JOB_OPTION_cores], NULL, 0) <= limit)
         return false;
@@ -223,15 +219,15 @@ static void read_queues(const struct question *q, int kind, struct forecast *f)
         const json_t *queue = json_object_get(json_object_get(q->fleet, "kinds"), kinds[k]->name);
         double        runs = json_number_value(json_object_get(queue, "jobs"));
 
-        f->jobs[k] = number(queue, "paused") ? 0 : (double)number(queue, "pending");
+        f->jobs[k] = count_of(queue, "paused") ? 0 : (double)count_of(queue, "pending");
         f->seconds[k] = runs > 0 ? json_number_value(json_object_get(queue, "seconds")) / runs : 0;
     }
-    f->jobs[kind] = (double)number(q->fleet, "ahead");
+    f->jobs[kind] = (double)count_of(q->fleet, "ahead");
 }
 
 static void put_range(struct question *q, double seconds)
 {
-    double spread = SPREAD_LEAST + SPREAD_FEW / sqrt((double)number(q->fleet, "ahead") + 1);
+    double spread = SPREAD_LEAST + SPREAD_FEW / sqrt((double)count_of(q->fleet, "ahead") + 1);
     double from = seconds * (1 - spread), to = seconds * (1 + spread);
 
     if (to < 1)
@@ -247,7 +243,7 @@ static void put_range(struct question *q, double seconds)
 static bool is_queued(struct question *q)
 {
     struct forecast f = {0};
-    int64_t         ahead = number(q->fleet, "ahead");
+    int64_t         ahead = count_of(q->fleet, "ahead");
     int             kind = kind_find(q->job->kind);
     struct supply   supply = count_slots(q, &f);
     int64_t         taken = job_options_slots(q->job->options[JOB_OPTION_cores], NULL, 0);
@@ -296,7 +292,7 @@ static const json_t *demand_of(const json_t *scaling, const char *kind)
 
 static bool has_work(const json_t *demand)
 {
-    return number(demand, "slots") && !json_is_true(json_object_get(demand, "standby"));
+    return count_of(demand, "slots") && !json_is_true(json_object_get(demand, "standby"));
 }
 
 static void send_answer(void *ctx, const json_t *scaling)

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/buf.h"
+#include "common/member.h"
 
 static bool starts_with(const char *text, const char *start) { return strncmp(text, start, strlen(start)) == 0; }
 
@@ -63,13 +64,6 @@ static enum err check_members(json_t *entry, struct fault *why)
                              members[i].type == JSON_ARRAY ? "a list of names" : "a text");
     }
     return ERR_OK;
-}
-
-static const char *text_of(const json_t *entry, const char *name)
-{
-    const char *text = json_string_value(json_object_get(entry, name));
-
-    return text ? text : "";
 }
 
 static enum err read_prefix(const char *text, struct object_address *out, struct fault *why)

@@ -16,6 +16,7 @@
 #include "api/objects/lookup.h"
 #include "common/base64.h"
 #include "common/faultpoint.h"
+#include "common/member.h"
 
 #define BODY_MAX_BYTES ((size_t)S3_PARTS_MAX * (OBJECT_ETAG_BYTES + 4))
 #define COMPLETE_PATIENCE_MS 60000
@@ -45,18 +46,6 @@ struct action {
     void (*settle)(struct signing *s);
     int64_t patience_ms;
 };
-
-static const char *asked_text(const struct signing *s, const char *name)
-{
-    const char *text = json_string_value(json_object_get(s->asked, name));
-
-    return text ? text : "";
-}
-
-static json_int_t asked_number(const struct signing *s, const char *name)
-{
-    return json_integer_value(json_object_get(s->asked, name));
-}
 
 static void answer(struct signing *s)
 {
@@ -112,7 +101,7 @@ static enum err prepare_inputs(struct signing *s, struct fault *why)
 
 static enum err sign_get(struct signing *s, const struct s3_call *call, struct fault *why)
 {
-    json_int_t            i = asked_number(s, "input");
+    json_int_t            i = count_of(s->asked, "input");
     const struct located *at;
     struct buf            url = {0};
 
@@ -185,7 +174,7 @@ static enum err prepare_output(struct signing *s, struct fault *why)
 
 static enum err prepare_upload(struct signing *s, struct fault *why)
 {
-    if (!*s->job[UPLOAD] || strcmp(s->job[UPLOAD], asked_text(s, "upload")) != 0)
+    if (!*s->job[UPLOAD] || strcmp(s->job[UPLOAD], text_of(s->asked, "upload")) != 0)
         return fault_set(why, ERR_NO_OBJECT, "this is not the job's upload any more; begin another");
     return prepare_output(s, why);
 }
@@ -199,12 +188,12 @@ static enum err abort_upload(struct signing *s, const char *upload, const struct
  * in the request is the worker's own last one, which Redis may have lost. */
 static enum err begin(struct signing *s, const struct s3_call *call, struct fault *why)
 {
-    const char *own = asked_text(s, "upload");
+    const char *own = text_of(s->asked, "upload");
     struct buf  url = {0};
 
     if (abort_upload(s, s->job[UPLOAD], call, why) ||
         (strcmp(own, s->job[UPLOAD]) != 0 && abort_upload(s, own, call, why)) ||
-        s3_upload_begin(s->output.bucket, call, s->output.key, asked_text(s, "content_type"), s->upload, why))
+        s3_upload_begin(s->output.bucket, call, s->output.key, text_of(s->asked, "content_type"), s->upload, why))
         return why->err;
     json_object_set_new(s->answer, "upload", json_string(s->upload));
     return put_url(s, s3_sign_part(s->output.bucket, call, s->output.key, s->upload, 1, &url, why), &url);
@@ -233,7 +222,7 @@ static void record_upload(struct signing *s)
 
 static enum err sign_part(struct signing *s, const struct s3_call *call, struct fault *why)
 {
-    json_int_t number = asked_number(s, "part");
+    json_int_t number = count_of(s->asked, "part");
     struct buf url = {0};
 
     if (number < 1 || number > S3_PARTS_MAX)
@@ -258,7 +247,7 @@ static enum err complete(struct signing *s, const struct s3_call *call, struct f
     else
         e = s3_upload_complete(s->output.bucket, call, s->output.key, s->job[UPLOAD], etags, count, &version, why);
     free((void *)etags);
-    version.size = asked_number(s, "size");
+    version.size = count_of(s->asked, "size");
     json_object_set_new(s->answer, "object", json_string(s->job[OUTPUT_OBJECT]));
     object_version_to_json(&version, s->answer);
     return e;
@@ -351,10 +340,10 @@ static void on_end(struct request *r)
     struct signing *s = request_state(r);
 
     s->asked = json_loadb(s->body.len ? s->body.data : "", s->body.len, JSON_REJECT_DUPLICATES, NULL);
-    s->fence = asked_text(s, "fence");
-    s->copy = asked_text(s, "copy");
+    s->fence = text_of(s->asked, "fence");
+    s->copy = text_of(s->asked, "copy");
     s->action = actions;
-    while (s->action->name && strcmp(s->action->name, asked_text(s, "action")) != 0)
+    while (s->action->name && strcmp(s->action->name, text_of(s->asked, "action")) != 0)
         s->action++;
     if (s->action->name)
         call_store(s, "read", (const char *const[3]){0}, on_record);

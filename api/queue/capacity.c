@@ -6,6 +6,7 @@
 
 #include "api/gateway.h"
 #include "common/clock.h"
+#include "common/member.h"
 
 #define FRESH_MS 1000
 #define REPORT_MS 7000 /* after an outage, the largest worker may need this long to report again */
@@ -63,10 +64,8 @@ void capacity_note(struct capacity *c, const json_t *stats)
         c->has_worker[kind] = false;
         for (size_t i = 0; i < json_array_size(c->workers) && !c->has_worker[kind]; i++)
             c->has_worker[kind] = runs_kind(json_array_get(c->workers, i), kind);
-        c->waiting[kind] = json_integer_value(json_object_get(counts, "pending")) -
-                           json_integer_value(json_object_get(counts, "delayed")) +
-                           json_integer_value(json_object_get(counts, "retrying"));
-        c->paused_ms[kind] = json_integer_value(json_object_get(counts, "paused"));
+        c->waiting[kind] = count_of(counts, "pending") - count_of(counts, "delayed") + count_of(counts, "retrying");
+        c->paused_ms[kind] = count_of(counts, "paused");
     }
     c->known_ms = mono_ms();
 }
@@ -116,8 +115,8 @@ bool capacity_is_too_large(const json_t *workers, int kind, const char *cores, c
 
     json_array_foreach(workers, i, worker)
     {
-        int64_t slots = json_integer_value(json_object_get(worker, "slots"));
-        int64_t wanted = job_options_slots(cores, memory, json_integer_value(json_object_get(worker, "slot_memory")));
+        int64_t slots = count_of(worker, "slots");
+        int64_t wanted = job_options_slots(cores, memory, count_of(worker, "slot_memory"));
 
         if (!runs_kind(worker, kind))
             continue;

@@ -22,6 +22,7 @@
 #include "common/broker/browse.h"
 #include "common/clock.h"
 #include "common/job/bundle.h"
+#include "common/member.h"
 #include "common/ticker.h"
 
 #define PART 250       /* jobs that one script looks at again */
@@ -110,21 +111,14 @@ static bool go_on(struct audits *a, const struct store_reply *reply)
     return true;
 }
 
-static const char *text(const json_t *object, const char *name)
-{
-    const char *value = json_string_value(json_object_get(object, name));
-
-    return value ? value : "";
-}
-
 static struct finding finding_of(const json_t *each)
 {
-    struct finding f = {.kind = kind_find(text(each, "kind")),
+    struct finding f = {.kind = kind_find(text_of(each, "kind")),
                         .since = (int64_t)json_number_value(json_object_get(each, "since"))};
 
-    snprintf(f.id, sizeof f.id, "%s", text(each, "id"));
-    snprintf(f.state, sizeof f.state, "%s", text(each, "state"));
-    snprintf(f.mark, sizeof f.mark, "%s", text(each, "mark"));
+    snprintf(f.id, sizeof f.id, "%s", text_of(each, "id"));
+    snprintf(f.state, sizeof f.state, "%s", text_of(each, "state"));
+    snprintf(f.mark, sizeof f.mark, "%s", text_of(each, "mark"));
     f.is_bare = json_is_true(json_object_get(each, "bare"));
     f.is_final = json_is_true(json_object_get(each, "final"));
     return f;
@@ -140,7 +134,7 @@ static void take_found(struct audits *a, const json_t *part)
     {
         struct finding f = finding_of(each);
 
-        findings_add(&a->found, &f, text(each, "why"));
+        findings_add(&a->found, &f, text_of(each, "why"));
     }
 }
 
@@ -187,7 +181,7 @@ static void on_checked(void *ctx, const struct store_reply *reply)
         return;
     part = read_part(reply);
     json_array_foreach(json_object_get(part, "found"), i, each)
-        findings_see(&a->found, text(each, "id"), a->part, text(each, "mark"));
+        findings_see(&a->found, text_of(each, "id"), a->part, text_of(each, "mark"));
     json_decref(part);
     check_next(a);
 }
@@ -232,8 +226,8 @@ static int64_t count_held(const struct audits *a, int kind)
     {
         const char *id = json_string_value(json_object_get(worker, "id"));
 
-        if (audit_number(json_object_get(a->books, "beats"), id) > a->since_ms)
-            count += audit_number(json_object_get(json_object_get(worker, "queues"), kinds[kind]->name), "held");
+        if (count_of(json_object_get(a->books, "beats"), id) > a->since_ms)
+            count += count_of(json_object_get(json_object_get(worker, "queues"), kinds[kind]->name), "held");
     }
     return count;
 }
@@ -252,14 +246,14 @@ static int64_t ready_with_bundles(const struct audits *a, int kind)
  * whose outbox entry was sent meanwhile. */
 static void set_bare(struct audits *a)
 {
-    int64_t sent = audit_number(json_object_get(a->before, "outbox"), "count");
+    int64_t sent = count_of(json_object_get(a->before, "outbox"), "count");
     bool    has_bare = false;
 
     for (int i = 0; i < KIND_COUNT; i++) {
         const json_t *now = audit_kind(a->books, i);
-        int64_t       came = audit_number(now, "accepted") - audit_number(audit_kind(a->before, i), "accepted");
-        int64_t live = audit_number(now, "pending") - audit_number(now, "delayed") + audit_number(now, "retrying");
-        int64_t bare = live + findings_lost(&a->found, i);
+        int64_t       came = count_of(now, "accepted") - count_of(audit_kind(a->before, i), "accepted");
+        int64_t       live = count_of(now, "pending") - count_of(now, "delayed") + count_of(now, "retrying");
+        int64_t       bare = live + findings_lost(&a->found, i);
 
         a->balance.bare[i] = bare > came ? bare - came : 0;
         a->balance.ready[i] = ready_with_bundles(a, i);
@@ -269,7 +263,7 @@ static void set_bare(struct audits *a)
     }
     if (!has_bare && a->balance.delayed < 0)
         a->balance.delayed = 0;
-    a->balance.outbox = audit_number(json_object_get(a->books, "outbox"), "count");
+    a->balance.outbox = count_of(json_object_get(a->books, "outbox"), "count");
     if (a->balance.outbox < sent)
         a->balance.outbox = sent;
 }
@@ -332,7 +326,7 @@ static void on_step(void *ctx, const struct store_reply *reply)
     if (!go_on(a, reply))
         return;
     part = read_part(reply);
-    a->since_ms = audit_number(part, "since");
+    a->since_ms = count_of(part, "since");
     if (!json_is_true(json_object_get(part, "is_over"))) {
         json_decref(part);
         ticker_after(&a->ticker, tasks_pause_ms(a->asked_ms), on_rested);
@@ -341,7 +335,7 @@ static void on_step(void *ctx, const struct store_reply *reply)
     json_decref(a->walk);
     a->walk = part;
     take_found(a, part);
-    a->found.more += audit_number(part, "more");
+    a->found.more += count_of(part, "more");
     on_walked(a);
 }
 

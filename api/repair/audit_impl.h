@@ -16,7 +16,7 @@ struct audits {
     struct gateway *gw;
     struct series  *ok, *wrong;        /* audits made, by what they found */
     struct asker   *running, *waiting; /* owned */
-    struct ticker ticker;
+    struct ticker   ticker;
     bool            is_busy;
 
     /* of the one that runs */
@@ -37,8 +37,7 @@ struct audits {
     size_t          at;   /* finding to look at next */
 };
 
-/* A number of a JSON object, 0 without; the counters of a kind. */
-int64_t       audit_number(const json_t *object, const char *name);
+/* The counters of a kind. */
 const json_t *audit_kind(const json_t *books, int kind);
 
 /* Appends what the audit found; false: something is wrong. */

@@ -3,14 +3,10 @@
 
 #include "api/repair/audit_impl.h"
 #include "common/clock.h"
+#include "common/member.h"
 
 static const char *const live_states[] = {"pending", "in-progress", "retrying"};
 static const char *const states[] = {"pending", "in-progress", "retrying", "completed", "failed", "cancelled"};
-
-int64_t audit_number(const json_t *object, const char *name)
-{
-    return json_integer_value(json_object_get(object, name));
-}
 
 const json_t *audit_kind(const json_t *books, int kind)
 {
@@ -22,13 +18,13 @@ static int64_t sum_of(const json_t *counts, const char *const *names, size_t cou
     int64_t sum = 0;
 
     for (size_t i = 0; i < count; i++)
-        sum += audit_number(counts, names[i]);
+        sum += count_of(counts, names[i]);
     return sum;
 }
 
 static bool adds_up(const json_t *counts)
 {
-    return audit_number(counts, "accepted") == sum_of(counts, states, sizeof states / sizeof *states);
+    return count_of(counts, "accepted") == sum_of(counts, states, sizeof states / sizeof *states);
 }
 
 static void put_kinds(const struct audits *a, struct buf *out)
@@ -36,7 +32,7 @@ static void put_kinds(const struct audits *a, struct buf *out)
     const json_t *outbox = json_object_get(a->walk, "outbox"), *owned = json_object_get(a->walk, "owned");
 
     for (int i = 0; i < KIND_COUNT; i++) {
-        int64_t leases = audit_number(owned, kinds[i]->name);
+        int64_t leases = count_of(owned, kinds[i]->name);
 
         buf_printf(out, "%s\"%s\":{\"live\":%lld,\"messages\":", i ? "," : "", kinds[i]->name,
                    (long long)sum_of(audit_kind(a->books, i), live_states, 3));
@@ -44,7 +40,7 @@ static void put_kinds(const struct audits *a, struct buf *out)
             buf_printf(out, "%lld", (long long)(a->balance.ready[i] + leases));
         else
             buf_text(out, "null");
-        buf_printf(out, ",\"outbox\":%lld,\"leases\":%lld}", (long long)audit_number(outbox, kinds[i]->name),
+        buf_printf(out, ",\"outbox\":%lld,\"leases\":%lld}", (long long)count_of(outbox, kinds[i]->name),
                    (long long)leases);
     }
 }
@@ -81,7 +77,7 @@ static int put_sums(const struct audits *a, struct buf *out)
         if (adds_up(counts))
             continue;
         buf_printf(out, "%s{\"kind\":\"%s\",\"why\":\"%lld jobs were accepted, and %lld are in all states together\"}",
-                   count++ ? "," : "", kinds[i]->name, (long long)audit_number(counts, "accepted"),
+                   count++ ? "," : "", kinds[i]->name, (long long)count_of(counts, "accepted"),
                    (long long)sum_of(counts, states, sizeof states / sizeof *states));
     }
     return count;
@@ -150,9 +146,9 @@ bool audit_to_json(const struct audits *a, struct buf *body)
         put_finding(a, &a->found.each[i], &exceptions);
     }
     buf_printf(body, "{\"ok\":%s,\"accepted\":%lld,\"states\":{", sum_ok && !faults ? "true" : "false",
-               (long long)audit_number(jobs, "accepted"));
+               (long long)count_of(jobs, "accepted"));
     for (size_t i = 0; i < sizeof states / sizeof *states; i++)
-        buf_printf(body, "%s\"%s\":%lld", i ? "," : "", states[i], (long long)audit_number(jobs, states[i]));
+        buf_printf(body, "%s\"%s\":%lld", i ? "," : "", states[i], (long long)count_of(jobs, states[i]));
     buf_printf(body, "},\"sum_ok\":%s,\"kinds\":{", sum_ok ? "true" : "false");
     put_kinds(a, body);
     buf_printf(body, "},\"delayed\":%lld,\"exceptions\":[",

@@ -10,6 +10,7 @@
 #include "api/schedules/schedule.h"
 #include "api/submit/submit.h"
 #include "common/clock.h"
+#include "common/member.h"
 
 #define DELETED_MS 86400000 /* how long a deletion is remembered, as in the store */
 #define READ_ALL_MS 10000   /* older gateways change schedules without recording the change */
@@ -69,7 +70,7 @@ static void adopt(struct gateway *gw, const struct store_item *item)
     snprintf(a.id, sizeof a.id, "%s", item->id);
     if (!schedule_load(fields, &s, &why) && !schedule_job(s, &job, &why)) {
         job.is_check = true;
-        submit_for(gw, NULL, schedule_field(fields, "sender"), &job, on_checked, xmemdup(&a, sizeof a));
+        submit_for(gw, NULL, text_of(fields, "sender"), &job, on_checked, xmemdup(&a, sizeof a));
     }
     schedule_free(s);
     json_decref(fields);

@@ -9,6 +9,7 @@
 #include "api/reply/record_json.h"
 #include "api/schedules/cron.h"
 #include "api/submit/batch_parser.h"
+#include "common/member.h"
 #include "common/verbatim.h"
 
 #define LATE_MS 60000 /* a due time that is this old counts as missed */
@@ -26,13 +27,6 @@ struct schedule {
     bool                 skips_overlap;
     struct batch_parser *parser; /* owned, or NULL; the last job spec points into it */
 };
-
-static const char *text_of(const json_t *document, const char *name, const char *fallback)
-{
-    const char *text = json_string_value(json_object_get(document, name));
-
-    return text ? text : fallback;
-}
 
 static enum err check_members(const json_t *document, struct fault *why)
 {
@@ -62,7 +56,7 @@ static enum err check_members(const json_t *document, struct fault *why)
 
 static enum err read_policies(struct schedule *s, struct fault *why)
 {
-    const char *overlap = text_of(s->document, "overlap", "run"), *missed = text_of(s->document, "missed", "once");
+    const char *overlap = text_or(s->document, "overlap", "run"), *missed = text_or(s->document, "missed", "once");
     size_t      i = 0, count = sizeof missed_names / sizeof *missed_names;
 
     if (strcmp(overlap, "run") != 0 && strcmp(overlap, "skip") != 0)
@@ -78,7 +72,7 @@ static enum err read_policies(struct schedule *s, struct fault *why)
 
 static enum err read_document(struct schedule *s, struct fault *why)
 {
-    const char *name = text_of(s->document, "name", "");
+    const char *name = text_of(s->document, "name");
     enum err    e = check_members(s->document, why);
 
     if (!e && strlen(name) > NAME_BYTES)
@@ -86,8 +80,8 @@ static enum err read_document(struct schedule *s, struct fault *why)
     if (!e)
         e = read_policies(s, why);
     if (!e)
-        e = cron_read(text_of(s->document, "cron", ""), &s->cron, why);
-    return e ? e : zone_find(text_of(s->document, "zone", "UTC"), &s->zone, why);
+        e = cron_read(text_of(s->document, "cron"), &s->cron, why);
+    return e ? e : zone_find(text_or(s->document, "zone", "UTC"), &s->zone, why);
 }
 
 enum err schedule_parse(const char *text, size_t len, struct schedule **out, struct fault *why)
@@ -121,10 +115,10 @@ void schedule_free(struct schedule *s)
 
 enum err schedule_check(const struct schedule *s, int64_t now_ms, struct fault *why)
 {
-    enum err e = cron_check(text_of(s->document, "cron", ""), why);
+    enum err e = cron_check(text_of(s->document, "cron"), why);
 
     if (!e)
-        e = zone_check(text_of(s->document, "zone", "UTC"), why);
+        e = zone_check(text_or(s->document, "zone", "UTC"), why);
     if (!e && schedule_next(s, now_ms) < 0)
         e = fault_set(why, ERR_PARAM, "cron matches no date, so the schedule would never be due");
     return e;
@@ -163,18 +157,16 @@ bool schedule_should_run(const struct schedule *s, int64_t due_ms, int64_t now_m
     return s->missed != MISSED_SKIP || now_ms - due_ms < LATE_MS;
 }
 
-const char *schedule_field(const json_t *fields, const char *name) { return text_of(fields, name, ""); }
-
 enum err schedule_load(const json_t *fields, struct schedule **out, struct fault *why)
 {
-    const char *text = schedule_field(fields, "text");
+    const char *text = text_of(fields, "text");
 
     return schedule_parse(text, strlen(text), out, why);
 }
 
 static int64_t number_of(const json_t *fields, const char *name)
 {
-    return strtoll(text_of(fields, name, "0"), NULL, 10);
+    return strtoll(text_or(fields, name, "0"), NULL, 10);
 }
 
 static void put_text(struct buf *out, const char *name, const char *text)
@@ -199,14 +191,14 @@ static void put_recent(struct buf *out, const char *recent)
 
 void schedule_to_json(const char *prefix, const char *id, const json_t *fields, struct buf *out)
 {
-    const char  *text = text_of(fields, "text", "{}"), *name;
+    const char  *text = text_or(fields, "text", "{}"), *name;
     json_t      *document = verbatim_load(text, strlen(text), NULL), *value;
     json_t      *job = json_object_get(document, "job");
     bool         is_paused = json_object_get(fields, "paused");
     int64_t      due_ms = number_of(fields, "due");
     struct fault why;
 
-    if (strcmp(text_of(job, "kind", ""), "run") == 0)
+    if (strcmp(text_of(job, "kind"), "run") == 0)
         json_object_del(json_object_get(job, "params"), "set"); /* variables may be secrets */
     buf_printf(out, "{\"id\":\"%s\",\"state\":\"%s\"", id, is_paused ? "paused" : "active");
     json_object_foreach(document, name, value)
@@ -214,16 +206,16 @@ void schedule_to_json(const char *prefix, const char *id, const json_t *fields, 
         buf_printf(out, ",\"%s\":", name);
         verbatim_put(value, out);
     }
-    if (cron_is_misleading(text_of(document, "cron", ""), &why) || zone_check(text_of(document, "zone", "UTC"), &why))
+    if (cron_is_misleading(text_of(document, "cron"), &why) || zone_check(text_or(document, "zone", "UTC"), &why))
         put_text(out, "warning", why.detail);
     json_decref(document);
-    put_text(out, "sender", text_of(fields, "sender", ""));
+    put_text(out, "sender", text_of(fields, "sender"));
     json_put_time(out, "created", number_of(fields, "created"));
     json_put_time(out, "next", is_paused || due_ms < 0 ? 0 : due_ms);
     buf_printf(out, ",\"runs\":%lld", (long long)number_of(fields, "runs"));
     json_put_time(out, "last_at", number_of(fields, "ran"));
-    put_text(out, "last_job", text_of(fields, "job", ""));
-    put_text(out, "note", text_of(fields, "note", ""));
-    put_recent(out, text_of(fields, "recent", ""));
+    put_text(out, "last_job", text_of(fields, "job"));
+    put_text(out, "note", text_of(fields, "note"));
+    put_recent(out, text_of(fields, "recent"));
     buf_printf(out, ",\"links\":{\"self\":\"%s/schedules/%s\"}}", prefix, id);
 }

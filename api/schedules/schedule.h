@@ -37,9 +37,6 @@ bool schedule_should_run(const struct schedule *s, int64_t due_ms, int64_t now_m
 /* Like schedule_parse, for the stored document. */
 enum err schedule_load(const json_t *fields, struct schedule **out, struct fault *why) MUST_CHECK;
 
-/* Returns a field (borrowed), or "" if it is absent. */
-const char *schedule_field(const json_t *fields, const char *name);
-
 /* Appends the schedule as clients see it. prefix: the path prefix of its links. */
 void schedule_to_json(const char *prefix, const char *id, const json_t *fields, struct buf *out);
 

@@ -20,6 +20,7 @@
 #include "api/submit/submit.h"
 #include "common/clock.h"
 #include "common/log.h"
+#include "common/member.h"
 #include "common/ticker.h"
 
 #define PERIOD_MS 500
@@ -178,8 +179,8 @@ static struct turn *turn_new(struct gateway *gw, const struct store_item *item, 
 
     t->gw = gw;
     snprintf(t->id, sizeof t->id, "%s", item->id);
-    t->sender = xstrdup(schedule_field(fields, "sender"));
-    t->due_ms = t->next_ms = strtoll(schedule_field(fields, "due"), NULL, 10);
+    t->sender = xstrdup(text_of(fields, "sender"));
+    t->due_ms = t->next_ms = strtoll(text_of(fields, "due"), NULL, 10);
     if (schedule_load(fields, &t->schedule, why))
         t->schedule = NULL;
     json_decref(fields);

@@ -16,15 +16,6 @@
 #define FIRST_WAIT_SECONDS 3 /* then it is time to say why a job does not run */
 #define VALUE_COLUMN 11      /* of the rows of a record */
 
-const char *text_of(const json_t *doc, const char *name)
-{
-    const char *text = json_string_value(json_object_get(doc, name));
-
-    return text ? text : "";
-}
-
-int64_t count_of(const json_t *doc, const char *name) { return json_integer_value(json_object_get(doc, name)); }
-
 const char *error_cause(const json_t *error) { return text_of(error, *text_of(error, "cause") ? "cause" : "detail"); }
 
 /* ---- calls -------------------------------------------------------------------- */

@@ -7,6 +7,7 @@
 
 #include "cli/cli.h"
 #include "cli/client/http.h"
+#include "common/member.h"
 
 /* Makes the call and reads the JSON object of its answer into *out (owned by the caller; NULL unless EXIT_OK).
  * Complains where it cannot be had. In any case t is freed. */
@@ -35,8 +36,8 @@ enum outcome job_wait(struct cli *cli, const char *id, json_t **out);
  * goes on. */
 enum outcome job_complete(struct cli *cli, const char *id, json_t **out);
 
-/* What to ask for so that the file becomes what its name says: for *.npy, *.csv and *.tsv, in letters of any case; NULL:
- * the name says nothing. */
+/* What to ask for so that the file becomes what its name says: for *.npy, *.csv and *.tsv, in letters of any case;
+ * NULL: the name says nothing. */
 const char *accept_of(const char *file);
 
 /* Fetches the job's result into the file, all of it or nothing; NULL: to stdout. accept: NULL for the kind's default.
@@ -66,10 +67,6 @@ void print_record(const json_t *record);
 
 /* Prints "ID STATE", and of a failed job why. */
 void print_state(const json_t *record);
-
-/* Members of doc: "" or 0 when there is none. Texts are borrowed from doc. */
-const char *text_of(const json_t *doc, const char *name);
-int64_t     count_of(const json_t *doc, const char *name);
 
 /* The one-line cause in an `error` object; its detail if the gateway is too old to give one. */
 const char *error_cause(const json_t *error);

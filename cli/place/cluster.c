@@ -6,19 +6,13 @@
 #include <string.h>
 
 #include "common/buf.h"
+#include "common/member.h"
 
 struct request {
     wide cpu_nano, memory_nano;
 };
 
 /* ---- members ------------------------------------------------------------------- */
-
-static const char *text_at(const json_t *object, const char *name)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-
-    return text ? text : "";
-}
 
 const char *quantity_text(const json_t *value, char room[QUANTITY_TEXT_BYTES])
 {
@@ -87,7 +81,7 @@ static enum err read_containers(const json_t *spec, struct request *out, struct 
         if (e)
             return e;
         add(&one, &sidecars);
-        if (!strcmp(text_at(each, "restartPolicy"), "Always"))
+        if (!strcmp(text_of(each, "restartPolicy"), "Always"))
             sidecars = one;
         raise_to(&peak, &one);
     }
@@ -133,8 +127,8 @@ static bool is_ready(const json_t *status)
 
     json_array_foreach(json_object_get(status, "conditions"), i, each)
     {
-        if (!strcmp(text_at(each, "type"), "Ready"))
-            return !strcmp(text_at(each, "status"), "True");
+        if (!strcmp(text_of(each, "type"), "Ready"))
+            return !strcmp(text_of(each, "status"), "True");
     }
     return false;
 }
@@ -143,7 +137,7 @@ static enum err add_node(struct cluster *c, const json_t *doc, struct fault *why
 {
     const json_t *meta = json_object_get(doc, "metadata"), *spec = json_object_get(doc, "spec");
     const json_t *status = json_object_get(doc, "status"), *amounts = json_object_get(status, "allocatable");
-    struct node   n = {.name = text_at(meta, "name"), .labels = json_object_get(meta, "labels")};
+    struct node   n = {.name = text_of(meta, "name"), .labels = json_object_get(meta, "labels")};
     wide          cpu, memory, pods;
     enum err      e;
 
@@ -175,8 +169,8 @@ static int by_name(const void *a, const void *b)
 static enum err count_pod(struct cluster *c, const json_t *doc, struct fault *why)
 {
     const json_t  *spec = json_object_get(doc, "spec");
-    const char    *phase = text_at(json_object_get(doc, "status"), "phase");
-    struct node    key = {.name = text_at(spec, "nodeName")}, *n = NULL;
+    const char    *phase = text_of(json_object_get(doc, "status"), "phase");
+    struct node    key = {.name = text_of(spec, "nodeName")}, *n = NULL;
     struct request r;
     enum err       e;
 
@@ -201,7 +195,7 @@ static enum err for_each(struct cluster *c, const json_t *doc, const char *kind,
                          enum err (*each)(struct cluster *, const json_t *, struct fault *), struct fault *why)
 {
     const json_t *items = json_object_get(doc, "items"), *one;
-    const char   *list_kind = text_at(doc, "kind");
+    const char   *list_kind = text_of(doc, "kind");
     struct fault  inner;
     size_t        i, len = strlen(kind);
     enum err      e;
@@ -213,11 +207,11 @@ static enum err for_each(struct cluster *c, const json_t *doc, const char *kind,
         /* what the API server lists is a PodList, whose items need not say their kind */
         bool is_of_list = !strncmp(list_kind, kind, len) && !strcmp(list_kind + len, "List");
 
-        if (*text_at(one, "kind") ? strcmp(text_at(one, "kind"), kind) != 0 : !is_of_list)
+        if (*text_of(one, "kind") ? strcmp(text_of(one, "kind"), kind) != 0 : !is_of_list)
             continue;
         e = each(c, one, &inner);
         if (e)
-            return fault_set(why, e, "%s %.60s: %s", kind, text_at(json_object_get(one, "metadata"), "name"),
+            return fault_set(why, e, "%s %.60s: %s", kind, text_of(json_object_get(one, "metadata"), "name"),
                              inner.detail);
     }
     return ERR_OK;
@@ -230,7 +224,7 @@ enum err cluster_add(struct cluster *c, json_t *doc, const char *source, struct 
 
     c->documents = xrealloc(c->documents, (c->document_count + 1) * sizeof *c->documents);
     c->documents[c->document_count++] = doc;
-    if (!json_is_object(doc) || !*text_at(doc, "kind"))
+    if (!json_is_object(doc) || !*text_of(doc, "kind"))
         return fault_set(why, ERR_PARAM, "%s: not what kubectl prints with -o json: it says no kind", source);
     e = for_each(c, doc, "Node", add_node, &inner);
     return e ? fault_set(why, e, "%s: %s", source, inner.detail) : ERR_OK;

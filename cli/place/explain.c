@@ -7,6 +7,7 @@
 
 #include "cli/place/fit.h"
 #include "cli/table.h"
+#include "common/member.h"
 #include "common/text.h"
 
 #define LINES_MAX 20 /* of nodes in the text; the document has all */
@@ -123,18 +124,8 @@ json_t *explain(const struct batch *b, const struct cluster *c, const size_t *or
 
 /* ---- as text --------------------------------------------------------------------------- */
 
-static const char *text_at(const json_t *doc, const char *name)
-{
-    return json_string_value(json_object_get(doc, name));
-}
-
-static json_int_t whole_at(const json_t *doc, const char *name)
-{
-    return json_integer_value(json_object_get(doc, name));
-}
-
-static double cores_at(const json_t *doc, const char *name) { return (double)whole_at(doc, name) / 1000; }
-static double gigabytes_at(const json_t *doc, const char *name) { return (double)whole_at(doc, name) / 1e9; }
+static double cores_at(const json_t *doc, const char *name) { return (double)count_of(doc, name) / 1000; }
+static double gigabytes_at(const json_t *doc, const char *name) { return (double)count_of(doc, name) / 1e9; }
 
 /* What others named may go to a terminal. */
 static void PRINTF_LIKE(2, 3) print_line(struct buf *out, const char *fmt, ...)
@@ -172,10 +163,10 @@ static void print_ranking(const json_t *list, struct buf *out)
         if (i == LINES_MAX)
             break;
         table_add(&t, "%zu", i + 1);
-        table_add(&t, "%s", text_at(each, "node"));
+        table_add(&t, "%s", text_of(each, "node"));
         table_add(&t, "%.3f", cores_at(each, "free_cpu_milli"));
         table_add(&t, "%.2f", gigabytes_at(each, "free_memory_bytes"));
-        table_add(&t, "%lld", (long long)whole_at(each, "free_pods"));
+        table_add(&t, "%lld", (long long)count_of(each, "free_pods"));
     }
     table_end(&t, out);
     print_more(list, out);
@@ -184,23 +175,23 @@ static void print_ranking(const json_t *list, struct buf *out)
 static void print_job(const json_t *job, struct buf *out)
 {
     const json_t *refused = json_object_get(job, "not"), *each;
-    long long     pods = whole_at(job, "pods"), others = whole_at(job, "not_needed");
+    long long     pods = count_of(job, "pods"), others = count_of(job, "not_needed");
     size_t        i;
 
     buf_text(out, "\n");
-    print_line(out, "%s: %lld pod%s of %.3f cores and %.2f GB", text_at(job, "job"), pods, pods == 1 ? "" : "s",
+    print_line(out, "%s: %lld pod%s of %.3f cores and %.2f GB", text_of(job, "job"), pods, pods == 1 ? "" : "s",
                cores_at(job, "cpu_milli"), gigabytes_at(job, "memory_bytes"));
     json_array_foreach(json_object_get(job, "on"), i, each)
     {
-        print_line(out, "  on %s: %lld", text_at(each, "node"), (long long)whole_at(each, "pods"));
+        print_line(out, "  on %s: %lld", text_of(each, "node"), (long long)count_of(each, "pods"));
     }
-    if (whole_at(job, "nowhere"))
-        print_line(out, "  nowhere: %lld", (long long)whole_at(job, "nowhere"));
+    if (count_of(job, "nowhere"))
+        print_line(out, "  nowhere: %lld", (long long)count_of(job, "nowhere"));
     json_array_foreach(refused, i, each)
     {
         if (i == LINES_MAX)
             break;
-        print_line(out, "  not on %s: %s", text_at(each, "node"), text_at(each, "why"));
+        print_line(out, "  not on %s: %s", text_of(each, "node"), text_of(each, "why"));
     }
     print_more(refused, out);
     if (others)
@@ -222,11 +213,11 @@ static void print_comparison(const json_t *list, struct buf *out)
     table_add(&t, "PODS NOWHERE");
     json_array_foreach(list, i, each)
     {
-        table_add(&t, "%s", text_at(each, "how"));
-        table_add(&t, "%lld", (long long)whole_at(each, "nodes"));
+        table_add(&t, "%s", text_of(each, "how"));
+        table_add(&t, "%lld", (long long)count_of(each, "nodes"));
         table_add(&t, "%.3f", cores_at(each, "stranded_cpu_milli"));
         table_add(&t, "%.2f", gigabytes_at(each, "stranded_memory_bytes"));
-        table_add(&t, "%lld", (long long)whole_at(each, "nowhere"));
+        table_add(&t, "%lld", (long long)count_of(each, "nowhere"));
     }
     table_end(&t, out);
 }
@@ -237,8 +228,8 @@ void explain_print(const json_t *doc, struct buf *out)
     size_t        i;
 
     buf_printf(out, "%lld pods want %.3f cores and %.2f GB: CPU to memory is %.3f, so nodes rank by free %s\n\n",
-               (long long)whole_at(doc, "pods"), cores_at(doc, "cpu_milli"), gigabytes_at(doc, "memory_bytes"),
-               json_real_value(json_object_get(doc, "ratio")), text_at(doc, "by"));
+               (long long)count_of(doc, "pods"), cores_at(doc, "cpu_milli"), gigabytes_at(doc, "memory_bytes"),
+               json_real_value(json_object_get(doc, "ratio")), text_of(doc, "by"));
     print_ranking(json_object_get(doc, "ranking"), out);
     json_array_foreach(json_object_get(doc, "jobs"), i, each) { print_job(each, out); }
     buf_text(out, "\n");

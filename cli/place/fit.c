@@ -4,24 +4,19 @@
 
 #include <string.h>
 
-static const char *text_at(const json_t *object, const char *name)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-
-    return text ? text : "";
-}
+#include "common/member.h"
 
 /* ---- taints ---------------------------------------------------------------------- */
 
 static bool tolerates(const json_t *toleration, const char *key, const char *value, const char *effect)
 {
-    const char *their_key = text_at(toleration, "key"), *their_effect = text_at(toleration, "effect");
+    const char *their_key = text_of(toleration, "key"), *their_effect = text_of(toleration, "effect");
 
     if (*their_effect && strcmp(their_effect, effect) != 0)
         return false;
     if (*their_key && strcmp(their_key, key) != 0)
         return false;
-    return !strcmp(text_at(toleration, "operator"), "Exists") || !strcmp(text_at(toleration, "value"), value);
+    return !strcmp(text_of(toleration, "operator"), "Exists") || !strcmp(text_of(toleration, "value"), value);
 }
 
 static bool is_tolerated(const struct task *t, const char *key, const char *value, const char *effect)
@@ -39,7 +34,7 @@ static bool is_tolerated(const struct task *t, const char *key, const char *valu
 
 static bool taint_is_tolerated(const struct task *t, const json_t *taint)
 {
-    return is_tolerated(t, text_at(taint, "key"), text_at(taint, "value"), text_at(taint, "effect"));
+    return is_tolerated(t, text_of(taint, "key"), text_of(taint, "value"), text_of(taint, "effect"));
 }
 
 /* The first one that keeps the job away; NULL: none does. */
@@ -50,7 +45,7 @@ static const json_t *taint_against(const struct task *t, const struct node *n)
 
     json_array_foreach(n->taints, i, taint)
     {
-        const char *effect = text_at(taint, "effect");
+        const char *effect = text_of(taint, "effect");
 
         if ((!strcmp(effect, "NoSchedule") || !strcmp(effect, "NoExecute")) && !taint_is_tolerated(t, taint))
             return taint;
@@ -66,7 +61,7 @@ int fit_discouraged(const struct task *t, const struct node *n)
 
     json_array_foreach(n->taints, i, taint)
     {
-        count += !strcmp(text_at(taint, "effect"), "PreferNoSchedule") && !taint_is_tolerated(t, taint);
+        count += !strcmp(text_of(taint, "effect"), "PreferNoSchedule") && !taint_is_tolerated(t, taint);
     }
     return count;
 }
@@ -137,11 +132,11 @@ void fit_say(enum fit fit, const struct task *t, const struct node *n, const str
         buf_text(out, "it is cordoned");
         break;
     case FIT_TAINTED:
-        buf_printf(out, "the taint %s%s%s:%s is not tolerated", text_at(taint, "key"),
-                   *text_at(taint, "value") ? "=" : "", text_at(taint, "value"), text_at(taint, "effect"));
+        buf_printf(out, "the taint %s%s%s:%s is not tolerated", text_of(taint, "key"),
+                   *text_of(taint, "value") ? "=" : "", text_of(taint, "value"), text_of(taint, "effect"));
         break;
     case FIT_OTHER_LABELS:
-        buf_printf(out, "its label %s is not %s", key, text_at(json_object_get(t->doc, "nodeSelector"), key));
+        buf_printf(out, "its label %s is not %s", key, text_of(json_object_get(t->doc, "nodeSelector"), key));
         break;
     case FIT_TOO_SMALL:
         buf_text(out, "too small even when empty: it has ");

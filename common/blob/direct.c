@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "common/blob/bucket.h"
+#include "common/member.h"
 
 struct direct {
     struct remote     *remote;
@@ -18,13 +19,6 @@ struct direct {
     json_t            *granted;                      /* owned: the answer to "read", "begin" or "complete" */
     bool               has_used_url;                 /* of that answer */
 };
-
-static const char *text_of(const json_t *doc, const char *member)
-{
-    const char *text = json_string_value(json_object_get(doc, member));
-
-    return text ? text : "";
-}
 
 /* request is taken; *answer is owned. */
 static enum err ask(struct direct *x, json_t *request, json_t **answer, struct fault *why)
@@ -105,7 +99,7 @@ static enum err check_download(const struct direct *x, int fd, int64_t object_si
 static enum err download(struct direct *x, const struct dir *d, struct fault *why)
 {
     const struct s3_transfer transfer = transfer_of(x);
-    struct object_version    version = {.size = json_integer_value(json_object_get(x->granted, "size"))};
+    struct object_version    version = {.size = count_of(x->granted, "size")};
     struct draft             draft = {.fd = -1};
     struct sum               sum;
     int64_t                  idle_ms = CACHE_IDLE_MS;

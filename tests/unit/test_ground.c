@@ -7,6 +7,7 @@
 #include "common/clock.h"
 #include "common/err.h"
 #include "common/hex.h"
+#include "common/member.h"
 #include "common/metrics.h"
 #include "common/text.h"
 #include "tests/unit/check.h"
@@ -164,6 +165,19 @@ static void hex__is_written_in_lower_case_and_read_in_either(void **state)
     }
 }
 
+static void member__that_is_missing_or_of_another_type_has_a_default(void **state)
+{
+    json_t *object = json_pack("{sssI}", "text", "a", "count", (json_int_t)INT64_MIN);
+
+    (void)state;
+    assert_string_equal(text_of(object, "text"), "a");
+    assert_string_equal(text_of(object, "count"), "");
+    assert_string_equal(text_or(NULL, "text", "b"), "b");
+    assert_int_equal(count_of(object, "count"), INT64_MIN);
+    assert_int_equal(count_of(object, "text"), 0);
+    json_decref(object);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -176,6 +190,7 @@ int main(void)
         cmocka_unit_test(clock__reads_times_of_any_offset),
         cmocka_unit_test(metrics__renders_counters_and_cumulated_buckets),
         cmocka_unit_test(hex__is_written_in_lower_case_and_read_in_either),
+        cmocka_unit_test(member__that_is_missing_or_of_another_type_has_a_default),
     };
 
     return cmocka_run_group_tests_name("ground", tests, NULL, NULL);

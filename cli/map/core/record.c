@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/clock.h"
+#include "common/member.h"
 
 static const struct {
     const char       *name;
@@ -18,9 +19,7 @@ static const struct {
 
 static void copy_text(const json_t *doc, const char *name, char *out, size_t room)
 {
-    const char *text = json_string_value(json_object_get(doc, name));
-
-    snprintf(out, room, "%s", text ? text : "");
+    snprintf(out, room, "%s", text_of(doc, name));
 }
 
 int64_t record_time_ms(const char *text)
@@ -47,7 +46,7 @@ void record_read(const json_t *doc, struct record *out)
     copy_text(error, "cause", out->cause, sizeof out->cause);
     copy_text(doc, "replaced_by", out->replaced_by, sizeof out->replaced_by);
     copy_text(json_object_get(doc, "result"), "content_type", out->written_type, sizeof out->written_type);
-    out->written_bytes = (uint64_t)json_integer_value(json_object_get(written, "size"));
+    out->written_bytes = (uint64_t)count_of(written, "size");
     out->started_ms = record_time_ms(json_string_value(json_object_get(doc, "started")));
     out->run_us = (int64_t)(json_number_value(json_object_get(doc, "run_seconds")) * 1e6);
 }
