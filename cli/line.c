@@ -11,6 +11,7 @@
 #include "cli/cli.h"
 #include "common/amount.h"
 #include "common/buf.h"
+#include "common/str.h"
 
 const struct option common_options[] = {
     [OPTION_URL -
@@ -26,8 +27,8 @@ const struct option common_options[] = {
     [OPTION_JSON -
         COMMON] = {"json", 0, OPTION_FLAG, NULL, "print the gateway's JSON, a line for each answer", 0, 0, NULL},
     [OPTION_PATIENCE - COMMON] = {"patience", 0, OPTION_SECONDS, "DURATION",
-                                  "how long to retry while the fleet is away or busy (10; waits for jobs: 300)",
-                                  0, 86400, NULL},
+                                  "how long to retry while the fleet is away or busy (10; waits for jobs: 300)", 0,
+                                  86400, NULL},
     [OPTION_HELP - COMMON] = {"help", 'h', OPTION_FLAG, NULL, "what the verb does and takes", 0, 0, NULL},
     [OPTION_VERSION - COMMON] = {"version", 0, OPTION_FLAG, NULL, "the version of this program", 0, 0, NULL},
     {0},
@@ -51,15 +52,10 @@ struct parser {
 
 /* ---- looking up ------------------------------------------------------------- */
 
-static bool is_named(const char *name, const char *word, size_t len)
-{
-    return strlen(name) == len && !memcmp(name, word, len);
-}
-
 static int find_in(const struct option *table, const char *name, size_t len, char letter)
 {
     for (int i = 0; table && table[i].name; i++)
-        if (letter ? table[i].letter == letter : is_named(table[i].name, name, len))
+        if (letter ? table[i].letter == letter : span_is(name, len, table[i].name))
             return i;
     return -1;
 }
@@ -68,7 +64,7 @@ static int find_synonym(const struct verb *verb, const char *name, size_t len)
 {
     for (size_t i = 0; i < sizeof synonyms / sizeof *synonyms; i++)
         for (int side = 0; side < 2 && (!synonyms[i].verb || !strcmp(synonyms[i].verb, verb->name)); side++)
-            if (is_named(synonyms[i].names[side], name, len))
+            if (span_is(name, len, synonyms[i].names[side]))
                 return find_in(verb->options, synonyms[i].names[!side], strlen(synonyms[i].names[!side]), 0);
     return -1;
 }
@@ -114,7 +110,7 @@ static bool check_number(const struct option *row, const char *text, struct faul
         wanted = amount_expected_seconds(row->min, row->max);
     else
         wanted = amount_expected(row->type == OPTION_SECONDS ? UNIT_SECONDS : UNIT_COUNT, (int64_t)row->min,
-                               (int64_t)row->max);
+                                 (int64_t)row->max);
     return fault_set(why, ERR_PARAM, "--%s is '%.40s'; it takes %s", row->name, text, wanted.text) == ERR_OK;
 }
 

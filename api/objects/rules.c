@@ -8,8 +8,7 @@
 
 #include "common/buf.h"
 #include "common/member.h"
-
-static bool starts_with(const char *text, const char *start) { return strncmp(text, start, strlen(start)) == 0; }
+#include "common/str.h"
 
 /* Whether the ".." segments of a path would lead above its start on a server that resolves them. S3 does not, but some
  * compatible servers and proxies do. */

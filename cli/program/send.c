@@ -13,6 +13,7 @@
 #include "cli/program/package_list.h"
 #include "cli/program/variables.h"
 #include "cli/program/venv.h"
+#include "common/str.h"
 
 #define ENV_PARAM "env="
 
@@ -74,7 +75,7 @@ enum outcome program_read(struct line *line, int first, struct sent_program *pro
 
 void program_note_param(struct sent_program *program, const char *pair)
 {
-    if (!program->environment && !strncmp(pair, ENV_PARAM, strlen(ENV_PARAM)))
+    if (!program->environment && starts_with(pair, ENV_PARAM))
         program->environment = pair + strlen(ENV_PARAM);
 }
 
@@ -191,11 +192,9 @@ static char *pair_of(const char *name, const char *value)
 
 char **program_params(const struct sent_program *program)
 {
-    size_t count = 0;
+    size_t count = strings_count(program->variables);
     char **params, **next;
 
-    while (program->variables[count])
-        count++;
     next = params = xcalloc(count + 4, sizeof *params);
     if (*program->id)
         *next++ = pair_of("program", program->id);

@@ -6,20 +6,17 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/str.h"
+
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
 
 static const char *const worker_placeholders[] = {"{in}", "{out}", "{state}"};
 
 /* ---- finding placeholders ---- */
 
-static bool is(const char *braces, size_t len, const char *text)
-{
-    return strlen(text) == len && !memcmp(braces, text, len);
-}
-
 static bool is_among(const char *braces, size_t len, const char *const *texts, size_t count)
 {
-    while (count && !is(braces, len, texts[count - 1]))
+    while (count && !span_is(braces, len, texts[count - 1]))
         count--;
     return count;
 }
@@ -52,9 +49,9 @@ static enum err find_named(const struct grid *g, const char *braces, size_t len,
 {
     *column = NO_COLUMN;
     for (size_t i = 0; i < g->column_count; i++) {
-        if (len == 2 || !is(braces + 1, len - 2, g->columns[i].name))
+        if (len == 2 || !span_is(braces + 1, len - 2, g->columns[i].name))
             continue;
-        if (template_is_for_worker(braces, len) || is(braces, len, "{index}"))
+        if (template_is_for_worker(braces, len) || span_is(braces, len, "{index}"))
             return fault_set(why, ERR_PARAM,
                              "%.*s has a meaning of its own, and %s has a column of that name too; rename the column, "
                              "for example to %s_",
@@ -107,8 +104,8 @@ static bool resembles_placeholder(const struct grid *g, const char *word, const 
 {
     const char *name = braces + 1;
     size_t      name_len = strcspn(name, ":}");
-    bool        is_known = is(name, name_len, "index") || (name_len && strspn(name, "0123456789") == name_len &&
-                                                    find_numbered(g, strtol(name, NULL, 10)) != NO_COLUMN);
+    bool        is_known = span_is(name, name_len, "index") || (name_len && strspn(name, "0123456789") == name_len &&
+                                                         find_numbered(g, strtol(name, NULL, 10)) != NO_COLUMN);
 
     for (size_t i = 0; i < g->column_count && name_len; i++)
         is_known |= !strncasecmp(name, g->columns[i].name, name_len) && !g->columns[i].name[name_len];
@@ -119,7 +116,7 @@ static bool resembles_placeholder(const struct grid *g, const char *word, const 
 static enum err check_not_split(const struct grid *g, const char *start, struct fault *why)
 {
     for (const struct column *c = g->columns; *start && c < g->columns + g->column_count; c++)
-        if (!strncmp(c->name, start, strlen(start)) && c->name[strlen(start)] == ' ')
+        if (starts_with(c->name, start) && c->name[strlen(start)] == ' ')
             return fault_set(why, ERR_PARAM, "the shell has split {%.60s} at its blank; put it in quotes", c->name);
     return ERR_OK;
 }
@@ -136,7 +133,7 @@ static enum err find_column(const struct grid *g, const char *word, const char *
         return refuse(g, braces, len, "does not say which value is meant", why);
     if (len == 2)
         *column = takes_empty ? 0 : NO_COLUMN;
-    else if (is(braces, len, "{index}"))
+    else if (span_is(braces, len, "{index}"))
         *column = nth_column(g, SOURCE_RANGE, 1) == NO_COLUMN ? RUN_NUMBER : nth_column(g, SOURCE_RANGE, 1);
     else if (strspn(braces + 1, "0123456789") == len - 2)
         *column = find_numbered(g, strtol(braces + 1, NULL, 10));

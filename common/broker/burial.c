@@ -15,6 +15,7 @@
 
 #include "common/job/bundle.h"
 #include "common/clock.h"
+#include "common/str.h"
 
 #define ENTRIES_MAX 256     /* headers that are kept of one message */
 #define BURIAL_BYTES 1024   /* room for ours */
@@ -22,10 +23,7 @@
 
 /* ---- writing ---- */
 
-static bool is_key(const amqp_table_entry_t *e, const char *name)
-{
-    return e->key.len == strlen(name) && memcmp(e->key.bytes, name, e->key.len) == 0;
-}
+static bool is_key(const amqp_table_entry_t *e, const char *name) { return span_is(e->key.bytes, e->key.len, name); }
 
 /* What a broker would act upon, or what is ours to say. */
 static bool is_left_out(const amqp_table_entry_t *e)

@@ -11,6 +11,7 @@
 
 #include "common/log.h"
 #include "common/store/internal.h"
+#include "common/str.h"
 
 void call_list_init(struct call_list *list)
 {
@@ -57,8 +58,6 @@ void call_free(struct call *c)
     buf_free(&c->bytes);
     free(c);
 }
-
-static bool starts_with(const char *text, const char *head) { return strncmp(text, head, strlen(head)) == 0; }
 
 /* Writes value in decimal at p, returns the end. */
 static char *put_int(char *p, int64_t value)

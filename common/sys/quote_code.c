@@ -5,13 +5,13 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "common/str.h"
+
 /* The literal that is open at the end of a text. */
 struct literal {
     const char *quote; /* its opening quote; NULL: no literal is open */
     size_t      width; /* 1, or 3 for triple quotes */
 };
-
-static bool starts(const char *text, const char *with) { return strncmp(text, with, strlen(with)) == 0; }
 
 static struct literal find_open(const struct literals *l, const char *text)
 {
@@ -24,7 +24,7 @@ static struct literal find_open(const struct literals *l, const char *text)
         } else if (open.quote && strncmp(at, open.quote, open.width) == 0) {
             at += open.width - 1;
             open.quote = NULL;
-        } else if (!open.quote && starts(at, l->comment) && (at == text || isspace((unsigned char)at[-1]))) {
+        } else if (!open.quote && starts_with(at, l->comment) && (at == text || isspace((unsigned char)at[-1]))) {
             at += strcspn(at, "\n") - 1;
         } else if (!open.quote && (*at == '"' || *at == '\'' || (*at == '`' && l->backtick != BACKTICK_OTHER))) {
             open = (struct literal){at, l->has_prefixes && at[1] == *at && at[2] == *at ? 3 : 1};
@@ -56,7 +56,7 @@ static bool is_shell_line(const char *text, const char *end)
     while (end > text && strchr("( \n", end[-1]))
         end--;
     for (size_t i = 0; i < sizeof functions / sizeof *functions; i++)
-        if ((size_t)(end - text) >= strlen(functions[i]) && starts(end - strlen(functions[i]), functions[i]))
+        if ((size_t)(end - text) >= strlen(functions[i]) && starts_with(end - strlen(functions[i]), functions[i]))
             return true;
     return false;
 }

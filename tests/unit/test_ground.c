@@ -9,6 +9,7 @@
 #include "common/hex.h"
 #include "common/member.h"
 #include "common/metrics.h"
+#include "common/str.h"
 #include "common/text.h"
 #include "tests/unit/check.h"
 
@@ -178,6 +179,17 @@ static void member__that_is_missing_or_of_another_type_has_a_default(void **stat
     json_decref(object);
 }
 
+static void strings__are_compared_and_counted(void **state)
+{
+    (void)state;
+    assert_true(starts_with("ab", "a") && starts_with("ab", "ab") && starts_with("", ""));
+    assert_false(starts_with("a", "ab") || starts_with("ab", "b") || starts_with("ab", "A"));
+    assert_true(span_is("abc", 2, "ab"));
+    assert_false(span_is("abc", 2, "abc") || span_is("abc", 2, "a") || span_is("abc", 2, "ac"));
+    assert_int_equal(strings_count((char *[]){"a", "", NULL}), 2);
+    assert_int_equal(strings_count(NULL), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -191,6 +203,7 @@ int main(void)
         cmocka_unit_test(metrics__renders_counters_and_cumulated_buckets),
         cmocka_unit_test(hex__is_written_in_lower_case_and_read_in_either),
         cmocka_unit_test(member__that_is_missing_or_of_another_type_has_a_default),
+        cmocka_unit_test(strings__are_compared_and_counted),
     };
 
     return cmocka_run_group_tests_name("ground", tests, NULL, NULL);

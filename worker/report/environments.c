@@ -9,6 +9,7 @@
 #include <sys/resource.h>
 
 #include "common/buf.h"
+#include "common/str.h"
 #include "kinds/command/spec/language.h"
 
 #define ANSWER_MAX (64 << 10) /* bytes of what an interpreter prints */
@@ -96,24 +97,15 @@ static void on_exited(uv_process_t *process, int64_t status, int signal)
     uv_close((uv_handle_t *)process, on_closed);
 }
 
-static size_t count_of(char *const *list)
-{
-    size_t count = 0;
-
-    while (list && list[count])
-        count++;
-    return count;
-}
-
 /* Returns an owned array of borrowed strings: the interpreter, its script and the modules. */
 static char **make_arguments(const struct command *e, const struct language *language)
 {
-    char **all = xcalloc(count_of(e->modules) + 4, sizeof *all);
+    char **all = xcalloc(strings_count(e->modules) + 4, sizeof *all);
 
     all[0] = e->argv[0];
     all[1] = (char *)language->option;
     all[2] = (char *)language->probe;
-    for (size_t i = 0; i < count_of(e->modules); i++)
+    for (size_t i = 0; i < strings_count(e->modules); i++)
         all[3 + i] = e->modules[i];
     return all;
 }
@@ -121,11 +113,11 @@ static char **make_arguments(const struct command *e, const struct language *lan
 /* Likewise, the variables that the environment's programs get. */
 static char **make_variables(const struct command *e)
 {
-    char **all = xcalloc(count_of(e->environment) + 3, sizeof *all);
+    char **all = xcalloc(strings_count(e->environment) + 3, sizeof *all);
 
     all[0] = "PATH=/usr/local/bin:/usr/bin:/bin";
     all[1] = "OPENBLAS_NUM_THREADS=1";
-    for (size_t i = 0; i < count_of(e->environment); i++)
+    for (size_t i = 0; i < strings_count(e->environment); i++)
         all[2 + i] = e->environment[i];
     return all;
 }

@@ -9,13 +9,6 @@
 
 #define PATTERN_BYTES 4096 /* as long as a path can be */
 
-static const char *base_name(const char *name)
-{
-    const char *slash = strrchr(name, '/');
-
-    return slash ? slash + 1 : name;
-}
-
 bool choice_put(struct buf *out, const char *word, const char *pattern)
 {
     size_t len = strlen(pattern);
@@ -43,7 +36,7 @@ static bool read_line(const char **at, const char *word, char pattern[PATTERN_BY
 
 static bool matches(const char *pattern, const char *name)
 {
-    return !fnmatch(pattern, strchr(pattern, '/') ? name : base_name(name), FNM_CASEFOLD);
+    return !fnmatch(pattern, strchr(pattern, '/') ? name : basename(name), FNM_CASEFOLD);
 }
 
 /* Sets *count to the number of lines that begin with word. */
@@ -104,7 +97,7 @@ bool choice_extension(const char *choice, char out[CHOICE_EXTENSION_BYTES])
 
 static bool is_litter(const char *name)
 {
-    return !strcasecmp(base_name(name), "Thumbs.db") || !strcasecmp(base_name(name), "desktop.ini");
+    return !strcasecmp(basename(name), "Thumbs.db") || !strcasecmp(basename(name), "desktop.ini");
 }
 
 bool choice_keeps_times(const char *choice) { return !strncmp(choice, "times\n", 6) || strstr(choice, "\ntimes\n"); }

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "common/buf.h"
+#include "common/str.h"
 #include "common/sys/quote.h"
 #include "kinds/command/spec/rows.h"
 
@@ -131,10 +132,7 @@ const char *command_input_name(const struct args *args)
 
 /* ---- filling ---------------------------------------------------------------- */
 
-static bool is_called(const struct piece *p, const char *name)
-{
-    return p->is_name && strlen(name) == p->len && memcmp(name, p->start, p->len) == 0;
-}
+static bool is_called(const struct piece *p, const char *name) { return p->is_name && span_is(p->start, p->len, name); }
 
 /* The value of the parameter that the placeholder names; NULL: it names a path. */
 static const char *value_of(const struct command *c, const struct args *args, const struct piece *piece)
@@ -155,11 +153,9 @@ static const char *path_of(const struct places *places, const struct piece *piec
 /* False: a path could not be quoted. *out is owned in either case. */
 static bool fill_all(const struct command *c, const struct args *args, const struct places *places, char ***out)
 {
-    size_t count = 0;
+    size_t count = strings_count(c->argv);
     bool   is_quoted = true;
 
-    while (c->argv[count])
-        count++;
     *out = xcalloc(count + 1, sizeof **out);
     for (size_t i = 0; i < count; i++) {
         struct buf   filled = {0};

@@ -7,6 +7,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/str.h"
+
 #define DIGITS "0123456789"
 #define NAME_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz_" DIGITS
 #define NAME_BYTES 256
@@ -138,12 +140,10 @@ void variables_hide(const struct args *args, struct buf *text)
 char **variables_list(const struct args *args, const struct command *environment)
 {
     char *const *listed = environment->environment;
-    size_t       count = 0, at = 0;
+    size_t       count = strings_count(listed), at = 0;
     char       **list, **next;
     const char  *pair;
 
-    while (listed && listed[count])
-        count++;
     while (args_next(args, "set", &at))
         count++;
     next = list = xcalloc(count + 1, sizeof *list);

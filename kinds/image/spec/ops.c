@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/numtext.h"
+#include "common/str.h"
 
 #define SHOWN_MAX 32 /* bytes of a refused operation that the detail repeats */
 #define SHARPEN_SIGMA 0.5
@@ -50,12 +51,7 @@ static size_t digits(struct text t)
     return len;
 }
 
-static bool is_word(struct text t, const char *word)
-{
-    size_t len = strlen(word);
-
-    return (size_t)(t.end - t.at) == len && memcmp(t.at, word, len) == 0;
-}
+static bool is_word(struct text t, const char *word) { return span_is(t.at, (size_t)(t.end - t.at), word); }
 
 /* All of t: -12.5 */
 static bool read_number(struct text t, double min, double max, double *out)
