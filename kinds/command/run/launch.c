@@ -19,6 +19,7 @@
 
 #include "common/buf.h"
 #include "common/clock.h"
+#include "common/str.h"
 #include "common/sys/proctree.h"
 #include "common/sys/ringbuf.h"
 #include "kinds/command/run/launch_impl.h"
@@ -99,12 +100,10 @@ static char **make_environment(const struct run *r, const char *home)
 {
     char *const *listed = r->command->environment;
     const char  *lang = getenv("LANG");
-    size_t       count = 0;
+    size_t       count = strings_count(listed);
     int          threads = r->task->cores ? r->task->cores : 1;
     char       **environment, **at;
 
-    while (listed && listed[count])
-        count++;
     at = environment = xcalloc(count + 8 + LANDLOCK_VARIABLES + THREAD_VARIABLES, sizeof *environment);
     *at++ = text_of("HOME=%s", home);
     *at++ = text_of("TMPDIR=%s/" FOLDER_TMP, home);
@@ -122,7 +121,7 @@ static char **make_environment(const struct run *r, const char *home)
     if (has_landlock(r))
         at = add_landlock_variables(at, listed, home);
     for (size_t i = 0; i < count; i++)
-        if (strncmp(listed[i], "PATH=", strlen("PATH=")) != 0)
+        if (!starts_with(listed[i], "PATH="))
             *at++ = xstrdup(listed[i]);
     return environment;
 }

@@ -13,6 +13,7 @@
 #include "common/buf.h"
 #include "common/inflate.h"
 #include "common/sha256.h"
+#include "common/sys/io.h"
 #include "common/sys/untar.h"
 #include "kinds/command/run/files/folder.h"
 
@@ -106,17 +107,7 @@ static enum err put_bytes(void *ctx, const char *bytes, size_t len, struct fault
 {
     struct unpacking *u = ctx;
 
-    while (len) {
-        ssize_t written = write(u->file, bytes, len);
-
-        if (written < 0 && errno == EINTR)
-            continue;
-        if (written < 0)
-            return refuse(why, "writing", "a file");
-        bytes += written;
-        len -= (size_t)written;
-    }
-    return ERR_OK;
+    return io_write(u->file, bytes, len) < len ? refuse(why, "writing", "a file") : ERR_OK;
 }
 
 static enum err end_entry(void *ctx, struct fault *why)

@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "common/sys/io.h"
 #include "kinds/command/run/files/copy.h"
 #include "kinds/command/run/guard/exec.h"
 #include "kinds/command/run/guard/tree.h"
@@ -190,17 +191,7 @@ static void set_guard(void)
 
 static enum err write_all(int fd, const char *bytes, size_t len, struct fault *why)
 {
-    while (len) {
-        ssize_t written = write(fd, bytes, len);
-
-        if (written < 0 && errno == EINTR)
-            continue;
-        if (written < 0)
-            return refuse(why, "writing the input to the private folder");
-        bytes += written;
-        len -= (size_t)written;
-    }
-    return ERR_OK;
+    return io_write(fd, bytes, len) < len ? refuse(why, "writing the input to the private folder") : ERR_OK;
 }
 
 /* Whether the executor has given the run up, or ended. */
@@ -219,20 +210,15 @@ static enum err copy_blob(int fd, const struct guard_file *file, int lifeline, s
     char    *chunk = xmalloc(CHUNK_BYTES);
     enum err e = ERR_OK;
 
-    for (uint64_t at = 0; at < file->size && !e;) {
-        uint64_t left = file->size - at;
-        ssize_t  got =
-            pread(file->fd, chunk, left < CHUNK_BYTES ? (size_t)left : CHUNK_BYTES, (off_t)(file->offset + at));
+    for (uint64_t at = 0; at < file->size && !e; at += CHUNK_BYTES) {
+        size_t len = file->size - at < CHUNK_BYTES ? (size_t)(file->size - at) : CHUNK_BYTES;
 
-        if (got < 0 && errno == EINTR)
-            continue;
-        if (got <= 0)
-            e = fault_set(why, ERR_IO, "reading the input: %s", got ? strerror(errno) : "it is too short");
+        if (io_read_at(file->fd, chunk, len, (off_t)(file->offset + at)) < len)
+            e = fault_set(why, ERR_IO, "reading the input: %s", errno ? strerror(errno) : "it is too short");
         else if (is_cut(lifeline))
             e = refuse_cut(why);
         else
-            e = write_all(fd, chunk, (size_t)got, why);
-        at += got > 0 ? (uint64_t)got : 0;
+            e = write_all(fd, chunk, len, why);
     }
     free(chunk);
     return e;
@@ -341,8 +327,8 @@ static enum err order_program(const struct guard_order *o, const struct ends *en
                (int)o->sandbox->mode, o->jobs >= 0);
     if (!e) {
         int out = o->is_stdout ? ends->out : ends->errors;
-        int fds[ORDER_FDS + 3] = {
-            p->input, out, ends->errors, ends->progress, rules[1], failed[1], told[1], sandbox, o->walls.listener_socket};
+        int fds[ORDER_FDS + 3] = {p->input,  out,     ends->errors, ends->progress,          rules[1],
+                                  failed[1], told[1], sandbox,      o->walls.listener_socket};
 
         fds[count] = o->jobs;
         e = warm_request(o->warm, text.data, text.len, fds, count + (o->jobs >= 0), why);

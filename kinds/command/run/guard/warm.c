@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "common/str.h"
 #include "kinds/command/run/sandbox/descriptors.h"
 #include "kinds/command/run/sandbox/sandbox.h"
 #include "kinds/command/spec/language.h"
@@ -27,18 +28,11 @@ static struct {
     const struct command *environment;
 } current = {{0, -1}, NULL};
 
-static const char *base_name(const char *path)
-{
-    const char *slash = strrchr(path, '/');
-
-    return slash ? slash + 1 : path;
-}
-
 /* Returns the language if argv calls the environment's interpreter in a way that the warm one supports: with a file, or
  * with one of language->options and its value. Otherwise returns NULL. */
 static const struct language *language_of_call(const struct command *environment, char *const *argv)
 {
-    const char            *interpreter = environment->argv[0], *name = base_name(interpreter);
+    const char            *interpreter = environment->argv[0], *name = basename(interpreter);
     const struct language *language = language_of(interpreter);
     size_t                 len = strlen(argv[0]);
 
@@ -62,20 +56,11 @@ static void stop(void)
     current.environment = NULL;
 }
 
-static size_t count_of(char *const *list)
-{
-    size_t count = 0;
-
-    while (list && list[count])
-        count++;
-    return count;
-}
-
 /* The interpreter inherits none of the executor's variables, because its forks could read them. */
 static _Noreturn void become_interpreter(const struct command *e, const struct language *language, int socket,
                                          pid_t executor)
 {
-    size_t   modules = count_of(e->modules), variables = count_of(e->environment);
+    size_t   modules = strings_count(e->modules), variables = strings_count(e->environment);
     char   **argv = xcalloc(modules + 4, sizeof *argv), **envp = xcalloc(variables + 8, sizeof *envp);
     sigset_t none;
     int      null = open("/dev/null", O_RDWR | O_CLOEXEC);

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "common/buf.h"
+#include "common/str.h"
 #include "common/text.h"
 
 #define ELLIPSIS "..."
@@ -38,8 +39,6 @@ static const struct {
     {"^ERROR: ", "^Stacktrace:$"},                                                            /* Julia */
     {"^ +what\\(\\): |^terminate called ", NULL},                                             /* C++ */
 };
-
-static bool starts_with(const char *text, const char *start) { return strncmp(text, start, strlen(start)) == 0; }
 
 static const char *unindented(const char *line) { return line + strspn(line, " "); }
 
