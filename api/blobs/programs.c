@@ -99,16 +99,10 @@ static enum err append(void *ctx, const char *bytes, size_t len, struct fault *w
     return e ? e : spill_append(u->blob, bytes, len, why);
 }
 
-static enum err put_in_buf(void *ctx, const void *bytes, size_t len)
-{
-    buf_append(ctx, bytes, len);
-    return ERR_OK;
-}
-
 /* Appends the tar header of a single file. Its length does not depend on the size, so it can be reserved first. */
 static void write_head(const struct upload *u, struct buf *out)
 {
-    (void)!tar_begin_file(u->name, u->size, true, 0, put_in_buf, out); /* put_in_buf cannot fail */
+    (void)!tar_begin_file(u->name, u->size, true, 0, tar_to_buf, out);
 }
 
 static enum err begin(struct upload *u, struct fault *why)

@@ -16,7 +16,6 @@
 
 #include "api/auth/admit.h"
 #include "api/gateway.h"
-#include "api/groups/tar.h"
 #include "api/http/query.h"
 #include "api/reply/errors.h"
 #include "api/reply/job_error.h"
@@ -26,6 +25,7 @@
 #include "common/base64.h"
 #include "common/blob/reading.h"
 #include "common/clock.h"
+#include "common/sys/tar.h"
 #include "common/ticker.h"
 
 #define PAGE 32
@@ -487,9 +487,9 @@ static void put_missing_file(struct buf *out, const struct page_entry *e)
 
     snprintf(name, sizeof name, "%s.missing", e->id);
     put_bare_line(&line, e);
-    tar_put_header(out, name, line.len, e->finished_ms / 1000);
+    (void)!tar_begin_posix_file(name, line.len, (uint32_t)(e->finished_ms / 1000), tar_to_buf, out);
     buf_append(out, line.data, line.len);
-    tar_put_padding(out, line.len);
+    (void)!tar_end_file(line.len, tar_to_buf, out);
     buf_free(&line);
 }
 
@@ -548,7 +548,7 @@ static void begin_entry(struct results *s, struct page_entry *e)
     else if (e->pieces && e->form->open(pieces_face(e->pieces), NULL, NULL, &s->stream, &s->size, &why))
         s->stream = NULL;
     if (s->stream && s->is_tar) {
-        tar_put_header(&s->out, e->id, s->size, e->finished_ms / 1000);
+        (void)!tar_begin_posix_file(e->id, s->size, (uint32_t)(e->finished_ms / 1000), tar_to_buf, &s->out);
     } else if (s->stream) {
         buf_append(&s->out, e->head.data, e->head.len);
         buf_text(&s->out, is_json(e) ? ",\"result\":" : ",\"base64\":\"");
@@ -564,7 +564,7 @@ static void end_entry(struct results *s, struct page_entry *e)
     if (s->stream) {
         close_stream(s);
         if (s->is_tar)
-            tar_put_padding(&s->out, s->read);
+            (void)!tar_end_file(s->read, tar_to_buf, &s->out);
         else
             buf_text(&s->out, is_json(e) ? "}\n" : "\"}\n");
     }
@@ -606,7 +606,7 @@ static int64_t read_result(struct results *s, const struct page_entry *e)
 static void end_answer(struct results *s)
 {
     if (s->is_tar && !s->is_finished)
-        tar_put_end(&s->out);
+        (void)!tar_end(tar_to_buf, &s->out);
     s->is_finished = true;
 }
 

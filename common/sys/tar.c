@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/buf.h"
+
 #define BLOCK TAR_BLOCK
 
 /* Text fields are filled up with NUL; numbers are octal, with a NUL behind them. */
@@ -41,13 +43,18 @@ static void write_sum(struct header *h)
 
 static enum err put_header(struct header h, const char *name, uint64_t size, uint32_t mtime, tar_put_fn *put, void *ctx)
 {
+    bool is_posix = *h.magic;
+
     memcpy(h.uid, "0000000", 8);
     memcpy(h.gid, "0000000", 8);
     snprintf(h.mtime, sizeof h.mtime, "%011o", mtime);
     memcpy(h.name, name, strnlen(name, sizeof h.name));
-    memcpy(h.magic, "ustar  ", 8);
+    if (!is_posix)
+        memcpy(h.magic, "ustar  ", 8);
     write_size(h.size, size);
     write_sum(&h);
+    if (is_posix) /* a NUL is valid too, but would change the bytes of a group's archive */
+        h.sum[6] = ' ';
     return put(ctx, &h, sizeof h);
 }
 
@@ -65,6 +72,12 @@ static enum err put_long(const char *path, tar_put_fn *put, void *ctx)
     return e ? e : tar_end_file(len, put, ctx);
 }
 
+enum err tar_to_buf(void *ctx, const void *bytes, size_t len)
+{
+    buf_append(ctx, bytes, len);
+    return ERR_OK;
+}
+
 enum err tar_begin_file(const char *path, uint64_t size, bool is_executable, uint32_t mtime, tar_put_fn *put, void *ctx)
 {
     struct header h = {.mode = "0000644", .type = '0'};
@@ -73,6 +86,13 @@ enum err tar_begin_file(const char *path, uint64_t size, bool is_executable, uin
     if (is_executable)
         memcpy(h.mode, "0000755", 8);
     return e ? e : put_header(h, path, size, mtime, put, ctx);
+}
+
+enum err tar_begin_posix_file(const char *name, uint64_t size, uint32_t mtime, tar_put_fn *put, void *ctx)
+{
+    struct header h = {.mode = "0000644", .type = '0', .magic = {'u', 's', 't', 'a', 'r', 0, '0', '0'}};
+
+    return put_header(h, name, size, mtime, put, ctx);
 }
 
 enum err tar_end_file(uint64_t size, tar_put_fn *put, void *ctx)

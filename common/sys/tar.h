@@ -19,11 +19,15 @@
 
 /* Takes the next bytes of the archive. */
 typedef enum err tar_put_fn(void *ctx, const void *bytes, size_t len);
+tar_put_fn       tar_to_buf; /* ctx: a struct buf. It cannot fail */
 
 /* What stands in front of a file: its path, its size, mode 0644 or 0755, and owner 0. mtime is 0 unless it matters,
  * so that the same files make the same archive. Errors are those of put. */
 enum err tar_begin_file(const char *path, uint64_t size, bool is_executable, uint32_t mtime, tar_put_fn *put,
                         void *ctx) MUST_CHECK;
+
+/* The same in POSIX's ustar format, with mode 0644. name: fewer than 100 bytes. */
+enum err tar_begin_posix_file(const char *name, uint64_t size, uint32_t mtime, tar_put_fn *put, void *ctx) MUST_CHECK;
 
 /* What stands behind its bytes. */
 enum err tar_end_file(uint64_t size, tar_put_fn *put, void *ctx) MUST_CHECK;

@@ -19,19 +19,13 @@ static void parse(const char *head, size_t len)
         abort();
 }
 
-static enum err put(void *tar, const void *bytes, size_t len)
-{
-    buf_append(tar, bytes, len);
-    return ERR_OK;
-}
-
 /* Mutations of a compressed file would hardly ever reach the JSON. */
 static void parse_wrapped(const uint8_t *text, size_t size)
 {
     struct buf tar = {0}, gzip = {0};
 
-    if (tar_begin_file(MANIFEST_NAME, size, false, 0, put, &tar) || put(&tar, text, size) ||
-        tar_end_file(size, put, &tar))
+    if (tar_begin_file(MANIFEST_NAME, size, false, 0, tar_to_buf, &tar) || tar_to_buf(&tar, text, size) ||
+        tar_end_file(size, tar_to_buf, &tar))
         abort();
     buf_append(&gzip, (const uint8_t[]){0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 3}, 10);
     buf_append(

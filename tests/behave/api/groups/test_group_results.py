@@ -240,6 +240,7 @@ def test_a_deleted_result_has_a_json_line_but_no_file_in_the_tar(working_fleet):
     answer = fleet.call("GET", f"/groups/{group}/results", headers={"Accept": "application/x-tar"})
     with tarfile.open(fileobj=io.BytesIO(answer.content)) as tar:
         assert tar.getnames() == [kept]
+    assert (answer.content[154:156], answer.content[257:265]) == (b"  ", tarfile.POSIX_MAGIC)  # as released
     assert fleet.call("GET", f"/groups/{group}/results?accept=application/x-tar").content == answer.content
 
 
