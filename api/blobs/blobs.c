@@ -64,8 +64,7 @@ struct upload {
     struct gateway  *gw;
     struct spill    *spill; /* owned */
     struct spilled  *blob;  /* belongs to spill */
-    struct form     *form;  /* owned: around the file; NULL: the body is the blob */
-    struct form_file file;
+    struct form     *form;  /* owned */
     struct checksum *sum;                   /* owned: of a blob that names itself, whose name may be taken */
     char             name[BLOB_NAME_BYTES]; /* "" for a new one */
     char             id[JOB_ID_BYTES];      /* of a new one */
@@ -131,15 +130,13 @@ static enum err append(void *ctx, const char *bytes, size_t len, struct fault *w
 static enum err begin_upload(struct upload *u, struct fault *why)
 {
     const char *type = request_header(u->request, "Content-Type");
-    bool        is_form = form_is_announced(type);
-    int64_t     length = is_form ? -1 : request_body_length(u->request);
+    int64_t     length = form_is_announced(type) ? -1 : request_body_length(u->request);
     enum err    e = take_name(u, why);
 
-    u->file = (struct form_file){.append = append, .ctx = u};
     if (!e)
         e = request_each_query(u->request, take_parameter, u, why);
-    if (!e && is_form)
-        e = form_new(type, form_take_file, &u->file, &u->form, why);
+    if (!e)
+        e = form_new_file(type, append, u, &u->form, why);
     if (!e)
         e = check_size(u, length, why);
     access_new_id(u->request, u->id);
@@ -171,7 +168,7 @@ static void put_body(struct request *r, const char *bytes, size_t len)
     struct upload *u = request_state(r);
     struct fault   why;
 
-    if (!(u->form ? form_feed(u->form, bytes, len, &why) : append(u, bytes, len, &why)))
+    if (!form_feed(u->form, bytes, len, &why))
         return;
     spill_drop(u->spill);
     request_fail_why(r, &why);
@@ -244,7 +241,7 @@ static void put_end(struct request *r)
     struct upload *u = request_state(r);
     struct fault   why;
 
-    if ((u->form && form_end_file(u->form, &u->file, &why)) || check_size(u, u->size, &why)) {
+    if (form_end(u->form, &why) || check_size(u, u->size, &why)) {
         request_fail_why(r, &why);
         return;
     }

@@ -32,15 +32,14 @@
 #define SHA256_DIGITS 64
 
 struct upload {
-    struct request  *request;
-    struct spill    *spill; /* owned */
-    struct spilled  *blob;  /* belongs to spill */
-    struct untar    *check; /* owned: validates a tar; NULL: the body is a single file, or packages */
-    struct form     *form;  /* owned; NULL: the body is not a multipart form */
-    struct form_file file;
-    const char      *name;             /* of a single file; borrowed */
-    uint64_t         size;             /* of the body so far */
-    char             id[JOB_ID_BYTES]; /* names its quota reservation; the digest is known too late */
+    struct request *request;
+    struct spill   *spill;            /* owned */
+    struct spilled *blob;             /* belongs to spill */
+    struct untar   *check;            /* owned: validates a tar; NULL: the body is a single file, or packages */
+    struct form    *form;             /* owned */
+    const char     *name;             /* of a single file; borrowed */
+    uint64_t        size;             /* of the body so far */
+    char            id[JOB_ID_BYTES]; /* names its quota reservation; the digest is known too late */
 
     bool            is_packages;
     struct buf      head;     /* of packages: their first MANIFEST_HEAD_BYTES */
@@ -124,8 +123,8 @@ static enum err begin(struct upload *u, struct fault *why)
         e = check_name(u->name, why);
     if (!e)
         e = check_size(u, length > 0 ? (uint64_t)length : 0, why);
-    if (!e && form_is_announced(type))
-        e = form_new(type, form_take_file, &u->file, &u->form, why);
+    if (!e)
+        e = form_new_file(type, append, u, &u->form, why);
     if (e)
         return e;
     if (u->name)
@@ -145,7 +144,6 @@ static void start_upload(struct request *r, bool is_packages)
     u->request = r;
     u->is_packages = is_packages;
     u->name = is_packages ? NULL : request_query(r, "name");
-    u->file = (struct form_file){.append = append, .ctx = u};
     u->spill = spill_new(request_gateway(r));
     request_set_state(r, u);
     if (begin(u, &why))
@@ -162,7 +160,7 @@ static void put_body(struct request *r, const char *bytes, size_t len)
 
     if (u->result)
         fault_set(&why, ERR_BODY, "with result, the archive is that job's result; send no body");
-    else if (!(u->form ? form_feed(u->form, bytes, len, &why) : append(u, bytes, len, &why)))
+    else if (!form_feed(u->form, bytes, len, &why))
         return;
     spill_drop(u->spill);
     request_fail_why(r, &why);
@@ -179,7 +177,7 @@ static enum err put_in_blob(void *ctx, const void *bytes, size_t len)
 static enum err complete(struct upload *u, struct fault *why)
 {
     struct buf head = {0};
-    enum err   e = u->form ? form_end_file(u->form, &u->file, why) : ERR_OK;
+    enum err   e = form_end(u->form, why);
 
     if (!e && u->is_packages)
         return read_manifest(u, why);

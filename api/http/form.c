@@ -17,8 +17,10 @@
 enum state { BEFORE, BEHIND_BOUNDARY, IN_HEADERS, IN_PART, BEHIND };
 
 struct form {
-    form_part_fn *part;
-    void         *ctx;
+    form_part_fn *part;   /* NULL: the body is not a form */
+    form_file_fn *append; /* of form_new_file, else NULL */
+    void         *ctx, *append_ctx;
+    int           files; /* that have begun */
     char          delimiter[BOUNDARY_MAX + 5]; /* CRLF, two dashes, the boundary */
     size_t        delimiter_len;
     enum state    state;
@@ -220,6 +222,8 @@ enum err form_feed(struct form *f, const char *bytes, size_t len, struct fault *
     enum err e = ERR_OK;
     bool     goes_on = true;
 
+    if (!f->part)
+        return f->append(f->append_ctx, bytes, len, why);
     buf_append(&f->pending, bytes, len);
     f->taken = 0;
     while (goes_on && !e)
@@ -245,8 +249,6 @@ enum err form_new(const char *content_type, form_part_fn *part, void *ctx, struc
     return ERR_OK;
 }
 
-bool form_is_whole(const struct form *f) { return f->state == BEHIND; }
-
 void form_free(struct form *f)
 {
     if (!f)
@@ -257,23 +259,35 @@ void form_free(struct form *f)
 
 /* ---- forms with one file ---------------------------------------------------------- */
 
-enum err form_take_file(void *ctx, const char *name, const char *filename, const char *bytes, size_t len, bool is_first,
-                        struct fault *why)
+static enum err take_file(void *ctx, const char *name, const char *filename, const char *bytes, size_t len,
+                          bool is_first, struct fault *why)
 {
-    struct form_file *file = ctx;
+    struct form *f = ctx;
 
     if (!filename)
         return fault_set(why, ERR_BODY, "the form's field '%.60s' is no file; parameters belong into the query", name);
-    if (is_first && ++file->files > 1)
+    if (is_first && ++f->files > 1)
         return fault_set(why, ERR_BODY, "the form has more than one file; one is taken");
-    return len ? file->append(file->ctx, bytes, len, why) : ERR_OK;
+    return len ? f->append(f->append_ctx, bytes, len, why) : ERR_OK;
 }
 
-enum err form_end_file(const struct form *f, const struct form_file *file, struct fault *why)
+enum err form_new_file(const char *content_type, form_file_fn *append, void *ctx, struct form **out, struct fault *why)
 {
-    if (!form_is_whole(f))
+    if (!form_is_announced(content_type))
+        *out = xcalloc(1, sizeof **out);
+    else if (form_new(content_type, take_file, NULL, out, why))
+        return ERR_BODY;
+    (*out)->ctx = *out;
+    (*out)->append = append;
+    (*out)->append_ctx = ctx;
+    return ERR_OK;
+}
+
+enum err form_end(const struct form *f, struct fault *why)
+{
+    if (f->part && f->state != BEHIND)
         return fault_set(why, ERR_BODY, "the multipart form is cut short");
-    if (!file->files)
+    if (f->part == take_file && !f->files)
         return fault_set(why, ERR_BODY, "the multipart form has no file");
     return ERR_OK;
 }

@@ -24,19 +24,15 @@ typedef enum err form_part_fn(void *ctx, const char *name, const char *filename,
 enum err form_new(const char *content_type, form_part_fn *part, void *ctx, struct form **out,
                   struct fault *why) MUST_CHECK;
 enum err form_feed(struct form *f, const char *bytes, size_t len, struct fault *why) MUST_CHECK;
-bool     form_is_whole(const struct form *f); /* the last boundary has come */
-void     form_free(struct form *f);           /* accepts NULL */
+void     form_free(struct form *f); /* accepts NULL */
 
-/* For calls that take one file: form_take_file as the part function, with this as its ctx. append gets the pieces. */
-struct form_file {
-    enum err (*append)(void *ctx, const char *bytes, size_t len, struct fault *why);
-    void *ctx;
-    int   files; /* that have begun */
-};
-form_part_fn form_take_file;
+/* For calls that take one file: append gets its pieces. If content_type is not that of a form, the body is the file. */
+typedef enum err form_file_fn(void *ctx, const char *bytes, size_t len, struct fault *why);
+enum err         form_new_file(const char *content_type, form_file_fn *append, void *ctx, struct form **out,
+                               struct fault *why) MUST_CHECK;
 
-/* All has come: ERR_BODY where the form is cut short, or has no file. One that is empty is a file. */
-enum err form_end_file(const struct form *f, const struct form_file *file, struct fault *why) MUST_CHECK;
+/* Call it after the body. ERR_BODY: the form is cut short, or lacks its one file. An empty file counts. */
+enum err form_end(const struct form *f, struct fault *why) MUST_CHECK;
 
 /* Whether a Content-Type, which may be NULL, is this one, whatever its parameters are. */
 bool media_is(const char *header, const char *type);

@@ -21,7 +21,6 @@ struct body {
     const struct intake    *intake;     /* NULL: raw bytes */
     struct ahead           *ahead;      /* owned: reads for the intake; NULL without one */
     struct form            *form;       /* owned: around the parts of an intake, or around a raw input */
-    struct form_file        file;       /* of a form around a raw input */
     bool                    is_guessed; /* that it is JSON: its type does not say so, its first character will */
     uint64_t                arrived;    /* bytes of the body */
     struct buf              input;      /* raw, while it may travel in the message */
@@ -125,10 +124,9 @@ static enum err begin(struct body *b, struct fault *why)
     const char *type = b->head.type;
     enum err    e = choose_intake(b, why);
 
-    b->file = (struct form_file){.append = append_raw, .ctx = b};
     if (!e && form_is_announced(type))
         e = b->intake ? form_new(type, on_form_part, b, &b->form, why)
-                      : form_new(type, form_take_file, &b->file, &b->form, why);
+                      : form_new_file(type, append_raw, b, &b->form, why);
     if (!e)
         e = check_length(b, why);
     if (!e && b->intake)
@@ -278,13 +276,6 @@ enum err body_feed(struct body *b, const char *bytes, size_t len, struct fault *
 
 /* ---- the end ------------------------------------------------------------------------- */
 
-static enum err end_form(const struct body *b, struct fault *why)
-{
-    if (!b->intake)
-        return form_end_file(b->form, &b->file, why);
-    return form_is_whole(b->form) ? ERR_OK : fault_set(why, ERR_BODY, "the multipart form is cut short");
-}
-
 bool body_wait(struct body *b)
 {
     bool is_busy = b->ahead && ahead_is_busy(b->ahead);
@@ -336,7 +327,7 @@ enum err body_want_blobs(struct body *b, const struct args *args, struct fault *
 {
     const struct blobs_face face = {.ctx = b->spill, .peek = want, .resolve = resolve};
     struct taken            unused = {0};
-    enum err                e = b->form && b->intake ? end_form(b, why) : ERR_OK;
+    enum err                e = b->form && b->intake ? form_end(b->form, why) : ERR_OK;
 
     if (b->kind->refer) /* body_end meets the same error, in its turn */
         (void)b->kind->refer(args, &face, &unused, &(struct fault){0});
@@ -347,7 +338,7 @@ enum err body_want_blobs(struct body *b, const struct args *args, struct fault *
 enum err body_end(struct body *b, struct args *args, struct taken *out, struct fault *why)
 {
     struct taken taken = {0};
-    enum err     e = b->form ? end_form(b, why) : check_presence(b, why);
+    enum err     e = b->form ? form_end(b->form, why) : check_presence(b, why);
 
     if (!e && *b->named && !b->object)
         e = spill_peek(b->spill, b->named, NULL, 0, &(size_t){0}, &b->raw_bytes, why);

@@ -68,7 +68,7 @@ static struct told read_form(const char *type, const char *body, size_t len, siz
     t.err = form_new(type, on_part, &t, &f, &t.why);
     if (!t.err) {
         t.err = feed(f, body, len, piece, &t.why);
-        t.is_whole = !t.err && form_is_whole(f);
+        t.is_whole = !t.err && !form_end(f, &(struct fault){0});
     }
     form_free(f);
     return t;
