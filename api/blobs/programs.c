@@ -180,7 +180,7 @@ static enum err complete(struct upload *u, struct fault *why)
     enum err   e = form_end(u->form, why);
 
     if (!e && u->is_packages)
-        return read_manifest(u, why);
+        return u->head.len < MANIFEST_HEAD_BYTES ? read_manifest(u, why) : ERR_OK; /* else add_to_head has read it */
     if (e || u->check)
         return e ? e : untar_end(u->check, why);
     write_head(u, &head);
