@@ -169,9 +169,12 @@ static void on_depths(void *ctx)
     buf_free(&list);
 }
 
-void scaling_ask(struct gateway *gw, scaling_fn *fn, void *ctx)
+void scaling_ask(struct gateway *gw, int max_age_ms, scaling_fn *fn, void *ctx)
 {
-    depths_then(gw->depths, on_depths, xmemdup(&(struct ask){gw, fn, ctx}, sizeof(struct ask)));
+    if (gw->scaling && mono_ms() - gw->scaling_ms < max_age_ms)
+        fn(ctx, gw->scaling);
+    else
+        depths_then(gw->depths, on_depths, xmemdup(&(struct ask){gw, fn, ctx}, sizeof(struct ask)));
 }
 
 const json_t *scaling_recent(const struct gateway *gw)
@@ -209,18 +212,10 @@ static void scaling_end(struct request *r)
     if (query_only(r, &why))
         request_fail_why(r, &why);
     else
-        scaling_ask(request_gateway(r), answer, r);
+        scaling_ask(request_gateway(r), 0, answer, r);
 }
 
-static void cached_scaling_end(struct request *r)
-{
-    const json_t *recent = scaling_recent(request_gateway(r));
-
-    if (recent)
-        answer(r, recent);
-    else
-        scaling_ask(request_gateway(r), answer, r);
-}
+static void cached_scaling_end(struct request *r) { scaling_ask(request_gateway(r), CACHE_MS, answer, r); }
 
 const struct handler scaling_handler = {NULL, NULL, scaling_end, NULL};
 const struct handler cached_scaling_handler = {NULL, NULL, cached_scaling_end, NULL};

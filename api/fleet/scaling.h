@@ -16,8 +16,8 @@ extern const struct handler cached_scaling_handler;
 /* scaling: the document of GET /scaling, borrowed. NULL: Redis does not answer. */
 typedef void scaling_fn(void *ctx, const json_t *scaling);
 
-/* Calls fn once, perhaps before it returns. */
-void scaling_ask(struct gateway *gw, scaling_fn *fn, void *ctx);
+/* Calls fn once, perhaps before it returns. Reuses the last document if it is younger than max_age_ms. */
+void scaling_ask(struct gateway *gw, int max_age_ms, scaling_fn *fn, void *ctx);
 
 /* Returns that document, borrowed, if one was computed within the last second; else NULL. */
 const json_t *scaling_recent(const struct gateway *gw);

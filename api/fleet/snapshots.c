@@ -108,7 +108,7 @@ static void rebuild(struct snapshots *all, enum snapshot which)
     else if (which == SNAPSHOT_STATUS)
         depths_then(all->gw->depths, on_depths, l);
     else if (which == SNAPSHOT_SCALING)
-        scaling_ask(all->gw, on_scaling, l);
+        scaling_ask(all->gw, EVERY_MS / 2, on_scaling, l); /* an older one may be that of the last event */
     else
         store_workers(all->gw->store, on_workers, l);
 }

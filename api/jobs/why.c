@@ -334,7 +334,7 @@ static void answer_reason(struct request *r, const struct record *job, const jso
     else if (has_work(demand_of(recent, a->kind))) /* without any, it is from before this job */
         send_answer(a, recent);
     else
-        scaling_ask(request_gateway(r), send_answer, a);
+        scaling_ask(request_gateway(r), 0, send_answer, a);
 }
 
 static void on_found(void *ctx, const struct store_reply *reply)
