@@ -9,9 +9,8 @@
 #include "common/member.h"
 
 #define FRESH_MS 1000
-#define REPORT_MS 7000 /* after an outage, the largest worker may need this long to report again */
-#define STALE_MS 5000  /* older data is ignored */
-#define LATE_MS 200    /* callers do not wait for a store whose reply is this late */
+#define STALE_MS 5000 /* older data is ignored */
+#define LATE_MS 200   /* callers do not wait for a store whose reply is this late */
 
 struct waiter {
     struct waiter *next;
@@ -137,7 +136,7 @@ enum err capacity_check(const struct capacity *c, int kind, const struct msg *m,
 {
     const char *cores = m->options[JOB_OPTION_cores], *memory = m->options[JOB_OPTION_memory];
 
-    if (store_reconnected_within(c->gw->store, REPORT_MS))
+    if (store_has_just_reconnected(c->gw->store)) /* the largest worker may not have reported again yet */
         return ERR_OK;
     return is_known(c) && capacity_is_too_large(c->workers, kind, cores, memory, why) ? ERR_PARAM : ERR_OK;
 }

@@ -36,9 +36,9 @@ bool store_is_holding(const struct store *s)
 
 bool store_has_held_calls(const struct store *s) { return s->held.calls.first; }
 
-bool store_reconnected_within(const struct store *s, int64_t ms)
+bool store_has_just_reconnected(const struct store *s)
 {
-    return s->held.reconnected_ms && uv_now(s->loop) - s->held.reconnected_ms < (uint64_t)ms;
+    return s->held.reconnected_ms && uv_now(s->loop) - s->held.reconnected_ms < STORE_RECONNECT_MS;
 }
 
 static void tick_within(struct store *s, uint64_t ms)

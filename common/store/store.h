@@ -178,8 +178,11 @@ bool    store_is_late(const struct store *s, int64_t ms); /* a reply has been pe
 bool    store_is_durable(const struct store *s);          /* Redis writes an append-only file; true while unknown */
 int64_t store_epoch(const struct store *s);               /* 0 before the first boot */
 
-/* Whether an outage has ended less than ms ago. Always false without hold_ms. */
-bool store_reconnected_within(const struct store *s, int64_t ms);
+#define STORE_RECONNECT_MS 7000 /* for every program to reconnect and replay after an outage, as in boot.lua */
+#define STORE_SETTLING_MS (STORE_RECONNECT_MS + 1000) /* with a margin, for deadlines */
+
+/* Whether an outage has ended less than STORE_RECONNECT_MS ago. Always false without hold_ms. */
+bool store_has_just_reconnected(const struct store *s);
 
 /* False if, at the last store_overdue, Redis had replicas and would have kept accepting writes without them. */
 bool store_is_guarded(const struct store *s);
@@ -193,8 +196,7 @@ struct store *store_held(struct store *s);
 struct store *store_held_until_sent(struct store *s);
 
 /* True during the first hold_ms of an outage, and after a restart or failover until the other programs have replayed
- * their rings (7 s at most). The event `state` reports the end of that. */
-#define STORE_SETTLING_MS 8000 /* those 7 s (boot.lua), with a margin */
+ * their rings (STORE_RECONNECT_MS at most). The event `state` reports the end of that. */
 bool store_is_holding(const struct store *s);
 bool store_has_held_calls(const struct store *s);
 
