@@ -18,7 +18,7 @@
 #include "common/clock.h"
 
 #define RECHECK_MS 2000       /* how often the key of a long request is looked up again */
-#define SMALL_BODY_BYTES 1024 /* the lowest MILLRACE_INLINE_MAX */
+#define SMALL_BODY_BYTES 1024 /* a raw input of this size needs no blob, whatever MILLRACE_INLINE_MAX is */
 
 static struct caller find_caller(const struct request *r, const struct auth *keys)
 {
@@ -78,8 +78,8 @@ static void resume(struct request *r)
     struct caller *c = request_caller(r);
 
     if (has_large_body(r)) {
-        c->counter = &request_gateway(r)->released_bodies;
-        ++*c->counter;
+        c->released_bodies = &request_gateway(r)->released_bodies;
+        ++*c->released_bodies;
     }
     request_release(r);
 }
@@ -134,8 +134,8 @@ void admit_request(struct request *r)
 
 void admit_release(struct caller *c)
 {
-    if (c->counter)
-        --*c->counter;
+    if (c->released_bodies)
+        --*c->released_bodies;
     caller_free(c);
     free(c);
 }

@@ -15,8 +15,8 @@ struct caller {
     bool         has_expired; /* the key has, so name is NULL */
     bool         is_recalled; /* made by caller_recall: its programs were checked when the schedule was accepted */
     struct quota quota;
-    int64_t      checked_ms; /* mono: when request_has_lost_key last found the key */
-    int         *counter;    /* that admit_release decrements, or NULL */
+    int64_t      checked_ms;      /* mono: when request_has_lost_key last found the key */
+    int         *released_bodies; /* the gateway's counter, if it includes this request; else NULL */
 };
 
 /* Rebuilds the caller of an earlier request, such as a schedule's, from its name. keys may be NULL. Returns false and

@@ -28,6 +28,7 @@ struct holds {
     struct gateway *gw;
     struct entry   *first, **last;
     int64_t         count, max;
+    int64_t         small_count;              /* of entries without a large body */
     int64_t         store_up_ms, released_ms; /* mono: the last time of each */
     struct series  *gauge;
     struct ticker   ticker;
@@ -40,6 +41,7 @@ static void end_hold(struct holds *all, struct entry **at, bool may_continue)
     *at = e->next;
     if (!*at)
         all->last = at;
+    all->small_count -= !e->hold.has_large_body;
     series_set(all->gauge, (double)--all->count);
     e->hold.fn(e->hold.ctx, may_continue);
     free(e);
@@ -54,6 +56,8 @@ static void release_some(struct holds *all)
         const struct hold *hold = &(*at)->hold;
 
         if (hold->has_large_body && all->gw->released_bodies >= BODIES_MAX && now_ms - all->released_ms < STALLED_MS) {
+            if (!all->small_count)
+                return;
             at = &(*at)->next;
             continue;
         }
@@ -114,6 +118,7 @@ bool holds_add(const struct hold *hold)
     *e = (struct entry){.hold = *hold};
     *all->last = e;
     all->last = &e->next;
+    all->small_count += !hold->has_large_body;
     series_set(all->gauge, (double)++all->count);
     return true;
 }
