@@ -46,14 +46,15 @@ static bool is_original(const struct dir *d, const char *name)
 static bool visit_blob(const struct dir *d, struct walk *w, const char *name, const struct stat *st)
 {
     bool    is_old = modified_ms(st) < w->older_than_ms, has_place = w->names.count < w->limit;
+    bool    is_due = is_old && w->is_removing;
+    bool    may_go = (is_due || w->copies) && !(w->keeps_originals && is_original(d, name));
     int64_t size;
 
-    if (is_old && w->is_removing && !(w->keeps_originals && is_original(d, name)) &&
-        dir_remove(d, name, &size, NULL) == ERR_OK)
+    if (is_due && may_go && dir_remove(d, name, &size, NULL) == ERR_OK)
         return true;
     w->bytes += st->st_size;
     w->count++;
-    if (w->copies && !(w->keeps_originals && is_original(d, name))) {
+    if (w->copies && may_go) {
         struct cached_copy copy = {.size = st->st_size, .used_ms = modified_ms(st)};
 
         memcpy(copy.name, name, strnlen(name, sizeof copy.name - 1));
