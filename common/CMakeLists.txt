@@ -1,6 +1,6 @@
 # `ground` is the library that every program links. Only store links hiredis, and only broker links librabbitmq.
 file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.c *.cc job/*.c net/*.c sys/*.c)
-list(REMOVE_ITEM sources sha256.c ticker.c net/tls.c net/curl.c net/evictor.c)
+list(REMOVE_ITEM sources sha256.c ticker.c net/tls.c net/curl.c net/exchange.c net/evictor.c)
 add_library(ground STATIC ${sources})
 target_link_libraries(ground PUBLIC PkgConfig::jansson PRIVATE PkgConfig::libxxhash PkgConfig::zlib ${CMAKE_DL_LIBS})
 
@@ -19,8 +19,8 @@ add_library(tls STATIC net/tls.c)
 target_link_libraries(tls PUBLIC ground PRIVATE PkgConfig::libssl PkgConfig::libcrypto)
 
 # libcurl is not linked: curl_load loads it at run time.
-add_library(curl_loaded STATIC net/curl.c)
-target_link_libraries(curl_loaded PUBLIC ground)
+add_library(curl_loaded STATIC net/curl.c net/exchange.c)
+target_link_libraries(curl_loaded PUBLIC ground PRIVATE Threads::Threads)
 target_include_directories(curl_loaded PUBLIC ${libcurl_INCLUDE_DIRS})
 
 foreach(folder IN ITEMS store broker s3 blob unbundle reclaim)

@@ -7,7 +7,7 @@
  *   dir.c     sealed blobs of a directory        draft.c  files on their way there
  *   sum.c     what NAME.sum says                 sweep.c  walking through all of it
  *   space.c   how much room is left, and making more        senders.c  who has sent a program
- *   remote.c  a gateway's /blobs, by libcurl        curl.c   which it loads
+ *   remote.c  a gateway's /blobs
  *   bucket.h  blobs in a bucket
  *
  *   DIR/ab/NAME      a sealed blob; ab: the last two characters of its first UUID.

@@ -172,7 +172,7 @@ static enum err complete(const struct upload *u, char (*etags)[OBJECT_ETAG_BYTES
     return e;
 }
 
-static enum err put_object(struct bucket *k, const char *name, const char *mark, const struct s3_source *source,
+static enum err put_object(struct bucket *k, const char *name, const char *mark, const struct http_body *source,
                            struct fault *why)
 {
     struct upload u = {.bucket = k};
@@ -200,7 +200,7 @@ static enum err put_object(struct bucket *k, const char *name, const char *mark,
 enum err bucket_put(struct bucket *k, const char *name, int fd, const struct sum *s, struct fault *why)
 {
     struct object_bytes    bytes;
-    const struct s3_source source = trailer_source(&bytes, fd, s);
+    const struct http_body source = trailer_source(&bytes, fd, s);
 
     return put_object(k, name, "", &source, why);
 }
@@ -221,7 +221,7 @@ enum err bucket_seal(struct bucket *k, const char *name, int fd, const struct su
 enum err bucket_mark(struct bucket *k, const char *name, const char *mark, struct fault *why)
 {
     const int              none = -1;
-    const struct s3_source empty = s3_file_source(&none, 0);
+    const struct http_body empty = s3_file_source(&none, 0);
 
     return put_object(k, name, mark, &empty, why);
 }

@@ -36,7 +36,7 @@ struct object_bytes {
 };
 
 /* Fills o, which the source borrows. */
-struct s3_source trailer_source(struct object_bytes *o, int fd, const struct sum *s);
+struct http_body trailer_source(struct object_bytes *o, int fd, const struct sum *s);
 
 /* ---- bucket.c ---- */
 

@@ -140,7 +140,7 @@ static enum err end_upload(struct direct *x, json_t *request, struct fault *why)
     return ask(x, request, &x->granted, why);
 }
 
-static enum err upload(struct direct *x, const struct s3_source *source, size_t count, struct fault *why)
+static enum err upload(struct direct *x, const struct http_body *source, size_t count, struct fault *why)
 {
     const struct s3_transfer transfer = transfer_of(x);
     char(*etags)[OBJECT_ETAG_BYTES] = xcalloc(count, sizeof *etags);
@@ -165,7 +165,7 @@ enum err direct_put(struct remote *r, const char *name, int fd, const struct sum
 {
     struct direct          x = {.remote = r, .name = name, .is_closing = is_closing};
     struct object_bytes    bytes;
-    const struct s3_source source = trailer_source(&bytes, fd, s);
+    const struct http_body source = trailer_source(&bytes, fd, s);
     size_t                 count = s3_part_count(source.size);
     char                   hex[CHECKSUM_BYTES];
     enum err               e = file_checksum(fd, name, s, is_closing, hex, why);

@@ -19,6 +19,7 @@
 #include "common/blob/reading.h"
 #include "common/clock.h"
 #include "common/log.h"
+#include "common/net/exchange.h"
 
 #define LONG_MAX_RUNNING 2 /* of the pool's 4 threads */
 #define TRANSFERS_MAX 16
@@ -26,14 +27,16 @@
 
 enum err closing_fault(struct fault *why) { return fault_set(why, ERR_IO, "the blob store is closing"); }
 
-static void run_job(struct pool_job *job)
+static void run_job(struct pool_job *job, bool is_on_pool)
 {
     job->run(job);
+    if (is_on_pool) /* the gateway may have announced its bucket since the job was queued */
+        http_close_kept();
     uv_sem_post(&job->has_run);
 }
 
-static void on_pool(uv_work_t *work) { run_job((struct pool_job *)work); }
-static void on_thread(struct s3_task *task) { run_job((struct pool_job *)task); }
+static void on_pool(uv_work_t *work) { run_job((struct pool_job *)work, true); }
+static void on_thread(struct s3_task *task) { run_job((struct pool_job *)task, false); }
 
 static void unlink_job(struct pool_job *job)
 {

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* remote.c - a gateway's /blobs, for hosts that share no directory with it; the only file here that knows libcurl.
+/* remote.c - a gateway's /blobs, for hosts that share no directory with it.
  *
  * Blocking transfers for the pool, one connection each: beside megabytes it
- * costs nothing. None hangs for ever: connecting has a limit, a transfer that
+ * costs nothing. Only the requests for signed URLs keep theirs.
+ * None hangs for ever: connecting has a limit, a transfer that
  * stands still is given up, and a closing store ends it. Repeating is the
  * caller's affair, who is told whether it may help. What is received counts
  * only once its checksum is the one that the gateway keeps as its ETag. */
@@ -11,163 +12,102 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
-#include <unistd.h>
 
 #include "common/blob/blob_impl.h"
 #include "common/net/curl.h"
-#include "common/s3/transfer.h"
+#include "common/net/exchange.h"
+#include "common/sys/io.h"
 
 #define CONNECT_MAX_MS 10000L
 #define TRY_MAX_MS 3000L
-#define STILL_BYTES 100L          /* fewer a second ... */
-#define STILL_MAX_S 120L          /* ... for so long: given up. A gateway that syncs a large blob says nothing */
-#define CHUNK_BYTES (512L * 1024) /* of libcurl's buffers */
+#define STILL_MAX_S 120L /* a gateway that syncs a large blob says nothing */
+#define CHUNK_BYTES (512L * 1024)
 #define ANSWER_BYTES_MAX (64u * 1024 * 1024) /* of a list; 100 bytes a name */
 #define HEAD_BYTES_MAX (1024 * 1024)
 
 struct remote {
     char            *base;   /* "http://host:port" without a slash at its end */
-    char            *bearer; /* "Authorization: Bearer KEY", NULL without */
+    char            *bearer; /* "Bearer KEY", NULL without */
     struct tls_files tls;
     atomic_bool      has_bucket;
 };
 
 /* One request and what its answer said. */
 struct transfer {
-    struct remote     *remote;
-    CURL              *easy;
-    struct curl_slist *headers;
-    const atomic_bool *is_closing;
-    const char        *name; /* for sentences: the blob, or the prefix of a list */
-    struct buf         answer;
-    enum err           ended; /* why a callback ended it; the fault is filled then */
-    char               error[CURL_ERROR_SIZE];
-    char               etag[CHECKSUM_BYTES]; /* "" when it gave none that can be one of ours */
-    int64_t            head;
-    long               status;
-    bool               is_away; /* it went wrong on the way, or at the gateway: later it may go well */
+    struct remote      *remote;
+    const char         *name; /* for sentences: the blob, or the prefix of a list */
+    char                url[2048];
+    struct http_pair    headers[3];
+    struct http_body    body;
+    struct http_request http;
+    struct http_answer  answer;
+    char                etag[CHECKSUM_BYTES]; /* "" when it gave none that can be one of ours */
+    int64_t             head;
+    bool                is_away; /* it went wrong on the way, or at the gateway: later it may go well */
 };
 
 /* ---- any transfer ----------------------------------------------------------------- */
 
-static int on_progress(void *ctx, curl_off_t down_total, curl_off_t down, curl_off_t up_total, curl_off_t up)
+static void read_headers(struct transfer *t)
 {
-    (void)down_total;
-    (void)down;
-    (void)up_total;
-    (void)up;
-    return atomic_load(((struct transfer *)ctx)->is_closing);
-}
+    const char *etag = http_header(&t->answer, "ETag"), *head = http_header(&t->answer, BLOB_HEAD_HEADER);
 
-/* The value of a header line with this name, without blanks around it; or NULL. */
-static const char *header_value(const char *line, size_t len, const char *name, size_t *value_len)
-{
-    size_t name_len = strlen(name);
-
-    if (len <= name_len || strncasecmp(line, name, name_len) != 0 || line[name_len] != ':')
-        return NULL;
-    line += name_len + 1;
-    len -= name_len + 1;
-    while (len && (*line == ' ' || *line == '\t')) {
-        line++;
-        len--;
-    }
-    while (len && strchr(" \t\r\n", line[len - 1]))
-        len--;
-    *value_len = len;
-    return line;
-}
-
-static size_t on_header(char *line, size_t size, size_t count, void *ctx)
-{
-    struct transfer *t = ctx;
-    size_t           len = size * count, value_len;
-    const char      *value;
-
-    if (len > 5 && !strncmp(line, "HTTP/", 5)) { /* a new answer: the last one was 100 Continue */
-        t->etag[0] = '\0';
-        t->head = 0;
-    }
-    value = header_value(line, len, "ETag", &value_len);
-    if (value && value_len == sizeof t->etag + 1 && value[0] == '"' && value[value_len - 1] == '"') {
-        memcpy(t->etag, value + 1, sizeof t->etag - 1);
-        t->etag[sizeof t->etag - 1] = '\0';
-    }
-    if (header_value(line, len, BLOB_BUCKET_HEADER, &value_len))
+    if (etag && strlen(etag) == sizeof t->etag + 1 && etag[0] == '"' && etag[sizeof t->etag] == '"')
+        memcpy(t->etag, etag + 1, sizeof t->etag - 1);
+    if (http_header(&t->answer, BLOB_BUCKET_HEADER))
         atomic_store(&t->remote->has_bucket, true);
-    value = header_value(line, len, BLOB_HEAD_HEADER, &value_len);
-    if (value && value_len > 0 && value_len < 19)
-        t->head = strtoll(value, NULL, 10); /* the line end behind it stops the number */
-    return len;
-}
-
-/* Keeps the body of an answer: of a list, or what an error says of itself. */
-static size_t on_answer(char *bytes, size_t size, size_t count, void *ctx)
-{
-    struct transfer *t = ctx;
-
-    if (t->answer.len + size * count > ANSWER_BYTES_MAX)
-        return 0;
-    buf_append(&t->answer, bytes, size * count);
-    return size * count;
+    if (head && strlen(head) < 19)
+        t->head = strtoll(head, NULL, 10);
 }
 
 static void transfer_begin(struct transfer *t, struct remote *r, const char *path, const char *name,
                            const atomic_bool *is_closing)
 {
-    char url[2048];
-
-    *t = (struct transfer){.remote = r, .easy = curl.easy_init(), .is_closing = is_closing, .name = name};
-    if (!t->easy)
-        abort(); /* out of memory */
-    snprintf(url, sizeof url, "%s/blobs%s%s", r->base, path, name);
-    if (r->bearer)
-        t->headers = curl.slist_append(t->headers, r->bearer);
-    curl.easy_setopt(t->easy, CURLOPT_URL, url);
-    curl_use_tls_files(t->easy, &r->tls);
-    curl.easy_setopt(t->easy, CURLOPT_HTTPHEADER, t->headers);
-    curl.easy_setopt(t->easy, CURLOPT_USERAGENT, "millrace/" MILLRACE_VERSION);
-    curl.easy_setopt(t->easy, CURLOPT_NOSIGNAL, 1L);
-    curl.easy_setopt(t->easy, CURLOPT_NOPROXY, "*"); /* a gateway is one's own */
-    curl.easy_setopt(t->easy, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_MAX_MS);
-    curl.easy_setopt(t->easy, CURLOPT_LOW_SPEED_LIMIT, STILL_BYTES);
-    curl.easy_setopt(t->easy, CURLOPT_LOW_SPEED_TIME, STILL_MAX_S);
-    curl.easy_setopt(t->easy, CURLOPT_BUFFERSIZE, CHUNK_BYTES);
-    curl.easy_setopt(t->easy, CURLOPT_UPLOAD_BUFFERSIZE, CHUNK_BYTES);
-    curl.easy_setopt(t->easy, CURLOPT_ERRORBUFFER, t->error);
-    curl.easy_setopt(t->easy, CURLOPT_HEADERFUNCTION, on_header);
-    curl.easy_setopt(t->easy, CURLOPT_HEADERDATA, t);
-    curl.easy_setopt(t->easy, CURLOPT_WRITEFUNCTION, on_answer);
-    curl.easy_setopt(t->easy, CURLOPT_WRITEDATA, t);
-    curl.easy_setopt(t->easy, CURLOPT_NOPROGRESS, 0L);
-    curl.easy_setopt(t->easy, CURLOPT_XFERINFOFUNCTION, on_progress);
-    curl.easy_setopt(t->easy, CURLOPT_XFERINFODATA, t);
+    *t = (struct transfer){.remote = r, .name = name, .headers = {{"Authorization", r->bearer}}};
+    snprintf(t->url, sizeof t->url, "%s/blobs%s%s", r->base, path, name);
+    t->http = (struct http_request){.method = "GET",
+                                    .url = t->url,
+                                    .headers = t->headers,
+                                    .answer_max = ANSWER_BYTES_MAX,
+                                    .is_cancelled = is_closing,
+                                    .tls = r->tls,
+                                    .connect_ms = CONNECT_MAX_MS,
+                                    .slow_s = STILL_MAX_S,
+                                    .is_direct = true,
+                                    .is_large = true,
+                                    .is_one_shot = true};
 }
 
-static void transfer_end(struct transfer *t)
+static void transfer_set_body(struct transfer *t, const char *method, const char *type, struct http_body body)
 {
-    curl.easy_cleanup(t->easy);
-    curl.slist_free_all(t->headers);
-    buf_free(&t->answer);
+    t->headers[1] = (struct http_pair){"Content-Type", type};
+    t->body = body;
+    t->http.method = method;
+    t->http.body = &t->body;
 }
+
+static void transfer_end(struct transfer *t) { http_answer_free(&t->answer); }
 
 /* Runs it; an answer of any status is ERR_OK. */
 static enum err transfer_run(struct transfer *t, struct fault *why)
 {
-    CURLcode code = curl.easy_perform(t->easy);
+    enum err e = http_exchange(&t->http, &t->answer, why);
 
-    curl.easy_getinfo(t->easy, CURLINFO_RESPONSE_CODE, &t->status);
-    if (t->ended)
-        return t->ended;
-    if (atomic_load(t->is_closing))
+    read_headers(t);
+    if (e)
+        return e;
+    if (atomic_load(t->http.is_cancelled))
         return closing_fault(why);
     /* A gateway that refuses an upload may close before it has read all: its answer tells more than the break. */
-    if (code == CURLE_OK || (code == CURLE_SEND_ERROR && t->status >= 400))
+    if (!t->answer.code || (t->answer.code == CURLE_SEND_ERROR && t->answer.status >= 400))
         return ERR_OK;
     t->is_away = true;
-    return fault_set(why, ERR_IO, "the gateway's blobs, at %s: %s", t->name,
-                     t->error[0] ? t->error : curl.easy_strerror(code));
+    return fault_set(why, ERR_IO, "the gateway's blobs, at %s: %s", t->name, t->answer.failure);
+}
+
+static json_t *answer_json(const struct transfer *t)
+{
+    return json_loadb(t->answer.body.data, t->answer.body.len, 0, NULL);
 }
 
 /* Whether it speaks of the gateway's own state, or of what a proxy in front of it found; keys too come and go. */
@@ -181,19 +121,19 @@ static bool is_of_the_gateway(long status)
  * only a gateway is believed, and not anybody else who knows no such page. */
 static enum err status_fault(struct transfer *t, struct fault *why)
 {
-    json_t     *doc = t->answer.len ? json_loadb(t->answer.data, t->answer.len, 0, NULL) : NULL;
+    json_t     *doc = answer_json(t);
     const char *detail = json_string_value(json_object_get(doc, "detail"));
     const char *code = json_string_value(json_object_get(doc, "code"));
-    enum err    e = t->status == 507 ? ERR_DISK_FULL : ERR_IO;
+    enum err    e = t->answer.status == 507 ? ERR_DISK_FULL : ERR_IO;
 
-    if (t->status == 404 && code && strcmp(code, err_code(ERR_NOT_FOUND)) == 0)
+    if (t->answer.status == 404 && code && strcmp(code, err_code(ERR_NOT_FOUND)) == 0)
         e = ERR_NO_BLOB;
     if (e == ERR_NO_BLOB)
         fault_set(why, e, "there is no blob %s at the gateway", t->name);
     else
-        fault_set(why, e, "the gateway answers %ld for blob %s%s%s", t->status, t->name, detail ? ": " : "",
+        fault_set(why, e, "the gateway answers %ld for blob %s%s%s", t->answer.status, t->name, detail ? ": " : "",
                   detail ? detail : "");
-    t->is_away = e == ERR_IO && is_of_the_gateway(t->status);
+    t->is_away = e == ERR_IO && is_of_the_gateway(t->answer.status);
     json_decref(doc);
     return e;
 }
@@ -211,7 +151,7 @@ enum err remote_open(const char *url, const char *key, const struct tls_files *t
         return fault_set(why, ERR_CONFIG, "the url of blobs is to be http:// or https://, host and port of a gateway");
     if (key && strpbrk(key, "\r\n"))
         return fault_set(why, ERR_CONFIG, "the key for the gateway's blobs has more than one line");
-    if (curl_load("MILLRACE_BLOB_URL", why) || s3_load(why))
+    if (curl_load("MILLRACE_BLOB_URL", why))
         return ERR_CONFIG;
     r = xcalloc(1, sizeof *r);
     r->base = xstrdup(url);
@@ -219,7 +159,7 @@ enum err remote_open(const char *url, const char *key, const struct tls_files *t
     while (len && r->base[len - 1] == '/')
         r->base[--len] = '\0';
     if (key && key[0]) {
-        buf_printf(&bearer, "Authorization: Bearer %s", key);
+        buf_printf(&bearer, "Bearer %s", key);
         r->bearer = buf_detach(&bearer);
     }
     *out = r;
@@ -235,9 +175,9 @@ enum err remote_try(struct remote *r, const atomic_bool *is_closing, struct faul
     enum err        e;
 
     transfer_begin(&t, r, "/", "00000000-0000-7000-8000-000000000000", is_closing);
-    curl.easy_setopt(t.easy, CURLOPT_TIMEOUT_MS, TRY_MAX_MS);
+    t.http.total_ms = TRY_MAX_MS;
     e = transfer_run(&t, NULL);
-    doc = !e && t.answer.len ? json_loadb(t.answer.data, t.answer.len, 0, NULL) : NULL;
+    doc = e ? NULL : answer_json(&t);
     code = json_string_value(json_object_get(doc, "code"));
     if (code && !strcmp(code, err_code(ERR_KEY)))
         e = fault_set(why, ERR_CONFIG, "the gateway of MILLRACE_BLOB_URL, %.200s, refuses %s", r->base,
@@ -275,15 +215,14 @@ struct receiver {
     char             *front; /* the head: it belongs behind the rest in the checksum */
     struct checksum  *sum;
     struct fault     *why;
-    enum err          e;
 };
 
 /* The answer is a blob: room for it. */
 static enum err receive_begin(struct receiver *v)
 {
-    curl_off_t size = -1;
+    int64_t size = v->t.answer.length;
 
-    curl.easy_getinfo(v->t.easy, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &size);
+    read_headers(&v->t);
     if (size < 0 || !v->t.etag[0] || v->t.head < 0 || v->t.head > size || v->t.head > HEAD_BYTES_MAX)
         return fault_set(v->why, ERR_IO, "the gateway does not say how long blob %s is and what its checksum", v->name);
     if (v->room >= 0 && size > v->room)
@@ -291,7 +230,7 @@ static enum err receive_begin(struct receiver *v)
                          (long long)size, (long long)v->room);
     v->size = size;
     v->front = xmalloc((size_t)v->t.head + 1);
-    return cache_begin_copy(v->dir, v->name, v->size, &v->idle_ms, v->t.is_closing, &v->draft, v->why);
+    return cache_begin_copy(v->dir, v->name, v->size, &v->idle_ms, v->t.http.is_cancelled, &v->draft, v->why);
 }
 
 static void receive_sum(struct receiver *v, const char *bytes, size_t len)
@@ -305,26 +244,24 @@ static void receive_sum(struct receiver *v, const char *bytes, size_t len)
     checksum_add(v->sum, bytes + front, len - front);
 }
 
-static size_t on_blob(char *bytes, size_t size, size_t count, void *ctx)
+static enum err on_blob(void *ctx, const struct http_answer *a, int64_t offset, const char *bytes, size_t len,
+                        struct fault *why)
 {
     struct receiver *v = ctx;
-    size_t           len = size * count;
-    long             status = 0;
+    enum err         e;
 
-    curl.easy_getinfo(v->t.easy, CURLINFO_RESPONSE_CODE, &status);
-    if (status != 200)
-        return on_answer(bytes, size, count, &v->t);
-    if (v->draft.fd < 0)
-        v->t.ended = receive_begin(v);
-    if (!v->t.ended && (int64_t)len > v->size - v->at)
-        v->t.ended = fault_set(v->why, ERR_IO, "the gateway sends more of blob %s than it has", v->name);
-    if (!v->t.ended)
-        v->t.ended = draft_write(&v->draft, bytes, len, v->at, v->why);
-    if (v->t.ended)
-        return 0; /* ends the transfer */
+    if (a->status != 200)
+        return ERR_OK; /* remote_get reports it */
+    e = offset ? ERR_OK : receive_begin(v);
+    if (!e && (int64_t)len > v->size - v->at)
+        e = fault_set(why, ERR_IO, "the gateway sends more of blob %s than it has", v->name);
+    if (!e)
+        e = draft_write(&v->draft, bytes, len, v->at, why);
+    if (e)
+        return e;
     receive_sum(v, bytes, len);
     v->at += (int64_t)len;
-    return len;
+    return ERR_OK;
 }
 
 /* All has come: is it what the gateway keeps? */
@@ -354,10 +291,10 @@ enum err remote_get(struct remote *r, const struct dir *d, const char *name, int
     enum err        e;
 
     transfer_begin(&v.t, r, "/", name, is_closing);
-    curl.easy_setopt(v.t.easy, CURLOPT_WRITEFUNCTION, on_blob);
-    curl.easy_setopt(v.t.easy, CURLOPT_WRITEDATA, &v);
+    v.t.http.receive = on_blob;
+    v.t.http.ctx = &v;
     e = transfer_run(&v.t, why);
-    if (!e && v.t.status != 200)
+    if (!e && v.t.answer.status != 200)
         e = status_fault(&v.t, why);
     if (!e && v.draft.fd < 0)
         e = receive_begin(&v); /* it has no bytes */
@@ -398,40 +335,19 @@ static enum err send_check(struct sender *x)
     return ERR_OK;
 }
 
-static size_t on_wanted(char *out, size_t size, size_t count, void *ctx)
+static enum err on_wanted(void *ctx, int64_t offset, void *out, size_t len, struct fault *why)
 {
     struct sender *x = ctx;
-    int64_t        left = x->s->size - x->at;
-    size_t         want = (int64_t)(size * count) < left ? size * count : (size_t)left;
-    ssize_t        got;
 
-    do
-        got = pread(x->fd, out, want, (off_t)x->at);
-    while (got < 0 && errno == EINTR);
-    if (got < 0 || (got == 0 && want)) {
-        x->t.ended = io_fault(x->why, got ? errno : EIO, "reading back", x->t.name);
-        return CURL_READFUNC_ABORT;
+    if (io_read_at(x->fd, out, len, offset) < len)
+        return io_fault(why, errno ? errno : EIO, "reading back", x->t.name);
+    if (offset < x->at) { /* libcurl begins again */
+        checksum_free(x->sum);
+        x->sum = checksum_new();
     }
-    if (got == 0)
-        return 0;
-    checksum_add(x->sum, out, (size_t)got);
-    x->at += got;
-    if (x->at == x->s->size)
-        x->t.ended = send_check(x);
-    return x->t.ended ? CURL_READFUNC_ABORT : (size_t)got;
-}
-
-/* libcurl wants to begin again. */
-static int on_rewind(void *ctx, curl_off_t offset, int origin)
-{
-    struct sender *x = ctx;
-
-    if (offset != 0 || origin != SEEK_SET)
-        return CURL_SEEKFUNC_CANTSEEK;
-    x->at = 0;
-    checksum_free(x->sum);
-    x->sum = checksum_new();
-    return CURL_SEEKFUNC_OK;
+    checksum_add(x->sum, out, len);
+    x->at = offset + (int64_t)len;
+    return x->at == x->s->size ? send_check(x) : ERR_OK;
 }
 
 /* The name is taken: by the same bytes, when an earlier answer was lost? */
@@ -439,16 +355,14 @@ static enum err check_existing(struct remote *r, const char *name, const struct 
                                bool *is_away, struct fault *why)
 {
     struct transfer t;
-    curl_off_t      size = -1;
     enum err        e;
 
     transfer_begin(&t, r, "/", name, is_closing);
-    curl.easy_setopt(t.easy, CURLOPT_NOBODY, 1L);
+    t.http.method = "HEAD";
     e = transfer_run(&t, why);
-    if (!e && t.status != 200)
+    if (!e && t.answer.status != 200)
         e = status_fault(&t, why);
-    curl.easy_getinfo(t.easy, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &size);
-    if (!e && (size != s->size || strcmp(t.etag, s->xxh3) != 0))
+    if (!e && (t.answer.length != s->size || strcmp(t.etag, s->xxh3) != 0))
         e = fault_set(why, ERR_WRONG_STATE, "there is another blob %s at the gateway already", name);
     *is_away = t.is_away;
     transfer_end(&t);
@@ -458,13 +372,16 @@ static enum err check_existing(struct remote *r, const char *name, const struct 
 /* What s says when the gateway may have refused before it had read all: of a file that was not read to its end. */
 static enum err read_rest(struct sender *x)
 {
-    char *bytes = xmalloc((size_t)CHUNK_BYTES);
+    char    *bytes = xmalloc((size_t)CHUNK_BYTES);
+    enum err e = ERR_OK;
 
-    while (!x->t.ended && x->at < x->s->size && on_wanted(bytes, 1, (size_t)CHUNK_BYTES, x) > 0)
-        if (atomic_load(x->t.is_closing))
-            x->t.ended = closing_fault(x->why);
+    for (int64_t left; !e && (left = x->s->size - x->at);)
+        if (atomic_load(x->t.http.is_cancelled))
+            e = closing_fault(x->why);
+        else
+            e = on_wanted(x, x->at, bytes, (size_t)(left < CHUNK_BYTES ? left : CHUNK_BYTES), x->why);
     free(bytes);
-    return x->t.ended;
+    return e;
 }
 
 enum err remote_put(struct remote *r, const char *name, int fd, struct sum *s, const atomic_bool *is_closing,
@@ -474,23 +391,16 @@ enum err remote_put(struct remote *r, const char *name, int fd, struct sum *s, c
     enum err      e = ERR_OK;
 
     transfer_begin(&x.t, r, "/", name, is_closing);
-    x.t.headers = curl.slist_append(x.t.headers, "Content-Type: application/octet-stream");
-    curl.easy_setopt(x.t.easy, CURLOPT_HTTPHEADER, x.t.headers);
-    curl.easy_setopt(x.t.easy, CURLOPT_UPLOAD, 1L);
-    curl.easy_setopt(x.t.easy, CURLOPT_INFILESIZE_LARGE, (curl_off_t)s->size);
-    curl.easy_setopt(x.t.easy, CURLOPT_READFUNCTION, on_wanted);
-    curl.easy_setopt(x.t.easy, CURLOPT_READDATA, &x);
-    curl.easy_setopt(x.t.easy, CURLOPT_SEEKFUNCTION, on_rewind);
-    curl.easy_setopt(x.t.easy, CURLOPT_SEEKDATA, &x);
+    transfer_set_body(&x.t, "PUT", "application/octet-stream", (struct http_body){s->size, on_wanted, &x});
     if (s->size == 0)
         e = send_check(&x); /* no byte will be asked for */
     if (!e)
         e = transfer_run(&x.t, why);
-    if (!e && x.t.status == 409) {
+    if (!e && x.t.answer.status == 409) {
         e = read_rest(&x);
         if (!e)
             e = check_existing(r, name, s, is_closing, &x.t.is_away, why);
-    } else if (!e && x.t.status != 201) {
+    } else if (!e && x.t.answer.status != 201) {
         e = status_fault(&x.t, why);
     } else if (!e && strcmp(x.t.etag, s->xxh3) != 0) {
         e = fault_set(why, ERR_IO, "blob %s arrived damaged at the gateway: its checksum is %s there, not %s", name,
@@ -516,18 +426,18 @@ enum err remote_grant(struct remote *r, const char *name, const char *request, c
     snprintf(path, sizeof path, "%s/urls", name);
     transfer_begin(&t, r, "/", path, is_closing);
     t.name = name;
-    t.headers = curl.slist_append(t.headers, "Content-Type: application/json");
-    curl.easy_setopt(t.easy, CURLOPT_HTTPHEADER, t.headers);
-    curl.easy_setopt(t.easy, CURLOPT_POSTFIELDS, request);
+    t.http.is_large = t.http.is_one_shot = false;
+    transfer_set_body(&t, "POST", "application/json", http_body_of(request, strlen(request)));
     e = transfer_run(&t, why);
-    if (!e && (t.status == 404 || t.status == 405 || t.status == 501)) { /* an older gateway, or one without a bucket */
+    /* an older gateway, or one without a bucket */
+    if (!e && (t.answer.status == 404 || t.answer.status == 405 || t.answer.status == 501)) {
         atomic_store(&r->has_bucket, false);
         e = fault_set(why, ERR_NO_BLOBS, "the gateway signs no URLs for blob %s", name);
-    } else if (!e && t.status != 200) {
+    } else if (!e && t.answer.status != 200) {
         e = status_fault(&t, why);
     } else if (!e) {
-        *answer = t.answer;
-        t.answer = (struct buf){0};
+        *answer = t.answer.body;
+        t.answer.body = (struct buf){0};
     }
     *is_away = t.is_away;
     transfer_end(&t);
@@ -538,7 +448,7 @@ enum err remote_grant(struct remote *r, const char *name, const char *request, c
 
 static enum err read_names(const struct transfer *t, struct names *out, struct fault *why)
 {
-    json_t *doc = json_loadb(t->answer.data ? t->answer.data : "", t->answer.len, 0, NULL);
+    json_t *doc = answer_json(t);
     json_t *rows = json_object_get(doc, "blobs"), *row;
     size_t  i;
     bool    is_good = json_is_array(rows);
@@ -564,7 +474,7 @@ enum err remote_list(struct remote *r, const char *prefix, struct names *out, co
 
     transfer_begin(&t, r, "?prefix=", prefix, is_closing);
     e = transfer_run(&t, why);
-    if (!e && t.status != 200)
+    if (!e && t.answer.status != 200)
         e = status_fault(&t, why);
     if (!e)
         e = read_names(&t, out, why);
@@ -577,7 +487,7 @@ void remote_delete(struct remote *r, const char *name, const atomic_bool *is_clo
     struct transfer t;
 
     transfer_begin(&t, r, "/", name, is_closing);
-    curl.easy_setopt(t.easy, CURLOPT_CUSTOMREQUEST, "DELETE");
-    (void)curl.easy_perform(t.easy); /* the gateway's own sweep finds what is left */
+    t.http.method = "DELETE";
+    (void)transfer_run(&t, NULL); /* the gateway's own sweep finds what is left */
     transfer_end(&t);
 }

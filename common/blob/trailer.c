@@ -20,7 +20,7 @@ enum err trailer_read(const char trailer[TRAILER_BYTES], int64_t object_size, co
 static enum err read_object(void *ctx, int64_t offset, void *out, size_t len, struct fault *why)
 {
     const struct object_bytes *o = ctx;
-    const struct s3_source     file = s3_file_source(&o->fd, o->blob_size);
+    const struct http_body     file = s3_file_source(&o->fd, o->blob_size);
     int64_t                    left = offset < o->blob_size ? o->blob_size - offset : 0;
     size_t                     in_file = left < (int64_t)len ? (size_t)left : len;
 
@@ -29,7 +29,7 @@ static enum err read_object(void *ctx, int64_t offset, void *out, size_t len, st
     return in_file ? file.read(file.ctx, offset, out, in_file, why) : ERR_OK;
 }
 
-struct s3_source trailer_source(struct object_bytes *o, int fd, const struct sum *s)
+struct http_body trailer_source(struct object_bytes *o, int fd, const struct sum *s)
 {
     struct buf text = {0};
 
@@ -40,5 +40,5 @@ struct s3_source trailer_source(struct object_bytes *o, int fd, const struct sum
     memset(o->trailer, ' ', TRAILER_BYTES);
     memcpy(o->trailer, text.data, text.len);
     buf_free(&text);
-    return (struct s3_source){s->size + TRAILER_BYTES, read_object, o};
+    return (struct http_body){s->size + TRAILER_BYTES, read_object, o};
 }

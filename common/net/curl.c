@@ -14,7 +14,6 @@ static const struct library_function functions[] = {
     FUNCTION(global_init),
     FUNCTION(easy_init),
     FUNCTION(easy_setopt),
-    FUNCTION(easy_perform),
     FUNCTION(easy_getinfo),
     FUNCTION(easy_strerror),
     FUNCTION(easy_cleanup),

@@ -103,12 +103,12 @@ void s3_bucket_set_encryption(struct s3_bucket *b, const char *algorithm, const 
     b->kms_key = *kms_key ? xstrdup(kms_key) : NULL;
 }
 
-void s3_object_headers(const struct s3_bucket *b, const char *content_type, struct s3_pair out[S3_OBJECT_HEADERS])
+void s3_object_headers(const struct s3_bucket *b, const char *content_type, struct http_pair out[S3_OBJECT_HEADERS])
 {
-    out[0] = (struct s3_pair){"content-type", content_type && *content_type ? content_type : NULL};
-    out[1] = (struct s3_pair){"x-amz-server-side-encryption", b->encryption};
-    out[2] = (struct s3_pair){"x-amz-server-side-encryption-aws-kms-key-id", b->kms_key};
-    out[3] = (struct s3_pair){0};
+    out[0] = (struct http_pair){"content-type", content_type && *content_type ? content_type : NULL};
+    out[1] = (struct http_pair){"x-amz-server-side-encryption", b->encryption};
+    out[2] = (struct http_pair){"x-amz-server-side-encryption-aws-kms-key-id", b->kms_key};
+    out[3] = (struct http_pair){0};
 }
 
 /* ---- signing ---- */
@@ -171,7 +171,7 @@ static enum err sign_once(struct s3_bucket *b, const struct s3_retry *retry, con
 
 /* ---- requests ---- */
 
-bool s3_bucket_learn(struct s3_bucket *b, const struct s3_answer *a, const struct s3_server *assumed)
+bool s3_bucket_learn(struct s3_bucket *b, const struct http_answer *a, const struct s3_server *assumed)
 {
     char    region[S3_REGION_BYTES];
     int64_t skew_ms = 0;
@@ -188,7 +188,7 @@ bool s3_bucket_learn(struct s3_bucket *b, const struct s3_answer *a, const struc
 }
 
 static enum s3_verdict judge(struct s3_bucket *b, const struct s3_request *r, const char *url,
-                             const struct s3_server *assumed, const struct s3_answer *a, struct fault *why)
+                             const struct s3_server *assumed, const struct http_answer *a, struct fault *why)
 {
     char            address[OBJECT_ADDRESS_BYTES];
     enum s3_verdict verdict;
@@ -207,24 +207,24 @@ static enum s3_verdict judge(struct s3_bucket *b, const struct s3_request *r, co
 }
 
 static enum s3_verdict attempt(struct s3_bucket *b, const struct s3_retry *retry, const struct s3_request *r,
-                               struct s3_answer *a, struct fault *why)
+                               struct http_answer *a, struct fault *why)
 {
-    struct s3_server assumed;
-    struct buf       url = {0};
-    struct s3_http   http = {.method = r->method,
-                             .headers = r->headers,
-                             .body = r->body,
-                             .receive = r->receive,
-                             .ctx = r->ctx,
-                             .is_cancelled = retry->call.is_cancelled};
-    enum s3_verdict  verdict;
+    struct s3_server    assumed;
+    struct buf          url = {0};
+    struct http_request http = {.method = r->method,
+                                .headers = r->headers,
+                                .body = r->body,
+                                .receive = r->receive,
+                                .ctx = r->ctx,
+                                .is_cancelled = retry->call.is_cancelled};
+    enum s3_verdict     verdict;
 
-    s3_answer_free(a);
+    http_answer_free(a);
     if (sign_once(b, retry, r, &assumed, &url, why))
         return s3_verdict_of(why->err);
     http.url = url.data;
     http.silence_ms = s3_retry_silence_ms(retry);
-    why->err = s3_http_exchange(&http, a, why);
+    why->err = s3_exchange(&http, a, why);
     verdict = why->err ? S3_FINAL : judge(b, r, url.data, &assumed, a, why);
     buf_free(&url);
     return verdict;
@@ -233,17 +233,17 @@ static enum s3_verdict attempt(struct s3_bucket *b, const struct s3_retry *retry
 static enum err perform(struct s3_bucket *b, const struct s3_call *call, const struct s3_request *r, long *status,
                         struct fault *why)
 {
-    struct s3_retry  retry = s3_retry_start(call);
-    struct s3_answer answer = {0};
-    struct fault     last = {0};
-    enum s3_verdict  verdict;
+    struct s3_retry    retry = s3_retry_start(call);
+    struct http_answer answer = {0};
+    struct fault       last = {0};
+    enum s3_verdict    verdict;
 
     do
         verdict = attempt(b, &retry, r, &answer, &last);
     while (!(r->is_single && verdict == S3_PASSING) && s3_retry_again(&retry, verdict, answer.moved_ms, &last));
     if (status)
         *status = answer.status;
-    s3_answer_free(&answer);
+    http_answer_free(&answer);
     return verdict == S3_SUCCEEDED ? ERR_OK : fault_set(why, last.err, "%s", last.detail);
 }
 

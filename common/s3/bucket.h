@@ -8,13 +8,13 @@
 struct s3_request {
     const char             *method;
     const char             *key; /* "": the bucket itself */
-    const struct s3_pair   *query;
-    const struct s3_pair   *headers; /* names in lower case; all are signed */
-    const struct s3_source *body;    /* optional */
-    s3_receive_fn          *receive; /* optional: takes a successful answer's body */
+    const struct http_pair *query;
+    const struct http_pair *headers; /* names in lower case; all are signed */
+    const struct http_body *body;    /* optional */
+    http_receive_fn        *receive; /* optional: takes a successful answer's body */
     /* Optional: reads a successful answer. If it returns false, the answer is incomplete and the request is repeated.
      */
-    bool (*read)(void *ctx, const struct s3_answer *a);
+    bool (*read)(void *ctx, const struct http_answer *a);
     void *ctx;       /* for receive and read */
     bool  is_single; /* a failure that may pass is not repeated */
 };
@@ -35,7 +35,7 @@ enum err s3_check_key(struct s3_bucket *b, const struct s3_call *call, const cha
 #define S3_OBJECT_HEADERS 4 /* with the end of the list */
 
 /* The headers of a request that creates an object; the values are borrowed. content_type may be NULL or "". */
-void s3_object_headers(const struct s3_bucket *b, const char *content_type, struct s3_pair out[S3_OBJECT_HEADERS]);
+void s3_object_headers(const struct s3_bucket *b, const char *content_type, struct http_pair out[S3_OBJECT_HEADERS]);
 
 /* What a signature assumes about the server. */
 struct s3_server {
@@ -45,7 +45,7 @@ struct s3_server {
 
 /* Adopts an answer's clock and, on AWS, its region; a redirect's Location is never used. Returns true if the request
  * failed for what it assumed, and should be signed anew. s3_request calls it for each answer. */
-bool s3_bucket_learn(struct s3_bucket *b, const struct s3_answer *a, const struct s3_server *assumed);
+bool s3_bucket_learn(struct s3_bucket *b, const struct http_answer *a, const struct s3_server *assumed);
 
 /* The domain of AWS's services in a region: it depends on the partition. */
 const char *s3_aws_domain(const char *region);

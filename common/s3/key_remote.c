@@ -9,7 +9,6 @@
 #include "common/net/url.h"
 #include "common/s3/bucket.h"
 #include "common/s3/key_source.h"
-#include "common/s3/source.h"
 #include "common/s3/xml.h"
 #include "common/text.h"
 #include "common/textfile.h"
@@ -40,7 +39,7 @@ static enum err put_url(struct buf *place, const char *variable, const char *url
 }
 
 /* server: for faults. Fails unless the answer is 200. */
-static enum err ask(const struct s3_fetch *f, struct s3_http http, const char *server, struct s3_answer *a,
+static enum err ask(const struct s3_fetch *f, struct http_request http, const char *server, struct http_answer *a,
                     struct fault *why)
 {
     char     code[64];
@@ -48,7 +47,7 @@ static enum err ask(const struct s3_fetch *f, struct s3_http http, const char *s
 
     http.is_cancelled = f->is_cancelled;
     http.silence_ms = http.is_direct && f->silence_ms > METADATA_SILENCE_MS ? METADATA_SILENCE_MS : f->silence_ms;
-    e = s3_http_exchange(&http, a, why);
+    e = s3_exchange(&http, a, why);
     if (e || a->status == 200)
         return e;
     if (!a->status)
@@ -62,7 +61,7 @@ static enum err ask(const struct s3_fetch *f, struct s3_http http, const char *s
 }
 
 /* The expiration is a time on the server's clock. */
-static enum err accept_key(const struct s3_answer *a, const struct s3_key *found, const char *expiration,
+static enum err accept_key(const struct http_answer *a, const struct s3_key *found, const char *expiration,
                            struct s3_key *out, struct fault *why)
 {
     int64_t expires_ms = expiration ? wall_parse(expiration) : WALL_MAX_MS, skew_ms = 0;
@@ -79,7 +78,7 @@ static char *member(const json_t *object, const char *name)
     return (char *)json_string_value(json_object_get(object, name));
 }
 
-static enum err read_json_key(const struct s3_answer *a, struct s3_key *out, struct fault *why)
+static enum err read_json_key(const struct http_answer *a, struct s3_key *out, struct fault *why)
 {
     json_t       *json = json_loadb(a->body.data, a->body.len, 0, NULL);
     struct s3_key found = {member(json, "AccessKeyId"), member(json, "SecretAccessKey"), member(json, "Token"), 0};
@@ -153,7 +152,7 @@ static bool on_role_element(void *ctx, const char *path, const char *text)
     return true;
 }
 
-static enum err read_xml_key(const struct s3_answer *a, struct s3_key *out, struct fault *why)
+static enum err read_xml_key(const struct http_answer *a, struct s3_key *out, struct fault *why)
 {
     struct assumed_role r = {0};
     enum err            e;
@@ -178,22 +177,22 @@ static void put_form(struct buf *form, const char *token)
 
 static enum err fetch_sts(const struct s3_fetch *f, struct s3_key *out, struct fault *why)
 {
-    const struct s3_pair headers[] = {{"Content-Type", "application/x-www-form-urlencoded"}, {0}};
-    struct s3_answer     a = {0};
-    struct buf           form = {0};
-    char                *token = NULL;
-    enum err             e = read_token(s3_variable("AWS_WEB_IDENTITY_TOKEN_FILE", ""), &token, why);
+    const struct http_pair headers[] = {{"Content-Type", "application/x-www-form-urlencoded"}, {0}};
+    struct http_answer     a = {0};
+    struct buf             form = {0};
+    char                  *token = NULL;
+    enum err               e = read_token(s3_variable("AWS_WEB_IDENTITY_TOKEN_FILE", ""), &token, why);
 
     if (!e) {
-        struct s3_source body;
+        struct http_body body;
 
         put_form(&form, token);
-        body = s3_buf_source(&form);
-        e = ask(f, (struct s3_http){"POST", f->place, headers, .body = &body}, "STS", &a, why);
+        body = http_body_of(form.data, form.len);
+        e = ask(f, (struct http_request){"POST", f->place, headers, .body = &body}, "STS", &a, why);
     }
     if (!e)
         e = read_xml_key(&a, out, why);
-    s3_answer_free(&a);
+    http_answer_free(&a);
     buf_free(&form);
     free(token);
     return e;
@@ -244,20 +243,21 @@ static enum err locate_container(struct buf *place, struct fault *why)
 
 static enum err fetch_container(const struct s3_fetch *f, struct s3_key *out, struct fault *why)
 {
-    const char      *token_path = s3_variable("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", NULL);
-    char            *from_file = NULL;
-    enum err         e = token_path ? read_token(token_path, &from_file, why) : ERR_OK;
-    const char      *token = token_path ? from_file : s3_variable("AWS_CONTAINER_AUTHORIZATION_TOKEN", NULL);
-    struct s3_pair   headers[] = {{"Authorization", token}, {0}};
-    struct s3_answer a = {0};
+    const char        *token_path = s3_variable("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", NULL);
+    char              *from_file = NULL;
+    enum err           e = token_path ? read_token(token_path, &from_file, why) : ERR_OK;
+    const char        *token = token_path ? from_file : s3_variable("AWS_CONTAINER_AUTHORIZATION_TOKEN", NULL);
+    struct http_pair   headers[] = {{"Authorization", token}, {0}};
+    struct http_answer a = {0};
 
     if (!e && token && !is_one_line(token))
         e = fault_set(why, ERR_CONFIG, "the container's authorization token contains a control character");
     if (!e)
-        e = ask(f, (struct s3_http){"GET", f->place, headers, .is_direct = true}, "the container's endpoint", &a, why);
+        e = ask(f, (struct http_request){"GET", f->place, headers, .is_direct = true}, "the container's endpoint", &a,
+                why);
     if (!e)
         e = read_json_key(&a, out, why);
-    s3_answer_free(&a);
+    http_answer_free(&a);
     free(from_file);
     return e;
 }
@@ -278,16 +278,16 @@ static enum err locate_instance(struct buf *place, struct fault *why)
 
 /* token: NULL to ask for one. Cuts a plain answer to its first line. */
 static enum err ask_instance(const struct s3_fetch *f, const char *path, const char *role, const char *token,
-                             struct s3_answer *a, struct fault *why)
+                             struct http_answer *a, struct fault *why)
 {
-    const struct s3_pair headers[] = {
+    const struct http_pair headers[] = {
         {"X-aws-ec2-metadata-token", token}, {"X-aws-ec2-metadata-token-ttl-seconds", token ? NULL : "60"}, {0}};
     struct buf url = {0};
     enum err   e;
 
     buf_printf(&url, "%s%s%s", f->place, path, role);
-    e = ask(f, (struct s3_http){token ? "GET" : "PUT", url.data, headers, .is_direct = true}, "the metadata service", a,
-            why);
+    e = ask(f, (struct http_request){token ? "GET" : "PUT", url.data, headers, .is_direct = true},
+            "the metadata service", a, why);
     buf_free(&url);
     if (!e && !*role)
         a->body.data[strcspn(a->body.data, "\r\n")] = '\0';
@@ -296,8 +296,8 @@ static enum err ask_instance(const struct s3_fetch *f, const char *path, const c
 
 static enum err fetch_instance(const struct s3_fetch *f, struct s3_key *out, struct fault *why)
 {
-    struct s3_answer token = {0}, role = {0}, key = {0};
-    enum err         e = ask_instance(f, "/latest/api/token", "", NULL, &token, why);
+    struct http_answer token = {0}, role = {0}, key = {0};
+    enum err           e = ask_instance(f, "/latest/api/token", "", NULL, &token, why);
 
     if (e && !token.status)
         fault_set(why, e, "the metadata service: %s; in a container, the instance's hop limit must be 2",
@@ -310,9 +310,9 @@ static enum err fetch_instance(const struct s3_fetch *f, struct s3_key *out, str
         e = ask_instance(f, IMDS_ROLES, role.body.data, token.body.data, &key, why);
     if (!e)
         e = read_json_key(&key, out, why);
-    s3_answer_free(&key);
-    s3_answer_free(&role);
-    s3_answer_free(&token);
+    http_answer_free(&key);
+    http_answer_free(&role);
+    http_answer_free(&token);
     return e;
 }
 

@@ -7,7 +7,7 @@
 #include "common/s3/source.h"
 #include "common/s3/xml.h"
 
-static bool read_upload(void *upload, const struct s3_answer *a)
+static bool read_upload(void *upload, const struct http_answer *a)
 {
     return s3_xml_find(&a->body, "InitiateMultipartUploadResult/UploadId", upload, S3_UPLOAD_ID_BYTES);
 }
@@ -15,8 +15,8 @@ static bool read_upload(void *upload, const struct s3_answer *a)
 enum err s3_upload_begin(struct s3_bucket *b, const struct s3_call *call, const char *key, const char *content_type,
                          char upload[S3_UPLOAD_ID_BYTES], struct fault *why)
 {
-    const struct s3_pair query[] = {{"uploads", ""}, {0}};
-    struct s3_pair       headers[S3_OBJECT_HEADERS];
+    const struct http_pair query[] = {{"uploads", ""}, {0}};
+    struct http_pair       headers[S3_OBJECT_HEADERS];
 
     s3_object_headers(b, content_type, headers);
     return s3_request(b, call, &(struct s3_request){"POST", key, query, headers, .read = read_upload, .ctx = upload},
@@ -36,7 +36,7 @@ static void put_parts(struct buf *xml, const char *const *etags, size_t count)
     buf_text(xml, "</CompleteMultipartUpload>");
 }
 
-static bool read_completed(void *ctx, const struct s3_answer *a)
+static bool read_completed(void *ctx, const struct http_answer *a)
 {
     struct object_version *out = ctx, in_headers;
     char                   etag[OBJECT_ETAG_BYTES + 2];
@@ -49,14 +49,14 @@ static bool read_completed(void *ctx, const struct s3_answer *a)
     return true;
 }
 
-static bool read_put(void *ctx, const struct s3_answer *a) { return s3_answer_version(a, ctx); }
+static bool read_put(void *ctx, const struct http_answer *a) { return s3_answer_version(a, ctx); }
 
 /* Garage accepts no empty part, so an upload that is still open is replaced with a PutObject. */
 static enum err complete_empty(struct s3_bucket *b, const struct s3_call *call, const char *key, const char *upload,
                                struct object_version *out, struct fault *why)
 {
-    struct s3_pair headers[S3_OBJECT_HEADERS];
-    enum err       e;
+    struct http_pair headers[S3_OBJECT_HEADERS];
+    enum err         e;
 
     s3_object_headers(b, NULL, headers);
     e = s3_request(b, call, &(struct s3_request){"PUT", key, NULL, headers, .read = read_put, .ctx = out}, NULL, why);
@@ -67,14 +67,14 @@ static enum err complete_empty(struct s3_bucket *b, const struct s3_call *call, 
 enum err s3_upload_complete(struct s3_bucket *b, const struct s3_call *call, const char *key, const char *upload,
                             const char *const *etags, size_t count, struct object_version *out, struct fault *why)
 {
-    const struct s3_pair query[] = {{"uploadId", upload}, {0}};
-    struct buf           xml = {0};
-    struct s3_source     body;
-    long                 status;
-    enum err             e;
+    const struct http_pair query[] = {{"uploadId", upload}, {0}};
+    struct buf             xml = {0};
+    struct http_body       body;
+    long                   status;
+    enum err               e;
 
     put_parts(&xml, etags, count);
-    body = s3_buf_source(&xml);
+    body = http_body_of(xml.data, xml.len);
     e = s3_request(b, call, &(struct s3_request){"POST", key, query, .body = &body, .read = read_completed, .ctx = out},
                    &status, why);
     buf_free(&xml);
@@ -86,8 +86,8 @@ enum err s3_upload_complete(struct s3_bucket *b, const struct s3_call *call, con
 enum err s3_upload_abort(struct s3_bucket *b, const struct s3_call *call, const char *key, const char *upload,
                          struct fault *why)
 {
-    const struct s3_pair query[] = {{"uploadId", upload}, {0}};
-    enum err             e;
+    const struct http_pair query[] = {{"uploadId", upload}, {0}};
+    enum err               e;
 
     if (!*upload) /* a server might take the request for DeleteObject */
         return ERR_OK;
@@ -98,8 +98,8 @@ enum err s3_upload_abort(struct s3_bucket *b, const struct s3_call *call, const 
 enum err s3_sign_part(struct s3_bucket *b, const struct s3_call *call, const char *key, const char *upload, int number,
                       struct buf *url, struct fault *why)
 {
-    char                 text[16];
-    const struct s3_pair query[] = {{"partNumber", text}, {"uploadId", upload}, {0}};
+    char                   text[16];
+    const struct http_pair query[] = {{"partNumber", text}, {"uploadId", upload}, {0}};
 
     if (!*upload) /* a server might take the request for PutObject */
         return fault_set(why, ERR_NO_OBJECT, "the multipart upload has not begun");

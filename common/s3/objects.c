@@ -6,7 +6,7 @@
 #include "common/s3/bucket.h"
 #include "common/s3/xml.h"
 
-static bool read_version(void *out, const struct s3_answer *a)
+static bool read_version(void *out, const struct http_answer *a)
 {
     return s3_answer_version(a, out) && ((const struct object_version *)out)->size >= 0;
 }
@@ -18,7 +18,7 @@ struct start {
     bool                  is_cut; /* the server ignores Range, so we ended the answer */
 };
 
-static enum err receive_start(void *ctx, const struct s3_answer *a, int64_t offset, const char *bytes, size_t len,
+static enum err receive_start(void *ctx, const struct http_answer *a, int64_t offset, const char *bytes, size_t len,
                               struct fault *why)
 {
     struct start *s = ctx;
@@ -32,7 +32,7 @@ static enum err receive_start(void *ctx, const struct s3_answer *a, int64_t offs
     return fault_set(why, ERR_BUCKET_DENIED, "the bucket's server sends more than the requested range");
 }
 
-static bool read_start(void *ctx, const struct s3_answer *a)
+static bool read_start(void *ctx, const struct http_answer *a)
 {
     struct start *s = ctx;
 
@@ -48,7 +48,7 @@ static enum err get_start(struct s3_bucket *b, const struct s3_call *call, const
                           struct fault *why)
 {
     char              range[48];
-    struct s3_pair    headers[] = {{"range", range}, {0}};
+    struct http_pair  headers[] = {{"range", range}, {0}};
     struct s3_request r = {"GET", key, .headers = headers, .receive = receive_start, .read = read_start, .ctx = s};
     long              status;
     enum err          e;
@@ -108,7 +108,7 @@ enum err s3_delete(struct s3_bucket *b, const struct s3_call *call, const char *
 enum err s3_sign_get(struct s3_bucket *b, const struct s3_call *call, const char *key, const char *version_id,
                      struct buf *url, struct fault *why)
 {
-    const struct s3_pair query[] = {{"versionId", *version_id ? version_id : NULL}, {0}};
+    const struct http_pair query[] = {{"versionId", *version_id ? version_id : NULL}, {0}};
 
     return s3_sign(b, call, &(struct s3_request){"GET", key, .query = query}, url, why);
 }
@@ -119,20 +119,20 @@ enum err s3_sign_put(struct s3_bucket *b, const struct s3_call *call, const char
     return s3_sign(b, call, &(struct s3_request){.method = "PUT", .key = key}, url, why);
 }
 
-static bool read_page(void *out, const struct s3_answer *a) { return s3_xml_page(&a->body, out); }
+static bool read_page(void *out, const struct http_answer *a) { return s3_xml_page(&a->body, out); }
 
 enum err s3_list(struct s3_bucket *b, const struct s3_call *call, const char *prefix, const char *token, size_t limit,
                  struct s3_page *out, struct fault *why)
 {
-    char                 most[24];
-    const struct s3_pair query[] = {{"list-type", "2"},
-                                    {"encoding-type", "url"},
-                                    {"max-keys", most},
-                                    {"prefix", prefix},
-                                    {"continuation-token", *token ? token : NULL},
-                                    {0}};
-    struct s3_page       page = {0};
-    enum err             e;
+    char                   most[24];
+    const struct http_pair query[] = {{"list-type", "2"},
+                                      {"encoding-type", "url"},
+                                      {"max-keys", most},
+                                      {"prefix", prefix},
+                                      {"continuation-token", *token ? token : NULL},
+                                      {0}};
+    struct s3_page         page = {0};
+    enum err               e;
 
     snprintf(most, sizeof most, "%zu", limit);
     e = s3_check_key(b, call, prefix, why);

@@ -13,7 +13,7 @@ struct range {
     struct object_version version;
 };
 
-static enum err receive(void *ctx, const struct s3_answer *a, int64_t offset, const char *bytes, size_t len,
+static enum err receive(void *ctx, const struct http_answer *a, int64_t offset, const char *bytes, size_t len,
                         struct fault *why)
 {
     struct range *r = ctx;
@@ -25,7 +25,7 @@ static enum err receive(void *ctx, const struct s3_answer *a, int64_t offset, co
     return ERR_OK;
 }
 
-static bool is_complete(void *ctx, const struct s3_answer *a)
+static bool is_complete(void *ctx, const struct http_answer *a)
 {
     struct range *r = ctx;
     size_t        got = r->bytes->len - r->before;
@@ -39,7 +39,7 @@ enum err s3_read_range(struct s3_bucket *b, const struct s3_call *call, const ch
 {
     struct range            r = {.offset = offset, .len = len, .bytes = bytes, .before = bytes->len};
     char                    text[64];
-    const struct s3_pair    headers[] = {{"range", text}, {0}};
+    const struct http_pair  headers[] = {{"range", text}, {0}};
     const struct s3_request get = {"GET", key, .headers = headers, .receive = receive, .read = is_complete, .ctx = &r};
     long                    status;
     enum err                e;

@@ -107,7 +107,7 @@ static bool is_signed_for(const char *url, const char *region)
     return strstr(url, scope);
 }
 
-enum s3_verdict s3_judge(const struct s3_answer *a, const char *url, const char *address, struct fault *why)
+enum s3_verdict s3_judge(const struct http_answer *a, const char *url, const char *address, struct fault *why)
 {
     char               code[64], message[512], region[S3_REGION_BYTES];
     const struct rule *rule;
@@ -141,9 +141,9 @@ bool s3_is_region(const char *text)
     return len && len < S3_REGION_BYTES && !text[len];
 }
 
-bool s3_answer_region(const struct s3_answer *a, char out[S3_REGION_BYTES])
+bool s3_answer_region(const struct http_answer *a, char out[S3_REGION_BYTES])
 {
-    const char *header = s3_answer_header(a, "x-amz-bucket-region");
+    const char *header = http_header(a, "x-amz-bucket-region");
 
     if (a->status / 100 != 3 && a->status != 400)
         return false;

@@ -18,10 +18,10 @@ enum s3_verdict {
 static inline enum s3_verdict s3_verdict_of(enum err e) { return e == ERR_BUCKET_DOWN ? S3_PASSING : S3_FINAL; }
 
 /* Judges the answer to a signed URL. Unless it is a success, fills why (not NULL), whose text begins with address. */
-enum s3_verdict s3_judge(const struct s3_answer *a, const char *url, const char *address, struct fault *why);
+enum s3_verdict s3_judge(const struct http_answer *a, const char *url, const char *address, struct fault *why);
 
 /* Copies the region that a refusal names as the bucket's. Returns false if it names none. */
-bool s3_answer_region(const struct s3_answer *a, char out[S3_REGION_BYTES]);
+bool s3_answer_region(const struct http_answer *a, char out[S3_REGION_BYTES]);
 
 bool s3_is_region(const char *text);
 

@@ -28,22 +28,22 @@ static void hmac(const void *key, size_t key_len, const char *text, unsigned cha
 
 static int by_name(const void *a, const void *b)
 {
-    return strcmp(((const struct s3_pair *)a)->name, ((const struct s3_pair *)b)->name);
+    return strcmp(((const struct http_pair *)a)->name, ((const struct http_pair *)b)->name);
 }
 
 /* Returns the pairs of both lists that have a value, as one sorted list (owned). */
-static struct s3_pair *merge(const struct s3_pair *first, const struct s3_pair *second)
+static struct http_pair *merge(const struct http_pair *first, const struct http_pair *second)
 {
-    const struct s3_pair *lists[] = {first, second}, end = {0};
-    struct buf            all = {0};
+    const struct http_pair *lists[] = {first, second}, end = {0};
+    struct buf              all = {0};
 
     for (size_t i = 0; i < 2; i++)
-        for (const struct s3_pair *p = lists[i]; p && p->name; p++)
+        for (const struct http_pair *p = lists[i]; p && p->name; p++)
             if (p->value)
                 buf_append(&all, p, sizeof *p);
     buf_append(&all, &end, sizeof end);
     qsort(all.data, all.len / sizeof end - 1, sizeof end, by_name);
-    return (struct s3_pair *)(void *)all.data;
+    return (struct http_pair *)(void *)all.data;
 }
 
 /* A header's value is signed without blanks at its ends, and with one blank for each run of them. */
@@ -61,9 +61,9 @@ static void put_trimmed(struct buf *out, const char *value)
 
 static void put_headers(const struct sigv4_request *r, struct buf *lines, struct buf *names)
 {
-    struct s3_pair *all = merge(r->headers, (const struct s3_pair[]){{"host", r->host}, {0}});
+    struct http_pair *all = merge(r->headers, (const struct http_pair[]){{"host", r->host}, {0}});
 
-    for (const struct s3_pair *p = all; p->name; p++) {
+    for (const struct http_pair *p = all; p->name; p++) {
         buf_printf(names, "%s%s", p == all ? "" : ";", p->name);
         buf_printf(lines, "%s:", p->name);
         put_trimmed(lines, p->value);
@@ -75,20 +75,20 @@ static void put_headers(const struct sigv4_request *r, struct buf *lines, struct
 static void put_query(const struct sigv4_request *r, const struct sigv4_key *key, const char *time,
                       const char *header_names, struct buf *out)
 {
-    struct buf      credential = {0};
-    char            valid_s[24];
-    struct s3_pair *all;
+    struct buf        credential = {0};
+    char              valid_s[24];
+    struct http_pair *all;
 
     buf_printf(&credential, "%s/" SCOPE_FORMAT, key->id, time, r->region);
     snprintf(valid_s, sizeof valid_s, "%lld", (long long)r->valid_s);
-    all = merge(r->query, (const struct s3_pair[]){{"X-Amz-Algorithm", ALGORITHM},
-                                                   {"X-Amz-Credential", credential.data},
-                                                   {"X-Amz-Date", time},
-                                                   {"X-Amz-Expires", valid_s},
-                                                   {"X-Amz-Security-Token", *key->token ? key->token : NULL},
-                                                   {"X-Amz-SignedHeaders", header_names},
-                                                   {0}});
-    for (const struct s3_pair *p = all; p->name; p++) {
+    all = merge(r->query, (const struct http_pair[]){{"X-Amz-Algorithm", ALGORITHM},
+                                                     {"X-Amz-Credential", credential.data},
+                                                     {"X-Amz-Date", time},
+                                                     {"X-Amz-Expires", valid_s},
+                                                     {"X-Amz-Security-Token", *key->token ? key->token : NULL},
+                                                     {"X-Amz-SignedHeaders", header_names},
+                                                     {0}});
+    for (const struct http_pair *p = all; p->name; p++) {
         buf_printf(out, "%s%s=", p == all ? "" : "&", p->name);
         sigv4_encode(out, p->value, false);
     }

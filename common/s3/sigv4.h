@@ -8,15 +8,9 @@
 
 #include <stdbool.h>
 
-#include "common/buf.h"
+#include "common/net/exchange.h"
 
 #define SIGV4_HEX_BYTES 65
-
-/* A query parameter or a header. Lists of them end with a NULL name; a NULL list is empty. */
-struct s3_pair {
-    const char *name;
-    const char *value; /* not encoded; NULL: the pair is left out */
-};
 
 struct sigv4_key {
     const char *id, *secret;
@@ -24,13 +18,13 @@ struct sigv4_key {
 };
 
 struct sigv4_request {
-    const char           *method, *scheme;
-    const char           *host; /* as in the Host header */
-    const char           *path; /* not encoded; begins with a slash */
-    const struct s3_pair *query;
-    const struct s3_pair *headers; /* names in lower case; the request must send them all */
-    const char           *region;
-    int64_t               wall_ms, valid_s;
+    const char             *method, *scheme;
+    const char             *host; /* as in the Host header */
+    const char             *path; /* not encoded; begins with a slash */
+    const struct http_pair *query;
+    const struct http_pair *headers; /* names in lower case; the request must send them all */
+    const char             *region;
+    int64_t                 wall_ms, valid_s;
 };
 
 /* Appends text, percent-encoded but for letters, digits and "-._~". */

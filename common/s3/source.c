@@ -17,16 +17,7 @@ static enum err read_file(void *ctx, int64_t offset, void *out, size_t len, stru
                  : fault_set(why, ERR_IO, "the file to upload is shorter than expected");
 }
 
-struct s3_source s3_file_source(const int *fd, int64_t size) { return (struct s3_source){size, read_file, (void *)fd}; }
-
-static enum err read_buf(void *ctx, int64_t offset, void *out, size_t len, struct fault *why)
-{
-    (void)why;
-    memcpy(out, ((const struct buf *)ctx)->data + offset, len);
-    return ERR_OK;
-}
-
-struct s3_source s3_buf_source(const struct buf *b) { return (struct s3_source){(int64_t)b->len, read_buf, (void *)b}; }
+struct http_body s3_file_source(const int *fd, int64_t size) { return (struct http_body){size, read_file, (void *)fd}; }
 
 void s3_md5_start(struct s3_md5 *m)
 {

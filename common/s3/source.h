@@ -8,9 +8,6 @@
 #define S3_MD5_BYTES 16
 #define S3_EMPTY_ETAG "d41d8cd98f00b204e9800998ecf8427e" /* the MD5 of no bytes */
 
-/* A source that reads the bytes of b, which is borrowed. */
-struct s3_source s3_buf_source(const struct buf *b);
-
 /* Start with a zeroed one. */
 struct s3_md5 {
     struct evp_md_ctx_st *state; /* NULL: not started, or libcrypto has no MD5, as in FIPS mode */

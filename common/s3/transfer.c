@@ -34,7 +34,7 @@ struct transfer {
 
     const struct object_version *version; /* of a download */
     int                          fd;
-    const struct s3_source      *source; /* of an upload */
+    const struct http_body      *source; /* of an upload */
     char (*etags)[OBJECT_ETAG_BYTES];
     atomic_bool has_opaque_etags;
 
@@ -47,12 +47,12 @@ struct transfer {
 
 /* One thread's current part. */
 struct part {
-    struct transfer *transfer;
-    size_t           index;
-    int64_t          start, end; /* a download advances start */
-    struct buf       url;        /* empty: it must be signed */
-    struct s3_answer answer;
-    struct s3_md5    md5; /* of the bytes sent */
+    struct transfer   *transfer;
+    size_t             index;
+    int64_t            start, end; /* a download advances start */
+    struct buf         url;        /* empty: it must be signed */
+    struct http_answer answer;
+    struct s3_md5      md5; /* of the bytes sent */
 };
 
 static int64_t part_bytes(int64_t size)
@@ -80,11 +80,12 @@ static enum err sign(struct part *p, struct fault *why)
     return e;
 }
 
-static enum s3_verdict attempt(struct part *p, const struct s3_retry *retry, struct s3_http http, struct fault *why)
+static enum s3_verdict attempt(struct part *p, const struct s3_retry *retry, struct http_request http,
+                               struct fault *why)
 {
     enum s3_verdict verdict;
 
-    s3_answer_free(&p->answer);
+    http_answer_free(&p->answer);
     why->err = p->url.len ? ERR_OK : sign(p, why);
     if (why->err) {
         p->url.len = 0;
@@ -94,7 +95,7 @@ static enum s3_verdict attempt(struct part *p, const struct s3_retry *retry, str
     http.is_cancelled = retry->call.is_cancelled;
     http.silence_ms = s3_retry_silence_ms(retry);
     http.is_large = p->end - p->start > MIB;
-    why->err = s3_http_exchange(&http, &p->answer, why);
+    why->err = s3_exchange(&http, &p->answer, why);
     verdict = why->err ? S3_FINAL : s3_judge(&p->answer, http.url, p->transfer->config->address, why);
     if (verdict != S3_SUCCEEDED || http.body)
         p->url.len = 0; /* only the ranges of a download share a URL */
@@ -112,10 +113,10 @@ static enum err changed(const struct transfer *t, struct fault *why)
 }
 
 /* A server or a proxy may ignore If-Match and Range. */
-static enum err check_answer(const struct part *p, const struct s3_answer *a, struct fault *why)
+static enum err check_answer(const struct part *p, const struct http_answer *a, struct fault *why)
 {
     const struct transfer *t = p->transfer;
-    const char            *range = s3_answer_header(a, "content-range");
+    const char            *range = http_header(a, "content-range");
     struct object_version  found;
     char                   wanted[64];
 
@@ -130,7 +131,7 @@ static enum err check_answer(const struct part *p, const struct s3_answer *a, st
     return ERR_OK;
 }
 
-static enum err receive(void *ctx, const struct s3_answer *a, int64_t offset, const char *bytes, size_t len,
+static enum err receive(void *ctx, const struct http_answer *a, int64_t offset, const char *bytes, size_t len,
                         struct fault *why)
 {
     struct part *p = ctx;
@@ -149,15 +150,15 @@ static enum err receive(void *ctx, const struct s3_answer *a, int64_t offset, co
 
 static enum s3_verdict get_range(struct part *p, const struct s3_retry *retry, struct fault *why)
 {
-    char                 range[64], etag[OBJECT_ETAG_BYTES + 2];
-    bool                 has_id = *p->transfer->version->id; /* SeaweedFS would compare with the newest version */
-    const struct s3_pair headers[] = {{"If-Match", has_id ? NULL : etag}, {"Range", is_whole(p) ? NULL : range}, {0}};
-    int64_t              start = p->start;
-    enum s3_verdict      verdict;
+    char                   range[64], etag[OBJECT_ETAG_BYTES + 2];
+    bool                   has_id = *p->transfer->version->id; /* SeaweedFS would compare with the newest version */
+    const struct http_pair headers[] = {{"If-Match", has_id ? NULL : etag}, {"Range", is_whole(p) ? NULL : range}, {0}};
+    int64_t                start = p->start;
+    enum s3_verdict        verdict;
 
     snprintf(etag, sizeof etag, "\"%s\"", p->transfer->version->etag);
     snprintf(range, sizeof range, "bytes=%lld-%lld", (long long)p->start, (long long)p->end - 1);
-    verdict = attempt(p, retry, (struct s3_http){"GET", .headers = headers, .receive = receive, .ctx = p}, why);
+    verdict = attempt(p, retry, (struct http_request){"GET", .headers = headers, .receive = receive, .ctx = p}, why);
     if (p->answer.status == 412 || p->answer.status == 416)
         return s3_verdict_of(changed(p->transfer, why));
     if (verdict == S3_PASSING && p->start > start && p->start == p->end)
@@ -211,7 +212,7 @@ static enum err read_part(void *ctx, int64_t offset, void *out, size_t len, stru
 /* True if the ETag has the form of an MD5, but is not that of the bytes sent. With a KMS key it is never their MD5. */
 static bool contradicts_md5(struct part *p, const char *etag)
 {
-    const char   *encryption = s3_answer_header(&p->answer, "x-amz-server-side-encryption");
+    const char   *encryption = http_header(&p->answer, "x-amz-server-side-encryption");
     unsigned char digest[S3_MD5_BYTES];
     char          hex[2 * S3_MD5_BYTES + 1];
 
@@ -225,12 +226,12 @@ static bool contradicts_md5(struct part *p, const char *etag)
 static enum err put_part(struct part *p, struct fault *why)
 {
     struct transfer       *t = p->transfer;
-    const struct s3_source body = {p->end - p->start, read_part, p};
+    const struct http_body body = {p->end - p->start, read_part, p};
     struct s3_retry        retry = s3_retry_start(&t->call);
     enum s3_verdict        verdict;
 
     do
-        verdict = attempt(p, &retry, (struct s3_http){"PUT", .body = &body}, why);
+        verdict = attempt(p, &retry, (struct http_request){"PUT", .body = &body}, why);
     while (s3_retry_again(&retry, verdict, p->answer.moved_ms, why));
     if (!t->size && verdict == S3_FINAL && p->answer.status == 400) { /* Garage; s3_upload_complete makes up for it */
         snprintf(t->etags[0], OBJECT_ETAG_BYTES, S3_EMPTY_ETAG);
@@ -238,7 +239,7 @@ static enum err put_part(struct part *p, struct fault *why)
     }
     if (verdict != S3_SUCCEEDED)
         return why->err;
-    if (!s3_read_etag(s3_answer_header(&p->answer, "etag"), t->etags[p->index]))
+    if (!s3_read_etag(http_header(&p->answer, "etag"), t->etags[p->index]))
         return fault_set(why, ERR_BUCKET_DENIED, "%s: the answer to a part has no ETag", t->config->address);
     return ERR_OK;
 }
@@ -283,7 +284,7 @@ static void *move_parts(void *arg)
         if (e)
             fail(t, e, why.detail);
     }
-    s3_answer_free(&p.answer);
+    http_answer_free(&p.answer);
     buf_free(&p.url);
     return NULL;
 }
@@ -327,7 +328,7 @@ enum err s3_download(const struct s3_transfer *t, const struct object_version *v
     return run(&(struct transfer){t, version->size, download_part, .version = version, .fd = fd}, why);
 }
 
-enum err s3_upload_parts(const struct s3_transfer *t, const struct s3_source *source, char (*etags)[OBJECT_ETAG_BYTES],
+enum err s3_upload_parts(const struct s3_transfer *t, const struct http_body *source, char (*etags)[OBJECT_ETAG_BYTES],
                          struct fault *why)
 {
     return run(&(struct transfer){t, source->size, upload_part, .source = source, .etags = etags}, why);

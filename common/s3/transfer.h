@@ -8,6 +8,7 @@
 #ifndef MILLRACE_S3_TRANSFER_H
 #define MILLRACE_S3_TRANSFER_H
 
+#include "common/net/exchange.h"
 #include "common/s3/s3.h"
 
 /* Appends a signed URL and a NUL. part: its number from 1, or 0 for a download. It is called when a URL is first needed
@@ -30,22 +31,15 @@ enum err s3_load(struct fault *why) MUST_CHECK;
 enum err s3_download(const struct s3_transfer *t, const struct object_version *version, int fd,
                      struct fault *why) MUST_CHECK;
 
-struct s3_source {
-    int64_t size;
-    /* Fills out with the len bytes at offset, in any order and more than once. */
-    enum err (*read)(void *ctx, int64_t offset, void *out, size_t len, struct fault *why);
-    void *ctx;
-};
-
 /* A source that reads *fd, which is borrowed. */
-struct s3_source s3_file_source(const int *fd, int64_t size);
+struct http_body s3_file_source(const int *fd, int64_t size);
 
 /* Into how many parts an upload of this size is divided: 1 to S3_PARTS_MAX. */
 size_t s3_part_count(int64_t size);
 
 /* Uploads all parts of a multipart upload, and sends a part again if its ETag shows that it arrived damaged. etags:
  * s3_part_count(source->size) of them. */
-enum err s3_upload_parts(const struct s3_transfer *t, const struct s3_source *source, char (*etags)[OBJECT_ETAG_BYTES],
+enum err s3_upload_parts(const struct s3_transfer *t, const struct http_body *source, char (*etags)[OBJECT_ETAG_BYTES],
                          struct fault *why) MUST_CHECK;
 
 #endif

@@ -48,7 +48,7 @@ static bool on_element(void *ctx, const char *path, const char *text)
     return true;
 }
 
-static bool read_page(void *ctx, const struct s3_answer *a)
+static bool read_page(void *ctx, const struct http_answer *a)
 {
     struct page *p = ctx;
 
@@ -57,7 +57,7 @@ static bool read_page(void *ctx, const struct s3_answer *a)
     return s3_xml_read(&a->body, on_element, p) && p->is_listing;
 }
 
-static bool read_part_time(void *time_ms, const struct s3_answer *a)
+static bool read_part_time(void *time_ms, const struct http_answer *a)
 {
     char text[64];
 
@@ -69,7 +69,7 @@ static bool read_part_time(void *time_ms, const struct s3_answer *a)
 /* SeaweedFS lists uploads without a time, so that of the first part stands in. */
 static int64_t begun_ms(struct s3_bucket *b, const struct s3_call *call, const struct upload *u)
 {
-    const struct s3_pair    query[] = {{"max-parts", "1"}, {"uploadId", u->id}, {0}};
+    const struct http_pair  query[] = {{"max-parts", "1"}, {"uploadId", u->id}, {0}};
     int64_t                 time_ms = u->begun_ms;
     const struct s3_request parts = {"GET", u->key, query, .read = read_part_time, .ctx = &time_ms};
 
@@ -84,11 +84,11 @@ enum err s3_each_upload(struct s3_bucket *b, const struct s3_call *call, const c
     enum err      e;
 
     do {
-        const struct s3_pair query[] = {{"uploads", ""},
-                                        {"prefix", prefix},
-                                        {"key-marker", *page.next.key ? after.key : NULL},
-                                        {"upload-id-marker", *page.next.id ? after.id : NULL},
-                                        {0}};
+        const struct http_pair query[] = {{"uploads", ""},
+                                          {"prefix", prefix},
+                                          {"key-marker", *page.next.key ? after.key : NULL},
+                                          {"upload-id-marker", *page.next.id ? after.id : NULL},
+                                          {0}};
 
         after = page.next;
         e = s3_request(b, call, &(struct s3_request){"GET", "", query, .read = read_page, .ctx = &page}, NULL, why);

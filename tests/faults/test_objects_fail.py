@@ -119,7 +119,8 @@ def test_programs_stop_while_the_server_hangs(g):
 def test_a_gateway_without_the_buckets_file_is_a_transient_error(g):
     job = g.submit("hash", b"one", iterations=1, output="out/a", attempts=2)
     without = g.start_gateway(MILLRACE_BUCKETS_FILE="")
-    g.start_worker(MILLRACE_GATEWAY_URL=without.url, MILLRACE_BLOB_PATIENCE_SECONDS=1)
+    g.start_worker(MILLRACE_GATEWAY_URL=without.url, MILLRACE_BLOB_PATIENCE_SECONDS=1,
+                   http_proxy=g.gateway.url, no_proxy="")  # no proxy is used for a gateway
     assert g.failed(job, "bucket-down", "MILLRACE_BUCKETS_FILE")["attempt"] == 2
 
 

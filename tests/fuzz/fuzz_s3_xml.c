@@ -25,8 +25,8 @@ static void check_page(const struct buf *xml)
 
 static void check_error(const struct buf *xml)
 {
-    struct s3_answer a = {.status = 400, .body = *xml};
-    struct fault     why = {0};
+    struct http_answer a = {.status = 400, .body = *xml};
+    struct fault       why = {0};
 
     if (s3_judge(&a, "http://s3.test/b/k?X-Amz-Credential=" ACCESS_KEY "%2F", "s3://b/k", &why) == S3_SUCCEEDED ||
         !why.err || strchr(why.detail, '\n'))

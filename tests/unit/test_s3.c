@@ -21,7 +21,7 @@
 
 static const struct s3_call call = {0};
 
-static char *example_url(const struct s3_pair *headers)
+static char *example_url(const struct http_pair *headers)
 {
     struct buf url = {0};
 
@@ -68,8 +68,8 @@ static void sigv4__gives_the_documented_signatures(void **state)
 
 static void sigv4__sorts_and_trims_headers(void **state)
 {
-    char *plain = example_url((const struct s3_pair[]){{"content-type", "a b"}, {"x-amz-meta-n", "1"}, {0}});
-    char *loose = example_url((const struct s3_pair[]){{"x-amz-meta-n", " 1 "}, {"content-type", "a   b"}, {0}});
+    char *plain = example_url((const struct http_pair[]){{"content-type", "a b"}, {"x-amz-meta-n", "1"}, {0}});
+    char *loose = example_url((const struct http_pair[]){{"x-amz-meta-n", " 1 "}, {"content-type", "a   b"}, {0}});
 
     (void)state;
     assert_string_equal(plain, loose);
@@ -149,13 +149,13 @@ static void bucket__refuses_a_malformed_configuration(void **state)
 
 static bool redirect(struct s3_bucket *b, long status, const char *header, const char *body)
 {
-    struct s3_answer a = {.status = status};
-    bool             has_learned;
+    struct http_answer a = {.status = status};
+    bool               has_learned;
 
     buf_append(&a.headers, header, strlen(header) + 1);
     buf_printf(&a.body, "%s", body);
     has_learned = s3_bucket_learn(b, &a, &(struct s3_server){.region = "us-east-1"});
-    s3_answer_free(&a);
+    http_answer_free(&a);
     return has_learned;
 }
 

@@ -33,7 +33,6 @@ void objects_expire(struct objects *o, int64_t now_ms)
 {
     uv_mutex_lock(&o->lock);
     operands_expire(o, now_ms);
-    signer_expire(o, now_ms);
     uv_mutex_unlock(&o->lock);
 }
 

@@ -66,7 +66,7 @@ void objects_cancel(struct object_work *work); /* accepts NULL */
 /* The operands of a product stay for its next tiles until objects_keep has not named it for a while. */
 void objects_keep(struct objects *o, const char *parent, int64_t now_ms);
 
-/* Closes such operands, and idle connections. */
+/* Closes such operands. */
 void objects_expire(struct objects *o, int64_t now_ms);
 
 #endif

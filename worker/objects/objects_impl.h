@@ -12,10 +12,9 @@ struct objects {
     const char            *gateway; /* its URL */
     struct s3_threads     *threads;
 
-    uv_mutex_t         lock;        /* guards the rest */
-    struct connection *connections; /* signer.c: idle ones */
-    struct operand    *operands;    /* download.c */
-    uv_cond_t          has_arrived; /* the download of an operand has ended */
+    uv_mutex_t      lock;        /* guards the rest */
+    struct operand *operands;    /* download.c */
+    uv_cond_t       has_arrived; /* the download of an operand has ended */
 };
 
 /* The first member of a struct from malloc. */
@@ -45,8 +44,7 @@ enum err signer_ask(struct object_work *w, json_t *request, json_t **answer, str
 /* signer_try for a request whose answer is a URL, which is appended as s3_sign_fn does it. */
 enum err signer_url(struct object_work *w, json_t *request, struct buf *url, struct fault *why) MUST_CHECK;
 
-/* With the lock held: closes idle connections, and operands that no tile has needed lately. */
-void signer_expire(struct objects *o, int64_t now_ms);
+/* With the lock held: closes the operands that no tile has needed lately. */
 void operands_expire(struct objects *o, int64_t now_ms);
 
 #endif

@@ -82,7 +82,7 @@ static enum err read_product(void *ctx, int64_t offset, void *out, size_t len, s
     return ERR_OK;
 }
 
-enum err tiles_open(struct tiles *t, const struct output_file *file, struct s3_source *out, struct fault *why)
+enum err tiles_open(struct tiles *t, const struct output_file *file, struct http_body *out, struct fault *why)
 {
     uint64_t size = 0;
     enum err e;
@@ -94,7 +94,7 @@ enum err tiles_open(struct tiles *t, const struct output_file *file, struct s3_s
                                    .size = tile_size,
                                    .read = read_tile};
     e = file->form->open(&t->face, NULL, NULL, &t->stream, &size, why);
-    *out = (struct s3_source){(int64_t)size, read_product, t};
+    *out = (struct http_body){(int64_t)size, read_product, t};
     return e;
 }
 

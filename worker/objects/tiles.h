@@ -13,7 +13,7 @@ struct tiles {
 };
 
 /* t and file must live as long as *out is read. On success the caller ends with tiles_close. */
-enum err tiles_open(struct tiles *t, const struct output_file *file, struct s3_source *out,
+enum err tiles_open(struct tiles *t, const struct output_file *file, struct http_body *out,
                     struct fault *why) MUST_CHECK;
 void     tiles_close(struct tiles *t);
 

@@ -50,7 +50,7 @@ static enum err begin(struct upload *u, struct fault *why)
     return ERR_OK;
 }
 
-static enum err send_and_complete(struct upload *u, const struct s3_source *source, struct fault *why)
+static enum err send_and_complete(struct upload *u, const struct http_body *source, struct fault *why)
 {
     const struct s3_transfer t = {u->work.call, u->file.address, sign, u};
     size_t                   count = s3_part_count(source->size);
@@ -72,7 +72,7 @@ static enum err send_and_complete(struct upload *u, const struct s3_source *sour
 
 /* An upload vanishes if the answer to `complete` got lost, or Redis has lost its id. Whose bytes the object has is
  * then unknown, so all is sent again. */
-static enum err upload_source(struct upload *u, const struct s3_source *source, struct fault *why)
+static enum err upload_source(struct upload *u, const struct http_body *source, struct fault *why)
 {
     for (int round = 0; round < ROUNDS_MAX; round++) {
         if (begin(u, why))
@@ -87,7 +87,7 @@ static enum err upload_source(struct upload *u, const struct s3_source *source, 
 static enum err upload_file(struct object_work *w, struct fault *why)
 {
     struct upload   *u = (struct upload *)w;
-    struct s3_source source = s3_file_source(&u->file.fd, u->file.size);
+    struct http_body source = s3_file_source(&u->file.fd, u->file.size);
     struct tiles     tiles;
     enum err         e = u->file.form ? tiles_open(&tiles, &u->file, &source, why) : ERR_OK;
 

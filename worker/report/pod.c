@@ -11,6 +11,7 @@
 
 #include "common/buf.h"
 #include "common/net/curl.h"
+#include "common/net/exchange.h"
 #include "common/log.h"
 
 #define ACCOUNT "/var/run/secrets/kubernetes.io/serviceaccount/"
@@ -48,21 +49,9 @@ int pod_cost(int busy, int busy_for_long, int told)
 
 /* ---- one change, on the pool ------------------------------------------------------ */
 
-static int on_progress(void *ctx, curl_off_t down_total, curl_off_t down, curl_off_t up_total, curl_off_t up)
-{
-    (void)down_total, (void)down, (void)up_total, (void)up;
-    return atomic_load(&((struct pod *)ctx)->is_closing);
-}
-
-static size_t on_body(char *bytes, size_t size, size_t count, void *ctx)
-{
-    (void)bytes, (void)ctx;
-    return size * count; /* the status says enough */
-}
-
 static enum err read_token(char header[TOKEN_BYTES], struct fault *why)
 {
-    int   len = snprintf(header, TOKEN_BYTES, "Authorization: Bearer ");
+    int   len = snprintf(header, TOKEN_BYTES, "Bearer ");
     FILE *file = fopen(ACCOUNT "token", "re");
     bool  is_read = file && fgets(header + len, TOKEN_BYTES - len, file);
 
@@ -72,48 +61,38 @@ static enum err read_token(char header[TOKEN_BYTES], struct fault *why)
     return is_read ? ERR_OK : fault_set(why, ERR_IO, "no token can be read from " ACCOUNT "token");
 }
 
-static void set_options(CURL *easy, const struct pod *p, struct curl_slist *headers, const char *body)
-{
-    curl.easy_setopt(easy, CURLOPT_URL, p->url);
-    curl.easy_setopt(easy, CURLOPT_CUSTOMREQUEST, "PATCH");
-    curl.easy_setopt(easy, CURLOPT_HTTPHEADER, headers);
-    curl.easy_setopt(easy, CURLOPT_POSTFIELDS, body);
-    curl.easy_setopt(easy, CURLOPT_CAINFO, ACCOUNT "ca.crt");
-    curl.easy_setopt(easy, CURLOPT_USERAGENT, "millrace-worker/" MILLRACE_VERSION);
-    curl.easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
-    curl.easy_setopt(easy, CURLOPT_NOPROXY, "*");
-    curl.easy_setopt(easy, CURLOPT_TIMEOUT_MS, CHANGE_MAX_MS);
-    curl.easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_body);
-    curl.easy_setopt(easy, CURLOPT_NOPROGRESS, 0L);
-    curl.easy_setopt(easy, CURLOPT_XFERINFOFUNCTION, on_progress);
-    curl.easy_setopt(easy, CURLOPT_XFERINFODATA, p);
-}
-
 static enum err change(struct pod *p, struct fault *why)
 {
-    char               bearer[TOKEN_BYTES], body[128];
-    struct curl_slist *headers = NULL;
-    CURL              *easy;
-    CURLcode           code;
-    long               status = 0;
+    char                   bearer[TOKEN_BYTES], text[128];
+    const struct http_pair headers[] = {{"Authorization", bearer},
+                                        {"Content-Type", "application/merge-patch+json"},
+                                        {"User-Agent", "millrace-worker/" MILLRACE_VERSION},
+                                        {0}};
+    struct http_body       body;
+    struct http_request    http = {.method = "PATCH",
+                                   .url = p->url,
+                                   .headers = headers,
+                                   .body = &body,
+                                   .is_cancelled = &p->is_closing,
+                                   .tls.authorities = ACCOUNT "ca.crt",
+                                   .total_ms = CHANGE_MAX_MS,
+                                   .is_direct = true,
+                                   .is_one_shot = true};
+    struct http_answer     a = {0};
+    enum err               e;
 
     if (read_token(bearer, why))
         return why->err;
-    easy = curl.easy_init();
-    if (!easy)
-        return fault_set(why, ERR_IO, "libcurl has no memory");
-    snprintf(body, sizeof body,
+    snprintf(text, sizeof text,
              "{\"metadata\":{\"annotations\":{\"controller.kubernetes.io/pod-deletion-cost\":\"%d\"}}}", p->cost);
-    headers = curl.slist_append(headers, bearer);
-    headers = curl.slist_append(headers, "Content-Type: application/merge-patch+json");
-    set_options(easy, p, headers, body);
-    code = curl.easy_perform(easy);
-    curl.easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
-    curl.easy_cleanup(easy);
-    curl.slist_free_all(headers);
-    if (code)
-        return fault_set(why, ERR_IO, "%s", curl.easy_strerror(code));
-    return status == 200 ? ERR_OK : fault_set(why, ERR_IO, "the cluster's API answered with status %ld", status);
+    body = http_body_of(text, strlen(text));
+    e = http_exchange(&http, &a, why);
+    if (a.code)
+        e = fault_set(why, ERR_IO, "%s", curl.easy_strerror(a.code));
+    else if (a.status != 200)
+        e = fault_set(why, ERR_IO, "the cluster's API answered with status %ld", a.status);
+    http_answer_free(&a);
+    return e;
 }
 
 static void on_pool(uv_work_t *work)

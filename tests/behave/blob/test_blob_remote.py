@@ -58,6 +58,10 @@ class Blobs:
         self.lose_answer = False  # of a PUT: kept, but the connection goes
         self.is_gateway = True  # else its 404 is that of anybody
         self.key = KEY
+        self.padding = b""  # after a list
+        self.has_bucket = False
+        self.connections = set()  # the open ones
+        self.grants = []  # (the connection, the body) of each request for a signed URL
         outer = self
 
         class Handler(http.server.BaseHTTPRequestHandler):
@@ -67,13 +71,17 @@ class Blobs:
                 pass
 
             def handle(self):
+                outer.connections.add(self)
                 try:
                     super().handle()
                 except OSError:
                     pass  # the other side went
+                outer.connections.remove(self)
 
             def answer(self, status, body=b"", **headers):
                 self.send_response(status)
+                if outer.has_bucket:
+                    self.send_header("Millrace-Blob-Bucket", "1")
                 for key, value in headers.items():
                     self.send_header(key.replace("_", "-"), value)
                 self.send_header("Content-Length", str(len(body)))
@@ -103,6 +111,9 @@ class Blobs:
 
             def handle_expect_100(self):
                 """Refuses before the body comes, as a gateway does."""
+                if self.blob in outer.kept:
+                    outer.requests.append((self.command, self.path))
+                    return self.problem(409, "there is a blob of this name already")
                 return not (outer.refuse and self.is_refused()) and super().handle_expect_100()
 
             def do_PUT(self):
@@ -119,14 +130,26 @@ class Blobs:
                     return
                 self.answer(201, ETag=f'"{sum_of(data)}"')
 
+            def do_POST(self):
+                """Signs a URL on this server, which refuses the download."""
+                is_kept = self in dict(outer.grants)
+                outer.grants.append((self, self.rfile.read(int(self.headers["Content-Length"]))))
+                if is_kept:  # as a gateway that stops at this moment
+                    self.close_connection = True
+                elif not self.is_refused():
+                    self.answer(200, json.dumps({"url": outer.url + "/bucket", "size": 999, "etag": "e"}).encode())
+
             def do_GET(self):
+                if self.path == "/bucket":
+                    outer.requests.append((self.headers["Authorization"], self.path))
+                    return self.answer(503 if len(outer.grants) == 1 else 403)
                 if self.path.startswith("/blobs?"):
                     if self.is_refused():
                         return
                     prefix = urllib.parse.parse_qs(urllib.parse.urlsplit(self.path).query)["prefix"][0]
                     rows = [{"id": key, "bytes": len(data)} for key, (data, _) in outer.kept.items()
                             if key.startswith(prefix)]
-                    return self.answer(200, json.dumps({"blobs": rows}).encode())
+                    return self.answer(200, json.dumps({"blobs": rows}).encode() + outer.padding)
                 if self.is_refused():
                     return
                 if self.blob not in outer.kept:
@@ -176,13 +199,13 @@ class Blobs:
 
 
 class Driver:
-    def __init__(self, cache, url, key=KEY, quota=0, patience_ms=0, limit=0):
+    def __init__(self, cache, url, key=KEY, quota=0, patience_ms=0, limit=0, **env):
         self.cache = pathlib.Path(cache)
         self._process = subprocess.Popen(
             [os.path.join(BUILD, "blob_driver"), str(cache), url, key, str(quota), str(patience_ms), str(limit)],
             text=True,
             stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-            env={**os.environ, "http_proxy": "http://127.0.0.1:1"})  # a gateway is not asked for through a proxy
+            env={**os.environ, "http_proxy": "http://127.0.0.1:1", **env})  # a gateway is not asked through a proxy
         self._lines = queue.Queue()
         self._reader = threading.Thread(target=self._read, daemon=True)
         self._reader.start()
@@ -576,7 +599,7 @@ def test_seal_whose_answer_was_lost_can_be_repeated(blobs, driver, file):
 
 
 @pytest.mark.parametrize("status, err", [(507, "disk-full"), (503, "io"), (500, "io")])
-@pytest.mark.parametrize("size", [1, 900_000, 3_000_000])  # libcurl asks beforehand from 1 MiB on
+@pytest.mark.parametrize("size", [1, 900_000, 3_000_000])  # libcurl 8 asks beforehand only above 1 MiB
 def test_refused_upload_says_why(blobs, driver, file, size, status, err):
     blobs.refuse = (status, "the reason of the gateway")
     answer = driver.ask("put", name(), file(DATA[:size]), 0)
@@ -596,6 +619,28 @@ def test_list_and_delete_are_the_gateways(blobs, driver, file):
     assert len(driver.ask("list", parent)["names"]) == 2
     blobs.refuse = (503, "not now")
     assert driver.ask("list", parent)["err"] == "io"
+
+
+def test_a_list_may_be_longer_than_other_answers(blobs, driver):
+    blobs.padding = b" " * (9 << 20)
+    assert driver.ask("list", name())["err"] == "ok"
+
+
+def test_transfers_leave_no_connection_open(blobs, driver, file):
+    blob = name()
+    assert driver.ask("put", blob, file(b"x"), 0)["err"] == driver.ask("fetch", blob, os.devnull)["err"] == "ok"
+    eventually(lambda: not blobs.connections)
+
+
+def test_signed_urls__a_kept_connection_may_break_and_the_bucket_gets_no_key(blobs, tmp_path):
+    blobs.has_bucket = True
+    driver = Driver(tmp_path / "cache", blobs.url, no_proxy="*")
+    driver.ask("list", name())  # the answer announces the bucket
+    assert "access is denied" in driver.ask("fetch", name(), os.devnull)["detail"]
+    driver.close()
+    (first, body), broken, (new, resent) = blobs.grants
+    assert broken == (first, body) and new != first and resent == body
+    assert [key for key, path in blobs.requests if path == "/bucket"] == [None, None]
 
 
 def test_sweep_empties_the_cache_and_leaves_the_gateway_alone(blobs, driver, tmp_path):

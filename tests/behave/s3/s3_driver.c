@@ -130,7 +130,7 @@ static enum err begin(struct order *o, struct fault *why)
 static enum err upload(struct order *o, struct fault *why)
 {
     int                   fd = open(text(o, "path"), O_RDONLY | O_CLOEXEC);
-    struct s3_source      source = s3_file_source(&fd, lseek(fd, 0, SEEK_END));
+    struct http_body      source = s3_file_source(&fd, lseek(fd, 0, SEEK_END));
     struct object_version version = {.size = source.size};
     size_t                count = s3_part_count(source.size);
     char(*etags)[OBJECT_ETAG_BYTES] = xcalloc(count, sizeof *etags);
