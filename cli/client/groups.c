@@ -9,6 +9,7 @@
 #include "cli/query.h"
 #include "common/clock.h"
 #include "common/job/job.h"
+#include "common/sys/quote.h"
 #include "common/text.h"
 
 #define WAIT_SECONDS 3    /* of one long poll; the checks of a watch are made in between */
@@ -39,25 +40,36 @@ bool group_name_is_usable(const char *name)
 enum outcome group_create(struct cli *cli, const struct new_group *wanted, json_t **group)
 {
     struct transfer t;
-    struct buf      path = {0};
-    size_t          len = wanted->description ? strnlen(wanted->description, DESCRIPTION_BYTES) : 0;
-    char           *description = xmemdup(wanted->description, len - text_unfinished(wanted->description, len));
-    char            size[24];
+    struct buf      description = {0};
 
-    snprintf(size, sizeof size, "%lld", (long long)wanted->size);
-    buf_text(&path, "/groups");
-    if (wanted->name)
-        query_put(&path, "name", wanted->name);
-    if (*description)
-        query_put(&path, "description", description);
+    quote_words(&description, wanted->words, wanted->word_count);
+    description.len = strnlen(query_text(&description), DESCRIPTION_BYTES);
+    description.len -= text_unfinished(description.data, description.len);
+    transfer_init(&t, "POST", "/groups");
+    query_put(&t.path, "name", wanted->name);
+    if (description.len)
+        query_put(&t.path, "description", query_text(&description));
     if (wanted->retain)
-        query_put(&path, "retain", wanted->retain);
+        query_put(&t.path, "retain", wanted->retain);
     if (wanted->size)
-        query_put(&path, "size", size);
-    transfer_init(&t, "POST", "%.*s", (int)path.len, path.data);
-    buf_free(&path);
-    free(description);
+        buf_printf(&t.path, "&size=%lld", (long long)wanted->size);
+    query_text(&t.path);
+    buf_free(&description);
     return job_submit(cli, &t, 0, group);
+}
+
+enum outcome group_close(struct cli *cli, enum outcome submitted, json_t **group)
+{
+    json_t      *closed = NULL;
+    enum outcome o = EXIT_OK;
+
+    if (submitted != EXIT_AWAY)
+        o = group_call(cli, "POST", text_of(*group, "id"), "/close", &closed);
+    if (closed) {
+        json_decref(*group);
+        *group = closed;
+    }
+    return submitted ? submitted : o;
 }
 
 static void group_transfer(struct transfer *t, const char *method, const char *id, const char *suffix)

@@ -9,12 +9,12 @@
 
 #define DESCRIPTION_BYTES 1000 /* the most that the gateway accepts for a group */
 
-/* What a new group is given. NULL or 0: nothing. */
 struct new_group {
-    const char *name;
-    const char *description; /* is cut to the length that the gateway accepts */
-    const char *retain;      /* a duration */
-    int64_t     size;
+    const char        *name;
+    const char *const *words; /* the command, which becomes the description */
+    size_t             word_count;
+    const char        *retain; /* a duration, or NULL */
+    int64_t            size;
 };
 
 /* clang-format off */
@@ -26,6 +26,10 @@ struct new_group {
 bool group_name_is_usable(const char *name);
 
 enum outcome group_create(struct cli *cli, const struct new_group *wanted, json_t **group);
+
+/* Closes *group after its submit, and replaces it with the answer, if any. A submit that broke off is closed too,
+ * unless the gateway is away, so that nobody waits for the missing jobs. Returns the first failure. */
+enum outcome group_close(struct cli *cli, enum outcome submitted, json_t **group);
 
 /* Calls "METHOD /groups/ID" with `suffix` after it. id may be a name. */
 enum outcome group_call(struct cli *cli, const char *method, const char *id, const char *suffix, json_t **group);

@@ -386,20 +386,6 @@ static enum outcome send_program(struct sweep *s)
     return o;
 }
 
-static enum outcome create_group(struct sweep *s)
-{
-    struct buf   command = {0};
-    enum outcome o;
-
-    quote_words(&command, s->cli->line.program, s->word_count);
-    buf_append(&command, "", 1);
-    o = group_create(s->cli,
-                     &(struct new_group){s->name, command.data, line_text(&s->cli->line, RETAIN, NULL), s->grid.runs},
-                     &s->group);
-    buf_free(&command);
-    return o;
-}
-
 static enum outcome submit_all(struct sweep *s)
 {
     char        *params = json_dumps(s->params, JSON_COMPACT);
@@ -423,28 +409,26 @@ static const char *title_of(const struct sweep *s)
     return line_has(&s->cli->line, NAME) ? s->name : text_of(s->group, "id");
 }
 
-/* Also a sweep that broke off is closed, if the gateway answers at once. Then nobody waits for the rest of it. */
-static enum outcome close_group(struct sweep *s, enum outcome submitted)
+static enum outcome submit_group(struct sweep *s)
 {
-    json_t      *closed = NULL;
-    enum outcome o = EXIT_OK;
+    const struct line *line = &s->cli->line;
+    struct new_group   wanted = {s->name, line->program, s->word_count, line_text(line, RETAIN, NULL), s->grid.runs};
+    enum outcome       o = group_create(s->cli, &wanted, &s->group), submitted;
 
-    if (submitted) {
+    if (o)
+        return o;
+    submitted = submit_all(s);
+    if (submitted) { /* close it only if the gateway answers at once */
         http_forgive_briefly(s->cli->http);
         s->cli->patience.fixed_ms = 0;
     }
-    if (submitted != EXIT_AWAY)
-        o = group_call(s->cli, "POST", text_of(s->group, "id"), "/close", &closed);
-    if (closed) {
-        json_decref(s->group);
-        s->group = closed;
-    }
+    o = group_close(s->cli, submitted, &s->group);
     if (submitted && (s->batch.accepted || submitted != EXIT_REFUSED))
         complain(
             "the submit broke off, and the fleet has only a part of the sweep; `millrace status %s` shows how much, "
             "`millrace cancel %s` ends it",
             title_of(s), title_of(s));
-    return submitted ? submitted : o;
+    return o;
 }
 
 static void report_detached(const struct sweep *s)
@@ -472,9 +456,7 @@ static enum outcome start(struct sweep *s)
         o = output_read_options(s->cli, &s->output);
     if (!o)
         o = send_program(s);
-    if (!o)
-        o = create_group(s);
-    return o ? o : close_group(s, submit_all(s));
+    return o ? o : submit_group(s);
 }
 
 static enum outcome run(struct cli *cli)

@@ -16,7 +16,7 @@
 #include "cli/program/job_spec.h"
 #include "cli/query.h"
 #include "common/encoding.h"
-#include "common/sys/quote.h"
+#include "common/str.h"
 #include "common/textfile.h"
 #include "common/verbatim.h"
 
@@ -191,45 +191,29 @@ static enum outcome add_numbered(struct job_batch *b, json_t *job, int64_t from,
     return o;
 }
 
-static enum outcome create_group(struct cli *cli, int64_t size, json_t **group)
-{
-    const struct line *line = &cli->line;
-    struct buf         words = {0};
-    size_t             count = 0;
-    enum outcome       o;
-
-    while (line->operands[count])
-        count++;
-    quote_words(&words, line->operands, count);
-    o = group_create(cli, &(struct new_group){.name = line_text(line, NAME_OPTION, NULL), .description = words.data,
-                                              .retain = line_text(line, RETAIN_OPTION, NULL), .size = size}, group);
-    buf_free(&words);
-    return o;
-}
-
-/* The group is closed also after a submit that broke off, so that nobody waits for the missing jobs. */
 static enum outcome submit_named(struct cli *cli, json_t *job, int64_t from, int64_t to)
 {
     const json_t    *params = json_object_get(job, "params");
-    json_t          *group, *closed = NULL;
+    struct new_group wanted = {.name = line_text(&cli->line, NAME_OPTION, NULL), .words = cli->line.operands,
+                               .retain = line_text(&cli->line, RETAIN_OPTION, NULL), .size = to - from + 1};
+    json_t          *group;
     struct job_batch b;
-    enum outcome     o, closing = EXIT_OK;
+    enum outcome     o, submitted;
 
     if (json_object_get(params, "index") || json_object_get(params, "group"))
         return give_up(EXIT_USAGE, "--name sets the parameters index and group itself");
-    o = create_group(cli, to - from + 1, &group);
+    wanted.word_count = strings_count((char *const *)wanted.words);
+    o = group_create(cli, &wanted, &group);
     if (o)
         return o;
     job_batch_init(&b, cli, text_of(group, "id"), NULL);
-    o = end_batch(&b, add_numbered(&b, job, from, to));
+    submitted = end_batch(&b, add_numbered(&b, job, from, to));
     http_forgive_briefly(cli->http);
-    if (o != EXIT_AWAY)
-        closing = group_call(cli, "POST", text_of(group, "id"), "/close", &closed);
-    if (o && b.accepted)
+    o = group_close(cli, submitted, &group);
+    if (submitted && b.accepted)
         complain("the fleet may have only a part of the array; `millrace status %s` shows how much", group_title(group));
-    json_decref(closed);
     json_decref(group);
-    return o ? o : closing;
+    return o;
 }
 
 /* ---- the job of the command line ---- */
