@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ignore.c - matches .gitignore patterns one path component ("part") at a time; "**" matches any number of parts. */
+/* ignore.c - matches .gitignore patterns one path component ("part") at a time; "**" matches any number of parts.
+ *
+ * fnmatch(3) reads sets such as [c-a] and [[.a.]] differently from git. */
 #include "cli/program/ignore.h"
 
-#include <fnmatch.h>
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -11,7 +13,12 @@
 #include "common/textfile.h"
 
 #define FILE_MAX (1 << 20)
-#define PART_BYTES 256 /* no file name is longer */
+
+/* Each with the first and last byte of its ranges. */
+static const char *const classes[] = {
+    "[:alnum:]09AZaz",   "[:alpha:]AZaz",       "[:blank:]\t\t  ", "[:cntrl:]\1\37\177\177",
+    "[:digit:]09",       "[:graph:]!~",         "[:lower:]az",     "[:print:] ~",
+    "[:punct:]!/:@[`{~", "[:space:]\t\n\r\r  ", "[:upper:]AZ",     "[:xdigit:]09AFaf"};
 
 /* Length of the line without unescaped trailing spaces. */
 static size_t length_of(const char *line)
@@ -61,7 +68,7 @@ enum err ignore_read(struct ignore *i, const char *file, const char *base, struc
     struct fault inner;
     enum err     e = ERR_OK;
 
-    if (stat(file, &s) || !S_ISREG(s.st_mode))
+    if (stat(file, &s) ? errno != EACCES : !S_ISREG(s.st_mode))
         return ERR_OK;
     if (textfile_read(file, FILE_MAX, &text, &inner))
         e = fault_set(why, ERR_IO, "%s. Nothing was sent: the files that it leaves out may be secret", inner.detail);
@@ -71,46 +78,72 @@ enum err ignore_read(struct ignore *i, const char *file, const char *base, struc
     return e;
 }
 
-/* Returns the "]" that closes the "[" at `at`, or NULL. */
-static const char *end_of_set(const char *at)
+/* Consumes one byte, which may be escaped. Returns 0 at the end. */
+static unsigned char take_byte(const char **at)
 {
-    at += 1 + (at[1] == '!' || at[1] == '^');
-    for (at += *at == ']'; *at && *at != ']'; at++) {
-        size_t class = strncmp(at, "[:", 2) == 0 ? 2 + strspn(at + 2, "abcdefghijklmnopqrstuvwxyz") : 0;
-
-        if (class && strncmp(at + class, ":]", 2) == 0)
-            at += class + 1;
-        else if (*at == '\\' && at[1])
-            at++;
-    }
-    return *at ? at : NULL;
+    *at += **at == '\\';
+    return **at ? (unsigned char)*(*at)++ : 0;
 }
 
-/* Returns the first slash outside brackets, or the end. NULL if a bracket is unclosed: git then matches nothing. */
-static const char *end_of_part(const char *at)
+/* Sets *is_found if a set's byte, range or class at `at` has c. Returns its end, or NULL if it is malformed. */
+static const char *match_member(const char *at, unsigned char c, bool *is_found)
 {
-    for (; *at && *at != '/'; at++) {
-        if (*at == '\\' && at[1] && at[1] != '/')
+    size_t len = at[0] == '[' && at[1] == ':' ? strcspn(at, "]") + 1 : 0;
+
+    if (len < strlen("[::]") || at[len - 2] != ':') {
+        unsigned char first = take_byte(&at), last = first;
+
+        if (at[0] == '-' && at[1] != ']') {
             at++;
-        else if (*at == '[' && !(at = end_of_set(at)))
-            return NULL;
+            last = take_byte(&at);
+        }
+        *is_found |= c == first || (first < c && c <= last);
+        return last ? at : NULL;
     }
-    return at;
+    for (size_t i = 0; i < sizeof classes / sizeof *classes; i++)
+        if (strncmp(at, classes[i], len) == 0) {
+            for (const char *range = classes[i] + len; *range; range += 2)
+                *is_found |= range[0] <= c && c <= range[1];
+            return at + len;
+        }
+    return NULL;
+}
+
+/* If the byte, "?" or set at `at` matches c, returns its end, else NULL. */
+static const char *match_byte(const char *at, unsigned char c)
+{
+    bool is_negated, is_found = false;
+
+    if (*at == '?')
+        return at + 1;
+    if (*at != '[')
+        return take_byte(&at) == c ? at : NULL;
+    is_negated = at[1] == '!' || at[1] == '^';
+    at += 1 + is_negated;
+    do
+        at = match_member(at, c, &is_found);
+    while (at && *at != ']');
+    return at && is_found != is_negated ? at + 1 : NULL;
 }
 
 /* If the first parts of pattern and path match, returns the rest of the pattern, else NULL. */
 static const char *match_part(const char *pattern, const char *path)
 {
-    const char *end = end_of_part(pattern);
-    size_t      len = strcspn(path, "/");
-    char        one[PART_BYTES], other[PART_BYTES];
+    const char *after_star = NULL, *retry = NULL;
 
-    if (!end || end - pattern >= PART_BYTES || len >= PART_BYTES)
-        return NULL;
-    memcpy(one, pattern, (size_t)(end - pattern));
-    memcpy(other, path, len);
-    one[end - pattern] = other[len] = '\0';
-    return fnmatch(one, other, 0) == 0 ? end + (*end == '/') : NULL;
+    while (*path && *path != '/') {
+        if (*pattern == '*') {
+            after_star = ++pattern;
+            retry = path;
+        } else if (!(pattern = match_byte(pattern, (unsigned char)*path++))) {
+            if (!after_star)
+                return NULL;
+            pattern = after_star;
+            path = ++retry;
+        }
+    }
+    pattern += strspn(pattern, "*");
+    return !*pattern || take_byte(&pattern) == '/' ? pattern : NULL;
 }
 
 static const char *next_part(const char *path)
@@ -126,13 +159,13 @@ static bool is_match(const char *pattern, const char *path)
 
     while (*path) {
         size_t      stars = strspn(pattern, "*");
-        const char *rest;
+        const char *rest = pattern + stars;
 
-        if (stars >= 2 && !pattern[stars])
+        if (stars >= 2 && !*rest)
             return true;
-        if (stars >= 2 && pattern[stars] == '/') {
-            pattern = after_stars = next_part(pattern);
-            retry = path;
+        if (stars >= 2 && take_byte(&rest) == '/') {
+            path = retry = pattern[stars] == '/' ? path : next_part(path); /* before "\/", at least one part */
+            pattern = after_stars = rest;
         } else if ((rest = match_part(pattern, path))) {
             pattern = rest;
             path = next_part(path);

@@ -10,6 +10,7 @@ from __future__ import annotations
 import base64
 import configparser
 import csv
+import ensurepip
 import hashlib
 import http.server
 import importlib.util
@@ -18,6 +19,7 @@ import re
 import runpy
 import subprocess
 import sys
+import sysconfig
 import threading
 import venv
 import zipfile
@@ -115,6 +117,12 @@ def install_editable(prefix, name, folder, version="1.0"):
     wheel = make_wheel(prefix, name, version, files)
     install(prefix, wheel)
     wheel.unlink()
+
+
+def pip_wheels():
+    """The wheels that venv installs, by name."""
+    folder = Path(sysconfig.get_config_var("WHEEL_PKG_DIR") or Path(ensurepip.__file__).with_name("_bundled"))
+    return {path.name.partition("-")[0]: path for path in folder.glob("*.whl")}
 
 
 def make_packer(folder):

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """The packer of virtual environments (clients/python/millrace/packer), run from its zip file as the clients run it."""
-import ensurepip
 import gzip
 import hashlib
 import io
@@ -14,12 +13,12 @@ import sys
 import sysconfig
 import tarfile
 import zipfile
-from pathlib import Path
 
 import pytest
 
 from harness import LONG
-from wheels import PACKER, install, install_editable, make_packer, make_venv, make_wheel, make_wheel_of, site_packages
+from wheels import (PACKER, install, install_editable, make_packer, make_venv, make_wheel, make_wheel_of, pip_wheels,
+                    site_packages)
 
 PYTHON = "{}.{}".format(*sys.version_info)
 SITE = f"lib/python{PYTHON}/site-packages"
@@ -136,20 +135,13 @@ def test_the_bytecode_is_used_although_the_times_have_changed(packer, venv):
         f"hello True\n{host / SITE}/greet/__init__.py\n")
 
 
-@pytest.fixture
-def pip_wheels():
-    """The wheels that venv installs, by name."""
-    folder = Path(sysconfig.get_config_var("WHEEL_PKG_DIR") or Path(ensurepip.__file__).with_name("_bundled"))
-    return {path.name.partition("-")[0]: path for path in folder.glob("*.whl")}
-
-
 @pytest.mark.long_form
-def test_what_pip_installs_gives_the_same_bytes_at_any_path_time_and_umask(packer, tmp_path, greet, pip_wheels):
+def test_what_pip_installs_gives_the_same_bytes_at_any_path_time_and_umask(packer, tmp_path, greet):
     """pip compiles, records the wheel's URL, and starts a script through /bin/sh if the path has a space."""
-    with zipfile.ZipFile(pip_wheels["pip"]) as pip:
+    with zipfile.ZipFile(pip_wheels()["pip"]) as pip:
         pip.extractall(tmp_path / "tools")
     filler = make_wheel(tmp_path, "filler", "1", {"filler.bin": bytes(5 << 20)})  # the others are in different batches
-    wheels = [make_wheel_of(tmp_path, "cloudpickle"), filler, greet, *(pip_wheels.values() if LONG else ())]
+    wheels = [make_wheel_of(tmp_path, "cloudpickle"), filler, greet, *(pip_wheels().values() if LONG else ())]
     ids = []
     cpus = [str(cpu) for cpu in os.sched_getaffinity(0)]
     for name, umask, option in ("a", 0o022, "--compile"), ("b c/" + "d" * 130, 0o077, "--no-compile"):
@@ -458,9 +450,7 @@ def test_a_package_that_a_finder_renames_is_in_the_archive(packer, tmp_path):
     assert sent == [f"{SITE}/mine/__init__.py"]
 
 
-@pytest.mark.parametrize("rules", [
-    "a*\n!ab", "/lib/a\nsub/", "lib/**/b", "lib/sub/**\n!b", "*\n!*/\n!a", "\\#c\n[^a-b]\nab \n# a", "[[:alpha:]]b\r\n",
-    "**/sub/a\n\\*", "lib/", "a/"])
+@pytest.mark.parametrize("rules", ["*b\n![[:digit:]]b", "/lib/a\nsub/", "lib/"])
 def test_a_renamed_package_lacks_what_git_ignores(packer, venv, tmp_path, rules):
     names = [folder + file for folder in ("", "sub/", "sub/deep/") for file in ("a", "ab", "b", "#c", "d", "*")]
     project = write(tmp_path / "project", {".gitignore": rules, "lib/sub/.gitignore": "/d",

@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Which files are sent with a program. One table of cases tests the packers of both the C and the Python client, and
-their .gitignore rules are compared with git's."""
+"""Which files are sent with a program. One table of cases tests the packers of both the C and the Python client.
+test_ignore.py compares their .gitignore rules with git's."""
 import io
 import os
-import random
 import subprocess
 import sys
 import tarfile
@@ -146,33 +145,6 @@ def test_name_clashes_and_unusable_paths_are_rejected(pack, tmp_path, tree, igno
     make(tree.split(), ignores)
     with pytest.raises(RefusedError, match=words):
         pack([path.replace("ROOT", str(tmp_path)) for path in paths.split()])
-
-
-NAMES = ["a", "b", "ab", "B", "a.c", ".a", "a b", "a ", "a\\", "#a", "!a", "[a", "]", "-", "7", "é", "*a"]
-PATTERNS = ["a", "b", "*", "**", "***", "?", "??", "a*", "*b", "*.c", "a**b", "*a*", "[ab]", "[!a]", "[^a]", "[a-c]*",
-            "[]]", "[a-]", "[c-a]", "[[:upper:][:digit:]]", "[[:no:]]", "[a", "\\[a", "a\\ ", "a ", "a\\\\ ", "a\\",
-            "#a", "\\#a", "\\!a", "\\*a", "é", "a b", "", "[\\]]", "[!]", "[^/]*.c"]
-
-
-def test_ignore_patterns_match_as_in_git(pack):
-    rng = random.Random(1)
-
-    def rule():
-        parts = "/".join(rng.choices(PATTERNS + ["a", "**", "*"] * 6, k=rng.choice([1, 1, 2, 3])))
-        return rng.choice(["", "", "!"]) + rng.choice(["", "", "/"]) + parts + rng.choice(["", "", "/"])
-
-    lists = [[pattern] for pattern in PATTERNS] + [["**/" * 40 + "x"], ["*a" * 40 + "x"]]
-    lists += [[rule() for _ in range(6)] for _ in range(60)]
-    for number, rules in enumerate(lists):
-        tree = [*NAMES[2:], "a/a/a", "a/a/b/ab", "a/b", "a/a.c", "b/a", "b/b/a/b", "b/7"]
-        make([f"{number}/{name}" for name in tree],
-             {f"{number}": "\n".join(rules[:4]), f"{number}/a": "\r\n".join([*rules[4:], ""])})
-    git = ["git", "-c", "core.ignoreCase=false"]
-    subprocess.run([*git, "init", "-q"], check=True)
-    kept = subprocess.check_output([*git, "ls-files", "-oz", "--exclude-per-directory=.gitignore"], text=True)
-    sent = {name for name in listing(pack(["."])[0]) if not name.endswith("/")}
-    differences = sent ^ set(kept.split("\0")[:-1])
-    assert not differences, [(name, lists[int(name.partition("/")[0])]) for name in sorted(differences)]
 
 
 @pytest.mark.parametrize("build_file", ["Makefile", "deep/build.ninja", "notes"])

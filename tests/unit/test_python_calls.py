@@ -268,10 +268,11 @@ def test_a_virtual_environment_is_not_the_interpreter_that_it_links_to(tmp_path)
 
 # ---- the program ------------------------------------------------------------------------------
 
-def test_the_packer_is_not_sent_with_the_program():
+def test_of_the_packer_only_what_the_client_imports_is_sent_with_the_program():
     names = tarfile.open(fileobj=io.BytesIO(program.archive([], program.own_modules()))).getnames()
     assert "millrace/_worker/serving.py" in names
-    assert not [name for name in names if name.startswith("millrace/packer/")]
+    assert [name for name in names if name.startswith("millrace/packer/") and name.endswith(".py")] == [
+        f"millrace/packer/{module}.py" for module in ("__init__", "encoding", "ignore")]
 
 
 def names(extra=()):

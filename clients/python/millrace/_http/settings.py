@@ -9,7 +9,7 @@ import ssl
 from typing import NamedTuple
 from urllib.parse import unquote_to_bytes, urlsplit
 
-from ..encoding import as_utf8
+from ..packer.encoding import as_utf8
 
 DEFAULT_URL = "http://127.0.0.1:8080"
 GATEWAYS_MAX = 16

@@ -13,13 +13,10 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 from pathlib import Path, PurePath
 
-from .. import ignore
+from ..packer import ignore
 
 BYTES_MAX = 1 << 30  # in total; more suggests the wrong folder
 EXAMPLES_MAX = 3
-# Hidden files that tools leave in packages. They are omitted without a warning.
-LITTER = {".DS_Store", ".gitattributes", ".gitignore", ".gitkeep", ".ipynb_checkpoints", ".mypy_cache", ".pytest_cache",
-          ".ruff_cache"}
 # Why a file is omitted: the singular and the plural text.
 Reason = tuple[str, str]
 IGNORED = "by .gitignore", "by .gitignore"
@@ -38,9 +35,7 @@ def name_of(path: PurePath) -> str:
 
 def is_ignored_by_git(path: Path) -> bool:
     """Whether a .gitignore of its repository lists this absolute path itself, rather than a folder above it."""
-    place, rules = _rules_above(path.parent)
-    rules += ignore.read(path.parent / ".gitignore", place)
-    return ignore.is_ignored(rules, (*place, os.fsencode(path.name)), path.is_dir())
+    return ignore.is_ignored(_rules_above(path.parent) + ignore.read(path.parent), path, path.is_dir())
 
 
 class Selection:
@@ -70,7 +65,7 @@ class Selection:
         is_quiet: omitted files are not reported.
         """
         omitted = {} if is_quiet else self._omitted
-        walked = self._walk(path, path.name + "/", (), None, omitted) if path.is_dir() else [(path.name, path)]
+        walked = self._walk(path, path.name + "/", None, omitted) if path.is_dir() else [(path.name, path)]
         for name, found in walked:
             if name not in self.entries:  # as in an import, the first one wins
                 self.add_file(name, found)
@@ -81,8 +76,8 @@ class Selection:
             name = name_of(path)
             if path.is_dir():
                 name = posixpath.join(name, "")
-                place, rules = ((), []) if path.parts else _rules_above(Path.cwd())
-                for inner, found in self._walk(path, name, place, rules, self._omitted):
+                rules = [] if path.parts else _rules_above(Path.cwd())
+                for inner, found in self._walk(path, name, rules, self._omitted):
                     self.add_file(inner, found)
             elif path.is_file():
                 self.add_file(name, path)
@@ -130,29 +125,28 @@ class Selection:
         return {name: reason for name, (reason, path) in self._omitted.items()
                 if name in names and (real(path.parent), path.name) not in added}
 
-    def _walk(self, folder: Path, prefix: str, place: ignore.Parts, rules: list[ignore.Rule] | None,
+    def _walk(self, folder: Path, prefix: str, rules: list[ignore.Rule] | None,
               omitted: Omitted) -> Iterator[tuple[str, Path]]:
         """Yields (name, path) for all files and empty folders below folder. Records the rest in omitted.
 
-        place: the folder's path as the rules see it. rules: those of the parent folders; None in an imported package.
+        rules: those of the parent folders; None in an imported package.
         """
         self._folders.add(folder)
         if rules is not None:
-            rules = rules + ignore.read(folder / ".gitignore", place)
+            rules = rules + ignore.read(folder)
         is_empty = True
         for path in folder.iterdir():
             name = prefix + path.name + ("/" if path.is_dir() else "")
-            inner = (*place, os.fsencode(path.name))
             is_folder = name.endswith("/") and not path.is_symlink()
-            if path.name == ".git" or is_folder and path.name == "__pycache__" or rules is None and path.name in LITTER:
+            if path.name in (ignore.LITTER if rules is None else [".git"]) or is_folder and path.name == "__pycache__":
                 continue
             if rules is None and path.name.startswith("."):
                 omitted[name] = HIDDEN, path
-            elif rules and ignore.is_ignored(rules, inner, is_folder):
+            elif rules and ignore.is_ignored(rules, path, is_folder):
                 omitted[name] = IGNORED, path
             elif is_folder or path.is_file():
                 is_empty = False
-                yield from self._walk(path, name, inner, rules, omitted) if is_folder else [(name, path)]
+                yield from self._walk(path, name, rules, omitted) if is_folder else [(name, path)]
             else:
                 omitted[name] = FOLDER_LINK if name.endswith("/") else SPECIAL, path
         if is_empty and prefix:
@@ -164,10 +158,7 @@ def _clash(name: str, one: Path, other: Path) -> ValueError:
                       "them by relative paths")
 
 
-def _rules_above(here: Path) -> tuple[ignore.Parts, list[ignore.Rule]]:
-    """Returns a folder's path within its repository, and the rules of its parent folders."""
+def _rules_above(here: Path) -> list[ignore.Rule]:
+    """Returns the rules of the parent folders within the same repository."""
     top = next((folder for folder in [here, *here.parents[:-1]] if (folder / ".git").exists()), here)
-    parts = here.relative_to(top).parts
-    place = tuple(map(os.fsencode, parts))
-    return place, [rule for depth in range(len(parts))
-                   for rule in ignore.read(top.joinpath(*parts[:depth], ".gitignore"), place[:depth])]
+    return [rule for folder in reversed(here.parents) if folder.is_relative_to(top) for rule in ignore.read(folder)]

@@ -13,6 +13,7 @@ import io
 import marshal
 import os
 import posixpath
+import re
 import site
 import stat
 import sys
@@ -27,7 +28,8 @@ from .files import Selection
 
 PACKAGE = Path(__file__).parents[1]  # it counts as an own module if it is on PYTHONPATH
 RUNNER = "millrace_call.py"
-CLIENT_ONLY = "millrace/packer/", "millrace/README.md"  # every job would have to copy them
+# Every job would have to copy these files. `import millrace` needs the three exceptions.
+CLIENT_ONLY = re.compile(r"millrace/(README\.md|packer/(?!(__init__|encoding|ignore)\.py))")
 # Later marshal versions depend on reference counts, so the same source could give different bytes in another process.
 # Python 3.14 needs them anyway, for its new constants.
 MARSHAL_VERSION = 2 if sys.version_info < (3, 14) else marshal.version
@@ -52,7 +54,7 @@ def archive(paths: Iterable[Path], modules: Iterable[Path] = ()) -> bytes:
     runtime = _package("cloudpickle"), PACKAGE
     for module in [*runtime, *sorted(modules, key=_import_order)]:
         chosen.add_module(module, is_quiet=module in runtime)
-    chosen.entries = {name: path for name, path in chosen.entries.items() if not name.startswith(CLIENT_ONLY)}
+    chosen.entries = {name: path for name, path in chosen.entries.items() if not CLIENT_ONLY.match(name)}
     chosen.add_named(paths)
     if notice := chosen.notice():
         warnings.warn(notice, stacklevel=2)

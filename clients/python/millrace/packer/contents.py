@@ -99,12 +99,13 @@ class Contents:
         return {"files": sum(1 + entry.is_source for entry in self.entries),
                 "bytes": sum(entry.size for entry in self.entries)}
 
-    def _add_tree(self, name: str, path: str, above: tuple[str, ...] = (), *, is_editable: bool = False) -> None:
+    def _add_tree(self, name: str, path: str, above: tuple[str, ...] = (), *, editable: str = "") -> None:
         """Adds a file, or all below a folder. Skips broken links, links that would loop, and special files.
 
         above: the real paths of the folders that hold the links which led here.
+        editable: the module of an editable install that the path belongs to.
         """
-        if is_editable and (path == self.prefix or self.omitted.leaves_out(path)):
+        if editable and (path == self.prefix or self.omitted.leaves_out(path, editable)):
             return
         try:
             status = os.stat(path)
@@ -123,7 +124,7 @@ class Contents:
                     return
             for child in os.listdir(path):
                 if child != "__pycache__":
-                    self._add_tree(f"{name}/{child}", f"{path}/{child}", above, is_editable=is_editable)
+                    self._add_tree(f"{name}/{child}", f"{path}/{child}", above, editable=editable)
 
     def _add_scripts(self) -> None:
         folder = f"{self.prefix}/bin"
@@ -164,7 +165,7 @@ class Contents:
             self._files.pop(self._name_of(path), None)
         sent, renamed = editables.split()
         for relative, path in renamed.items():
-            self._add_tree(f"{SITE}/{relative}", path, is_editable=True)
+            self._add_tree(f"{SITE}/{relative}", path, editable=path)
         for file, data in PROGRAM_HOOK.items() if sent else ():
             self._files[f"{SITE}/{file}"] = Entry(f"{SITE}/{file}", "", len(data), False, (), data)
         return sent
