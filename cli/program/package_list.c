@@ -67,10 +67,10 @@ static void simplify(char *text)
     char *to = text;
 
     for (const char *at = text; *at;)
-        if (*at == '#' && (to == text || strchr(BLANKS "\n", to[-1])))
+        if (*at == '#' && (at == text || strchr(BLANKS "\n", at[-1])))
             at += strcspn(at, "\n");
-        else if (starts_with(at, "\\\n"))
-            at += 2;
+        else if (*at == '\\' && (at[1] == '\n' || !at[1]))
+            at += at[1] ? 2 : 1;
         else
             *to++ = *at++;
     *to = '\0';
@@ -100,6 +100,18 @@ static char *resolve(const char *from, const char *file)
     return buf_detach(&path);
 }
 
+/* Folds blanks, so that lists which differ only in them share a build. */
+static void put_line(const char *prefix, const char *line, struct buf *out)
+{
+    buf_text(out, prefix);
+    while (*line) {
+        size_t len = strcspn(line, BLANKS);
+
+        buf_printf(out, "%.*s%c", (int)len, line, line[len] ? ' ' : '\n');
+        line += len + strspn(line + len, BLANKS);
+    }
+}
+
 /* prefix: what each line of the file starts with in the request. text, the file's, is changed. */
 /* NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX bounds it */
 static enum outcome put_requirements(const char *path, char *text, const char *prefix, int depth, struct buf *out)
@@ -116,7 +128,7 @@ static enum outcome put_requirements(const char *path, char *text, const char *p
         struct buf  inner = {0};
 
         if (!file)
-            buf_printf(out, "%s%s\n", prefix, line);
+            put_line(prefix, line, out);
         else if (!*file || strstr(file, "://"))
             o = give_up(EXIT_LOCAL, "%s: -r and -c need the name of a local file; download the list first", path);
         else if (depth == DEPTH_MAX)
@@ -144,14 +156,16 @@ static enum outcome read_requirements(const char *path, char *text, struct buf *
 /* The block ends at the last HEADER_END in its run of comment lines (PEP 723). */
 static void put_header(const char *script, struct buf *out)
 {
-    char       *copy = xstrdup(script), *text = copy;
-    const char *line = strsep(&text, "\n");
-    size_t      complete = 0;
+    char  *copy = xstrdup(script), *text = copy;
+    size_t complete = 0;
 
-    while (line && strcmp(line, HEADER_START) != 0)
-        line = strsep(&text, "\n");
-    for (; line && (!strcmp(line, "#") || starts_with(line, "# ")); line = strsep(&text, "\n")) {
-        buf_printf(out, "%s\n", line);
+    for (const char *line; (line = strsep(&text, "\n"));) {
+        if (out->len ? !strcmp(line, "#") || starts_with(line, "# ") : !strcmp(line, HEADER_START))
+            buf_printf(out, "%s\n", line);
+        else if (complete)
+            break;
+        else
+            out->len = 0;
         if (!strcmp(line, HEADER_END))
             complete = out->len;
     }

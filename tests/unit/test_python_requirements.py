@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the Python client reads from Executor(packages=), before it asks the fleet."""
+"""What the Python client reads from Executor(packages=), before it asks the fleet.
+
+TestLists in test_cli_packages.py has the formats of files, for both clients."""
 import sys
 from pathlib import Path
 
@@ -7,8 +9,6 @@ import pytest
 
 from python_client import millrace
 from millrace._program.requirements import read
-
-HEADER = '# /// script\n# dependencies = [\n#   "greet",\n# ]\n#\n# ///\n'
 
 
 @pytest.fixture(autouse=True)
@@ -21,28 +21,10 @@ def test_local_is_this_virtual_environment_even_beside_a_folder_of_that_name(tmp
     assert [read("local"), read("./local"), read(Path("local"))] == [Path(sys.prefix), *[tmp_path / "local"] * 2]
 
 
-def test_included_files_are_expanded_and_comments_are_dropped():
-    Path("deps").mkdir()
-    Path("deps/all.txt").write_text("# why\n\n-r base.txt # so\n--constraint=pins.txt\nb==1 \\\n  --hash=sha256:0\n")
-    Path("deps/base.txt").write_text("a>=1 ; os_name == 'posix'\r\n", encoding="utf-16")
-    Path("deps/pins.txt").write_text("a<3\n--requirement more.txt", encoding="utf-8-sig")
-    Path("deps/more.txt").write_text("c<2")
-    text = "a>=1 ; os_name == 'posix'\n--constraint a<3\n--constraint c<2\nb==1 --hash=sha256:0\n"
-    assert read("deps/all.txt") == ("deps/all.txt", "requirements", text)
-    assert read(("d", "-rdeps/all.txt")) == ("the list in packages=", "requirements", f"d\n{text}")
-
-
-def test_a_script_gives_its_header_alone_and_a_lock_file_its_text():
-    Path("fit.py").write_bytes(f"#!/usr/bin/env python3\n{HEADER}# more\nprint(1)\n".replace("\n", "\r\n").encode())
-    Path("uv.lock").write_text("version = 1 # kept\n")
-    assert read("fit.py")[1:] == ("script", HEADER)
-    assert read(Path("uv.lock"))[1:] == ("lock", "version = 1 # kept\n")
-
-
-def test_a_script_without_a_suffix_is_recognised_by_its_header():
-    Path("tool").write_text(f"#!/usr/bin/env -S uv run --script\n{HEADER}import greet\n")
-    Path("needs").write_text("greet\n")
-    assert [read("tool")[1:], read("needs")[1:]] == [("script", HEADER), ("requirements", "greet\n")]
+def test_a_list_may_include_a_file():
+    Path("all.txt").write_text("a # why")
+    assert read("all.txt") == ("all.txt", "requirements", "a\n")
+    assert read(("d", "-rall.txt")) == ("the list in packages=", "requirements", "d\na\n")
 
 
 def test_a_package_may_have_a_name_like_a_file():

@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reads the argument packages= of an Executor: a virtual environment, or a text from which the fleet builds one."""
+"""Reads the argument packages= of an Executor: a virtual environment, or a text from which the fleet builds one.
+
+cli/program/package_list.c gives the same text for the same file, so that both clients share a build.
+"""
 from __future__ import annotations
 
-import codecs
 import os
 import re
 import sys
@@ -10,9 +12,11 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import NamedTuple, Union
 
+from ..packer.encoding import as_utf8
+
 Wanted = Union[str, "os.PathLike[str]", Iterable[str]]
 
-INCLUDE = re.compile(r"(?:-([rc])\s*|--([rc])(?:equirement|onstraint)(?:\s*=\s*|\s+))(.+)")
+INCLUDE = re.compile(r"(?:-([rc])|--(requirement|constraint)(?![^\s=]))[\s=]*(.*)")
 SCRIPT_HEADER = re.compile(r"^# /// script\n(?:#(?: .*)?\n)*# ///$", re.MULTILINE)  # PEP 723
 CREDENTIALS = re.compile(r'(?<!ssh)://[^/"\s]*@|://[^/"\s]*:[^/"\s]*@')  # ssh://git@host has none
 OTHER_FORMATS = {  # what to do instead, by the file's name or suffix
@@ -66,11 +70,13 @@ def _read_file(path: Path) -> Requirements:
                                 'requirements.txt, a uv.lock or a script, or list requirements: ["pandas==2.2.3"]')
     if path.name == "uv.lock":
         return Requirements(str(path), "lock", _text_of(path))
-    if remedy := OTHER_FORMATS.get(path.name) or OTHER_FORMATS.get(path.suffix):
+    suffix = path.suffix.lower()
+    if remedy := OTHER_FORMATS.get(path.name) or OTHER_FORMATS.get(suffix):
         raise ValueError(f"the fleet cannot build from {path}: {remedy}")
-    if header := SCRIPT_HEADER.search(text := _text_of(path)):
+    text = _text_of(path)
+    if suffix != ".txt" and (header := SCRIPT_HEADER.search(text)):
         return Requirements(str(path), "script", header[0] + "\n")
-    if path.suffix == ".py":
+    if suffix == ".py":
         raise ValueError(f"{path} lists no packages: it has no comment from `# /// script` to `# ///`. Add one with "
                          f"`uv add --script {path} NAME`, or name a requirements.txt")
     return Requirements(str(path), "requirements", "".join(_expand(text, path.parent, (path.resolve(),))))
@@ -81,22 +87,23 @@ def _expand(text: str, folder: Path, including: tuple[Path, ...], is_constraint:
 
     including: the files that are being read.
     """
-    for raw in re.sub(r"(?m)(^|[ \t])#.*", "", text).replace("\\\n", " ").split("\n"):
-        line = " ".join(raw.split())
-        if found := INCLUDE.fullmatch(line):
+    for raw in re.sub(r"(?<![^ \t\n])#.*|\\(\n|\Z)", "", text).split("\n"):
+        if found := INCLUDE.fullmatch(raw.strip()):
+            if not found[3]:
+                raise ValueError("-r and -c need the name of a local file in the same line or item")
             if "://" in found[3]:
                 raise ValueError("-r and -c cannot name a URL in packages=: download the file, and name its path")
             path = folder / found[3].strip("\"'")
             if path.resolve() in including:
                 raise ValueError(f"{path} includes itself: remove that -r or -c line")
             yield from _expand(_text_of(path), path.parent, (*including, path.resolve()),
-                               is_constraint or "c" in found.group(1, 2))
-        elif line:
+                               is_constraint or (found[1] or found[2]).startswith("c"))
+        elif line := " ".join(raw.split()):
             yield f"--constraint {line}\n" if is_constraint else f"{line}\n"
 
 
 def _text_of(path: Path) -> str:
-    """PowerShell writes the output of `pip freeze` as UTF-16."""
-    data = path.read_bytes()
-    encoding = "utf-16" if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8-sig"
-    return data.decode(encoding, errors="replace").replace("\r\n", "\n")
+    text = as_utf8(path.read_bytes()).decode(errors="replace")
+    if "\0" in text:
+        raise ValueError(f"{path} has a NUL byte; save the file as UTF-8 text")
+    return re.sub(r"\r\n?", "\n", text)

@@ -19,7 +19,9 @@ import pytest
 from cli import INTERRUPTED, JOB, LOCAL, PROGRAM, REFUSED, USAGE, Client
 
 from harness import eventually
-from wheels import Index, install, install_editable, make_venv, make_wheel, site_packages
+from python_client import millrace  # noqa: F401 (puts the package on the path)
+from millrace._program import requirements
+from wheels import Index, install, install_editable, make_venv, make_wheel, pip_wheels, site_packages
 
 PYTHON = "/usr/bin/python3"
 UV = shutil.which("uv")
@@ -531,8 +533,47 @@ class TestMap:
             assert "has changed" not in ann.run("map", "--resume", *again, status=JOB).stderr
 
 
+HEADER = '# /// script\n# dependencies = [\n#\n#   "a"]\n# ///\n'
+LOCK = 'version = 1 # x\nsource = { git = "ssh://git@localhost/a" }\n'
+# The files, of which the first is named, and the text that is sent.
+AS_IN_PIP = [
+    ({"deps/all.txt": "# top\r\na==1 \\\r\n \t --hash=sha256:0  # why\r\n-r more/b.txt # so\n--constraint=c.txt\n",
+      "deps/more/b.txt": "b\n--requirement '../d  e.txt'".encode("utf-16"), "deps/d  e.txt": "\ufeffd",
+      "deps/c.txt": "a<2\n\n# no\n-cf.txt", "deps/f.txt": "f<3"},
+     "a==1 --hash=sha256:0\nb\nd\n--constraint a<2\n--constraint f<3\n"),
+    ({"r.txt": "numpy==1.\\\n26"}, "numpy==1.26\n"),
+    ({"r.txt": "a\\\n# why \\\nb"}, "a\nb\n"),
+    ({"r.txt": "-r \\\n s.txt\nb", "s.txt": "a \\"}, "a\nb\n"),
+    ({"r.txt": "a\r# why\rb\r"}, "a\nb\n"),
+    ({"needs": " a[b]>=1\t;  os_name == 'posix' \n"}, "a[b]>=1 ; os_name == 'posix'\n"),
+    ({"r.txt": f"{HEADER}b"}, "b\n"),
+    ({"R.TXT": f"{HEADER}b"}, "b\n")]
+LISTS = [
+    *((files, "requirements", text) for files, text in AS_IN_PIP),
+    ({"r.txt": "a\n-c=c.txt", "c.txt": "-r s.txt", "s.txt": "b<2"}, "requirements", "a\n--constraint b<2\n"),
+    ({"r.txt": b"a # caf\xe9 \\\n--require-hashes"}, "requirements", "a\n--require-hashes\n"),
+    ({"r.txt": "a\n".encode("utf-16-le")}, "requirements", "a\n"),
+    ({"fit": f"#!/usr/bin/env python3\n{HEADER}# more\nURL = 'http://u:p@localhost'\n"}, "script", HEADER),
+    ({"fit.py": f"# /// script\n\n{HEADER}\n# ///\n".replace("\n", "\r\n")}, "script", HEADER),
+    ({"a/uv.lock": LOCK}, "lock", LOCK)]
+PIP_READS = """import sys
+from pip._internal.req.req_file import parse_requirements
+for path in sys.argv[1:]:
+    for one in parse_requirements(path, None):
+        hashes = [f"--hash=sha256:{digest}" for digest in one.options.get("hashes", {}).get("sha256", [])]
+        print(*["--constraint"] * one.constraint, *one.requirement.split(), *hashes)
+"""
+
+
+def write_list(folder, files):
+    for name, text in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_bytes(text if isinstance(text, bytes) else text.encode())
+    return folder / next(iter(files))
+
+
 class TestLists:
-    """What the client sends, as a stand-in for the gateway sees it."""
+    """What the client sends, as a stand-in for the gateway sees it. The Python client must read the same."""
 
     @pytest.fixture
     def send(self, here):
@@ -542,31 +583,21 @@ class TestLists:
         with serve({("GET", "/environments"): (200, environments),
                     ("POST", "/jobs/run"): (400, {"code": "seen", "detail": "enough"})}) as (url, seen):
             def send(files, status=REFUSED):
-                for name, text in files.items():
-                    (here / name).parent.mkdir(parents=True, exist_ok=True)
-                    (here / name).write_bytes(text if isinstance(text, bytes) else text.encode())
+                write_list(here, files)
                 ended = client_of(url, here).run("submit", "--packages", next(iter(files)), "--", "true", status=status)
                 assert status == REFUSED or seen == []
                 return seen[-1][1:] if status == REFUSED else ended.stderr
             yield send
 
-    def test_requirements_include_their_files(self, send):
-        assert send({"deps/all.txt": "# top\r\na==1 \\\r\n --hash=sha256:0  # why\r\n-r more/b.txt\n"
-                                     "--constraint=c.txt\n",
-                     "deps/more/b.txt": "b\n--requirement '../d e.txt'".encode("utf-16"), "deps/d e.txt": "d",
-                     "deps/c.txt": "a<2\n\n# no\n-rf.txt", "deps/f.txt": "f<3"}) == (
-            "/jobs/run?build=requirements&reuse=1&env=py",
-            "a==1  --hash=sha256:0\nb\nd\n--constraint a<2\n--constraint f<3\n")
+    @pytest.mark.parametrize("files, form, text", LISTS, ids=range(len(LISTS)))
+    def test_both_clients_send_the_same_text(self, send, here, files, form, text):
+        assert send(files) == (f"/jobs/run?build={form}&reuse=1&env=py", text)
+        assert requirements.read(here / next(iter(files)))[1:] == (form, text)
 
-    @pytest.mark.parametrize("name", ["fit.py", "fit"])
-    def test_of_a_script_only_the_header_is_sent(self, send, name):
-        header = '# /// script\n# dependencies = [\n#\n#   "a"]\n# ///\n'
-        assert send({name: f"#!/usr/bin/env python3\n{header}# more\nURL = 'http://u:p@localhost'\n"}) == (
-            "/jobs/run?build=script&reuse=1&env=py", header)
-
-    def test_a_lock_is_sent_as_it_is(self, send):
-        lock = 'version = 1 # x\nsource = { git = "ssh://git@localhost/a" }\n'
-        assert send({"a/uv.lock": lock}) == ("/jobs/run?build=lock&reuse=1&env=py", lock)
+    def test_pip_reads_the_same_requirements(self, tmp_path):
+        paths = [write_list(tmp_path / str(number), files) for number, (files, _) in enumerate(AS_IN_PIP)]
+        read = subprocess.check_output([PYTHON, "-c", PIP_READS, *paths], env={"PYTHONPATH": pip_wheels()["pip"]})
+        assert read.decode() == "".join(text for _, text in AS_IN_PIP)
 
     @pytest.mark.parametrize("files, status, words", [
         ({"r.txt": f"--index-url https://ann:{SECRET}@localhost/simple"}, LOCAL, "password"),
@@ -580,14 +611,17 @@ class TestLists:
         ({"r.txt": "-r absent.txt"}, LOCAL, "absent.txt"),
         ({"r.txt": "# nothing"}, LOCAL, "lists no packages"),
         ({"r.txt": ""}, LOCAL, "lists no packages"),
-        ({"a.py": "import a"}, LOCAL, "PEP 723"),
+        ({"r.txt": "a\n\0b"}, LOCAL, "NUL"),
+        ({"A.PY": "import a"}, LOCAL, "PEP 723"),
         ({"a.py": "# /// script\n# dependencies = []\n\n# ///\n"}, LOCAL, "PEP 723"),
         ({"pyproject.toml": "[project]"}, USAGE, "uv lock"),
         ({"environment.yml": "name: a"}, USAGE, "requirements.txt"),
         ({"poetry.lock": "a"}, USAGE, "export it")])
-    def test_what_cannot_be_built_is_not_sent(self, send, files, status, words):
+    def test_what_cannot_be_built_is_not_sent(self, send, here, files, status, words):
         error = send(files, status)
-        assert words in error and SECRET not in error
+        with pytest.raises((ValueError, FileNotFoundError)) as raised:
+            requirements.read(here / next(iter(files)))
+        assert words in error and SECRET not in error + str(raised.value)
 
     def test_the_standard_input_is_read_only_once(self, ann):
         for line in ("sweep", "--", "echo"), ("run", "-f", "-", "--", "cat"), ("submit", "-f", "-", "--", "cat"):
