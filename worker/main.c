@@ -23,18 +23,18 @@
 #include "worker/report/environments.h"
 #include "worker/report/watch.h"
 #include "worker/slot/bundle.h"
+#include "worker/slot/give_up.h"
 #include "worker/slot/memory.h"
 #include "worker/slot/output.h"
 #include "worker/slot/simd.h"
 #include "worker/slot/slot.h"
 #include "worker/slot/staging.h"
-#include "worker/slot/stranded.h"
 #include "worker/slot/successor.h"
 
 #define TICK_MS 250      /* leases, limits, stalled steps: nothing here needs it finer */
 #define HANDBACK_MS 5000 /* the store answers or gives up within 3 s */
 #define LEAVE_MS 3500
-#define STRANDED_MS 60000 /* outlasts the restart or failover of a server */
+#define GIVE_UP_MS 60000 /* outlasts the restart or failover of a server */
 #define CACHE_SWEEP_MS (60 * 1000) /* where blobs come from a gateway: copies that nobody used are dropped */
 #define CACHE_KEEP_MS (60 * 60 * 1000)
 
@@ -78,11 +78,11 @@ static void check_grace(struct worker *w, int64_t now_ms)
 {
     if (now_ms >= w->phase_end_ms)
         hand_back(w, EVENT_WORKER_HANDS_BACK);
-    else if (!worker_is_stranded(w))
-        w->stranded_ms = 0;
-    else if (!w->stranded_ms)
-        w->stranded_ms = now_ms;
-    else if (now_ms - w->stranded_ms >= STRANDED_MS)
+    else if (!worker_may_give_up(w))
+        w->outage_since_ms = 0;
+    else if (!w->outage_since_ms)
+        w->outage_since_ms = now_ms;
+    else if (now_ms - w->outage_since_ms >= GIVE_UP_MS)
         hand_back(w, EVENT_WORKER_GIVES_UP);
 }
 

@@ -238,7 +238,7 @@ struct worker {
     bool                   is_once;
     enum phase             phase;
     int64_t                phase_end_ms, sweep_ms; /* mono */
-    int64_t                stranded_ms;            /* GRACE, mono: since when it only waits for a server, or 0 */
+    int64_t                outage_since_ms;        /* GRACE, mono: since when it only waits for a server, or 0 */
     uv_timer_t             tick_timer, poll_timer, hold_timer, memory_timer;
     uv_prepare_t           prepare;
     uv_check_t             check;

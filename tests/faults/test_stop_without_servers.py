@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A worker is told to stop while its servers disappear, as in an uninstall."""
+"""A worker gets SIGTERM while its servers disappear, as in an uninstall."""
 
 import contextlib
 import json

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* stranded.c - lists the reasons for which a stopping worker keeps waiting for its servers. */
-#include "worker/slot/stranded.h"
+/* give_up.c - lists the reasons for which a stopping worker keeps waiting for its servers. */
+#include "worker/slot/give_up.h"
 
 #include "worker/slot/attempt.h"
 #include "worker/slot/bundle_impl.h"
@@ -23,7 +23,7 @@ static bool can_drop_slot(const struct slot *s)
     return has_loss_left(s) && !s->delivery->msg->deadline_ms;
 }
 
-bool worker_is_stranded(const struct worker *w)
+bool worker_may_give_up(const struct worker *w)
 {
     if (store_is_up(w->store) && broker_publisher_is_up(w->broker))
         return false;
