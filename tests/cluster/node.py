@@ -9,7 +9,6 @@ import contextlib
 import json
 import os
 import subprocess
-import tempfile
 from pathlib import Path
 
 import pytest
@@ -20,7 +19,7 @@ import network
 from addons import DOMAIN, Addons
 from fleet.process import Process, Program
 from harness import eventually
-from node_images import CACHE, PAUSE, stand_in
+from node_images import CACHE, PAUSE, stand_in, temporary_folder
 
 ADDRESS = "192.0.2.1"
 POD_RANGE = "10.244.0.0/16"
@@ -54,7 +53,7 @@ def container_runtime():
     """The folders with Debian's containerd and runc. Installed, they would start a daemon and replace Docker's."""
     home = CACHE / "runtime"
     if not home.exists():
-        with tempfile.TemporaryDirectory(dir=CACHE) as folder:
+        with temporary_folder() as folder:
             subprocess.run(["apt-get", "-qq", "download", "containerd", "runc"], cwd=folder, check=True)
             for package in Path(folder).glob("*.deb"):
                 subprocess.run(["dpkg", "--extract", package, "files"], cwd=folder, check=True)
@@ -109,9 +108,8 @@ class Node:
 def running(folder, archives):
     """Yields a ready Node that has the images in these archives. Meanwhile this thread is in its network namespace."""
     with contextlib.ExitStack() as stack:
-        CACHE.mkdir(parents=True, exist_ok=True)
         # In a container /tmp is an overlay, which cannot hold containerd's overlays.
-        disk = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="node-", dir=CACHE)))
+        disk = Path(stack.enter_context(temporary_folder()))
         own_cgroups = stack.enter_context(cgroups.created())
         runtime, archives = container_runtime(), [stand_in(PAUSE, "pause"), *archives]  # while there is a route out
         machine = network.Machine("network", ADDRESS, folder)

@@ -5,6 +5,8 @@ An archive's name has the hash of what it was built from, so only a change of th
 anything. Even then, the layers with Debian's packages and the unchanged object files are reused.
 """
 
+import contextlib
+import fcntl
 import hashlib
 import re
 import shutil
@@ -23,6 +25,20 @@ PAUSE = "docker.io/library/pause:local"
 # What the programs are built from. CMake leaves out the folders that are missing.
 SOURCES = ("CMakeLists.txt", "common", "kinds", "api", "worker", "docker", "tools/embed.cmake",
            "clients/python/millrace/packer")
+
+
+@contextlib.contextmanager
+def temporary_folder():
+    """Yields a folder in CACHE. If no other is in use, it first deletes those that killed runs have left."""
+    CACHE.mkdir(parents=True, exist_ok=True)
+    with (CACHE / "temporary.lock").open("w") as lock:
+        with contextlib.suppress(BlockingIOError):
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            for left in CACHE.glob("node-*"):
+                shutil.rmtree(left)
+        fcntl.flock(lock, fcntl.LOCK_SH)
+        with tempfile.TemporaryDirectory(prefix="node-", dir=CACHE) as folder:
+            yield folder
 
 
 def chart_file(tree, name):
@@ -95,7 +111,7 @@ def ours(tree, names=tuple(IMAGES)):
 def stand_in(image, target, package=None):
     archive = archive_of(image, hashlib.sha256(STAND_INS.read_bytes()).hexdigest())
     if not archive.exists():
-        with tempfile.TemporaryDirectory(dir=CACHE) as folder:
+        with temporary_folder() as folder:
             context = Path(folder, "conda" if package else "")
             if package:
                 conda.create(context, package, "--relocate-prefix=/opt/conda")
