@@ -14,6 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/buf.h"
 #include "common/tempdir.h"
 
 #define ORPHAN_S 60   /* age of an abandoned temporary folder; a live one is locked sooner */
@@ -96,98 +97,99 @@ static bool remove_entry(int cache, const char *path, const char *name)
     return true;
 }
 
-struct cache_scan {
-    uint64_t        bytes;                    /* of all entries */
-    char            victim[CACHE_NAME_BYTES]; /* the least recently used entry; "": none */
-    struct timespec used;                     /* the victim's last use */
+struct listed {
+    char     name[CACHE_NAME_BYTES];
+    uint64_t bytes;
+    int64_t  used_ns;
 };
 
-static bool is_later(struct timespec a, struct timespec b)
+struct listing {
+    char           path[FOLDER_PATH_BYTES];
+    DIR           *cache;   /* owned; NULL: it cannot be read */
+    struct listed *entries; /* owned; the least recently used is last */
+    size_t         count;   /* that evict_next has not tried */
+    uint64_t       bytes;   /* of all entries that are left */
+};
+
+static int latest_first(const void *a, const void *b)
 {
-    return a.tv_sec != b.tv_sec ? a.tv_sec > b.tv_sec : a.tv_nsec > b.tv_nsec;
+    const struct listed *x = a, *y = b;
+
+    return (x->used_ns < y->used_ns) - (x->used_ns > y->used_ns);
 }
 
-/* Finds the least recently used entry among those used after `after`. Also deletes abandoned temporary folders. */
-static void scan(int cache, const char *path, struct timespec after, struct cache_scan *out)
+/* Adds an entry, or deletes an abandoned temporary folder. */
+static void listing_add(struct listing *l, const char *name)
 {
-    int            own = openat(cache, ".", OPEN_FOLDER);
-    DIR           *stream = own < 0 ? NULL : fdopendir(own);
-    struct dirent *entry;
+    int         cache = dirfd(l->cache);
+    char        file[300];
+    struct stat folder, sum;
 
-    *out = (struct cache_scan){0};
-    while (stream && (entry = readdir(stream))) {
-        char        file[300];
-        struct stat folder, sum;
+    if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || fstatat(cache, name, &folder, 0))
+        return;
+    if (*name == '.' && time(NULL) - folder.st_mtim.tv_sec > ORPHAN_S)
+        (void)remove_entry(cache, l->path, name);
+    snprintf(file, sizeof file, "%s/" BYTES, name);
+    if (*name == '.' || fstatat(cache, file, &sum, 0))
+        return;
+    l->entries = xrealloc(l->entries, (l->count + 1) * sizeof *l->entries);
+    l->entries[l->count].bytes = (uint64_t)sum.st_size;
+    l->entries[l->count].used_ns = folder.st_mtim.tv_sec * INT64_C(1000000000) + folder.st_mtim.tv_nsec;
+    snprintf(l->entries[l->count++].name, CACHE_NAME_BYTES, "%.95s", name);
+    l->bytes += (uint64_t)sum.st_size;
+}
 
-        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
-            continue;
-        snprintf(file, sizeof file, "%s/" BYTES, entry->d_name);
-        if (fstatat(cache, entry->d_name, &folder, 0))
-            continue;
-        if (entry->d_name[0] == '.' && time(NULL) - folder.st_mtim.tv_sec > ORPHAN_S)
-            (void)remove_entry(cache, path, entry->d_name);
-        if (entry->d_name[0] == '.' || fstatat(cache, file, &sum, 0))
-            continue;
-        out->bytes += (uint64_t)sum.st_size;
-        if (is_later(folder.st_mtim, after) && (!*out->victim || is_later(out->used, folder.st_mtim))) {
-            out->used = folder.st_mtim;
-            snprintf(out->victim, sizeof out->victim, "%.95s", entry->d_name);
+static void listing_open(struct listing *l, enum cache_kind kind)
+{
+    int fd;
+
+    *l = (struct listing){0};
+    name_cache(kind, l->path);
+    if (!open_cache(l->path, &fd, &(struct fault){0}))
+        l->cache = fdopendir(fd);
+    for (const struct dirent *entry; l->cache && (entry = readdir(l->cache));)
+        listing_add(l, entry->d_name);
+    if (l->count)
+        qsort(l->entries, l->count, sizeof *l->entries, latest_first);
+}
+
+static void listing_close(struct listing *l)
+{
+    if (l->cache)
+        closedir(l->cache);
+    free(l->entries);
+}
+
+/* Returns false if all entries are in use. One that another process has evicted since the listing counts too. */
+static bool evict_next(struct listing *l)
+{
+    while (l->count) {
+        const struct listed *oldest = &l->entries[--l->count];
+        int                  cache = dirfd(l->cache);
+
+        if (remove_entry(cache, l->path, oldest->name) ||
+            (faccessat(cache, oldest->name, F_OK, 0) && errno == ENOENT)) {
+            l->bytes -= oldest->bytes;
+            return true;
         }
     }
-    if (stream)
-        closedir(stream);
+    return false;
 }
 
-/* Evicts unlocked entries, least recently used first, until the cache has at most max bytes; at least one if is_full.
- * Returns true if any was evicted. */
-static bool evict(int cache, const char *path, uint64_t max, bool is_full)
+/* Evicts until the cache has at most max bytes; at least one entry if is_full. Returns true if any was evicted. */
+static bool evict(enum cache_kind kind, uint64_t max, bool is_full)
 {
-    struct cache_scan now;
-    bool              is_any = false;
+    struct listing l;
+    bool           is_any = false;
 
-    scan(cache, path, (struct timespec){0}, &now);
-    while (*now.victim && (now.bytes > max || (is_full && !is_any))) {
-        is_any = remove_entry(cache, path, now.victim) || is_any;
-        scan(cache, path, now.used, &now);
-    }
+    listing_open(&l, kind);
+    while ((l.bytes > max || (is_full && !is_any)) && evict_next(&l))
+        is_any = true;
+    listing_close(&l);
     return is_any;
 }
 
-bool cache_evict(void)
-{
-    bool is_any = false;
-
-    for (int kind = 0; kind < CACHE_KINDS && !is_any; kind++) {
-        char path[FOLDER_PATH_BYTES];
-        int  cache;
-
-        name_cache((enum cache_kind)kind, path);
-        if (open_cache(path, &cache, &(struct fault){0}))
-            continue;
-        is_any = evict(cache, path, UINT64_MAX, true);
-        close(cache);
-    }
-    return is_any;
-}
-
-static uint64_t cached_bytes(void)
-{
-    uint64_t bytes = 0;
-
-    for (int kind = 0; kind < CACHE_KINDS; kind++) {
-        char              path[FOLDER_PATH_BYTES];
-        struct cache_scan all;
-        int               cache;
-
-        name_cache((enum cache_kind)kind, path);
-        if (open_cache(path, &cache, &(struct fault){0}))
-            continue;
-        scan(cache, path, (struct timespec){0}, &all);
-        bytes += all.bytes;
-        close(cache);
-    }
-    return bytes;
-}
+bool cache_evict(void) { return evict(CACHE_PROGRAMS, UINT64_MAX, true) || evict(CACHE_PACKAGES, UINT64_MAX, true); }
 
 static uint64_t missing_bytes(uint64_t wanted)
 {
@@ -200,10 +202,18 @@ static uint64_t missing_bytes(uint64_t wanted)
 
 bool cache_free_space(uint64_t bytes)
 {
-    for (uint64_t missing; (missing = missing_bytes(bytes));)
-        if (missing > cached_bytes() || !cache_evict())
-            return false;
-    return true;
+    struct listing programs, packages;
+    uint64_t       missing = missing_bytes(bytes);
+
+    if (!missing)
+        return true;
+    listing_open(&programs, CACHE_PROGRAMS);
+    listing_open(&packages, CACHE_PACKAGES);
+    while (missing && missing <= programs.bytes + packages.bytes && (evict_next(&programs) || evict_next(&packages)))
+        missing = missing_bytes(bytes);
+    listing_close(&programs);
+    listing_close(&packages);
+    return !missing;
 }
 
 uint64_t cache_disk_bytes(void)
@@ -249,7 +259,7 @@ static enum err make_entry(int cache, const char *path, const struct cache_entry
 
     if (e)
         return e;
-    (void)evict(cache, path, entry->others_max, false);
+    (void)evict(entry->kind, entry->others_max, false);
     if (!cache_free_space(entry->bytes + (share < SPARE_MAX ? share : SPARE_MAX)) && !cache_free_space(entry->bytes))
         return fault_set(why, ERR_DISK_FULL, "the disk of %.200s lacks %llu free bytes", path,
                          (unsigned long long)entry->bytes);
