@@ -1,15 +1,18 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Checks every #include against the rules of docs/internals/design.md.
+"""Checks every #include, and the Python package's imports, against the rules of docs/internals/design.md.
 
 LAYERS orders the folders inside each program. RULES says what a file may include from the rest of the project and from
 libraries. A library that its rule does not name is forbidden, so each library is used in one place.
 """
+import ast
+import importlib.util
 import pathlib
 import re
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
+PACKAGE = "clients/python/millrace"
 
 # A row is a layer, the highest first. A folder may include its own headers and those of lower rows, but not those of
 # another folder in its row. A word without a slash names a module in the program's top folder, and "*" stands for all
@@ -57,6 +60,18 @@ LAYERS = {
         "guard/",
         "sandbox/ output/",
         "files/",
+    ],
+    PACKAGE: [
+        "__init__ executor pool joblib named named_ends named_results",
+        "_executor/",
+        "_program/",
+        "unpacking",
+        "_worker/",
+        "_pickles/",
+        "client job group many matmul parameters",
+        "_http/",
+        "errors durations futures progress rebuild",
+        "packer/",
     ],
 }
 
@@ -134,29 +149,55 @@ def breaks_layers(name, used):
     return None not in (source, target) and source != target and target[0] <= source[0]
 
 
-def faults():
-    for path in sorted(ROOT.glob("*/**/*.[ch]")):
-        name = path.relative_to(ROOT).as_posix()
-        if program_of(name) and not place(name):
-            yield f"{name}: is in no layer; add it to LAYERS in tools/check_includes.py"
-        rule = next((r for r in RULES if re.fullmatch(r[0], name)), None)
-        if rule is None:
+def include_faults(path, name):
+    rule = next((r for r in RULES if re.fullmatch(r[0], name)), None)
+    if rule is None:
+        return
+    mine = rule[1].replace("KIND", name.split("/")[1])
+    for number, line in enumerate(path.read_text().splitlines(), 1):
+        found = re.match(r'\s*#\s*include\s+(["<])([^">]+)', line)
+        if not found:
             continue
-        mine = rule[1].replace("KIND", name.split("/")[1])
-        for number, line in enumerate(path.read_text().splitlines(), 1):
-            found = re.match(r'\s*#\s*include\s+(["<])([^">]+)', line)
-            if not found:
-                continue
-            quote, header = found.groups()
-            if quote == '"' and not re.fullmatch(mine, header):
-                yield f"{name}:{number}: may not include {header}"
-            elif quote == '"' and breaks_layers(name, header):
-                yield f"{name}:{number}: {header} is not in a lower layer"
-            if quote == "<" and LIBRARIES.match(header) and not re.fullmatch(rule[2], header):
-                yield f"{name}:{number}: may not use the library of {header}"
+        quote, header = found.groups()
+        if quote == '"' and not re.fullmatch(mine, header):
+            yield f"{name}:{number}: may not include {header}"
+        elif quote == '"' and breaks_layers(name, header):
+            yield f"{name}:{number}: {header} is not in a lower layer"
+        if quote == "<" and LIBRARIES.match(header) and not re.fullmatch(rule[2], header):
+            yield f"{name}:{number}: may not use the library of {header}"
+
+
+def imports(node, package):
+    """Yields (line, absolute dotted name) of all that is imported below an AST node, except for type checkers."""
+    if isinstance(node, ast.Import):
+        yield from ((node.lineno, alias.name) for alias in node.names)
+    elif isinstance(node, ast.ImportFrom):
+        module = importlib.util.resolve_name("." * node.level + (node.module or ""), package)
+        yield from ((node.lineno, f"{module}.{alias.name}") for alias in node.names)
+    is_for_types = isinstance(node, ast.If) and ast.unparse(node.test) in ("TYPE_CHECKING", "typing.TYPE_CHECKING")
+    for child in node.orelse if is_for_types else ast.iter_child_nodes(node):
+        yield from imports(child, package)
+
+
+def import_faults(path, name):
+    package = ".".join(path.parent.relative_to((ROOT / PACKAGE).parent).parts)
+    for number, dotted in imports(ast.parse(path.read_text()), package):
+        top, word, *_ = *dotted.split("."), "__init__"
+        used = next(file for file in (f"{word}/", f"{word}.py", "__init__.py") if (ROOT / PACKAGE / file).exists())
+        if top == "millrace" and breaks_layers(name, f"{PACKAGE}/{used}"):
+            yield f"{name}:{number}: {dotted} is not in a lower layer"
+
+
+def faults():
+    for pattern, check in ("*/**/*.[ch]", include_faults), (f"{PACKAGE}/**/*.py", import_faults):
+        for path in sorted(ROOT.glob(pattern)):
+            name = path.relative_to(ROOT).as_posix()
+            if program_of(name) and not place(name):
+                yield f"{name}: is in no layer; add it to LAYERS in tools/check_includes.py"
+            yield from check(path, name)
 
 
 if __name__ == "__main__":
     found = list(faults())
-    print("\n".join(found) or "all includes follow the rules")
+    print("\n".join(found) or "all includes and imports follow the rules")
     sys.exit(bool(found))

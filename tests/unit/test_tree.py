@@ -30,11 +30,38 @@ def test_every_include_follows_the_rules():
     ("cli/verbs/ls.c", "cli/place/place.h", True),
     ("common/buf.c", "common/job/job.h", True),
     ("api/openapi/openapi.c", "api/routes.h", True),
-    ("kinds/command/run/guard/warm.c", "kinds/command/run/launch.h", True),
-    ("kinds/command/run/output/hint.c", "kinds/command/run/sandbox/walls.h", True),
 ])
 def test_a_folder_includes_only_itself_and_lower_layers(name, header, is_refused):
     assert check_includes.breaks_layers(name, header) == is_refused
+
+
+RUN, PACKAGE = "kinds/command/run", check_includes.PACKAGE
+
+
+@pytest.mark.parametrize(("name", "text", "finding"), [
+    (f"{RUN}/guard/a.c", f'#include "{RUN}/launch.h"', "lower layer"),
+    (f"{RUN}/output/a.c", f'#include "{RUN}/sandbox/walls.h"', "lower layer"),
+    (f"{RUN}/files/a.c", '#include "api/routes.h"', "may not include"),
+    (f"{RUN}/files/a.c", "#include <seccomp.h>", "library"),
+    (f"{RUN}/new.c", "", "no layer"),
+    (f"{PACKAGE}/new.py", "from . import client", "no layer"),
+    (f"{PACKAGE}/_new/a.py", "", "no layer"),
+    (f"{PACKAGE}/_http/__init__.py", "from ..client import Client", "lower layer"),
+    (f"{PACKAGE}/_http/a.py", "def f():\n from .. import client", "lower layer"),
+    (f"{PACKAGE}/job.py", "from ._worker.call import main", "lower layer"),
+    (f"{PACKAGE}/job.py", "from . import Client", "lower layer"),
+    (f"{PACKAGE}/job.py", "import millrace", "lower layer"),
+    (f"{PACKAGE}/job.py", "if TYPE_CHECKING: pass\nelse: from . import _worker", "lower layer"),
+    (f"{PACKAGE}/job.py", "if TYPE_CHECKING: from . import _worker", None),
+    (f"{PACKAGE}/_http/a.py", "import http.client; from . import client", None),
+])
+def test_each_sort_of_violation_is_found(name, text, finding, tmp_path, monkeypatch):
+    for file in f"{PACKAGE}/__init__.py", f"{PACKAGE}/client.py", f"{PACKAGE}/_worker/call.py", name:
+        (tmp_path / file).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / file).write_text(text if file == name else "")
+    monkeypatch.setattr(check_includes, "ROOT", tmp_path)
+    found = list(check_includes.faults())
+    assert len(found) == bool(finding) and all(line.startswith(name) and finding in line for line in found)
 
 
 @pytest.mark.parametrize("page", ["settings", "errors", "metrics", "events", "image"])
