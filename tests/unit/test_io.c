@@ -21,7 +21,7 @@ static volatile sig_atomic_t signal_count, received_len;
 static void on_alarm(int number)
 {
     int     saved = errno;
-    ssize_t got = ++signal_count % 2 ? 0 : read(ends[0], received + received_len, BYTES - received_len);
+    ssize_t got = ++signal_count % 2 ? 0 : read(ends[0], received + received_len, BYTES - (size_t)received_len);
 
     (void)number;
     received_len += got > 0 ? (int)got : 0;
