@@ -460,18 +460,12 @@ static void order_times(struct packing *p)
     }
 }
 
-static enum err put(void *ctx, const void *bytes, size_t len)
-{
-    buf_append(ctx, bytes, len);
-    return ERR_OK;
-}
-
 static enum err put_file(struct packing *p, const struct entry *entry, struct buf *out)
 {
     int      fd = open(entry->path, O_RDONLY | O_CLOEXEC);
     size_t   size = entry->size;
     enum err e = fd < 0 ? io_error(p, entry->path)
-                        : tar_begin_file(entry->name, size, entry->is_executable, entry->mtime, put, out);
+                        : tar_begin_file(entry->name, size, entry->is_executable, entry->mtime, tar_to_buf, out);
 
     if (!e && io_read_at(fd, buf_reserve(out, size), size, 0) < size)
         e = errno ? io_error(p, entry->path)
@@ -479,15 +473,15 @@ static enum err put_file(struct packing *p, const struct entry *entry, struct bu
     out->len += e ? 0 : size;
     if (fd >= 0)
         close(fd);
-    return e ? e : tar_end_file(entry->size, put, out);
+    return e ? e : tar_end_file(entry->size, tar_to_buf, out);
 }
 
 static enum err put_contents(const struct entry *entry, struct buf *out)
 {
-    enum err e = tar_begin_file(entry->name, entry->contents->len, false, entry->mtime, put, out);
+    enum err e = tar_begin_file(entry->name, entry->contents->len, false, entry->mtime, tar_to_buf, out);
 
     buf_append(out, entry->contents->data, entry->contents->len);
-    return e ? e : tar_end_file(entry->contents->len, put, out);
+    return e ? e : tar_end_file(entry->contents->len, tar_to_buf, out);
 }
 
 static int by_name(const void *a, const void *b)
@@ -536,7 +530,7 @@ static enum err put_entry(struct packing *p, size_t index, struct buf *out)
     if (entry->contents)
         return put_contents(entry, out);
     if (!index || strcmp(entry->name, entry[-1].name) != 0)
-        return is_folder(entry->name) ? tar_put_folder(entry->name, put, out) : put_file(p, entry, out);
+        return is_folder(entry->name) ? tar_put_folder(entry->name, tar_to_buf, out) : put_file(p, entry, out);
     if (is_folder(entry->name) || (stat(entry->path, &s) == 0 && is_same_file(&s, entry[-1].path)))
         return ERR_OK;
     return refuse_conflict(p, &entry[-1], entry);
@@ -574,7 +568,7 @@ enum err pack(const char *const *paths, const char *const *modules, const char *
     for (size_t i = 0; i < p.count && !e; i++)
         e = put_entry(&p, i, out);
     if (!e)
-        e = tar_end(put, out);
+        e = tar_end(tar_to_buf, out);
     for (size_t i = 0; i < p.count; i++) {
         free(p.entries[i].name);
         free(p.entries[i].path);

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "cli/client/fetch.h"
+#include "common/str.h"
 #include "common/textfile.h"
 
 #define LIST_MAX (16u << 20) /* bytes */
@@ -16,8 +17,6 @@
 #define BLANKS " \t"
 #define HEADER_START "# /// script"
 #define HEADER_END "# ///"
-
-static bool starts_with(const char *text, const char *start) { return !strncmp(text, start, strlen(start)); }
 
 bool package_list_is_stdin(const char *path)
 {
