@@ -27,16 +27,17 @@ static void erase_bar(const struct patience *p)
         progress_wipe(p->progress);
 }
 
-static void report_once(struct patience *p, int64_t pause_ms, const char *reason, const char *suffix)
+static const char *awaited(const struct patience *p) { return *p->awaited ? p->awaited : "the fleet"; }
+
+/* Records a failure. Returns whether to report it: only the first of an outage is. */
+static bool note_failure(struct patience *p, int64_t pause_ms)
 {
     int64_t now = mono_ms();
+    bool    is_first = now >= p->same_outage_ms;
 
-    if (now >= p->same_outage_ms && patience_reports_outages(p)) {
-        erase_bar(p);
-        complain("waiting for %s: %s%s", *p->awaited ? p->awaited : "the fleet", reason, suffix);
-    }
     if (p->same_outage_ms < now + pause_ms + RECOVERED_MS)
         p->same_outage_ms = now + pause_ms + RECOVERED_MS;
+    return is_first && patience_reports_outages(p);
 }
 
 void patience_await(struct patience *p, const char *fmt, ...)
@@ -50,23 +51,28 @@ void patience_await(struct patience *p, const char *fmt, ...)
 
 bool patience_allows_retry(struct patience *p, int64_t failing_ms, int64_t pause_ms, const char *reason)
 {
-    char suffix[64];
-
     if (failing_ms + pause_ms > limit_ms(p)) {
         p->has_run_out = true;
         return false;
     }
-    snprintf(suffix, sizeof suffix, "; trying again for up to %lld s", (long long)limit_ms(p) / 1000);
-    if (p->is_terminal || failing_ms + pause_ms >= UNREPORTED_MS)
-        report_once(p, pause_ms, reason, suffix);
+    if ((p->is_terminal || failing_ms + pause_ms >= UNREPORTED_MS) && note_failure(p, pause_ms)) {
+        patience_report_retry(p, reason);
+        complain("waiting for %s, through an outage of up to %lld s", awaited(p), (long long)limit_ms(p) / 1000);
+    }
     return true;
 }
 
 bool patience_reports_outages(const struct patience *p) { return p->is_terminal || *p->awaited; }
 
-void patience_report_silence(struct patience *p, const char *reason) { report_once(p, 0, reason, ""); }
+void patience_report_silence(struct patience *p, const char *reason)
+{
+    if (note_failure(p, 0)) {
+        erase_bar(p);
+        complain("waiting for %s: %s", awaited(p), reason);
+    }
+}
 
-void patience_report_limit(const struct patience *p, const char *reason)
+void patience_report_retry(const struct patience *p, const char *reason)
 {
     erase_bar(p);
     complain("%s; trying again", reason);

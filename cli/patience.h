@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* patience.h - how long a failing request is retried, and when the user is told of an outage.
+/* patience.h - how long a failing request is retried, and when an outage is reported.
  *
  *   --patience is given                                        that time
  *   the command waits for jobs, and a gateway has answered     300 s
@@ -39,7 +39,7 @@ bool patience_reports_outages(const struct patience *p);
 /* Prints why requests get no answer, unless this outage has been reported. */
 void patience_report_silence(struct patience *p, const char *reason);
 
-/* Prints the reason of a 429. */
-void patience_report_limit(const struct patience *p, const char *reason);
+/* Prints why a request is sent again. */
+void patience_report_retry(const struct patience *p, const char *reason);
 
 #endif

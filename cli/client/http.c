@@ -194,7 +194,7 @@ int64_t http_limit_wait(struct http *h, int64_t retry_after_ms, const char *reas
 {
     if (mono_ms() >= h->limit_notice_ms) {
         h->limit_notice_ms = mono_ms() + LIMIT_NOTICE_MS;
-        patience_report_limit(h->patience, reason); /* also in a log: this wait has no end of its own */
+        patience_report_retry(h->patience, reason); /* also in a log: this wait has no end of its own */
     }
     return (retry_after_ms > 0 ? retry_after_ms : LIMIT_WAIT_MS) + mono_us() % LIMIT_SPREAD_MS;
 }

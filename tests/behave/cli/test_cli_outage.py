@@ -42,8 +42,9 @@ def start(client, tmp_path):
 def test_a_waiting_command_is_patient_from_its_first_request(gateway, start, line):  # noqa: F811
     gateway.answers = [store_down(300)]
     process = start(line)
+    assert process.stderr.readline().endswith("a detail; trying again\n")
     notice = process.stderr.readline()
-    assert notice.startswith("millrace: waiting for ") and "a detail; trying again for up to 300 s" in notice
+    assert notice.startswith("millrace: waiting for ") and notice.endswith("up to 300 s\n")
     process.send_signal(signal.SIGINT)
     assert process.wait(120) == INTERRUPTED
 
@@ -60,7 +61,8 @@ def test_the_limits_of_the_patience(gateway, client, line, answers):  # noqa: F8
 def test_an_outage_is_reported_once(gateway, client):  # noqa: F811
     gateway.answers = [store_down(1), problem(503, "busy"), proxy_error(), COMPLETED]
     assert client.run("wait", ID).stderr == (
-        f"millrace: waiting for job {ID}: 503 store-down: a detail; trying again for up to 300 s\n")
+        "millrace: 503 store-down: a detail; trying again\n"
+        f"millrace: waiting for job {ID}, through an outage of up to 300 s\n")
 
 
 @pytest.mark.parametrize("finding", OUTAGES)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How long a failing request is retried, and when the user is told of an outage.
+"""How long a failing request is retried, and when an outage is reported.
 
     patience= is given                                  that time
     inside `with Wait()`, and a gateway has answered    300 s
