@@ -19,6 +19,15 @@ static const struct err_row rows[ERR_COUNT] = {
 #undef ERR
 };
 
+static const struct {
+    enum err    general;
+    const char *subject;
+} subjects[] = {
+#define SUBJECT(name, general, subject, meaning) [ERR_##name] = {ERR_##general, subject},
+#include "common/subjects.def"
+#undef SUBJECT
+};
+
 enum err fault_set(struct fault *why, enum err err, const char *fmt, ...)
 {
     va_list args;
@@ -32,10 +41,12 @@ enum err fault_set(struct fault *why, enum err err, const char *fmt, ...)
     return err;
 }
 
-const char    *err_code(enum err err) { return rows[err].code; }
-int            err_http(enum err err) { return rows[err].http; }
-enum err_class err_class(enum err err) { return rows[err].class; }
-const char    *err_sentence(enum err err) { return rows[err].sentence; }
+enum err       err_general(enum err err) { return err > ERR_COUNT ? subjects[err].general : err; }
+const char    *err_subject(enum err err) { return subjects[err].subject; }
+const char    *err_code(enum err err) { return rows[err_general(err)].code; }
+int            err_http(enum err err) { return rows[err_general(err)].http; }
+enum err_class err_class(enum err err) { return rows[err_general(err)].class; }
+const char    *err_sentence(enum err err) { return rows[err_general(err)].sentence; }
 
 enum err err_from_code(const char *code)
 {

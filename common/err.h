@@ -20,7 +20,10 @@ enum err {
 #define ERR(name, code, http, class, sentence) ERR_##name,
 #include "common/err.def"
 #undef ERR
-    ERR_COUNT
+    ERR_COUNT,
+#define SUBJECT(name, general, subject, meaning) ERR_##name,
+#include "common/subjects.def"
+#undef SUBJECT
 };
 
 #define MUST_CHECK __attribute__((warn_unused_result))
@@ -40,11 +43,15 @@ struct fault {
 enum err fault_set(struct fault *why, enum err err, const char *fmt, ...) PRINTF_LIKE(3, 4);
 
 /* The stable lower-case code ("bad-json") that clients compare, its HTTP
- * status, its class, and its sentence. Static strings; err must be < ERR_COUNT. */
+ * status, its class, and its sentence. Static strings; err must not be ERR_COUNT. */
 const char    *err_code(enum err err);
 int            err_http(enum err err);
 enum err_class err_class(enum err err);
 const char    *err_sentence(enum err err);
+
+/* For a row of subjects.def: its row of err.def, and its subject. For any other: err itself, and NULL. */
+enum err    err_general(enum err err);
+const char *err_subject(enum err err);
 
 /* The error with this code, or ERR_INTERNAL when no row has it. */
 enum err err_from_code(const char *code);

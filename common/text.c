@@ -46,8 +46,8 @@ bool text_is_control(char c) { return (unsigned char)c < 0x20 || c == 0x7f; }
 enum err text_check(const char *name, const char *text, size_t most, const char *allowed, struct fault *why)
 {
     if (strlen(text) > most)
-        return fault_set(why, ERR_PARAM, "%.64s is too long: it has %zu bytes, and may have %zu", name, strlen(text),
-                         most);
+        return fault_set(why, ERR_TEXT_LENGTH, "%.64s is too long: it has %zu bytes, and may have %zu", name,
+                         strlen(text), most);
     for (size_t at = 0, len; text[at]; at += len) {
         unsigned byte = (unsigned char)text[at];
 

@@ -25,7 +25,7 @@ size_t text_put_character(uint32_t c, char out[4]);
 bool text_is_control(char c);
 
 /* Checks the value of a parameter: UTF-8 of at most `most` bytes, without control characters but the allowed ones.
- * ERR_PARAM says which of these it is not. */
+ * ERR_TEXT_LENGTH, ERR_PARAM. */
 enum err text_check(const char *name, const char *text, size_t most, const char *allowed, struct fault *why) MUST_CHECK;
 
 /* Makes what is to stay on one line, and is for a terminal too, fit for it: control characters become '?', also the two

@@ -61,7 +61,7 @@ static enum err check_text(const struct param *p, const char *name, const char *
 static enum err refuse_room(const char *name, int most, struct fault *why)
 {
     return fault_set(
-        why, ERR_PARAM,
+        why, ERR_TEXT_LENGTH,
         "%.*s: the texts of one job have at most %d bytes in all; send long ones in a file or as the input", SHOWN_MAX,
         name, most);
 }

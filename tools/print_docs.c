@@ -61,12 +61,23 @@ static void print_errors(void)
          "`code` is a row of this table; `detail` names the fault and its place. The `error` of a failed job has the\n"
          "same codes. The last column says what happens to a job if an attempt ends with the error.\n"
          "\n"
-         "This page is generated from `common/err.def` by `build/release/print-docs errors`.\n"
+         "This page is generated from `common/err.def` and `subjects.def` by `build/release/print-docs errors`.\n"
          "\n"
          "| code | status | meaning | the job |\n"
          "|---|---|---|---|");
     for (int e = ERR_OK + 1; e < ERR_COUNT; e++)
         printf("| `%s` | %d | %s | %s |\n", err_code(e), err_http(e), err_sentence(e), class_words[err_class(e)]);
+    puts("\n"
+         "## Subjects\n"
+         "\n"
+         "`detail` is for people. Where a program needs to tell the causes of one code apart, a refusal also has the\n"
+         "member `subject`. More subjects may be added.\n"
+         "\n"
+         "| subject | with the code | what is wrong |\n"
+         "|---|---|---|");
+#define SUBJECT(name, general, subject, meaning) printf("| `%s` | `%s` | %s |\n", subject, err_code(ERR_##name), meaning);
+#include "common/subjects.def"
+#undef SUBJECT
 }
 
 static void print_metrics(void)

@@ -121,7 +121,7 @@ void admit_request(struct request *r)
     if (request_route(r)->access == ACCESS_OPEN)
         return;
     if (request_gateway(r)->auth && !c->name)
-        request_fail(r, ERR_KEY,
+        request_fail(r, c->has_expired ? ERR_KEY : ERR_KEY_UNKNOWN,
                      c->has_expired ? "this key has expired"
                                     : "send a key that the gateway knows: Authorization: Bearer KEY");
     else if (access_check(r, &why))

@@ -88,7 +88,7 @@ static void on_found(void *ctx, enum store_answer answer, const char *id)
     } else if (answer != STORE_GONE) {
         answer_store_error(r, answer);
     } else if (access_names_group(r)) {
-        fault_set(&why, ERR_NOT_FOUND, NO_GROUP_NAMED, request_segment(r));
+        fault_set(&why, ERR_NO_GROUP, NO_GROUP_NAMED, request_segment(r));
         request_fail_why(r, &why);
     }
     request_release(r);

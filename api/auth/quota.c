@@ -61,7 +61,7 @@ void quota_refuse(struct request *r, const struct denial *d)
 {
     char seconds[24];
 
-    if (d->why.err == ERR_LIMIT) {
+    if (err_general(d->why.err) == ERR_LIMIT) {
         snprintf(seconds, sizeof seconds, "%" PRId64, d->retry_s);
         request_add_header(r, "Retry-After", seconds);
         add_headers(r, d);
@@ -107,7 +107,7 @@ static void deny_bytes(const struct quota *quota, int64_t kept, struct denial *d
     d->limit = "bytes";
     d->max = quota->bytes;
     d->left = kept < d->max ? d->max - kept : 0;
-    fault_set(&d->why, ERR_LIMIT,
+    fault_set(&d->why, ERR_BYTES_LIMIT,
               "this key keeps %" PRId64 " of %" PRId64 " bytes; delete results or uploads, or wait until they expire",
               kept, d->max);
 }

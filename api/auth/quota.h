@@ -16,7 +16,7 @@ struct request;
 
 /* Why a request, job or upload was refused. */
 struct denial {
-    struct fault why;       /* ERR_STORE_DOWN; ERR_TOO_LARGE: it can never fit; ERR_LIMIT: the other fields are set */
+    struct fault why;       /* ERR_STORE_DOWN; ERR_TOO_LARGE: it can never fit; a 429: the other fields are set */
     const char  *limit;     /* "rate", "waiting" or "bytes"; static */
     int64_t      max, left; /* in the unit of the limit */
     int64_t      window_s;  /* of a rate; else 0 */

@@ -677,7 +677,7 @@ static void on_group(void *ctx, const struct store_reply *reply)
     if (reply->answer == STORE_GONE) {
         answer_no_group(r, s->id);
     } else if (reply->answer == STORE_REFUSED) {
-        request_fail(r, ERR_NOT_FOUND, "after names no job of this group, or one that has expired long ago");
+        request_fail(r, ERR_NO_AFTER, "after names no job of this group, or one that has expired long ago");
     } else if (reply->answer != STORE_OK) {
         answer_store_error(r, reply->answer);
     } else if (reply->item_count && !strcmp(reply->items->data, s->cursor)) { /* still searching for that job */

@@ -254,6 +254,9 @@ void request_answer_empty(struct request *r, int status);
 /* Answers 304 Not Modified: the headers added so far, no body. size: of the body that 200 would have; -1: unknown. */
 void request_answer_unmodified(struct request *r, int64_t size);
 
+/* Appends the JSON members status, code, detail and, if the error has one, subject. */
+void http_put_refusal(struct buf *out, enum err err, const char *detail);
+
 /* Answers with application/problem+json (RFC 9457): the row of err.def and the detail. */
 void request_fail(struct request *r, enum err err, const char *detail);
 void request_fail_why(struct request *r, const struct fault *why);

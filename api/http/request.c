@@ -438,16 +438,25 @@ void request_log_refused(const struct request *r, enum err err)
               LOG_TEXT("peer", peer));
 }
 
+void http_put_refusal(struct buf *out, enum err err, const char *detail)
+{
+    buf_printf(out, "\"status\":%d,\"code\":\"%s\",\"detail\":", err_http(err), err_code(err));
+    buf_json(out, detail);
+    if (err_subject(err))
+        buf_printf(out, ",\"subject\":\"%s\"", err_subject(err));
+}
+
 static void fail(struct request *r, enum err err, const char *detail, const char *name, const char *value)
 {
     struct buf body = {0};
+    enum err   general = err_general(err);
 
-    if (!r->is_answered && (err == ERR_KEY || err == ERR_LIMIT || err_http(err) == 403))
+    if (!r->is_answered && (general == ERR_KEY || general == ERR_LIMIT || err_http(err) == 403))
         request_log_refused(r, err);
     buf_printf(&body, "{\"type\":\"urn:millrace:error:%s\",\"title\":", err_code(err));
     buf_json(&body, err_sentence(err));
-    buf_printf(&body, ",\"status\":%d,\"code\":\"%s\",\"detail\":", err_http(err), err_code(err));
-    buf_json(&body, detail);
+    buf_text(&body, ",");
+    http_put_refusal(&body, err, detail);
     if (name) {
         buf_printf(&body, ",\"%s\":", name);
         buf_json(&body, value);
@@ -455,7 +464,7 @@ static void fail(struct request *r, enum err err, const char *detail, const char
     buf_text(&body, "}\n");
     if (err_http(err) == 503)
         request_add_header(r, "Retry-After", "2");
-    if (err == ERR_KEY)
+    if (general == ERR_KEY)
         request_add_header(r, "WWW-Authenticate", "Bearer");
     request_answer(r, err_http(err), "application/problem+json", &body);
 }

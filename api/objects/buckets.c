@@ -208,12 +208,12 @@ enum err buckets_find(struct gateway *gw, const char *sender, const char *addres
         return ERR_PARAM;
     if (!gw->buckets)
         return fault_set(
-            why, ERR_NOT_ALLOWED,
+            why, ERR_BUCKET_UNLISTED,
             "this gateway reaches no buckets; the fleet's operator can list %.500s in MILLRACE_BUCKETS_FILE", address);
     reload_if_changed(gw->buckets);
     rule = rules_find(&gw->buckets->rules, sender, &parsed, access, why);
     if (!rule)
-        return ERR_NOT_ALLOWED;
+        return ERR_BUCKET_UNLISTED;
     out->bucket = rule->client->bucket;
     out->threads = rule->client->threads;
     snprintf(out->key, sizeof out->key, "%s", parsed.key);

@@ -20,7 +20,7 @@ struct located {
     char               key[OBJECT_KEY_MAX + 1];
 };
 
-/* address: of an object or a prefix. sender: as for rules_find. ERR_PARAM, ERR_NOT_ALLOWED. */
+/* address: of an object or a prefix. sender: as for rules_find. ERR_PARAM, ERR_BUCKET_UNLISTED. */
 enum err buckets_find(struct gateway *gw, const char *sender, const char *address, enum bucket_access access,
                       struct located *out, struct fault *why) MUST_CHECK;
 

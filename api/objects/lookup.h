@@ -23,7 +23,7 @@ struct lookup {
     void      *ctx;
 };
 
-/* Checks that the sender may read the inputs. ERR_NOT_ALLOWED. */
+/* Checks that the sender may read the inputs. ERR_BUCKET_UNLISTED. */
 enum err lookup_locate(struct gateway *gw, const char *sender, struct lookup *l, struct fault *why) MUST_CHECK;
 
 /* After lookup_locate. Pins l->inputs. Errors as in s3.h. */

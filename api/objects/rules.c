@@ -189,7 +189,7 @@ const struct rule *rules_find(const struct rules *rules, const char *sender, con
     }
     if (!best)
         fault_set(
-            why, ERR_NOT_ALLOWED,
+            why, ERR_BUCKET_UNLISTED,
             "no entry of MILLRACE_BUCKETS_FILE lets %s%.128s %s s3://%s/%.500s%s; the fleet's operator can add one",
             sender && *sender ? "the key " : "you", sender ? sender : "", access == BUCKET_WRITE ? "write" : "read",
             address->bucket, address->key, reason);

@@ -67,6 +67,7 @@ const struct schema gateway_schemas[] = {
      FIELDS({"type", "text", "`urn:millrace:error:CODE`."}, {"title", "text", "What the code means."},
             {"status", "integer", "The HTTP status."}, {"code", "ErrorCode", "For programs."},
             {"detail", "text", "For people: what is wrong, and where."},
+            {"subject?", "text", "For programs: what the code is about, where it has several causes."},
             {"state?", "State", "The state of a job that will have no result."})},
 
     /* jobs */
@@ -104,7 +105,8 @@ const struct schema gateway_schemas[] = {
             {"reused?", "flag", ""}, {"error?", "JobRefusal", "If it was refused."})},
     {"JobRefusal", "Why a job was not accepted.",
      FIELDS({"status", "integer", "The HTTP status for this job alone."}, {"code", "ErrorCode", ""},
-            {"detail", "text", ""}, {"retry_after?", "integer", "With 429: seconds to wait before a retry."})},
+            {"detail", "text", ""}, {"subject?", "text", ""},
+            {"retry_after?", "integer", "With 429: seconds to wait before a retry."})},
     {"JobLinks", "Paths.", FIELDS({"self", "text", "The record."}, {"result", "text", "The result."})},
     {"Job", "The record of a job.", job_fields},
     {"Output", "What a program has printed.",

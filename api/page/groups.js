@@ -80,7 +80,7 @@ const resultsLink = (found, query, extension, label) =>
         label,
     );
 
-// The description is that of clients/python/millrace/_executor/named_sending.py.
+// The description is a stored format: docs/reference/protocol.md, "Named maps".
 const howToRead = (found) =>
     found.description?.startsWith("Python map of ")
         ? ["In Python:", `millrace.Executor().attach("${found.id}")`]

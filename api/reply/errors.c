@@ -31,11 +31,11 @@ void answer_no_group(struct request *r, const char *id)
     struct gateway *gw = request_gateway(r);
 
     if (job_id_wall_ms(id) < store_epoch(gw->store) / 1000)
-        request_fail(r, ERR_NOT_FOUND,
+        request_fail(r, ERR_NO_GROUP,
                      "there is no such group; Redis was restarted or lost its data after this id was made: a group "
                      "with queued jobs will be known again as soon as a worker takes one");
     else
-        request_fail(r, ERR_NOT_FOUND, "there is no such group, or it ended and has expired");
+        request_fail(r, ERR_NO_GROUP, "there is no such group, or it ended and has expired");
 }
 
 void answer_no_act(struct request *r, const char *id)

@@ -59,9 +59,9 @@ static void set_answer(struct answer *a, const struct outcome *o)
 
     buf_printf(&text, "{\"number\":%" PRId64, a->number);
     if (o->err) {
-        buf_printf(&text, ",\"error\":{\"status\":%d,\"code\":\"%s\",\"detail\":", err_http(o->err), err_code(o->err));
-        buf_json(&text, o->detail);
-        if (o->denial && o->err == ERR_LIMIT)
+        buf_text(&text, ",\"error\":{");
+        http_put_refusal(&text, o->err, o->detail);
+        if (o->denial && err_general(o->err) == ERR_LIMIT)
             buf_printf(&text, ",\"retry_after\":%" PRId64, o->denial->retry_s);
         buf_text(&text, "}}\n");
     } else {
@@ -142,7 +142,7 @@ static void on_outcome(void *ctx, const struct outcome *outcome)
     struct batch  *b = a->batch;
 
     set_answer(a, outcome);
-    if (outcome->err == ERR_LIMIT && b->request && !b->is_denial_logged) {
+    if (err_general(outcome->err) == ERR_LIMIT && b->request && !b->is_denial_logged) {
         b->is_denial_logged = true;
         request_log_refused(b->request, ERR_LIMIT);
     }

@@ -32,8 +32,10 @@ static void refuse(struct submit *s, enum store_answer answer)
 {
     if (answer == STORE_MISMATCH)
         submit_fail(s, ERR_KEY_REUSED, "the first request with this key had another body, kind or parameters");
-    else if (answer == STORE_NO_GROUP || answer == STORE_NO_OTHER)
-        submit_fail(s, ERR_NOT_FOUND, answer == STORE_NO_GROUP ? NO_GROUP : NO_AFTER);
+    else if (answer == STORE_NO_GROUP)
+        submit_fail(s, ERR_NO_GROUP, NO_GROUP);
+    else if (answer == STORE_NO_OTHER)
+        submit_fail(s, ERR_NO_AFTER, NO_AFTER);
     else if (answer == STORE_OPEN)
         submit_fail(s, ERR_WRONG_STATE, "after names a group that is open; close it first");
     else if (answer == STORE_CLOSED)

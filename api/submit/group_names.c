@@ -60,7 +60,7 @@ static void on_found(void *ctx, enum store_answer answer, const char *id)
     } else if (answer != STORE_GONE) {
         submit_fail(s, ERR_STORE_DOWN, NO_STORE);
     } else if (s->group_name) {
-        submit_fail(s, fault_set(&why, ERR_NOT_FOUND, NO_GROUP_NAMED, s->group_name), why.detail);
+        submit_fail(s, fault_set(&why, ERR_NO_GROUP, NO_GROUP_NAMED, s->group_name), why.detail);
     } else {
         s->go(s, RESULTS); /* READ refuses the list */
     }

@@ -140,7 +140,7 @@ static void on_after_access(void *ctx, enum store_answer answer)
     struct submit *s = ctx;
 
     if (answer == STORE_GONE) {
-        submit_fail(s, ERR_NOT_FOUND, NO_AFTER);
+        submit_fail(s, ERR_NO_AFTER, NO_AFTER);
     } else if (answer != STORE_OK) {
         submit_fail(s, ERR_STORE_DOWN, NO_STORE);
     } else {
@@ -162,7 +162,7 @@ static void check_access(struct submit *s)
     else if (!access_sole_sender(&s->caller))
         go(s, IDENTITY);
     else if (*s->group && !access_has_id(&s->caller, s->group))
-        submit_fail(s, ERR_NOT_FOUND, NO_GROUP);
+        submit_fail(s, ERR_NO_GROUP, NO_GROUP);
     else
         access_use_dependencies(s->gw, &s->caller, after ? after : "", on_after_access, s);
 }

@@ -339,6 +339,7 @@ bool exchange_begin(struct exchange *x, const char *url, const char *bearer)
 
     t->answer.len = 0;
     t->status = 0;
+    t->error = ERR_OK;
     t->code[0] = t->type[0] = x->error[0] = x->etag_now[0] = '\0';
     x->received_before = t->received;
     x->retry_after_ms = -1;
@@ -379,6 +380,22 @@ bool exchange_begin(struct exchange *x, const char *url, const char *bearer)
 
 /* ---- end -------------------------------------------------------------------------- */
 
+/* Gateways up to 0.3.0 give no subject, but their texts no longer change. */
+static enum err error_of(const char *code, const char *subject, const char *detail)
+{
+    static const struct {
+        enum err    err;
+        const char *old_text;
+    } cases[] = {{ERR_BUCKET_UNLISTED, "MILLRACE_BUCKETS_FILE"}, {ERR_KEY_UNKNOWN, "Authorization: Bearer"}};
+    enum err general = err_from_code(code);
+
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+        if (err_general(cases[i].err) == general &&
+            (subject ? !strcmp(subject, err_subject(cases[i].err)) : strstr(detail, cases[i].old_text) != NULL))
+            return cases[i].err;
+    return general;
+}
+
 /* "422 ragged-row: row 7312 of A ..." out of the problem. False: there is none, and the reason says so. */
 static bool read_problem(struct exchange *x, const char *url)
 {
@@ -389,6 +406,7 @@ static bool read_problem(struct exchange *x, const char *url)
 
     if (code && detail) {
         snprintf(t->code, sizeof t->code, "%s", code);
+        t->error = error_of(code, json_string_value(json_object_get(doc, "subject")), detail);
         set_outcome(t, t->outcome, "%d %s: %s", t->status, code, detail);
     } else {
         set_outcome(t, t->outcome, "%s answered %d, and not as a gateway does", url, t->status);

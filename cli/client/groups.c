@@ -93,7 +93,7 @@ const char *group_title(const json_t *group) { return text_of(group, *text_of(gr
 
 bool group_is_python_map(const json_t *group)
 {
-    static const char start[] = "Python map of "; /* as in clients/python/millrace/_executor/named_sending.py */
+    static const char start[] = "Python map of "; /* a stored format: docs/reference/protocol.md, "Named maps" */
 
     return strncmp(text_of(group, "description"), start, strlen(start)) == 0;
 }

@@ -202,7 +202,7 @@ int64_t http_limit_wait(struct http *h, int64_t retry_after_ms, const char *reas
 /* The gateway answers a missing key and an unknown one with one sentence about a header, which is replaced here. */
 static void advise_on_key(const struct http *h, struct transfer *t)
 {
-    bool   is_general = strstr(t->reason, "Authorization: Bearer");
+    bool   is_general = t->error == ERR_KEY_UNKNOWN;
     size_t len = is_general ? strcspn(t->reason, ":") : strlen(t->reason);
     char  *end = t->reason + len;
 

@@ -83,6 +83,7 @@ struct transfer {
     int          status;    /* of the last answer; 0: there was none */
     char         type[128]; /* its content type without parameters */
     char         code[32];  /* the problem's code ("not-found"); "" */
+    enum err     error;     /* the row of its code and subject; ERR_OK without a code */
     char         reason[REASON_BYTES]; /* one line for people: "404 not-found: there is no such job" */
     struct buf   answer;               /* owned: what went nowhere else; at most 16 MiB, a NUL behind it */
     uint64_t     received;             /* bytes that went into the file or descriptor, growing while it runs */

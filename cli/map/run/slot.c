@@ -153,7 +153,7 @@ static void fail_refused(struct slot *slot)
 {
     const struct transfer *t = &slot->transfer;
     const char            *detail = *t->code ? strstr(t->reason, ": ") : NULL;
-    bool                   is_denied = !strcmp(t->code, "bucket-denied") || strstr(t->reason, "MILLRACE_BUCKETS_FILE");
+    bool                   is_denied = t->error == ERR_BUCKET_DENIED || t->error == ERR_BUCKET_UNLISTED;
 
     if (t->status == 401 || (t->status == 403 && !is_denied))
         run_stop(slot->run, RUN_REFUSED, true, "%s", t->reason);

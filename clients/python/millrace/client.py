@@ -83,7 +83,7 @@ class Client:
         accepted = []
         for number, reply in enumerate(self.submit_lines(jobs, group, idempotency_key), 1):
             if isinstance(reply, Refused):
-                raise Refused(reply.status, reply.code, f"job {number}: {reply.detail}")
+                raise Refused(reply.status, reply.code, f"job {number}: {reply.detail}", reply.subject)
             accepted.append(Job(self, {"state": "pending", **reply}))
         return accepted
 

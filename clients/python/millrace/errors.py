@@ -3,7 +3,7 @@
 
     MillraceError
         GatewayAway    no gateway is reachable, or all kept failing; also a ConnectionError
-        Refused        a gateway refused the request; docs/reference/errors.md lists .status, .code and .detail
+        Refused        a gateway refused the request; docs/reference/errors.md has .status, .code, .subject, .detail
         JobFailed      the job ended without a result; .cause, .code, .detail and .output give the reason
         JobCancelled   the job was cancelled
         ResultInBucket the job wrote its result to an object, which .written describes
@@ -14,6 +14,7 @@ A wait that takes too long raises TimeoutError; a wrong argument raises TypeErro
 from __future__ import annotations
 
 import json
+import re
 import textwrap
 from collections.abc import Mapping
 from typing import Any
@@ -28,6 +29,12 @@ ADVICE = {  # by error code: appended to the gateway's detail
     "no-programs": "To accept functions, the fleet needs MILLRACE_ENVIRONMENTS_FILE.",
     "foreign-host": "Use the IP address of the gateway, or list its name in MILLRACE_HOST_NAMES.",
 }
+OLD_TEXTS = (  # (code, subject, detail): gateways up to 0.3.0 give no subject, but their texts no longer change
+    ("not-found", "group", "there is no such group|you have no group"),
+    ("not-found", "after", "after names "),
+    ("over-limit", "bytes", "this key keeps "),
+    ("bad-parameter", "length", ".*( is too long: |: the texts of one job )"),
+)
 
 
 class MillraceError(Exception):
@@ -45,9 +52,16 @@ class OutageTimeout(GatewayAway, TimeoutError):
 class Refused(MillraceError):
     """The gateway rejected the request. Repeating it unchanged will not help."""
 
-    def __init__(self, status: int, code: str, detail: str) -> None:
+    def __init__(self, status: int, code: str, detail: str, subject: str | None = None) -> None:
         super().__init__(status, code, detail)
-        self.status, self.code, self.detail = status, code, detail
+        self.status, self.code, self.detail, self.subject = status, code, detail, subject
+
+    @classmethod
+    def from_problem(cls, status: int, problem: Mapping[str, str]) -> Refused:
+        """Builds the exception from an error response, or from the `error` of a line in a batch's response."""
+        code, detail = problem["code"], problem["detail"]
+        old = (subject for its_code, subject, text in OLD_TEXTS if its_code == code and re.match(text, detail))
+        return cls(status, code, detail, problem.get("subject") or next(old, None))
 
     def __str__(self) -> str:
         advice = ADVICE.get(self.code)
@@ -105,7 +119,6 @@ class WrongPython(MillraceError):
 def refusal(url: str, status: int, body: bytes) -> Refused:
     """Builds the exception for an error response, which may also come from a proxy."""
     try:
-        problem = json.loads(body)
-        return Refused(status, problem["code"], problem["detail"])
+        return Refused.from_problem(status, json.loads(body))
     except (ValueError, KeyError, TypeError):
         return Refused(status, "unknown", f"{url} does not answer as a gateway does. Is this its address?")

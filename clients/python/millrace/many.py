@@ -54,13 +54,12 @@ def submit_many(gateways: Gateways, path: str, jobs: Iterable[Mapping[str, Any]]
             limit = min(2 * limit, JOBS_MAX)
             for taken, answer in enumerate(_answers(gateways.send(request, check=_server_error))):
                 error = answer.get("error")
-                if error and error["status"] == OVER_LIMIT:
-                    if "bytes" in error["detail"]:
-                        gateways.make_room()
-                    gateways.wait_for_limit(error.get("retry_after"), error["detail"])
+                refused = Refused.from_problem(error["status"], error) if error else None
+                if refused and refused.status == OVER_LIMIT:
+                    gateways.wait_for_limit(answer["error"].get("retry_after"), refused)
                     stop, limit = start + taken, taken + JOBS_MIN
                     break
-                yield Refused(error["status"], error["code"], error["detail"]) if error else answer
+                yield refused or answer
                 number += 1
             start = stop
 

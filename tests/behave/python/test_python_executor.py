@@ -451,3 +451,13 @@ def test_missing_cloudpickle_is_reported_with_install_commands(fleet, monkeypatc
     monkeypatch.setattr("importlib.util.find_spec", lambda name: None)
     with pytest.raises(ImportError, match="apt install python3-cloudpickle, or pip install cloudpickle"):
         millrace.Executor(fleet.gateways[0].url, KEY)
+
+
+def test_a_missing_after_is_not_taken_for_a_lost_group(run):
+    assert run("""
+import millrace, uuid
+made, make = [], millrace.Client.group
+millrace.Client.group = lambda *given, **named: made.append(1) or make(*given, **named)
+with millrace.Executor(after=str(uuid.UUID(int=0))) as fleet:
+    print(fleet.submit(abs, 1).exception().subject, len(made))
+""") == "after 1\n"

@@ -5,7 +5,6 @@ from __future__ import annotations
 import base64
 import functools
 import os
-import re
 import sys
 import uuid
 from collections.abc import Callable, Iterator, Sequence
@@ -32,7 +31,7 @@ from .results import Results, show_output
 
 JOB_BYTES = 32 * 1024 ** 2  # limit for the calls of a job, and for their results; a single call may exceed it
 LINE_BYTES = 128 * 1024  # a larger input is uploaded as a blob
-NEW_PARAMETERS = re.compile(r"\b(process|result)\b")  # a 0.2.0 gateway refuses these
+OLD_REFUSALS = "run has no parameter 'process'", "run has no parameter 'result'"  # only from a gateway of 0.2.0
 
 
 class Options(NamedTuple):
@@ -119,9 +118,9 @@ class Delivery:
         if refused.code == "no-blob":  # the fleet deletes unused blobs after a day
             self._arrays.forget()
             self.environment.forget()
-        elif refused.status == 400 and NEW_PARAMETERS.search(refused.detail):
+        elif refused.detail in OLD_REFUSALS:
             self._is_old_fleet = True
-        elif refused.status == 404 and "group" in refused.detail and not self._is_cancelled:
+        elif refused.subject == "group" and not self._is_cancelled:
             with suppress(MillraceError):
                 self._new_group()
         else:

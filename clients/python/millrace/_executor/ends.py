@@ -71,7 +71,7 @@ class Ends:
                 elif self._poll():
                     continue
             except Refused as refused:
-                if self._can_stream and refused.status in (400, 404) and "group" not in refused.detail:  # 0.2.0
+                if self._can_stream and refused.status in (400, 404) and refused.subject != "group":  # 0.2.0
                     self._can_stream = False
                     continue
                 if refused.status != 404:  # Redis has lost the group; a worker recreates it with its next job

@@ -112,7 +112,7 @@ class Results:
                 self._client.call("DELETE", f"/groups/{self.group}/results", ids=",".join(jobs), is_repeatable=True)
                 return
             except Refused as refused:
-                self._can_delete_many = refused.status == 404 and "group" in refused.detail  # else a 0.2.0 gateway
+                self._can_delete_many = refused.subject == "group"  # else a 0.2.0 gateway
         for job in jobs:
             with suppress(Refused):
                 self._client.call("DELETE", f"/jobs/{job}/result", is_repeatable=True)

@@ -16,7 +16,7 @@ from email.message import Message
 from email.utils import mktime_tz, parsedate_tz
 from typing import Any, NamedTuple
 
-from ..errors import GatewayAway, refusal
+from ..errors import GatewayAway, Refused, refusal
 from .connections import Connections, Lost, NotSent, ProxyRefused, Request, read
 from .download import Receiver
 from .patience import Patience, Retries
@@ -72,10 +72,8 @@ class Gateways:
             number, received = self._current, into.received if into else 0
             outcome = Attempt(self._gateways[number], self._probes[number], self._patience, retries).run(request, into)
             if isinstance(outcome, Answer) and outcome.status == OVER_LIMIT:
-                if '"bytes"' in ",".join(outcome.headers.get_all("RateLimit", [])):
-                    self.make_room()
-                reason = refusal(self._gateways[number].url, outcome.status, outcome.body).detail
-                self.wait_for_limit(_retry_after(outcome.headers), reason)
+                refused = refusal(self._gateways[number].url, outcome.status, outcome.body)
+                self.wait_for_limit(_retry_after(outcome.headers), refused)
                 retries = Retries(self._patience, len(self._gateways))
                 continue
             if isinstance(outcome, Answer):
@@ -89,11 +87,13 @@ class Gateways:
                 self._current = (number + 1) % len(self._gateways)
             retries.pause_or_raise(outcome.fault, outcome.retry_after)
 
-    def wait_for_limit(self, retry_after: float | None, reason: str) -> None:
+    def wait_for_limit(self, retry_after: float | None, refused: Refused) -> None:
         """Sleeps after a 429. Logs a warning now and then, so that the program does not seem to hang."""
+        if refused.subject == "bytes":
+            self.make_room()
         if time.monotonic() >= self._notice_at:
             self._notice_at = time.monotonic() + NOTICE_SECONDS
-            logging.getLogger("millrace").warning("millrace waits: %s", reason)
+            logging.getLogger("millrace").warning("millrace waits: %s", refused.detail)
         time.sleep(retry_after or 1)
 
     def close(self) -> None:

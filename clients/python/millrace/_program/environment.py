@@ -30,7 +30,6 @@ HERE = "{}.{}".format(*sys.version_info[:2])
 ARGUMENTS = ["python3", program.RUNNER, "{in}", "{out}"]
 REPORT_SECONDS = 10  # time that new workers may need to report an interpreter's versions
 RESERVED_VARIABLE = "MILLRACE_TRIAL"
-TOO_LONG = re.compile(r"too long|\d bytes")
 MISSING_NAME = re.compile(r"(?:name|local variable) '(\w+)' is not defined")
 
 Listed = dict[str, Any]  # an entry of GET /environments
@@ -104,7 +103,7 @@ class Environment:
             for reply in self._client.submit_lines([{"kind": "run", "params": trial, "input": "-"}], None):
                 if not isinstance(reply, Refused) or RESERVED_VARIABLE in reply.detail:
                     continue
-                if reply.status == 413 or TOO_LONG.search(reply.detail):
+                if reply.status == 413 or reply.subject == "length":
                     raise ValueError(f"the variables are too long, and {self._variables.longest()} is the longest: "
                                      f"send large values with files=. The fleet answered: {reply.detail}")
                 if reply.status == 400:

@@ -1,0 +1,88 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Clients find the subject of a refusal: in its member `subject`, or in the text of a gateway of 0.3.0."""
+
+import json
+import os
+import sys
+import uuid
+
+import pytest
+
+sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
+
+import versions  # noqa: E402
+from callers import Caller, KeyFile  # noqa: E402
+from cli import REFUSED, Client  # noqa: E402
+from harness import BUILD  # noqa: E402
+from python_client import millrace  # noqa: E402
+from scripted_gateway import gateway, says  # noqa: E402, F401 (gateway is a fixture)
+
+MISSING = str(uuid.UUID(int=0))
+REFUSALS = {  # parameters of a job: status, code, subject
+    "group by id": ({"group": MISSING}, 404, "not-found", "group"),
+    "group by name": ({"group": "no-such"}, 404, "not-found", "group"),
+    "after": ({"after": MISSING}, 404, "not-found", "after"),
+    "result": ({"result": f"{MISSING}/group"}, 404, "not-found", None),
+    "one long text": ({"set": "A=" + "a" * 9000}, 400, "bad-parameter", "length"),
+    "many texts": ({"set": [f"A{number}=" + "a" * 900 for number in range(12)]}, 400, "bad-parameter", "length"),
+    "reserved variable": ({"set": "HOME=1 bytes"}, 400, "bad-parameter", None),
+}
+
+
+@pytest.fixture(scope="module", params=["now", pytest.param("3", marks=pytest.mark.part("packages"))])
+def fleet(request, standing_servers, make_standing_fleet, tmp_path_factory):
+    folder = tmp_path_factory.mktemp("settings")
+    keys = KeyFile(folder / "keys")
+    keys.write(keys.line("ann", "submit"), keys.line("small", "submit", "bytes=1M"))
+    (folder / "environments.json").write_text(json.dumps({"sh": {"interpreter": "/bin/sh"}}))
+    fleet = make_standing_fleet(standing_servers, MILLRACE_ENVIRONMENTS_FILE=folder / "environments.json")
+    fleet.build = next((versions.programs(one) for one in versions.versions() if one.name == request.param), BUILD)
+    fleet.start_gateway(MILLRACE_API_KEY_FILE=keys.path, MILLRACE_PROGRAM_KEY_FILE=keys.path)
+    return fleet
+
+
+def check(fleet, problem, status, code, subject):
+    refused = millrace.Refused.from_problem(problem["status"], problem)
+    assert (refused.status, refused.code, refused.subject) == (status, code, subject), problem
+    assert problem.get("subject") == (subject if fleet.build == BUILD else None)
+
+
+@pytest.mark.parametrize("name", REFUSALS)
+def test_a_refused_job_alone_and_in_a_batch(fleet, name):
+    parameters, *expected = REFUSALS[name]
+    ann, job = Caller(fleet, "ann"), {"kind": "run", "params": {"arg": "true", **parameters}}
+    check(fleet, ann("POST", "/jobs/run", params=job["params"]).json(), *expected)
+    line = ann("POST", "/jobs", data=json.dumps(job), headers={"Content-Type": "application/x-ndjson"}).json()
+    check(fleet, line["error"], *expected)
+
+
+def test_a_missing_group_is_no_missing_route(fleet):
+    ann = Caller(fleet, "ann")
+    check(fleet, ann("GET", f"/groups/{MISSING}/results").json(), 404, "not-found", "group")
+    check(fleet, ann("GET", f"/groups/{MISSING}/no-such").json(), 404, "not-found", None)
+
+
+def test_a_full_quota_of_bytes(fleet):
+    small = Caller(fleet, "small")
+    answers = [small("PUT", "/blobs", data=os.urandom(700_000)) for _ in range(2)]
+    check(fleet, answers[-1].json(), 429, "over-limit", "bytes")
+
+
+def test_an_unlisted_bucket(fleet):
+    problem = Caller(fleet, "ann")("POST", "/jobs/hash?input=s3://data/a").json()
+    assert (problem["code"], problem.get("subject")) == ("not-allowed", "bucket" if fleet.build == BUILD else None)
+
+
+def test_an_unknown_key(fleet):
+    client = Client(fleet.gateways[0].url, MILLRACE_API_KEY="unknown")
+    assert "does not know the key from MILLRACE_API_KEY" in client.run("status", MISSING, status=REFUSED).stderr
+
+
+def test_the_text_does_not_matter_beside_a_subject(gateway):  # noqa: F811
+    url = f"http://127.0.0.1:{gateway.server_address[1]}"
+    gateway.answers = [says(404, {"code": "not-found", "subject": "after", "detail": "there is no such group"}),
+                       says(401, {"code": "no-key", "subject": "bearer", "detail": "other words"})]
+    with pytest.raises(millrace.Refused) as raised, millrace.Client(url) as client:
+        client.job(MISSING)
+    assert raised.value.subject == "after"
+    assert "does not know the key" in Client(url, MILLRACE_API_KEY="one").run("status", MISSING, status=REFUSED).stderr
