@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import NamedTuple, Union
 
+from .._pickles import hazards
 from ..packer.encoding import as_utf8
 
 Wanted = Union[str, "os.PathLike[str]", Iterable[str]]
@@ -73,8 +74,10 @@ def _read_file(path: Path) -> Requirements:
     suffix = path.suffix.lower()
     if remedy := OTHER_FORMATS.get(path.name) or OTHER_FORMATS.get(suffix):
         raise ValueError(f"the fleet cannot build from {path}: {remedy}")
-    text = _text_of(path)
-    if suffix != ".txt" and (header := SCRIPT_HEADER.search(text)):
+    if header := SCRIPT_HEADER.search(text := _text_of(path)):
+        if suffix == ".txt":  # it may be meant as a script, as release 0.3.0 read it
+            hazards.warn(f"only the `# /// script` block of {path} is installed, while pip and --packages read only "
+                         "its other lines. Remove the block, or give the file another suffix than .txt.")
         return Requirements(str(path), "script", header[0] + "\n")
     if suffix == ".py":
         raise ValueError(f"{path} lists no packages: it has no comment from `# /// script` to `# ///`. Add one with "

@@ -545,9 +545,7 @@ AS_IN_PIP = [
     ({"r.txt": "a\\\n# why \\\nb"}, "a\nb\n"),
     ({"r.txt": "-r \\\n s.txt\nb", "s.txt": "a \\"}, "a\nb\n"),
     ({"r.txt": "a\r# why\rb\r"}, "a\nb\n"),
-    ({"needs": " a[b]>=1\t;  os_name == 'posix' \n"}, "a[b]>=1 ; os_name == 'posix'\n"),
-    ({"r.txt": f"{HEADER}b"}, "b\n"),
-    ({"R.TXT": f"{HEADER}b"}, "b\n")]
+    ({"needs": " a[b]>=1\t;  os_name == 'posix' \n"}, "a[b]>=1 ; os_name == 'posix'\n")]
 LISTS = [
     *((files, "requirements", text) for files, text in AS_IN_PIP),
     ({"r.txt": "a\n-c=c.txt", "c.txt": "-r s.txt", "s.txt": "b<2"}, "requirements", "a\n--constraint b<2\n"),
@@ -593,6 +591,12 @@ class TestLists:
     def test_both_clients_send_the_same_text(self, send, here, files, form, text):
         assert send(files) == (f"/jobs/run?build={form}&reuse=1&env=py", text)
         assert requirements.read(here / next(iter(files)))[1:] == (form, text)
+
+    @pytest.mark.parametrize("name", ["r.txt", "R.TXT"])
+    def test_a_header_in_a_txt_file_keeps_its_meaning_in_each_client(self, send, here, name):
+        assert send({name: f"{HEADER}b"})[1] == "b\n"
+        with pytest.warns(RuntimeWarning, match="Remove the block"):
+            assert requirements.read(here / name).text == HEADER
 
     def test_pip_reads_the_same_requirements(self, tmp_path):
         paths = [write_list(tmp_path / str(number), files) for number, (files, _) in enumerate(AS_IN_PIP)]
