@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# The file system of a cluster that was created by release 0.3 or earlier. It stays until var.efs is "none".
+# The file system of a cluster that was created by release 0.2.0 or older. It stays until var.efs is "none".
 #
 # Terraform cannot ask whether its state has a resource. So the cluster's role gets a tag when it is created, and never
 # later (cluster.tf): a role without the tag belongs to a cluster that was created with EFS.

@@ -17,7 +17,7 @@ commands: # the programs of the kind command (docs/guide/commands.md)
     parameters: {column: {pattern: "[1-9]", default: "1"}}
 
 settings: {} # further MILLRACE_* settings of gateways and workers (docs/reference/settings.md)
-timeLimitSeconds: 1800 # of a job. A worker that is told to stop gets this long to finish
+timeLimitSeconds: 1800 # of a job. A worker that receives SIGTERM gets this long to finish
 
 keys:
   existingSecret: "" # empty: millrace-api-keys, generated if it is missing
