@@ -87,6 +87,39 @@ def test_the_clients_of_the_last_release_work_with_this_fleet(fleet, version, pr
     run_program(fleet, version, program, tmp_path, versions.programs(version), versions.tree(version))
 
 
+SEND_MAP = """
+import dataclasses, millrace, os
+@dataclasses.dataclass
+class Seed:
+    value: int
+def fit(seed):
+    return os._exit(9) if seed.value < 0 else Seed(6 // seed.value)
+def prepare():
+    global UNIT
+    UNIT = "kg"
+millrace.Executor(env="python3", initializer=prepare).map(fit, map(Seed, [2, 0, -1]), name="fits", detach=True)
+"""
+RERUN_MAP = """
+import millrace
+UNIT = ""
+print(*millrace.Executor().attach("fits").rerun(lambda seed: f"{seed.value}{UNIT}"))
+"""
+
+
+@pytest.mark.part("packages")
+@pytest.mark.parametrize("version", versions.versions()[2:], indirect=True, ids=lambda version: f"v{version.name}")
+def test_a_released_client_and_this_one_rerun_each_others_named_maps(fleet, version, tmp_path):
+    def run(text, tree):
+        return subprocess.check_output(["/usr/bin/python3", "-B", "-c", text], text=True, timeout=300, env={
+            "MILLRACE_URL": fleet.gateways[0].url, "MILLRACE_API_KEY": KEY,
+            "PYTHONPATH": os.path.join(tree, "clients", "python")})
+    versions.extract(version.commit, str(tmp_path))
+    run(SEND_MAP, tmp_path)
+    assert run(RERUN_MAP, REPOSITORY) == run(RERUN_MAP, tmp_path) == "Seed(value=3) 0kg -1kg\n"
+    run(SEND_MAP, REPOSITORY)
+    assert run(RERUN_MAP, tmp_path).replace("kg", "") == "Seed(value=3) 0 -1\n"  # 0.3.0 inherits no initializer
+
+
 NEW_CLIENT = """
 import numpy, millrace, sys
 with millrace.Executor(env="python3") as fleet:

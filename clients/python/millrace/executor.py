@@ -8,11 +8,12 @@ from __future__ import annotations
 import concurrent.futures
 import functools
 import os
+import sys
 import time
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
-from itertools import islice, repeat
+from itertools import islice, product, repeat
 from typing import Any, Literal, TypeVar, overload
 
 from ._executor import dask
@@ -124,7 +125,7 @@ class Executor(concurrent.futures.Executor):
             raise ValueError("chunksize must be >= 1")
         _check_count("buffersize", buffersize)
         end = None if timeout is None else time.monotonic() + seconds_of(timeout)
-        is_steady = buffersize is None and all(type(one) in (list, tuple, range, repeat) for one in iterables)
+        is_steady = buffersize is None and all(map(_runs_no_code, iterables))
         if name is None and not detach and retain is None:
             futures = self._add_each(fn, zip(*iterables), Series(is_steady))
             return _results(deque(islice(futures, buffersize)), futures, end)
@@ -149,7 +150,7 @@ class Executor(concurrent.futures.Executor):
         return NamedMap(self._client.find_group(name), self._sender(), self._slots, self._options.has_progress)
 
     def _sender(self) -> Sender:
-        return Sender(self._client, self._delivery, self._options, self._limit)
+        return Sender(self._client, self._delivery, self._limit)
 
     def _add_each(self, fn: Callable[..., T], arguments: Iterable[tuple[Any, ...]],
                   series: Series) -> Iterator[Future[T]]:
@@ -175,10 +176,7 @@ class Executor(concurrent.futures.Executor):
 
     def put(self, value: T) -> Future[T]:
         """Returns a finished future. Calls that have it as an argument get a copy of the value, uploaded once."""
-        future: Future[T] = Future()
-        future.pickled, future.definitions = self._delivery.snapshots.take_value(value)
-        future.set_result(value)
-        return future
+        return self._delivery.snapshots.put(value)
 
     def cancel(self, futures: Iterable[Future[Any]]) -> None:
         """Cancels these calls, even if they are running. Their result() raises CancelledError."""
@@ -233,6 +231,11 @@ class Executor(concurrent.futures.Executor):
         self._dispatcher.close_or_abort(is_ctrl_c(error))
         if error is None:
             self._wait_for_named_maps()
+
+
+def _runs_no_code(iterable: Iterable[Any]) -> bool:
+    array = getattr(sys.modules.get("numpy"), "ndarray", None)
+    return type(iterable) in (list, tuple, range, repeat, product, set, dict, array)
 
 
 def _check_no_objects(parameters: Mapping[str, Any]) -> None:

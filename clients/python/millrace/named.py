@@ -2,10 +2,11 @@
 """NamedMap: a map whose calls and results are all in the fleet, so that any program can follow it."""
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator
 from itertools import groupby
-from typing import Any, Generic, TypeVar
+from typing import Generic, TypeVar
 
+from ._executor.delivery import Delivery
 from ._executor.named_sending import Layout, PlannedJob, Sender
 from ._executor.slots import Slots
 from ._pickles import hazards
@@ -58,26 +59,31 @@ class NamedMap(Generic[T]):
         return sorted(self._read(self._chains(timeout).as_ended(), only_failed=True), key=lambda call: call.index)
 
     def rerun(self, function: Callable[..., T], timeout: Duration | None = None) -> NamedMap[T]:
-        """Submits the calls of failures() again with this function, and with the files and options of the executor.
+        """Submits the calls of failures() again with this function.
 
-        They keep their packages and environment unless the executor has its own. Raises MillraceError if the fleet has
-        lost those packages, or if the executor lacks variables that the calls had.
+        They keep their packages, environment, initializer and files unless the executor has its own. Raises
+        MillraceError if the fleet has lost those packages, or if the executor lacks variables that the calls had.
 
         Returns this map when the fleet has them. Their outcomes replace the old ones, for all readers.
         """
-        failed = {call.index: call for call in self.failures(timeout)}
-        calls = self._sender.pickle_calls(function, _arguments_of(failed.values()), Series(is_steady=True))
-        jobs: dict[Setup, list[PlannedJob]] = {}
-        for index, same_job in groupby(calls, lambda call: self._layout.index_of(call.number)):
-            own = list(same_job)
-            earlier = failed[own[0].number]
-            jobs.setdefault(earlier.submitted.setup, []).append(PlannedJob(index, own, earlier.job))
-        self._sender.send_rerun(self.group, jobs)
+        by_setup: dict[Setup, list[CallResult[T]]] = {}
+        for call in _with_arguments(self.failures(timeout)):
+            by_setup.setdefault(call.submitted.setup, []).append(call)
+        for delivery, jobs in [self._plan_rerun(function, failed) for failed in by_setup.values()]:  # all, or none
+            self._sender.submit(delivery, self.group, jobs)
         return self
 
     def cancel(self) -> None:
         """Cancels the calls that have not ended. rerun() starts them again."""
         self.group.cancel()
+
+    def _plan_rerun(self, function: Callable[..., T], failed: list[CallResult[T]]) -> tuple[Delivery, list[PlannedJob]]:
+        delivery = self._sender.delivery.for_rerun(failed[-1].submitted.setup, failed[-1].submitted.initializer)
+        numbered = ((call.index, call.submitted.arguments) for call in failed)
+        calls = self._sender.pickle_calls(delivery, function, numbered, Series(is_steady=True))
+        replaced = {self._layout.index_of(call.index): call.job for call in failed}
+        return delivery, [PlannedJob(index, list(own), replaced[index])
+                          for index, own in groupby(calls, lambda call: self._layout.index_of(call.number))]
 
     def _chains(self, timeout: Duration | None) -> Chains:
         return Chains(self._sender.client, self.group, self._layout.jobs(), self._slots, timeout)
@@ -93,13 +99,13 @@ class NamedMap(Generic[T]):
             progress.close()
 
 
-def _arguments_of(failed: Iterable[CallResult[Any]]) -> Iterator[tuple[int, Sequence[Any]]]:
+def _with_arguments(failed: Iterable[CallResult[T]]) -> Iterator[CallResult[T]]:
     """Skips all failed calls of a job if the arguments of one are gone: replacing the job would lose its exception."""
     skipped = []
     for _, same_job in groupby(failed, lambda call: call.job):
         calls = list(same_job)
         try:
-            yield from [(call.index, call.submitted.arguments) for call in calls]
+            yield from [call for call in calls if call.submitted]
         except ArgumentsGone:
             skipped += [call.index for call in calls]
     if skipped:

@@ -7,21 +7,19 @@ import io
 import json
 import pickle
 from collections.abc import Callable, Iterator, Sequence
-from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
+from typing import Any, Generic, NamedTuple, TypeVar
 
-from . import rebuild, unpacking
+from . import unpacking
 from ._executor.delivery import failure_of
 from ._executor.ends import End
 from ._executor.named_sending import Layout, Sender
 from ._executor.results import download, head_of_success, show_output
-from ._pickles.portable import Table
-from ._pickles.records import Outcome, Setup
+from ._pickles import hazards
+from ._pickles.portable import CopyUnpickler, Found, Table, read_initializer
+from ._pickles.records import Outcome, Setup, State
 from ._worker.named_calling import find_pack
-from .errors import JobFailed, MillraceError, Refused
+from .errors import GatewayAway, JobFailed, MillraceError, Refused
 from .named_ends import Chain
-
-if TYPE_CHECKING:
-    from ._worker.calling import Packed
 
 T = TypeVar("T")
 GONE = 404, 410
@@ -37,6 +35,7 @@ class Submitted(NamedTuple):
 
     arguments: tuple[Any, ...]
     setup: Setup
+    initializer: Callable[[], functools.partial[Any] | None]  # loads it
 
 
 class CallResult(Generic[T]):
@@ -126,43 +125,78 @@ class Reader:
                 has_failed_ones: bool) -> Iterator[tuple[int, CallResult[Any] | None]]:
         """has_failed_ones: False if a later job has run the failed calls again."""
         line = next(unpacking.FIRST_LINE.finditer(data))[0]
-        head, outcomes = json.loads(line), []
-        notes = pickle.loads(data[len(line) + head["size"]:])
-        for entry, (number, table, arguments) in zip(unpacking.entries(head, len(line), job), notes):
+        head = json.loads(line)
+        trailer = io.BytesIO(rest := data[len(line) + head["size"]:])
+        notes = pickle.load(trailer)
+        if not has_failed_ones and all(arguments for _, _, arguments in notes):
+            return
+        head |= pickle.load(trailer) if trailer.tell() < len(rest) else {}
+        setup, outcomes = self._setup(job, head), []
+        for entry, (number, (key, copies), arguments) in zip(unpacking.entries(head, len(line), job), notes):
             if not arguments and self._only_failed:
                 yield number, None
-            elif not arguments or has_failed_ones:
-                outcomes.append(unpacking.outcome(data, entry, self._sender.definitions(table)))
-                load = functools.partial(self._submitted, job, head.get("setup"), *arguments) if arguments else None
+                continue
+            outcomes.append(unpacking.outcome(data, entry, self._sender.definitions.get(key) or Found(copies)))
+            if not arguments or has_failed_ones:
+                load = functools.partial(self._submitted, job, setup, *arguments) if arguments else None
                 yield number, CallResult(number, job, outcomes[-1], load)
-        self._sender.explain(unpacking.report(head, outcomes), notes[0][1])
+        states = [State(frozenset(), variables, names, None) for variables, names in head.get("states", ())]
+        self._sender.explain(unpacking.report(head, outcomes), setup, states)
 
-    # -- arguments
+    def _setup(self, job: str, head: dict[str, Any]) -> Setup:
+        """Without "setup", an earlier client has sent the job. Its record has all but the variables."""
+        env, packages, variables = head.get("setup") or (*map(self._parameters(job).get, ("env", "packages")), ())
+        origin = {name: value for name, value in head.get("origin", {}).items() if name in Setup._fields}
+        return Setup(env, packages, tuple(variables), **origin)
+
+    # -- for a rerun
 
     def _submitted_in_pack(self, job: str, number: int) -> Submitted:
-        head, pack = self._pack(job)
-        if number not in pack:
+        head, calls = self._pack(job)
+        if number not in calls:
             raise ArgumentsGone(f"the fleet has neither the result nor the arguments of call {number}")
-        return self._submitted(job, head.get("setup"), *pack[number])
+        (_, _, values, _), table = calls[number]
+        return self._submitted(job, self._setup(job, head), values[0], table)
 
-    def _submitted(self, job: str, setup: Sequence[Any] | None, packed: Packed, table: Table) -> Submitted:
-        """setup: None if an earlier client has sent the job. Its record has all but the variables."""
-        env, packages, variables = setup or (*map(self._parameters(job).get, ("env", "packages")), ())
-        return Submitted(self._load_arguments(packed, table), Setup(env, packages, tuple(variables)))
+    def _submitted(self, job: str, setup: Setup, arguments: Sequence[Any], table: Table) -> Submitted:
+        file = self._open(Found(table[1], self._sender.definitions.get(table[0], ())), *arguments)
+        return Submitted(tuple(file.load()), setup, functools.partial(self._initializer, job, setup))
+
+    def _initializer(self, job: str, setup: Setup) -> functools.partial[Any] | None:
+        """Only the pack has it: initargs may be large, or secret."""
+        if setup.has_initializer is False:
+            return None
+        remedy = "If they depend on that, attach the map with Executor(initializer=)."
+        try:
+            call, _ = next(iter(self._pack(job)[1].values()))
+            initializer, is_fragile = read_initializer(self._open((), *call[0]))
+        except GatewayAway:
+            raise
+        except Exception as error:
+            is_gone = isinstance(error, ArgumentsGone)
+            if setup.has_initializer or not is_gone:
+                cause = "has expired with their upload" if is_gone else f"cannot be read here ({error!r})"
+                hazards.warn(f"these calls run again without their initializer, which {cause}. {remedy}")
+            return None
+        if is_fragile:
+            hazards.warn("these calls run again with a copy of their initializer, and may miss its changes to "
+                         f"enclosing variables and to objects from `from module import NAME`. {remedy}")
+        return initializer
 
     def _load_parameters(self, job: str) -> Any:
         return self._client.job(job).record["params"]
 
-    def _load_pack(self, job: str) -> tuple[dict[str, Any], dict[int, tuple[Packed, Table]]]:
+    def _load_pack(self, job: str) -> tuple[dict[str, Any], dict[int, tuple[Any, Table]]]:
         name, own = find_pack(self._parameters(job)["blob"])
         file = io.BytesIO(self._blob(name.partition("/")[0]))
-        head = pickle.load(file)
-        return head, {number: (call[2][0], table) for number, _, call, table in pickle.load(file)[own]}
+        return pickle.load(file), {number: (call, table) for number, _, call, table in pickle.load(file)[own]}
 
-    def _load_arguments(self, packed: Packed, table: Table) -> tuple[Any, ...]:
-        parts: Sequence[Any] = packed[0]
-        buffers = [self._blob(one[0]) if isinstance(one, tuple) else bytearray(one) for one in packed[1]]
-        return tuple(rebuild.Unpickler(io.BytesIO(b"".join(parts)), self._sender.definitions(table), buffers).load())
+    def _open(self, definitions: Sequence[Any], parts: list[Any], buffers: list[Any],
+              values: Sequence[Any] = ()) -> CopyUnpickler:
+        def read(piece: Any) -> memoryview | bytearray:
+            return self._blob(piece[0]) if isinstance(piece, tuple) else bytearray(piece)
+        return CopyUnpickler(b"".join(map(read, parts)), map(read, buffers), definitions,
+                             lambda place, its_definitions: self._open(its_definitions, *values[place]).load())
 
     def _download_blob(self, blob: str) -> memoryview:
         try:

@@ -17,6 +17,7 @@ from contextlib import suppress
 from typing import Any, BinaryIO
 
 OWN_NAMES = ("millrace.rebuild", "millrace_worker.rebuild")  # this module in the client, and on a worker (call.py)
+COPIED = "__millrace_copied__"  # marks the globals of a stored argument or initializer, once those of __main__
 
 
 class Unpickler(pickle.Unpickler):
@@ -26,7 +27,7 @@ class Unpickler(pickle.Unpickler):
     def __init__(self, file: BinaryIO, definitions: Sequence[Any], buffers: Iterable[Any] = (),
                  load_value: Callable[[int, Sequence[Any]], Any] | None = None) -> None:
         super().__init__(file, buffers=buffers)
-        self._replaced = {"definition": definitions.__getitem__, "value_of_future": load_value}
+        self._replaced: dict[str, Any] = {"definition": definitions.__getitem__, "value_of_future": load_value}
 
     def find_class(self, module: str, name: str) -> Any:
         if module in OWN_NAMES:
@@ -108,6 +109,21 @@ def main_variables(file: str | None) -> dict[str, Any]:
     return variables
 
 
+def in_main(name: str) -> Any:
+    """Returns what the main file has under this qualified name, or None."""
+    with suppress(AttributeError):
+        return functools.reduce(getattr, name.split("."), sys.modules["__main__"])
+    return None
+
+
+def name_in_main(thing: Any) -> str:
+    """Returns "" if the definition is from another module, or if its name now means something else."""
+    if getattr(thing, "__module__", None) != "__main__":
+        return ""
+    name: str = getattr(thing, "__qualname__", "") if callable(thing) else thing.__reduce__()  # a singleton
+    return name if (found := in_main(name)) is None or found is thing else ""
+
+
 def empty_class(make: Callable[..., type], arguments: tuple[Any, ...], hooks: list[tuple[type, str]]) -> type:
     """Creates a class with its hooks, such as __init_subclass__, disabled. They have run in the client, and their
     effects are copied; here they would see a class without attributes."""
@@ -159,9 +175,10 @@ def lock(is_reentrant: bool) -> Any:
     return threading.RLock() if is_reentrant else threading.Lock()
 
 
-def call(function: Callable[..., Any], arguments: Iterable[Any]) -> Any:
-    """Runs a call of a named map, whose arguments have a pickle of their own."""
-    return function(*arguments)
+def initialize(variables: dict[str, Any], initializer: Callable[[], Any]) -> None:
+    """Runs the initializer that a rerun has inherited. variables: the globals that are its object or its arguments."""
+    main_variables(None).update(variables)
+    initializer()
 
 
 def call_each(function: Callable[..., Any], chunk: Iterable[Iterable[Any]]) -> list[Any]:

@@ -43,7 +43,7 @@ def output_of(fleet, folder, *arguments):
 
 
 def run_cases(fleet, folder, side):
-    """Runs a copy of functions/script.py on one side, `pool` or `fleet`, and returns the outcome of each case."""
+    """Runs a copy of functions/script.py on one side, `pool` or a way to the fleet. Returns each case's outcome."""
     return json.loads(output_of(fleet, shutil.copytree(FOLDER, folder / side), "script.py", side))
 
 
@@ -54,18 +54,22 @@ def in_a_pool(no_workers, tmp_path_factory):
     return outcomes
 
 
-@pytest.mark.parametrize("sandbox", [
-    "namespaces",
-    pytest.param("landlock", marks=pytest.mark.skipif(LANDLOCK < 1, reason="this kernel has no Landlock"))])
-def test_functions_give_the_pools_result_or_a_warning(no_workers, in_a_pool, sandbox, tmp_path):
+@pytest.mark.parametrize("way, sandbox", [
+    *((way, "namespaces") for way in ("submit", "map", "named", "attach", "rerun", "Pool")),
+    pytest.param("submit", "landlock", marks=pytest.mark.skipif(LANDLOCK < 1, reason="this kernel has no Landlock"))])
+def test_functions_give_the_pools_result_or_a_warning(no_workers, in_a_pool, way, sandbox, tmp_path):
     within = {"within": lacking("namespaces")} if sandbox == "landlock" else {}
     worker = no_workers.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=1, **within)
     try:
         assert bool(worker.events("landlock")) == (sandbox == "landlock")
-        outcomes = run_cases(no_workers, tmp_path, "fleet")
+        outcomes = run_cases(no_workers, tmp_path, way)
     finally:
         worker.stop()
     patterns = {name: one.pop("pattern") for name, one in outcomes.items()}
+    if way == "rerun":  # its arguments are earlier copies, so they are no part of the new function's object
+        name = "argument_that_is_also_part_of_the_methods_object"
+        assert outcomes[name]["error"].startswith("KeyError")
+        outcomes[name] = in_a_pool[name]
     assert {name: one for name, one in outcomes.items() if not patterns[name]} == in_a_pool
     messages = {name: " ".join([one.get("error") or one["value"], *one["warnings"]]) for name, one in outcomes.items()}
     assert {name: text for name, text in messages.items()

@@ -2,6 +2,7 @@
 """Named maps on a real fleet: one program sends the calls, others read the results and rerun what failed."""
 import concurrent.futures
 import contextlib
+import functools
 import hashlib
 import json
 import math
@@ -303,6 +304,161 @@ def test_a_rerun_warns_of_calls_whose_shared_array_has_expired(executor, client)
     assert [call.index for call in named.failures()] == [0, 1]
     with pytest.raises(millrace.MillraceError, match="has expired or was deleted"):
         named.failures()[0].arguments
+
+
+def test_futures_give_the_values_that_ordinary_calls_get(executor, client):
+    buffer, frames = numpy.zeros(10), []
+    for buffer[:] in 1, 2, 3:
+        frames.append(executor.put(buffer))
+    assert list(executor.map(numpy.sum, frames, name="put")) == [10, 20, 30]
+    assert list(executor.map(object, frames, name="put", detach=True).rerun(numpy.sum)) == [10, 20, 30]
+    for table in executor.put([40, 60]), executor.submit(list, (40, 60)):
+        score = functools.partial(lambda factor, table: factor * sum(table), table=table)
+        assert list(executor.map(score, [executor.submit(abs, -1), 2], name="partial")) == [100, 200]
+    with pytest.raises(TypeError, match="a future can reach a call only in its arguments"):
+        executor.map(lambda _: table, [1], name="unsent")
+    with pytest.raises(ZeroDivisionError):
+        executor.map(functools.partial(max, executor.submit(divmod, 1, 0)), [1], name="unsent")
+    assert not list(client.groups("unsent"))
+
+
+def test_a_large_value_of_put_is_uploaded_once_and_kept_with_failed_calls(executor, client):
+    named = executor.map(abs, [executor.put("a" * 300_000)] * 2, name="text", detach=True)
+    named.group.wait()
+    (shared,) = {job.record["params"]["blob"][1] for job in client.jobs(group="text")}
+    client.delete_blob(shared.partition("/")[0])
+    assert list(named.rerun(len)) == [300_000] * 2
+
+
+def test_the_function_and_the_arguments_are_uploaded_once(executor, client):
+    def uploaded(function, arguments):
+        job = next(executor.map(function, arguments, name="size", chunksize=20, detach=True).calls()).job
+        return len(client.call("GET", "/blobs/" + client.job(job).record["params"]["blob"][0].partition("/")[0]).body)
+    tables = [[{"text": os.urandom(500)} for _ in range(100)] for _ in range(20)]  # of 50 kB
+    assert uploaded(tables[0].count, range(20)) < 75_000
+    assert uploaded(functools.partial(max, key=len), tables) < 1_200_000
+
+
+def test_another_program_gets_the_warnings_of_the_sender(run):
+    folder = run("""
+import glob, os, pathlib, millrace, units
+pathlib.Path("gain.txt").touch()
+units.FACTOR, os.environ["UNIT"] = 2, "km"
+millrace.Executor().map(lambda _: (os.path.exists("gain.txt"), glob.glob("*.txt"), units.FACTOR, os.getenv("UNIT")),
+                        [1], name="warned", detach=True)
+print(os.getcwd(), end="")
+""", units="FACTOR = 1").stdout
+    read = "import millrace; list(millrace.Executor().attach('warned'))"
+    assert re.search("not find a file: .*gain.txt.*missed a file: .*gain.txt.*units.FACTOR.*variable UNIT",
+                     run(read).stderr, re.DOTALL)
+    os.rename(folder, folder + "-moved")  # as on another machine
+    assert "did not find gain.txt" in run(read).stderr
+
+
+SCALED = """
+import os, pathlib, millrace
+SCALE = OFFSET = 1
+
+def prepare(scale):
+    global SCALE
+    SCALE = scale
+
+class Item:
+    def __init__(self, text):
+        self.text = text
+    def scale(self):
+        return SCALE * OFFSET
+
+pathlib.Path("gain.txt").write_text("10")
+with millrace.Executor(initializer=prepare, initargs=[100], files=["gain.txt"], fresh=True) as fleet:
+    fleet.map(lambda item: SCALE * eval(item.text), map(Item, ["10", {!r}, "5"]), name="scaled", detach=True)
+print(os.getcwd(), end="")
+"""
+
+
+@pytest.mark.parametrize("how", ["1 / 0", "__import__('os')._exit(9)"])
+def test_another_program_reruns_with_the_initializer_and_the_files(run, client, how):
+    run(SCALED.format(how))
+    ended = run("""
+import pathlib, millrace
+SCALE, OFFSET = 1, 2
+
+def mended(item):
+    assert (OFFSET, item.scale()) == (2, 200)
+    return SCALE * int(pathlib.Path("gain.txt").read_text())
+
+millrace.Executor().attach("scaled").rerun(abs)
+print(list(millrace.Executor().attach("scaled").rerun(mended)), SCALE, OFFSET)
+""")
+    assert (ended.stdout, ended.stderr) == ("[1000, 1000, 500] 1 2\n", "")
+    assert not any("process" in job.record["params"] for job in client.jobs(group="scaled"))
+
+
+def test_an_inherited_initializer_changes_the_global_that_is_its_object(run):
+    ended = run("""
+import millrace
+from units import TABLE
+LIMITS = {}
+def rerun(function, **options):
+    millrace.Executor(**options).map(object, ["a"], name="bound", detach=True)
+    return list(millrace.Executor().attach("bound").rerun(object).rerun(function))
+assert rerun(lambda key: LIMITS.get(key), initializer=LIMITS.update, initargs=[{"a": 1}]) == [1] and not LIMITS
+rerun(len, initializer=lambda: TABLE.update(a=1))
+""", units="TABLE = {}")
+    assert "with a copy of their initializer, and may miss" in ended.stderr
+
+
+def test_a_rerun_warns_if_the_initializer_or_a_file_is_gone(run, executor, client):
+    os.remove(run(SCALED.format("1 / 0")).stdout + "/gain.txt")
+    named = executor.attach("scaled")
+    client.delete_blob(client.job(named.failures()[0].job).record["params"]["blob"][0].partition("/")[0])
+    with pytest.warns(RuntimeWarning) as warned:
+        assert list(named.rerun(bool)) == [1000, True, 500]
+    assert re.search("initializer=.*gain.txt.*files=", " ".join(str(one.message) for one in warned))
+
+
+def test_a_rerun_uses_mended_definitions_and_changes_none(run):
+    run("""
+import millrace
+
+class Model:
+    def __init__(self, size):
+        self.size = size
+    def fit(self):
+        return 10 // self.size
+
+def prepare(model):
+    raise ValueError
+
+def make_local():
+    class Local:
+        def size(self):
+            return size
+    return Local()
+
+steps, local = [], make_local()
+for size in 1, 2:
+    def step(size=size):
+        return size
+    steps.append(step)
+fleet = millrace.Executor()
+fits = fleet.map(lambda model: model.fit(), [Model(1), Model(0)], name="mended", detach=True)
+fleet.map(abs, [*steps, lambda: Model(0).fit(), local.size], name="others", detach=True)
+millrace.Executor(initializer=prepare, initargs=[Model(0)]).map(abs, [0], name="prepared", detach=True)
+
+class Model(Model):
+    def fit(self):
+        return 10 // (self.size or 5)
+
+def prepare(model):
+    global FIT
+    FIT = model.fit()
+
+size = 3
+assert list(fits.rerun(lambda model: model.fit())) == [10, 2]
+assert list(fleet.attach("others").rerun(lambda function: function())) == [1, 2, 2, 2] and local.size() == 3
+assert list(fleet.attach("prepared").rerun(lambda _: FIT)) == [2]
+""")
 
 
 def test_a_deleted_result_counts_as_failed(executor, client):

@@ -399,7 +399,7 @@ def test_a_rerun_keeps_the_environment_unless_the_executor_names_one():
 def test_a_map_that_was_stored_without_its_setup_is_rerun_with_the_packages_of_its_records(venv, monkeypatch, how):
     with monkeypatch.context() as patch:
         patch.setattr("millrace._executor.named_sending.input_head",
-                      lambda *given, setup: input_head(*given, setup=None))
+                      lambda *given, **_: input_head(*given, setup=None, origin={}, states=[]))
         fail_one(how, "earlier", packages=venv)
     with millrace.Executor() as executor:
         assert list(executor.attach("earlier").rerun(lambda *_: eval(GREET))) == [0, "1"]

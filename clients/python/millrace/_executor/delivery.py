@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import copy
 import functools
 import os
 import sys
@@ -10,13 +11,12 @@ import uuid
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
-from .._pickles import hazards
-from .._pickles.records import Call, Limits, Outcome, Pickled, Series, Snapshot, Span
+from .._pickles.records import Call, Limits, Outcome, Pickled, Series, Setup, Snapshot, Span
 from .._program.environment import Environment
 from .._program.requirements import Requirements
-from .._program.sources import Sources, Version
+from .._program.sources import Sources, Version, files_for_rerun
 from .._program.variables import Variables
 from ..client import Client
 from ..errors import GatewayAway, JobCancelled, JobFailed, MillraceError, Refused
@@ -28,6 +28,9 @@ from .ends import Cursor, End, Ends, end_of_record
 from .pace import BUDGET_SECONDS, Cost
 from .packing import FILES_MAX, Packer
 from .results import Results, show_output
+
+if TYPE_CHECKING:
+    from .._pickles.snapshots import CallPickler
 
 JOB_BYTES = 32 * 1024 ** 2  # limit for the calls of a job, and for their results; a single call may exceed it
 LINE_BYTES = 128 * 1024  # a larger input is uploaded as a blob
@@ -57,7 +60,7 @@ class JobLost(Exception):
 
 class Delivery:
     def __init__(self, client: Client, options: Options) -> None:
-        self._client, self._options = client, options
+        self._client, self.options = client, options
         self.environment = Environment(client, options.env, options.packages, options.variables, options.has_progress)
         self.environment.check_parameters(options.parameters)
         self.environment.check_variables()
@@ -76,9 +79,23 @@ class Delivery:
         self.cursor = Cursor(self._client.group(name, retain=0))  # it may stay open for months
         self._results.group = self.cursor.group.id
 
-    def prepare(self, call: Call, series: Series | None) -> tuple[Snapshot, Version]:
+    def for_rerun(self, earlier: Setup, initializer: Callable[[], functools.partial[Any] | None]) -> Delivery:
+        """Returns a copy that takes from an earlier job what the user has not chosen anew."""
+        same, own = copy.copy(self), self.options
+        same.environment = self.environment.for_rerun(earlier)
+        same.environment.send_packages()
+        same.options = own._replace(initializer=own.initializer or initializer(),
+                                    files=own.files or files_for_rerun(earlier),
+                                    is_fresh=own.is_fresh or earlier.is_fresh,
+                                    calls_per_process=own.calls_per_process or earlier.calls_per_process)
+        same.snapshots = type(self.snapshots)(same.options.initializer)
+        if same.options.files != own.files:
+            same.sources = Sources(same.options.files, self.environment.editable)
+        return same
+
+    def prepare(self, call: Call, series: Series | None, start: CallPickler | None = None) -> tuple[Snapshot, Version]:
         """Snapshots the call and the program's files. Raises whatever pickling the call raises."""
-        snapshot = self.snapshots.take(call, self.sources.current().modules, series)
+        snapshot = self.snapshots.take(call, self.sources.current().modules, series, start)
         return snapshot, self.sources.current(snapshot.definitions.imports)
 
     # -- submitting
@@ -129,11 +146,11 @@ class Delivery:
 
     def _line(self, batch: Batch) -> dict[str, Any]:
         """Uploads what the job needs, and returns its line for a batch request."""
-        packer = Packer(functools.partial(self._arrays.blob_of, user=batch), self._value)
-        limits = Limits(batch.budget, JOB_BYTES, self._options.calls_per_process)
+        packer = Packer(functools.partial(self._arrays.blob_of, user=batch), self.value_of)
+        limits = Limits(batch.budget, JOB_BYTES, self.options.calls_per_process)
         body = packer.pack([task.snapshot for task in batch.tasks], limits)
         batch.load = max(body.length / JOB_BYTES, (len(packer.blobs) + len(packer.results)) / FILES_MAX)
-        parameters = self.environment.parameters(batch.tasks[0].version) | self._options.parameters
+        parameters = self.environment.parameters(batch.tasks[0].version) | self.options.parameters
         parameters["process"] = None if self._is_old_fleet else self._process
         if body.length <= LINE_BYTES and not packer.blobs and not packer.results:
             return {"kind": "run", "params": parameters, "base64": base64.b64encode(b"".join(body.blocks())).decode()}
@@ -142,7 +159,7 @@ class Delivery:
         parameters["result"] = [f"{job}/{job}" for job in packer.results] or None
         return {"kind": "run", "params": parameters}
 
-    def _value(self, future: Future[Any], has_room: bool) -> Pickled | list[Span]:
+    def value_of(self, future: Future[Any], has_room: bool) -> Pickled | list[Span]:
         """Returns the value of a finished future: its place in the result of a job if the worker can read it there."""
         if future.remote and future.remote.result.owner is self._results and has_room and not self._is_old_fleet:
             return future.remote.spans
@@ -172,8 +189,7 @@ class Delivery:
             report = self._results.read(end, calls, is_wanted=not all(task.future.is_argument for task in batch.tasks))
         except Refused as refused:
             raise JobLost(refused) if refused.status in (404, 410) else refused
-        self.environment.explain(report, batch.tasks[0].version)
-        hazards.check_state(report, calls[:len(report.outcomes)])
+        self.environment.explain(report, batch.tasks[0].version, [call.state for call in calls[:len(report.outcomes)]])
         times = [one.seconds or 0 for one in report.outcomes] or [BUDGET_SECONDS]  # none: out of memory
         seconds = max(times) if report.is_over_budget else sum(times) / len(times)  # more slow calls may follow
         load = max(batch.load / len(calls), report.size / JOB_BYTES / len(times))

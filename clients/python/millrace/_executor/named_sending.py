@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Submits all calls of a named map, or those that a rerun repeats. named_calling.py describes the input of the jobs.
 
+The calls are pickled, packed and explained by the same code as others, but bypass the dispatcher.
 Each job has a fixed range of calls, given by its `index` and the group's description, so a reader needs no other state.
 Inputs are blobs, because a client cannot read back the body of a failed job.
 """
@@ -8,37 +9,36 @@ from __future__ import annotations
 
 import functools
 import math
-import pickle
+import os
 import re
 import reprlib
 import uuid
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
+from itertools import islice
 from typing import Any, NamedTuple
 
-from .. import rebuild
 from .._http.body import Body
 from .._http.patience import cleanup
-from .._pickles import hazards
-from .._pickles.portable import Copies, Found, Table
-from .._pickles.records import Call, Limits, Pickled, Piece, Report, Series, Setup, Snapshot, Span
-from .._program.environment import Environment
-from .._program.sources import Version
+from .._pickles.portable import Copies
+from .._pickles.records import Arguments, Call, Limits, Pickled, Piece, Report, Series, Setup, Snapshot, State
+from .._program.sources import Sent, StoredVersion
 from .._worker.raised import one_line
 from ..client import Client
 from ..durations import Duration
 from ..errors import GatewayAway, MillraceError, Refused
 from ..futures import Future
 from ..group import Group
-from .delivery import Delivery, Options
-from .packing import FILES_MAX, input_head
+from .delivery import Delivery
+from .packing import Packer, input_body, input_head
 
 JOBS_MAX = 10_000  # without chunksize; a larger map has several calls per job
 PACK_BYTES = 128 * 1024  # what further jobs may add to a pack; each of its jobs reads all of it
 CALL_BYTES = 64  # of a call in a pack, besides its pickles
 LINES_AT_ONCE = 1000  # the first jobs start while the packs of later ones are uploaded
 LABEL_BYTES = 128
+ALIASES_MAX = 20  # in a Setup, which results repeat
 DESCRIPTION = re.compile(r"Python map of .*: (\d+) calls?, (\d+) per job")
 
 _short = reprlib.Repr()
@@ -74,16 +74,8 @@ class Layout(NamedTuple):
 class PickledCall(NamedTuple):
     number: int
     label: str
-    function: Function
-    arguments: Pickled
-
-
-class Function(NamedTuple):
-    """What the calls share whose arguments have the same definitions."""
-
     snapshot: Snapshot
-    key: str  # of the snapshot's definitions
-    table: Table  # of the arguments
+    arguments: Arguments
 
 
 class PlannedJob(NamedTuple):
@@ -92,35 +84,33 @@ class PlannedJob(NamedTuple):
     replaces: str | None = None
 
     def pieces(self) -> set[Piece]:
-        """Without the arrays of the function."""
-        snapshots = {id(call.function): call.function.snapshot for call in self.calls}.values()
-        return {*(piece for one in snapshots for piece in (*one.call.parts, *one.definitions.pickled.parts)),
-                *(piece for call in self.calls for pieces in call.arguments for piece in pieces)}
+        pickles = {id(one): one for _, _, snapshot, arguments in self.calls
+                   for one in (snapshot.definitions.pickled, snapshot.call, arguments.pickled)}
+        futures = {one for call in self.calls for one in (*call.snapshot.futures, *call.arguments.futures)}
+        return _pieces(pickles.values(), futures)
 
 
 class Sender:
     """Sends one map and its reruns with the settings of an executor. limit: its max_workers."""
 
-    def __init__(self, client: Client, delivery: Delivery, options: Options, limit: int | None) -> None:
-        self.client, self._delivery, self._options, self._limit = client, delivery, options, limit
-        self._definitions: dict[str, Sequence[Any]] = {}  # the lists that were sent, by key
-        self._functions: dict[tuple[int, ...], Function] = {}  # of the last submit, by the id() of those definitions
-        self._version: Version | None = None  # of the last submit
-        self._environment = delivery.environment  # of the last submit
+    def __init__(self, client: Client, delivery: Delivery, limit: int | None) -> None:
+        self.client, self.delivery, self._limit = client, delivery, limit
+        self.definitions: dict[str, Sequence[Any]] = {}  # the lists that were sent, by key
+        self._versions: dict[str, Sent] = {}  # by Setup.submit
 
     def send_map(self, function: Callable[..., Any], arguments: Iterable[Sequence[Any]], series: Series, name: str,
                  chunksize: int | None, retain: Duration | None) -> Group:
         """Returns the closed group. Sends nothing if a call cannot be pickled."""
-        calls = self.pickle_calls(function, enumerate(arguments), series)
+        calls = self.pickle_calls(self.delivery, function, enumerate(arguments), series)
         per_job = chunksize or max(1, math.ceil(len(calls) / JOBS_MAX))
-        layout = Layout(len(calls), min(per_job, self._options.calls_per_process or per_job))
+        layout = Layout(len(calls), min(per_job, self.delivery.options.calls_per_process or per_job))
         jobs = [PlannedJob(index, [calls[number] for number in layout.numbers(index)])
                 for index in range(1, layout.jobs() + 1)]
         group = self.client.group(name, description=layout.describe(function), size=len(jobs) or None, retain=retain)
         try:
             if not group.record.get("description"):
                 raise MillraceError("named maps need gateways of version 0.3.0 or later; upgrade the fleet")
-            self._submit(group, jobs, self._delivery.environment)
+            self.submit(self.delivery, group, jobs)
         except BaseException as error:
             if not isinstance(error, GatewayAway):
                 with suppress(MillraceError), cleanup(isinstance(error, KeyboardInterrupt)):
@@ -130,46 +120,37 @@ class Sender:
             raise
         return group.close()
 
-    def pickle_calls(self, function: Callable[..., Any], numbered: Iterable[tuple[int, Sequence[Any]]],
-                     series: Series) -> list[PickledCall]:
+    def pickle_calls(self, delivery: Delivery, function: Callable[..., Any],
+                     numbered: Iterable[tuple[int, Sequence[Any]]], series: Series) -> list[PickledCall]:
+        """Waits for the futures in the calls, and raises their exceptions."""
         if self._limit is not None:
             raise ValueError("all calls of a named map are in the fleet's queue, so max_workers cannot limit them. Use "
                              "an Executor without it; an operator can limit the slots of a key")
-        self._functions, calls, copies, name = {}, [], Copies(), _name_of(function)
-        for number, arguments in numbered:
-            pickled, roots = self._delivery.snapshots.take_arguments(arguments, series)
-            if (key := tuple(map(id, roots))) not in self._functions:
-                self._functions[key] = self._pickle_function(function, roots, copies, series)
-            calls.append(PickledCall(number, _label(name, arguments), self._functions[key], pickled))
-        self._version = self._delivery.sources.current()
+        calls, starts, name = [], delivery.snapshots.starts(series), _name_of(function)
+        version = delivery.sources.current()
+        for number, values in numbered:
+            call = Call(function, values, {})
+            start, arguments = starts.take(call, version.modules)
+            snapshot, version = delivery.prepare(call, series, start)
+            for future in snapshot.futures:
+                delivery.value_of(future, has_room=False)
+            calls.append(PickledCall(number, _label(name, values), snapshot, arguments))
+        delivery.snapshots.forget_variables()
         return calls
 
-    def _pickle_function(self, function: Callable[..., Any], roots: list[Any], copies: Copies,
-                         series: Series) -> Function:
-        arguments: Future[Any] = Future()
-        arguments.definitions = roots
-        snapshot, _ = self._delivery.prepare(Call(rebuild.call, (function, arguments), {}), series)
-        key, key_of_roots = uuid.uuid4().hex, uuid.uuid4().hex
-        self._definitions |= {key: snapshot.definitions.objects, key_of_roots: roots}
-        return Function(snapshot, key, copies.table(key_of_roots, roots, range(len(roots))))
-
-    def send_rerun(self, group: Group, jobs: Mapping[Setup, Sequence[PlannedJob]]) -> None:
-        """jobs: by the setup of those that they replace. Submits none if one of the setups cannot be repeated."""
-        environments = [self._delivery.environment.for_rerun(earlier) for earlier in jobs]
-        for environment in environments:
-            environment.send_packages()
-        for environment, own in zip(environments, jobs.values()):
-            self._submit(group, own, environment)
-
-    def _submit(self, group: Group, jobs: Sequence[PlannedJob], environment: Environment) -> None:
-        """Submits jobs with calls of the last pickle_calls()."""
-        if not jobs or not self._version:
+    def submit(self, delivery: Delivery, group: Group, jobs: Sequence[PlannedJob]) -> None:
+        if not jobs:
             return
-        self._environment = environment
-        environment.forget()  # the fleet deletes a program that was not used for a day
-        parameters = environment.parameters(self._version) | self._options.parameters
-        parameters["process"] = None if self._options.is_fresh else uuid.uuid4().hex
-        packs = Packs(self.client, jobs, self._options.calls_per_process, environment.setup())
+        options, version = delivery.options, delivery.sources.current()
+        delivery.environment.forget()  # the fleet deletes a program that was not used for a day
+        parameters = delivery.environment.parameters(version) | options.parameters
+        setup = Setup(parameters["env"], parameters["packages"], options.variables.names(), uuid.uuid4().hex,
+                      os.getcwd(), version.main_file, tuple(os.fspath(path) for path in options.files),
+                      tuple(map(str, version.imported)), tuple(islice(version.packed().aliases.items(), ALIASES_MAX)),
+                      bool(options.initializer), options.is_fresh, options.calls_per_process)
+        self._versions[setup.submit] = version
+        parameters["process"] = None if options.is_fresh else setup.submit
+        packs = Packs(self, jobs, setup)
         lines: list[dict[str, Any]] = []
         for count, (job, files) in enumerate(packs.upload(), 1):
             label = job.calls[0].label if len(job.calls) == 1 else f"{len(job.calls)} calls: {job.calls[0].label}, ..."
@@ -181,37 +162,42 @@ class Sender:
                         raise reply  # wrong-state: another client has replaced or retried the job
                 lines = []
 
-    def definitions(self, table: Table) -> Sequence[Any]:
-        return self._definitions.get(table[0]) or Found(table[1])
-
-    def explain(self, report: Report, table: Table) -> None:
-        """Warns of differences between this process and a job that it has sent. table: of one of the job's calls."""
-        if self._version and table[0] in self._definitions:
-            self._environment.explain(report, self._version)
-            hazards.check_state(report, [one.snapshot for one in self._functions.values() if one.key == table[0]])
+    def explain(self, report: Report, setup: Setup, states: Sequence[State]) -> None:
+        """Gives the warnings and advice of ordinary calls for a job, whichever program has sent it."""
+        if setup.submit not in self._versions:
+            self._versions[setup.submit] = StoredVersion(setup)
+        if not setup.submit:  # 0.3.0 did not store which files were sent
+            report.files.patterns.clear()
+        environment = self.delivery.environment.variant(setup.env, setup.packages)
+        environment.explain(report, self._versions[setup.submit], states)
 
 
 class Packs:
-    """Uploads the inputs of jobs. A large array that several calls use is a blob of its own."""
+    """Uploads the inputs of jobs. Unlike the executor's other blobs, they are not deleted at its shutdown."""
 
-    def __init__(self, client: Client, jobs: Sequence[PlannedJob], calls_per_process: int | None, setup: Setup) -> None:
-        self._client, self._jobs, self._setup = client, jobs, setup
-        self._limits = Limits(math.inf, 0, calls_per_process)
-        functions = {id(call.function): call.function.snapshot for job in jobs for call in job.calls}.values()
-        uses = Counter(array for job in jobs for call in job.calls for array in call.arguments.buffers)
-        self._shared = {array for array, count in uses.items() if count > 1} | {
-            array for one in functions for array in (*one.call.buffers, *one.definitions.pickled.buffers)}
-        self._blobs: dict[Piece, str] = {}
+    def __init__(self, sender: Sender, jobs: Sequence[PlannedJob], setup: Setup) -> None:
+        self._sender, self._jobs, self._setup = sender, jobs, setup
+        arguments = Counter(piece for job in jobs for _, _, _, own in job.calls if own.pickled.buffers or own.futures
+                            for piece in _pieces([own.pickled], own.futures))
+        uses = Counter(piece for job in jobs if arguments for piece in job.pieces() if piece in arguments)
+        self._unshared = {piece for piece, count in arguments.items() if count == uses[piece] == 1}
+        self._upload = functools.cache(sender.client.upload)
+        self._keys: dict[tuple[int, ...], str] = {}  # by the id() of the definitions
+        self._copies = Copies(of_arguments=True)
 
     def upload(self) -> Iterator[tuple[PlannedJob, list[str]]]:
         """Yields each job with the values of its parameter `blob`."""
         for jobs in self._divide():
-            arrays: set[Piece] = set()
-            pack, start = self._client.upload(self._pack([call for job in jobs for call in job.calls], arrays)), 0
-            files = [f"{blob}/{blob}" for blob in sorted(self._blobs[array] for array in arrays)]
+            packer = Packer(self._blob_of, lambda future, _: self._sender.delivery.value_of(future, has_room=False))
+            pack = self._sender.client.upload(self._pack(packer, [call for job in jobs for call in job.calls]))
+            files, start = [f"{blob}/{blob}" for blob in sorted(packer.blobs)], 0
             for job in jobs:
                 yield job, [f"{pack}/calls-{start}-{start + len(job.calls)}", *files]
                 start += len(job.calls)
+
+    def _blob_of(self, piece: Piece) -> str | None:
+        """An argument of a single call stays in the pack, and so gets into the result if the call fails."""
+        return None if piece in self._unshared else self._upload(piece.data)
 
     def _divide(self) -> Iterator[list[PlannedJob]]:
         jobs: list[PlannedJob] = []
@@ -227,27 +213,28 @@ class Packs:
             pieces |= own
         yield jobs
 
-    def _pack(self, calls: Sequence[PickledCall], arrays: set[Piece]) -> Body:
-        """arrays: gets those that the pack refers to."""
-        functions = {id(call.function): call.function.snapshot for call in calls}
-        packed = {key: (self._plain(one.definitions.pickled, arrays), self._plain(one.call, arrays))
-                  for key, one in functions.items()}
-        entries = [(number, function.key, (*packed[id(function)], [self._plain(arguments, arrays)],
-                                           function.snapshot.state.argv), function.table)
-                   for number, _, function, arguments in calls]
-        head = input_head(list(functions.values()), self._limits, setup=tuple(self._setup))
-        return Body("application/octet-stream", head, pickle.dumps(entries, protocol=5))
+    def _pack(self, packer: Packer, calls: Sequence[PickledCall]) -> Body:
+        snapshots, entries = [call.snapshot for call in calls], []
+        for (number, _, snapshot, own), (definitions, call, values, argv) in zip(calls, packer.calls(snapshots)):
+            arguments = *packer.plain(own.pickled), [*map(packer.value, own.futures)]
+            table = self._copies.table(self._key(own.roots), own.roots, range(len(own.roots)))
+            key = self._key(snapshot.definitions.objects)
+            entries.append((number, key, (definitions, call, [arguments, *values], argv), table))
+        states = {id(one.state): (one.state.variables, one.state.environment) for one in snapshots}
+        head = input_head(snapshots, Limits(math.inf, 0, self._setup.calls_per_process), setup=self._setup[:3],
+                          origin=dict(zip(Setup._fields[3:], self._setup[3:])), states=[*states.values()])
+        return input_body(head, entries)
 
-    def _plain(self, pickled: Pickled, arrays: set[Piece]) -> tuple[list[bytes], list[Span | bytes]]:
-        return [part.data for part in pickled.parts], [self._span_or_bytes(one, arrays) for one in pickled.buffers]
+    def _key(self, definitions: Sequence[Any]) -> str:
+        if not (key := self._keys.get(ids := tuple(map(id, definitions)))):
+            key = self._keys[ids] = uuid.uuid4().hex
+            self._sender.definitions[key] = definitions
+        return key
 
-    def _span_or_bytes(self, array: Piece, arrays: set[Piece]) -> Span | bytes:
-        if array not in self._shared or array not in arrays and len(arrays) + 1 == FILES_MAX:
-            return array.data
-        if array not in self._blobs:
-            self._blobs[array] = self._client.upload(array.data)
-        arrays.add(array)
-        return self._blobs[array], 0, len(array.data)
+
+def _pieces(pickles: Iterable[Pickled], futures: Iterable[Future[Any]]) -> set[Piece]:
+    values = (future.pickled for future in futures if future.pickled)
+    return {piece for one in (*pickles, *values) for pieces in one for piece in pieces}
 
 
 def _name_of(function: Any) -> str:

@@ -13,6 +13,8 @@ from ..futures import Future
 
 FILES_MAX = 12  # input files of a job besides its body. With it, the program and the packages, 16 are allowed
 
+Packed = tuple[Sequence[Span | bytes], Sequence[Span | bytes]]  # the parts of a pickle, and its buffers
+
 
 def input_head(calls: Sequence[Snapshot], limits: Limits, **fields: Any) -> bytes:
     """Returns the first pickle of a job's input. fields: more members of it."""
@@ -24,34 +26,45 @@ def input_head(calls: Sequence[Snapshot], limits: Limits, **fields: Any) -> byte
         "variables": sorted({place for state in states for place in state.variables}), **fields})
 
 
+def input_body(head: bytes, calls: Sequence[Any]) -> Body:
+    return Body("application/octet-stream", head, pickle.dumps(calls, protocol=5))
+
+
 class Packer:
     """Builds the input of one job.
 
-    blob_of    uploads a large piece, and returns its blob
+    blob_of    uploads a large piece, and returns its blob; or None to leave the piece in the input
     value_of   returns a future's value; as spans of a job's result only if the second argument is True
     """
 
-    def __init__(self, blob_of: Callable[[Piece], str],
+    def __init__(self, blob_of: Callable[[Piece], str | None],
                  value_of: Callable[[Future[Any], bool], Pickled | list[Span]]) -> None:
         self._blob_of, self._value_of = blob_of, value_of
         self.blobs: set[str] = set()  # the job's further input files, which are named by these ids
         self.results: set[str] = set()
+        self._values: dict[Future[Any], Packed] = {}
 
     def pack(self, calls: Sequence[Snapshot], limits: Limits) -> Body:
+        return input_body(input_head(calls, limits), self.calls(calls))
+
+    def calls(self, calls: Sequence[Snapshot]) -> list[tuple[Packed, Packed, list[Packed], tuple[str, ...] | None]]:
         distinct = {id(one.definitions.pickled): one.definitions.pickled for one in calls}
-        shared = {key: self._plain(pickled) for key, pickled in distinct.items()}
-        values = {future: self._value(future) for future in dict.fromkeys(f for one in calls for f in one.futures)}
-        data = [(shared[id(one.definitions.pickled)], self._plain(one.call), [values[f] for f in one.futures],
+        shared = {key: self.plain(pickled) for key, pickled in distinct.items()}
+        return [(shared[id(one.definitions.pickled)], self.plain(one.call), [*map(self.value, one.futures)],
                  one.state.argv) for one in calls]
-        return Body("application/octet-stream", input_head(calls, limits), pickle.dumps(data, protocol=5))
+
+    def plain(self, pickled: Pickled) -> Packed:
+        return [part.data for part in pickled.parts], [self._span_or_bytes(array) for array in pickled.buffers]
+
+    def value(self, future: Future[Any]) -> Packed:
+        if future not in self._values:
+            self._values[future] = self._value(future)
+        return self._values[future]
 
     def _has_room(self) -> bool:
         return len(self.blobs) + len(self.results) < FILES_MAX
 
-    def _plain(self, pickled: Pickled) -> tuple[list[bytes], list[Span | bytes]]:
-        return [part.data for part in pickled.parts], [self._span_or_bytes(array) for array in pickled.buffers]
-
-    def _value(self, future: Future[Any]) -> tuple[Sequence[Span | bytes], Sequence[Span | bytes]]:
+    def _value(self, future: Future[Any]) -> Packed:
         value = self._value_of(future, self._has_room())
         if isinstance(value, Pickled):
             return [*map(self._span_or_bytes, value.parts)], [*map(self._span_or_bytes, value.buffers)]
@@ -62,7 +75,7 @@ class Packer:
         if len(piece.data) < LARGE_BYTES:
             return piece.data
         blob = self._blob_of(piece)
-        if blob not in self.blobs and not self._has_room():
+        if not blob or blob not in self.blobs and not self._has_room():
             return piece.data
         self.blobs.add(blob)
         return blob, 0, len(piece.data)

@@ -36,6 +36,8 @@ DISPATCHER = getattr(functools.singledispatch(abs), "__code__")
 HEAP_TYPE = 1 << 9  # in type.__flags__; instances of other types have state that pickle cannot see
 CONSTANT = str, bytes, type, types.FunctionType, types.ModuleType
 NEEDED_TO_LOAD = "__hash__", "__eq__", "__new__", "__setstate__"  # called while unpickling instances
+UNPICKLABLE_ADVICE = ("The variables that a function of the main file uses are sent with it. Make this object inside "
+                      "the function, in Executor(initializer=), or in a module of its own.")
 
 
 class Uses(NamedTuple):
@@ -75,6 +77,8 @@ class DefinitionPickler(Pickler):
         self._own_modules = own_modules
         self._variables: set[str] = set()  # the globals of __main__ that were written
         self._has_module_state = False  # loading sets the attributes of an object in a module
+        self._has_initializer = False
+        self._copied: set[str] = set()  # the globals that copies from a named map bring into __main__
         self._named: dict[type, dict[int, tuple[str, str]]] = {}
         self.found: dict[int, Any] = {}  # by id()
         self.own: list[Any] = []
@@ -83,19 +87,21 @@ class DefinitionPickler(Pickler):
     def write(self, roots: Sequence[Any], initializer: Callable[[], Any] | None, settings: Settings) -> None:
         """Writes three pickles with one memo, in the order in which main_module.py reads them."""
         self.found.update((id(root), root) for root in roots)
+        self._has_initializer = initializer is not None
         try:
             self.dump(initializer)
             of_initializer = self.memo.copy() if initializer else {}
             used = self._variables_among(of_initializer) if initializer else {}
             self.dump((roots, tuple(settings)))
         except (TypeError, pickle.PicklingError) as error:
-            error.add_note("The variables that a function of the main file uses are sent with it. Make this object "
-                           "inside the function, in Executor(initializer=), or in a module of its own.")
+            error.add_note(UNPICKLABLE_ADVICE)
             raise
-        names = {name: thing for name, thing in list(self._main.items()) if id(thing) in self.found}
+        names = {name: thing for name, thing in list(self._main.items())
+                 if id(thing) in self.found or name in self._copied and name in self._variables}  # ours win
         aliases = list(self._aliases())
         is_fragile = bool(initializer and (aliases or self._has_module_state or self._is_enclosed(of_initializer)))
-        self.dump((list(self.found.values()), names | used, sorted(used), aliases, is_fragile))
+        changing = sorted({*used, *self._copied})
+        self.dump((list(self.found.values()), names | used, changing, aliases, is_fragile))
 
     def _is_enclosed(self, written: Collection[int]) -> bool:
         """Whether a closure holds one of these objects, and that object can change."""
@@ -148,8 +154,11 @@ class DefinitionPickler(Pickler):
             return kind, ()
         if place := hazards.hidden_generator(thing):  # each process seeds its own
             return rebuild.variable, (*place, kind)
-        hazards.check_variable(thing)
+        self._check(thing)
         return self._reduce_named(thing) or super().reducer_override(thing)
+
+    def _check(self, thing: Any) -> None:
+        hazards.check_variable(thing)
 
     def _reduce_definition(self, thing: Any) -> Any:
         if isinstance(thing, type):
@@ -167,6 +176,9 @@ class DefinitionPickler(Pickler):
         if thing.__globals__ is self._main:
             self._variables |= uses.variables
             hazards.check_function(thing, uses.variables, uses.attributes)
+        elif self._has_initializer and rebuild.COPIED in thing.__globals__:  # it must see what the initializer sets
+            self.globals_ref[id(thing.__globals__)] = self.globals_ref[id(self._main)]
+            self._copied |= uses.variables
         return super().reducer_override(thing)
 
     def _reduce_named(self, thing: Any) -> tuple[Any, ...] | None:
@@ -184,6 +196,24 @@ class DefinitionPickler(Pickler):
             return None
         self._has_module_state |= bool(state)
         return rebuild.variable, (*place, kind), state
+
+
+class CopyPickler(DefinitionPickler):
+    """Pickles definitions for portable.py. Their functions get globals of their own, not the reader's."""
+
+    def __init__(self, file: Any, is_argument: bool) -> None:
+        super().__init__(file, None, ())
+        self.globals_ref.clear()
+        self._is_argument = is_argument
+
+    def _check(self, thing: Any) -> None:
+        """The pickles of the call give the warnings."""
+
+    def _reduce_definition(self, thing: Any) -> Any:
+        reduced, variables = super()._reduce_definition(thing), getattr(thing, "__globals__", {})
+        if self._is_argument and (variables is self._main or rebuild.COPIED in variables):
+            self.globals_ref[id(variables)][rebuild.COPIED] = True
+        return reduced
 
 
 def _instances(kind: Any, modules: Sequence[str]) -> dict[int, tuple[str, str]]:
@@ -219,6 +249,8 @@ def _complete_class(kind: type, reduced: Any) -> Any:
             members[name] = {key: value for key, value in vars(member).items() if not key.endswith("_")}
     elif "__slots__" in vars(kind):  # cloudpickle 3 would add a __dict__, which the original class lacks
         arguments[3]["__slots__"] = vars(kind)["__slots__"]
+    if not issubclass(kind, enum.Enum) and (name := rebuild.name_in_main(kind)):  # for portable.CopyUnpickler
+        arguments[3]["__qualname__"] = name
     if NamedTuple in vars(kind).get("__orig_bases__", ()):  # this base would build a named tuple without fields
         bases = tuple(tuple if base is NamedTuple else base for base in arguments[2])
         arguments = (*arguments[:2], bases, *arguments[3:])

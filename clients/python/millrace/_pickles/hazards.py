@@ -12,7 +12,7 @@ import warnings
 from collections.abc import Collection, Sequence
 from typing import Any
 
-from .records import Report, Snapshot
+from .records import Report, State
 from .state import Place, variables_of
 
 PACKAGE = os.path.dirname(os.path.dirname(__file__)) + os.sep
@@ -65,9 +65,9 @@ def check_module_variable(place: Place) -> None:
              f"calls that draw from it repeat the same numbers. {OWN_GENERATOR}")
 
 
-def check_state(report: Report, calls: Sequence[Snapshot]) -> None:
+def check_state(report: Report, submitted: Sequence[State]) -> None:
     """Compares the variables that a job reported with their values here when the calls were submitted."""
-    states = {id(call.state): call.state for call in calls}.values()
+    states = {id(state): state for state in submitted}.values()
     if places := sorted({place for state in states for place, here in state.variables.items()
                          if report.variables.get(place, here) != here}):
         warn(f"the fleet has other values than this process in {', '.join(map('.'.join, places))}: a worker imports "

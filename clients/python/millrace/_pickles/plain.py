@@ -26,11 +26,17 @@ class FirstDefinition:
         return rebuild.definition, (0,)
 
 
+def are_plain(values: Iterable[Any]) -> bool:
+    for value in values:
+        if type(value) not in PLAIN or isinstance(value, (str, bytes)) and len(value) > SHORT:
+            return False
+    return True
+
+
 def dump_call(call: Call) -> bytes | None:
     """Returns the pickle of a call of a sent function with plain arguments, or None for any other call."""
-    for value in (*call.arguments, *call.named.values()):
-        if type(value) not in PLAIN or isinstance(value, (str, bytes)) and len(value) > SHORT:
-            return None
+    if not are_plain((*call.arguments, *call.named.values())):
+        return None
     if not isinstance(call.function, FunctionType) or not is_definition(call.function):
         return None
     return pickle.dumps((FirstDefinition(), call.arguments, call.named), protocol=5)

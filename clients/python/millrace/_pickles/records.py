@@ -73,6 +73,14 @@ class Snapshot(NamedTuple):
     futures: Sequence[Future[Any]]  # in its arguments; the pickle refers to them by index
 
 
+class Arguments(NamedTuple):
+    """The arguments of a call, in a pickle that can be read without its function."""
+
+    pickled: Pickled
+    roots: Sequence[Any]  # the pickle refers to these definitions and futures by index
+    futures: Sequence[Future[Any]]
+
+
 class Series:
     """A cache of what the calls of one map() share, so that it is pickled once.
 
@@ -118,8 +126,17 @@ class Limits(NamedTuple):
 
 
 class Setup(NamedTuple):
-    """What a job of a named map runs with, and its rerun needs again."""
+    """What a job of a named map was sent with, for its readers and its rerun. 0.3.0 stored the first three fields."""
 
     env: str
     packages: str | None  # their id
     variables: tuple[str, ...]  # only the names: the values may be secrets
+    submit: str = ""  # the id of the map() or rerun()
+    folder: str = ""  # the sender's working directory
+    main_file: str = ""
+    files: tuple[str, ...] = ()  # as the user named them
+    imported: tuple[str, ...] = ()  # the paths of own modules
+    aliases: tuple[tuple[str, str], ...] = ()  # examples of Archive.aliases
+    has_initializer: bool | None = None
+    is_fresh: bool = False
+    calls_per_process: int | None = None

@@ -11,7 +11,6 @@ from __future__ import annotations
 import functools
 import hashlib
 import io
-import operator
 import os
 import pickle
 import sys
@@ -20,16 +19,16 @@ import time
 import uuid
 import weakref
 from collections import Counter, defaultdict
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 from typing import Any, NamedTuple
 
 from .. import rebuild
 from ..futures import Future
 from . import hazards, plain, sharing
-from .definitions import DefinitionPickler
+from .definitions import UNPICKLABLE_ADVICE, CopyPickler, DefinitionPickler
 from .mentions import Mentions, mentioned
 from .pickling import Pickler, ResultPickler, dump_result, is_closure, is_definition, is_in_modules
-from .records import LARGE_BYTES, Call, Definitions, Pickled, Piece, Series, Snapshot, State
+from .records import LARGE_BYTES, Arguments, Call, Definitions, Pickled, Piece, Series, Snapshot, State
 from .state import Settings, fingerprints, settings
 
 BULKY_ITEMS = 1000  # from this size on, OutlinePickler represents a container or an array by its identity
@@ -44,10 +43,16 @@ class CallPickler(Pickler):
 
     def __init__(self, file: Writer, own_modules: Collection[str]) -> None:
         super().__init__(file, file.keep_inside)
-        self._own_modules = own_modules
+        self.file, self._own_modules = file, own_modules
         self.roots: list[Any] = []
         self.own: list[Any] = []
         self.futures: list[Future[Any]] = []
+
+    def resume(self, other: CallPickler) -> None:
+        """Continues after what the other has written, and refers to its objects instead of writing them again."""
+        self.memo: Any = other.memo
+        self.roots, self.own, self.futures = [*other.roots], [*other.own], [*other.futures]
+        self.file.extend(other.file)
 
     def reducer_override(self, thing: Any) -> Any:
         if type(thing) is Future:
@@ -66,14 +71,52 @@ class CallPickler(Pickler):
 
 
 class ArgumentPickler(CallPickler):
-    """Pickles the arguments of a call of a named map, which must be readable alone. Waits for futures."""
+    """Pickles arguments for a later reader. That cannot find closures by name, so they are written by value.
+
+    finished: returns the future of put() that stands for another future.
+    """
+
+    def __init__(self, file: Writer, own_modules: Collection[str],
+                 finished: Callable[[Future[Any]], Future[Any]]) -> None:
+        super().__init__(file, own_modules)
+        self._finished = finished
+        self.closures: CopyPickler | None = None  # from the first closure on
 
     def reducer_override(self, thing: Any) -> Any:
         if type(thing) is Future:
-            return operator.getitem, ([thing.result()], 0)
+            return super().reducer_override(self._finished(thing))
         if is_closure(thing) and is_definition(thing):
-            return Pickler.reducer_override(self, thing)
-        return super().reducer_override(thing)
+            self.closures = self.closures or CopyPickler(io.BytesIO(), is_argument=True)
+        elif not self.closures or is_definition(thing):
+            return super().reducer_override(thing)
+        return self.closures.reducer_override(thing)
+
+
+class Starts:
+    """Pickles the function and the arguments of a named map's calls separately, because a rerun needs the arguments
+    alone. Snapshots.take() continues the larger pickle, so that one is neither written nor stored twice."""
+
+    def __init__(self, pieces: Pieces, series: Series, put: Callable[[Any], Future[Any]]) -> None:
+        self._pieces, self._series = pieces, series
+        self._function: CallPickler | None = None
+        # The definitions of a call's future include that call's function and globals; those of put() do not.
+        self._finished = functools.cache(lambda one: one if one.pickled and not one.job else put(one.result()))
+
+    def take(self, call: Call, own_modules: Collection[str]) -> tuple[CallPickler, Arguments]:
+        if not self._function or not self._series.is_steady:
+            self._function = CallPickler(Writer(self._pieces, self._series), own_modules)
+            self._function.dump([call.function])
+        if plain.are_plain(call.arguments):
+            return self._function, Arguments(Pickled([Piece(pickle.dumps(call.arguments, protocol=5))], []), (), ())
+        own = ArgumentPickler(Writer(self._pieces, self._series), own_modules, self._finished)
+        try:
+            own.dump(list(call.arguments))
+        except (TypeError, pickle.PicklingError) as error:
+            if own.closures:
+                error.add_note(UNPICKLABLE_ADVICE)
+            raise
+        start = self._function if own.closures or own.file.size() < self._function.file.size() else own
+        return start, Arguments(own.file.pickled(), own.roots, own.futures)
 
 
 class ValuePickler(ResultPickler):
@@ -135,13 +178,16 @@ class Snapshots:
         self._environment_keys: set[Any] = set()
         self._mentioned: dict[tuple[int, ...], tuple[Mentions, Any]] = {}  # the value keeps the key's objects alive
 
-    def take(self, call: Call, own_modules: Collection[str], series: Series | None = None) -> Snapshot:
-        """own_modules: names of the modules sent as files. Raises whatever pickling the call raises."""
+    def take(self, call: Call, own_modules: Collection[str], series: Series | None = None,
+             start: CallPickler | None = None) -> Snapshot:
+        """own_modules: names of the modules sent as files. start: see Starts. Raises whatever pickling raises."""
         if data := plain.dump_call(call):
             pickled, new_bytes, roots, own, futures = Pickled([Piece(data)], []), len(data), [call.function], [], []
         else:
             file = Writer(self._pieces, series)
             pickler = CallPickler(file, own_modules)
+            if start:
+                pickler.resume(start)
             pickler.dump(tuple(call))
             pickled, new_bytes = file.pickled(), file.new_bytes
             roots, own, futures = pickler.roots, pickler.own, pickler.futures
@@ -169,19 +215,18 @@ class Snapshots:
         _remember(self._plain, key, (definitions, now, contents))
         return definitions, new_bytes
 
-    def take_value(self, value: Any) -> tuple[Pickled, list[Any]]:
-        """Pickles a value for Executor.put(). Also returns the definitions that the pickle refers to."""
+    def put(self, value: Any) -> Future[Any]:
+        """Returns a finished future with a pickle of the value."""
         file = io.BytesIO()
         pickler = ValuePickler(file)
         pickler.dump(value)
-        return _stored([file.getvalue(), *pickler.buffers]), pickler.roots
+        future: Future[Any] = Future()
+        future.pickled, future.definitions = _stored([file.getvalue(), *pickler.buffers]), pickler.roots
+        future.set_result(value)
+        return future
 
-    def take_arguments(self, arguments: Sequence[Any], series: Series) -> tuple[Pickled, list[Any]]:
-        """Like take_value(), but equal pieces are shared with other calls."""
-        file = Writer(self._pieces, series)
-        pickler = ArgumentPickler(file, ())
-        pickler.dump(arguments)
-        return file.pickled(), pickler.roots
+    def starts(self, series: Series) -> Starts:
+        return Starts(self._pieces, series, self.put)
 
     def take_result(self, value: Any, definitions: Sequence[Any]) -> Pickled:
         """Pickles the value that a call with these definitions has returned, as its worker did."""
@@ -325,6 +370,13 @@ class Writer:
 
     def pickled(self) -> Pickled:
         return Pickled(self._parts, self._buffers)
+
+    def size(self) -> int:
+        return sum(len(part.data) for part in self._parts)
+
+    def extend(self, other: Writer) -> None:
+        self._parts += other._parts
+        self._buffers += other._buffers
 
     def _count(self, piece: Piece, is_new: bool) -> Piece:
         self.new_bytes += len(piece.data) if is_new else 0

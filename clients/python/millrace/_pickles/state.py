@@ -80,14 +80,17 @@ def variables_of(module: str) -> dict[str, Any]:
 
 
 def fingerprints(places: Iterable[Place]) -> dict[Place, int]:
-    """Equal values have equal fingerprints in any process. Modules that are not loaded are left out."""
+    """Equal values have equal fingerprints in any process. Modules that are not loaded are left out.
+
+    Named maps store the fingerprints, so they are too short to identify a password.
+    """
     found = {}
     for place in places:
         module, name, *attribute = place
         if variables := variables_of(module):
             with suppress(Exception):  # such as a table that another thread is changing
                 value = getattr(variables.get(name), attribute[0], None) if attribute else variables.get(name)
-                found[place] = zlib.crc32(ascii(_summary(value, ITEMS_MAX)).encode())
+                found[place] = zlib.crc32(ascii(_summary(value, ITEMS_MAX)).encode()) & 0xFFFF
     return found
 
 

@@ -9,17 +9,18 @@ import re
 import sys
 import threading
 import time
+from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from .. import rebuild
 from .._pickles import hazards
-from .._pickles.records import Report, Setup
+from .._pickles.records import Report, Setup, State
 from ..errors import MillraceError, Refused, WrongPython
 from ..unpacking import RemoteTraceback, add_note
 from . import lookups, program
 from .requirements import Requirements
-from .sources import Archive, Version
+from .sources import Archive, Sent, Version
 from .variables import Variables
 
 if TYPE_CHECKING:
@@ -63,27 +64,26 @@ class Environment:
     def for_rerun(self, earlier: Setup) -> Environment:
         """Returns this environment, with the earlier job's packages and name unless the user has chosen others. Raises
         MillraceError if it lacks variables of that job."""
-        from .packages import Inherited
-
         if missing := [name for name in earlier.variables if name not in self._variables.names()]:
             raise MillraceError(f"these calls ran with variables that this executor lacks: {', '.join(missing)}. Their "
                                 "values cannot be read back, so nothing was run again. Attach the map with "
                                 f"Executor(variables={{{', '.join(f'{name!r}: ...' for name in earlier.variables)}}})")
         if self._packages:
             return self
-        same = copy.copy(self)
-        if not self._is_named and earlier.env in self._possible:
-            same.name, same._others = earlier.env, sorted({self.name, *self._others} - {earlier.env})
-        elif not self._is_named:
+        is_kept = not self._is_named and earlier.env in self._possible
+        if not is_kept and not self._is_named:
             hazards.warn(f"these calls ran in the environment {earlier.env!r}, which the fleet no longer offers to "
                          f"this program. They run again in {self.name!r}; choose another with Executor(env=).")
-        if earlier.packages:
-            same._packages = Inherited(self._client, earlier.packages, same.name)
-        return same
+        return self.variant(earlier.env if is_kept else self.name, earlier.packages)
 
-    def setup(self) -> Setup:
-        """Sends the packages if necessary."""
-        return Setup(self.name, self.send_packages(), self._variables.names())
+    def variant(self, name: str, packages: str | None) -> Environment:
+        """Returns a copy with this name, and with the packages of this id."""
+        same = copy.copy(self)
+        same.name, same._others = name, [one for one in (self.name, *self._others) if one != name]
+        if packages != self.send_packages():
+            from .packages import Inherited
+            same._packages = Inherited(self._client, packages, name) if packages else None
+        return same
 
     def parameters(self, version: Version) -> dict[str, Any]:
         """Sends the program and the packages if necessary, and returns the parameters of a job that runs calls with
@@ -121,7 +121,7 @@ class Environment:
             if refused.code == "bad-parameter":
                 raise ValueError(f"Executor() passes its other arguments to each job: {refused.detail}") from None
 
-    def explain(self, report: Report, version: Version) -> None:
+    def explain(self, report: Report, version: Sent, states: Sequence[State]) -> None:
         """Warns of differences between this process and the job, and adds notes to the errors that they cause."""
         here, there = rebuild.numpy_version(), report.numpy
         if here and there and _major(here) != _major(there):
@@ -131,16 +131,17 @@ class Environment:
                          "places, and cannot read all of each other's objects: install the same major version on both "
                          f"sides{other}.")
         lookups.check(report, version)
+        hazards.check_state(report, states)
         for error in (one.error for one in report.outcomes if one.error is not None):
             if isinstance(error.__cause__, RemoteTraceback) and (note := self._advice(error, report, version)):
                 add_note(error, note)
 
-    def _advice(self, error: BaseException, report: Report, version: Version) -> str | None:
+    def _advice(self, error: BaseException, report: Report, version: Sent) -> str | None:
         if isinstance(error, ModuleNotFoundError):
             return self._module_advice()
         if isinstance(error, FileNotFoundError) and isinstance(error.filename, str):
-            if os.path.exists(error.filename):
-                return lookups.advice(error.filename, version)
+            if os.path.exists(here := os.path.join(version.folder, error.filename)):
+                return lookups.advice(here, version)
             return lookups.advice_outside_module(error.filename, report.files, version)
         missing = MISSING_NAME.match(str(error)) if isinstance(error, NameError) else None
         if missing and missing[1] in vars(sys.modules["__main__"]):

@@ -5,22 +5,21 @@ from __future__ import annotations
 import fnmatch
 import glob
 import os
-import sys
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice
 from pathlib import Path, PurePosixPath
 
 from .._pickles import hazards
 from .._pickles.records import Report
-from .._worker.watching import FileUse
+from .._worker.watching import EXAMPLES_MAX, FileUse
 from .files import name_of
 from .program import PACKAGE
-from .sources import Version
+from .sources import Sent, StoredVersion
 
 MATCHES_MAX = 100_000  # matches compared per pattern
 
 
-def check(report: Report, version: Version) -> None:
+def check(report: Report, version: Sent) -> None:
     """Gives at most one warning of each type, with an example."""
     use = report.files
     if use.created:
@@ -36,7 +35,7 @@ def check(report: Report, version: Version) -> None:
             hazards.warn(text)
 
 
-def advice(path: str, version: Version) -> str:
+def advice(path: str, version: Sent) -> str:
     """Returns advice for a file or folder that exists locally, but that a call did not find."""
     if name := _sent_name(path, version):
         return (f"{path} exists here, but the worker has it as {name}. Use that relative path: absolute paths, also "
@@ -45,7 +44,7 @@ def advice(path: str, version: Version) -> str:
             "relative path.")
 
 
-def advice_outside_module(path: str, use: FileUse, version: Version) -> str | None:
+def advice_outside_module(path: str, use: FileUse, version: Sent) -> str | None:
     """Returns advice if a module finds a file here by going up from its __file__, and on the worker came to path."""
     if not os.path.isabs(path) or _is_in(path, [use.folder]):
         return None
@@ -61,7 +60,7 @@ def advice_outside_module(path: str, use: FileUse, version: Version) -> str | No
     return None
 
 
-def _missed(use: FileUse, version: Version, raised: set[str]) -> Iterator[str]:
+def _missed(use: FileUse, version: Sent, raised: set[str]) -> Iterator[str]:
     """Yields warnings about missing files. raised: the paths that an exception already names."""
     for path, is_own in use.missing:
         if path not in raised and (is_own or not os.path.isabs(path) or _is_in(path, [use.folder, *_roots(version)])):
@@ -70,9 +69,14 @@ def _missed(use: FileUse, version: Version, raised: set[str]) -> Iterator[str]:
                     yield f"a call did not find a file: {advice(here, version)}"
             if is_own and (text := advice_outside_module(path, use, version)):
                 yield f"a call did not find a file: {text}"
+            if (is_own and isinstance(version, StoredVersion) and version.is_foreign
+                    and len(version.unchecked) < EXAMPLES_MAX):
+                version.unchecked.add(path)
+                yield (f"a call did not find {path}. If the machine that sent the map has this file, the results may "
+                       "differ from a run there. Send it with Executor(files=[PATH]), and open it by a relative path.")
 
 
-def _searched(use: FileUse, version: Version) -> Iterator[str]:
+def _searched(use: FileUse, version: Sent) -> Iterator[str]:
     """Yields warnings about glob patterns. A harmless pattern is checked once per archive: it may cover a large
     tree."""
     for pattern in use.patterns:
@@ -85,10 +89,10 @@ def _searched(use: FileUse, version: Version) -> Iterator[str]:
                 if _matches(alias.split("/"), parts) or _matches(alias.split("/")[:1], parts):
                     yield (f"a call searched for {name} and found {alias}, which is a second name of the sent file "
                            f"{target}. Search below {target.partition('/')[0]}, or name that folder in files=.")
-        for base in _bases(version) if os.path.isabs(pattern) else [""]:
+        for base in _bases(version) if os.path.isabs(pattern) else [version.folder]:
             for match in islice(glob.iglob(name, root_dir=base or None, recursive=True), MATCHES_MAX):
                 here = os.path.join(base, match)
-                if Path(match).as_posix() not in archive.names and not _is_code(here):
+                if not archive.has(Path(match).as_posix()) and not _is_code(here, version):
                     yield f"a call searched for {name} and missed a file: {advice(here, version)}"
         archive.searched.add(pattern)
 
@@ -101,33 +105,35 @@ def _matches(names: Sequence[str], patterns: Sequence[str]) -> bool:
     return fnmatch.fnmatchcase(names[0], patterns[0]) and _matches(names[1:], patterns[1:])
 
 
-def _places(path: str, use: FileUse, version: Version) -> list[str]:
+def _places(path: str, use: FileUse, version: Sent) -> list[str]:
     """Returns the local paths that a path on the worker may correspond to."""
     if _is_in(path, [use.folder]):
         return [os.path.join(base, os.path.relpath(path, use.folder)) for base in _bases(version)]
     if use.home and _is_in(path, [use.home]):
         return [os.path.join(os.path.expanduser("~"), os.path.relpath(path, use.home))]
-    return [path]
+    return [os.path.join(version.folder, path)]
 
 
-def _bases(version: Version) -> list[str]:
+def _bases(version: Sent) -> list[str]:
     """Returns the local folders that the job's directory corresponds to. Modules find nearby files through __file__."""
-    return sorted({os.getcwd(), *(str(path.parent) for path in version.imported if path.name != PACKAGE.name)})
+    parents = (str(path.parent) for path in version.imported if path.name != PACKAGE.name)
+    return sorted({os.path.abspath(version.folder), *parents})
 
 
-def _roots(version: Version) -> list[str]:
+def _roots(version: Sent) -> list[str]:
     """Returns the folders of the user's files. Lookups elsewhere come from libraries."""
-    folders = [os.getcwd(), os.path.dirname(_main_file()), *(os.path.abspath(path) for path in version.paths)]
+    paths = ["", os.path.dirname(version.main_file), *map(str, version.paths)]
+    folders = [os.path.abspath(os.path.join(version.folder, path)) for path in paths]
     return [folder for folder in folders if folder != os.path.dirname(folder)]
 
 
-def _sent_name(path: str, version: Version) -> str | None:
+def _sent_name(path: str, version: Sent) -> str | None:
     here = Path(os.path.realpath(path))
     places = [(sent, name_of(sent)) for sent in version.paths - version.imported]
     for sent, name in [*places, *((module, module.name) for module in version.imported), (Path(), "")]:
-        if here.is_relative_to(sent.resolve()):
-            found = Path(name, here.relative_to(sent.resolve())).as_posix()
-            if found in version.packed().names and (found != "." or Path() in version.paths):
+        if here.is_relative_to(top := Path(version.folder, sent).resolve()):
+            found = Path(name, here.relative_to(top)).as_posix()
+            if version.packed().has(found) and (found != "." or Path() in version.paths):
                 return found if found != os.path.normpath(path) else None
     return None
 
@@ -136,10 +142,6 @@ def _is_in(path: str, folders: Iterable[str]) -> bool:
     return any(Path(path).is_relative_to(folder) for folder in folders)
 
 
-def _is_code(path: str) -> bool:
+def _is_code(path: str, version: Sent) -> bool:
     """Such files are ignored, or every listing of the working directory would cause a warning."""
-    return "__pycache__" in Path(path).parts or os.path.abspath(path) == _main_file()
-
-
-def _main_file() -> str:
-    return os.path.abspath(getattr(sys.modules["__main__"], "__file__", None) or "-")
+    return "__pycache__" in Path(path).parts or os.path.abspath(path) == version.main_file

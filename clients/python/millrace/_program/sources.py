@@ -24,8 +24,9 @@ from typing import Any
 
 from .._pickles import hazards
 from .._pickles.mentions import all_code, imports_of
+from .._pickles.records import Setup
 from . import program
-from .files import is_ignored_by_git
+from .files import is_ignored_by_git, name_of
 
 # Per module: its __spec__, which a reload replaces, and the checksum of its source when it was first sent.
 _first_sent: weakref.WeakKeyDictionary[types.ModuleType, tuple[Any, bytes]] = weakref.WeakKeyDictionary()
@@ -37,8 +38,11 @@ class Archive:
         self.digest = hashlib.sha256(self.data).hexdigest()
         self.searched: set[str] = set()  # the patterns that lookups.py has compared with it
 
+    def has(self, name: str) -> bool:
+        return name in self._names
+
     @functools.cached_property
-    def names(self) -> set[str]:
+    def _names(self) -> set[str]:
         """The names of all files and folders in the archive."""
         paths = [PurePosixPath(member.name) for member in self._members()]
         return {str(one) for path in paths for one in (path, *path.parents)}
@@ -61,9 +65,12 @@ class Version:
     modules    the own modules that are loaded, by name
     """
 
+    folder = ""  # as in StoredVersion
+
     def __init__(self, files: set[Path], imported: set[Path], modules: dict[str, types.ModuleType]) -> None:
         self.imported, self.modules, self._files = imported, modules, files
         self.paths = files | imported
+        self.main_file = os.path.abspath(getattr(sys.modules["__main__"], "__file__", None) or "-")
         self._specs = [getattr(module, "__spec__", None) for module in modules.values()]
         self._loaded = {getattr(module, "__file__", None) for module in modules.values()}
         self._lock = threading.Lock()
@@ -106,6 +113,51 @@ class Version:
                 status = os.stat(file)
                 stamps[file] = status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns
         return stamps
+
+
+class StoredVersion:
+    """What the reader of a named map knows of the sender's Version and its Archive.
+
+    folder       where relative paths start; "" for the working directory
+    is_foreign   the sender's folder is not on this machine
+    """
+
+    def __init__(self, setup: Setup) -> None:
+        self.is_foreign = bool(setup.folder) and not os.path.isdir(setup.folder)
+        self.folder = "" if self.is_foreign or setup.folder == os.getcwd() else setup.folder
+        self.main_file, self.aliases = setup.main_file, dict(setup.aliases)
+        self.imported = set(map(Path, setup.imported))
+        self.paths = self.imported.union(map(Path, setup.files))
+        self.searched: set[str] = set()
+        self.unchecked: set[str] = set()  # missing files that lookups.py has reported because of is_foreign
+        self._tops = {PurePosixPath(name_of(path)) for path in self.paths}
+        self._others = {*map(PurePosixPath, self.aliases), *(above for top in self._tops for above in top.parents)}
+
+    def packed(self) -> StoredVersion:
+        return self
+
+    def has(self, name: str) -> bool:
+        """Also True for what was left out of a sent folder; the sender has warned of that."""
+        path = PurePosixPath(name)
+        return path in self._others or not self._tops.isdisjoint([path, *path.parents])
+
+
+Sent = Version | StoredVersion
+
+
+def files_for_rerun(earlier: Setup) -> list[Path]:
+    """Returns local paths that give a job's files their old names. Warns of the files that have none."""
+    found, missing = [], []
+    for path in map(Path, earlier.files):
+        places = [path] if earlier.folder == os.getcwd() else [earlier.folder / path, path] if name_of(path) else []
+        if places := [place for place in places if name_of(place) == name_of(path) and place.exists()]:
+            found.append(places[0])
+        else:
+            missing.append(str(path))
+    if missing:
+        hazards.warn(f"these calls run again without {', '.join(map(repr, missing))}, which they got from "
+                     f"{earlier.folder}. If they need these files, attach the map with Executor(files=).")
+    return found
 
 
 class Sources:

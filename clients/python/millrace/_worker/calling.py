@@ -79,7 +79,7 @@ class Runner:
         budget, bytes_max, calls_max = head["limits"]
         outcomes, is_late = self._run_calls(calls[:calls_max and calls_max - self._calls], budget, bytes_max)
         self._calls += len(outcomes)
-        return self._end_job(outcomes, start, self._calls == calls_max, late=is_late)
+        return self._end_job(outcomes, start, self._calls == calls_max, self._observe(is_late))
 
     def _begin_job(self, files: Mapping[str, int], name: str) -> tuple[dict[str, Any], list[Any]]:
         """Returns the two pickles of the input file with this name."""
@@ -95,16 +95,16 @@ class Runner:
             self._loaded = None
         return head, calls
 
-    def _end_job(self, outcomes: list[Outcome], start: float, is_last: bool, trailer: bytes = b"",
-                 **fields: Any) -> Answer:
-        """fields: more members of the result's JSON. trailer: follows the parts of the calls."""
+    def _observe(self, is_late: bool) -> dict[str, Any]:
+        """Returns members of the result's JSON."""
+        return {"late": is_late, "numpy": rebuild.numpy_version(), "files": self._watcher.report(),
+                "variables": self._observer.unchanged_variables(), "missing": self._observer.missing_environment()}
+
+    def _end_job(self, outcomes: list[Outcome], start: float, is_last: bool, observed: dict[str, Any]) -> Answer:
         raised.report(self._progress, [one.cause for one in outcomes if not one.has_returned])
-        use = self._watcher.report()
-        parts = _result(outcomes, {
-            **fields, "cost": self._cost(outcomes, start), "numpy": rebuild.numpy_version(), "files": use,
-            "variables": self._observer.unchanged_variables(), "missing": self._observer.missing_environment()})
-        has_wrong_files = bool(use.changed)  # the next job needs them as they were sent
-        return Answer([*parts, trailer] if trailer else parts, is_last or has_wrong_files or self._is_out_of_memory)
+        has_wrong_files = bool(observed["files"].changed)  # the next job needs them as they were sent
+        return Answer(_result(outcomes, {"cost": self._cost(outcomes, start), **observed}),
+                      is_last or has_wrong_files or self._is_out_of_memory)
 
     def _run_calls(self, calls: Sequence[Call], budget: float, bytes_max: int) -> tuple[list[Outcome], bool]:
         """Also returns whether the budget ran out."""
@@ -113,15 +113,18 @@ class Runner:
         for call in calls:
             if seconds > budget or size > bytes_max or self._is_out_of_memory:
                 break
-            if outcomes and len(outcomes[-1].parts) > 1:  # the next call may change the arrays that the last returned
-                outcomes[-1] = outcomes[-1]._replace(parts=[bytes(part) for part in outcomes[-1].parts])
-            outcomes.append(self._run(*call))
-            if os.getpid() != self._process:  # the call has forked, and both processes have returned
-                os._exit(0)
+            self._run_next(call, outcomes)
             if self._is_out_of_memory and self._calls + len(outcomes) > 1:
                 return outcomes[:-1], False  # earlier calls may have leaked, so this one is tried in a new process
             seconds, size = seconds + (outcomes[-1].seconds or 0), size + sum(map(len, outcomes[-1].parts))
         return outcomes, seconds > budget and len(outcomes) < len(calls)
+
+    def _run_next(self, call: Call, outcomes: list[Outcome]) -> None:
+        if outcomes and len(outcomes[-1].parts) > 1:  # this call may change the arrays that the last returned
+            outcomes[-1] = outcomes[-1]._replace(parts=[bytes(part) for part in outcomes[-1].parts])
+        outcomes.append(self._run(*call))
+        if os.getpid() != self._process:  # the call has forked, and both processes have returned
+            os._exit(0)
 
     def _cost(self, outcomes: list[Outcome], start: float) -> float:
         """The job's overhead. Only CPU time includes Python's start-up."""
@@ -140,7 +143,7 @@ class Runner:
                 main.define(lambda: self._open(definitions, ()), [one for one in definitions[1] if type(one) is tuple])
                 self._loaded = definitions
             start, start_cpu = time.perf_counter(), time.process_time()
-            function, args, kwargs = self._open(call, main.definitions, values).load()
+            function, args, kwargs = _load_call(self._open(call, main.definitions, values))
         except BaseException as error:  # a module may be missing here, or exit on import
             return self._failure(error, None)
         if is_first:  # the first call's imports count as overhead
@@ -184,6 +187,12 @@ class Mappings:
             self._views[name] = memoryview(mmap.mmap(self._files[name], 0, access=mmap.ACCESS_COPY))
         self._used.add(span)
         return self._views[name][offset:offset + length]
+
+
+def _load_call(file: rebuild.Unpickler) -> Any:
+    """A list with some of the call's objects may come first (snapshots.Starts)."""
+    first = file.load()
+    return file.load() if type(first) is list else first
 
 
 def _result(outcomes: Sequence[Outcome], head: dict[str, Any]) -> list[bytes | memoryview]:

@@ -3,24 +3,31 @@
 result has all that another program needs. named_sending.py and named_results.py are the client's side.
 
 The input is a *pack*, a blob that several jobs share. A job gets it as the file `calls-START-STOP`, which names its
-slice. The first pickle is as in calling.py, with "setup": the fields of packing.Setup. The second is a list of
+slice. The first pickle is as in calling.py, with
+        setup    the first three fields of records.Setup; origin: the others, by name
+        states   [(variables, environment), ..] of the calls' records.State
+The second is a list of
         (the call's number in the map, the key of its definitions, a call as in calling.py, the table of its arguments)
-The call has one value of a future: the tuple of its arguments. portable.py describes keys and tables.
+Before the call's values come its arguments for readers: (parts, buffers, values). portable.py has keys and tables.
 
-The result is as in calling.py, followed by a pickle: for each call
+The result is as in calling.py, with "setup" in the JSON. Two pickles follow. One has for each call
         (its number, the table of its outcome, None if it returned, else (its arguments as in the pack, their table))
-The arguments are there, and "setup" is in the JSON, because the fleet keeps the input only of a job that has not
-completed.
+The other has "origin" and "states", as far as a reader needs them. The result repeats all this because the fleet keeps
+the input only of a job that has not completed.
+
+Other releases read both formats. 0.3.0 wrote no origin, no states, and no values in the arguments.
 """
 from __future__ import annotations
 
+import functools
 import os
 import pickle
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
+from typing import Any
 
 from .._pickles.portable import Copies
-from .calling import Answer, Call, Outcome, Runner
+from .calling import Answer, Mappings, Outcome, Runner
 
 PACK_FILE = re.compile(r"calls-(\d+)-(\d+)")
 
@@ -36,25 +43,33 @@ class NamedRunner(Runner):
         name, own = find_pack(files)
         head, entries = self._begin_job(files, name)
         outcomes: list[Outcome] = []
-        notes, copies, has_run_out = [], Copies(), False
-        for number, key, call, table in entries[own]:
-            outcomes.append(self._run_one(call, is_last=len(outcomes) + 1 == own.stop - own.start))
+        notes, copies, has_run_out = [], Copies(of_arguments=False), False
+        read = functools.cache(lambda span: bytes(Mappings(files).view(span)))
+        for number, key, (definitions, call, (arguments, *values), argv), table in entries[own]:
+            self._main.places.used.clear()
+            self._run_next((definitions, call, values, argv), outcomes)
+            if self._is_out_of_memory and self._calls:  # earlier jobs may have leaked; the worker tries a new process
+                os._exit(1)
             has_run_out |= self._is_out_of_memory
             used = copies.table(key, self._main.definitions, self._main.places.used)
-            notes.append((number, used, None if outcomes[-1].has_returned else (call[2][0], table)))
+            notes.append((number, used, None if outcomes[-1].has_returned else (_kept(read, *arguments), table)))
         self._calls += len(outcomes)
         _, _, calls_max = head["limits"]
         is_last = has_run_out or calls_max is not None and self._calls + len(outcomes) > calls_max
-        return self._end_job(outcomes, start, is_last, pickle.dumps(notes, protocol=5), late=False,
-                             setup=head["setup"])
+        observed = self._observe(is_late=False)
+        answer = self._end_job(outcomes, start, is_last, observed | {"setup": head["setup"]})
+        answer.parts.extend(pickle.dumps(one, protocol=5) for one in (notes, _about_sender(head, observed, outcomes)))
+        return answer
 
-    def _run_one(self, call: Call, is_last: bool) -> Outcome:
-        self._main.places.used.clear()
-        outcome = self._run(*call)
-        if os.getpid() != self._process:  # the call has forked, and both processes have returned
-            os._exit(0)
-        if self._is_out_of_memory and self._calls:  # earlier jobs may have leaked; the worker tries a new process
-            os._exit(1)
-        if is_last:
-            return outcome
-        return outcome._replace(parts=[bytes(part) for part in outcome.parts])  # the next call may change its arrays
+
+def _kept(read: Callable[[Any], bytes], parts: list[Any], buffers: list[Any], values: Iterable[Any] = ()) -> Any:
+    """Blobs may expire before the result, so only large arrays stay in them."""
+    return ([read(part) if isinstance(part, tuple) else part for part in parts], buffers,
+            [_kept(read, *value) for value in values])
+
+
+def _about_sender(head: dict[str, Any], observed: dict[str, Any], outcomes: list[Outcome]) -> dict[str, Any]:
+    is_needed = observed["files"].missing or observed["files"].patterns or not all(one.has_returned for one in outcomes)
+    states = [(dict(variables.items() - observed["variables"]), environment.intersection(observed["missing"]))
+              for variables, environment in head["states"]]
+    return {"origin": head["origin"] if is_needed else {}, "states": list(filter(any, states))}

@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""script.py pool|fleet [CASE..]: a user's main file with ordinary functions, for test_python_as_a_pool.py.
+"""script.py pool|WAY [CASE..]: a user's main file with ordinary functions, for test_python_as_a_pool.py.
 
-Runs each case in a local ProcessPoolExecutor or on the fleet at MILLRACE_URL, and prints each case's outcome and
-warnings as JSON. A case is known by its function's name. The script writes into its own folder, so run a copy."""
+Runs each case in a local ProcessPoolExecutor, or in one of the ways of ways.py on the fleet at MILLRACE_URL. Prints
+each case's outcome and warnings as JSON. A case is known by its function's name. The script writes into its own
+folder, so run a copy."""
 import abc
 import argparse
 import asyncio
@@ -1244,8 +1245,8 @@ def run(side, *names):
             with concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context("fork")) as pool:
                 outcomes[name] = outcome(SAME[name], pool)
         return outcomes
-    import millrace
-    with millrace.Executor(timeout=300, attempts=1) as fleet:
+    from ways import WAYS
+    with WAYS[side](timeout=300, attempts=1) as fleet:
         for name in names or [*SAME, *DIFFERENT]:
             case, pattern = DIFFERENT.get(name) or (SAME[name], None)
             outcomes[name] = {**outcome(case, fleet), "pattern": pattern}
