@@ -356,16 +356,16 @@ print(os.getcwd(), end="")
 
 
 SCALED = """
-import os, pathlib, millrace
+import dataclasses, os, pathlib, millrace
 SCALE = OFFSET = 1
 
 def prepare(scale):
     global SCALE
     SCALE = scale
 
+@dataclasses.dataclass
 class Item:
-    def __init__(self, text):
-        self.text = text
+    text: str
     def scale(self):
         return SCALE * OFFSET
 

@@ -122,14 +122,15 @@ def read_initializer(file: CopyUnpickler) -> tuple[functools.partial[Any] | None
     if (bound := file.load()) is None:
         return None, False
     variables, bound = bound.args if bound.func is rebuild.initialize else ({}, bound)
-    file.load()
-    _, names, _, _, is_fragile = file.load()
+    roots, _ = file.load()
+    _, names, _, aliases, is_fragile = file.load()
+    is_enclosed = is_fragile and any(getattr(root, "__closure__", None) for root in roots)  # any dataclass is fragile
     given = getattr(bound.func, "__self__", bound.func), *bound.args, *bound.keywords.values()
     changing = {id(one) for one in given if not isinstance(one, (type, types.FunctionType, int, str, type(None)))}
     variables |= {name: value for name, value in names.items() if id(value) in changing}
     file.variables.update({name: _own_function(value) for name, value in file.variables.items()})
     own = functools.partial(_own_function(bound.func), *bound.args, **bound.keywords)
-    return functools.partial(rebuild.initialize, variables, own), is_fragile
+    return functools.partial(rebuild.initialize, variables, own), bool(aliases or is_enclosed)
 
 
 def _own_function(thing: Any) -> Any:
