@@ -53,7 +53,8 @@ struct http_request {
     size_t                  answer_max;   /* bytes in the answer's body; 0: 8 MiB */
     const atomic_bool      *is_cancelled; /* may be NULL */
     struct tls_files        tls;
-    long                    connect_ms, total_ms;
+    long                    connect_ms; /* on a kept connection, also limits the wait for a TCP ack */
+    long                    total_ms;
     int64_t                 silence_ms;  /* the exchange fails when no byte moves for this long */
     long                    slow_s;      /* or fewer than 100 a second */
     bool                    is_direct;   /* the server is the fleet's or the host's own: no proxy, no caches */

@@ -11,6 +11,7 @@
 #include "common/net/url.h"
 #include "common/s3/credentials.h"
 #include "common/s3/retry.h"
+#include "common/s3/xml.h"
 
 #define URL_VALID_S 600
 #define SKEW_IGNORED_MS 30000 /* Date counts seconds, and an answer takes time */
@@ -243,6 +244,8 @@ static enum err perform(struct s3_bucket *b, const struct s3_call *call, const s
     while (!(r->is_single && verdict == S3_PASSING) && s3_retry_again(&retry, verdict, answer.moved_ms, &last));
     if (status)
         *status = answer.status;
+    if (r->code)
+        s3_xml_find(&answer.body, "Error/Code", r->code, S3_CODE_BYTES);
     http_answer_free(&answer);
     return verdict == S3_SUCCEEDED ? ERR_OK : fault_set(why, last.err, "%s", last.detail);
 }

@@ -17,6 +17,7 @@ struct s3_request {
     bool (*read)(void *ctx, const struct http_answer *a);
     void *ctx;       /* for receive and read */
     bool  is_single; /* a failure that may pass is not repeated */
+    char *code;      /* optional, S3_CODE_BYTES: gets the <Code> of the last answer's <Error> */
 };
 
 /* Signs and sends the request, and repeats it as s3.h describes. An <Error> in a 200 answer is a failure, and 412 is

@@ -47,9 +47,15 @@ static bool read_start(void *ctx, const struct http_answer *a)
 static enum err get_start(struct s3_bucket *b, const struct s3_call *call, const char *key, struct start *s,
                           struct fault *why)
 {
-    char              range[48];
+    char              range[48], code[S3_CODE_BYTES] = "";
     struct http_pair  headers[] = {{"range", range}, {0}};
-    struct s3_request r = {"GET", key, .headers = headers, .receive = receive_start, .read = read_start, .ctx = s};
+    struct s3_request r = {.method = "GET",
+                           .key = key,
+                           .headers = headers,
+                           .receive = receive_start,
+                           .read = read_start,
+                           .ctx = s,
+                           .code = code};
     long              status;
     enum err          e;
 
@@ -59,7 +65,7 @@ static enum err get_start(struct s3_bucket *b, const struct s3_call *call, const
         r.headers = NULL;
         e = s3_request(b, call, &r, &status, why);
     }
-    if (e && status == 403 && why && strstr(why->detail, "AccessDenied")) {
+    if (e && status == 403 && why && !strcmp(code, "AccessDenied")) {
         size_t len = strlen(why->detail);
 
         snprintf(why->detail + len, sizeof why->detail - len,

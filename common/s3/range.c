@@ -38,9 +38,15 @@ enum err s3_read_range(struct s3_bucket *b, const struct s3_call *call, const ch
                        struct buf *bytes, struct object_version *out, struct fault *why)
 {
     struct range            r = {.offset = offset, .len = len, .bytes = bytes, .before = bytes->len};
-    char                    text[64];
+    char                    text[64], code[S3_CODE_BYTES] = "";
     const struct http_pair  headers[] = {{"range", text}, {0}};
-    const struct s3_request get = {"GET", key, .headers = headers, .receive = receive, .read = is_complete, .ctx = &r};
+    const struct s3_request get = {.method = "GET",
+                                   .key = key,
+                                   .headers = headers,
+                                   .receive = receive,
+                                   .read = is_complete,
+                                   .ctx = &r,
+                                   .code = code};
     long                    status;
     enum err                e;
 
@@ -53,7 +59,7 @@ enum err s3_read_range(struct s3_bucket *b, const struct s3_call *call, const ch
         bytes->len = r.before;
     if (status == 416) /* no byte of the range exists */
         return s3_head(b, call, key, out, why);
-    if (e == ERR_NO_OBJECT && !strstr(why->detail, "404 NoSuchKey"))
+    if (e == ERR_NO_OBJECT && (status != 404 || strcmp(code, "NoSuchKey") != 0))
         e = why->err = ERR_BUCKET_DENIED;
     if (!e)
         *out = r.version;

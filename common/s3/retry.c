@@ -109,7 +109,7 @@ static bool is_signed_for(const char *url, const char *region)
 
 enum s3_verdict s3_judge(const struct http_answer *a, const char *url, const char *address, struct fault *why)
 {
-    char               code[64], message[512], region[S3_REGION_BYTES];
+    char               code[S3_CODE_BYTES], message[512], region[S3_REGION_BYTES];
     const struct rule *rule;
 
     if (!a->status) {

@@ -6,6 +6,7 @@
 #include "common/s3/http.h"
 
 #define S3_REGION_BYTES 64
+#define S3_CODE_BYTES 64
 
 enum s3_verdict {
     S3_SUCCEEDED,
