@@ -6,6 +6,7 @@ import random
 import re
 import shutil
 import subprocess
+import sys
 import tarfile
 from pathlib import Path
 
@@ -135,6 +136,12 @@ def test_an_editable_install_keeps_built_files_but_no_ignored_link_or_clone(lib,
     assert sorted(send()) == sorted(["a.py", *built])
 
 
+@pytest.mark.parametrize("send", [with_option, editable_in_program, files_argument, editable_in_packages])
+def test_the_rules_hold_in_a_clone_within_the_folder(lib, send):
+    write(lib, {"../.gitignore": "*.key", "clone/.git/HEAD": "", "clone/k.key": "", "clone/b.py": ""})
+    assert sorted(send()) == ["a.py", "clone/b.py"]
+
+
 def test_the_c_client_does_not_report_what_python_takes_for_litter(lib):
     write(lib, dict.fromkeys(ignore.LITTER, ""))
     ended = subprocess.run([os.path.join(BUILD, "pack-probe"), "-e", lib], capture_output=True, check=True)
@@ -147,9 +154,12 @@ def test_the_packer_refuses_a_damaged_gitignore(lib):
         editable_in_packages()
 
 
-def test_the_c_client_refuses_a_gitignore_that_links_into_an_unreadable_folder(lib):
+def test_both_clients_refuse_a_gitignore_that_links_into_an_unreadable_folder(lib):
     (lib / "../closed").mkdir(mode=0o600)
     (lib / ".gitignore").symlink_to("../closed/rules")
     unprivileged = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"] if os.geteuid() == 0 else []
     probe = shutil.copy(os.path.join(BUILD, "pack-probe"), lib.parent)  # the checkout may belong to another user
     assert b"Nothing was sent" in subprocess.run([*unprivileged, probe, "."], capture_output=True, check=False).stderr
+    shutil.copytree(Path(ignore.__file__).parent, lib / "packer")
+    python = [*unprivileged, sys.executable, "-c", "from packer import ignore; ignore.read('.')"]
+    assert b"PermissionError" in subprocess.run(python, capture_output=True, check=False).stderr

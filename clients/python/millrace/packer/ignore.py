@@ -5,8 +5,10 @@ Patterns and names are bytes, as for git. They are matched one path component ("
 """
 from __future__ import annotations
 
+import errno
 import os
 import re
+import stat
 from collections.abc import Iterable
 from pathlib import Path
 from typing import NamedTuple
@@ -36,8 +38,13 @@ class Rule(NamedTuple):
 def read(folder: str | Path) -> list[Rule]:
     """Returns the rules of the folder's .gitignore, if any. Raises OSError or ValueError if it is unreadable."""
     file = Path(folder, ".gitignore")
-    if not file.is_file():
-        return []
+    try:
+        if not stat.S_ISREG(file.stat().st_mode):  # since Python 3.14, is_file() hides a PermissionError
+            return []
+    except OSError as error:
+        if error.errno in (errno.ENOENT, errno.ENOTDIR, errno.ELOOP):
+            return []
+        raise
     with file.open("rb") as stream:
         raw = stream.read(FILE_MAX + 1)
     if len(raw) > FILE_MAX or b"\0" in (text := as_utf8(raw)):

@@ -45,12 +45,14 @@ class Omitted:
             return False
         folder, is_folder = os.path.dirname(path), os.path.isdir(path)
         kinds = {is_folder, is_folder and not os.path.islink(path)}  # a link is a file for git, but is followed here
-        return (any(ignore.is_ignored(self._rules_in(folder), path, kind) for kind in kinds)
+        return (any(ignore.is_ignored(self._rules_in(folder, module), path, kind) for kind in kinds)
                 or path == module and self._is_ignored(folder, folder))
 
-    def _rules_in(self, folder: str) -> list[ignore.Rule]:
+    def _rules_in(self, folder: str, module: str) -> list[ignore.Rule]:
+        """The rules of the module's repository also hold in a clone within the module."""
         if folder not in self._rules:
-            above = [] if _is_top(folder) else self._rules_in(os.path.dirname(folder))
+            is_top = _is_top(folder) and not folder.startswith(module + "/")
+            above = [] if is_top else self._rules_in(os.path.dirname(folder), module)
             try:
                 self._rules[folder] = above + ignore.read(folder)
             except ValueError as error:
