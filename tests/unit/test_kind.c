@@ -428,7 +428,7 @@ static void args__texts_are_refused_beyond_their_bounds(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof(refused) / sizeof(refused[0]); i++) {
-        assert_int_equal(set(&texts, refused[i].name, refused[i].text, &args, &why), ERR_PARAM);
+        assert_int_equal(err_general(set(&texts, refused[i].name, refused[i].text, &args, &why)), ERR_PARAM);
         assert_non_null(strstr(why.detail, refused[i].says));
     }
     memset(most, 'x', sizeof(most) - 1);
@@ -436,7 +436,7 @@ static void args__texts_are_refused_beyond_their_bounds(void **state)
     args_init(&args);
     for (const char *name = "a\0b\0c\0d\0e\0f\0"; *name; name += 2)
         assert_int_equal(args_set(&texts, &args, name, most, &why), ERR_OK);
-    assert_int_equal(args_set(&texts, &args, "g", most, &why), ERR_PARAM);
+    assert_int_equal(args_set(&texts, &args, "g", most, &why), ERR_TEXT_LENGTH);
     assert_non_null(strstr(why.detail, "at most 4096 bytes in all"));
     assert_int_equal(args_set(&texts, &args, "a", "again", &why), ERR_PARAM);
     assert_non_null(strstr(why.detail, "more than once"));

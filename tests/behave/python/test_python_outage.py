@@ -37,7 +37,7 @@ class Clock:
 @pytest.fixture
 def clock(monkeypatch):
     clock = Clock()
-    for module in "patience", "gateways", "slots":
+    for module in "_http.patience", "_http.gateways", "_executor.slots":
         monkeypatch.setattr(f"millrace.{module}.time", clock)
     return clock
 

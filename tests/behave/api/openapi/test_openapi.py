@@ -144,7 +144,8 @@ def batch_calls(client):
     group = client("POST", "/groups", 201).json()["id"]
     lines = [{"kind": "hash", "params": {"iterations": 1, "reuse": 1}, "input": "many"},
              {"kind": "hash", "params": {"iterations": 1}, "base64": "eA==", "array": "1-2"},
-             {"kind": "hash", "params": {"iterations": 1}, "blob": blob}, {"kind": "spin"}]
+             {"kind": "hash", "params": {"iterations": 1}, "blob": blob}, {"kind": "spin"},
+             {"kind": "spin", "params": {"seconds": 0, "label": "long" * 100}}]
     for path in "/jobs", "/groups/{id}/jobs":
         for line in lines:
             client.contract.check_body("POST", path, "application/x-ndjson", line)
