@@ -30,8 +30,8 @@ enum err rules_read(const char *text, size_t len, const char *blob_bucket, struc
                     struct fault *why) MUST_CHECK;
 void     rules_free(struct rules *rules);
 
-/* Returns the entry with the longest prefix that allows this, or NULL with ERR_BUCKET_UNLISTED in why. sender: the name of
- * a key, "" without, or NULL for the gateway itself. */
+/* Returns the entry with the longest prefix that allows this, or NULL with ERR_BUCKET_UNLISTED in why. sender: the name
+ * of a key, "" without, or NULL for the gateway itself. */
 const struct rule *rules_find(const struct rules *rules, const char *sender, const struct object_address *address,
                               enum bucket_access access, struct fault *why);
 
