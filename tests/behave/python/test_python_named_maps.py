@@ -339,6 +339,96 @@ def test_the_function_and_the_arguments_are_uploaded_once(executor, client):
     assert uploaded(functools.partial(max, key=len), tables) < 1_200_000
 
 
+def test_a_closure_in_the_arguments_is_copied_with_them(run):
+    run("""
+import operator, millrace
+fleet = millrace.Executor()
+
+class Model:
+    def __init__(self, size):
+        self.size, self.double = size, lambda: 2 * self.size
+    def grow(self):
+        self.size += 1
+        return self.double()
+
+def steps():
+    step = lambda: size
+    for size in 1, 2:
+        yield step
+
+TABLE = fleet.put([1, 2])
+for function, make, right in [(Model.grow, lambda: [Model(1), Model(fleet.submit(abs, 2))], [4, 6]),
+                              (operator.call, steps, [1, 2]), (operator.call, lambda: [lambda: sum(TABLE)], [3])]:
+    assert list(fleet.map(function, make(), name="closures", chunksize=2)) == right
+    assert list(fleet.map(object, make(), name="closures", detach=True).rerun(object).rerun(function)) == right
+""")
+
+
+def test_a_closure_in_the_arguments_gets_its_imports_and_the_initializers_globals(run):
+    ended = run("""
+import millrace
+SCALE = 1
+def prepare():
+    global SCALE
+    SCALE = 10
+def make():
+    def factor():
+        import units
+        return units.FACTOR
+    return factor
+fleet = millrace.Executor(initializer=prepare)
+closures, add = [lambda: SCALE, make()], lambda closure, more: closure() + more
+assert list(fleet.map(add, closures, [fleet.put(1)] * 2, name="scale")) == [11, 4]
+assert list(fleet.map(object, closures, [1, 1], name="scale", detach=True).rerun(add)) == [11, 4]
+pair = (lambda items: (items, lambda: len(items) * SCALE))([])
+assert list(fleet.map(lambda pair: pair[0].append(0) or pair[1](), [pair], name="scale")) == [1]
+""", units="FACTOR = 3")
+    assert ended.stderr.count("misses what the initializer sets") == 1
+
+
+def test_the_function_is_not_pickled_for_each_argument_of_a_generator(executor):
+    pickled = []
+
+    class Counted:
+        def __reduce__(self):
+            pickled.append(1)
+            return list, ([len(pickled)],)
+    with pytest.warns(RuntimeWarning, match="as it was for the first call"):
+        named = executor.map(functools.partial(operator.add, Counted()), ([0] for _ in range(3)), name="once")
+    assert list(named) == [[1, 0]] * 3
+
+
+def test_a_rerun_sends_no_other_file_with_the_same_path(run):
+    sent = """
+import millrace, os, pathlib
+os.mkdir("data"), pathlib.Path("data/key").touch(), pathlib.Path("key").touch()
+"""
+    run(sent + """
+for name in "folder", "account":
+    millrace.Executor(files=["data/key", "key", "units.py"]).map(object, ["data/key", "key"], name=name, detach=True)
+""", units="FACTOR = 1")
+    ended = run(sent + """
+import units
+assert list(millrace.Executor().attach("folder").rerun(lambda path: os.path.exists(path) * units.FACTOR)) == [0, 2]
+os.environ["HOME"] = os.getcwd()
+assert not any(millrace.Executor().attach("account").rerun(os.path.exists))
+""", units="FACTOR = 2")
+    assert "without 'data/key', which" in ended.stderr and "without 'data/key', 'key', which" in ended.stderr
+
+
+def test_inherited_initargs_keep_the_senders_state_of_a_modules_object(run):
+    run("""
+import millrace, units
+def prepare(options):
+    global SCALE
+    SCALE = options.scale
+units.OPTIONS.scale = 5
+millrace.Executor(initializer=prepare, initargs=[units.OPTIONS]).map(object, [1], name="options", detach=True)
+units.OPTIONS.scale = 1
+assert list(millrace.Executor().attach("options").rerun(lambda _: SCALE)) == [5] and units.OPTIONS.scale == 1
+""", units="class Options: pass\nOPTIONS = Options()")
+
+
 def test_another_program_gets_the_warnings_of_the_sender(run):
     folder = run("""
 import glob, os, pathlib, millrace, units

@@ -11,7 +11,7 @@ import uuid
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from .._pickles.records import Call, Limits, Outcome, Pickled, Series, Setup, Snapshot, Span
 from .._program.environment import Environment
@@ -28,9 +28,6 @@ from .ends import Cursor, End, Ends, end_of_record
 from .pace import BUDGET_SECONDS, Cost
 from .packing import FILES_MAX, Packer
 from .results import Results, show_output
-
-if TYPE_CHECKING:
-    from .._pickles.snapshots import CallPickler
 
 JOB_BYTES = 32 * 1024 ** 2  # limit for the calls of a job, and for their results; a single call may exceed it
 LINE_BYTES = 128 * 1024  # a larger input is uploaded as a blob
@@ -85,7 +82,7 @@ class Delivery:
         same.environment = self.environment.for_rerun(earlier)
         same.environment.send_packages()
         same.options = own._replace(initializer=own.initializer or initializer(),
-                                    files=own.files or files_for_rerun(earlier),
+                                    files=own.files or files_for_rerun(earlier, self.sources.current()),
                                     is_fresh=own.is_fresh or earlier.is_fresh,
                                     calls_per_process=own.calls_per_process or earlier.calls_per_process)
         same.snapshots = type(self.snapshots)(same.options.initializer)
@@ -93,9 +90,9 @@ class Delivery:
             same.sources = Sources(same.options.files, self.environment.editable)
         return same
 
-    def prepare(self, call: Call, series: Series | None, start: CallPickler | None = None) -> tuple[Snapshot, Version]:
+    def prepare(self, call: Call, series: Series | None) -> tuple[Snapshot, Version]:
         """Snapshots the call and the program's files. Raises whatever pickling the call raises."""
-        snapshot = self.snapshots.take(call, self.sources.current().modules, series, start)
+        snapshot = self.snapshots.take(call, self.sources.current().modules, series)
         return snapshot, self.sources.current(snapshot.definitions.imports)
 
     # -- submitting

@@ -22,8 +22,8 @@ from typing import Any, NamedTuple
 from .._http.body import Body
 from .._http.patience import cleanup
 from .._pickles.portable import Copies
-from .._pickles.records import Arguments, Call, Limits, Pickled, Piece, Report, Series, Setup, Snapshot, State
-from .._program.sources import Sent, StoredVersion
+from .._pickles.records import Arguments, Limits, Pickled, Piece, Report, Series, Setup, Snapshot, State
+from .._program.sources import Sent, StoredVersion, account
 from .._worker.raised import one_line
 from ..client import Client
 from ..durations import Duration
@@ -126,28 +126,28 @@ class Sender:
         if self._limit is not None:
             raise ValueError("all calls of a named map are in the fleet's queue, so max_workers cannot limit them. Use "
                              "an Executor without it; an operator can limit the slots of a key")
-        calls, starts, name = [], delivery.snapshots.starts(series), _name_of(function)
-        version = delivery.sources.current()
+        from .._pickles.arguments import MapPickler  # imports cloudpickle
+        calls, pickler, name = [], MapPickler(delivery.snapshots, series, function), _name_of(function)
         for number, values in numbered:
-            call = Call(function, values, {})
-            start, arguments = starts.take(call, version.modules)
-            snapshot, version = delivery.prepare(call, series, start)
+            snapshot, arguments = pickler.take(values, delivery.sources.current().modules)
             for future in snapshot.futures:
                 delivery.value_of(future, has_room=False)
             calls.append(PickledCall(number, _label(name, values), snapshot, arguments))
+        pickler.check_unchanged()
         delivery.snapshots.forget_variables()
         return calls
 
     def submit(self, delivery: Delivery, group: Group, jobs: Sequence[PlannedJob]) -> None:
         if not jobs:
             return
-        options, version = delivery.options, delivery.sources.current()
+        imports = frozenset(name for job in jobs for call in job.calls for name in call.snapshot.definitions.imports)
+        options, version = delivery.options, delivery.sources.current(imports)
         delivery.environment.forget()  # the fleet deletes a program that was not used for a day
         parameters = delivery.environment.parameters(version) | options.parameters
         setup = Setup(parameters["env"], parameters["packages"], options.variables.names(), uuid.uuid4().hex,
                       os.getcwd(), version.main_file, tuple(os.fspath(path) for path in options.files),
                       tuple(map(str, version.imported)), tuple(islice(version.packed().aliases.items(), ALIASES_MAX)),
-                      bool(options.initializer), options.is_fresh, options.calls_per_process)
+                      bool(options.initializer), options.is_fresh, options.calls_per_process, account())
         self._versions[setup.submit] = version
         parameters["process"] = None if options.is_fresh else setup.submit
         packs = Packs(self, jobs, setup)

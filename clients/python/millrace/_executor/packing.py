@@ -48,9 +48,9 @@ class Packer:
         return input_body(input_head(calls, limits), self.calls(calls))
 
     def calls(self, calls: Sequence[Snapshot]) -> list[tuple[Packed, Packed, list[Packed], tuple[str, ...] | None]]:
-        distinct = {id(one.definitions.pickled): one.definitions.pickled for one in calls}
-        shared = {key: self.plain(pickled) for key, pickled in distinct.items()}
-        return [(shared[id(one.definitions.pickled)], self.plain(one.call), [*map(self.value, one.futures)],
+        distinct = {id(pickled): pickled for one in calls for pickled in (one.definitions.pickled, one.call)}
+        packed = {key: self.plain(pickled) for key, pickled in distinct.items()}
+        return [(packed[id(one.definitions.pickled)], packed[id(one.call)], [*map(self.value, one.futures)],
                  one.state.argv) for one in calls]
 
     def plain(self, pickled: Pickled) -> Packed:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import functools
 import io
+import sys
 import types
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
@@ -70,11 +71,13 @@ class Found(Sequence[Any]):
 
 @functools.lru_cache(maxsize=100)
 def _load(data: bytes) -> Any:
-    return CopyUnpickler(data).load()
+    file = CopyUnpickler(data)
+    file.has_own_objects = False  # a method may compare them with `is`
+    return file.load()
 
 
 class CopyUnpickler(rebuild.Unpickler):
-    """Reads what a DefinitionPickler has written, without changing this program's classes, globals or modules."""
+    """Reads what a DefinitionPickler has written, without changing this program's classes or globals."""
 
     def __init__(self, data: bytes, buffers: Iterable[Any] = (), definitions: Sequence[Any] = (),
                  load_value: Callable[[int, Sequence[Any]], Any] | None = None) -> None:
@@ -82,16 +85,9 @@ class CopyUnpickler(rebuild.Unpickler):
         self.variables: dict[str, Any] = {"__name__": "__main__", rebuild.COPIED: True}
         self._has_classes = False
         self._own: set[int] = set()  # the id() of this program's classes
-        self._restored: list[tuple[dict[str, Any], dict[str, Any]]] = []
+        self.has_own_objects, self.has_module_state = True, False  # objects of modules are copied; one was
         self._replaced |= {"main_variables": lambda _: self.variables, "empty_class": self._class,
                            "fill_class": self._unless_own(rebuild.fill_class), "variable": self._variable}
-
-    def load(self) -> Any:
-        try:
-            return super().load()
-        finally:
-            for attributes, before in self._restored:
-                attributes.update(before)
 
     def find_class(self, module: str, name: str) -> Any:
         found = super().find_class(module, name)
@@ -112,9 +108,11 @@ class CopyUnpickler(rebuild.Unpickler):
         return kind
 
     def _variable(self, module: str, name: str, kind: Any) -> Any:
-        attributes = getattr(found := rebuild.variable(module, name, kind), "__dict__", {})
-        self._restored.append((attributes, dict(attributes)))
-        return found
+        """The pickle goes on to set the sender's attributes, so an object that may hold settings is copied."""
+        if not self.has_own_objects or kind is object or module.split(".")[0] in ("numpy", *sys.stdlib_module_names):
+            return rebuild.variable(module, name, kind)
+        self.has_module_state = True
+        return kind.__new__(kind)
 
 
 def read_initializer(file: CopyUnpickler) -> tuple[functools.partial[Any] | None, bool]:
@@ -122,6 +120,7 @@ def read_initializer(file: CopyUnpickler) -> tuple[functools.partial[Any] | None
     if (bound := file.load()) is None:
         return None, False
     variables, bound = bound.args if bound.func is rebuild.initialize else ({}, bound)
+    has_module_state = file.has_module_state
     roots, _ = file.load()
     _, names, _, aliases, is_fragile = file.load()
     is_enclosed = is_fragile and any(getattr(root, "__closure__", None) for root in roots)  # any dataclass is fragile
@@ -130,7 +129,7 @@ def read_initializer(file: CopyUnpickler) -> tuple[functools.partial[Any] | None
     variables |= {name: value for name, value in names.items() if id(value) in changing}
     file.variables.update({name: _own_function(value) for name, value in file.variables.items()})
     own = functools.partial(_own_function(bound.func), *bound.args, **bound.keywords)
-    return functools.partial(rebuild.initialize, variables, own), bool(aliases or is_enclosed)
+    return functools.partial(rebuild.initialize, variables, own), bool(aliases or is_enclosed or has_module_state)
 
 
 def _own_function(thing: Any) -> Any:

@@ -140,3 +140,4 @@ class Setup(NamedTuple):
     has_initializer: bool | None = None
     is_fresh: bool = False
     calls_per_process: int | None = None
+    account: str = ""  # sources.account() of the sender

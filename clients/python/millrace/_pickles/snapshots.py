@@ -19,16 +19,16 @@ import time
 import uuid
 import weakref
 from collections import Counter, defaultdict
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Collection, Sequence
 from typing import Any, NamedTuple
 
 from .. import rebuild
 from ..futures import Future
 from . import hazards, plain, sharing
-from .definitions import UNPICKLABLE_ADVICE, CopyPickler, DefinitionPickler
+from .definitions import DefinitionPickler
 from .mentions import Mentions, mentioned
 from .pickling import Pickler, ResultPickler, dump_result, is_closure, is_definition, is_in_modules
-from .records import LARGE_BYTES, Arguments, Call, Definitions, Pickled, Piece, Series, Snapshot, State
+from .records import LARGE_BYTES, Call, Definitions, Pickled, Piece, Series, Snapshot, State
 from .state import Settings, fingerprints, settings
 
 BULKY_ITEMS = 1000  # from this size on, OutlinePickler represents a container or an array by its identity
@@ -68,55 +68,6 @@ class CallPickler(Pickler):
             self.own.append(thing)
         hazards.check_argument(thing)
         return super().reducer_override(thing)
-
-
-class ArgumentPickler(CallPickler):
-    """Pickles arguments for a later reader. That cannot find closures by name, so they are written by value.
-
-    finished: returns the future of put() that stands for another future.
-    """
-
-    def __init__(self, file: Writer, own_modules: Collection[str],
-                 finished: Callable[[Future[Any]], Future[Any]]) -> None:
-        super().__init__(file, own_modules)
-        self._finished = finished
-        self.closures: CopyPickler | None = None  # from the first closure on
-
-    def reducer_override(self, thing: Any) -> Any:
-        if type(thing) is Future:
-            return super().reducer_override(self._finished(thing))
-        if is_closure(thing) and is_definition(thing):
-            self.closures = self.closures or CopyPickler(io.BytesIO(), is_argument=True)
-        elif not self.closures or is_definition(thing):
-            return super().reducer_override(thing)
-        return self.closures.reducer_override(thing)
-
-
-class Starts:
-    """Pickles the function and the arguments of a named map's calls separately, because a rerun needs the arguments
-    alone. Snapshots.take() continues the larger pickle, so that one is neither written nor stored twice."""
-
-    def __init__(self, pieces: Pieces, series: Series, put: Callable[[Any], Future[Any]]) -> None:
-        self._pieces, self._series = pieces, series
-        self._function: CallPickler | None = None
-        # The definitions of a call's future include that call's function and globals; those of put() do not.
-        self._finished = functools.cache(lambda one: one if one.pickled and not one.job else put(one.result()))
-
-    def take(self, call: Call, own_modules: Collection[str]) -> tuple[CallPickler, Arguments]:
-        if not self._function or not self._series.is_steady:
-            self._function = CallPickler(Writer(self._pieces, self._series), own_modules)
-            self._function.dump([call.function])
-        if plain.are_plain(call.arguments):
-            return self._function, Arguments(Pickled([Piece(pickle.dumps(call.arguments, protocol=5))], []), (), ())
-        own = ArgumentPickler(Writer(self._pieces, self._series), own_modules, self._finished)
-        try:
-            own.dump(list(call.arguments))
-        except (TypeError, pickle.PicklingError) as error:
-            if own.closures:
-                error.add_note(UNPICKLABLE_ADVICE)
-            raise
-        start = self._function if own.closures or own.file.size() < self._function.file.size() else own
-        return start, Arguments(own.file.pickled(), own.roots, own.futures)
 
 
 class ValuePickler(ResultPickler):
@@ -167,11 +118,11 @@ class Snapshots:
     """Takes the snapshots of one executor. Thread-safe. initializer: runs on a worker before the first call."""
 
     def __init__(self, initializer: functools.partial[Any] | None = None) -> None:
-        self._initializer = initializer
+        self.initializer = initializer
         self._initializer_parts = [initializer.func, initializer.args,
                                    *initializer.keywords.values()] if initializer else []
         self._plain: dict[tuple[int, ...], tuple[Definitions, Settings, Any]] = {}  # keeps the key's objects alive
-        self._pieces = Pieces()
+        self.pieces = Pieces()
         self._large: dict[bytes, Large] = {}  # by the checksum of their outline
         self._repeat_seconds = 0.0
         self._environment_names: frozenset[str] = frozenset()
@@ -180,11 +131,11 @@ class Snapshots:
 
     def take(self, call: Call, own_modules: Collection[str], series: Series | None = None,
              start: CallPickler | None = None) -> Snapshot:
-        """own_modules: names of the modules sent as files. start: see Starts. Raises whatever pickling raises."""
+        """own_modules: names of the modules sent as files. start: has pickled the function. Raises as pickle does."""
         if data := plain.dump_call(call):
             pickled, new_bytes, roots, own, futures = Pickled([Piece(data)], []), len(data), [call.function], [], []
         else:
-            file = Writer(self._pieces, series)
+            file = Writer(self.pieces, series)
             pickler = CallPickler(file, own_modules)
             if start:
                 pickler.resume(start)
@@ -224,9 +175,6 @@ class Snapshots:
         future.pickled, future.definitions = _stored([file.getvalue(), *pickler.buffers]), pickler.roots
         future.set_result(value)
         return future
-
-    def starts(self, series: Series) -> Starts:
-        return Starts(self._pieces, series, self.put)
 
     def take_result(self, value: Any, definitions: Sequence[Any]) -> Pickled:
         """Pickles the value that a call with these definitions has returned, as its worker did."""
@@ -290,21 +238,21 @@ class Snapshots:
 
     def _write(self, roots: Sequence[Any], own_modules: Collection[str], series: Series | None,
                now: Settings) -> tuple[Writer, DefinitionPickler]:
-        file = Writer(self._pieces, series)
+        file = Writer(self.pieces, series)
         pickler = DefinitionPickler(file, file.keep_inside, own_modules)
-        pickler.write(roots, self._initializer, now)
+        pickler.write(roots, self.initializer, now)
         views = sharing.shared_views(pickler.variables())
         if views or any(sharing.NAN in part.data for part in file.pickled().parts):
             del file, pickler  # else their pieces would count as those of another snapshot
-            file = Writer(self._pieces, series)
+            file = Writer(self.pieces, series)
             pickler = sharing.SharingPickler(file, file.keep_inside, own_modules, views)
-            pickler.write(roots, self._initializer, now)
+            pickler.write(roots, self.initializer, now)
         return file, pickler
 
     def _outline(self, roots: Sequence[Any], own_modules: Collection[str], now: Settings) -> tuple[bytes, list[Any]]:
         file = io.BytesIO()
         pickler = OutlinePickler(file, own_modules)
-        pickler.write(roots, self._initializer, now)
+        pickler.write(roots, self.initializer, now)
         return hashlib.sha256(file.getbuffer()).digest(), pickler.bulky
 
 
@@ -370,9 +318,6 @@ class Writer:
 
     def pickled(self) -> Pickled:
         return Pickled(self._parts, self._buffers)
-
-    def size(self) -> int:
-        return sum(len(part.data) for part in self._parts)
 
     def extend(self, other: Writer) -> None:
         self._parts += other._parts

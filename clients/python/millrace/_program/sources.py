@@ -12,6 +12,7 @@ import importlib.machinery
 import importlib.util
 import io
 import os
+import socket
 import sys
 import tarfile
 import threading
@@ -145,13 +146,21 @@ class StoredVersion:
 Sent = Version | StoredVersion
 
 
-def files_for_rerun(earlier: Setup) -> list[Path]:
-    """Returns local paths that give a job's files their old names. Warns of the files that have none."""
+def account() -> str:
+    """Identifies this user on this machine."""
+    return hashlib.sha256(ascii((socket.gethostname(), os.path.expanduser("~"))).encode()).hexdigest()[:16]
+
+
+def files_for_rerun(earlier: Setup, now: Version) -> list[Path]:
+    """Returns paths that give a job's files their old names, and warns of the rest. In another folder or account, the
+    same path is another file, which nobody has chosen to send."""
     found, missing = [], []
     for path in map(Path, earlier.files):
-        places = [path] if earlier.folder == os.getcwd() else [earlier.folder / path, path] if name_of(path) else []
-        if places := [place for place in places if name_of(place) == name_of(path) and place.exists()]:
-            found.append(places[0])
+        place = path if earlier.folder == os.getcwd() else earlier.folder / path
+        if any(one.name == name_of(path) and one.resolve() != place.resolve() for one in now.imported):
+            continue  # this program has its own module of that name
+        if earlier.account == account() and name_of(place) == name_of(path) and os.access(place, os.R_OK):
+            found.append(place)
         else:
             missing.append(str(path))
     if missing:

@@ -2,7 +2,7 @@
 """Runs the calls of a job on a worker. packing.py and unpacking.py are the client's side.
 
 The job's files are `input`, and large arrays and results of other jobs, named by their ids. `input` has two pickles:
-        {"python": [3, 11], "cloudpickle": "2.2.0", "modules": [..], "variables": [..], "limits": packing.Limits}
+        {"python": [3, 11], "cloudpickle": "2.2.0", "modules": [..], "variables": [..], "limits": records.Limits}
         [(definitions, call, [the value of each future in its arguments], sys.argv or None), ..]
       Definitions, call and values are each (parts of a pickle, its buffers). A part or buffer is bytes, or
       (file, offset, length). snapshots.py describes what the pickles hold. Equal parts are stored once.
@@ -140,10 +140,10 @@ class Runner:
             is_first = definitions != self._loaded or main.has_changed_closures()
             if is_first:
                 self._loaded = None
-                main.define(lambda: self._open(definitions, ()), [one for one in definitions[1] if type(one) is tuple])
+                main.define(lambda: self._open((), *definitions), [one for one in definitions[1] if type(one) is tuple])
                 self._loaded = definitions
             start, start_cpu = time.perf_counter(), time.process_time()
-            function, args, kwargs = _load_call(self._open(call, main.definitions, values))
+            function, args, kwargs = _load_call(self._open(main.definitions, *call, values))
         except BaseException as error:  # a module may be missing here, or exit on import
             return self._failure(error, None)
         if is_first:  # the first call's imports count as overhead
@@ -154,13 +154,13 @@ class Runner:
             return self._failure(error, time.perf_counter() - start)
         return Outcome(True, time.perf_counter() - start, parts, time.process_time() - start_cpu)
 
-    def _open(self, packed: Packed, definitions: Sequence[Any], values: Sequence[Packed] = ()) -> rebuild.Unpickler:
-        parts, buffers = packed
+    def _open(self, definitions: Sequence[Any], parts: list[Part], buffers: list[Part],
+              values: Sequence[Packed] = ()) -> rebuild.Unpickler:
         mapping = Mappings(self._files)
         data = b"".join(mapping.view(one) if isinstance(one, tuple) else one for one in parts)
         copies = [mapping.view(one) if isinstance(one, tuple) else bytearray(one) for one in buffers]
         return rebuild.Unpickler(io.BytesIO(data), definitions, copies,
-                                 lambda index, its_definitions: self._open(values[index], its_definitions).load())
+                                 lambda index, its_definitions: self._open(its_definitions, *values[index]).load())
 
     def _failure(self, error: BaseException, seconds: float | None) -> Outcome:
         self._is_out_of_memory = isinstance(error, MemoryError)
@@ -190,7 +190,7 @@ class Mappings:
 
 
 def _load_call(file: rebuild.Unpickler) -> Any:
-    """A list with some of the call's objects may come first (snapshots.Starts)."""
+    """A list with the function may come first (arguments.py)."""
     first = file.load()
     return file.load() if type(first) is list else first
 

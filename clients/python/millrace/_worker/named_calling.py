@@ -8,7 +8,7 @@ slice. The first pickle is as in calling.py, with
         states   [(variables, environment), ..] of the calls' records.State
 The second is a list of
         (the call's number in the map, the key of its definitions, a call as in calling.py, the table of its arguments)
-Before the call's values come its arguments for readers: (parts, buffers, values). portable.py has keys and tables.
+Before the call's values come its arguments (arguments.py): (parts, buffers, values). portable.py has keys and tables.
 
 The result is as in calling.py, with "setup" in the JSON. Two pickles follow. One has for each call
         (its number, the table of its outcome, None if it returned, else (its arguments as in the pack, their table))
@@ -47,7 +47,7 @@ class NamedRunner(Runner):
         read = functools.cache(lambda span: bytes(Mappings(files).view(span)))
         for number, key, (definitions, call, (arguments, *values), argv), table in entries[own]:
             self._main.places.used.clear()
-            self._run_next((definitions, call, values, argv), outcomes)
+            self._run_next((definitions, call, [*values, arguments], argv), outcomes)
             if self._is_out_of_memory and self._calls:  # earlier jobs may have leaked; the worker tries a new process
                 os._exit(1)
             has_run_out |= self._is_out_of_memory
