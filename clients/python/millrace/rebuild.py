@@ -18,6 +18,7 @@ from typing import Any, BinaryIO
 
 OWN_NAMES = ("millrace.rebuild", "millrace_worker.rebuild")  # this module in the client, and on a worker (call.py)
 COPIED = "__millrace_copied__"  # marks the globals of a stored argument or initializer, once those of __main__
+INNER = ".<inner>"  # after a name: the function inside its decorators
 
 
 class Unpickler(pickle.Unpickler):
@@ -112,7 +113,21 @@ def main_variables(file: str | None) -> dict[str, Any]:
 def in_main(name: str) -> Any:
     """Returns what the main file has under this qualified name, or None."""
     with suppress(AttributeError):
-        return functools.reduce(getattr, name.split("."), sys.modules["__main__"])
+        found: Any = functools.reduce(getattr, name.removesuffix(INNER).split("."), sys.modules["__main__"])
+        if name.endswith(INNER):
+            return _undecorated(found, name.removesuffix(INNER))
+        return found.__func__ if "." in name and isinstance(found, types.MethodType) else found  # a classmethod
+    return None
+
+
+def _undecorated(outer: Any, name: str) -> Any:
+    layers, empty = [outer], types.CellType()
+    for layer in layers:  # grows
+        if isinstance(layer, types.FunctionType) and layer.__code__.co_qualname == name:
+            return layer
+        cells = [cell.cell_contents for cell in getattr(layer, "__closure__", None) or () if cell != empty]
+        layers += [one for one in (*cells, *getattr(layer, "__dict__", {}).values())
+                   if callable(one) and not isinstance(one, type) and id(one) not in map(id, layers)]
     return None
 
 
@@ -121,7 +136,9 @@ def name_in_main(thing: Any) -> str:
     if getattr(thing, "__module__", None) != "__main__":
         return ""
     name: str = getattr(thing, "__qualname__", "") if callable(thing) else thing.__reduce__()  # a singleton
-    return name if (found := in_main(name)) is None or found is thing else ""
+    if (found := in_main(name)) is None or found is thing:
+        return name
+    return name + INNER if in_main(name + INNER) is thing else ""
 
 
 def empty_class(make: Callable[..., type], arguments: tuple[Any, ...], hooks: list[tuple[type, str]]) -> type:

@@ -551,6 +551,30 @@ assert list(fleet.attach("prepared").rerun(lambda _: FIT)) == [2]
 """)
 
 
+def test_a_rerun_uses_mended_classmethods_and_decorated_functions(run):
+    script = """
+import millrace, numpy
+class Model:
+    @classmethod
+    def fit(cls, _):
+        return NUMBER
+    @classmethod
+    def prepare(cls):
+        global BASE
+        BASE = 10 * NUMBER
+@numpy.vectorize
+def each(_):
+    return NUMBER
+@lambda function: lambda value: 2 * function(value)
+def doubled(_):
+    return NUMBER
+"""
+    run(script.replace("NUMBER", "1") + """
+millrace.Executor(initializer=Model.prepare).map(object, [Model.fit, each, doubled], name="inner", detach=True)""")
+    run(script.replace("NUMBER", "2") + """
+assert list(millrace.Executor().attach("inner").rerun(lambda function: BASE + function(0))) == [22, 22, 24]""")
+
+
 def test_a_deleted_result_counts_as_failed(executor, client):
     named = executor.map(operator.neg, range(4), name="deleted", detach=True)
     jobs = [call.job for call in named.calls()]

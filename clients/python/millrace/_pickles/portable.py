@@ -133,5 +133,7 @@ def read_initializer(file: CopyUnpickler) -> tuple[functools.partial[Any] | None
 
 
 def _own_function(thing: Any) -> Any:
+    if isinstance(thing, types.MethodType):
+        return types.MethodType(_own_function(thing.__func__), thing.__self__)
     is_of_main = isinstance(thing, types.FunctionType) and thing.__module__ == "__main__"
     return own if is_of_main and callable(own := rebuild.in_main(thing.__qualname__)) else thing
