@@ -192,6 +192,11 @@ def lock(is_reentrant: bool) -> Any:
     return threading.RLock() if is_reentrant else threading.Lock()
 
 
+def call(function: Callable[..., Any], arguments: Iterable[Any]) -> Any:
+    """The stored calls of the named maps of 0.3.0 refer to this function."""
+    return function(*arguments)
+
+
 def initialize(variables: dict[str, Any], initializer: Callable[[], Any]) -> None:
     """Runs the initializer that a rerun has inherited. variables: the globals that are its object or its arguments."""
     main_variables(None).update(variables)
