@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* str.h - comparing and counting C strings. */
+/* str.h - comparing, counting and formatting C strings. */
 #ifndef MILLRACE_STR_H
 #define MILLRACE_STR_H
 
 #include <stdbool.h>
 #include <string.h>
+
+#include "common/buf.h"
 
 static inline bool starts_with(const char *text, const char *start) { return !strncmp(text, start, strlen(start)); }
 
@@ -22,6 +24,18 @@ static inline size_t strings_count(char *const *list)
     while (list && list[count])
         count++;
     return count;
+}
+
+/* The result is owned. */
+static inline char *PRINTF_LIKE(1, 2) xprintf(const char *format, ...)
+{
+    struct buf text = {0};
+    va_list    args;
+
+    va_start(args, format);
+    buf_vprintf(&text, format, args);
+    va_end(args);
+    return buf_detach(&text);
 }
 
 #endif

@@ -25,6 +25,7 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/net/curl.h"
+#include "common/str.h"
 #include "common/ticker.h"
 
 #define PERIOD_MS 1000
@@ -266,7 +267,6 @@ static void on_pause_read(void *ctx, const struct store_reply *reply)
 static void prepare(struct callback *cb, const char *url, const char *sender)
 {
     struct fault why;
-    struct buf   receiver = {0};
 
     if (allowlist_check_url(cb->all->gw->settings.callback_hosts, url, &why)) { /* the list has changed */
         record_outcome(cb, 0, why.detail);
@@ -275,8 +275,7 @@ static void prepare(struct callback *cb, const char *url, const char *sender)
     cb->url = xstrdup(url);
     cb->sender = xstrdup(sender ? sender : "");
     breaker_host(url, cb->host);
-    buf_printf(&receiver, "%s@%s", cb->sender, *cb->host ? cb->host : url);
-    cb->receiver = buf_detach(&receiver);
+    cb->receiver = xprintf("%s@%s", cb->sender, *cb->host ? cb->host : url);
     store_callback_pause(cb->all->gw->store, cb->receiver, 0, on_pause_read, cb);
 }
 

@@ -25,6 +25,7 @@
 #include "common/base64.h"
 #include "common/blob/reading.h"
 #include "common/clock.h"
+#include "common/str.h"
 #include "common/sys/tar.h"
 #include "common/ticker.h"
 
@@ -182,13 +183,9 @@ static int compare(const void *a, const void *b) { return strcmp(a, b); }
 /* Remembers this end of a job. Returns whether it was seen before. */
 static bool is_repeat(struct results *s, const char *id, int64_t finished_ms)
 {
-    struct buf end = {0};
-    char      *text;
-    void     **found;
+    char  *text = xprintf("%s %lld", id, (long long)finished_ms);
+    void **found = tsearch(text, &s->seen, compare);
 
-    buf_printf(&end, "%s %lld", id, (long long)finished_ms);
-    text = buf_detach(&end);
-    found = tsearch(text, &s->seen, compare);
     if (*found == text)
         return false;
     free(text);

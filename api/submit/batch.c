@@ -67,7 +67,6 @@ static void set_answer(struct answer *a, const struct outcome *o)
     } else {
         buf_printf(&text, ",\"id\":\"%s\"%s}\n", o->id, o->is_reused ? ",\"reused\":true" : "");
     }
-    buf_append(&text, "", 1);
     a->text = buf_detach(&text);
 }
 

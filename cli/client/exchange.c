@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "cli/query.h"
+#include "common/str.h"
 #include "common/sys/io.h"
 #include "common/text.h"
 
@@ -298,11 +299,8 @@ static size_t on_write(char *bytes, size_t size, size_t count, void *ctx)
 
 static void add_header(struct exchange *x, const char *name, const char *value)
 {
-    struct buf line = {0};
-    char      *text;
+    char *text = xprintf("%s:%s%s", name, *value ? " " : "", value);
 
-    buf_printf(&line, "%s:%s%s", name, *value ? " " : "", value);
-    text = buf_detach(&line);
     x->headers = curl_slist_append(x->headers, text);
     free(text);
 }

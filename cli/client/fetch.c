@@ -14,6 +14,7 @@
 #include "cli/progress.h"
 #include "cli/replace.h"
 #include "common/job/object.h"
+#include "common/str.h"
 
 #define SHOWN_FROM_BYTES (8u << 20)
 #define SHOWN_EACH_MS 200
@@ -83,11 +84,9 @@ static void make_private(const char *part, const char *place)
 
 static enum outcome into_place(struct http *h, struct transfer *t, const char *file)
 {
-    char      *place = place_of(file), *part;
-    struct buf name = {0};
+    char *place = place_of(file);
+    char *part = xprintf("%s.part-%d", place, (int)getpid());
 
-    buf_printf(&name, "%s.part-%d", place, (int)getpid());
-    part = buf_detach(&name);
     t->into = part;
     make_private(part, place);
     if (http_do(h, t) == EXIT_OK && (errno = replace_file(part, place)))

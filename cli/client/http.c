@@ -14,6 +14,7 @@
 #include "cli/interrupt.h"
 #include "cli/query.h"
 #include "common/clock.h"
+#include "common/str.h"
 #include "common/textfile.h"
 
 #define BACKOFF_MIN_MS 100
@@ -392,7 +393,6 @@ static bool is_proxy_url(const char *text)
 enum outcome http_new(const struct http_config *config, struct http **out, struct fault *why)
 {
     struct http *h;
-    struct buf   bearer = {0};
 
     if (config->key && !is_sayable(config->key)) {
         fault_set(why, ERR_PARAM, "the key has blanks or other characters that no key has");
@@ -412,10 +412,8 @@ enum outcome http_new(const struct http_config *config, struct http **out, struc
         http_free(h);
         return EXIT_USAGE;
     }
-    if (config->key && *config->key) {
-        buf_printf(&bearer, "Authorization: Bearer %s", config->key);
-        h->bearer = buf_detach(&bearer);
-    }
+    if (config->key && *config->key)
+        h->bearer = xprintf("Authorization: Bearer %s", config->key);
     h->key_source = config->key_source;
     h->ca_file = config->ca_file ? xstrdup(config->ca_file) : NULL;
     h->proxy = config->proxy ? xstrdup(config->proxy) : NULL;

@@ -136,7 +136,6 @@ static char *cell_of(const struct column *column, const json_t *object)
     struct buf text = {0};
 
     column->put(column->member ? json_object_get(object, column->member) : object, &text);
-    buf_append(&text, "", 1);
     return buf_detach(&text);
 }
 

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/str.h"
 #include "common/textfile.h"
 
 /* Returns the port (*len characters) if url names a single gateway on this machine, else NULL. */
@@ -53,8 +54,7 @@ char *local_key(const char *url)
 
     if (!port || (!is_set && !home))
         return NULL;
-    if (asprintf(&path, "%s%s/millrace/%.*s.key", is_set ? config : home, is_set ? "" : "/.config", (int)len, port) < 0)
-        abort();
+    path = xprintf("%s%s/millrace/%.*s.key", is_set ? config : home, is_set ? "" : "/.config", (int)len, port);
     if (is_private(path) && textfile_read_key(path, &key, &why))
         key = NULL;
     free(path);

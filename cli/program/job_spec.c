@@ -12,6 +12,7 @@
 #include "cli/client/job_batch.h"
 #include "cli/client/job_objects.h"
 #include "common/base64.h"
+#include "common/str.h"
 #include "common/textfile.h"
 #include "common/verbatim.h"
 
@@ -25,11 +26,8 @@ enum { ENVIRONMENT = SPEC_PROGRAM + PROGRAM_ENVIRONMENT, PARAM = SPEC_PROGRAM + 
 /* name NULL: value is the whole pair. */
 static void add_pair(struct job_spec *spec, const char *name, const char *value)
 {
-    struct buf pair = {0};
-
-    buf_printf(&pair, "%s%s%s", name ? name : "", name ? "=" : "", value);
     spec->pairs = xrealloc(spec->pairs, (size_t)(spec->count + 1) * sizeof *spec->pairs);
-    spec->pairs[spec->count++] = buf_detach(&pair);
+    spec->pairs[spec->count++] = xprintf("%s%s%s", name ? name : "", name ? "=" : "", value);
 }
 
 /* Uses the long names, which an older gateway refuses. A command may have its own parameter input or output, and only

@@ -15,6 +15,7 @@
 #include "cli/program/editable.h"
 #include "cli/program/ignore.h"
 #include "cli/program/omitted.h"
+#include "common/str.h"
 #include "common/sys/io.h"
 #include "common/sys/tar.h"
 
@@ -56,11 +57,7 @@ static enum err io_error(struct packing *p, const char *path)
 
 static char *join(const char *folder, const char *name)
 {
-    char *path;
-
-    if (asprintf(&path, "%s%s%s", folder, *folder && folder[strlen(folder) - 1] != '/' ? "/" : "", name) < 0)
-        abort();
-    return path;
+    return xprintf("%s%s%s", folder, *folder && folder[strlen(folder) - 1] != '/' ? "/" : "", name);
 }
 
 static void append(struct packing *p, struct entry entry)
@@ -181,13 +178,10 @@ static enum err add_folder(struct packing *p, const char *path, const char *name
 static size_t root_length(const char *path, size_t otherwise)
 {
     for (size_t len = strlen(path); len; len = (size_t)((const char *)memrchr(path, '/', len) - path)) {
-        char       *git;
+        char       *git = xprintf("%.*s/.git", (int)len, path);
         struct stat s;
-        bool        exists;
+        bool        exists = stat(git, &s) == 0;
 
-        if (asprintf(&git, "%.*s/.git", (int)len, path) < 0)
-            abort();
-        exists = stat(git, &s) == 0;
         free(git);
         if (exists)
             return len;
@@ -202,12 +196,10 @@ static enum err read_above(struct packing *p, const char *real, size_t top, char
     enum err e = ERR_OK;
 
     for (size_t at = top; !e && real[at]; at += 1 + strcspn(real + at + 1, "/")) {
-        char *file, *base;
+        char *file = xprintf("%.*s/.gitignore", (int)at, real);
+        char *base =
+            xprintf("%.*s%s", at > top ? (int)(at - top) - 1 : 0, real + top + (at > top), at > top ? "/" : "");
 
-        if (asprintf(&file, "%.*s/.gitignore", (int)at, real) < 0 ||
-            asprintf(&base, "%.*s%s", at > top ? (int)(at - top) - 1 : 0, real + top + (at > top),
-                     at > top ? "/" : "") < 0)
-            abort();
         e = ignore_read(&p->ignore, file, base, p->why);
         free(file);
         free(base);
@@ -324,12 +316,10 @@ static char *name_apart(const char *const *modules, size_t index)
 {
     const char *file = basename(modules[index]);
     size_t      len = (size_t)(file - modules[index]), first = 0;
-    struct buf  name = {0};
 
     while (strncmp(modules[first], modules[index], len) != 0 || strchr(modules[first] + len, '/'))
         first++;
-    buf_printf(&name, EDITABLE_FOLDER "/%zu/%s", first + 1, file);
-    return buf_detach(&name);
+    return xprintf(EDITABLE_FOLDER "/%zu/%s", first + 1, file);
 }
 
 /* Sets path and name. A module keeps its place among the user's files if it has one, so paths from __file__ work. */

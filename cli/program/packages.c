@@ -15,6 +15,7 @@
 #include "cli/client/jobs.h"
 #include "cli/program/build.h"
 #include "cli/program/venv.h"
+#include "common/str.h"
 
 /* The file for this archive and working directory. Owned; NULL without a home or a working directory. */
 static char *cache_path(const char *id)
@@ -24,7 +25,6 @@ static char *cache_path(const char *id)
     char          *folder = has_cache || (home && *home) ? getcwd(NULL, 0) : NULL;
     char           name[SHA256_HEX_BYTES];
     struct sha256 *sum;
-    struct buf     path = {0};
 
     if (!folder)
         return NULL;
@@ -34,8 +34,7 @@ static char *cache_path(const char *id)
     sha256_hex(sum, name);
     sha256_free(sum);
     free(folder);
-    buf_printf(&path, "%s%s/millrace/editable/%s.json", has_cache ? cache : home, has_cache ? "" : "/.cache", name);
-    return buf_detach(&path);
+    return xprintf("%s%s/millrace/editable/%s.json", has_cache ? cache : home, has_cache ? "" : "/.cache", name);
 }
 
 /* A failure is not reported: `retry` says so if it cannot read the file. */

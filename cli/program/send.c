@@ -182,13 +182,7 @@ enum outcome program_send(struct cli *cli, struct sent_program *program)
 
 /* ---- the job's parameters ---- */
 
-static char *pair_of(const char *name, const char *value)
-{
-    struct buf pair = {0};
-
-    buf_printf(&pair, "%s=%s", name, value);
-    return buf_detach(&pair);
-}
+static char *pair_of(const char *name, const char *value) { return xprintf("%s=%s", name, value); }
 
 char **program_params(const struct sent_program *program)
 {

@@ -7,16 +7,15 @@
 #include <string.h>
 
 #include "common/clock.h"
+#include "common/str.h"
 
 /* ---- open and close ---- */
 
 static enum err read_address(struct bucket *k, const char *text, struct object_address *out, struct fault *why)
 {
-    struct buf   address = {0};
     struct fault inner;
 
-    buf_printf(&address, "%s%s", text, text[strlen(text) - 1] == '/' ? "" : "/");
-    k->address = buf_detach(&address);
+    k->address = xprintf("%s%s", text, text[strlen(text) - 1] == '/' ? "" : "/");
     if (object_read_prefix(k->address, out, &inner))
         return fault_set(why, ERR_CONFIG, "MILLRACE_BLOB_BUCKET: %s", inner.detail);
     k->prefix = out->key;

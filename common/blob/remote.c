@@ -16,6 +16,7 @@
 #include "common/blob/blob_impl.h"
 #include "common/net/curl.h"
 #include "common/net/exchange.h"
+#include "common/str.h"
 #include "common/sys/io.h"
 
 #define CONNECT_MAX_MS 10000L
@@ -144,7 +145,6 @@ enum err remote_open(const char *url, const char *key, const struct tls_files *t
                      struct fault *why)
 {
     struct remote *r;
-    struct buf     bearer = {0};
     size_t         len = strlen(url);
 
     if ((strncmp(url, "http://", 7) != 0 && strncmp(url, "https://", 8) != 0) || len > 1024)
@@ -158,10 +158,8 @@ enum err remote_open(const char *url, const char *key, const struct tls_files *t
     r->tls = *tls;
     while (len && r->base[len - 1] == '/')
         r->base[--len] = '\0';
-    if (key && key[0]) {
-        buf_printf(&bearer, "Bearer %s", key);
-        r->bearer = buf_detach(&bearer);
-    }
+    if (key && key[0])
+        r->bearer = xprintf("Bearer %s", key);
     *out = r;
     return ERR_OK;
 }

@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/str.h"
+
 struct msg *msg_new(void)
 {
     struct msg *m = xcalloc(1, sizeof *m);
@@ -88,24 +90,20 @@ static void pack_integer(struct buf *out, const char *name, int64_t value)
 
 char *params_mark_output(char *params)
 {
-    struct buf marked = {0};
+    char *marked = xprintf(MARKED "%s%s", params[1] == '}' ? "" : ",", params + 1);
 
-    buf_printf(&marked, MARKED "%s%s", params[1] == '}' ? "" : ",", params + 1);
     free(params);
-    return buf_detach(&marked);
+    return marked;
 }
 
 bool params_have_output_mark(const char *params) { return strncmp(params, MARKED, strlen(MARKED)) == 0; }
 
 static char *without_mark(const char *params)
 {
-    struct buf plain = {0};
-
     if (!params_have_output_mark(params))
         return xstrdup(params);
     params += strlen(MARKED);
-    buf_printf(&plain, "{%s", params + (*params == ','));
-    return buf_detach(&plain);
+    return xprintf("{%s", params + (*params == ','));
 }
 
 /* args_to_json prints lists last, in the order of their names. No string can contain the text: it has bare quotes. */

@@ -246,7 +246,6 @@ static void read_names(struct untar *u, const struct header *h)
         if (has_prefix)
             buf_printf(&path, "%.*s/", (int)strnlen(h->prefix, sizeof h->prefix), h->prefix);
         buf_append(&path, h->name, strnlen(h->name, sizeof h->name));
-        buf_append(&path, "", 1);
         u->path = buf_detach(&path);
     }
     if (!u->target)

@@ -13,6 +13,7 @@
 #include "common/net/curl.h"
 #include "common/net/exchange.h"
 #include "common/log.h"
+#include "common/str.h"
 
 #define ACCOUNT "/var/run/secrets/kubernetes.io/serviceaccount/"
 #define TOKEN_BYTES 16384
@@ -199,9 +200,8 @@ enum err pod_open(uv_loop_t *loop, const char *name, const char *namespace, stru
     if (curl_load("MILLRACE_POD_NAME", why))
         return ERR_CONFIG;
     p = xcalloc(1, sizeof *p);
-    if (asprintf(&p->url, "https://%s%s%s:%s/api/v1/namespaces/%s/pods/%s", is_v6 ? "[" : "", host, is_v6 ? "]" : "",
-                 port && port[0] ? port : "443", namespace, name) < 0)
-        abort(); /* out of memory */
+    p->url = xprintf("https://%s%s%s:%s/api/v1/namespaces/%s/pods/%s", is_v6 ? "[" : "", host, is_v6 ? "]" : "",
+                     port && port[0] ? port : "443", namespace, name);
     p->loop = loop;
     p->told = -1;
     *out = p;

@@ -10,6 +10,7 @@
 #include "cli/map/core/outputs.h"
 #include "common/job/object.h"
 #include "common/sha256.h"
+#include "common/str.h"
 #include "common/text.h"
 
 #define BUCKET_SHOWN 63 /* bytes of the bucket's name in that of a state folder */
@@ -71,7 +72,6 @@ enum err prefix_home(const char *output, char **home, struct fault *why)
     bool           has_states = states && *states == '/';
     char           digest[SHA256_HEX_BYTES];
     struct sha256 *sum;
-    struct buf     path = {0};
 
     if (!has_states && (!user || *user != '/'))
         return fault_set(why, ERR_IO, "a run into a bucket needs a folder for its journal; set XDG_STATE_HOME or HOME");
@@ -79,9 +79,8 @@ enum err prefix_home(const char *output, char **home, struct fault *why)
     sha256_add(sum, output, strlen(output));
     sha256_hex(sum, digest);
     sha256_free(sum);
-    buf_printf(&path, "%s%s/millrace/map/%.*s-%.*s", has_states ? states : user, has_states ? "" : "/.local/state",
-               len < BUCKET_SHOWN ? (int)len : BUCKET_SHOWN, bucket, DIGEST_SHOWN, digest);
-    *home = buf_detach(&path);
+    *home = xprintf("%s%s/millrace/map/%.*s-%.*s", has_states ? states : user, has_states ? "" : "/.local/state",
+                    len < BUCKET_SHOWN ? (int)len : BUCKET_SHOWN, bucket, DIGEST_SHOWN, digest);
     return ERR_OK;
 }
 

@@ -34,6 +34,7 @@
 
 #include "cli/map/core/journal.h"
 #include "common/job/job.h"
+#include "common/str.h"
 
 #define MAGIC "millrace-map"
 #define VERSION "1"
@@ -41,14 +42,7 @@
 
 /* ---- paths -------------------------------------------------------------------- */
 
-static char *path_in(const struct state *st, const char *name)
-{
-    struct buf path = {0};
-
-    buf_printf(&path, "%s/%s", st->home, name);
-    buf_append(&path, "", 1);
-    return buf_detach(&path);
-}
+static char *path_in(const struct state *st, const char *name) { return xprintf("%s/%s", st->home, name); }
 
 void state_path_temporary(const struct state *st, const char *name, struct buf *out)
 {

@@ -158,7 +158,7 @@ static char *path_to_be(const char *path)
         buf_printf(&text, "%s/%s", strcmp(whole, "/") ? whole : "", last);
     free(whole);
     free(parent);
-    return text.len ? (buf_append(&text, "", 1), buf_detach(&text)) : NULL;
+    return text.len ? buf_detach(&text) : NULL;
 }
 
 static bool lies_in(const char *inner, const char *outer)

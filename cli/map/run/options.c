@@ -223,10 +223,8 @@ static enum err make_choice(const struct line *line, char **out, struct fault *w
         e = put_extension(line_text(line, EXTENSION, NULL), &choice, why);
     if (line_has(line, TIMES))
         buf_text(&choice, "times\n");
-    if (!e && choice.len) {
-        buf_append(&choice, "", 1);
+    if (!e && choice.len)
         *out = buf_detach(&choice);
-    }
     buf_free(&choice);
     return e;
 }

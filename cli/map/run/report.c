@@ -15,6 +15,7 @@
 #include "cli/replace.h"
 #include "common/clock.h"
 #include "common/job/object.h"
+#include "common/str.h"
 
 #define FAILURES_MAX 1000
 #define NAME "report.html"
@@ -188,14 +189,7 @@ static void put_timeline(struct report *r)
 
 /* ---- pictures -------------------------------------------------------------------------- */
 
-static char *path_of(const char *folder, const char *name)
-{
-    struct buf path = {0};
-
-    buf_printf(&path, "%s/%s", folder, name);
-    buf_append(&path, "", 1);
-    return buf_detach(&path);
-}
+static char *path_of(const char *folder, const char *name) { return xprintf("%s/%s", folder, name); }
 
 static void put_image(struct report *r, const struct thumb *thumb, const char *what)
 {

@@ -41,18 +41,6 @@ static const char *const thread_variables[THREAD_VARIABLES] = {"OMP_NUM_THREADS"
 
 /* ---- starting the program ---- */
 
-/* The result is owned. */
-static char *PRINTF_LIKE(1, 2) text_of(const char *format, ...)
-{
-    struct buf text = {0};
-    va_list    args;
-
-    va_start(args, format);
-    buf_vprintf(&text, format, args);
-    va_end(args);
-    return buf_detach(&text);
-}
-
 /* Returns the variable's value, or NULL. */
 static const char *find_listed(char *const *environment, const char *name)
 {
@@ -81,7 +69,7 @@ static char **add_landlock_variables(char **at, char *const *listed, const char 
     snprintf(zsh, sizeof zsh, "%s/" FOLDER_TMP "/zsh", home);
     for (int i = 0; i < LANDLOCK_VARIABLES; i++)
         if (!find_listed(listed, rows[i][0]))
-            *at++ = text_of("%s=%s", rows[i][0], rows[i][1]);
+            *at++ = xprintf("%s=%s", rows[i][0], rows[i][1]);
     return at;
 }
 
@@ -92,7 +80,7 @@ static char *make_path(const struct run *r)
     const char *ours = r->launch->path ? r->launch->path : getenv("PATH");
     const char *path = listed ? listed : ours && *ours ? ours : PATH_DEFAULT;
 
-    return venv ? text_of("PATH=%s/bin:%s", venv, path) : text_of("PATH=%s", path);
+    return venv ? xprintf("PATH=%s/bin:%s", venv, path) : xprintf("PATH=%s", path);
 }
 
 /* The result is owned. Only PATH and LANG are inherited from the executor. */
@@ -105,19 +93,19 @@ static char **make_environment(const struct run *r, const char *home)
     char       **environment, **at;
 
     at = environment = xcalloc(count + 8 + LANDLOCK_VARIABLES + THREAD_VARIABLES, sizeof *environment);
-    *at++ = text_of("HOME=%s", home);
-    *at++ = text_of("TMPDIR=%s/" FOLDER_TMP, home);
-    *at++ = text_of("MILLRACE_STATE=%s/" FOLDER_STATE, home);
+    *at++ = xprintf("HOME=%s", home);
+    *at++ = xprintf("TMPDIR=%s/" FOLDER_TMP, home);
+    *at++ = xprintf("MILLRACE_STATE=%s/" FOLDER_STATE, home);
     if (r->task->process)
-        *at++ = text_of(LAUNCH_JOBS_VARIABLE "=%d", GUARD_JOBS_FD);
+        *at++ = xprintf(LAUNCH_JOBS_VARIABLE "=%d", GUARD_JOBS_FD);
     *at++ = make_path(r);
     if (r->launch->venv)
-        *at++ = text_of("VIRTUAL_ENV=%s", r->launch->venv);
+        *at++ = xprintf("VIRTUAL_ENV=%s", r->launch->venv);
     if (!find_listed(listed, "LANG"))
-        *at++ = text_of("LANG=%s", lang && *lang ? lang : LANG_DEFAULT);
+        *at++ = xprintf("LANG=%s", lang && *lang ? lang : LANG_DEFAULT);
     for (int i = 0; i < THREAD_VARIABLES; i++)
         if (!find_listed(listed, thread_variables[i]))
-            *at++ = text_of("%s=%d", thread_variables[i], threads);
+            *at++ = xprintf("%s=%d", thread_variables[i], threads);
     if (has_landlock(r))
         at = add_landlock_variables(at, listed, home);
     for (size_t i = 0; i < count; i++)
@@ -130,9 +118,9 @@ static char **make_environment(const struct run *r, const char *home)
 static char **make_argv(const struct run *r, const char *home)
 {
     bool   is_file = r->command->input == INPUT_FILE;
-    char  *in = text_of("%s/" FOLDER_IN "%s%s", home, is_file ? "/" : "", is_file ? r->launch->files->name : "");
-    char  *out = text_of("%s/" FOLDER_OUT "%s", home, r->command->output == OUTPUT_FILE ? "/" LAUNCH_RESULT : "");
-    char  *state = text_of("%s/" FOLDER_STATE, home);
+    char  *in = xprintf("%s/" FOLDER_IN "%s%s", home, is_file ? "/" : "", is_file ? r->launch->files->name : "");
+    char  *out = xprintf("%s/" FOLDER_OUT "%s", home, r->command->output == OUTPUT_FILE ? "/" LAUNCH_RESULT : "");
+    char  *state = xprintf("%s/" FOLDER_STATE, home);
     char **argv = r->launch->argv(r->launch, r->task->args, &(struct places){in, out, state});
 
     free(in);
@@ -306,13 +294,13 @@ static void check_leftovers(struct run *r)
 
     if (verdict == LEFTOVERS_IDLE)
         note(r,
-             text_of(
+             xprintf(
                  "millrace: killed '%s', which was idle after the program had ended. If the result needs it, end the "
                  "script with `wait`\n",
                  l->name));
     if (verdict == LEFTOVERS_TOO_MANY)
         note(r,
-             text_of(
+             xprintf(
                  "millrace: killed more than %d processes that the program had left running. If the result needs them, "
                  "end the script with `wait`\n",
                  LEFTOVERS_MAX));
@@ -322,7 +310,7 @@ static void check_leftovers(struct run *r)
         return;
     }
     if (!r->is_wait_reported && waited_ms >= 1000) {
-        note(r, text_of("millrace: the program has ended, but '%s' is still running and may add to the result\n",
+        note(r, xprintf("millrace: the program has ended, but '%s' is still running and may add to the result\n",
                         l->name));
         r->is_wait_reported = true;
     }

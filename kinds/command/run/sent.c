@@ -11,6 +11,7 @@
 
 #include "common/buf.h"
 #include "common/clock.h"
+#include "common/str.h"
 #include "kinds/command/run/build.h"
 #include "kinds/command/run/files/venv.h"
 #include "kinds/command/run/kept.h"
@@ -115,9 +116,8 @@ static enum err launch(struct task *task, struct job *j, const struct command *e
     char    *path;
     enum err e;
 
-    if (asprintf(&path, "%.*s" PATH_REST, (int)(strrchr(environment->argv[0], '/') - environment->argv[0]),
-                 environment->argv[0]) < 0)
-        abort();
+    path = xprintf("%.*s" PATH_REST, (int)(strrchr(environment->argv[0], '/') - environment->argv[0]),
+                   environment->argv[0]);
     launch.path = path;
     if (task->process)
         e = kept_start(&(struct kept_job){task, environment, &j->sent, j->files}, &launch, j->cached);

@@ -8,6 +8,7 @@
 
 #include "common/amount.h"
 #include "common/buf.h"
+#include "common/str.h"
 #include "kinds/command/spec/fill.h"
 
 #define SHOWN_MAX 60 /* bytes of a name or value that a sentence repeats */
@@ -213,8 +214,7 @@ static enum err read_environment(const struct reader *r, const json_t *value)
             return refuse(r, "%.*s cannot be set here", SHOWN_MAX, name);
         if (!text_of(entry))
             return refuse(r, "the value of %.*s must be a string without NULs", SHOWN_MAX, name);
-        if (asprintf(&r->command->environment[count++], "%s=%s", name, text_of(entry)) < 0)
-            abort();
+        r->command->environment[count++] = xprintf("%s=%s", name, text_of(entry));
     }
     return ERR_OK;
 }

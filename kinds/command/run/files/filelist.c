@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "common/str.h"
 #include "kinds/command/run/files/folder.h"
 
 #define DEPTH_MAX 32
@@ -86,8 +87,7 @@ static enum err list_folder(struct filelist *f, int folder, const char *prefix, 
 
         if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
             continue;
-        if (asprintf(&path, "%s%s%s", prefix, *prefix ? "/" : "", entry->d_name) < 0)
-            abort();
+        path = xprintf("%s%s%s", prefix, *prefix ? "/" : "", entry->d_name);
         e = list_entry(f, folder, entry->d_name, path, depth);
         free(path);
     }
