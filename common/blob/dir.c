@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "common/blob/blob_impl.h"
+#include "common/sys/io.h"
 
 #define SUM_BYTES_MAX 512              /* of NAME.sum; it has some 150 */
 #define SMALL_BYTES (16 * 1024 * 1024) /* removed within a few milliseconds */
@@ -242,17 +243,12 @@ enum err dir_list(const struct dir *d, const char *prefix, struct names *out, st
 {
     char           folder[3] = {prefix[JOB_ID_BYTES - 3], prefix[JOB_ID_BYTES - 2], '\0'};
     size_t         len = strlen(prefix);
-    int            fd = openat(d->fd, folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    DIR           *entries = fd < 0 ? NULL : fdopendir(fd);
+    DIR           *entries = io_open_dir(d->fd, folder);
     struct dirent *entry;
     int            code;
 
-    if (!entries) {
-        code = errno;
-        if (fd >= 0)
-            close(fd);
-        return fault_set(why, ERR_IO, "blobs cannot be listed: %s", strerror(code));
-    }
+    if (!entries)
+        return fault_set(why, ERR_IO, "blobs cannot be listed: %s", strerror(errno));
     while ((errno = 0, entry = readdir(entries)))
         if (!strncmp(entry->d_name, prefix, len) && blob_name_is_valid(entry->d_name))
             names_add(out, entry->d_name);

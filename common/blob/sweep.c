@@ -13,22 +13,13 @@
 
 #include "common/blob/blob_impl.h"
 #include "common/clock.h"
+#include "common/sys/io.h"
 
 #define KEPT_FREE_MAX (UINT64_C(4) << 30) /* for results, and for others; of a smaller disk a tenth */
 
 static int64_t modified_ms(const struct stat *st)
 {
     return (int64_t)st->st_mtim.tv_sec * 1000 + st->st_mtim.tv_nsec / 1000000;
-}
-
-static DIR *open_folder(const struct dir *d, const char *folder)
-{
-    int  fd = openat(d->fd, folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    DIR *entries = fd < 0 ? NULL : fdopendir(fd);
-
-    if (!entries && fd >= 0)
-        close(fd);
-    return entries;
 }
 
 static bool is_original(const struct dir *d, const char *name)
@@ -83,7 +74,7 @@ static void visit_beside(int folder, const char *file, const struct stat *st, in
 /* Whether all that was old in it found its place within the limit. */
 static enum err visit_folder(const struct dir *d, struct walk *w, const char *folder, int64_t now, bool *is_done)
 {
-    DIR           *entries = open_folder(d, folder);
+    DIR           *entries = io_open_dir(d->fd, folder);
     struct dirent *entry;
     struct stat    st;
     int            code;
@@ -123,7 +114,7 @@ static int64_t disk_now_ms(const struct dir *d, int64_t now)
 /* A draft must be stale by both clocks: to a gateway that is an hour ahead, every upload in progress looks so. */
 static enum err visit_drafts(const struct dir *d, struct walk *w, int64_t now)
 {
-    DIR           *entries = open_folder(d, "tmp");
+    DIR           *entries = io_open_dir(d->fd, "tmp");
     struct dirent *entry;
     struct stat    st;
 

@@ -3,6 +3,7 @@
 #include "common/sys/io.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdbool.h>
 #include <unistd.h>
 
@@ -41,4 +42,14 @@ size_t io_read_at(int fd, void *out, size_t len, int64_t offset)
     while (done < len && advance(&done, pread(fd, (char *)out + done, len - done, offset + (off_t)done), 0))
         continue;
     return done;
+}
+
+DIR *io_open_dir(int fd, const char *path)
+{
+    int  own = openat(fd, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    DIR *stream = own < 0 ? NULL : fdopendir(own);
+
+    if (!stream && own >= 0)
+        close(own);
+    return stream;
 }

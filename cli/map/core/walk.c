@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "cli/map/core/choice.h"
+#include "common/sys/io.h"
 
 struct walk {
     const char           *choice;
@@ -70,19 +71,15 @@ static enum err folder_fault(const char *folder, struct fault *why)
 /* folder: relative, "" for the dataset itself. */
 static enum err read_folder(struct walk *w, const char *folder, struct fault *why)
 {
-    int            fd = openat(w->root, *folder ? folder : ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    DIR           *dir = fd < 0 ? NULL : fdopendir(fd);
+    DIR           *dir = io_open_dir(w->root, *folder ? folder : ".");
     struct buf     path = {0};
     struct dirent *entry;
     enum err       e = ERR_OK;
 
-    if (fd < 0 && errno == ENOENT && *folder)
+    if (!dir && errno == ENOENT && *folder)
         return ERR_OK; /* it went while we came */
-    if (!dir) {
-        if (fd >= 0)
-            close(fd);
+    if (!dir)
         return folder_fault(folder, why);
-    }
     while (!e && (errno = 0, entry = readdir(dir))) {
         if (entry->d_name[0] == '.') {
             w->left_out->hidden += strcmp(entry->d_name, ".") && strcmp(entry->d_name, "..");

@@ -14,6 +14,7 @@
 
 #include "common/buf.h"
 #include "common/str.h"
+#include "common/sys/io.h"
 #include "kinds/command/run/files/folder.h"
 
 #define DEPTH_MAX 32
@@ -73,13 +74,10 @@ static enum err list_entry(struct filelist *f, int folder, const char *name, con
 
 static enum err list_folder(struct filelist *f, int folder, const char *prefix, int depth)
 {
-    int            own = openat(folder, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    DIR           *stream = own < 0 ? NULL : fdopendir(own);
+    DIR           *stream = io_open_dir(folder, ".");
     struct dirent *entry;
     enum err       e = ERR_OK;
 
-    if (!stream && own >= 0)
-        close(own);
     if (!stream)
         return refuse_file(f, prefix, "cannot be read");
     while (!e && (entry = readdir(stream))) {

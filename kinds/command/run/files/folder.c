@@ -13,22 +13,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/sys/io.h"
 #include "common/tempdir.h"
 
 #define PREFIX "millrace-run-"
 
 /* ---- removing ------------------------------------------------------------------ */
-
-/* A stream over the folder that fd is; fd stays open. NULL when it cannot be read. */
-static DIR *open_stream(int fd)
-{
-    int  own = openat(fd, ".", OPEN_FOLDER);
-    DIR *stream = own < 0 ? NULL : fdopendir(own);
-
-    if (!stream && own >= 0)
-        close(own);
-    return stream;
-}
 
 static const char *next_name(DIR *stream)
 {
@@ -57,7 +47,7 @@ static int open_shut(int at, const char *name)
 static bool remove_folder(int top, const char *name, unsigned *serial)
 {
     int         fd = open_shut(top, name);
-    DIR        *stream = fd < 0 ? NULL : open_stream(fd);
+    DIR        *stream = fd < 0 ? NULL : io_open_dir(fd, ".");
     const char *inner;
     char        moved[32];
 
@@ -88,7 +78,7 @@ static void empty(int top)
 
     (void)fchmod(top, S_IRWXU);
     while (is_any) {
-        DIR        *stream = open_stream(top);
+        DIR        *stream = io_open_dir(top, ".");
         const char *name;
 
         is_any = false;
