@@ -383,6 +383,8 @@ size_t       frames_unwritten(const struct conn *c);
 void         frames_reset(struct conn *c);
 amqp_bytes_t bytes_of(const char *text);
 
+amqp_table_entry_t entry_text(const char *key, const char *text);
+
 /* control.c */
 void     control_start(struct conn *c); /* opens the channel; the topology follows */
 void     control_stop(struct conn *c);

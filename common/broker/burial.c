@@ -38,12 +38,6 @@ static bool is_left_out(const amqp_table_entry_t *e)
     return false;
 }
 
-static amqp_table_entry_t text_entry(const char *name, const char *text)
-{
-    return (amqp_table_entry_t){.key = bytes_of(name),
-                                .value = {.kind = AMQP_FIELD_KIND_UTF8, .value.bytes = bytes_of(text)}};
-}
-
 static int fill_headers(const amqp_basic_properties_t *p, const char *reason, const char *queue,
                         amqp_table_entry_t *entries)
 {
@@ -53,8 +47,8 @@ static int fill_headers(const amqp_basic_properties_t *p, const char *reason, co
         for (int i = 0; i < p->headers.num_entries && count < ENTRIES_MAX - 3; i++)
             if (!is_left_out(&p->headers.entries[i]))
                 entries[count++] = p->headers.entries[i];
-    entries[count++] = text_entry("reason", reason);
-    entries[count++] = text_entry("queue", queue);
+    entries[count++] = entry_text("reason", reason);
+    entries[count++] = entry_text("queue", queue);
     entries[count++] =
         (amqp_table_entry_t){.key = bytes_of("buried"), .value = {.kind = AMQP_FIELD_KIND_I64, .value.i64 = wall_ms()}};
     return count;

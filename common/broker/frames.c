@@ -18,6 +18,12 @@
 #define OUT_KEPT_BYTES 262144 /* a larger buffer is given back once it is empty */
 #define READS_PER_TURN 16     /* a flood of one connection must not starve the other */
 
+amqp_table_entry_t entry_text(const char *key, const char *text)
+{
+    return (amqp_table_entry_t){.key = bytes_of(key),
+                                .value = {.kind = AMQP_FIELD_KIND_UTF8, .value.bytes = bytes_of(text)}};
+}
+
 uint16_t get16(const void *p)
 {
     const uint8_t *b = p;

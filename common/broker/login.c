@@ -18,12 +18,6 @@ static amqp_table_entry_t entry_bool(const char *key)
     return (amqp_table_entry_t){.key = bytes_of(key), .value = {.kind = AMQP_FIELD_KIND_BOOLEAN, .value.boolean = 1}};
 }
 
-static amqp_table_entry_t entry_text(const char *key, const char *text)
-{
-    return (amqp_table_entry_t){.key = bytes_of(key),
-                                .value = {.kind = AMQP_FIELD_KIND_UTF8, .value.bytes = bytes_of(text)}};
-}
-
 /* Number of the broker's version, 4.3.6 as 403; 0 when it does not say. */
 static int version_of(const amqp_table_t *properties)
 {

@@ -38,8 +38,7 @@ struct table {
 
 static void add_text(struct table *t, const char *key, const char *text)
 {
-    t->entries[t->count++] = (amqp_table_entry_t){
-        .key = bytes_of(key), .value = {.kind = AMQP_FIELD_KIND_UTF8, .value.bytes = bytes_of(text)}};
+    t->entries[t->count++] = entry_text(key, text);
 }
 
 static void add_int(struct table *t, const char *key, int64_t number)

@@ -53,6 +53,15 @@ struct call *call_new(struct store *s, enum script script, store_fn *fn, void *c
     return c;
 }
 
+struct call *call_about(struct store *s, enum script script, const char *id, store_fn *fn, void *ctx)
+{
+    struct call *c = call_new(s, script, fn, ctx);
+
+    snprintf(c->subject, sizeof c->subject, "%s", id);
+    call_text(c, id);
+    return c;
+}
+
 void call_free(struct call *c)
 {
     buf_free(&c->bytes);

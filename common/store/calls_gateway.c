@@ -10,15 +10,6 @@
 #define PARAMS_KEPT 4096 /* bytes; longer parameters are in the message alone */
 #define COMPACT_BYTES 64 /* one longer value takes a whole hash out of the compact form of Redis */
 
-static struct call *call_about(struct store *s, enum script script, const char *id, store_fn *fn, void *ctx)
-{
-    struct call *c = call_new(s, script, fn, ctx);
-
-    snprintf(c->subject, sizeof c->subject, "%s", id);
-    call_text(c, id);
-    return c;
-}
-
 /* Whether the message itself is kept with the record: its input is elsewhere, a retry may give it another program, or
  * it has to be published when others have ended. */
 static bool is_kept(const struct msg *m)
@@ -95,14 +86,11 @@ void store_accept(struct store *s, const struct msg *m, store_fn *fn, void *ctx)
 void store_outbox(struct store *s, const struct msg *m, bool has_record, int64_t bound, store_fn *fn, void *ctx)
 {
     struct call *c = call_about(s, SCRIPT_outbox, m->id, fn, ctx);
-    struct buf   packed = {0};
 
     call_int(c, m->epoch);
     call_born(c, m, NULL);
     call_int(c, bound);
-    msg_pack(m, &packed);
-    call_bytes(c, packed.data, packed.len);
-    buf_free(&packed);
+    call_msg(c, m);
     if (!has_record)
         call_text(c, "new");
     call_run(c);
@@ -111,15 +99,11 @@ void store_outbox(struct store *s, const struct msg *m, bool has_record, int64_t
 void store_due(struct store *s, const struct msg *m, store_fn *fn, void *ctx)
 {
     struct call *c = call_about(s, SCRIPT_due, m->id, fn, ctx);
-    struct buf   packed = {0};
 
     call_int(c, m->epoch);
     call_born(c, m, NULL);
-    if (m->options[JOB_OPTION_after]) {
-        msg_pack(m, &packed);
-        call_bytes(c, packed.data, packed.len);
-        buf_free(&packed);
-    }
+    if (m->options[JOB_OPTION_after])
+        call_msg(c, m);
     call_run(c);
 }
 
@@ -256,11 +240,8 @@ void store_retry(struct store *s, const char *id, store_fn *fn, void *ctx)
 void store_replay(struct store *s, const struct msg *m, store_fn *fn, void *ctx)
 {
     struct call *c = call_about(s, SCRIPT_replay, m->id, fn, ctx);
-    struct buf   packed = {0};
 
-    msg_pack(m, &packed);
-    call_bytes(c, packed.data, packed.len);
-    buf_free(&packed);
+    call_msg(c, m);
     call_run(c);
 }
 

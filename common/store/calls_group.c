@@ -7,15 +7,6 @@
 
 #define CANCEL_BATCH 200 /* members that one script cancels: others wait for it */
 
-static struct call *call_about(struct store *s, enum script script, const char *id, store_fn *fn, void *ctx)
-{
-    struct call *c = call_new(s, script, fn, ctx);
-
-    snprintf(c->subject, sizeof c->subject, "%s", id);
-    call_text(c, id);
-    return c;
-}
-
 void store_group_make(struct store *s, const struct store_group *wanted, const char *key, const char *digest,
                       store_fn *fn, void *ctx)
 {

@@ -4,10 +4,8 @@
 
 void store_output_append(struct store *s, const struct store_output_chunk *chunk, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_output_append, fn, ctx);
+    struct call *c = call_about(s, SCRIPT_output_append, chunk->id, fn, ctx);
 
-    snprintf(c->subject, sizeof c->subject, "%s", chunk->id);
-    call_text(c, chunk->id);
     call_int(c, chunk->fence);
     call_int(c, chunk->attempt);
     call_int(c, (int64_t)chunk->from);
@@ -19,10 +17,8 @@ void store_output_append(struct store *s, const struct store_output_chunk *chunk
 
 void store_output_read(struct store *s, const char *id, int64_t after, int64_t max_bytes, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_output_read, fn, ctx);
+    struct call *c = call_about(s, SCRIPT_output_read, id, fn, ctx);
 
-    snprintf(c->subject, sizeof c->subject, "%s", id);
-    call_text(c, id);
     call_int(c, after);
     call_int(c, max_bytes);
     call_run(c);

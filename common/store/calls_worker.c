@@ -49,6 +49,15 @@ static void put_options(struct buf *b, const struct msg *m)
     buf_free(&options);
 }
 
+void call_msg(struct call *c, const struct msg *m)
+{
+    struct buf packed = {0};
+
+    msg_pack(m, &packed);
+    call_bytes(c, packed.data, packed.len);
+    buf_free(&packed);
+}
+
 void call_born(struct call *c, const struct msg *m, const struct lease *l)
 {
     const struct store_config *config = &c->store->config;
@@ -184,12 +193,9 @@ void store_finish(struct store *s, const struct lease *l, const struct store_res
 static void call_packed(struct call *c, const struct lease *l)
 {
     struct msg *m = msg_dup(l->msg); /* others may hold the message: it is not to be written */
-    struct buf  packed = {0};
 
     m->attempt = l->attempt;
-    msg_pack(m, &packed);
-    call_bytes(c, packed.data, packed.len);
-    buf_free(&packed);
+    call_msg(c, m);
     msg_free(m);
 }
 
@@ -197,7 +203,6 @@ static void call_packed(struct call *c, const struct lease *l)
 static void call_form(struct call *c, const struct msg *parent, const char *params)
 {
     struct msg *m = msg_dup(parent);
-    struct buf  packed = {0};
 
     assert(strstr(params, "@MEMBER@"));
     memcpy(m->parent, parent->id, sizeof m->parent);
@@ -205,9 +210,7 @@ static void call_form(struct call *c, const struct msg *parent, const char *para
     m->member = m->epoch = m->attempt = m->created_ms = m->deadline_ms = 0; /* what is 0 is left out */
     free(m->params);
     m->params = xstrdup(params);
-    msg_pack(m, &packed);
-    call_bytes(c, packed.data, packed.len);
-    buf_free(&packed);
+    call_msg(c, m);
     msg_free(m);
 }
 

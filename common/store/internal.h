@@ -93,6 +93,10 @@ void         call_free(struct call *c);
 void         call_bytes(struct call *c, const void *p, size_t len);
 void         call_text(struct call *c, const char *text);
 void         call_int(struct call *c, int64_t value);
+void         call_msg(struct call *c, const struct msg *m);
+
+/* A new call whose subject and first argument is id. */
+struct call *call_about(struct store *s, enum script script, const char *id, store_fn *fn, void *ctx);
 
 /* The call that store_fail makes. class: as fail.lua knows it. */
 struct call *call_fail(struct store *s, const struct lease *l, const char *class, const char *code, const char *detail,
