@@ -17,6 +17,7 @@
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/job/job_options.h"
+#include "common/str.h"
 #include "common/text.h"
 #include "common/textfile.h"
 
@@ -206,11 +207,11 @@ static bool has_rights(const char *comment)
 {
     for (const char *at = comment; *at; at++) {
         for (int role = 0; *at == ':' && role < ROLE_COUNT; role++)
-            if (role != ROLE_ADMIN && !strncmp(at + 1, roles[role], strlen(roles[role])) &&
+            if (role != ROLE_ADMIN && starts_with(at + 1, roles[role]) &&
                 strchr(BLANKS ":", at[1 + strlen(roles[role])]))
                 return true;
         for (size_t i = 0; strchr(BLANKS ":#", *at) && i < OPTION_COUNT; i++)
-            if (!strncmp(at + 1, options[i].name, strlen(options[i].name)) && at[1 + strlen(options[i].name)] == '=')
+            if (starts_with(at + 1, options[i].name) && at[1 + strlen(options[i].name)] == '=')
                 return true;
     }
     return false;
@@ -247,7 +248,7 @@ static enum err read_line(struct key *key, char *line, struct fault *why)
     const char *rest;
     size_t      name_len = 0;
 
-    if (*line == ';' || !strncmp(line, "//", 2)) /* else the mark becomes part of the name, and the key stays valid */
+    if (*line == ';' || starts_with(line, "//")) /* else the mark becomes part of the name, and the key stays valid */
         return fault_set(why, ERR_CONFIG, "a comment begins with #, and a name does not begin with ; or //");
     if (!begins_with_hash(line) || line[KEY_HASH_DIGITS] == ':') {
         hash = strchr(line, ':');
@@ -289,9 +290,9 @@ static char *skip_invisible(char *line)
 {
     for (;;) {
         line += strspn(line, BLANKS);
-        if (!strncmp(line, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)))
+        if (starts_with(line, BYTE_ORDER_MARK))
             line += strlen(BYTE_ORDER_MARK);
-        else if (!strncmp(line, NO_BREAK_SPACE, strlen(NO_BREAK_SPACE)))
+        else if (starts_with(line, NO_BREAK_SPACE))
             line += strlen(NO_BREAK_SPACE);
         else
             return line;

@@ -316,7 +316,7 @@ static void start(struct callbacks *c, const struct store_item *item)
     sscanf(item->data, "%23s %lld %lld", cb->mark, &tries, &since);
     cb->tries = tries;
     cb->since_ms = since;
-    if (strncmp(cb->key, "job:", 4) == 0)
+    if (starts_with(cb->key, "job:"))
         store_get(c->gw->store, cb->key + 4, false, on_job, cb);
     else
         store_group_get(c->gw->store, cb->key + 4, false, on_group, cb);

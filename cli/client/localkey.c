@@ -16,13 +16,13 @@
 static const char *port_of(const char *url, size_t *len)
 {
     static const char *const names[] = {"127.0.0.1", "localhost", "[::1]"};
-    bool                     is_https = strncmp(url, "https://", 8) == 0;
+    bool                     is_https = starts_with(url, "https://");
     const char              *host = url + (is_https ? 8 : 7);
 
-    for (size_t i = 0; i < sizeof names / sizeof *names && (is_https || !strncmp(url, "http://", 7)); i++) {
+    for (size_t i = 0; i < sizeof names / sizeof *names && (is_https || starts_with(url, "http://")); i++) {
         const char *rest = host + strlen(names[i]);
 
-        if (strncmp(host, names[i], strlen(names[i])) != 0)
+        if (!starts_with(host, names[i]))
             continue;
         rest += *rest == ':';
         *len = strspn(rest, "0123456789");

@@ -37,9 +37,9 @@ static void add_given(struct job_spec *spec, const char *pair)
     const char *equals = strchr(pair, '=');
     bool        is_option = equals && is_object(equals + 1) && strcmp(spec->kind, "command") != 0;
 
-    if (is_option && strncmp(pair, "input=", strlen("input=")) == 0)
+    if (is_option && starts_with(pair, "input="))
         add_pair(spec, INPUT_OBJECT, equals + 1);
-    else if (is_option && strncmp(pair, "output=", strlen("output=")) == 0)
+    else if (is_option && starts_with(pair, "output="))
         add_pair(spec, OUTPUT_OBJECT, equals + 1);
     else
         add_pair(spec, NULL, pair);

@@ -266,7 +266,7 @@ static enum err visit(const struct bucket *k, const struct s3_entry *entry, buck
     const char *rest, *mark;
     char        name[BLOB_NAME_BYTES + 1]; /* one spare byte, so that an overlong name stays invalid */
 
-    if (strncmp(entry->key, k->prefix, strlen(k->prefix)) != 0)
+    if (!starts_with(entry->key, k->prefix))
         return ERR_OK;
     rest = entry->key + strlen(k->prefix);
     mark = rest + strcspn(rest, "!");
@@ -302,7 +302,7 @@ static enum err note_mark(void *ctx, const char *name, const char *mark, const s
         return ERR_OK;
     if (!*mark || !strcmp(mark, MARK_USED))
         m->used_ms = entry->modified_ms > m->used_ms ? entry->modified_ms : m->used_ms;
-    else if (!strncmp(mark, MARK_SHA256, strlen(MARK_SHA256)))
+    else if (starts_with(mark, MARK_SHA256))
         snprintf(m->sha256, sizeof m->sha256, "%s", mark + strlen(MARK_SHA256));
     else if (m->sender && !strcmp(mark, m->sender))
         m->has_sender = true;

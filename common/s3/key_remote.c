@@ -10,6 +10,7 @@
 #include "common/s3/bucket.h"
 #include "common/s3/key_source.h"
 #include "common/s3/xml.h"
+#include "common/str.h"
 #include "common/text.h"
 #include "common/textfile.h"
 
@@ -32,7 +33,7 @@ static bool is_one_line(const char *text)
 
 static enum err put_url(struct buf *place, const char *variable, const char *url, struct fault *why)
 {
-    if (strncmp(url, "http://", 7) != 0 && strncmp(url, "https://", 8) != 0)
+    if (!starts_with(url, "http://") && !starts_with(url, "https://"))
         return fault_set(why, ERR_CONFIG, "%s must begin with https:// or http://", variable);
     buf_text(place, url);
     return ERR_OK;
@@ -144,7 +145,7 @@ static bool on_role_element(void *ctx, const char *path, const char *text)
     struct assumed_role *r = ctx;
     char               **fields[] = {&r->key.id, &r->key.secret, &r->key.token, &r->expiration};
 
-    if (strncmp(path, parent, sizeof parent - 1) != 0)
+    if (!starts_with(path, parent))
         return true;
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if (!*fields[i] && !strcmp(path + sizeof parent - 1, names[i]))
@@ -210,8 +211,7 @@ static bool is_local_url(const char *url)
     int            port;
     struct in_addr v4;
 
-    if (strncmp(url, "http://", strlen("http://")) != 0 ||
-        !url_host(start, start + strcspn(start, "/?"), host, sizeof host, &port))
+    if (!starts_with(url, "http://") || !url_host(start, start + strcspn(start, "/?"), host, sizeof host, &port))
         return false;
     return (inet_pton(AF_INET, host, &v4) == 1 && ntohl(v4.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET) ||
            !strcmp(host, "localhost") || !strcmp(host, "::1") || !strcmp(host, ECS_HOST) ||
@@ -230,7 +230,7 @@ static enum err locate_container(struct buf *place, struct fault *why)
                          "Identity and ECS set them for a pod or task that has a role");
     if (path && *path != '/')
         return fault_set(why, ERR_CONFIG, "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI must begin with a slash");
-    if (!path && strncmp(url, "https://", 8) != 0 && !is_local_url(url))
+    if (!path && !starts_with(url, "https://") && !is_local_url(url))
         return fault_set(why, ERR_CONFIG,
                          "AWS_CONTAINER_CREDENTIALS_FULL_URI must begin with https://, or name loopback or the address "
                          "of ECS or EKS Pod Identity");

@@ -10,6 +10,7 @@
 
 #include "common/job/blobname.h"
 #include "common/job/job.h"
+#include "common/str.h"
 #include "kinds/command/spec/build.h"
 #include "kinds/command/spec/multipart.h"
 #include "kinds/command/spec/fill.h"
@@ -49,7 +50,7 @@ static const struct param params[] = {
 /* ${in} and ${out} are variables of a shell, Perl or JavaScript, not placeholders. */
 static bool is_placeholder_at(const char *arg, const char *at, const char *placeholder)
 {
-    return strncmp(at, placeholder, strlen(placeholder)) == 0 && (at == arg || at[-1] != '$');
+    return starts_with(at, placeholder) && (at == arg || at[-1] != '$');
 }
 
 bool sent_mentions(const struct args *args, const char *text)
@@ -72,7 +73,7 @@ static const char *find_state(const char *arg)
     const char *value = arg + strspn(arg, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-");
     const char *at = *value == '=' ? value + 1 : arg, *after = at + sizeof SENT_STATE - 1;
 
-    return strncmp(at, SENT_STATE, sizeof SENT_STATE - 1) == 0 && (!*after || *after == '/') ? at : NULL;
+    return starts_with(at, SENT_STATE) && (!*after || *after == '/') ? at : NULL;
 }
 
 /* Sets argv[index]. Returns false if a path could not be quoted. */
@@ -91,7 +92,7 @@ static bool fill(const char *arg, const char *separator, const struct places *pl
         if (path) {
             is_quoted &= quote_path(argv, index, &filled, path);
             at += strcspn(at, "}") + 1;
-        } else if (separator && strncmp(at, separator, strlen(separator)) == 0) {
+        } else if (separator && starts_with(at, separator)) {
             at += strlen(separator);
         } else {
             buf_append(&filled, at++, 1);

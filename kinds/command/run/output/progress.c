@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/str.h"
+
 #define WORD "progress "
 #define LINE_MAX_BYTES 63 /* a longer `progress` line is ignored */
 #define RAISED "raised "
@@ -18,7 +20,7 @@ static bool read_progress(const char *line, double *value)
     double      given;
     char       *end;
 
-    if (strncmp(line, WORD, strlen(WORD)) != 0 || strlen(line) > LINE_MAX_BYTES)
+    if (!starts_with(line, WORD) || strlen(line) > LINE_MAX_BYTES)
         return false;
     len = strspn(number, "0123456789.");
     given = strtod(number, &end);
@@ -33,7 +35,7 @@ static void read_raised(struct progress *p)
     const char *number = p->line + strlen(RAISED), *cause;
     size_t      digits;
 
-    if (strncmp(p->line, RAISED, strlen(RAISED)) != 0)
+    if (!starts_with(p->line, RAISED))
         return;
     digits = strspn(number, "0123456789");
     cause = number + digits;

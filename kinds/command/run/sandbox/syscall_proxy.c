@@ -23,6 +23,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/str.h"
 #include "kinds/command/run/sandbox/descriptors.h"
 #include "kinds/command/run/sandbox/process.h"
 
@@ -88,7 +89,7 @@ static int open_target(const struct call *c, struct target t)
         return -EPERM;
     if (t.path && !*given && !(t.flags & AT_EMPTY_PATH))
         return -ENOENT;
-    if (strncmp(given, SELF, strlen(SELF)) == 0) /* libc implements lchmod this way */
+    if (starts_with(given, SELF)) /* libc implements lchmod this way */
         snprintf(path, sizeof path, "/proc/%d/%s", thread, given + strlen(SELF));
     else if (*given == '/')
         snprintf(path, sizeof path, "%s", given);
@@ -145,7 +146,7 @@ static int change_file(const struct call *c, struct target target, struct change
 /* NAME if the path at `address` is /dev/shm/NAME, else NULL. */
 static const char *shm_name(const struct call *c, uint64_t address, char path[PATH_MAX])
 {
-    if (!read_path(c, address, path) || strncmp(path, SHM, strlen(SHM)) != 0 || strchr(path + strlen(SHM), '/'))
+    if (!read_path(c, address, path) || !starts_with(path, SHM) || strchr(path + strlen(SHM), '/'))
         return NULL;
     return path + strlen(SHM);
 }
