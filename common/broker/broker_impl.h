@@ -77,7 +77,6 @@ struct notes {
 void         notes_push(struct notes *n, struct note *taken);
 struct note *notes_pop(struct notes *n); /* NULL when empty */
 struct note *note_new(enum note_type type, int channel);
-void         note_free(struct note *n); /* with what it carries; not a struct request */
 
 /* One publish, from the call until its fate is known: a deadline answers it,
  * but does not end it. */
@@ -392,7 +391,6 @@ void     control_on_method(struct conn *c, const struct frame *f);
 void     control_on_connection_close(struct conn *c, const amqp_connection_close_t *close);
 unsigned control_want_topology(struct conn *c); /* returns the round that will include this wish */
 void     control_want_depths(struct conn *c);
-void     control_step(struct conn *c); /* starts what is wanted */
 /* The number in the answer to a passive declare, which was processed since asked_ms; BROKER_NOT_KNOWN where a 0 means
  * that. Moves asked_ms on for the next one. */
 int64_t control_count(const amqp_queue_declare_ok_t *ok, int64_t *asked_ms, int64_t now_ms);

@@ -147,8 +147,6 @@ static void set_options(int fd)
     (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &silence_ms, sizeof silence_ms);
 }
 
-static void on_poll(uv_poll_t *poll, int status, int events);
-
 static void watch(struct conn *c, int fd)
 {
     c->fd = fd;

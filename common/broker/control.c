@@ -111,7 +111,8 @@ static bool take_depth(struct conn *c, int64_t ready)
     return true;
 }
 
-void control_step(struct conn *c)
+/* Starts what is wanted. */
+static void control_step(struct conn *c)
 {
     struct control *k = &c->control;
 

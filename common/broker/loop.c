@@ -41,7 +41,8 @@ struct note *note_new(enum note_type type, int channel)
     return n;
 }
 
-void note_free(struct note *n)
+/* With what it carries; not a struct request. */
+static void note_free(struct note *n)
 {
     delivery_free(n->delivery);
     free(n->ready);

@@ -143,7 +143,8 @@ static void answer_bare(struct call *c, enum store_answer answer)
     call_free(c);
 }
 
-void call_down(struct call *c) { answer_bare(c, STORE_DOWN); }
+/* Takes c and tells its listener that there was no answer. */
+static void call_down(struct call *c) { answer_bare(c, STORE_DOWN); }
 
 void call_unanswered(struct call *c)
 {

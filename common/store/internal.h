@@ -127,10 +127,7 @@ void         call_list_init(struct call_list *list);
 void         call_list_add(struct call_list *list, struct call *c);
 struct call *call_list_take(struct call_list *list);
 
-/* Takes c and tells its listener that there was no answer. */
-void call_down(struct call *c);
-
-/* Takes c, for which there is no connection any more: holds it, or ends it with call_down. */
+/* Takes c, for which there is no connection any more: holds it, or answers STORE_DOWN. */
 void call_unanswered(struct call *c);
 
 /* ---- held.c -------------------------------------------------------------- */
