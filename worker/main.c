@@ -4,13 +4,11 @@
  * and heartbeats go on while all its CPUs are busy.
  */
 #include <signal.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "common/buf.h"
 #include "common/clock.h"
 #include "common/net/health.h"
 #include "common/store/tally.h"

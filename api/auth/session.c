@@ -5,7 +5,6 @@
  * The gateway stores nothing: any gateway that has the key can decrypt the cookie. */
 #include "api/auth/session.h"
 
-#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 

@@ -8,10 +8,8 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "api/auth/access.h"
-#include "api/auth/caller.h"
 #include "api/auth/quota.h"
 #include "api/blobs/programs.h"
 #include "api/gateway.h"

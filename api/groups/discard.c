@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "api/auth/access.h"
-#include "api/auth/admit.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
 #include "api/reply/errors.h"

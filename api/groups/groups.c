@@ -11,7 +11,6 @@
 #include "api/reply/group_json.h"
 #include "api/reply/longpoll.h"
 #include "api/reply/record_json.h"
-#include "common/clock.h"
 #include "common/log.h"
 
 #define LINGER_MS 20 /* where ends come by the thousand, one answer takes many of them */

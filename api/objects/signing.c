@@ -8,7 +8,6 @@
  */
 #include "api/objects/signing.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

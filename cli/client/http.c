@@ -3,7 +3,6 @@
  * attempt is made at the gateway that is current when it begins; a gateway that fails one is current no longer. */
 #include "cli/client/http.h"
 
-#include <errno.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>

@@ -3,7 +3,6 @@
 #include "cli/client/localkey.h"
 
 #include <stdbool.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>

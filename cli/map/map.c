@@ -13,7 +13,6 @@
 
 #include "cli/cli.h"
 #include "cli/client/groups.h"
-#include "cli/client/http.h"
 #include "cli/map/core/batch.h"
 #include "cli/map/core/choice.h"
 #include "cli/interrupt.h"

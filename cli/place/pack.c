@@ -3,7 +3,6 @@
 #include "cli/place/pack.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "cli/place/fit.h"
 #include "common/buf.h"

@@ -17,7 +17,6 @@
 #include "cli/sweep/command_line.h"
 #include "common/amount.h"
 #include "common/sys/quote.h"
-#include "common/text.h"
 
 #define LIST_MARK ":::"
 #define RUNS_UNASKED 1000000

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* result.c - millrace result ID: what a job computed, to a file or to stdout. */
 #include <string.h>
-#include <strings.h>
 
 #include "cli/client/groups.h"
 #include "cli/client/jobs.h"

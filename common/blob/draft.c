@@ -4,7 +4,6 @@
  * A seal costs three syncs: of the bytes, of the sum, and of the folder that
  * holds both names. The last comes behind both names: a crash in front of it
  * may keep either, but nobody has been told of the blob then. */
-#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <openssl/evp.h>

@@ -16,7 +16,6 @@
 #include "common/broker/broker_impl.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/log.h"
 #include "common/job/retry.h"

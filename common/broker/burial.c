@@ -10,7 +10,6 @@
 #include "common/broker/browse.h"
 #include "common/broker/broker_impl.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/job/bundle.h"

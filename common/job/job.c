@@ -2,7 +2,6 @@
 /* job.c - state names, the table of moves, ids. */
 #include "common/job/job.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>

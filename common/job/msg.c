@@ -3,7 +3,6 @@
 #include "common/job/msg.h"
 
 #include <jansson.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

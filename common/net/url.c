@@ -3,7 +3,6 @@
 #include "common/net/url.h"
 
 #include <ctype.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/hex.h"

@@ -2,7 +2,6 @@
 /* key_remote.c - temporary credentials from STS, from a container's endpoint, and from EC2's metadata service. */
 #include <arpa/inet.h>
 #include <jansson.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "common/clock.h"

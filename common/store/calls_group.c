@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* calls_group.c - what a gateway asks of groups: each a script, its arguments in
  * the order of the comment at the script's top. */
-#include <string.h>
 
 #include "common/store/internal.h"
 

@@ -5,7 +5,6 @@
  * to write anything else: of each watched job the server pays for it. Strings
  * and arrays alone come; they are read into the same form as an answer. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/store/internal.h"
 

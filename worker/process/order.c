@@ -3,7 +3,6 @@
 #include "worker/process/order.h"
 
 #include <stddef.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

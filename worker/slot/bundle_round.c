@@ -2,7 +2,6 @@
 /* bundle_round.c - passes a bundle's jobs to the executor in rounds, as many as fit into the shared memory. */
 #include "worker/slot/bundle_impl.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/clock.h"

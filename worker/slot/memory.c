@@ -11,7 +11,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/clock.h"
 #include "common/sys/proctree.h"
 #include "worker/slot/attempt.h"
 #include "worker/slot/kept.h"

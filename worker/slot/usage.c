@@ -7,7 +7,6 @@
 #include "worker/slot/usage.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 

@@ -3,7 +3,6 @@
  * Gateways of 0.2.0 delete them at once; those of 0.1.0 lack the route. An unreported result expires with its
  * record. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "cli/interrupt.h"
 #include "cli/map/run/run_impl.h"

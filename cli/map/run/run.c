@@ -4,7 +4,6 @@
 
 #include <stdarg.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "cli/interrupt.h"
 #include "cli/map/core/joblog.h"

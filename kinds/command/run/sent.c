@@ -3,11 +3,9 @@
  * the guard copies its files. */
 #include "kinds/command/spec/sent.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include "common/buf.h"
 #include "common/clock.h"

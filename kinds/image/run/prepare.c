@@ -10,8 +10,6 @@
 
 #include <vips/vector.h> /* needs the former */
 
-#include "kinds/image/spec/image.h"
-#include "kinds/image/spec/ops.h"
 #include "kinds/task.h"
 
 #define SIDE 32           /* pixels of the tiny image */

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* key.c - the keys of the document, a byte at a time, with their escapes. */
 #include "common/hex.h"
-#include "kinds/matrix/spec/notation.h"
 #include "kinds/matrix/spec/reader_impl.h"
 
 enum err key_open(struct matrix_reader *r)

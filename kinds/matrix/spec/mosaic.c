@@ -2,9 +2,6 @@
 /* mosaic.c - see the header. */
 #include "kinds/matrix/spec/mosaic.h"
 
-#include <stdlib.h>
-#include <string.h>
-
 #include "kinds/matrix/spec/npy.h"
 
 #define CHECKED_MAX 64 /* pieces looked at before the first byte: as many as a reader of files keeps open */

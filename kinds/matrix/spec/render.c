@@ -17,7 +17,6 @@
 #include "kinds/matrix/spec/matrix.h"
 #include "kinds/matrix/spec/npy.h"
 #include "kinds/matrix/spec/mosaic.h"
-#include "kinds/render.h"
 
 /* ---- text -------------------------------------------------------------------------- */
 

@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include "kinds/command/run/files/filelist.h"
-#include "kinds/command/spec/fill.h"
 
 #define TYPE_TAR "application/x-tar"
 

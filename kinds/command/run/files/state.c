@@ -12,7 +12,6 @@
 
 #include "kinds/command/run/files/filelist.h"
 #include "kinds/command/run/files/unpack.h"
-#include "kinds/command/spec/fill.h"
 #include "kinds/raw.h"
 
 struct digest {
