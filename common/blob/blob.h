@@ -95,7 +95,6 @@ enum err blob_create(struct blob_store *b, const char *name, int64_t size, size_
 enum err blob_append(struct blob_writer *w, const void *bytes, size_t len, struct fault *why) MUST_CHECK;
 
 const char *blob_writer_name(const struct blob_writer *w);
-int64_t     blob_writer_size(const struct blob_writer *w); /* appended so far, head included */
 
 /* Borrowed descriptor, for an executor that writes all of the bytes itself, size of them if that was given to
  * blob_create. Where it was not they take their part of the quota at the seal. */

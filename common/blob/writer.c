@@ -293,7 +293,6 @@ enum err blob_append(struct blob_writer *w, const void *bytes, size_t len, struc
 }
 
 const char *blob_writer_name(const struct blob_writer *w) { return w->name; }
-int64_t     blob_writer_size(const struct blob_writer *w) { return w->size; }
 int         blob_writer_fd(const struct blob_writer *w) { return w->draft.fd; }
 
 int64_t writers_unwritten(const struct blob_store *b)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* job.c - state names, the table of moves, ids. */
+/* job.c - state names and ids. */
 #include "common/job/job.h"
 
 #include <stdlib.h>
@@ -9,29 +9,19 @@
 #include "common/clock.h"
 #include "common/hex.h"
 
-#define BIT(state) (1u << (state))
-
-static const struct {
-    const char *name;
-    unsigned    moves; /* states that may follow */
-} states[JOB_STATE_COUNT] = {
-    [JOB_UNCONFIRMED] = {"unconfirmed", BIT(JOB_PENDING) | BIT(JOB_IN_PROGRESS)},
-    [JOB_PENDING] = {"pending", BIT(JOB_IN_PROGRESS) | BIT(JOB_FAILED) | BIT(JOB_CANCELLED)},
-    [JOB_IN_PROGRESS] = {"in-progress", BIT(JOB_PENDING) | BIT(JOB_IN_PROGRESS) | BIT(JOB_RETRYING) |
-                                            BIT(JOB_COMPLETED) | BIT(JOB_FAILED) | BIT(JOB_CANCELLED)},
-    [JOB_RETRYING] = {"retrying", BIT(JOB_IN_PROGRESS) | BIT(JOB_FAILED) | BIT(JOB_CANCELLED)},
-    [JOB_COMPLETED] = {"completed", 0},
-    [JOB_FAILED] = {"failed", BIT(JOB_PENDING)},
-    [JOB_CANCELLED] = {"cancelled", 0},
+static const char *const state_names[JOB_STATE_COUNT] = {
+    [JOB_UNCONFIRMED] = "unconfirmed", [JOB_PENDING] = "pending",     [JOB_IN_PROGRESS] = "in-progress",
+    [JOB_RETRYING] = "retrying",       [JOB_COMPLETED] = "completed", [JOB_FAILED] = "failed",
+    [JOB_CANCELLED] = "cancelled",
 };
 
-const char *job_state_name(enum job_state state) { return states[state].name; }
+const char *job_state_name(enum job_state state) { return state_names[state]; }
 
 enum job_state job_state_from_name(const char *name)
 {
     int i = 0;
 
-    while (i < JOB_STATE_COUNT && strcmp(states[i].name, name) != 0)
+    while (i < JOB_STATE_COUNT && strcmp(state_names[i], name) != 0)
         i++;
     return (enum job_state)i;
 }
@@ -40,8 +30,6 @@ bool job_state_is_terminal(enum job_state state)
 {
     return state == JOB_COMPLETED || state == JOB_FAILED || state == JOB_CANCELLED;
 }
-
-bool job_state_may_move(enum job_state from, enum job_state to) { return states[from].moves & BIT(to); }
 
 /* Random bytes from a pool that the kernel fills a page at a time: two draws
  * per job are too many for a system call each. */

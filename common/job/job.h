@@ -6,8 +6,7 @@
  *                  drain | +--deadline------|--|--+--> failed
  *                        +------------------+  +-----> retrying --claim--> ...
  *
- * The store's scripts guard these moves atomically; this table is their
- * statement, checked against the scripts by the tests.
+ * The store's scripts guard these moves atomically.
  */
 #ifndef MILLRACE_JOB_H
 #define MILLRACE_JOB_H
@@ -36,9 +35,6 @@ const char *job_state_name(enum job_state state);
 enum job_state job_state_from_name(const char *name);
 
 bool job_state_is_terminal(enum job_state state);
-
-/* Whether the contract knows a move between the two. */
-bool job_state_may_move(enum job_state from, enum job_state to);
 
 /* Writes a new UUIDv7 (RFC 9562): 48 bits of wall time in ms, the rest random.
  * Ids made by one process ascend. */

@@ -77,7 +77,6 @@ static void round_trip(struct bench *t, size_t len, size_t piece, bool is_announ
     for (size_t at = 0; at < len; at += piece)
         append(w, bytes + at, len - at < piece ? len - at : piece);
     assert_string_equal(blob_writer_name(w), name);
-    assert_int_equal(blob_writer_size(w), len);
     assert_int_equal(blob_open(t->store, name, &fd, &info, &why), ERR_NO_BLOB);
     a = seal(t, w, NULL, NULL, NULL);
     sum_of(bytes, len, "", 0, sum);
@@ -128,7 +127,6 @@ static void blob__head_is_filled_in_at_the_end_and_summed_last(void **state)
     int                 fd;
 
     append(w, "the rest", 8);
-    assert_int_equal(blob_writer_size(w), 16);
     assert_int_equal(seal(t, w, "in front", NULL, NULL).e, ERR_OK);
     sum_of("the rest", 8, "in front", 8, sum);
     assert_int_equal(blob_open(t->store, UUID, &fd, &info, &why), ERR_OK);

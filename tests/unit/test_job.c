@@ -8,20 +8,6 @@
 #include "common/job/retry.h"
 #include "tests/unit/check.h"
 
-static void job__terminal_states_are_left_by_a_retry_alone(void **state)
-{
-    (void)state;
-    for (int from = 0; from < JOB_STATE_COUNT; from++)
-        for (int to = 0; to < JOB_STATE_COUNT; to++)
-            if (job_state_is_terminal(from) && job_state_may_move(from, to)) {
-                assert_int_equal(from, JOB_FAILED);
-                assert_int_equal(to, JOB_PENDING);
-            }
-    assert_true(job_state_may_move(JOB_IN_PROGRESS, JOB_PENDING)); /* drain */
-    assert_false(job_state_may_move(JOB_PENDING, JOB_COMPLETED));
-    assert_false(job_state_may_move(JOB_PENDING, JOB_UNCONFIRMED));
-}
-
 static void job__state_names_go_both_ways(void **state)
 {
     (void)state;
@@ -115,7 +101,6 @@ static void retry__an_early_message_waits_on_the_largest_rung_within(void **stat
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(job__terminal_states_are_left_by_a_retry_alone),
         cmocka_unit_test(job__state_names_go_both_ways),
         cmocka_unit_test(job__ids_are_uuid_v7_and_ascend),
         cmocka_unit_test(job__what_is_no_id_is_refused),
