@@ -5,13 +5,10 @@ from __future__ import annotations
 from collections import OrderedDict, deque
 from contextlib import suppress
 from threading import RLock
-from typing import TYPE_CHECKING
 
+from .._pickles.records import Piece
+from ..client import Client
 from ..errors import MillraceError
-
-if TYPE_CHECKING:
-    from .._pickles.records import Piece
-    from ..client import Client
 
 KEPT_BYTES = 4 * 1024 ** 3  # limit for the uploads that are kept for reuse
 

@@ -9,14 +9,12 @@ import socket
 import threading
 from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from .._http.connections import FAULTS
+from ..client import Client
 from ..errors import Refused
 from ..group import Group
-
-if TYPE_CHECKING:
-    from ..client import Client
 
 INLINE_BYTES = 64 * 1024  # a larger result is not in the stream, where it would delay the others
 POLL_SECONDS = 2  # of a long poll at an old gateway, which stop() cannot interrupt

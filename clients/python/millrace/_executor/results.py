@@ -14,17 +14,15 @@ import weakref
 from collections import deque
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from .. import unpacking
 from .._http.download import MemoryDownload
 from .._http.patience import cleanup
 from .._pickles.records import Outcome, Report, Snapshot, Span
+from ..client import Client
 from ..errors import MillraceError, Refused
 from .ends import End
-
-if TYPE_CHECKING:
-    from ..client import Client
 
 HEAD_BYTES = 16384  # the first line of most results is shorter
 DELETE_AT_ONCE = 100

@@ -6,13 +6,10 @@ import math
 import time
 import warnings
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
+from ..client import Client
 from ..errors import GatewayAway
-
-if TYPE_CHECKING:
-    from ..client import Client
-    from ..group import Group
+from ..group import Group
 
 SECONDS = 5  # how long a count is cached
 START_SECONDS = 30  # a fleet that scales from zero usually has a worker by then
