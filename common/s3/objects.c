@@ -49,16 +49,11 @@ static enum err get_start(struct s3_bucket *b, const struct s3_call *call, const
 {
     char              range[48], code[S3_CODE_BYTES] = "";
     struct http_pair  headers[] = {{"range", range}, {0}};
-    struct s3_request r = {.method = "GET",
-                           .key = key,
-                           .headers = headers,
-                           .receive = receive_start,
-                           .read = read_start,
-                           .ctx = s,
-                           .code = code};
+    struct s3_request r = {"GET", key, .headers = headers, .receive = receive_start, .read = read_start, .ctx = s};
     long              status;
     enum err          e;
 
+    r.code = code;
     snprintf(range, sizeof range, "bytes=0-%zu", s->wanted - 1);
     e = s3_request(b, call, &r, &status, why);
     if (status == 416) {

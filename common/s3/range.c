@@ -37,19 +37,14 @@ static bool is_complete(void *ctx, const struct http_answer *a)
 enum err s3_read_range(struct s3_bucket *b, const struct s3_call *call, const char *key, int64_t offset, size_t len,
                        struct buf *bytes, struct object_version *out, struct fault *why)
 {
-    struct range            r = {.offset = offset, .len = len, .bytes = bytes, .before = bytes->len};
-    char                    text[64], code[S3_CODE_BYTES] = "";
-    const struct http_pair  headers[] = {{"range", text}, {0}};
-    const struct s3_request get = {.method = "GET",
-                                   .key = key,
-                                   .headers = headers,
-                                   .receive = receive,
-                                   .read = is_complete,
-                                   .ctx = &r,
-                                   .code = code};
-    long                    status;
-    enum err                e;
+    struct range           r = {.offset = offset, .len = len, .bytes = bytes, .before = bytes->len};
+    char                   text[64], code[S3_CODE_BYTES] = "";
+    const struct http_pair headers[] = {{"range", text}, {0}};
+    struct s3_request      get = {"GET", key, .headers = headers, .receive = receive, .read = is_complete, .ctx = &r};
+    long                   status;
+    enum err               e;
 
+    get.code = code;
     if (offset == S3_FROM_END)
         snprintf(text, sizeof text, "bytes=-%zu", len);
     else
