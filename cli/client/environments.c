@@ -1,16 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* environments.c - fetches and reads the list of environments. */
+/* environments.c - reads the list of environments. */
 #include "cli/client/environments.h"
 
 #include <string.h>
-
-enum outcome environments_get(struct cli *cli, json_t **document)
-{
-    struct transfer t;
-
-    transfer_init(&t, "GET", "/environments");
-    return call_json(cli, &t, document);
-}
 
 /* Until a worker has reported the platform, only the interpreter's name shows that it is Python. */
 static bool is_python(const json_t *environment)

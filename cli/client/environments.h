@@ -5,9 +5,6 @@
 
 #include "cli/client/jobs.h"
 
-/* Prints any error. *document is owned, and NULL after an error. */
-enum outcome environments_get(struct cli *cli, json_t **document);
-
 /* True if the fleet can build packages for this environment of the document. */
 bool environment_has_builder(const json_t *document, const json_t *environment);
 

@@ -98,13 +98,10 @@ static void print_causes(const json_t *causes, int64_t failed, struct buf *line,
 
 static enum outcome print_failed(struct cli *cli, const json_t *group, struct buf *line, FILE *to)
 {
-    int64_t         failed = count_of(json_object_get(group, "jobs"), "failed");
-    struct transfer t;
-    json_t         *counts;
-    enum outcome    o;
+    int64_t      failed = count_of(json_object_get(group, "jobs"), "failed");
+    json_t      *counts;
+    enum outcome o = call_get(cli, &counts, "/jobs/counts?state=failed&group=%s", text_of(group, "id"));
 
-    transfer_init(&t, "GET", "/jobs/counts?state=failed&group=%s", text_of(group, "id"));
-    o = call_json(cli, &t, &counts);
     buf_text(line, " ");
     put_thousands(line, failed);
     buf_text(line, " failed");

@@ -104,10 +104,7 @@ enum outcome job_find(struct cli *cli, const char *conditions, json_t **job)
     enum outcome o;
 
     do { /* a page may be empty although later ones are not */
-        struct transfer t;
-
-        transfer_init(&t, "GET", "/jobs%s&limit=1%s%s", conditions, page ? "&after=" : "", text_of(page, "next"));
-        o = call_json(cli, &t, &next);
+        o = call_get(cli, &next, "/jobs%s&limit=1%s%s", conditions, page ? "&after=" : "", text_of(page, "next"));
         json_decref(page);
         page = next;
         *job = json_incref(json_array_get(json_object_get(page, "jobs"), 0));

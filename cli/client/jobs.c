@@ -54,6 +54,18 @@ enum outcome call_json(struct cli *cli, struct transfer *t, json_t **out)
     return read_json(cli, t, NULL, out);
 }
 
+enum outcome call_get(struct cli *cli, json_t **out, const char *path, ...)
+{
+    struct transfer t;
+    va_list         args;
+
+    transfer_init(&t, "GET", "%s", "");
+    va_start(args, path);
+    buf_vprintf(&t.path, path, args);
+    va_end(args);
+    return call_json(cli, &t, out);
+}
+
 static void job_transfer(struct transfer *t, const char *method, const char *id, const char *behind)
 {
     struct buf path = {0};

@@ -5,19 +5,11 @@
 #include "cli/table.h"
 #include "common/job/job.h"
 
-enum outcome stats_get(struct cli *cli, json_t **out)
-{
-    struct transfer t;
-
-    transfer_init(&t, "GET", "/stats");
-    return call_json(cli, &t, out);
-}
-
 enum outcome stats_show(struct cli *cli, const char *member, void (*view)(const json_t *stats, struct buf *out))
 {
     json_t      *stats;
     struct buf   text = {0};
-    enum outcome o = stats_get(cli, &stats);
+    enum outcome o = call_get(cli, &stats, "/stats");
 
     if (o)
         return o;

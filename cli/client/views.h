@@ -5,9 +5,6 @@
 
 #include "cli/client/jobs.h"
 
-/* Calls for the document. */
-enum outcome stats_get(struct cli *cli, json_t **out);
-
 /* Calls, and prints: with --json the document, or its member of this name (NULL: all); else what view appends. */
 enum outcome stats_show(struct cli *cli, const char *member, void (*view)(const json_t *stats, struct buf *out));
 

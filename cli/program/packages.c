@@ -10,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/client/environments.h"
+#include "cli/client/jobs.h"
 #include "cli/client/fetch.h"
 #include "cli/client/jobs.h"
 #include "cli/program/build.h"
@@ -75,7 +75,7 @@ void packages_recall(const char *id, struct packages *packages)
 
 static enum outcome get_environments(struct cli *cli, json_t **document)
 {
-    enum outcome o = environments_get(cli, document);
+    enum outcome o = call_get(cli, document, "/environments");
 
     if (!o && !json_object_get(*document, "packages"))
         return give_up(EXIT_REFUSED, "the gateway is too old for --packages; upgrade the fleet");

@@ -39,13 +39,10 @@ static void print_audit(const json_t *audit, bool is_ok)
 
 static enum outcome run(struct cli *cli)
 {
-    struct transfer t;
-    json_t         *audit;
-    bool            is_ok;
-    enum outcome    o;
+    json_t      *audit;
+    bool         is_ok;
+    enum outcome o = call_get(cli, &audit, "/audit");
 
-    transfer_init(&t, "GET", "/audit");
-    o = call_json(cli, &t, &audit);
     if (o)
         return o;
     is_ok = json_is_true(json_object_get(audit, "ok"));

@@ -20,7 +20,7 @@ static const struct column columns[] = {
 static enum outcome run(struct cli *cli)
 {
     json_t      *document;
-    enum outcome o = environments_get(cli, &document);
+    enum outcome o = call_get(cli, &document, "/environments");
     json_t      *environments = json_object_get(document, "environments");
 
     for (size_t i = 0; i < json_array_size(environments); i++) {

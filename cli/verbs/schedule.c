@@ -81,14 +81,11 @@ static enum outcome run_new(struct cli *cli)
 /* The gateway knows schedules by id only, and their names need not be unique. *id is owned; NULL after an error. */
 static enum outcome find_by_name(struct cli *cli, const char *name, char **id)
 {
-    struct transfer t;
-    json_t         *answer, *each;
-    size_t          i, found = 0;
-    const char     *last = "";
-    enum outcome    o;
+    json_t      *answer, *each;
+    size_t       i, found = 0;
+    const char  *last = "";
+    enum outcome o = call_get(cli, &answer, "/schedules");
 
-    transfer_init(&t, "GET", "/schedules");
-    o = call_json(cli, &t, &answer);
     json_array_foreach(json_object_get(answer, "schedules"), i, each)
     {
         if (*name && !strcmp(text_of(each, "name"), name)) {

@@ -90,6 +90,15 @@ static bool read_keys(struct top *top)
 
 /* ---- drawing ------------------------------------------------------------------ */
 
+static void view_tables(const json_t *stats, const json_t *workers, struct buf *out)
+{
+    view_jobs(stats, out);
+    buf_text(out, "\n");
+    view_queues(stats, out);
+    buf_text(out, "\n");
+    view_workers(workers, out);
+}
+
 static void view_head(const struct top *top, struct buf *out)
 {
     const char *trouble = *top->stream.call.reason ? top->stream.call.reason : top->trouble;
@@ -134,13 +143,8 @@ static bool draw(const struct top *top)
     if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) || !size.ws_row || !size.ws_col)
         size = (struct winsize){.ws_row = 24, .ws_col = 80};
     view_head(top, &text);
-    if (top->stats) {
-        view_jobs(top->stats, &text);
-        buf_text(&text, "\n");
-        view_queues(top->stats, &text);
-        buf_text(&text, "\n");
-        view_workers(top->workers, &text);
-    }
+    if (top->stats)
+        view_tables(top->stats, top->workers, &text);
     add_frame(&frame, &text, &size);
     fwrite(frame.data, 1, frame.len, stdout);
     fflush(stdout);
@@ -250,27 +254,7 @@ static enum outcome watch(struct top *top, int64_t every_ms)
 
 /* ---- the verb -------------------------------------------------------------------- */
 
-static enum outcome list_once(struct cli *cli)
-{
-    json_t      *stats;
-    struct buf   text = {0};
-    enum outcome o = stats_get(cli, &stats);
-
-    if (o)
-        return o;
-    view_jobs(stats, &text);
-    buf_text(&text, "\n");
-    view_queues(stats, &text);
-    buf_text(&text, "\n");
-    view_workers(stats, &text);
-    if (cli->is_json)
-        print_json(stats);
-    else
-        fwrite(text.data, 1, text.len, stdout);
-    buf_free(&text);
-    json_decref(stats);
-    return EXIT_OK;
-}
+static void view_once(const json_t *stats, struct buf *out) { view_tables(stats, stats, out); }
 
 static enum outcome run(struct cli *cli)
 {
@@ -278,7 +262,7 @@ static enum outcome run(struct cli *cli)
     enum outcome o;
 
     if (cli->is_json || !isatty(STDOUT_FILENO))
-        return list_once(cli);
+        return stats_show(cli, NULL, view_once);
     stream_init(&top.stream, "/events?types=status,workers", on_event, &top);
     terminal_open(&top);
     o = watch(&top, (int64_t)(line_real(&cli->line, EVERY_OPTION, 1) * PER_SECOND_MS));
