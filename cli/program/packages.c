@@ -10,7 +10,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/client/jobs.h"
 #include "cli/client/fetch.h"
 #include "cli/client/jobs.h"
 #include "cli/program/build.h"
