@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* shared.h - tells the data that jobs share from a job's own files, by stat alone.
+ *
+ * Such a file or folder is read-only, and the nanoseconds of its mtime follow from its inode number. So a hard link has
+ * the mark, and a copy with the same mode and time does not. A mode bit would not do: gzip refuses a sticky file. */
+#ifndef MILLRACE_COMMAND_SHARED_H
+#define MILLRACE_COMMAND_SHARED_H
+
+#include <stdbool.h>
+#include <sys/stat.h>
+
+/* Never 0, which the files from a tar have. */
+static inline long shared_mark_ns(const struct stat *s) { return 1 + (long)(s->st_ino % 999999999); }
+
+/* Nothing may change the mode or times of such a file for a job. */
+static inline bool file_is_shared(const struct stat *s)
+{
+    return !(s->st_mode & (S_IWUSR | S_IWGRP | S_IWOTH)) && s->st_mtim.tv_nsec == shared_mark_ns(s);
+}
+
+#endif
