@@ -14,8 +14,8 @@ target_link_libraries(place_core PUBLIC ground PkgConfig::jansson)
 add_library(pack_core STATIC program/pack.c program/editable.c program/ignore.c program/omitted.c)
 target_link_libraries(pack_core PUBLIC ground)
 # Likewise how `millrace sweep` turns its arguments into command lines.
-add_library(sweep_core STATIC sweep/command_line.c sweep/csv.c sweep/grid.c sweep/template.c)
-target_link_libraries(sweep_core PUBLIC scratch ground)
+add_library(sweep_core STATIC sweep/command_line.c sweep/csv.c sweep/grid.c sweep/template.c values.c)
+target_link_libraries(sweep_core PUBLIC scratch ground PkgConfig::jansson)
 # The packer of virtual environments is written in Python, and embedded as a zip file.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(packer ${CMAKE_SOURCE_DIR}/clients/python/millrace/packer)
@@ -27,8 +27,10 @@ add_custom_command(OUTPUT packer_zip.c
 file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} client/*.c results/*.c verbs/*.c map/run/*.c)
 add_executable(millrace main.c line.c help.c interrupt.c messages.c patience.c ${sources} map/map.c place/place.c
     place/kubectl.c program/build.c program/job_spec.c program/package_list.c program/packages.c program/packer.c
-    program/send.c program/variables.c program/venv.c packer_zip.c sweep/sweep.c)
+    program/send.c program/variables.c program/venv.c packer_zip.c)
 target_link_libraries(millrace PRIVATE map_core place_core pack_core sweep_core ground sha256 PkgConfig::libcurl)
+target_sources(millrace PRIVATE sweep/params.c sweep/runs.c sweep/sources.c sweep/submit.c sweep/sweep.c
+    sweep/warnings.c)
 
 install_manual(millrace 1 man)
 # The program prints its own shell completion scripts.
