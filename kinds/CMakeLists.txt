@@ -19,7 +19,7 @@ file(READ command/run/guard/warm.py warm_python HEX)
 string(REGEX REPLACE "(..)" "0x\\1," warm_python "${warm_python}")
 file(CONFIGURE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/warm_python.c CONTENT
     "extern const char warm_python[];\nconst char warm_python[] = {@warm_python@ 0};\n" @ONLY)
-add_library(kind_specs STATIC ${CMAKE_CURRENT_BINARY_DIR}/warm_python.c kind.c args.c batch.c bind.c decode.c render.c hash/spec.c spin/spec.c
+add_library(kind_specs STATIC ${CMAKE_CURRENT_BINARY_DIR}/warm_python.c kind.c args.c batch.c bind.c decode.c media.c render.c hash/spec.c spin/spec.c
     ${matrix_spec} ${image_spec} ${command_spec})
 target_link_libraries(kind_specs PUBLIC ground PRIVATE PkgConfig::zlib)
 
@@ -32,7 +32,7 @@ files_of(command_run command/run run sent build kept launch failure)
 files_of(command_guard command/run/guard guard tree exec warm leftovers handover)
 files_of(command_sandbox command/run/sandbox sandbox landlock walls syscall_proxy descriptors process)
 files_of(command_output command/run/output tail cause hint progress answer)
-files_of(command_files command/run/files folder copy filelist unpack collect media state cache venv platform)
+files_of(command_files command/run/files folder copy filelist unpack collect state cache venv platform)
 # The builder's program with the packer, as a zip file in an array.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(packer_folder ${PROJECT_SOURCE_DIR}/clients/python/millrace/packer)

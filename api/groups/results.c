@@ -18,6 +18,7 @@
 #include "api/gateway.h"
 #include "api/http/query.h"
 #include "api/reply/errors.h"
+#include "api/reply/input_warning.h"
 #include "api/reply/job_error.h"
 #include "api/reply/longpoll.h"
 #include "api/results/pieces.h"
@@ -171,6 +172,7 @@ static void put_head(struct page_entry *e, const struct record *record)
             buf_printf(&e->head, ",\"%s\":", job_options[shown[i]].name);
             job_option_put(&e->head, shown[i], record->options[shown[i]]);
         }
+    input_warning_put(&e->head, record->options[JOB_OPTION_input_versions]);
     if (*record->replaced_by)
         buf_printf(&e->head, ",\"replaced_by\":\"%s\"", record->replaced_by);
     if (record->state == JOB_FAILED)

@@ -109,6 +109,8 @@ static enum err read_rule(json_t *entry, struct rule *out, struct fault *why)
         if (!json_string_length(json_array_get(out->keys, i)))
             return fault_set(why, ERR_CONFIG, "\"keys\" must be a list of the names of API keys");
     out->credentials = text_of(entry, "credentials");
+    if (out->access == BUCKET_WRITE && strcmp(out->credentials, "none") == 0)
+        return fault_set(why, ERR_CONFIG, "writing needs credentials; with none, \"access\" must be read");
     out->region = text_of(entry, "region");
     out->endpoint = text_of(entry, "endpoint");
     return read_encryption(entry, out, why);

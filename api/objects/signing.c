@@ -16,6 +16,7 @@
 #include "common/base64.h"
 #include "common/faultpoint.h"
 #include "common/member.h"
+#include "kinds/media.h"
 
 #define BODY_MAX_BYTES ((size_t)S3_PARTS_MAX * (OBJECT_ETAG_BYTES + 4))
 #define COMPLETE_PATIENCE_MS 60000
@@ -183,6 +184,15 @@ static enum err abort_upload(struct signing *s, const char *upload, const struct
     return *upload ? s3_upload_abort(s->output.bucket, call, s->output.key, upload, why) : ERR_OK;
 }
 
+/* Only a program's result may be in whatever format the key names. */
+static const char *output_type(const struct signing *s)
+{
+    const char *given = text_of(s->asked, "content_type"), *named = media_of_name(s->output.key);
+    int         kind = kind_find(s->job[KIND]);
+
+    return named && kind >= 0 && kinds[kind]->runs_programs && !strcmp(given, kinds[kind]->result_type) ? named : given;
+}
+
 /* The abort is the fence: a request to complete the earlier upload may still be on its way, and must fail. `upload`
  * in the request is the worker's own last one, which Redis may have lost. */
 static enum err begin(struct signing *s, const struct s3_call *call, struct fault *why)
@@ -192,7 +202,7 @@ static enum err begin(struct signing *s, const struct s3_call *call, struct faul
 
     if (abort_upload(s, s->job[UPLOAD], call, why) ||
         (strcmp(own, s->job[UPLOAD]) != 0 && abort_upload(s, own, call, why)) ||
-        s3_upload_begin(s->output.bucket, call, s->output.key, text_of(s->asked, "content_type"), s->upload, why))
+        s3_upload_begin(s->output.bucket, call, s->output.key, output_type(s), s->upload, why))
         return why->err;
     json_object_set_new(s->answer, "upload", json_string(s->upload));
     return put_url(s, s3_sign_part(s->output.bucket, call, s->output.key, s->upload, 1, &url, why), &url);

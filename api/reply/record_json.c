@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "api/gateway.h"
+#include "api/reply/input_warning.h"
 #include "api/reply/job_error.h"
 #include "common/clock.h"
 
@@ -88,6 +89,7 @@ static void put_record(const struct gateway *gw, const char *prefix, const struc
     put_text(out, "schedule", r->schedule);
     put_text(out, "schedule_name", r->schedule_name);
     put_options(out, r);
+    input_warning_put(out, r->options[JOB_OPTION_input_versions]);
     for (int i = 0; i < PARAMS_PIECES && r->params[i]; i++)
         buf_printf(out, "%s%s", i ? "" : ",\"params\":", r->params[i]);
     if (r->result_bytes >= 0) {

@@ -13,11 +13,13 @@
 #include "api/input/spill.h"
 #include "api/submit/batch_parser.h"
 #include "api/submit/submit_impl.h"
+#include "common/str.h"
 
 #define IN_FLIGHT_MAX 1000       /* jobs: enough for several unconfirmed bundles */
 #define ANSWERS_MAX (256u << 10) /* unsent bytes */
 #define EARLY_BYTES (64u << 10)  /* of answers that start the response before the body ends */
 #define LINE_SLACK (64u << 10)   /* bytes of a line besides its input in base64 */
+#define OUTPUTS_MAX 10000        /* addresses that a batch remembers */
 
 struct answer {
     struct answer *next;
@@ -42,6 +44,7 @@ struct batch {
     bool                 uses_results; /* some line had result= */
     struct denial        denial;       /* of the first job over a quota */
     bool                 is_denial_logged;
+    json_t              *outputs; /* owned: a set of the objects that its jobs write; NULL after the warning */
 };
 
 static void unref(struct batch *b)
@@ -49,8 +52,29 @@ static void unref(struct batch *b)
     if (--b->refs)
         return;
     batch_parser_free(b->parser);
+    json_decref(b->outputs);
     buf_free(&b->ready);
     free(b);
+}
+
+/* Only a warning, since any one of the results may be enough. */
+static void warn_of_shared_output(struct batch *b, const char *output, struct buf *answer)
+{
+    char *text;
+
+    if (!json_object_get(b->outputs, output)) {
+        if (json_object_size(b->outputs) < OUTPUTS_MAX)
+            json_object_set_new(b->outputs, output, json_true());
+        return;
+    }
+    text = xprintf("several jobs write %s, so only one result stays; give each job an address of its own, in an array "
+                   "with {index}",
+                   output);
+    buf_text(answer, ",\"warning\":");
+    buf_json(answer, text);
+    free(text);
+    json_decref(b->outputs);
+    b->outputs = NULL;
 }
 
 static void set_answer(struct answer *a, const struct outcome *o)
@@ -65,7 +89,10 @@ static void set_answer(struct answer *a, const struct outcome *o)
             buf_printf(&text, ",\"retry_after\":%" PRId64, o->denial->retry_s);
         buf_text(&text, "}}\n");
     } else {
-        buf_printf(&text, ",\"id\":\"%s\"%s}\n", o->id, o->is_reused ? ",\"reused\":true" : "");
+        buf_printf(&text, ",\"id\":\"%s\"%s", o->id, o->is_reused ? ",\"reused\":true" : "");
+        if (o->output && !o->is_reused && a->batch->outputs)
+            warn_of_shared_output(a->batch, o->output, &text);
+        buf_text(&text, "}\n");
     }
     a->text = buf_detach(&text);
 }
@@ -238,6 +265,7 @@ static void on_start(struct request *r)
     b->request = r;
     b->gw = request_gateway(r);
     b->refs = 1;
+    b->outputs = json_object();
     b->last = &b->first;
     b->parser = batch_parser_new((size_t)b->gw->settings.inline_max / 3 * 4 + LINE_SLACK);
     request_set_state(r, b);

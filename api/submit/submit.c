@@ -197,6 +197,8 @@ static void answer_sender(struct submit *s)
         submit_respond(s->request, &s->outcome);
         return; /* on_gone frees s */
     }
+    if (!s->msg->options[JOB_OPTION_after])
+        s->outcome.output = s->msg->options[JOB_OPTION_output_object];
     if (s->fn)
         s->fn(s->ctx, &s->outcome);
     submit_free(s);

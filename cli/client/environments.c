@@ -4,11 +4,13 @@
 
 #include <string.h>
 
+#include "common/str.h"
+
 /* Until a worker has reported the platform, only the interpreter's name shows that it is Python. */
 static bool is_python(const json_t *environment)
 {
     return *text_of(json_object_get(environment, "platform"), "abi") ||
-           !strncmp(basename(text_of(environment, "interpreter")), "python", strlen("python"));
+           starts_with(basename(text_of(environment, "interpreter")), "python");
 }
 
 bool environment_has_builder(const json_t *document, const json_t *environment)

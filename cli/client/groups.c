@@ -8,6 +8,7 @@
 #include "cli/client/calls.h"
 #include "cli/query.h"
 #include "common/clock.h"
+#include "common/str.h"
 #include "common/job/job.h"
 #include "common/sys/quote.h"
 #include "common/text.h"
@@ -95,7 +96,7 @@ bool group_is_python_map(const json_t *group)
 {
     static const char start[] = "Python map of "; /* a stored format: docs/reference/protocol.md, "Named maps" */
 
-    return strncmp(text_of(group, "description"), start, strlen(start)) == 0;
+    return starts_with(text_of(group, "description"), start);
 }
 
 enum outcome job_find(struct cli *cli, const char *conditions, json_t **job)

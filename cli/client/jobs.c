@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <unistd.h>
 
 #include "cli/client/fetch.h"
 #include "cli/client/job_objects.h"
@@ -150,8 +151,10 @@ enum outcome job_wait(struct cli *cli, const char *id, json_t **out)
         if (o)
             return o;
         state = job_state_from_name(text_of(*out, "state"));
-        if (state == JOB_STATE_COUNT || job_state_is_terminal(state))
+        if (state == JOB_STATE_COUNT || job_state_is_terminal(state)) {
+            print_job_warning(*out);
             return state == JOB_COMPLETED ? EXIT_OK : EXIT_JOB;
+        }
         reason = text_of(json_object_get(*out, "blocked"), "detail");
         if (*reason && !is_told)
             complain("job %s waits: %s", id, reason);
@@ -209,6 +212,7 @@ enum outcome job_result(struct cli *cli, const char *id, const char *accept, con
 
 enum outcome job_deliver(struct cli *cli, const json_t *record, const char *accept, const char *file)
 {
+    print_job_warning(record);
     if (job_written(record))
         return job_show_written(cli, record, file);
     return job_result(cli, text_of(record, "id"), accept, file);
@@ -293,6 +297,18 @@ static void print_row(const char *name, const char *text)
         return;
     printf("%-10s ", name);
     print_line(text);
+}
+
+void print_job_warning(const json_t *record)
+{
+    static bool is_printed;
+
+    if (is_printed || !*text_of(record, "warning"))
+        return;
+    is_printed = true;
+    if (isatty(STDERR_FILENO))
+        fputs("\r\033[K", stderr); /* a line of progress */
+    complain("warning: %s", text_of(record, "warning"));
 }
 
 void print_state(const json_t *record)
@@ -394,6 +410,7 @@ void print_record(const json_t *record)
     print_row("kind", text_of(record, "kind"));
     print_row("state", text_of(record, "state"));
     print_cause(record);
+    print_row("warning", text_of(record, "warning"));
     print_row("waits", text_of(json_object_get(record, "blocked"), "detail"));
     print_attempts(record);
     print_row("created", text_of(record, "created"));

@@ -17,6 +17,7 @@
 #include "cli/map/core/choice.h"
 #include "cli/interrupt.h"
 #include "cli/map/core/joblog.h"
+#include "cli/map/core/markers.h"
 #include "cli/map/core/names.h"
 #include "cli/map/core/prefix.h"
 #include "cli/map/run/objects.h"
@@ -173,14 +174,16 @@ static void add_input(void *ctx, const struct listed *object)
 static enum outcome read_dataset(struct map *m, struct plan *found)
 {
     const struct walk_left_out *n = &m->left_out;
+    struct markers              markers = {.each = add_input, .ctx = m};
     enum outcome                o = EXIT_OK;
 
     m->found = found;
     if (object_has_scheme(m->dataset))
-        o = objects_list(m->cli->http, m->dataset, add_input, m);
+        o = objects_list(m->cli->http, m->dataset, markers_filter, &markers);
     else if (walk_dataset(m->dataset, m->state.choice, target_has_pictures(m->state.target), found, &m->left_out,
                           &m->why))
         o = refuse(m);
+    markers_end(&markers);
     m->found = NULL;
     if (o || !m->is_new || found->count)
         return o;

@@ -61,6 +61,7 @@ static void take_line(struct collection *c, const char *text, size_t len)
     int64_t number = is_gap ? 0 : c->size ? count_of(line, "index") : c->last + 1;
 
     c->has_gaps |= is_gap;
+    print_job_warning(line);
     if (line && (!is_gap || c->is_by_end))
         resume_after(c, line);
     if (c->size && json_object_get(line, "replaced_by")) /* the new job has the same index */

@@ -31,7 +31,7 @@ static enum err connect_bucket(struct bucket *k, const struct blob_bucket_config
         return ERR_CONFIG;
     if (!*config->region)
         return fault_set(why, ERR_CONFIG, "MILLRACE_BLOB_BUCKET needs its region: set MILLRACE_BLOB_BUCKET_REGION");
-    if (!*config->credentials)
+    if (!*config->credentials || !strcmp(config->credentials, "none"))
         return fault_set(why, ERR_CONFIG,
                          "MILLRACE_BLOB_BUCKET needs a source of credentials: set MILLRACE_BLOB_BUCKET_CREDENTIALS");
     if (s3_credentials_open(config->credentials, &k->credentials, &inner))

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/member.h"
+
 static const char *const names[INPUT_OBJECTS_MAX] = {"object.0", "object.1"};
 
 const char *input_object_name(int index) { return names[index]; }
@@ -28,6 +30,7 @@ static bool read_version(json_t *value, struct object_version *out)
     out->size = size;
     snprintf(out->etag, sizeof out->etag, "%s", etag);
     snprintf(out->id, sizeof out->id, "%s", id);
+    snprintf(out->encoding, sizeof out->encoding, "%s", text_of(value, "encoding"));
     return true;
 }
 
@@ -67,6 +70,8 @@ json_t *object_version_to_json(const struct object_version *version, json_t *int
     json_object_set_new(into, "etag", json_string(version->etag));
     if (*version->id)
         json_object_set_new(into, "version", json_string(version->id));
+    if (*version->encoding)
+        json_object_set_new(into, "encoding", json_string(version->encoding));
     return into;
 }
 

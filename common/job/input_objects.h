@@ -29,7 +29,7 @@ bool input_objects_read(const char *text, struct input_objects *out);
 /* Returns the text; owned. */
 char *input_objects_write(const struct input_objects *objects);
 
-/* Adds size, etag and version to a JSON object, and returns that. */
+/* Adds size, etag, version and encoding to a JSON object, and returns that. */
 json_t *object_version_to_json(const struct object_version *version, json_t *into);
 
 /* The name that stands for an object among a job's blobs; static. */

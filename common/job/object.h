@@ -25,6 +25,7 @@ struct object_version {
     int64_t size;
     char    etag[OBJECT_ETAG_BYTES];     /* without quotes; opaque, as it need not be an MD5 */
     char    id[OBJECT_VERSION_ID_BYTES]; /* "" unless the bucket keeps versions */
+    char    encoding[8];                 /* the compression that its Content-Encoding names, or "" */
 };
 
 bool object_has_scheme(const char *text);

@@ -21,7 +21,7 @@
 #define WAIT_MS 10
 
 static const struct s3_key_source *const sources[] = {&s3_from_environment, &s3_from_file, &s3_from_web_identity,
-                                                      &s3_from_container, &s3_from_instance};
+                                                      &s3_from_container,   &s3_from_instance, &s3_from_nowhere};
 
 struct s3_credentials {
     const struct s3_key_source *source;
@@ -183,7 +183,7 @@ enum err s3_credentials_open(const char *source, struct s3_credentials **out, st
     if (!found) /* not quoted: it may be a key that was put here by mistake */
         return fault_set(why, ERR_CONFIG,
                          "the source of credentials must be environment, file, file:PATH, web-identity, container or "
-                         "instance");
+                         "instance; or none, for a public bucket");
     c = xcalloc(1, sizeof *c);
     c->source = found;
     pthread_mutex_init(&c->lock, NULL);

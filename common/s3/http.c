@@ -43,6 +43,18 @@ bool s3_answer_skew(const struct http_answer *a, int64_t *skew_ms)
     return true;
 }
 
+/* The header may be a list, and have values that are no compression, such as aws-chunked or utf-8. */
+static const char *compression_of(const struct http_answer *a)
+{
+    static const char *const names[] = {"gzip", "zstd", "deflate", "br"};
+    const char              *header = http_header(a, "content-encoding");
+
+    for (size_t i = 0; header && i < sizeof names / sizeof *names; i++)
+        if (strcasestr(header, names[i]))
+            return names[i];
+    return "";
+}
+
 bool s3_answer_version(const struct http_answer *a, struct object_version *out)
 {
     const char *id = http_header(a, "x-amz-version-id"), *range = http_header(a, "content-range");
@@ -54,5 +66,6 @@ bool s3_answer_version(const struct http_answer *a, struct object_version *out)
         out->size = s3_read_size(http_header(a, "content-length"));
     /* "null" is the version of an object that was written while versioning was off: the next write replaces it. */
     snprintf(out->id, sizeof out->id, "%s", id && strcmp(id, "null") != 0 && strlen(id) < sizeof out->id ? id : "");
+    snprintf(out->encoding, sizeof out->encoding, "%s", compression_of(a));
     return s3_read_etag(http_header(a, "etag"), out->etag);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* key_local.c - credentials from environment variables, and from AWS's shared credentials file. */
+/* key_local.c - credentials from environment variables, from AWS's shared credentials file, or none. */
 #include <string.h>
 #include <strings.h>
 
@@ -10,6 +10,16 @@
 #define FILE_MAX_BYTES (1 << 20)
 #define FILE_REREAD_MS 1000
 #define BLANKS " \t"
+
+static enum err fetch_none(const struct s3_fetch *f, struct s3_key *out, struct fault *why)
+{
+    (void)f;
+    (void)why;
+    *out = s3_key_of("", "", NULL, WALL_MAX_MS);
+    return ERR_OK;
+}
+
+const struct s3_key_source s3_from_nowhere = {"none", true, WALL_MAX_MS, NULL, fetch_none};
 
 static enum err fetch_environment(const struct s3_fetch *f, struct s3_key *out, struct fault *why)
 {

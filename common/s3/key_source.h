@@ -26,7 +26,7 @@ struct s3_key_source {
     enum err (*fetch)(const struct s3_fetch *f, struct s3_key *out, struct fault *why);
 };
 
-extern const struct s3_key_source s3_from_environment, s3_from_file;                         /* key_local.c */
+extern const struct s3_key_source s3_from_environment, s3_from_file, s3_from_nowhere;        /* key_local.c */
 extern const struct s3_key_source s3_from_web_identity, s3_from_container, s3_from_instance; /* key_remote.c */
 
 /* Copies the texts. token may be NULL. */

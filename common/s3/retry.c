@@ -99,12 +99,13 @@ static bool quotes_url(const char *message, const char *url)
     return false;
 }
 
-static bool is_signed_for(const char *url, const char *region)
+/* An anonymous request names no region. */
+static bool fits_region(const char *url, const char *region)
 {
     char scope[S3_REGION_BYTES + 16];
 
     snprintf(scope, sizeof scope, "%%2F%s%%2Fs3%%2F", region);
-    return strstr(url, scope);
+    return strstr(url, scope) || !strstr(url, "X-Amz-Credential=");
 }
 
 enum s3_verdict s3_judge(const struct http_answer *a, const char *url, const char *address, struct fault *why)
@@ -119,7 +120,7 @@ enum s3_verdict s3_judge(const struct http_answer *a, const char *url, const cha
     /* CompleteMultipartUpload and CopyObject send their status before they know the outcome. */
     if (!s3_xml_find(&a->body, "Error/Code", code, sizeof code) && a->status / 100 == 2)
         return S3_SUCCEEDED;
-    if (s3_answer_region(a, region) && !is_signed_for(url, region)) {
+    if (s3_answer_region(a, region) && !fits_region(url, region)) {
         fault_set(why, ERR_BUCKET_DENIED, "%s: the bucket is in the region %s; configure that region for it", address,
                   region);
         return S3_FINAL;

@@ -131,6 +131,19 @@ void sigv4_signature(const char *canonical, const char *time, const char *region
     buf_free(&text);
 }
 
+static void put_anonymous_url(const struct sigv4_request *r, struct buf *url)
+{
+    struct http_pair *all = merge(r->query, NULL);
+
+    buf_printf(url, "%s://%s", r->scheme, r->host);
+    sigv4_encode(url, r->path, true);
+    for (const struct http_pair *p = all; p->name; p++) {
+        buf_printf(url, "%s%s=", p == all ? "?" : "&", p->name);
+        sigv4_encode(url, p->value, false);
+    }
+    free(all);
+}
+
 void sigv4_url(const struct sigv4_request *r, const struct sigv4_key *key, struct buf *url)
 {
     struct buf path = {0}, query = {0}, lines = {0}, names = {0}, canonical = {0};
@@ -138,6 +151,10 @@ void sigv4_url(const struct sigv4_request *r, const struct sigv4_key *key, struc
     time_t     seconds = (time_t)(r->wall_ms / 1000);
     struct tm  utc;
 
+    if (!*key->id) {
+        put_anonymous_url(r, url);
+        return;
+    }
     strftime(time, sizeof time, "%Y%m%dT%H%M%SZ", gmtime_r(&seconds, &utc));
     sigv4_encode(&path, r->path, true);
     put_headers(r, &lines, &names);

@@ -34,7 +34,8 @@ void sigv4_encode(struct buf *out, const char *text, bool keeps_slashes);
 void sigv4_signature(const char *canonical, const char *time, const char *region, const char *secret,
                      char out[SIGV4_HEX_BYTES]);
 
-/* Appends the signed URL and a NUL that len does not count. The body is not signed. */
+/* Appends the signed URL and a NUL that len does not count. The body is not signed. With a key whose id is empty,
+ * the URL is that of an anonymous request. */
 void sigv4_url(const struct sigv4_request *r, const struct sigv4_key *key, struct buf *url);
 
 #endif

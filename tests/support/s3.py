@@ -203,11 +203,13 @@ class Garage(S3Server):
 
 class SeaweedFS(S3Server):
     PROGRAM = "weed"
+    PUBLIC = "public"  # anyone may read a bucket of this name
 
     def _configure(self):
         identity = {"name": "test", "credentials": [{"accessKey": self.key_id, "secretKey": self.secret}],
                     "actions": ["Admin", "Read", "Write", "List", "Tagging"]}
-        self._write("s3.json", json.dumps({"identities": [identity]}))
+        anyone = {"name": "anonymous", "actions": [f"Read:{self.PUBLIC}", f"List:{self.PUBLIC}"]}
+        self._write("s3.json", json.dumps({"identities": [identity, anyone]}))
         os.mkdir(os.path.join(self.path, "data"))
         # weed puts Unix sockets with fixed names into /tmp, so its folder becomes its /tmp. That may hide the program.
         self.machine.run("mount", "--bind", shutil.which(self.PROGRAM), self._write("program", ""))

@@ -12,7 +12,7 @@
 #include "kinds/command/spec/fill.h"
 #include "kinds/command/run/files/filelist.h"
 #include "kinds/command/run/files/folder.h"
-#include "kinds/command/run/files/media.h"
+#include "kinds/media.h"
 #include "kinds/command/run/output/progress.h"
 #include "kinds/command/run/output/tail.h"
 #include "tests/unit/check.h"

@@ -122,8 +122,6 @@ void prefix_add(const struct state *st, const struct listed *object, struct plan
     const char *output = prefix_below(st->dataset, st->output);
     enum chosen chosen = choose(st, object->name);
 
-    if (names_folder(object->name) && !object->size)
-        return;
     if (output && prefix_below(output, object->name))
         left_out->outputs++;
     else if (is_hidden(object->name))

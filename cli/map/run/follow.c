@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/client/jobs.h"
 #include "cli/map/run/run_impl.h"
 #include "common/clock.h"
 #include "common/job/object.h"
@@ -74,6 +75,7 @@ static void take_page(struct run *run, const json_t *doc)
         struct slot *slot;
 
         record_read(json_array_get(ends, i), &record);
+        print_job_warning(json_array_get(ends, i));
         slot = slot_of_job(run, record.id);
         if (slot)
             slot_end(slot, &record, run->position);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/client/jobs.h"
 #include "cli/client/job_objects.h"
 #include "cli/map/core/nameset.h"
 #include "cli/map/core/outputs.h"
@@ -490,6 +491,7 @@ static void on_asked(struct transfer *t)
     if (t->outcome == EXIT_OK) {
         doc = json_loadb(t->answer.data, t->answer.len, 0, NULL);
         record_read(doc, &record);
+        print_job_warning(doc);
         json_decref(doc);
         if (record.state == RECORD_LIVE && slot->is_inherited && !slot->is_cancelled &&
             slot->run->config->has_new_program)

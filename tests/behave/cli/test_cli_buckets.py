@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """s3:// addresses in `millrace map` and the other verbs, with real S3 servers."""
 
+import gzip
 import hashlib
 import io
 import json
@@ -373,3 +374,57 @@ def test_an_object_in_place_of_a_local_file_is_explained(user):
     address = f"{user.url}/a"
     for words in ("run", "--with", address, *UPPER), ("sweep", "--params", address, *UPPER), ("blob", "put", address):
         assert "only local files" in user.run(*words, status=LOCAL).stderr
+
+
+@pytest.mark.parametrize("s3", ["seaweedfs"], indirect=True)  # Garage takes no anonymous requests
+def test_public_bucket__is_listed_and_read_without_credentials(fleet, settings, s3, tmp_path):
+    user, public = User(fleet, settings, s3, tmp_path), f"s3://{s3.PUBLIC}"
+    s3.call("create_bucket", Bucket=s3.PUBLIC)
+    s3.put(s3.PUBLIC, "in/a b+.txt", b"open")
+    user.put("", {"a": b"private"})
+    entries = [s3.entry(f"{url}/", "read", credentials="none") for url in (public, user.url)]
+    (settings / "draft").write_text(json.dumps(entries))
+    (settings / "draft").replace(settings / "buckets")
+    eventually(lambda: fleet.call("GET", f"/objects?prefix={public}/").ok, deadline=30)
+    user.map(f"{public}/in", "out", *UPPER)
+    assert [file.read_text() for file in (tmp_path / "out").glob("a b+*")] == ["OPEN"]
+    assert "bucket-denied" in user.run("run", "-f", f"{user.url}/a", *UPPER, status=REFUSED).stderr
+
+
+def test_output_of_unknown_type__gets_the_type_of_its_key(user):
+    for key, text, expected in (("a.HTML", "<p>", "text/html"), ("a.json", "%PDF-", "application/pdf"),
+                                ("a.csv/b", "1", "application/octet-stream")):
+        user.run("run", "-o", f"{user.url}/{key}", "--", "echo", text)
+        assert user.server.call("head_object", Bucket=user.bucket, Key=key)["ContentType"] == expected
+
+
+def test_content_encoding__gets_one_warning_unless_the_key_shows_it(user):
+    packed, count = gzip.compress(b"1,2\n"), ("--", "wc", "-c")
+    for key, encoding in ("in/a.csv", "gzip"), ("in/b.csv", "gzip"), ("c.csv.gz", "gzip"), ("d.csv", "utf-8"):
+        user.server.call("put_object", Bucket=user.bucket, Key=key, Body=packed, ContentEncoding=encoding)
+    for words in (("run", "-f", f"{user.url}/in/a.csv", *count), ("map", f"{user.url}/in", "out", *count),
+                  ("sweep", "-p", f"input={user.url}/in/{{1}}.csv", *count, ":::", "a", "b")):
+        assert user.run(*words).stderr.count("Content-Encoding: gzip") == 1, words
+    for key in "c.csv.gz", "d.csv":
+        done = user.run("run", "-f", f"{user.url}/{key}", *count)
+        assert (int(done.stdout), done.stderr) == (len(packed), "")
+
+
+def test_folder_markers__are_no_inputs_but_other_empty_objects_are(user):
+    markers, empty = ["a", "a-1", "a/b", "c/", "d_$folder$"], ["a-0", "a/b/e", "f", "z"]
+    files = ["a-1/x", "a/y", "d/x", "fg/x"]
+    user.put("in/", dict.fromkeys(markers + empty, b"") | dict.fromkeys(files, b"1"))
+    user.map(f"{user.url}/in", "out", "--", "wc", "-c")
+    assert sorted(os.path.splitext(name)[0] for name in outputs(user.folder / "out")) == sorted(empty + files)
+
+
+def test_batch_whose_jobs_write_one_object__gets_one_warning(user):
+    def line(key, **more):
+        params = {"iterations": 1, "output_object": f"{user.url}/{key}"}
+        return json.dumps({"kind": "hash", "input": "x", "params": params, **more}) + "\n"
+
+    for key, warnings in ("one", 1), ("{index}", 0):
+        answers = user.fleet.call("POST", "/jobs", data=line(key, array="1-3")).text
+        assert (answers.count('"id"'), answers.count("several jobs write")) == (3, warnings)
+    (user.folder / "lines").write_text(line("a") + line("b") + line("a"))
+    assert f"several jobs write {user.url}/a," in user.run("submit", "--jobs", "lines").stderr

@@ -10,7 +10,7 @@
 #ifndef MILLRACE_COMMAND_COLLECT_H
 #define MILLRACE_COMMAND_COLLECT_H
 
-#include "kinds/command/run/files/media.h"
+#include "kinds/media.h"
 #include "kinds/raw.h"
 
 struct collect {

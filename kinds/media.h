@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* media.h - of which content type a result is that says nothing about itself. */
-#ifndef MILLRACE_COMMAND_MEDIA_H
-#define MILLRACE_COMMAND_MEDIA_H
+#ifndef MILLRACE_KINDS_MEDIA_H
+#define MILLRACE_KINDS_MEDIA_H
 
 #include <stddef.h>
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* media.c - see the header. */
-#include "kinds/command/run/files/media.h"
+#include "kinds/media.h"
 
 #include <string.h>
 #include <strings.h>
