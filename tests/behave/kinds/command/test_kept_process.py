@@ -140,7 +140,8 @@ class TestOneSlot:
                              ([], {"cores": 1}), ([], {"program": program})]:
             assert call(fleet) != call(fleet, "", *more, **params) == call(fleet, "", *more, **params), (more, params)
 
-    @pytest.mark.parametrize("other", [lambda fleet: fleet.submit("hash", b"x", iterations=1),
+    # The hash is too long for a bundle, whose jobs do not wait until the process has ended.
+    @pytest.mark.parametrize("other", [lambda fleet: fleet.submit("hash", b"x", iterations=200_000),
                                        lambda fleet: run_jobs.submit(fleet, "true").json()["id"]], ids=["hash", "run"])
     def test_any_other_job_ends_it_first(self, fleet, other):
         sleeper = start_sleeper(fleet)
