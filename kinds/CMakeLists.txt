@@ -30,7 +30,7 @@ target_link_libraries(kind_raw PUBLIC ground)
 # Programs of others: linked by the program that runs them.
 files_of(command_run command/run run sent build kept launch failure)
 files_of(command_guard command/run/guard guard tree exec warm leftovers handover)
-files_of(command_sandbox command/run/sandbox sandbox landlock walls syscall_proxy descriptors process)
+files_of(command_sandbox command/run/sandbox sandbox host_paths landlock walls syscall_proxy descriptors process)
 files_of(command_output command/run/output tail cause hint progress answer)
 files_of(command_files command/run/files folder copy filelist unpack collect state cache venv platform)
 # The builder's program with the packer, as a zip file in an array.

@@ -14,6 +14,7 @@
 #include "common/clock.h"
 #include "common/job/bundle.h"
 #include "common/textfile.h"
+#include "common/sys/pids.h"
 #include "worker/inbox/channel.h"
 #include "worker/inbox/consume.h"
 #include "worker/inbox/lanes.h"
@@ -53,6 +54,8 @@ enum err parts_choose_kinds(struct worker *w, struct fault *why)
         w->kind_names[w->kind_count] = kinds[i]->name;
         w->kind_ids[w->kind_count++] = (enum kind_id)i;
     }
+    if (is_wanted[KIND_ID_run] || is_wanted[KIND_ID_command])
+        pids_vary_in_container();
     name_queues(w);
     return e;
 }

@@ -201,3 +201,5 @@ def test_a_program_of_a_client_runs_with_landlock_or_in_namespaces(fleet):
     fleet.run("systemctl", "restart", "millrace-worker")
     eventually(lambda: is_ready(fleet), deadline=30, what="the worker is back")
     assert millrace(fleet, "run", "--", "sh", "-c", "pwd; cat /etc/millrace/common.env || true") == "/job/work"
+    pids = [int(millrace(fleet, "run", "--", "sh", "-c", "echo $$")) for _ in range(6)]
+    assert max(pids) > 1002, "the unit does not let the sandbox set its pids"

@@ -11,6 +11,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "kinds/command/run/sandbox/host_paths.h"
+
 #define READ (LANDLOCK_ACCESS_FS_EXECUTE | LANDLOCK_ACCESS_FS_READ_FILE | LANDLOCK_ACCESS_FS_READ_DIR)
 #define DEVICE (LANDLOCK_ACCESS_FS_READ_FILE | LANDLOCK_ACCESS_FS_WRITE_FILE)
 #define UP_TO(right) (2 * (right)-1)
@@ -59,8 +61,8 @@ static enum err allow(int ruleset, const char *path, uint64_t rights, struct fau
 
 static enum err allow_all(int ruleset, const struct sandbox *box, uint64_t everything, struct fault *why)
 {
-    struct sandbox_prefixes prefixes = sandbox_prefixes(box);
-    const char *const       own[] = {prefixes.called, prefixes.real, box->packages, NULL};
+    struct prefixes   prefixes = prefixes_of(box->interpreter);
+    const char *const own[] = {prefixes.called, prefixes.base, box->packages, NULL};
     const struct {
         const char *const *paths;
         uint64_t           rights;

@@ -21,6 +21,9 @@
 #include <unistd.h>
 
 #include "common/clock.h"
+#include "common/str.h"
+#include "common/sys/pids.h"
+#include "kinds/command/run/sandbox/host_paths.h"
 
 #define PATH_BYTES 4096
 #define SYSTEM_VALID_MS 1000 /* matching the patterns reads /etc several times, too often for jobs of milliseconds */
@@ -175,61 +178,62 @@ static enum err expose(const char *root, const char *from, struct fault *why)
     return symlink(target, path) ? refuse(why, "linking", from) : ERR_OK;
 }
 
-/* The folder above "bin" if it contains "lib"; otherwise the interpreter's own folder. */
-static void prefix_of(const char *interpreter, char out[PATH_BYTES])
+/* A folder that was only created as the parent of a mount point does not count. */
+static bool is_mounted_at(const char *from, const char *path)
 {
-    char  library[PATH_BYTES + 8];
-    char *slash;
+    struct stat host, shown;
 
-    snprintf(out, PATH_BYTES, "%s", interpreter);
-    slash = strrchr(out, '/');
-    *slash = '\0';
-    slash = strrchr(out, '/');
-    if (!slash || slash == out || strcmp(slash, "/bin") != 0)
-        return;
-    *slash = '\0';
-    snprintf(library, sizeof library, "%s/lib", out);
-    if (access(library, F_OK))
-        *slash = '/';
+    return !stat(path, &shown) && !stat(from, &host) && host.st_dev == shown.st_dev && host.st_ino == shown.st_ino;
 }
 
-struct sandbox_prefixes sandbox_prefixes(const struct sandbox *box)
+/* Mounts what a host path leads to, at its real path. Skips paths that are missing or visible. */
+static enum err expose_target(const char *root, const char *from, bool is_in_tmp, struct fault *why)
 {
-    struct sandbox_prefixes prefixes = {0};
-    char                   *found = realpath(box->interpreter, NULL);
+    struct mount_attr read_only = {.attr_set = MOUNT_ATTR_RDONLY | MOUNT_ATTR_NOSUID};
+    char              real[PATH_MAX], path[2 * PATH_BYTES];
 
-    prefix_of(box->interpreter, prefixes.called);
-    if (found)
-        prefix_of(found, prefixes.real);
-    free(found);
-    return prefixes;
+    if (!realpath(from, real) || !real[1] || starts_with(real, "/tmp/") != is_in_tmp)
+        return ERR_OK;
+    snprintf(path, sizeof path, "%s%s", root, real);
+    if (is_mounted_at(real, path))
+        return ERR_OK;
+    if (bind_at(root, real, real, why))
+        return why->err;
+    return is_in_tmp && mount_setattr(AT_FDCWD, path, AT_RECURSIVE, &read_only, sizeof read_only)
+               ? refuse(why, "write-protecting", real)
+               : ERR_OK;
+}
+
+/* Recreates the symlinks on the way to a host path, unless they are visible. */
+static void expose_links(const char *root, const char *from, bool is_in_tmp)
+{
+    struct link_walk walk;
+    char             path[2 * PATH_BYTES];
+
+    for (link_walk_start(&walk, from); link_walk_next(&walk);) {
+        snprintf(path, sizeof path, "%s%s", root, walk.link);
+        if (starts_with(walk.link, "/tmp/") == is_in_tmp && symlink(walk.target, path) && errno == ENOENT) {
+            make_parents(path);
+            (void)!symlink(walk.target, path);
+        }
+    }
 }
 
 /* Exposes the interpreter and box->folders. Paths below /tmp need a second call, once /tmp is mounted. */
 static enum err expose_extras(const struct sandbox *box, const char *root, bool is_in_tmp, struct fault *why)
 {
-    struct mount_attr       read_only = {.attr_set = MOUNT_ATTR_RDONLY | MOUNT_ATTR_NOSUID};
-    struct sandbox_prefixes prefixes = sandbox_prefixes(box);
-    char                    path[PATH_BYTES];
-    enum err                e = ERR_OK;
+    struct prefixes prefixes = prefixes_of(box->interpreter);
+    enum err        e = expose_target(root, prefixes.called, is_in_tmp, why);
 
-    for (size_t i = 0; !e; i++) {
-        const char *from = i == 0         ? prefixes.called
-                           : i == 1       ? prefixes.real
-                           : box->folders ? box->folders[i - 2]
-                                          : NULL;
-
-        if (!from)
-            break;
-        if (!*from || (strncmp(from, "/tmp/", 5) == 0) != is_in_tmp)
-            continue;
-        snprintf(path, sizeof path, "%s%s", root, from);
-        if (is_in_tmp && (access(from, F_OK) || access(path, F_OK) == 0))
-            continue; /* missing or visible: there will be no new mount to write-protect */
-        e = expose(root, from, why);
-        if (!e && is_in_tmp && mount_setattr(AT_FDCWD, path, AT_RECURSIVE, &read_only, sizeof read_only))
-            e = refuse(why, "write-protecting", from);
+    if (!e && strcmp(prefixes.base, prefixes.called) != 0) {
+        e = expose_target(root, prefixes.base, is_in_tmp, why);
+        expose_links(root, prefixes.base, is_in_tmp);
     }
+    for (char *const *folder = box->folders; folder && *folder && !e; folder++) {
+        e = expose_target(root, *folder, is_in_tmp, why);
+        expose_links(root, *folder, is_in_tmp);
+    }
+    expose_links(root, box->interpreter, is_in_tmp);
     return e;
 }
 
@@ -374,12 +378,13 @@ static _Noreturn void run_init(pid_t program, int status_fd)
 }
 
 /* Runs in the init process. On failure, writes the fault to `failed` and exits. */
-static void set_up_init(const struct sandbox *box, uid_t uid, gid_t gid, int failed)
+static void set_up_init(const struct sandbox *box, uid_t uid, gid_t gid, pid_t guard, int failed)
 {
     struct fault why;
 
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     setsid();
+    pids_start_range(guard);
     if (!map_user(uid, gid, &why) && !build_root(box, &why))
         return;
     (void)!write(failed, &why, sizeof why);
@@ -421,12 +426,12 @@ pid_t sandbox_open(const struct sandbox *box, pid_t owner, int alive, int failed
 {
     uid_t uid = geteuid();
     gid_t gid = getegid();
-    pid_t pid = join_owner(owner) ? namespaces_fork() : -1;
+    pid_t guard = getpid(), pid = join_owner(owner) ? namespaces_fork() : -1;
     char  byte;
 
     if (pid)
         return pid;
-    set_up_init(box, uid, gid, failed);
+    set_up_init(box, uid, gid, guard, failed);
     signal(SIGCHLD, SIG_IGN); /* reaps orphans automatically */
     alive = dup2(alive, STDIN_FILENO);
     close_range(STDIN_FILENO + 1, ~0U, 0);
@@ -441,7 +446,7 @@ pid_t sandbox_fork(const struct sandbox *box, int *ended, int failed)
     gid_t        gid = getegid();
     int          status_fd[2];
     struct fault why;
-    pid_t        pid;
+    pid_t        guard = getpid(), pid;
 
     if (pipe2(status_fd, O_CLOEXEC))
         return -1;
@@ -454,7 +459,7 @@ pid_t sandbox_fork(const struct sandbox *box, int *ended, int failed)
         return pid;
     }
     close(status_fd[0]);
-    set_up_init(box, uid, gid, failed);
+    set_up_init(box, uid, gid, guard, failed);
     pid = fork();
     if (pid < 0) {
         refuse(&why, "forking", "the program");

@@ -44,12 +44,6 @@ void sandbox_find_system(void);
 /* The devices that every program may read and write; NULL-terminated. */
 extern const char *const sandbox_devices[];
 
-/* The interpreter's installation prefixes; "": none. They differ for a virtual environment, which links to another. */
-struct sandbox_prefixes {
-    char called[PATH_MAX], real[PATH_MAX];
-};
-struct sandbox_prefixes sandbox_prefixes(const struct sandbox *box);
-
 /* Accepts NULL: a listed command has no sandbox. */
 static inline bool sandbox_has_namespaces(const struct sandbox *box) { return box && box->mode == SANDBOX_NAMESPACES; }
 

@@ -324,8 +324,9 @@ def test_unprivileged_worker_builds_the_same_sandbox(fleet, tmp_path):
     environments = tmp_path / "environments.json"
     environments.write_text(json.dumps({"python3": {"interpreter": PYTHON}}))
     with as_nobody() as user:
-        script = "import os; print(os.getuid(), os.getppid(), sorted(os.listdir('/proc'))[:2]); open('/job/x', 'w')"
+        script = ("import os; open('/job/x', 'w')\n"
+                  "print(os.getuid(), os.getppid(), {*filter(str.isdigit, os.listdir('/proc'))} - {str(os.getpid())})")
         program = send(fleet, fit_py=script)
         fleet.workers[0].stop()  # this is the last test
         user.start_run_worker(fleet, environments)
-        assert output(fleet, "python3", "fit.py", program=program).text == f"{NOBODY} 0 ['1', '2']\n"
+        assert output(fleet, "python3", "fit.py", program=program).text == f"{NOBODY} 0 {{'1'}}\n"
