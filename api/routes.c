@@ -71,6 +71,7 @@
         PARAM("code", "ErrorCode", .help = "Only jobs whose error has this code."),                                    \
         PARAM("error", "text", .help = "Only jobs whose error has this text in it, in letters of any case."),          \
         PARAM("cause", "text", .help = "Only jobs whose error has exactly this cause."),                               \
+        PARAM("similar", "text", .help = "Only jobs whose error has this cause, apart from numbers."),                 \
         PARAM("raised", "integer", 1, 1, .help = "1: only jobs with calls that raised and were not run again."),       \
         PARAM("since", "time", .help = "Only jobs that were accepted then or later."),                                 \
         PARAM("before", "time", .help = "Only jobs that were accepted before.")

@@ -2,7 +2,10 @@
 /* text.c - see the header. */
 #include "common/text.h"
 
+#include <ctype.h>
 #include <string.h>
+
+#include "common/buf.h"
 
 size_t text_character(const char *text, size_t len)
 {
@@ -106,4 +109,17 @@ void text_write_json(FILE *to, const char *json, size_t len)
     }
     if (written < len)
         fwrite(json + written, 1, len - written, to);
+}
+
+char *text_without_numbers(const char *text)
+{
+    struct buf out = {0};
+
+    while (*text) {
+        bool is_number = isdigit((unsigned char)text[*text == '-']);
+
+        buf_append(&out, is_number ? "#" : text, 1);
+        text += is_number ? strspn(text, "0123456789.e+-") : 1;
+    }
+    return buf_detach(&out);
 }

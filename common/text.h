@@ -32,6 +32,9 @@ enum err text_check(const char *name, const char *text, size_t most, const char 
  * bytes of those beyond ASCII, which some terminals obey, and of those that end a line or reverse its direction. */
 void text_tame(char *text, size_t len);
 
+/* Returns an owned copy with "#" in place of each number. find.lua has the same rule. */
+char *text_without_numbers(const char *text);
+
 /* Writes JSON for a terminal too: the same document, with escapes for the characters that text_tame replaces. */
 void text_write_json(FILE *to, const char *json, size_t len);
 

@@ -88,7 +88,10 @@ static void on_found(void *ctx, enum store_answer answer, const char *id)
     } else if (answer != STORE_GONE) {
         answer_store_error(r, answer);
     } else if (access_names_group(r)) {
-        fault_set(&why, ERR_NO_GROUP, NO_GROUP_NAMED, request_segment(r));
+        bool sees_others = request_gateway(r)->auth && !access_sole_sender(request_caller(r));
+
+        fault_set(&why, ERR_NO_GROUP, NO_GROUP_NAMED "%s", request_segment(r),
+                  sees_others ? "; for another sender's group, give the id that `millrace group ls` shows" : "");
         request_fail_why(r, &why);
     }
     request_release(r);

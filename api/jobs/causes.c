@@ -6,7 +6,9 @@
 #include <string.h>
 
 #include "common/buf.h"
+#include "common/job/report.h"
 #include "common/member.h"
+#include "common/text.h"
 
 #define CAUSES_MAX 50
 #define LABELS_MAX 3 /* as in counts.lua */
@@ -60,5 +62,55 @@ json_t *causes_most_frequent(json_t *sums)
     for (size_t i = 0; i < count && i < CAUSES_MAX; i++)
         json_array_append(first, all[i]);
     free((void *)all);
+    return first;
+}
+
+/* Returns an owned object: a key of sums without its numbers -> that part of sums. */
+static json_t *group_similar(json_t *sums)
+{
+    json_t     *groups = json_object(), *entry;
+    const char *key;
+
+    json_object_foreach(sums, key, entry)
+    {
+        char *pattern = text_without_numbers(key);
+
+        if (!json_object_get(groups, pattern))
+            json_object_set_new(groups, pattern, json_object());
+        json_object_set(json_object_get(groups, pattern), key, entry);
+        free(pattern);
+    }
+    return groups;
+}
+
+static json_t *merge_similar(json_t *group)
+{
+    json_t *all = NULL;
+
+    for (void *at = json_object_iter(group); at; at = json_object_iter_next(group, at)) {
+        json_t *so_far = all, *entry = json_object_iter_value(at);
+
+        all = so_far ? merge(so_far, entry) : merge(entry, NULL);
+        json_decref(so_far);
+    }
+    json_object_set_new(all, "similar", json_true());
+    return all;
+}
+
+json_t *causes_summarize(json_t *sums)
+{
+    json_t *groups = group_similar(sums), *merged = json_object(), *first;
+
+    for (void *at = json_object_iter(groups); at; at = json_object_iter_next(groups, at)) {
+        json_t *group = json_object_iter_value(at);
+
+        if (json_object_size(group) < SIMILAR_CAUSES_MIN)
+            json_object_update(merged, group);
+        else
+            json_object_set_new(merged, json_object_iter_key(at), merge_similar(group));
+    }
+    first = causes_most_frequent(merged);
+    json_decref(merged);
+    json_decref(groups);
     return first;
 }

@@ -11,4 +11,7 @@ void causes_add(json_t *sums, const json_t *step);
 /* Returns an owned array of the most frequent causes, as in GET /jobs/counts. */
 json_t *causes_most_frequent(json_t *sums);
 
+/* The same after merging causes that differ only in numbers. */
+json_t *causes_summarize(json_t *sums);
+
 #endif

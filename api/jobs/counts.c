@@ -52,9 +52,9 @@ static void add_up(json_t *sums, json_t *more)
 
 static void answer_counts(const struct counting *c)
 {
-    json_t *all =
-        json_pack("{s:O, s:O, s:o, s:I, s:b}", "states", c->states, "codes", c->codes, "causes",
-                  causes_most_frequent(c->causes), "raised", (json_int_t)c->raised, "complete", !c->is_partial);
+    json_t    *all = json_pack("{s:O, s:O, s:o, s:o, s:I, s:b}", "states", c->states, "codes", c->codes, "causes",
+                               causes_most_frequent(c->causes), "summary", causes_summarize(c->causes), "raised",
+                               (json_int_t)c->raised, "complete", !c->is_partial);
     char      *text = json_dumps(all, JSON_COMPACT);
     struct buf body = {0};
 

@@ -12,29 +12,39 @@ const MINUTES = { "Last 5 minutes": 5, "Last hour": 60, "Last 6 hours": 360, "La
 
 /* These conditions are set only by links. Each is shown as a chip that removes it. */
 const CHIPS = {
-    cause: (text) => text,
-    code: (name) => name,
-    before: (time) => `Before ${timeOfDay(time)}`,
+    cause : (text) => text,
+    similar : (text) => `${text}, and the same with other numbers`,
+    code : (name) => name,
+    before : (time) => `Before ${timeOfDay(time)}`,
 };
 
 export const CONDITIONS = ["state", "kind", "group", "since", "raised", ...Object.keys(FIELDS), ...Object.keys(CHIPS)];
 
 export const queryOf = (filter) => new URLSearchParams(Object.entries(filter).filter(([, value]) => value)).toString();
 
-const ANY_OUTCOME = { state: "", code: "", cause: "", raised: "" };
+const ANY_OUTCOME = {
+    state : "",
+    code : "",
+    cause : "",
+    similar : "",
+    raised : ""
+};
 const CAUSES_MAX = 8; /* the most frequent ones are shown */
 
-/** Returns a chip for each of the most frequent causes of /jobs/counts. make(cause, children) creates its element. */
-export const causeChips = (causes, isComplete, make) =>
-    [...Map.groupBy(causes, ({ cause }) => cause)] /* a cause is listed once for each error code */
-        .slice(0, CAUSES_MAX)
-        .map(([cause, entries]) =>
-            make(cause, [
-                h("span", { class: "count" }, number(sum(entries.map(({ count }) => count))), !isComplete && "+"),
-                " ",
-                h("span", { title: cause }, cause),
-            ]),
-        );
+/** Returns a chip for each of the most frequent causes of /jobs/counts. make(condition, cause, children) creates it. */
+export const causeChips =
+    (causes, isComplete,
+     make) => [...Map.groupBy(causes, ({cause}) => cause)] /* a cause is listed once for each error code */
+                  .slice(0, CAUSES_MAX)
+                  .map(([ cause, entries ]) => {
+                      const condition = entries.some(({similar}) => similar) ? "similar" : "cause";
+                      return make(condition, cause, [
+                          h("span", {class : "count"}, number(sum(entries.map(({count}) => count))),
+                            !isComplete && "+"),
+                          " ",
+                          h("span", {title : cause}, CHIPS[condition](cause)),
+                      ]);
+                  });
 
 const option = (value, label) => h("option", { value }, label);
 
@@ -197,9 +207,8 @@ export class Filters {
     }
 
     draw() {
-        const { filter } = this,
-            counts = this.counted === this.query() ? this.counts : undefined,
-            causes = filter.state === "failed" && !filter.code ? (counts?.causes ?? []) : [];
+        const {filter} = this, counts = this.counted === this.query() ? this.counts : undefined,
+              causes = filter.state === "failed" && !filter.code ? (counts?.summary ?? counts?.causes ?? []) : [];
         const chip = (name) =>
             h(
                 "button",
@@ -208,16 +217,17 @@ export class Filters {
                 icon("cross", 12),
             );
         this.drawTabs(counts);
-        const buttons = causeChips(causes, counts?.complete, (cause, children) =>
-            this.choice(cause, filter.cause === cause, { cause: filter.cause === cause ? "" : cause }, children),
-        );
+        const withButton = new Set();
+        const buttons = causeChips(causes, counts?.complete, (condition, cause, children) => {
+            const isOn = filter[condition] === cause;
+            if (isOn)
+                withButton.add(condition);
+            return this.choice(cause, isOn, {cause : "", similar : "", [condition] : isOn ? "" : cause}, children);
+        });
         setChildren(this.causes, buttons);
-        const hasButton = (name) => name === "cause" && buttons.some(({ dataset }) => dataset.name === filter.cause);
         setChildren(
             this.chips,
-            Object.keys(CHIPS)
-                .filter((name) => filter[name] && !hasButton(name))
-                .map(chip),
+            Object.keys(CHIPS).filter((name) => filter[name] && !withButton.has(name)).map(chip),
         );
     }
 }

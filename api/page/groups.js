@@ -135,10 +135,11 @@ function causeLinks(id) {
     const el = h("div", { class: "causes" }),
         query = `group=${id}&state=failed`;
     let failed = 0;
-    const link = (cause, children) => h("a", { href: `#/jobs?${query}&cause=${encodeURIComponent(cause)}` }, children);
+    const link = (condition, cause, children) =>
+        h("a", {href : `#/jobs?${query}&${condition}=${encodeURIComponent(cause)}`}, children);
     const load = async () => {
-        const { causes, complete } = failed ? await get(`/jobs/counts?${query}`) : { causes: [], complete: true };
-        setChildren(el, causeChips(causes, complete, link));
+        const {summary, causes, complete} = failed ? await get(`/jobs/counts?${query}`) : {summary : []};
+        setChildren(el, causeChips(summary ?? causes, complete, link));
     };
     const reload = pollOnActivity(load, 4500, 50); /* counting may scan every job */
     const setFailed = (count) => {

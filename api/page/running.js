@@ -203,7 +203,8 @@ class Band {
             slots = sum(workers.map((w) => w.slots)),
             busy = sum(workers.map((w) => w.busy));
         for (const worker of workers)
-            for (const [job] of bySlot(worker).values()) counts[job.kind] = (counts[job.kind] ?? 0) + 1;
+            for (const [job] of bySlot(worker).values())
+                counts[job.kind] = (counts[job.kind] ?? 0) + 1 + (job.more_slots?.length ?? 0);
         this.seen = [...this.seen.filter(({ time }) => now() - time < PAST_S * 1000), { time: now(), counts, slots }];
         setText(this.status, `${plural(workers.length, "worker")}, ${number(busy)} of ${number(slots)} slots busy`);
         this.canvas.setAttribute("aria-label", this.status.textContent);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/client/groups.h"
+#include "common/job/report.h"
 #include "common/text.h"
 
 #define CAUSES_MAX 10
@@ -65,6 +66,7 @@ static void put_cause(const json_t *cause, struct buf *line)
     size_t        i;
 
     buf_text(line, text_of(cause, "cause"));
+    buf_text(line, json_object_get(cause, "similar") ? SIMILAR_CAUSES_TEXT : "");
     json_array_foreach(labels, i, label)
     {
         buf_printf(line, "%s%s", i ? ", " : " (", json_is_string(label) ? json_string_value(label) : "");
@@ -101,11 +103,12 @@ static enum outcome print_failed(struct cli *cli, const json_t *group, struct bu
     int64_t      failed = count_of(json_object_get(group, "jobs"), "failed");
     json_t      *counts;
     enum outcome o = call_get(cli, &counts, "/jobs/counts?state=failed&group=%s", text_of(group, "id"));
+    json_t      *summary = json_object_get(counts, "summary"); /* a gateway of 0.3.0 has none */
 
     buf_text(line, " ");
     put_thousands(line, failed);
     buf_text(line, " failed");
-    print_causes(json_object_get(counts, "causes"), failed, line, to);
+    print_causes(summary ? summary : json_object_get(counts, "causes"), failed, line, to);
     json_decref(counts);
     return o;
 }

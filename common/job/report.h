@@ -15,4 +15,8 @@ struct program_report {
     char    output[REPORT_OUTPUT_BYTES]; /* of a job that failed: the last lines of the program's stderr */
 };
 
+/* So many causes that differ only in numbers are shown as one, followed by this text. */
+#define SIMILAR_CAUSES_MIN 3
+#define SIMILAR_CAUSES_TEXT ", and the same with other numbers"
+
 #endif

@@ -89,6 +89,14 @@ static void cause__is_otherwise_the_last_line_that_is_not_indented(void **state)
     expect_cause("Error: trying again\ncat: x: No such file or directory\n\n", "cat: x: No such file or directory");
     expect_cause("a.rb:1:in `/': divided by 0\n\tfrom a.rb:1\n", "a.rb:1:in `/': divided by 0");
     expect_cause("  only\n  indented", "indented");
+    expect_cause("sort: invalid option -- 'Q'\nTry 'sort --help' for more information.\n",
+                 "sort: invalid option -- 'Q'");
+    expect_cause("grep: no\nUsage: grep [OPTION]...\nTry 'grep --help' for more information.\n", "grep: no");
+    expect_cause("xz: no\nxz: Try `xz --help' for more information.\n", "xz: no");
+    expect_cause("Unknown option: -Q\nusage: python3 [option]\nTry `python -h' for more.\n", "Unknown option: -Q");
+    expect_cause("error: no\n\nUsage: uv [OPTIONS]\n\nFor more information, try '--help'.\n", "error: no");
+    expect_cause("Usage: grep [OPTION]...\nTry 'grep --help' for more information.\n", "Usage: grep [OPTION]...");
+    expect_cause("loading\nusage: fit SEED\n", "usage: fit SEED");
     expect_cause("ends with a colon:\n", "ends with a colon:");
 }
 

@@ -460,12 +460,15 @@ static void causes__are_listed_by_frequency_and_all_files_are_counted(void **sta
     causes_put(&causes, &out);
     check_text(&out, "      5  frequent (a, b, c, ...)\n      1  rare (r?)\n");
     for (int i = 0; i < 1000; i++) {
-        snprintf(cause, sizeof cause, "cause %d", i);
+        snprintf(cause, sizeof cause, "seed %d", i - 1);
+        causes_add(&causes, cause, "s");
+        snprintf(cause, sizeof cause, "cause %c%c", 'a' + i / 26 % 26, (i < 676 ? 'a' : 'A') + i % 26);
         causes_add(&causes, cause, "f");
     }
     causes_put(&causes, &out);
     buf_append(&out, "", 1);
-    assert_non_null(strstr(out.data, "      1  cause 7 (f)\n    992  with other causes\n"));
+    assert_non_null(strstr(out.data, "   1000  seed -1, and the same with other numbers (s, s, s, ...)\n      5"));
+    assert_non_null(strstr(out.data, "      1  cause ag (f)\n    993  with other causes\n"));
     buf_free(&out);
     causes_fini(&causes);
 }

@@ -110,6 +110,19 @@ static void write_self(const struct worker *w, struct buf *out)
     buf_append(out, "}}", 3);
 }
 
+static void write_more_slots(const struct slot *s, struct buf *out)
+{
+    char *const *options = s->delivery->msg->options;
+    size_t       before = out->len;
+
+    if (!options[JOB_OPTION_cores] && !options[JOB_OPTION_memory])
+        return;
+    for (const struct slot *other = s->worker->slots; other; other = other->next)
+        if (other->step == STEP_RESERVED && other->reserved_by == s)
+            buf_printf(out, "%s%d", out->len > before ? "," : ",\"more_slots\":[", other->index);
+    buf_text(out, out->len > before ? "]" : "");
+}
+
 /* What runs, by slot: from the claim until the store knows how the attempt ended. */
 static void write_slots(const struct worker *w, struct buf *out)
 {
@@ -123,6 +136,7 @@ static void write_slots(const struct worker *w, struct buf *out)
         wall_format(s->lease.started_ms, since);
         buf_printf(out, "%s{\"slot\":%d,\"id\":\"%s\",\"kind\":\"%s\",\"since\":\"%s\"", out->len > 1 ? "," : "",
                    s->index, s->delivery->msg->id, attempt_kind(s)->name, since);
+        write_more_slots(s, out);
         if (s->delivery->msg->options[JOB_OPTION_sender]) {
             buf_text(out, ",\"sender\":");
             buf_json(out, s->delivery->msg->options[JOB_OPTION_sender]);

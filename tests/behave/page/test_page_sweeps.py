@@ -59,6 +59,7 @@ def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
                             for name, role in ROLES.items()))
     environments.write_text(json.dumps({"python": {"interpreter": "/usr/bin/python3", "keys": list(ROLES)}}))
     fleet = make_standing_fleet(standing_servers)
+    fleet.environments = environments
     fleet.start_gateway(MILLRACE_API_KEY_FILE=keys, MILLRACE_ENVIRONMENTS_FILE=environments)
     fleet.start_worker(MILLRACE_SLOTS=2, MILLRACE_ENVIRONMENTS_FILE=environments)
     return fleet
@@ -248,6 +249,27 @@ def test_running_and_workers_show_who_uses_the_fleet_and_what_it_takes(visit, bo
     expected = rf"\d\.\d of \d+ CPUs?\s+[\d.]+ MiB of [\d.]+ [MGT]iB\s.*\s{version}\s"
     eventually(lambda: re.search(expected, browser.text("tbody"), re.DOTALL))
     browser.sees("The kind run needs 1 worker, for 1 slot. Running jobs use 1 slot.", ".needs")
+
+
+def test_a_large_job_fills_its_slots_and_needs_one_worker_beside_a_small_one(fleet, visit, bob):
+    bob.run("sleep", "600", cores=2)
+    browser = visit("workers")
+    eventually(lambda: browser.run("document.querySelectorAll('.pips [title=run]').length") == 2, deadline=30)
+    small = fleet.start_worker(MILLRACE_SLOTS=1, MILLRACE_ENVIRONMENTS_FILE=fleet.environments)
+    browser.sees("2 workers", "h1")
+    for worker in fleet.servers.store().zrange("workers", 0, -1):  # each is the first one once
+        fleet.servers.store().zincrby("workers", -2000, worker)
+        assert User(fleet, "adam")("GET", "/scaling")["kinds"]["run"]["workers"] == 1
+    small.stop()
+
+
+def test_causes_that_differ_only_in_numbers_are_one_chip(visit, ann):
+    group, _ = ann.sweep("numbers", "x1", "x2", "x3", "0")
+    browser = visit(f"groups/{group}")
+    browser.click(".causes a", "and the same with other numbers")
+    browser.sees("3 jobs, the newest first")
+    browser.click(".causes button", DIVISION)
+    browser.sees("1 job, the newest first")
 
 
 def test_percentiles_follow_the_chosen_period(fleet, visit):

@@ -10,6 +10,7 @@
 --   state, kind, group, label, sender, ..   the record's field has this value; code: that of the error it shows
 --   error          the error's code or detail contains this text, in any case
 --   cause          the error has exactly this cause
+--   similar        the error has this cause, apart from numbers
 --   raised         calls of the job raised an exception, and no other job repeats them
 --   job            the job has this id
 --   since, before  the job was accepted at or after, or before, this time
@@ -156,12 +157,18 @@ find = function(filter, limit, chunk, score, last)
     -- ---- one job ----
 
     -- Conditions that are not compared with a field of the record.
-    local OTHERS = {error = true, cause = true, raised = true, since = true, before = true, job = true}
+    local OTHERS = {error = true, cause = true, similar = true, raised = true, since = true, before = true, job = true}
+
+    -- The first line, as text_without_numbers gives it.
+    local function without_numbers(detail)
+        return (string.gsub(string.match(detail, '^[^\n]*'), '%-?%d[%d.e+-]*', '#'))
+    end
 
     -- Returns a function that tests whether a job matches the filter.
     local function matcher()
         local names, wants_error = {'state', 'code', 'detail', 'raised', 'replaced-by'}, filter.code or filter.error or
-            filter.cause
+            filter.cause or filter.similar
+        local pattern = filter.similar and without_numbers(filter.similar)
         local text = filter.error and string.lower(filter.error)
         for name in pairs(filter) do
             if not OTHERS[name] then
@@ -175,7 +182,7 @@ find = function(filter, limit, chunk, score, last)
                 state == 'cancelled') then
                 return false
             end
-            if filter.raised and (not r[4] or r[5]) or
+            if filter.raised and (not r[4] or r[5]) or pattern and without_numbers(r[3] or '') ~= pattern or
                 filter.cause and string.match(r[3] or '', '^[^\n]*') ~= filter.cause then
                 return false
             end

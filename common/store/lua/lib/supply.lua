@@ -6,18 +6,23 @@ supply = function()
         return t
     end
 
-    -- Returns the last beat of some worker of this kind, decoded, or {}.
+    -- Returns the last beat of this kind's worker with the most slots, decoded, or {}. A large fleet is only sampled.
     function t.worker_of(kind)
+        local largest, left = {}, 16
         for _, name in ipairs(call('ZRANGE', 'workers', 0, -1)) do
             local text = call('GET', 'worker:' .. name) or ''
             local worker = string.find(text, '"' .. kind .. '"', 1, true) and cjson.decode(text) or {}
             for _, served in ipairs(worker.kinds or {}) do
                 if served == kind then
-                    return worker
+                    largest = (tonumber(worker.slots) or 0) > (tonumber(largest.slots) or -1) and worker or largest
+                    left = left - 1
                 end
             end
+            if left <= 0 then
+                break
+            end
         end
-        return {}
+        return largest
     end
 
     -- Returns the slots that a job with these options takes on that worker, as job_options_slots counts them.

@@ -20,6 +20,10 @@
 #define RUST_PREFIX "thread '"
 #define RUST_PANIC "panicked at "
 #define JAVA_PREFIX "Exception in thread \""
+/* Lines that follow the message: node's after a thrown value, and a pointer to the help. */
+#define TRAILER                                                                                                        \
+    "^Node\\.js v|^\\(Use `node |^([^ ]+: )?([Tt]ry|[Ss]ee|[Rr]un|[Uu]se)( .*)?"                                       \
+    " ['\"`]?(--help|-h)\\b|^For more information, try "
 
 /* The lines that are not blank, without trailing blanks. */
 struct lines {
@@ -111,18 +115,26 @@ static int find_runtime(const struct lines *lines)
     return -1;
 }
 
-/* node prints these after a thrown value that is not an Error. */
-static bool is_node_trailer(const char *line)
+/* A synopsis at the very end is often a script's whole message. */
+static bool is_trailer(char *line, bool is_followed)
 {
-    return starts_with(line, "Node.js v") || starts_with(line, "(Use `node ");
+    return last_match(&(struct lines){&line, 1}, 1, is_followed ? TRAILER "|^[Uu]sage: " : TRAILER) == 0;
 }
 
 static int find_last(const struct lines *lines)
 {
-    for (int i = lines->count - 1; i >= 0; i--)
-        if (*lines->at[i] != ' ' && !is_node_trailer(lines->at[i]))
-            return i;
-    return lines->count - 1;
+    int  found = lines->count - 1;
+    bool is_followed = false;
+
+    for (int i = found; i >= 0; i--) {
+        if (*lines->at[i] == ' ')
+            continue;
+        found = i;
+        if (!is_trailer(lines->at[i], is_followed))
+            break;
+        is_followed = true;
+    }
+    return found;
 }
 
 /* Leaves out the thread that Java and Rust name, because it differs between runs that failed alike. */

@@ -9,6 +9,10 @@
 #define MISSING "(No such file|no such file|NoSuchFile|FileNotFound|ENOENT)"
 /* Matches an error and the start of a path on one line, in either order. tail.h joins lines with " | ". */
 #define ABOUT(error, path) error "[^|]*[ '\"(]" path "|(^|[ '\"(])" path "[^|]*" error
+/* Folders that a job does not see; then its own home, which is empty apart from in, out, tmp, state and work. */
+#define ELSEWHERE                                                                                                      \
+    "(/(etc|opt|srv|var|home|root|mnt|media|data|scratch|nfs|gpfs|lustre|Users|Volumes)/|~/|\\.\\./|"                  \
+    "(/job|/[^ ]*/millrace-run-[^/ ]*)/([^iotsw]|i[^n]|o[^u]|t[^m]|s[^t]|w[^o]))"
 
 enum when { SENT, NO_UNIX_SOCKETS, NO_NETWORK, LANDLOCK, PROXIED, UNPROXIED };
 
@@ -35,7 +39,7 @@ static const struct {
      "on this worker (Landlock) a signal can interrupt unlink, link, chmod and the like. Install the handler with "
      "SA_RESTART; in Python, signal.siginterrupt(number, False)"},
     {SENT, "out of pty devices|openpty|/dev/ptmx|/dev/tty", "a job has no terminal and cannot make one. Use pipes"},
-    {SENT, ABOUT("(" DENIED "|" MISSING ")", "/(etc|opt|srv|var|home|mnt|Users)/"),
+    {SENT, ABOUT("(" DENIED "|" MISSING ")", ELSEWHERE),
      "a job sees only the system's programs and its own files. Send a file with --with, or have the operator add its "
      "folder to \"folders\" of the environment"},
 };

@@ -54,7 +54,8 @@ def test_name__is_the_newest_group_of_the_caller(fleet, ann, bob, name):
     others = [bob.made("POST", f"/groups?name={name}") for _ in range(25)]  # more than the gateway reads at once
     assert ann("GET", f"/groups/{name}", gateway=fleet.gateways[1]).json()["id"] == newest
     assert bob("GET", f"/groups/{name}").json()["id"] == others[-1]
-    refused(Caller(fleet, "root")("GET", f"/groups/{name}"), 404, "not-found", "no group called")
+    refused(Caller(fleet, "root")("GET", f"/groups/{name}"), 404, "not-found", "another sender's group, give the id")
+    assert Caller(fleet, "root")("GET", f"/groups/{newest}").json()["name"] == name
     assert len(ann("GET", f"/groups?name={name}").json()["groups"]) == 2
 
 

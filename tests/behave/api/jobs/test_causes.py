@@ -203,3 +203,20 @@ def test_a_sweep_lists_its_failures_by_cause(client):
     swept = client.run("sweep", "--name", "odd", "--", "python3", "-c", code, "{1}", ":::", *range(1, 9), status=JOB)
     summary = f"4 of 8 done. 4 failed: {DIVISION} (2, 4, 6, ...)"
     assert client.out("status", "odd") == summary and summary in swept.stderr
+
+
+def test_causes_that_differ_only_in_numbers_hide_no_other(fleet, client):
+    causes = [f"seed {n} has error {(-0.1) ** n}" for n in range(12)] + ["zone 1", "zone 2"]
+    client.run("sweep", "--name", "seeds", "--", "sh", "-c", "echo {1} >&2; exit 1", ":::", *causes, status=JOB)
+    lines = [line.split(" (")[0].strip() for line in client.out("status", "seeds").splitlines()]
+    assert lines[1].startswith("12  seed ") and lines[1].endswith(", and the same with other numbers")
+    assert lines[2:] == ["1  zone 1", "1  zone 2"]
+    counts = get(fleet, "/jobs/counts", group="seeds")
+    assert len(counts["causes"]) == 14
+    assert len(listed(fleet, group="seeds", similar=counts["summary"][0]["cause"])) == 12
+
+
+@pytest.mark.parametrize(("path", "has_hint"), [("~/data.csv", True), ("/scratch/ann/x", True), ("../x", True),
+                                                ("$PWD/x", False), ("$TMPDIR/x", False)])
+def test_a_missing_file_outside_the_job_names_the_sandbox(fleet, path, has_hint):
+    assert ("a job sees only" in error_of(fleet, "sh", "-c", f"cat {path}")["cause"]) == has_hint
