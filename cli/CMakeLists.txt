@@ -11,7 +11,8 @@ add_library(place_core STATIC place/quantity.c place/cluster.c place/batch.c pla
     place/explain.c table.c)
 target_link_libraries(place_core PUBLIC ground PkgConfig::jansson)
 # Likewise the packer behind --with.
-add_library(pack_core STATIC program/pack.c program/editable.c program/ignore.c program/omitted.c)
+add_library(pack_core STATIC program/pack.c program/editable.c program/ignore.c program/omitted.c program/file_list.c
+    program/split.c program/tar_stream.c)
 target_link_libraries(pack_core PUBLIC ground)
 # Likewise how `millrace sweep` turns its arguments into command lines.
 add_library(sweep_core STATIC sweep/command_line.c sweep/csv.c sweep/grid.c sweep/template.c values.c)
@@ -27,6 +28,7 @@ add_custom_command(OUTPUT packer_zip.c
 file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} client/*.c results/*.c verbs/*.c map/run/*.c)
 add_executable(millrace main.c line.c help.c interrupt.c messages.c patience.c ${sources} map/map.c place/place.c
     place/kubectl.c program/build.c program/job_spec.c program/package_list.c program/packages.c program/packer.c
+    cache.c program/addresses.c program/data.c
     program/send.c program/variables.c program/venv.c packer_zip.c)
 target_link_libraries(millrace PRIVATE map_core place_core pack_core sweep_core ground sha256 PkgConfig::libcurl)
 target_sources(millrace PRIVATE sweep/params.c sweep/runs.c sweep/sources.c sweep/submit.c sweep/sweep.c

@@ -169,6 +169,45 @@ static bool set_file(struct exchange *x)
     return true;
 }
 
+static size_t on_read_stream(char *out, size_t size, size_t count, void *ctx)
+{
+    struct exchange *x = ctx;
+    struct transfer *t = x->t;
+    size_t           left = t->body_len - t->sent, len = size * count < left ? size * count : left;
+    struct fault     why;
+
+    if (status_of(x) >= 400)
+        return 0; /* as in on_read */
+    if (t->body_read(t, out, len, &why)) {
+        x->is_settled = true;
+        set_outcome(t, EXIT_LOCAL, "%s", why.detail);
+        return CURL_READFUNC_ABORT;
+    }
+    t->sent += len;
+    return len;
+}
+
+static int on_seek_stream(void *ctx, curl_off_t offset, int origin)
+{
+    struct transfer *t = ctx;
+
+    if (origin != SEEK_SET || offset)
+        return CURL_SEEKFUNC_CANTSEEK;
+    t->sent = 0;
+    return CURL_SEEKFUNC_OK;
+}
+
+static void set_stream(struct exchange *x)
+{
+    curl_easy_setopt(x->easy, CURLOPT_UPLOAD, 1L);
+    curl_easy_setopt(x->easy, CURLOPT_READFUNCTION, on_read_stream);
+    curl_easy_setopt(x->easy, CURLOPT_READDATA, x);
+    curl_easy_setopt(x->easy, CURLOPT_SEEKFUNCTION, on_seek_stream);
+    curl_easy_setopt(x->easy, CURLOPT_SEEKDATA, x->t);
+    curl_easy_setopt(x->easy, CURLOPT_INFILESIZE_LARGE, (curl_off_t)x->t->body_len);
+    curl_easy_setopt(x->easy, CURLOPT_UPLOAD_BUFFERSIZE, BUFFER_BYTES);
+}
+
 static bool set_form(struct exchange *x)
 {
     x->mime = curl_mime_init(x->easy);
@@ -198,7 +237,9 @@ static bool set_body(struct exchange *x)
         return set_form(x);
     if (t->body_file)
         return set_file(x);
-    if (t->body || !strcmp(t->method, "POST")) {
+    if (t->body_read) {
+        set_stream(x);
+    } else if (t->body || !strcmp(t->method, "POST")) {
         curl_easy_setopt(x->easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)t->body_len);
         curl_easy_setopt(x->easy, CURLOPT_POSTFIELDS, t->body ? t->body : "");
     }

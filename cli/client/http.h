@@ -66,6 +66,8 @@ struct transfer {
     size_t                  body_len;
     const char             *body_file; /* or a file; what is no plain file is sent chunked; NULL */
     const struct form_part *form;      /* or files as a form, ends with name NULL; NULL */
+    /* or body_len bytes from this function, which writes the len bytes at t->sent: the next ones, or the first; NULL */
+    enum err (*body_read)(struct transfer *t, char *out, size_t len, struct fault *why);
 
     /* ---- where an answer of 2xx goes: into answer, or */
     const char *into;    /* a file that is made (or emptied) for it, and removed when the transfer fails; NULL */

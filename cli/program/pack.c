@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* pack.c - collects the file names of a program, sorts them, then writes the tar. */
+/* pack.c - collects the file names of a program, sorts them, and checks them for conflicts. */
 #include "cli/program/pack.h"
 
 #include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,31 +13,21 @@
 #include "cli/program/editable.h"
 #include "cli/program/ignore.h"
 #include "cli/program/omitted.h"
+#include "cli/program/split.h"
+#include "common/job/object.h"
 #include "common/str.h"
-#include "common/sys/io.h"
-#include "common/sys/tar.h"
 
 #define DEPTH_MAX 64
+#define FILES_MAX ((size_t)(SPLIT_PARTS_MAX + 1) * SPLIT_ENTRIES_MAX)
 #define YEAR_2000 946684800
+#define DATA_STEP_SECONDS 1000 /* with FILES_MAX files, the times are still in the past */
 
 /* Files of build tools that compare timestamps. The Python client has the same list. */
 static const char *const build_files[] = {"Makefile", "makefile", "GNUmakefile", "build.ninja", "Snakefile"};
 
-struct entry {
-    char             *name; /* owned: in the archive; an empty folder ends with a slash */
-    char             *path; /* owned: on disk */
-    uint64_t          size;
-    bool              is_executable;
-    struct timespec   modified; /* on disk */
-    uint32_t          mtime;    /* in the archive */
-    const struct buf *contents; /* borrowed: of a file that is not on disk; else NULL */
-};
-
 struct packing {
-    struct entry      *entries; /* owned */
-    size_t             count;
+    struct file_list  *list;
     size_t             file_count;
-    uint64_t           bytes;
     struct ignore      ignore;
     struct omitted     omitted;
     const char *const *paths, *const *skipped;
@@ -59,21 +48,16 @@ static char *join(const char *folder, const char *name)
     return xprintf("%s%s%s", folder, *folder && folder[strlen(folder) - 1] != '/' ? "/" : "", name);
 }
 
-static void append(struct packing *p, struct entry entry)
-{
-    p->entries = xrealloc(p->entries, (p->count + 1) * sizeof *p->entries);
-    p->entries[p->count++] = entry;
-}
-
 static enum err add_file(struct packing *p, const char *path, const char *name, const struct stat *s)
 {
-    p->bytes += (uint64_t)s->st_size;
-    if (p->bytes > PACK_MAX)
+    if (p->file_count >= FILES_MAX)
         return fault_set(p->why, ERR_TOO_LARGE,
-                         "the program has more than %d MiB with %.200s; what .gitignore leaves out is not sent",
-                         (int)(PACK_MAX >> 20), path);
-    append(p, (struct entry){xstrdup(name), xstrdup(path), (uint64_t)s->st_size, (s->st_mode & S_IXUSR) != 0,
-                             s->st_mtim, 0, NULL});
+                         "there are more than %zu files with %.200s; name fewer paths, or list folders in .gitignore",
+                         FILES_MAX, path);
+    file_list_add(p->list, (struct sent_file){.name = xstrdup(name),
+                                              .path = xstrdup(path),
+                                              .stamp = file_stamp_of(s),
+                                              .is_executable = (s->st_mode & S_IXUSR) != 0});
     p->file_count++;
     return ERR_OK;
 }
@@ -150,7 +134,7 @@ static enum err add_folder(struct packing *p, const char *path, const char *name
 {
     DIR           *stream = depth > DEPTH_MAX ? NULL : opendir(path);
     char          *ignored = join(path, ".gitignore"), *base = *from_top ? join(from_top, "") : xstrdup("");
-    size_t         met = p->count + p->skipped_count;
+    size_t         met = p->list->count + p->skipped_count;
     struct dirent *entry;
     enum err       e = ERR_OK;
 
@@ -164,8 +148,8 @@ static enum err add_folder(struct packing *p, const char *path, const char *name
             e = add_entry(p, path, entry->d_name, name, from_top, depth);
     /* Adds an empty folder, unless it only holds the output of `map`. That output appears during the first run, and
      * --resume would then see a different program. */
-    if (*name && met == p->count + p->skipped_count)
-        append(p, (struct entry){.name = join(name, ""), .path = xstrdup(path)});
+    if (*name && met == p->list->count + p->skipped_count)
+        file_list_add(p->list, (struct sent_file){.name = join(name, ""), .path = xstrdup(path)});
     if (stream)
         closedir(stream);
     free(ignored);
@@ -303,7 +287,7 @@ static bool has_namesake(const struct packing *p, const char *path)
     size_t      len = (size_t)(basename(path) - path) + strcspn(basename(path), ".");
     struct stat s;
 
-    for (const struct entry *entry = p->entries; entry < p->entries + p->count; entry++)
+    for (const struct sent_file *entry = p->list->files; entry < p->list->files + p->list->count; entry++)
         if (!strncmp(entry->name, path, len) && strchr("./", entry->name[len]) &&
             (stat(entry->path, &s) || !is_same_file(&s, entry->name)))
             return true;
@@ -410,161 +394,150 @@ static enum err add_modules(struct packing *p, const char *const *modules)
 
     for (size_t i = 0; modules[i] && !e; i++)
         e = add_module(p, modules, i);
-    append(p, (struct entry){.name = xstrdup(EDITABLE_LIST), .path = xstrdup(""), .contents = &p->import_list});
+    if (e)
+        return e;
+    file_list_add(p->list, (struct sent_file){.name = xstrdup(EDITABLE_LIST),
+                                              .path = xstrdup(""),
+                                              .contents = xmemdup(p->import_list.data, p->import_list.len),
+                                              .stamp.size = p->import_list.len});
     p->file_count++;
-    return e;
+    return ERR_OK;
 }
 
-/* ---- writing the tar ---- */
-
-static bool has_build_file(const struct packing *p)
-{
-    for (size_t i = 0; i < p->count; i++) {
-        const char *name = p->entries[i].name, *slash = strrchr(name, '/');
-
-        for (size_t k = 0; k < sizeof build_files / sizeof *build_files; k++)
-            if (strcmp(slash ? slash + 1 : name, build_files[k]) == 0)
-                return true;
-    }
-    return false;
-}
-
-static int by_time(const void *a, const void *b)
-{
-    struct timespec x = ((const struct entry *)a)->modified, y = ((const struct entry *)b)->modified;
-
-    return x.tv_sec != y.tv_sec ? (x.tv_sec > y.tv_sec) - (x.tv_sec < y.tv_sec) : (int)(x.tv_nsec - y.tv_nsec);
-}
-
-/* Assigns timestamps a second apart in the order of the real ones, so that make rebuilds what it would rebuild here.
- * Real times would change the program's hash after an undone edit, and tar stores only whole seconds. */
-static void order_times(struct packing *p)
-{
-    uint32_t mtime = YEAR_2000;
-
-    qsort(p->entries, p->count, sizeof *p->entries, by_time);
-    for (size_t i = 0; i < p->count; i++) {
-        mtime += i && by_time(&p->entries[i - 1], &p->entries[i]) != 0;
-        p->entries[i].mtime = mtime;
-    }
-}
-
-static enum err put_file(struct packing *p, const struct entry *entry, struct buf *out)
-{
-    int      fd = open(entry->path, O_RDONLY | O_CLOEXEC);
-    size_t   size = entry->size;
-    enum err e = fd < 0 ? io_error(p, entry->path)
-                        : tar_begin_file(entry->name, size, entry->is_executable, entry->mtime, tar_to_buf, out);
-
-    if (!e && io_read_at(fd, buf_reserve(out, size), size, 0) < size)
-        e = errno ? io_error(p, entry->path)
-                  : fault_set(p->why, ERR_IO, "%.300s changed while it was read", entry->path);
-    out->len += e ? 0 : size;
-    if (fd >= 0)
-        close(fd);
-    return e ? e : tar_end_file(entry->size, tar_to_buf, out);
-}
-
-static enum err put_contents(const struct entry *entry, struct buf *out)
-{
-    enum err e = tar_begin_file(entry->name, entry->contents->len, false, entry->mtime, tar_to_buf, out);
-
-    buf_append(out, entry->contents->data, entry->contents->len);
-    return e ? e : tar_end_file(entry->contents->len, tar_to_buf, out);
-}
-
-static int by_name(const void *a, const void *b)
-{
-    return strcmp(((const struct entry *)a)->name, ((const struct entry *)b)->name);
-}
-
-/* The entries must be sorted by name. */
-static const struct entry *find(const struct packing *p, const char *name)
-{
-    return p->count ? bsearch(&(struct entry){.name = (char *)name}, p->entries, p->count, sizeof *p->entries, by_name)
-                    : NULL;
-}
-
-static bool is_folder(const char *name) { return name[strlen(name) - 1] == '/'; }
+/* ---- conflicts ---- */
 
 /* Returns a file that has the same name as a parent folder of name, or NULL. */
-static const struct entry *find_conflict(const struct packing *p, const char *name)
+static const struct sent_file *find_conflict(const struct packing *p, const char *name)
 {
-    char               *folder = xstrdup(name), *slash;
-    const struct entry *found = NULL;
+    char                   *folder = xstrdup(name), *slash;
+    const struct sent_file *found = NULL;
 
     while (!found && (slash = strrchr(folder, '/'))) {
         *slash = '\0';
-        found = find(p, folder);
+        found = file_list_find(p->list, folder);
     }
     free(folder);
     return found;
 }
 
-static enum err refuse_conflict(struct packing *p, const struct entry *one, const struct entry *other)
+static enum err refuse_conflict(struct packing *p, const struct sent_file *one, const struct sent_file *other)
 {
-    return fault_set(p->why, ERR_PARAM,
-                     "%.200s and %.200s would have the same name, %.200s; start in a folder above both, and name them "
-                     "by relative paths",
-                     one->path, other->path, one->name);
+    bool has_object = one->part == PART_OBJECT || other->part == PART_OBJECT;
+
+    return fault_set(p->why, ERR_PARAM, "%.200s and %.200s would have the same name, %.200s; %s", one->path,
+                     other->path, one->name,
+                     has_object ? "leave one out, or name the prefix above the object"
+                                : "start in a folder above both, and name them by relative paths");
 }
 
-static enum err put_entry(struct packing *p, size_t index, struct buf *out)
+static enum err check_entry(struct packing *p, size_t index)
 {
-    const struct entry *entry = &p->entries[index], *other = find_conflict(p, entry->name);
-    struct stat         s;
+    const struct sent_file *entry = &p->list->files[index], *other = find_conflict(p, entry->name);
+    struct stat             s;
 
     if (other)
         return refuse_conflict(p, other, entry);
-    if (entry->contents)
-        return put_contents(entry, out);
-    if (!index || strcmp(entry->name, entry[-1].name) != 0)
-        return is_folder(entry->name) ? tar_put_folder(entry->name, tar_to_buf, out) : put_file(p, entry, out);
-    if (is_folder(entry->name) || (stat(entry->path, &s) == 0 && is_same_file(&s, entry[-1].path)))
+    if (!index || strcmp(entry->name, entry[-1].name) != 0 || entry->contents || sent_file_is_folder(entry))
+        return ERR_OK;
+    if (!strcmp(entry->path, entry[-1].path) || (stat(entry->path, &s) == 0 && is_same_file(&s, entry[-1].path)))
         return ERR_OK;
     return refuse_conflict(p, &entry[-1], entry);
+}
+
+static void drop_repeated(struct file_list *list)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < list->count; i++) {
+        if (kept && !list->files[i].contents && !strcmp(list->files[i].name, list->files[kept - 1].name))
+            sent_file_fini(&list->files[i]);
+        else
+            list->files[kept++] = list->files[i];
+    }
+    list->count = kept;
 }
 
 /* True if a name that one path omitted was included by another. */
 static bool is_sent(const void *ctx, const char *name)
 {
     const struct packing *p = ctx;
-    bool                  is_found = find(p, name) != NULL;
+    bool                  is_found = file_list_find(p->list, name) != NULL;
 
-    for (size_t at = 0; !is_found && is_folder(name) && at < p->walked.len; at += strlen(p->walked.data + at) + 1)
+    for (size_t at = 0; !is_found && !*basename(name) && at < p->walked.len; at += strlen(p->walked.data + at) + 1)
         is_found = strcmp(p->walked.data + at, name) == 0;
     return is_found;
 }
 
-enum err pack(const char *const *paths, const char *const *modules, const char *const *skipped, struct buf *out,
-              struct buf *notice, struct fault *why)
+bool pack_is_address(const char *path) { return object_has_scheme(path) && access(path, F_OK) != 0; }
+
+enum err pack_list(const char *const *paths, const char *const *modules, const char *const *skipped,
+                   struct file_list *list, struct buf *notice, struct fault *why)
 {
-    struct packing p = {.paths = paths, .skipped = skipped, .why = why};
+    struct packing p = {.list = list, .file_count = list->count, .paths = paths, .skipped = skipped, .why = why};
     enum err       e = ERR_OK;
 
     for (; *paths && !e; paths++)
-        e = add_path(&p, *paths, name_of(*paths));
+        if (!pack_is_address(*paths))
+            e = add_path(&p, *paths, name_of(*paths));
     if (!e && modules && *modules)
         e = add_modules(&p, modules);
-    if (p.count && has_build_file(&p))
-        order_times(&p);
-    if (p.count)
-        qsort(p.entries, p.count, sizeof *p.entries, by_name);
+    file_list_sort(list);
     if (!e)
         omitted_print(&p.omitted, is_sent, &p, notice);
     if (!e && !p.file_count)
         e = fault_set(why, ERR_PARAM, "there is no file to send; what .gitignore leaves out is not sent");
-    for (size_t i = 0; i < p.count && !e; i++)
-        e = put_entry(&p, i, out);
-    if (!e)
-        e = tar_end(tar_to_buf, out);
-    for (size_t i = 0; i < p.count; i++) {
-        free(p.entries[i].name);
-        free(p.entries[i].path);
-    }
-    free(p.entries);
+    for (size_t i = 0; i < list->count && !e; i++)
+        e = check_entry(&p, i);
+    drop_repeated(list);
     buf_free(&p.walked);
     buf_free(&p.import_list);
     omitted_free(&p.omitted);
     return e;
+}
+
+/* ---- times ---- */
+
+static bool has_build_file(const struct file_list *list)
+{
+    for (size_t i = 0; i < list->count; i++)
+        for (size_t k = 0; k < sizeof build_files / sizeof *build_files; k++)
+            if (strcmp(basename(list->files[i].name), build_files[k]) == 0)
+                return true;
+    return false;
+}
+
+static int compare_times(const struct sent_file *a, const struct sent_file *b)
+{
+    struct timespec x = a->stamp.modified, y = b->stamp.modified;
+
+    return x.tv_sec != y.tv_sec ? (x.tv_sec > y.tv_sec) - (x.tv_sec < y.tv_sec) : (int)(x.tv_nsec - y.tv_nsec);
+}
+
+/* Among equal times, data is first. */
+static int by_time(const void *one, const void *other)
+{
+    const struct sent_file *a = one, *b = other;
+    int                     order = compare_times(a, b);
+
+    return order ? order : b->part - a->part;
+}
+
+/* Assigns timestamps a second apart in the order of the real ones, so that make rebuilds what it would rebuild here.
+ * Real times would change the program's hash after an undone edit, and tar stores only whole seconds. Data gets the
+ * next multiple of a larger step, which an edit of another file rarely changes. */
+void pack_order_times(struct file_list *list)
+{
+    uint32_t seconds = 0;
+
+    if (!has_build_file(list))
+        return;
+    qsort(list->files, list->count, sizeof *list->files, by_time);
+    for (size_t i = 0; i < list->count; i++) {
+        struct sent_file *file = &list->files[i];
+
+        if (!i || compare_times(file - 1, file))
+            seconds += file->part > PART_PROGRAM ? DATA_STEP_SECONDS - seconds % DATA_STEP_SECONDS : i > 0;
+        file->mtime = YEAR_2000 + seconds;
+    }
+    file_list_sort(list);
 }

@@ -10,46 +10,39 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/cache.h"
 #include "cli/client/fetch.h"
 #include "cli/client/jobs.h"
 #include "cli/program/build.h"
 #include "cli/program/venv.h"
 #include "common/str.h"
 
-/* The file for this archive and working directory. Owned; NULL without a home or a working directory. */
-static char *cache_path(const char *id)
+#define CACHE_FOLDER "editable"
+
+/* The name in the cache for this archive and working directory. False without a working directory. */
+static bool cache_name(const char *id, char name[SHA256_HEX_BYTES])
 {
-    const char    *cache = getenv("XDG_CACHE_HOME"), *home = getenv("HOME");
-    bool           has_cache = cache && *cache == '/';
-    char          *folder = has_cache || (home && *home) ? getcwd(NULL, 0) : NULL;
-    char           name[SHA256_HEX_BYTES];
+    char          *folder = getcwd(NULL, 0);
     struct sha256 *sum;
 
     if (!folder)
-        return NULL;
+        return false;
     sum = sha256_new();
     sha256_add(sum, id, strlen(id));
     sha256_add(sum, folder, strlen(folder));
     sha256_hex(sum, name);
     sha256_free(sum);
     free(folder);
-    return xprintf("%s%s/millrace/editable/%s.json", has_cache ? cache : home, has_cache ? "" : "/.cache", name);
+    return true;
 }
 
 /* A failure is not reported: `retry` says so if it cannot read the file. */
 static void remember(const struct packages *packages)
 {
-    char *path = cache_path(packages->id);
+    char name[SHA256_HEX_BYTES];
 
-    if (!path)
-        return;
-    for (char *slash = strchr(path + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
-        *slash = '\0';
-        (void)mkdir(path, 0700);
-        *slash = '/';
-    }
-    (void)json_dump_file(packages->local, path, JSON_COMPACT);
-    free(path);
+    if (cache_name(packages->id, name))
+        cache_store(CACHE_FOLDER, name, packages->local);
 }
 
 enum outcome packages_store(struct cli *cli, struct transfer *t, struct packages *packages)
@@ -65,11 +58,10 @@ enum outcome packages_store(struct cli *cli, struct transfer *t, struct packages
 
 void packages_recall(const char *id, struct packages *packages)
 {
-    char *path = cache_path(id);
+    char name[SHA256_HEX_BYTES];
 
     snprintf(packages->id, sizeof packages->id, "%s", id);
-    packages->local = path ? json_load_file(path, 0, NULL) : NULL;
-    free(path);
+    packages->local = cache_name(id, name) ? cache_load(CACHE_FOLDER, name) : NULL;
 }
 
 static enum outcome get_environments(struct cli *cli, json_t **document)

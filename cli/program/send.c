@@ -8,9 +8,11 @@
 #include <unistd.h>
 
 #include "cli/client/calls.h"
-#include "cli/client/fetch.h"
+#include "cli/program/addresses.h"
+#include "cli/program/data.h"
 #include "cli/program/pack.h"
 #include "cli/program/package_list.h"
+#include "cli/program/tar_stream.h"
 #include "cli/program/variables.h"
 #include "cli/program/venv.h"
 #include "common/str.h"
@@ -94,18 +96,15 @@ enum outcome program_check_stdin(const struct sent_program *program, const char 
 
 /* ---- sending ---- */
 
-static enum outcome upload(struct cli *cli, const struct buf *tar)
+static enum outcome upload(struct cli *cli, const struct buf *tar, const struct sent_program *program)
 {
     struct transfer t;
     enum outcome    o;
 
     transfer_init(&t, "PUT", "/programs");
-    t.content_type = "application/x-tar";
     t.body = tar->data;
     t.body_len = tar->len;
-    o = fetch_shown(cli->http, &t, "sent", &t.sent, tar->len);
-    if (o)
-        complain("%s", t.reason);
+    o = data_put_tar(cli, &t, program->id, program);
     transfer_free(&t);
     return o;
 }
@@ -122,12 +121,12 @@ static const char **list_modules(const struct sent_program *program)
 }
 
 /* The virtual environment is left out: it often lies in the folder of --with. */
-static enum outcome make_tar(const struct sent_program *program, const char *const *modules, struct buf *tar)
+static enum outcome list_files(struct sent_program *program, const char *const *modules)
 {
     const char  *skipped[] = {text_of(program->packages.local, "venv"), program->skipped[0], program->skipped[1], NULL};
     struct buf   notice = {0};
     struct fault why;
-    enum err     e = pack(program->with, modules, skipped, tar, &notice, &why);
+    enum err     e = pack_list(program->with, modules, skipped, &program->files, &notice, &why);
 
     if (notice.len)
         complain("%s", notice.data);
@@ -145,19 +144,35 @@ static enum outcome send_tar(struct cli *cli, const struct buf *tar, struct sent
     sha256_hex(sum, program->id);
     sha256_free(sum);
     o = is_stored ? EXIT_OK : call_exists(cli, "programs", program->id, &is_stored);
-    return o || is_stored ? o : upload(cli, tar);
+    return o || is_stored ? o : upload(cli, tar, program);
+}
+
+static enum outcome send_all(struct cli *cli, struct sent_program *program, const char *const *modules)
+{
+    struct buf   tar = {0};
+    struct fault why;
+    enum outcome o = addresses_list(cli, program->with, &program->files);
+
+    if (!o)
+        o = list_files(program, modules);
+    if (!o)
+        o = data_split(cli, program);
+    /* Read before the data is uploaded: meanwhile the user may edit the script. */
+    if (!o && tar_stream_all(&program->files, PART_PROGRAM, &tar, &why))
+        o = give_up(EXIT_LOCAL, "%s", why.detail);
+    if (!o)
+        o = data_send(cli, program);
+    if (!o)
+        o = send_tar(cli, &tar, program);
+    buf_free(&tar);
+    return o;
 }
 
 enum outcome program_send_files(struct cli *cli, struct sent_program *program)
 {
     const char **modules = list_modules(program);
-    bool         has_files = *program->with || *modules;
-    struct buf   tar = {0};
-    enum outcome o = has_files ? make_tar(program, modules, &tar) : EXIT_OK;
+    enum outcome o = *program->with || *modules ? send_all(cli, program, modules) : EXIT_OK;
 
-    if (!o && has_files)
-        o = send_tar(cli, &tar, program);
-    buf_free(&tar);
     free(modules);
     return o;
 }
@@ -166,7 +181,7 @@ enum outcome program_send_files(struct cli *cli, struct sent_program *program)
 static enum outcome check_paths(const char *const *paths)
 {
     for (; *paths; paths++)
-        if (access(*paths, F_OK))
+        if (!pack_is_address(*paths) && access(*paths, F_OK))
             return give_up(EXIT_LOCAL, "%.300s: %s", *paths, strerror(errno));
     return EXIT_OK;
 }
@@ -180,6 +195,8 @@ enum outcome program_send(struct cli *cli, struct sent_program *program)
     return o ? o : program_send_files(cli, program);
 }
 
+bool program_has(const struct sent_program *program, const char *path) { return file_list_has(&program->files, path); }
+
 /* ---- the job's parameters ---- */
 
 static char *pair_of(const char *name, const char *value) { return xprintf("%s=%s", name, value); }
@@ -189,9 +206,11 @@ char **program_params(const struct sent_program *program)
     size_t count = strings_count(program->variables);
     char **params, **next;
 
-    next = params = xcalloc(count + 4, sizeof *params);
+    next = params = xcalloc(count + strings_count(program->data) + 4, sizeof *params);
     if (*program->id)
         *next++ = pair_of("program", program->id);
+    for (char *const *value = program->data; value && *value; value++)
+        *next++ = pair_of("data", *value);
     if (!program->environment && program->packages.environment)
         *next++ = pair_of("env", program->packages.environment);
     if (*program->packages.id)
@@ -204,6 +223,8 @@ char **program_params(const struct sent_program *program)
 void program_fini(struct sent_program *program)
 {
     free(program->with);
+    file_list_free(&program->files);
+    strings_free(program->data);
     strings_free(program->variables);
     packages_fini(&program->packages);
 }

@@ -6,6 +6,7 @@
 #ifndef MILLRACE_CLI_SEND_H
 #define MILLRACE_CLI_SEND_H
 
+#include "cli/program/file_list.h"
 #include "cli/program/packages.h"
 
 /* The options that describe a program. Their rows are adjacent in a verb's table, in this order. */
@@ -14,7 +15,7 @@ enum { PROGRAM_WITH, PROGRAM_PACKAGES, PROGRAM_SET, PROGRAM_ENVIRONMENT, PROGRAM
 /* clang-format off */
 #define PROGRAM_ROWS(first) \
     [(first) + PROGRAM_WITH] = {"with", 'w', OPTION_FILE, "PATH", \
-        "a file or folder that the program needs; may be repeated", 0, 0, NULL}, \
+        "a file, folder or s3:// address that the program needs; may be repeated", 0, 0, NULL}, \
     [(first) + PROGRAM_PACKAGES] = {"packages", 0, OPTION_FILE, "PATH", \
         "its Python packages: a virtual environment, requirements.txt, uv.lock or a script with a PEP 723 header", \
         0, 0, NULL}, \
@@ -34,6 +35,11 @@ struct sent_program {
     struct packages packages;
     bool            is_dry;               /* upload and build nothing */
     char            id[SHA256_HEX_BYTES]; /* of the files; "": none were sent */
+
+    struct file_list files;      /* what was sent */
+    char           **data;       /* owned: the values of the parameter `data`, for strings_free; or NULL */
+    bool             takes_data; /* the gateway does */
+    bool             had_data;   /* an earlier run had, so even a dry run needs the gateway's limits for equal ids */
 };
 
 /* Returns the values of the option --with, and NULL after them. The list is owned, its texts are borrowed. */
@@ -67,8 +73,11 @@ enum outcome program_send(struct cli *cli, struct sent_program *program);
 /* The same for the files alone. */
 enum outcome program_send_files(struct cli *cli, struct sent_program *program);
 
-/* Returns "NAME=VALUE" for `program`, `packages` and each `set`, and for `env` if the packages chose it. The list is
- * for strings_free. The verb adds --env, --param and the arguments. */
+/* After program_send: true if a job finds a file or folder at this relative path. */
+bool program_has(const struct sent_program *program, const char *path);
+
+/* Returns "NAME=VALUE" for `program`, `packages`, each `data` and `set`, and for `env` if the packages chose it. The
+ * list is for strings_free. The verb adds --env, --param and the arguments. */
 char **program_params(const struct sent_program *program);
 
 void program_fini(struct sent_program *program);

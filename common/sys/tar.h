@@ -16,6 +16,7 @@
 #include "common/err.h"
 
 #define TAR_BLOCK 512
+#define TAR_END_BYTES 1024 /* what tar_end writes */
 
 /* Takes the next bytes of the archive. */
 typedef enum err tar_put_fn(void *ctx, const void *bytes, size_t len);

@@ -429,7 +429,7 @@ static void target__changes_only_its_program(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        char *changed = target_with_program(cases[i][0], cases[i][1]);
+        char *changed = target_with_program(cases[i][0], cases[i][1], NULL);
 
         assert_string_equal(changed, cases[i][2]);
         free(changed);

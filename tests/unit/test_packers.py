@@ -14,7 +14,8 @@ import pytest
 
 from harness import BUILD
 from python_client import millrace  # noqa: F401 (puts the package on the path)
-from millrace._program import files, program
+from millrace._program import files, program, split
+from millrace._program.data import Data
 
 RUNTIME = program.RUNNER, "cloudpickle", "millrace"
 
@@ -23,8 +24,9 @@ class RefusedError(Exception):
     pass
 
 
-def pack_in_c(paths):
-    """Returns the tar and the notice for the user."""
+def pack_in_c(paths, limits=()):
+    """Returns the program's tar followed by those of the data, and the notice for the user."""
+    paths = ["-l", *map(str, limits), *paths] if limits else paths
     ended = subprocess.run([os.path.join(BUILD, "pack-probe"), *paths], capture_output=True, check=False)
     if ended.returncode == 1:
         raise RefusedError(os.fsdecode(ended.stderr))
@@ -32,13 +34,17 @@ def pack_in_c(paths):
     return ended.stdout, os.fsdecode(ended.stderr).replace("with --with", "OPTION")
 
 
-def pack_in_python(paths):
+def pack_in_python(paths, limits=()):
+    data = Data(split.Limits(*limits))
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
         try:
-            packed = program.archive(map(Path, paths))
+            packed = program.archive(map(Path, paths), (), data)
         except (OSError, ValueError) as error:
             raise RefusedError(str(error)) from error
+    for archive in data.archives:
+        packed += (tar := b"".join(archive.blocks()))
+        assert len(tar) == archive.length
     return packed, "\n".join(str(one.message) for one in caught).replace("in files=", "OPTION")
 
 
@@ -161,6 +167,88 @@ def test_modification_times_keep_only_their_order_and_only_with_a_build_file(pac
     assert sent_times(2000) == times
 
 
+# ---- large data ------------------------------------------------------------------------------
+
+K = 1024
+LIMITS = 2048 * K, 9000 * K
+
+
+def make_sized(sizes):
+    """Creates files of so many KiB; "a#.png": (3, 8) stands for a0.png to a2.png. Returns each name's pattern."""
+    patterns = {}
+    for pattern, size in sizes.items():
+        count, size = size if "#" in pattern else (1, size)
+        for name in (pattern.replace("#", str(number)) for number in range(count)):
+            make([name], {})
+            os.truncate(name, size * K)
+            patterns[name] = pattern
+    return patterns
+
+
+def tars_of(packed):
+    while packed := packed.lstrip(b"\0"):
+        with tarfile.open(fileobj=io.BytesIO(packed)) as tar:
+            tar.getmembers()
+            yield packed[:tar.offset] + bytes(K)
+            packed = packed[tar.offset:]
+
+
+SPLITS = {  # the files besides sim.py, and the patterns in each archive of data
+    "fits": ({"a.bin": 1100}, []),
+    "one huge file": ({"ref.bin": 3000, "state.bin": 900, "small.csv": 1}, ["ref.bin"]),
+    "each huge file alone": ({"a.bin": 2100, f"{LONG}/b.bin": 2100}, ["a.bin", f"{LONG}/b.bin"]),
+    "large files": ({"in#.csv": (20, 320), "runs.csv": 1, "model": 300}, ["in#.csv"]),
+    "small files": ({"images/#.png": (300, 8), "logo.png": 8}, ["images/#.png"]),
+    "beside the script": ({"#.png": (300, 8)}, ["#.png"]),
+    "in many folders": ({"images/#/a.png": (150, 16)}, ["images/#/a.png"]),
+    "above other files": ({"d/#.png": (150, 16), "d/out/a.png": 16}, ["d/#.png"]),
+    "one archive for a folder": ({"d/#.png": (150, 16), "d/#.tif": (8, 300)}, ["d/#.png d/#.tif"]),
+    "numbers are no suffix": ({"frame.#": (150, 16)}, ["frame.#"]),
+    "only together too large": ({"a/x.h5": 1200, "b/y.npy": 1200, "c.db": 200}, ["a/x.h5", "b/y.npy"]),
+    "down to half the limit": ({"train/#.png": (150, 16), "test/#.png": (80, 16)}, ["train/#.png", "test/#.png"]),
+    "more sets than archives": ({f"{name}/x": 400 for name in "abcdefg"}, [*(f"{n}/x" for n in "abcde"), "f/x g/x"]),
+    "a set beyond an upload": ({"#.bin": (10, 1000)}, ["#.bin", "#.bin"]),
+    "sets share to fit": ({f"{name}/x": 2100 for name in "abcdefghij"},
+                          ["a/x", "b/x", "c/x", "d/x", "e/x f/x g/x h/x", "i/x j/x"]),
+}
+
+
+@pytest.mark.parametrize(("sizes", "archives"), SPLITS.values(), ids=SPLITS)
+def test_data_is_split_off_and_stays_the_same_after_an_edit_and_new_results(pack, sizes, archives):
+    patterns = make_sized({"sim.py": 1, **sizes})
+    tars = list(tars_of(pack(["."], LIMITS)[0]))
+    assert [" ".join(sorted({patterns[name] for name in listing(tar)})) for tar in tars[1:]] == archives
+    assert sorted(name for tar in tars for name in listing(tar)) == sorted(patterns)
+    make_sized({"sim.py": 3, "results/#.png": (5, 8), "out.csv": 2})
+    assert list(tars_of(pack(["."], LIMITS)[0]))[1:] == tars[1:]
+
+
+def test_a_program_of_exactly_the_limit_stays_whole(pack):
+    make_sized({"sim.py": 1, f"{LONG}.bin": 2000})
+    whole = pack(["."])[0]
+    assert pack(["."], (len(whole), LIMITS[1]))[0] == whole
+    assert list(map(listing, tars_of(pack(["."], (len(whole) - 1, LIMITS[1]))[0]))) == [["sim.py"], [f"{LONG}.bin"]]
+
+
+@pytest.mark.parametrize("sizes", [{"a": 9000}, {"a#": (7, 5000)}], ids=["one", "together"])
+def test_data_beyond_the_limit_of_uploads_is_refused(pack, sizes):
+    make_sized(sizes)
+    with pytest.raises(RefusedError, match="the data does not fit"):
+        pack(["."], LIMITS)
+
+
+def test_data_keeps_its_place_in_the_order_of_times_and_its_time_after_an_edit(pack):
+    def sent_times(*names):
+        for seconds, name in enumerate(names):
+            os.utime(name, (0, 1000 + seconds))
+        with tarfile.open(fileobj=io.BytesIO(pack(["."], LIMITS)[0]), ignore_zeros=True) as tar:
+            return [tar.getmember(name).mtime for name in names]
+
+    make_sized({"Makefile": 1, "sim.c": 1, "ref.bin": 3000, "index": 1})
+    before, after = sent_times("Makefile", "sim.c", "ref.bin", "index"), sent_times("Makefile", "ref.bin", "sim.c")
+    assert (before, after, before[2]) == (sorted(set(before)), sorted(set(after)), after[1])
+
+
 # ---- only in Python --------------------------------------------------------------------------
 
 
@@ -188,6 +276,12 @@ def test_python__an_imported_package_keeps_what_git_ignores(tmp_path, monkeypatc
         folder = unpacked(tmp_path, ["model/.table"], [tmp_path / "model"])
     assert sorted(os.listdir(folder / "model")) == [".table", "__pycache__", "_version.py", "tool"]
     assert os.access(folder / "model/tool", os.X_OK)
+
+
+def test_python__a_folder_that_is_not_imported_gets_no_pycache(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    make(["samples/a.py"], {})
+    assert os.listdir(unpacked(tmp_path, ["samples"]) / "samples") == ["a.py"]
 
 
 def test_python__the_earlier_part_of_a_namespace_package_wins(tmp_path, monkeypatch):

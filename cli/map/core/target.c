@@ -126,24 +126,39 @@ static bool is_named(const char *param, const char *name)
     return !strncmp(param, name, strlen(name)) && param[strlen(name)] == '=';
 }
 
-/* Appends the parameters of the target that have another name. */
-static void put_others(const char *target, const char *name, struct buf *out)
+/* Appends the parameters that have another name. from: the '?' or '&' before the first, or NULL. */
+static void put_others(const char *from, const char *name, struct buf *out)
 {
-    for (const char *at = strchr(target, '?'); at; at = strchr(at, '&'))
+    for (const char *at = from; at; at = strchr(at, '&'))
         if (!is_named(++at, name))
             buf_printf(out, "%c%.*s", memchr(out->data, '?', out->len) ? '&' : '?', (int)strcspn(at, "&"), at);
 }
 
-char *target_with_program(const char *target, const char *program)
+/* The data of --with precedes `program`, unlike data that the user gave as a parameter. Returns the '?' or '&' after it,
+ * or NULL without parameters. */
+static const char *skip_sent_data(const char *target)
+{
+    const char *start = strchr(target, '?'), *at = start;
+
+    while (at && is_named(at + 1, "data"))
+        at = strchr(at + 1, '&');
+    return at && target_is_of_kind(target, "run") && is_named(at + 1, "program") ? at : start;
+}
+
+char *target_with_program(const char *target, const char *program, char *const *data)
 {
     struct buf out = {0};
 
     buf_text(&out, "run");
+    for (; data && *data; data++)
+        query_put(&out, "data", *data);
     if (program)
         query_put(&out, "program", program);
-    put_others(target, "program", &out);
+    put_others(skip_sent_data(target), "program", &out);
     return buf_detach(&out);
 }
+
+bool target_has_data(const char *target) { return skip_sent_data(target) != strchr(target, '?'); }
 
 bool target_has_program(const char *target)
 {
@@ -155,7 +170,7 @@ char *target_without(const char *target, const char *name)
     struct buf out = {0};
 
     buf_printf(&out, "%.*s", (int)strcspn(target, "?"), target);
-    put_others(target, name, &out);
+    put_others(strchr(target, '?'), name, &out);
     return buf_detach(&out);
 }
 
@@ -223,7 +238,7 @@ void target_put_words(const char *target, struct buf *out)
         buf_text(out, " --kind");
         put_word(target, strcspn(target, "?"), out);
     }
-    for (const char *at = strchr(target, '?'); at; at = strchr(at, '&')) {
+    for (const char *at = skip_sent_data(target); at; at = strchr(at, '&')) {
         size_t len = strcspn(++at, "&");
 
         if (is_run && !strncmp(at, "arg=", 4)) {

@@ -32,8 +32,11 @@ void target_put_file(const char *request, const char *group, const char *name, s
 /* Adds the job options that name the file: a label, `values`, and `index` unless place is 0. The target's own win. */
 void target_put_identity(const char *target, const char *name, uint32_t place, struct buf *out);
 
-/* Returns (owned) a target of the kind run with this program instead of its own; with NULL, without any. */
-char *target_with_program(const char *target, const char *program);
+/* True if target_with_program has added data. */
+bool target_has_data(const char *target);
+
+/* Returns (owned) a target of the kind run with this program and its data instead of its own. Both may be NULL. */
+char *target_with_program(const char *target, const char *program, char *const *data);
 bool  target_has_program(const char *target);
 
 /* Returns (owned) the target without any parameter of this name. */

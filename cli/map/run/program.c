@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/program/pack.h"
 #include "cli/program/package_list.h"
 #include "cli/query.h"
 
@@ -84,7 +85,7 @@ static bool has_packages(const char *target)
  * on whether the command is from the command line or from the journal. */
 static char *complete(char *command, const struct sent_program *program)
 {
-    char      *start = *program->id ? target_with_program(command, program->id) : xstrdup(command);
+    char      *start = *program->id ? target_with_program(command, program->id, program->data) : xstrdup(command);
     struct buf target = {0};
 
     buf_text(&target, start);
@@ -108,7 +109,7 @@ bool map_is_same_command(const char *a, const char *b)
     bool  is_same;
 
     for (int i = 0; i < 2; i++) {
-        rest[i] = remove_param(remove_param(rest[i], "packages"), "variable");
+        rest[i] = remove_param(remove_param(remove_param(rest[i], "data"), "packages"), "variable");
         if (packages[0] || packages[1]) /* they choose the environment */
             rest[i] = remove_param(rest[i], "env");
     }
@@ -136,7 +137,7 @@ static const char **find_earlier_paths(char *lines)
     else if (!is_usable)
         complain(OLD_PROGRAM ", from the folder %s; run this command there, or " HOW_TO_SEND, folder);
     for (size_t i = 0; is_usable && (with[i] = strsep(&lines, "\n")); i++) {
-        is_usable = access(with[i], F_OK) == 0;
+        is_usable = pack_is_address(with[i]) || access(with[i], F_OK) == 0;
         if (!is_usable)
             complain(OLD_PROGRAM ", because %s is %s now; " HOW_TO_SEND, with[i], unusable_as(errno));
     }
@@ -276,6 +277,7 @@ enum outcome map_send_program(struct cli *cli, struct map_options *o, const stru
         return EXIT_OK;
     if (has_earlier && check_variables(st->target, o->program.variables))
         return EXIT_USAGE;
+    o->program.had_data = has_earlier && target_has_data(st->target);
     sources->values = digest_values(o->program.variables, dataset);
     packages = has_earlier ? target_value(st->target, "packages", 0) : NULL;
     if (packages) /* a dry run of a list assumes the same result */

@@ -14,12 +14,12 @@ def check_tqdm(is_wanted: bool) -> None:
 
 
 class Progress:
-    def __init__(self, is_wanted: bool, step: str | None = None) -> None:
-        """The bar counts calls, or the bytes of this step with the packages."""
+    def __init__(self, is_wanted: bool, step: str | None = None, thing: str = "packages") -> None:
+        """The bar counts calls, or the bytes of this step with the thing."""
         self._bar: Any = None
         if is_wanted:
             from tqdm.auto import tqdm
-            units = {"unit": "B", "unit_scale": True, "desc": f"{step} packages"} if step else {"unit": "call"}
+            units = {"unit": "B", "unit_scale": True, "desc": f"{step} {thing}"} if step else {"unit": "call"}
             self._bar = tqdm(total=0, **units)
 
     def add(self, count: int = 1) -> None:

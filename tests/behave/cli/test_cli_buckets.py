@@ -372,7 +372,7 @@ def test_jobs_that_would_write_the_same_object_are_refused(user):
 
 def test_an_object_in_place_of_a_local_file_is_explained(user):
     address = f"{user.url}/a"
-    for words in ("run", "--with", address, *UPPER), ("sweep", "--params", address, *UPPER), ("blob", "put", address):
+    for words in ("sweep", "--params", address, *UPPER), ("blob", "put", address):
         assert "only local files" in user.run(*words, status=LOCAL).stderr
 
 

@@ -26,7 +26,7 @@ from .arrays import Arrays
 from .backlog import Batch
 from .ends import Cursor, End, Ends, end_of_record
 from .pace import BUDGET_SECONDS, Cost
-from .packing import FILES_MAX, Packer
+from .packing import Packer
 from .results import Results, show_output
 
 JOB_BYTES = 32 * 1024 ** 2  # limit for the calls of a job, and for their results; a single call may exceed it
@@ -61,7 +61,7 @@ class Delivery:
         self.environment = Environment(client, options.env, options.packages, options.variables, options.has_progress)
         self.environment.check_parameters(options.parameters)
         self.environment.check_variables()
-        self.sources = Sources(options.files, self.environment.editable)
+        self.sources = Sources(options.files, self.environment.editable, self.environment.data)
         from .._pickles.snapshots import Snapshots  # needs cloudpickle; Sources reports if it is missing
         self.snapshots = Snapshots(options.initializer)
         self.environment.send_packages()  # after the checks, which are quick
@@ -87,7 +87,7 @@ class Delivery:
                                     calls_per_process=own.calls_per_process or earlier.calls_per_process)
         same.snapshots = type(self.snapshots)(same.options.initializer)
         if same.options.files != own.files:
-            same.sources = Sources(same.options.files, self.environment.editable)
+            same.sources = Sources(same.options.files, self.environment.editable, self.environment.data)
         return same
 
     def prepare(self, call: Call, series: Series | None) -> tuple[Snapshot, Version]:
@@ -143,11 +143,11 @@ class Delivery:
 
     def _line(self, batch: Batch) -> dict[str, Any]:
         """Uploads what the job needs, and returns its line for a batch request."""
-        packer = Packer(functools.partial(self._arrays.blob_of, user=batch), self.value_of)
+        parameters = self.environment.parameters(batch.tasks[0].version) | self.options.parameters
+        packer = Packer(functools.partial(self._arrays.blob_of, user=batch), self.value_of, parameters["data"])
         limits = Limits(batch.budget, JOB_BYTES, self.options.calls_per_process)
         body = packer.pack([task.snapshot for task in batch.tasks], limits)
-        batch.load = max(body.length / JOB_BYTES, (len(packer.blobs) + len(packer.results)) / FILES_MAX)
-        parameters = self.environment.parameters(batch.tasks[0].version) | self.options.parameters
+        batch.load = max(body.length / JOB_BYTES, (len(packer.blobs) + len(packer.results)) / max(packer.files_max, 1))
         parameters["process"] = None if self._is_old_fleet else self._process
         if body.length <= LINE_BYTES and not packer.blobs and not packer.results:
             return {"kind": "run", "params": parameters, "base64": base64.b64encode(b"".join(body.blocks())).decode()}

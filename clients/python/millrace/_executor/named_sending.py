@@ -152,7 +152,7 @@ class Sender:
         parameters["process"] = None if options.is_fresh else setup.submit
         packs = Packs(self, jobs, setup)
         lines: list[dict[str, Any]] = []
-        for count, (job, files) in enumerate(packs.upload(), 1):
+        for count, (job, files) in enumerate(packs.upload(parameters["data"]), 1):
             label = job.calls[0].label if len(job.calls) == 1 else f"{len(job.calls)} calls: {job.calls[0].label}, ..."
             lines.append({"kind": "run", "params": {"label": one_line(label, LABEL_BYTES), **parameters, "blob": files,
                                                     "index": job.index_in_map, "replaces": job.replaces}})
@@ -185,10 +185,11 @@ class Packs:
         self._keys: dict[tuple[int, ...], str] = {}  # by the id() of the definitions
         self._copies = Copies(of_arguments=True)
 
-    def upload(self) -> Iterator[tuple[PlannedJob, list[str]]]:
-        """Yields each job with the values of its parameter `blob`."""
+    def upload(self, data: Sequence[str] | None) -> Iterator[tuple[PlannedJob, list[str]]]:
+        """Yields each job with the values of its parameter `blob`. data: as for Packer."""
         for jobs in self._divide():
-            packer = Packer(self._blob_of, lambda future, _: self._sender.delivery.value_of(future, has_room=False))
+            packer = Packer(self._blob_of, lambda future, _: self._sender.delivery.value_of(future, has_room=False),
+                            data)
             pack = self._sender.client.upload(self._pack(packer, [call for job in jobs for call in job.calls]))
             files, start = [f"{blob}/{blob}" for blob in sorted(packer.blobs)], 0
             for job in jobs:

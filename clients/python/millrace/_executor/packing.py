@@ -35,10 +35,13 @@ class Packer:
 
     blob_of    uploads a large piece, and returns its blob; or None to leave the piece in the input
     value_of   returns a future's value; as spans of a job's result only if the second argument is True
+    data       the job's parameter `data`; each value takes the place of an input file
     """
 
     def __init__(self, blob_of: Callable[[Piece], str | None],
-                 value_of: Callable[[Future[Any], bool], Pickled | list[Span]]) -> None:
+                 value_of: Callable[[Future[Any], bool], Pickled | list[Span]],
+                 data: Sequence[str] | None = None) -> None:
+        self.files_max = FILES_MAX - len(data or ())
         self._blob_of, self._value_of = blob_of, value_of
         self.blobs: set[str] = set()  # the job's further input files, which are named by these ids
         self.results: set[str] = set()
@@ -62,7 +65,7 @@ class Packer:
         return self._values[future]
 
     def _has_room(self) -> bool:
-        return len(self.blobs) + len(self.results) < FILES_MAX
+        return len(self.blobs) + len(self.results) < self.files_max
 
     def _value(self, future: Future[Any]) -> Packed:
         value = self._value_of(future, self._has_room())

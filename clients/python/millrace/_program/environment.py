@@ -19,6 +19,7 @@ from .._pickles.records import Report, Setup, State
 from ..errors import MillraceError, Refused, WrongPython
 from ..unpacking import RemoteTraceback, add_note
 from . import lookups, program
+from .data import DataSender
 from .requirements import Requirements
 from .sources import Archive, Sent, Version
 from .variables import Variables
@@ -58,6 +59,7 @@ class Environment:
         self._others = [one["name"] for one in _usable(listed) if _python(one) == HERE and one["name"] != self.name]
         self._is_named = name is not None
         self._possible = {one["name"] for one in _usable(listed) if _python(one) in (HERE, "")}
+        self.data = DataSender(client, document, has_progress)
         self._sent: set[str] = set()  # ids of programs
         self._lock = threading.Lock()
 
@@ -86,9 +88,11 @@ class Environment:
         return same
 
     def parameters(self, version: Version) -> dict[str, Any]:
-        """Sends the program and the packages if necessary, and returns the parameters of a job that runs calls with
+        """Sends the program, data and packages if necessary, and returns the parameters of a job that runs calls with
         them. They are for a batch line: a URL must not have the variables."""
-        return {"program": self._send_program(version), "env": self.name, "arg": ARGUMENTS,
+        archive = version.archive()
+        data = self.data.send(archive.large) or None
+        return {"program": self._send_program(archive, version), "data": data, "env": self.name, "arg": ARGUMENTS,
                 "packages": self.send_packages(), "set": self._variables.parameter()}
 
     def send_packages(self) -> str | None:
@@ -143,6 +147,8 @@ class Environment:
             if os.path.exists(here := os.path.join(version.folder, error.filename)):
                 return lookups.advice(here, version)
             return lookups.advice_outside_module(error.filename, report.files, version)
+        if isinstance(error, OSError) and (text := lookups.advice_on_data(error, report.files, version)):
+            return text
         missing = MISSING_NAME.match(str(error)) if isinstance(error, NameError) else None
         if missing and missing[1] in vars(sys.modules["__main__"]):
             return (f"{missing[1]} was not sent, because the function names it only inside a string. Mention it in the "
@@ -161,9 +167,8 @@ class Environment:
                 f"{bring} a package installed for that environment's interpreter on the workers, or choose another "
                 f"environment with env={others}.")
 
-    def _send_program(self, version: Version) -> str:
+    def _send_program(self, archive: Archive, version: Version) -> str:
         """Uploads the program unless the fleet has it, and returns its id."""
-        archive = version.archive()
         with self._lock:
             if archive.digest not in self._sent and not self._client.has(f"/programs/{archive.digest}"):
                 self._put(archive, version)
@@ -171,9 +176,10 @@ class Environment:
         return archive.digest
 
     def forget(self) -> None:
-        """Call when the fleet may have lost the program or the packages: they will be sent again."""
+        """Call when the fleet may have lost the program, its data or the packages: they will be sent again."""
         with self._lock:
             self._sent.clear()
+        self.data.forget()
         if self._packages:
             self._packages.forget()
 
@@ -182,6 +188,7 @@ class Environment:
             self._client.call("PUT", "/programs", archive.data)
         except Refused as refused:
             refused.add_note("These files were sent: " + ", ".join(sorted(map(str, version.paths))))
+            archive.large.explain(refused)
             raise
 
 

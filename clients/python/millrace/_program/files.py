@@ -10,12 +10,14 @@ import functools
 import os
 import posixpath
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path, PurePath
 
 from ..packer import ignore
+from .split import ENTRIES_MAX, PARTS_MAX
 
-BYTES_MAX = 1 << 30  # in total; more suggests the wrong folder
+FILES_MAX = (PARTS_MAX + 1) * ENTRIES_MAX
+SCHEME = "s3://"
 EXAMPLES_MAX = 3
 # Why a file is omitted: the singular and the plural text.
 Reason = tuple[str, str]
@@ -24,6 +26,11 @@ HIDDEN = "hidden in an imported package", "hidden in imported packages"
 FOLDER_LINK = "link to a folder", "links to folders"
 SPECIAL = "broken link or special file", "broken links or special files"
 Omitted = dict[str, tuple[Reason, Path]]  # by the names that the files would have had
+
+
+def is_address(file: str | os.PathLike[str]) -> bool:
+    """Whether an item of files= is an address in a bucket, and no local path."""
+    return isinstance(file, str) and file.startswith(SCHEME) and not os.path.exists(file)
 
 
 def name_of(path: PurePath) -> str:
@@ -35,7 +42,8 @@ def name_of(path: PurePath) -> str:
 
 def is_ignored_by_git(path: Path) -> bool:
     """Whether a .gitignore of its repository lists this absolute path itself, rather than a folder above it."""
-    return ignore.is_ignored(_rules_above(path.parent) + ignore.read(path.parent), path, path.is_dir())
+    top = ignore.repository_of(path.parent) or path.parent
+    return ignore.is_ignored(ignore.read_above(path, top), path, path.is_dir())
 
 
 class Selection:
@@ -47,17 +55,16 @@ class Selection:
         self._named: set[str] = set()
         self._omitted: Omitted = {}
         self._folders: set[Path] = set()  # whose contents were added
-        self._bytes = 0
+        self._objects: Mapping[str, str] = {}
 
     def add_file(self, name: str, path: Path) -> None:
         """Adds a file or, if the name ends with a slash, an empty folder."""
         if name not in self.entries:
             self.entries[name] = path
-            self._bytes += 0 if name.endswith("/") else path.stat().st_size
         elif not name.endswith("/") and not path.samefile(self.entries[name]):
             raise _clash(name, self.entries[name], path)
-        if self._bytes > BYTES_MAX:
-            raise ValueError(f"the program has more than {BYTES_MAX >> 20} MiB with {path}; list fewer paths in files=")
+        if len(self.entries) > FILES_MAX:
+            raise ValueError(f"there are more than {FILES_MAX} files with {path}; list fewer paths in files=")
 
     def add_module(self, path: Path, *, is_quiet: bool) -> None:
         """Adds an imported file or package. Ignores .gitignore, which often lists generated and compiled modules.
@@ -71,12 +78,12 @@ class Selection:
                 self.add_file(name, found)
 
     def add_named(self, paths: Iterable[Path]) -> None:
-        """Adds the paths that the user named. Call it last: it also checks all names for conflicts."""
+        """Adds the paths that the user named. Call it after add_module(): it also checks all names for conflicts."""
         for path in sorted(paths):
             name = name_of(path)
             if path.is_dir():
                 name = posixpath.join(name, "")
-                rules = [] if path.parts else _rules_above(Path.cwd())
+                rules = [] if path.parts else ignore.read_above(here := Path.cwd(), ignore.repository_of(here) or here)
                 for inner, found in self._walk(path, name, rules, self._omitted):
                     self.add_file(inner, found)
             elif path.is_file():
@@ -90,13 +97,22 @@ class Selection:
                 if name in self.entries:
                     raise _clash(name, self.entries[name], path)
 
+    def add_objects(self, objects: Mapping[str, str]) -> None:
+        """Reserves the names of these addresses. Call it last."""
+        self._objects = objects
+        others: list[tuple[str, str | Path]] = [*self.entries.items(), *objects.items()]
+        for name, address in objects.items():
+            for other, origin in others:
+                if origin != address and (f"{other}/".startswith(f"{name}/") or name.startswith(f"{other}/")):
+                    raise object_clash(min(name, other), origin, address)
+
     def aliases(self) -> dict[str, str]:
         """Maps short names to the entries that they are hard links to.
 
         Version 0.2.0 sent data/a.csv as a.csv only, and functions rely on that. An ambiguous short name gets no link.
         """
         short = {name: posixpath.basename(name.rstrip("/")) for name in self._named if "/" in name.rstrip("/")}
-        uses = Counter([*short.values(), *{name.partition("/")[0] for name in self.entries}])
+        uses = Counter([*short.values(), *{name.partition("/")[0] for name in (*self.entries, *self._objects)}])
         found: dict[str, str] = {}
         for named, last in short.items():
             if uses[last] == 1:
@@ -158,7 +174,6 @@ def _clash(name: str, one: Path, other: Path) -> ValueError:
                       "them by relative paths")
 
 
-def _rules_above(here: Path) -> list[ignore.Rule]:
-    """Returns the rules of the parent folders within the same repository."""
-    top = next((folder for folder in [here, *here.parents[:-1]] if (folder / ".git").exists()), here)
-    return [rule for folder in reversed(here.parents) if folder.is_relative_to(top) for rule in ignore.read(folder)]
+def object_clash(name: str, one: str | Path, address: str) -> ValueError:
+    return ValueError(f"{one} and {address} would have the same name, {name}; leave one out, or name the prefix above "
+                      "the object")

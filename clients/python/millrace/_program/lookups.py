@@ -2,6 +2,7 @@
 """Warns when the calls of a job saw different files than they would locally. watching.py is the worker's side."""
 from __future__ import annotations
 
+import errno
 import fnmatch
 import glob
 import os
@@ -57,6 +58,19 @@ def advice_outside_module(path: str, use: FileUse, version: Sent) -> str | None:
             return (f"{here} exists here, but a path from a module's __file__ does not lead to it on the worker, which "
                     f"has the modules of {folder} directly in its working directory. Move it into the package, or "
                     f"{remedy}.")
+    return None
+
+
+def advice_on_data(error: OSError, use: FileUse, version: Sent) -> str | None:
+    """Returns advice if a call may have written to large data, or into a folder of it."""
+    if error.errno not in (errno.EROFS, errno.EACCES, errno.EBUSY) or isinstance(version, StoredVersion):
+        return None
+    data = set(map(PurePosixPath, version.packed().large.names()))
+    for path in (path for path in (error.filename, error.filename2) if isinstance(path, str)):
+        name = PurePosixPath(path.removeprefix(use.folder + "/"))
+        if name in data or name.parent.name and any(name.parent in one.parents for one in data):
+            return (f"{name} belongs to large data or an object, which calls can only read. Write to another folder, "
+                    "or change a copy. If it is the result of an earlier run, leave it out of files=.")
     return None
 
 

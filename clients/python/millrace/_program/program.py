@@ -21,9 +21,12 @@ import sysconfig
 import tarfile
 import types
 import warnings
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from pathlib import Path
 
+from . import split
+from .data import Data
+from .data_archive import DataArchive
 from .files import Selection
 
 PACKAGE = Path(__file__).parents[1]  # it counts as an own module if it is on PYTHONPATH
@@ -36,6 +39,7 @@ MARSHAL_VERSION = 2 if sys.version_info < (3, 14) else marshal.version
 # Files of build tools that compare timestamps. The C client has the same list.
 BUILD_FILES = {"Makefile", "makefile", "GNUmakefile", "build.ninja", "Snakefile"}
 YEAR_2000 = 946684800
+DATA_STEP_SECONDS = 1000  # with the most files that can be sent, the times are still in the past
 
 
 def check(paths: Iterable[Path]) -> None:
@@ -44,27 +48,59 @@ def check(paths: Iterable[Path]) -> None:
         path.stat()
 
 
-def archive(paths: Iterable[Path], modules: Iterable[Path] = ()) -> bytes:
+def archive(paths: Iterable[Path], modules: Iterable[Path] = (), data: Data | None = None) -> bytes:
     """Returns a tar with the paths that the user named, the imported modules, and the runtime for calls.
 
-    The same files give the same tar. Warns about omitted files. ValueError: two files would have the same name.
+    What exceeds the limits of data is added to data instead. The same files give the same tar. Warns about omitted
+    files. ValueError: two files would have the same name, or the files are too large.
     """
-    chosen = Selection()
+    chosen, data = Selection(), data or Data()
     chosen.add_file(RUNNER, PACKAGE / "_worker/call.py")
     runtime = _package("cloudpickle"), PACKAGE
     for module in [*runtime, *sorted(modules, key=_import_order)]:
         chosen.add_module(module, is_quiet=module in runtime)
     chosen.entries = {name: path for name, path in chosen.entries.items() if not CLIENT_ONLY.match(name)}
+    code = {name: is_runtime for name, path in chosen.entries.items()
+            if (is_runtime := any(map(path.is_relative_to, runtime))) or name.endswith(".py")}
     chosen.add_named(paths)
+    chosen.add_objects(data.objects)
     if notice := chosen.notice():
         warnings.warn(notice, stacklevel=2)
-    packed, mtimes = io.BytesIO(), _ordered_times(chosen.entries)
+    return _divide(chosen, code, data)
+
+
+def _divide(chosen: Selection, code: dict[str, bool], data: Data) -> bytes:
+    """code: the names that are never data, each with whether it belongs to the runtime."""
+    aliases: dict[str, list[str]] = {}
+    for alias, name in sorted(chosen.aliases().items()):
+        aliases.setdefault(name, []).append(alias)
+    data.files = [split.File(name, path.absolute(), aliases.get(name, ()))
+                  for name, path in sorted(chosen.entries.items()) if name not in code and not name.endswith("/")]
+    if split.may_fit(data.files, data.limits):
+        whole, entries = _tar(chosen, code, _ordered_times(chosen.entries, ()), without=())
+        if len(whole) <= data.limits.program and entries <= split.ENTRIES_MAX:
+            return whole
+    least, _ = _tar(chosen, code, {}, without={file.name for file in data.files})
+    parts = split.split(data.files, data.limits, data.limits.program - len(least) - tarfile.RECORDSIZE)
+    taken = {file.name for part in parts for file in part}
+    mtimes = _ordered_times(chosen.entries, taken)
+    data.archives = [DataArchive(part, mtimes) for part in parts]
+    return _tar(chosen, code, mtimes, without=taken)[0]
+
+
+def _tar(chosen: Selection, code: dict[str, bool], mtimes: dict[str, int],
+         without: Collection[str]) -> tuple[bytes, int]:
+    """Returns the tar and the number of its entries. Only code is compiled: a function may list a folder of data."""
+    packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w", format=tarfile.PAX_FORMAT) as tar:
         for name, path in sorted(chosen.entries.items()):
-            _add_path(tar, name, path, mtimes.get(name, 0), is_runtime=any(map(path.is_relative_to, runtime)))
+            if name not in without:
+                _add_path(tar, name, path, mtimes.get(name, 0), is_code=name in code, is_runtime=code.get(name, False))
         for alias, name in sorted(chosen.aliases().items()):
-            _add_alias(tar, alias, name)
-    return packed.getvalue()
+            if name not in without:
+                _add_alias(tar, alias, name)
+        entries = len(tar.getmembers())
+    return packed.getvalue(), entries
 
 
 def own_modules() -> set[Path]:
@@ -134,23 +170,26 @@ def _compiled(source: bytes, name: str, runtime_path: Path | None) -> bytes:
     return importlib.util.MAGIC_NUMBER + unchecked + marshal.dumps(code, MARSHAL_VERSION)
 
 
-def _ordered_times(entries: dict[str, Path]) -> dict[str, int]:
+def _ordered_times(entries: dict[str, Path], data: Collection[str]) -> dict[str, int]:
     """Returns timestamps in the order of the real ones, so that make rebuilds the same targets; {} without a build
-    file."""
+    file. Data gets the next multiple of a larger step, which an edit of another file rarely changes."""
     if BUILD_FILES.isdisjoint(map(posixpath.basename, entries)):
         return {}
     modified = {name: path.stat().st_mtime_ns for name, path in entries.items()}
-    ranks = {time: rank for rank, time in enumerate(sorted(set(modified.values())))}
+    of_data, ranks, rank = {modified[name] for name in data}, {}, 0
+    for number, time in enumerate(sorted(set(modified.values()))):
+        rank += DATA_STEP_SECONDS - rank % DATA_STEP_SECONDS if time in of_data else number > 0
+        ranks[time] = rank
     return {name: YEAR_2000 + ranks[time] for name, time in modified.items()}
 
 
-def _add_path(tar: tarfile.TarFile, name: str, path: Path, mtime: int, *, is_runtime: bool) -> None:
+def _add_path(tar: tarfile.TarFile, name: str, path: Path, mtime: int, *, is_code: bool, is_runtime: bool) -> None:
     if name.endswith("/"):
         _add_folder(tar, name)
         return
     data = path.read_bytes()
     _add(tar, name, data, 0o755 if path.stat().st_mode & stat.S_IXUSR else 0o644, mtime)
-    if name.endswith(".py") and (code := _compiled(data, name, path if is_runtime else None)):
+    if is_code and name.endswith(".py") and (code := _compiled(data, name, path if is_runtime else None)):
         _add(tar, _cache_name(name), code, 0o644, mtime)
 
 

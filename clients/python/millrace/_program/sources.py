@@ -18,7 +18,7 @@ import tarfile
 import threading
 import types
 import weakref
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path, PurePosixPath
 from typing import Any
@@ -27,15 +27,16 @@ from .._pickles import hazards
 from .._pickles.mentions import all_code, imports_of
 from .._pickles.records import Setup
 from . import program
-from .files import is_ignored_by_git, name_of
+from .data import Data, DataSender
+from .files import is_address, is_ignored_by_git, name_of
 
 # Per module: its __spec__, which a reload replaces, and the checksum of its source when it was first sent.
 _first_sent: weakref.WeakKeyDictionary[types.ModuleType, tuple[Any, bytes]] = weakref.WeakKeyDictionary()
 
 
 class Archive:
-    def __init__(self, files: set[Path], imported: set[Path]) -> None:
-        self.data = program.archive(files, imported)
+    def __init__(self, files: set[Path], imported: set[Path], large: Data) -> None:
+        self.data, self.large = program.archive(files, imported, large), large
         self.digest = hashlib.sha256(self.data).hexdigest()
         self.searched: set[str] = set()  # the patterns that lookups.py has compared with it
 
@@ -44,14 +45,14 @@ class Archive:
 
     @functools.cached_property
     def _names(self) -> set[str]:
-        """The names of all files and folders in the archive."""
-        paths = [PurePosixPath(member.name) for member in self._members()]
+        """The names of all files and folders in the archive and its data."""
+        paths = map(PurePosixPath, [*(member.name for member in self._members()), *self.large.names()])
         return {str(one) for path in paths for one in (path, *path.parents)}
 
     @functools.cached_property
     def aliases(self) -> dict[str, str]:
         """Maps the name of each hard link to its target."""
-        return {member.name: member.linkname for member in self._members() if member.islnk()}
+        return {member.name: member.linkname for member in self._members() if member.islnk()} | self.large.aliases()
 
     def _members(self) -> list[tarfile.TarInfo]:
         with tarfile.open(fileobj=io.BytesIO(self.data)) as tar:
@@ -64,12 +65,14 @@ class Version:
     files      the paths that the user named
     imported   the files and folders of own modules
     modules    the own modules that are loaded, by name
+    new_data   returns the Data for an archive
     """
 
     folder = ""  # as in StoredVersion
 
-    def __init__(self, files: set[Path], imported: set[Path], modules: dict[str, types.ModuleType]) -> None:
-        self.imported, self.modules, self._files = imported, modules, files
+    def __init__(self, files: set[Path], imported: set[Path], modules: dict[str, types.ModuleType],
+                 new_data: Callable[[], Data]) -> None:
+        self.imported, self.modules, self._files, self._new_data = imported, modules, files, new_data
         self.paths = files | imported
         self.main_file = os.path.abspath(getattr(sys.modules["__main__"], "__file__", None) or "-")
         self._specs = [getattr(module, "__spec__", None) for module in modules.values()]
@@ -103,7 +106,7 @@ class Version:
             if _is_edited(module):
                 hazards.warn(f"{module.__file__} has changed since it was imported. The fleet runs the new code and "
                              f"this process the old: call importlib.reload({module.__name__}), or restart the program.")
-        self._archive, self._packed_stamps = Archive(self._files, self.imported), stamps
+        self._archive, self._packed_stamps = Archive(self._files, self.imported, self._new_data()), stamps
 
     def _stamps(self) -> dict[str, tuple[int, ...]]:
         """Returns inode, size and times of each file, except loaded modules, to detect writes."""
@@ -128,10 +131,11 @@ class StoredVersion:
         self.folder = "" if self.is_foreign or setup.folder == os.getcwd() else setup.folder
         self.main_file, self.aliases = setup.main_file, dict(setup.aliases)
         self.imported = set(map(Path, setup.imported))
-        self.paths = self.imported.union(map(Path, setup.files))
+        self.paths = self.imported.union(Path(file) for file in setup.files if not is_address(file))
         self.searched: set[str] = set()
         self.unchecked: set[str] = set()  # missing files that lookups.py has reported because of is_foreign
         self._tops = {PurePosixPath(name_of(path)) for path in self.paths}
+        self._tops |= {PurePosixPath(PurePosixPath(file).name) for file in setup.files if is_address(file)}
         self._others = {*map(PurePosixPath, self.aliases), *(above for top in self._tops for above in top.parents)}
 
     def packed(self) -> StoredVersion:
@@ -151,11 +155,12 @@ def account() -> str:
     return hashlib.sha256(ascii((socket.gethostname(), os.path.expanduser("~"))).encode()).hexdigest()[:16]
 
 
-def files_for_rerun(earlier: Setup, now: Version) -> list[Path]:
+def files_for_rerun(earlier: Setup, now: Version) -> list[Path | str]:
     """Returns paths that give a job's files their old names, and warns of the rest. In another folder or account, the
     same path is another file, which nobody has chosen to send."""
-    found, missing = [], []
-    for path in map(Path, earlier.files):
+    found: list[Path | str] = [file for file in earlier.files if is_address(file)]
+    missing = []
+    for path in (Path(file) for file in earlier.files if not is_address(file)):
         place = path if earlier.folder == os.getcwd() else earlier.folder / path
         if any(one.name == name_of(path) and one.resolve() != place.resolve() for one in now.imported):
             continue  # this program has its own module of that name
@@ -172,14 +177,18 @@ def files_for_rerun(earlier: Setup, now: Version) -> list[Path]:
 class Sources:
     """Tracks the files of one executor. Thread-safe.
 
-    files      the paths that the user named
+    files      the paths and addresses that the user named
     editable   modules that are sent even if nothing seems to import them, unless .gitignore lists them
+    sender     knows the fleet's limits and objects; without it, all files are in the program
     """
 
-    def __init__(self, files: Iterable[str | os.PathLike[str]], editable: Iterable[Path] = ()) -> None:
-        self._files, self._editable = {Path(file) for file in files}, set(editable)
+    def __init__(self, files: Sequence[str | os.PathLike[str]], editable: Iterable[Path] = (),
+                 sender: DataSender | None = None) -> None:
+        self._files, self._editable = {Path(file) for file in files if not is_address(file)}, set(editable)
         self._ignored = set(filter(is_ignored_by_git, self._editable))
         program.check(self._files)
+        objects = sender.find_objects(map(str, filter(is_address, files))) if sender else None
+        self._new_data = functools.partial(Data, sender.limits if sender else None, objects)
         self._imports: frozenset[str] = frozenset()
         self._module_count = 0  # len(sys.modules) at the last check
         self._version: Version | None = None
@@ -198,7 +207,7 @@ class Sources:
                     editable = {place for path in self._editable - self._ignored for place in _preferred(path)}
                     paths = loaded | editable | _imported_later(imports, modules, editable - loaded, self._ignored)
                     if not version or is_reloaded or (paths, modules) != (version.imported, version.modules):
-                        version = self._version = Version(self._files, paths, modules)
+                        version = self._version = Version(self._files, paths, modules, self._new_data)
                 self._module_count, self._imports = count, imports
             version.may_be_stale = True
             return version

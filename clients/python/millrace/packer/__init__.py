@@ -17,6 +17,7 @@ environment, 3.9 or later, from the zip file that bundle.py writes. So it import
     bytecode.py     compiles the sources
     cache.py        remembers the archive of each virtual environment
 """
+import os
 
 
 class Refusal(Exception):
@@ -24,3 +25,9 @@ class Refusal(Exception):
 
 
 BUILD_INSTEAD = "let the fleet build the packages: give it a requirements.txt instead of the virtual environment"
+
+
+def cache_folder(name: str) -> str:
+    """Returns a folder for what the clients remember. It need not exist."""
+    home = os.environ.get("XDG_CACHE_HOME", "")
+    return os.path.join(home if os.path.isabs(home) else os.path.expanduser("~/.cache"), "millrace", name)

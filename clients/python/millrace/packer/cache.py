@@ -13,6 +13,7 @@ import sys
 from contextlib import suppress
 from typing import Any
 
+from . import cache_folder
 from .contents import Contents
 
 REVISION = 1  # raise it when the same files give another archive
@@ -48,7 +49,4 @@ def _fingerprint(contents: Contents) -> str:
 
 
 def _path(contents: Contents) -> str:
-    home = os.environ.get("XDG_CACHE_HOME", "")
-    if not os.path.isabs(home):
-        home = os.path.expanduser("~/.cache")
-    return os.path.join(home, "millrace", "packages", hashlib.sha256(os.fsencode(contents.prefix)).hexdigest())
+    return os.path.join(cache_folder("packages"), hashlib.sha256(os.fsencode(contents.prefix)).hexdigest())

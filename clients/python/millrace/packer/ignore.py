@@ -54,6 +54,16 @@ def read(folder: str | Path) -> list[Rule]:
     return [rule for line in text.splitlines() if (rule := _parse(line, depth))]
 
 
+def repository_of(path: Path) -> Path | None:
+    """Returns the nearest folder with a .git, from this absolute path upwards. The file system's root is none."""
+    return next((one for one in (path, *path.parents) if one != one.parent and os.path.exists(one / ".git")), None)
+
+
+def read_above(path: Path, top: Path) -> list[Rule]:
+    """Returns the rules of the folders from top down to the parent of path. Raises as read() does."""
+    return [rule for folder in reversed(path.parents) if folder.is_relative_to(top) for rule in read(folder)]
+
+
 def is_ignored(rules: list[Rule], path: str | Path, is_folder: bool) -> bool:
     """rules: of folders above the path. The last one that matches decides. The folders themselves are not checked."""
     parts = _parts_of(path)

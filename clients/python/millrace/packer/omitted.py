@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import re
+from pathlib import Path
 
 from . import Refusal, ignore
 
@@ -51,10 +52,9 @@ class Omitted:
     def _rules_in(self, folder: str, module: str) -> list[ignore.Rule]:
         """The rules of the module's repository also hold in a clone within the module."""
         if folder not in self._rules:
-            is_top = _is_top(folder) and not folder.startswith(module + "/")
-            above = [] if is_top else self._rules_in(os.path.dirname(folder), module)
+            top = ignore.repository_of(Path(module if folder.startswith(module + "/") else folder)) or Path("/")
             try:
-                self._rules[folder] = above + ignore.read(folder)
+                self._rules[folder] = ignore.read_above(Path(folder), top) + ignore.read(folder)
             except ValueError as error:
                 raise Refusal(error) from None
         return self._rules[folder]
