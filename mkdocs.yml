@@ -26,6 +26,7 @@ nav:
           - guide/programs.md
           - guide/commands.md
           - guide/sending-files.md
+          - guide/collecting-files.md
           - guide/packages.md
           - guide/failures.md
           - guide/checkpoints.md

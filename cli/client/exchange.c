@@ -310,6 +310,18 @@ static bool write_all(struct exchange *x, const char *bytes, size_t len)
     return written == len;
 }
 
+static bool pass_to_sink(struct exchange *x, const char *bytes, size_t len)
+{
+    struct transfer *t = x->t;
+
+    t->received += len;
+    if (t->sink->take(t->sink->ctx, bytes, len))
+        return true;
+    set_outcome(t, EXIT_LOCAL, "%s", "");
+    x->is_settled = true;
+    return false;
+}
+
 static size_t on_write(char *bytes, size_t size, size_t count, void *ctx)
 {
     struct exchange *x = ctx;
@@ -317,12 +329,12 @@ static size_t on_write(char *bytes, size_t size, size_t count, void *ctx)
     size_t           len = size * count;
     long             status = status_of(x);
 
-    if (status / 100 == 2 && (t->into || t->into_fd >= 0)) {
+    if (status / 100 == 2 && (t->into || t->into_fd >= 0 || t->sink)) {
         if (t->into && !open_into(x))
             return 0;
         if (status != 206 && t->received == x->received_before && !begin_again(x))
             return 0;
-        return write_all(x, bytes, len) ? len : 0;
+        return (t->sink ? pass_to_sink(x, bytes, len) : write_all(x, bytes, len)) ? len : 0;
     }
     if (t->answer.len + len > ANSWER_BYTES_MAX) {
         x->is_too_long = true;
@@ -407,7 +419,7 @@ bool exchange_begin(struct exchange *x, const char *url, const char *bearer)
     curl_easy_setopt(x->easy, CURLOPT_CONNECTTIMEOUT_MS, x->has_others ? CONNECT_SOON_MS : CONNECT_MAX_MS);
     curl_easy_setopt(x->easy, CURLOPT_LOW_SPEED_LIMIT, STILL_BYTES);
     curl_easy_setopt(x->easy, CURLOPT_LOW_SPEED_TIME, STILL_MAX_S);
-    if (t->into || t->into_fd >= 0)
+    if (t->into || t->into_fd >= 0 || t->sink)
         curl_easy_setopt(x->easy, CURLOPT_BUFFERSIZE, BUFFER_BYTES);
     curl_easy_setopt(x->easy, CURLOPT_ERRORBUFFER, x->error);
     curl_easy_setopt(x->easy, CURLOPT_HEADERFUNCTION, on_header);
@@ -435,6 +447,14 @@ static enum err error_of(const char *code, const char *subject, const char *deta
     return general;
 }
 
+/* Released gateways give this error no subject. */
+const char *http_upgrade_advice(const char *detail)
+{
+    return strstr(detail, "run has no parameter 'collect'")
+               ? "; --collect needs a fleet of version 0.4.0 or later: upgrade it, or write the files into {out}"
+               : "";
+}
+
 /* "422 ragged-row: row 7312 of A ..." out of the problem. False: there is none, and the reason says so. */
 static bool read_problem(struct exchange *x, const char *url)
 {
@@ -446,7 +466,7 @@ static bool read_problem(struct exchange *x, const char *url)
     if (code && detail) {
         snprintf(t->code, sizeof t->code, "%s", code);
         t->error = error_of(code, json_string_value(json_object_get(doc, "subject")), detail);
-        set_outcome(t, t->outcome, "%d %s: %s", t->status, code, detail);
+        set_outcome(t, t->outcome, "%d %s: %s%s", t->status, code, detail, http_upgrade_advice(detail));
     } else {
         set_outcome(t, t->outcome, "%s answered %d, and not as a gateway does", url, t->status);
     }
@@ -578,7 +598,7 @@ enum verdict exchange_end(struct exchange *x, CURLcode code, const char *url)
     if (v != VERDICT_END && x->is_overrun)
         snprintf(t->reason + strlen(t->reason), sizeof t->reason - strlen(t->reason),
                  "; piped input above %u MiB cannot be sent again, so give it as a file", PIPED_BYTES_MAX >> 20);
-    if (x->is_overrun || (t->into_fd >= 0 && t->received && !*x->etag))
+    if (x->is_overrun || ((t->into_fd >= 0 || t->sink) && t->received && !*x->etag))
         v = VERDICT_END; /* what was read cannot be read again, what was written not be taken back */
     close_attempt(x);
     return v;

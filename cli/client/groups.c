@@ -38,24 +38,31 @@ bool group_name_is_usable(const char *name)
     return false;
 }
 
+char *group_describe(const char *const *words, size_t count)
+{
+    struct buf description = {0};
+
+    quote_words(&description, words, count);
+    description.len = strnlen(query_text(&description), DESCRIPTION_BYTES);
+    description.len -= text_unfinished(description.data, description.len);
+    return buf_detach(&description);
+}
+
 enum outcome group_create(struct cli *cli, const struct new_group *wanted, json_t **group)
 {
     struct transfer t;
-    struct buf      description = {0};
+    char           *description = group_describe(wanted->words, wanted->word_count);
 
-    quote_words(&description, wanted->words, wanted->word_count);
-    description.len = strnlen(query_text(&description), DESCRIPTION_BYTES);
-    description.len -= text_unfinished(description.data, description.len);
     transfer_init(&t, "POST", "/groups");
     query_put(&t.path, "name", wanted->name);
-    if (description.len)
-        query_put(&t.path, "description", query_text(&description));
+    if (*description)
+        query_put(&t.path, "description", description);
     if (wanted->retain)
         query_put(&t.path, "retain", wanted->retain);
     if (wanted->size)
         buf_printf(&t.path, "&size=%lld", (long long)wanted->size);
     query_text(&t.path);
-    buf_free(&description);
+    free(description);
     return job_submit(cli, &t, 0, group);
 }
 

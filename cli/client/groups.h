@@ -25,6 +25,9 @@ struct new_group {
 /* Returns false after a complaint if the other verbs could not find a group of this name. */
 bool group_name_is_usable(const char *name);
 
+/* The description that a group gets for this command. Owned. */
+char *group_describe(const char *const *words, size_t count);
+
 enum outcome group_create(struct cli *cli, const struct new_group *wanted, json_t **group);
 
 /* Closes *group after its submit, and replaces it with the answer, if any. A submit that broke off is closed too,

@@ -54,6 +54,12 @@ struct form_part {
     const char *name, *file;
 };
 
+/* Takes bytes as they arrive. take returns false if it wants no more. */
+struct sink {
+    bool (*take)(void *ctx, const char *bytes, size_t len);
+    void *ctx;
+};
+
 struct transfer {
     /* ---- the request; all of it is borrowed until the transfer has ended */
     const char             *method;
@@ -72,6 +78,8 @@ struct transfer {
     /* ---- where an answer of 2xx goes: into answer, or */
     const char *into;    /* a file that is made (or emptied) for it, and removed when the transfer fails; NULL */
     int         into_fd; /* or a descriptor; -1: none */
+
+    const struct sink *sink; /* or this; if it wants no more, the outcome is EXIT_LOCAL without a reason. NULL */
 
     /* ---- of an answer that does not end (stream.h) */
     void (*arrived)(struct transfer *t); /* more of a 2xx is in answer; removes what it has used. NULL */
@@ -93,6 +101,9 @@ struct transfer {
 
     struct exchange *exchange; /* while it runs */
 };
+
+/* Returns the remedy, after "; ", if the detail of an error is that of a gateway that is too old; else "". */
+const char *http_upgrade_advice(const char *detail);
 
 /* path and query by a format; values come escaped (query.h). */
 void transfer_init(struct transfer *t, const char *method, const char *path, ...) PRINTF_LIKE(3, 4);

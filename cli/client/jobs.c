@@ -210,6 +210,22 @@ enum outcome job_result(struct cli *cli, const char *id, const char *accept, con
     return o;
 }
 
+enum outcome job_stream_result(struct cli *cli, const char *id, const struct sink *sink)
+{
+    struct transfer t;
+    enum outcome    o;
+
+    job_transfer(&t, "GET", id, "/result");
+    t.sink = sink;
+    o = http_do(cli->http, &t);
+    if (o == EXIT_LOCAL && !*t.reason)
+        o = EXIT_OK;
+    if (o)
+        complain("%s (job %s)", t.reason, id);
+    transfer_free(&t);
+    return o;
+}
+
 enum outcome job_deliver(struct cli *cli, const json_t *record, const char *accept, const char *file)
 {
     print_job_warning(record);

@@ -6,6 +6,7 @@
  * groups, and for the ends that a group of over a million jobs has forgotten. */
 #include "cli/results/collect.h"
 
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -13,6 +14,7 @@
 #include "cli/client/groups.h"
 #include "cli/interrupt.h"
 #include "cli/progress.h"
+#include "cli/results/remarks.h"
 #include "cli/results/spool.h"
 #include "cli/scratch.h"
 #include "common/clock.h"
@@ -25,6 +27,8 @@
 struct collection {
     struct cli        *cli;
     const char        *title;
+    char              *option; /* owned: --collect, for the commands that are suggested */
+    struct remarks     remarks;
     struct group_watch watch;
     struct transfer    stream;
     struct spool       spool;
@@ -69,8 +73,10 @@ static void take_line(struct collection *c, const char *text, size_t len)
     if (number >= c->next && (!c->size || number <= c->size) && !c->error) {
         c->error = spool_put(&c->spool, number, text, len, &is_new);
         c->last = number > c->last ? number : c->last;
-        if (is_new)
+        if (is_new) {
             progress_ended(&c->progress, !output_problem(line));
+            remarks_add(&c->remarks, line);
+        }
     }
     json_decref(line);
 }
@@ -222,7 +228,7 @@ static void print_advice(const struct collection *c)
     const char *title = c->title;
 
     if (count_jobs(c, "pending") + count_jobs(c, "in-progress") + count_jobs(c, "retrying"))
-        fprintf(stderr, "`millrace results %s --wait` waits for the rest.\n", title);
+        fprintf(stderr, "`millrace results %s --wait%s` waits for the rest.\n", title, c->option);
     else if (c->given < count_jobs(c, "completed") && c->given < c->size)
         fprintf(stderr,
                 "Some of these results were not written: they are no longer kept, or came with a later retry.\n");
@@ -231,11 +237,11 @@ static void print_advice(const struct collection *c)
                 "`millrace logs %s` shows the output of a failed job; `millrace retry %s --with PATH` runs them with "
                 "a changed program.\n",
                 title, title);
-    output_warn_of_others(&c->output);
-    if (c->output.binary)
-        fprintf(stderr, "%lld results are too large or no UTF-8 text, so their cells are empty; add --out FOLDER.\n",
-                (long long)c->output.binary);
-    if (c->given && !c->output.bytes)
+    if (count_jobs(c, "failed") && *c->option)
+        fprintf(stderr, "Failed runs return no files. After a retry, use `millrace results %s --wait%s`.\n", title,
+                c->option);
+    output_advise(&c->output);
+    if (c->given && !c->output.bytes && !c->output.unpack.archives && !c->remarks.has_lost)
         fputs("All results are empty. A result is what the program prints or writes to {out}; its other files are "
               "deleted.\n",
               stderr);
@@ -249,8 +255,10 @@ static enum outcome conclude(struct collection *c)
 
     if (!o && (!is_whole || c->is_waiting))
         o = group_print(c->cli, c->watch.group, stderr);
-    if (!o)
-        print_advice(c);
+    if (o)
+        return o;
+    print_advice(c);
+    o = unpack_conclude(&c->output.unpack, c->given, "results", c->title);
     return o ? o : is_whole ? EXIT_OK : EXIT_JOB;
 }
 
@@ -269,18 +277,23 @@ enum outcome collect_results(struct cli *cli, const json_t *group, const char *t
                        title);
     group_watch_init(&c.watch, cli, group);
     count = c.size ? c.size : count_jobs(&c, "accepted");
-    output_init(&c.output, cli, options, count);
+    c.option = unpack_option(options->collect);
+    c.remarks =
+        (struct remarks){.patience = &cli->patience, .remedy = "to get such files, start the sweep with `--collect .`"};
+    output_init(&c.output, cli, options, group, count);
     progress_init(&c.progress, isatty(STDERR_FILENO), (size_t)count, 0, 0, mono_ms());
     cli->patience.progress = &c.progress;
     c.error = spool_open(&c.spool);
     o = c.error ? give_up(EXIT_LOCAL, SCRATCH_ERROR, strerror(c.error)) : read_all(&c);
     progress_wipe(&c.progress);
     cli->patience.progress = NULL;
+    remarks_end(&c.remarks, title);
     if (!o)
         o = conclude(&c);
     else if (is_waiting)
-        complain("the jobs go on; `millrace results %s --wait` fetches their results, `millrace cancel %s` ends them",
-                 title, title);
+        complain("the jobs go on; `millrace results %s --wait%s` fetches their results, `millrace cancel %s` ends them",
+                 title, c.option, title);
+    free(c.option);
     spool_close(&c.spool);
     output_fini(&c.output);
     group_watch_fini(&c.watch);

@@ -2,32 +2,37 @@
 /* output.c - a line of a group's results becomes bytes on standard output, a file, or a row of a table. */
 #include "cli/results/output.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include "cli/client/job_objects.h"
-#include "cli/replace.h"
+#include "cli/results/writer.h"
 #include "common/base64.h"
 #include "common/text.h"
 
 #define CELL_MAX (8 << 20) /* bytes; a result is held in memory to make a cell of it */
+#define BETWEEN_NUMBERS " \t\r\n,;"
 
 enum outcome output_read_options(struct cli *cli, struct output_options *out)
 {
-    struct stat st;
+    struct stat  st;
+    enum outcome o;
 
-    *out = (struct output_options){line_text(&cli->line, OUTPUT_FOLDER, NULL), line_has(&cli->line, OUTPUT_CSV)};
+    *out =
+        (struct output_options){line_text(&cli->line, OUTPUT_FOLDER, NULL), line_text(&cli->line, OUTPUT_COLLECT, NULL),
+                                line_has(&cli->line, OUTPUT_CSV), line_has(&cli->line, OUTPUT_TAG)};
+    if (out->is_tagged && (out->folder || out->is_csv || cli->is_json))
+        return give_up(EXIT_USAGE, "--tag marks printed lines; give it without --out, --csv and --json");
     if (out->is_csv && cli->is_json)
         return give_up(EXIT_USAGE, "give --csv or --json, not both");
     if (is_object(out->folder))
         return give_up(EXIT_USAGE, "--out takes a local folder; jobs write into a bucket with `millrace map`, or with "
                                    "`millrace submit --out s3://BUCKET/{index}`");
-    if (!out->folder || mkdir(out->folder, 0777) == 0)
-        return EXIT_OK;
+    o = unpack_check(out->collect, NULL);
+    if (o || !out->folder || mkdir(out->folder, 0777) == 0)
+        return o;
     if (errno != EEXIST || stat(out->folder, &st))
         return give_up(EXIT_LOCAL, "%s: %s", out->folder, strerror(errno));
     if (!S_ISDIR(st.st_mode))
@@ -35,13 +40,23 @@ enum outcome output_read_options(struct cli *cli, struct output_options *out)
     return EXIT_OK;
 }
 
-void output_init(struct output *out, struct cli *cli, const struct output_options *options, int64_t count)
+void output_init(struct output *out, struct cli *cli, const struct output_options *options, const json_t *group,
+                 int64_t count)
 {
-    *out = (struct output){.cli = cli, .options = *options, .digits = snprintf(NULL, 0, "%lld", (long long)count)};
+    *out = (struct output){.cli = cli, .options = *options, .group = json_deep_copy(group)};
+    out->numbered = (struct numbered){.patience = &cli->patience,
+                                      .folder = options->folder,
+                                      .command = text_of(out->group, "description"),
+                                      .digits = snprintf(NULL, 0, "%lld", (long long)count)};
+    unpack_init(&out->unpack, cli, options->collect, text_of(out->group, "id"), text_of(out->group, "description"));
 }
 
 void output_fini(struct output *out)
 {
+    unpack_fini(&out->unpack);
+    numbered_fini(&out->numbered);
+    buf_free(&out->inlined);
+    json_decref(out->group);
     json_decref(out->columns);
     buf_free(&out->result);
     buf_free(&out->row);
@@ -62,35 +77,74 @@ const char *output_problem(const json_t *line)
 
 /* ---- CSV ---- */
 
-static bool is_number(const char *text)
+static const char *skip_real(const char *text)
 {
     char *end;
 
     (void)strtod(text, &end);
-    return end > text && !*end && !strpbrk(text, "xXiInN");
+    return end;
+}
+
+/* Also takes -inf, Fortran's -1.5D+03, -1+2j and -5%. Returns text if no number starts there. */
+static const char *skip_number(const char *text)
+{
+    const char *end = skip_real(text), *imaginary;
+
+    if (end == text)
+        return text;
+    if ((*end == 'D' || *end == 'd') && skip_real(end + 1) > end + 1)
+        return skip_real(end + 1);
+    imaginary = *end == '+' || *end == '-' ? skip_real(end) : end;
+    return *imaginary == 'i' || *imaginary == 'j' ? imaginary + 1 : end + (*end == '%');
+}
+
+static bool has_only_numbers(const char *text)
+{
+    if (strchr(text, '(')) /* strtod takes nan(TEXT) */
+        return false;
+    for (const char *end; *text; text = end + strspn(end, BETWEEN_NUMBERS)) {
+        end = skip_number(text);
+        if (end == text || (*end && !strchr(BETWEEN_NUMBERS, *end)))
+            return false;
+    }
+    return true;
+}
+
+static bool is_formula(const char *text)
+{
+    char first = text[strspn(text, " \n")];
+
+    return first && strchr("=+-@\t\r", first) && !has_only_numbers(text);
 }
 
 /* A spreadsheet would run text that starts like a formula. An apostrophe before it keeps it text. */
 static void put_cell(struct buf *row, const char *text)
 {
-    char first = text[strspn(text, " \n")];
-    bool is_formula = first && strchr("=+-@\t\r", first) && !is_number(text);
-    bool is_quoted = is_formula || strpbrk(text, ",;\"\t\r\n");
+    bool is_guarded = is_formula(text);
+    bool is_quoted = is_guarded || strpbrk(text, ",;\"\t\r\n");
 
     buf_text(row, is_quoted ? "\"" : "");
-    buf_text(row, is_formula ? "'" : "");
+    buf_text(row, is_guarded ? "'" : "");
     for (; *text; text++)
         buf_append(row, *text == '"' ? "\"\"" : text, *text == '"' ? 2 : 1);
     buf_text(row, is_quoted ? "\"," : ",");
 }
 
-static void put_value(struct buf *row, const json_t *value)
+/* value may be NULL. The result is owned. */
+static char *value_text(const json_t *value)
 {
     char *dumped =
         value && !json_is_string(value) ? json_dumps(value, JSON_ENCODE_ANY | JSON_REAL_PRECISION(15)) : NULL;
 
-    put_cell(row, dumped ? dumped : value ? json_string_value(value) : "");
-    free(dumped);
+    return dumped ? dumped : xstrdup(json_is_string(value) ? json_string_value(value) : "");
+}
+
+static void put_value(struct buf *row, const json_t *value)
+{
+    char *text = value_text(value);
+
+    put_cell(row, text);
+    free(text);
 }
 
 static void end_row(struct buf *row)
@@ -154,93 +208,139 @@ static bool is_text(const struct buf *bytes)
     return at == bytes->len;
 }
 
-static enum outcome download(struct output *out, const char *id)
+/* The cell is the result without its last line end, as $(..) would give it. size: of the whole result. */
+static void print_result_row(struct output *out, const json_t *line, int64_t size)
 {
-    struct transfer t;
-    enum outcome    o;
+    struct buf *result = &out->result;
 
-    transfer_init(&t, "GET", "/jobs/%s/result", id);
-    o = http_do(out->cli->http, &t);
-    if (o)
-        complain("%s (job %s)", t.reason, id);
-    else
-        buf_append(&out->result, t.answer.data, t.answer.len);
-    transfer_free(&t);
-    return o;
-}
-
-/* The cell is the result without its last line end, as $(..) would give it. */
-static enum outcome write_row(struct output *out, const json_t *line)
-{
-    struct buf  *result = &out->result;
-    int64_t      left_out = count_of(line, "bytes");
-    enum outcome o = left_out && left_out <= CELL_MAX ? download(out, text_of(line, "id")) : EXIT_OK;
-
-    if (o)
-        return o;
-    if (left_out > CELL_MAX || !is_text(result)) {
+    if (size > CELL_MAX || !is_text(result)) {
         out->binary++;
         result->len = 0;
     }
     result->len -= result->len && result->data[result->len - 1] == '\n';
     result->len -= result->len && result->data[result->len - 1] == '\r';
     buf_append(result, "", 1);
+    out->guarded += is_formula(result->data);
     print_row(out, line, result->data);
+}
+
+/* ---- one result ---- */
+
+/* Where the bytes of one result go. */
+struct delivery {
+    struct writer *writer; /* or NULL */
+    struct buf    *kept;   /* gets them up to CELL_MAX; or NULL */
+    int64_t        size;
+};
+
+static bool take(void *ctx, const char *bytes, size_t len)
+{
+    struct delivery *d = ctx;
+
+    d->size += (int64_t)len;
+    if (d->kept && len && d->size <= CELL_MAX)
+        buf_append(d->kept, bytes, len);
+    return !d->writer || writer_take(d->writer, bytes, len);
+}
+
+static enum outcome read_result(struct output *out, int64_t number, const json_t *line, struct delivery *d)
+{
+    struct sink sink = {take, d};
+    int64_t     left_out = count_of(line, "bytes");
+
+    out->inlined.len = 0;
+    if (!base64_read(text_of(line, "base64"), &out->inlined))
+        return give_up(EXIT_AWAY, "the gateway sent a damaged result (job %s)", text_of(line, "id"));
+    if (unpack_is_archive(line))
+        return unpack_job(&out->unpack, line, number, left_out ? NULL : &out->inlined, &sink);
+    if (left_out && (d->writer || (d->kept && left_out <= CELL_MAX)))
+        return job_stream_result(out->cli, text_of(line, "id"), &sink);
+    d->size = left_out;
+    (void)take(d, out->inlined.data, out->inlined.len);
     return EXIT_OK;
 }
 
-/* ---- files ---- */
-
-static enum outcome save(const struct buf *bytes, const char *path)
+/* Returns what --tag puts before a line (owned), or NULL. */
+static char *tag_of(const struct output *out, const json_t *line)
 {
-    struct buf part = {0};
-    FILE      *file;
-    int        error;
+    json_t    *values = json_object_get(line, "values");
+    struct buf tag = {0};
 
-    buf_printf(&part, "%s.part-%d", path, (int)getpid());
-    file = fopen(part.data, "wbe");
-    error = !file || (bytes->len && !fwrite(bytes->data, bytes->len, 1, file)) ? errno : 0;
-    if (file && fclose(file) && !error)
-        error = errno;
-    if (!error)
-        error = replace_file(part.data, path);
-    if (error)
-        unlink(part.data);
-    buf_free(&part);
-    return error ? give_up(EXIT_LOCAL, "%s: %s", path, strerror(error)) : EXIT_OK;
+    if (!out->options.is_tagged)
+        return NULL;
+    for (void *at = json_object_iter(values); at; at = json_object_iter_next(values, at)) {
+        char *text = value_text(json_object_iter_value(at));
+
+        buf_printf(&tag, "%s ", text);
+        free(text);
+    }
+    if (!tag.len)
+        buf_printf(&tag, "%s ", text_of(line, *text_of(line, "label") ? "label" : "id"));
+    tag.data[tag.len - 1] = '\t';
+    return buf_detach(&tag);
 }
 
-static enum outcome write_file(struct output *out, int64_t number, const json_t *line)
+/* path: NULL for standard output. */
+static enum outcome write_result(struct output *out, int64_t number, const json_t *line, const char *path,
+                                 struct delivery *d)
 {
-    struct buf   path = {0};
-    bool         has_result = !output_problem(line);
-    enum outcome o = EXIT_OK;
+    struct writer writer;
+    char         *tag = tag_of(out, line);
+    enum outcome  o;
 
-    buf_printf(&path, "%s/%0*lld", out->options.folder, out->digits, (long long)number);
-    if (count_of(line, "bytes"))
-        o = job_result(out->cli, text_of(line, "id"), NULL, path.data);
-    else if (has_result)
-        o = save(&out->result, path.data);
-    out->files += has_result;
-    if (!o && out->options.is_csv)
-        print_row(out, line, has_result ? path.data : "");
-    buf_free(&path);
+    if (count_of(line, "bytes") && !tag && !unpack_is_archive(line)) { /* such a download can start again */
+        d->size = count_of(line, "bytes");
+        return job_result(out->cli, text_of(line, "id"), NULL, path);
+    }
+    writer_open(&writer, path, tag);
+    d->writer = &writer;
+    o = writer_close(&writer, read_result(out, number, line, d));
+    d->writer = NULL;
+    free(tag);
     return o;
 }
 
-void output_warn_of_others(const struct output *out)
+static enum outcome deliver(struct output *out, int64_t number, const json_t *line, struct delivery *d)
 {
-    DIR    *folder = out->options.folder ? opendir(out->options.folder) : NULL;
-    int64_t others = -out->files;
+    enum outcome o;
 
-    if (!folder)
-        return;
-    for (const struct dirent *entry; (entry = readdir(folder));)
-        others += !entry->d_name[strspn(entry->d_name, "0123456789")];
-    closedir(folder);
-    if (others > 0)
-        complain("%lld of the numbered files in %s were there before, and are not these results; use an empty folder",
-                 (long long)others, out->options.folder);
+    if (!out->options.folder)
+        return out->options.is_csv || out->cli->is_json ? read_result(out, number, line, d)
+                                                        : write_result(out, number, line, NULL, d);
+    o = write_result(out, number, line, numbered_begin(&out->numbered, number, line), d);
+    if (!o)
+        numbered_end(&out->numbered);
+    if (!o && !out->options.is_csv)
+        numbered_check_index(&out->numbered, number, line);
+    return o;
+}
+
+/* Prints the line with the ordinary result in place of the archive. */
+static void print_unpacked_line(const struct output *out, const json_t *line, int64_t size)
+{
+    json_t    *copy = json_deep_copy(line);
+    struct buf text = {0};
+
+    json_object_del(copy, "content_type");
+    json_object_del(copy, size > CELL_MAX ? "base64" : "bytes");
+    if (size && size <= CELL_MAX)
+        base64_put(&text, out->result.data, out->result.len);
+    if (size > CELL_MAX)
+        json_object_set_new(copy, "bytes", json_integer(size));
+    else
+        json_object_set_new(copy, "base64", json_stringn(text.len ? text.data : "", text.len));
+    print_json(copy);
+    json_decref(copy);
+    buf_free(&text);
+}
+
+static void print_address(const struct output *out, const json_t *line)
+{
+    char *tag = tag_of(out, line);
+
+    fputs(tag ? tag : "", stdout);
+    print_line(job_written(line));
+    free(tag);
 }
 
 static enum outcome write_address(struct output *out, const json_t *line)
@@ -255,29 +355,43 @@ static enum outcome write_address(struct output *out, const json_t *line)
     else if (out->options.is_csv)
         print_row(out, line, job_written(line));
     else
-        print_line(job_written(line));
+        print_address(out, line);
     return ferror(stdout) ? give_up(EXIT_LOCAL, "output: %s", strerror(errno)) : EXIT_OK;
 }
 
 enum outcome output_write(struct output *out, int64_t number, const json_t *line)
 {
-    enum outcome o = EXIT_OK;
+    bool            has_result = !output_problem(line), is_cell = out->options.is_csv && !out->options.folder;
+    bool            is_unpacked_line = out->cli->is_json && has_result && unpack_is_archive(line);
+    struct delivery d = {.kept = is_cell || is_unpacked_line ? &out->result : NULL};
+    enum outcome    o;
 
     if (job_written(line))
         return write_address(out, line);
     out->result.len = 0;
-    if (!base64_read(text_of(line, "base64"), &out->result))
-        return give_up(EXIT_AWAY, "the gateway sent a damaged result (job %s)", text_of(line, "id"));
-    out->bytes += (int64_t)out->result.len + count_of(line, "bytes");
-    if (out->cli->is_json)
+    o = has_result ? deliver(out, number, line, &d) : EXIT_OK;
+    if (o)
+        return o;
+    out->bytes += d.size;
+    if (is_unpacked_line)
+        print_unpacked_line(out, line, d.size);
+    else if (out->cli->is_json)
         print_json(line);
-    if (out->options.folder)
-        o = write_file(out, number, line);
+    else if (is_cell)
+        print_result_row(out, line, d.size);
     else if (out->options.is_csv)
-        o = write_row(out, line);
-    else if (!out->cli->is_json && count_of(line, "bytes"))
-        o = job_result(out->cli, text_of(line, "id"), NULL, NULL);
-    else if (!out->cli->is_json && out->result.len)
-        fwrite(out->result.data, 1, out->result.len, stdout);
-    return !o && ferror(stdout) ? give_up(EXIT_LOCAL, "output: %s", strerror(errno)) : o;
+        print_row(out, line, has_result ? out->numbered.path.data : "");
+    return ferror(stdout) ? give_up(EXIT_LOCAL, "output: %s", strerror(errno)) : EXIT_OK;
+}
+
+void output_advise(const struct output *out)
+{
+    numbered_warn_of_others(&out->numbered);
+    if (out->binary)
+        fprintf(stderr, "%lld results are too large or no UTF-8 text, so their cells are empty; add --out FOLDER.\n",
+                (long long)out->binary);
+    if (out->guarded)
+        complain("an apostrophe was put before %lld of the outputs, which a spreadsheet would run as formulas; --tag, "
+                 "--out and --json leave them unchanged",
+                 (long long)out->guarded);
 }

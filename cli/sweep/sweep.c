@@ -38,8 +38,9 @@ static enum outcome read_arguments(struct sweep *s)
     s->word_count = line->program && !line->operand_count ? sweep_count_until_list(line->program) : 0;
     if (!s->word_count)
         return give_up(EXIT_USAGE, "give the command after \"--\", as in: -- python3 fit.py {1} ::: 1 2 3");
-    if (line_has(line, DETACH) && (line_has(line, OUTPUT_FOLDER) || line_has(line, OUTPUT_CSV)))
-        return give_up(EXIT_USAGE, "--detach fetches no results; give --out and --csv to `millrace results`");
+    if (line_has(line, DETACH) &&
+        (line_has(line, OUTPUT_FOLDER) || line_has(line, OUTPUT_CSV) || line_has(line, OUTPUT_TAG)))
+        return give_up(EXIT_USAGE, "--detach fetches no results; give --tag, --out and --csv to `millrace results`");
     o = group_name_is_usable(s->name) ? program_read(&s->cli->line, PROGRAM, &s->program) : EXIT_USAGE;
     if (!o)
         o = sweep_read_params(s);
@@ -52,6 +53,24 @@ static enum outcome read_arguments(struct sweep *s)
         o = give_up(EXIT_USAGE, "%s", why.detail);
     if (!o)
         sweep_warn(s, needs_values);
+    return o;
+}
+
+/* All runs have the same placeholders, so only the first is checked. */
+static enum outcome read_collect(struct sweep *s, int64_t number, const struct command_line *line)
+{
+    json_t      *values;
+    char        *command;
+    enum outcome o;
+
+    if (number > 1)
+        return EXIT_OK;
+    values = json_loadb(line->values.data, line->values.len, 0, NULL);
+    command = group_describe(s->cli->line.program, s->word_count);
+    o = unpack_check(line_text(&s->cli->line, OUTPUT_COLLECT, NULL), &(struct job_values){values, number, command});
+    json_object_set_new(s->params, "collect", json_string("1"));
+    json_decref(values);
+    free(command);
     return o;
 }
 
@@ -85,14 +104,16 @@ static enum outcome send_program(struct sweep *s)
 static void report_detached(const struct sweep *s)
 {
     struct buf runs = {0};
+    char      *collect = unpack_option(line_text(&s->cli->line, OUTPUT_COLLECT, NULL));
 
     if (s->cli->is_json)
         print_json(s->group);
     else
         print_line(text_of(s->group, "id"));
     put_thousands(&runs, s->grid.runs);
-    fprintf(stderr, "The fleet has the %s runs of %s. Next: `millrace status %s`, `millrace results %s --wait`.\n",
-            runs.data, s->name, sweep_title(s), sweep_title(s));
+    fprintf(stderr, "The fleet has the %s runs of %s. Next: `millrace status %s`, `millrace results %s --wait%s`.\n",
+            runs.data, s->name, sweep_title(s), sweep_title(s), collect);
+    free(collect);
     buf_free(&runs);
 }
 
@@ -103,7 +124,9 @@ static enum outcome start(struct sweep *s)
     patience_await(&s->cli->patience, "the fleet to accept the sweep");
     if (!o)
         o = sweep_each_run(s, sweep_check_output);
-    if (!o)
+    if (!o && line_has(&s->cli->line, OUTPUT_COLLECT))
+        o = sweep_each_run(s, read_collect);
+    if (!o && !line_has(&s->cli->line, DETACH))
         o = output_read_options(s->cli, &s->output);
     if (!o)
         o = send_program(s);
@@ -149,7 +172,7 @@ const struct verb verb_sweep = {
             "\n"
             "The outputs are printed in the order of the arguments, and failures on stderr. The fleet has all runs\n"
             "from the start and goes on without the client. `millrace status`, `retry`, `results` and `cancel` take\n"
-            "the name.\n",
+            "the name. --collect . brings back the files that the runs write; --collect runs/{1} keeps them apart.\n",
     .options = options,
     .takes_program = true,
     .operands_max = -1,

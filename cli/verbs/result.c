@@ -5,8 +5,9 @@
 #include "cli/client/groups.h"
 #include "cli/client/jobs.h"
 #include "cli/results/collect.h"
+#include "cli/results/single.h"
 
-enum { OUTPUT_OPTION, ACCEPT_OPTION, WAIT_OPTION };
+enum { OUTPUT_OPTION, ACCEPT_OPTION, WAIT_OPTION, COLLECT_OPTION };
 
 static const struct option options[] = {
     [OUTPUT_OPTION] = {"out", 'o', OPTION_FILE, "FILE", "write it there, all of it or nothing", 0, 0, NULL},
@@ -15,6 +16,7 @@ static const struct option options[] = {
          "the form that is wanted (the kind's default; what the name says for *.npy, *.csv, *.tsv)", 0, 0,
          "application/json application/x-npy application/octet-stream text/csv text/tab-separated-values"},
     [WAIT_OPTION] = {"wait", 'w', OPTION_FLAG, NULL, "wait until the job has ended", 0, 0, NULL},
+    [COLLECT_OPTION] = COLLECT_ROW,
     {0},
 };
 
@@ -30,7 +32,8 @@ static enum outcome fetch(struct cli *cli, const char *id)
     if (cli->is_json)
         form = "application/json";
     if (!o)
-        o = job_deliver(cli, record, line_text(line, ACCEPT_OPTION, form), file && strcmp(file, "-") ? file : NULL);
+        o = single_deliver(cli, record, line_text(line, ACCEPT_OPTION, form), file && strcmp(file, "-") ? file : NULL,
+                           line_text(line, COLLECT_OPTION, NULL));
     json_decref(record);
     return o;
 }
@@ -40,15 +43,19 @@ static enum outcome fetch_group(struct cli *cli, const json_t *group)
     if (line_has(&cli->line, OUTPUT_OPTION) || line_has(&cli->line, ACCEPT_OPTION))
         return give_up(EXIT_USAGE, "%s is a group; `millrace results` writes its results into files",
                        group_title(group));
-    return collect_results(cli, group, cli->line.operands[0], &(struct output_options){0},
+    return collect_results(cli, group, cli->line.operands[0],
+                           &(struct output_options){.collect = line_text(&cli->line, COLLECT_OPTION, NULL)},
                            line_has(&cli->line, WAIT_OPTION));
 }
 
 static enum outcome run(struct cli *cli)
 {
+    enum outcome o =
+        single_check(line_text(&cli->line, COLLECT_OPTION, NULL), line_text(&cli->line, OUTPUT_OPTION, NULL));
+
     if (line_has(&cli->line, WAIT_OPTION))
         patience_await(&cli->patience, "the result of %s", cli->line.operands[0]);
-    return for_each_id(cli, fetch, fetch_group);
+    return o ? o : for_each_id(cli, fetch, fetch_group);
 }
 
 const struct verb verb_result = {

@@ -9,14 +9,16 @@
 #include "cli/program/job_spec.h"
 #include "cli/program/send.h"
 #include "cli/query.h"
+#include "cli/results/single.h"
 
-enum { FILE_OPTION = PROGRAM_COUNT, OUT };
+enum { FILE_OPTION = PROGRAM_COUNT, OUT, COLLECT };
 
 static const struct option options[] = {
     PROGRAM_ROWS(0),
     [FILE_OPTION] = {"file", 'f', OPTION_FILE, "FILE", "the input, in place of stdin; may be s3://BUCKET/KEY", 0, 0,
                      NULL},
     [OUT] = {"out", 'o', OPTION_FILE, "FILE", "where the result goes (stdout); may be s3://BUCKET/KEY", 0, 0, NULL},
+    [COLLECT] = COLLECT_ROW,
     {0},
 };
 
@@ -26,6 +28,8 @@ static enum outcome put_params(const struct line *line, struct transfer *t)
 
     if (line_has(line, PROGRAM_ENVIRONMENT))
         query_put(&t->path, "env", line_text(line, PROGRAM_ENVIRONMENT, NULL));
+    if (line_has(line, COLLECT))
+        query_put(&t->path, "collect", "1");
     for (const char *const *word = line->program; *word; word++)
         query_put(&t->path, "arg", *word);
     for (int at = 0; (value = line_next(line, PROGRAM_PARAM, &at));)
@@ -80,22 +84,27 @@ static enum outcome submit(struct cli *cli, json_t **job)
 
 static enum outcome run(struct cli *cli)
 {
-    const char  *out = line_text(&cli->line, OUT, NULL);
-    json_t      *job, *record = NULL;
+    const char  *out = line_text(&cli->line, OUT, NULL), *collect = line_text(&cli->line, COLLECT, NULL);
+    json_t      *job = NULL, *record = NULL;
     enum outcome o;
 
     if (!cli->line.program || !*cli->line.program)
         return give_up(EXIT_USAGE, "give the command after \"--\", as in: -- python3 fit.py {in} {out}");
     job_spec_hint_at_sweep(cli->line.program);
     patience_await(&cli->patience, "the fleet to accept the job");
-    o = submit(cli, &job);
+    o = unpack_check(collect, &(struct job_values){.command = ""});
+    if (!o)
+        o = single_check(collect, out);
+    if (!o)
+        o = submit(cli, &job);
     if (!o)
         o = job_complete(cli, text_of(job, "id"), &record);
     if (!o)
-        o = job_deliver(cli, record, NULL, out && strcmp(out, "-") != 0 ? out : NULL);
-    if (!o && !count_of(json_object_get(record, job_written(record) ? "written" : "result"), "size"))
+        o = single_deliver(cli, record, NULL, out && strcmp(out, "-") != 0 ? out : NULL, collect);
+    if (!o && !json_object_get(record, "lost") &&
+        !count_of(json_object_get(record, job_written(record) ? "written" : "result"), "size"))
         complain("the program ended with status 0, and its result is empty. The result is what it prints, or what it "
-                 "writes to {out} if an argument has that; other files are not kept");
+                 "writes to {out} if an argument has that; other files are kept only with --collect");
     json_decref(record);
     json_decref(job);
     return o;
@@ -110,6 +119,7 @@ const struct verb verb_run = {
         "own .gitignore files apply, and for \".\" also those above it; one line counts what is left out.\n"
         "{in} in an argument is the path of the input, {out} that for the result; in a shell line they are quoted.\n"
         "Without {in} the program reads the input from stdin, without {out} the result is what it prints.\n"
+        "--collect . also brings back the files that it writes into its working directory.\n"
         "\n"
         "--packages sends a virtual environment if the fleet lacks it, and its editable installs with the files.\n"
         "From a list, or - for stdin, the fleet builds one: millrace run --packages requirements.txt -- python3 ...\n"

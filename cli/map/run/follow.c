@@ -76,6 +76,7 @@ static void take_page(struct run *run, const json_t *doc)
 
         record_read(json_array_get(ends, i), &record);
         print_job_warning(json_array_get(ends, i));
+        remarks_add(&run->remarks, json_array_get(ends, i));
         slot = slot_of_job(run, record.id);
         if (slot)
             slot_end(slot, &record, run->position);

@@ -200,6 +200,7 @@ enum run_end map_run(const struct run_config *config, bool *has_begun, struct fa
     struct run run = {.config = config, .why = why, .is_in_doubt = true, .position = config->state->position};
 
     run.batch = (struct batch){.plan = config->plan, .state = config->state, .ended = run_ended, .ctx = &run};
+    run.remarks = (struct remarks){.patience = config->patience, .remedy = "to get such files, write them into {out}"};
     config->patience->progress = config->progress;
     open_slots(&run);
     blocked_reset(&run);
@@ -215,6 +216,7 @@ enum run_end map_run(const struct run_config *config, bool *has_begun, struct fa
         follow_close(&run);
     fetched_end(&run);
     progress_show(config->progress, mono_ms(), true);
+    remarks_end(&run.remarks, NULL);
     config->patience->progress = NULL;
     config->patience->fixed_ms = 0;
     *has_begun = run.has_begun;

@@ -6,6 +6,7 @@
 #include "cli/map/core/batch.h"
 #include "cli/map/core/record.h"
 #include "cli/map/run/run.h"
+#include "cli/results/remarks.h"
 
 #define UPLOADS_MAX 32 /* at a time: more gain nothing, and each is a connection */
 #define FETCHES_MAX 64 /* under way before the next ends are asked for */
@@ -66,6 +67,7 @@ struct run {
     size_t                   next_index; /* all below have been begun */
     uint64_t                 stamps;
     struct batch             batch;
+    struct remarks           remarks;
     size_t                   ended, failed; /* in this run */
     bool                     has_begun;     /* a job was accepted, or may have been */
     bool                     is_plain;      /* a gateway has refused the options that older ones lack */

@@ -171,7 +171,7 @@ def test_a_time_may_be_a_duration_with_a_unit(ann, divisions):
 
 
 def test_run_explains_an_empty_result(ann):
-    assert "its result is empty" in ann.run("run", "--", "sh", "-c", "echo 1 > out.csv", input="").stderr
+    assert "its result is empty" in ann.run("run", "--", "true", input="").stderr
     assert ann.run("run", "--", "sh", "-c", "echo 1 > {out}", input="").stderr == ""
 
 

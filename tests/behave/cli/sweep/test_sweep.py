@@ -115,8 +115,8 @@ def test_csv__has_the_arguments_as_columns_and_no_formula(client):
     assert got == [["output", "state", "output_", "error"], *([cell, "completed", cell, ""] for cell in cells)]
 
 
-def test_program_that_only_writes_a_file__is_told_where_a_result_goes(client):
-    assert "All results are empty" in client.run("sweep", "--", "touch", "{1}", ":::", "out.csv").stderr
+def test_program_without_any_output__is_told_where_a_result_goes(client):
+    assert "All results are empty" in client.run("sweep", "--", "true", "{1}", ":::", "out.csv").stderr
 
 
 def test_group_without_a_size__gives_its_results_in_the_order_of_the_submits(client, ann, name):

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* folders.c - creates or checks a folder with its parents. */
+#include "cli/results/files/folders.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/str.h"
+
+int folders_make(const char *path, mode_t mode)
+{
+    char *copy = xprintf("%s/", path);
+    int   error = 0;
+
+    for (char *slash = copy; !error && (slash = strchr(slash + 1, '/'));) {
+        *slash = '\0';
+        error = access(copy, F_OK) && mkdir(copy, mode) && errno != EEXIST ? errno : 0;
+        *slash = '/';
+    }
+    free(copy);
+    return error;
+}
+
+int folders_check(const char *path)
+{
+    char *copy = xprintf("%s%s/", *path == '/' ? "" : "./", path);
+    int   error = ENOENT;
+
+    for (char *slash; error == ENOENT && (slash = strrchr(copy, '/')); *slash = '\0') {
+        slash[1] = '\0'; /* with the slash, a file gives ENOTDIR */
+        error = access(copy, W_OK | X_OK) ? errno : 0;
+    }
+    free(copy);
+    return error;
+}

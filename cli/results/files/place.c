@@ -1,0 +1,406 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* place.c - writes each file under a temporary name, then renames it to the first name that it may have. */
+#include "cli/results/files/place.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/interrupt.h"
+#include "cli/replace.h"
+#include "cli/results/files/folders.h"
+#include "cli/results/remarks.h"
+#include "common/job/job.h"
+#include "common/str.h"
+#include "common/sys/io.h"
+#include "common/text.h"
+
+#define FILE_BITS 20      /* of place.writer; an archive has fewer entries */
+#define EXTENSION_MAX 100 /* bytes; a longer end of a name is no extension */
+
+enum trouble { NO_TROUBLE, TWO_RUNS, LOCAL_FILE, READ_ONLY, NO_FOLDER, BAD_VALUE, BAD_LINK, NOT_WRITTEN };
+
+static const struct {
+    const char *cause, *remedy;
+} conflicts[] = {
+    [TWO_RUNS] = {"was written more than once, with different contents",
+                  "Give each run its own file names, or its own folder: --collect 'runs/{index}'"},
+    [LOCAL_FILE] = {"differs from what was sent or last collected", "Move it away to get the run's file in its place"},
+    [READ_ONLY] = {"is read-only", "Make it writable to have it replaced"},
+    [NO_FOLDER] = {"is a file, or a link that --collect does not follow",
+                   "Move it away, or collect into another folder"},
+};
+
+static bool is_first(struct place *p, enum trouble trouble)
+{
+    unsigned before = p->told;
+
+    p->told |= 1U << trouble;
+    return p->told != before;
+}
+
+/* ---- names ---- */
+
+static const char *below_root(const struct place *p, const char *path) { return path + strlen(p->root); }
+
+/* Returns the path of a.csv, a.run-3.csv, a.run-3-2.csv and so on, for attempts from 0. Owned. */
+static char *candidate(const struct place *p, const char *name, int attempt)
+{
+    const char *dot = strrchr(name, '.'), *extension = dot && strlen(dot) <= EXTENSION_MAX ? dot : "";
+    size_t      stem = strlen(name) - strlen(extension);
+    char        end[NAME_MAX];
+
+    if (!attempt)
+        return xprintf("%s%s", p->parent.data, name);
+    if (attempt == 1)
+        snprintf(end, sizeof end, ".run-%lld%s", (long long)p->run, extension);
+    else
+        snprintf(end, sizeof end, ".run-%lld-%d%s", (long long)p->run, attempt, extension);
+    if (stem > NAME_MAX - strlen(end)) {
+        stem = NAME_MAX - strlen(end);
+        stem -= text_unfinished(name, stem);
+    }
+    return xprintf("%s%.*s%s", p->parent.data, (int)stem, name, end);
+}
+
+static void report_conflict(struct place *p, enum trouble trouble, const char *name, const char *path)
+{
+    if (trouble && is_first(p, trouble))
+        remark(&p->cli->patience,
+               "%s%s%s %s, so both are kept: that of run %lld is %s, and likewise for any others. %s", p->folder,
+               below_root(p, p->parent.data), name, conflicts[trouble].cause, (long long)p->run, strrchr(path, '/') + 1,
+               conflicts[trouble].remedy);
+}
+
+/* ---- folders ---- */
+
+/* Returns the real path with a slash at the end (owned), or NULL with errno. */
+static char *resolve(const char *path)
+{
+    char real[PATH_MAX];
+
+    return realpath(path, real) ? xprintf("%s%s", real, real[1] ? "/" : "") : NULL;
+}
+
+/* Hidden folders count as outside: a run must not reach .git/hooks through a link. */
+static bool is_inside(const struct place *p, const char *real)
+{
+    return starts_with(real, p->root) && !strstr(below_root(p, real) - 1, "/.");
+}
+
+/* Creates the folder if need be. Returns it as resolve does, or NULL if the name is taken, or after p->error is set. */
+static char *try_folder(struct place *p, const char *path)
+{
+    struct stat st;
+    char       *real;
+
+    if (lstat(path, &st) && ((mkdir(path, 0777) && errno != EEXIST) || lstat(path, &st))) {
+        p->error = errno;
+        return NULL;
+    }
+    if (S_ISDIR(st.st_mode))
+        return xprintf("%s/", path);
+    real = resolve(path);
+    if (real && is_inside(p, real) && !access(real, F_OK))
+        return real;
+    free(real);
+    return NULL;
+}
+
+static void set_parent(struct place *p, const char *real)
+{
+    p->parent.len = 0;
+    buf_printf(&p->parent, "%s", real);
+}
+
+static void enter_folder(struct place *p, const char *name)
+{
+    char *real = NULL;
+
+    for (int attempt = 0; !real && !p->error; attempt++) {
+        char *path = candidate(p, name, attempt);
+
+        real = try_folder(p, path);
+        if (real && attempt)
+            report_conflict(p, NO_FOLDER, name, path);
+        free(path);
+    }
+    if (real)
+        set_parent(p, real);
+    free(real);
+}
+
+static const char *base_name(const struct place *p)
+{
+    const char *slash = strrchr(p->path, '/');
+
+    return slash ? slash + 1 : p->path;
+}
+
+static void enter_parents(struct place *p)
+{
+    if (!p->root)
+        p->error = folders_make(p->folder, 0777);
+    if (!p->root && !p->error) {
+        p->root = resolve(p->folder);
+        p->error = p->root ? 0 : errno;
+    }
+    if (!p->root)
+        return;
+    set_parent(p, p->root);
+    for (const char *part = p->path, *slash; (slash = strchr(part, '/')); part = slash + 1) {
+        char *name = xmemdup(part, (size_t)(slash - part));
+
+        enter_folder(p, name);
+        free(name);
+    }
+}
+
+/* Sets p->path, without empty parts, "." and "..". */
+static void set_path(struct place *p, const char *path)
+{
+    struct buf clean = {0};
+    bool       leads_out = *path == '/';
+
+    for (size_t len; *path; path += len + (path[len] == '/')) {
+        len = strcspn(path, "/");
+        leads_out |= span_is(path, len, "..");
+        if (len && !span_is(path, len, "."))
+            buf_printf(&clean, "%s%.*s", clean.len ? "/" : "", (int)len, span_is(path, len, "..") ? "__" : path);
+    }
+    p->path = buf_detach(&clean);
+    if (leads_out && is_first(p, BAD_VALUE))
+        remark(&p->cli->patience,
+               "a value must not lead out of the folder of --collect, so run %lld writes %s%s; {index} or a "
+               "base name such as {1/} avoids that",
+               (long long)p->run, p->folder, p->path);
+}
+
+/* ---- the temporary file ---- */
+
+static void name_temporary(struct place *p)
+{
+    char id[JOB_ID_BYTES];
+
+    job_id_new(id);
+    p->temporary = xprintf("%s.millrace-%s", p->parent.data, id);
+}
+
+static void open_file(struct place *p)
+{
+    char       *path = candidate(p, base_name(p), 0);
+    mode_t      mode = p->is_executable ? 0777 : 0666;
+    struct stat st;
+
+    if (!lstat(path, &st)) /* the new version of a private file is private from its first byte */
+        mode &= st.st_mode | S_IRWXU;
+    free(path);
+    name_temporary(p);
+    p->fd = open(p->temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
+    p->error = p->fd < 0 ? errno : 0;
+    p->sum = p->fd < 0 ? NULL : sha256_new();
+}
+
+/* Checks each start of the target that exists, because the rest may come later. untar allows ".." only at the start. */
+static bool leads_out(const struct place *p, const char *target)
+{
+    char *path = xprintf("%s%s/", p->parent.data, target);
+    bool  is_out = false;
+
+    for (char *slash; !is_out && (slash = strrchr(path + p->parent.len, '/'));) {
+        char *real;
+
+        *slash = '\0';
+        real = resolve(path);
+        is_out = real && !starts_with(real, p->root);
+        free(real);
+    }
+    free(path);
+    return is_out;
+}
+
+static void make_link(struct place *p, const char *target)
+{
+    if (!leads_out(p, target)) {
+        name_temporary(p);
+        p->error = symlink(target, p->temporary) ? errno : 0;
+    } else if (is_first(p, BAD_LINK)) {
+        remark(&p->cli->patience,
+               "the link %s%s is left out, because %s is outside the folder; let the program copy the file", p->folder,
+               p->path, target);
+    }
+}
+
+static void forget_file(struct place *p)
+{
+    if (p->sum)
+        close(p->fd);
+    if (p->temporary)
+        unlink(p->temporary);
+    sha256_free(p->sum);
+    free(p->temporary);
+    free(p->path);
+    p->temporary = p->path = NULL;
+    p->sum = NULL;
+    p->error = 0;
+}
+
+/* ---- the final name ---- */
+
+/* Returns 0, EEXIST, or another errno. */
+static int rename_to_new(const char *source, const char *target)
+{
+    if (!renameat2(AT_FDCWD, source, AT_FDCWD, target, RENAME_NOREPLACE))
+        return 0;
+    if (errno != EINVAL && errno != ENOSYS)
+        return errno;
+    /* NFS lacks that flag. There the ledger's lock has to do. */
+    return !lstat(target, &(struct stat){0}) ? EEXIST : rename(source, target) ? errno : 0;
+}
+
+/* One name that the current file may get. */
+struct attempt {
+    const char         *path, *digest, *sent;
+    struct ledger_entry wanted, stored;
+};
+
+/* Compares the file that last got this name with the current one; 0 also if it came from another source. */
+static int compare_writers(const struct attempt *a)
+{
+    return ledger_is_same_source(&a->stored, &a->wanted)
+               ? memcmp(a->stored.writer, a->wanted.writer, sizeof a->wanted.writer)
+               : 0;
+}
+
+static enum trouble check_replace(const struct attempt *a, const char *local, mode_t mode)
+{
+    bool is_collected = ledger_has_digest(&a->stored, local);
+
+    if (is_collected && compare_writers(a))
+        return TWO_RUNS;
+    if (!is_collected && (!*local || strcmp(local, a->sent) != 0))
+        return LOCAL_FILE;
+    return mode & S_IWUSR ? NO_TROUBLE : READ_ONLY;
+}
+
+static int replace(const struct place *p, const char *path)
+{
+    struct stat st;
+
+    if (!lstat(p->temporary, &st) && S_ISLNK(st.st_mode)) /* replace_file would change the mode of its target */
+        return rename(p->temporary, path) ? errno : 0;
+    return replace_file(p->temporary, path);
+}
+
+static enum trouble take_existing(struct place *p, const struct attempt *a)
+{
+    char         local[SHA256_HEX_BYTES];
+    struct stat  st = {0};
+    enum trouble trouble = NO_TROUBLE;
+
+    ledger_digest(a->path, local);
+    p->error = interrupt_count() ? EINTR : lstat(a->path, &st) ? errno : 0;
+    if (!p->error && strcmp(local, a->digest) != 0) {
+        trouble = check_replace(a, local, st.st_mode);
+        p->error = trouble ? 0 : replace(p, a->path);
+    }
+    if (!trouble && !p->error && p->is_executable && S_ISREG(st.st_mode) && !(st.st_mode & S_IXUSR))
+        (void)chmod(a->path, st.st_mode | (st.st_mode & 0444) >> 2); /* not every file system has modes */
+    return trouble;
+}
+
+static enum trouble try_name(struct place *p, const char *path, const char *digest, const char *sent)
+{
+    struct attempt a = {
+        .path = path, .digest = digest, .sent = sent, .wanted = ledger_entry(path, digest, p->source, p->writer)};
+    enum trouble trouble;
+
+    a.stored = ledger_lock(&p->ledger, &a.wanted);
+    p->error = rename_to_new(p->temporary, path);
+    trouble = p->error == EEXIST ? take_existing(p, &a) : NO_TROUBLE;
+    /* Of runs with equal files the first stays the writer, so that the successor of a later one cannot replace it. */
+    if (!trouble && !p->error && !(ledger_has_digest(&a.stored, digest) && compare_writers(&a) < 0))
+        ledger_write(&p->ledger, &a.wanted);
+    ledger_unlock(&p->ledger);
+    return trouble;
+}
+
+static void choose_name(struct place *p, const char *digest, const char *sent)
+{
+    char        *path = candidate(p, base_name(p), 0);
+    enum trouble cause = try_name(p, path, digest, sent), trouble = cause;
+
+    for (int attempt = 1; trouble; attempt++) {
+        free(path);
+        path = candidate(p, base_name(p), attempt);
+        trouble = try_name(p, path, digest, "");
+    }
+    if (!p->error)
+        report_conflict(p, cause, base_name(p), path);
+    free(path);
+}
+
+/* ---- the interface ---- */
+
+void place_start_run(struct place *p, int64_t run)
+{
+    p->run = run;
+    p->writer = (uint64_t)run << FILE_BITS;
+}
+
+void place_begin(struct place *p, const char *path, const struct untar_entry *entry)
+{
+    p->writer++;
+    p->is_executable = entry->type == UNTAR_FILE && entry->is_executable;
+    set_path(p, path);
+    enter_parents(p);
+    if (p->error)
+        return;
+    if (entry->type == UNTAR_FOLDER)
+        enter_folder(p, base_name(p));
+    else if (entry->type == UNTAR_LINK)
+        make_link(p, entry->target);
+    else
+        open_file(p);
+}
+
+void place_write(struct place *p, const char *bytes, size_t len)
+{
+    if (p->error)
+        return;
+    sha256_add(p->sum, bytes, len);
+    p->error = io_write(p->fd, bytes, len) < len ? errno : 0;
+}
+
+void place_end(struct place *p, const char *sent)
+{
+    char digest[SHA256_HEX_BYTES] = "";
+
+    if (p->sum) {
+        if (close(p->fd) && !p->error)
+            p->error = errno;
+        sha256_hex(p->sum, digest);
+        sha256_free(p->sum);
+        p->sum = NULL;
+    } else if (p->temporary) {
+        ledger_digest(p->temporary, digest);
+    }
+    if (p->temporary && !p->error)
+        choose_name(p, digest, sent);
+    p->failures += p->error != 0;
+    if (p->error && !interrupt_count() && is_first(p, NOT_WRITTEN))
+        remark(&p->cli->patience, "%s%s: %s", p->folder, p->path, strerror(p->error));
+    forget_file(p);
+}
+
+void place_fini(struct place *p)
+{
+    forget_file(p);
+    ledger_close(&p->ledger);
+    buf_free(&p->parent);
+    free(p->root);
+    free(p->folder);
+}

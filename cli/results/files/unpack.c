@@ -1,0 +1,230 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* unpack.c - reads the archive that common/job/collected.h describes. */
+#include "cli/results/files/unpack.h"
+
+#include <stdlib.h>
+
+#include "cli/client/job_objects.h"
+#include "cli/interrupt.h"
+#include "cli/results/files/folders.h"
+#include "common/job/collected.h"
+#include "common/str.h"
+#include "common/sys/quote.h"
+
+enum content { IGNORED, PRINTED, SENT_DIGEST, RUN_FILE };
+
+struct reading {
+    struct unpack     *unpack;
+    const struct sink *printed;
+    struct untar      *untar;
+    struct buf         subfolder; /* the filled placeholders */
+    enum content       content;   /* of the current entry */
+    char               sent[SHA256_HEX_BYTES];
+    bool               has_files;
+    bool               is_stopped; /* the rest is not wanted */
+    struct fault       why;
+};
+
+/* ---- the folder ---- */
+
+/* The length of the folders before the first placeholder. */
+static size_t fixed_length(const char *pattern)
+{
+    const char *slash = memrchr(pattern, '/', strcspn(pattern, "{"));
+
+    return !values_has_placeholder(pattern) ? strlen(pattern) : slash ? (size_t)(slash + 1 - pattern) : 0;
+}
+
+/* Owned; ends with a slash. */
+static char *fixed_folder(const char *pattern)
+{
+    int len = (int)fixed_length(pattern);
+
+    return xprintf("%.*s%s", len, pattern, !len ? "./" : pattern[len - 1] == '/' ? "" : "/");
+}
+
+static enum outcome fill(const char *pattern, const struct job_values *job, struct buf *out)
+{
+    struct fault why;
+
+    if (values_fill(pattern + fixed_length(pattern), job, out, &why))
+        return give_up(EXIT_USAGE, "--collect: %s", why.detail);
+    buf_printf(out, "%s", out->len ? "/" : "");
+    return EXIT_OK;
+}
+
+static enum outcome check_folder(const char *pattern)
+{
+    char        *folder = fixed_folder(pattern);
+    int          error = folders_check(folder);
+    enum outcome o =
+        error ? give_up(EXIT_LOCAL, "%s: %s; --collect needs a folder that you can write to", folder, strerror(error))
+              : EXIT_OK;
+
+    free(folder);
+    return o;
+}
+
+enum outcome unpack_check(const char *pattern, const struct job_values *job)
+{
+    struct buf   filled = {0};
+    enum outcome o;
+
+    if (!pattern)
+        return EXIT_OK;
+    if (!*pattern || *pattern == '-' || is_object(pattern))
+        return give_up(EXIT_USAGE, "--collect takes a local folder such as . or runs, not '%.80s'", pattern);
+    o = job ? fill(pattern, job, &filled) : check_folder(pattern);
+    buf_free(&filled);
+    return o;
+}
+
+/* ---- entries ---- */
+
+static bool is_left_out(const char *path)
+{
+    char *parts = xprintf("/%s/", path);
+    bool  is = strstr(parts, "/.") || strstr(parts, "/__pycache__/");
+
+    free(parts);
+    return is;
+}
+
+static enum err on_end(void *ctx, struct fault *why)
+{
+    struct reading *r = ctx;
+
+    (void)why;
+    if (r->content == RUN_FILE)
+        place_end(&r->unpack->place, r->sent);
+    if (r->content != SENT_DIGEST)
+        *r->sent = '\0';
+    r->content = IGNORED;
+    return ERR_OK;
+}
+
+static void begin_file(struct reading *r, const char *name, const struct untar_entry *entry)
+{
+    char *path;
+
+    r->has_files = true;
+    r->is_stopped |= !r->unpack->pattern || interrupt_count();
+    if (r->is_stopped)
+        return;
+    path = xprintf("%s%s", r->subfolder.data, name);
+    place_begin(&r->unpack->place, path, entry);
+    r->content = RUN_FILE;
+    free(path);
+}
+
+static enum err on_begin(void *ctx, const struct untar_entry *entry, struct fault *why)
+{
+    struct reading *r = ctx;
+    const char     *name = entry->path + (starts_with(entry->path, COLLECTED_OUT) ? strlen(COLLECTED_OUT) : 0);
+
+    if (entry->type == UNTAR_HARD_LINK)
+        return fault_set(why, ERR_BODY, "the archive has a hard link");
+    if (!strcmp(entry->path, COLLECTED_RESULT)) {
+        r->content = PRINTED;
+    } else if (!strcmp(entry->path, COLLECTED_SENT) && entry->size < sizeof r->sent) {
+        r->content = SENT_DIGEST;
+        memset(r->sent, 0, sizeof r->sent);
+    } else if (*name && !is_left_out(name)) {
+        begin_file(r, name, entry);
+    }
+    return entry->type == UNTAR_FILE ? ERR_OK : on_end(r, why);
+}
+
+static enum err on_bytes(void *ctx, const char *bytes, size_t len, struct fault *why)
+{
+    struct reading *r = ctx;
+
+    (void)why;
+    if (r->content == PRINTED)
+        r->is_stopped |= !r->printed->take(r->printed->ctx, bytes, len);
+    else if (r->content == SENT_DIGEST)
+        memcpy(r->sent + strlen(r->sent), bytes, len);
+    else if (r->content == RUN_FILE)
+        place_write(&r->unpack->place, bytes, len);
+    return ERR_OK;
+}
+
+static bool feed(void *ctx, const char *bytes, size_t len)
+{
+    struct reading *r = ctx;
+
+    return !untar_feed(r->untar, bytes, len, &r->why) && !r->is_stopped;
+}
+
+/* ---- jobs ---- */
+
+void unpack_init(struct unpack *u, struct cli *cli, const char *pattern, const char *source, const char *command)
+{
+    *u = (struct unpack){.pattern = pattern,
+                         .command = command,
+                         .place = {.cli = cli, .folder = pattern ? fixed_folder(pattern) : NULL, .source = source}};
+}
+
+void unpack_fini(struct unpack *u) { place_fini(&u->place); }
+
+bool unpack_is_archive(const json_t *job)
+{
+    return json_is_true(json_object_get(job, "collected")) ||
+           !strcmp(text_of(json_object_get(job, "result"), "content_type"), COLLECTED_TYPE);
+}
+
+enum outcome unpack_job(struct unpack *u, const json_t *job, int64_t number, const struct buf *archive,
+                        const struct sink *printed)
+{
+    static const struct untar_callbacks callbacks = {on_begin, on_bytes, on_end};
+    struct job_values                   values = {json_object_get(job, "values"), number, u->command};
+    struct reading                      r = {.unpack = u, .printed = printed};
+    enum outcome                        o = u->pattern ? fill(u->pattern, &values, &r.subfolder) : EXIT_OK;
+
+    r.untar = untar_new(&callbacks, &r);
+    place_start_run(&u->place, number);
+    if (!o && archive)
+        (void)feed(&r, archive->data, archive->len);
+    else if (!o)
+        o = job_stream_result(u->place.cli, text_of(job, "id"), &(struct sink){feed, &r});
+    if (!o && interrupt_count())
+        o = EXIT_INTERRUPTED;
+    if (!o && !r.is_stopped && (r.why.err || untar_end(r.untar, &r.why)))
+        o = give_up(EXIT_AWAY, "the gateway sent a damaged result: %s (job %s)", r.why.detail, text_of(job, "id"));
+    u->archives++;
+    u->with_files += r.has_files;
+    untar_free(r.untar);
+    buf_free(&r.subfolder);
+    return o;
+}
+
+enum outcome unpack_conclude(const struct unpack *u, int64_t results, const char *verb, const char *title)
+{
+    char        *option = unpack_option(u->pattern);
+    enum outcome o = EXIT_OK;
+
+    if (!u->pattern && u->with_files)
+        complain("the files of %lld run%s wait in the fleet; `millrace %s %s --collect .` fetches them",
+                 (long long)u->with_files, u->with_files == 1 ? "" : "s", verb, title);
+    if (u->pattern && u->archives < results)
+        o = give_up(EXIT_JOB, "%s%s ran without --collect, so no files were kept; start it again with%s",
+                    u->archives ? "a part of " : "", title, option);
+    if (u->place.failures)
+        o = give_up(
+            EXIT_LOCAL,
+            "%lld of the files could not be written; the fleet still has them, and `millrace %s %s%s` tries again",
+            (long long)u->place.failures, verb, title, option);
+    free(option);
+    return o;
+}
+
+char *unpack_option(const char *pattern)
+{
+    struct buf text = {0};
+
+    if (pattern) {
+        buf_text(&text, " ");
+        quote_words(&text, (const char *const[]){"--collect", pattern}, 2);
+    }
+    return buf_detach(&text);
+}

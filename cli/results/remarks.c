@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* remarks.c - reads the members `lost` and `stderr` of completed jobs. */
+#include "cli/results/remarks.h"
+
+#include <stdlib.h>
+
+#include "cli/progress.h"
+#include "common/member.h"
+#include "common/str.h"
+
+static void put_job(struct buf *out, const json_t *job)
+{
+    if (*text_of(job, "label"))
+        buf_printf(out, "the run with %s", text_of(job, "label"));
+    else
+        buf_printf(out, "job %s", text_of(job, "id"));
+}
+
+static void report_lost(const struct remarks *r, const json_t *job, const json_t *lost)
+{
+    const json_t *names = json_object_get(lost, "names");
+    int64_t       count = count_of(lost, "count"), collectable = count_of(lost, "collectable");
+    struct buf    text = {0};
+
+    put_job(&text, job);
+    buf_printf(&text, " wrote %lld %s not kept", (long long)count, count == 1 ? "file that was" : "files that were");
+    for (size_t i = 0; json_is_string(json_array_get(names, i)); i++)
+        buf_printf(&text, "%s %s", i ? "," : ":", json_string_value(json_array_get(names, i)));
+    if (count > (int64_t)json_array_size(names))
+        buf_printf(&text, " and others");
+    if (collectable)
+        buf_printf(&text, "; %s", r->remedy);
+    if (collectable < count)
+        buf_printf(&text, "; only files in {out}, or with --collect those below the working directory, can come back");
+    remark(r->patience, "%s", text.data);
+    buf_free(&text);
+}
+
+void remarks_add(struct remarks *r, const json_t *job)
+{
+    const json_t *lost = json_object_get(job, "lost");
+
+    if (lost && !r->has_lost) {
+        report_lost(r, job, lost);
+        r->has_lost = true;
+    }
+    if (json_object_get(job, "stderr") && strcmp(text_of(job, "id"), text_of(r->example, "id")) != 0 && !r->noisy++)
+        r->example = json_deep_copy(job);
+}
+
+void remarks_end(struct remarks *r, const char *group)
+{
+    const json_t *output = json_object_get(r->example, "stderr");
+    struct buf    text = {0};
+    char         *tail, *rest;
+
+    if (!output)
+        return;
+    put_job(&text, r->example);
+    if (r->noisy > 1)
+        buf_printf(&text, " and %lld more", (long long)r->noisy - 1);
+    buf_printf(&text, " wrote to standard error%s; `millrace logs %s` shows all of it",
+               json_object_get(output, "mixed") ? " or output" : "", text_of(r->example, "id"));
+    if (r->noisy > 1 && group)
+        buf_printf(&text, ", `millrace results %s --json` the last lines of each run", group);
+    remark(r->patience, "%s", text.data);
+    rest = tail = xstrdup(text_of(output, "tail"));
+    while (rest && *rest)
+        complain("| %s", strsep(&rest, "\n"));
+    free(tail);
+    buf_free(&text);
+    json_decref(r->example);
+    r->example = NULL;
+}
+
+void remark(const struct patience *patience, const char *fmt, ...)
+{
+    struct buf text = {0};
+    va_list    args;
+
+    va_start(args, fmt);
+    buf_vprintf(&text, fmt, args);
+    va_end(args);
+    if (patience->progress)
+        progress_wipe(patience->progress);
+    fflush(stdout); /* keeps the order on a terminal */
+    complain("%s", text.data);
+    buf_free(&text);
+}

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* remarks.h - tells the user what the results of completed jobs do not show: lost files and standard error. */
+#ifndef MILLRACE_CLI_REMARKS_H
+#define MILLRACE_CLI_REMARKS_H
+
+#include <jansson.h>
+
+#include "cli/cli.h"
+
+/* Set the first two members and zero the others. */
+struct remarks {
+    const struct patience *patience; /* knows the progress bar */
+    const char            *remedy;   /* static: how to keep the files of the working directory */
+    bool                   has_lost; /* and the user was told */
+    int64_t                noisy;    /* jobs that wrote to standard error */
+    json_t                *example;  /* owned: the first of them */
+};
+
+/* job: a record, or an item of a group's results or ends. Reports the first job that lost a file. */
+void remarks_add(struct remarks *r, const json_t *job);
+
+/* Reports standard error, and frees the example. group: a name or id for `millrace results`, or NULL. */
+void remarks_end(struct remarks *r, const char *group);
+
+/* Like complain, while results are printed or a progress bar is up. */
+void remark(const struct patience *patience, const char *fmt, ...) PRINTF_LIKE(2, 3);
+
+#endif

@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* single.c - a job of a sweep gets the same file names here as from `results`. */
+#include "cli/results/single.h"
+
+#include <limits.h>
+#include <stdlib.h>
+
+#include "cli/client/job_objects.h"
+#include "cli/results/remarks.h"
+#include "cli/results/writer.h"
+
+enum outcome single_check(const char *collect, const char *file)
+{
+    if (collect && is_object(file))
+        return give_up(EXIT_USAGE, "with --collect the result cannot go into a bucket; give --out a local file");
+    return unpack_check(collect, NULL);
+}
+
+static enum outcome deliver_archive(struct unpack *u, const json_t *record, const char *file)
+{
+    int64_t       index = count_of(record, "index");
+    char          real[PATH_MAX];
+    struct writer writer;
+    enum outcome  o;
+
+    writer_open(&writer, file && realpath(file, real) ? real : file, NULL); /* a link stays, as in fetch_into */
+    o = writer_close(&writer, unpack_job(u, record, index ? index : 1, NULL, &(struct sink){writer_take, &writer}));
+    fflush(stdout);
+    if (o && u->pattern) {
+        char *option = unpack_option(u->pattern);
+
+        complain("files may be missing; `millrace result %s%s` tries again", text_of(record, "id"), option);
+        free(option);
+    }
+    return o;
+}
+
+enum outcome single_deliver(struct cli *cli, const json_t *record, const char *accept, const char *file,
+                            const char *collect)
+{
+    const char    *id = text_of(record, "id");
+    struct remarks remarks = {.patience = &cli->patience,
+                              .remedy = "to get such files, use `millrace run --collect .`"};
+    struct unpack  unpack;
+    enum outcome   o;
+
+    unpack_init(&unpack, cli, collect, count_of(record, "index") ? text_or(record, "group", id) : id, "");
+    o = unpack_is_archive(record) ? deliver_archive(&unpack, record, file) : job_deliver(cli, record, accept, file);
+    remarks_add(&remarks, record);
+    remarks_end(&remarks, NULL);
+    if (!o)
+        o = unpack_conclude(&unpack, 1, "result", id);
+    unpack_fini(&unpack);
+    return o;
+}
