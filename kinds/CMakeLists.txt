@@ -28,11 +28,12 @@ add_library(kind_raw STATIC raw.c)
 target_link_libraries(kind_raw PUBLIC ground)
 
 # Programs of others: linked by the program that runs them.
-files_of(command_run command/run run sent build kept launch failure)
+files_of(command_run command/run run sent build kept launch failure collecting remarks)
 files_of(command_guard command/run/guard guard tree exec warm leftovers handover)
 files_of(command_sandbox command/run/sandbox sandbox host_paths landlock walls syscall_proxy descriptors process)
 files_of(command_output command/run/output tail cause hint progress answer)
-files_of(command_files command/run/files folder copy filelist unpack collect state cache venv platform)
+files_of(command_files command/run/files folder copy filelist unpack collect state cache venv platform
+    written written_tar lost)
 # The builder's program with the packer, as a zip file in an array.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(packer_folder ${PROJECT_SOURCE_DIR}/clients/python/millrace/packer)

@@ -26,6 +26,7 @@
 #include "common/base64.h"
 #include "common/blob/reading.h"
 #include "common/clock.h"
+#include "common/job/collected.h"
 #include "common/str.h"
 #include "common/sys/tar.h"
 #include "common/ticker.h"
@@ -178,6 +179,9 @@ static void put_head(struct page_entry *e, const struct record *record)
     if (record->state == JOB_FAILED)
         job_error_put(&e->head, record->error_code, record->error_detail, strlen(record->error_detail), "");
     job_raised_put(&e->head, record);
+    job_remarks_put(&e->head, record);
+    if (strcmp(record->content_type, COLLECTED_TYPE) == 0)
+        buf_text(&e->head, ",\"collected\":true");
 }
 
 static int compare(const void *a, const void *b) { return strcmp(a, b); }

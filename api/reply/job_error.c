@@ -40,3 +40,9 @@ void job_raised_put(struct buf *out, const struct record *record)
     buf_json(out, record->raised_cause);
     buf_text(out, "}");
 }
+
+void job_remarks_put(struct buf *out, const struct record *record)
+{
+    for (int i = 0; record->state == JOB_COMPLETED && i < PARAMS_PIECES && record->remarks[i]; i++)
+        buf_text(out, record->remarks[i]);
+}

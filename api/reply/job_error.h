@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* job_error.h - the `error` and `raised` objects of a job, wherever they appear. */
+/* job_error.h - the `error`, `raised`, `lost` and `stderr` objects of a job, wherever they appear. */
 #ifndef MILLRACE_REPLY_JOB_ERROR_H
 #define MILLRACE_REPLY_JOB_ERROR_H
 
@@ -16,5 +16,8 @@ void job_error_put(struct buf *out, const char *code, const char *stored, size_t
 
 /* Appends ,"raised":{...} if the job has completed and calls of it raised an exception. */
 void job_raised_put(struct buf *out, const struct record *record);
+
+/* Appends ,"lost":{...} and ,"stderr":{...} if the job has completed and has them. */
+void job_remarks_put(struct buf *out, const struct record *record);
 
 #endif

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "kinds/command/spec/list.h"
+#include "kinds/command/spec/sent.h"
 
 #define PREFIX "job."
 
@@ -74,6 +75,9 @@ enum err options_resolve(struct options *o, const struct kind_spec *kind, const 
                              kind->name);
         if (i == JOB_OPTION_process && !kind->check_process)
             return fault_set(why, ERR_PARAM, "process is for the kind run, not for the kind %s", kind->name);
+        if (i == JOB_OPTION_output_object && kind == &run_spec && sent_collects(args))
+            return fault_set(why, ERR_PARAM,
+                             "collected files cannot go to an object; leave out collect, and write them into {out}/");
         e = job_option_read((enum job_option)i, &o->values[i], why);
         if (!e && i == JOB_OPTION_process)
             e = kind->check_process(args, why);

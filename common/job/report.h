@@ -7,12 +7,21 @@
 
 #define REPORT_CAUSE_BYTES 400
 #define REPORT_OUTPUT_BYTES 4096
+#define REPORT_STDERR_BYTES 400 /* of `output`, if the job has completed */
+#define REPORT_LOST_NAMES 3
+#define REPORT_NAME_BYTES 128
 
 /* The texts are UTF-8 with a NUL, and "" if there is nothing to report. */
 struct program_report {
     int64_t raised;                      /* of a job that completed: calls that raised an exception */
     char    cause[REPORT_CAUSE_BYTES];   /* one line: why the job failed, or the exception of such a call */
-    char    output[REPORT_OUTPUT_BYTES]; /* of a job that failed: the last lines of the program's stderr */
+    char    output[REPORT_OUTPUT_BYTES]; /* the last lines of the program's stderr */
+
+    /* Of a sent program that completed. */
+    int64_t stderr_bytes;
+    int64_t is_mixed;          /* 1: its stdout counts as stderr */
+    int64_t lost, collectable; /* files that it wrote and that no result has; those that collect=1 would return */
+    char    lost_names[REPORT_LOST_NAMES][REPORT_NAME_BYTES];
 };
 
 /* So many causes that differ only in numbers are shown as one, followed by this text. */

@@ -87,6 +87,8 @@ static void read_field(struct record *record, const char *name, const redisReply
         record->has_input = value->str[0] == '1';
     } else if (strncmp(name, "params", 6) == 0 && name[6] >= '0' && name[6] < '0' + PARAMS_PIECES) {
         record->params[name[6] - '0'] = value->str;
+    } else if (strncmp(name, "remarks", 7) == 0 && name[7] >= '0' && name[7] < '0' + PARAMS_PIECES) {
+        record->remarks[name[7] - '0'] = value->str;
     } else {
         for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
             char *member = (char *)record + fields[i].at;

@@ -58,15 +58,15 @@ static enum err put_header(struct header h, const char *name, uint64_t size, uin
     return put(ctx, &h, sizeof h);
 }
 
-/* A path that is too long for its field is the contents of an entry in front. */
-static enum err put_long(const char *path, tar_put_fn *put, void *ctx)
+/* A path that is too long for its field is the contents of an entry in front. type: L for a name, K for a target. */
+static enum err put_long(char type, const char *path, tar_put_fn *put, void *ctx)
 {
     size_t   len = strlen(path) + 1;
     enum err e;
 
     if (len - 1 <= sizeof((struct header *)NULL)->name)
         return ERR_OK;
-    e = put_header((struct header){.mode = "0000644", .type = 'L'}, "././@LongLink", len, 0, put, ctx);
+    e = put_header((struct header){.mode = "0000644", .type = type}, "././@LongLink", len, 0, put, ctx);
     if (!e)
         e = put(ctx, path, len);
     return e ? e : tar_end_file(len, put, ctx);
@@ -81,7 +81,7 @@ enum err tar_to_buf(void *ctx, const void *bytes, size_t len)
 enum err tar_begin_file(const char *path, uint64_t size, bool is_executable, uint32_t mtime, tar_put_fn *put, void *ctx)
 {
     struct header h = {.mode = "0000644", .type = '0'};
-    enum err      e = put_long(path, put, ctx);
+    enum err      e = put_long('L', path, put, ctx);
 
     if (is_executable)
         memcpy(h.mode, "0000755", 8);
@@ -104,9 +104,20 @@ enum err tar_end_file(uint64_t size, tar_put_fn *put, void *ctx)
 
 enum err tar_put_folder(const char *path, tar_put_fn *put, void *ctx)
 {
-    enum err e = put_long(path, put, ctx);
+    enum err e = put_long('L', path, put, ctx);
 
     return e ? e : put_header((struct header){.mode = "0000755", .type = '5'}, path, 0, 0, put, ctx);
+}
+
+enum err tar_put_link(const char *path, const char *target, tar_put_fn *put, void *ctx)
+{
+    struct header h = {.mode = "0000777", .type = '2'};
+    enum err      e = put_long('K', target, put, ctx);
+
+    memcpy(h.link, target, strnlen(target, sizeof h.link));
+    if (!e)
+        e = put_long('L', path, put, ctx);
+    return e ? e : put_header(h, path, 0, 0, put, ctx);
 }
 
 enum err tar_end(tar_put_fn *put, void *ctx)

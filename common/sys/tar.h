@@ -36,6 +36,9 @@ enum err tar_end_file(uint64_t size, tar_put_fn *put, void *ctx) MUST_CHECK;
 /* A folder, which needs an entry only if it is empty. */
 enum err tar_put_folder(const char *path, tar_put_fn *put, void *ctx) MUST_CHECK;
 
+/* A symbolic link. */
+enum err tar_put_link(const char *path, const char *target, tar_put_fn *put, void *ctx) MUST_CHECK;
+
 /* What stands behind the last file. */
 enum err tar_end(tar_put_fn *put, void *ctx) MUST_CHECK;
 

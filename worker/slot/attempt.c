@@ -386,7 +386,7 @@ static enum step conclude(struct slot *s)
         bounds.room_max = s->order.result_max;
     if (outcome_of_done(&s->done, &bounds, &why))
         return attempt_fail(s, &why);
-    usage_report_raised(s, &s->done.report);
+    usage_report_completed(s, &s->done.report);
     if (bounds.is_open_ended)
         s->order.is_blob = s->done.is_file;
     if (s->order.has_output)

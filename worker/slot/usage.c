@@ -195,12 +195,40 @@ void usage_report(struct slot *s, int status)
     end_report(s);
 }
 
-void usage_report_raised(struct slot *s, const struct program_report *report)
+/* Appends the members `lost` and `stderr` of the job's record, each after a comma. */
+static void put_remarks(struct buf *out, const struct program_report *report)
 {
-    if (report->raised <= 0 || report->raised > INT32_MAX)
+    if (report->lost > 0) {
+        buf_printf(out, ",\"lost\":{\"count\":%lld,\"collectable\":%lld,\"names\":[", (long long)report->lost,
+                   (long long)report->collectable);
+        for (int i = 0; i < REPORT_LOST_NAMES && *report->lost_names[i]; i++) {
+            buf_text(out, i ? "," : "");
+            buf_json_bytes(out, report->lost_names[i], strnlen(report->lost_names[i], REPORT_NAME_BYTES));
+        }
+        buf_text(out, "]}");
+    }
+    if (report->stderr_bytes > 0) {
+        buf_printf(out, ",\"stderr\":{\"bytes\":%lld,\"tail\":", (long long)report->stderr_bytes);
+        buf_json_bytes(out, report->output, strnlen(report->output, REPORT_STDERR_BYTES));
+        buf_text(out, report->is_mixed ? ",\"mixed\":true}" : "}");
+    }
+}
+
+void usage_report_completed(struct slot *s, const struct program_report *report)
+{
+    struct buf *out = &s->usage.report, remarks = {0};
+    bool        has_raised = report->raised > 0 && report->raised <= INT32_MAX;
+
+    put_remarks(&remarks, report);
+    if (!has_raised && !remarks.len)
         return;
-    s->usage.report.len = 0;
-    buf_printf(&s->usage.report, "{\"raised\":%lld", (long long)report->raised);
-    put_text(&s->usage.report, "cause", report->cause, sizeof report->cause);
+    out->len = 0;
+    buf_text(out, "{\"remarks\":");
+    buf_json_bytes(out, remarks.len ? remarks.data : "", remarks.len);
+    buf_free(&remarks);
+    if (has_raised) {
+        buf_printf(out, ",\"raised\":%lld", (long long)report->raised);
+        put_text(out, "cause", report->cause, sizeof report->cause);
+    }
     end_report(s);
 }

@@ -10,8 +10,8 @@ void usage_sample(struct slot *s);                       /* updates the account 
 void usage_end(struct slot *s);                          /* the same, when the executor has answered */
 /* Adds a report to the lease of an attempt that ends without a result. status: of waitpid, or 0. */
 void usage_report(struct slot *s, int status);
-/* Adds a report to the lease of an attempt that has a result, if calls of its program raised an exception. */
-void usage_report_raised(struct slot *s, const struct program_report *report);
+/* Adds a report to the lease of an attempt that has a result, if its program_report has anything for the record. */
+void usage_report_completed(struct slot *s, const struct program_report *report);
 
 /* Only jobs with a sender are accounted. For a bundle, pass its first job to account_begin. */
 void account_begin(struct slot *s, const struct child *c, const struct msg *job);

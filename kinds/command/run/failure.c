@@ -25,7 +25,7 @@ static void PRINTF_LIKE(2, 3) set_cause(struct run *r, const char *format, ...)
     va_end(args);
 }
 
-static void hide_variables(const struct run *r, struct tail *tail)
+void failure_hide_variables(const struct run *r, struct tail *tail)
 {
     struct buf text = {0};
 
@@ -65,7 +65,7 @@ enum err failure_explain(struct run *r, enum err e, const char *format, ...)
     va_start(args, format);
     vsnprintf(cause, sizeof r->task->report.cause, format, args);
     va_end(args);
-    hide_variables(r, &r->tail);
+    failure_hide_variables(r, &r->tail);
     tail_print(&r->tail, output);
     return fault_set(&r->task->why, e, "%s%s%s", cause, *output ? ": " : "", output);
 }
@@ -139,7 +139,7 @@ enum err failure_of_status(struct run *r, const struct guard_report *report)
     if (!code)
         return ERR_OK;
     r->task->status = status;
-    hide_variables(r, &r->tail);
+    failure_hide_variables(r, &r->tail);
     find_cause(&r->tail, line);
     return WIFSIGNALED(status) ? explain_signal(r, e, WTERMSIG(status), line) : explain_exit_code(r, e, code, line);
 }
@@ -150,7 +150,7 @@ static void report_raised(struct run *r)
     char        line[CAUSE_LINE_BYTES];
 
     tail_add(&text, r->progress.exception, strlen(r->progress.exception));
-    hide_variables(r, &text);
+    failure_hide_variables(r, &text);
     find_cause(&text, line);
     r->task->report.raised = r->progress.raised;
     if (cause_is_memory(line))
@@ -164,7 +164,7 @@ void failure_end_report(struct run *r, enum err e)
     if (e) {
         char *lines;
 
-        hide_variables(r, &r->tail);
+        failure_hide_variables(r, &r->tail);
         lines = tail_lines(&r->tail, sizeof r->task->report.output - 1);
         memcpy(r->task->report.output, lines, strlen(lines) + 1);
         free(lines);

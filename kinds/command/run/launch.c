@@ -137,6 +137,27 @@ uint64_t launch_process_memory(const struct run *r)
     return listed ? listed : r->memory_max;
 }
 
+bool launch_has_stdout_pipe(const struct run *r) { return r->command->output == OUTPUT_STDOUT || r->launch->collects; }
+
+static enum err make_folder(struct run *r, const char *path)
+{
+    if (mkdirat(r->folder.fd, path, S_IRWXU) && errno != EEXIST)
+        return fault_set(&r->task->why, disk_err(), "the private folder: making a folder: %s", strerror(errno));
+    return ERR_OK;
+}
+
+static enum err prepare_folder(struct run *r)
+{
+    const struct launch *l = r->launch;
+    struct state_extra   written = {collecting_save, collecting_restore, r};
+    enum err             e = l->sandbox ? make_folder(r, SANDBOX_WORK) : ERR_OK;
+
+    if (!e)
+        e = state_restore(&r->state, r->task->checkpoint_files, &r->folder,
+                          l->collects ? written : (struct state_extra){0}, &r->task->why);
+    return !e && l->makes_result_folder ? make_folder(r, FOLDER_OUT "/" LAUNCH_RESULT) : e;
+}
+
 static enum err start(struct run *r, int jobs)
 {
     const struct launch  *l = r->launch;
@@ -149,8 +170,9 @@ static enum err start(struct run *r, int jobs)
            .files = l->files,
            .file_count = l->file_count,
            .sandbox = l->sandbox ? &sandbox : NULL,
+           .copy_time = r->origin.copy_time,
            .is_stdin = c->input == INPUT_STDIN,
-           .is_stdout = c->output == OUTPUT_STDOUT,
+           .is_stdout = launch_has_stdout_pipe(r),
            .jobs = jobs,
            .argv = argv,
            .envp = environment,
@@ -160,17 +182,13 @@ static enum err start(struct run *r, int jobs)
                      .keepers = {getppid(), getpid()},
                      .listener_flags = has_landlock(r) ? syscall_proxy_flags() : 0},
     };
-    enum err e = ERR_OK;
+    enum err e;
 
     sandbox.folder = &r->folder;
     sandbox.memory_max = r->memory_max;
     if (l->environment)
         order.warm = r->warm = warm_find(l->environment, argv);
-    if ((l->sandbox && mkdirat(r->folder.fd, SANDBOX_WORK, S_IRWXU)) ||
-        (l->makes_result_folder && mkdirat(r->folder.fd, FOLDER_OUT "/" LAUNCH_RESULT, S_IRWXU)))
-        e = fault_set(&r->task->why, disk_err(), "the private folder: making a folder: %s", strerror(errno));
-    if (!e)
-        e = state_restore(&r->state, r->task->checkpoint_files, &r->folder, &r->task->why);
+    e = prepare_folder(r);
     if (!e && order.walls.listener_flags)
         e = syscall_proxy_open(&r->proxy, &r->folder, &r->task->why);
     order.walls.listener_socket = r->proxy.program_end;
@@ -216,7 +234,9 @@ static enum err read_result(struct run *r)
     size_t len = read_pipe(&r->guard.out, bytes);
 
     publish_output(r, bytes, len, true);
-    return len ? collect_write(&r->collect, bytes, len) : ERR_OK;
+    if (!len)
+        return ERR_OK;
+    return r->launch->collects ? collecting_spool(r, bytes, len) : collect_write(&r->collect, bytes, len);
 }
 
 size_t launch_read_errors(struct run *r)
@@ -226,6 +246,7 @@ size_t launch_read_errors(struct run *r)
 
     publish_output(r, bytes, len, false);
     tail_add(&r->tail, bytes, len);
+    r->stderr_bytes += (int64_t)len;
     return len;
 }
 
@@ -263,6 +284,13 @@ static void note(struct run *r, char *line)
     free(line);
 }
 
+/* The same for a line that the record of a completed job reports as standard error. */
+static void warn(struct run *r, char *line)
+{
+    r->stderr_bytes += (int64_t)strlen(line);
+    note(r, line);
+}
+
 /* Called when the program itself has exited. Its leftover processes matter only if a result or state will be read. */
 static void begin_leftovers(struct run *r, const struct guard_report *report)
 {
@@ -274,7 +302,9 @@ static void begin_leftovers(struct run *r, const struct guard_report *report)
 
     if (report->status && !has_paused)
         return;
-    if (has_paused || r->command->output != OUTPUT_STDOUT) {
+    if (r->launch->collects)
+        l->work = openat(r->folder.fd, SANDBOX_WORK, OPEN_FOLDER);
+    if (has_paused || r->launch->collects || r->command->output != OUTPUT_STDOUT) {
         l->folder = openat(r->folder.fd, name, OPEN_FOLDER);
         if (!sandbox_has_namespaces(r->launch->sandbox))
             (void)!realpath(r->folder.path, home);
@@ -288,17 +318,17 @@ static void begin_leftovers(struct run *r, const struct guard_report *report)
 static void check_leftovers(struct run *r)
 {
     struct leftovers      *l = &r->leftovers;
-    enum leftovers_verdict verdict = leftovers_check(l, r->collect.outlet.len);
+    enum leftovers_verdict verdict = leftovers_check(l, r->collect.outlet.len + r->spool.len);
     int64_t                now_ms = mono_ms(), waited_ms = now_ms - l->start_ms;
 
     if (verdict == LEFTOVERS_IDLE)
-        note(r,
+        warn(r,
              xprintf(
                  "millrace: killed '%s', which was idle after the program had ended. If the result needs it, end the "
                  "script with `wait`\n",
                  l->name));
     if (verdict == LEFTOVERS_TOO_MANY)
-        note(r,
+        warn(r,
              xprintf(
                  "millrace: killed more than %d processes that the program had left running. If the result needs them, "
                  "end the script with `wait`\n",
@@ -403,7 +433,7 @@ static bool has_paused(struct run *r, const struct guard_report *report, enum er
 {
     if (report->fault.err || !WIFEXITED(report->status) || WEXITSTATUS(report->status) != STATE_CONTINUED)
         return false;
-    *e = state_save(&r->state, &r->task->why);
+    *e = state_save_last(&r->state, &r->task->why);
     r->task->is_continued = !*e && r->state.is_new;
     return *e || r->task->is_continued;
 }
@@ -420,10 +450,11 @@ static enum err collect_output_folder(struct run *r)
     if (inner >= 0 && r->launch->may_be_folder) { /* the program created a folder in place of the output file */
         close(fd);
         fd = inner;
+        r->is_out_folder = true;
     } else if (inner >= 0) {
         close(inner);
     }
-    e = collect_folder(&r->collect, fd, r->launch->wants_tar);
+    e = r->launch->collects ? collecting_finish(r, fd) : collect_folder(&r->collect, fd, r->launch->wants_tar);
     close(fd);
     return e;
 }
@@ -439,6 +470,12 @@ static enum err run_to_end(struct run *r)
         e = failure_of_status(r, &report);
     if (!e && r->command->output != OUTPUT_STDOUT)
         e = collect_output_folder(r);
+    else if (!e && r->launch->collects)
+        e = collecting_finish(r, -1);
+    if (!e && r->launch->is_sent) {
+        remarks_report_lost(r);
+        remarks_report_stderr(r);
+    }
     if (err_class(e) == ERR_CLASS_TRANSIENT)
         (void)state_save(&r->state, &(struct fault){0}); /* the next attempt resumes from this state */
     return e;
@@ -453,7 +490,10 @@ enum err launch_start(struct run *r, struct task *task, const struct launch *lau
                       .command = launch->command,
                       .deadline_ms = INT64_MAX,
                       .proxy = SYSCALL_PROXY_NONE,
-                      .leftovers = {.folder = -1}};
+                      .leftovers = {.folder = -1, .work = -1},
+                      .spool = {.rest = -1}};
+    r->origin.sent = launch->sandbox ? launch->sandbox->program : NULL;
+    r->origin.copy_time = time(NULL) - 1; /* no write of the program can result in this mtime */
     r->memory_max = r->command->memory_max > task->memory_max ? r->command->memory_max : task->memory_max;
     if (task->memory)
         r->memory_max = task->memory;
@@ -478,6 +518,12 @@ void launch_end(struct run *r)
     syscall_proxy_close(&r->proxy);
     if (r->leftovers.folder >= 0)
         close(r->leftovers.folder);
+    if (r->leftovers.work >= 0)
+        close(r->leftovers.work);
+    if (r->spool.rest >= 0)
+        close(r->spool.rest);
+    buf_free(&r->spool.head);
+    lost_free(&r->lost);
 }
 
 enum err launch_run(struct task *task, const struct launch *launch)

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* launch_impl.h - the parts of launch.c with which kept.c supervises a program over several jobs, and failure.c
- * describes a failed run. */
+/* launch_impl.h - the parts of launch.c with which kept.c supervises a program over several jobs, and failure.c,
+ * collecting.c and remarks.c make the outcome of a run. */
 #ifndef MILLRACE_COMMAND_LAUNCH_IMPL_H
 #define MILLRACE_COMMAND_LAUNCH_IMPL_H
 
+#include "common/buf.h"
 #include "kinds/command/run/files/collect.h"
+#include "kinds/command/run/files/lost.h"
 #include "kinds/command/run/files/state.h"
 #include "kinds/command/run/guard/leftovers.h"
 #include "kinds/command/run/launch.h"
@@ -13,6 +15,13 @@
 #include "kinds/command/run/sandbox/syscall_proxy.h"
 
 #define LAUNCH_JOBS_VARIABLE "MILLRACE_JOBS_FD"
+
+/* Bytes that start in memory and continue in a file. */
+struct spool {
+    struct buf head;
+    int        rest; /* owned; -1: none */
+    uint64_t   len;
+};
 
 struct run {
     struct task          *task;
@@ -33,6 +42,11 @@ struct run {
     struct leftovers      leftovers;    /* ancestor 0: we are not waiting for any */
     int64_t               leftovers_ms; /* monotonic time of their next check */
     bool                  is_wait_reported;
+    struct written_origin origin; /* of the working directory */
+    struct spool          spool;  /* standard output, if files are collected */
+    struct lost           lost;
+    int64_t               stderr_bytes;
+    bool                  is_out_folder; /* the program has left a folder at {out} */
 };
 
 /* Makes the folder, and starts guard and program. jobs: the program's end of the socket of a kept process, borrowed;
@@ -42,6 +56,9 @@ void     launch_end(struct run *r);
 
 /* The memory limit of each process, in bytes. A job cannot raise a limit that the operator has set. */
 uint64_t launch_process_memory(const struct run *r);
+
+/* False: standard output goes into the pipe of standard error. */
+bool launch_has_stdout_pipe(const struct run *r);
 
 /* Each reads once from a readable pipe, and returns the number of bytes. */
 size_t launch_read_errors(struct run *r);
@@ -60,5 +77,24 @@ enum err failure_of_status(struct run *r, const struct guard_report *report) MUS
 
 /* Completes the report of a job that ended with e: adds the output if it failed, or else the calls that raised. */
 void failure_end_report(struct run *r, enum err e);
+
+/* Replaces the values of the job's variables, which may be secrets. */
+void failure_hide_variables(const struct run *r, struct tail *tail);
+
+/* ---- collecting.c: ERR_RESULT_LARGE, ERR_COMMAND, ERR_DISK_FULL, ERR_IO ---- */
+
+enum err collecting_spool(struct run *r, const char *bytes, size_t len) MUST_CHECK; /* adds standard output */
+
+/* Writes the result. out: the folder {out} or the one that has the file {out}, borrowed; -1: the job has no {out}. */
+enum err collecting_finish(struct run *r, int out) MUST_CHECK;
+
+/* The functions of a struct state_extra whose ctx is the run. The folders to restore must exist and be empty. */
+enum err collecting_save(void *ctx, tar_put_fn *put_bytes, void *put_ctx, struct fault *why) MUST_CHECK;
+enum err collecting_restore(void *ctx, int state, struct fault *why) MUST_CHECK;
+
+/* ---- remarks.c: these add to the report of a sent program that has completed ---- */
+
+void remarks_report_lost(struct run *r);
+void remarks_report_stderr(struct run *r);
 
 #endif

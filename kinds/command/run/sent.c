@@ -108,6 +108,8 @@ static enum err launch(struct task *task, struct job *j, const struct command *e
          .may_be_folder = true,
          .makes_result_folder = sent_mentions(task->args, SENT_OUT "/"),
          .wants_tar = sent_wants_tar(task->args),
+         .is_sent = true,
+         .collects = sent_collects(task->args),
          .ctx = j,
          .argv = make_argv,
     };

@@ -23,7 +23,19 @@
 #define INPUT_MAX (1ULL << 40) /* bytes; MILLRACE_UPLOAD_MAX is lower */
 #define INPUT_NAME "input"
 
-enum { ROW_PROGRAM, ROW_ENV, ROW_NAME, ROW_ARG, ROW_BLOB, ROW_OUTPUT, ROW_SEPARATOR, ROW_PACKAGES, ROW_SET, ROW_BUILD };
+enum {
+    ROW_PROGRAM,
+    ROW_ENV,
+    ROW_NAME,
+    ROW_ARG,
+    ROW_BLOB,
+    ROW_OUTPUT,
+    ROW_SEPARATOR,
+    ROW_PACKAGES,
+    ROW_SET,
+    ROW_BUILD,
+    ROW_COLLECT
+};
 
 static const struct param params[] = {
     [ROW_PROGRAM] = {"program", PARAM_TEXT, 64, 64, false, NAN, "", "id of the program that was sent: 64 hex digits"},
@@ -42,6 +54,8 @@ static const struct param params[] = {
                  "NAME=VALUE: an environment variable of the program; no record shows it"},
     [ROW_BUILD] = {"build", PARAM_TEXT, 1, 16, false, NAN, "",
                    "requirements, lock or script: in place of arg, builds the packages that the input lists"},
+    [ROW_COLLECT] = {"collect", PARAM_INT, 1, 1, false, NAN, "",
+                     "1: the result is a tar that also has the files that the program wrote"},
     {.type = PARAM_END},
 };
 
@@ -65,6 +79,8 @@ bool sent_mentions(const struct args *args, const char *text)
 }
 
 bool sent_wants_tar(const struct args *args) { return args_text(args, ROW_OUTPUT) != NULL; }
+
+bool sent_collects(const struct args *args) { return !isnan(args->real[ROW_COLLECT]); }
 
 /* Returns the position of {state} if the whole argument has the form [--NAME=]{state}[/PATH], else NULL. Inside program
  * text, "{state}" may mean something else. */
@@ -394,6 +410,8 @@ static enum err check(const struct args *args, const struct input *in, const str
         return fault_set(why, ERR_PARAM, "the first arg names the program; it cannot be empty");
     if (output && (strcmp(output, "tar") != 0 || !sent_mentions(args, SENT_OUT)))
         return fault_set(why, ERR_PARAM, "output can only be tar, and needs {out} in an argument");
+    if (output && sent_collects(args))
+        return fault_set(why, ERR_PARAM, "collect returns the files of {out} under their names; leave out output=tar");
     if (args_text(args, ROW_PACKAGES) && !language_of(environment->argv[0]))
         return fault_set(why, ERR_PARAM, "packages are for Python, and the environment '%s' has %.200s; choose another",
                          environment->name, environment->argv[0]);
@@ -410,6 +428,8 @@ static enum err check_process(const struct args *args, struct fault *why)
 
     if (build_format(args))
         return build_refuse("process", why);
+    if (sent_collects(args))
+        return fault_set(why, ERR_PARAM, "the jobs of a kept process share their files; leave out process or collect");
     if (sent_wants_tar(args))
         return fault_set(why, ERR_PARAM, "with process, the result is the program's answer; leave out output");
     for (size_t at = 0; (arg = args_next(args, "arg", &at));)

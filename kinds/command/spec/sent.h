@@ -48,6 +48,9 @@ enum err sent_environment(const struct commands *environments, const struct args
 /* True if the result is a tar even when there is only one file. */
 bool sent_wants_tar(const struct args *args);
 
+/* True if the result also has the files that the program wrote (common/job/collected.h). */
+bool sent_collects(const struct args *args);
+
 /* True if an argument contains `text`, which starts with a placeholder. */
 bool sent_mentions(const struct args *args, const char *text);
 

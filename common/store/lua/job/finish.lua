@@ -16,7 +16,7 @@ end
 local now = string.format('%d', (clock()))
 local verified, blob = ARGV[10] or '', ARGV[11] or ''
 if string.find(ARGV[5], '"ended":', 1, true) then -- cheaper than decoding it for every job
-    rare().record_raised(id, ARGV[5])
+    rare().record_report(id, ARGV[5])
 end
 if job.history then
     lengths().learn(id, job.history, now)

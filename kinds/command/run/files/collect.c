@@ -55,19 +55,28 @@ static enum err take_one(struct collect *c, int folder, const struct filelist *n
 
 static enum err take_all(struct collect *c, int folder, const struct filelist *n)
 {
+    enum err e = filelist_archive(n, folder, put_plain, c);
+
     c->type = TYPE_TAR;
-    return filelist_archive(n, folder, put_plain, c);
+    return e ? e : tar_end(put_plain, c);
+}
+
+enum err collect_list(struct filelist *n, int folder)
+{
+    enum err e = filelist_read(n, folder);
+
+    if (!e && !n->count)
+        e = fault_set(n->why, ERR_COMMAND,
+                      "the program left no file in its output folder. With {out} in an argument, the result is what it "
+                      "writes to that path");
+    return e;
 }
 
 enum err collect_folder(struct collect *c, int folder, bool wants_tar)
 {
     struct filelist n = {.what = "output folder", .why = &c->outlet.task->why};
-    enum err        e = filelist_read(&n, folder);
+    enum err        e = collect_list(&n, folder);
 
-    if (!e && !n.count)
-        e = fault_set(n.why, ERR_COMMAND,
-                      "the program left no file in its output folder. With {out} in an argument, the result is what it "
-                      "writes to that path");
     if (!e)
         e = n.count == 1 && !wants_tar ? take_one(c, folder, &n) : take_all(c, folder, &n);
     strings_free(n.list);

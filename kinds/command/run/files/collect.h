@@ -13,6 +13,8 @@
 #include "kinds/media.h"
 #include "kinds/raw.h"
 
+struct filelist;
+
 struct collect {
     struct outlet outlet;
     char          head[MEDIA_HEAD_BYTES]; /* the first bytes of the result */
@@ -23,6 +25,9 @@ void collect_open(struct collect *c, struct task *task);
 
 /* Adds bytes. Errors as outlet_write. */
 enum err collect_write(struct collect *c, const void *bytes, size_t len) MUST_CHECK;
+
+/* filelist_read for an output folder: ERR_COMMAND also if it has no file. */
+enum err collect_list(struct filelist *n, int folder) MUST_CHECK;
 
 /* Takes the files of the folder, which nobody may write to any more; folder is borrowed. ERR_COMMAND where there is
  * none, or something else than files and folders. wants_tar: also of a single file. */

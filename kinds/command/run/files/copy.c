@@ -21,9 +21,9 @@
 #define YEAR_1981 347155200
 
 struct copying {
-    int             folder;
-    struct timespec time;   /* shared by all files without a time, or the copy order would decide what make rebuilds */
-    void           *linked; /* a tree of struct linked (tsearch) */
+    int    folder;
+    time_t time;   /* shared by all files without a time, or the copy order would decide what make rebuilds */
+    void  *linked; /* a tree of struct linked (tsearch) */
 };
 
 /* A file with several hard links, and the name of its first copy. */
@@ -49,9 +49,11 @@ static bool copy_bytes(int from, int to, off_t size)
     return true;
 }
 
-static bool copy_file(const FTSENT *entry, int folder, const char *name, struct timespec now)
+time_t copy_mtime(time_t original, time_t time) { return original < YEAR_1981 ? time : original; }
+
+static bool copy_file(const FTSENT *entry, int folder, const char *name, time_t now)
 {
-    struct timespec time = entry->fts_statp->st_mtime < YEAR_1981 ? now : entry->fts_statp->st_mtim;
+    struct timespec time = {.tv_sec = copy_mtime(entry->fts_statp->st_mtime, now)};
     mode_t          mode = (entry->fts_statp->st_mode & ACCESSPERMS) | S_IWUSR;
     int             from = open(entry->fts_path, O_RDONLY | O_CLOEXEC);
     int             to = from < 0 ? -1 : openat(folder, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
@@ -82,10 +84,15 @@ static bool copy_linked_file(struct copying *c, const FTSENT *entry, const char 
     first = tsearch(file, &c->linked, compare_inodes);
     if (!first)
         abort(); /* out of memory, as in buf.h */
-    if (*first == file)
-        return copy_file(entry, c->folder, name, c->time);
+    if (*first != file) {
+        free(file);
+        return linkat(c->folder, (*first)->name, c->folder, name, 0) == 0;
+    }
+    if (copy_file(entry, c->folder, name, c->time))
+        return true;
+    tdelete(file, &c->linked, compare_inodes); /* the name may be that of a restored file or symlink */
     free(file);
-    return linkat(c->folder, (*first)->name, c->folder, name, 0) == 0;
+    return false;
 }
 
 static bool copy_link(const char *path, int folder, const char *name)
@@ -119,25 +126,34 @@ static enum err refuse(struct fault *why, const char *name)
     return fault_set(why, disk_err(), "copying %.200s of the program to the private folder: %s", name, strerror(errno));
 }
 
-enum err copy_folder(const char *from, int to, struct fault *why)
+static bool is_folder(int at, const char *name)
 {
-    struct stat made;
-    FTS *walk = fstat(to, &made) ? NULL : fts_open((char *[]){(char *)from, NULL}, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
-    struct copying c = {.folder = to};
-    const FTSENT  *entry;
+    struct stat s;
+
+    return fstatat(at, name, &s, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(s.st_mode);
+}
+
+enum err copy_folder(const char *from, int to, time_t time, struct fault *why)
+{
+    FTS           *walk = fts_open((char *[]){(char *)from, NULL}, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
+    struct copying c = {.folder = to, .time = time};
+    FTSENT        *entry;
     mode_t         mask;
     enum err       e = ERR_OK;
 
     if (!walk)
         return refuse(why, "the files");
-    c.time = made.st_mtim;
     mask = umask(S_IWGRP | S_IWOTH);
     while (!e && (entry = fts_read(walk))) {
         const char *name = entry->fts_level ? entry->fts_path + strlen(from) + 1 : ".";
         bool        is_top = !entry->fts_level && entry->fts_info == FTS_D;
 
-        if (!is_top && !copy_entry(&c, entry, name))
+        if (is_top || copy_entry(&c, entry, name))
+            continue;
+        if (errno != EEXIST)
             e = refuse(why, name);
+        else if (!is_folder(to, name))
+            fts_set(walk, entry, FTS_SKIP);
     }
     if (!e && errno) /* fts_read clears errno at the regular end */
         e = refuse(why, "the files");

@@ -4,10 +4,15 @@
 #ifndef MILLRACE_COMMAND_COPY_H
 #define MILLRACE_COMMAND_COPY_H
 
+#include <time.h>
+
 #include "common/err.h"
 
-/* Copies the contents of the folder `from` into the empty folder `to` (borrowed), preserving links. The copies are
- * writable and keep their mtimes, except that one before 1981 becomes the current time. ERR_DISK_FULL, ERR_IO. */
-enum err copy_folder(const char *from, int to, struct fault *why) MUST_CHECK;
+/* Copies the contents of the folder `from` into the folder `to` (borrowed), preserving links. The copies are writable.
+ * What `to` already has from a checkpoint stays. time: see copy_mtime. ERR_DISK_FULL, ERR_IO. */
+enum err copy_folder(const char *from, int to, time_t time, struct fault *why) MUST_CHECK;
+
+/* The mtime of a copy, in whole seconds: that of the original, or `time` if that is before 1981. */
+time_t copy_mtime(time_t original, time_t time);
 
 #endif

@@ -18,7 +18,6 @@
 #include "kinds/command/run/files/folder.h"
 
 #define DEPTH_MAX 32
-#define FILES_MAX 100000
 #define NAMES_MAX (16 << 20) /* bytes of all paths together */
 #define CHUNK_BYTES (256UL * 1024)
 #define SHOWN_MAX 120 /* bytes of a path that an error message quotes */
@@ -32,8 +31,8 @@ static enum err add_name(struct filelist *f, const char *path, const struct stat
 {
     const int64_t marks[] = {s->st_size, s->st_mtim.tv_sec, s->st_mtim.tv_nsec, (int64_t)s->st_ino};
 
-    if (f->count == FILES_MAX)
-        return fault_set(f->why, ERR_COMMAND, "the %s has more than %d files", f->what, FILES_MAX);
+    if (f->count == FILELIST_FILES_MAX)
+        return fault_set(f->why, ERR_COMMAND, "the %s has more than %d files", f->what, FILELIST_FILES_MAX);
     f->bytes += strlen(path);
     if (f->bytes > NAMES_MAX)
         return fault_set(f->why, ERR_COMMAND, "the names in the %s have more than %d bytes", f->what, NAMES_MAX);
@@ -113,7 +112,7 @@ static int open_below(int folder, const char *path)
     int         inner, fd;
 
     if (!slash)
-        return openat(folder, path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+        return openat(folder, path, OPEN_FILE);
     snprintf(name, sizeof name, "%.*s", (int)(slash - path), path);
     inner = openat(folder, name, OPEN_FOLDER);
     if (inner < 0)
@@ -185,5 +184,5 @@ enum err filelist_archive(const struct filelist *f, int folder, tar_put_fn *put,
 
     for (size_t i = 0; i < f->count && !e; i++)
         e = archive_file(f, folder, f->list[i], put, ctx);
-    return e ? e : tar_end(put, ctx);
+    return e;
 }

@@ -9,6 +9,8 @@
 #include "common/checksum.h"
 #include "common/sys/tar.h"
 
+#define FILELIST_FILES_MAX 100000
+
 struct filelist {
     const char      *what;        /* describes the folder in error messages */
     bool             is_in_use;   /* the folder is in use: skip special files and files that vanish */
@@ -30,7 +32,7 @@ enum err filelist_open(const struct filelist *f, int folder, const char *path, i
 enum err filelist_copy(const struct filelist *f, int fd, const char *path, uint64_t size, tar_put_fn *put,
                        void *ctx) MUST_CHECK;
 
-/* Passes a tar of all listed files to put. */
+/* Passes all listed files to put, as entries of a tar. The caller adds tar_end. */
 enum err filelist_archive(const struct filelist *f, int folder, tar_put_fn *put, void *ctx) MUST_CHECK;
 
 #endif

@@ -18,6 +18,7 @@
 #define FOLDER_TMP "tmp"
 #define FOLDER_STATE ".state" /* programs that start in the folder may make one called "state" */
 #define OPEN_FOLDER (O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
+#define OPEN_FILE (O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC) /* it may have become a pipe */
 
 struct folder {
     char path[FOLDER_PATH_BYTES];

@@ -70,6 +70,8 @@ static enum err unpack_into(struct state *s, int folder, struct fault *why)
     struct unpack_order            order = {.root = folder, .is_writable = true};
     enum err                       e = unpack(io->restore_fd, io->restore_bytes, &order, &check, why);
 
+    if (!e && s->extra.restore)
+        e = s->extra.restore(s->extra.ctx, folder, why);
     if (!e)
         e = list_files(folder, &f, s->fingerprint);
     else if (e == ERR_DIGEST || e == ERR_BODY)
@@ -79,12 +81,13 @@ static enum err unpack_into(struct state *s, int folder, struct fault *why)
     return e;
 }
 
-enum err state_restore(struct state *s, struct checkpoint_files *io, const struct folder *home, struct fault *why)
+enum err state_restore(struct state *s, struct checkpoint_files *io, const struct folder *home,
+                       struct state_extra extra, struct fault *why)
 {
     int      folder;
     enum err e;
 
-    *s = (struct state){.io = io, .home = home};
+    *s = (struct state){.extra = extra, .io = io, .home = home};
     if (!io || io->restore_fd < 0)
         return ERR_OK;
     folder = open_folder(s);
@@ -100,11 +103,12 @@ bool state_is_due(const struct state *s) { return s->io && atomic_load(s->io->is
 static enum err put(void *ctx, const void *bytes, size_t len) { return outlet_write(ctx, bytes, len); }
 
 /* An outlet enforces the size limit and computes the checksum, as for a result. */
-static enum err write_tar(const struct checkpoint_files *io, const struct filelist *f, int folder, struct fault *why)
+static enum err write_tar(const struct state *s, const struct filelist *f, int folder, struct fault *why)
 {
-    struct task   file = {.output_fd = io->create(io->ctx), .output_max = io->bytes_max};
-    struct outlet outlet;
-    enum err      e;
+    const struct checkpoint_files *io = s->io;
+    struct task                    file = {.output_fd = io->create(io->ctx), .output_max = io->bytes_max};
+    struct outlet                  outlet;
+    enum err                       e;
 
     if (file.output_fd < 0) {
         io->commit(io->ctx, 0, NULL);
@@ -112,8 +116,13 @@ static enum err write_tar(const struct checkpoint_files *io, const struct fileli
     }
     outlet_open(&outlet, &file);
     e = filelist_archive(f, folder, put, &outlet);
+    if (!e && s->extra.save) /* after the state, so that they have all that the state counts as done */
+        e = s->extra.save(s->extra.ctx, put, &outlet, why);
+    if (!e)
+        e = tar_end(put, &outlet);
     if (e == ERR_RESULT_LARGE)
-        fault_set(why, e, "the state folder exceeds the limit of %llu bytes", (unsigned long long)io->bytes_max);
+        fault_set(why, e, "the state folder%s exceeds the limit of %llu bytes",
+                  s->extra.save ? " with the files to collect" : "", (unsigned long long)io->bytes_max);
     else if (e && file.why.err)
         *why = file.why;
     if (e)
@@ -136,7 +145,7 @@ enum err state_save(struct state *s, struct fault *why)
     if (io)
         atomic_store(io->is_requested, 0);
     if (!e && f.count && strcmp(fingerprint, s->fingerprint) != 0) {
-        e = write_tar(io, &f, folder, why);
+        e = write_tar(s, &f, folder, why);
         s->is_new |= !e;
         if (!e)
             strcpy(s->fingerprint, fingerprint);
@@ -147,4 +156,11 @@ enum err state_save(struct state *s, struct fault *why)
         close(folder);
     strings_free(f.list);
     return e;
+}
+
+enum err state_save_last(struct state *s, struct fault *why)
+{
+    if (s->extra.save && s->is_new)
+        s->fingerprint[0] = '\0';
+    return state_save(s, why);
 }

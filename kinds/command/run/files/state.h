@@ -6,12 +6,21 @@
 #include <stdbool.h>
 
 #include "common/checksum.h"
+#include "common/sys/tar.h"
 #include "kinds/command/run/files/folder.h"
 #include "kinds/checkpoint_files.h"
 
 #define STATE_CONTINUED 85 /* exit status of a program that asks to be continued */
 
+/* Files outside the state folder that belong to each checkpoint. Zeroed: there are none. */
+struct state_extra {
+    enum err (*save)(void *ctx, tar_put_fn *put, void *put_ctx, struct fault *why); /* adds them to the tar */
+    enum err (*restore)(void *ctx, int state, struct fault *why); /* moves them out of the unpacked state folder */
+    void *ctx;
+};
+
 struct state {
+    struct state_extra       extra;
     struct checkpoint_files *io;                          /* borrowed; NULL: the state is not saved */
     const struct folder     *home;                        /* borrowed: the private folder */
     char                     fingerprint[CHECKSUM_BYTES]; /* of the last checkpoint; "": none */
@@ -20,12 +29,15 @@ struct state {
 
 /* Call before the program starts. ERR_DISK_FULL, ERR_IO. */
 enum err state_restore(struct state *s, struct checkpoint_files *io, const struct folder *home,
-                       struct fault *why) MUST_CHECK;
+                       struct state_extra extra, struct fault *why) MUST_CHECK;
 
 /* True if the worker has requested a checkpoint. */
 bool state_is_due(const struct state *s);
 
 /* Saves the folder if it changed. ERR_COMMAND (too large or deep), ERR_RESULT_LARGE, ERR_DISK_FULL, ERR_IO. */
 enum err state_save(struct state *s, struct fault *why);
+
+/* The same after the program has paused. Extra files may have changed since this attempt's last checkpoint. */
+enum err state_save_last(struct state *s, struct fault *why);
 
 #endif

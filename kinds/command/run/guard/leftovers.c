@@ -182,6 +182,8 @@ static bool has_result_changed(struct leftovers *l, uint64_t printed)
     enum err        e = l->pipe ? ERR_OK : filelist_read(&files, l->folder); /* collect.c reports any error */
     char            before[CHECKSUM_BYTES];
 
+    if (!e && l->work >= 0)
+        e = filelist_read(&files, l->work);
     memcpy(before, l->fingerprint, sizeof before);
     checksum_add(files.fingerprint, &printed, sizeof printed);
     checksum_hex(files.fingerprint, l->fingerprint);

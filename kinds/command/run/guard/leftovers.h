@@ -7,6 +7,7 @@
  *   - We wait while a process has a result file open for writing, or has unread input in a pipe.
  *   - We wait while a process computes or the result changes, and for LEFTOVERS_IDLE_S after that. A script's
  *     `sleep` of up to a minute extends the first such pause.
+ *   - Files to collect count when they change, but not for being open: an idle server keeps its log open.
  *   - More than LEFTOVERS_MAX processes may be a fork bomb: their computing does not count, and they may pause for
  *     only one second beyond such a `sleep`. */
 #ifndef MILLRACE_COMMAND_LEFTOVERS_H
@@ -34,6 +35,7 @@ struct leftovers {
     ino_t pipe;           /* inode of stdout if that is the result; 0: the next two fields apply */
     int   folder;         /* the folder of the result; borrowed */
     char  path[PATH_MAX]; /* that folder's path as the processes see it, with a trailing slash */
+    int   work;           /* the working directory if its files are collected, else -1; borrowed */
 
     char    name[16];          /* of a process that we wait for */
     int64_t start_ms, idle_ms; /* monotonic: the first check; when the processes count as idle */

@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* lost.c - keeps the first names in sorted order, so that they do not depend on the file system. */
+#include "kinds/command/run/files/lost.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/buf.h"
+#include "common/str.h"
+
+struct counting {
+    struct lost *lost;
+    const char  *prefix;
+};
+
+static bool is_before(const char *name, const char *other)
+{
+    bool is_outside = starts_with(name, "../");
+
+    return is_outside == starts_with(other, "../") ? strcmp(name, other) < 0 : !is_outside;
+}
+
+void lost_add(struct lost *l, const char *prefix, const char *path)
+{
+    char *name = xprintf("%s%s", prefix, path);
+
+    l->count++;
+    for (int i = 0; name && i < REPORT_LOST_NAMES; i++)
+        if (!l->names[i] || is_before(name, l->names[i])) {
+            char *later = l->names[i];
+
+            l->names[i] = name;
+            name = later;
+        }
+    free(name);
+}
+
+static enum err count_entry(void *ctx, const struct written_entry *entry)
+{
+    const struct counting *c = ctx;
+
+    if (entry->type == WRITTEN_FILE || entry->type == WRITTEN_CLOSED_FOLDER)
+        lost_add(c->lost, c->prefix, entry->path);
+    return ERR_OK;
+}
+
+void lost_add_folder(struct lost *l, const char *prefix, int at, const char *name, const struct written_origin *origin)
+{
+    (void)written_walk(at, name, origin, false, count_entry, &(struct counting){l, prefix});
+}
+
+void lost_free(struct lost *l)
+{
+    for (int i = 0; i < REPORT_LOST_NAMES; i++)
+        free(l->names[i]);
+    *l = (struct lost){0};
+}

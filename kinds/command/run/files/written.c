@@ -1,0 +1,165 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* written.c - walks the folder and that of the sent files side by side. Every job pays for this walk, so it uses
+ * getdents64, which takes half the system calls of opendir. */
+#include "kinds/command/run/files/written.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/sys/io.h"
+#include "kinds/command/run/files/copy.h"
+#include "kinds/command/run/files/folder.h"
+#include "kinds/command/run/files/shared.h"
+
+#define DEPTH_MAX 64
+#define FOLDER_PATH_MAX 3072 /* with a name and a prefix, a path stays below PATH_MAX */
+#define LISTING_BYTES 4096
+#define COMPARED_BYTES 32768
+
+struct walk {
+    const struct written_origin *origin;
+    bool                         compares_bytes;
+    written_fn                  *fn;
+    void                        *ctx;
+    int                          depth;
+    char                         path[PATH_MAX]; /* of the current entry */
+};
+
+/* ---- files and links ---- */
+
+static bool has_sent_bytes(const struct written_entry *entry, off_t size)
+{
+    static char ours[COMPARED_BYTES], theirs[COMPARED_BYTES];
+    int  file = openat(entry->folder, entry->name, OPEN_FILE), sent = openat(entry->sent, entry->name, OPEN_FILE);
+    bool is_equal = true;
+
+    for (off_t at = 0; is_equal && at < size; at += COMPARED_BYTES) {
+        size_t len = size - at < COMPARED_BYTES ? (size_t)(size - at) : COMPARED_BYTES;
+
+        is_equal = io_read_at(file, ours, len, at) == len && io_read_at(sent, theirs, len, at) == len &&
+                   memcmp(ours, theirs, len) == 0;
+    }
+    if (file >= 0)
+        close(file);
+    if (sent >= 0)
+        close(sent);
+    return is_equal;
+}
+
+static bool may_be_copy(const struct walk *w, const struct written_entry *entry)
+{
+    return entry->sent >= 0 && w->origin->copy_time;
+}
+
+/* A new mode alone loses no data, so it counts only with compares_bytes. */
+static bool is_untouched_file(const struct walk *w, const struct written_entry *entry, const struct stat *now)
+{
+    struct stat sent;
+
+    if (!may_be_copy(w, entry) || now->st_mtim.tv_nsec ||
+        fstatat(entry->sent, entry->name, &sent, AT_SYMLINK_NOFOLLOW) || !S_ISREG(sent.st_mode))
+        return false;
+    if (now->st_size != sent.st_size || now->st_mtime != copy_mtime(sent.st_mtime, w->origin->copy_time))
+        return false;
+    return !w->compares_bytes || (!((now->st_mode ^ sent.st_mode) & S_IXUSR) && has_sent_bytes(entry, now->st_size));
+}
+
+static enum err visit_link(const struct walk *w, struct written_entry entry)
+{
+    char target[PATH_MAX] = "", sent[PATH_MAX] = "";
+
+    (void)!readlinkat(entry.folder, entry.name, target, sizeof target - 1);
+    if (may_be_copy(w, &entry) && readlinkat(entry.sent, entry.name, sent, sizeof sent - 1) > 0 &&
+        strcmp(target, sent) == 0)
+        return ERR_OK;
+    entry.type = WRITTEN_LINK;
+    entry.target = target;
+    return w->fn(w->ctx, &entry);
+}
+
+/* ---- folders ---- */
+
+static enum err visit_folder(struct walk *w, struct written_entry entry, int sent);
+
+static bool is_ignored(const struct walk *w)
+{
+    for (const char *const *path = w->origin->ignored; path && *path; path++)
+        if (strcmp(*path, w->path) == 0)
+            return true;
+    return false;
+}
+
+static enum err visit(struct walk *w, int folder, int sent, const char *name)
+{
+    struct written_entry entry = {WRITTEN_FILE, w->path, name, NULL, folder, sent};
+    struct stat          s;
+
+    if (is_ignored(w))
+        return ERR_OK;
+    if (fstatat(folder, name, &s, AT_SYMLINK_NOFOLLOW)) /* such as in a folder without the x bit */
+        return w->fn(w->ctx, &entry);
+    if (file_is_shared(&s))
+        return ERR_OK;
+    if (S_ISDIR(s.st_mode))
+        return visit_folder(w, entry, sent < 0 ? -1 : openat(sent, entry.name, OPEN_FOLDER));
+    if (S_ISLNK(s.st_mode))
+        return visit_link(w, entry);
+    return !S_ISREG(s.st_mode) || is_untouched_file(w, &entry, &s) ? ERR_OK : w->fn(w->ctx, &entry);
+}
+
+/* Returns the number of entries that are not hidden, or -1 if the folder cannot be read. */
+static long visit_entries(struct walk *w, int folder, int sent, enum err *e)
+{
+    _Alignas(struct dirent64) char listing[LISTING_BYTES + sizeof(struct dirent64)];
+    const struct dirent64         *found;
+    size_t                         len = strlen(w->path);
+    ssize_t                        got = 0;
+    long                           count = 0;
+
+    w->depth++;
+    while (!*e && (got = getdents64(folder, listing, LISTING_BYTES)) > 0)
+        for (ssize_t at = 0; !*e && at < got; at += found->d_reclen) {
+            found = (const void *)(listing + at);
+            if (*found->d_name == '.' || strcmp(found->d_name, "__pycache__") == 0)
+                continue;
+            count++;
+            snprintf(w->path + len, sizeof w->path - len, "%s%s", len ? "/" : "", found->d_name);
+            *e = visit(w, folder, sent, found->d_name);
+        }
+    w->depth--;
+    w->path[len] = '\0';
+    return got < 0 ? -1 : count;
+}
+
+/* sent: the same folder among the sent files, taken; -1: none. */
+static enum err visit_folder(struct walk *w, struct written_entry entry, int sent)
+{
+    int      folder = openat(entry.folder, entry.name, OPEN_FOLDER);
+    bool     is_gone = folder < 0 && errno == ENOENT, was_copied = sent >= 0 && w->origin->copy_time;
+    bool     may_enter = folder >= 0 && w->depth < DEPTH_MAX && strlen(w->path) < FOLDER_PATH_MAX;
+    enum err e = ERR_OK;
+    long     count = may_enter ? visit_entries(w, folder, sent, &e) : -1;
+
+    if (folder >= 0)
+        close(folder);
+    if (sent >= 0)
+        close(sent);
+    if (e || is_gone || count > 0 || (!count && (was_copied || !w->depth)))
+        return e;
+    entry.type = count ? WRITTEN_CLOSED_FOLDER : WRITTEN_EMPTY_FOLDER;
+    return w->fn(w->ctx, &entry);
+}
+
+enum err written_walk(int at, const char *name, const struct written_origin *origin, bool compares_bytes,
+                      written_fn *fn, void *ctx)
+{
+    struct walk w = {.origin = origin, .compares_bytes = compares_bytes, .fn = fn, .ctx = ctx};
+
+    return visit_folder(&w, (struct written_entry){.path = ".", .name = name, .folder = at, .sent = -1},
+                        origin->sent ? open(origin->sent, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1);
+}

@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* written.h - finds what a program has written below a folder, by comparing it with the files that were sent.
+ *
+ * A copy of a sent file starts with an mtime in the past (copy.h), so a write changes it however coarse the clock is.
+ * Hidden names, __pycache__, pipes, sockets and shared data (shared.h) are ignored. No symlink is followed, and no list
+ * is kept in memory. */
+#ifndef MILLRACE_COMMAND_WRITTEN_H
+#define MILLRACE_COMMAND_WRITTEN_H
+
+#include <stdbool.h>
+#include <time.h>
+
+#include "common/err.h"
+
+enum written_type {
+    WRITTEN_FILE,
+    WRITTEN_LINK,
+    WRITTEN_EMPTY_FOLDER,
+    WRITTEN_CLOSED_FOLDER /* unreadable, or nested too deeply */
+};
+
+/* Borrowed during the callback. */
+struct written_entry {
+    enum written_type type;
+    const char       *path, *name; /* from the top; in `folder` */
+    const char       *target;      /* of a link */
+    int               folder;
+    int               sent; /* the same folder among the sent files; -1: there is none */
+};
+
+/* What a folder had when the program started. Zeroed: nothing. */
+struct written_origin {
+    const char        *sent;      /* the folder of the sent files; NULL: none */
+    time_t             copy_time; /* as given to copy_folder; 0: they were not copied here, so every file is new */
+    const char *const *ignored;   /* paths that are neither entered nor reported; NULL-terminated, or NULL */
+};
+
+typedef enum err written_fn(void *ctx, const struct written_entry *entry);
+
+/* Calls fn for each new or changed entry below the folder `name` of `at`, in no order, and returns its first error.
+ * compares_bytes: also finds a file that was replaced by one of the same size and mtime, or has another x bit. */
+enum err written_walk(int at, const char *name, const struct written_origin *origin, bool compares_bytes,
+                      written_fn *fn, void *ctx);
+
+#endif

@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* written_tar.h - adds what a program has written (written.h) to a tar, for a result or a checkpoint. */
+#ifndef MILLRACE_COMMAND_WRITTEN_TAR_H
+#define MILLRACE_COMMAND_WRITTEN_TAR_H
+
+#include "common/sys/tar.h"
+#include "kinds/command/run/files/lost.h"
+
+/* All pointers are borrowed. */
+struct written_tar {
+    tar_put_fn   *put;
+    void         *ctx;
+    struct fault *why;
+    const char   *prefix;      /* of the paths in the tar */
+    bool          has_digests; /* COLLECTED_SENT precedes each entry that has the path of a sent file */
+    struct lost  *lost;        /* receives what cannot be read, and links that lead out; NULL: nothing does */
+    const char   *lost_prefix;
+    size_t        count; /* of the entries so far */
+};
+
+/* Adds the entries below the folder `name` of `at`. ERR_COMMAND: there are too many. ERR_IO, and the errors of put. */
+enum err written_tar_add(struct written_tar *t, int at, const char *name,
+                         const struct written_origin *origin) MUST_CHECK;
+
+#endif

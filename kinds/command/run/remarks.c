@@ -1,0 +1,78 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* remarks.c - reports what the result of a sent program does not show: files that are lost, and standard error. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/str.h"
+#include "common/text.h"
+#include "kinds/command/run/launch_impl.h"
+#include "kinds/command/spec/variables.h"
+
+#define JAVA_NOTICE "Picked up JAVA_TOOL_OPTIONS: -Djava.io.tmpdir=" /* caused by our own variable for Landlock */
+
+static void find_beside_inputs(struct run *r)
+{
+    const char **inputs = xcalloc(r->launch->file_count + 1, sizeof *inputs);
+
+    for (size_t i = 0; i < r->launch->file_count; i++)
+        inputs[i] = r->launch->files[i].name;
+    lost_add_folder(&r->lost, "../" FOLDER_IN "/", r->folder.fd, FOLDER_IN,
+                    &(struct written_origin){.ignored = inputs});
+    free(inputs);
+}
+
+/* The private folder is both the parent of the working directory and HOME. */
+static void find_outside(struct run *r)
+{
+    const char *result = r->is_out_folder ? FOLDER_OUT "/" LAUNCH_RESULT : FOLDER_OUT;
+    const char *ignored[] = {SANDBOX_WORK, FOLDER_TMP, FOLDER_IN, r->command->output == OUTPUT_STDOUT ? NULL : result,
+                             NULL};
+
+    lost_add_folder(&r->lost, "../", r->folder.fd, ".", &(struct written_origin){.ignored = ignored});
+    find_beside_inputs(r);
+}
+
+static void show_name(const struct run *r, const char *name, char out[REPORT_NAME_BYTES])
+{
+    struct buf text = {0};
+    size_t     len = REPORT_NAME_BYTES - sizeof "...";
+
+    buf_text(&text, name);
+    variables_hide(r->task->args, &text);
+    text_tame(text.data, text.len);
+    len = text.len <= len ? text.len : len - text_unfinished(text.data, len);
+    snprintf(out, REPORT_NAME_BYTES, "%.*s%s", (int)len, text.data, len < text.len ? "..." : "");
+    buf_free(&text);
+}
+
+void remarks_report_lost(struct run *r)
+{
+    struct program_report *report = &r->task->report;
+
+    if (!r->launch->collects) {
+        lost_add_folder(&r->lost, "", r->folder.fd, SANDBOX_WORK, &r->origin);
+        report->collectable = r->lost.count;
+    }
+    find_outside(r);
+    report->lost = r->lost.count;
+    for (int i = 0; i < REPORT_LOST_NAMES && r->lost.names[i]; i++)
+        show_name(r, r->lost.names[i], report->lost_names[i]);
+}
+
+void remarks_report_stderr(struct run *r)
+{
+    struct program_report *report = &r->task->report;
+    char                  *lines;
+
+    if (!r->stderr_bytes)
+        return;
+    failure_hide_variables(r, &r->tail);
+    lines = tail_lines(&r->tail, REPORT_STDERR_BYTES);
+    if (!starts_with(lines, JAVA_NOTICE) || strchr(lines, '\n') || r->tail.len > REPORT_STDERR_BYTES) {
+        report->stderr_bytes = r->stderr_bytes;
+        report->is_mixed = !launch_has_stdout_pipe(r);
+        memcpy(report->output, lines, strlen(lines) + 1);
+    }
+    free(lines);
+}

@@ -1,0 +1,177 @@
+# SPDX-License-Identifier: Apache-2.0
+"""With collect=1 the result has the files that a program wrote. The record names those that are lost, and has the end
+of standard error."""
+
+import hashlib
+import io
+import json
+import tarfile
+
+import pytest
+from run_jobs import KEY, SERVE, failed, run, submit
+
+from lacking import LANDLOCK
+from local_shell import SANDBOXES, no_workers, send  # noqa: F401 (fixture)
+from shell_lines import Link
+
+RESULT, OUT, FOLDER = ".millrace/result", ".millrace/out/", None
+SENT = {"a": "one", "b": "two", "old/n": "1", "new/n": "2", "link": Link("a")}
+LONG = "n" * 200
+
+
+@pytest.fixture(scope="module", params=SANDBOXES)
+def fleet(no_workers, request):  # noqa: F811 (fixture)
+    if request.param == "landlock" and LANDLOCK < 1:
+        pytest.skip("this kernel has no Landlock")
+    worker = no_workers.start_worker(within=SANDBOXES[request.param], MILLRACE_KINDS="run", MILLRACE_SLOTS=1,
+                                     MILLRACE_RESULT_MAX="8M")
+    yield no_workers
+    worker.stop()
+
+
+def shell(fleet, line, **params):
+    record = run(fleet, "sh", "-ec", line, **send(fleet, SENT), **params)
+    assert record["state"] == "completed", record
+    return record
+
+
+def changed(name, text):
+    return hashlib.sha256(SENT[name].encode()).hexdigest(), text
+
+
+def entries(fleet, record):
+    """By name: the text, "-> TARGET" or FOLDER; in a pair after the digest, if there is one. "*" marks executables."""
+    answer, found, digest = fleet.result(record["id"]), {}, None
+    assert answer.headers["Content-Type"] == "application/vnd.millrace.files+tar"
+    with tarfile.open(fileobj=io.BytesIO(answer.content), mode="r|") as tar:
+        for member in tar:
+            name, value = member.name, f"-> {member.linkname}" if member.issym() else FOLDER
+            if member.isfile():
+                name, value = name + "*" * (member.mode & 1), tar.extractfile(member).read().decode()
+            if name == ".millrace/sent":
+                digest = value
+            else:
+                assert name not in found
+                found[name], digest = (digest, value) if digest else value, None
+    assert next(iter(found)) == RESULT
+    return found
+
+
+COLLECTED = {
+    "nothing": ("cat a link; ln a .same; rm b", {RESULT: "oneone"}),
+    "new": ("mkdir -p r/empty; printf x > r/x; printf y >> a; printf ok",
+            {RESULT: "ok", "r/x": "x", "r/empty": FOLDER, "a": changed("a", "oney")}),
+    "equal-bytes": ("printf one > a", {"a": changed("a", "one")}),
+    "same-size-and-time": ("printf eno > a; touch -r b a", {"a": changed("a", "eno")}),
+    "renamed": ("mv a b; rm -r old; mv new old", {"b": changed("b", "one"), "old/n": changed("old/n", "2")}),
+    "old-time": ("printf x > x; touch -d 1960-01-01 x", {"x": "x"}),
+    "executable": ("chmod +x a", {"a*": changed("a", "one")}),
+    "other-type": ("rm -r a old; mkdir a; touch a/x old", {"a/x": "", "old": ""}),
+    "hidden": ("mkdir .git __pycache__ .millrace; touch .x .git/x __pycache__/x old/.x .millrace/result; mkfifo p", {}),
+    "names": (rf"touch {LONG} $(printf '\377') 'x" + "\ny'", {LONG: "", "\udcff": "", "x\ny": ""}),
+    "links": (f"ln -s ../a old/up; ln -sf b link; ln -s {LONG} {LONG}2",
+              {"old/up": "-> ../a", "link": "-> b", LONG + "2": "-> " + LONG}),
+    "out-file": ("head -c 9000000 /dev/zero; printf r > {out}.txt; touch x", {RESULT: "r", "x": ""}),
+    "out-files": ("printf p; touch {out}.a {out}.b", {RESULT: "p", OUT + "result.a": "", OUT + "result.b": ""}),
+    "out-folder": ("printf p; cp -p a {out}/; touch {out}/x x",
+                   {RESULT: "p", OUT + "a": changed("a", "one"), OUT + "x": "", "x": ""}),
+    "out-empty": ("mkdir {out}", {}),
+    "background": ("(sleep 0.3; printf late > x) > /dev/null 2>&1 &", {"x": "late"}),
+    "large": ("seq 400000 | tee x", dict.fromkeys([RESULT, "x"], "".join(f"{n + 1}\n" for n in range(400000)))),
+}
+
+
+@pytest.mark.parametrize("name", COLLECTED)
+def test_the_result_has_what_the_program_wrote(fleet, name):
+    line, expected = COLLECTED[name]
+    record = shell(fleet, line, collect=1)
+    assert entries(fleet, record) == {RESULT: "", **expected}
+    assert not record.keys() & {"lost", "stderr"}
+
+
+def test_a_warm_interpreter_returns_files_that_it_never_closed(fleet):
+    record = run(fleet, "python3", "-c", "import helper; file = open('x', 'w'); file.write('kept'); print(1)",
+                 collect=1, **send(fleet, {"helper.py": ""}))
+    assert entries(fleet, record) == {RESULT: "1\n", "x": "kept"}
+
+
+def test_what_cannot_be_collected_is_named(fleet):
+    line = "ln -s /usr abs; ln -s ../in up; ln -s old/../.. via; touch ~/x; mkdir -p $(printf 'z/%.0s' $(seq 70))"
+    record = shell(fleet, line, collect=1)
+    assert entries(fleet, record) == {RESULT: ""}
+    assert record["lost"] == {"count": 5, "collectable": 0, "names": ["abs", "up", "via"]}
+
+
+def test_a_link_in_place_of_the_working_directory_is_not_followed(fleet):
+    record = shell(fleet, "touch x; cd ..; mv work moved; ln -s moved work", collect=1)
+    assert entries(fleet, record) == {RESULT: ""} and record["lost"]
+
+
+def test_a_resumed_program_has_its_earlier_files(fleet):
+    line = ('n=$(ls -A "$MILLRACE_STATE" | wc -l); printf $n >> old/n; touch x$n {out}/y$n "$MILLRACE_STATE/$n";'
+            "[ $n = 2 ] || exit 85; cat a")
+    assert entries(fleet, shell(fleet, line, collect=1)) == {
+        RESULT: "one", "old/n": changed("old/n", "1012"), **{f"{name}{n}": "" for name in ("x", OUT + "y") for n in "012"}}
+
+
+def test_new_files_alone_do_not_continue_a_program(fleet):
+    failed(fleet, "command-failed", "status 85", collect=1,
+           arguments=["sh", "-c", 'echo >> x; cd "$MILLRACE_STATE"; [ -e n ] || touch n; exit 85'])
+
+
+@pytest.mark.parametrize("line", ["truncate -s 5M x y", "head -c 9M /dev/zero", "head -c 9M /dev/zero; mkdir {out}"])
+def test_too_large_a_result_names_the_remedies(fleet, line):
+    failed(fleet, "result-too-large", "$TMPDIR", "MILLRACE_RESULT_MAX", arguments=["sh", "-c", line], collect=1)
+
+
+def test_a_missing_out_still_fails(fleet):
+    failed(fleet, "command-failed", "left no file", arguments=["sh", "-c", "touch x; : {out}"], collect=1)
+
+
+@pytest.mark.parametrize("params", [{"output": "tar"}, {"output": "s3://lab/x"}, {"process": "p"}, {"collect": 2}])
+def test_parameters_that_contradict_collect_are_refused(no_workers, params):  # noqa: F811 (fixture)
+    answer = submit(no_workers, "touch", "{out}", **{"collect": 1, **params})
+    assert answer.status_code == 400 and "collect" in answer.text
+
+
+LOST = {
+    "work": ("mkdir r; touch r/4 r/2 r/3 ../up; printf one > a", 5, 4, ["a", "r/2", "r/3"]),
+    "outside": ("mkdir ../results; touch ../results/x ~/y ../out/z", 3, 0, ["../out/z", "../results/x", "../y"]),
+    "beside": ("touch {in}.idx {out}/x {out}.log", 2, 0, ["../in/input.idx", "../out/result.log"]),
+    "names": (rf"touch {LONG} $(printf 'c\033') $TOKEN", 3, 3, ["c?", "n" * 124 + "...", "${TOKEN}"]),
+}
+
+
+@pytest.mark.parametrize("name", LOST)
+def test_the_record_names_lost_files(fleet, name):
+    line, count, collectable, names = LOST[name]
+    assert shell(fleet, line, set="TOKEN=very-secret-text")["lost"] == {
+        "count": count, "collectable": collectable, "names": names}
+
+
+def test_an_ordinary_job_has_no_remarks(fleet):
+    line = "mkdir ~/.cache empty; touch ~/.cache/x $TMPDIR/x x; rm x b; chmod +x a; ln -s {in} data; cat a > {out}"
+    assert not shell(fleet, line).keys() & {"lost", "stderr"}
+
+
+def test_the_record_has_the_end_of_standard_error(fleet):
+    assert shell(fleet, "echo 1; echo bad $TOKEN >&2", set="TOKEN=very-secret-text")["stderr"] == {
+        "bytes": 21, "tail": "bad ${TOKEN}"}
+    assert shell(fleet, "echo 1; touch {out}")["stderr"] == {"bytes": 2, "tail": "1", "mixed": True}
+    assert shell(fleet, "yes '\"\"é' | head -n 9000 >&2")["stderr"] == {"bytes": 45000, "tail": "\n".join(['""é'] * 80)}
+
+
+def test_each_job_of_a_kept_process_has_its_own_standard_error(fleet):
+    code = SERVE.replace("served += 1", "served += 1; os.write(2, b'first' * (served == 1))")
+    records = [run(fleet, "python3", "-c", code, process="p") for _ in range(2)]
+    assert [record.get("stderr") for record in records] == [{"bytes": 5, "tail": "first", "mixed": True}, None]
+
+
+def test_a_groups_results_and_ends_have_the_remarks(fleet):
+    group = fleet.call("POST", "/groups", headers=KEY).json()["id"]
+    records = [shell(fleet, r"touch x ~/$(printf '\377'); echo oh >&2", group=group, **more)
+               for more in ({}, {"collect": 1})]
+    lines = [json.loads(line) for line in fleet.call("GET", f"/groups/{group}/results").text.splitlines()]
+    assert [(line.get("collected"), line["lost"]["count"]) for line in lines] == [(None, 2), (True, 1)]
+    for others in lines, fleet.call("GET", f"/groups/{group}/ends").json()["ends"]:
+        assert [(one["lost"], one["stderr"]) for one in others] == [(one["lost"], one["stderr"]) for one in records]
