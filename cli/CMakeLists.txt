@@ -15,7 +15,8 @@ add_library(pack_core STATIC program/pack.c program/editable.c program/ignore.c 
     program/split.c program/tar_stream.c)
 target_link_libraries(pack_core PUBLIC ground)
 # Likewise how `millrace sweep` turns its arguments into command lines.
-add_library(sweep_core STATIC sweep/command_line.c sweep/csv.c sweep/grid.c sweep/template.c values.c)
+add_library(sweep_core STATIC sweep/command_line.c sweep/csv.c sweep/grid.c sweep/placeholder.c sweep/template.c
+    ranges.c values.c)
 target_link_libraries(sweep_core PUBLIC scratch ground PkgConfig::jansson)
 # The packer of virtual environments is written in Python, and embedded as a zip file.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
@@ -33,7 +34,7 @@ add_executable(millrace main.c line.c help.c interrupt.c messages.c patience.c $
     program/send.c program/variables.c program/venv.c packer_zip.c)
 target_link_libraries(millrace PRIVATE map_core place_core pack_core sweep_core ground sha256 PkgConfig::libcurl)
 target_sources(millrace PRIVATE sweep/params.c sweep/runs.c sweep/sources.c sweep/submit.c sweep/sweep.c
-    sweep/warnings.c)
+    sweep/braces.c sweep/warnings.c program/slips.c program/unsent.c)
 
 install_manual(millrace 1 man)
 # The program prints its own shell completion scripts.

@@ -95,6 +95,9 @@ struct line {
 bool line_parse(const struct verb *const *verbs, int argc, char **argv, struct line *out, struct fault *why) MUST_CHECK;
 void line_free(struct line *line);
 
+/* Warns of each value that a later one overrides. The help of an option for line_next must say "may be repeated". */
+void line_warn_of_repeats(const struct line *line);
+
 bool        line_has(const struct line *line, int option);
 const char *line_text(const struct line *line, int option, const char *fallback); /* the last one given */
 int64_t     line_count(const struct line *line, int option, int64_t fallback);

@@ -271,6 +271,25 @@ bool line_parse(const struct verb *const *verbs, int argc, char **argv, struct l
     return is_fine && check_operands(out, why);
 }
 
+/* A key, a URL or a variable may be a secret. */
+static bool may_show(const struct line *line, const struct given *given)
+{
+    return option_row(line, given->option)->type == OPTION_FILE ||
+           (given->option != OPTION_KEY && !strpbrk(given->value, "=@") && !starts_with(given->value, "http"));
+}
+
+void line_warn_of_repeats(const struct line *line)
+{
+    for (int i = 0; i < line->given_count; i++) {
+        const struct given  *given = &line->given[i];
+        const struct option *row = option_row(line, given->option);
+
+        if (!strstr(row->help, "may be repeated") && strcmp(given->value, line_text(line, given->option, "")) != 0)
+            complain("only the last --%s counts, so %.300s is ignored; give the option once", row->name,
+                     may_show(line, given) ? given->value : "an earlier one");
+    }
+}
+
 void line_free(struct line *line)
 {
     free(line->operands);

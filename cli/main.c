@@ -78,6 +78,7 @@ static enum outcome run(struct cli *cli)
         help_print(stderr, verbs, NULL);
         return EXIT_USAGE;
     }
+    line_warn_of_repeats(&cli->line);
     o = verb->is_offline ? EXIT_OK : connect_gateway(cli);
     return o ? o : verb->run(cli);
 }

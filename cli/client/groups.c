@@ -48,6 +48,35 @@ char *group_describe(const char *const *words, size_t count)
     return buf_detach(&description);
 }
 
+static int64_t count_jobs(const json_t *group, const char *state)
+{
+    return count_of(json_object_get(group, "jobs"), state);
+}
+
+static int64_t count_live(const json_t *group)
+{
+    return count_jobs(group, "pending") + count_jobs(group, "in-progress") + count_jobs(group, "retrying");
+}
+
+enum outcome group_warn_of_namesake(struct cli *cli, const char *name)
+{
+    struct transfer t;
+    json_t         *group;
+    enum outcome    o;
+
+    transfer_init_object(&t, "GET", "groups", name, "");
+    o = http_do(cli->http, &t);
+    group = o ? NULL : json_loadb(t.answer.data, t.answer.len, 0, NULL);
+    if (count_live(group))
+        complain("an earlier group called %s still has jobs to run, and the name will stand for the new one; `millrace "
+                 "cancel %s` ends the earlier one",
+                 name, text_of(group, "id"));
+    o = o && o != EXIT_REFUSED ? give_up(o, "%s", t.reason) : EXIT_OK;
+    json_decref(group);
+    transfer_free(&t);
+    return o;
+}
+
 enum outcome group_create(struct cli *cli, const struct new_group *wanted, json_t **group)
 {
     struct transfer t;
@@ -184,16 +213,6 @@ enum outcome for_each_id(struct cli *cli, job_fn *each_job, group_fn *each_group
 }
 
 /* ---- waiting ---- */
-
-static int64_t count_jobs(const json_t *group, const char *state)
-{
-    return count_of(json_object_get(group, "jobs"), state);
-}
-
-static int64_t count_live(const json_t *group)
-{
-    return count_jobs(group, "pending") + count_jobs(group, "in-progress") + count_jobs(group, "retrying");
-}
 
 static bool is_over(const struct group_watch *w)
 {

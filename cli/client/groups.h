@@ -28,6 +28,9 @@ bool group_name_is_usable(const char *name);
 /* The description that a group gets for this command. Owned. */
 char *group_describe(const char *const *words, size_t count);
 
+/* Warns if a new group of this name would hide one that has live jobs. Fails only if the gateway does not answer. */
+enum outcome group_warn_of_namesake(struct cli *cli, const char *name);
+
 enum outcome group_create(struct cli *cli, const struct new_group *wanted, json_t **group);
 
 /* Closes *group after its submit, and replaces it with the answer, if any. A submit that broke off is closed too,

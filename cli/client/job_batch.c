@@ -9,7 +9,6 @@
 #include "cli/interrupt.h"
 #include "cli/client/jobs.h"
 #include "cli/query.h"
-#include "common/amount.h"
 #include "common/clock.h"
 #include "common/verbatim.h"
 
@@ -68,6 +67,10 @@ static void show(struct job_batch *b, const json_t *answer, int *refused)
 {
     const json_t *error = json_object_get(answer, "error");
 
+    if (error && b->missing && !strcmp(text_of(error, "code"), "no-object")) {
+        json_array_append(b->missing, json_object_get(answer, "number"));
+        return;
+    }
     if (error && ++*refused <= COMPLAINTS_MAX)
         complain("job %" PRId64 ": %" PRId64 " %s: %s%s", count_of(answer, "number"), count_of(error, "status"),
                  text_of(error, "code"), text_of(error, "detail"), http_upgrade_advice(text_of(error, "detail")));
@@ -201,7 +204,7 @@ enum outcome job_batch_add(struct job_batch *b, const char *line, size_t len)
     return ++b->count < JOBS_MAX && b->lines.len < BYTES_MAX ? EXIT_OK : job_batch_flush(b);
 }
 
-enum outcome job_batch_array(struct job_batch *b, json_t *line, int64_t from, int64_t to)
+static enum outcome send_range(struct job_batch *b, json_t *line, int64_t from, int64_t to)
 {
     enum outcome o = job_batch_flush(b);
 
@@ -217,6 +220,28 @@ enum outcome job_batch_array(struct job_batch *b, json_t *line, int64_t from, in
     return o;
 }
 
+enum outcome job_batch_add_number(struct job_batch *b, json_t *line, int64_t number)
+{
+    struct buf   text = {0};
+    enum outcome o;
+
+    json_object_set_new(line, "array", json_sprintf("%" PRId64 "-%" PRId64, number, number));
+    verbatim_put(line, &text);
+    o = job_batch_add(b, text.data, text.len);
+    buf_free(&text);
+    return o;
+}
+
+/* The gateway knows only A-B. Single numbers share a request. */
+enum outcome job_batch_array(struct job_batch *b, json_t *line, const struct ranges *ranges)
+{
+    enum outcome o = EXIT_OK;
+
+    for (int64_t from, to = -1; !o && ranges_next(ranges, &from, &to);)
+        o = from == to ? job_batch_add_number(b, line, from) : send_range(b, line, from, to);
+    return o;
+}
+
 enum outcome job_batch_end(struct job_batch *b)
 {
     if (b->worst <= EXIT_REFUSED)
@@ -226,12 +251,19 @@ enum outcome job_batch_end(struct job_batch *b)
     return b->worst;
 }
 
-bool job_batch_range(const char *text, int64_t *from, int64_t *to)
+bool job_batch_ranges(const char *text, struct ranges *ranges)
 {
-    if (amount_read_range(text, from, to))
-        return true;
-    complain("'%.60s' is not a range such as 1-1000; the largest number is %d", text, ARRAY_MAX);
-    return false;
+    struct fault why;
+
+    if (ranges_read(text, ranges, &why)) {
+        complain("%s", why.detail);
+        return false;
+    }
+    if (ranges->padded_width)
+        complain("{index} has no leading zeros, although %.60s has; to keep them, use {1} in a sweep over a list such "
+                 "as `::: $(seq -w %0*" PRId64 " %" PRId64 " %" PRId64 ")`",
+                 text, ranges->padded_width, ranges->list->from, ranges->list->step, ranges->list->to);
+    return true;
 }
 
 bool job_batch_put_param(json_t *params, const char *text)

@@ -11,6 +11,7 @@
 #include <jansson.h>
 
 #include "cli/cli.h"
+#include "cli/ranges.h"
 #include "common/buf.h"
 #include "common/job/job.h"
 
@@ -25,6 +26,7 @@ struct job_batch {
     int64_t      accepted; /* jobs so far */
     bool         is_quiet; /* prints no ids */
     bool         has_warned;
+    json_t      *missing; /* borrowed array, or NULL: gets the numbers of jobs refused with no-object, unreported */
     enum outcome worst;
     char         own_key[JOB_ID_BYTES];
 };
@@ -32,9 +34,10 @@ struct job_batch {
 /* group: the id of the group that the jobs join, or NULL. key: the Idempotency-Key, or NULL for a random one. */
 void job_batch_init(struct job_batch *b, struct cli *cli, const char *group, const char *key);
 
-/* Both return EXIT_OK if the caller should continue. line is one job; job_batch_array sets its field "array". */
+/* These return EXIT_OK if the caller should continue. line is one job; the last two set its field "array". */
 enum outcome job_batch_add(struct job_batch *b, const char *line, size_t len); /* without a newline */
-enum outcome job_batch_array(struct job_batch *b, json_t *line, int64_t from, int64_t to);
+enum outcome job_batch_add_number(struct job_batch *b, json_t *line, int64_t number);
+enum outcome job_batch_array(struct job_batch *b, json_t *line, const struct ranges *ranges);
 
 /* Sends the jobs that were added so far. */
 enum outcome job_batch_flush(struct job_batch *b);
@@ -46,7 +49,7 @@ enum outcome job_batch_end(struct job_batch *b);
  * false if it is malformed. */
 bool job_batch_put_param(json_t *params, const char *text);
 
-/* Parses "A-B". Prints an error and returns false if it is malformed. */
-bool job_batch_range(const char *text, int64_t *from, int64_t *to);
+/* ranges_read, which prints its error and warns of leading zeros. Call ranges_free in any case. */
+bool job_batch_ranges(const char *text, struct ranges *ranges);
 
 #endif

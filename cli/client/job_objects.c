@@ -7,33 +7,41 @@
 #include "cli/client/jobs.h"
 #include "cli/query.h"
 #include "common/job/object.h"
+#include "common/str.h"
 
 bool is_object(const char *file) { return file && object_has_scheme(file); }
 
-const char *job_find_object(json_t *params, const char *option)
+bool job_is_object_param(const char *name, const char *option)
 {
     const char *full = strchr(option, '.') + 1; /* "input_object" */
-    size_t      short_len = strcspn(full, "_");
+
+    return !strcmp(name, option) || !strcmp(name, full) || span_is(full, strcspn(full, "_"), name);
+}
+
+const char *job_find_object(json_t *params, const char *option)
+{
     const char *name;
     json_t     *value;
 
     json_object_foreach(params, name, value)
     {
-        if (is_object(json_string_value(value)) &&
-            (!strcmp(name, option) || !strcmp(name, full) || (!strncmp(name, full, short_len) && !name[short_len])))
-            return name;
+        const char *text = json_string_value(value);
+
+        for (size_t i = 0; i < json_array_size(value) && !is_object(text); i++)
+            text = json_string_value(json_array_get(value, i));
+        if (is_object(text) && job_is_object_param(name, option))
+            return text;
     }
     return NULL;
 }
 
-enum outcome job_check_array_output(const json_t *line, int64_t from, int64_t to)
+enum outcome job_check_array_output(const json_t *line, int64_t size)
 {
     json_t     *params = json_object_get(line, "params");
     bool        is_command = !strcmp(text_of(line, "kind"), "command"); /* it may declare the other names itself */
-    const char *name = is_command ? OUTPUT_OBJECT : job_find_object(params, OUTPUT_OBJECT);
-    const char *address = name ? text_of(params, name) : "";
+    const char *address = is_command ? text_of(params, OUTPUT_OBJECT) : job_find_object(params, OUTPUT_OBJECT);
 
-    if (from < to && *address && !strstr(address, "{index}"))
+    if (size > 1 && is_object(address) && !strstr(address, "{index}"))
         return give_up(EXIT_USAGE, "all jobs of the array would write %s; put {index} into the address", address);
     return EXIT_OK;
 }

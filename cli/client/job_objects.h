@@ -14,11 +14,14 @@
 /* True if the name, which may be NULL, is an s3:// address. */
 bool is_object(const char *file);
 
-/* The name under which the params of a line have an address for one of the options above, or NULL. Borrowed. */
+/* True if a parameter of this name sets that one of the options above, provided that its value is an address. */
+bool job_is_object_param(const char *name, const char *option);
+
+/* The address that the params of a line have for that option, also in a list; or NULL. Borrowed. */
 const char *job_find_object(json_t *params, const char *option);
 
-/* Reports an error if the jobs that `line` gives for the numbers from..to would all write one object. */
-enum outcome job_check_array_output(const json_t *line, int64_t from, int64_t to);
+/* Reports an error if the `size` jobs of the array `line` would all write one object. */
+enum outcome job_check_array_output(const json_t *line, int64_t size);
 
 /* Makes a file, "-" for stdin, or an object the input of a submit. NULL: none. file is borrowed as t's members are. */
 void job_set_input(struct transfer *t, const char *file);

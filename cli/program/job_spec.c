@@ -11,6 +11,8 @@
 #include "cli/client/fetch.h"
 #include "cli/client/job_batch.h"
 #include "cli/client/job_objects.h"
+#include "cli/program/slips.h"
+#include "cli/program/unsent.h"
 #include "common/base64.h"
 #include "common/str.h"
 #include "common/textfile.h"
@@ -86,7 +88,8 @@ static enum outcome add_program(struct cli *cli, struct job_spec *spec)
         o = program_check_stdin(&program, line_text(&cli->line, SPEC_FILE, NULL));
     if (!o)
         o = program_send(cli, &program);
-    job_spec_hint_at_sweep(cli->line.program);
+    if (!o)
+        job_spec_warn(&program, cli->line.program);
     for (const char *const *word = cli->line.program; *word; word++)
         add_pair(spec, "arg", *word);
     params = program_params(&program);
@@ -129,8 +132,10 @@ void job_spec_free(struct job_spec *spec)
     free(spec->pairs);
 }
 
-void job_spec_hint_at_sweep(const char *const *words)
+void job_spec_warn(const struct sent_program *program, const char *const *words)
 {
+    slips_shell_syntax(words, strings_count((char *const *)words));
+    unsent_warn(program, words);
     while (*words && strcmp(*words, ":::") != 0)
         words++;
     if (*words)

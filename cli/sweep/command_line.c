@@ -14,11 +14,6 @@
 #define FIRST_SEPARATOR 0x2060 /* the word joiner, which is invisible where a job's arguments are shown */
 #define NEXT_SEPARATOR 0xe000  /* private use */
 
-static const char *value_of(const struct template *t, const struct piece *piece, const char *number)
-{
-    return piece->column == RUN_NUMBER ? number : t->grid->columns[piece->column].value;
-}
-
 /* Puts the separator around the text and after each of its braces, so that it forms and hides no placeholder. */
 static void put_separated(struct buf *out, const char *text, size_t len, const char *separator)
 {
@@ -31,7 +26,7 @@ static void put_separated(struct buf *out, const char *text, size_t len, const c
 }
 
 /* Sets word i of out->words, and of out->sent if there is that list. */
-static enum err fill_word(const struct template *t, size_t i, const char *number, struct command_line *out,
+static enum err fill_word(const struct template *t, size_t i, int64_t number, struct command_line *out,
                           struct fault *why)
 {
     struct buf word = {0}, sent = {0};
@@ -39,18 +34,20 @@ static enum err fill_word(const struct template *t, size_t i, const char *number
 
     for (const struct piece *p = t->words[i].pieces; !e; p++) {
         size_t start = word.len + p->len;
+        char  *value;
 
         buf_append(&word, p->text, p->len);
         buf_append(&sent, p->text, out->sent ? p->len : 0);
-        if (p->column == NO_COLUMN)
+        if (p->after.column == NO_COLUMN)
             break;
-        if (!quote_value(out->words, i, &word, value_of(t, p, number),
-                         p[1].len || p[1].column == NO_COLUMN ? p[1].text : " "))
+        value = placeholder_value(t->grid, &p->after, number);
+        if (!quote_value(out->words, i, &word, value, p[1].len || p[1].after.column == NO_COLUMN ? p[1].text : " "))
             e = fault_set(
                 why, ERR_PARAM,
                 "the value '%.60s' cannot be quoted where it stands in '%.200s'; pass it as an argument of its "
                 "own, as in: sh -c 'echo \"$1\"' sh {1}",
-                value_of(t, p, number), t->words[i].text);
+                value, t->words[i].text);
+        free(value);
         if (out->sent)
             put_separated(&sent, word.len ? word.data + start : "", word.len - start, out->separator);
     }
@@ -66,7 +63,7 @@ static int count_for_worker(const char *word)
     int count = 0;
 
     for (const char *at = word; (at = strchr(at, '{')); at++)
-        count += template_is_for_worker(at, strcspn(at, "}") + 1);
+        count += placeholder_is_for_worker(at, strcspn(at, "}") + 1);
     return count;
 }
 
@@ -95,8 +92,18 @@ static void choose_separator(struct command_line *line)
     }
 }
 
+/* Adds the values that are only in an address; if the command shows none, all. */
+static void put_other_values(const struct grid *g, struct buf *label)
+{
+    bool is_empty = !label->len;
+
+    for (const struct column *c = g->columns; c < g->columns + g->column_count; c++)
+        if (is_empty || (!(c->uses & USED_IN_COMMAND) && (c->uses & (USED_IN_INPUT | USED_IN_OUTPUT))))
+            buf_printf(label, "%s ", c->value);
+}
+
 /* Of a word that is a whole script, only the values are shown. */
-static void put_label(const struct template *t, const char *number, struct command_line *out)
+static void put_label(const struct template *t, int64_t number, struct command_line *out)
 {
     struct buf *label = &out->label;
     size_t      max = (size_t)job_options[JOB_OPTION_label].most;
@@ -107,9 +114,14 @@ static void put_label(const struct template *t, const char *number, struct comma
 
         if (w->count > 1 && !strchr(w->text, ' '))
             buf_printf(label, "%s%s%s ", option ? option : "", option ? " " : "", out->words[i]);
-        for (size_t k = 0; k + 1 < w->count && strchr(w->text, ' '); k++)
-            buf_printf(label, "%s ", value_of(t, &w->pieces[k], number));
+        for (size_t k = 0; k + 1 < w->count && strchr(w->text, ' '); k++) {
+            char *value = placeholder_value(t->grid, &w->pieces[k].after, number);
+
+            buf_printf(label, "%s ", value);
+            free(value);
+        }
     }
+    put_other_values(t->grid, label);
     label->len -= label->len > 0;
     if (label->len > max) {
         label->len = max - strlen("...");
@@ -149,7 +161,7 @@ static enum err check_limits(const struct command_line *line, struct fault *why)
     return e;
 }
 
-static enum err fill_words(const struct template *t, const char *number, struct command_line *out, struct fault *why)
+static enum err fill_words(const struct template *t, int64_t number, struct command_line *out, struct fault *why)
 {
     enum err e = ERR_OK;
 
@@ -160,22 +172,20 @@ static enum err fill_words(const struct template *t, const char *number, struct 
 
 enum err command_line_fill(const struct template *t, int64_t number, struct command_line *out, struct fault *why)
 {
-    char     digits[24];
     enum err e;
 
-    snprintf(digits, sizeof digits, "%lld", (long long)number);
     *out = (struct command_line){.words = xcalloc(t->count + 1, sizeof *out->words)};
     put_values(t, &out->values);
-    e = fill_words(t, digits, out, why);
+    e = fill_words(t, number, out, why);
     if (!e)
         e = check_limits(out, why);
     if (!e && could_be_misread(t, out->words)) {
         choose_separator(out);
         out->sent = xcalloc(t->count + 1, sizeof *out->sent);
-        e = fill_words(t, digits, out, why) ? why->err : check_limits(out, why);
+        e = fill_words(t, number, out, why) ? why->err : check_limits(out, why);
     }
     if (!e)
-        put_label(t, digits, out);
+        put_label(t, number, out);
     return e;
 }
 

@@ -20,8 +20,9 @@ static enum err write_copy(void *ctx, const char *text, size_t len, struct fault
 {
     const struct csv *c = ctx;
 
-    if (memchr(text, 0, len))
-        return fault_set(why, ERR_BODY, "%s is not a text file; in a spreadsheet, save it as CSV", c->name);
+    if (c->form != CSV_NULL && memchr(text, 0, len))
+        return fault_set(why, ERR_BODY, "%s is not a text file; %s", c->name,
+                         c->form == CSV_TABLE ? "in a spreadsheet, save it as CSV" : "if NUL ends each value, add -0");
     return fwrite(text, 1, len, c->file) == len ? ERR_OK : fault_set(why, ERR_IO, SCRATCH_ERROR, strerror(errno));
 }
 
@@ -33,19 +34,26 @@ static enum err copy(struct csv *c, int fd, struct fault *why)
     enum err        e = ERR_OK;
 
     while (!e && (got = read(fd, chunk, sizeof chunk)) > 0)
-        e = encoding_feed(&encoding, chunk, (size_t)got, write_copy, c, why);
+        e = c->form == CSV_NULL ? write_copy(c, chunk, (size_t)got, why)
+                                : encoding_feed(&encoding, chunk, (size_t)got, write_copy, c, why);
     if (!e && got < 0)
         e = fault_set(why, ERR_IO, "%s: %s", c->name, strerror(errno));
-    if (!e)
+    if (!e && c->form != CSV_NULL)
         e = encoding_end(&encoding, write_copy, c, why);
     return !e && fflush(c->file) ? fault_set(why, ERR_IO, SCRATCH_ERROR, strerror(errno)) : e;
 }
 
-/* Returns the next byte, and '\n' for any line end. */
+static int row_end(const struct csv *c) { return c->form == CSV_NULL ? '\0' : '\n'; }
+
+/* Returns the next byte, and in a text '\n' for any line end. */
 static int next_byte(struct csv *c)
 {
     int byte = getc_unlocked(c->file), after;
 
+    if (c->form == CSV_NULL) {
+        c->lines += !byte;
+        return byte;
+    }
     if (byte == '\r' && (after = getc_unlocked(c->file)) != '\n')
         ungetc(after, c->file);
     c->lines += byte == '\r' || byte == '\n';
@@ -86,18 +94,17 @@ static int guess_separator(struct csv *c)
     return counts[best] ? SEPARATORS[best] : EOF;
 }
 
-enum err csv_open(struct csv *c, int fd, const char *name, bool is_table, struct fault *why)
+enum err csv_open(struct csv *c, int fd, const char *name, enum csv_form form, struct fault *why)
 {
     int      scratch = scratch_open();
     enum err e;
 
-    *c = (struct csv){
-        .file = scratch < 0 ? NULL : fdopen(scratch, "w+"), .name = name, .is_table = is_table, .separator = EOF};
+    *c = (struct csv){.file = scratch < 0 ? NULL : fdopen(scratch, "w+"), .name = name, .form = form, .separator = EOF};
     if (!c->file)
         return fault_set(why, ERR_IO, SCRATCH_ERROR, strerror(errno));
     e = copy(c, fd, why);
     rewind(c->file);
-    if (!e && is_table && !(c->separator = read_declared(c)))
+    if (!e && form == CSV_TABLE && !(c->separator = read_declared(c)))
         c->separator = guess_separator(c);
     csv_rewind(c);
     return e;
@@ -114,7 +121,7 @@ void csv_rewind(struct csv *c)
 {
     rewind(c->file);
     c->lines = 0;
-    if (c->is_table)
+    if (c->form == CSV_TABLE)
         read_declared(c);
 }
 
@@ -125,11 +132,14 @@ static enum err refuse(const struct csv *c, const char *problem, struct fault *w
     return fault_set(why, ERR_BODY, "%s, line %lld: %s", c->name, (long long)c->line, problem);
 }
 
-static bool ends_cell(const struct csv *c, int byte) { return byte == EOF || byte == '\n' || byte == c->separator; }
+static bool ends_cell(const struct csv *c, int byte)
+{
+    return byte == EOF || byte == row_end(c) || byte == c->separator;
+}
 
 static bool is_blank(const struct csv *c, int byte)
 {
-    return c->is_table && (byte == ' ' || byte == '\t') && byte != c->separator;
+    return c->form == CSV_TABLE && (byte == ' ' || byte == '\t') && byte != c->separator;
 }
 
 static int skip_blanks(struct csv *c, int byte)
@@ -160,7 +170,7 @@ static enum err read_cell(struct csv *c, int *byte, struct fault *why)
     size_t start = c->cells.len;
 
     for (*byte = skip_blanks(c, next_byte(c)); !ends_cell(c, *byte) && c->cells.len <= ROW_MAX; *byte = next_byte(c)) {
-        if (*byte == '"' && c->is_table && c->cells.len == start)
+        if (*byte == '"' && c->form == CSV_TABLE && c->cells.len == start)
             return read_quoted(c, byte, why);
         buf_append(&c->cells, &(char){(char)*byte}, 1);
         if (!start && encoding_mark_len(c->cells.data, c->cells.len)) /* files that were joined with cat */
@@ -182,6 +192,7 @@ static enum err check_encoding(const struct csv *c, struct fault *why)
 enum err csv_next(struct csv *c, struct fault *why)
 {
     enum err e = ERR_OK;
+    bool     skips_empty = c->form == CSV_TABLE || c->form == CSV_LINES;
     int      byte;
 
     do {
@@ -191,9 +202,9 @@ enum err csv_next(struct csv *c, struct fault *why)
             e = read_cell(c, &byte, why);
             buf_append(&c->cells, "", 1);
             c->count++;
-        } while (!e && byte != EOF && byte != '\n');
-    } while (!e && byte != EOF && c->cells.len == c->count);
-    if (c->cells.len == c->count) /* no cell has text */
+        } while (!e && byte != EOF && byte != row_end(c));
+    } while (!e && byte != EOF && skips_empty && c->cells.len == c->count);
+    if (byte == EOF && c->cells.len == c->count) /* no cell has text */
         c->count = 0;
     if (!e && ferror(c->file))
         e = fault_set(why, ERR_IO, SCRATCH_ERROR, strerror(errno));

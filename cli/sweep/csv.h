@@ -12,19 +12,26 @@
 
 #include "common/buf.h"
 
-struct csv {
-    FILE       *file; /* a temporary copy, in UTF-8 */
-    const char *name; /* borrowed */
-    bool        is_table;
-    int         separator; /* EOF: each line is one cell */
-    int64_t     lines;     /* that were read */
-    int64_t     line;      /* on which the current row starts */
-    struct buf  cells;     /* of the current row, each with a NUL */
-    size_t      count;     /* of those; 0: the file has ended */
+enum csv_form {
+    CSV_TABLE,
+    CSV_LINES,     /* a row is a line as it stands */
+    CSV_ALL_LINES, /* the same, and empty ones count */
+    CSV_NULL,      /* a row is any UTF-8 up to a NUL, and may be empty */
 };
 
-/* Reads fd to its end. Without is_table, a row is a line as it stands. Call csv_close also after an error. */
-enum err csv_open(struct csv *c, int fd, const char *name, bool is_table, struct fault *why) MUST_CHECK;
+struct csv {
+    FILE         *file; /* a temporary copy, in UTF-8 */
+    const char   *name; /* borrowed */
+    enum csv_form form;
+    int           separator; /* EOF: each line is one cell */
+    int64_t       lines;     /* that were read */
+    int64_t       line;      /* on which the current row starts */
+    struct buf    cells;     /* of the current row, each with a NUL */
+    size_t        count;     /* of those; 0: the file has ended */
+};
+
+/* Reads fd to its end. Call csv_close also after an error. */
+enum err csv_open(struct csv *c, int fd, const char *name, enum csv_form form, struct fault *why) MUST_CHECK;
 void     csv_close(struct csv *c);
 
 void     csv_rewind(struct csv *c);

@@ -8,27 +8,41 @@
 #define DIGITS "0123456789"
 
 struct source {
-    enum source_kind   kind;
-    size_t             column, width; /* its first column, and how many it has */
-    int64_t            count, at;     /* its entries, and the current one */
-    const char *const *list;
-    int64_t            from; /* of a range */
+    enum source_kind     kind;
+    size_t               column, width; /* its first column, and how many it has */
+    int64_t              count, at;     /* its entries, and the current one */
+    const char *const   *list;
+    struct csv          *file; /* owned by a list; otherwise that of the grid, or NULL */
+    const struct ranges *ranges;
+    int64_t              number; /* the current one of those */
 };
 
 static void add_column(struct grid *g, enum source_kind kind, const char *name)
 {
     g->columns = xrealloc(g->columns, (g->column_count + 1) * sizeof *g->columns);
-    g->columns[g->column_count++] = (struct column){kind, xstrdup(name), ""};
+    g->columns[g->column_count++] = (struct column){.kind = kind, .name = xstrdup(name), .value = ""};
+}
+
+static bool is_linked(const struct grid *g, const struct source *s)
+{
+    return s->kind == SOURCE_LIST && g->columns[s->column].is_linked;
+}
+
+static void count_runs(struct grid *g)
+{
+    g->runs = 1;
+    for (const struct source *s = g->sources; s < g->sources + g->source_count; s++)
+        if (!is_linked(g, s) && __builtin_mul_overflow(g->runs, s->count, &g->runs))
+            g->runs = INT64_MAX;
 }
 
 /* Its columns were added last. */
 static void add_source(struct grid *g, struct source source)
 {
     source.column = g->column_count - source.width;
-    if (__builtin_mul_overflow(g->source_count ? g->runs : 1, source.count, &g->runs))
-        g->runs = INT64_MAX;
     g->sources = xrealloc(g->sources, (g->source_count + 1) * sizeof *g->sources);
     g->sources[g->source_count++] = source;
+    count_runs(g);
 }
 
 void grid_add_list(struct grid *g, const char *const *values, int64_t count)
@@ -37,10 +51,30 @@ void grid_add_list(struct grid *g, const char *const *values, int64_t count)
     add_source(g, (struct source){.kind = SOURCE_LIST, .width = 1, .count = count, .list = values});
 }
 
-void grid_add_range(struct grid *g, int64_t from, int64_t to)
+void grid_add_range(struct grid *g, const struct ranges *ranges)
 {
     add_column(g, SOURCE_RANGE, "");
-    add_source(g, (struct source){.kind = SOURCE_RANGE, .width = 1, .count = to - from + 1, .from = from});
+    add_source(g, (struct source){.kind = SOURCE_RANGE, .width = 1, .count = ranges_size(ranges), .ranges = ranges});
+}
+
+int64_t grid_link(struct grid *g)
+{
+    struct source *s = &g->sources[g->source_count - 1];
+    int64_t        unused = llabs(s->count - s[-1].count), count = s->count < s[-1].count ? s->count : s[-1].count;
+
+    g->columns[s->column].is_linked = true;
+    for (; is_linked(g, s); s--)
+        s->count = s[-1].count = count;
+    count_runs(g);
+    return unused;
+}
+
+int grid_nth_column(const struct grid *g, enum source_kind kind, long n)
+{
+    for (size_t i = 0; i < g->column_count; i++)
+        if (g->columns[i].kind == kind && --n == 0)
+            return (int)i;
+    return NO_COLUMN;
 }
 
 /* ---- files ---- */
@@ -92,21 +126,25 @@ static enum err read_names(struct grid *g, size_t *width, struct fault *why)
     const char *cell = g->csv.cells.data;
 
     *width = e || !g->csv.count ? 0 : count_filled(&g->csv);
-    for (size_t i = 0; i < *width; i++, cell += strlen(cell) + 1)
+    for (size_t i = 0; i < *width; i++, cell += strlen(cell) + 1) {
         add_column(g, SOURCE_TABLE, cell);
+        g->columns[g->column_count - 1].is_linked = i > 0;
+    }
     return e;
 }
 
-enum err grid_add_file(struct grid *g, enum source_kind kind, int fd, const char *name, struct fault *why)
+enum err grid_add_file(struct grid *g, enum source_kind kind, enum csv_form form, int fd, const char *name,
+                       struct fault *why)
 {
-    struct source source = {.kind = kind, .width = 1};
-    enum err      e = csv_open(&g->csv, fd, name, kind == SOURCE_TABLE, why);
+    struct csv   *file = kind == SOURCE_LIST ? xmalloc(sizeof *file) : &g->csv;
+    struct source source = {.kind = kind, .width = 1, .file = file};
+    enum err      e = csv_open(file, fd, name, form, why);
 
-    if (kind == SOURCE_LINES)
+    if (kind != SOURCE_TABLE)
         add_column(g, kind, "");
     else if (!e)
         e = read_names(g, &source.width, why);
-    while (!e && !(e = csv_next(&g->csv, why)) && g->csv.count) {
+    while (!e && !(e = csv_next(file, why)) && file->count) {
         source.count++;
         if (kind == SOURCE_TABLE)
             e = check_row(g, g->columns + g->column_count - source.width, source.width, why);
@@ -114,8 +152,7 @@ enum err grid_add_file(struct grid *g, enum source_kind kind, int fd, const char
     if (!e && !source.count)
         e = fault_set(why, ERR_BODY, "%s has no %s", name,
                       kind == SOURCE_TABLE ? "row below the names of its columns" : "line");
-    if (!e)
-        add_source(g, source);
+    add_source(g, source); /* also after an error, so that grid_free closes the file */
     return e;
 }
 
@@ -127,12 +164,12 @@ static enum err read_entry(struct grid *g, const struct source *s, struct fault 
     const char *cell;
 
     if (s->at == 0) {
-        csv_rewind(&g->csv);
-        e = s->kind == SOURCE_TABLE ? csv_next(&g->csv, why) : ERR_OK;
+        csv_rewind(s->file);
+        e = s->kind == SOURCE_TABLE ? csv_next(s->file, why) : ERR_OK;
     }
     if (!e)
-        e = csv_next(&g->csv, why);
-    cell = g->csv.cells.data;
+        e = csv_next(s->file, why);
+    cell = s->file->cells.data;
     for (size_t i = 0; i < s->width && !e; i++, cell += strlen(cell) + 1)
         g->columns[s->column + i].value = cell;
     return e;
@@ -142,10 +179,10 @@ static enum err read_entry(struct grid *g, const struct source *s, struct fault 
 static enum err move_to(struct grid *g, struct source *s, int64_t at, struct fault *why)
 {
     s->at = at;
-    if (s->kind == SOURCE_LINES || s->kind == SOURCE_TABLE)
+    if (s->file)
         return read_entry(g, s, why);
-    if (s->kind == SOURCE_RANGE)
-        snprintf(g->number, sizeof g->number, "%lld", (long long)s->from + at);
+    if (s->ranges && ranges_next(s->ranges, &s->number, &(int64_t){at ? s->number : -1}))
+        snprintf(g->number, sizeof g->number, "%lld", (long long)s->number);
     g->columns[s->column].value = s->kind == SOURCE_RANGE ? g->number : s->list[at];
     return ERR_OK;
 }
@@ -167,7 +204,7 @@ enum err grid_next(struct grid *g, struct fault *why)
         struct source *s = &g->sources[i];
 
         e = move_to(g, s, (s->at + 1) % s->count, why);
-        if (s->at)
+        if (s->at && !is_linked(g, s))
             break;
     }
     return e;
@@ -177,6 +214,11 @@ void grid_free(struct grid *g)
 {
     for (size_t i = 0; i < g->column_count; i++)
         free(g->columns[i].name);
+    for (size_t i = 0; i < g->source_count; i++)
+        if (g->sources[i].kind == SOURCE_LIST && g->sources[i].file) {
+            csv_close(g->sources[i].file);
+            free(g->sources[i].file);
+        }
     free(g->columns);
     free(g->sources);
     csv_close(&g->csv);

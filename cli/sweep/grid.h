@@ -6,15 +6,23 @@
 #ifndef MILLRACE_CLI_GRID_H
 #define MILLRACE_CLI_GRID_H
 
+#include "cli/ranges.h"
 #include "cli/sweep/csv.h"
 
 enum source_kind { SOURCE_LIST, SOURCE_RANGE, SOURCE_LINES, SOURCE_TABLE };
 
+enum { NO_COLUMN = -1, RUN_NUMBER = -2 };
+
+/* Where a placeholder stands for a column. */
+enum { USED_IN_COMMAND = 1, USED_IN_INPUT = 2, USED_IN_OUTPUT = 4, USED_IN_PARAM = 8 };
+
 /* A table has a column for each cell of its first row; any other source is one column. */
 struct column {
     enum source_kind kind;
-    char            *name;  /* owned: of a table's column, or "" */
-    const char      *value; /* of the current run; borrowed */
+    char            *name;      /* owned: of a table's column, or "" */
+    const char      *value;     /* of the current run; borrowed */
+    unsigned         uses;      /* USED_IN_... */
+    bool             is_linked; /* changes together with the column before it */
 };
 
 struct grid {
@@ -22,17 +30,24 @@ struct grid {
     struct column *columns;
     size_t         source_count, column_count;
     int64_t        runs;              /* INT64_MAX if there are more */
-    struct csv     csv;               /* of the one source that is a file */
+    struct csv     csv;               /* of the one source that is a table or lines */
     char           number[24];        /* the value of the one range */
     char           decimal_comma[24]; /* a value such as 0,5 in a table, or "" */
 };
 
-/* values is borrowed. */
+/* values and ranges are borrowed. */
 void grid_add_list(struct grid *g, const char *const *values, int64_t count);
-void grid_add_range(struct grid *g, int64_t from, int64_t to);
+void grid_add_range(struct grid *g, const struct ranges *ranges);
 
-/* Reads and checks all of fd. kind: SOURCE_LINES or SOURCE_TABLE. */
-enum err grid_add_file(struct grid *g, enum source_kind kind, int fd, const char *name, struct fault *why) MUST_CHECK;
+/* Reads and checks all of fd. kind: any but SOURCE_RANGE. */
+enum err grid_add_file(struct grid *g, enum source_kind kind, enum csv_form form, int fd, const char *name,
+                       struct fault *why) MUST_CHECK;
+
+/* Pairs the entries of the last source with those of the one before. Returns how many of the longer one are unused. */
+int64_t grid_link(struct grid *g);
+
+/* Returns the nth column of this kind, counted from 1, or NO_COLUMN. */
+int grid_nth_column(const struct grid *g, enum source_kind kind, long n);
 
 enum err grid_start(struct grid *g, struct fault *why) MUST_CHECK;
 enum err grid_next(struct grid *g, struct fault *why) MUST_CHECK;

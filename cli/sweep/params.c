@@ -1,13 +1,22 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* params.c - the parameters of a run's job. */
+/* params.c - the parameters of a run's job: those that all runs share, and those that are filled for each. */
+#include <limits.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cli/client/job_objects.h"
 #include "cli/sweep/sweep.h"
+#include "common/amount.h"
+#include "common/job/job_options.h"
+#include "common/job/object.h"
+#include "common/str.h"
 
-static const char *const address_options[ADDRESS_COUNT] = {INPUT_OBJECT, OUTPUT_OBJECT};
+#define PREFIX "job."
+#define OUTPUTS_KEPT 1000000 /* for the comparison; bounds the memory */
 
-enum outcome sweep_read_params(struct sweep *s)
+/* ---- reading ---- */
+
+static enum outcome read_given(struct sweep *s)
 {
     static const char *const own[] = {"arg", "program", "separator", "group", "index", "values"};
     const struct line       *line = &s->cli->line;
@@ -19,80 +28,180 @@ enum outcome sweep_read_params(struct sweep *s)
     for (size_t i = 0; i < sizeof own / sizeof *own; i++)
         if (json_object_get(s->params, own[i]))
             return give_up(EXIT_USAGE, "sweep sets the parameter %s itself", own[i]);
+    if (json_object_get(s->params, "env") && strcmp(text_of(s->params, "env"), s->program.environment) != 0)
+        complain("the environment is given more than once, and only %s counts; give it once", s->program.environment);
     if (s->program.environment)
         json_object_set_new(s->params, "env", json_string(s->program.environment));
     return EXIT_OK;
 }
 
-/* Moves the addresses of objects out of the common parameters. Returns true if one has a placeholder. */
-bool sweep_take_addresses(struct sweep *s)
+/* value: a text, or the list of a repeated parameter. Returns NULL after the last one. */
+static const char *text_at(const json_t *value, size_t i)
 {
-    bool has_placeholder = false;
-
-    for (int i = 0; i < ADDRESS_COUNT; i++) {
-        const char *name = job_find_object(s->params, address_options[i]);
-
-        if (!name)
-            continue;
-        s->addresses[i] = xstrdup(text_of(s->params, name));
-        json_object_del(s->params, name);
-        has_placeholder |= template_find_placeholder(&s->grid, s->addresses[i], &(size_t){0}) != NULL;
-    }
-    return has_placeholder;
+    return json_string_value(i || json_is_array(value) ? json_array_get(value, i) : value);
 }
 
-/* A value that --set NAME takes from the client's environment may have any text. */
-enum outcome sweep_check_variables(const struct sweep *s)
+static unsigned use_of(const char *name)
 {
-    const char *given;
+    if (job_is_object_param(name, INPUT_OBJECT))
+        return USED_IN_INPUT;
+    return job_is_object_param(name, OUTPUT_OBJECT) ? USED_IN_OUTPUT : USED_IN_PARAM;
+}
 
-    for (int at = 0; (given = line_next(&s->cli->line, PROGRAM + PROGRAM_SET, &at));) {
-        int         name = (int)strcspn(given, "=");
-        size_t      len = 0;
-        const char *found = given[name] ? template_find_placeholder(&s->grid, given + name + 1, &len) : NULL;
+/* Marks the columns that the text uses, and warns of other braces. Returns true if it has a placeholder. */
+static bool mark_uses(struct sweep *s, const char *name, const char *text)
+{
+    bool has_any = false;
 
-        if (found)
-            return give_up(EXIT_USAGE,
-                           "--set gives all runs the same value, and does not replace %.*s. Start the command with "
-                           "`-- env %.*s=%.*s ...`; or, to keep the braces, export the variable and give --set %.*s",
-                           (int)len, found, name, given, (int)len, found, name, given);
+    for (struct placeholder p = {0}; placeholder_next_in_param(&s->grid, text, &p);) {
+        has_any |= p.column != NO_COLUMN;
+        if (p.column >= 0)
+            s->grid.columns[p.column].uses |= use_of(name);
+        if (p.column == NO_COLUMN && !memchr(p.at, '"', p.len))
+            sweep_warn_of_text(s, &p, name);
+    }
+    return has_any;
+}
+
+/* Moves addresses, and parameters with placeholders, from s->params to s->varying. */
+static void take_varying(struct sweep *s)
+{
+    const char *name, *text;
+    json_t     *value;
+    void       *next;
+
+    json_object_foreach_safe(s->params, next, name, value)
+    {
+        bool has_placeholder = false, is_address = use_of(name) != USED_IN_PARAM;
+
+        for (size_t i = 0; strcmp(name, "set") != 0 && (text = text_at(value, i)); i++)
+            has_placeholder |= mark_uses(s, name, text);
+        s->has_varying_address |= is_address && has_placeholder;
+        if (is_address || has_placeholder) {
+            json_object_set(s->varying, name, value);
+            json_object_del(s->params, name);
+        }
+    }
+}
+
+/* Reports a placeholder in NAME=VALUE. Returns true unless it has a suffix, as {.} has, which may be meant as text. */
+static bool report_variable(const struct sweep *s, const char *given)
+{
+    int name = (int)strcspn(given, "=");
+
+    for (struct placeholder p = {0}; given[name] && placeholder_next_in_param(&s->grid, given + name + 1, &p);)
+        if (p.column != NO_COLUMN) {
+            complain("--set gives all runs the same value, and does not replace %.*s. Start the command with "
+                     "`-- env %.*s=%.*s ...`; or, to keep the braces, export the variable and give --set %.*s",
+                     (int)p.len, p.at, name, given, (int)p.len, p.at, name, given);
+            return p.part == PART_WHOLE;
+        }
+    return false;
+}
+
+enum outcome sweep_read_params(struct sweep *s)
+{
+    const char  *given;
+    enum outcome o = read_given(s);
+
+    for (int at = 0; !o && (given = line_next(&s->cli->line, PROGRAM + PROGRAM_SET, &at));)
+        o = report_variable(s, given) ? EXIT_USAGE : EXIT_OK;
+    for (size_t i = 0; !o && (given = text_at(json_object_get(s->params, "set"), i)); i++)
+        report_variable(s, given);
+    if (!o)
+        take_varying(s);
+    return o;
+}
+
+/* ---- one run ---- */
+
+/* An address gets the long name of its option, which also keeps it apart from output=tar. */
+static const char *sent_name(const char *name, const char *value)
+{
+    if (!is_object(value) || use_of(name) == USED_IN_PARAM)
+        return name;
+    return use_of(name) == USED_IN_INPUT ? INPUT_OBJECT : OUTPUT_OBJECT;
+}
+
+json_t *sweep_fill_params(const struct sweep *s, int64_t number)
+{
+    json_t     *params = json_object(), *value;
+    const char *name, *text;
+
+    json_object_foreach(s->varying, name, value)
+    {
+        for (size_t i = 0; params && (text = text_at(value, i)); i++) {
+            char *filled = placeholder_fill_param(&s->grid, text, number);
+            char *pair = xprintf("%s=%s", sent_name(name, filled), filled);
+
+            if (!job_batch_put_param(params, pair)) {
+                json_decref(params);
+                params = NULL;
+            }
+            free(pair);
+            free(filled);
+        }
+    }
+    return params;
+}
+
+/* Finds here what the gateway would refuse, when a part of the sweep is running already. Only the gateway knows the
+ * limits of the fleet. */
+static enum err check_value(const char *name, const char *value, struct fault *why)
+{
+    enum job_option option = job_option_find(starts_with(name, PREFIX) ? name + strlen(PREFIX) : name);
+    int64_t         number;
+    char           *copy;
+    enum err        e;
+
+    if (use_of(name) != USED_IN_PARAM && is_object(value))
+        return object_read_address(value, &(struct object_address){0}, why);
+    if (use_of(name) != USED_IN_PARAM && (strcmp(name, "output") != 0 || strcmp(value, "tar") != 0))
+        return fault_set(why, ERR_PARAM, "%s must be s3://BUCKET/KEY, not '%.200s'; for local files, use %s", name,
+                         value, use_of(name) == USED_IN_INPUT ? "--with" : "--out");
+    if (!strcmp(name, "name") && (!*value || *value == '-' || strchr(value, '/') || strlen(value) > NAME_MAX))
+        return fault_set(
+            why, ERR_PARAM,
+            "name must be a file name without a slash or leading dash, not '%.200s'; {1/} is the last part of {1}",
+            value);
+    if ((!strcmp(name, "timeout") || !strcmp(name, "deadline")) && !amount_read(value, UNIT_SECONDS, &number))
+        return fault_set(why, ERR_PARAM, "%s must be a duration such as 90, 5m or 1h30m, not '%.60s'", name, value);
+    if (option == JOB_OPTION_COUNT)
+        return ERR_OK;
+    copy = xstrdup(value);
+    e = job_option_read(option, &copy, why);
+    free(copy);
+    return e;
+}
+
+static enum outcome check_filled(struct sweep *s, int64_t number, json_t *params)
+{
+    const char  *address = job_find_object(params, OUTPUT_OBJECT), *name;
+    int64_t      other = address ? count_of(s->outputs, address) : 0;
+    json_t      *value;
+    struct fault why;
+
+    if (other)
+        return give_up(EXIT_USAGE,
+                       "runs %lld and %lld would both write %s; put a placeholder for each value that varies into the "
+                       "address, such as {1}",
+                       (long long)other, (long long)number, address);
+    if (address && number <= OUTPUTS_KEPT)
+        json_object_set_new(s->outputs, address, json_integer(number));
+    json_object_foreach(params, name, value)
+    {
+        if (check_value(name, text_at(value, 0), &why))
+            return sweep_refuse_run(s, number, &why);
     }
     return EXIT_OK;
 }
 
-/* To bound the memory, only the outputs of the first RUNS_UNASKED runs are kept for the comparison. */
-enum outcome sweep_check_output(struct sweep *s, int64_t number, const struct command_line *line)
+enum outcome sweep_check_params(struct sweep *s, int64_t number, const struct command_line *line)
 {
-    struct buf   address = {0};
-    int64_t      other;
-    enum outcome o = EXIT_OK;
+    json_t      *params = sweep_fill_params(s, number);
+    enum outcome o = params ? check_filled(s, number, params) : EXIT_USAGE;
 
     (void)line;
-    if (!s->addresses[OUTPUT])
-        return EXIT_OK;
-    template_fill_text(&s->grid, s->addresses[OUTPUT], number, &address);
-    other = count_of(s->outputs, address.data);
-    if (other)
-        o = give_up(EXIT_USAGE,
-                    "runs %lld and %lld would both write %s; put a placeholder for each value that varies "
-                    "into the address, such as {1}",
-                    (long long)other, (long long)number, address.data);
-    else if (number <= RUNS_UNASKED)
-        json_object_set_new(s->outputs, address.data, json_integer(number));
-    buf_free(&address);
+    json_decref(params);
     return o;
-}
-
-void sweep_put_addresses(const struct sweep *s, int64_t number, struct buf *job)
-{
-    for (int i = 0; i < ADDRESS_COUNT; i++) {
-        struct buf address = {0};
-
-        if (!s->addresses[i])
-            continue;
-        template_fill_text(&s->grid, s->addresses[i], number, &address);
-        buf_printf(job, ",\"%s\":", address_options[i]);
-        buf_json(job, address.data);
-        buf_free(&address);
-    }
 }

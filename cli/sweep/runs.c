@@ -6,7 +6,7 @@
 #include "cli/sweep/sweep.h"
 #include "common/sys/quote.h"
 
-static enum outcome refuse_run(const struct sweep *s, int64_t number, const struct fault *why)
+enum outcome sweep_refuse_run(const struct sweep *s, int64_t number, const struct fault *why)
 {
     if (s->grid.csv.file)
         return give_up(EXIT_LOCAL, "%s, line %lld: %s", s->grid.csv.name, (long long)s->grid.csv.line, why->detail);
@@ -23,7 +23,7 @@ enum outcome sweep_each_run(struct sweep *s, run_fn *each)
         enum err            e = number == 1 ? grid_start(&s->grid, &why) : grid_next(&s->grid, &why);
 
         if (e || command_line_fill(&s->template, number, &line, &why))
-            o = refuse_run(s, number, &why);
+            o = sweep_refuse_run(s, number, &why);
         else if (interrupt_count())
             o = EXIT_INTERRUPTED;
         else
@@ -46,6 +46,8 @@ enum outcome sweep_print_run(struct sweep *s, int64_t number, const struct comma
 {
     struct buf text = {0};
 
+    if (!*s->program.with) /* otherwise only packing tells what is sent */
+        sweep_warn_of_unsent(s, number, line);
     if (s->cli->is_json) {
         buf_printf(&text, "{\"index\":%lld,\"values\":%.*s,\"arg\":", (long long)number, (int)line->values.len,
                    line->values.data);

@@ -10,6 +10,21 @@
 
 #define LIST_MARK ":::"
 
+static const struct mark {
+    const char *word;
+    bool        names_files, is_linked;
+} marks[] = {{":::", false, false}, {":::+", false, true}, {"::::", true, false}, {"::::+", true, true}, {0}};
+
+/* An empty line of a list counts, as in GNU parallel. Skipping it would shift the pairs of linked lists. */
+static enum csv_form form_of(const struct sweep *s, enum source_kind kind)
+{
+    if (kind == SOURCE_TABLE)
+        return CSV_TABLE;
+    if (line_has(&s->cli->line, NULL_ENDS))
+        return CSV_NULL;
+    return kind == SOURCE_LIST ? CSV_ALL_LINES : CSV_LINES;
+}
+
 static enum outcome add_file(struct sweep *s, enum source_kind kind, const char *path)
 {
     bool         is_stdin = strcmp(path, "-") == 0;
@@ -22,10 +37,10 @@ static enum outcome add_file(struct sweep *s, enum source_kind kind, const char 
     fd = is_stdin ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return give_up(EXIT_LOCAL, "%s: %s", path, strerror(errno));
-    e = grid_add_file(&s->grid, kind, fd, is_stdin ? "the standard input" : path, &why);
+    e = grid_add_file(&s->grid, kind, form_of(s, kind), fd, is_stdin ? "the standard input" : path, &why);
     if (!is_stdin)
         close(fd);
-    if (!e && *s->grid.decimal_comma)
+    if (!e && kind == SOURCE_TABLE && *s->grid.decimal_comma)
         complain("%s has numbers such as %s; the program gets them with the comma", path, s->grid.decimal_comma);
     return interrupt_count() ? EXIT_INTERRUPTED : e ? give_up(EXIT_LOCAL, "%s", why.detail) : EXIT_OK;
 }
@@ -39,20 +54,48 @@ size_t sweep_count_until_list(const char *const *words)
     return count;
 }
 
-/* words: from the first LIST_MARK on. */
+/* The words are one list, or each names a file that is one. *unused grows by the values without a partner. */
+static enum outcome add_marked(struct sweep *s, const struct mark *mark, const char *const *words, size_t count,
+                               int64_t *unused)
+{
+    enum outcome o = EXIT_OK;
+
+    if (!count)
+        return give_up(EXIT_USAGE, "a %s has no %s after it", mark->word, mark->names_files ? "file" : "values");
+    if (mark->is_linked && !s->grid.source_count)
+        return give_up(EXIT_USAGE, "%s pairs its values with those before it, and there are none; leave out the +",
+                       mark->word);
+    for (size_t i = 0; !o && i < (mark->names_files ? count : 1); i++) {
+        if (mark->names_files)
+            o = add_file(s, SOURCE_LIST, words[i]);
+        else
+            grid_add_list(&s->grid, words, (int64_t)count);
+        if (!o && mark->is_linked)
+            *unused += grid_link(&s->grid);
+    }
+    return o;
+}
+
+/* words: from the first mark on. */
 static enum outcome add_lists(struct sweep *s, const char *const *words)
 {
-    for (size_t count; *words; words += 1 + count) {
+    int64_t      unused = 0;
+    enum outcome o = EXIT_OK;
+
+    for (size_t count; *words && !o; words += 1 + count) {
+        const struct mark *mark = marks;
+
+        while (mark->word && strcmp(*words, mark->word) != 0)
+            mark++;
+        if (!mark->word)
+            return give_up(EXIT_USAGE, "'%.20s' is not :::, :::+, :::: or ::::+; put a blank after the mark", *words);
         count = sweep_count_until_list(words + 1);
-        if (strcmp(*words, LIST_MARK) != 0)
-            return give_up(EXIT_USAGE,
-                           "'%.20s' is not " LIST_MARK "; for values from a file use --params or the standard input",
-                           *words);
-        if (!count)
-            return give_up(EXIT_USAGE, "a " LIST_MARK " has no values after it");
-        grid_add_list(&s->grid, words + 1, (int64_t)count);
+        o = add_marked(s, mark, words + 1, count, &unused);
     }
-    return EXIT_OK;
+    if (!o && unused)
+        complain("the lists that + pairs differ in length, so no run gets the last values of the longer ones; make "
+                 "them equally long");
+    return o;
 }
 
 enum outcome sweep_read_sources(struct sweep *s)
@@ -60,12 +103,11 @@ enum outcome sweep_read_sources(struct sweep *s)
     const struct line *line = &s->cli->line;
     const char        *table = line_text(line, TABLE, NULL), *range = line_text(line, ARRAY, NULL);
     enum outcome       o = table ? add_file(s, SOURCE_TABLE, table) : EXIT_OK;
-    int64_t            from, to;
 
-    if (!o && range && !job_batch_range(range, &from, &to))
+    if (!o && range && !job_batch_ranges(range, &s->ranges))
         o = EXIT_USAGE;
     if (!o && range)
-        grid_add_range(&s->grid, from, to);
+        grid_add_range(&s->grid, &s->ranges);
     if (!o)
         o = add_lists(s, line->program + s->word_count);
     if (o || s->grid.source_count)

@@ -4,10 +4,12 @@
 
 #include "cli/client/group_status.h"
 #include "cli/client/groups.h"
+#include "cli/program/slips.h"
 #include "cli/results/collect.h"
 #include "cli/sweep/sweep.h"
 #include "common/amount.h"
 
+#define RUNS_UNASKED 1000000
 #define DEFAULT_NAME "sweep"
 
 static const struct option options[] = {
@@ -16,8 +18,9 @@ static const struct option options[] = {
               0, NULL},
     PROGRAM_ROWS(PROGRAM),
     [TABLE] = {"params", 0, OPTION_FILE, "FILE", "a CSV or TSV file with a run in each row; - for stdin", 0, 0, NULL},
-    [ARRAY] = {"array", 0, OPTION_TEXT, "A-B", "a run for each number from A to B, which {index} stands for", 0, 0,
-               NULL},
+    [ARRAY] = {"array", 0, OPTION_TEXT, "A-B", "a run for each number, which {index} stands for; also A-B:STEP, A,B", 0,
+               0, NULL},
+    [NULL_ENDS] = {"null", '0', OPTION_FLAG, NULL, "NUL ends each value on stdin and in the files of ::::", 0, 0, NULL},
     [DETACH] = {"detach", 'd', OPTION_FLAG, NULL, "return when the fleet has all runs, and print the group's id", 0, 0,
                 NULL},
     [RETAIN] = GROUP_RETAIN_ROW,
@@ -32,7 +35,6 @@ static enum outcome read_arguments(struct sweep *s)
 {
     const struct line *line = &s->cli->line;
     struct fault       why;
-    bool               needs_values;
     enum outcome       o;
 
     s->word_count = line->program && !line->operand_count ? sweep_count_until_list(line->program) : 0;
@@ -43,16 +45,13 @@ static enum outcome read_arguments(struct sweep *s)
         return give_up(EXIT_USAGE, "--detach fetches no results; give --tag, --out and --csv to `millrace results`");
     o = group_name_is_usable(s->name) ? program_read(&s->cli->line, PROGRAM, &s->program) : EXIT_USAGE;
     if (!o)
-        o = sweep_read_params(s);
-    if (!o)
         o = sweep_read_sources(s);
     if (!o)
-        o = sweep_check_variables(s);
-    needs_values = !o && !sweep_take_addresses(s);
-    if (!o && template_parse(&s->template, line->program, s->word_count, &s->grid, needs_values, &why))
+        o = sweep_read_params(s);
+    if (!o && template_parse(&s->template, line->program, s->word_count, &s->grid, !s->has_varying_address, &why))
         o = give_up(EXIT_USAGE, "%s", why.detail);
     if (!o)
-        sweep_warn(s, needs_values);
+        sweep_warn(s);
     return o;
 }
 
@@ -110,7 +109,7 @@ static void report_detached(const struct sweep *s)
         print_json(s->group);
     else
         print_line(text_of(s->group, "id"));
-    put_thousands(&runs, s->grid.runs);
+    put_thousands(&runs, s->batch.accepted);
     fprintf(stderr, "The fleet has the %s runs of %s. Next: `millrace status %s`, `millrace results %s --wait%s`.\n",
             runs.data, s->name, sweep_title(s), sweep_title(s), collect);
     free(collect);
@@ -123,7 +122,7 @@ static enum outcome start(struct sweep *s)
 
     patience_await(&s->cli->patience, "the fleet to accept the sweep");
     if (!o)
-        o = sweep_each_run(s, sweep_check_output);
+        o = sweep_each_run(s, sweep_check_params);
     if (!o && line_has(&s->cli->line, OUTPUT_COLLECT))
         o = sweep_each_run(s, read_collect);
     if (!o && !line_has(&s->cli->line, DETACH))
@@ -138,12 +137,15 @@ static enum outcome run(struct cli *cli)
     struct sweep s = {.cli = cli,
                       .name = line_text(&cli->line, NAME, DEFAULT_NAME),
                       .params = json_object(),
+                      .varying = json_object(),
                       .outputs = json_object()};
     bool         is_dry = line_has(&cli->line, DRY_RUN);
     enum outcome o = read_arguments(&s);
 
     if (!o)
         o = is_dry ? sweep_each_run(&s, sweep_print_run) : start(&s);
+    if (!o && !program_reads_stdin(&s.program))
+        slips_unread_input("to make its lines a list, add `:::: -` at the end");
     if (!o && !is_dry && line_has(&cli->line, DETACH))
         report_detached(&s);
     else if (!o && !is_dry)
@@ -152,12 +154,12 @@ static enum outcome run(struct cli *cli)
     grid_free(&s.grid);
     program_fini(&s.program);
     json_decref(s.params);
-    free(s.addresses[INPUT]);
-    free(s.addresses[OUTPUT]);
+    json_decref(s.varying);
+    ranges_free(&s.ranges);
     json_decref(s.outputs);
     json_decref(s.group);
     buf_free(&s.job);
-    return o;
+    return o > s.batch.worst ? o : s.batch.worst;
 }
 
 const struct verb verb_sweep = {
@@ -169,6 +171,8 @@ const struct verb verb_sweep = {
             "millrace sweep --with . -- python3 fit.py {1} {2} ::: 1 2 ::: a b\n"
             "With --params, {NAME} stands for the column NAME. Without lists, --params and --array, each line of the\n"
             "standard input is a run. A value stays one word, also in a shell line.\n"
+            "As in GNU parallel, \":::: FILE\" is a list of lines, \":::+\" pairs a list with the one before, and\n"
+            "{1.}, {1/}, {1//} and {1/.} are parts of a path. --param takes placeholders too.\n"
             "\n"
             "The outputs are printed in the order of the arguments, and failures on stderr. The fleet has all runs\n"
             "from the start and goes on without the client. `millrace status`, `retry`, `results` and `cancel` take\n"

@@ -8,27 +8,28 @@
 #include "cli/results/output.h"
 #include "cli/sweep/command_line.h"
 
-#define RUNS_UNASKED 1000000
-
-enum { NAME = OUTPUT_COUNT, PROGRAM, TABLE = PROGRAM + PROGRAM_COUNT, ARRAY, DETACH, RETAIN, DRY_RUN, YES };
-
-enum { INPUT, OUTPUT, ADDRESS_COUNT };
+enum { NAME = OUTPUT_COUNT, PROGRAM, TABLE = PROGRAM + PROGRAM_COUNT, ARRAY, NULL_ENDS, DETACH, RETAIN, DRY_RUN, YES };
 
 struct sweep {
-    struct cli *cli;
-    const char *name;
-    size_t      word_count; /* of the command, before the first list */
-    struct grid grid;
+    struct cli   *cli;
+    const char   *name;
+    size_t        word_count; /* of the command, before the first list */
+    struct ranges ranges;
+    struct grid   grid;
     struct template template;
-    json_t               *params;                   /* owned: those that all jobs have */
-    char                 *addresses[ADDRESS_COUNT]; /* owned: of objects, with placeholders; NULL: none */
-    json_t               *outputs;                  /* owned: the number of the run that writes each object */
+    json_t               *params;  /* owned: those that all jobs have */
+    json_t               *varying; /* owned: those that are filled for each run */
+    bool                  has_varying_address;
+    bool                  has_named_unsent; /* the one warning about files is given */
+    json_t               *outputs;          /* owned: the number of the run that writes each object */
     struct sent_program   program;
     struct output_options output;
     json_t               *group; /* owned */
     struct job_batch      batch;
     struct buf            job;       /* a line of the batch */
     size_t                job_start; /* bytes of it that are the same for all jobs */
+    json_t               *missing;   /* during the submit: the numbers of the runs without their input object */
+    size_t                missing_sent;
 };
 
 /* ---- sources.c ---- */
@@ -45,24 +46,39 @@ typedef enum outcome run_fn(struct sweep *s, int64_t number, const struct comman
 enum outcome sweep_each_run(struct sweep *s, run_fn *each);
 run_fn       sweep_print_run;
 
+/* Reports what is wrong with the current run. */
+enum outcome sweep_refuse_run(const struct sweep *s, int64_t number, const struct fault *why);
+
 /* Appends the words as a JSON array. */
 void sweep_put_words(struct buf *out, char *const *words);
 
 /* ---- params.c ---- */
 
+/* Needs the sources. */
 enum outcome sweep_read_params(struct sweep *s);
-bool         sweep_take_addresses(struct sweep *s);
-enum outcome sweep_check_variables(const struct sweep *s);
-run_fn       sweep_check_output;
-void         sweep_put_addresses(const struct sweep *s, int64_t number, struct buf *job);
+run_fn       sweep_check_params;
+
+/* Returns s->varying with the current values (owned), or NULL after an error. */
+json_t *sweep_fill_params(const struct sweep *s, int64_t number);
 
 /* ---- warnings.c ---- */
 
-void sweep_warn(const struct sweep *s, bool needs_values);
+void sweep_warn(struct sweep *s);
+
+/* Call it after program_send. */
+void sweep_warn_of_unsent(struct sweep *s, int64_t number, const struct command_line *line);
+
+/* ---- braces.c ---- */
+
+/* Warns of the first braces of the command that are text but look like a placeholder. */
+void sweep_warn_of_braces(const struct sweep *s);
+
+/* place: "the command", or the name of a parameter. */
+void sweep_warn_of_text(const struct sweep *s, const struct placeholder *p, const char *place);
 
 /* ---- submit.c ---- */
 
-/* Sets s->group. */
+/* Sets s->group. If only some runs were refused, it succeeds, and s->batch.worst is EXIT_REFUSED. */
 enum outcome sweep_submit(struct sweep *s);
 
 /* What the user should type to get this sweep. The default name soon stands for another one. */

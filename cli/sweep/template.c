@@ -4,113 +4,8 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
 #include "common/str.h"
-
-#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
-
-static const char *const worker_placeholders[] = {"{in}", "{out}", "{state}"};
-
-/* ---- finding placeholders ---- */
-
-static bool is_among(const char *braces, size_t len, const char *const *texts, size_t count)
-{
-    while (count && !span_is(braces, len, texts[count - 1]))
-        count--;
-    return count;
-}
-
-bool template_is_for_worker(const char *braces, size_t len)
-{
-    return is_among(braces, len, worker_placeholders, sizeof worker_placeholders / sizeof *worker_placeholders);
-}
-
-/* Returns the nth column of this kind, counted from 1, or NO_COLUMN. */
-static int nth_column(const struct grid *g, enum source_kind kind, long n)
-{
-    for (size_t i = 0; i < g->column_count; i++)
-        if (g->columns[i].kind == kind && --n == 0)
-            return (int)i;
-    return NO_COLUMN;
-}
-
-static int find_numbered(const struct grid *g, long n)
-{
-    static const enum source_kind kinds[] = {SOURCE_LIST, SOURCE_LINES, SOURCE_RANGE};
-
-    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
-        if (nth_column(g, kinds[i], 1) != NO_COLUMN)
-            return nth_column(g, kinds[i], n);
-    return NO_COLUMN;
-}
-
-static enum err find_named(const struct grid *g, const char *braces, size_t len, int *column, struct fault *why)
-{
-    *column = NO_COLUMN;
-    for (size_t i = 0; i < g->column_count; i++) {
-        if (len == 2 || !span_is(braces + 1, len - 2, g->columns[i].name))
-            continue;
-        if (template_is_for_worker(braces, len) || span_is(braces, len, "{index}"))
-            return fault_set(why, ERR_PARAM,
-                             "%.*s has a meaning of its own, and %s has a column of that name too; rename the column, "
-                             "for example to %s_",
-                             (int)len, braces, g->csv.name, g->columns[i].name);
-        if (*column != NO_COLUMN)
-            return fault_set(why, ERR_PARAM, "%s has two columns called '%.60s'; rename one", g->csv.name,
-                             g->columns[i].name);
-        *column = (int)i;
-    }
-    return ERR_OK;
-}
-
-/* Appends the placeholders that there are, for an error. */
-static void put_known(const struct grid *g, struct buf *out)
-{
-    for (long n = 1; find_numbered(g, n) != NO_COLUMN; n++)
-        buf_printf(out, "{%ld}, ", n);
-    for (size_t i = 0; i < g->column_count; i++)
-        if (*g->columns[i].name)
-            buf_printf(out, "{%.60s}, ", g->columns[i].name);
-    buf_printf(out, "{index}");
-}
-
-static enum err refuse(const struct grid *g, const char *subject, size_t len, const char *problem, struct fault *why)
-{
-    struct buf known = {0};
-
-    put_known(g, &known);
-    fault_set(why, ERR_PARAM, "%.*s %s; the placeholders of this sweep are %s", (int)len, subject, problem, known.data);
-    buf_free(&known);
-    return ERR_PARAM;
-}
-
-/* Braces within a word may be code or a pattern. As a word or an option's value, they are a misspelt placeholder. */
-static bool is_mistake(const char *word, const char *braces, size_t len)
-{
-    static const char *const of_parallel[] = {"{.}", "{/}",  "{//}", "{/.}",  "{#}",
-                                              "{%}", "{1.}", "{1/}", "{1//}", "{1/.}"};
-    const char              *option_end = word + strspn(word, NAME_CHARACTERS);
-    bool is_alone = !braces[len] && (braces == word || (*option_end == '=' && braces == option_end + 1));
-
-    return is_among(braces, len, of_parallel, sizeof of_parallel / sizeof *of_parallel) ||
-           (is_alone && len > 2 && strspn(braces + 1, NAME_CHARACTERS) == len - 2 &&
-            !template_is_for_worker(braces, len));
-}
-
-/* Returns true for the name of a column in another case, or for a placeholder with a format, as in {lr:.2f}. A word
- * with blanks around the braces is probably code, in which they may mean something. */
-static bool resembles_placeholder(const struct grid *g, const char *word, const char *braces, size_t len)
-{
-    const char *name = braces + 1;
-    size_t      name_len = strcspn(name, ":}");
-    bool        is_known = span_is(name, name_len, "index") || (name_len && strspn(name, "0123456789") == name_len &&
-                                                         find_numbered(g, strtol(name, NULL, 10)) != NO_COLUMN);
-
-    for (size_t i = 0; i < g->column_count && name_len; i++)
-        is_known |= !strncasecmp(name, g->columns[i].name, name_len) && !g->columns[i].name[name_len];
-    return is_known && !memchr(word, ' ', (size_t)(braces - word)) && !strchr(braces + len, ' ');
-}
 
 /* start: the end of a word, after a brace. The shell has split {learning rate} if it was not quoted. */
 static enum err check_not_split(const struct grid *g, const char *start, struct fault *why)
@@ -121,137 +16,91 @@ static enum err check_not_split(const struct grid *g, const char *start, struct 
     return ERR_OK;
 }
 
-/* Finds what the `len` bytes from '{' to '}' stand for. takes_empty: {} is a placeholder. */
-static enum err find_column(const struct grid *g, const char *word, const char *braces, size_t len, bool takes_empty,
-                            int *column, struct fault *why)
-{
-    enum err e = find_named(g, braces, len, column, why);
-
-    if (e || *column != NO_COLUMN)
-        return e;
-    if (len == 2 && takes_empty && g->column_count > 1)
-        return refuse(g, braces, len, "does not say which value is meant", why);
-    if (len == 2)
-        *column = takes_empty ? 0 : NO_COLUMN;
-    else if (span_is(braces, len, "{index}"))
-        *column = nth_column(g, SOURCE_RANGE, 1) == NO_COLUMN ? RUN_NUMBER : nth_column(g, SOURCE_RANGE, 1);
-    else if (strspn(braces + 1, "0123456789") == len - 2)
-        *column = find_numbered(g, strtol(braces + 1, NULL, 10));
-    if (*column == NO_COLUMN && (is_mistake(word, braces, len) || resembles_placeholder(g, word, braces, len)))
-        return refuse(g, braces, len, "stands for nothing", why);
-    return ERR_OK;
-}
-
-static const char *find_placeholder(const struct grid *grid, const char *text, bool takes_empty, size_t *len,
-                                    int *column)
-{
-    for (const char *at = text; (at = strchr(at, '{')); at++) {
-        *len = 2 + strcspn(at + 1, "{}");
-        if (at[*len - 1] == '}' && (at == text || at[-1] != '$') &&
-            !find_column(grid, text, at, *len, takes_empty, column, &(struct fault){0}) && *column != NO_COLUMN)
-            return at;
-    }
-    return NULL;
-}
-
-/* Within a longer text, {} is more likely JSON. */
-const char *template_find_placeholder(const struct grid *grid, const char *text, size_t *len)
-{
-    return find_placeholder(grid, text, !strcmp(text, "{}"), len, &(int){0});
-}
-
-void template_fill_text(const struct grid *grid, const char *text, int64_t number, struct buf *out)
-{
-    size_t len;
-    int    column;
-
-    for (const char *at; (at = find_placeholder(grid, text, false, &len, &column)); text = at + len) {
-        buf_append(out, text, (size_t)(at - text));
-        if (column == RUN_NUMBER)
-            buf_int(out, number);
-        else
-            buf_text(out, grid->columns[column].value);
-    }
-    buf_printf(out, "%s", text);
-}
-
-static void add_piece(struct word *w, const char *text, size_t len, int column)
+static void add_piece(struct word *w, const char *text, size_t len, struct placeholder after)
 {
     w->pieces = xrealloc(w->pieces, (w->count + 1) * sizeof *w->pieces);
-    w->pieces[w->count++] = (struct piece){text, len, column};
+    w->pieces[w->count++] = (struct piece){text, len, after};
 }
 
-static enum err split_word(const struct grid *g, struct word *w, bool takes_empty, struct fault *why)
+static enum err split_word(const struct grid *g, struct word *w, unsigned context, struct fault *why)
 {
-    const char *rest = w->text;
-    enum err    e = ERR_OK;
+    const char *rest = w->text, *last = strrchr(rest, '{');
 
     w->count = 0;
-    for (const char *at = rest; !e && (at = strchr(at, '{')); at++) {
-        size_t len = 2 + strcspn(at + 1, "{}");
-        int    column = NO_COLUMN;
-
-        if (at[len - 1] == '}' && (at == w->text || at[-1] != '$'))
-            e = find_column(g, w->text, at, len, takes_empty, &column, why);
-        else if (!at[len - 1])
-            e = check_not_split(g, at + 1, why);
-        if (column != NO_COLUMN) {
-            add_piece(w, rest, (size_t)(at - rest), column);
-            rest = at + len;
+    for (struct placeholder p = {0}; placeholder_next_braces(w->text, &p);) {
+        if (placeholder_resolve(g, w->text, context, &p, why))
+            return ERR_PARAM;
+        if (p.column != NO_COLUMN) {
+            add_piece(w, rest, (size_t)(p.at - rest), p);
+            rest = p.at + p.len;
         }
     }
-    add_piece(w, rest, strlen(rest), NO_COLUMN);
-    return e;
+    add_piece(w, rest, strlen(rest), (struct placeholder){.column = NO_COLUMN});
+    return last && !strchr(last, '}') ? check_not_split(g, last + 1, why) : ERR_OK;
 }
 
-static enum err split_all(struct template *t, bool takes_empty, struct fault *why)
+static enum err split_all(struct template *t, unsigned context, struct fault *why)
 {
     enum err e = ERR_OK;
 
-    for (size_t i = 0; i < t->count && !e; i++)
-        e = split_word(t->grid, &t->words[i], takes_empty, why);
+    for (size_t i = 0; i < t->count && !e; i++) {
+        if (strstr(t->words[i].text, "perl") || strstr(t->words[i].text, "rename"))
+            context |= MAY_BE_PERL;
+        e = split_word(t->grid, &t->words[i], context, why);
+    }
     return e;
 }
 
-/* Returns the first word with a placeholder for this column, and the piece before that; NULL if there is none. */
+/* Returns the first word with a placeholder for all of this column, and the piece before that; or NULL. */
 static const struct word *find_use(const struct template *t, int column, const struct piece **piece)
 {
     for (const struct word *w = t->words; w < t->words + t->count; w++)
         for (*piece = w->pieces; *piece < w->pieces + w->count; ++*piece)
-            if ((*piece)->column == column)
+            if ((*piece)->after.column == column && (*piece)->after.part == PART_WHOLE)
                 return w;
     return NULL;
 }
 
-/* Returns true if a column of this kind is used, or with `kind` NULL any column. */
-static bool uses(const struct template *t, const enum source_kind *kind)
+bool template_names_column(const struct template *t)
 {
-    const struct piece *piece;
+    for (const struct word *w = t->words; w < t->words + t->count; w++)
+        for (const struct piece *p = w->pieces; p < w->pieces + w->count; p++)
+            if (p->after.column >= 0 && !p->after.is_bare)
+                return true;
+    return false;
+}
 
-    for (size_t i = 0; i < t->grid->column_count; i++)
-        if ((!kind || t->grid->columns[i].kind == *kind) && find_use(t, (int)i, &piece))
+/* Returns false if the command has no placeholder. */
+static bool mark_uses(const struct template *t, struct grid *grid)
+{
+    bool has_any = false;
+
+    for (const struct word *w = t->words; w < t->words + t->count; w++)
+        for (const struct piece *p = w->pieces; p->after.column != NO_COLUMN; p++) {
+            has_any = true;
+            if (p->after.column >= 0)
+                grid->columns[p->after.column].uses |= USED_IN_COMMAND;
+        }
+    return has_any;
+}
+
+static bool uses_table(const struct grid *g)
+{
+    for (size_t i = 0; i < g->column_count; i++)
+        if (g->columns[i].kind == SOURCE_TABLE && g->columns[i].uses)
             return true;
     return false;
 }
 
-long template_unused_list(const struct template *t)
-{
-    const struct piece *piece;
-
-    for (long n = 1; nth_column(t->grid, SOURCE_LIST, n) != NO_COLUMN; n++)
-        if (!find_use(t, nth_column(t->grid, SOURCE_LIST, n), &piece))
-            return n;
-    return 0;
-}
-
-static void append_columns(struct template *t)
+static void append_columns(struct template *t, struct grid *grid)
 {
     for (size_t i = 0; i < t->grid->column_count; i++) {
         struct word *w = &t->words[t->count++];
 
         w->text = "{}";
-        add_piece(w, "", 0, (int)i);
-        add_piece(w, "", 0, NO_COLUMN);
+        add_piece(w, "", 0, (struct placeholder){.column = (int)i});
+        add_piece(w, "", 0, (struct placeholder){.column = NO_COLUMN});
+        grid->columns[i].uses |= USED_IN_COMMAND;
     }
 }
 
@@ -280,7 +129,7 @@ static void put_title(const struct template *t, int column, struct buf *out)
              piece->text[piece->len - 1] == '=')
         option = piece->text;
     option = option ? option + strspn(option, "-") : "";
-    while (nth_column(t->grid, c->kind, n) != column)
+    while (grid_nth_column(t->grid, c->kind, n) != column)
         n++;
     if (*c->name || c->kind == SOURCE_RANGE)
         buf_printf(out, "%s", *c->name ? c->name : "index");
@@ -305,25 +154,24 @@ static void name_columns(struct template *t)
     }
 }
 
-enum err template_parse(struct template *t, const char *const *words, size_t count, const struct grid *grid,
+enum err template_parse(struct template *t, const char *const *words, size_t count, struct grid *grid,
                         bool needs_values, struct fault *why)
 {
-    static const enum source_kind table = SOURCE_TABLE;
-    const struct piece           *piece;
-    enum err                      e;
+    bool     has_table = grid_nth_column(grid, SOURCE_TABLE, 1) != NO_COLUMN;
+    enum err e;
 
     *t = (struct template){grid, xcalloc(count + grid->column_count, sizeof *t->words), count,
                            xcalloc(grid->column_count + 1, sizeof *t->titles)};
     for (size_t i = 0; i < count; i++)
         t->words[i].text = words[i];
-    e = split_all(t, false, why);
-    if (!e && !uses(t, NULL))
-        e = split_all(t, true, why);
-    if (!e && needs_values && nth_column(grid, table, 1) != NO_COLUMN && !uses(t, &table))
-        e = refuse(grid, "the command", strlen("the command"), "uses no column that the first row of the file names",
-                   why);
-    if (!e && needs_values && !uses(t, NULL) && !find_use(t, RUN_NUMBER, &piece))
-        append_columns(t);
+    e = split_all(t, 0, why);
+    if (!e && !template_names_column(t))
+        e = split_all(t, TAKES_EMPTY, why);
+    if (!e && !mark_uses(t, grid) && needs_values && !has_table)
+        append_columns(t, grid);
+    if (!e && needs_values && has_table && !uses_table(grid))
+        e = placeholder_refuse(grid, "the command", strlen("the command"),
+                               "uses no column that the first row of the file names", why);
     if (!e)
         name_columns(t);
     return e;

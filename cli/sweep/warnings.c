@@ -1,9 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* warnings.c - warns of sweeps that are valid but probably mistaken. */
+#include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 
+#include "cli/program/slips.h"
+#include "cli/program/unsent.h"
 #include "cli/sweep/sweep.h"
+#include "common/str.h"
+
+#define RUNS_SEARCHED 10000 /* for files that are not sent; each word costs a stat */
+#define DATA_CHARACTERS "0123456789./"
 
 static bool is_own_option(const char *word)
 {
@@ -14,23 +20,107 @@ static bool is_own_option(const char *word)
     return option->name;
 }
 
-/* Warns of command lines that are valid but probably mistaken: an unused list, an option among the values, or a
- * local file that is not sent. */
-void sweep_warn(const struct sweep *s, bool needs_values)
+/* What stands for the column, with its braces. Owned. */
+static char *placeholder_of(const struct grid *g, const struct column *c)
 {
-    const char *const *words = s->cli->line.program;
-    long               unused = template_unused_list(&s->template);
-    struct stat        st;
+    if (c->kind == SOURCE_LIST)
+        return xprintf("{%td}", c - g->columns - grid_nth_column(g, SOURCE_LIST, 1) + 1);
+    if (c->kind == SOURCE_TABLE)
+        return xprintf("{%s}", c->name);
+    return xstrdup(c->kind == SOURCE_RANGE ? "{index}" : "{1}");
+}
 
-    if (unused && needs_values)
-        complain("the command has no {%ld}, so the program gets no value of that list", unused);
-    for (size_t i = s->word_count; words[i]; i++)
-        if (is_own_option(words[i]))
-            complain("%s is taken as a value; the options of sweep come before the \"--\"", words[i]);
-    for (size_t i = 0; words[i] && !*s->program.with; i++)
-        if (*words[i] != '/' && strchr(words[i], '.') && !stat(words[i], &st) && S_ISREG(st.st_mode)) {
-            complain("the runs will not find %s, because no files are sent; add --with . or --with %s", words[i],
-                     words[i]);
-            break;
+/* The uses of a column and of those that change together with it. */
+static unsigned linked_uses(const struct grid *g, const struct column *c)
+{
+    unsigned uses = 0;
+
+    while (c->is_linked)
+        c--;
+    do
+        uses |= c++->uses;
+    while (c < g->columns + g->column_count && c->is_linked);
+    return uses;
+}
+
+static bool names_folder(const struct sweep *s, const struct column *c)
+{
+    const char *folder = line_text(&s->cli->line, OUTPUT_COLLECT, "");
+
+    for (struct placeholder p = {0}; placeholder_next_in_param(&s->grid, folder, &p);)
+        if (p.column == c - s->grid.columns)
+            return true;
+    return false;
+}
+
+/* A table may have spare columns, and a range may only repeat the runs of the other sources. */
+static bool is_lost(const struct sweep *s, const struct column *c)
+{
+    if (c->kind == SOURCE_LIST && !c->uses)
+        return !c->is_linked || !names_folder(s, c);
+    if ((linked_uses(&s->grid, c) & (USED_IN_COMMAND | USED_IN_INPUT)) || c->uses == USED_IN_PARAM)
+        return false;
+    if (c->kind == SOURCE_TABLE)
+        return *c->name;
+    return s->has_varying_address && (c->kind != SOURCE_RANGE || s->grid.source_count == 1);
+}
+
+static void warn_of_lost_values(const struct sweep *s)
+{
+    for (const struct column *c = s->grid.columns; c < s->grid.columns + s->grid.column_count; c++)
+        if (is_lost(s, c)) {
+            char *braces = placeholder_of(&s->grid, c);
+
+            complain("the command has no %s, so the program does not get those values; add it where they belong",
+                     braces);
+            free(braces);
+            return;
         }
+}
+
+/* {1} and {} work with a first row of data too. A name differs from its values if only they have digits or are paths.
+ */
+static bool may_be_data(const struct sweep *s, const struct column *c)
+{
+    if (c->kind != SOURCE_TABLE || !c->uses)
+        return false;
+    if (!c->name[strspn(c->name, DATA_CHARACTERS)])
+        return true;
+    return (c->uses & USED_IN_COMMAND) && !template_names_column(&s->template) &&
+           (strpbrk(c->name, DATA_CHARACTERS) || !strpbrk(c->value, DATA_CHARACTERS));
+}
+
+static void warn_of_missing_names(struct sweep *s)
+{
+    struct fault why;
+
+    if (grid_start(&s->grid, &why)) /* the first pass reports that */
+        return;
+    for (const struct column *c = s->grid.columns; c < s->grid.columns + s->grid.column_count; c++)
+        if (may_be_data(s, c)) {
+            complain("the first row of %s names the columns, so '%.60s' gets no run; if it is a value, add a row of "
+                     "names, or give `:::: %s` after the command in place of --params",
+                     s->grid.csv.name, c->name, line_text(&s->cli->line, TABLE, ""));
+            return;
+        }
+}
+
+void sweep_warn(struct sweep *s)
+{
+    const struct line *line = &s->cli->line;
+
+    warn_of_lost_values(s);
+    warn_of_missing_names(s);
+    sweep_warn_of_braces(s);
+    slips_shell_syntax(line->program, s->word_count);
+    slips_task_variable(line, line_has(line, ARRAY) || line_has(line, TABLE) ? "{index}" : "{1}");
+    for (size_t i = s->word_count; line->program[i]; i++)
+        if (is_own_option(line->program[i]))
+            complain("%s is taken as a value; the options of sweep come before the \"--\"", line->program[i]);
+}
+
+void sweep_warn_of_unsent(struct sweep *s, int64_t number, const struct command_line *line)
+{
+    if (!s->has_named_unsent && number <= RUNS_SEARCHED)
+        s->has_named_unsent = unsent_warn(&s->program, (const char *const *)line->words);
 }

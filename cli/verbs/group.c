@@ -79,6 +79,9 @@ static enum outcome run_new(struct cli *cli)
 
     if (name && !group_name_is_usable(name))
         return EXIT_USAGE;
+    o = name && !line_has(&cli->line, IDEMPOTENCY) ? group_warn_of_namesake(cli, name) : EXIT_OK;
+    if (o)
+        return o;
     transfer_init(&t, "POST", "/groups");
     if (name)
         query_put(&t.path, "name", name);

@@ -55,6 +55,7 @@ static enum outcome submit_sent(struct cli *cli, const struct sent_program *prog
     for (char **param = params; *param; param++)
         job_put_param(t, "run", *param);
     strings_free(params);
+    job_spec_warn(program, cli->line.program);
     query_text(&t->path);
     job_set_input(t, input_of(&cli->line, program));
     job_set_output(t, line_text(&cli->line, OUT, NULL));
@@ -90,7 +91,6 @@ static enum outcome run(struct cli *cli)
 
     if (!cli->line.program || !*cli->line.program)
         return give_up(EXIT_USAGE, "give the command after \"--\", as in: -- python3 fit.py {in} {out}");
-    job_spec_hint_at_sweep(cli->line.program);
     patience_await(&cli->patience, "the fleet to accept the job");
     o = unpack_check(collect, &(struct job_values){.command = ""});
     if (!o)

@@ -14,6 +14,7 @@
 #include "cli/client/job_objects.h"
 #include "cli/client/jobs.h"
 #include "cli/program/job_spec.h"
+#include "cli/program/slips.h"
 #include "cli/query.h"
 #include "common/encoding.h"
 #include "common/str.h"
@@ -29,7 +30,7 @@ static const struct option options[] = {
     [IDEMPOTENCY_OPTION] = {"idempotency-key", 0, OPTION_TEXT, "TEXT",
                             "the same text again gives the job that there is already", 0, 0, NULL},
     [ARRAY_OPTION] = {"array", 0, OPTION_TEXT, "A-B",
-                      "a job for each number from A to B (10^9 at most), which stands for {index} in values and input",
+                      "a job for each number (10^9 at most), which is {index} in values and input; also A-B:STEP, A,B",
                       0, 0, NULL},
     [JOBS_OPTION] = {"jobs", 'j', OPTION_FILE, "FILE",
                      "the jobs of a file, a JSON object on each line; - for stdin. There is no KIND then", 0, 0, NULL},
@@ -69,18 +70,19 @@ static enum outcome add_job(struct job_batch *b, const json_t *job)
 /* A line with an array is cut into calls as one of the command line is. */
 static enum outcome submit_line(struct job_batch *b, const char *text, size_t len)
 {
-    json_t      *job = memmem(text, len, "\"array\"", 7) ? verbatim_load(text, len, NULL) : NULL;
-    json_t      *array = json_object_get(job, "array");
-    const char  *range = array && verbatim_typeof(array) == JSON_STRING ? json_string_value(array) : NULL;
-    int64_t      from, to;
-    enum outcome o;
+    json_t       *job = memmem(text, len, "\"array\"", 7) ? verbatim_load(text, len, NULL) : NULL;
+    json_t       *array = json_object_get(job, "array");
+    const char   *range = array && verbatim_typeof(array) == JSON_STRING ? json_string_value(array) : NULL;
+    struct ranges ranges = {0};
+    enum outcome  o;
 
     if (b->number == 1 && !b->count && memchr(text, 0, len))
         o = give_up(EXIT_LOCAL, "the first line of jobs has a NUL byte; save the file as UTF-8 or UTF-16");
-    else if (range && (!job_batch_range(range, &from, &to) || job_check_array_output(job, from, to)))
+    else if (range && (!job_batch_ranges(range, &ranges) || job_check_array_output(job, ranges_size(&ranges))))
         o = EXIT_LOCAL;
     else
-        o = range ? job_batch_array(b, job, from, to) : job_batch_add(b, text, len);
+        o = range ? job_batch_array(b, job, &ranges) : job_batch_add(b, text, len);
+    ranges_free(&ranges);
     json_decref(job);
     return o;
 }
@@ -170,8 +172,8 @@ static enum outcome check_naming(const struct line *line)
     return group_name_is_usable(line_text(line, NAME_OPTION, NULL)) ? EXIT_OK : EXIT_USAGE;
 }
 
-/* A group counts its jobs from 1. So only an array that starts there can leave the numbering to the gateway. */
-static enum outcome add_numbered(struct job_batch *b, json_t *job, int64_t from, int64_t to)
+/* A group counts its jobs from 1. So only an array that does so too can leave the numbering to the gateway. */
+static enum outcome add_numbered(struct job_batch *b, json_t *job, const struct ranges *ranges)
 {
     json_t      *params = json_object_get(job, "params");
     enum outcome o = EXIT_OK;
@@ -181,21 +183,21 @@ static enum outcome add_numbered(struct job_batch *b, json_t *job, int64_t from,
     if (!json_object_get(params, "values"))
         json_object_set_new(params, "values", json_string("{\"index\":\"{index}\"}"));
     json_object_set_new(params, "index", json_string("{index}"));
-    if (from == 1)
-        return job_batch_array(b, job, from, to);
-    for (int64_t number = from; number <= to && !o; number++) {
-        json_object_set_new(job, "array", json_sprintf("%lld-%lld", (long long)number, (long long)number));
-        json_object_set_new(params, "index", json_integer(number - from + 1));
-        o = add_job(b, job);
-    }
+    if (ranges->count == 1 && ranges->list->from == 1 && ranges->list->step == 1)
+        return job_batch_array(b, job, ranges);
+    for (int64_t from, to = -1, place = 1; !o && ranges_next(ranges, &from, &to);)
+        for (int64_t number = from; number <= to && !o; number++) {
+            json_object_set_new(params, "index", json_integer(place++));
+            o = job_batch_add_number(b, job, number);
+        }
     return o;
 }
 
-static enum outcome submit_named(struct cli *cli, json_t *job, int64_t from, int64_t to)
+static enum outcome submit_named(struct cli *cli, json_t *job, const struct ranges *ranges)
 {
     const json_t    *params = json_object_get(job, "params");
     struct new_group wanted = {.name = line_text(&cli->line, NAME_OPTION, NULL), .words = cli->line.operands,
-                               .retain = line_text(&cli->line, RETAIN_OPTION, NULL), .size = to - from + 1};
+                               .retain = line_text(&cli->line, RETAIN_OPTION, NULL), .size = ranges_size(ranges)};
     json_t          *group;
     struct job_batch b;
     enum outcome     o, submitted;
@@ -203,11 +205,13 @@ static enum outcome submit_named(struct cli *cli, json_t *job, int64_t from, int
     if (json_object_get(params, "index") || json_object_get(params, "group"))
         return give_up(EXIT_USAGE, "--name sets the parameters index and group itself");
     wanted.word_count = strings_count((char *const *)wanted.words);
-    o = group_create(cli, &wanted, &group);
+    o = group_warn_of_namesake(cli, wanted.name);
+    if (!o)
+        o = group_create(cli, &wanted, &group);
     if (o)
         return o;
     job_batch_init(&b, cli, text_of(group, "id"), NULL);
-    submitted = end_batch(&b, add_numbered(&b, job, from, to));
+    submitted = end_batch(&b, add_numbered(&b, job, ranges));
     http_forgive_briefly(cli->http);
     o = group_close(cli, submitted, &group);
     if (submitted && b.accepted)
@@ -222,22 +226,25 @@ static enum outcome submit_named(struct cli *cli, json_t *job, int64_t from, int
 static enum outcome run_line(struct cli *cli, const struct job_spec *spec)
 {
     const char      *range = line_text(&cli->line, ARRAY_OPTION, NULL);
-    int64_t          from = 0, to = 0;
-    json_t          *job;
+    struct ranges    ranges = {0};
+    json_t          *job = NULL;
     struct job_batch b;
-    enum outcome     o;
+    enum outcome     o = range && !job_batch_ranges(range, &ranges) ? EXIT_USAGE : job_spec_line(&cli->line, spec, &job);
 
-    if (range && !job_batch_range(range, &from, &to))
-        return EXIT_USAGE;
-    o = job_spec_line(&cli->line, spec, &job);
     if (!o)
-        o = job_check_array_output(job, from, to);
+        o = job_check_array_output(job, ranges_size(&ranges));
+    if (!o && range && cli->line.program) {
+        slips_task_variable(&cli->line, "{index}");
+        slips_sweep_placeholder(cli->line.program, "{index}");
+        slips_unread_input("for a job with each line, use `millrace sweep`");
+    }
     if (!o && line_has(&cli->line, NAME_OPTION)) {
-        o = submit_named(cli, job, from, to);
+        o = submit_named(cli, job, &ranges);
     } else if (!o) {
         begin_batch(cli, &b);
-        o = end_batch(&b, range ? job_batch_array(&b, job, from, to) : add_job(&b, job));
+        o = end_batch(&b, range ? job_batch_array(&b, job, &ranges) : add_job(&b, job));
     }
+    ranges_free(&ranges);
     json_decref(job);
     return o;
 }

@@ -53,7 +53,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     if (size > start && pwrite(fd, data + start, size - start, 0) < 0)
         abort();
-    if (!grid_add_file(&grid, SOURCE_TABLE, fd, "table", &why))
+    if (!grid_add_file(&grid, SOURCE_TABLE, CSV_TABLE, fd, "table", &why))
         fill_all(code, &grid);
     grid_free(&grid);
     close(fd);

@@ -25,6 +25,7 @@ endforeach()
 target_link_libraries(test_image PRIVATE kind_image)
 target_link_libraries(test_s3 PRIVATE s3)
 target_link_libraries(test_ticker PRIVATE ticker)
+target_link_libraries(test_values PRIVATE sweep_core)
 target_sources(test_keyfile PRIVATE ${CMAKE_SOURCE_DIR}/api/auth/auth.c)
 
 # Helpers of tests/behave: one probes the seccomp jail from inside; two run the matrix and quantity parsers on a pipe.

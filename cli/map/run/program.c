@@ -7,8 +7,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/program/job_spec.h"
 #include "cli/program/pack.h"
 #include "cli/program/package_list.h"
+#include "cli/program/slips.h"
 #include "cli/query.h"
 
 #define OLD_PROGRAM "the program is used as it was sent before"
@@ -253,6 +255,10 @@ static enum outcome send_given(struct cli *cli, struct map_options *o, const str
     enum outcome         outcome =
         keeps_packages ? send_with_earlier_packages(cli, program, st, packages) : program_send(cli, program);
 
+    if (!outcome) {
+        job_spec_warn(program, cli->line.program);
+        slips_sweep_placeholder(cli->line.program, "{in} or {out}");
+    }
     free(command); /* its first word may have changed */
     sources->files = *program->id ? join_files(program->with) : xstrdup("");
     if (!keeps_packages)

@@ -357,6 +357,29 @@ def test_a_sweep_fills_in_the_addresses_of_its_objects(user):
     assert user.objects("out/") == {"1-a b.txt": b"OAK", "2-c.txt": b"ELM"} and "has no {1}" not in ended.stderr
 
 
+def test_a_sweep_takes_whole_addresses_and_writes_tars(user):
+    user.put("in/", {"a.csv": b"oak", "b.csv": b"elm"})
+    params = "input={1}", "name={1/}", "output=tar", f"output={user.url}/out/{{1/.}}.tar"
+    ended = user.run("sweep", *[f"--param={pair}" for pair in params], "--", "cp", "{in}", "{out}/",
+                     ":::", f"{user.url}/in/a.csv", f"{user.url}/in/b.csv")
+    assert "millrace:" not in ended.stderr
+    for name, data in ("a", b"oak"), ("b", b"elm"):
+        with tarfile.open(fileobj=io.BytesIO(user.objects("out/")[f"{name}.tar"])) as tar:
+            assert tar.extractfile(f"{name}.csv").read() == data
+
+
+def test_a_run_whose_object_is_missing_fails_alone_and_can_be_retried(user):
+    user.put("", {"mon": b"1", "wed": b"3"})
+    line = "sweep", "--name", user.bucket, "--param", f"input={user.url}/{{1}}", "--param=reuse=1", "--", "cat", ":::"
+    before = user.accepted()
+    assert "no-object" in user.run(*line, "sun", "mon", status=REFUSED).stderr and user.accepted() == before
+    ended = user.run(*line, "mon", "tue", "wed", "thu", status=JOB)
+    assert ended.stdout == "13" and "failed: tue: " in ended.stderr and f"millrace retry {user.bucket}" in ended.stderr
+    user.put("", {"tue": b"2", "thu": b"4"})
+    user.run("retry", user.bucket)
+    assert user.run("results", user.bucket, "--wait").stdout == "1234"
+
+
 def test_jobs_that_would_write_the_same_object_are_refused(user):
     before = user.accepted()
     for name in "output", "output_object", "job.output_object":

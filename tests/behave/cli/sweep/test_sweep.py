@@ -127,6 +127,79 @@ def test_group_without_a_size__gives_its_results_in_the_order_of_the_submits(cli
     assert client.run("results", name, "--wait").stdout == "0.3\n0\n"
 
 
+# ---- parameters and warnings
+
+
+def test_parameters__are_filled_for_each_run(client, ann, name):
+    params = [f"--param={pair}" for pair in ("memory={mem}", "timeout={min}m", "cores={n}", "name={f/}", "label=x{f.}")]
+    ended = client.run("sweep", "--name", name, *params, "--params", "-", "--", "basename", "{in}",
+                       input="mem,min,n,f\n64M,2,1,d/a.csv\n128M,3,1,b.csv\n")
+    assert (ended.stdout, ended.stderr) == ("a.csv\nb.csv\n", "2 of 2 done.\n")
+    jobs = ann("GET", f"/jobs?group={name}").json()["jobs"]
+    assert sorted((job["memory"], job["params"]["timeout"], job["cores"], job["label"]) for job in jobs) == [
+        (64 << 20, 120, 1, "xd/a"), (128 << 20, 180, 1, "xb")]
+
+
+def test_later_run_that_the_fleet_refuses__stops_no_other(client):
+    with client.start("sweep", "--param", "attempts={1}", "--", "echo", ":::", 1, 999, 3) as process:
+        out, told = process.communicate(timeout=120)
+    assert (process.returncode, out) == (REFUSED, "1\n3\n")
+    assert "job 2: 400" in told and "refused 1 of the runs" in told
+
+
+@pytest.mark.parametrize("command", [("cat",), ("sh", "-c", "cat < {1}")])
+def test_file_that_is_not_sent__is_named_once(client, tmp_path, command):
+    (tmp_path / "reads").mkdir()
+    for file in "abc":
+        (tmp_path / "reads" / file).write_text(file)
+    line = "--", *command, ":::", "reads/a", "reads/b", "reads/c"
+    told = client.run("sweep", "--with", "reads/a", *line, status=JOB).stderr
+    assert told.count("will not find") == 1 and "add --with reads/b" in told
+    ended = client.run("sweep", "--with", "reads", *line)
+    assert (ended.stdout, ended.stderr) == ("abc", "3 of 3 done.\n")
+
+
+def test_file_outside_the_folder__gets_advice_that_works(client, tmp_path):
+    below = tmp_path / "below"
+    below.mkdir()
+    assert "in a folder above" in client.run("sweep", "--", "cat", ":::", "../fit.py", cwd=below, status=JOB).stderr
+    assert client.out("sweep", "--with", "fit.py", "--", "cat", ":::", "fit.py") == DIVIDE
+    for path in "../fit.py", tmp_path / "fit.py":
+        line = "sweep", "--with", path, "--"
+        assert "finds the sent file as fit.py" in client.run(*line, "echo", ":::", path, cwd=below).stderr
+        ended = client.run(*line, "cat", "{1/}", ":::", path, cwd=below)
+        assert (ended.stdout, ended.stderr) == (DIVIDE, "1 of 1 done.\n")
+
+
+@pytest.mark.parametrize("verb", [("run",), ("submit",), ("map", "in", "out")])
+def test_other_verbs__warn_of_operators_and_unsent_files_too(client, tmp_path, verb):
+    (tmp_path / "in").mkdir()
+    (tmp_path / "in" / "a").write_text("a")
+    told = client.run(*verb, "--", "echo", "fit.py", "|", "wc", input="").stderr
+    assert "sh -c" in told and "--with fit.py" in told
+
+
+def test_array_of_submit__takes_slurms_ranges_and_warns_like_a_sweep(client, name):
+    told = client.run("submit", "--name", name, "--array", "01-2,4-9:4", "--", "sh", "-c",
+                      "echo {index}$SLURM_ARRAY_TASK_ID", "{1}", input="a\n").stderr
+    for warning in "leading zeros", "env SLURM_ARRAY_TASK_ID={index}", "here, write {index}", "input is ignored":
+        assert warning in told
+    assert client.out("results", name, "--wait").split() == list("1248")
+    jobs = client.out("submit", "--array", "0,2-3,7", "--", "echo", "{index}").split()
+    assert [client.out("result", "--wait", job) for job in jobs] == list("0237")
+
+
+@pytest.mark.parametrize("line", [
+    "sweep -d --name NAME -- echo ::: 1", "submit --array 1-2 --name NAME -- echo 1", "group new NAME"])
+def test_name_of_a_sweep_that_still_runs__gets_a_warning(client, name, paused, line):
+    first = client.out("sweep", "-d", "--name", name, "--", "echo", ":::", 1)
+    words = line.replace("NAME", name).split()
+    assert f"`millrace cancel {first}`" in client.run(*words).stderr
+    assert client.out("cancel", first) == "0 of 1 done, 1 cancelled."
+    client.run("cancel", name)
+    assert "earlier" not in client.run(*words).stderr
+
+
 # ---- failures, and new code
 
 

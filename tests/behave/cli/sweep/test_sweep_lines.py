@@ -4,32 +4,19 @@
 import csv
 import io
 import itertools
-import json
 import random
-import socket
 import subprocess
 
 import pytest
 
-from cli import LOCAL, USAGE, Client
+from cli import LOCAL, USAGE
 from shell_lines import HOSTILE
+from sweeps import lines, offline_client, planned
 
 
 @pytest.fixture
 def client():
-    """Nothing listens at its gateway's port, so a call would end the client with another status."""
-    with socket.socket() as unused:
-        unused.bind(("127.0.0.1", 0))
-        yield Client(f"http://127.0.0.1:{unused.getsockname()[1]}")
-
-
-def planned(client, *words, **more):
-    more.setdefault("input", "")
-    return [json.loads(line) for line in client.run("sweep", "--dry-run", "--json", *words, **more).stdout.splitlines()]
-
-
-def lines(client, *words, **more):
-    return [run["arg"] for run in planned(client, *words, **more)]
+    yield from offline_client()
 
 
 def output_of(argv, folder):
@@ -68,10 +55,13 @@ def test_other_braces__stay_text(client):
     (["f", "{2}", ":::", "a"], "the placeholders of this sweep are {1}, {index}"),
     (["f", "--seed={sed}", ":::", "a"], "{sed} stands for nothing"),
     (["f", "out{1:03d}.csv", ":::", "a"], "{1:03d} stands for nothing"),
-    (["f", "{.}.png", ":::", "a"], "{.} stands for nothing"),
+    (["f", "{#}.png", ":::", "a"], "{#} stands for nothing; the placeholders of this sweep are {1}, {index}"),
+    (["f", "gpu{%}", ":::", "a"], "{%} stands for nothing"),
+    (["f", "{-1}", ":::", "a"], "{-1} stands for nothing"),
+    (["f", "{.}", ":::", "a", ":::", "b"], "does not say which value"),
     (["f", "{}", ":::", "a", ":::", "b"], "does not say which value"),
     (["f", ":::"], "has no values"),
-    (["f", "::::", "file"], "use --params"),
+    (["f", "::::"], "has no file"),
     ([":::", "a"], "give the command"),
     (["sh", "-c", "echo $(({1} + 1))", ":::", "$(id)"], "pass it as an argument of its own"),
     (["f", ":::", "a", "x" * 5000], "run 2: the command line has more than 4096 bytes"),

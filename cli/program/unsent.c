@@ -1,0 +1,103 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* unsent.c - compares the paths in a command with the files that were sent. */
+#include "cli/program/unsent.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "cli/program/slips.h"
+#include "common/str.h"
+
+#define SHELL_DELIMITERS " \t\n\"';|&<>()="
+
+/* A file from an earlier run need not be sent if the command only writes it. */
+static bool announces_output(const char *word)
+{
+    return !strcmp(word, "-o") || !strcmp(word, "tee") ||
+           (*word == '-' && (strstr(word, "-out") || strstr(word, "-save") || strstr(word, "-log")));
+}
+
+/* A word without a slash, such as train, may be the name of a folder by chance. */
+static bool is_local(const char *path)
+{
+    struct stat st;
+
+    return path[strspn(path, "./")] && !stat(path, &st) &&
+           (S_ISREG(st.st_mode) || (S_ISDIR(st.st_mode) && strchr(path, '/')));
+}
+
+/* Returns the longest end of the path that names a sent file, or NULL. */
+static const char *find_sent_end(const struct sent_program *program, const char *path)
+{
+    while ((path = strchr(path, '/')) && *++path)
+        if (program_has(program, path))
+            return path;
+    return NULL;
+}
+
+/* An absolute path that was not sent may exist on the workers too. */
+static bool warn_of_outside(const struct sent_program *program, const char *path)
+{
+    const char *sent = find_sent_end(program, path);
+
+    if (sent)
+        complain("a job finds the sent file as %s, not as %s; write that, or in a sweep use {1/} for a value without "
+                 "its folder",
+                 sent, path);
+    else if (*path != '/')
+        complain("a job will not find %s, which is outside its working directory; start in a folder above both, and "
+                 "give --with and the command the path from there",
+                 path);
+    return sent || *path != '/';
+}
+
+static bool warn_of_path(const struct sent_program *program, const char *path)
+{
+    if (program_has(program, path) || !is_local(path))
+        return false;
+    if (*path == '/' || starts_with(path, "../") || starts_with(path, "./../"))
+        return warn_of_outside(program, path);
+    if (*program->with)
+        complain("a job will not find %s, because it is not sent; add --with %s, or --with and its folder", path, path);
+    else
+        complain("a job will not find %s, because no files are sent; add --with . or --with %s", path, path);
+    return true;
+}
+
+static bool warn_of_shell_line(const struct sent_program *program, const char *at)
+{
+    bool is_output = false, has_warned = false;
+
+    while (*at && !has_warned) {
+        size_t gap = strspn(at, SHELL_DELIMITERS), len = strcspn(at + gap, SHELL_DELIMITERS);
+        char  *word = xmemdup(at + gap, len);
+
+        has_warned = !is_output && !memchr(at, '>', gap) && strpbrk(word, "./") && warn_of_path(program, word);
+        is_output = announces_output(word);
+        at += gap + len;
+        free(word);
+    }
+    return has_warned;
+}
+
+static bool warn_of_word(const struct sent_program *program, const char *const *words, size_t i)
+{
+    const char *word = words[i], *equals = strchr(word, '=');
+
+    if (!i) /* a plain name is looked up in PATH */
+        return strpbrk(word, "./") && warn_of_path(program, word);
+    if (slips_is_shell_line(words, i))
+        return warn_of_shell_line(program, word);
+    if (announces_output(word) || (announces_output(words[i - 1]) && !strchr(words[i - 1], '=')))
+        return false;
+    return warn_of_path(program, word) || (equals && warn_of_path(program, equals + 1));
+}
+
+bool unsent_warn(const struct sent_program *program, const char *const *words)
+{
+    for (size_t i = 0; words[i]; i++)
+        if (warn_of_word(program, words, i))
+            return true;
+    return false;
+}

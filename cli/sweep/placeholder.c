@@ -1,0 +1,227 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* placeholder.c - tells placeholders from other braces, and from mistakes. */
+#include "cli/sweep/placeholder.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "common/str.h"
+
+static const char *const worker_placeholders[] = {"{in}", "{out}", "{state}"};
+
+static bool is_among(const char *braces, size_t len, const char *const *texts, size_t count)
+{
+    while (count && !span_is(braces, len, texts[count - 1]))
+        count--;
+    return count;
+}
+
+bool placeholder_is_for_worker(const char *braces, size_t len)
+{
+    return is_among(braces, len, worker_placeholders, sizeof worker_placeholders / sizeof *worker_placeholders);
+}
+
+static int find_numbered(const struct grid *g, long n)
+{
+    static const enum source_kind kinds[] = {SOURCE_LIST, SOURCE_LINES, SOURCE_RANGE};
+
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++)
+        if (grid_nth_column(g, kinds[i], 1) != NO_COLUMN)
+            return grid_nth_column(g, kinds[i], n);
+    return NO_COLUMN;
+}
+
+static enum err find_named(const struct grid *g, const char *braces, size_t len, int *column, struct fault *why)
+{
+    *column = NO_COLUMN;
+    for (size_t i = 0; i < g->column_count; i++) {
+        if (len == 2 || !span_is(braces + 1, len - 2, g->columns[i].name))
+            continue;
+        if (placeholder_is_for_worker(braces, len) || span_is(braces, len, "{index}"))
+            return fault_set(why, ERR_PARAM,
+                             "%.*s has a meaning of its own, and %s has a column of that name too; rename the column, "
+                             "for example to %s_",
+                             (int)len, braces, g->csv.name, g->columns[i].name);
+        if (*column != NO_COLUMN)
+            return fault_set(why, ERR_PARAM, "%s has two columns called '%.60s'; rename one", g->csv.name,
+                             g->columns[i].name);
+        *column = (int)i;
+    }
+    return ERR_OK;
+}
+
+/* Appends the placeholders that there are, for an error. */
+static void put_known(const struct grid *g, struct buf *out)
+{
+    for (long n = 1; find_numbered(g, n) != NO_COLUMN; n++)
+        buf_printf(out, "{%ld}, ", n);
+    for (size_t i = 0; i < g->column_count; i++)
+        if (*g->columns[i].name)
+            buf_printf(out, "{%.60s}, ", g->columns[i].name);
+    buf_printf(out, "{index}");
+}
+
+enum err placeholder_refuse(const struct grid *g, const char *subject, size_t len, const char *problem,
+                            struct fault *why)
+{
+    struct buf known = {0};
+
+    put_known(g, &known);
+    fault_set(why, ERR_PARAM, "%.*s %s; the placeholders of this sweep are %s", (int)len, subject, problem, known.data);
+    buf_free(&known);
+    return ERR_PARAM;
+}
+
+/* Braces within a word may be code or a pattern. As a word or an option's value, they are a misspelt placeholder. */
+static bool is_mistake(const char *word, const char *braces, size_t len)
+{
+    static const char *const of_parallel[] = {"{.}", "{/}",  "{//}", "{/.}",  "{#}",
+                                              "{%}", "{1.}", "{1/}", "{1//}", "{1/.}"};
+    const char              *option_end = word + strspn(word, NAME_CHARACTERS);
+    bool is_alone = !braces[len] && (braces == word || (*option_end == '=' && braces == option_end + 1));
+
+    return is_among(braces, len, of_parallel, sizeof of_parallel / sizeof *of_parallel) ||
+           (is_alone && len > 2 && strspn(braces + 1, NAME_CHARACTERS) == len - 2 &&
+            !placeholder_is_for_worker(braces, len));
+}
+
+/* Returns true for the name of a column in another case, or for a placeholder with a format, as in {lr:.2f}. A word
+ * with blanks around the braces is probably code, in which they may mean something. */
+static bool resembles_placeholder(const struct grid *g, const char *word, const char *braces, size_t len)
+{
+    const char *name = braces + 1;
+    size_t      name_len = strcspn(name, ":}");
+    bool        is_known = span_is(name, name_len, "index") || (name_len && strspn(name, "0123456789") == name_len &&
+                                                         find_numbered(g, strtol(name, NULL, 10)) != NO_COLUMN);
+
+    for (size_t i = 0; i < g->column_count && name_len; i++)
+        is_known |= !strncasecmp(name, g->columns[i].name, name_len) && !g->columns[i].name[name_len];
+    return is_known && !memchr(word, ' ', (size_t)(braces - word)) && !strchr(braces + len, ' ');
+}
+
+bool placeholder_is_perl_operand(const char *word, const char *braces)
+{
+    static const char *const operators[] = {"s", "m", "y", "tr", "q", "qq", "qr", "qw"};
+    const char *first = braces > word && braces[-1] == '}' ? memrchr(word, '{', (size_t)(braces - word)) : braces;
+    const char *start = first;
+
+    while (start && start > word && isalnum((unsigned char)start[-1]))
+        start--;
+    return start && is_among(start, (size_t)(first - start), operators, sizeof operators / sizeof *operators);
+}
+
+/* {2.} is also a number in a set or an initializer: f({2.}), x = {2.}; */
+static bool is_number_in_code(const char *word, const char *braces)
+{
+    size_t      digits = strspn(braces + 1, "0123456789");
+    const char *dot = braces + 1 + digits;
+
+    if (!digits || !starts_with(dot, ".}") || !strchr("),;]", dot[2]) || braces < word + 2)
+        return false;
+    return strchr("([", braces[-1]) || starts_with(braces - 2, "= ") ||
+           (starts_with(braces - 2, ", ") && dot[2] == ')');
+}
+
+/* braces: around a name or number, without a suffix. */
+static enum err find_column(const struct grid *g, const char *braces, size_t len, int *column, struct fault *why)
+{
+    enum err e = find_named(g, braces, len, column, why);
+    int      range = grid_nth_column(g, SOURCE_RANGE, 1);
+
+    if (e || *column != NO_COLUMN)
+        return e;
+    if (span_is(braces, len, "{index}"))
+        *column = range == NO_COLUMN ? RUN_NUMBER : range;
+    else if (strspn(braces + 1, "0123456789") == len - 2)
+        *column = find_numbered(g, strtol(braces + 1, NULL, 10));
+    return ERR_OK;
+}
+
+/* For braces that are empty or end with a suffix. */
+static enum err find_part(const struct grid *g, unsigned context, struct placeholder *p, struct fault *why)
+{
+    size_t len = p->len - 2;
+    char  *whole;
+
+    p->part = values_cut_suffix(p->at + 1, &len);
+    p->is_bare = !len;
+    if (p->part == PART_WHOLE && !(p->is_bare && (context & TAKES_EMPTY)))
+        return ERR_OK;
+    if (p->is_bare && g->column_count > 1)
+        return placeholder_refuse(g, p->at, p->len, "does not say which value is meant", why);
+    whole = xprintf("{%.*s}", (int)len, p->at + 1);
+    if (p->is_bare)
+        p->column = 0;
+    else if (find_column(g, whole, len + 2, &p->column, why))
+        p->column = NO_COLUMN;
+    free(whole);
+    return ERR_OK;
+}
+
+bool placeholder_next_braces(const char *text, struct placeholder *p)
+{
+    for (const char *at = p->at ? p->at + p->len : text; (at = strchr(at, '{')); at++) {
+        *p = (struct placeholder){.at = at, .len = 2 + strcspn(at + 1, "{}"), .column = NO_COLUMN};
+        if (at[p->len - 1] == '}' && (at == text || at[-1] != '$'))
+            return true;
+    }
+    return false;
+}
+
+enum err placeholder_resolve(const struct grid *g, const char *word, unsigned context, struct placeholder *p,
+                             struct fault *why)
+{
+    bool     is_perl = (context & MAY_BE_PERL) && p->len > 2 && placeholder_is_perl_operand(word, p->at);
+    enum err e = find_column(g, p->at, p->len, &p->column, why); /* a column "a." wins over a part of "a" */
+
+    if (!e && p->column == NO_COLUMN && !is_perl && !is_number_in_code(word, p->at))
+        e = find_part(g, context, p, why);
+    if (e || p->column != NO_COLUMN ||
+        !(is_mistake(word, p->at, p->len) || resembles_placeholder(g, word, p->at, p->len)))
+        return e;
+    if (is_perl)
+        return fault_set(why, ERR_PARAM, "%.*s may be a placeholder or Perl; give Perl other delimiters, as in s|/|_|",
+                         (int)p->len, p->at);
+    return placeholder_refuse(g, p->at, p->len, "stands for nothing", why);
+}
+
+/* Within a longer text, {} may be JSON. */
+bool placeholder_next_in_param(const struct grid *g, const char *text, struct placeholder *p)
+{
+    struct fault why;
+
+    if (!placeholder_next_braces(text, p))
+        return false;
+    if (placeholder_resolve(g, text, strcmp(text, "{}") == 0 ? TAKES_EMPTY : 0, p, &why))
+        p->column = NO_COLUMN;
+    return true;
+}
+
+char *placeholder_value(const struct grid *g, const struct placeholder *p, int64_t number)
+{
+    char digits[24];
+
+    if (p->column != RUN_NUMBER)
+        return values_part(g->columns[p->column].value, p->part);
+    snprintf(digits, sizeof digits, "%lld", (long long)number);
+    return values_part(digits, p->part);
+}
+
+char *placeholder_fill_param(const struct grid *g, const char *text, int64_t number)
+{
+    struct buf  out = {0};
+    const char *rest = text;
+
+    for (struct placeholder p = {0}; placeholder_next_in_param(g, text, &p);)
+        if (p.column != NO_COLUMN) {
+            char *value = placeholder_value(g, &p, number);
+
+            buf_printf(&out, "%.*s%s", (int)(p.at - rest), rest, value);
+            rest = p.at + p.len;
+            free(value);
+        }
+    buf_text(&out, rest);
+    return buf_detach(&out);
+}

@@ -1,0 +1,167 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Lines as users of shells, GNU parallel and Slurm write them: their meaning, their warnings, and the remedies."""
+
+import json
+import os
+import re
+import shlex
+import subprocess
+
+import pytest
+
+from cli import AWAY, LOCAL, USAGE
+from sweeps import lines, offline_client
+
+FILES = {"seeds": "1\n2\n", "names": "ann\nbob\n", "runs": "seed\n7\n", "dots": "a,a.,dir\nx.y,z,d\n", "old.csv": "",
+         "nul": "first value\0second\0", "job.sh": 'echo "${SLURM_ARRAY_TASK_ID:-0}"\n'}
+
+
+@pytest.fixture
+def client(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    for name, text in FILES.items():
+        (tmp_path / name).write_text(text)
+    yield from offline_client()
+
+
+def dry(client, line, stdin=""):
+    """The commands, with blanks between the words and commas between the runs; and the warnings."""
+    ended = client.run("sweep", "--dry-run", "--json", *shlex.split(line), input=stdin)
+    return ", ".join(" ".join(json.loads(run)["arg"]) for run in ended.stdout.splitlines()), ended.stderr.splitlines()
+
+
+@pytest.mark.parametrize(("line", "runs"), [
+    ("-- f {} {.} {/} {//} {/.} ::: d/a.b", "f d/a.b d/a a.b d a"),
+    ("--array 0-10:5 -- f", "f 0, f 5, f 10"),
+    ("--array 9,1-6:2,2-3 -- f", "f 1, f 2, f 3, f 5, f 9"),
+    ("--array 4 -- f", "f 4"),
+    ("--array 1,3 -- f ::::+ names", "f 1 ann, f 3 bob"),
+    ("--params dots -- f {a.} {a..} {a/.}", "f z z x"),
+    ("-- f 'g({2.})' {1} {2.} ::: a ::: b.c", "f g({2.}) a b"),
+    ("--params runs -- f {}", "f 7"),
+    ("--collect {2} -- f {1} ::: a :::+ b", "f a"),
+    ("-p label={1} -- f ::: a", "f a"),
+    ("-p memory={2} -- f {1} ::: a ::: 1G", "f a"),
+    ("-p input={} -p output=s3://b/{/} -- f ::: s3://a/k", "f"),
+    ("-p output=s3://b/{2} -- f {1} ::: a :::+ b", "f a"),
+    ("-p output=s3://b/{1}{index} --array 1-2 -- f {1} ::: a", "f a, f a"),
+])
+def test_right_line__has_no_warning(client, line, runs):
+    assert dry(client, line) == (runs, [])
+
+
+CODE = [
+    "find {1} -exec wc {} ';' -print", "sh -c 'ls {1} | xargs -I{} wc {}'", "awk '{print $1}' {1}",
+    "awk '/x/{n++}END{print}' {1}", "jq '{a: .b} | {}' {1}", "jq '.[]|{a1}' {1}", "grep -E 'a{3}b{2,}.{4}-{5}' {1}",
+    "perl -pe 's{dir/}{};s{x}{index.}' {1}", "python3 -c 'print({}, {3.}, \"{:d}\".format({1}))'",
+    "bash -c 'echo {1..3} {a,b} ${1/} ${dir%.*} {1}'", "sh -c 'python3 -c \"d = {}\" {1}'",
+    "f --to ckpt_{epoch}.pt {1}", "f '{\"a\":{}}' {1}", "grep -c '>' {1}", "cut -d '|' {1}", "tr '|' {1}",
+    "perl -pe 's{x}{}' {1}", "sed -E 's/ {3}/x/' {1}", "f --format {:.2f} {1}",
+    "expr {1} '<' 2", "f --sep ';' {1} '>=5' '<b>'", "f {1} -o old.csv --output=old.csv", "sh -c 'f {1} > old.csv'"]
+
+
+@pytest.mark.parametrize("command", CODE)
+def test_braces_and_operators_of_other_programs__stay_text_without_a_warning(client, command):
+    expected = " ".join(shlex.split(command)).replace("{1}", "5") + " d"
+    assert dry(client, f"--params dots -- {command} {{dir}} ::: 5") == (expected, [])
+
+
+@pytest.mark.parametrize(("line", "runs", "warning", "remedy", "mended"), [
+    ("-p output=s3://b/{1} -- f ::: a b", "f, f", "has no {1}", ("f", "f {1}"), "f a, f b"),
+    ("-p output=s3://b/{1}{2} -- f {1} ::: a ::: b", "f a", "has no {2}", ("f", "f {2}"), "f b a"),
+    ("-p output=s3://b/{index} --array 3 -- f", "f", "has no {index}", ("f", "f {index}"), "f 3"),
+    ("-p output=s3://b/{seed} --params runs -- f", "f", "has no {seed}", ("f", "f {seed}"), "f 7"),
+    ("-p label={dir} --params dots -- f", "f", "has no {a}", ("f", "f {a}"), "f x.y"),
+    ("-p input=s3://b/{1} -- f ::: a ::: b", "f", "has no {2}", ("f", "f {2}"), "f b"),
+    ("-p output=s3://b/{sed} --params runs -- f {seed}", "f 7", "{sed} in output", ("sed", "seed"), "f 7"),
+    ("-p input=s3://b/{1:03d} -- f {1} ::: 1", "f 1", "{1:03d} in input", (":03d", ""), "f 1"),
+    ("-p name={}.csv -- f ::: 1", "f 1", "{} in name", ("{}", "{1}"), "f 1"),
+    ("--set A={.} -- f ::: a.b", "f a.b", "env A={.}", ("--set A={.} --", "-- env A={.}"), "env A=a f"),
+    ("-p set=A={1} -- f ::: a", "f a", "env A={1}", ("-p set=A={1} --", "-- env A={1}"), "env A=a f"),
+    ("--params seeds -- f {1}", "f 2", "`:::: seeds`", ("--params seeds -- f {1}", "-- f {1} :::: seeds"), "f 1, f 2"),
+    ("--params names -- f {}", "f bob", "'ann' gets no run", ("names", "runs"), "f 7"),
+    ("-- f {} o{1} ::: a b", "f {} oa, f {} ob", "{} in the command", ("{}", "{1}"), "f a oa, f b ob"),
+    ("-- sh -c 'f \"{}\" {1}' ::: a", 'sh -c f "{}" a', "{} in the", ("{}", "{1}"), 'sh -c f "a" a'),
+    ("-- f {1} x{-1} ::: a", "f a x{-1}", "{-1} in the", ("-1", "1"), "f a xa"),
+    ("-- f {1} {2/.} ::: a", "f a {2/.}", "{2/.} in the", ("2", "1"), "f a a"),
+    ("-- f {1} out_{2} ::: a", "f a out_{2}", "{2} in the", ("2", "1"), "f a out_a"),
+    ("-- f {..} ::: a.b", "f {..} a.b", "{..} in the", ("..", "."), "f a"),
+    ("--params runs -- f {seed} o_{sede}", "f 7 o_{sede}", "{sede} in the", ("sede", "seed"), "f 7 o_7"),
+    ("-- f {= s/a/b/ =} ::: a", "f {= s/a/b/ =} a", ":::+", ("{= s/a/b/ =} ::: a", "::: a :::+ b"), "f a b"),
+    ("-- f {} '|' g ::: a", "f a | g", "sh -c", ("f {} '|' g", "sh -c 'f {} | g'"), "sh -c f a | g"),
+    ("-- f '>{}.txt' ::: a", "f >a.txt", "sh -c", ("f '", "sh -c 'f "), "sh -c f >a.txt"),
+    ("-- 'f {}' ::: a", "f a", "sh -c", ("--", "-- sh -c"), "sh -c f a"),
+    ("-- f ::: 1 2 :::+ a", "f 1 a", "differ in length", ("a", "a b"), "f 1 a, f 2 b"),
+    ("-- f ::: a --yes", "f a, f --yes", "come before", ("-- f ::: a --yes", "--yes -- f ::: a"), "f a"),
+    ("--array 1 --array 2 -- f", "f 2", "so 1 is ignored", (" --array ", ","), "f 1, f 2"),
+    ("-e a -p env=b -- f ::: 1", "f 1", "only a counts", ("-e a", ""), "f 1"),
+])
+def test_doubtful_line__keeps_its_meaning_with_one_warning_whose_remedy_works(client, line, runs, warning, remedy, mended):
+    got, [told] = dry(client, line)
+    assert got == runs and warning in told
+    assert dry(client, line.replace(*remedy)) == (mended, [])
+
+
+@pytest.mark.parametrize(("line", "status", "error", "remedy"), [
+    ("--array 1-9%4 -- f", USAGE, "leave out %4", ("%4", "")),
+    ("-- f :::+ a", USAGE, "leave out the +", ("+", "")),
+    ("-- f :::a", USAGE, "put a blank", (":a", ": a")),
+    ("-- f :::: nul", LOCAL, "add -0", ("--", "-0 --")),
+    ("-- f {#} ::: a", USAGE, "{index}", ("#", "index")),
+    ("-- perl -pe 's{/}{_}' ::: a", USAGE, "s|/|_|", ("{/}{_}", "|/|_|")),
+    ("-- sh -c 'echo $(({1}))' ::: 'a b'", USAGE, "of its own", ("$(({1}))'", "\"$1\"' sh {1}")),
+    ("-p memory={1} -- f ::: 1G 2X", USAGE, "run 2: memory", ("X", "G")),
+    ("-p timeout={1} -- f ::: 1 1:30", USAGE, "such as 90, 5m or 1h30m", ("1:30", "1h30m")),
+    ("-p name={1} -- f ::: a d/b", USAGE, "{1/}", ("{1}", "{1/}")),
+    ("-p input={1} -- f ::: old.csv", USAGE, "use --with", ("-p input={1}", "--with old.csv")),
+    ("-p output=tar -p output=s3://b/k -- f {1} ::: 1 2", USAGE, "would both write", ("/k", "/{1}")),
+    ("-p output={1} -- f {1} ::: s3://b/k s3://b/k", USAGE, "would both write", ("={1}", "={1}{index}")),
+])
+def test_refused_line__passes_all_checks_with_its_remedy(client, line, status, error, remedy):
+    assert error in client.run("sweep", *shlex.split(line), status=status).stderr
+    client.run("sweep", "--patience", 0, *shlex.split(line.replace(*remedy)), status=AWAY)
+
+
+@pytest.mark.parametrize("array", ["", "1,", "1-5:0", "3-1", "1:2", "-1", "1-2-3", "1, 2", "1-1000000001"])
+def test_malformed_range__is_refused(client, array):
+    assert "is not a range" in client.run("sweep", "--array", array, "--", "f", status=USAGE).stderr
+
+
+def test_leading_zeros__get_a_list_that_keeps_them(client):
+    runs, [told] = dry(client, "--array 008-012:2 -- f")
+    assert runs == "f 8, f 10, f 12"
+    assert subprocess.check_output(re.search(r"\$\((.*)\)", told)[1].split(), text=True).split() == ["008", "010", "012"]
+
+
+@pytest.mark.parametrize("command", ["sh job.sh", "sh -c 'sh job.sh'", "sh -c 'echo $SLURM_ARRAY_TASK_ID'"])
+def test_slurms_variable__gets_a_command_that_sets_it(client, command):
+    _, [told] = dry(client, f"--with . --array 3,5 -- {command}")
+    line = "--with . --array 3,5 " + re.search("`(.*)`", told)[1].replace("...", command)
+    assert not dry(client, line)[1]
+    assert [subprocess.check_output(argv) for argv in lines(client, *shlex.split(line))] == [b"3\n", b"5\n"]
+
+
+def test_pipe_beside_an_array__is_neither_awaited_nor_read(client):
+    line = "sweep", "--dry-run", "--array", "1", "--", "f"
+    reading, writing = os.pipe()
+    with open(reading, "rb", buffering=0) as pipe, open(writing, "wb", buffering=0) as writer:
+        assert not client.run(*line, stdin=pipe).stderr
+        writer.write(b"a\n")
+        assert "add `:::: -`" in client.run(*line, stdin=pipe).stderr
+        writer.close()
+        ended = client.run(*line, "::::", "-", stdin=pipe)
+    assert (ended.stdout, ended.stderr) == ("f 1 a\n", "")
+
+
+@pytest.mark.parametrize(("line", "ignored"), [
+    ("run -f s3://b/a -f s3://b/c -- f", ["s3://b/a"]), ("ls --state failed --state pending", ["failed"]),
+    ("result x -o a --output b", ["a"]), ("--key secret ls --key other", ["an earlier one"]),
+    ("run -w runs -w names -p a=1 -p b=2 --set A=1 --set B=2 -e x -e x --json --json -- f", [])])
+def test_repeated_option__is_reported_unless_all_values_count(client, line, ignored):
+    told = client.run("--patience", 0, *line.split(), input="", status=AWAY).stderr
+    assert re.findall("so (.*) is ignored", told) == ignored
+
+
+def test_array_in_a_file_of_jobs__may_not_write_one_tar(client):
+    job = {"kind": "run", "array": "1,3", "params": {"output": ["tar", "s3://b/k"]}}
+    assert "put {index}" in client.run("submit", "--jobs", "-", input=json.dumps(job), status=LOCAL).stderr
