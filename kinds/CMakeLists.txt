@@ -12,7 +12,7 @@ files_of(matrix_spec matrix/spec
     origin gather stored notation
     npy operand plan mosaic render)
 files_of(image_spec image/spec spec ops)
-files_of(command_spec command/spec spec list entry fill sent multipart language manifest variables build)
+files_of(command_spec command/spec spec list entry fill sent data multipart language manifest variables build)
 # The program of a warm interpreter, as a text.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS command/run/guard/warm.py)
 file(READ command/run/guard/warm.py warm_python HEX)
@@ -27,12 +27,17 @@ target_link_libraries(kind_specs PUBLIC ground PRIVATE PkgConfig::zlib)
 add_library(kind_raw STATIC raw.c)
 target_link_libraries(kind_raw PUBLIC ground)
 
+# The host's cache, which the worker fills with data, and the executor with programs and packages.
+files_of(command_cache command/run/files folder unpack cache shared)
+add_library(kind_cache STATIC ${command_cache})
+target_link_libraries(kind_cache PUBLIC ground sha256)
+
 # Programs of others: linked by the program that runs them.
 files_of(command_run command/run run sent build kept launch failure collecting remarks)
 files_of(command_guard command/run/guard guard tree exec warm leftovers handover)
 files_of(command_sandbox command/run/sandbox sandbox host_paths landlock walls syscall_proxy descriptors process)
 files_of(command_output command/run/output tail cause hint progress answer)
-files_of(command_files command/run/files folder copy filelist unpack collect state cache venv platform
+files_of(command_files command/run/files copy filelist data collect state venv platform
     written written_tar lost)
 # The builder's program with the packer, as a zip file in an array.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
@@ -44,7 +49,7 @@ add_custom_command(OUTPUT builder_zip.c DEPENDS ${builder_sources} VERBATIM
     COMMAND ${CMAKE_COMMAND} -DIN=builder.zip -DNAME=builder_zip -P ${PROJECT_SOURCE_DIR}/tools/embed.cmake)
 add_library(kind_command STATIC ${command_run} ${command_guard} ${command_sandbox} ${command_output} ${command_files}
     ${CMAKE_CURRENT_BINARY_DIR}/builder_zip.c)
-target_link_libraries(kind_command PUBLIC kind_raw kind_specs PRIVATE sha256 PkgConfig::libseccomp)
+target_link_libraries(kind_command PUBLIC kind_cache kind_raw kind_specs PRIVATE sha256 PkgConfig::libseccomp)
 
 files_of(matrix_run matrix/run
     run product source philox blas blocks integer overflow probe verify deliver result)

@@ -76,7 +76,7 @@ LAYERS = {
 }
 
 GROUND = r"common/((job|net|sys)/)?[a-z0-9_]+\.(h|def)"
-SPECS = r"kinds/(kind\.h|batch\.h|bind\.h|decode\.h|render\.h|kinds\.def|programs\.def|command/spec/(list|language|manifest|variables|build)\.h)"
+SPECS = r"kinds/(kind\.h|batch\.h|bind\.h|decode\.h|render\.h|kinds\.def|programs\.def|command/spec/(list|language|manifest|variables|build|data)\.h)"
 S3 = r"common/s3/(s3|transfer|threads)\.h"
 # KIND is that of the file the rule is about: no kind knows another.
 RUNS = rf"{GROUND}|{SPECS}|kinds/(task|raw|crew|checkpoint_files)\.h|kinds/KIND/.*"
@@ -121,6 +121,8 @@ RULES = [
     (r"cli/.*", rf"{GROUND}|cli/.*", r"jansson\.h"),
     (r"worker/executor/.*", rf"{GROUND}|{SPECS}|kinds/(task|crew|checkpoint_files|matrix/run/kernel|image/run/prepare|command/run/(files/folder|guard/tree))\.h|worker/frame\.h|worker/executor/.*",
      r"seccomp\.h"),
+    (r"worker/objects/.*", rf"{GROUND}|common/s3/(transfer|threads|retry)\.h|{SPECS}|kinds/command/run/files/(cache|shared|unpack)\.h|worker/(?!executor).*",
+     r"uv\.h|jansson\.h"),
     (r"worker/report/probe\.c", rf"{GROUND}|worker/report/probe\.h", r"microhttpd\.h|uv\.h"),
     (r"worker/report/pod\.c", rf"{GROUND}|worker/report/pod\.h", r"uv\.h"),
     (r"worker/.*", rf"{GROUND}|common/(store|broker|blob|unbundle|reclaim)/(store|store_worker|record|tally|broker|blob|unbundle|reclaim)\.h|common/s3/(transfer|threads|retry)\.h|{SPECS}|worker/(?!executor).*",

@@ -23,6 +23,7 @@
 #include "worker/slot/attempt.h"
 #include "worker/slot/bundle.h"
 #include "worker/slot/checkpoint.h"
+#include "worker/slot/data.h"
 #include "worker/slot/simd.h"
 #include "worker/slot/staging.h"
 
@@ -237,6 +238,7 @@ void parts_close_slots(struct worker *w)
                 child_close(&s->children[program]);
         goods_drop(&s->goods);
         staging_drop(s);
+        data_drop(s);
         checkpoints_end(s);
         order_free(&s->order);
         delivery_free(s->delivery);

@@ -69,7 +69,7 @@ enum step {
     STEP_ASK,        /* the owner may have lost the message: claims again in a moment */
     STEP_BEGIN,      /* starts the attempt; pins the input objects of a job that has waited */
     STEP_FETCH,      /* fetches the input blobs */
-    STEP_DOWNLOAD,   /* fetches the input objects */
+    STEP_DOWNLOAD,   /* fetches large data and the input objects */
     STEP_RUN,        /* the executor computes */
     STEP_CHECKPOINT, /* the program has ended; its state is made durable */
     STEP_SEAL,       /* the result blob is made durable */
@@ -98,7 +98,7 @@ enum space {
     SPACE_CHECKED,  /* there is enough, as far as the size is known */
     SPACE_HOPELESS, /* deleting all fetched results would not be enough */
     SPACE_MISSED,   /* a write found the disk full */
-    SPACE_AWAITED,  /* its packages do not fit; the job comes back through a delay queue */
+    SPACE_AWAITED,  /* its packages or data do not fit; the job comes back through a delay queue */
 };
 
 /* output.c: how much of the last attempt's output the store has. */
@@ -195,13 +195,14 @@ struct slot {
     struct order       order;       /* FETCH to FINISH, COPY_TILED: the decoded job */
     struct goods       goods;       /* FETCH to FINISH: the attempt's blobs */
     struct staging     staging;     /* BEGIN to FINISH */
+    struct slot_data  *data;        /* DOWNLOAD to FINISH; owned; NULL: the job has no large data */
     enum space         space;       /* FETCH to FAIL */
     struct frame_done  done;        /* SEAL, FINISH: the executor's answer */
     int64_t            claimed_ms;  /* mono; 0: not claimed */
     int64_t            charged_ms;  /* mono: the delivery's lane has been charged until then */
     int64_t            wait_ms;     /* from submit to claim */
     int64_t            limit_ms;    /* mono: the attempt's time limit */
-    bool               is_preparing; /* FETCH, RUN: the job's packages are not unpacked yet */
+    bool               is_preparing; /* FETCH, RUN: the job's packages or data are not unpacked yet */
     int64_t            renewed_ms;  /* mono */
     bool               is_renewing;
     bool               is_resumed; /* the attempt began with a checkpoint */

@@ -84,7 +84,8 @@ static void on_versions(void *ctx, const struct store_reply *reply)
     }
     buf_text(&body, "],\"packages\":");
     put_package_limits(r, &body);
-    buf_text(&body, "}\n");
+    buf_printf(&body, ",\"program_max\":%lld,\"data_max\":%lld}\n", (long long)request_gateway(r)->settings.program_max,
+               (long long)request_gateway(r)->settings.upload_max);
     request_answer(r, 200, "application/json", &body);
 }
 

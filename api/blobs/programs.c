@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* programs.c - stores uploaded programs and packages.
+/* programs.c - stores uploaded programs, packages and data.
  *
  * A program is a tar archive in a blob named by its SHA-256, so equal programs are stored once. A single file is
  * wrapped in a tar. An archive is validated while it arrives: an unsafe path fails the upload, not a later job.
+ *
+ * Data differs from a program only in its size limit.
  *
  * Packages are stored and authorized like programs. Only their manifest is read here: decompressing gigabytes would
  * block the event loop, and workers check every entry anyway.
@@ -31,7 +33,16 @@
 
 #define SHA256_DIGITS 64
 
+struct archive_kind {
+    const char *route, *noun;
+};
+
+static const struct archive_kind programs = {"/programs", "program"}, packages = {"/packages", "archive of packages"},
+                                 data = {"/data", "data"};
+
 struct upload {
+    const struct archive_kind *kind;
+
     struct request *request;
     struct spill   *spill;            /* owned */
     struct spilled *blob;             /* belongs to spill */
@@ -41,7 +52,6 @@ struct upload {
     uint64_t        size;             /* of the body so far */
     char            id[JOB_ID_BYTES]; /* names its quota reservation; the digest is known too late */
 
-    bool            is_packages;
     struct buf      head;     /* of packages: their first MANIFEST_HEAD_BYTES */
     struct manifest manifest; /* zero until the head is complete */
 
@@ -61,9 +71,13 @@ static enum err check_size(const struct upload *u, uint64_t size, struct fault *
 {
     const struct gateway *gw = request_gateway(u->request);
 
-    if (u->is_packages)
+    if (u->kind == &packages)
         return manifest_check_limits(&u->manifest, size, &gw->limits.packages, why);
-    if (size <= (uint64_t)gw->settings.program_max)
+    if (u->kind == &data && size > gw->limits.upload_max)
+        return fault_set(why, ERR_TOO_LARGE,
+                         "the data is larger than %llu bytes (MILLRACE_UPLOAD_MAX); split it, or put it in a bucket",
+                         (unsigned long long)gw->limits.upload_max);
+    if (u->kind == &data || size <= (uint64_t)gw->settings.program_max)
         return ERR_OK;
     return fault_set(why, ERR_TOO_LARGE, "the program is larger than %lld bytes (MILLRACE_PROGRAM_MAX)",
                      (long long)gw->settings.program_max);
@@ -91,7 +105,7 @@ static enum err append(void *ctx, const char *bytes, size_t len, struct fault *w
 
     u->size += len;
     e = check_size(u, u->size, why);
-    if (!e && u->is_packages)
+    if (!e && u->kind == &packages)
         e = add_to_head(u, bytes, len, why);
     if (!e && u->check)
         e = untar_feed(u->check, bytes, len, why);
@@ -129,29 +143,30 @@ static enum err begin(struct upload *u, struct fault *why)
         return e;
     if (u->name)
         write_head(u, &head);
-    else if (!u->is_packages)
+    else if (u->kind != &packages)
         u->check = untar_new(&no_callbacks, NULL);
     e = spill_create(u->spill, NULL, -1, head.len, &u->blob, why);
     buf_free(&head);
     return e;
 }
 
-static void start_upload(struct request *r, bool is_packages)
+static void start_upload(struct request *r, const struct archive_kind *kind)
 {
     struct upload *u = xcalloc(1, sizeof *u);
     struct fault   why;
 
     u->request = r;
-    u->is_packages = is_packages;
-    u->name = is_packages ? NULL : request_query(r, "name");
+    u->kind = kind;
+    u->name = kind == &packages ? NULL : request_query(r, "name");
     u->spill = spill_new(request_gateway(r));
     request_set_state(r, u);
     if (begin(u, &why))
         request_fail_why(r, &why);
 }
 
-static void put_start(struct request *r) { start_upload(r, false); }
-static void put_packages_start(struct request *r) { start_upload(r, true); }
+static void put_start(struct request *r) { start_upload(r, &programs); }
+static void put_packages_start(struct request *r) { start_upload(r, &packages); }
+static void put_data_start(struct request *r) { start_upload(r, &data); }
 
 static void put_body(struct request *r, const char *bytes, size_t len)
 {
@@ -179,7 +194,7 @@ static enum err complete(struct upload *u, struct fault *why)
     struct buf head = {0};
     enum err   e = form_end(u->form, why);
 
-    if (!e && u->is_packages)
+    if (!e && u->kind == &packages)
         return u->head.len < MANIFEST_HEAD_BYTES ? read_manifest(u, why) : ERR_OK; /* else add_to_head has read it */
     if (e || u->check)
         return e ? e : untar_end(u->check, why);
@@ -189,7 +204,7 @@ static enum err complete(struct upload *u, struct fault *why)
     e = tar_end_file(u->size, put_in_blob, u->blob);
     if (!e)
         e = tar_end(put_in_blob, u->blob);
-    return e ? fault_set(why, e, "the program cannot be stored") : ERR_OK;
+    return e ? fault_set(why, e, "the %s cannot be stored", u->kind->noun) : ERR_OK;
 }
 
 void program_answer(struct request *r, int status, const struct blob_info *info)
@@ -250,7 +265,7 @@ static void on_stored(void *ctx, enum err e, const struct fault *why)
     }
     store_tally(request_gateway(u->request)->store, request_caller(u->request)->name, USE_INPUT_BYTES,
                 (int64_t)u->size);
-    program_answer_stored(u->request, u->is_packages ? "/packages" : "/programs", info);
+    program_answer_stored(u->request, u->kind->route, info);
 }
 
 static void on_admitted(void *ctx, const struct denial *denial)
@@ -298,6 +313,7 @@ static void put_gone(struct request *r)
 
 const struct handler program_put_handler = {put_start, put_body, put_end, put_gone};
 const struct handler packages_put_handler = {put_packages_start, put_body, put_end, put_gone};
+const struct handler data_put_handler = {put_data_start, put_body, put_end, put_gone};
 
 struct search {
     struct gateway *gw;
@@ -354,18 +370,20 @@ static void read_id(const struct request *r, char id[static SHA256_DIGITS + 2])
 
 static void answer_lookup(void *ctx, enum err e, const struct fault *why, const struct blob_info *info)
 {
-    struct request *r = ctx;
-    bool            is_packages = request_route(r)->handler == &packages_get_handler;
-    struct fault    missing;
-    char            id[SHA256_DIGITS + 2];
+    struct request            *r = ctx;
+    const struct handler      *handler = request_route(r)->handler;
+    const struct archive_kind *kind = handler == &packages_get_handler ? &packages
+                                      : handler == &data_get_handler   ? &data
+                                                                       : &programs;
+    struct fault               missing;
+    char                       id[SHA256_DIGITS + 2];
 
     if (info) {
         program_answer(r, 200, info);
         return;
     }
     read_id(r, id);
-    fault_set(&missing, ERR_NOT_FOUND, "there is no %s '%.64s'; upload it with PUT %s",
-              is_packages ? "archive of packages" : "program", id, is_packages ? "/packages" : "/programs");
+    fault_set(&missing, ERR_NOT_FOUND, "there is no %s '%.64s'; upload it with PUT %s", kind->noun, id, kind->route);
     request_fail_why(r, e == ERR_NO_BLOB ? &missing : why);
 }
 
@@ -379,3 +397,4 @@ static void get_end(struct request *r)
 
 const struct handler program_get_handler = {NULL, NULL, get_end, NULL};
 const struct handler packages_get_handler = {NULL, NULL, get_end, NULL};
+const struct handler data_get_handler = {NULL, NULL, get_end, NULL};

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* programs.h - /programs and /packages: upload an archive for jobs of the kind run, and check that it is still stored.
- */
+/* programs.h - /programs, /packages and /data: upload an archive for the kind run, and check that it is stored. */
 #ifndef MILLRACE_BLOBS_PROGRAMS_H
 #define MILLRACE_BLOBS_PROGRAMS_H
 
@@ -8,12 +7,12 @@
 #include "common/blob/blob.h"
 
 extern const struct handler program_put_handler, program_get_handler, packages_put_handler, packages_get_handler;
+extern const struct handler data_put_handler, data_get_handler;
 
 /* Answers with the id and size of a stored archive. */
 void program_answer(struct request *r, int status, const struct blob_info *info);
 
-/* Records the caller as a sender of the archive that was just stored, and answers. route: "/programs" or "/packages".
- */
+/* Records the caller as a sender of the archive that was just stored, and answers. route: as "/programs". */
 void program_answer_stored(struct request *r, const char *route, const struct blob_info *info);
 
 /* Calls done, perhaps at once, with the program if the caller can use it; else with ERR_NO_BLOB or ERR_BUCKET_DOWN.

@@ -331,7 +331,7 @@ enum err body_want_blobs(struct body *b, const struct args *args, struct fault *
 
     if (b->kind->refer) /* body_end meets the same error, in its turn */
         (void)b->kind->refer(args, &face, &unused, &(struct fault){0});
-    buf_free(&unused.refs);
+    taken_free(&unused);
     return e || !b->intake ? e : ahead_want_blobs(b->ahead, why);
 }
 

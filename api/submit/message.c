@@ -180,7 +180,7 @@ static enum err check_with_results(struct submit *s, struct fault *why)
     buf_append(&preview.refs, "", 1);
     if (!e)
         e = check_limits(s, &preview, why);
-    buf_free(&preview.refs);
+    taken_free(&preview);
     return e;
 }
 

@@ -68,6 +68,8 @@ static enum err bind_inputs(struct submit *s, struct fault *why)
         free(s->options.values[JOB_OPTION_input_versions]);
         s->options.values[JOB_OPTION_input_versions] = input_objects_write(&l->inputs);
     }
+    if (!e && job_option_check(JOB_OPTION_input_versions, s->options.values[JOB_OPTION_input_versions], why))
+        return fault_set(why, ERR_PARAM, "the addresses and versions of the job's objects are too long; name fewer");
     return e;
 }
 

@@ -370,17 +370,37 @@ static void removal_end(struct pool_job *job, bool is_closing, bool has_begun)
     (void)has_begun;
 }
 
-enum err blob_delete(struct blob_store *b, const char *name, struct fault *why)
+static enum err delete_here(struct blob_store *b, const char *name, struct fault *why)
 {
-    int64_t         size = 0;
-    struct draft    gone;
-    enum err        e = dir_take_away(&b->dir, name, &size, &gone, why);
-    struct removal *r;
+    int64_t      size = 0;
+    struct draft gone;
+    enum err     e = dir_take_away(&b->dir, name, &size, &gone, why);
 
     if (!e) {
         usage_drop(b, (struct blob_usage){.bytes = size, .count = 1});
         discard(b, &gone);
     }
+    return e;
+}
+
+void blob_drop_copy(struct blob_store *b, const char *name)
+{
+    struct blob_info info;
+    struct fault     why;
+    int              fd;
+
+    if (!b->remote || blob_open(b, name, &fd, &info, &why))
+        return;
+    close(fd);
+    if (info.is_copy)
+        (void)delete_here(b, name, &why);
+}
+
+enum err blob_delete(struct blob_store *b, const char *name, struct fault *why)
+{
+    enum err        e = delete_here(b, name, why);
+    struct removal *r;
+
     if (!(b->remote || b->bucket) || !blob_name_is_valid(name) || (e && e != ERR_NO_BLOB))
         return e;
     if (b->bucket) {

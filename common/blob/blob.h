@@ -145,6 +145,9 @@ void blob_fetch(struct blob_store *b, const char *name, blob_opened_fn *done, vo
  * its sweep finds what is left. Likewise with a bucket. */
 enum err blob_delete(struct blob_store *b, const char *name, struct fault *why) MUST_CHECK;
 
+/* Removes a blob from a worker's cache if it is only a copy. */
+void blob_drop_copy(struct blob_store *b, const char *name);
+
 /* names: NUL-terminated, borrowed for the callback. */
 typedef void blob_names_fn(void *ctx, enum err e, const char *const *names, size_t count);
 

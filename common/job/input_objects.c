@@ -7,7 +7,9 @@
 
 #include "common/member.h"
 
-static const char *const names[INPUT_OBJECTS_MAX] = {"object.0", "object.1"};
+static const char *const names[INPUT_OBJECTS_MAX] = {
+    "object.0", "object.1", "object.2",  "object.3",  "object.4",  "object.5",  "object.6",  "object.7",
+    "object.8", "object.9", "object.10", "object.11", "object.12", "object.13", "object.14", "object.15"};
 
 const char *input_object_name(int index) { return names[index]; }
 

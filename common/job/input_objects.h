@@ -14,7 +14,7 @@
 #include "common/buf.h"
 #include "common/job/object.h"
 
-#define INPUT_OBJECTS_MAX 2 /* the operands of a product */
+#define INPUT_OBJECTS_MAX 16 /* each blob of a job may be one */
 
 struct input_objects {
     int                   count;

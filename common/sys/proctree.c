@@ -4,10 +4,17 @@
 
 #include <dirent.h>
 #include <inttypes.h>
+#include <linux/magic.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <sys/vfs.h>
 #include <unistd.h>
+
+#include "common/tempdir.h"
 
 /* The children of one thread. */
 static void append_children_of(struct buf *pids, pid_t pid, const char *thread)
@@ -55,11 +62,41 @@ static uint64_t resident(pid_t pid, bool with_files)
     return (pages - (with_files ? 0 : shared)) * (uint64_t)sysconf(_SC_PAGESIZE);
 }
 
+/* If TMPDIR is a tmpfs, the kernel reports mapped data as shared memory. Returns the bytes that the process maps from
+ * there and cannot write back. */
+static uint64_t mapped_from_tmpfs(pid_t pid)
+{
+    char          path[64], device[32], mapped[32], access[5], *line = NULL;
+    uint64_t      kib = 0, copied, sum = 0;
+    size_t        capacity = 0;
+    bool          is_counted = false;
+    struct statfs disk;
+    struct stat   folder;
+    FILE         *f;
+
+    if (statfs(tempdir(), &disk) || disk.f_type != TMPFS_MAGIC || stat(tempdir(), &folder))
+        return 0;
+    snprintf(device, sizeof device, "%02x:%02x", major(folder.st_dev), minor(folder.st_dev));
+    snprintf(path, sizeof path, "/proc/%d/smaps", (int)pid);
+    f = fopen(path, "re");
+    while (f && getline(&line, &capacity, f) > 0) {
+        if (sscanf(line, "%*x-%*x %4s %*x %31s", access, mapped) == 2)
+            is_counted = strcmp(mapped, device) == 0 && (access[1] != 'w' || access[3] == 'p');
+        else if (is_counted && sscanf(line, "Pss: %" SCNu64, &kib) != 1 &&
+                 sscanf(line, "Anonymous: %" SCNu64, &copied) == 1 && kib > copied)
+            sum += (kib - copied) * 1024;
+    }
+    free(line);
+    if (f)
+        fclose(f);
+    return sum;
+}
+
 /* Proportional set size in bytes, without file-backed pages. */
 static uint64_t proportional(pid_t pid)
 {
     char     path[64], line[128];
-    uint64_t kib, sum = 0;
+    uint64_t kib, sum = 0, before = mapped_from_tmpfs(pid), files;
     bool     has_pss = false;
     FILE    *f;
 
@@ -73,7 +110,12 @@ static uint64_t proportional(pid_t pid)
     }
     if (f)
         fclose(f);
-    return has_pss ? sum : resident(pid, false); /* another user's process, or an old kernel */
+    if (!has_pss) /* another user's process, or an old kernel */
+        return resident(pid, false);
+    files = mapped_from_tmpfs(pid);
+    if (files < before) /* it maps and unmaps while we read */
+        files = before;
+    return sum > files ? sum - files : 0;
 }
 
 static uint64_t sum_of(const struct buf *pids, bool is_exact)

@@ -11,18 +11,12 @@
 #include <unistd.h>
 
 #include "common/clock.h"
+#include "kinds/command/run/files/cache.h"
 #include "worker/objects/objects_impl.h"
 #include "worker/objects/scratch.h"
 
 #define KEPT_MS 30000
 #define WAIT_NS 200000000 /* between two checks for a cancel */
-
-struct download {
-    struct object_work   work;
-    struct input_objects inputs;
-    int                  index; /* of the input in progress */
-    bool                 is_by_version;
-};
 
 /* An input of a product in tiles. */
 struct operand {
@@ -48,7 +42,7 @@ static enum err sign(void *ctx, int part, struct buf *url, struct fault *why)
 static bool has_changed(enum err e) { return e == ERR_OBJECT_CHANGED || e == ERR_NO_OBJECT; }
 
 /* The version's id is used only if the object has changed, because reading by id needs a permission of its own. */
-static enum err transfer(struct download *d, int fd, struct fault *why)
+enum err download_transfer(struct download *d, int fd, struct fault *why)
 {
     const struct object_version *version = &d->inputs.versions[d->index];
     const struct s3_transfer     t = {d->work.call, d->inputs.addresses[d->index], sign, d};
@@ -70,11 +64,14 @@ static enum err transfer(struct download *d, int fd, struct fault *why)
 static enum err fetch(struct download *d, int *out, struct fault *why)
 {
     int      writer, reader;
-    enum err e = scratch_open(d->inputs.versions[d->index].size, &writer, &reader, why);
+    int64_t  size = d->inputs.versions[d->index].size;
+    enum err e;
 
+    (void)cache_free_space((uint64_t)size);
+    e = scratch_open(size, &writer, &reader, why);
     if (e)
         return e;
-    e = transfer(d, writer, why);
+    e = download_transfer(d, writer, why);
     close(writer);
     if (e)
         close(reader);

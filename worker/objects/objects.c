@@ -9,23 +9,26 @@
 
 #define THREADS 512 /* only a bound: a slot has one piece of work at a time */
 
-enum err objects_open(uv_loop_t *loop, const struct settings *settings, struct objects **out, struct fault *why)
+struct objects *objects_new(uv_loop_t *loop, const struct settings *settings)
 {
-    const char     *gateway = *settings->gateway_url ? settings->gateway_url : settings->blob_url;
-    struct objects *o;
+    struct objects *o = xcalloc(1, sizeof *o);
 
-    if (!*gateway)
+    o->settings = settings;
+    o->gateway = *settings->gateway_url ? settings->gateway_url : settings->blob_url;
+    o->threads = s3_threads_new(loop, THREADS);
+    if (uv_mutex_init(&o->lock) || uv_cond_init(&o->has_arrived))
+        abort(); /* out of memory */
+    return o;
+}
+
+enum err objects_check(const struct objects *o, struct fault *why)
+{
+    if (!*o->gateway)
         return fault_set(why, ERR_IO,
                          "the job has s3:// objects, and this worker knows no gateway that signs their URLs: set "
                          "MILLRACE_GATEWAY_URL");
     if (s3_load(why))
         return why->err = ERR_IO;
-    o = *out = xcalloc(1, sizeof *o);
-    o->settings = settings;
-    o->gateway = gateway;
-    o->threads = s3_threads_new(loop, THREADS);
-    if (uv_mutex_init(&o->lock) || uv_cond_init(&o->has_arrived))
-        abort(); /* out of memory */
     return ERR_OK;
 }
 

@@ -16,9 +16,11 @@
 struct objects;     /* one per worker */
 struct object_work; /* lives until its `done` has returned, or until it is cancelled */
 
-/* ERR_IO, with the remedy: the worker has no gateway, or no libcurl. settings: borrowed. */
-enum err objects_open(uv_loop_t *loop, const struct settings *settings, struct objects **out,
-                      struct fault *why) MUST_CHECK;
+/* settings: borrowed. */
+struct objects *objects_new(uv_loop_t *loop, const struct settings *settings);
+
+/* Call before work that needs a bucket. ERR_IO, with the remedy: the worker has no gateway, or no libcurl. */
+enum err objects_check(const struct objects *o, struct fault *why) MUST_CHECK;
 
 /* All work must have been cancelled. The loop must run once more. Accepts NULL. */
 void objects_close(struct objects *o);

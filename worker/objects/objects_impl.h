@@ -44,6 +44,18 @@ enum err signer_ask(struct object_work *w, json_t *request, json_t **answer, str
 /* signer_try for a request whose answer is a URL, which is appended as s3_sign_fn does it. */
 enum err signer_url(struct object_work *w, json_t *request, struct buf *url, struct fault *why) MUST_CHECK;
 
+/* ---- download.c ---- */
+
+struct download {
+    struct object_work   work;
+    struct input_objects inputs;
+    int                  index; /* of the input in progress */
+    bool                 is_by_version;
+};
+
+/* Writes the pinned version of the input d->index to fd. */
+enum err download_transfer(struct download *d, int fd, struct fault *why) MUST_CHECK;
+
 /* With the lock held: closes the operands that no tile has needed lately. */
 void operands_expire(struct objects *o, int64_t now_ms);
 

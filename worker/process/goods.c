@@ -85,6 +85,8 @@ static void on_state(void *ctx, enum err e, const struct fault *why, int fd, con
     come_back(r, e == ERR_NO_BLOB ? ERR_OK : e, why);
 }
 
+static bool is_blob(const char *name) { return *name && input_object_index(name) < 0; }
+
 bool goods_fetch(struct goods *g, struct blob_store *b, const char (*names)[BLOB_NAME_BYTES], int count,
                  const char *state, goods_fn *done, void *ctx)
 {
@@ -94,14 +96,14 @@ bool goods_fetch(struct goods *g, struct blob_store *b, const char (*names)[BLOB
     g->input_count = count;
     for (int i = 0; i < count; i++) {
         g->inputs[i] = -1;
-        awaited += input_object_index(names[i]) < 0;
+        awaited += is_blob(names[i]);
     }
     if (!awaited)
         return false;
     r = send_out(g, awaited, done, ctx);
     for (int i = 0; i < count; i++) {
         r->inputs[i] = (struct input_errand){r, i};
-        if (input_object_index(names[i]) < 0)
+        if (is_blob(names[i]))
             blob_fetch(b, names[i], on_opened, &r->inputs[i]);
     }
     if (*state)

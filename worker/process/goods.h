@@ -39,7 +39,7 @@ struct goods {
 
 typedef void goods_fn(void *ctx, enum err e, const struct fault *why);
 
-/* Opens the inputs, and state, the blob that an earlier attempt has left; "" without. Names of objects are skipped.
+/* Opens the inputs, and state, the blob that an earlier attempt has left; "" without. Skips "" and names of objects.
  * Returns false, and does not call done, if that leaves nothing to open. done gets the first error:
  * ERR_NO_BLOB, ERR_IO, ERR_DISK_FULL. A state that is not there any more is none. */
 bool goods_fetch(struct goods *g, struct blob_store *b, const char (*names)[BLOB_NAME_BYTES], int count,

@@ -109,6 +109,17 @@ enum err order_check(const struct settings *settings, struct commands *const *li
     return (out->is_blob && !out->has_output) || out->member_count > 1 ? refuse_blobs(settings, why) : ERR_OK;
 }
 
+/* Data is fetched only if the host's cache lacks it. */
+static enum err set_data_apart(const struct msg *m, struct order *out, struct fault *why)
+{
+    enum err e = data_read(&out->job.args, m->refs, &out->data, why);
+
+    for (int i = 0; i < out->data.count && !e; i++)
+        *out->job.blobs[out->data.items[i].blob] = '\0';
+    (void)count_inputs(out);
+    return e;
+}
+
 enum err order_read(const struct settings *settings, struct commands *const *lists, const struct share *share,
                     const struct kind_spec *kind, const struct delivery *d, struct order *out, struct fault *why)
 {
@@ -121,7 +132,8 @@ enum err order_read(const struct settings *settings, struct commands *const *lis
     if (e)
         return e;
     out->is_undecodable = false;
-    return order_check(settings, lists, share, kind, d, out, why);
+    e = order_check(settings, lists, share, kind, d, out, why);
+    return e || kind != &run_spec ? e : set_data_apart(d->msg, out, why);
 }
 
 /* Tiles have the mark too: the worker of the last one would otherwise complete the product without its object. */

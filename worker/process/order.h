@@ -10,6 +10,7 @@
 
 #include "common/broker/broker.h"
 #include "common/config.h"
+#include "kinds/command/spec/data.h"
 #include "kinds/decode.h"
 #include "kinds/kind.h"
 
@@ -28,6 +29,8 @@ struct order {
     int64_t        member_count;   /* > 1: the job falls into so many members, and is not computed itself */
     bool           is_recut;       /* the message did not say how it is cut; the args do now */
     struct buf     layout;         /* owned: how their results make one; text with its NUL */
+
+    struct data_sources data; /* points into job.args; the names of its blobs in `job` are "" */
 };
 
 /* Reads a delivery from the queue of this kind. lists: by enum list_of, NULL without. Refuses with an error that ends

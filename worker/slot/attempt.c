@@ -31,14 +31,14 @@
 
 #define RENEW_MS 1000
 #define CHECKPOINT_MS 3000     /* a shorter attempt leaves none: it would cost more than to begin again */
-#define PREPARE_MS 3600000     /* beyond the time limit, to fetch and unpack packages */
+#define PREPARE_MS 3600000     /* beyond the time limit, to fetch and unpack packages and data */
 #define RECORD_RESULT_MAX 8192 /* beyond that a result lies in a blob, if the gateways have them */
 
 const struct kind_spec *attempt_kind(const struct slot *s) { return s->worker->kinds[s->delivery->kind]; }
 
 bool attempt_is_at_work(const struct slot *s) { return s->step >= STEP_BEGIN && s->step <= STEP_LIST; }
 
-/* The time limit of a job with packages starts when they are unpacked. */
+/* The time limit of a job with packages or data starts when they are unpacked. */
 static void check_prepared(struct slot *s)
 {
     int64_t ready_ms = s->is_preparing && s->step == STEP_RUN ? child_ready_ms(slot_child(s, s->delivery->kind)) : 0;
@@ -224,7 +224,7 @@ enum step attempt_fetch(struct slot *s)
         s->is_dead = s->order.is_undecodable;
         return attempt_fail(s, &why);
     }
-    s->is_preparing = s->order.has_packages;
+    s->is_preparing = s->order.has_packages || s->order.data.count;
     s->limit_ms = now_ms + s->order.limit_s * 1000 + (s->is_preparing ? PREPARE_MS : 0);
     if (s->is_detached)
         attempt_renew(s, now_ms);

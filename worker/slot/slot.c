@@ -27,6 +27,7 @@
 #include "worker/inbox/prefetch.h"
 #include "worker/slot/attempt.h"
 #include "worker/slot/checkpoint.h"
+#include "worker/slot/data.h"
 #include "worker/slot/kept.h"
 #include "worker/slot/multislot.h"
 #include "worker/slot/simd.h"
@@ -440,7 +441,7 @@ static const struct {
     [STEP_ASK] = {enter_ask, STEP_CLAIM, false},
     [STEP_BEGIN] = {attempt_begin, STEP_BEGIN, true},
     [STEP_FETCH] = {attempt_fetch, STEP_FETCH, true},
-    [STEP_DOWNLOAD] = {staging_download, STEP_DOWNLOAD, true},
+    [STEP_DOWNLOAD] = {data_download, STEP_DOWNLOAD, true},
     [STEP_RUN] = {attempt_run, STEP_RUN, true},
     [STEP_CHECKPOINT] = {attempt_checkpoint, STEP_CHECKPOINT, true},
     [STEP_PAUSE] = {enter_pause, STEP_PAUSE, true},
@@ -478,6 +479,7 @@ void slot_go(struct slot *s, enum step step)
         if (!steps[step].has_goods) {
             goods_drop(&s->goods);
             staging_drop(s);
+            data_drop(s);
         }
         next = steps[step].enter(s);
     } while (next != step);

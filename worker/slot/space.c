@@ -3,7 +3,7 @@
  *
  *   too little space before RUN  -> RECLAIM -> RUN
  *   the disk became full in RUN  -> RECLAIM -> DRAIN if that helped, else FAIL
- *   no space for packages        -> PAUSE, and a copy through a delay queue
+ *   no space for packages or data -> PAUSE, and a copy through a delay queue
  *
  * The second path is for results of unknown size. The executor's write cannot be repeated, so the job runs again,
  * without counting an attempt. A worker without the shared directory leaves this to the gateway that receives its
@@ -52,7 +52,7 @@ static bool lacks_space_for_packages(const struct slot *s)
 
 enum step space_after_failure(struct slot *s)
 {
-    if (s->step == STEP_DOWNLOAD) /* objects are in TMPDIR, where nothing can be reclaimed */
+    if (s->step == STEP_DOWNLOAD && s->space != SPACE_AWAITED) /* no results can be reclaimed in TMPDIR */
         return STEP_FAIL;
     if (lacks_space_for_packages(s)) {
         log_event(EVENT_PACKAGES_NO_SPACE, SLOT_JOB(s), LOG_TEXT("reason", s->fault.detail));

@@ -18,12 +18,16 @@
 #include "worker/slot/attempt.h"
 #include "worker/slot/slot.h"
 
-static enum err open_objects(struct worker *w, struct fault *why)
+struct objects *staging_objects(struct worker *w)
 {
-    return w->objects ? ERR_OK : objects_open(w->loop, w->settings, &w->objects, why);
+    if (!w->objects)
+        w->objects = objects_new(w->loop, w->settings);
+    return w->objects;
 }
 
-static struct claim claim_of(const struct slot *s)
+static enum err open_objects(struct worker *w, struct fault *why) { return objects_check(staging_objects(w), why); }
+
+struct claim staging_claim(const struct slot *s)
 {
     const struct msg *m = s->delivery->msg;
     struct claim      claim = {.fence = s->lease.fence};
@@ -94,7 +98,7 @@ enum step staging_pin(struct slot *s)
         return STEP_FETCH;
     if (open_objects(s->worker, &why))
         return attempt_fail(s, &why);
-    claim = claim_of(s);
+    claim = staging_claim(s);
     s->staging.work = objects_pin(s->worker->objects, &claim, on_pinned, s);
     return STEP_BEGIN;
 }
@@ -137,9 +141,10 @@ enum step staging_download(struct slot *s)
     if (!input_objects_read(m->options[JOB_OPTION_input_versions], &inputs) || inputs.count < s->order.object_count)
         return attempt_fail(s, &(struct fault){ERR_UNDECODABLE, "the header input names objects that input_versions "
                                                                 "lacks; upgrade all gateways, and submit it again"});
+    inputs.count = s->order.object_count; /* any others are data */
     for (int i = 0; i < inputs.count; i++)
         s->staging.input_bytes[i] = inputs.versions[i].size;
-    claim = claim_of(s);
+    claim = staging_claim(s);
     s->staging.work = objects_download(s->worker->objects, &claim, &inputs, on_downloaded, s);
     return STEP_DOWNLOAD;
 }
@@ -167,7 +172,7 @@ static void on_uploaded(void *ctx, const struct object_outcome *outcome)
 
 static void start_upload(struct slot *s, struct output_file *file)
 {
-    struct claim claim = claim_of(s);
+    struct claim claim = staging_claim(s);
 
     file->address = s->delivery->msg->options[JOB_OPTION_output_object];
     file->content_type = s->done.media[0] ? s->done.media : attempt_kind(s)->result_type;

@@ -5,6 +5,11 @@
 
 #include "worker/worker.h"
 
+/* Returns w->objects, which the first call makes. */
+struct objects *staging_objects(struct worker *w);
+
+struct claim staging_claim(const struct slot *s);
+
 /* For BEGIN: pins the inputs of a job whose submit has not, and binds its message to them. */
 enum step staging_pin(struct slot *s);
 

@@ -22,6 +22,7 @@ spec:
             - {name: MILLRACE_KINDS, value: run}
             - {name: MILLRACE_MEMORY_MAX, value: 2560M}
             - {name: MILLRACE_PACKAGES_CACHE_MAX, value: 5G}
+            - {name: MILLRACE_DATA_CACHE_MAX, value: 4G}
             - {name: MILLRACE_ENVIRONMENTS_FILE, value: /etc/millrace/environments/environments.json}
             - {name: MILLRACE_COMMANDS_FILE, $patch: delete}
             - {name: MILLRACE_POD_NAME, $patch: delete}
@@ -34,5 +35,5 @@ spec:
         - name: environments
           configMap: {name: millrace-environments}
         - {name: commands, $patch: delete}
-        - name: tmp # the caches of packages and programs, a build, and the jobs' folders; beyond it the pod is evicted
+        - name: tmp # the caches of packages, data and programs, a build, the jobs' folders; beyond it the pod is evicted
           emptyDir: {sizeLimit: 16Gi}

@@ -106,6 +106,7 @@ static const char *find_hint(const struct run *r)
     return hint_for(output, (struct hint_facts){.is_sent = sandbox && sandbox->mode != SANDBOX_NONE,
                                                 .has_network = r->command->has_network,
                                                 .has_landlock = sandbox && sandbox->mode == SANDBOX_LANDLOCK,
+                                                .has_data = r->has_data,
                                                 .has_proxy = r->proxy.home != NULL});
 }
 

@@ -30,7 +30,7 @@ static struct kept {
     struct launch   launch; /* this and the next two: what run reads after the start */
     struct command  command;
     struct sandbox  sandbox;
-    struct cached   cached[CACHE_KINDS];
+    struct cached   cached[JOB_CACHED];
     struct handover inputs;
     int             socket;
     int64_t         closed_ms; /* monotonic: when it closed its end; 0: it has not */
@@ -44,7 +44,7 @@ static void end(void)
         return;
     close(kept.socket);
     launch_end(&kept.run);
-    for (int i = 0; i < CACHE_KINDS; i++)
+    for (int i = 0; i < JOB_CACHED; i++)
         cache_close(&kept.cached[i]);
     handover_close(&kept.inputs);
     buf_free(&kept.identity);
@@ -66,6 +66,8 @@ static struct buf identity_of(const struct kept_job *job)
         buf_printf(&text, "%carg %s", 0, arg);
     for (size_t at = 0; (arg = args_next(task->args, "set", &at));)
         buf_printf(&text, "%cset %s", 0, arg);
+    for (int i = 0; i < job->sent->data.count; i++) /* unlike its address, this has an object's version */
+        buf_printf(&text, "%cdata %s", 0, job->data[i].path);
     return text;
 }
 
@@ -302,7 +304,7 @@ enum err kept_reuse(const struct kept_job *job, bool *needs_new)
     return ERR_OK;
 }
 
-enum err kept_start(const struct kept_job *job, const struct launch *launch, struct cached cached[CACHE_KINDS])
+enum err kept_start(const struct kept_job *job, const struct launch *launch, struct cached cached[JOB_CACHED])
 {
     int64_t  begun_ms = mono_ms();
     int      pair[2];
@@ -322,7 +324,7 @@ enum err kept_start(const struct kept_job *job, const struct launch *launch, str
     kept.socket = pair[0];
     kept.identity = identity_of(job);
     kept.inputs.bytes_max = kept.run.memory_max / COPIES_SHARE;
-    for (int i = 0; i < CACHE_KINDS; i++) {
+    for (int i = 0; i < JOB_CACHED; i++) {
         kept.cached[i] = cached[i];
         cached[i].lock = -1;
     }

@@ -12,21 +12,24 @@
 #include "kinds/command/run/launch.h"
 #include "kinds/command/spec/sent.h"
 
+#define JOB_CACHED (CACHE_DATA + INPUT_BLOBS_MAX) /* entries of a job: its program, its packages, then its data */
+
 /* All pointers are borrowed. */
 struct kept_job {
     struct task             *task;
     const struct command    *environment;
     const struct sent       *sent;
     const struct guard_file *files; /* one for each of sent->files */
+    const struct cached     *data;  /* one for each of sent->data */
 };
 
 /* Runs the job in the kept process. Sets *needs_new, and returns ERR_OK, if there is none for this job, or if it died
  * or exceeded its memory: earlier jobs may be the cause. No process is kept then. */
 enum err kept_reuse(const struct kept_job *job, bool *needs_new) MUST_CHECK;
 
-/* Runs the job in a new process, and keeps that. The locks of its program and packages are taken. Returns what a
+/* Runs the job in a new process, and keeps that. The locks of its cache entries are taken. Returns what a
  * task_run returns. */
 enum err kept_start(const struct kept_job *job, const struct launch *launch,
-                    struct cached cached[CACHE_KINDS]) MUST_CHECK;
+                    struct cached cached[JOB_CACHED]) MUST_CHECK;
 
 #endif

@@ -184,6 +184,7 @@ static enum err start(struct run *r, int jobs)
     };
     enum err e;
 
+    r->has_data = sandbox.data != NULL;
     sandbox.folder = &r->folder;
     sandbox.memory_max = r->memory_max;
     if (l->environment)

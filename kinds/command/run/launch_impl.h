@@ -47,6 +47,7 @@ struct run {
     struct lost           lost;
     int64_t               stderr_bytes;
     bool                  is_out_folder; /* the program has left a folder at {out} */
+    bool                  has_data;
 };
 
 /* Makes the folder, and starts guard and program. jobs: the program's end of the socket of a kept process, borrowed;

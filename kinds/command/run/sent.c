@@ -22,8 +22,8 @@
 
 struct job {
     struct sent        sent;
-    struct guard_file *files;               /* owned */
-    struct cached      cached[CACHE_KINDS]; /* lock -1: none was sent */
+    struct guard_file *files;              /* owned */
+    struct cached      cached[JOB_CACHED]; /* lock -1: none was sent */
 };
 
 static bool is_same_file(const char *path, const char *other)
@@ -91,9 +91,12 @@ static bool may_use_warm(const struct task *task, const struct job *j, const str
 
 static enum err launch(struct task *task, struct job *j, const struct command *environment)
 {
+    struct data_view data = {j->cached + CACHE_DATA, j->sent.data.count, sandbox_mode_chosen(), .work = -1};
+
     struct command command = as_command(task, environment, &j->sent, sent_mentions(task->args, SENT_IN),
                                         sent_mentions(task->args, SENT_OUT));
-    struct sandbox sandbox = {.mode = sandbox_mode_chosen(),
+    struct sandbox sandbox = {.mode = data.mode,
+                              .data = data.entry_count ? &data : NULL,
                               .program = path_of(&j->cached[CACHE_PROGRAMS]),
                               .packages = path_of(&j->cached[CACHE_PACKAGES]),
                               .interpreter = environment->argv[0],
@@ -120,7 +123,7 @@ static enum err launch(struct task *task, struct job *j, const struct command *e
                    environment->argv[0]);
     launch.path = path;
     if (task->process)
-        e = kept_start(&(struct kept_job){task, environment, &j->sent, j->files}, &launch, j->cached);
+        e = kept_start(&(struct kept_job){task, environment, &j->sent, j->files, data.entries}, &launch, j->cached);
     else
         e = launch_run(task, &launch);
     free(path);
@@ -173,24 +176,28 @@ static enum err start(struct task *task, struct job *j, const struct command *en
 enum err run_run(struct task *task)
 {
     struct input          in = {task->input, task->input_len, task->refs};
-    struct job            j = {.cached = {{.lock = -1}, {.lock = -1}}};
+    struct job            j = {0};
     const struct command *environment;
     bool                  needs_new = true;
     enum err              e = sent_environment(task->environments, task->args, &environment, &task->why);
 
+    for (int i = 0; i < JOB_CACHED; i++)
+        j.cached[i].lock = -1;
     if (!e)
         e = sent_read(task->args, &in, &j.sent, &task->why);
+    for (int i = 0; i < j.sent.data.count && !e; i++) /* the worker sends the entry in place of the blob */
+        e = cache_adopt(task->blob_fds[j.sent.data.items[i].blob], &j.cached[CACHE_DATA + i], &task->why);
     if (!e)
         j.files = make_files(task, &j.sent);
     if (!e && task->process)
-        e = kept_reuse(&(struct kept_job){task, environment, &j.sent, j.files}, &needs_new);
+        e = kept_reuse(&(struct kept_job){task, environment, &j.sent, j.files, j.cached + CACHE_DATA}, &needs_new);
     else if (!e)
         e = sent_check_quoting(task->args, &j.sent, &task->why);
     if (!e && needs_new)
         e = build_format(task->args) ? build_run(task, environment, j.files) : start(task, &j, environment);
     if (e == ERR_DISK_FULL && (!j.sent.packages || *task->ready_ms))
         (void)cache_evict(); /* for the next attempt */
-    for (int i = 0; i < CACHE_KINDS; i++)
+    for (int i = 0; i < JOB_CACHED; i++)
         cache_close(&j.cached[i]);
     free(j.files);
     sent_free(&j.sent);

@@ -34,7 +34,8 @@ enum {
     ROW_PACKAGES,
     ROW_SET,
     ROW_BUILD,
-    ROW_COLLECT
+    ROW_COLLECT,
+    ROW_DATA
 };
 
 static const struct param params[] = {
@@ -56,6 +57,8 @@ static const struct param params[] = {
                    "requirements, lock or script: in place of arg, builds the packages that the input lists"},
     [ROW_COLLECT] = {"collect", PARAM_INT, 1, 1, false, NAN, "",
                      "1: the result is a tar that also has the files that the program wrote"},
+    [ROW_DATA] = {"data", PARAM_LIST, 1, PARAMS_REST_BYTES - 6, false, NAN, "",
+                  "id of data that was sent, or [PATH=]s3://BUCKET/KEY: read-only files in the working directory"},
     {.type = PARAM_END},
 };
 
@@ -295,7 +298,7 @@ enum err sent_read(const struct args *args, const struct input *in, struct sent 
     mark_lone_blob_as_body(doc);
     e = json_is_object(doc) ? read_refs(doc, args, in, out, why) : refuse_refs(why);
     json_decref(doc);
-    return e;
+    return e ? e : data_read(args, in->refs, &out->data, why);
 }
 
 /* ---- blobs named by parameters ---- */
@@ -368,12 +371,14 @@ static enum err refer(const struct args *args, const struct blobs_face *face, st
         e = refer_archive(args, ROW_PACKAGES, face, blobs, doc, why);
     if (!e)
         e = refer_named(args, face, blobs, doc, why);
+    if (!e)
+        e = data_refer(args, face, blobs, doc, input, why);
     if (body) {
         json_object_set_new(doc, "body", json_integer((json_int_t)json_array_size(blobs)));
         json_array_append(blobs, body);
     }
     if (!e && json_array_size(blobs) > INPUT_BLOBS_MAX)
-        e = fault_set(why, ERR_PARAM, "a job has at most %d blobs, its program, packages and input among them",
+        e = fault_set(why, ERR_PARAM, "a job has at most %d blobs, its program, packages, data and input among them",
                       INPUT_BLOBS_MAX);
     json_object_set(doc, "blobs", blobs);
     text = json_dumps(doc, JSON_COMPACT | JSON_SORT_KEYS);

@@ -7,12 +7,14 @@
  *
  *   program    index of the blob with the program's tar; absent: no files were sent
  *   packages   the same for the archive of Python packages
+ *   data       indexes of the blobs and objects of the parameter `data` (data.h)
  *   named      input files that are separate blobs: name and index
  *   body,size  index and size of the blob that holds the body; absent: the body is in the message
  *   files      the files in the body, in order: name and size; absent: the body is one file */
 #ifndef MILLRACE_COMMAND_SENT_H
 #define MILLRACE_COMMAND_SENT_H
 
+#include "kinds/command/spec/data.h"
 #include "kinds/command/spec/fill.h"
 #include "kinds/command/spec/list.h"
 
@@ -35,6 +37,8 @@ struct sent {
     struct sent_file *files; /* owned */
     size_t            count;
     bool              is_folder; /* the files came with their own names, so {in} is a folder */
+
+    struct data_sources data;
 };
 
 /* ERR_PARAM, ERR_BODY: args and input are inconsistent. Call sent_free even after an error. */

@@ -66,6 +66,9 @@ spec:
             {{- if not (hasKey $.Values.settings "MILLRACE_PACKAGES_CACHE_MAX") }}
             - {name: MILLRACE_PACKAGES_CACHE_MAX, value: 5G}
             {{- end }}
+            {{- if not (hasKey $.Values.settings "MILLRACE_DATA_CACHE_MAX") }}
+            - {name: MILLRACE_DATA_CACHE_MAX, value: 4G}
+            {{- end }}
             {{- else }}
             - name: MILLRACE_POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}

@@ -20,10 +20,12 @@
 #define ORPHAN_S 60   /* age of an abandoned temporary folder; a live one is locked sooner */
 #define SPARE_SHARE 8 /* of the disk: unused entries leave it free for downloads and the jobs' folders */
 #define SPARE_MAX (UINT64_C(2) << 30)
-#define FILES "files"
+#define JOBS_SHARE 16 /* the jobs' own folders need a share of the disk too */
+#define JOBS_MAX (UINT64_C(256) << 20)
 #define BYTES "bytes"
 
-static const char *const kind_names[CACHE_KINDS] = {[CACHE_PROGRAMS] = "programs", [CACHE_PACKAGES] = "packages"};
+static const char *const kind_names[CACHE_KINDS] = {
+    [CACHE_PROGRAMS] = "programs", [CACHE_PACKAGES] = "packages", [CACHE_DATA] = "data"};
 
 static enum err refuse(struct fault *why, const char *what, const char *path)
 {
@@ -60,20 +62,20 @@ static bool is_still_called(int cache, const char *name, int fd)
 
 /* ---- lookup and eviction ---- */
 
-/* Locks the entry and marks it as used. Returns false if it is not in the cache. */
-static bool lock_entry(int cache, const char *path, const char *name, struct cached *out)
+/* Locks the entry and marks it as used. Returns false if it is not in the cache. wait: 0 or LOCK_NB. */
+static bool lock_entry(int cache, const char *path, const char *name, int wait, struct cached *out)
 {
     int fd = openat(cache, name, OPEN_FOLDER);
 
     if (fd < 0)
         return false;
-    if (flock(fd, LOCK_SH) || !is_still_called(cache, name, fd)) {
+    if (flock(fd, LOCK_SH | wait) || !is_still_called(cache, name, fd)) {
         close(fd);
         return false;
     }
     (void)futimens(fd, NULL);
     out->lock = fd;
-    snprintf(out->path, sizeof out->path, "%.400s/%.95s/" FILES, path, name);
+    snprintf(out->path, sizeof out->path, "%.400s/%.95s/" CACHE_FILES, path, name);
     return true;
 }
 
@@ -189,7 +191,13 @@ static bool evict(enum cache_kind kind, uint64_t max, bool is_full)
     return is_any;
 }
 
-bool cache_evict(void) { return evict(CACHE_PROGRAMS, UINT64_MAX, true) || evict(CACHE_PACKAGES, UINT64_MAX, true); }
+bool cache_evict(void)
+{
+    for (enum cache_kind kind = 0; kind < CACHE_KINDS; kind++)
+        if (evict(kind, UINT64_MAX, true))
+            return true;
+    return false;
+}
 
 static uint64_t missing_bytes(uint64_t wanted)
 {
@@ -202,25 +210,48 @@ static uint64_t missing_bytes(uint64_t wanted)
 
 bool cache_free_space(uint64_t bytes)
 {
-    struct listing programs, packages;
-    uint64_t       missing = missing_bytes(bytes);
+    struct listing all[CACHE_KINDS];
+    uint64_t       missing = missing_bytes(bytes), later = 0; /* bytes of the caches after the current one */
 
     if (!missing)
         return true;
-    listing_open(&programs, CACHE_PROGRAMS);
-    listing_open(&packages, CACHE_PACKAGES);
-    while (missing && missing <= programs.bytes + packages.bytes && (evict_next(&programs) || evict_next(&packages)))
-        missing = missing_bytes(bytes);
-    listing_close(&programs);
-    listing_close(&packages);
+    for (enum cache_kind kind = 0; kind < CACHE_KINDS; kind++) {
+        listing_open(&all[kind], kind);
+        later += all[kind].bytes;
+    }
+    for (struct listing *l = all; l < all + CACHE_KINDS; l++) {
+        later -= l->bytes;
+        while (missing && missing <= l->bytes + later && evict_next(l))
+            missing = missing_bytes(bytes);
+        listing_close(l);
+    }
     return !missing;
 }
 
-uint64_t cache_disk_bytes(void)
+static uint64_t disk_bytes(void)
 {
     struct statvfs disk;
 
     return statvfs(tempdir(), &disk) == 0 && disk.f_blocks ? (uint64_t)disk.f_blocks * disk.f_frsize : UINT64_MAX;
+}
+
+uint64_t cache_capacity(void)
+{
+    uint64_t disk = disk_bytes();
+
+    return disk - (disk / JOBS_SHARE < JOBS_MAX ? disk / JOBS_SHARE : JOBS_MAX);
+}
+
+const char *cache_boot_id(void)
+{
+    static char id[64];
+    int         fd = *id ? -1 : open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
+
+    if (fd >= 0) {
+        (void)!read(fd, id, sizeof id - 1);
+        close(fd);
+    }
+    return id;
 }
 
 /* ---- adding an entry ---- */
@@ -232,9 +263,9 @@ static enum err fill(int cache, const struct cache_entry *entry, struct folder *
     int      root = -1, sum = -1;
     enum err e = ERR_OK;
 
-    if (mkdirat(f->fd, FILES, S_IRWXU))
+    if (mkdirat(f->fd, CACHE_FILES, S_IRWXU))
         return errno == EEXIST ? ERR_OK : refuse(why, "making the folder", f->path);
-    if ((root = openat(f->fd, FILES, OPEN_FOLDER)) < 0 ||
+    if ((root = openat(f->fd, CACHE_FILES, OPEN_FOLDER)) < 0 ||
         (sum = openat(f->fd, BYTES, O_WRONLY | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR)) < 0 ||
         ftruncate(sum, (off_t)entry->bytes))
         e = refuse(why, "making the folder", f->path);
@@ -254,7 +285,7 @@ static enum err fill(int cache, const struct cache_entry *entry, struct folder *
 static enum err make_entry(int cache, const char *path, const struct cache_entry *entry, struct folder *f,
                            struct fault *why)
 {
-    uint64_t share = cache_disk_bytes() / SPARE_SHARE;
+    uint64_t share = disk_bytes() / SPARE_SHARE;
     enum err e = entry->check ? entry->check(entry->ctx, why) : ERR_OK;
 
     if (e)
@@ -267,49 +298,103 @@ static enum err make_entry(int cache, const char *path, const struct cache_entry
     return e == ERR_DISK_FULL && cache_evict() ? ERR_OK : e;
 }
 
-/* Makes the entry, or waits while another process makes it. After ERR_OK the caller looks for it again. */
-static enum err add_entry(int cache, const char *path, const struct cache_entry *entry, struct fault *why)
+/* Leaves f closed if another process makes the entry, or has made it. wait: 0 to wait for that, or LOCK_NB. */
+static enum err lock_draft(int cache, const char *path, const char *entry, int wait, struct folder *f,
+                           struct fault *why)
 {
-    struct folder f = {.fd = -1};
-    char          name[CACHE_NAME_BYTES + 1];
-    enum err      e = ERR_OK;
+    char     name[CACHE_NAME_BYTES + 1];
+    enum err e = ERR_OK;
 
-    snprintf(name, sizeof name, ".%.95s", entry->name);
-    snprintf(f.path, sizeof f.path, "%.400s/%s", path, name);
+    snprintf(name, sizeof name, ".%.95s", entry);
+    snprintf(f->path, sizeof f->path, "%.400s/%s", path, name);
     if (mkdirat(cache, name, S_IRWXU) && errno != EEXIST)
-        return refuse(why, "making the folder", f.path);
-    f.fd = openat(cache, name, OPEN_FOLDER);
-    if (f.fd < 0) {
-        e = errno == ENOENT ? ERR_OK : refuse(why, "opening the folder", f.path);
-    } else if (flock(f.fd, LOCK_EX | LOCK_NB)) {
+        return refuse(why, "making the folder", f->path);
+    f->fd = openat(cache, name, OPEN_FOLDER);
+    if (f->fd < 0) {
+        e = errno == ENOENT ? ERR_OK : refuse(why, "opening the folder", f->path);
+    } else if (flock(f->fd, LOCK_EX | LOCK_NB)) {
         /* A shared lock, because the folder may be in use as the entry by the time that we get it. */
-        if (errno != EWOULDBLOCK || (flock(f.fd, LOCK_SH) && errno != EINTR))
-            e = refuse(why, "locking the folder", f.path);
-    } else if (is_still_called(cache, name, f.fd)) {
-        if (faccessat(cache, entry->name, F_OK, 0))
-            e = make_entry(cache, path, entry, &f, why);
-        folder_remove(&f);
+        if (errno != EWOULDBLOCK || (wait != LOCK_NB && flock(f->fd, LOCK_SH) && errno != EINTR))
+            e = refuse(why, "locking the folder", f->path);
+    } else if (is_still_called(cache, name, f->fd)) {
+        if (faccessat(cache, entry, F_OK, 0))
+            return ERR_OK;
+        folder_remove(f);
     }
-    folder_leave(&f);
+    folder_leave(f);
     return e;
 }
 
-enum err cache_open(const struct cache_entry *entry, struct cached *out, struct fault *why)
+static enum err lock_either(enum cache_kind kind, const char *name, int wait, struct cached *out, struct folder *draft,
+                            struct fault *why)
+{
+    char     path[FOLDER_PATH_BYTES];
+    int      cache = -1;
+    enum err e;
+
+    out->lock = draft->fd = -1;
+    name_cache(kind, path);
+    if (mkdir(path, S_IRWXU) && errno != EEXIST)
+        return refuse(why, "making the folder", path);
+    e = open_cache(path, &cache, why);
+    if (e)
+        return e;
+    if (!lock_entry(cache, path, name, wait, out))
+        e = lock_draft(cache, path, name, wait, draft, why);
+    close(cache);
+    return e;
+}
+
+enum err cache_try(enum cache_kind kind, const char *name, struct cached *out, struct folder *draft, struct fault *why)
+{
+    return lock_either(kind, name, LOCK_NB, out, draft, why);
+}
+
+enum err cache_make(const struct cache_entry *entry, struct folder *draft, struct fault *why)
 {
     char     path[FOLDER_PATH_BYTES];
     int      cache = -1;
     enum err e;
 
     name_cache(entry->kind, path);
-    if (mkdir(path, S_IRWXU) && errno != EEXIST)
-        return refuse(why, "making the folder", path);
     e = open_cache(path, &cache, why);
-    if (e)
-        return e;
-    while (!e && !lock_entry(cache, path, entry->name, out))
-        e = add_entry(cache, path, entry, why);
-    close(cache);
+    if (!e) {
+        e = make_entry(cache, path, entry, draft, why);
+        close(cache);
+    }
+    folder_remove(draft);
     return e;
+}
+
+enum err cache_open(const struct cache_entry *entry, struct cached *out, struct fault *why)
+{
+    struct folder draft;
+    enum err      e;
+
+    do {
+        e = lock_either(entry->kind, entry->name, 0, out, &draft, why);
+        if (draft.fd >= 0)
+            e = cache_make(entry, &draft, why);
+    } while (!e && out->lock < 0);
+    return e;
+}
+
+enum err cache_adopt(int lock, struct cached *out, struct fault *why)
+{
+    char link[32], path[FOLDER_PATH_BYTES - sizeof CACHE_FILES] = "";
+
+    snprintf(link, sizeof link, "/proc/self/fd/%d", lock);
+    if (readlink(link, path, sizeof path - 1) < 0 || (out->lock = fcntl(lock, F_DUPFD_CLOEXEC, 0)) < 0)
+        return refuse(why, "opening the entry", link);
+    snprintf(out->path, sizeof out->path, "%s/" CACHE_FILES, path);
+    return ERR_OK;
+}
+
+uint64_t cache_entry_bytes(const struct cached *c)
+{
+    struct stat s;
+
+    return fstatat(c->lock, BYTES, &s, 0) ? 0 : (uint64_t)s.st_size;
 }
 
 void cache_close(struct cached *c)

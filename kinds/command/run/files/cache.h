@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* cache.h - sent programs and packages on this host: unpacked once, read-only, shared by all slots and workers.
+/* cache.h - sent programs, packages and data on this host: unpacked once, read-only, shared by all slots and workers.
  *
  *   TMPDIR/millrace-KIND-UID/NAME/files   the contents
  *                            NAME/bytes   a sparse file of the entry's size, to add up the cache's size
@@ -16,8 +16,9 @@
 #include "kinds/command/run/files/folder.h"
 
 #define CACHE_NAME_BYTES 96
+#define CACHE_FILES "files"
 
-enum cache_kind { CACHE_PROGRAMS, CACHE_PACKAGES, CACHE_KINDS };
+enum cache_kind { CACHE_PROGRAMS, CACHE_PACKAGES, CACHE_DATA, CACHE_KINDS };
 
 struct cache_entry {
     enum cache_kind kind;
@@ -40,16 +41,33 @@ struct cached {
  * errors of check and fill. */
 enum err cache_open(const struct cache_entry *entry, struct cached *out, struct fault *why) MUST_CHECK;
 
+/* The steps of cache_open, for an event loop. Locks the entry; or, if it is missing, its draft; or neither (both -1)
+ * while another process has the draft. Pass a draft to cache_make or folder_leave. ERR_DISK_FULL, ERR_IO. */
+enum err cache_try(enum cache_kind kind, const char *name, struct cached *out, struct folder *draft,
+                   struct fault *why) MUST_CHECK;
+
+/* Makes the entry, and takes the draft. After ERR_OK, try again: it may only have made room. Errors as cache_open. */
+enum err cache_make(const struct cache_entry *entry, struct folder *draft, struct fault *why) MUST_CHECK;
+
+/* Shares the lock (borrowed) of an entry that another process has found. ERR_IO. */
+enum err cache_adopt(int lock, struct cached *out, struct fault *why) MUST_CHECK;
+
+uint64_t cache_entry_bytes(const struct cached *c);
+
 void cache_close(struct cached *c);
 
-/* For a full disk: evicts the least recently used program, or else packages. Returns false if all are in use. */
+/* For a full disk: evicts the least recently used entry of the first kind that has an unused one. False: none has. */
 bool cache_evict(void);
 
 /* Evicts until the disk has this many free bytes. Returns false if that is not possible, as when they are more than the
  * caches hold: then nothing is evicted. */
 bool cache_free_space(uint64_t bytes);
 
-/* The size of the disk that holds the caches; UINT64_MAX if it is unknown. */
-uint64_t cache_disk_bytes(void);
+/* The most that the entries of one job can take: the size of the disk, less some room for the jobs' folders. */
+uint64_t cache_capacity(void);
+
+/* For the names of entries. Files are not synced, so a crash of the host may truncate them; this keeps those from being
+ * used. Static, and not for threads. */
+const char *cache_boot_id(void);
 
 #endif

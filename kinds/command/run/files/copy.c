@@ -17,9 +17,6 @@
 #include "common/buf.h"
 #include "kinds/command/run/files/folder.h"
 
-/* An earlier mtime means "no time", as in reproducible archives; zip could not store it. */
-#define YEAR_1981 347155200
-
 struct copying {
     int    folder;
     time_t time;   /* shared by all files without a time, or the copy order would decide what make rebuilds */
@@ -95,7 +92,7 @@ static bool copy_linked_file(struct copying *c, const FTSENT *entry, const char 
     return false;
 }
 
-static bool copy_link(const char *path, int folder, const char *name)
+bool copy_link(const char *path, int folder, const char *name)
 {
     char target[PATH_MAX] = "";
 

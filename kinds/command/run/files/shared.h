@@ -6,8 +6,13 @@
 #ifndef MILLRACE_COMMAND_SHARED_H
 #define MILLRACE_COMMAND_SHARED_H
 
+#include <fts.h>
 #include <stdbool.h>
 #include <sys/stat.h>
+
+#include "common/err.h"
+
+#define SHARED_ENTRIES_MAX 1000 /* a folder with more is shared as a whole, since each entry costs each job time */
 
 /* Never 0, which the files from a tar have. */
 static inline long shared_mark_ns(const struct stat *s) { return 1 + (long)(s->st_ino % 999999999); }
@@ -17,5 +22,14 @@ static inline bool file_is_shared(const struct stat *s)
 {
     return !(s->st_mode & (S_IWUSR | S_IWGRP | S_IWOTH)) && s->st_mtim.tv_nsec == shared_mark_ns(s);
 }
+
+/* Marks a file or folder. False: see errno. */
+bool shared_mark(int folder, const char *path);
+
+/* Marks all files below root, and the folders that are shared as a whole. ERR_DISK_FULL, ERR_IO. */
+enum err shared_mark_all(const char *root, struct fault *why) MUST_CHECK;
+
+/* Calls visit for root and all below it, without following symlinks. False, as from visit: see errno. */
+bool folder_walk(const char *root, bool (*visit)(void *ctx, FTS *walk, FTSENT *entry), void *ctx);
 
 #endif

@@ -154,7 +154,9 @@ static enum err feed_all(struct unpacking *u, int fd, uint64_t bytes, const stru
     for (uint64_t at = 0; at < bytes && !e;) {
         ssize_t got = pread(fd, chunk, CHUNK_BYTES, (off_t)at);
 
-        if (got > 0) {
+        if (u->order->is_cancelled && atomic_load(u->order->is_cancelled)) {
+            e = fault_set(why, ERR_IO, "unpacking was cancelled");
+        } else if (got > 0) {
             check->add(check->ctx, chunk, (size_t)got);
             at += (uint64_t)got;
             e = feed(u, chunk, (size_t)got, why);

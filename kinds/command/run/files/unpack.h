@@ -3,6 +3,7 @@
 #ifndef MILLRACE_COMMAND_UNPACK_H
 #define MILLRACE_COMMAND_UNPACK_H
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -21,6 +22,8 @@ struct unpack_order {
     bool     is_writable;          /* else the files are read-only and keep the tar's mtimes */
     bool     is_gzip;              /* the tar is compressed, so its size is no bound: */
     uint64_t files_max, bytes_max; /* then it may have this many entries, of this total size */
+
+    const atomic_bool *is_cancelled; /* optional: another thread ends the work with ERR_IO */
 };
 
 /* Extracts the first `bytes` bytes of fd. ERR_DIGEST: the check failed. ERR_BODY: not an acceptable tar. ERR_DISK_FULL,
@@ -28,7 +31,7 @@ struct unpack_order {
 enum err unpack(int fd, uint64_t bytes, const struct unpack_order *order, const struct unpack_check *check,
                 struct fault *why) MUST_CHECK;
 
-/* A program or packages, in a blob. */
+/* A program, packages or data, in a blob. */
 struct archive {
     const char *id; /* its SHA-256 */
     int         fd;

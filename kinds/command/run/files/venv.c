@@ -15,8 +15,6 @@
 #include "kinds/command/spec/manifest.h"
 
 #define BLOCK_BYTES 4096 /* a file or folder takes up to this much more than its size */
-#define JOBS_SHARE 16    /* the jobs' own folders need a share of the disk too */
-#define JOBS_MAX (UINT64_C(256) << 20)
 #define BUILD_REMEDY "Pass a requirements.txt as the packages, so that the fleet builds them"
 
 struct order {
@@ -93,18 +91,13 @@ static enum err fill(const void *ctx, int root, struct fault *why)
     return e ? e : add_interpreter(o, root, why);
 }
 
-/* Files are not synced, so a crash of the host may truncate them. The boot id keeps those from being used. */
 static void name_entry(const struct order *o, char name[CACHE_NAME_BYTES])
 {
-    char           boot[64], hex[SHA256_HEX_BYTES];
-    int            fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
-    ssize_t        len = fd < 0 ? 0 : read(fd, boot, sizeof boot);
+    char           hex[SHA256_HEX_BYTES];
     struct sha256 *sum = sha256_new();
     char          *real = realpath(o->listed, NULL); /* changes when /usr/bin/python3 gets another version */
 
-    if (fd >= 0)
-        close(fd);
-    sha256_add(sum, boot, len > 0 ? (size_t)len : 0);
+    sha256_add(sum, cache_boot_id(), strlen(cache_boot_id()));
     if (real)
         sha256_add(sum, real, strlen(real) + 1);
     free(real);
@@ -118,12 +111,10 @@ static void name_entry(const struct order *o, char name[CACHE_NAME_BYTES])
 static enum err check_size(const struct order *o, const struct package_limits *limits, uint64_t *bytes,
                            struct fault *why)
 {
-    uint64_t disk = cache_disk_bytes(), spare = disk / JOBS_SHARE < JOBS_MAX ? disk / JOBS_SHARE : JOBS_MAX;
-
     if (manifest_check_limits(&o->manifest, o->packages->bytes, limits, why))
         return why->err = ERR_PARAM;
     *bytes = o->manifest.bytes + (o->manifest.files + 1) * BLOCK_BYTES;
-    if (*bytes <= limits->cache_max && *bytes <= disk - spare)
+    if (*bytes <= limits->cache_max && *bytes <= cache_capacity())
         return ERR_OK;
     return fault_set(why, ERR_PARAM,
                      "the packages need %llu bytes on the worker; leave some out, or have the operator %s",

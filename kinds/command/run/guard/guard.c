@@ -397,6 +397,8 @@ static enum err start_program(const struct guard_order *o, const struct ends *en
 
     if (!e && o->sandbox && o->sandbox->program)
         e = copy_program(o, why);
+    if (!e && o->sandbox && o->sandbox->data)
+        e = data_show(o->sandbox->data, openat(o->folder->fd, SANDBOX_WORK, OPEN_FOLDER), why);
     if (!e && is_cut(ends->lifeline)) /* then the input may be that of the next job already */
         e = refuse_cut(why);
     if (!e && o->sandbox && o->sandbox->mode == SANDBOX_LANDLOCK)
@@ -547,6 +549,8 @@ static _Noreturn void be_guard(const struct guard_order *o, struct ends *ends)
     tree_kill();
     if (!is_cut(ends->lifeline) && write(ends->report, &report, sizeof report) == (ssize_t)sizeof report)
         await_end_of(ends->lifeline); /* the executor takes what lies in the folder */
+    if (o->sandbox && o->sandbox->data)
+        data_end(o->sandbox->data);
     folder_remove(&folder);
     _exit(EXIT_SUCCESS);
 }

@@ -14,7 +14,7 @@
     "(/(etc|opt|srv|var|home|root|mnt|media|data|scratch|nfs|gpfs|lustre|Users|Volumes)/|~/|\\.\\./|"                  \
     "(/job|/[^ ]*/millrace-run-[^/ ]*)/([^iotsw]|i[^n]|o[^u]|t[^m]|s[^t]|w[^o]))"
 
-enum when { SENT, NO_UNIX_SOCKETS, NO_NETWORK, LANDLOCK, PROXIED, UNPROXIED };
+enum when { SENT, NO_UNIX_SOCKETS, NO_NETWORK, LANDLOCK, PROXIED, UNPROXIED, DATA };
 
 static const struct {
     enum when   when;
@@ -42,6 +42,9 @@ static const struct {
     {SENT, ABOUT("(" DENIED "|" MISSING ")", ELSEWHERE),
      "a job sees only the system's programs and its own files. Send a file with --with, or have the operator add its "
      "folder to \"folders\" of the environment"},
+    {DATA, DENIED "|[Rr]ead-only file|readonly database|resource busy|not permitted|cross-device|other links? --",
+     "large sent files, and their folders of over 1,000 entries, are read-only. Write to another name or folder, or "
+     "change a copy: cat FILE > COPY"},
 };
 
 static bool applies(enum when when, struct hint_facts facts)
@@ -55,6 +58,8 @@ static bool applies(enum when when, struct hint_facts facts)
         return !facts.has_network;
     case LANDLOCK:
         return facts.has_landlock;
+    case DATA:
+        return facts.has_data;
     case PROXIED:
         return facts.has_proxy;
     case UNPROXIED:

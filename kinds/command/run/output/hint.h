@@ -7,7 +7,7 @@
 #include <stdbool.h>
 
 struct hint_facts {
-    bool is_sent, has_network, has_landlock;
+    bool is_sent, has_network, has_landlock, has_data;
     bool has_proxy; /* see syscall_proxy.h */
 };
 

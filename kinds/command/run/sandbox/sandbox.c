@@ -237,6 +237,21 @@ static enum err expose_extras(const struct sandbox *box, const char *root, bool 
     return e;
 }
 
+/* Call it once the private folder is mounted. */
+static enum err expose_data(const struct data_view *data, const char *root, struct fault *why)
+{
+    struct mount_attr read_only = {.attr_set = MOUNT_ATTR_RDONLY | MOUNT_ATTR_NOSUID};
+    char              path[2 * PATH_BYTES];
+
+    for (size_t i = 0; data && i < data->place_count; i++) {
+        snprintf(path, sizeof path, "%s" SANDBOX_HOME "/" SANDBOX_WORK "/%s", root, data->places[i].path);
+        if (mount(data->places[i].source, path, NULL, MS_BIND, NULL) ||
+            mount_setattr(AT_FDCWD, path, 0, &read_only, sizeof read_only))
+            return refuse(why, "mounting", data->places[i].path);
+    }
+    return ERR_OK;
+}
+
 static enum err expose_devices(const char *root, struct fault *why)
 {
     static const char *const links[][2] = {
@@ -347,6 +362,8 @@ static enum err build_root(const struct sandbox *box, struct fault *why)
         e = make_writable(box, root, home, scratch, why);
     if (!e)
         e = expose_extras(box, root, true, why);
+    if (!e)
+        e = expose_data(box->data, root, why);
     /* /proc is read-only because root can write to /proc/sys without capabilities. If parts of the host's /proc are
      * masked, as in a container, the kernel refuses the mount and the sandbox has no /proc. */
     if (!e)

@@ -19,6 +19,7 @@
 
 #include "common/sys/sandbox_mode.h"
 #include "common/err.h"
+#include "kinds/command/run/files/data.h"
 #include "kinds/command/run/files/folder.h"
 
 #define SANDBOX_HOME "/job"          /* the private folder */
@@ -30,6 +31,7 @@ struct sandbox {
     const struct folder *folder;
     const char          *program;     /* folder whose files are copied to SANDBOX_WORK; NULL: none */
     const char          *packages;    /* folder of a virtual environment, shown read-only; NULL: none */
+    struct data_view    *data;        /* shown read-only in SANDBOX_WORK; NULL: none */
     const char          *interpreter; /* absolute path; its whole installation is visible */
     char *const         *folders;     /* more absolute paths to show read-only; NULL-terminated, or NULL */
     uint64_t             memory_max;  /* size of /dev/shm in bytes, whose files count for no process; > 0 */

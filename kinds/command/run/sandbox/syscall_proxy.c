@@ -24,6 +24,7 @@
 #include <unistd.h>
 
 #include "common/str.h"
+#include "kinds/command/run/files/shared.h"
 #include "kinds/command/run/sandbox/descriptors.h"
 #include "kinds/command/run/sandbox/process.h"
 
@@ -109,10 +110,18 @@ static bool is_in_home(const struct syscall_proxy *p, const char *link)
     return readlink(link, path, sizeof path - 1) > 0 && strncmp(path, p->home, len) == 0 && path[len] == '/';
 }
 
+/* Data is in the private folder too, as hard links into the host's cache. Its mode does not stop us if we are root. */
+static bool is_data(int fd)
+{
+    struct stat s;
+
+    return fstat(fd, &s) || file_is_shared(&s);
+}
+
 struct change {
     enum { MODE, TIMES, SIZE } what;
     uint64_t value;   /* for TIMES the address of the times; 0: now */
-    int      outside; /* what to return for a file outside the private folder */
+    int      outside; /* what to return for data, or a file outside the private folder */
 };
 
 static int apply(const struct call *c, const char *link, struct change change)
@@ -136,7 +145,7 @@ static int change_file(const struct call *c, struct target target, struct change
     if (fd < 0)
         return fd;
     snprintf(link, sizeof link, SELF "fd/%d", fd);
-    result = is_in_home(c->proxy, link) ? apply(c, link, change) : change.outside;
+    result = is_in_home(c->proxy, link) && !is_data(fd) ? apply(c, link, change) : change.outside;
     close(fd);
     return result;
 }
@@ -164,9 +173,21 @@ static int install_fd(const struct call *c, int fd, int flags)
     return result;
 }
 
+/* The program can link data into the folder. Returns -1 with errno. */
+static int open_own(int folder, const char *name, int flags)
+{
+    const int passed = O_CREAT | O_EXCL | O_TMPFILE, own = O_RDWR | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
+    int       fd = openat(folder, name, (flags & passed) | own, S_IRUSR | S_IWUSR);
+
+    if (fd < 0 || !(is_data(fd) || ((flags & O_TRUNC) && ftruncate(fd, 0))))
+        return fd;
+    close(fd);
+    errno = EACCES;
+    return -1;
+}
+
 static int open_shm(const struct call *c, uint64_t address, int flags)
 {
-    const int   passed = O_CREAT | O_EXCL | O_TRUNC | O_TMPFILE, own = O_RDWR | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
     char        path[PATH_MAX];
     const char *name;
 
@@ -174,8 +195,7 @@ static int open_shm(const struct call *c, uint64_t address, int flags)
         name = read_path(c, address, path) && strcmp(path, P_tmpdir) == 0 ? "." : NULL;
     else
         name = shm_name(c, address, path);
-    return name ? install_fd(c, openat(c->proxy->shm, name, (flags & passed) | own, S_IRUSR | S_IWUSR), flags)
-                : TO_KERNEL;
+    return name ? install_fd(c, open_own(c->proxy->shm, name, flags), flags) : TO_KERNEL;
 }
 
 static int link_shm(const struct call *c, uint64_t from_address, uint64_t to_address)

@@ -137,7 +137,7 @@ def test_uploads_programs_and_inputs_count_as_bytes(fleet):
                    for folder, _, names in os.walk(fleet.blob_dir) for name in names)
     refused(ann("PUT", f"/blobs?sha256={'0' * 64}", data=half), 400, "bad-digest")
     blob, before = ann.made("PUT", "/blobs", data=half), files()
-    for call in calls:
+    for call in *calls, ("PUT", "/data?name=a"):
         assert is_over(ann(*call, data=half, gateway=fleet.gateways[1]), "bytes")
         refused(ann(*call, data=half * 2), 413, "too-large", "1048576")
     assert ann("GET", "/healthz").ok and files() == before

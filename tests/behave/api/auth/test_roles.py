@@ -71,6 +71,8 @@ CALLS = {  # (method, path): access letters, the type of "{id}", query, body
     ("GET", "/programs/{id}"): (SEE, "program"),
     ("PUT", "/packages"): (SUBMIT, None, "", archive({})),
     ("GET", "/packages/{id}"): (SEE, "packages"),
+    ("PUT", "/data"): (SUBMIT, None, "name=a.bin", b"1"),
+    ("GET", "/data/{id}"): (SEE, "data"),
     ("GET", "/environments"): (FLEET, None),
     ("GET", "/objects"): (SUBMIT, None),
     ("POST", "/jobs/{id}/objects"): (EVERYBODY, "job"),
@@ -133,6 +135,7 @@ MAKE_OBJECT = {
     "blob": lambda ann: ann.made("PUT", "/blobs", data=b"x"),
     "program": lambda ann: ann.made("PUT", "/programs?name=a.sh", data=b"echo of ann"),  # differs from CALLS' program
     "packages": lambda ann: ann.made("PUT", "/packages", data=archive({"of": "ann"})),
+    "data": lambda ann: ann.made("PUT", "/data?name=a.bin", data=b"of ann"),
     "result": lambda _: f"{uuid.uuid4()}-1",
     "kind": lambda _: "image",
     "dead": lambda _: str(uuid.uuid4()),

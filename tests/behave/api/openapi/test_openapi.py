@@ -51,7 +51,7 @@ SCHEDULE = {"cron": "0 0 29 2 *", "job": {"kind": "hash", "params": {"iterations
             "name": "leap day", "overlap": "run", "missed": "once"}
 BULK_PATHS = {"cancel": "/jobs", "retry": "/jobs/retry", "forget": "/jobs/forget"}
 SENDER = {"Authorization": "Bearer secret"}  # sending a program needs a key, even on an otherwise open gateway
-PROGRAM_PATHS = ("/programs", "/packages", "/jobs/run")
+PROGRAM_PATHS = ("/programs", "/packages", "/data", "/jobs/run")
 
 
 class Client:
@@ -409,6 +409,12 @@ def program_calls(client):
     client("PUT", "/programs", 415, data=b"x", headers={"Content-Encoding": "br"})
     client("GET", "/programs/{id}", 200, program)
     client("GET", "/programs/{id}", 404, NO_ID)
+    data = client("PUT", "/data", 201, query="name=ref.fa", data=b"ACGT").json()["id"]
+    client("PUT", "/data", 200, query="name=ref.fa", data=b"ACGT")
+    client("PUT", "/data", 400, data=b"no archive")
+    client("PUT", "/data", 415, data=b"x", headers={"Content-Encoding": "br"})
+    client("GET", "/data/{id}", 200, data)
+    client("GET", "/data/{id}", 404, NO_ID)
     packages = client("PUT", "/packages", 201, data=archive({})).json()["id"]
     client("PUT", "/packages", 200, data=archive({}))
     client("PUT", "/packages", 400, data=b"no archive")
@@ -585,6 +591,7 @@ def no_blob_space(client):
     for method, path, query, body in (
             ("POST", "/matrix_multiplication", "", row), ("PUT", "/blobs", "", 2 * LARGE),
             ("PUT", "/blobs/{id}", "", 2 * LARGE), ("PUT", "/programs", "name=x", 2 * LARGE),
+            ("PUT", "/data", "name=x", 2 * LARGE),
             ("PUT", "/packages", "", archive({"noise": os.urandom(2 * len(LARGE))})),
             ("PUT", "/enqueue", "iterations=1", 2 * LARGE),
             ("POST", "/jobs/hash", "iterations=1", 2 * LARGE)):

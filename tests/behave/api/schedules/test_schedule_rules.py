@@ -271,9 +271,10 @@ def test_schedule_deleted_by_0_2_0_releases_its_blob(fleet: Any, ann: Caller) ->
 
 def test_program_and_blob_are_kept_again_after_redis_has_lost_its_data(fleet: Any, ann: Caller) -> None:
     blob = ann.made("PUT", "/blobs", data=b"weekly")
-    path = make(ann, run(program=new_program(ann), blob=f"{blob}/data"))
+    data = ann.made("PUT", "/data?name=ref", data=b"weekly")
+    path = make(ann, run(program=new_program(ann), blob=f"{blob}/data", data=data))
     before = sorted(blobs_held_by(fleet, path))
-    assert len(before) == 2
+    assert len(before) == 3
     fleet.servers.store().flushall()
     eventually(lambda: sorted(blobs_held_by(fleet, path)) == before, deadline=30)
     refused(ann("DELETE", f"/blobs/{blob}"), 409, "wrong-state")

@@ -226,6 +226,17 @@ def test_key_can_use_only_programs_that_it_sent(fleet, ann):
         assert result(caller, run(caller, program).json()["id"]) == b"secret\n"
 
 
+def test_key_can_use_only_data_that_it_sent_even_if_a_host_has_it(fleet, ann):
+    bob, data = Caller(fleet, "bob"), ann.made("PUT", "/data?name=ref", data=b"secret")
+    path = f"/jobs/run?data={data}&arg=cat&arg=ref"
+    assert result(ann, ann.made("POST", path)) == b"secret"
+    refused(bob("GET", f"/data/{data}"), 404, "not-found")
+    refused(bob("POST", path), 422, "no-blob", "PUT /data")
+    refused(run(bob, data), 422, "no-blob")
+    assert bob("PUT", "/data?name=ref", data=b"secret").status_code == 201
+    assert result(bob, bob.made("POST", path)) == b"secret"
+
+
 def test_a_program_of_release_0_2_is_open_until_it_is_sent_again(fleet, ann):
     bob, program = Caller(fleet, "bob"), ann.made("PUT", "/programs?name=a.sh", data=b"echo old")
     for marker in pathlib.Path(fleet.blob_dir).rglob(f"{program[:8]}-*.by-*"):

@@ -10,7 +10,6 @@ import json
 import os
 import platform
 import random
-import subprocess
 
 import pytest
 from run_jobs import KEY, PYTHON, SERVE, failed, output, python, start_gateway, submit
@@ -18,6 +17,7 @@ from run_jobs import KEY, PYTHON, SERVE, failed, output, python, start_gateway, 
 from harness import eventually, refused
 from lacking import LANDLOCK, lacking
 from package_uploads import ABI, MIB, SITE, archive, cached, pear, upload
+from run_workers import small_disk, start_worker  # noqa: F401 (fixtures)
 
 SHOW = "import pear; print(pear.version)"
 
@@ -25,28 +25,6 @@ SHOW = "import pear; print(pear.version)"
 @pytest.fixture(scope="module")
 def no_workers(standing_servers, make_standing_fleet, tmp_path_factory):
     return start_gateway(standing_servers, make_standing_fleet, tmp_path_factory.mktemp("packages"))
-
-
-@pytest.fixture
-def start_worker(no_workers):
-    workers = []
-
-    def start(*arguments, **settings):
-        workers.append(no_workers.start_worker(*arguments, **{"MILLRACE_KINDS": "run", "MILLRACE_SLOTS": 2} | settings))
-        return workers[-1]
-    yield start
-    for worker in workers:
-        worker.stop()
-
-
-@pytest.fixture
-def small_disk(tmp_path):
-    mounted = subprocess.run(["mount", "-t", "tmpfs", "-o", "size=32m", "tmpfs", tmp_path], check=False, text=True,
-                             capture_output=True)
-    if mounted.returncode:
-        pytest.skip(f"no tmpfs can be mounted here: {mounted.stderr.strip()}")
-    yield tmp_path
-    subprocess.run(["umount", "--lazy", tmp_path], check=True)
 
 
 class TestUpload:

@@ -1,0 +1,176 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* data.c - makes the mount points or hard links for a job's data.
+ *
+ * Spare trees are in the cache entry, as spares-INODE/INODE: the inodes of the original folder and of the tree. Their
+ * top folder is writable there, because only such a folder can be moved. */
+#include "kinds/command/run/files/data.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/buf.h"
+#include "kinds/command/run/files/copy.h"
+#include "kinds/command/run/files/shared.h"
+
+struct showing {
+    struct data_view    *view;
+    const struct cached *entry; /* that is walked */
+};
+
+static const char *path_in(const struct showing *s, const FTSENT *entry)
+{
+    return entry->fts_path + strlen(s->entry->path) + 1;
+}
+
+/* Takes source. */
+static void add_place(struct data_view *v, const char *path, char *source, ino_t inode)
+{
+    v->places = xrealloc(v->places, (v->place_count + 1) * sizeof *v->places);
+    v->places[v->place_count++] = (struct data_place){xstrdup(path), source, inode};
+}
+
+/* ---- with namespaces. Here and below, false means: see errno ---- */
+
+static bool add_mount_point(const struct showing *s, const FTSENT *entry)
+{
+    const char *path = path_in(s, entry);
+    int         work = s->view->work;
+
+    if (entry->fts_info == FTS_D ? mkdirat(work, path, S_IRWXU) : mknodat(work, path, S_IFREG | S_IRUSR, 0))
+        return false;
+    add_place(s->view, path, xstrdup(entry->fts_path), 0);
+    return shared_mark(work, path);
+}
+
+/* ---- without ---- */
+
+static bool link_entry(void *ctx, FTS *walk, FTSENT *entry)
+{
+    const struct showing *s = ctx;
+    const char           *path = path_in(s, entry);
+    int                   work = s->view->work;
+
+    (void)walk;
+    if (entry->fts_info == FTS_D)
+        return !mkdirat(work, path, S_IRWXU);
+    if (entry->fts_info == FTS_DP)
+        return shared_mark(work, path);
+    if (entry->fts_info == FTS_SL)
+        return copy_link(entry->fts_path, work, path);
+    errno = ENOTSUP; /* the file system has lost the mark, so nothing would protect the file */
+    return file_is_shared(entry->fts_statp) && !linkat(AT_FDCWD, entry->fts_path, work, path, 0);
+}
+
+static bool take_spare(const char *spares, int work, const char *path)
+{
+    DIR *list = opendir(spares);
+    bool is_taken = false;
+
+    if (!list)
+        return false;
+    for (const struct dirent *tree; !is_taken && (tree = readdir(list));)
+        is_taken = *tree->d_name != '.' && !renameat(dirfd(list), tree->d_name, work, path);
+    closedir(list);
+    return is_taken;
+}
+
+static bool add_tree(struct showing *s, const FTSENT *entry)
+{
+    const char *path = path_in(s, entry);
+    int         work = s->view->work;
+    char        spares[FOLDER_PATH_BYTES + 32];
+    struct stat tree;
+    bool        is_made;
+
+    snprintf(spares, sizeof spares, "%s/../spares-%ju", s->entry->path, (uintmax_t)entry->fts_statp->st_ino);
+    is_made = take_spare(spares, work, path) ? shared_mark(work, path) : folder_walk(entry->fts_path, link_entry, s);
+    if (!is_made || fstatat(work, path, &tree, 0))
+        return false;
+    add_place(s->view, path, xstrdup(spares), tree.st_ino);
+    return true;
+}
+
+/* The job cannot change the tree, but it may have renamed it and put another folder in its place. */
+static void return_tree(int work, const struct data_place *place)
+{
+    char        spare[PATH_MAX];
+    struct stat tree, home;
+
+    if (fstatat(work, place->path, &tree, AT_SYMLINK_NOFOLLOW) || fstat(work, &home) || tree.st_ino != place->inode ||
+        tree.st_dev != home.st_dev || !file_is_shared(&tree))
+        return;
+    snprintf(spare, sizeof spare, "%s/%ju", place->source, (uintmax_t)place->inode);
+    (void)mkdir(place->source, S_IRWXU);
+    if (!fchmodat(work, place->path, S_IRWXU, 0))
+        (void)renameat(work, place->path, AT_FDCWD, spare); /* otherwise it is deleted with the job's folder */
+}
+
+/* ---- the walk ---- */
+
+static bool is_in_later_entry(const struct showing *s, const char *path)
+{
+    char other[FOLDER_PATH_BYTES + PATH_MAX];
+
+    for (const struct cached *later = s->entry + 1; later < s->view->entries + s->view->entry_count; later++) {
+        snprintf(other, sizeof other, "%s/%s", later->path, path);
+        if (!lstat(other, &(struct stat){0}))
+            return true;
+    }
+    return false;
+}
+
+/* Enters only real folders of the working directory, so no path leads through a symlink. */
+static bool show_entry(void *ctx, FTS *walk, FTSENT *entry)
+{
+    struct showing *s = ctx;
+    bool            is_folder = entry->fts_info == FTS_D;
+    const char     *path;
+    struct stat     present;
+
+    if (!entry->fts_level || entry->fts_info == FTS_DP)
+        return true;
+    path = path_in(s, entry);
+    if (!fstatat(s->view->work, path, &present, AT_SYMLINK_NOFOLLOW))
+        return S_ISDIR(present.st_mode) || !fts_set(walk, entry, FTS_SKIP);
+    if (is_folder && (!file_is_shared(entry->fts_statp) || is_in_later_entry(s, path)))
+        return !mkdirat(s->view->work, path, ACCESSPERMS);
+    (void)fts_set(walk, entry, FTS_SKIP);
+    if (s->view->mode == SANDBOX_NAMESPACES && entry->fts_info != FTS_SL)
+        return add_mount_point(s, entry);
+    return is_folder ? add_tree(s, entry) : link_entry(s, walk, entry);
+}
+
+enum err data_show(struct data_view *v, int work, struct fault *why)
+{
+    struct showing s = {v, v->entries};
+    mode_t         mask = umask(S_IWGRP | S_IWOTH);
+
+    v->work = work;
+    while (s.entry < v->entries + v->entry_count && folder_walk(s.entry->path, show_entry, &s))
+        s.entry++;
+    umask(mask);
+    if (s.entry == v->entries + v->entry_count)
+        return ERR_OK;
+    return fault_set(why, disk_err(), "putting the data into the private folder: %s%s", strerror(errno),
+                     errno == ENOTSUP || errno == EPERM
+                         ? "; the worker's TMPDIR needs a file system with hard links and times in nanoseconds"
+                         : "");
+}
+
+void data_end(struct data_view *v)
+{
+    for (size_t i = 0; i < v->place_count; i++) {
+        if (v->mode == SANDBOX_LANDLOCK) /* without a sandbox, the job may have changed it */
+            return_tree(v->work, &v->places[i]);
+        free(v->places[i].path);
+        free(v->places[i].source);
+    }
+    free(v->places);
+    if (v->work >= 0)
+        close(v->work);
+}

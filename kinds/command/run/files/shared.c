@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* shared.c - marks data as shared, and chooses the folders that jobs get as a whole. */
+#include "kinds/command/run/files/shared.h"
+
+#include <errno.h>
+#include <fts.h>
+#include <string.h>
+#include <time.h>
+
+#include "kinds/command/run/files/copy.h"
+#include "kinds/command/run/files/folder.h"
+
+#define READABLE (S_IRUSR | S_IRGRP | S_IROTH)
+#define EXECUTABLE (S_IXUSR | S_IXGRP | S_IXOTH)
+
+bool shared_mark(int folder, const char *path)
+{
+    struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}};
+    struct stat     s;
+
+    if (fstatat(folder, path, &s, 0))
+        return false;
+    times[1] = (struct timespec){s.st_mtime < YEAR_1981 ? time(NULL) : s.st_mtime, shared_mark_ns(&s)};
+    return !fchmodat(folder, path, READABLE | (s.st_mode & S_IXUSR ? EXECUTABLE : 0), 0) &&
+           !utimensat(folder, path, times, 0);
+}
+
+bool folder_walk(const char *root, bool (*visit)(void *ctx, FTS *walk, FTSENT *entry), void *ctx)
+{
+    FTS    *walk = fts_open((char *[]){(char *)root, NULL}, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
+    FTSENT *entry;
+    int     code;
+
+    if (!walk)
+        return false;
+    while ((entry = fts_read(walk)) && !entry->fts_errno && visit(ctx, walk, entry))
+        continue;
+    code = entry && entry->fts_errno ? entry->fts_errno : errno; /* fts_read clears errno at the regular end */
+    fts_close(walk);
+    errno = code;
+    return !entry && !code;
+}
+
+static bool mark_folder(void *ctx, FTS *walk, FTSENT *entry)
+{
+    (void)ctx;
+    if (entry->fts_info != FTS_D)
+        return true;
+    return file_is_shared(entry->fts_statp) ? !fts_set(walk, entry, FTS_SKIP) : shared_mark(AT_FDCWD, entry->fts_path);
+}
+
+/* The fts_number of a folder counts the entries that each job would have to make in it. */
+static bool mark_entry(void *ctx, FTS *walk, FTSENT *entry)
+{
+    bool is_whole = entry->fts_number > SHARED_ENTRIES_MAX;
+
+    (void)ctx, (void)walk;
+    if (entry->fts_info == FTS_D || !entry->fts_level)
+        return true;
+    entry->fts_parent->fts_number += 1 + (is_whole ? 0 : entry->fts_number);
+    if (is_whole)
+        return folder_walk(entry->fts_path, mark_folder, NULL);
+    return entry->fts_info != FTS_F || shared_mark(AT_FDCWD, entry->fts_path);
+}
+
+enum err shared_mark_all(const char *root, struct fault *why)
+{
+    if (folder_walk(root, mark_entry, NULL))
+        return ERR_OK;
+    return fault_set(why, disk_err(), "write-protecting the data in %.200s: %s", root, strerror(errno));
+}
