@@ -3,6 +3,7 @@
 unpacking the outcomes, and choosing how many calls share a job."""
 import base64
 import io
+import pathlib
 import platform
 import subprocess
 import sys
@@ -16,6 +17,7 @@ from python_client import PACKAGE
 from millrace import rebuild
 from millrace._executor.pace import BUDGET_SECONDS, CALLS_MAX, WAY_SECONDS, Cost, Pace
 from millrace._executor.packing import Packer
+from millrace._pickles.pickling import dump_result
 from millrace._pickles.records import Call, Limits, Series
 from millrace._pickles.snapshots import Snapshots
 from millrace._program import environment, program
@@ -72,6 +74,25 @@ def test_calls_return_their_values_in_order(call):
     outcomes = call((square, 3), (square, 4), (len, "abc"))
     assert [one.value for one in outcomes] == [9, 16, 3]
     assert all(one.error is None and one.seconds >= 0 for one in outcomes)
+
+
+def test_paths_pass_between_windows_and_linux(call):
+    on_windows = type("WindowsPath", (pathlib.PureWindowsPath,), {"__module__": "pathlib"})(r"data\x.txt")
+    outcomes = call((repr, on_windows), (lambda: repr(on_windows),))
+    assert [one.value for one in outcomes] == ["PosixPath('data/x.txt')"] * 2
+    assert b"PosixPath" not in dump_result(pathlib.Path("x"), {})[0]
+
+
+def test_the_standard_library_behind_a_linked_prefix_is_not_sent(tmp_path):
+    (tmp_path / "opt").symlink_to(sys.base_prefix)
+    subprocess.run([PYTHON, "-c", f"""
+import sys
+sys.prefix = sys.exec_prefix = sys.base_prefix = sys.base_exec_prefix = "{tmp_path}/opt"
+sys.modules.pop("sysconfig", None)
+from millrace._program import program
+assert program.own_modules() == {{program.PACKAGE}}, program.own_modules()
+assert program._is_installed("{tmp_path}/opt/DLLs/_ssl.pyd")
+"""], env={"PYTHONPATH": PACKAGE}, check=True)
 
 
 def test_an_exception_keeps_its_type_and_traceback_and_affects_no_other_call(call):

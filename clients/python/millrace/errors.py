@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import json
 import re
+import sys
 import textwrap
 from collections.abc import Mapping
 from typing import Any
@@ -35,6 +36,7 @@ OLD_TEXTS = (  # (code, subject, detail): gateways up to 0.3.0 give no subject, 
     ("over-limit", "bytes", "this key keeps "),
     ("bad-parameter", "length", ".*( is too long: |: the texts of one job )"),
 )
+IPYTHON_WITH_NOTES = 8, 15
 
 
 class MillraceError(Exception):
@@ -114,6 +116,20 @@ class ResultInBucket(MillraceError):
 
 class WrongPython(MillraceError):
     """Functions are sent as bytecode, so the workers need the same Python version."""
+
+
+class Advice(Exception):
+    """Shows a note in the chain of an exception's causes."""
+
+
+def add_note(error: BaseException, note: str) -> None:
+    """Like error.add_note(), but also for a frozen class, and for an IPython that shows causes but no notes."""
+    vars(error).setdefault("__notes__", []).append(note)
+    if getattr(sys.modules.get("IPython"), "version_info", IPYTHON_WITH_NOTES) < IPYTHON_WITH_NOTES:
+        holder = error.__cause__ or error  # programs read the worker's traceback from error.__cause__
+        advice = Advice(note)
+        advice.__cause__ = holder.__cause__
+        object.__setattr__(holder, "__cause__", advice)
 
 
 def refusal(url: str, status: int, body: bytes) -> Refused:

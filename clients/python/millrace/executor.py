@@ -127,8 +127,7 @@ class Executor(concurrent.futures.Executor):
         end = None if timeout is None else time.monotonic() + seconds_of(timeout)
         is_steady = buffersize is None and all(map(_runs_no_code, iterables))
         if name is None and not detach and retain is None:
-            futures = self._add_each(fn, zip(*iterables), Series(is_steady))
-            return _results(deque(islice(futures, buffersize)), futures, end)
+            return self._map(fn, zip(*iterables), Series(is_steady), buffersize, end)
         if not name or "/" in name:
             raise ValueError("a map that outlives its program needs name=, a text without a slash")
         if buffersize is not None or detach and timeout is not None:
@@ -151,6 +150,19 @@ class Executor(concurrent.futures.Executor):
 
     def _sender(self) -> Sender:
         return Sender(self._client, self._delivery, self._limit)
+
+    def _map(self, fn: Callable[..., T], arguments: Iterable[tuple[Any, ...]], series: Series, buffersize: int | None,
+             end: float | None) -> Iterator[T]:
+        futures: deque[Future[T]] = deque()
+        more = self._add_each(fn, arguments, series)
+        try:
+            futures.extend(islice(more, buffersize))
+        except BaseException as error:
+            self._dispatcher.cancel_if_ctrl_c(error, futures)
+            raise
+        if buffersize is not None:
+            self._delivery.snapshots.pin(series)
+        return _results(self._dispatcher, futures, more, end)
 
     def _add_each(self, fn: Callable[..., T], arguments: Iterable[tuple[Any, ...]],
                   series: Series) -> Iterator[Future[T]]:
@@ -252,14 +264,18 @@ def _check_count(name: str, value: object) -> None:
         raise ValueError(f"{name} must be greater than 0")
 
 
-def _results(futures: deque[Future[T]], more: Iterator[Future[T]], end: float | None) -> Iterator[T]:
-    """Yields the results in order, and submits one more call after each. Cancels the rest when it is closed."""
+def _results(dispatcher: Dispatcher, futures: deque[Future[T]], more: Iterator[Future[T]],
+             end: float | None) -> Iterator[T]:
+    """Yields the results in order, and submits one more call after each. Closing it cancels the unsent calls."""
     try:
         while futures:
             result = [futures[0].result(None if end is None else end - time.monotonic())]
             futures.popleft()
             futures.extend(islice(more, 1))
             yield result.pop()  # keeps no reference to it
+    except BaseException as error:
+        dispatcher.cancel_if_ctrl_c(error, futures)
+        raise
     finally:
         for future in futures:
             future.cancel()

@@ -12,6 +12,7 @@ import time
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from concurrent.futures import Future
+from contextlib import suppress
 from itertools import chain, islice
 from typing import Any, Generic, TypeVar
 
@@ -45,7 +46,7 @@ class Pool:
                                   max_tasks_per_child=maxtasksperchild, **options)
         self._is_closed = self._is_terminated = False
         self._changed = threading.Condition()  # guards _unfinished
-        self._unfinished: set[object] = set()  # futures, and the iterators whose input is still being read
+        self._unfinished: dict[Any, object] = {}  # futures with their results; iterators that still read their input
         self._callbacks = threading.RLock()  # a local pool runs one callback at a time
         self._process = os.getpid()
         atexit.register(self.terminate)  # a local pool does not wait for its tasks at exit either
@@ -62,17 +63,17 @@ class Pool:
 
     def apply(self, func: Callable[..., T], args: Iterable[Any] = (), kwds: Mapping[str, Any] | None = None) -> T:
         result: AsyncResult[T] = self.apply_async(func, args, kwds)
-        return result.get()
+        return self._get(result)
 
     def apply_async(self, func: Callable[..., T], args: Iterable[Any] = (), kwds: Mapping[str, Any] | None = None,
                     callback: Callback = None, error_callback: Callback = None) -> AsyncResult[T]:
         self._check_running()
         result: AsyncResult[T] = AsyncResult(self, 1, lambda values: values[0], callback, error_callback)
-        self._add(Call(func, tuple(args), dict(kwds or {})), None, functools.partial(result._set, 0))
+        self._add(Call(func, tuple(args), dict(kwds or {})), None, result, 0)
         return result
 
     def map(self, func: Callable[[Any], T], iterable: Iterable[Any], chunksize: int | None = None) -> list[T]:
-        return self.map_async(func, iterable, chunksize).get()
+        return self._get(self.map_async(func, iterable, chunksize))
 
     def map_async(self, func: Callable[[Any], T], iterable: Iterable[Any], chunksize: int | None = None,
                   callback: Callback = None, error_callback: Callback = None) -> AsyncResult[list[T]]:
@@ -80,7 +81,7 @@ class Pool:
 
     def starmap(self, func: Callable[..., T], iterable: Iterable[Iterable[Any]],
                 chunksize: int | None = None) -> list[T]:
-        return self.starmap_async(func, iterable, chunksize).get()
+        return self._get(self.starmap_async(func, iterable, chunksize))
 
     def starmap_async(self, func: Callable[..., T], iterable: Iterable[Iterable[Any]], chunksize: int | None = None,
                       callback: Callback = None, error_callback: Callback = None) -> AsyncResult[list[T]]:
@@ -92,9 +93,25 @@ class Pool:
         result: AsyncResult[list[T]] = AsyncResult(self, len(chunks), lambda values: list(chain(*values)),
                                                    callback, error_callback)
         series = Series(is_steady=True)
-        for place, chunk in enumerate(chunks):
-            self._add(Call(call_each, (func, chunk), {}), series, functools.partial(result._set, place))
+        try:
+            for place, chunk in enumerate(chunks):
+                self._add(Call(call_each, (func, chunk), {}), series, result, place)
+        except BaseException as error:
+            self._cancel_if_ctrl_c(error, result)
+            raise
         return result
+
+    def _get(self, result: AsyncResult[T]) -> T:
+        try:
+            result.wait()
+        except BaseException as error:
+            self._cancel_if_ctrl_c(error, result)
+            raise
+        return result.get()
+
+    def _cancel_if_ctrl_c(self, error: BaseException, result: AsyncResult[Any]) -> None:
+        tasks = [task for task, owner in self._unfinished.copy().items() if owner is result]
+        self._executor._dispatcher.cancel_if_ctrl_c(error, tasks)
 
     def imap(self, func: Callable[[Any], T], iterable: Iterable[Any], chunksize: int = 1) -> IMapIterator[T]:
         return self._imap(func, iterable, chunksize, IMapIterator(is_ordered=True))
@@ -108,17 +125,21 @@ class Pool:
         self._check_running()
         chunks = _chunks(((item,) for item in iterable), chunksize)
         calls = (Call(call_each, (func, chunk), {}) for chunk in chunks)
+        series, delivery = Series(is_steady=False), self._executor._delivery
+        first = list(islice(iterable, chunksize)) if type(iterable) in (list, tuple) else []
+        with suppress(Exception):  # each task reports what cannot be pickled
+            delivery.prepare(Call(call_each, (func, first), {}), series)  # reads the globals now
+        delivery.snapshots.pin(series)
         with self._changed:
-            self._unfinished.add(results)
-        threading.Thread(target=self._feed, args=(calls, Series(is_steady=False), results), name="millrace-imap",
-                         daemon=True).start()
+            self._unfinished[results] = None
+        threading.Thread(target=self._feed, args=(calls, series, results), name="millrace-imap", daemon=True).start()
         return results
 
     def _feed(self, calls: Iterator[Call], series: Series, results: IMapIterator[Any]) -> None:
         ahead, place = self._many_tasks(), 0
         try:
             for call in calls:
-                self._add(call, series, functools.partial(results._set, place))
+                self._add(call, series, results, place)
                 place += 1
                 results._wait_for_finished(place - ahead)
         except BaseException as error:  # from the input, or after terminate()
@@ -133,17 +154,17 @@ class Pool:
         """Enough to keep all slots busy, also if the fleet grows. The Executor puts short tasks into one job."""
         return max(TASKS_MIN, TASKS_PER_SLOT * self._processes)
 
-    def _add(self, call: Call, series: Series | None, on_done: Callable[[Future[Any]], None]) -> None:
+    def _add(self, call: Call, series: Series | None, result: AsyncResult[Any] | IMapIterator[Any], place: int) -> None:
         self._executor._dispatcher.wait_for_memory()
         future = self._executor.add(call, series)
         with self._changed:
-            self._unfinished.add(future)
-        future.add_done_callback(on_done)
+            self._unfinished[future] = result
+        future.add_done_callback(functools.partial(result._set, place))
         future.add_done_callback(self._forget)
 
     def _forget(self, finished: object) -> None:
         with self._changed:
-            self._unfinished.discard(finished)
+            self._unfinished.pop(finished, None)
             if not self._unfinished:
                 self._changed.notify_all()
 
@@ -173,7 +194,7 @@ class Pool:
         if threads.is_ours():  # in a callback, which the Executor's shutdown would wait for
             self._executor.abort()
         else:
-            self._executor._dispatcher.close_or_abort(has_tasks)
+            self._executor._dispatcher.close_or_abort(has_tasks or self._executor._dispatcher.was_interrupted)
 
     def join(self) -> None:
         """Waits for the tasks and their callbacks. Call close() or terminate() first."""

@@ -20,6 +20,8 @@ OWN_NAMES = ("millrace.rebuild", "millrace_worker.rebuild")  # this module in th
 COPIED = "__millrace_copied__"  # marks the globals of a stored argument or initializer, once those of __main__
 INNER = ".<inner>"  # after a name: the function inside its decorators
 
+pickled_modules: set[str] = set()  # those that this process's calls and results have named, for versions.py
+
 
 class Unpickler(pickle.Unpickler):
     """definitions: the functions and classes that the pickle refers to by index. load_value: does the work of
@@ -33,6 +35,9 @@ class Unpickler(pickle.Unpickler):
     def find_class(self, module: str, name: str) -> Any:
         if module in OWN_NAMES:
             return self._replaced.get(name) or globals()[name]
+        if name == "subimport" and module.startswith("cloudpickle"):  # a module as a value
+            return _import
+        pickled_modules.add(module)
         if module.startswith(("numpy.core", "numpy._core")):  # NumPy 2 has renamed it
             is_old = importlib.import_module("numpy").__version__.startswith("1.")
             module = ("numpy.core" if is_old else "numpy._core") + module.partition("core")[2]
@@ -46,6 +51,11 @@ class Unpickler(pickle.Unpickler):
             return importlib.import_module(module).nan
         except ImportError:
             return float("nan")
+
+
+def _import(module: str) -> types.ModuleType:
+    pickled_modules.add(module)
+    return importlib.import_module(module)
 
 
 def numpy_version() -> str | None:

@@ -12,6 +12,7 @@ from typing import Any
 from . import rebuild
 from ._pickles.records import Outcome, Report, Snapshot, Span
 from ._worker.watching import FileUse
+from .errors import add_note
 
 FRAME_WITHOUT_SOURCE = re.compile(r'^( *)File "(.+)", line (\d+), in .*\n(?!\1  )', re.MULTILINE)
 FIRST_LINE = re.compile(rb".*\n")
@@ -57,7 +58,7 @@ def entries(head: dict[str, Any], start: int, job: str) -> Iterator[Entry]:
 def report(head: dict[str, Any], outcomes: list[Outcome]) -> Report:
     variables = {tuple(place): fingerprint for place, fingerprint in head["variables"]}
     return Report(outcomes, head["cost"], head["late"], head["size"], head["numpy"], FileUse(*head["files"]), variables,
-                  head["missing"])
+                  head["missing"], head.get("packages", {}), head.get("outside", []))
 
 
 def value_at(result: memoryview, spans: Sequence[Span], definitions: Sequence[Any]) -> Any:
@@ -68,11 +69,6 @@ def value_at(result: memoryview, spans: Sequence[Span], definitions: Sequence[An
         add_note(error, "What the call returned cannot be read here: its module may exist only on the workers, or in "
                         "another version.")
         raise
-
-
-def add_note(error: BaseException, note: str) -> None:
-    """Like error.add_note(), but also works if the class is frozen."""
-    vars(error).setdefault("__notes__", []).append(note)
 
 
 def _exception(data: bytes, text: str, definitions: Sequence[Any]) -> BaseException:

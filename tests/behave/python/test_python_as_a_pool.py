@@ -108,6 +108,57 @@ with millrace.Executor() as fleet:
         assert list(fleet.map(numpy.max, blocks(), buffersize=size, timeout="15m")) == list(range(6))
 """)
 
+    def test_any_edit_of_a_function_resets_the_globals(self, run):
+        run("""
+import functools, millrace
+def enclose(values):
+    return lambda: values
+with millrace.Executor() as fleet:
+    for text in ("lambda *, k=%s: k", "lambda k=[%s]: k", "lambda: (lambda: %s)()", "enclose({'k': %s})",
+                 "lambda inner=lambda: %s: inner()", "functools.cache(lambda *, k=%s: k)"):
+        for value in "-1", "-2", "-2.0":
+            known, compute = {}, eval(text % value)
+            assert repr(fleet.submit(lambda: known.setdefault(0, compute())).result()) == repr(compute()), (text, value)
+    assert fleet.submit(lambda: compute and known).result() == {0: -2}
+""")
+
+    def test_a_lazy_map_keeps_the_globals_of_its_start(self, run):
+        run("""
+import multiprocessing, threading, warnings, millrace
+class Item:
+    def __mul__(self, other):
+        return other + FACTOR
+def scaled(value):
+    return value * FACTOR + OPTIONS["add"]
+def read(*items):
+    changed.wait()
+    yield from items
+for kind in multiprocessing.get_context("fork").Pool, millrace.Pool:
+    FACTOR, OPTIONS, changed = 10, {"add": 0}, threading.Event()
+    with kind(1) as pool:
+        maps = pool.imap(scaled, read(1, Item())), pool.imap_unordered(scaled, read(Item()))
+        FACTOR = 7
+        changed.set()
+        assert [*map(list, maps)] == [[10, 20], [20]], kind
+with millrace.Executor() as fleet, warnings.catch_warnings(record=True, action="always") as told:
+    results = fleet.map(scaled, [1, 2, Item()], buffersize=1)
+    FACTOR = OPTIONS["add"] = 100
+    assert list(results) == [7, 14, 114] and "changed OPTIONS in place" in str(told[0].message)
+""")
+
+    def test_a_file_in_the_home_folder_gets_advice_that_an_old_ipython_shows_too(self, run):
+        run("""
+import os, pathlib, sys, types, millrace
+os.mkdir("home")
+os.environ["HOME"] = os.path.abspath("home")
+pathlib.Path("home/a.csv").touch()
+sys.modules["IPython"] = types.SimpleNamespace(version_info=(8, 5, 0, ""))
+with millrace.Executor() as fleet:
+    error = fleet.submit(lambda: open(os.path.expanduser("~/a.csv"))).exception()
+    assert "home/a.csv exists here" in error.__notes__[0] == str(error.__cause__.__cause__)
+    assert not hasattr(fleet.submit(lambda: open(os.path.expanduser("~/b.csv"))).exception(), "__notes__")
+""")
+
     def test_reloaded_modules_and_changed_files_are_sent_again(self, run):
         run("""
 import importlib, pathlib, sys, millrace

@@ -268,6 +268,20 @@ def test_a_missing_module_gets_the_advice_that_applies(venv):
 
 
 @pytest.mark.filterwarnings("error::RuntimeWarning")
+@pytest.mark.parametrize("name, here", [("as_object", "1.0"), ("as_module", "2.0.1"), ("as_result", "3"), ("same", "2")])
+def test_another_version_of_a_package_in_a_call_gets_a_warning(venv, tmp_path, monkeypatch, name, here):
+    install(venv, make_wheel(tmp_path, "models", "2.0", {f"{name}.py": "class Model: pass"}))
+    (tmp_path / "site-packages" / f"{name}-{here}.dist-info").mkdir(parents=True)
+    (tmp_path / "site-packages" / f"{name}.py").write_text("class Model: pass")
+    monkeypatch.syspath_prepend(tmp_path / "site-packages")
+    module = importlib.import_module(name)
+    calls = {"as_module": (bool, module), "as_result": (eval, f"__import__('{name}').Model()")}
+    with millrace.Executor(packages=venv) as executor:
+        error = executor.submit(*calls.get(name, (bool, module.Model()))).exception()
+    assert error is None if name == "same" else f"has {name} {here} and {venv} has 2.0." in str(error)
+
+
+@pytest.mark.filterwarnings("error::RuntimeWarning")
 def test_the_warning_about_numpy_follows_the_packages_and_not_the_environment(venv, tmp_path, monkeypatch):
     install(venv, make_wheel(tmp_path, "numpy", "99.0", {"numpy/__init__.py": "__version__ = '99.0'"}))
     version = "__import__('numpy').__version__"

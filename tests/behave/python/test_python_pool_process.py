@@ -358,3 +358,36 @@ def test_calls_end_although_redis_loses_their_jobs_and_the_group(fleet, monkeypa
         eventually(lambda: future.job, what="the call is sent")
         fleet.servers.store().flushall()
         assert (future.result(200), executor.submit(abs, -2).result(200)) == (1, 2)
+
+
+# ---- an interrupted map -----------------------------------------------------------------------
+
+def test_ctrl_c_that_is_caught_stops_the_calls_of_the_awaited_map(run):
+    run("""
+def interrupt():
+    while not list(millrace.Client().jobs(state="in-progress")):
+        time.sleep(0.05)
+    os.kill(os.getpid(), 2)
+for kind in millrace.Executor, millrace.Pool:
+    with kind() as pool:
+        try:
+            threading.Thread(target=interrupt).start()
+            list(pool.map(time.sleep, [900] * 6))
+        except KeyboardInterrupt:
+            assert list(pool.map(abs, [-1])) == [1]
+""")
+
+
+def test_the_timeout_of_a_map_leaves_its_running_call(run):
+    run("""
+with millrace.Executor() as fleet:
+    results = fleet.map(time.sleep, [900], timeout=0)
+    while not (jobs := list(millrace.Client().jobs(state="in-progress"))):
+        time.sleep(0.05)
+    try:
+        next(results)
+    except TimeoutError:
+        state = jobs[0].refresh().state
+    fleet.abort()
+assert state == "in-progress"
+""")

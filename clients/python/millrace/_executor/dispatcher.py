@@ -28,6 +28,7 @@ from ..errors import GatewayAway, JobCancelled, Refused
 from ..futures import Future
 from ..group import wait_for_jobs
 from ..progress import Progress
+from ..unpacking import RemoteTraceback
 from . import threads
 from .backlog import Backlog, Batch, Task
 from .delivery import Delivery, JobLost
@@ -53,7 +54,7 @@ class Dispatcher:
         self._wakeups: SimpleQueue[None] = SimpleQueue()  # of the sender; unlike a Condition, it survives Ctrl-C
         self._has_ended = threading.Event()
         self._has_memory = threading.Event()
-        self.is_closed = False
+        self.is_closed = self.was_interrupted = False
         self._lock = threading.RLock()  # guards the fields below
         self._backlog = Backlog()
         self._unfinished: set[Task] = set()
@@ -127,11 +128,16 @@ class Dispatcher:
         running = [future for future in list(unwanted) if not future.cancel()]
         for future in running:
             future.finish(None, CancelledError())
-        with self._lock:
-            batches = list(self._sent.values()) if running else []
+        batches = list(self._sent.values()) if running else []  # without the lock, as in abort()
         with self._cleanup():
-            for batch in batches:
+            for batch in reversed(batches):  # else a queued job would start in the slot of a cancelled one
                 self._cancel_if_unwanted(batch)
+
+    def cancel_if_ctrl_c(self, error: BaseException, awaited: Iterable[Future[Any]]) -> None:
+        """Call when error has ended the only wait for these calls. A call's own KeyboardInterrupt does not count."""
+        if is_ctrl_c(error) and not isinstance(error.__cause__, RemoteTraceback) and self.is_in_this_process():
+            self.was_interrupted = True
+            self.cancel(awaited)
 
     def _cleanup(self, is_interrupted: bool = False) -> AbstractContextManager[None]:
         """Pool and joblib cancel their calls while they handle a KeyboardInterrupt."""

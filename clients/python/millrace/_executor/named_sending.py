@@ -23,11 +23,12 @@ from .._http.body import Body
 from .._http.patience import cleanup
 from .._pickles.portable import Copies
 from .._pickles.records import Arguments, Limits, Pickled, Piece, Report, Series, Setup, Snapshot, State
+from .._pickles.state import shortened
 from .._program.sources import Sent, StoredVersion, account
 from .._worker.raised import one_line
 from ..client import Client
 from ..durations import Duration
-from ..errors import GatewayAway, MillraceError, Refused
+from ..errors import GatewayAway, MillraceError, Refused, add_note
 from ..futures import Future
 from ..group import Group
 from .delivery import Delivery
@@ -97,6 +98,7 @@ class Sender:
         self.client, self.delivery, self._limit = client, delivery, limit
         self.definitions: dict[str, Sequence[Any]] = {}  # the lists that were sent, by key
         self._versions: dict[str, Sent] = {}  # by Setup.submit
+        self._environment = functools.cache(delivery.environment.variant)
 
     def send_map(self, function: Callable[..., Any], arguments: Iterable[Sequence[Any]], series: Series, name: str,
                  chunksize: int | None, retain: Duration | None) -> Group:
@@ -115,8 +117,8 @@ class Sender:
             if not isinstance(error, GatewayAway):
                 with suppress(MillraceError), cleanup(isinstance(error, KeyboardInterrupt)):
                     group.close()
-            error.add_note(f"The submit of the map {name!r} broke off. Calls that were sent keep running: stop them "
-                           f"with `millrace cancel {group.id}`, and start the map again.")
+            add_note(error, f"The submit of the map {name!r} broke off. Calls that were sent keep running: stop them "
+                            f"with `millrace cancel {group.id}`, and start the map again.")
             raise
         return group.close()
 
@@ -168,8 +170,7 @@ class Sender:
             self._versions[setup.submit] = StoredVersion(setup)
         if not setup.submit:  # 0.3.0 did not store which files were sent
             report.files.patterns.clear()
-        environment = self.delivery.environment.variant(setup.env, setup.packages)
-        environment.explain(report, self._versions[setup.submit], states)
+        self._environment(setup.env, setup.packages).explain(report, self._versions[setup.submit], states)
 
 
 class Packs:
@@ -221,9 +222,10 @@ class Packs:
             table = self._copies.table(self._key(own.roots), own.roots, range(len(own.roots)))
             key = self._key(snapshot.definitions.objects)
             entries.append((number, key, (definitions, call, [arguments, *values], argv), table))
-        states = {id(one.state): (one.state.variables, one.state.environment) for one in snapshots}
+        states = [(dict(shortened(state.variables.items())), state.environment)
+                  for state in {id(one.state): one.state for one in snapshots}.values()]
         head = input_head(snapshots, Limits(math.inf, 0, self._setup.calls_per_process), setup=self._setup[:3],
-                          origin=dict(zip(Setup._fields[3:], self._setup[3:])), states=[*states.values()])
+                          origin=dict(zip(Setup._fields[3:], self._setup[3:])), states=states)
         return input_body(head, entries)
 
     def _key(self, definitions: Sequence[Any]) -> str:

@@ -15,6 +15,7 @@ from types import CellType, FunctionType, ModuleType
 from typing import Any, NamedTuple
 
 from .. import rebuild
+from ..errors import add_note
 from ..futures import Future
 from . import hazards, plain
 from .definitions import UNPICKLABLE_ADVICE, CopyPickler, uses_of
@@ -80,7 +81,7 @@ class MapPickler:
             own.dump(values)
         except (TypeError, pickle.PicklingError) as error:
             if own.closures:
-                error.add_note(UNPICKLABLE_ADVICE)
+                add_note(error, UNPICKLABLE_ADVICE)
             raise
         arguments = Arguments(own.file.pickled(), own.roots, own.futures)
         closures = [one for one in own.closures if not own.futures or not _holds_future(one)]

@@ -26,9 +26,11 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from .. import rebuild
+from ..errors import add_note
 from . import hazards
 from .mentions import imports_of
-from .pickling import CACHE, Pickler, is_definition, is_in_modules
+from .pickling import CACHE, Pickler, is_closure, is_definition, is_in_modules
+from .records import Pinned
 from .state import Settings, variables_of
 
 LOCKS = {type(threading.Lock()): False, type(threading.RLock()): True}  # value: is it reentrant?
@@ -72,8 +74,9 @@ class DefinitionPickler(Pickler):
     def __init__(self, file: Any, buffer_callback: Callable[[pickle.PickleBuffer], bool] | None,
                  own_modules: Collection[str]) -> None:
         super().__init__(file, buffer_callback)
-        self._main = vars(sys.modules["__main__"])
-        self.globals_ref[id(self._main)] = MainVariables()
+        self._globals = self._main = vars(sys.modules["__main__"])
+        self._pinned: Pinned | None = None
+        self.globals_ref[id(self._globals)] = MainVariables()
         self._own_modules = own_modules
         self._variables: set[str] = set()  # the globals of __main__ that were written
         self._has_module_state = False  # loading sets the attributes of an object in a module
@@ -84,8 +87,11 @@ class DefinitionPickler(Pickler):
         self.own: list[Any] = []
         self.imports: set[str] = set()
 
-    def write(self, roots: Sequence[Any], initializer: Callable[[], Any] | None, settings: Settings) -> None:
+    def write(self, roots: Sequence[Any], initializer: Callable[[], Any] | None, settings: Settings,
+              pinned: Pinned | None = None) -> None:
         """Writes three pickles with one memo, in the order in which main_module.py reads them."""
+        if pinned:
+            self._pinned, self._main = pinned, self._globals | pinned.variables
         self.found.update((id(root), root) for root in roots)
         self._has_initializer = initializer is not None
         try:
@@ -94,7 +100,7 @@ class DefinitionPickler(Pickler):
             used = self._variables_among(of_initializer) if initializer else {}
             self.dump((roots, tuple(settings)))
         except (TypeError, pickle.PicklingError) as error:
-            error.add_note(UNPICKLABLE_ADVICE)
+            add_note(error, UNPICKLABLE_ADVICE)
             raise
         names = {name: thing for name, thing in list(self._main.items())
                  if id(thing) in self.found or name in self._copied and name in self._variables}  # ours win
@@ -173,13 +179,22 @@ class DefinitionPickler(Pickler):
             return functools.singledispatch, (registry[object],), registry, None, None, rebuild.register_all
         uses = uses_of(thing.__code__)
         self.imports |= uses.imports
-        if thing.__globals__ is self._main:
+        if thing.__globals__ is self._globals:
             self._variables |= uses.variables
             hazards.check_function(thing, uses.variables, uses.attributes)
         elif self._has_initializer and rebuild.COPIED in thing.__globals__:  # it must see what the initializer sets
-            self.globals_ref[id(thing.__globals__)] = self.globals_ref[id(self._main)]
+            self.globals_ref[id(thing.__globals__)] = self.globals_ref[id(self._globals)]
             self._copied |= uses.variables
-        return super().reducer_override(thing)
+        reduced = super().reducer_override(thing)
+        if self._is_pinned(thing):
+            _, slots = reduced[2]
+            slots["__globals__"].update((name, self._main[name]) for name in sorted(uses.variables & self._main.keys()))
+        return reduced
+
+    def _is_pinned(self, function: types.FunctionType) -> bool:
+        """A lambda that the map's input has just made means the present globals."""
+        return (self._pinned is not None and function.__globals__ is self._globals
+                and (id(function) in self._pinned.definitions or not is_closure(function)))
 
     def _reduce_named(self, thing: Any) -> tuple[Any, ...] | None:
         """Pickles a plain module-level object, such as dataclasses.MISSING, as a reference to the worker's object plus
@@ -211,7 +226,7 @@ class CopyPickler(DefinitionPickler):
 
     def _reduce_definition(self, thing: Any) -> Any:
         reduced, variables = super()._reduce_definition(thing), getattr(thing, "__globals__", {})
-        if self._is_argument and (variables is self._main or rebuild.COPIED in variables):
+        if self._is_argument and (variables is self._globals or rebuild.COPIED in variables):
             self.globals_ref[id(variables)][rebuild.COPIED] = True
         return reduced
 

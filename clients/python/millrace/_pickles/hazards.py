@@ -12,8 +12,9 @@ import warnings
 from collections.abc import Collection, Sequence
 from typing import Any
 
-from .records import Report, State
-from .state import Place, variables_of
+from . import versions
+from .records import Pinned, Report, State
+from .state import Place, fingerprint, variables_of
 
 PACKAGE = os.path.dirname(os.path.dirname(__file__)) + os.sep
 HIDDEN_GENERATORS = (("random", "_inst"), ("numpy.random.mtrand", "_rand"))  # used by random(), numpy.random.rand()
@@ -78,6 +79,22 @@ def check_state(report: Report, submitted: Sequence[State]) -> None:
         if any(name in state.environment for state in states):
             warn(f"a call looked for the environment variable {name}, which is set here but is not sent to the fleet. "
                  "Set it with Executor(variables=), or pass its value as an argument.")
+
+
+def check_packages(report: Report, place: str) -> None:
+    """place: where the job's packages come from."""
+    for name, here in versions.installed(report.packages).items():
+        if not versions.are_equal(here, there := report.packages.get(name, here)):
+            warn(f"this process has {name} {here} and {place} has {there}. Its objects may mean something else there, "
+                 "and results may differ. Install the same version on both sides, or bring yours with "
+                 f'Executor(packages="local") or packages=["NAME=={here}"].')
+
+
+def check_pinned(pinned: Pinned) -> None:
+    """Call before the globals are pickled again."""
+    if names := sorted(name for name, old in pinned.fingerprints.items() if fingerprint(pinned.variables[name]) != old):
+        warn(f"the program has changed {', '.join(names)} in place while a map was reading its input, and later calls "
+             "see the change. Assign a changed copy instead, or pass the value as an argument.")
 
 
 def check_function(function: types.FunctionType, variables: Collection[str], attributes: Collection[str]) -> None:

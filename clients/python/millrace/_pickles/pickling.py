@@ -29,7 +29,8 @@ FORGOTTEN = {NameError: ["name"], AttributeError: ["name"], SystemExit: ["code"]
 
 
 class Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]  # cloudpickle has no types
-    """Pickles exceptions so that they keep their class, whatever arguments its constructor takes."""
+    """Pickles exceptions so that they keep their class, whatever arguments its constructor takes, and paths so that
+    they pass between Windows and Linux."""
 
     def __init__(self, file: Any, buffer_callback: Callable[[pickle.PickleBuffer], bool] | None = None) -> None:
         super().__init__(file, protocol=5, buffer_callback=buffer_callback)
@@ -37,6 +38,8 @@ class Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]  # cloudpickle ha
     def reducer_override(self, thing: Any) -> Any:
         if issubclass(type(thing), BaseException) and not _has_own_pickling(type(thing)):
             return _reduce_exception(thing, lambda value: value)
+        if type(thing).__name__ in ("PosixPath", "WindowsPath") and type(thing).__module__.startswith("pathlib"):
+            return sys.modules["pathlib"].Path, (thing.as_posix(),)
         return super().reducer_override(thing)
 
 
@@ -89,6 +92,8 @@ class ResultPickler(Pickler):
             return rebuild.definition, (self._places[id(thing)],)
         if thing is self._salvage:
             return _reduce_exception(thing, self._or_text)
+        if issubclass(type(thing), type):
+            rebuild.pickled_modules.add(str(thing.__module__))
         return super().reducer_override(thing)
 
     def _or_text(self, value: Any) -> Any:

@@ -81,6 +81,14 @@ class Arguments(NamedTuple):
     futures: Sequence[Future[Any]]
 
 
+class Pinned(NamedTuple):
+    """The main file's globals at the start of a map whose calls are pickled while the program goes on."""
+
+    variables: dict[str, Any]  # a shallow copy
+    definitions: dict[int, Any]  # those of the map's function, by id()
+    fingerprints: dict[str, int | None]  # of the variables that these use
+
+
 class Series:
     """A cache of what the calls of one map() share, so that it is pickled once.
 
@@ -89,6 +97,7 @@ class Series:
 
     def __init__(self, is_steady: bool) -> None:
         self.is_steady = is_steady
+        self.pinned: Pinned | None = None
         self.settings = settings()  # joblib submits from other threads too
         self.definitions: dict[tuple[int, ...], Definitions] = {}  # by the id() of their roots
         self.states: dict[tuple[int, ...], State] = {}  # by the id() of a call's functions and classes
@@ -115,6 +124,8 @@ class Report(NamedTuple):
     files: FileUse
     variables: dict[Place, int]  # fingerprints of the own modules' variables that the job did not change
     missing: list[str]  # environment variables that the calls did not find
+    packages: dict[str, str]  # the versions of the installed packages that the pickles refer to
+    outside: list[tuple[str, bool]]  # see Watcher.written_outside()
 
 
 class Limits(NamedTuple):

@@ -25,11 +25,11 @@ from typing import Any, NamedTuple
 from .. import rebuild
 from ..futures import Future
 from . import hazards, plain, sharing
-from .definitions import DefinitionPickler
+from .definitions import DefinitionPickler, uses_of
 from .mentions import Mentions, mentioned
 from .pickling import Pickler, ResultPickler, dump_result, is_closure, is_definition, is_in_modules
-from .records import LARGE_BYTES, Call, Definitions, Pickled, Piece, Series, Snapshot, State
-from .state import Settings, fingerprints, settings
+from .records import LARGE_BYTES, Call, Definitions, Pickled, Piece, Pinned, Series, Snapshot, State
+from .state import Settings, fingerprint, fingerprints, settings
 
 BULKY_ITEMS = 1000  # from this size on, OutlinePickler represents a container or an array by its identity
 SAMPLE_ITEMS = 100
@@ -154,6 +154,10 @@ class Snapshots:
 
     def _reuse_or_define(self, roots: Sequence[Any], own_modules: Collection[str],
                          series: Series | None) -> tuple[Definitions, int]:
+        if series and series.pinned:
+            hazards.check_pinned(series.pinned)
+            file, pickler = self._write(roots, own_modules, series, series.settings)
+            return _definitions(file, pickler, roots), file.new_bytes
         contents = plain.contents([*roots, *self._initializer_parts])
         if contents is None:
             return self._define(roots, own_modules, series)
@@ -165,6 +169,14 @@ class Snapshots:
         definitions, new_bytes = self._define(roots, own_modules, series)
         _remember(self._plain, key, (definitions, now, contents))
         return definitions, new_bytes
+
+    def pin(self, series: Series) -> None:
+        """Later calls of the series get the present globals, even if their arguments bring further definitions."""
+        main = vars(sys.modules["__main__"])
+        known = {id(thing): thing for one in series.definitions.values() for thing in one.objects}
+        names = {name for thing in known.values() if getattr(thing, "__globals__", None) is main
+                 for name in uses_of(thing.__code__).variables if name in main}
+        series.pinned = Pinned(dict(main), known, {name: fingerprint(main[name]) for name in names})
 
     def put(self, value: Any) -> Future[Any]:
         """Returns a finished future with a pickle of the value."""
@@ -224,8 +236,7 @@ class Snapshots:
                          "map(), which reads them once, and pass what changes as an argument.")
             return known.definitions, 0
         file, pickler = self._write(roots, own_modules, series, now)
-        definitions = Definitions(file.pickled(), list(pickler.found.values()), frozenset(pickler.imports), roots,
-                                  pickler.own)
+        definitions = _definitions(file, pickler, roots)
         if sum(len(piece.data) for pieces in definitions.pickled for piece in pieces) - file.new_bytes >= LARGE_BYTES:
             self._repeat_seconds += time.thread_time() - start
             if self._repeat_seconds > REPEAT_SECONDS:
@@ -238,15 +249,15 @@ class Snapshots:
 
     def _write(self, roots: Sequence[Any], own_modules: Collection[str], series: Series | None,
                now: Settings) -> tuple[Writer, DefinitionPickler]:
-        file = Writer(self.pieces, series)
+        file, pinned = Writer(self.pieces, series), series.pinned if series else None
         pickler = DefinitionPickler(file, file.keep_inside, own_modules)
-        pickler.write(roots, self.initializer, now)
+        pickler.write(roots, self.initializer, now, pinned)
         views = sharing.shared_views(pickler.variables())
         if views or any(sharing.NAN in part.data for part in file.pickled().parts):
             del file, pickler  # else their pieces would count as those of another snapshot
             file = Writer(self.pieces, series)
             pickler = sharing.SharingPickler(file, file.keep_inside, own_modules, views)
-            pickler.write(roots, self.initializer, now)
+            pickler.write(roots, self.initializer, now, pinned)
         return file, pickler
 
     def _outline(self, roots: Sequence[Any], own_modules: Collection[str], now: Settings) -> tuple[bytes, list[Any]]:
@@ -254,6 +265,10 @@ class Snapshots:
         pickler = OutlinePickler(file, own_modules)
         pickler.write(roots, self.initializer, now)
         return hashlib.sha256(file.getbuffer()).digest(), pickler.bulky
+
+
+def _definitions(file: Writer, pickler: DefinitionPickler, roots: Sequence[Any]) -> Definitions:
+    return Definitions(file.pickled(), list(pickler.found.values()), frozenset(pickler.imports), roots, pickler.own)
 
 
 def _stored(parts: Sequence[bytes | memoryview]) -> Pickled:

@@ -80,25 +80,35 @@ def variables_of(module: str) -> dict[str, Any]:
 
 
 def fingerprints(places: Iterable[Place]) -> dict[Place, int]:
-    """Equal values have equal fingerprints in any process. Modules that are not loaded are left out.
-
-    Named maps store the fingerprints, so they are too short to identify a password.
-    """
+    """Equal values have equal fingerprints in any process. Modules that are not loaded are left out."""
     found = {}
     for place in places:
         module, name, *attribute = place
         if variables := variables_of(module):
-            with suppress(Exception):  # such as a table that another thread is changing
+            with suppress(Exception):  # a descriptor of the class may raise
                 value = getattr(variables.get(name), attribute[0], None) if attribute else variables.get(name)
-                found[place] = zlib.crc32(ascii(_summary(value, ITEMS_MAX)).encode()) & 0xFFFF
+                if (number := fingerprint(value)) is not None:
+                    found[place] = number
     return found
+
+
+def fingerprint(value: Any) -> int | None:
+    with suppress(Exception):  # such as a table that another thread is changing
+        return zlib.crc32(ascii(_summary(value, ITEMS_MAX)).encode())
+    return None
+
+
+def shortened(found: Iterable[tuple[Place, int]]) -> list[tuple[Place, int]]:
+    """Returns fingerprints for a named map to store: too short to identify a password."""
+    return [(place, number & 0xFFFF) for place, number in found]
 
 
 def _summary(value: Any, budget: int) -> Any:
     """Summarises a value, ignoring what differs between machines: addresses, absolute paths, set order, last digits."""
     kind = type(value)
     if issubclass(kind, (str, bytes)) or kind.__module__.startswith("pathlib"):
-        return "path" if os.path.isabs(value) else (os.fspath(value)[:ITEMS_MAX], len(os.fspath(value)))
+        text = value if issubclass(kind, (str, bytes)) else value.as_posix()
+        return "path" if os.path.isabs(text) else (text[:ITEMS_MAX], len(text))
     if issubclass(kind, enum.Enum):
         return value.name
     if issubclass(kind, (int, float, complex)):

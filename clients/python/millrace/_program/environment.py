@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING, Any
 from .. import rebuild
 from .._pickles import hazards
 from .._pickles.records import Report, Setup, State
-from ..errors import MillraceError, Refused, WrongPython
-from ..unpacking import RemoteTraceback, add_note
+from ..errors import MillraceError, Refused, WrongPython, add_note
+from ..unpacking import RemoteTraceback
 from . import lookups, program
 from .data import DataSender
 from .requirements import Requirements
@@ -128,8 +128,9 @@ class Environment:
     def explain(self, report: Report, version: Sent, states: Sequence[State]) -> None:
         """Warns of differences between this process and the job, and adds notes to the errors that they cause."""
         here, there = rebuild.numpy_version(), report.numpy
+        place = self._packages.origin if self._packages else f"the environment {self.name!r}"
+        hazards.check_packages(report, place)
         if here and there and _major(here) != _major(there):
-            place = self._packages.origin if self._packages else f"the environment {self.name!r}"
             other = "" if self._packages else ", or choose another environment with env="
             hazards.warn(f"this process has NumPy {here} and {place} has {there}. They compute with other types in "
                          "places, and cannot read all of each other's objects: install the same major version on both "
@@ -143,12 +144,10 @@ class Environment:
     def _advice(self, error: BaseException, report: Report, version: Sent) -> str | None:
         if isinstance(error, ModuleNotFoundError):
             return self._module_advice()
-        if isinstance(error, FileNotFoundError) and isinstance(error.filename, str):
-            if os.path.exists(here := os.path.join(version.folder, error.filename)):
-                return lookups.advice(here, version)
-            return lookups.advice_outside_module(error.filename, report.files, version)
         if isinstance(error, OSError) and (text := lookups.advice_on_data(error, report.files, version)):
             return text
+        if path := lookups.path_of(error):
+            return lookups.advice_for_error(path, report.files, version)
         missing = MISSING_NAME.match(str(error)) if isinstance(error, NameError) else None
         if missing and missing[1] in vars(sys.modules["__main__"]):
             return (f"{missing[1]} was not sent, because the function names it only inside a string. Mention it in the "
@@ -187,7 +186,7 @@ class Environment:
         try:
             self._client.call("PUT", "/programs", archive.data)
         except Refused as refused:
-            refused.add_note("These files were sent: " + ", ".join(sorted(map(str, version.paths))))
+            add_note(refused, "These files were sent: " + ", ".join(sorted(map(str, version.paths))))
             archive.large.explain(refused)
             raise
 

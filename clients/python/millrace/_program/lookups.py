@@ -29,11 +29,40 @@ def check(report: Report, version: Sent) -> None:
     if use.changed:
         hazards.warn(f"calls have changed or removed sent files ({', '.join(use.changed)}). A worker has its own "
                      "copies, so the changes are lost. Return the new content instead, and write it in this process.")
-    raised = {os.path.normpath(one.error.filename) for one in report.outcomes
-              if isinstance(one.error, FileNotFoundError) and isinstance(one.error.filename, str)}
-    for texts in _missed(use, version, raised), _searched(use, version):
+    if outside := [path for path, is_own in report.outside if is_own or _is_in(path, _roots(version))]:
+        place = "the temporary folder" if outside[0].startswith("/") else "../ or ~/"
+        hazards.warn(f"files that calls write outside their working directory, here below {place}, stay on the worker "
+                     "and are deleted with their process. Write them below the working directory by a relative path, "
+                     "and bring them back with Executor(collect=FOLDER); or use the module tempfile for scratch files.")
+    raised = {os.path.normpath(path) for one in report.outcomes
+              if one.error is not None and (path := path_of(one.error))}
+    for texts in _missed(use, version, raised.union(map(os.path.dirname, raised))), _searched(use, version):
         if text := next(texts, None):
             hazards.warn(text)
+
+
+def path_of(error: BaseException) -> str | None:
+    """Returns the path that the sandbox may have hidden. Landlock denies what namespaces do not show."""
+    if not isinstance(error, OSError) or not isinstance(error.filename, (str, bytes, os.PathLike)):
+        return None
+    path = os.fsdecode(error.filename)
+    is_denied = error.errno in (errno.EACCES, errno.EROFS) and path.startswith(("/", "../"))
+    return path if isinstance(error, FileNotFoundError) or is_denied else None
+
+
+def advice_for_error(path: str, use: FileUse, version: Sent) -> str | None:
+    """Returns advice if the path at which a call has failed, or else its folder, exists locally."""
+    places = [os.path.join(version.folder, path), *_places(os.path.normpath(path), use, version)]
+    if here := next(filter(os.path.exists, places), None):
+        return advice(here, version)
+    if text := advice_outside_module(path, use, version):
+        return text
+    folder = os.path.dirname(os.path.normpath(path))
+    if any(folder == missing for missing, _ in use.missing):
+        for here in filter(os.path.isdir, _places(folder, use, version)):
+            return (f"The folder {here} exists here, but not on the worker. Make it in the function with os.makedirs() "
+                    "and a relative path, and bring its files back with Executor(collect=FOLDER).")
+    return None
 
 
 def advice(path: str, version: Sent) -> str:

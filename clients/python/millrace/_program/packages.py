@@ -20,7 +20,7 @@ from typing import Any
 from .._http.body import Body
 from .._pickles import hazards
 from ..client import Client
-from ..errors import GatewayAway, JobCancelled, JobFailed, MillraceError, WrongPython
+from ..errors import GatewayAway, JobCancelled, JobFailed, MillraceError, WrongPython, add_note
 from ..job import Job
 from ..progress import Progress
 from .program import PACKAGE
@@ -148,7 +148,7 @@ class Built(Packages):
         if job.state != "completed":
             is_failed = job.state == "failed"
             error = JobFailed.from_error(job.id, job.record.get("error", {})) if is_failed else JobCancelled(job.id)
-            error.add_note(f"This job was to build the packages of {origin}. No call runs without them.")
+            add_note(error, f"This job was to build the packages of {origin}. No call runs without them.")
             raise error
         built: str = self._client.call("PUT", "/packages", result=job.id).json()["id"]
         return built

@@ -116,12 +116,16 @@ def own_modules() -> set[Path]:
 
 def _is_installed(file: str) -> bool:
     path = Path(file)
-    return not {"site-packages", "dist-packages"}.isdisjoint(path.parts) or any(map(path.is_relative_to, _libraries()))
+    return (not {"site-packages", "dist-packages"}.isdisjoint(path.parts) or any(map(path.is_relative_to, _libraries()))
+            or any(map(path.resolve().is_relative_to, _libraries())))
 
 
 @functools.cache
 def _libraries() -> tuple[str, ...]:
-    return sysconfig.get_path("stdlib"), sysconfig.get_path("platstdlib"), site.getusersitepackages()
+    """The prefix of Homebrew's and uv's Python is a link. Windows has its extension modules in DLLs."""
+    folders = [sysconfig.get_path("stdlib"), sysconfig.get_path("platstdlib"), site.getusersitepackages(),
+               os.path.join(sys.base_exec_prefix, "DLLs")]
+    return tuple(dict.fromkeys([*folders, *map(os.path.realpath, folders)]))
 
 
 def _package(name: str) -> Path:

@@ -16,6 +16,8 @@ pickled exception, the traceback as text). The JSON has
         files      the files that the calls wrote or did not find (watching.FileUse)
         variables  [[place, fingerprint], ..] of the variables that no call or initializer changed (state.py)
         missing    environment variables that the calls did not find
+        packages   the versions of the installed packages that the pickles refer to
+        outside    files that the calls wrote outside the working directory
 """
 from __future__ import annotations
 
@@ -32,7 +34,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
 from .. import rebuild
-from .._pickles import state
+from .._pickles import state, versions
 from . import raised, watching
 
 Part = bytes | tuple[str, int, int]
@@ -98,7 +100,9 @@ class Runner:
     def _observe(self, is_late: bool) -> dict[str, Any]:
         """Returns members of the result's JSON."""
         return {"late": is_late, "numpy": rebuild.numpy_version(), "files": self._watcher.report(),
-                "variables": self._observer.unchanged_variables(), "missing": self._observer.missing_environment()}
+                "variables": self._observer.unchanged_variables(), "missing": self._observer.missing_environment(),
+                "packages": versions.installed(list(rebuild.pickled_modules)),
+                "outside": self._watcher.written_outside()}
 
     def _end_job(self, outcomes: list[Outcome], start: float, is_last: bool, observed: dict[str, Any]) -> Answer:
         raised.report(self._progress, [one.cause for one in outcomes if not one.has_returned])

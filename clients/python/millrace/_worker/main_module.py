@@ -37,6 +37,7 @@ class Sent(NamedTuple):
 
     value: Any
     checksum: Checksum
+    with_code: Checksum  # also covers all that its functions hold, to detect an edit in the client
     files: object  # those of the definitions, if the value has a large array
 
 
@@ -148,8 +149,10 @@ class MainModule:
             if before.get(key, MISSING) is value and (key not in self._changed or self._changed[key] is value):
                 continue  # not sent, or the same constant
             old, checksum = self._sent.get(key), Checksum(value)
-            self._sent[key] = new = Sent(value, checksum, files if checksum.has_sample else None)
-            if old and not (checksum.equals(old.checksum) and old.files == new.files):
+            with_code = Checksum(value, pickler=_CodePickler) if checksum.has_code else checksum
+            with_code = with_code if with_code.is_whole else checksum
+            self._sent[key] = new = Sent(value, checksum, with_code, files if with_code.has_sample else None)
+            if old and not (with_code.equals(old.with_code) and old.files == new.files):
                 return False
         for (owner, name), value in self._changed.items():
             setattr(self._owners[owner], name, value)
@@ -178,16 +181,18 @@ def _contents(cell: types.CellType) -> Any:
 class Checksum:
     """The checksum of a value's pickle. It stops after `limit` bytes."""
 
-    def __init__(self, value: Any, limit: float = float("inf")) -> None:
+    def __init__(self, value: Any, limit: float = float("inf"), pickler: type[_DataPickler] | None = None) -> None:
         self._crc, self._length, self._limit = 0, 0, limit
-        self.has_sample, self._is_whole = False, True
+        self.has_sample, self.is_whole = False, True
+        writer = (pickler or _DataPickler)(self, protocol=5, buffer_callback=self._add_buffer)
         try:
-            _DataPickler(self, protocol=5, buffer_callback=self._add_buffer).dump(value)
+            writer.dump(value)
         except Exception:  # the limit, or a value that cannot be pickled
-            self._is_whole = False
+            self.is_whole = False
+        self.has_code = writer.has_code
 
     def equals(self, other: Checksum) -> bool:
-        return self._is_whole and other._is_whole and (self._crc, self._length) == (other._crc, other._length)
+        return self.is_whole and other.is_whole and (self._crc, self._length) == (other._crc, other._length)
 
     def matches(self, value: Any) -> bool:
         return self.equals(Checksum(value, self._length))
@@ -208,10 +213,37 @@ class Checksum:
 class _DataPickler(pickle.Pickler):
     """Represents code by a short mark, and a lock by its type. Nothing reads these pickles."""
 
+    has_code = False
+
     def reducer_override(self, thing: Any) -> Any:
         if isinstance(thing, OPAQUE) and thing is not str:
+            self.has_code |= not isinstance(thing, (type, types.ModuleType))
             return str, (_mark(thing),)
         return NotImplemented
+
+
+class _CodePickler(_DataPickler):
+    """Also writes what the client's functions hold. That is the state of the reduce value, so it may have cycles."""
+
+    def reducer_override(self, thing: Any) -> Any:
+        reduced = super().reducer_override(thing)
+        return reduced if reduced is NotImplemented else (*reduced, _held_by(thing))
+
+
+def _held_by(thing: Any) -> object:
+    if isinstance(thing, types.FunctionType) and pickling.is_definition(thing):
+        cells = [*map(_contents, thing.__closure__ or ())]
+        return _constants(thing.__code__), cells, thing.__defaults__, thing.__kwdefaults__
+    if isinstance(thing, property):
+        return thing.fget, thing.fset, thing.fdel
+    if isinstance(thing, struct.Struct):
+        return thing.format
+    return getattr(thing, "__wrapped__") if isinstance(thing, (pickling.CACHE, staticmethod, classmethod)) else None
+
+
+def _constants(code: types.CodeType) -> list[object]:
+    """The hash of code is the same with -1 and -2, or with 1 and 1.0."""
+    return [_constants(one) if isinstance(one, types.CodeType) else ascii(one) for one in code.co_consts]
 
 
 def _mark(thing: Any) -> object:

@@ -27,6 +27,7 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from .._pickles.portable import Copies
+from .._pickles.state import shortened
 from .calling import Answer, Mappings, Outcome, Runner
 
 PACK_FILE = re.compile(r"calls-(\d+)-(\d+)")
@@ -57,6 +58,7 @@ class NamedRunner(Runner):
         _, _, calls_max = head["limits"]
         is_last = has_run_out or calls_max is not None and self._calls + len(outcomes) > calls_max
         observed = self._observe(is_late=False)
+        observed["variables"] = shortened(observed["variables"])
         answer = self._end_job(outcomes, start, is_last, observed | {"setup": head["setup"]})
         answer.parts.extend(pickle.dumps(one, protocol=5) for one in (notes, _about_sender(head, observed, outcomes)))
         return answer

@@ -7,6 +7,7 @@ Neither raises an error, so the job reports both.
 from __future__ import annotations
 
 import functools
+import itertools
 import os
 import stat
 import sys
@@ -22,7 +23,8 @@ NOTES_MAX = 1000  # per type of record
 EXAMPLES_MAX = 5
 SCAN_FILES, SCAN_SHARE = 100, 20  # scans of more files than this take at most 1/20 of the time
 RUNTIME = "millrace", "cloudpickle"  # folders that every program has
-EVENTS = {"open", "os.listdir", "os.scandir", "glob.glob/2", "pathlib.Path.glob", "pathlib.Path.rglob"}
+EVENTS = {"open", "os.listdir", "os.scandir", "glob.glob/2", "pathlib.Path.glob", "pathlib.Path.rglob",
+          "tempfile.mkstemp", "tempfile.mkdtemp"}
 # Modules that access a path on behalf of their caller.
 HELPERS = {"os", "genericpath", "posixpath", "pathlib", "glob", "configparser", "codecs", "fileinput", "contextlib",
            "tokenize"}
@@ -55,6 +57,10 @@ class Watcher:
         self._patterns: set[str] = set()
         self._created: set[str] = set()
         self._next_scan = 0.0
+        self._beside = self._list_beside()
+        self._temporary = os.path.join(os.environ.get("TMPDIR", "/tmp"), ""), "/tmp/"
+        self._scratch: set[str] = set()  # what the module tempfile has made there
+        self._in_temporary: dict[str, bool] = {}
         sys.addaudithook(self._hook())
         for name in "stat", "lstat", "access":
             setattr(os, name, self._wrapped(getattr(os, name)))
@@ -65,6 +71,22 @@ class Watcher:
         created, changed = self._find_writes() if time.monotonic() >= self._next_scan else ([], [])
         return FileUse(self._folder, self._home, created[:EXAMPLES_MAX], changed[:EXAMPLES_MAX], list(missing.items()),
                        sorted(patterns))
+
+    def written_outside(self) -> list[tuple[str, bool]]:
+        """Returns examples of new files outside the working directory, and whether they are surely no library's."""
+        before, self._beside = self._beside, self._list_beside()
+        found = [(f"../{name}", True) for name in sorted(self._beside - before) if not name.startswith(".")]
+        found += [(path, is_own) for path, is_own in self._in_temporary.items() if _is_readable(path)]
+        self._in_temporary = {}
+        if len(self._scratch) > NOTES_MAX:
+            self._scratch = set(filter(_is_readable, self._scratch))
+        return sorted(found, key=lambda one: not one[1])[:EXAMPLES_MAX]
+
+    def _list_beside(self) -> set[str]:
+        """The parent of the working directory is also the job's home folder."""
+        with suppress(OSError):
+            return set(os.listdir(os.path.dirname(self._folder)))
+        return set()
 
     def _find_writes(self) -> tuple[list[str], list[str]]:
         """Returns the new files and the changed sent files. After a long scan, short jobs skip the next ones."""
@@ -109,12 +131,26 @@ class Watcher:
             self._note_pattern(os.fsdecode(root or "."), path if is_recursive else path.replace("**", "*"), frame)
         elif event.startswith("pathlib"):
             self._note_pattern(path, ("**/" if event.endswith("rglob") else "") + str(arguments[1]), frame)
-        elif (event == "open" and arguments[2] & os.O_CREAT) or not (caller := _caller(frame)):
+        elif event.startswith("tempfile"):
+            self._scratch.add(path)
+        elif event == "open" and arguments[2] & os.O_CREAT:
+            self._note_write(os.path.abspath(path), frame)
+        elif not (caller := _caller(frame)):
             return
         elif not _is_readable(path):
             self._note_missing(path, frame)
         elif event != "open" and (frame is caller or frame.f_code.co_name in LISTERS):
             self._note_pattern(path, "*", frame)
+
+    def _note_write(self, path: str, frame: types.FrameType) -> None:
+        if not (caller := _caller(frame)):
+            return
+        if not _is_readable(folder := os.path.dirname(path)) and not path.startswith(("/dev/", "/proc/")):
+            self._note_missing(folder.removeprefix(self._folder + "/"), frame)
+        elif path.startswith(self._temporary) and not path.startswith(self._folder + "/"):
+            above = itertools.accumulate(path.split("/"), "{}/{}".format)
+            if "/." not in path and self._scratch.isdisjoint(above) and len(self._in_temporary) < NOTES_MAX:
+                self._in_temporary[path] = _is_own(caller)
 
     def _note_missing(self, path: str, frame: types.FrameType) -> None:
         if path and len(self._missing) < NOTES_MAX and (caller := _caller(frame)):
