@@ -14,6 +14,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from itertools import islice, product, repeat
+from pathlib import Path
 from typing import Any, Literal, TypeVar, overload
 
 from ._executor import dask
@@ -49,6 +50,7 @@ class Executor(concurrent.futures.Executor):
     fresh                starts a new process for each job; otherwise a slot keeps its process for the next job
     env                  the environment on the workers (docs/guide/programs.md). Default: the best for this Python
     files                files and folders that the functions read or import; imported modules are sent automatically
+    collect              a folder for the files that the calls write below their working directory
     packages             the installed packages for the calls, instead of the environment's: "local" for this virtual
                          environment, or the path of one; for the fleet to build, a list of requirements or the path of
                          a requirements.txt, a uv.lock or a script (PEP 723). The constructor waits until they are sent
@@ -63,7 +65,8 @@ class Executor(concurrent.futures.Executor):
                  max_workers: int | None = None, max_tasks_per_child: int | None = None, mp_context: object = None,
                  fresh: bool = False, env: str | None = None, files: Iterable[str | os.PathLike[str]] = (),
                  packages: requirements.Wanted | None = None, variables: Mapping[str, str] | None = None,
-                 progress: bool = False, patience: Duration = WAITING_SECONDS, **parameters: Any) -> None:
+                 collect: str | os.PathLike[str] | None = None, progress: bool = False,
+                 patience: Duration = WAITING_SECONDS, **parameters: Any) -> None:
         if url is not None and not isinstance(url, str):
             url, max_workers = None, url
         if hasattr(key, "get_start_method"):  # mp_context, by position
@@ -76,7 +79,7 @@ class Executor(concurrent.futures.Executor):
         setup = None if initializer is None else functools.partial(initializer, *initargs)
         self._options = Options(env, list(files), setup, fresh, max_tasks_per_child, parameters,
                                 None if packages is None else requirements.read(packages),
-                                Variables({} if variables is None else variables), progress)
+                                Variables({} if variables is None else variables), progress, _folder(collect))
         self._client = Client(url, key, patience=patience)
         self._limit = max_workers
         self._connect()
@@ -86,7 +89,7 @@ class Executor(concurrent.futures.Executor):
         self._delivery = Delivery(self._client, self._options)
         self._slots = Slots(self._client, self._limit)
         self._dispatcher = Dispatcher(self._delivery, self._slots, Progress(self._options.has_progress))
-        self._awaited: list[Group] = []  # of the named maps that are not detached
+        self._awaited: list[NamedMap[Any]] = []  # those that are not detached
 
     def _follow_fork(self) -> None:
         """The child of a fork gets its own threads, group and processes on the workers."""
@@ -140,7 +143,7 @@ class Executor(concurrent.futures.Executor):
         named: NamedMap[T] = NamedMap(group, sender, self._slots, self._options.has_progress)
         if detach:
             return named
-        self._awaited.append(group)
+        self._awaited.append(named)
         return named.results(None if end is None else end - time.monotonic())
 
     def attach(self, name: str) -> NamedMap[Any]:
@@ -183,7 +186,10 @@ class Executor(concurrent.futures.Executor):
             future.set_exception(error)
             return future
         future.definitions = snapshot.definitions.objects
-        self._dispatcher.add(Task(future, call.function, snapshot, version))
+        task = Task(future, call.function, snapshot, version)
+        if self._delivery.collector:
+            task.run = self._delivery.collector.add(future, series)
+        self._dispatcher.add(task)
         return future
 
     def put(self, value: T) -> Future[T]:
@@ -221,7 +227,10 @@ class Executor(concurrent.futures.Executor):
     def _wait_for_named_maps(self) -> None:
         while self._awaited and self._dispatcher.is_in_this_process():
             with self._client, suppress(Refused):  # the group has expired
-                self._wait_for_group(self._awaited.pop())
+                named = self._awaited.pop()
+                self._wait_for_group(named.group)
+                if self._delivery.collector and not named._was_read:
+                    named.failures()  # any reading collects
 
     def _wait_for_group(self, group: Group) -> None:
         while True:
@@ -248,6 +257,14 @@ class Executor(concurrent.futures.Executor):
 def _runs_no_code(iterable: Iterable[Any]) -> bool:
     array = getattr(sys.modules.get("numpy"), "ndarray", None)
     return type(iterable) in (list, tuple, range, repeat, product, set, dict, array)
+
+
+def _folder(collect: str | os.PathLike[str] | None) -> Path | None:
+    if collect is not None and not isinstance(collect, (str, os.PathLike)):
+        raise TypeError(f'collect must be the path of a folder, such as ".", not {collect!r}')
+    if collect == "" or str(collect).startswith("s3:/"):
+        raise ValueError(f'collect must be a local folder, such as ".", not {collect!r}')
+    return None if collect is None else Path(collect).expanduser().resolve()
 
 
 def _check_no_objects(parameters: Mapping[str, Any]) -> None:

@@ -26,6 +26,7 @@ from ._pickles.records import Call, Series
 from .executor import Executor
 from .futures import Future
 from .pool import timeout_error
+from .rebuild import call_in_chunk
 
 AHEAD = 20  # calls per slot that joblib dispatches before the first has finished
 # What Parallel passes to every backend. Since joblib 1.5 it also passes its unknown arguments.
@@ -41,6 +42,8 @@ class Batches:
         self._unfinished: set[Future[Any]] = set()
 
     def add(self, batch: Any, on_done: Callable[[Future[Any]], None]) -> Future[Any]:
+        if self.executor._delivery.collector:
+            batch.items = [(call_in_chunk, (function, *args), kwargs) for function, args, kwargs in batch.items]
         future = self.executor.add(Call(batch, (), {}), self._series)
         self._unfinished.add(future)
         future.add_done_callback(functools.partial(self._finish, on_done))

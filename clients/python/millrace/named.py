@@ -30,6 +30,9 @@ class NamedMap(Generic[T]):
     def __init__(self, group: Group, sender: Sender, slots: Slots, has_progress: bool) -> None:
         self.group, self._sender, self._slots, self._has_progress = group, sender, slots, has_progress
         self._layout = Layout.of(group)
+        self._was_read = False  # to its end
+        if sender.delivery.collector:
+            sender.delivery.collector.begin_map()
         if missing := describe_missing(group):
             hazards.warn(missing)
 
@@ -95,6 +98,7 @@ class NamedMap(Generic[T]):
             for chain in chains:
                 progress.done(len(self._layout.numbers(chain.index_in_map)))
                 yield from reader.calls(chain)
+            self._was_read = True
         finally:
             progress.close()
 

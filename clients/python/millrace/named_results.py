@@ -7,7 +7,7 @@ import io
 import json
 import pickle
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
 
 from . import unpacking
 from ._executor.delivery import failure_of
@@ -20,6 +20,9 @@ from ._pickles.records import Outcome, Setup, State
 from ._worker.named_calling import find_pack
 from .errors import GatewayAway, JobFailed, MillraceError, Refused
 from .named_ends import Chain
+
+if TYPE_CHECKING:
+    from ._executor.collecting import Collected, Collector
 
 T = TypeVar("T")
 GONE = 404, 410
@@ -83,6 +86,7 @@ class Reader:
 
     def __init__(self, sender: Sender, layout: Layout, only_failed: bool) -> None:
         self._sender, self._client, self._layout, self._only_failed = sender, sender.client, layout, only_failed
+        self._collector = sender.delivery.collector
         self._blob = functools.lru_cache(BLOBS_CACHED)(self._download_blob)
         self._pack = functools.lru_cache(1)(self._load_pack)
         self._parameters = functools.lru_cache(1)(self._load_parameters)
@@ -91,13 +95,14 @@ class Reader:
         """Returns the calls of an index in their order."""
         found: dict[int, CallResult[Any] | None] = {}
         last, numbers = chain.last, self._layout.numbers(chain.index_in_map)
-        if self._only_failed and last.state == "completed" and self._has_only_returned(last):
+        if self._only_failed and not self._collector and last.state == "completed" and self._has_only_returned(last):
             return []
         for end in *chain.replaced, last:
             if end.has_output and not self._only_failed:
                 show_output(self._client, end.job)
-            if data := self._result(end):
-                found.update(self._unpack(data, end.job, has_failed_ones=end is last))
+            data, collected = self._result(end, chain)
+            if data:
+                found.update(self._unpack(data, end.job, collected, has_failed_ones=end is last))
         for number in (number for number in numbers if number not in found):
             error = failure_of(last) or JobFailed(last.job, "result-gone", "this call's result was deleted or lost")
             found[number] = CallResult(number, last.job, Outcome(None, error, None),
@@ -112,16 +117,18 @@ class Reader:
                 raise
             return False
 
-    def _result(self, end: End) -> memoryview | None:
+    def _result(self, end: End, chain: Chain) -> tuple[memoryview | None, Collected | None]:
         try:
+            if self._collector and (end.is_large or end.data):
+                return _collect(self._collector, end, chain)
             if end.is_large:
-                return download(self._client, f"/jobs/{end.job}/result")
+                return download(self._client, f"/jobs/{end.job}/result"), None
         except Refused as refused:
             if refused.status not in GONE:
                 raise
-        return memoryview(bytearray(end.data)) if end.data else None
+        return memoryview(bytearray(end.data)) if end.data else None, None
 
-    def _unpack(self, data: memoryview, job: str,
+    def _unpack(self, data: memoryview, job: str, collected: Collected | None,
                 has_failed_ones: bool) -> Iterator[tuple[int, CallResult[Any] | None]]:
         """has_failed_ones: False if a later job has run the failed calls again."""
         line = next(unpacking.FIRST_LINE.finditer(data))[0]
@@ -141,7 +148,11 @@ class Reader:
                 load = functools.partial(self._submitted, job, setup, *arguments) if arguments else None
                 yield number, CallResult(number, job, outcomes[-1], load)
         states = [State(frozenset(), variables, names, None) for variables, names in head.get("states", ())]
-        self._sender.explain(unpacking.report(head, outcomes), setup, states)
+        report = unpacking.report(head, outcomes)
+        if not collected and not self._only_failed and head.get("collected", {}).get("files"):
+            hazards.warn("the fleet has files that these calls wrote. To get them, read the map through "
+                         "Executor(collect=FOLDER).attach().")
+        self._sender.explain(collected.without_own_files(report) if collected else report, setup, states)
 
     def _setup(self, job: str, head: dict[str, Any]) -> Setup:
         """Without "setup", an earlier client has sent the job. Its record has all but the variables."""
@@ -206,3 +217,14 @@ class Reader:
                 raise
             raise ArgumentsGone(f"the upload {blob} with arguments of this call has expired or was deleted; pass the "
                                 "arguments to a new map") from None
+
+
+def _collect(collector: Collector, end: End, chain: Chain) -> tuple[memoryview, Collected]:
+    """Raises OSError if a file cannot be written. The call has not failed: the fleet keeps it for the next reading."""
+    with collector.open(end) as result:
+        repeated = {place for place, (has_returned, _, _) in enumerate(result.head["calls"])
+                    if not has_returned and end is not chain.last}
+        collected = collector.place(result, repeated, is_rerun=bool(chain.replaced) and end is not chain.replaced[0])
+    if collected.errors:
+        raise collected.errors[min(collected.errors)]
+    return result.data, collected

@@ -21,6 +21,7 @@ COPIED = "__millrace_copied__"  # marks the globals of a stored argument or init
 INNER = ".<inner>"  # after a name: the function inside its decorators
 
 pickled_modules: set[str] = set()  # those that this process's calls and results have named, for versions.py
+after_call: Callable[[], None] | None = None  # on a worker that collects files
 
 
 class Unpickler(pickle.Unpickler):
@@ -215,4 +216,14 @@ def initialize(variables: dict[str, Any], initializer: Callable[[], Any]) -> Non
 
 def call_each(function: Callable[..., Any], chunk: Iterable[Iterable[Any]]) -> list[Any]:
     """Runs a chunk of Pool.map(). It is in this module so that a worker need not import the whole package."""
+    if after_call:
+        return [call_in_chunk(function, *arguments) for arguments in chunk]
     return [function(*arguments) for arguments in chunk]
+
+
+def call_in_chunk(function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:
+    """Collects the call's files before the next call of its chunk or batch can overwrite them."""
+    value = function(*args, **kwargs)
+    if after_call:
+        after_call()
+    return value

@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable, Hashable
 from typing import Any
 
-from .._pickles.records import Snapshot
+from .._pickles.records import Run, Snapshot
 from .._program.sources import Version
 from ..futures import Future
 from .pace import Pace
@@ -20,7 +20,7 @@ _numbers = itertools.count()
 class Task:
     """A call from its submit to its end."""
 
-    __slots__ = "number", "future", "function", "snapshot", "version", "is_started", "is_alone", "losses"
+    __slots__ = "number", "future", "function", "snapshot", "version", "is_started", "is_alone", "losses", "run"
 
     def __init__(self, future: Future[Any], function: Callable[..., Any], snapshot: Snapshot, version: Version) -> None:
         self.number = next(_numbers)
@@ -29,6 +29,7 @@ class Task:
         self.is_started = False  # its future is running
         self.is_alone = False  # its job failed, so it is retried alone to find the call at fault
         self.losses = 0  # how often the fleet has lost its job, or something that the job needed
+        self.run: Run | None = None  # with collect=
 
     def start(self) -> bool:
         """Marks the future as running. Returns False if it was cancelled."""

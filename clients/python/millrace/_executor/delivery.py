@@ -46,6 +46,7 @@ class Options(NamedTuple):
     packages: Path | Requirements | None
     variables: Variables
     has_progress: bool
+    collect: Path | None  # absolute, without links
 
 
 class JobLost(Exception):
@@ -64,8 +65,12 @@ class Delivery:
         self.sources = Sources(options.files, self.environment.editable, self.environment.data)
         from .._pickles.snapshots import Snapshots  # needs cloudpickle; Sources reports if it is missing
         self.snapshots = Snapshots(options.initializer)
+        self.collector, self.is_collecting = None, options.collect is not None
+        if options.collect:
+            from .collecting import Collector  # most programs do not need tempfile
+            self.collector = Collector(client, options.collect)
         self.environment.send_packages()  # after the checks, which are quick
-        self._arrays, self._results = Arrays(client), Results(client)
+        self._arrays, self._results = Arrays(client), Results(client, self.collector)
         client.when_full(self._make_room)
         self._process = None if options.is_fresh else uuid.uuid4().hex  # jobs with this token may share a process
         self._is_old_fleet = self._is_cancelled = False
@@ -85,6 +90,7 @@ class Delivery:
                                     files=own.files or files_for_rerun(earlier, self.sources.current()),
                                     is_fresh=own.is_fresh or earlier.is_fresh,
                                     calls_per_process=own.calls_per_process or earlier.calls_per_process)
+        same.is_collecting |= earlier.is_collecting
         same.snapshots = type(self.snapshots)(same.options.initializer)
         if same.options.files != own.files:
             same.sources = Sources(same.options.files, self.environment.editable, self.environment.data)
@@ -92,8 +98,9 @@ class Delivery:
 
     def prepare(self, call: Call, series: Series | None) -> tuple[Snapshot, Version]:
         """Snapshots the call and the program's files. Raises whatever pickling the call raises."""
-        snapshot = self.snapshots.take(call, self.sources.current().modules, series)
-        return snapshot, self.sources.current(snapshot.definitions.imports)
+        has_new_files = not (series and series.runs)  # else each collected file could make the map a new program
+        snapshot = self.snapshots.take(call, self.sources.current(has_new_files=False).modules, series)
+        return snapshot, self.sources.current(snapshot.definitions.imports, has_new_files)
 
     # -- submitting
 
@@ -143,10 +150,13 @@ class Delivery:
 
     def _line(self, batch: Batch) -> dict[str, Any]:
         """Uploads what the job needs, and returns its line for a batch request."""
+        runs = [task.run for task in batch.tasks] if self.collector else ()
+        if runs and any(future.job for task in batch.tasks for future in task.snapshot.futures):
+            batch.tasks[0].version.may_be_stale = True  # they may read the files of the calls that they waited for
         parameters = self.environment.parameters(batch.tasks[0].version) | self.options.parameters
         packer = Packer(functools.partial(self._arrays.blob_of, user=batch), self.value_of, parameters["data"])
         limits = Limits(batch.budget, JOB_BYTES, self.options.calls_per_process)
-        body = packer.pack([task.snapshot for task in batch.tasks], limits)
+        body = packer.pack([task.snapshot for task in batch.tasks], limits, runs=runs)
         batch.load = max(body.length / JOB_BYTES, (len(packer.blobs) + len(packer.results)) / max(packer.files_max, 1))
         parameters["process"] = None if self._is_old_fleet else self._process
         if body.length <= LINE_BYTES and not packer.blobs and not packer.results:

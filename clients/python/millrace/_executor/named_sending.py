@@ -149,10 +149,11 @@ class Sender:
         setup = Setup(parameters["env"], parameters["packages"], options.variables.names(), uuid.uuid4().hex,
                       os.getcwd(), version.main_file, tuple(os.fspath(path) for path in options.files),
                       tuple(map(str, version.imported)), tuple(islice(version.packed().aliases.items(), ALIASES_MAX)),
-                      bool(options.initializer), options.is_fresh, options.calls_per_process, account())
+                      bool(options.initializer), options.is_fresh, options.calls_per_process, account(),
+                      delivery.is_collecting)
         self._versions[setup.submit] = version
         parameters["process"] = None if options.is_fresh else setup.submit
-        packs = Packs(self, jobs, setup)
+        packs = Packs(self, jobs, setup, group.id)
         lines: list[dict[str, Any]] = []
         for count, (job, files) in enumerate(packs.upload(parameters["data"]), 1):
             label = job.calls[0].label if len(job.calls) == 1 else f"{len(job.calls)} calls: {job.calls[0].label}, ..."
@@ -176,8 +177,8 @@ class Sender:
 class Packs:
     """Uploads the inputs of jobs. Unlike the executor's other blobs, they are not deleted at its shutdown."""
 
-    def __init__(self, sender: Sender, jobs: Sequence[PlannedJob], setup: Setup) -> None:
-        self._sender, self._jobs, self._setup = sender, jobs, setup
+    def __init__(self, sender: Sender, jobs: Sequence[PlannedJob], setup: Setup, group: str) -> None:
+        self._sender, self._jobs, self._setup, self._group = sender, jobs, setup, group
         arguments = Counter(piece for job in jobs for _, _, _, own in job.calls if own.pickled.buffers or own.futures
                             for piece in _pieces([own.pickled], own.futures))
         uses = Counter(piece for job in jobs if arguments for piece in job.pieces() if piece in arguments)
@@ -225,7 +226,8 @@ class Packs:
         states = [(dict(shortened(state.variables.items())), state.environment)
                   for state in {id(one.state): one.state for one in snapshots}.values()]
         head = input_head(snapshots, Limits(math.inf, 0, self._setup.calls_per_process), setup=self._setup[:3],
-                          origin=dict(zip(Setup._fields[3:], self._setup[3:])), states=states)
+                          origin=dict(zip(Setup._fields[3:], self._setup[3:])), states=states,
+                          runs=[(self._group, call.number + 1) for call in calls if self._setup.is_collecting])
         return input_body(head, entries)
 
     def _key(self, definitions: Sequence[Any]) -> str:

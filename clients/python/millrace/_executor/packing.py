@@ -47,8 +47,8 @@ class Packer:
         self.results: set[str] = set()
         self._values: dict[Future[Any], Packed] = {}
 
-    def pack(self, calls: Sequence[Snapshot], limits: Limits) -> Body:
-        return input_body(input_head(calls, limits), self.calls(calls))
+    def pack(self, calls: Sequence[Snapshot], limits: Limits, **fields: Any) -> Body:
+        return input_body(input_head(calls, limits, **fields), self.calls(calls))
 
     def calls(self, calls: Sequence[Snapshot]) -> list[tuple[Packed, Packed, list[Packed], tuple[str, ...] | None]]:
         distinct = {id(pickled): pickled for one in calls for pickled in (one.definitions.pickled, one.call)}

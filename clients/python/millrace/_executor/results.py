@@ -14,7 +14,7 @@ import weakref
 from collections import deque
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from .. import unpacking
 from .._http.download import MemoryDownload
@@ -23,6 +23,9 @@ from .._pickles.records import Outcome, Report, Snapshot, Span
 from ..client import Client
 from ..errors import MillraceError, Refused
 from .ends import End
+
+if TYPE_CHECKING:
+    from .collecting import Collector
 
 HEAD_BYTES = 16384  # the first line of most results is shorter
 DELETE_AT_ONCE = 100
@@ -55,8 +58,8 @@ class RemoteValue:
 class Results:
     """Thread-safe."""
 
-    def __init__(self, client: Client) -> None:
-        self._client = client
+    def __init__(self, client: Client, collector: Collector | None) -> None:
+        self._client, self._collector = client, collector
         self.group = ""  # of the jobs
         self._unneeded: deque[str] = deque()  # job ids
         self._has_large = False  # among them
@@ -68,10 +71,14 @@ class Results:
         """is_wanted: the program is expected to ask for a value."""
         if end.is_large and not is_wanted and (report := self._leave(end.job, calls)):
             return report
-        data = self.download(end.job) if end.data is None else memoryview(bytearray(end.data))
+        if self._collector:
+            report = _collect(self._collector, end, calls)
+        else:
+            data = self.download(end.job) if end.data is None else memoryview(bytearray(end.data))
+            report = unpacking.unpack(data, calls, end.job)
         self._unneeded.append(end.job)
         self._has_large |= end.data is None
-        return unpacking.unpack(data, calls, end.job)
+        return report
 
     def download(self, job: str) -> memoryview:
         return download(self._client, f"/jobs/{job}/result")
@@ -81,6 +88,8 @@ class Results:
         if not (line := head_of_success(self._client, job)):
             return None
         head = json.loads(line)
+        if any(head.get("collected", {}).values()):
+            return None
         result = RemoteResult(self, job)
         self._remote.add(result)
         weakref.finalize(result, self._unneeded.append, job).atexit = False
@@ -125,6 +134,17 @@ class Results:
             self._unneeded.extend(result.job for result in self._remote)
             with cleanup(is_urgent=True):
                 self.delete_unneeded()
+
+
+def _collect(collector: Collector, end: End, calls: Sequence[Snapshot]) -> Report:
+    """A call fails if one of its files cannot be written here, as it would locally."""
+    with collector.open(end) as result:
+        collected = collector.place(result)
+    report = unpacking.unpack(result.data, calls, end.job)
+    for place, error in collected.errors.items():
+        error.__context__ = report.outcomes[place].error
+        report.outcomes[place] = Outcome(None, error, report.outcomes[place].seconds)
+    return collected.without_own_files(report)._replace(size=report.size + sum(file.size for file in result.files))
 
 
 def download(client: Client, path: str) -> memoryview:

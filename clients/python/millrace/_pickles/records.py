@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import weakref
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from .state import Place, settings
@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 LARGE_BYTES = 256 * 1024  # a piece of this size is uploaded by itself: a larger input would become a blob anyway
 
 Span = tuple[str, int, int]  # the id of a blob or job, and an offset and a length in that blob or result
+Run = tuple[str, int]  # the id of the calls that run together, and the number of one of them, from 1
 
 
 class Call(NamedTuple):
@@ -97,6 +98,7 @@ class Series:
 
     def __init__(self, is_steady: bool) -> None:
         self.is_steady = is_steady
+        self.runs: Iterator[Run] | None = None  # with collect=, from its first call on
         self.pinned: Pinned | None = None
         self.settings = settings()  # joblib submits from other threads too
         self.definitions: dict[tuple[int, ...], Definitions] = {}  # by the id() of their roots
@@ -128,6 +130,22 @@ class Report(NamedTuple):
     outside: list[tuple[str, bool]]  # see Watcher.written_outside()
 
 
+class Written(NamedTuple):
+    """A file that a call has written, as listed in a result (gathering.py). A folder's name ends with a slash."""
+
+    name: str
+    call: int  # its place in the job
+    source: str  # this and run: the Run of the call that began this version
+    run: int
+    version: int  # unique, and the same while later calls of the process only append
+    mode: str  # how that call opened it: watching.REWRITTEN or APPENDED, or "" if Python did not
+    sent: str | None  # the SHA-256 of the sent file of this name
+    digest: str = ""
+    size: int = 0
+    is_executable: bool = False
+    has_grown: bool = False  # later calls have appended
+
+
 class Limits(NamedTuple):
     """A job starts no further call once it has reached one of these."""
 
@@ -152,3 +170,4 @@ class Setup(NamedTuple):
     is_fresh: bool = False
     calls_per_process: int | None = None
     account: str = ""  # sources.account() of the sender
+    is_collecting: bool = False

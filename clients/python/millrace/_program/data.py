@@ -10,7 +10,7 @@ from contextlib import closing
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
-from ..errors import MillraceError, Refused
+from ..errors import MillraceError, Refused, add_note
 from ..progress import Progress
 from . import split
 from .data_archive import DataArchive
@@ -45,7 +45,7 @@ class Data:
 
     def explain(self, refused: Refused) -> None:
         if refused.status in SIZE_REFUSALS and self.files:
-            refused.add_note(split.advice(self.files, self.limits))
+            add_note(refused, split.advice(self.files, self.limits))
 
 
 class DataSender:

@@ -25,10 +25,11 @@ def check(report: Report, version: Sent) -> None:
     use = report.files
     if use.created:
         hazards.warn("files that calls write into their working directory stay on the worker and are deleted with "
-                     "their process. Return their content instead, or use the module tempfile for scratch files.")
+                     "their process. To get them, submit the calls with Executor(collect=FOLDER). For scratch files, "
+                     "use the module tempfile.")
     if use.changed:
         hazards.warn(f"calls have changed or removed sent files ({', '.join(use.changed)}). A worker has its own "
-                     "copies, so the changes are lost. Return the new content instead, and write it in this process.")
+                     "copies, so the changes are lost. Executor(collect=FOLDER) brings back those that are not hidden.")
     if outside := [path for path, is_own in report.outside if is_own or _is_in(path, _roots(version))]:
         place = "the temporary folder" if outside[0].startswith("/") else "../ or ~/"
         hazards.warn(f"files that calls write outside their working directory, here below {place}, stay on the worker "

@@ -32,6 +32,9 @@ from .files import is_address, is_ignored_by_git, name_of
 
 # Per module: its __spec__, which a reload replaces, and the checksum of its source when it was first sent.
 _first_sent: weakref.WeakKeyDictionary[types.ModuleType, tuple[Any, bytes]] = weakref.WeakKeyDictionary()
+files_lock = threading.RLock()  # collect= writes no temporary file into a folder while that is being packed
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=lambda: globals().update(files_lock=threading.RLock()))
 
 
 class Archive:
@@ -106,7 +109,8 @@ class Version:
             if _is_edited(module):
                 hazards.warn(f"{module.__file__} has changed since it was imported. The fleet runs the new code and "
                              f"this process the old: call importlib.reload({module.__name__}), or restart the program.")
-        self._archive, self._packed_stamps = Archive(self._files, self.imported, self._new_data()), stamps
+        with files_lock:
+            self._archive, self._packed_stamps = Archive(self._files, self.imported, self._new_data()), stamps
 
     def _stamps(self) -> dict[str, tuple[int, ...]]:
         """Returns inode, size and times of each file, except loaded modules, to detect writes."""
@@ -194,8 +198,9 @@ class Sources:
         self._version: Version | None = None
         self._lock = threading.Lock()
 
-    def current(self, imports: frozenset[str] = frozenset()) -> Version:
-        """Returns the version for a call submitted now. imports: the modules that it imports at run time."""
+    def current(self, imports: frozenset[str] = frozenset(), has_new_files: bool = True) -> Version:
+        """Returns the version for a call submitted now. imports: the modules that it imports at run time.
+        has_new_files: it must see the changes of files since the last call."""
         with self._lock:
             version = self._version
             is_reloaded = version is not None and version.is_reloaded()
@@ -209,7 +214,8 @@ class Sources:
                     if not version or is_reloaded or (paths, modules) != (version.imported, version.modules):
                         version = self._version = Version(self._files, paths, modules, self._new_data)
                 self._module_count, self._imports = count, imports
-            version.may_be_stale = True
+            if has_new_files:
+                version.may_be_stale = True
             return version
 
 

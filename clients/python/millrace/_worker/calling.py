@@ -18,6 +18,9 @@ pickled exception, the traceback as text). The JSON has
         missing    environment variables that the calls did not find
         packages   the versions of the installed packages that the pickles refer to
         outside    files that the calls wrote outside the working directory
+With collect=, the first pickle has "runs", a records.Run for each call. The result then ends with the contents of the
+files that the calls wrote, and the JSON has
+        collected  {"files": [records.Written, ..], "left_out": [..], "removed": [..]}, as in gathering.Gathered
 """
 from __future__ import annotations
 
@@ -30,12 +33,16 @@ import pickle
 import sys
 import time
 import traceback
-from collections.abc import Mapping, Sequence
-from typing import Any, NamedTuple
+from collections.abc import Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from .. import rebuild
 from .._pickles import state, versions
 from . import raised, watching
+
+if TYPE_CHECKING:
+    from .._pickles.records import Run
+    from .gathering import Gatherer
 
 Part = bytes | tuple[str, int, int]
 Packed = tuple[list[Part], list[Part]]
@@ -55,6 +62,8 @@ class Outcome(NamedTuple):
 class Answer(NamedTuple):
     parts: list[bytes | memoryview]  # of the result
     is_last: bool  # this process should get no more jobs
+    files: Iterable[bytes] = ()  # the rest of the result
+    file_bytes: int = 0
 
 
 class Runner:
@@ -69,6 +78,8 @@ class Runner:
         self._calls = 0
         self._is_out_of_memory = False
         self._progress = raised.open_progress()
+        self._gatherer: Gatherer | None = None
+        self._runs: Sequence[Run] = ()  # of this job's calls, if their files are collected
 
     @functools.cached_property
     def _main(self) -> Any:
@@ -92,6 +103,10 @@ class Runner:
             check_version(head["python"])
             take_own_cloudpickle(head["cloudpickle"])
             calls = pickle.load(file)
+        self._runs = head.get("runs", ())
+        if self._runs and not self._gatherer:
+            from . import gathering  # few processes need its imports
+            self._gatherer = gathering.Gatherer(self._watcher)
         self._observer.begin_job(head["modules"], head["variables"])
         if self._main.has_closures():  # they are arguments rather than globals, so their variables start anew
             self._loaded = None
@@ -99,7 +114,7 @@ class Runner:
 
     def _observe(self, is_late: bool) -> dict[str, Any]:
         """Returns members of the result's JSON."""
-        return {"late": is_late, "numpy": rebuild.numpy_version(), "files": self._watcher.report(),
+        return {"late": is_late, "numpy": rebuild.numpy_version(), "files": self._watcher.report(bool(self._runs)),
                 "variables": self._observer.unchanged_variables(), "missing": self._observer.missing_environment(),
                 "packages": versions.installed(list(rebuild.pickled_modules)),
                 "outside": self._watcher.written_outside()}
@@ -107,15 +122,22 @@ class Runner:
     def _end_job(self, outcomes: list[Outcome], start: float, is_last: bool, observed: dict[str, Any]) -> Answer:
         raised.report(self._progress, [one.cause for one in outcomes if not one.has_returned])
         has_wrong_files = bool(observed["files"].changed)  # the next job needs them as they were sent
-        return Answer(_result(outcomes, {"cost": self._cost(outcomes, start), **observed}),
-                      is_last or has_wrong_files or self._is_out_of_memory)
+        is_last = is_last or has_wrong_files or self._is_out_of_memory
+        head = {"cost": self._cost(outcomes, start), **observed}
+        if not self._gatherer:
+            return Answer(_result(outcomes, head), is_last)
+        files, left_out, removed, blocks = self._gatherer.end_job(len(outcomes))
+        head["collected"] = {"files": files, "left_out": left_out, "removed": removed}
+        return Answer(_result(outcomes, head), is_last or self._gatherer.needs_new_process(), blocks,
+                      sum(file.size for file in files))
 
     def _run_calls(self, calls: Sequence[Call], budget: float, bytes_max: int) -> tuple[list[Outcome], bool]:
         """Also returns whether the budget ran out."""
         outcomes: list[Outcome] = []
         seconds, size = 0.0, 0
         for call in calls:
-            if seconds > budget or size > bytes_max or self._is_out_of_memory:
+            gathered = self._gatherer.size() if self._gatherer else 0
+            if seconds > budget or size + gathered > bytes_max or self._is_out_of_memory:
                 break
             self._run_next(call, outcomes)
             if self._is_out_of_memory and self._calls + len(outcomes) > 1:
@@ -126,9 +148,16 @@ class Runner:
     def _run_next(self, call: Call, outcomes: list[Outcome]) -> None:
         if outcomes and len(outcomes[-1].parts) > 1:  # this call may change the arrays that the last returned
             outcomes[-1] = outcomes[-1]._replace(parts=[bytes(part) for part in outcomes[-1].parts])
+        if self._gatherer:
+            rebuild.after_call = functools.partial(self._gatherer.after_call, len(outcomes), self._runs[len(outcomes)])
         outcomes.append(self._run(*call))
         if os.getpid() != self._process:  # the call has forked, and both processes have returned
             os._exit(0)
+        if rebuild.after_call:  # counts as run time, because a larger job would not save it
+            start, start_cpu, last = time.perf_counter(), time.process_time(), outcomes[-1]
+            rebuild.after_call()
+            outcomes[-1] = last._replace(seconds=last.seconds and last.seconds + time.perf_counter() - start,
+                                         cpu=last.cpu + time.process_time() - start_cpu)
 
     def _cost(self, outcomes: list[Outcome], start: float) -> float:
         """The job's overhead. Only CPU time includes Python's start-up."""

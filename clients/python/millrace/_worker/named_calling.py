@@ -13,7 +13,7 @@ Before the call's values come its arguments (arguments.py): (parts, buffers, val
 The result is as in calling.py, with "setup" in the JSON. Two pickles follow. One has for each call
         (its number, the table of its outcome, None if it returned, else (its arguments as in the pack, their table))
 The other has "origin" and "states", as far as a reader needs them. The result repeats all this because the fleet keeps
-the input only of a job that has not completed.
+the input only of a job that has not completed. Collected files come last.
 
 Other releases read both formats. 0.3.0 wrote no origin, no states, and no values in the arguments.
 """
@@ -43,6 +43,7 @@ class NamedRunner(Runner):
     def run_job(self, files: Mapping[str, int], start: float) -> Answer:
         name, own = find_pack(files)
         head, entries = self._begin_job(files, name)
+        self._runs = self._runs[own]
         outcomes: list[Outcome] = []
         notes, copies, has_run_out = [], Copies(of_arguments=False), False
         read = functools.cache(lambda span: bytes(Mappings(files).view(span)))

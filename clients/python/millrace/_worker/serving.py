@@ -10,6 +10,7 @@ import threading
 import time
 from collections.abc import Iterable
 from contextlib import suppress
+from itertools import chain
 
 from .calling import Answer, Runner
 
@@ -33,7 +34,7 @@ def run_once(source: str, target: str, start: float) -> None:
         "input": source, os.path.basename(source): source}  # the name of a pack selects the job's calls
     answer = _runner(paths).run_job({name: os.open(path, os.O_RDONLY) for name, path in paths.items()}, start)
     with open(target, "wb") as file:
-        file.writelines(answer.parts)
+        file.writelines(chain(answer.parts, answer.files))
 
 
 def serve(descriptor: int, start: float) -> None:
@@ -56,7 +57,7 @@ def serve(descriptor: int, start: float) -> None:
             for one in descriptors:
                 os.close(one)
             flush_output()
-            for part in _framed(answer):
+            for part in chain(_framed(answer), answer.files):
                 jobs.sendall(part)
             if answer.is_last:
                 return
@@ -74,7 +75,7 @@ def _runner(files: Iterable[str]) -> Runner:
 
 def _framed(answer: Answer) -> list[bytes | memoryview]:
     length = sum(map(len, answer.parts))
-    parts = [b"%d%s\n" % (length, b" last" if answer.is_last else b""), *answer.parts]
+    parts = [b"%d%s\n" % (length + answer.file_bytes, b" last" if answer.is_last else b""), *answer.parts]
     return parts if length > LINE_BYTES and length / len(parts) > 4096 else [b"".join(parts)]  # few system calls
 
 

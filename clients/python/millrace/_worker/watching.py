@@ -24,7 +24,7 @@ EXAMPLES_MAX = 5
 SCAN_FILES, SCAN_SHARE = 100, 20  # scans of more files than this take at most 1/20 of the time
 RUNTIME = "millrace", "cloudpickle"  # folders that every program has
 EVENTS = {"open", "os.listdir", "os.scandir", "glob.glob/2", "pathlib.Path.glob", "pathlib.Path.rglob",
-          "tempfile.mkstemp", "tempfile.mkdtemp"}
+          "tempfile.mkstemp", "tempfile.mkdtemp", "os.rename"}
 # Modules that access a path on behalf of their caller.
 HELPERS = {"os", "genericpath", "posixpath", "pathlib", "glob", "configparser", "codecs", "fileinput", "contextlib",
            "tokenize"}
@@ -32,6 +32,7 @@ HELPERS = {"os", "genericpath", "posixpath", "pathlib", "glob", "configparser", 
 SEARCHERS = {"importlib", "_frozen_importlib", "_frozen_importlib_external", "zipimport", "linecache", "inspect"}
 NO_LOOKUPS = {"realpath", "resolve", "makedirs", "mkdir"}
 LISTERS = {"walk", "_walk", "iterdir"}
+REWRITTEN, APPENDED = "w", "a"
 
 _stat = os.stat
 
@@ -47,12 +48,24 @@ class FileUse(NamedTuple):
     patterns: list[str]  # that the user's code searched for; listing a folder counts as FOLDER/*
 
 
+class Stamp(NamedTuple):
+    """Changes when a file is written. That of a folder has only the mode."""
+
+    mode: int
+    inode: int = 0
+    size: int = 0
+    modified_ns: int = 0
+    changed_ns: int = 0
+
+
 class Watcher:
     """Observes this process from now on. Python has no audit event for stat() and access(), so they are wrapped."""
 
     def __init__(self) -> None:
-        self._folder, self._home = os.getcwd(), os.environ.get("HOME", "")
-        self._before = dict(_stamps(self._folder))
+        self.folder, self._home = os.getcwd(), os.environ.get("HOME", "")
+        self._read_only: dict[str, int] = {}  # large data, with its inode
+        self._before = dict(self._scan("", has_hidden=True, is_first=True))
+        self._modes: dict[str, str] | None = None  # recorded once take_modes() was called
         self._missing: dict[str, bool] = {}
         self._patterns: set[str] = set()
         self._created: set[str] = set()
@@ -65,12 +78,42 @@ class Watcher:
         for name in "stat", "lstat", "access":
             setattr(os, name, self._wrapped(getattr(os, name)))
 
-    def report(self) -> FileUse:
-        """Returns the use since the last report."""
+    def report(self, is_collecting: bool) -> FileUse:
+        """Returns the use since the last report. is_collecting: new and changed files are not lost."""
         missing, patterns, self._missing, self._patterns = self._missing, self._patterns, {}, set()
         created, changed = self._find_writes() if time.monotonic() >= self._next_scan else ([], [])
-        return FileUse(self._folder, self._home, created[:EXAMPLES_MAX], changed[:EXAMPLES_MAX], list(missing.items()),
+        if is_collecting:
+            created, changed = [], [name for name in changed if "/." in f"/{name}"]
+        return FileUse(self.folder, self._home, created[:EXAMPLES_MAX], changed[:EXAMPLES_MAX], list(missing.items()),
                        sorted(patterns))
+
+    def stamps(self, *, has_hidden: bool) -> dict[str, Stamp]:
+        """Returns all names below the working directory, except large data."""
+        return dict(self._scan("", has_hidden))
+
+    def _scan(self, prefix: str, has_hidden: bool, is_first: bool = False) -> Iterator[tuple[str, Stamp]]:
+        with suppress(OSError), os.scandir(f"{self.folder}/{prefix}") as entries:
+            for entry in entries:
+                name = prefix + entry.name
+                if is_first and not os.access(entry.path, os.W_OK):
+                    self._read_only[name] = entry.inode()
+                if (self._read_only.get(name) == entry.inode() or entry.name == "__pycache__" or name in RUNTIME
+                        or not has_hidden and entry.name.startswith(".")):
+                    continue
+                if entry.is_dir(follow_symlinks=False):
+                    yield name, Stamp(stat.S_IFDIR)
+                    yield from self._scan(name + "/", has_hidden, is_first)
+                    continue
+                try:
+                    now = entry.stat(follow_symlinks=False)
+                except FileNotFoundError:  # a thread or child of a call has removed it
+                    continue
+                yield name, Stamp(now.st_mode, now.st_ino, now.st_size, now.st_mtime_ns, now.st_ctime_ns)
+
+    def take_modes(self) -> dict[str, str]:
+        """Returns the names that Python has opened as REWRITTEN or APPENDED since the last time."""
+        modes, self._modes = self._modes, {}
+        return modes or {}
 
     def written_outside(self) -> list[tuple[str, bool]]:
         """Returns examples of new files outside the working directory, and whether they are surely no library's."""
@@ -85,17 +128,18 @@ class Watcher:
     def _list_beside(self) -> set[str]:
         """The parent of the working directory is also the job's home folder."""
         with suppress(OSError):
-            return set(os.listdir(os.path.dirname(self._folder)))
+            return set(os.listdir(os.path.dirname(self.folder)))
         return set()
 
     def _find_writes(self) -> tuple[list[str], list[str]]:
         """Returns the new files and the changed sent files. After a long scan, short jobs skip the next ones."""
-        start, stamps = time.monotonic(), dict(_stamps(self._folder))
+        start, stamps = time.monotonic(), self.stamps(has_hidden=True)
         if len(stamps) > SCAN_FILES:
             self._next_scan = start + SCAN_SHARE * (time.monotonic() - start)
         created = stamps.keys() - self._before.keys() - self._created
         self._created |= created
-        return sorted(created), sorted(name for name, stamp in self._before.items() if stamps.get(name) != stamp)
+        return sorted(created), sorted(name for name, stamp in self._before.items()
+                                       if stamps.get(name, ())[1:4] != stamp[1:4])  # a chmod loses nothing
 
     def _wrapped(self, function: Callable[..., Any]) -> Callable[..., Any]:
         @functools.wraps(function)
@@ -135,6 +179,9 @@ class Watcher:
             self._scratch.add(path)
         elif event == "open" and arguments[2] & os.O_CREAT:
             self._note_write(os.path.abspath(path), frame)
+            self._note_mode(path, arguments[2])
+        elif event == "os.rename":
+            self._note_mode(os.fsdecode(arguments[1]), os.O_TRUNC)
         elif not (caller := _caller(frame)):
             return
         elif not _is_readable(path):
@@ -142,12 +189,21 @@ class Watcher:
         elif event != "open" and (frame is caller or frame.f_code.co_name in LISTERS):
             self._note_pattern(path, "*", frame)
 
+    def _note_mode(self, path: str, flags: int) -> None:
+        """Writing a header and then rows is a rewrite, unless the call has first looked whether the file exists."""
+        if self._modes is not None:
+            name = os.path.abspath(path).removeprefix(self.folder + "/")
+            if flags & (os.O_TRUNC | os.O_EXCL):
+                self._modes[name] = REWRITTEN
+            elif flags & os.O_APPEND and (name not in self._modes or name in self._missing):
+                self._modes[name] = APPENDED
+
     def _note_write(self, path: str, frame: types.FrameType) -> None:
         if not (caller := _caller(frame)):
             return
         if not _is_readable(folder := os.path.dirname(path)) and not path.startswith(("/dev/", "/proc/")):
-            self._note_missing(folder.removeprefix(self._folder + "/"), frame)
-        elif path.startswith(self._temporary) and not path.startswith(self._folder + "/"):
+            self._note_missing(folder.removeprefix(self.folder + "/"), frame)
+        elif path.startswith(self._temporary) and not path.startswith(self.folder + "/"):
             above = itertools.accumulate(path.split("/"), "{}/{}".format)
             if "/." not in path and self._scratch.isdisjoint(above) and len(self._in_temporary) < NOTES_MAX:
                 self._in_temporary[path] = _is_own(caller)
@@ -164,7 +220,7 @@ class Watcher:
 
     def _located(self, path: str) -> str:
         """A call may have changed the working directory."""
-        return os.path.normpath(path) if os.getcwd() == self._folder else os.path.abspath(path)
+        return os.path.normpath(path) if os.getcwd() == self.folder else os.path.abspath(path)
 
 
 def _caller(frame: types.FrameType) -> types.FrameType | None:
@@ -193,16 +249,3 @@ def _is_readable(path: str) -> bool:
     except OSError:
         return False
     return True
-
-
-def _stamps(folder: str, prefix: str = "") -> Iterator[tuple[str, tuple[int, ...]]]:
-    """Yields each name below folder with its inode, size and mtime, to detect writes."""
-    with suppress(OSError), os.scandir(folder) as entries:
-        for entry in entries:
-            name = prefix + entry.name
-            if not entry.is_dir(follow_symlinks=False):
-                status = entry.stat(follow_symlinks=False)
-                yield name, (status.st_ino, status.st_size, status.st_mtime_ns)
-            elif entry.name != "__pycache__" and name not in RUNTIME:
-                yield name, ()
-                yield from _stamps(entry.path, name + "/")

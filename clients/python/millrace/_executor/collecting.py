@@ -1,0 +1,142 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Executor(collect=): takes the files out of the results of jobs. gathering.py is the worker's side.
+
+Calls that are submitted while others are unfinished, and all calls of one map, count as the runs of one sweep: if their
+files of one name differ, all are kept. Later calls replace them.
+"""
+from __future__ import annotations
+
+import io
+import itertools
+import json
+import os
+import tempfile
+import threading
+import uuid
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import IO, Any, NamedTuple
+
+from .._http.download import Download
+from .._pickles import hazards
+from .._pickles.records import Report, Run, Series, Written
+from .._program import sources
+from .._worker.gathering import blocks_of
+from .._worker.watching import APPENDED
+from ..client import Client
+from ..errors import add_note
+from ..futures import Future
+from .ends import End
+from .placing import REPLACE, Folder
+
+NOTICES = {  # by the member of "collected" that has the names
+    "left_out": "calls made links, special or unreadable files, such as {}, which are not collected. Write a copy "
+                "instead.",
+    "removed": "calls have removed files that were sent or collected, such as {}. The local files stay: remove them in "
+               "this process.",
+}
+
+
+class Result(NamedTuple):
+    """The result of a job, of which only the outcomes are in memory."""
+
+    data: memoryview
+    head: dict[str, Any]
+    files: list[Written]
+    file: IO[bytes]  # has their contents after the data
+
+
+class Collected(NamedTuple):
+    errors: dict[int, OSError]  # by the place of the call in its job
+    new: set[str]  # the names that did not have other contents here before
+
+    def without_own_files(self, report: Report) -> Report:
+        """A call that looks for a file and then writes it has not missed a local one."""
+        use = report.files
+        missing = [one for one in use.missing if one[0].removeprefix(use.folder + "/") not in self.new]
+        return report._replace(files=use._replace(missing=missing))
+
+
+class Collector:
+    """Thread-safe."""
+
+    def __init__(self, client: Client, path: Path) -> None:
+        """Raises OSError if the folder cannot be written."""
+        self._client, self._folder = client, Folder(path)
+        self._temporary_file().close()
+        self._lock = threading.RLock()
+        self._unfinished: set[Future[Any]] = set()
+        self._runs: Iterator[Run] = iter(())
+        self._told: set[tuple[str, str]] = set()
+
+    def add(self, future: Future[Any], series: Series | None) -> Run:
+        """Call for each call that is submitted."""
+        with self._lock:
+            if not (series and series.runs) and all(one.done() for one in self._unfinished):
+                self._runs = zip(itertools.repeat(uuid.uuid4().hex), itertools.count(1))
+                if series:
+                    self.begin_map()
+            runs = series and series.runs or self._runs
+            if series:
+                series.runs = runs
+            self._unfinished.add(future)
+            future.add_done_callback(self._forget)
+            return next(runs)
+
+    def begin_map(self) -> None:
+        """Like a second sweep, a new map also replaces the files that C code or child processes write."""
+        self._folder.recent.clear()
+
+    def _forget(self, future: Future[Any]) -> None:
+        with self._lock:
+            self._unfinished.discard(future)
+
+    def _temporary_file(self) -> IO[bytes]:
+        """The system's temporary folder may be small, or in memory."""
+        self._folder.path.mkdir(parents=True, exist_ok=True)
+        with sources.files_lock:
+            return tempfile.TemporaryFile(dir=None if os.name == "nt" else self._folder.path)  # there it keeps a name
+
+    @contextmanager
+    def open(self, end: End) -> Iterator[Result]:
+        """Downloads the result of a completed job."""
+        file: Any
+        with self._temporary_file() if end.data is None else io.BytesIO(end.data) as file:
+            if end.data is None:
+                self._client.receive(f"/jobs/{end.job}/result", Download(file))
+            file.seek(0)
+            head = {"collected": {}} | json.loads(file.readline())
+            files = [Written(*row[:len(Written._fields)]) for row in head["collected"].get("files", ())]
+            data = bytearray(file.seek(0, os.SEEK_END) - sum(one.size for one in files))
+            file.seek(0)
+            file.readinto(data)
+            yield Result(memoryview(data), head, files, file)
+
+    def place(self, result: Result, repeated: Collection[int] = (), is_rerun: bool = False) -> Collected:
+        """repeated: the places of the calls that a rerun has replaced."""
+        done, notices = Collected({}, set()), {("", kind): text.format(names[0]) for kind, text in NOTICES.items()
+                                               if (names := result.head["collected"].get(kind))}
+        offsets = itertools.accumulate((file.size for file in result.files), initial=len(result.data))
+        for file, offset in zip(result.files, offsets):
+            if file.call in repeated and not file.has_grown and file.mode != APPENDED:
+                continue
+            try:
+                result.file.seek(offset)
+                with sources.files_lock:
+                    placed = self._folder.place(file, blocks_of(result.file, file.size), is_rerun)
+            except OSError as error:
+                add_note(error, f"The call has run, but its file {file.name} cannot be written to {self._folder.path}.")
+                done.errors.setdefault(file.call, error)
+                continue
+            if placed.cause:
+                notices.setdefault((file.source, placed.cause), f"{file.name} was collected as {placed.name} in "
+                                   f"{self._folder.path}: {placed.cause}. Further such files are named likewise.")
+            elif placed.action != REPLACE:
+                done.new.add(file.name.rstrip("/"))
+        with self._lock:
+            untold = [text for key, text in notices.items() if key not in self._told]
+            self._told.update(notices)
+        for text in untold:
+            hazards.warn(text)
+        return done

@@ -1,0 +1,79 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Remembers what was last collected under each local path. The C client shares the file (cli/results/files/ledger.c).
+
+It is a sparse hash table. A bucket has its newest entry first, and drops its oldest; that only keeps more local files.
+"""
+from __future__ import annotations
+
+import hashlib
+import os
+import struct
+import sys
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from typing import IO, NamedTuple
+
+BUCKETS, BUCKET_BYTES = 32768, 1024
+ENTRY = struct.Struct(">16s32s8sII")  # the key, then an Entry
+
+
+class Entry(NamedTuple):
+    digest: bytes
+    source: bytes  # the start of its SHA-256
+    mark: int  # 0 from the C client
+    run: int
+
+
+class Slot:
+    """The entry of one path. Assign to `entry` to replace it."""
+
+    def __init__(self, entry: Entry | None) -> None:
+        self.entry = entry
+
+
+class Ledger:
+    """Not thread-safe."""
+
+    def __init__(self) -> None:
+        self._file = _open()
+
+    def close(self) -> None:
+        self._file.close()
+
+    @contextmanager
+    def slot(self, path: str) -> Iterator[Slot]:
+        """Locks out other processes. The folder of the path must have no links."""
+        key = hashlib.sha256(os.fsencode(path)).digest()[:16]
+        offset = int.from_bytes(key[:2]) % BUCKETS * BUCKET_BYTES
+        self._lock(offset, is_on=True)
+        try:
+            self._file.seek(offset)
+            rows = list(ENTRY.iter_unpack(self._file.read(BUCKET_BYTES).ljust(BUCKET_BYTES, b"\0")))
+            old = next((Entry(*row[1:]) for row in rows if row[0] == key), None)
+            yield (slot := Slot(old))
+            if slot.entry and slot.entry != old:
+                rows = [(key, *slot.entry), *(row for row in rows if row[0] != key)]
+                with suppress(OSError):  # such as a full home folder
+                    self._file.seek(offset)
+                    self._file.write(b"".join(ENTRY.pack(*row) for row in rows)[:BUCKET_BYTES])
+        finally:
+            self._lock(offset, is_on=False)
+
+    def _lock(self, offset: int, *, is_on: bool) -> None:
+        if sys.platform != "win32":
+            import fcntl
+            with suppress(OSError):  # a network file system may have no locks
+                fcntl.lockf(self._file, fcntl.LOCK_EX if is_on else fcntl.LOCK_UN, BUCKET_BYTES, offset)
+
+
+def _open() -> IO[bytes]:
+    """Without a writable home folder, the ledger lasts as long as the executor."""
+    state = os.environ.get("XDG_STATE_HOME", "")
+    folder = os.path.join(state if os.path.isabs(state) else os.path.expanduser("~/.local/state"), "millrace")
+    try:
+        os.makedirs(folder, 0o700, exist_ok=True)
+        return open(os.path.join(folder, "collected-1"), "r+b", buffering=0,
+                    opener=lambda path, flags: os.open(path, flags | os.O_CREAT, 0o600))
+    except OSError:
+        return tempfile.TemporaryFile(buffering=0)

@@ -1,0 +1,189 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Executor(collect=) leaves the files that a local pool leaves, or keeps all of them and warns."""
+import hashlib
+import json
+import multiprocessing
+import os
+import resource
+import sys
+import tracemalloc
+import warnings
+from pathlib import Path
+
+import pytest
+
+import collecting
+from collecting import tree
+from python_client import millrace
+from millrace._executor.placing import Folder
+from millrace._pickles.records import Written
+
+WAYS = "submit", "map", "fresh", "named", "Pool", "joblib"
+
+
+@pytest.fixture(scope="module")
+def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
+    folder = tmp_path_factory.mktemp("settings")
+    (folder / "environments.json").write_text(json.dumps({"python3": {"interpreter": sys.executable}}))
+    (folder / "keys").write_text(f"ann:{hashlib.sha256(b'one').hexdigest()}\n")
+    fleet = make_standing_fleet(standing_servers, MILLRACE_ENVIRONMENTS_FILE=folder / "environments.json",
+                                MILLRACE_PROGRAM_KEY_FILE=folder / "keys")
+    fleet.start_gateway()
+    fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=2)
+    return fleet
+
+
+@pytest.fixture(autouse=True)
+def here(fleet, tmp_path, monkeypatch):
+    monkeypatch.setenv("MILLRACE_URL", fleet.gateways[0].url)
+    monkeypatch.setenv("MILLRACE_API_KEY", "one")
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
+    (tmp_path / "here").mkdir()
+    monkeypatch.chdir(tmp_path / "here")
+    return tmp_path / "here"
+
+
+@pytest.fixture
+def told(recwarn):
+    """Returns the text of the warnings since its last call."""
+    def take():
+        text = "\n".join(str(one.message) for one in recwarn if one.category is RuntimeWarning)
+        recwarn.clear()
+        return text
+    warnings.simplefilter("always")
+    return take
+
+
+def run_all(way, function, items):
+    if way == "joblib":
+        joblib = pytest.importorskip("millrace.joblib").joblib
+        with joblib.parallel_backend("millrace", collect=".") as (backend, _):
+            joblib.Parallel(2, batch_size=3)(map(joblib.delayed(function), items))
+        backend._executor(2).shutdown()  # at exit the fleet is gone
+    elif way == "Pool":
+        with millrace.Pool(collect=".") as pool:
+            pool.map(function, items, chunksize=3)
+    else:
+        with millrace.Executor(collect=".", fresh=way == "fresh") as executor:
+            if way == "submit":
+                for item in items:
+                    executor.submit(function, item)
+            else:
+                executor.map(function, items, chunksize=3, name="unread" if way == "named" else None)
+
+
+@pytest.mark.parametrize("name", collecting.CASES)
+def test_rules_of_both_clients(name, here, told):
+    def collect(lines, names):
+        with millrace.Executor(collect=".", files=names, max_workers=1, max_tasks_per_child=1) as executor:
+            assert not any(executor.map(os.system, lines))
+        return told()
+    collecting.check(collecting.CASES[name], here, collect)
+
+
+@pytest.mark.parametrize("way", WAYS)
+def test_calls_leave_the_files_of_a_local_pool(way, here, told, tmp_path):
+    scripts = [f"""
+import os, pathlib
+if not os.path.exists("results"):
+    os.makedirs("results/empty", exist_ok=True)
+if not os.path.exists("results/{n}.csv"):
+    pathlib.Path("results/{n}.csv").write_text("{n}," * 9000 * {n})
+pathlib.Path("same.txt").write_text("same")
+os.system("echo {n} > é{n}.sh; chmod +x é{n}.sh")
+""" for n in range(8)]
+    (tmp_path / "local").mkdir()
+    with multiprocessing.get_context("fork").Pool(1, os.chdir, [tmp_path / "local"]) as pool:
+        pool.map(exec, scripts)
+    run_all(way, lambda script: exec(script, {}), scripts)
+    assert tree(here) == tree(tmp_path / "local") and not told()
+    assert os.access("é3.sh", os.X_OK) and os.path.isdir("results/empty")
+
+
+@pytest.mark.parametrize("way", WAYS[1:])
+@pytest.mark.parametrize("mode", "wa")
+def test_no_line_of_a_shared_file_is_lost(mode, way, here, told):
+    def write(line):
+        with open("log.txt", mode) as file:
+            print(line, file=file)
+    lines = ["equal"] * 20 if mode == "a" else [str(n) for n in range(10, 30)]
+    run_all(way, write, lines)
+    assert sorted(" ".join(tree(here).values()).split()) == lines
+    assert told().count("log.txt was collected as log.run-") == (len(tree(here)) > 1)
+
+
+def test_a_later_call_replaces_a_file_unless_it_may_have_appended(here, told):
+    with millrace.Executor(collect=".", fresh=True) as executor:
+        for text in "1", "2":
+            executor.submit(Path("a").write_text, text).result()
+            assert Path("a").read_text() == text
+        for text in "1", "2":
+            assert list(executor.map(os.system, [f"echo {text} > b"])) == [0] and not told()
+        executor.submit(os.system, "echo 3 >> b").result()
+    assert tree(here) == {"a": "2", "b": "2", "b.run-1": "3"} and "appended" in told()
+
+
+def test_later_calls_read_collected_files_and_a_sent_file_has_one_name(here, told):
+    os.system("mkdir data; echo 0 > data/a")
+    with millrace.Executor(collect=".", files=["data/a"]) as executor:
+        first = executor.submit(os.system, "echo 1 >> data/a")
+        assert executor.submit(lambda _: Path("data/a").read_text(), first).result() == "0\n1\n"
+        executor.submit(os.system, "echo 2 >> data/a")
+    assert tree(here) == {"data/a": "0\n1\n2"} and not told()
+
+
+def test_a_call_that_raises_has_its_files_and_what_is_left_out_is_named(here, told):
+    Path("old").touch()
+    with millrace.Executor(collect="out", files=["old"]) as executor:
+        error = executor.submit(lambda: 1 / os.system("echo 1 > a; ln -s /etc link; mkfifo pipe; rm old")).exception()
+        assert isinstance(error, ZeroDivisionError) and tree(here) == {"old": "", "out/a": "1"}
+    assert "links, special" in (text := told()) and "such as old" in text
+
+
+def test_another_program_collects_a_named_map_and_its_rerun(here, told):
+    def fit(seed, divisor=0):
+        Path(f"{seed}.txt").write_text("begun")
+        Path(f"{seed}.txt").write_text(str(6 // (seed or divisor)))
+    with millrace.Executor(collect="unused") as sender:
+        sender.map(fit, range(4), name="fits", detach=True, chunksize=2)
+    with millrace.Executor(collect=".") as reader, millrace.Executor() as other:
+        assert len(reader.attach("fits").failures()) == 1 and tree(here)["0.txt"] == "begun"
+        list(other.attach("fits").rerun(lambda seed: fit(seed, 6)))
+        assert "Executor(collect=FOLDER).attach()" in told()
+        for _ in range(2):
+            list(reader.attach("fits"))
+            assert tree(here) == {"0.txt": "1", "1.txt": "6", "2.txt": "3", "3.txt": "2"} and not told()
+
+
+def test_a_large_file_needs_little_memory():
+    def peak():
+        return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * 1024
+    with millrace.Executor(collect=".") as executor:
+        before = executor.submit(peak).result()
+        tracemalloc.start()
+        try:
+            executor.submit(os.system, "truncate -s 64M large").result()
+            assert tracemalloc.get_traced_memory()[1] < 16 << 20
+        finally:
+            tracemalloc.stop()
+        assert os.path.getsize("large") == 64 << 20 and executor.submit(peak).result() - before < 32 << 20
+
+
+def test_a_folder_that_cannot_be_written_fails_the_constructor_or_the_call():
+    with millrace.Executor(collect="out") as executor:
+        os.system("rmdir out; touch out")
+        assert "its file a cannot be written" in executor.submit(Path("a").touch).exception().__notes__[0]
+    for wrong, kind in ("out", OSError), (True, TypeError), ("s3://bucket/a", ValueError):
+        with pytest.raises(kind):
+            millrace.Executor(collect=wrong)
+
+
+def test_no_name_leads_outside_and_a_late_part_does_not_shorten_a_file(here):
+    def place(name, data):
+        Folder(here).place(Written(name, 0, "id", 1, 7, "a", None, hashlib.sha256(data).hexdigest(), len(data)), [data])
+    for name in "../a", f"{here}/a", "a/../../b", ".git/config":
+        with pytest.raises(OSError, match="no name for"):
+            place(name, b"")
+    for data, now in (b"12", "12"), (b"1", "12"), (b"123", "123"):
+        place("log", data)
+        assert tree(here) == {"log": now}
