@@ -1,10 +1,10 @@
 # The command-line client. map/core needs no gateway, so it is a library that the unit tests link too.
 add_library(scratch STATIC scratch.c)
 target_link_libraries(scratch PUBLIC ground)
-set(core target pages plan nameset names choice walk prefix markers outputs journal state batch record
+set(core target pages plan nameset names choice walk prefix outputs journal state batch record
     causes halt joblog html timeline)
 list(TRANSFORM core REPLACE "(.+)" "map/core/\\1.c")
-add_library(map_core STATIC progress.c query.c replace.c ${core})
+add_library(map_core STATIC markers.c progress.c query.c replace.c ${core})
 target_link_libraries(map_core PUBLIC scratch ground sha256 PkgConfig::jansson)
 # Likewise the parts of `millrace place` that need no kubectl.
 add_library(place_core STATIC place/quantity.c place/cluster.c place/batch.c place/fit.c place/pack.c place/render.c

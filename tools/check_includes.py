@@ -117,7 +117,7 @@ RULES = [
     (r"api/auth/auth\.c", rf"{GROUND}|api/.*", r"openssl/.*"),
     (r"api/.*", rf"{GROUND}|common/(store|broker|blob|unbundle|reclaim)/(store|store_gateway|record|quota|tally|broker|browse|blob|reading|grant|unbundle|reclaim)\.h|{S3}|{SPECS}|api/.*", r"uv\.h|jansson\.h"),
     (r"cli/client/(http|exchange)\.[ch]", rf"{GROUND}|cli/.*", r"curl/.*|jansson\.h"),
-    (r"cli/map/core/.*", rf"{GROUND}|cli/(messages|progress|query|replace|scratch)\.h|cli/map/core/.*", r"jansson\.h"),
+    (r"cli/map/core/.*", rf"{GROUND}|cli/(markers|messages|progress|query|replace|scratch)\.h|cli/map/core/.*", r"jansson\.h"),
     (r"cli/.*", rf"{GROUND}|cli/.*", r"jansson\.h"),
     (r"worker/executor/.*", rf"{GROUND}|{SPECS}|kinds/(task|crew|checkpoint_files|matrix/run/kernel|image/run/prepare|command/run/(files/folder|guard/tree))\.h|worker/frame\.h|worker/executor/.*",
      r"seccomp\.h"),

@@ -17,7 +17,7 @@
 #include "cli/map/core/choice.h"
 #include "cli/interrupt.h"
 #include "cli/map/core/joblog.h"
-#include "cli/map/core/markers.h"
+#include "cli/markers.h"
 #include "cli/map/core/names.h"
 #include "cli/map/core/prefix.h"
 #include "cli/map/run/objects.h"

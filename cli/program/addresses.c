@@ -5,10 +5,16 @@
 #include <stdlib.h>
 
 #include "cli/client/jobs.h"
+#include "cli/markers.h"
 #include "cli/program/pack.h"
 #include "cli/query.h"
 #include "common/job/object.h"
 #include "common/str.h"
+
+struct expansion {
+    const char       *folder; /* the prefix without its last slash */
+    struct file_list *list;
+};
 
 static void add_object(struct file_list *list, const char *address, size_t name_at)
 {
@@ -16,14 +22,23 @@ static void add_object(struct file_list *list, const char *address, size_t name_
         list, (struct sent_file){.name = xstrdup(address + name_at), .path = xstrdup(address), .part = PART_OBJECT});
 }
 
-/* folder: the prefix without its last slash. Skips the objects that mark folders. */
-static void add_page(const json_t *objects, const char *folder, const char *bucket, struct file_list *list)
+/* The object's name is its whole address. */
+static void add_listed(void *ctx, const struct listed *object)
+{
+    const struct expansion *x = ctx;
+
+    if (starts_with(object->name, x->folder))
+        add_object(x->list, object->name, (size_t)(basename(x->folder) - x->folder));
+}
+
+static void add_page(const json_t *objects, const char *bucket, struct markers *markers)
 {
     for (size_t i = 0; i < json_array_size(objects); i++) {
-        char *address = xprintf(OBJECT_SCHEME "%s/%s", bucket, text_of(json_array_get(objects, i), "key"));
+        const json_t *object = json_array_get(objects, i);
+        char         *address = xprintf(OBJECT_SCHEME "%s/%s", bucket, text_of(object, "key"));
 
-        if (starts_with(address, folder) && *basename(address))
-            add_object(list, address, (size_t)(basename(folder) - folder));
+        markers_filter(markers,
+                       &(struct listed){.name = address, .size = (uint64_t)count_of(object, "size"), .etag = ""});
         free(address);
     }
 }
@@ -32,9 +47,10 @@ static void add_page(const json_t *objects, const char *folder, const char *buck
 static enum outcome add_prefix(struct cli *cli, const char *folder, const char *bucket, bool is_guess,
                                struct file_list *list)
 {
-    size_t       before = list->count;
-    json_t      *page = NULL;
-    enum outcome o;
+    size_t         before = list->count;
+    struct markers markers = {.each = add_listed, .ctx = &(struct expansion){folder, list}};
+    json_t        *page = NULL;
+    enum outcome   o;
 
     do {
         struct transfer t;
@@ -52,9 +68,10 @@ static enum outcome add_prefix(struct cli *cli, const char *folder, const char *
             o = EXIT_OK;
         if (o)
             complain("%s (listing %s/)", t.reason, folder);
-        add_page(json_object_get(page, "objects"), folder, bucket, list);
+        add_page(json_object_get(page, "objects"), bucket, &markers);
         transfer_free(&t);
     } while (*text_of(page, "next") && list->count - before <= DATA_VALUES_MAX);
+    markers_end(&markers);
     json_decref(page);
     return o;
 }

@@ -16,6 +16,7 @@
 #include "cli/program/variables.h"
 #include "cli/program/venv.h"
 #include "common/str.h"
+#include "common/sys/tar.h"
 
 #define ENV_PARAM "env="
 
@@ -134,6 +135,16 @@ static enum outcome list_files(struct sent_program *program, const char *const *
     return e ? give_up(e == ERR_IO ? EXIT_LOCAL : EXIT_USAGE, "%s", why.detail) : EXIT_OK;
 }
 
+/* The gateway refuses a tar without entries. So if all files are data, the program has the working directory itself. */
+static enum outcome make_tar(const struct file_list *files, struct buf *tar)
+{
+    struct fault why;
+
+    if (file_list_tar_bytes(files, PART_PROGRAM) == TAR_END_BYTES)
+        (void)!tar_put_folder("./", tar_to_buf, tar);
+    return tar_stream_all(files, PART_PROGRAM, tar, &why) ? give_up(EXIT_LOCAL, "%s", why.detail) : EXIT_OK;
+}
+
 static enum outcome send_tar(struct cli *cli, const struct buf *tar, struct sent_program *program)
 {
     struct sha256 *sum = sha256_new();
@@ -150,16 +161,14 @@ static enum outcome send_tar(struct cli *cli, const struct buf *tar, struct sent
 static enum outcome send_all(struct cli *cli, struct sent_program *program, const char *const *modules)
 {
     struct buf   tar = {0};
-    struct fault why;
     enum outcome o = addresses_list(cli, program->with, &program->files);
 
     if (!o)
         o = list_files(program, modules);
     if (!o)
         o = data_split(cli, program);
-    /* Read before the data is uploaded: meanwhile the user may edit the script. */
-    if (!o && tar_stream_all(&program->files, PART_PROGRAM, &tar, &why))
-        o = give_up(EXIT_LOCAL, "%s", why.detail);
+    if (!o) /* before the upload of data, during which the user may edit the script */
+        o = make_tar(&program->files, &tar);
     if (!o)
         o = data_send(cli, program);
     if (!o)

@@ -9,14 +9,7 @@
 
 #include "cli/map/core/state.h"
 #include "cli/map/core/walk.h"
-
-/* One object of a listing. */
-struct listed {
-    const char *name; /* its key without the prefix */
-    uint64_t    size;
-    int64_t     modified_ms;
-    const char *etag;
-};
+#include "cli/markers.h"
 
 /* Returns what follows "outer/" in inner, or NULL. */
 const char *prefix_below(const char *outer, const char *inner);

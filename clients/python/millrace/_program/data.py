@@ -5,9 +5,8 @@ from __future__ import annotations
 import logging
 import sys
 import threading
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import closing
-from itertools import islice
 from typing import TYPE_CHECKING, Any
 
 from ..errors import MillraceError, Refused, add_note
@@ -109,27 +108,33 @@ class DataSender:
         self._stored.add(stored)
 
     def _objects_of(self, address: str) -> list[str]:
-        """Stops when there are too many."""
         bucket, _, key = address.removeprefix(SCHEME).partition("/")
         may_be_object = bool(key) and not key.endswith("/")
-        keys: list[str] = []
-        try:
-            keys.extend(islice(self._keys_below(address.removesuffix("/") + "/"), VALUES_MAX + 1))
-        except Refused:
-            if keys or not may_be_object:  # an object needs no right to list
-                raise
+        keys = self._keys_below(address.removesuffix("/") + "/", is_guess=may_be_object)
         if not keys and not may_be_object:
             raise ValueError(f"there is no object below {address}")
         return [f"{SCHEME}{bucket}/{one}" for one in keys or [key]]
 
-    def _keys_below(self, prefix: str) -> Iterator[str]:
-        """Skips the objects that mark folders."""
+    def _keys_below(self, prefix: str, *, is_guess: bool) -> list[str]:
+        """Stops when there are too many. is_guess: the address may be an object's, which needs no right to list."""
+        sizes: dict[str, int] = {}
         after = None
         while True:
-            page = self._client.call("GET", "/objects", prefix=prefix, after=after).json()
-            yield from (one["key"] for one in page["objects"] if not one["key"].endswith("/"))
-            if not (after := page.get("next")):
-                return
+            try:
+                page = self._client.call("GET", "/objects", prefix=prefix, after=after).json()
+            except Refused:
+                if is_guess and not after:
+                    return []
+                raise
+            sizes |= {one["key"]: one["size"] for one in page["objects"]}
+            keys = [key for key, size in sizes.items() if size or not _marks_folder(key, sizes)]
+            if len(keys) > VALUES_MAX or not (after := page.get("next")):
+                return keys
+
+
+def _marks_folder(key: str, others: Iterable[str]) -> bool:
+    """For an empty object; cli/markers.h describes the forms."""
+    return key.endswith(("/", "_$folder$")) or any(other.startswith(key + "/") for other in others)
 
 
 def _check_count(objects: int, room: int) -> None:

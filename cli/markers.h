@@ -3,10 +3,19 @@
  *
  * For the folder 2026, consoles write "2026/", Hadoop and EMR "2026_$folder$", and some file systems "2026". The last
  * is known only by the keys below it, so an empty object is held until the listing has passed their place. */
-#ifndef MILLRACE_CLI_MAP_MARKERS_H
-#define MILLRACE_CLI_MAP_MARKERS_H
+#ifndef MILLRACE_CLI_MARKERS_H
+#define MILLRACE_CLI_MARKERS_H
 
-#include "cli/map/core/prefix.h"
+#include <stddef.h>
+#include <stdint.h>
+
+/* One object of a listing. */
+struct listed {
+    const char *name; /* its key without the prefix */
+    uint64_t    size;
+    int64_t     modified_ms;
+    const char *etag;
+};
 
 /* The caller sets `each` and `ctx`, and zeroes the rest. */
 struct markers {

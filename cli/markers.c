@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* markers.c - a stack of the empty objects that may yet turn out to be folders. */
-#include "cli/map/core/markers.h"
+#include "cli/markers.h"
 
 #include <fnmatch.h>
 #include <stdlib.h>

@@ -1,0 +1,57 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A sweep with a changed script in a folder with a large data file, beside the same in a folder without it."""
+
+import os
+import subprocess
+import tempfile
+import time
+import uuid
+from pathlib import Path
+
+import measure
+from bench import Options
+from report import Report
+from rig import PROGRAM_KEY, QUEUE_TYPES, Failed, Rig, built, clean_environment
+
+RUNS = 100
+LARGE_MB, QUICK_MB, SMALL_MB = 2000, 200, 100
+SCRIPT = """import os
+print(open("reference.bin", "rb").seek(0, os.SEEK_END) if os.path.exists("reference.bin") else 0)
+"""
+
+
+def run(report: Report, options: Options) -> None:
+    sizes = {"none": 0, "small": SMALL_MB, "large": QUICK_MB if options.is_quick else LARGE_MB}
+    with tempfile.TemporaryDirectory(prefix="millrace-bench-") as scratch, Rig(QUEUE_TYPES[0]) as rig:
+        rig.start_for_programs("/usr/bin/python3", slots=2)
+        for name, mb in sizes.items():
+            _make_study(Path(scratch, name), mb)
+            _sweep(report, f"first_{name}", rig, Path(scratch, name), mb)
+        os.sync()  # else the kernel writes the data to disk during the next sweeps
+        for _ in range(options.rounds):
+            for name in "large", "none":
+                _sweep(report, f"second_{name}", rig, Path(scratch, name), sizes[name])
+    report.paired_ratio("second_sweep_seconds", "second_large", "second_none", "seconds", at_most=1.2)
+    report.paired_ratio("client_peak_mb", "first_large", "first_small", "peak_mb", at_most=1.1)
+
+
+def _make_study(folder: Path, mb: int) -> None:
+    folder.mkdir()
+    if mb:
+        with open(folder / "reference.bin", "wb") as file:
+            file.writelines([os.urandom(10**6)] * mb)
+
+
+def _sweep(report: Report, name: str, rig: Rig, folder: Path, mb: int) -> None:
+    (folder / "sim.py").write_text(f"{SCRIPT}# {uuid.uuid4()}\n")
+    env = clean_environment() | {"MILLRACE_URL": f"http://127.0.0.1:{rig.port}", "MILLRACE_API_KEY": PROGRAM_KEY,
+                                 "XDG_CACHE_HOME": str(folder.parent)}
+    argv = [built("millrace"), "sweep", "--with", ".", "--", "python3", "sim.py", ":::", *map(str, range(RUNS))]
+    start = time.monotonic()
+    with subprocess.Popen(argv, cwd=folder, env=env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                          stderr=subprocess.PIPE, text=True) as client:
+        peak = measure.watch_peak_mb(client.pid)
+        printed, said = client.communicate()
+    if client.returncode or printed.split() != [str(mb * 10**6)] * RUNS:
+        raise Failed(f"{name} ended with {client.returncode} and printed {printed[:40]!r}: {said[-300:]}")
+    report.measured(name, seconds=time.monotonic() - start, peak_mb=peak.result(), data_mb=mb)
