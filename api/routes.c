@@ -82,6 +82,7 @@
 
 #define REPEATABLE                                                                                                     \
     PARAM("Idempotency-Key", "text", 1, IDEMPOTENCY_BYTES - 1, .help = "The same key again gives the same answer.")
+#define VARIABLES PARAM("Millrace-Set", "text", .help = "With set=-: percent-encoded NAME=VALUE, joined by &.")
 #define CONDITIONS                                                                                                     \
     PARAM("If-None-Match", "text", .help = "Only if the ETag is another one."),                                        \
         PARAM("If-Match", "text", .help = "Only if the ETag is this one.")
@@ -93,7 +94,7 @@
 #define SUBMIT_WITH(more)                                                                                              \
     .space = SPACE_JOB, .params = PARAMS({"group", "text", .help = "The job joins this group: its id or name."}),      \
     .headers = PARAMS(REPEATABLE, {"traceparent", "text", .help = "W3C trace context, for the logs."},                 \
-                      {"Millrace-Set", "text", .help = "With set=-: percent-encoded NAME=VALUE, joined by &."}),       \
+                      VARIABLES),                                                                                      \
     .answers = ANSWERS({202, "Accepted"}),                                                                             \
     .errors = ERRORS(ERR_PARAM, ERR_JSON, ERR_SHAPE, ERR_BODY, ERR_REQUEST, ERR_NOT_FOUND, ERR_WRONG_STATE,            \
                      ERR_TOO_LARGE, ERR_MEDIA, ERR_KEY_REUSED, ERR_NO_BLOB, ERR_RESULT_LARGE, ERR_STORE_DOWN,          \
@@ -148,9 +149,17 @@ const struct route gateway_routes[] = {
      SUBMIT_MANY(ERR_STORE_DOWN)},
     {"POST", "/jobs/retry", &jobs_retry_handler, NULL, NULL, ACCESS_BULK,
      .help = "Runs all failed jobs again that fit, with their original inputs.",
-     .params = PARAMS(ACT, {"program", "sha256", .help = "Jobs with this program replace those that have not completed."}),
+     .params = PARAMS(ACT, {"program", "sha256", .help = "Jobs with this program replace those that have not completed."},
+                      {"data", "text[]", .help = "Likewise with this data. If one of the two is given, both are replaced."},
+                      {"packages", "sha256", .help = "Likewise with these packages."},
+                      {"set", "text[]", .help = "Likewise with these variables, NAME=VALUE, beside their others."},
+                      {"memory", "text", .help = "Likewise with this limit; running jobs only with `state`."},
+                      {"cores", "integer", 1, 256, .help = "As `memory`."}, {"timeout", "text", .help = "As `memory`."},
+                      {"attempts", "integer", 1, 100, .help = "As `memory`."}),
+     .headers = PARAMS(VARIABLES),
      .answers = ANSWERS({200, "Act"}, {202, "Act"}),
-     .errors = ERRORS(ERR_PARAM, ERR_STORE_DOWN, ERR_KEY, ERR_NO_PROGRAMS, ERR_NO_BLOB)},
+     .errors = ERRORS(ERR_PARAM, ERR_STORE_DOWN, ERR_KEY, ERR_NO_PROGRAMS, ERR_NO_BLOB, ERR_BUCKET_UNLISTED,
+                      ERR_NO_OBJECT, ERR_BUCKET_DENIED, ERR_BUCKET_DOWN)},
     {"DELETE", "/jobs", &jobs_cancel_handler, NULL, NULL, ACCESS_BULK,
      .help = "Cancels all jobs that fit and have not ended.",
      .params = PARAMS(ACT),

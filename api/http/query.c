@@ -9,7 +9,7 @@
 
 #include "api/http/http.h"
 
-#define PARAMS_TAKEN_MAX 16
+#define PARAMS_TAKEN_MAX 32
 #define DIGITS_MAX 18
 
 bool query_id(const char *text, char out[JOB_ID_BYTES])
@@ -72,7 +72,7 @@ static enum err take(void *ctx, const char *name, const char *value, struct faul
         i++;
     if (!s->params[i].name)
         return refuse_unknown(s->params, name, why);
-    if (s->is_given[i])
+    if (s->is_given[i] && !strstr(s->params[i].type, "[]"))
         return fault_set(why, ERR_PARAM, "the parameter %s is given twice", name);
     s->is_given[i] = true;
     return ERR_OK;
@@ -165,4 +165,21 @@ enum err request_copy_header(const struct request *r, const char *name, char *ou
             return fault_set(why, ERR_REQUEST, "the header %s takes printable ASCII only", name);
     memcpy(out, value, strlen(value) + 1);
     return ERR_OK;
+}
+
+enum err request_each_variable(const struct request *r, query_param_fn *fn, void *ctx, struct fault *why)
+{
+    const char *header = request_header(r, "Millrace-Set");
+    char       *pairs, *rest;
+    enum err    e = ERR_OK;
+
+    if (!header)
+        return fault_set(why, ERR_PARAM, "set=- needs the header Millrace-Set; if you sent it, a proxy has removed it");
+    rest = pairs = xstrdup(header);
+    for (char *pair; !e && (pair = strsep(&rest, "&"));) {
+        (void)http_unescape(pair);
+        e = fn(ctx, "set", pair, why);
+    }
+    free(pairs);
+    return e;
 }

@@ -17,7 +17,7 @@ struct request;
 /* Copies the id that a parameter names, its letters small; false: it is none, and out is "". */
 bool query_id(const char *text, char out[JOB_ID_BYTES]);
 
-/* Refuses a parameter that the row of the route does not have (at most 16), and one that is given twice. */
+/* Refuses a parameter that the row of the route does not have (at most 32), and one that is given twice and is no list. */
 enum err query_only(struct request *r, struct fault *why) MUST_CHECK;
 
 /* The parameter of this name, an integer in the row of the route, within its bounds; absent: its fallback. */
@@ -42,5 +42,11 @@ enum err query_range(struct request *r, const char *name, int64_t *from, int64_t
 /* Copies a header into out, if r has it. ERR_REQUEST: it has size bytes or more, or is not printable ASCII. */
 enum err request_copy_header(const struct request *r, const char *name, char *out, size_t size,
                              struct fault *why) MUST_CHECK;
+
+typedef enum err query_param_fn(void *ctx, const char *name, const char *value, struct fault *why);
+
+/* For set=-: calls fn with "set" and each NAME=VALUE of the header Millrace-Set, until it fails. Proxies log URLs, and
+ * the header alone would not do: an older gateway would ignore it, and run the job without the variables. */
+enum err request_each_variable(const struct request *r, query_param_fn *fn, void *ctx, struct fault *why) MUST_CHECK;
 
 #endif

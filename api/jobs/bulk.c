@@ -7,12 +7,11 @@
 #include "api/jobs/bulk.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "api/auth/access.h"
 #include "api/auth/caller.h"
-#include "api/auth/program_auth.h"
-#include "api/blobs/programs.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
 #include "api/jobs/filter.h"
@@ -22,6 +21,7 @@
 #include "api/reply/errors.h"
 #include "common/clock.h"
 #include "common/log.h"
+#include "common/str.h"
 #include "common/ticker.h"
 
 #define REPLACED_STATES "pending, in-progress, retrying, failed or cancelled"
@@ -33,7 +33,7 @@ struct bulk {
     const char     *verb;
     char            id[JOB_ID_BYTES];
     char            task[sizeof TASK_PREFIX + JOB_ID_BYTES];
-    struct buf      filter;            /* owned, with a NUL */
+    char           *filter;            /* owned: for the log, so without variables */
     int64_t         until_ms, step_ms; /* monotonic: when the response is due; when the last step was sent */
     struct ticker   ticker;
 };
@@ -44,6 +44,10 @@ static void answer_bulk(struct request *r, const char *id, const struct store_bu
 
     buf_printf(&body, "{\"id\":\"%s\",\"act\":\"%s\",\"state\":\"%s\",\"jobs\":%lld,\"refused\":%lld", id, act->verb,
                act->has_ended ? "done" : "running", (long long)act->jobs, (long long)act->refused);
+    if (act->reason) {
+        buf_text(&body, ",\"reason\":");
+        buf_json(&body, act->reason);
+    }
     buf_printf(&body, ",\"dry_run\":%s,\"links\":{\"self\":\"%s/acts/%s\"}}\n", act->is_dry ? "true" : "false",
                request_prefix(r), id);
     request_answer(r, status, "application/json", &body);
@@ -58,14 +62,14 @@ static void on_progress(void *ctx, const struct store_reply *reply)
         answer_store_error(b->request, reply->answer);
     } else {
         if (!reply->bulk->is_dry)
-            log_event(EVENT_JOBS_ACTED, LOG_TEXT("act", b->verb), LOG_TEXT("filter", b->filter.data),
+            log_event(EVENT_JOBS_ACTED, LOG_TEXT("act", b->verb), LOG_TEXT("filter", b->filter),
                       LOG_INT("jobs", reply->bulk->jobs), LOG_INT("refused", reply->bulk->refused), LOG_BY(b->request));
         if (strcmp(b->verb, "retry") == 0 || strcmp(b->verb, "replace") == 0)
             relay_kick(b->gw->relay);
         answer_bulk(b->request, b->id, reply->bulk, reply->bulk->has_ended ? 200 : 202);
     }
     b->gw->submits--;
-    buf_free(&b->filter);
+    free(b->filter);
     ticker_close(&b->ticker);
 }
 
@@ -116,68 +120,75 @@ static enum err read_filter(struct request *r, const char *states, struct buf *f
     return e;
 }
 
-static void begin(struct request *r, const char *verb, const char *states)
+/* Returns the filter with the member `change`, unless that is NULL. Owned. */
+static char *with_change(const struct buf *filter, const json_t *change)
+{
+    char *text = change ? json_dumps(change, JSON_COMPACT) : NULL;
+    char *all = text ? xprintf("%.*s,\"change\":%s}", (int)filter->len - 1, filter->data, text) : xstrdup(filter->data);
+
+    free(text);
+    return all;
+}
+
+/* change: as from replace_prepare, or NULL. */
+static void begin(struct request *r, const char *verb, const char *states, json_t *change)
 {
     struct gateway *gw = request_gateway(r);
     struct buf      filter = {0};
     struct bulk    *b;
     struct fault    why;
     int64_t         is_dry, wait_s;
-    char            id[JOB_ID_BYTES];
+    char            id[JOB_ID_BYTES], *stored;
 
     access_new_id(r, id);
     if (query_only(r, &why) || query_number(r, "dry_run", &is_dry, &why) ||
-        query_duration(r, "wait", UNIT_SECONDS, &wait_s, &why) || read_filter(r, states, &filter, &why) ||
-        (request_query(r, "program") && replace_add_change(r, id, &filter, &why))) {
+        query_duration(r, "wait", UNIT_SECONDS, &wait_s, &why) || read_filter(r, states, &filter, &why)) {
         buf_free(&filter);
         request_fail_why(r, &why);
         return;
     }
     b = xmalloc(sizeof *b);
-    *b = (struct bulk){
-        .request = r, .gw = gw, .verb = verb, .filter = filter, .until_ms = request_arrival_ms(r) + wait_s * 1000};
+    *b = (struct bulk){.request = r, .gw = gw, .verb = verb, .until_ms = request_arrival_ms(r) + wait_s * 1000};
+    json_object_set_new(change, "act", json_string(id));
+    stored = with_change(&filter, change);
+    json_object_del(change, "set");
+    b->filter = with_change(&filter, change);
     memcpy(b->id, id, sizeof id);
     snprintf(b->task, sizeof b->task, TASK_PREFIX "%s", b->id);
     ticker_init(&b->ticker, gw->loop, b);
     gw->submits++;
-    store_bulk_begin(store_held(gw->store), b->id, verb, filter.data, is_dry == 1, on_begun, b);
+    store_bulk_begin(store_held(gw->store), b->id, verb, stored, is_dry == 1, on_begun, b);
+    free(stored);
+    buf_free(&filter);
 }
 
-static void on_program(void *ctx, enum err e, const struct fault *why, const struct blob_info *info)
-{
-    (void)info;
-    if (e)
-        request_fail_why(ctx, why);
-    else
-        begin(ctx, "replace", REPLACED_STATES);
-}
+static void on_change(struct request *r, json_t *change) { begin(r, "replace", REPLACED_STATES, change); }
 
-/* The errors of the filter and of the key come before that of a missing program. */
-static void find_program(struct request *r)
+/* The errors of the filter come before those of the change. */
+static void check_change(struct request *r)
 {
     struct buf   filter = {0};
     struct fault why;
-    const char  *sender;
 
-    if (query_only(r, &why) || read_filter(r, REPLACED_STATES, &filter, &why) || program_auth_check(r, &sender, &why))
+    if (query_only(r, &why) || read_filter(r, REPLACED_STATES, &filter, &why))
         request_fail_why(r, &why);
     else
-        program_find(r, request_query(r, "program"), false, on_program, r);
+        replace_prepare(r, on_change);
     buf_free(&filter);
 }
 
 static void retry_end(struct request *r)
 {
-    if (!request_query(r, "program"))
-        begin(r, "retry", "failed");
+    if (!replace_is_asked(r))
+        begin(r, "retry", "failed", NULL);
     else if (store_percent_full(request_gateway(r)->store) >= STORE_NEARLY_FULL) /* its steps ignore the limit */
         answer_store_error(r, STORE_FULL);
     else
-        find_program(r);
+        check_change(r);
 }
 
-static void cancel_end(struct request *r) { begin(r, "cancel", "pending, in-progress or retrying"); }
-static void forget_end(struct request *r) { begin(r, "forget", "completed, failed or cancelled"); }
+static void cancel_end(struct request *r) { begin(r, "cancel", "pending, in-progress or retrying", NULL); }
+static void forget_end(struct request *r) { begin(r, "forget", "completed, failed or cancelled", NULL); }
 
 static void on_found(void *ctx, const struct store_reply *reply)
 {

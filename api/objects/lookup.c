@@ -13,6 +13,15 @@ enum err lookup_locate(struct gateway *gw, const char *sender, struct lookup *l,
     return e;
 }
 
+/* Keeps a version that was pinned before, if the bucket still has it and lets us read it. */
+static enum err find_version(const struct located *at, const struct s3_call *call, struct object_version *version,
+                             struct fault *why)
+{
+    enum err e = *version->id ? s3_find_version(at->bucket, call, at->key, version, why) : ERR_NO_OBJECT;
+
+    return !e || e == ERR_BUCKET_DOWN ? e : s3_head(at->bucket, call, at->key, version, why);
+}
+
 static enum err look_up(struct bucket_task *t, const struct s3_call *call)
 {
     struct lookup *l = (struct lookup *)t;
@@ -23,7 +32,7 @@ static enum err look_up(struct bucket_task *t, const struct s3_call *call)
         struct object_version *version = &l->inputs.versions[i];
 
         e = l->start_bytes ? s3_read_start(at->bucket, call, at->key, l->start_bytes, &l->starts[i], version, &t->why)
-                           : s3_head(at->bucket, call, at->key, version, &t->why);
+                           : find_version(at, call, version, &t->why);
     }
     if (e || !l->output.bucket)
         return e;

@@ -22,7 +22,7 @@
 #define COMPLETE_PATIENCE_MS 60000
 
 /* In the order of the answer of objects.lua. */
-enum field { KIND, SENDER, INPUT_VERSIONS, OUTPUT_OBJECT, UPLOAD, FIELD_COUNT };
+enum field { KIND, SENDER, INPUT_VERSIONS, OUTPUT_OBJECT, UPLOAD, REPIN, FIELD_COUNT };
 
 struct signing {
     struct bucket_task   task;
@@ -318,7 +318,8 @@ static void on_record(void *ctx, const struct store_reply *reply)
         request_fail_why(s->request, &why);
     else if (s->action->work)
         buckets_run(s->lookup ? s->lookup->located : &s->output, &s->task);
-    else if (s->lookup->inputs.is_pinned && !s->lookup->start_bytes) /* by an attempt that was lost */
+    else if (s->lookup->inputs.is_pinned && !s->lookup->start_bytes &&
+             !*s->job[REPIN]) /* by an attempt that was lost */
         s->action->settle(s);
     else
         lookup_start(s->lookup, settle, s);

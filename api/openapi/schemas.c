@@ -194,6 +194,7 @@ const struct schema gateway_schemas[] = {
             {"state", "text", "`done`, or `running`: the gateways continue it."},
             {"jobs", "integer", "Jobs affected; in a dry run, jobs that would be."},
             {"refused", "integer", "Jobs whose input is no longer kept; for `forget`, jobs that others need."},
+            {"reason?", "text", "Why the new values of `replace` do not fit one of the refused jobs."},
             {"dry_run", "flag", ""}, {"links", "SelfLink", ""})},
     {"KindState", "Whether a kind is paused.",
      FIELDS({"kind", "Kind", ""}, {"paused", "time?", "Since when; null if it is not paused."})},

@@ -49,27 +49,13 @@ static enum err set_param(void *ctx, const char *name, const char *value, struct
     return ERR_OK;
 }
 
-/* Proxies log URLs, so set=- takes the variables from a header. The header alone would not do: an older gateway would
- * ignore it, and run the job without them. */
 static enum err set_query_param(void *ctx, const char *name, const char *value, struct fault *why)
 {
-    struct submit *s = ctx;
-    const char    *header;
-    char          *pairs, *rest;
-    enum err       e = ERR_OK;
+    const struct submit *s = ctx;
 
     if (s->kind_id != KIND_ID_run || strcmp(name, "set") != 0 || strcmp(value, "-") != 0)
         return set_param(ctx, name, value, why);
-    header = request_header(s->request, "Millrace-Set");
-    if (!header)
-        return fault_set(why, ERR_PARAM, "set=- needs the header Millrace-Set; if you sent it, a proxy has removed it");
-    rest = pairs = xstrdup(header);
-    for (char *pair; !e && (pair = strsep(&rest, "&"));) {
-        (void)http_unescape(pair);
-        e = set_param(ctx, name, pair, why);
-    }
-    free(pairs);
-    return e;
+    return request_each_variable(s->request, set_param, ctx, why);
 }
 
 /* Checks what can be checked before the body arrives, then prepares to read the body. */

@@ -9,8 +9,12 @@
 
 #define POLL_US 500000
 
-static const char *refusal_of(const char *act)
+static const char *refusal_of(const json_t *operation)
 {
+    const char *act = text_of(operation, "act");
+
+    if (*text_of(operation, "reason"))
+        return text_of(operation, "reason");
     if (!strcmp(act, "replace"))
         return "their input is gone, other jobs wait for them, another key sent them, or they are Python calls";
     return strcmp(act, "forget") ? "their input is no longer kept" : "other jobs or schedules still need them";
@@ -26,8 +30,10 @@ void bulk_print(const struct cli *cli, const json_t *operation, const char *done
         return;
     }
     printf("%lld job%s%s %s\n", jobs, jobs == 1 ? "" : "s", is_dry ? " would be" : "", done);
-    if (refused)
-        printf("%lld could not be: %s\n", refused, refusal_of(text_of(operation, "act")));
+    if (refused) {
+        printf("%lld could not be: ", refused);
+        print_line(refusal_of(operation));
+    }
 }
 
 /* Polls an operation that the gateways continue in the background. Replaces *operation with its final state. */
@@ -46,23 +52,25 @@ static enum outcome wait_for_end(struct cli *cli, json_t **operation)
     return o;
 }
 
-enum outcome bulk_call(struct cli *cli, const char *method, struct buf *path, json_t **operation)
+enum outcome bulk_call(struct cli *cli, struct transfer *t, bool is_dry, json_t **operation)
 {
-    struct transfer t;
-    enum outcome    o;
+    enum outcome o;
 
-    if (line_has(&cli->line, BULK_DRY_RUN))
-        query_put(path, "dry_run", "1");
-    transfer_init(&t, method, "%.*s", (int)path->len, path->data);
-    o = call_json(cli, &t, operation);
+    if (is_dry)
+        query_put(&t->path, "dry_run", "1");
+    query_text(&t->path);
+    o = call_json(cli, t, operation);
     return o ? o : wait_for_end(cli, operation);
 }
 
 static enum outcome run_operation(struct cli *cli, const struct bulk *what, struct buf *path)
 {
-    json_t      *operation;
-    enum outcome o = bulk_call(cli, what->method, path, &operation);
+    struct transfer t;
+    json_t         *operation;
+    enum outcome    o;
 
+    transfer_init(&t, what->method, "%s", query_text(path));
+    o = bulk_call(cli, &t, line_has(&cli->line, BULK_DRY_RUN), &operation);
     if (o)
         return o;
     bulk_print(cli, operation, what->done);

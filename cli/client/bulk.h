@@ -18,8 +18,8 @@ struct bulk {
 /* With filter options, runs the bulk operation. With ids, does for_each_id (each NULL: the verb accepts no ids). */
 enum outcome bulk_run(struct cli *cli, const struct bulk *what, job_fn *each, group_fn *each_group);
 
-/* Runs the operation of path, which has its filter, to its end. *operation is owned; NULL after an error. */
-enum outcome bulk_call(struct cli *cli, const char *method, struct buf *path, json_t **operation);
+/* Runs the operation of t to its end, and frees t. *operation is owned; NULL after an error. */
+enum outcome bulk_call(struct cli *cli, struct transfer *t, bool is_dry, json_t **operation);
 void         bulk_print(const struct cli *cli, const json_t *operation, const char *done);
 
 #endif

@@ -20,7 +20,7 @@
 #define PAUSE_MS 1000         /* after any other failure */
 #define WAIT_MS 10
 
-static const struct s3_key_source *const sources[] = {&s3_from_environment, &s3_from_file, &s3_from_web_identity,
+static const struct s3_key_source *const sources[] = {&s3_from_environment, &s3_from_file,     &s3_from_web_identity,
                                                       &s3_from_container,   &s3_from_instance, &s3_from_nowhere};
 
 struct s3_credentials {

@@ -99,6 +99,20 @@ enum err s3_head(struct s3_bucket *b, const struct s3_call *call, const char *ke
     return e;
 }
 
+/* A server without versions may ignore the id, so the ETag decides. */
+enum err s3_find_version(struct s3_bucket *b, const struct s3_call *call, const char *key,
+                         const struct object_version *version, struct fault *why)
+{
+    const struct http_pair  query[] = {{"versionId", version->id}, {0}};
+    struct object_version   found = {0};
+    const struct s3_request request = {"HEAD", key, query, .read = read_version, .ctx = &found};
+    enum err                e = s3_request(b, call, &request, NULL, why);
+
+    if (!e && strcmp(found.etag, version->etag) != 0)
+        return fault_set(why, ERR_NO_OBJECT, "%s no longer has the version %s", key, version->id);
+    return e;
+}
+
 enum err s3_delete(struct s3_bucket *b, const struct s3_call *call, const char *key, bool is_single, struct fault *why)
 {
     enum err e = s3_request(b, call, &(struct s3_request){"DELETE", key, .is_single = is_single}, NULL, why);

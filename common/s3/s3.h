@@ -59,6 +59,10 @@ void s3_bucket_set_encryption(struct s3_bucket *b, const char *algorithm, const 
 enum err s3_head(struct s3_bucket *b, const struct s3_call *call, const char *key, struct object_version *out,
                  struct fault *why) MUST_CHECK;
 
+/* ERR_OK if this version, which has an id, can still be read. */
+enum err s3_find_version(struct s3_bucket *b, const struct s3_call *call, const char *key,
+                         const struct object_version *version, struct fault *why) MUST_CHECK;
+
 /* Appends the first `len` bytes of the object, or all of a shorter or empty one. out->size is that of the whole. */
 enum err s3_read_start(struct s3_bucket *b, const struct s3_call *call, const char *key, size_t len, struct buf *bytes,
                        struct object_version *out, struct fault *why) MUST_CHECK;

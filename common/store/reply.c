@@ -498,7 +498,8 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
     case SCRIPT_bulk:
         reply->bulk = &out->bulk;
         out->bulk = (struct store_bulk){text_at(r, 4),    integer_at(r, 5) == 1, integer_at(r, 1) == 1,
-                                      integer_at(r, 2), integer_at(r, 3),      integer_at(r, 6)};
+                                      integer_at(r, 2), integer_at(r, 3),      integer_at(r, 6),
+                                      text_at(r, 7)};
         return out->bulk.verb != NULL;
     case SCRIPT_idle_slots:
         reply->idle_slots = integer_at(r, 1);

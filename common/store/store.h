@@ -87,6 +87,7 @@ struct store_bulk {
     bool        is_dry, has_ended;
     int64_t     jobs, refused; /* jobs that it was applied to, and jobs that refused it */
     int64_t     begun_ms;      /* by the store's clock; only from store_bulk_begin */
+    const char *reason;        /* why the new values of a replace do not fit some job; or NULL */
 };
 
 struct store_item {

@@ -56,7 +56,8 @@ enum err download_transfer(struct download *d, int fd, struct fault *why)
     }
     if (has_changed(e) || (has_changed(first) && e == ERR_BUCKET_DENIED))
         return fault_set(why, ERR_OBJECT_CHANGED,
-                         "%s has changed: it was %s after the job had pinned the ETag %s; submit the job again",
+                         "%s has changed: it was %s after the job had pinned the ETag %s; a retry reads the new "
+                         "version, but for a product or a job that overwrites an input, submit the job again",
                          t.address, first == ERR_NO_OBJECT ? "deleted" : "overwritten", version->etag);
     return e;
 }

@@ -22,6 +22,9 @@
 #define NEAR_MS 3000   /* this close to the time limit, or while the worker stops, .. */
 #define OFTEN_MS 1000  /* .. the interval is shorter */
 
+/* A job may have the checkpoint of those that it replaces, whose ids begin like its own (replace.lua). */
+#define SHARED_ID_BYTES 24
+
 /* A seal in flight. It may outlive its attempt. */
 struct seal_call {
     struct slot *slot;
@@ -34,9 +37,10 @@ static struct blob_store *blobs_of(const struct slot *s) { return s->worker->blo
 const char *checkpoints_blob(const struct slot *s)
 {
     const char *name = (const char *)s->lease.checkpoint.bytes, *id = s->delivery->msg->id;
+    size_t      len = s->delivery->msg->options[JOB_OPTION_replaces] ? SHARED_ID_BYTES : strlen(id);
 
     if (!attempt_kind(s)->runs_programs || !blobs_of(s) || !s->lease.checkpoint.done ||
-        !memchr(name, 0, CHECKPOINT_BYTES) || strncmp(name, id, strlen(id)) != 0 || !blob_name_is_valid(name))
+        !memchr(name, 0, CHECKPOINT_BYTES) || strncmp(name, id, len) != 0 || !blob_name_is_valid(name))
         return "";
     return name;
 }

@@ -65,7 +65,7 @@ static enum err refuse_count(struct fault *why)
                      INPUT_BLOBS_MAX);
 }
 
-static enum err parse_all(const struct args *args, struct data_sources *out, struct fault *why)
+enum err data_parse_all(const struct args *args, struct data_sources *out, struct fault *why)
 {
     const char *value;
 
@@ -114,7 +114,7 @@ enum err data_refer(const struct args *args, const struct blobs_face *face, json
                     struct taken *input, struct fault *why)
 {
     struct data_sources sources;
-    enum err            e = parse_all(args, &sources, why);
+    enum err            e = data_parse_all(args, &sources, why);
     json_t             *indexes;
 
     if (e || !sources.count)
@@ -147,7 +147,7 @@ static bool find_blob(struct data_source *source, const json_t *index, const jso
 
 enum err data_read(const struct args *args, const char *refs, struct data_sources *out, struct fault *why)
 {
-    enum err      e = parse_all(args, out, why);
+    enum err      e = data_parse_all(args, out, why);
     json_t       *doc = e || !out->count ? NULL : json_loads(refs, 0, NULL);
     const json_t *indexes = json_object_get(doc, "data"), *blobs = json_object_get(doc, "blobs");
 

@@ -27,6 +27,9 @@ struct data_sources {
 /* ERR_PARAM. */
 enum err data_parse(const char *value, struct data_source *out, struct fault *why) MUST_CHECK;
 
+/* Parses all values, and refuses objects with the same path. ERR_PARAM. */
+enum err data_parse_all(const struct args *args, struct data_sources *out, struct fault *why) MUST_CHECK;
+
 /* For a new job: appends the blobs of its data to `blobs`, its objects to input->objects, and sets "data" in refs.
  * ERR_PARAM, ERR_NO_BLOB. */
 enum err data_refer(const struct args *args, const struct blobs_face *face, json_t *blobs, json_t *refs,

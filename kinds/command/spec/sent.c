@@ -169,6 +169,14 @@ enum err sent_environment(const struct commands *environments, const struct args
     return *out ? ERR_OK : fault_set(why, ERR_PARAM, "there is no environment '%.60s'", name);
 }
 
+enum err sent_check_environment(const struct args *args, const struct command *environment, struct fault *why)
+{
+    if (args_text(args, ROW_PACKAGES) && !language_of(environment->argv[0]))
+        return fault_set(why, ERR_PARAM, "packages are for Python, and the environment '%s' has %.200s; choose another",
+                         environment->name, environment->argv[0]);
+    return variables_check(args, environment, why);
+}
+
 /* ---- locating the input files ---- */
 
 static struct sent_file *add_file(struct sent *s, const char *name, int blob, uint64_t offset, int64_t size)
@@ -417,10 +425,7 @@ static enum err check(const struct args *args, const struct input *in, const str
         return fault_set(why, ERR_PARAM, "output can only be tar, and needs {out} in an argument");
     if (output && sent_collects(args))
         return fault_set(why, ERR_PARAM, "collect returns the files of {out} under their names; leave out output=tar");
-    if (args_text(args, ROW_PACKAGES) && !language_of(environment->argv[0]))
-        return fault_set(why, ERR_PARAM, "packages are for Python, and the environment '%s' has %.200s; choose another",
-                         environment->name, environment->argv[0]);
-    if (variables_check(args, environment, why))
+    if (sent_check_environment(args, environment, why))
         return why->err;
     e = sent_read(args, in, &sent, why);
     sent_free(&sent);

@@ -65,4 +65,8 @@ enum err sent_check_quoting(const struct args *args, const struct sent *s, struc
 /* Returns the NULL-terminated argv with paths substituted for the placeholders. Free it with strings_free. */
 char **sent_argv(const struct args *args, const struct places *places);
 
+/* ERR_PARAM if the environment does not take the packages or the variables. */
+enum err sent_check_environment(const struct args *args, const struct command *environment,
+                                struct fault *why) MUST_CHECK;
+
 #endif

@@ -19,10 +19,10 @@ def _kind_run(monkeypatch):
     monkeypatch.setattr(store_scripts, "KIND", "run")
 
 
-def submit(store, group, state):
+def submit(store, group, state, **more):
     job = Job(store, group=group)
     line = {"id": job.id, "kind": "run", "group": group, "params": json.dumps({"program": OLD}, separators=(",", ":")),
-            "index": "1", "body": 0}
+            "index": "1", **more, "body": 0}
     packed = json.dumps(line, separators=(",", ":")) + "\n"
     assert store.call("create", job.id, "run", job.created, 0, 3, "", "", "", "", group, packed) == "ok"
     assert store.accept(job) == "ok"
@@ -35,10 +35,10 @@ def submit(store, group, state):
     return job
 
 
-def replace(store, operation, *replay, environments=("",)):
+def replace(store, operation, *replay, environments=("",), **change):
     """Returns the numbers of jobs done and refused, and the start of the operation."""
-    change = {"act": operation, "program": NEW, "blob": "new-blob", "sender": "",
-              "environments": dict.fromkeys(environments, True)}
+    change = {"act": operation, "environments": dict.fromkeys(environments, True),
+              **(change or {"program": NEW, "blob": "new-blob", "sender": ""})}  # as release 0.3.0 stores it
     begun = store.call("bulk", operation, DAY, "replace", json.dumps({"kind": "run", "change": change}), 0, *replay)[-1]
     while store.call("tasks", DAY, KEPT_MAX, f"act:{operation}")[1]:
         pass
@@ -51,7 +51,7 @@ def relay(store):
     store.call("outbox_done", name, until)
     job = Job(store, id=name)
     job.line = json.loads(packed.split("\n")[0])
-    job.group, job.refs = job.line["group"], job.line["input"]
+    job.group, job.refs = job.line["group"], job.line.get("input", "")
     return job
 
 
@@ -94,6 +94,13 @@ def test_replacement_that_redis_lost__is_repeated_without_a_second_job(store, st
     replace(store, operation, begun + 1)
     assert store.record(old)["replaced-by"] == new.id
     assert counts(store, group) == {"accepted": 1, "in-progress" if is_worker_first else "pending": 1}
+
+
+def test_change__keeps_the_text_of_other_parameters_and_puts_variables_last(store):
+    others = r'"job.output":1,"seed":9223372036854775807,"collect":1,"arg":["\\","],\"timeout\":1,{"]'
+    submit(store, store.make_set(), "failed", params="{" + others + ', "set" : ["A=1","AB=2"]}')
+    replace(store, str(uuid.uuid4()), owner="", numbers={"timeout": "9"}, set=["AB=/"])
+    assert relay(store).line["params"] == "{" + others + ',"timeout":9,"set":["A=1","AB=/"]}'
 
 
 def test_job_in_an_environment_that_the_sender_has_lost__is_refused(store):

@@ -2,9 +2,10 @@
 -- SPDX-License-Identifier: Apache-2.0
 -- objects(epoch, verb, ..): what a gateway needs to sign URLs for a worker, and to track multipart uploads. Answers ok
 -- and pairs of texts. The first three verbs answer stale unless the claim (id, fence, copy) holds the job.
---   read CLAIM                         kind, sender, input_versions, output_object and upload, as far as the job has
---                                      them. A tile has its parent's objects, and writes none
---   pin CLAIM UNPINNED PINNED          replaces input_versions unless an earlier attempt has; answers as read
+--   read CLAIM                         kind, sender, input_versions, output_object, upload and repin, as far as the job
+--                                      has them. A tile has its parent's objects, and writes none
+--   pin CLAIM UNPINNED PINNED          replaces input_versions unless an earlier attempt has, and no retry
+--                                      (repin.lua) came since; answers as read
 --   begun CLAIM OBJECT UPLOAD          makes UPLOAD the job's upload; stale unless its last one has ended
 --   ended ID OBJECT UPLOAD             the upload was completed or aborted
 --   broken                             entries of work:uploads that no attempt will complete, each with 'expired' if the
@@ -59,7 +60,7 @@ end
 if verb == 'begun' then -- also if the claim is stale: then the upload is broken
     call('ZADD', 'work:uploads', clock() + CHECK_MS, entry_of(ARGV[6], ARGV[7]))
 end
-local claim = call('HMGET', key, 'state', 'fence', 'copy', 'parent')
+local claim = call('HMGET', key, 'state', 'fence', 'copy', 'parent', 'repin', 'marked')
 if claim[1] ~= 'in-progress' or claim[2] ~= ARGV[4] or claim[3] ~= ARGV[5] or ARGV[5] == '' then
     return 'stale'
 end
@@ -71,12 +72,20 @@ if verb == 'begun' then
     call('HSET', key, 'upload', ARGV[4] .. ' ' .. ARGV[7])
     return {'ok'}
 end
-if verb == 'pin' and call('HGET', key, 'input_versions') == ARGV[6] then
-    call('HSET', key, 'input_versions', ARGV[7])
+local may_repin = claim[5] and not claim[6] -- an older copy of the message may have run since, and left a checkpoint
+if verb == 'pin' then
+    local old = call('HMGET', key, 'input_versions', 'reuse', 'idem')
+    if old[1] == ARGV[6] or may_repin then
+        call('HSET', key, 'input_versions', ARGV[7])
+    end
+    if may_repin and old[1] ~= ARGV[7] and old[2] == '1' and old[3] then -- that key stands for the old versions
+        call('DEL', 'idem:' .. old[3])
+    end
+    call('HDEL', key, 'repin')
 end
 local r = call('HMGET', claim[4] and 'job:' .. claim[4] or key, 'kind', 'sender', 'input_versions', 'output_object')
 if not r[1] then -- Redis has lost the parent, and the tile's next renewal restores it
     return 'stale'
 end
 return {'ok', 'kind', r[1], 'sender', r[2] or '', 'input_versions', r[3] or '', 'output_object',
-        not claim[4] and r[4] or '', 'upload', (upload_of(id))}
+        not claim[4] and r[4] or '', 'upload', (upload_of(id)), 'repin', may_repin and '1' or ''}

@@ -1,6 +1,6 @@
 #!lua
 -- SPDX-License-Identifier: Apache-2.0
--- uses: transition
+-- uses: repin transition
 -- retry(epoch, id[, fence]): runs a failed job again, through the outbox. A replay passes the fence of the failure that
 -- was retried. Refused for a tile: retrying its parent starts a new round for the tiles without a result. Also refused
 -- when memory is full. Returns ok or refused with the record, no-input, or gone.
@@ -18,5 +18,5 @@ if not packed then
     return 'no-input'
 end
 local now = clock()
-transition.retry(job, packed, now, now)
+transition.retry(job, repin(id, packed), now, now)
 return {'ok', call('HGETALL', key)}

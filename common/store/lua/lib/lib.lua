@@ -94,7 +94,8 @@
 -- job:, out:, in: and idem: expire after 60 s while the job is unconfirmed, never while it is live, and after the
 -- retention once it has ended.
 local call = redis.call
-local fetched, find, groups, lengths, links, needs, rare, replace, supply, tiles, transition -- set by its library
+-- Each is set by its library.
+local fetched, find, groups, lengths, links, needs, rare, repin, replace, rewrite, supply, tiles, transition
 local RUNNING, WAITING = 1e13, 2e13
 local GROUP_ONLY = '2'
 local SOON_MS = 1000 -- a pending job whose score in ix: is further ahead than this may not start yet

@@ -356,13 +356,13 @@ local function define(t, name)
         end
     end
 
-    -- Creates a pending job from `b`, as recreate() does. Its message enters the outbox.
-    function t.create_in_outbox(id, b, packed, now)
-        local waits = b.options.after
+    -- Puts the first message of a job from recreate() into the outbox. waits: it comes after other jobs.
+    function t.enter_outbox(job, packed, waits, now)
+        local id = job.id
         if waits then
             call('SET', 'in:' .. id, packed)
         end
-        requeue({id = id, kind = b.kind, ties = t.recreate(id, b)}, now, 'input', waits and 1 or 0)
+        requeue(job, now, 'input', waits and 1 or 0)
         call('SET', 'ob:' .. id, packed)
         rare().outbox_add(id, now)
     end

@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: fetched find groups links needs rare replace transition
+-- uses: fetched find groups links needs rare repin replace transition
 -- tasks(epoch, retention, kept_max[, id[, inline_max]]): runs one step of a background task over many jobs. A script
 -- blocks Redis, so a step takes a millisecond or two. The cursor is in Redis, so any gateway can run the next step. A
 -- gateway continues a task by passing its id; without an id (or with ''), it gets a task that has been idle for
@@ -110,13 +110,16 @@ function verbs.retry(job, parent, is_dry)
     elseif call('EXISTS', 'in:' .. job.id) == 0 then
         return false
     elseif not is_dry then
-        transition.retry(job, call('GET', 'in:' .. job.id), now, now)
+        transition.retry(job, repin(job.id, call('GET', 'in:' .. job.id)), now, now)
         publish('millrace:outbox', '')
     end
     return true
 end
 
-function verbs.replace(job, _, is_dry, change)
+function verbs.replace(job, parent, is_dry, change)
+    if parent then
+        return nil
+    end
     return replace(job, change, is_dry, ARGV[2])
 end
 
@@ -172,9 +175,9 @@ end
 
 function steps.act(_, subject)
     local key = 'act:' .. subject
-    local a = call('HMGET', key, 'verb', 'filter', 'dry', 'score', 'last')
-    if not a[1] then
-        return false -- the operation has expired
+    local a = call('HMGET', key, 'verb', 'filter', 'dry', 'score', 'last', 'ended')
+    if not a[1] or a[6] then
+        return false -- the operation has expired or ended
     end
     local filter = cjson.decode(a[2])
     local change = filter.change
@@ -183,16 +186,19 @@ function steps.act(_, subject)
     local counts = {[true] = 0, [false] = 0}
     for _, id in ipairs(page.ids) do
         local job = transition.read(id)
-        local done = verbs[a[1]](job, job.ties and call('HGET', 'job:' .. id, 'parent'), a[3] == '1', change)
+        local done, reason = verbs[a[1]](job, job.ties and call('HGET', 'job:' .. id, 'parent'), a[3] == '1', change)
         if done ~= nil then
             counts[done] = counts[done] + 1
+        end
+        if reason then
+            call('HSET', key, 'reason', reason)
         end
     end
     call('HINCRBY', key, 'jobs', counts[true])
     call('HINCRBY', key, 'refused', counts[false])
     call('HSET', key, 'score', string.format('%.0f', page.score), 'last', page.last)
     if not page.has_more then
-        call('HSET', key, 'ended', 1)
+        call('HSET', key, 'ended', 1, 'filter', '{"job":"none"}') -- the variables of a change may be secrets
     end
     return page.has_more
 end

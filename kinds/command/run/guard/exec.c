@@ -135,8 +135,10 @@ static void explain_missing(const char *name, struct fault *out)
     else if (strchr(name, ' '))
         fault_set(out, ERR_COMMAND, "there is no shell to split it into words. Pass each as an argument, or use sh -c");
     else
-        fault_set(out, ERR_COMMAND,
-                  "it is not in this worker's PATH (%.200s). Install it there, or send it with --with", getenv("PATH"));
+        fault_set(
+            out, ERR_COMMAND,
+            "it is not in this worker's PATH (%.200s). Install it there, or send it with --with and write ./%.200s",
+            getenv("PATH"), name);
 }
 
 void exec_program(char *const *argv, char *const *envp, struct fault *why)

@@ -399,6 +399,8 @@ def replaced_job(client):
     client("GET", "/jobs/{id}", 200, old)
     for line in client("GET", "/groups/{id}/results", 200, group).text.splitlines():
         client.contract.validate({"$ref": "#/components/schemas/JobResult"}, json.loads(line))
+    failed = client.end(client.submit("/jobs/run", "arg=false"))
+    assert client("POST", "/jobs/retry", 200, query=f"job={failed}&cores=256", headers=SENDER).json()["reason"]
     client("POST", "/jobs/retry", 422, query=f"group={group}&program={'0' * 64}", headers=SENDER)
 
 
