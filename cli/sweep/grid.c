@@ -178,10 +178,12 @@ static enum err read_entry(struct grid *g, const struct source *s, struct fault 
 /* at is 0, or the entry after the current one. */
 static enum err move_to(struct grid *g, struct source *s, int64_t at, struct fault *why)
 {
+    int64_t before = at ? s->number : -1;
+
     s->at = at;
     if (s->file)
         return read_entry(g, s, why);
-    if (s->ranges && ranges_next(s->ranges, &s->number, &(int64_t){at ? s->number : -1}))
+    if (s->ranges && ranges_next(s->ranges, &s->number, &before))
         snprintf(g->number, sizeof g->number, "%lld", (long long)s->number);
     g->columns[s->column].value = s->kind == SOURCE_RANGE ? g->number : s->list[at];
     return ERR_OK;

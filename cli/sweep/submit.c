@@ -76,15 +76,13 @@ static enum outcome submit_if_missing(struct sweep *s, int64_t number, const str
 }
 
 /* With not_before, the worker looks the input up instead of the gateway. So such a run fails like any other, and a
- * retry can complete the sweep. The gateway refuses reuse for it. */
+ * retry can complete the sweep. */
 static enum outcome submit_missing(struct sweep *s)
 {
     complain("%zu of the runs will fail because their input object is missing; when it is there, `millrace retry %s` "
              "runs them again",
              json_array_size(s->missing), sweep_title(s));
     s->batch.missing = NULL;
-    json_object_del(s->params, "reuse");
-    json_object_del(s->params, "job.reuse");
     json_object_set_new(s->params, "not_before", json_string(PAST));
     begin_jobs(s);
     return sweep_each_run(s, submit_if_missing);

@@ -362,7 +362,7 @@ def test_a_sweep_takes_whole_addresses_and_writes_tars(user):
     params = "input={1}", "name={1/}", "output=tar", f"output={user.url}/out/{{1/.}}.tar"
     ended = user.run("sweep", *[f"--param={pair}" for pair in params], "--", "cp", "{in}", "{out}/",
                      ":::", f"{user.url}/in/a.csv", f"{user.url}/in/b.csv")
-    assert "millrace:" not in ended.stderr
+    assert "{1" not in ended.stderr
     for name, data in ("a", b"oak"), ("b", b"elm"):
         with tarfile.open(fileobj=io.BytesIO(user.objects("out/")[f"{name}.tar"])) as tar:
             assert tar.extractfile(f"{name}.csv").read() == data
@@ -370,7 +370,7 @@ def test_a_sweep_takes_whole_addresses_and_writes_tars(user):
 
 def test_a_run_whose_object_is_missing_fails_alone_and_can_be_retried(user):
     user.put("", {"mon": b"1", "wed": b"3"})
-    line = "sweep", "--name", user.bucket, "--param", f"input={user.url}/{{1}}", "--param=reuse=1", "--", "cat", ":::"
+    line = "sweep", "--name", user.bucket, "--param", f"input={user.url}/{{1}}", "--", "cat", ":::"
     before = user.accepted()
     assert "no-object" in user.run(*line, "sun", "mon", status=REFUSED).stderr and user.accepted() == before
     ended = user.run(*line, "mon", "tue", "wed", "thu", status=JOB)

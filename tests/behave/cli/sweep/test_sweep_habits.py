@@ -96,7 +96,7 @@ def test_braces_and_operators_of_other_programs__stay_text_without_a_warning(cli
     ("--array 1 --array 2 -- f", "f 2", "so 1 is ignored", (" --array ", ","), "f 1, f 2"),
     ("-e a -p env=b -- f ::: 1", "f 1", "only a counts", ("-e a", ""), "f 1"),
 ])
-def test_doubtful_line__keeps_its_meaning_with_one_warning_whose_remedy_works(client, line, runs, warning, remedy, mended):
+def test_doubtful_line__keeps_its_meaning_and_gets_a_remedy_that_works(client, line, runs, warning, remedy, mended):
     got, [told] = dry(client, line)
     assert got == runs and warning in told
     assert dry(client, line.replace(*remedy)) == (mended, [])
@@ -130,7 +130,7 @@ def test_malformed_range__is_refused(client, array):
 def test_leading_zeros__get_a_list_that_keeps_them(client):
     runs, [told] = dry(client, "--array 008-012:2 -- f")
     assert runs == "f 8, f 10, f 12"
-    assert subprocess.check_output(re.search(r"\$\((.*)\)", told)[1].split(), text=True).split() == ["008", "010", "012"]
+    assert subprocess.check_output(re.search(r"\$\((.*)\)", told)[1].split()) == b"008\n010\n012\n"
 
 
 @pytest.mark.parametrize("command", ["sh job.sh", "sh -c 'sh job.sh'", "sh -c 'echo $SLURM_ARRAY_TASK_ID'"])

@@ -14,8 +14,8 @@ from sweeps import lines, offline_client
 
 pytestmark = pytest.mark.skipif(not shutil.which("parallel"), reason="needs GNU parallel")
 
-PATHS = ["a.tar.gz", "d.x/a", "d/.rc", ".rc", "a.", ".", "..", "../a.b", "/", "//", "/a", "//a", "d/", "d.x//", "d//a.b",
-         "s3://b/k.csv", "my dir/größe 1.txt", "0.5"]
+PATHS = ["a.tar.gz", "d.x/a", "d/.rc", ".rc", "a.", ".", "..", "../a.b", "/", "//", "/a", "//a", "d/", "d.x//",
+         "d//a.b", "s3://b/k.csv", "my dir/größe 1.txt", "0.5"]
 
 
 @pytest.fixture
