@@ -61,7 +61,7 @@ static bool link_entry(void *ctx, FTS *walk, FTSENT *entry)
     if (entry->fts_info == FTS_DP)
         return shared_mark(work, path);
     if (entry->fts_info == FTS_SL)
-        return copy_link(entry->fts_path, work, path);
+        return copy_link(entry->fts_path, work, path) && shared_set_time(work, path);
     errno = ENOTSUP; /* the file system has lost the mark, so nothing would protect the file */
     return file_is_shared(entry->fts_statp) && !linkat(AT_FDCWD, entry->fts_path, work, path, 0);
 }
@@ -124,7 +124,8 @@ static bool is_in_later_entry(const struct showing *s, const char *path)
     return false;
 }
 
-/* Enters only real folders of the working directory, so no path leads through a symlink. */
+/* Enters only real folders of the working directory, so no path leads through a symlink. fts_number is 1 for a new
+ * folder that looks empty, which must not count as written by the job. */
 static bool show_entry(void *ctx, FTS *walk, FTSENT *entry)
 {
     struct showing *s = ctx;
@@ -132,12 +133,17 @@ static bool show_entry(void *ctx, FTS *walk, FTSENT *entry)
     const char     *path;
     struct stat     present;
 
-    if (!entry->fts_level || entry->fts_info == FTS_DP)
+    if (!entry->fts_level)
         return true;
     path = path_in(s, entry);
+    if (entry->fts_info == FTS_DP)
+        return !entry->fts_number || shared_set_time(s->view->work, path);
+    if (*entry->fts_name != '.')
+        entry->fts_parent->fts_number = 0;
     if (!fstatat(s->view->work, path, &present, AT_SYMLINK_NOFOLLOW))
         return S_ISDIR(present.st_mode) || !fts_set(walk, entry, FTS_SKIP);
-    if (is_folder && (!file_is_shared(entry->fts_statp) || is_in_later_entry(s, path)))
+    entry->fts_number = is_folder && (!file_is_shared(entry->fts_statp) || is_in_later_entry(s, path));
+    if (entry->fts_number)
         return !mkdirat(s->view->work, path, ACCESSPERMS);
     (void)fts_set(walk, entry, FTS_SKIP);
     if (s->view->mode == SANDBOX_NAMESPACES && entry->fts_info != FTS_SL)

@@ -13,17 +13,24 @@
 #define READABLE (S_IRUSR | S_IRGRP | S_IROTH)
 #define EXECUTABLE (S_IXUSR | S_IXGRP | S_IXOTH)
 
-bool shared_mark(int folder, const char *path)
+static bool set_time(int folder, const char *path, struct stat *s)
 {
     struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}};
-    struct stat     s;
 
-    if (fstatat(folder, path, &s, 0))
+    if (fstatat(folder, path, s, AT_SYMLINK_NOFOLLOW))
         return false;
-    times[1] = (struct timespec){s.st_mtime < YEAR_1981 ? time(NULL) : s.st_mtime, shared_mark_ns(&s)};
-    return !fchmodat(folder, path, READABLE | (s.st_mode & S_IXUSR ? EXECUTABLE : 0), 0) &&
-           !utimensat(folder, path, times, 0);
+    times[1] = (struct timespec){s->st_mtime < YEAR_1981 ? time(NULL) : s->st_mtime, shared_mark_ns(s)};
+    return !utimensat(folder, path, times, AT_SYMLINK_NOFOLLOW);
 }
+
+bool shared_mark(int folder, const char *path)
+{
+    struct stat s;
+
+    return set_time(folder, path, &s) && !fchmodat(folder, path, READABLE | (s.st_mode & S_IXUSR ? EXECUTABLE : 0), 0);
+}
+
+bool shared_set_time(int folder, const char *path) { return set_time(folder, path, &(struct stat){0}); }
 
 bool folder_walk(const char *root, bool (*visit)(void *ctx, FTS *walk, FTSENT *entry), void *ctx)
 {

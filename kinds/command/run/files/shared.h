@@ -17,14 +17,19 @@
 /* Never 0, which the files from a tar have. */
 static inline long shared_mark_ns(const struct stat *s) { return 1 + (long)(s->st_ino % 999999999); }
 
+static inline bool has_shared_time(const struct stat *s) { return s->st_mtim.tv_nsec == shared_mark_ns(s); }
+
 /* Nothing may change the mode or times of such a file for a job. */
 static inline bool file_is_shared(const struct stat *s)
 {
-    return !(s->st_mode & (S_IWUSR | S_IWGRP | S_IWOTH)) && s->st_mtim.tv_nsec == shared_mark_ns(s);
+    return (S_ISLNK(s->st_mode) || !(s->st_mode & (S_IWUSR | S_IWGRP | S_IWOTH))) && has_shared_time(s);
 }
 
 /* Marks a file or folder. False: see errno. */
 bool shared_mark(int folder, const char *path);
+
+/* Sets only the time: of a symlink, or of an empty folder, which stays writable and loses it with its first entry. */
+bool shared_set_time(int folder, const char *path);
 
 /* Marks all files below root, and the folders that are shared as a whole. ERR_DISK_FULL, ERR_IO. */
 enum err shared_mark_all(const char *root, struct fault *why) MUST_CHECK;

@@ -103,7 +103,7 @@ static enum err visit(struct walk *w, int folder, int sent, const char *name)
         return ERR_OK;
     if (fstatat(folder, name, &s, AT_SYMLINK_NOFOLLOW)) /* such as in a folder without the x bit */
         return w->fn(w->ctx, &entry);
-    if (file_is_shared(&s))
+    if (file_is_shared(&s) || (S_ISDIR(s.st_mode) && has_shared_time(&s)))
         return ERR_OK;
     if (S_ISDIR(s.st_mode))
         return visit_folder(w, entry, sent < 0 ? -1 : openat(sent, entry.name, OPEN_FOLDER));

@@ -3,6 +3,7 @@
 
 import fcntl
 import hashlib
+import io
 import os
 import shutil
 import tarfile
@@ -15,6 +16,7 @@ from data_jobs import MTIME, cached, error_of, post, printed, submit, tar_of, te
 from harness import eventually, refused
 from lacking import LANDLOCK, lacking
 from run_workers import small_disk, start_worker  # noqa: F401 (fixtures)
+from users import as_nobody
 
 MIB = 1 << 20
 IMAGES = {f"set/images/{number % 2}/{number}": b"x" for number in range(1002)}
@@ -122,10 +124,32 @@ class TestInBothSandboxes:
         script = "cat ref > a; cp -p ref b; chmod u+w b; echo y | tee -a a >> b; cat a b"
         assert printed(fleet, script, data) == "xy\nxy\n"
 
+    def test_only_files_beside_the_data_are_collected(self, fleet):
+        files = {"in/ref": b"x", "soft": (tarfile.SYMTYPE, "in/ref"), "empty": (tarfile.DIRTYPE, ""),
+                 "filled": (tarfile.DIRTYPE, "")}
+        job = submit(fleet, "touch in/ref.fai; cp -p in/ref filled/copy", [upload(fleet, files), upload(fleet, IMAGES)],
+                     collect=1)
+        text_of(fleet, job)
+        with tarfile.open(fileobj=io.BytesIO(fleet.result(job).content)) as tar:
+            assert {name.split("/", 1)[1] for name in tar.getnames() if "/" in name} == {"in/ref.fai", "filled/copy"}
+
     def test_kept_process_serves_only_jobs_with_its_data(self, fleet):
         serve = ["python3", "-c", SERVE.replace("os.environ.get('A')", "open('ref').read()")]
         found = [printed(fleet, serve, upload(fleet, {"ref": text}), process="p") for text in (b"a", b"a", b"b")]
         assert found == ["a 1", "a 2", "b 1"]
+
+
+@pytest.mark.parametrize("within", [(), lacking("namespaces")], ids=["namespaces", "landlock"])
+def test_worker_that_is_not_root_protects_and_reuses_data(no_workers, within):
+    if within and LANDLOCK < 1:
+        pytest.skip("this kernel has no Landlock")
+    data, files = [upload(no_workers, {"ref": b"x"}), upload(no_workers, IMAGES)], ["ref", "set/images/0/0"]
+    script = "cat ref set/images/0/0; stat -c ' %a' ref; stat -c %z set/images/0"
+    with as_nobody() as nobody:
+        nobody.start_run_worker(no_workers, no_workers.folder / "environments.json", within)
+        first = printed(no_workers, script, data)
+        printed(no_workers, ["python3", "-c", ATTACKS, *files], data)
+        assert first.startswith("xx 444") and printed(no_workers, script, data) == first
 
 
 def test_batches_reuse_and_results_as_input_keep_the_data(no_workers, start_worker):
