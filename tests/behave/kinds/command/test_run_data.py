@@ -131,7 +131,7 @@ class TestInBothSandboxes:
                      collect=1)
         text_of(fleet, job)
         with tarfile.open(fileobj=io.BytesIO(fleet.result(job).content)) as tar:
-            assert {name.split("/", 1)[1] for name in tar.getnames() if "/" in name} == {"in/ref.fai", "filled/copy"}
+            assert {name for name in tar.getnames() if not name.startswith(".")} == {"in/ref.fai", "filled/copy"}
 
     def test_kept_process_serves_only_jobs_with_its_data(self, fleet):
         serve = ["python3", "-c", SERVE.replace("os.environ.get('A')", "open('ref').read()")]
