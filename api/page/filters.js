@@ -12,10 +12,10 @@ const MINUTES = { "Last 5 minutes": 5, "Last hour": 60, "Last 6 hours": 360, "La
 
 /* These conditions are set only by links. Each is shown as a chip that removes it. */
 const CHIPS = {
-    cause : (text) => text,
-    similar : (text) => `${text}, and the same with other numbers`,
-    code : (name) => name,
-    before : (time) => `Before ${timeOfDay(time)}`,
+    cause: (text) => text,
+    similar: (text) => `${text}, and the same with other numbers`,
+    code: (name) => name,
+    before: (time) => `Before ${timeOfDay(time)}`,
 };
 
 export const CONDITIONS = ["state", "kind", "group", "since", "raised", ...Object.keys(FIELDS), ...Object.keys(CHIPS)];
@@ -23,28 +23,26 @@ export const CONDITIONS = ["state", "kind", "group", "since", "raised", ...Objec
 export const queryOf = (filter) => new URLSearchParams(Object.entries(filter).filter(([, value]) => value)).toString();
 
 const ANY_OUTCOME = {
-    state : "",
-    code : "",
-    cause : "",
-    similar : "",
-    raised : ""
+    state: "",
+    code: "",
+    cause: "",
+    similar: "",
+    raised: "",
 };
 const CAUSES_MAX = 8; /* the most frequent ones are shown */
 
 /** Returns a chip for each of the most frequent causes of /jobs/counts. make(condition, cause, children) creates it. */
-export const causeChips =
-    (causes, isComplete,
-     make) => [...Map.groupBy(causes, ({cause}) => cause)] /* a cause is listed once for each error code */
-                  .slice(0, CAUSES_MAX)
-                  .map(([ cause, entries ]) => {
-                      const condition = entries.some(({similar}) => similar) ? "similar" : "cause";
-                      return make(condition, cause, [
-                          h("span", {class : "count"}, number(sum(entries.map(({count}) => count))),
-                            !isComplete && "+"),
-                          " ",
-                          h("span", {title : cause}, CHIPS[condition](cause)),
-                      ]);
-                  });
+export const causeChips = (causes, isComplete, make) =>
+    [...Map.groupBy(causes, ({ cause }) => cause)] /* a cause is listed once for each error code */
+        .slice(0, CAUSES_MAX)
+        .map(([cause, entries]) => {
+            const condition = entries.some(({ similar }) => similar) ? "similar" : "cause";
+            return make(condition, cause, [
+                h("span", { class: "count" }, number(sum(entries.map(({ count }) => count))), !isComplete && "+"),
+                " ",
+                h("span", { title: cause }, CHIPS[condition](cause)),
+            ]);
+        });
 
 const option = (value, label) => h("option", { value }, label);
 
@@ -207,8 +205,9 @@ export class Filters {
     }
 
     draw() {
-        const {filter} = this, counts = this.counted === this.query() ? this.counts : undefined,
-              causes = filter.state === "failed" && !filter.code ? (counts?.summary ?? counts?.causes ?? []) : [];
+        const { filter } = this,
+            counts = this.counted === this.query() ? this.counts : undefined,
+            causes = filter.state === "failed" && !filter.code ? (counts?.summary ?? counts?.causes ?? []) : [];
         const chip = (name) =>
             h(
                 "button",
@@ -220,14 +219,15 @@ export class Filters {
         const withButton = new Set();
         const buttons = causeChips(causes, counts?.complete, (condition, cause, children) => {
             const isOn = filter[condition] === cause;
-            if (isOn)
-                withButton.add(condition);
-            return this.choice(cause, isOn, {cause : "", similar : "", [condition] : isOn ? "" : cause}, children);
+            if (isOn) withButton.add(condition);
+            return this.choice(cause, isOn, { cause: "", similar: "", [condition]: isOn ? "" : cause }, children);
         });
         setChildren(this.causes, buttons);
         setChildren(
             this.chips,
-            Object.keys(CHIPS).filter((name) => filter[name] && !withButton.has(name)).map(chip),
+            Object.keys(CHIPS)
+                .filter((name) => filter[name] && !withButton.has(name))
+                .map(chip),
         );
     }
 }

@@ -136,9 +136,9 @@ function causeLinks(id) {
         query = `group=${id}&state=failed`;
     let failed = 0;
     const link = (condition, cause, children) =>
-        h("a", {href : `#/jobs?${query}&${condition}=${encodeURIComponent(cause)}`}, children);
+        h("a", { href: `#/jobs?${query}&${condition}=${encodeURIComponent(cause)}` }, children);
     const load = async () => {
-        const {summary, causes, complete} = failed ? await get(`/jobs/counts?${query}`) : {summary : []};
+        const { summary, causes, complete } = failed ? await get(`/jobs/counts?${query}`) : { summary: [] };
         setChildren(el, causeChips(summary ?? causes, complete, link));
     };
     const reload = pollOnActivity(load, 4500, 50); /* counting may scan every job */

@@ -13,9 +13,10 @@ export const noWorker = () =>
 /** A square for each slot, in the colour of what runs in it. */
 function slotSquares({ slots, busy, jobs }) {
     const kinds = Array.from(
-        {length : slots},
-        (_, slot) => jobs?.find((job) => job.slot === slot || job.more_slots?.includes(slot))?.kind ??
-                     (!jobs && slot < busy ? "unknown" : ""),
+        { length: slots },
+        (_, slot) =>
+            jobs?.find((job) => job.slot === slot || job.more_slots?.includes(slot))?.kind ??
+            (!jobs && slot < busy ? "unknown" : ""),
     );
     return h(
         "span",
