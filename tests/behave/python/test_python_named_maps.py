@@ -11,6 +11,7 @@ import os
 import re
 import signal
 import subprocess
+import sys
 
 import numpy
 import pytest
@@ -20,7 +21,7 @@ from python_client import PACKAGE, millrace
 from millrace import named_ends
 from millrace._executor import named_sending
 
-PYTHON = "/usr/bin/python3"
+PYTHON = sys.executable
 KEY = "one"
 
 FIT = """
@@ -573,6 +574,21 @@ def doubled(_):
 millrace.Executor(initializer=Model.prepare).map(object, [Model.fit, each, doubled], name="inner", detach=True)""")
     run(script.replace("NUMBER", "2") + """
 assert list(millrace.Executor().attach("inner").rerun(lambda function: BASE + function(0))) == [22, 22, 24]""")
+
+
+def test_a_rerun_warns_that_a_mended_lambda_keeps_its_old_code(run):
+    run("""
+import operator, warnings, millrace
+def make():
+    return lambda: 1 // 0
+named = millrace.Executor().map(operator.call, [make()], name="lambda", detach=True)
+with warnings.catch_warnings(record=True, action="always", category=RuntimeWarning) as told:
+    assert named.rerun(operator.call) and not told
+    def make():
+        return lambda: 1
+    named.rerun(operator.call).failures()
+assert "old code of make.<locals>.<lambda>" in str(told[0].message)
+""")
 
 
 def test_a_deleted_result_counts_as_failed(executor, client):

@@ -10,8 +10,10 @@ import builtins
 import functools
 import io
 import pickle
+import sys
 from collections.abc import Callable, Collection, Sequence
-from types import CellType, FunctionType, ModuleType
+from contextlib import suppress
+from types import CellType, CodeType, FunctionType, ModuleType
 from typing import Any, NamedTuple
 
 from .. import rebuild
@@ -19,6 +21,7 @@ from ..errors import add_note
 from ..futures import Future
 from . import hazards, plain
 from .definitions import UNPICKLABLE_ADVICE, CopyPickler, uses_of
+from .mentions import all_code
 from .pickling import is_closure, is_definition, is_in_modules
 from .records import Arguments, Call, Pickled, Piece, Series, Snapshot
 from .snapshots import CallPickler, Snapshots, Writer
@@ -65,6 +68,7 @@ class MapPickler:
         self._start: CallPickler | None = None
         self._objects: set[int] = set()  # the id() of those in _start whose identity can matter
         self._shared: dict[tuple[Any, ...], Snapshot] = {}
+        self._checked: set[CodeType] = set()
         # The definitions of a call's future include that call's function and globals; those of put() do not.
         self._finished = functools.cache(
             lambda one: one if one.pickled and not one.job else snapshots.put(one.result()))
@@ -84,6 +88,9 @@ class MapPickler:
                 add_note(error, UNPICKLABLE_ADVICE)
             raise
         arguments = Arguments(own.file.pickled(), own.roots, own.futures)
+        for code in {one.__code__ for one in own.closures if rebuild.COPIED in one.__globals__} - self._checked:
+            self._checked.add(code)
+            _check_stored(code)
         closures = [one for one in own.closures if not own.futures or not _holds_future(one)]
         is_whole = not own.closures and not self._objects.isdisjoint(own.memo.copy())
         if self._snapshots.initializer and any(map(_reads_data, own.closures)):
@@ -116,6 +123,24 @@ class MapPickler:
             call = Call(self._function, LastValue(things), {})
             self._shared[key] = self._snapshots.take(call, modules, self._series, self._start)
         return self._shared[key]
+
+
+def _check_stored(code: CodeType) -> None:
+    """Warns if the main file has other code in the place of a closure that a rerun has read from the fleet."""
+    outer = getattr(rebuild.in_main(code.co_qualname.partition(".<")[0]), "__code__", None)
+    if not outer and code.co_filename == getattr(sys.modules["__main__"], "__file__", None):
+        with suppress(OSError, SyntaxError, ValueError), open(code.co_filename, "rb") as file:
+            outer = compile(file.read(), code.co_filename, "exec", dont_inherit=True)
+    present = [_instructions(one) for one in all_code(outer) if one.co_qualname == code.co_qualname] if outer else []
+    if present and _instructions(code) not in present:
+        hazards.warn(f"these calls run again with the old code of {code.co_qualname} in their arguments, which the "
+                     "main file no longer has. Pass the mended arguments to a new map, or use top-level functions.")
+
+
+def _instructions(code: CodeType) -> list[object]:
+    """Leaves out the line numbers."""
+    return [(one.co_code, one.co_names, [value for value in one.co_consts if not isinstance(value, CodeType)])
+            for one in all_code(code)]
 
 
 def _reads_data(closure: FunctionType) -> bool:
