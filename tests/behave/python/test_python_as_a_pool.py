@@ -8,6 +8,7 @@ import re
 import shutil
 import signal
 import subprocess
+import sys
 
 import pytest
 
@@ -16,7 +17,7 @@ from harness import eventually
 from lacking import LANDLOCK, lacking
 from python_client import PACKAGE
 
-PYTHON = "/usr/bin/python3"
+PYTHON = sys.executable
 FOLDER = pathlib.Path(__file__).with_name("functions")
 
 

@@ -5,6 +5,7 @@ import hashlib
 import json
 import signal
 import subprocess
+import sys
 
 import pytest
 
@@ -12,7 +13,7 @@ from cli import environment
 from harness import eventually
 from python_client import PACKAGE, millrace
 
-PYTHON = "/usr/bin/python3"
+PYTHON = sys.executable
 KEY = "one"
 IMPORTS = "import concurrent.futures, multiprocessing, os, sys, threading, time, uuid, numpy, millrace\n"
 # Jobs that arrive together can start in either order, so this returns only when its call has the slot.

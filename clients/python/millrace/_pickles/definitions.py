@@ -292,8 +292,9 @@ def _abstract_bases(token: object) -> list[tuple[weakref.ref[type], tuple[str, s
         if id(kind) not in seen:
             seen.add(id(kind))
             kinds += type.__subclasses__(kind)
-            if "_abc_impl" in vars(kind) and not is_definition(kind):
-                found += [(one, (kind.__module__, kind.__qualname__)) for one in getattr(abc, "_get_dump")(kind)[0]]
+            if "_abc_impl" in vars(kind):  # is_definition() comes last: it warns for a deprecated ABC
+                found += [(one, (kind.__module__, kind.__qualname__)) for one in getattr(abc, "_get_dump")(kind)[0]
+                          if getattr(one(), "__flags__", 0) & HEAP_TYPE and not is_definition(kind)]
     return found
 
 
