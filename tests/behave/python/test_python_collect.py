@@ -5,6 +5,7 @@ import json
 import multiprocessing
 import os
 import resource
+import subprocess
 import sys
 import tracemalloc
 import warnings
@@ -14,6 +15,7 @@ import pytest
 
 import collecting
 from collecting import tree
+from harness import BUILD
 from python_client import millrace
 from millrace._executor.placing import Folder
 from millrace._pickles.records import Written
@@ -130,6 +132,33 @@ def test_later_calls_read_collected_files_and_a_sent_file_has_one_name(here, tol
         assert executor.submit(lambda _: Path("data/a").read_text(), first).result() == "0\n1\n"
         executor.submit(os.system, "echo 2 >> data/a")
     assert tree(here) == {"data/a": "0\n1\n2"} and not told()
+
+
+def test_kept_processes_do_not_hide_that_a_file_was_removed_here(here):
+    with millrace.Executor(collect=".") as executor:
+        for text in "1234":  # more than the fleet has slots
+            executor.submit(os.system, f"test -e a || echo {text} > a").result()
+            assert tree(here) == {"a": text}
+            os.remove("a")
+
+
+def test_each_client_replaces_what_the_other_has_collected(here, told):
+    for text in "12":
+        subprocess.run([f"{BUILD}/millrace", "run", "--collect", ".", "--", "python3", "-c",
+                        "open('a', 'w').write('c')"], stdin=subprocess.DEVNULL, check=True)
+        assert tree(here) == {"a": "c"}
+        run_all("submit", Path("a").write_text, [text])
+    assert tree(here) == {"a": "2"} and not told()
+
+
+def test_large_data_is_neither_scanned_nor_collected(here, told):
+    def scanned():
+        Path("data/size").write_text(str(os.path.getsize("data/large")))
+        return [*sys.modules["millrace_worker.rebuild"].after_call.func.__self__._stamps]
+    os.system("mkdir data; truncate -s 70000000 data/large; touch data/small")
+    with millrace.Executor(collect="out", files=["data"]) as executor:
+        assert {"data/large", "data/small"}.intersection(executor.submit(scanned).result()) == {"data/small"}
+    assert tree(here / "out") == {"data/size": "70000000"} and not told()
 
 
 def test_a_call_that_raises_has_its_files_and_what_is_left_out_is_named(here, told):

@@ -10,11 +10,13 @@ import io
 import itertools
 import json
 import os
+import stat
 import tempfile
 import threading
+import time
 import uuid
 from collections.abc import Collection, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import IO, Any, NamedTuple
 
@@ -23,7 +25,7 @@ from .._pickles import hazards
 from .._pickles.records import Report, Run, Series, Written
 from .._program import sources
 from .._worker.gathering import blocks_of
-from .._worker.watching import APPENDED
+from .._worker.watching import APPENDED, SCAN_FILES, SCAN_SHARE
 from ..client import Client
 from ..errors import add_note
 from ..futures import Future
@@ -58,6 +60,37 @@ class Collected(NamedTuple):
         return report._replace(files=use._replace(missing=missing))
 
 
+class KeptCopies:
+    """Kept processes still have the files that they wrote. Once one has changed here, calls need new processes."""
+
+    def __init__(self) -> None:
+        self.generation = 0  # part of the jobs' process token
+        self._files: dict[Path, tuple[int, object]] = {}  # with the process that wrote each, and its local stamp
+        self._is_outdated, self._next_check = False, 0.0
+
+    def add(self, path: Path, file: Written, action: str) -> None:
+        process = file.version >> 32
+        if self._files.get(path, (process,))[0] != process:
+            self._is_outdated |= action == REPLACE
+            process = -1  # several
+        self._files[path] = process, _stamp(path)
+
+    def check(self, is_map: bool) -> None:
+        """Call while no call is unfinished."""
+        if (start := time.monotonic()) >= self._next_check or is_map or len(self._files) <= SCAN_FILES:
+            self._is_outdated |= any(_stamp(path) != stamp for path, (_, stamp) in self._files.copy().items())
+            self._next_check = start + SCAN_SHARE * (time.monotonic() - start)
+        if self._is_outdated:
+            self.generation, self._files, self._is_outdated = self.generation + 1, {}, False
+
+
+def _stamp(path: Path) -> object:
+    with suppress(OSError):
+        status = path.stat()
+        return stat.S_ISDIR(status.st_mode) or (status.st_ino, status.st_size, status.st_mtime_ns)
+    return None
+
+
 class Collector:
     """Thread-safe."""
 
@@ -65,6 +98,7 @@ class Collector:
         """Raises OSError if the folder cannot be written."""
         self._client, self._folder = client, Folder(path)
         self._temporary_file().close()
+        self.kept = KeptCopies()
         self._lock = threading.RLock()
         self._unfinished: set[Future[Any]] = set()
         self._runs: Iterator[Run] = iter(())
@@ -75,6 +109,7 @@ class Collector:
         with self._lock:
             if not (series and series.runs) and all(one.done() for one in self._unfinished):
                 self._runs = zip(itertools.repeat(uuid.uuid4().hex), itertools.count(1))
+                self.kept.check(is_map=series is not None)
                 if series:
                     self.begin_map()
             runs = series and series.runs or self._runs
@@ -125,6 +160,7 @@ class Collector:
                 result.file.seek(offset)
                 with sources.files_lock:
                     placed = self._folder.place(file, blocks_of(result.file, file.size), is_rerun)
+                    self.kept.add(self._folder.path / placed.name, file, placed.action)
             except OSError as error:
                 add_note(error, f"The call has run, but its file {file.name} cannot be written to {self._folder.path}.")
                 done.errors.setdefault(file.call, error)

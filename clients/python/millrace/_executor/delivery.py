@@ -159,6 +159,8 @@ class Delivery:
         body = packer.pack([task.snapshot for task in batch.tasks], limits, runs=runs)
         batch.load = max(body.length / JOB_BYTES, (len(packer.blobs) + len(packer.results)) / max(packer.files_max, 1))
         parameters["process"] = None if self._is_old_fleet else self._process
+        if self.collector and parameters["process"]:
+            parameters["process"] += f"-{self.collector.kept.generation}"
         if body.length <= LINE_BYTES and not packer.blobs and not packer.results:
             return {"kind": "run", "params": parameters, "base64": base64.b64encode(b"".join(body.blocks())).decode()}
         batch.input_blob = self._client.upload(body)

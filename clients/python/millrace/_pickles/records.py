@@ -137,7 +137,7 @@ class Written(NamedTuple):
     call: int  # its place in the job
     source: str  # this and run: the Run of the call that began this version
     run: int
-    version: int  # unique, and the same while later calls of the process only append
+    version: int  # each process counts from a random 64-bit number; it stays while calls only append
     mode: str  # how that call opened it: watching.REWRITTEN or APPENDED, or "" if Python did not
     sent: str | None  # the SHA-256 of the sent file of this name
     digest: str = ""

@@ -48,7 +48,7 @@ class Gatherer:
         longest = {self._stamps[name].inode: name for name in sorted(self._sent, key=len)}
         self._aliases = {name: self._stamps[name].inode for name in self._sent  # see Selection.aliases()
                          if longest[self._stamps[name].inode] != name}
-        self._versions = itertools.count(int.from_bytes(os.urandom(4)))
+        self._versions = itertools.count(int.from_bytes(os.urandom(8)))
         self._latest: dict[str, Written] = {}
         self._scanned_ns, self._scan_seconds = time.time_ns(), 0.0
         watcher.take_modes()
