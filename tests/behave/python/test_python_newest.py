@@ -10,7 +10,7 @@ from suite import conda
 pytestmark = [pytest.mark.part("systems"), pytest.mark.skipif(not conda.is_available(), reason="no micromamba"),
               pytest.mark.xdist_group("newest-python")]  # one process installs the environment
 
-PACKAGES = "pytest", "python", "cloudpickle", "numpy", "pandas", "joblib"
+PACKAGES = "pytest", "python", "cloudpickle", "numpy", "joblib"
 # The harness's libraries are Debian's. Their compiled dependencies in conda-forge would select an older Python.
 PYTEST = "import sys, pytest; sys.path.append('/usr/lib/python3/dist-packages'); sys.exit(pytest.main())"
 SELECTIONS = {  # for pytest -k

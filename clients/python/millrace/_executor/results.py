@@ -58,7 +58,7 @@ class RemoteValue:
 class Results:
     """Thread-safe."""
 
-    def __init__(self, client: Client, collector: Collector | None) -> None:
+    def __init__(self, client: Client, collector: Collector | None = None) -> None:
         self._client, self._collector = client, collector
         self.group = ""  # of the jobs
         self._unneeded: deque[str] = deque()  # job ids

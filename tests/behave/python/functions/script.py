@@ -20,7 +20,7 @@ import enum
 import fractions
 import functools
 import glob
-import importlib
+import importlib.util
 import itertools
 import json
 import logging
@@ -895,6 +895,10 @@ def a_data_frame(pool):
     frame = pandas.DataFrame({"key": pandas.Categorical(["a", "b"] * 20_000), "value": numpy.arange(40_000.),
                               "time": pandas.date_range("2024-01-01", periods=40_000, freq="s", tz="UTC")})
     return pool.submit(summarise, frame).result(), frame.value[0]
+
+
+if not importlib.util.find_spec("pandas"):  # it takes months to reach the newest Python
+    del SAME["a_data_frame"]
 
 
 def fill(table):
