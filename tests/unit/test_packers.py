@@ -278,6 +278,11 @@ def test_python__an_imported_package_keeps_what_git_ignores(tmp_path, monkeypatc
     assert os.access(folder / "model/tool", os.X_OK)
 
 
+def test_python__files_whose_headers_exceed_the_limit_need_not_be_read(tmp_path):
+    (tmp_path / "a").write_text("a")
+    assert not split.may_fit([split.File("a", tmp_path / "a", ())] * 3000, split.Limits(*LIMITS))
+
+
 def test_python__a_folder_that_is_not_imported_gets_no_pycache(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     make(["samples/a.py"], {})

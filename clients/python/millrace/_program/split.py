@@ -62,7 +62,8 @@ class File:
 
 def may_fit(files: Sequence[File], limits: Limits) -> bool:
     """False if no program can hold them. Otherwise its tar must be built to find out."""
-    return sum(file.stamp.size for file in files) <= min(limits.program, MEMORY_MAX) and len(files) <= ENTRIES_MAX
+    sizes = [file.stamp.size for file in files]
+    return sum(map(_entry_bytes, sizes)) <= limits.program and sum(sizes) <= MEMORY_MAX and len(sizes) <= ENTRIES_MAX
 
 
 def split(files: Sequence[File], limits: Limits, room: float) -> list[list[File]]:

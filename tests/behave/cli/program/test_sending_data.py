@@ -13,7 +13,7 @@ from pathlib import Path
 
 import numpy
 import pytest
-from cli import LOCAL, PROGRAM, REFUSED, USAGE, Client
+from cli import JOB, LOCAL, PROGRAM, REFUSED, USAGE, Client
 
 from harness import eventually
 from map_runs import outputs
@@ -119,6 +119,15 @@ def test_data_alone_is_read_only_unless_it_fits_into_a_program(ann):
     assert run(ann, *words).stdout == "one no\n"
     write_data("two", MIB)
     assert run(ann, *words).stdout == "two"
+
+
+def test_a_retry_replaces_the_data(ann):
+    name = f"fit-{uuid.uuid4().hex[:8]}"
+    Path("sim.sh").write_text("head -c 3 data/ref.bin | grep two")
+    ann.run("sweep", "--name", name, "--with", ".", "--", "sh", "sim.sh", ":::", "a", status=JOB)
+    write_data("two")
+    assert "not changed" not in ann.run("retry", name, "--with", ".").stderr
+    assert ann.out("results", name, "--wait") == "two"
 
 
 def test_submit_and_schedule_name_the_data(ann):
