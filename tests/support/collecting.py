@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The rules for placing collected files, as cases that both clients must pass.
 
-A step is a shell line that runs in the local folder, or a list of shell lines that run as the jobs of one sweep. A sweep
-sends the folder except for the names that start with "own", and collects into it."""
+A step is a shell line that runs in the local folder, or a list of shell lines that run as the jobs of one sweep.
+A sweep sends the folder except for the names that start with "own", and collects into it."""
 
 import os
 import subprocess
@@ -33,7 +33,8 @@ CASES = {
                              {"own": "a", "own.run-1": "b", "own.run-1-2": "1"}, "own.run-1-2"),
     "long_name": Case([[f"echo 1 > {LONG}.csv", f"echo 2 > {LONG}.csv"]],
                       {f"{LONG}.csv": "1", f"{LONG[:245]}.run-2.csv": "2"}, ".run-2.csv"),
-    "read_only": Case([["echo 1 > own"], "chmod a-w own", ["echo 2 > own"]], {"own": "1", "own.run-1": "2"}, "own.run-1"),
+    "read_only": Case([["echo 1 > own"], "chmod a-w own", ["echo 2 > own"]],
+                      {"own": "1", "own.run-1": "2"}, "own.run-1"),
     "file_against_folder": Case([["mkdir x; echo 1 > x/y", "echo 2 > x"]], {"x/y": "1", "x.run-2": "2"}, "x.run-2"),
     "folder_against_file": Case([["echo 1 > x", "mkdir x; echo 2 > x/y"]], {"x": "1", "x.run-2/y": "2"}, "x.run-2"),
     "link_to_a_file_outside": Case(["ln -s ../outside/x own", ["echo 1 > own"]],
@@ -50,7 +51,8 @@ CASES = {
 
 def tree(folder):
     """The text of each file without its last line end, and the target of each link."""
-    return {str(path.relative_to(folder)): f"-> {os.readlink(path)}" if path.is_symlink() else path.read_text().rstrip("\n")
+    return {str(path.relative_to(folder)):
+            f"-> {os.readlink(path)}" if path.is_symlink() else path.read_text().rstrip("\n")
             for path in folder.rglob("*") if path.is_symlink() or path.is_file()}
 
 

@@ -110,7 +110,9 @@ struct ledger_entry ledger_lock(struct ledger *l, const struct ledger_entry *ent
     if (l->fd >= 0)
         (void)io_read_at(l->fd, l->bucket, sizeof l->bucket, l->offset);
     found = &l->bucket[find_place(l, entry)];
-    return memcmp(found->key, entry->key, sizeof entry->key) != 0 ? (struct ledger_entry){0} : *found;
+    if (!memcmp(found->key, entry->key, sizeof entry->key))
+        return *found;
+    return (struct ledger_entry){0};
 }
 
 void ledger_write(struct ledger *l, const struct ledger_entry *entry)

@@ -1,0 +1,252 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`--collect`, `--tag`, and what the client says about lost files, standard error and numbered files."""
+
+import base64
+import csv
+import io
+import json
+import re
+import resource
+import shlex
+import shutil
+import signal
+import subprocess
+import uuid
+
+import pytest
+
+from callers import Caller, KeyFile, start_fleet
+from cli import JOB, LOCAL, USAGE, Client
+from collecting import CASES, check, tree
+
+SIM = 'mkdir -p results empty; echo "x$1" > results/run_$1.csv; ln -s run_$1.csv results/link_$1; echo saved $1'
+needs_parallel = pytest.mark.skipif(not shutil.which("parallel"), reason="needs GNU parallel")
+
+
+@pytest.fixture(scope="module")
+def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
+    keys = KeyFile(tmp_path_factory.mktemp("keys") / "keys")
+    keys.write(keys.line("ann", "admin"))
+    return start_fleet(keys, standing_servers, make_standing_fleet)
+
+
+@pytest.fixture
+def here(tmp_path, monkeypatch):
+    (tmp_path / "here").mkdir()
+    monkeypatch.chdir(tmp_path / "here")
+    return tmp_path / "here"
+
+
+@pytest.fixture
+def client(fleet, here):
+    return Client(fleet.gateways[0].url, MILLRACE_API_KEY="key-of-ann", XDG_STATE_HOME=here.parent / "state")
+
+
+@pytest.fixture
+def name():
+    return f"c{uuid.uuid4().hex[:8]}"
+
+
+def sweep(client, options, script, *values, **more):
+    return client.run("sweep", *options.split(), "--", "sh", "-c", script, "sh", "{1}", ":::", *values, **more)
+
+
+def warnings(ended):
+    return "\n".join(line for line in ended.stderr.splitlines() if line.startswith(("millrace: ", "All results")))
+
+
+def follow(client, ended, verb):
+    """Runs the last command with this verb that the client has suggested."""
+    return client.run(*shlex.split(re.findall(f"`millrace ({verb} [^`]*)`", ended.stderr)[-1]))
+
+
+def parallel(folder, *words):
+    return subprocess.check_output(["parallel", "--will-cite", "-k", "-q", *words], cwd=folder,
+                                   env={"HOME": str(folder.parent), "PATH": "/usr/bin:/bin"})
+
+
+# ---- files
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_rules(client, here, case):
+    def collect(lines, names):
+        return warnings(sweep(client, "--collect . " + " ".join(f"--with {one}" for one in names), 'eval "$1"', *lines))
+    check(CASES[case], here, collect)
+
+
+@needs_parallel
+def test_folder_and_output__are_those_of_gnu_parallel(client, here):
+    (here / "sim.sh").write_text(SIM + "; echo : > tool_$1; chmod +x tool_$1")
+    local = shutil.copytree(here, here.parent / "local")
+    words = "sh", "sim.sh", "{1}", ":::", "1", "2"
+    ended = client.run("sweep", "--with", ".", "--collect", ".", "--", *words)
+    assert (ended.stdout.encode(), warnings(ended)) == (parallel(local, *words), "")
+    assert tree(here) == tree(local)
+    modes = [{path.relative_to(top): path.lstat().st_mode for path in top.rglob("*")} for top in (here, local)]
+    assert modes[0] == modes[1]
+
+
+def test_detached_sweep__keeps_its_files_for_results(client, here, name):
+    started = client.run("sweep", "--name", name, "-d", "--collect", "runs/{seed}-{1}", "--params", "-", "--",
+                         "sh", "-c", "echo {seed} | tee x", "--rate", "{1}", ":::", "a", input="seed\n7\n8\n")
+    for verb in "results", "result":
+        ended = client.run(verb, name, "--wait")
+        assert ended.stdout == "7\n8\n" and "the files of 2 runs wait" in ended.stderr
+    assert not list(here.iterdir())
+    for state in "one", "one", "another":
+        client.env["XDG_STATE_HOME"] = str(here.parent / state)
+        assert not warnings(follow(client, started, "results"))
+        assert tree(here) == {"runs/7-a/x": "7", "runs/8-a/x": "8"}
+
+
+def test_retry__adds_its_files_and_replaces_none_of_another_run(client, here, name):
+    (here / "s").write_text("echo $1 > x; test $1 = b")
+    ended = sweep(client, f"--name {name} --with s --collect got", ". ./s", "a", "b", status=JOB)
+    (here / "s").write_text("echo $1 > x")
+    client.run("retry", name, "--with", "s")
+    for _ in range(2):
+        assert "x.run-1" in follow(client, ended, "results").stderr
+        assert tree(here / "got") == {"x": "b", "x.run-1": "a"}
+
+
+def test_file_edited_after_it_was_sent__is_kept(client, here):
+    (here / "x").write_text("sent")
+    started = sweep(client, "-d --with x --collect .", "echo $1 > x", "run")
+    (here / "x").write_text("edited")
+    assert "differs from what was sent" in follow(client, started, "results").stderr
+    assert tree(here) == {"x": "edited", "x.run-1": "run"}
+
+
+@pytest.mark.parametrize("state", ["state", "/dev/null"])
+def test_clients_at_once__leave_each_file_once(client, here, name, state):
+    client.env["XDG_STATE_HOME"] = str(here.parent / state)
+    sweep(client, f"-d --name {name} --collect .", "for i in $(seq 50); do echo $1 > $i; done", "a", "b")
+    for process in [client.start("results", name, "--wait", "--collect", ".") for _ in range(3)]:
+        process.communicate(timeout=120)
+        assert process.returncode == 0
+    assert tree(here) == {f"{i}{end}": text for i in range(1, 51) for end, text in (("", "a"), (".run-2", "b"))}
+
+
+def test_folder_out__has_one_form_for_any_number_of_files(client, here):
+    sweep(client, "--collect {1}", "echo t > {out}/t; test $1 = one || { echo p > {out}/p; echo own > p; }",
+          "one", "two")
+    assert tree(here) == {"one/t": "t", "two/t": "t", "two/p": "own", "two/p.run-2": "p"}
+
+
+def test_values__do_not_lead_out(client, here):
+    ended = sweep(client, "--collect {1}", "echo 1 > x", "..", "a/../../b", here.parent / "abs", "")
+    assert set(tree(here)) == {"__/x", "a/__/__/b/x", f"{here.parent}/abs/x"[1:], "x"}
+    assert ended.stderr.count("must not lead out") == 1
+
+
+@pytest.mark.parametrize("size", [0, 3, 400_000])
+def test_forms_of_results__have_the_output_and_not_the_archive(client, here, name, size):
+    text = "y" * size
+    assert sweep(client, f"--name {name} --collect a", "head -c $1 /dev/zero | tr '\\0' y | tee x", size).stdout == text
+    assert client.out("results", name, "--csv", "--collect", "b").endswith(f"\n{size},completed,{text},")
+    line = client.json("results", name, "--out", "c", "--collect", "d")
+    assert base64.b64decode(line["base64"]).decode() == text == client.out("result", line["id"])
+    assert tree(here) == dict.fromkeys(["a/x", "b/x", "c/1", "d/x"], text)
+
+
+def test_run__collects_beside_its_result_and_keeps_modes(client, here):
+    (here / "x").touch(0o600)
+    ended = client.run("run", "-w", "x", "--collect", ".", "-o", "said", "--", "sh", "-c", "cat > x; echo hi",
+                       input="in")
+    assert (tree(here), ended.stderr) == ({"x": "in", "said": "hi"}, "")
+    assert (here / "x").stat().st_mode & 0o777 == 0o600
+
+
+def test_file_that_cannot_be_written__leaves_the_old_one_and_the_others_come(client, here):
+    def limit():
+        signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
+        resource.setrlimit(resource.RLIMIT_FSIZE, (100_000, 100_000))
+    (here / "big").write_text("old")
+    ended = client.run("run", "-w", "big", "--collect", ".", "--", "sh", "-c", "seq 99999 > big; echo 1 > small",
+                       input="", preexec_fn=limit, status=LOCAL)
+    assert "big: File too large" in ended.stderr and tree(here) == {"big": "old", "small": "1"}
+    follow(client, ended, "result")
+    assert tree(here)["big"].endswith("99999")
+
+
+@pytest.mark.parametrize(("options", "status", "told"), [
+    ("--collect r/{sed}", USAGE, "{sed} stands for nothing"), ("--collect s3://a/b", USAGE, "local folder"),
+    ("--collect --csv", USAGE, "--collect"), ("--collect /dev/null/a", LOCAL, "Not a directory"),
+    ("--tag --csv", USAGE, "--tag"), ("--tag -d", USAGE, "--tag")])
+def test_wrong_options__are_refused(client, options, status, told):
+    assert told in sweep(client, options, "true", 1, status=status).stderr
+
+
+# ---- remarks
+
+
+def test_lost_files__are_reported_once_by_each_verb(client, here, name):
+    (here / "in").mkdir()
+    for one in "ab":
+        (here / "in" / one).write_text(one)
+    script = "echo 1 | tee lost.csv"
+    for ended in (sweep(client, f"--name {name}", script, 1, 2), client.run("results", name),
+                  client.run("run", "--", "sh", "-c", script, input=""),
+                  client.run("map", "in", "out", "--", "sh", "-c", script)):
+        assert ended.stderr.count("not kept: lost.csv") == 1
+    ended = client.run("results", name, "--collect", ".", status=JOB)
+    assert ended.stdout == "1\n1\n" and "ran without --collect" in ended.stderr
+
+
+def test_lost_file__is_reported_before_its_result_is_due(client, fleet, name):
+    ann = Caller(fleet, "ann")
+    ann.made("POST", f"/groups?name={name}&size=2")
+    ann.made("POST", f"/jobs/run?group={name}&index=2&arg=touch&arg=x")
+    with client.start("results", name, "--wait") as process:
+        assert any("not kept: x" in line for line in process.stderr)
+        ann.made("POST", f"/jobs/run?group={name}&index=1&arg=echo&arg=first")
+        assert process.communicate(timeout=120)[0] == "first\n"
+
+
+def test_standard_error__is_reported_once_by_each_verb(client, here, name):
+    (here / "in").mkdir()
+    (here / "in" / "a").write_text("a")
+    script = "cat absent | wc -l"
+    for ended in (sweep(client, f"--name {name}", script, 1, 2), client.run("results", name),
+                  client.run("run", "--", "sh", "-c", script, input=""),
+                  client.run("map", "in", "out", "--", "sh", "-c", script)):
+        assert ended.stderr.count("No such file") == 1 and "No such file" not in ended.stdout
+        assert "No such file" in follow(client, ended, "logs").stdout
+    lines = follow(client, client.run("results", name), "results").stdout.splitlines()
+    assert ["No such file" in json.loads(line)["stderr"]["tail"] for line in lines] == [True, True]
+
+
+# ---- forms
+
+
+@needs_parallel
+@pytest.mark.parametrize("script", [r"printf 'a\n\nb\rc\r\nd'", "true", "seq 60000"])
+def test_tag__is_that_of_gnu_parallel(client, here, name, script):
+    words = "sh", "-c", script, "{1}", "{2}", ":::", "x y", "", ":::", "it's"
+    expected = parallel(here, "--tag", *words)
+    assert client.run("sweep", "--name", name, "--tag", "--", *words, text=False).stdout == expected
+    assert client.run("results", name, "--tag", text=False).stdout == expected
+
+
+@pytest.mark.parametrize(("guard", "texts"), [
+    ("", ["-inf", "-Infinity", "-nan", "+Inf", "-1.5 2e3 ", "-1,5", "-1\n-2", "-1.5D+03", "-1+2j", "-5%"]),
+    ("'", ["-1+2", "-info()", "-nan(A1)", "-1 +A1", "-1,=A1"])])
+def test_csv__keeps_numbers_and_reports_what_it_changes(client, guard, texts):
+    ended = sweep(client, "--csv", 'printf %s "$1"', *texts)
+    assert [row["output"] for row in csv.DictReader(io.StringIO(ended.stdout))] == [guard + text for text in texts]
+    assert ended.stderr.count("apostrophe") == len(guard)
+
+
+def test_numbered_files__warn_if_they_are_not_named_by_index(client, here):
+    def told(numbers, *options):
+        return warnings(client.run("sweep", "--array", numbers, *options, "--", "echo", "{index}"))
+    assert told("0-1", "--out", "a").count("{index}") == 1
+    assert tree(here) == {"a/1": "0", "a/2": "1"}
+    assert not told("1-2", "--out", "b") + told("0-1", "--out", "c", "--csv")
+    assert "d/2 has the result for 1" in sweep(client, "--out d", "echo $1", 0, 1).stderr
+
+
+def test_numbered_files__warn_if_they_replace_those_of_other_values(client):
+    for values, count in ("ab", 0), ("ab", 0), ("cd", 1):
+        assert sweep(client, "--out got", "od -N8 /dev/urandom", *values).stderr.count("now replaced") == count
