@@ -55,7 +55,7 @@ char *values_part(const char *value, enum value_part part)
 
 /* ---- finding a value ---- */
 
-/* True if the quoted command has `--OPTION '{number` or `OPTION={number`. */
+/* True if the quoted command has `--OPTION {number` or `OPTION={number`. */
 static bool gives_list_to(const char *command, const char *option, long number)
 {
     for (const char *at = command; *option && (at = strstr(at, option)); at++) {
@@ -64,7 +64,7 @@ static bool gives_list_to(const char *command, const char *option, long number)
         while (start > command && start[-1] == '-')
             start--;
         if (start > command && strchr(" '", start[-1]) &&
-            (starts_with(after, "={") || (start < at && starts_with(after, " '{"))) &&
+            (starts_with(after, "={") || (start < at && (starts_with(after, " {") || starts_with(after, " '{")))) &&
             strtol(strchr(after, '{') + 1, NULL, 10) == number)
             return true;
     }
