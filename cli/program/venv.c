@@ -14,7 +14,7 @@
 #include "cli/scratch.h"
 
 #define MAKE_ONE "make one with `python3 -m venv .venv` and install the packages there"
-#define OR_A_LIST "or give a requirements.txt, which the fleet builds"
+#define OR_A_LIST "or give a requirements.txt, which the fleet builds (`pip list --format=freeze` prints one)"
 
 static bool has(const char *folder, const char *name)
 {
@@ -136,8 +136,8 @@ enum outcome venv_send(struct cli *cli, const json_t *fleet, bool is_dry, struct
         json_object_set_new(packages->local, "venv", json_string(prefix));
         json_object_set(packages->local, "editable", json_object_get(found, "editable"));
     }
-    if (!o && *text_of(found, "notice"))
-        complain("%s", text_of(found, "notice"));
+    for (size_t i = 0; i < json_array_size(json_object_get(found, "notices")); i++)
+        complain("%s", json_string_value(json_array_get(json_object_get(found, "notices"), i)));
     if (!o && !is_dry && *packages->id)
         o = call_exists(cli, "packages", packages->id, &is_stored);
     if (!o && !is_dry && !is_stored)

@@ -163,8 +163,19 @@ def test_what_pip_installs_gives_the_same_bytes_at_any_path_time_and_umask(packe
 def test_a_script_starts_the_python_of_the_job(packer, venv, start):
     write(venv, {"bin/tool": start + "print(1)\n", "bin/python-tool": "#!/bin/sh\necho python\n"})
     files = packer.files(venv)
-    assert files["bin/tool"] == b"#!/usr/bin/env python3\nprint(1)\n"
+    first, rest = files["bin/tool"].split(b"\n", 1)
+    assert rest == b"print(1)\n" and b"/home" not in first and len(first) <= 127
     assert files["bin/python-tool"] == b"#!/bin/sh\necho python\n"
+
+
+def test_a_script_runs_in_its_virtual_environment_with_its_option_whatever_the_path_is(packer, venv, tmp_path):
+    write(venv, {"bin/tool": f"#!{venv}/bin/python -O\n'doc'\nfrom __future__ import annotations\nimport sys\n"
+                             "print(sys.prefix, __doc__, __debug__, sys.argv[1:])"})
+    host = packer.unpacked(venv).rename(tmp_path / "a b")
+    (tmp_path / "link").symlink_to(host / "bin/tool")
+    copy = shutil.copy(host / "bin/tool", tmp_path)
+    for path, env in (host / "bin/tool", {}), (tmp_path / "link", {"PATH": "/none"}), (copy, {"PATH": host / "bin"}):
+        assert subprocess.check_output([path, "c d", ""], env=env, text=True) == f"{host} doc False ['c d', '']\n"
 
 
 def test_programs_are_executable_although_the_installer_could_not_set_their_mode(packer, venv):
@@ -209,6 +220,23 @@ def test_links_are_followed_unless_they_loop(packer, venv, tmp_path):
         (site / "greet" / name).symlink_to(target)
     os.mkfifo(site / "greet" / "pipe")
     assert packer.pack(venv) == copied
+
+
+def test_two_names_of_a_file_or_folder_stay_one(packer, venv, tmp_path):
+    folder = write(site_packages(venv) / "greet", {"z.so.1": "z", "v2/deep/a.py": "", "hard.so": "h"})
+    write(tmp_path, {"cached": "c"})
+    links = {"z.so": "z.so.1", "absolute": folder / "z.so.1", "chain": "z.so", "current": "v2", "v2/b.py": "deep/a.py",
+             "far.so": "far.so.1", "../../../../bin/z": folder / "z.so.1", "shared": venv / "share/greet"}
+    for name, target in {**links, "far.so.1": tmp_path / "cached"}.items():
+        (folder / name).symlink_to(target)
+    os.link(folder / "hard.so", folder / "hard.so.1")
+    os.link(folder / "words.txt", folder / "equal.txt")
+    host = packer.unpacked(venv)
+    shutil.rmtree(venv)
+    for name, target in {**links, "hard.so.1": "hard.so"}.items():
+        path = host / SITE / "greet" / name
+        assert path.samefile(path.parent / str(target).replace(str(venv), str(host))), name
+    assert not any((host / SITE / "greet" / name).is_symlink() for name in ("z.so.1", "words.txt", "equal.txt"))
 
 
 def test_a_separate_lib64_is_merged(packer, venv):
@@ -262,6 +290,61 @@ def test_the_zip_file_does_not_depend_on_the_checkout(packer, tmp_path):
     shutil.copytree(PACKER, tmp_path / "copy", copy_function=shutil.copyfile)
     subprocess.run([sys.executable, tmp_path / "copy" / "bundle.py", tmp_path / "copy.zip"], check=True)
     assert (tmp_path / "copy.zip").read_bytes() == packer.zip.read_bytes()
+
+
+# ---- what stays here --------------------------------------------------------------------------
+
+def test_files_that_no_package_lists_are_named_and_not_sent(packer, venv):
+    assert packer.inspect(venv)["notices"] == []
+    write(venv, dict.fromkeys(["nltk_data/a/b", ".env", "share/greet/model", "lib/libx.so", "bin/deep/x"], "s3cret"))
+    (venv / "etc" / "empty").mkdir(parents=True)
+    (notice,) = packer.inspect(venv)["notices"]
+    assert ": .env, bin/deep, lib/libx.so, nltk_data, share/greet/model. " in notice.replace(f"{venv}/", "")
+    assert b"s3cret" not in packer.files(venv).values()
+
+
+@pytest.mark.parametrize("name", ["sitecustomize.py", "sitecustomize/__init__.py"])
+def test_a_sitecustomize_gets_a_warning(packer, venv, name):
+    write(site_packages(venv), {name: "", "greet/sitecustomize.py": ""})
+    (notice,) = packer.inspect(venv)["notices"]
+    assert notice.startswith(f"{venv}/{SITE}/{name} does not run") and ".pth" in notice
+
+
+def test_a_folder_that_the_code_of_a_pth_file_adds_gets_a_warning(packer, venv, tmp_path):
+    write(tmp_path, {"far/a.py": "", "named/b.py": ""})
+    write(site_packages(venv), {"a.pth": f"import sys; sys.path += [sys.prefix + '/../far', sys.prefix + '/share']\n"
+                                         f"{tmp_path}/named"})
+    (notice,) = packer.inspect(venv)["notices"]
+    assert f"sys.path: {tmp_path}/far. " in notice
+
+
+def test_a_namespace_package_of_a_hand_written_pth_file_is_sent_unless_it_may_be_data(packer, venv, tmp_path):
+    names = "lab/tools/a.py", "lab/README.md", "lab/pk/__init__.py", "lab/pk/t/a.csv", "data/a.csv", "runs/a.csv"
+    folder = write(tmp_path / "code", dict.fromkeys([*names, "runs/plot.py"], ""))
+    write(site_packages(venv), {"mine.pth": str(folder)})
+    found = packer.inspect(venv)
+    assert found["editable"] == [f"{folder}/lab"]
+    assert len(found["notices"]) == 1 and f"data: {folder}/runs. " in found["notices"][0]
+
+
+@pytest.mark.parametrize("spelling", ['"{}"', '__import__("os").fsdecode(b"{}")'])
+def test_the_layers_of_uv_are_merged_as_imports_see_them(packer, venv, tmp_path, spelling):
+    write(site_packages(venv), {"corp/low.py": "", "single/__init__.py": "WHO = 'low'"})
+    install_editable(venv, "mine", write(tmp_path / "project", {"mine.py": ""}))
+    files = {"greet/__init__.py": "", "corp/high.py": "", "single.py": "WHO = 'high'"}
+    added = make_venv(tmp_path / "added", [make_wheel(tmp_path, "greet", "2.0", files)])
+    system = write(tmp_path / "system" / SITE, {"other-1.dist-info/METADATA": ""})
+    line = "import site" + "".join(f"; site.addsitedir({spelling.format(site)})"
+                                   for site in (added / SITE, venv / SITE, system))
+    top, next_top = (write(make_venv(tmp_path / name), {f"{SITE}/_uv_ephemeral_overlay.pth": line}) for name in "ab")
+    code = ("import corp.low, corp.high, greet, single, os, importlib.metadata as m\n"
+            "print(single.WHO, m.version('greet'), 'words.txt' in os.listdir(greet.__path__[0]))")
+    host = packer.unpacked(top)
+    assert output(host, "-c", code) == output(top, "-c", code) == "high 2.0 False\n"
+    assert bytes(tmp_path) not in gzip.decompress(packer.archive.read_bytes()) and not list(host.rglob("greet-1.0*"))
+    found = packer.inspect(next_top)
+    assert found["id"] and found["editable"] == [f"{tmp_path}/project/mine.py"]
+    assert len(found["notices"]) == 1 and f": {system}. " in found["notices"][0]
 
 
 # ---- the remembered id ------------------------------------------------------------------------
@@ -428,7 +511,7 @@ def test_an_editable_install_leaves_its_metadata_and_names_its_modules(packer, v
 def test_setup_py_develop_is_an_editable_install(packer, venv, tmp_path):
     source = write(tmp_path / "project", PROJECT) / "src"
     write(site_packages(venv), {"mine.egg-link": f"{source}\n../", "easy-install.pth": f"{source}\n"})
-    assert packer.inspect(venv)["editable"] == [str(source / "inner"), str(source / "single.py")]
+    assert packer.inspect(venv)["editable"] == [str(source / name) for name in ("corp", "inner", "single.py")]
     assert output(packer.unpacked(venv), "-c", "import importlib.metadata as m; print(m.version('mine'))") == "1\n"
     assert bytes(tmp_path) not in gzip.decompress(packer.archive.read_bytes())
 
@@ -462,7 +545,7 @@ def test_a_renamed_package_lacks_what_git_ignores(packer, venv, tmp_path, rules)
     editable(venv, project, {**SETUPTOOLS, f"{FINDER}.py": "MAPPING = {'mine': '@/lib'}\n"})
     sent = {name.partition("/mine/")[2] for name in packer.files(venv) if "/mine/" in name}
     assert sent == set(kept) - {"sub/.gitignore"}
-    assert packer.inspect(venv)["notice"].startswith("left out of the packages: ")
+    assert packer.inspect(venv)["notices"][0].startswith("left out of the packages: ")
 
 
 def test_a_pth_file_may_name_the_data_of_a_wheel(packer, venv):

@@ -81,12 +81,16 @@ class Packed(Packages):
         self._prefix, self._document, self._has_progress = prefix, document, has_progress
         self._python = _python_of(prefix)
         found = self._inspect(env)
-        super().__init__(client, found["env"], str(prefix), f"Install its package in {prefix}")
+        if found["layers"]:
+            super().__init__(client, found["env"], "`uv run`", "Add its package with `uv add` or `uv run --with`")
+        else:
+            super().__init__(client, found["env"], str(prefix), f"Install its package in {prefix}")
         self._id = found["id"]
-        if "notice" in found:
-            hazards.warn(found["notice"])
-        self.editable = {path for path in map(Path, found["editable"])
-                         if path.name != PACKAGE.name and not _is_hidden(path, prefix)}  # millrace is sent anyway
+        for notice in found["notices"]:
+            hazards.warn(notice)
+        prefixes = [prefix, *map(Path, found["layers"])]
+        self.editable = {path for path in map(Path, found["editable"]) if path.name != PACKAGE.name  # is sent anyway
+                         and not any(_is_hidden(path, one) for one in prefixes)}
 
     def _send(self) -> str:
         with tempfile.TemporaryDirectory(prefix="millrace-") as folder:

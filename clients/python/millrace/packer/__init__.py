@@ -6,6 +6,9 @@ environment, 3.9 or later, from the zip file that bundle.py writes. So it import
 
     command.py      the commands `inspect` and `pack`
     contents.py     which files go into the archive
+    entry.py        an entry of the archive; which entries are links
+    layers.py       the virtual environments below that of `uv run --with`
+    notices.py      warns of what stays on this machine
     distribution.py the metadata of an installed distribution
     editable.py     the modules and import hooks of editable installs
     omitted.py      the files of editable installs that stay out of the archive
@@ -24,7 +27,8 @@ class Refusal(Exception):
     """The packages cannot be sent. The message is for the user: it gives the cause and the remedy."""
 
 
-BUILD_INSTEAD = "let the fleet build the packages: give it a requirements.txt instead of the virtual environment"
+BUILD_INSTEAD = ("let the fleet build the packages: give it a requirements.txt instead of the virtual environment "
+                 "(`pip list --format=freeze` prints one)")
 
 
 def cache_folder(name: str) -> str:

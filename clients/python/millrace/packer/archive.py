@@ -24,7 +24,8 @@ from typing import Any, BinaryIO, NamedTuple
 
 from . import Refusal
 from .bytecode import compile_all
-from .contents import Contents, Entry
+from .contents import Contents
+from .entry import Entry
 from .fleet import own_platform
 from .glibc import least_glibc
 
@@ -128,7 +129,8 @@ def _compress(batch: list[Piece]) -> Member:
     blocks: list[bytes] = []
     for (entry, start, end), text in zip(batch, texts):
         if start == 0:
-            blocks.append(_header(entry.name, entry.size, entry.is_executable or text.startswith(PROGRAM_STARTS)))
+            is_executable = entry.is_executable or text.startswith(PROGRAM_STARTS)
+            blocks.append(_header(entry.name, entry.size, is_executable, entry.target))
         blocks.append(text)
         if end == entry.size:
             blocks.append(_padding(end))
@@ -155,10 +157,12 @@ def _tar_entry(name: str, data: bytes) -> list[bytes]:
     return [_header(name, len(data), False), data, _padding(len(data))]
 
 
-def _header(name: str, size: int, is_executable: bool) -> bytes:
+def _header(name: str, size: int, is_executable: bool, target: str = "") -> bytes:
     """GNU's format stores names as bytes, of any length and encoding."""
     info = tarfile.TarInfo(name)
     info.size, info.mode = size, 0o755 if is_executable else 0o644
+    if target:
+        info.type, info.linkname = tarfile.SYMTYPE, target
     return info.tobuf(tarfile.GNU_FORMAT)
 
 

@@ -16,7 +16,7 @@ from typing import Any
 from . import cache_folder
 from .contents import Contents
 
-REVISION = 1  # raise it when the same files give another archive
+REVISION = 2  # raise it when the same files give another archive
 FIELDS = {"id", "size", "files", "bytes", "glibc"}
 
 
@@ -44,9 +44,11 @@ def remember(contents: Contents, packed: dict[str, Any]) -> None:
 
 def _fingerprint(contents: Contents) -> str:
     """Covers the state of the files when they were listed, so a change during the packing gives another one."""
-    state = REVISION, sys.version, [tuple(entry) for entry in contents.entries]
+    state = REVISION, sys.version, [tuple(entry) if entry.data is None else (entry.name, entry.data, entry.target)
+                                    for entry in contents.entries]
     return hashlib.sha256(marshal.dumps(state, 2)).hexdigest()  # later formats depend on reference counts
 
 
 def _path(contents: Contents) -> str:
-    return os.path.join(cache_folder("packages"), hashlib.sha256(os.fsencode(contents.prefix)).hexdigest())
+    lasting = "\0".join(contents.prefixes[1:]) or contents.prefix  # uv makes a new top layer for each run
+    return os.path.join(cache_folder("packages"), hashlib.sha256(os.fsencode(lasting)).hexdigest())

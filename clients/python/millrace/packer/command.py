@@ -3,8 +3,8 @@
 
 inspect PREFIX [ENV]  Standard input is the body of GET /environments. Refuses packages that the fleet cannot run or
                       that are beyond its limits. Prints {"env": the chosen environment, "id": that of the last archive
-                      if no file has changed since, else null, "editable": [modules to send with the program]}.
-                      If files of an editable install stay out of the archive, it adds "notice": a line for the user.
+                      if no file has changed since, else null, "editable": [modules to send with the program],
+                      "layers": [the virtual environments below PREFIX], "notices": [lines for the user]}.
 pack PREFIX FILE      Writes the archive and remembers its id. Prints lines {"done": BYTES, "total": BYTES}, and then
                       {"id": SHA-256, "size": BYTES}.
 
@@ -19,6 +19,7 @@ import sys
 from . import Refusal, cache, fleet
 from .contents import Contents
 from .glibc import least_glibc
+from .notices import notices
 
 USAGE = "usage: inspect PREFIX [ENV] | pack PREFIX FILE"
 
@@ -45,20 +46,18 @@ def main(words: list[str]) -> int:
 
 def inspect(prefix: str, env: str | None = None) -> None:
     document = fleet.parse(sys.stdin.buffer.read())
-    contents = Contents(prefix)
+    contents = Contents(prefix, with_layers=True)
     packed = cache.recall(contents)
     chosen = fleet.choose(document, env, packed["glibc"] if packed else least_glibc(contents))
     fleet.check_limits(document, packed or contents.estimate())
-    found: dict[str, object] = {"env": chosen, "id": packed["id"] if packed else None, "editable": contents.editable}
-    if notice := contents.omitted.notice():
-        found["notice"] = notice
-    _print(found)
+    _print({"env": chosen, "id": packed["id"] if packed else None, "editable": contents.editable,
+            "layers": contents.prefixes[1:], "notices": notices(contents)})
 
 
 def pack(prefix: str, path: str) -> None:
     from .archive import write_contents  # inspect is faster without its imports
 
-    contents = Contents(prefix)
+    contents = Contents(prefix, with_layers=True)
     with open(path, "wb") as file:
         packed = write_contents(contents, file, lambda done, total: _print({"done": done, "total": total}))
     cache.remember(contents, packed)

@@ -15,20 +15,24 @@ import re
 
 from . import BUILD_INSTEAD, Refusal
 from .distribution import Distribution, read_text
+from .layers import prefix_of
 
 MODULE = re.compile(r"([^\W\d]\w*)(\.py|(\.[\w-]+)?\.so)")
 PROJECT_FILES = {"pyproject.toml", "setup.py", "setup.cfg"}
 # What a project's top folder has besides its modules.
 NOT_INSTALLED = {"benchmarks", "build", "conftest", "doc", "docs", "examples", "noxfile", "setup", "test", "tests"}
+BESIDE_MODULES = re.compile(r"\..*|.*\.(pyi|pyc|md|rst)|py\.typed")  # such files are no sign of data
+NAMESPACE_FILES_MAX, NAMESPACE_BYTES_MAX = 2000, 8 << 20
 
 
 class Editables:
     """Collects what the .pth files of one virtual environment add to it."""
 
-    def __init__(self, prefix: str, distributions: list[Distribution]) -> None:
+    def __init__(self, distributions: list[Distribution]) -> None:
         self._modules: list[tuple[str, str]] = []  # dotted names and paths; a namespace package may have several
         self.hooks: set[str] = set()  # paths of finder modules
-        self._prefix = prefix
+        self.folders: set[str] = set()  # that the .pth files name
+        self.doubtful: list[str] = []  # folders that are not sent, although they have modules
         self._owners = {path: one for one in distributions if one.is_editable for path in one.paths}
 
     def filter_pth(self, path: str) -> str:
@@ -43,12 +47,12 @@ class Editables:
                     kept.append(line)
             elif line and not line.startswith("#"):
                 folder = os.path.realpath(os.path.join(site, line))
-                if any(is_inside(folder, f"{self._prefix}/{top}") for top in ("lib", "lib64", "share")):
+                if any(is_inside(folder, f"{prefix_of(site)}/{top}") for top in ("lib", "lib64", "share")):
                     kept.append(os.path.relpath(folder, site))
                 elif os.path.basename(folder) in ("site-packages", "dist-packages"):
                     raise _foreign_site(path, folder)
                 else:
-                    self._add_folder(folder, owner)
+                    self._add_folder(folder, owner, prefix_of(site))
         return "".join(f"{line}\n" for line in kept)
 
     def _add_hook(self, path: str, line: str, owner: Distribution) -> bool:
@@ -66,11 +70,12 @@ class Editables:
                 self._modules.append((name, found))
         return True
 
-    def _add_folder(self, folder: str, owner: Distribution | None) -> None:
+    def _add_folder(self, folder: str, owner: Distribution | None, prefix: str) -> None:
         """owner: the editable install whose .pth file names the folder."""
         if os.path.isfile(folder):
-            raise Refusal(f"a .pth file of {self._prefix} names the file {folder}, which cannot be sent: install that "
+            raise Refusal(f"a .pth file of {prefix} names the file {folder}, which cannot be sent: install that "
                           "package with pip")
+        self.folders.add(folder)
         files = sorted(os.listdir(folder)) if os.path.isdir(folder) else []
         declared = set(owner.read("top_level.txt").split()) if owner else set()
         words = owner.name_and_version()[0].split("-") if owner else []
@@ -79,16 +84,41 @@ class Editables:
         for file in files:
             path = os.path.join(folder, file)
             name = _module_name(path)
-            if not name or is_inside(self._prefix, path):
+            if not name or is_inside(prefix, path):
                 continue
             if declared:
                 is_wanted = name in declared
             elif name.lower() in own_names or owner and not is_project:
                 is_wanted = True
-            else:  # here a folder without __init__.py more likely has data than a namespace package
-                is_wanted = name not in NOT_INSTALLED and any(map(os.path.isfile, (path, f"{path}/__init__.py")))
+            else:
+                is_regular = any(map(os.path.isfile, (path, f"{path}/__init__.py")))
+                is_wanted = name not in NOT_INSTALLED and (is_regular or not owner and self._is_namespace(path))
             if is_wanted:
                 self._modules.append((name, path))
+
+    def _is_namespace(self, top: str) -> bool:
+        """A folder without __init__.py may be a namespace package, or data that nobody has chosen to send. It is sent
+        if it is small, and has only code outside its regular packages."""
+        has_module = has_data = False
+        count = size = 0
+        packages = set()
+        for folder, inner, files in os.walk(top):
+            inner[:] = sorted(name for name in inner if name != "__pycache__" and not name.startswith("."))
+            if "__init__.py" in files or os.path.dirname(folder) in packages:
+                packages.add(folder)
+            others = [file for file in files if not MODULE.fullmatch(file)]
+            has_module |= len(others) < len(files)
+            has_data |= folder not in packages and not all(map(BESIDE_MODULES.fullmatch, others))
+            has_data |= any(os.path.islink(f"{folder}/{name}") for name in inner)
+            count += len(files) + 1
+            if not has_data:
+                size += sum(map(os.path.getsize, filter(os.path.isfile, (f"{folder}/{file}" for file in files))))
+            if count > NAMESPACE_FILES_MAX or size > NAMESPACE_BYTES_MAX:
+                has_data = True
+                break
+        if has_module and has_data:
+            self.doubtful.append(top)
+        return has_module and not has_data
 
     def split(self) -> tuple[list[str], dict[str, str]]:
         """Returns the top-level modules and packages to send with the program, and the others by their paths below

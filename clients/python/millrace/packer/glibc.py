@@ -12,10 +12,10 @@ from typing import BinaryIO
 
 from .contents import Contents
 from .distribution import Distribution
+from .entry import LIBRARY
 
 OLD_TAGS = {"manylinux1": (2, 5), "manylinux2010": (2, 12), "manylinux2014": (2, 17)}
 TAG = re.compile(r"manylinux(?:_(\d+)_(\d+)|1|2010|2014)(?=_)")
-LIBRARY = re.compile(r"\.so(\.\d+)*$")
 SHT_GNU_VERNEED = 0x6FFFFFFE
 # By the ELF class: where the file header has e_shoff, e_shentsize and e_shnum, and where a section header has sh_type,
 # sh_offset, sh_size and sh_link.

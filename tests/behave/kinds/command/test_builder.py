@@ -115,7 +115,7 @@ class TestInEachSandbox:
         record = run(fleet, "greet\ninhouse\n")
         files = archive_of(fleet, record)
         assert json.loads(files["manifest.json"])["distributions"] == {"greet": "1.0", "words": "2.0", "inhouse": "1.0"}
-        assert files["bin/hi"].startswith(b"#!/usr/bin/env python3\n")
+        assert files["bin/hi"].startswith(b"#!/usr/bin/env ")
         assert any(name.startswith(f"{SITE}/__pycache__/greet.") for name in files)
         packages = fleet.call("PUT", f"/packages?result={record['id']}", headers=key("ann")).json()["id"]
         job = fleet.submit("run", headers=key("ann"), packages=packages, arg="hi")
@@ -158,6 +158,15 @@ class TestBuilds:
             "poser.pth": "import finder\n", "finder.py": f"MAPPING = {{'copy': '{fleet.files}/shown'}}\n",
             "poser-1.0.dist-info/direct_url.json": '{"url": "file:///a", "dir_info": {"editable": true}}'}))
         assert b"private key" not in archive_of(fleet, run(fleet, "poser")).values()
+
+    def test_a_wheel_cannot_name_a_folder_of_the_builder_as_a_layer(self, fleet):
+        site = fleet.files / "shown" / "venv" / SITE
+        site.mkdir(parents=True)
+        (site / "client.pem").write_text("private key")
+        (site.parents[2] / "pyvenv.cfg").write_text("home = /usr/bin")
+        fleet.public.wheels.append(make_wheel(fleet.files, "layered", "1.0", {
+            "_uv_ephemeral_overlay.pth": f"import site; site.addsitedir(str('{site}'))"}))
+        assert b"private key" not in archive_of(fleet, run(fleet, "layered")).values()
 
     def test_a_failed_build_has_the_words_of_uv_and_is_not_reused(self, fleet):
         record = fails(fleet, "late", "No solution found", "late was not found in the package registry", reuse=1)
@@ -263,7 +272,7 @@ class TestOtherWorkers:
             "b": {"uv": f"{venv}/bin/uv", "indexes": [no_workers.public.url],
                   "folders": [str(Path(builds.UV).parents[1])]}}))
         start_worker(MILLRACE_ENVIRONMENTS_FILE=tmp_path / "list")
-        assert archive_of(no_workers, run(no_workers, "greet"))["bin/hi"].startswith(b"#!/usr/bin/env python3\n")
+        assert archive_of(no_workers, run(no_workers, "greet"))["bin/hi"].startswith(b"#!/usr/bin/env ")
 
     def test_a_worker_without_a_builder_says_so(self, no_workers, start_worker, tmp_path):
         start_worker(**other_list(no_workers, tmp_path))

@@ -18,6 +18,7 @@ from harness import eventually, refused
 from lacking import LANDLOCK, lacking
 from package_uploads import ABI, MIB, SITE, archive, cached, pear, upload
 from run_workers import small_disk, start_worker  # noqa: F401 (fixtures)
+from wheels import make_venv, pack
 
 SHOW = "import pear; print(pear.version)"
 
@@ -83,6 +84,15 @@ class TestInBothSandboxes:
         files = {SITE + "deep/pear.py": "version = 7", SITE + "pear.pth": "deep\n",
                  "bin/show": f"#!/usr/bin/env python3\n{SHOW}"}
         assert output(fleet, *command, packages=upload(fleet, archive(files))).text == "7\n"
+
+    def test_links_and_scripts_of_the_packer__work_without_a_search_path(self, fleet, tmp_path):
+        venv, long = make_venv(tmp_path / "venv", python=PYTHON), "x" * 120
+        (venv / SITE / long).write_text("version = 7")
+        (venv / SITE / "pear.py").symlink_to(long)
+        (venv / "bin/data").symlink_to(venv / SITE / long)
+        (venv / "bin/show").write_text(f"#!{venv}/bin/python\n{SHOW}")
+        line = f'cd "$VIRTUAL_ENV"; test bin/data -ef {SITE}pear.py && env -i "$PWD/bin/show"'
+        assert output(fleet, "sh", "-c", line, packages=upload(fleet, pack(venv, tmp_path / "packed"))).text == "7\n"
 
     def test_packages_of_the_system__are_hidden_even_if_they_are_preloaded(self, fleet):
         code = "import numpy; print(numpy.__version__)"
