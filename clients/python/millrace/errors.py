@@ -27,7 +27,6 @@ ADVICE = {  # by error code: appended to the gateway's detail
     "busy": "Submit fewer jobs at a time, or pass a longer patience= to Client.",
     "outcome-unknown": "Submit again with the same idempotency_key: there will be one job.",
     "result-gone": "Fetch results sooner, or raise MILLRACE_RETENTION_SECONDS of the fleet.",
-    "no-programs": "To accept functions, the fleet needs MILLRACE_ENVIRONMENTS_FILE.",
     "foreign-host": "Use the IP address of the gateway, or list its name in MILLRACE_HOST_NAMES.",
 }
 OLD_TEXTS = (  # (code, subject, detail): gateways up to 0.3.0 give no subject, but their texts no longer change

@@ -293,7 +293,7 @@ def test_the_warning_about_numpy_follows_the_packages_and_not_the_environment(ve
 
 
 def test_without_a_builder_a_list_is_refused_with_what_the_operator_has_to_add():
-    with pytest.raises(millrace.Refused, match="MILLRACE_ENVIRONMENTS_FILE"):
+    with pytest.raises(millrace.Refused, match=r"MILLRACE_ENVIRONMENTS_FILE.*virtual environment \(.*\)$"):
         millrace.Executor(packages=["greet"])
 
 
