@@ -2,27 +2,15 @@
 /* build.c - submits the build job, or finds an equal one, and stores its result as packages. */
 #include "cli/program/build.h"
 
+#include <stdlib.h>
 #include <string.h>
 
-#include "cli/client/environments.h"
+#include "cli/client/jobs.h"
+#include "cli/program/package_python.h"
 #include "cli/query.h"
 #include "common/job/job.h"
 
 #define SILENT_WAIT "?wait=1" /* a build that takes longer is announced */
-
-/* Owned; NULL if there is none, and the gateway then says why it cannot build. */
-static char *choose_environment(const json_t *fleet)
-{
-    const json_t *environments = json_object_get(fleet, "environments");
-
-    for (size_t i = 0; i < json_array_size(environments); i++) {
-        const json_t *each = json_array_get(environments, i);
-
-        if (json_is_true(json_object_get(each, "allowed")) && environment_has_builder(fleet, each))
-            return xstrdup(text_of(each, "name"));
-    }
-    return NULL;
-}
 
 static enum outcome submit(struct cli *cli, const struct package_list *list, const char *environment, json_t **job)
 {
@@ -57,27 +45,24 @@ static void report_failure(const char *path, json_t *record)
     print_error_output(stderr, error, OUTPUT_INDENT);
 }
 
-static enum outcome await(struct cli *cli, const char *path, const char *id)
+/* *record is owned. */
+static enum outcome await(struct cli *cli, const char *path, const char *id, json_t **record)
 {
-    json_t      *record;
     enum outcome o;
 
     patience_await(&cli->patience, "job %s", id);
-    o = job_call(cli, "GET", id, SILENT_WAIT, &record);
-    if (!o && !job_state_is_terminal(job_state_from_name(text_of(record, "state")))) {
+    o = job_call(cli, "GET", id, SILENT_WAIT, record);
+    if (!o && !job_state_is_terminal(job_state_from_name(text_of(*record, "state")))) {
         complain("the fleet is building %s (job %s)", path, id);
-        json_decref(record);
-        o = job_wait(cli, id, &record);
-    } else if (!o && strcmp(text_of(record, "state"), "completed") != 0) {
+        json_decref(*record);
+        o = job_wait(cli, id, record);
+    } else if (!o && strcmp(text_of(*record, "state"), "completed") != 0) {
         o = EXIT_JOB;
     }
-    if (o == EXIT_JOB)
-        report_failure(path, record);
     if (o == EXIT_INTERRUPTED)
         complain("nothing was submitted. The build continues, and the same command will use it; `millrace cancel %s` "
                  "ends it",
                  id);
-    json_decref(record);
     return o;
 }
 
@@ -92,22 +77,70 @@ static enum outcome store(struct cli *cli, const char *job, struct packages *pac
     return packages_store(cli, &t, packages);
 }
 
-enum outcome build_packages(struct cli *cli, const json_t *fleet, const struct package_list *list, bool is_dry,
-                            struct packages *packages)
+static const char *name_of(const struct packages *packages)
 {
-    const char  *name = package_list_is_stream(packages->path) ? "the list of packages" : packages->path;
-    json_t      *job;
-    enum outcome o;
+    return package_list_is_stream(packages->path) ? "the list of packages" : packages->path;
+}
 
-    if (!packages->environment)
-        packages->environment = choose_environment(fleet);
-    if (is_dry)
-        return EXIT_OK;
-    o = submit(cli, list, packages->environment, &job);
+/* *record is owned, and may be NULL. */
+static enum outcome build(struct cli *cli, const struct package_list *list, struct packages *packages, json_t **record)
+{
+    json_t      *job;
+    enum outcome o = submit(cli, list, packages->environment, &job);
+
+    *record = NULL;
     if (!o)
-        o = await(cli, name, text_of(job, "id"));
+        o = await(cli, name_of(packages), text_of(job, "id"), record);
     if (!o)
         o = store(cli, text_of(job, "id"), packages);
     json_decref(job);
+    return o;
+}
+
+/* A build that fails because of an index or a worker gets more attempts, or another code. */
+static bool is_due_to_list(const json_t *record)
+{
+    return count_of(record, "attempt") == 1 &&
+           !strcmp(text_of(json_object_get(record, "error"), "code"), "command-failed");
+}
+
+/* Only a build shows for which Pythons the packages have wheels. *chosen: the index of the last candidate tried. */
+static enum outcome build_for_any(struct cli *cli, const json_t *candidates, const struct package_list *list,
+                                  struct packages *packages, size_t *chosen)
+{
+    json_t      *first;
+    enum outcome o = build(cli, list, packages, &first);
+    json_t      *last = json_incref(first);
+
+    while (o == EXIT_JOB && is_due_to_list(last) && *chosen + 1 < json_array_size(candidates)) {
+        free(packages->environment);
+        packages->environment = xstrdup(text_of(json_array_get(candidates, ++*chosen), "name"));
+        json_decref(last);
+        o = build(cli, list, packages, &last);
+    }
+    if (o == EXIT_JOB)
+        report_failure(name_of(packages), is_due_to_list(last) ? first : last);
+    if (!o && *chosen)
+        complain("%s cannot be built for the environment %s (job %s), so the jobs run in %s; --env %s saves that build",
+                 name_of(packages), text_of(json_array_get(candidates, 0), "name"), text_of(first, "id"),
+                 packages->environment, packages->environment);
+    json_decref(first);
+    json_decref(last);
+    return o;
+}
+
+enum outcome build_packages(struct cli *cli, const json_t *fleet, const struct package_list *list, bool is_dry,
+                            struct packages *packages)
+{
+    json_t      *candidates = packages->environment ? NULL : package_python_candidates(fleet, list->text.data);
+    size_t       chosen = 0;
+    enum outcome o;
+
+    if (json_array_size(candidates)) /* without any environment, the gateway says why it cannot build */
+        packages->environment = xstrdup(text_of(json_array_get(candidates, 0), "name"));
+    o = is_dry ? EXIT_OK : build_for_any(cli, candidates, list, packages, &chosen);
+    if (!o && !package_list_is_stream(packages->path))
+        package_python_check_pin(packages->path, json_array_get(candidates, chosen));
+    json_decref(candidates);
     return o;
 }

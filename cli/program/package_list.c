@@ -3,6 +3,7 @@
 #include "cli/program/package_list.h"
 
 #include <errno.h>
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -17,6 +18,29 @@
 #define BLANKS " \t"
 #define HEADER_START "# /// script"
 #define HEADER_END "# ///"
+#define SCRIPTS_TABLE "project.scripts"
+#define NAME_IT "give it to --packages instead"
+#define EXPORT_IT "export it as a requirements.txt and give that"
+
+/* The files that are sent whole. */
+static const struct {
+    const char *pattern, *format;
+} documents[] = {{"uv.lock", "lock"},
+                 {"*.py.lock", "script-lock"},
+                 {"pyproject.toml", "project"},
+                 {"pylock.toml", "pylock"},
+                 {"pylock.*.toml", "pylock"}};
+
+/* Files beside a list that decide the versions on the user's machine. The first that exists is reported. */
+static const struct {
+    const char *format, *file, *remedy; /* a file that starts with a dot is a suffix for the list's name */
+} unread[] = {{"script", ".lock", NAME_IT},
+              {"script", "uv.toml", "run `uv lock --script` and give the lock to --packages"},
+              {"project", "uv.lock", NAME_IT},
+              {"project", "pylock.toml", NAME_IT},
+              {"project", "poetry.lock", EXPORT_IT},
+              {"project", "pdm.lock", EXPORT_IT},
+              {"project", "uv.toml", "run `uv lock` and give --packages uv.lock"}};
 
 bool package_list_is_stdin(const char *path)
 {
@@ -195,38 +219,97 @@ static enum outcome read_script_or_requirements(const char *path, struct package
     return o;
 }
 
-static enum outcome read_lock(const char *path, struct buf *out)
+/* A lock lacks the project's scripts, so they follow it as comments. Nothing else of pyproject.toml is sent. */
+static void put_scripts(const char *lock, struct buf *out)
 {
-    enum outcome o = read_text(path, out);
+    char      *path = resolve(lock, "pyproject.toml");
+    struct buf text = {0};
+    char      *rest = textfile_read(path, LIST_MAX, &text, &(struct fault){0}) ? NULL : text.data;
+    bool       is_inside = false;
+    int        number = 0;
 
-    return o ? o : check_no_password(path, out->data);
+    for (const char *line; rest && (line = text_next_line(&rest, &number));)
+        if (*line == '[')
+            is_inside = starts_with(line, "[" SCRIPTS_TABLE "]");
+        else if (is_inside && *line != '#')
+            buf_printf(out, "\n#" SCRIPTS_TABLE " %.*s", (int)strcspn(line, "#"), line);
+    buf_free(&text);
+    free(path);
+}
+
+static enum outcome read_document(const char *path, struct package_list *list)
+{
+    enum outcome o = read_text(path, &list->text);
+
+    if (!o && (!strcmp(list->format, "lock") || !strcmp(list->format, "pylock")))
+        put_scripts(path, &list->text);
+    return o ? o : check_no_password(path, list->text.data);
+}
+
+/* A script need not end in .py. */
+static bool is_lock_of_script(const char *path)
+{
+    char      *script = file_is_called(path, ".lock") ? xprintf("%.*s", (int)(strrchr(path, '.') - path), path) : NULL;
+    struct buf text = {0};
+    bool       is_script =
+        script && !textfile_read(script, LIST_MAX, &text, &(struct fault){0}) && strstr(text.data, HEADER_START);
+
+    buf_free(&text);
+    free(script);
+    return is_script;
+}
+
+/* NULL: the file is not sent whole. */
+static const char *document_format(const char *path)
+{
+    for (size_t i = 0; i < sizeof documents / sizeof *documents; i++)
+        if (!fnmatch(documents[i].pattern, basename(path), 0))
+            return documents[i].format;
+    return is_lock_of_script(path) ? "script-lock" : NULL;
+}
+
+static void warn_of_unread(const char *path, const char *format)
+{
+    bool is_found = false;
+
+    for (size_t i = 0; i < sizeof unread / sizeof *unread && !is_found; i++) {
+        char *other = *unread[i].file == '.' ? xprintf("%s%s", path, unread[i].file) : resolve(path, unread[i].file);
+
+        is_found = !strcmp(format, unread[i].format) && !access(other, F_OK);
+        if (is_found)
+            complain("%s is not read, so the jobs may get other versions than you have here; %s", other,
+                     unread[i].remedy);
+        free(other);
+    }
 }
 
 /* Returns what to do instead if the fleet cannot build from this kind of file; else NULL. */
 static const char *remedy_for(const char *path)
 {
-    if (!strcmp(basename(path), "pyproject.toml"))
-        return "run `uv lock` and give --packages uv.lock";
     if (file_is_called(path, ".yml") || file_is_called(path, ".yaml"))
-        return "it installs no conda packages. List their names on PyPI in a requirements.txt and give that";
+        return "it installs no conda packages. List their names on PyPI in a requirements.txt (`pip list "
+               "--format=freeze` prints one) and give that";
     if (file_is_called(path, ".toml") || file_is_called(path, ".lock") || !strcmp(basename(path), "Pipfile"))
-        return "export it as a requirements.txt and give that";
+        return EXPORT_IT;
     return NULL;
 }
 
 enum outcome package_list_read(const char *path, struct package_list *list)
 {
-    *list = (struct package_list){.format = "lock"};
+    enum outcome o;
+
+    *list = (struct package_list){.format = document_format(path)};
     if (!package_list_is_stdin(path) && access(path, F_OK) && errno == ENOENT)
         return give_up(EXIT_LOCAL,
                        "--packages %.200s: %s. It takes a path: of a virtual environment (such as .venv or "
-                       "\"$VIRTUAL_ENV\"), a requirements.txt with lines such as numpy==2.2.3, a uv.lock, or a script "
-                       "with a PEP 723 header",
+                       "\"$VIRTUAL_ENV\"), a requirements.txt with lines such as numpy==2.2.3, a pyproject.toml, a "
+                       "uv.lock, or a script with a PEP 723 header",
                        path, strerror(ENOENT));
-    if (!strcmp(basename(path), "uv.lock"))
-        return read_lock(path, &list->text);
-    if (remedy_for(path))
+    if (!list->format && remedy_for(path))
         return give_up(EXIT_USAGE, "the fleet cannot build from %s; %s, or a virtual environment", path,
                        remedy_for(path));
-    return read_script_or_requirements(path, list);
+    o = list->format ? read_document(path, list) : read_script_or_requirements(path, list);
+    if (!o)
+        warn_of_unread(path, list->format);
+    return o;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* package_list.h - reads a list of packages for the fleet to build: requirements, uv.lock, or a script's header. */
+/* package_list.h - reads a list of packages for the fleet to build: requirements, a project, a lock or a script. */
 #ifndef MILLRACE_CLI_PACKAGE_LIST_H
 #define MILLRACE_CLI_PACKAGE_LIST_H
 
@@ -15,7 +15,8 @@ struct package_list {
 
 /* The file's name or a PEP 723 block decides the format; "-" is the standard input. Requirements lose their comments,
  * and include the files of -r and -c. Of a script only the PEP 723 block is kept. Refuses a URL with a password. Prints
- * any error. The caller frees list->text, also after an error. */
+ * any error, and warns of files beside the list that uv would read. The caller frees list->text, also after an error.
+ */
 enum outcome package_list_read(const char *path, struct package_list *list);
 
 bool package_list_is_stdin(const char *path);

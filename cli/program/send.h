@@ -17,7 +17,7 @@ enum { PROGRAM_WITH, PROGRAM_PACKAGES, PROGRAM_SET, PROGRAM_ENVIRONMENT, PROGRAM
     [(first) + PROGRAM_WITH] = {"with", 'w', OPTION_FILE, "PATH", \
         "a file, folder or s3:// address that the program needs; may be repeated", 0, 0, NULL}, \
     [(first) + PROGRAM_PACKAGES] = {"packages", 0, OPTION_FILE, "PATH", \
-        "its Python packages: a virtual environment, requirements.txt, uv.lock or a script with a PEP 723 header", \
+        "its Python packages: a virtual environment, requirements.txt, pyproject.toml, a lock, or a PEP 723 script", \
         0, 0, NULL}, \
     [(first) + PROGRAM_SET] = {"set", 0, OPTION_TEXT, "NAME[=VALUE]", \
         "a variable for the program; NAME alone passes on its value here; may be repeated", 0, 0, NULL}, \

@@ -43,14 +43,14 @@ def test_a_package_may_have_a_name_like_a_file():
     (["plain.py"], ValueError, "drop the brackets, as in packages='plain.py'$"),
     (["local"], ValueError, "drop the brackets"),
     (["# none"], ValueError, "packages= lists no packages"),
-    ("pyproject.toml", ValueError, "run `uv lock`"),
+    ("poetry.lock", ValueError, "export it"),
     ("environment.yml", ValueError, "no conda packages"),
     (True, TypeError, "a list of requirements"),
     ({"pandas": "2.2.3"}, TypeError, "a list of requirements"),
     ([Path("loop.txt")], TypeError, "a list of requirements")])
 def test_a_wrong_argument_raises_before_any_request(wanted, error, words):
     Path("plain.py").write_text("# /// script\nprint(1)\n")
-    for name in "loop.txt", "pyproject.toml", "environment.yml":
+    for name in "loop.txt", "poetry.lock", "environment.yml":
         Path(name).write_text("-r ./loop.txt")
     with pytest.raises(error, match=words):
         millrace.Executor("no gateway has this address", packages=wanted)

@@ -53,7 +53,7 @@ class Executor(concurrent.futures.Executor):
     collect              a folder for the files that the calls write below their working directory
     packages             the installed packages for the calls, instead of the environment's: "local" for this virtual
                          environment, or the path of one; for the fleet to build, a list of requirements or the path of
-                         a requirements.txt, a uv.lock or a script (PEP 723). The constructor waits until they are sent
+                         a requirements.txt, pyproject.toml, lock or script (PEP 723). The constructor waits for them
     variables            environment variables for the calls
     progress             shows tqdm progress bars
     patience             seconds to keep retrying a request while no gateway accepts it

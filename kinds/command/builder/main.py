@@ -4,16 +4,26 @@
 import errno
 import os
 import sys
+from collections.abc import Callable
 from pathlib import Path
 
 from packer import Refusal
 from packer.archive import write_archive
 
-from . import projects, requirements
+from . import locks, own_code, projects, requirements
 from .errors import BuildError, DiskFullError
 from .indexes import Indexes
 from .limits import Limits
 from .uv import Uv
+
+READERS: dict[str, Callable[[str, Uv], requirements.Request]] = {  # spec/build.c has the same formats
+    "requirements": lambda text, _: requirements.parse(text),
+    "script": projects.read_script,
+    "project": projects.read_project,
+    "lock": locks.read_lock,
+    "script-lock": locks.read_script_lock,
+    "pylock": locks.read_pylock,
+}
 
 
 def main(list_format: str, list_file: str, archive: str, uv_program: str, *limit_texts: str) -> int:
@@ -22,7 +32,9 @@ def main(list_format: str, list_file: str, archive: str, uv_program: str, *limit
     uv = Uv(uv_program, Indexes(os.environ.pop("MILLRACE_INDEXES").split()), limits)
     prefix = Path("packages").absolute()
     try:
-        uv.install(_read(list_format, Path(list_file), uv), prefix)
+        request = READERS[list_format](requirements.decode(Path(list_file).read_bytes()), uv)
+        uv.install(request, prefix)
+        own_code.install(request.projects, prefix)
         _pack(prefix, Path(archive), limits)
     except (BuildError, Refusal, OSError) as error:
         sys.stderr.write(f"{error}\n")
@@ -30,15 +42,6 @@ def main(list_format: str, list_file: str, archive: str, uv_program: str, *limit
             return DiskFullError.status
         return error.status if isinstance(error, BuildError) else BuildError.status
     return 0
-
-
-def _read(list_format: str, path: Path, uv: Uv) -> requirements.Request:
-    text = requirements.decode(path.read_bytes())
-    if list_format == "lock":
-        return projects.read_lock(text, uv)
-    if list_format == "script":
-        return projects.read_script(text, uv)
-    return requirements.parse(text)
 
 
 def _pack(prefix: Path, archive: Path, limits: Limits) -> None:

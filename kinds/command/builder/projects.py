@@ -1,38 +1,32 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reads the two formats that are TOML: a uv.lock, and the header of a script (PEP 723)."""
+"""Reads a pyproject.toml and the header of a script (PEP 723), with their [tool.uv].
 
-import platform
+A setting that the builder cannot follow is refused: without its source, a name could mean another package.
+"""
+
 import re
-import sys
-from pathlib import Path
 from typing import Any
 
-from . import requirements
+from .documents import check_python, list_of, load, table
 from .errors import BuildError
-from .requirements import OWN_ENVIRONMENT, Request, quote
+from .requirements import FREEZE, OWN_ENVIRONMENT, Project, Request, marker_of, name_of, quote, validate
 from .uv import Uv
 
 HEADER = re.compile(r"^# /// script[ \t]*\n((?:#(?: .*)?\n)*)# ///[ \t]*$", re.MULTILINE)
-PROJECT_SOURCES = ({"virtual": "."}, {"editable": "."})
-
-
-def read_lock(text: str, uv: Uv) -> Request:
-    """The project's own dependencies, without extras and dependency groups."""
-    lock = _load(text, "uv.lock")
-    _check_python(lock.get("requires-python", ""), "uv.lock", uv)
-    _check_platform(_list_of(str, lock, "supported-markers"), uv)
-    Path("uv.lock").write_text(text, encoding="utf-8")
-    Path("pyproject.toml").write_text(f'[project]\nname = "{_project_name(lock)}"\nversion = "0"\n', encoding="utf-8")
-    lines = uv.export_lock().splitlines()
-    for line in lines:
-        if line.startswith("-e "):
-            raise BuildError(f"uv.lock needs the local package {quote(line[3:])}, and the fleet installs only from "
-                             f"its indexes: {OWN_ENVIRONMENT}")
-    request = requirements.parse("\n".join(lines))
-    request = Request(request.requirements, options=["--no-deps"])
-    if all(" --hash=" in line for line in request.requirements):  # then it does not matter which index has a file
-        request.options.append("--index-strategy=unsafe-first-match")
-    return request
+LOCK_IT = "run `uv lock`, with --script for a script, and name the lock"
+OPTIONS = {  # settings that are options of `uv pip install` too: the values, and their description
+    "exclude-newer": (r"\d[\w:.+ -]*", "a date, such as 2025-01-31T00:00:00Z"),
+    "prerelease": (r"[a-z][a-z-]*", "a word, such as allow"),
+    "resolution": (r"[a-z][a-z-]*", "a word, such as lowest"),
+}
+FOLLOWED = {*OPTIONS, "index", "index-url", "extra-index-url", "sources", "constraint-dependencies",
+            "override-dependencies", "package"}
+# These do not decide which wheels the default dependencies get.
+IGNORED = {"add-bounds", "build-backend", "build-constraint-dependencies", "cache-dir", "cache-keys", "check-url",
+           "compile-bytecode", "conflicts", "default-groups", "dependency-groups", "dev-dependencies", "environments",
+           "extra-build-dependencies", "keyring-provider", "link-mode", "managed", "native-tls", "no-build",
+           "no-build-isolation", "no-build-isolation-package", "preview", "publish-url", "python-downloads",
+           "python-preference", "required-environments", "required-version", "trusted-publishing", "workspace"}
 
 
 def read_script(text: str, uv: Uv) -> Request:
@@ -40,83 +34,85 @@ def read_script(text: str, uv: Uv) -> Request:
     if not block:
         raise BuildError("the script has no header from '# /// script' to '# ///': add one with "
                          "`uv add --script FILE PACKAGE`, or send a requirements.txt")
-    header = _load("\n".join(line[2:] for line in block[1].splitlines()), "the script's header")
-    _check_python(header.get("requires-python", ""), "the script", uv)
-    request = Request([requirements.validate(line) for line in _list_of(str, header, "dependencies")])
-    _add_uv_settings(request, _table(_table(header, "tool"), "uv"))
+    header = load("\n".join(line[2:] for line in block[1].splitlines()), "the script's header")
+    check_python(header.get("requires-python", ""), "the script", uv)
+    request = _read_dependencies(header, table(header, "tool", "uv"), uv)
+    # Release 0.3.0 accepts the name of an index that only the user's machine knows.
+    request.sources = {name: url for name, url in request.sources.items() if url}
     return request
 
 
-def _add_uv_settings(request: Request, settings: dict[str, Any]) -> None:
-    """Refuses what it cannot follow: without its source, a name could mean another package."""
-    indexes = _list_of(dict, settings, "index")
-    if any(index.get("explicit") for index in indexes):
-        raise BuildError("the fleet searches a script's index first for all packages: remove `explicit` if that is "
-                         f"acceptable, or {OWN_ENVIRONMENT}")
-    request.indexes = [str(index.get("url")) for index in indexes]
-    for name, source in _table(settings, "sources").items():
-        if not isinstance(source, dict) or set(source) != {"index"}:
+def read_project(text: str, uv: Uv) -> Request:
+    """The project's own dependencies, without extras and dependency groups."""
+    document = load(text, "pyproject.toml")
+    project, settings = table(document, "project"), table(document, "tool", "uv")
+    _check_standard(project, table(document, "tool"))
+    check_python(project.get("requires-python", ""), "pyproject.toml", uv)
+    request, name = _read_dependencies(project, settings, uv), name_of(str(project.get("name", "")))
+    if name in map(name_of, request.requirements):  # an index may have a stranger's package of that name
+        raise BuildError("the project depends on its own extras: run `uv lock`, and name uv.lock")
+    for package, url in request.sources.items():
+        if not url:
+            raise BuildError(f"pyproject.toml does not define the index of {quote(package)}: add its [[tool.uv.index]]")
+    if settings.get("package", "build-system" in document or "scripts" in project):
+        request.projects.append(Project(name, str(project.get("version", "")), scripts=table(project, "scripts")))
+    return request
+
+
+def _check_standard(project: dict[str, Any], tools: dict[str, Any]) -> None:
+    poetry, pdm = table(tools, "poetry"), table(tools, "pdm")
+    if "source" in poetry or set(table(poetry, "dependencies")) - {"python"}:
+        raise BuildError("the fleet does not read dependencies and sources in [tool.poetry]: send the output of "
+                         f"`poetry export` as a requirements.txt, or {FREEZE}")
+    if "source" in pdm or "resolution" in pdm:
+        raise BuildError("the fleet does not read sources and overrides in [tool.pdm]: send the output of `pdm export` "
+                         "as a requirements.txt")
+    if not project or "dependencies" in list_of(str, project, "dynamic"):
+        raise BuildError("pyproject.toml has no [project], or its dependencies are dynamic: name the requirements.txt "
+                         f"that has them, or {FREEZE}")
+
+
+def _read_dependencies(project: dict[str, Any], settings: dict[str, Any], uv: Uv) -> Request:
+    """In the result's `sources`, the URL is "" for an index that the settings do not define."""
+    for name in settings:
+        if name not in FOLLOWED | IGNORED:
+            raise BuildError(f"the fleet does not support {quote(name)} in [tool.uv]: remove it, or {LOCK_IT}")
+    request = Request([validate(line) for line in list_of(str, project, "dependencies")],
+                      [validate(line) for line in list_of(str, settings, "constraint-dependencies")],
+                      [validate(line) for line in list_of(str, settings, "override-dependencies")])
+    for name, (values, description) in OPTIONS.items():
+        if name in settings:
+            if not re.fullmatch(values, str(settings[name]), re.ASCII):
+                raise BuildError(f"{name} in [tool.uv] must be {description}")
+            request.options.append(f"--{name}={settings[name]}")
+    indexes = [*list_of(dict, settings, "index"), *({"url": url} for url in list_of(str, settings, "extra-index-url"))]
+    if "index-url" in settings:
+        indexes.append({"url": settings["index-url"], "default": True})
+    for index in sorted(indexes, key=lambda one: bool(one.get("default"))):
+        (request.explicit if index.get("explicit") else request.indexes).append(str(index.get("url")))
+    for name, sources in table(settings, "sources").items():
+        if chosen := _index_name(name_of(name), sources, request, uv):
+            request.sources[name_of(name)] = next((str(one.get("url")) for one in indexes
+                                                   if one.get("name") == chosen), "")
+    return request
+
+
+def _index_name(name: str, sources: object, request: Request, uv: Uv) -> str:
+    """Returns the index of the source that applies here, or "". As in uv, only direct dependencies have one."""
+    lines = [line for line in request.requirements if name_of(line) == name]
+    if name in map(name_of, request.overrides + ([] if lines else request.constraints)):
+        raise BuildError(f"{quote(name)} has both a source and an override or constraint: {LOCK_IT}")
+    if not any(uv.is_true(marker_of(line)) for line in lines):
+        return ""
+    for source in sources if isinstance(sources, list) else [sources]:
+        if not isinstance(source, dict):
+            raise BuildError(f"the source of {quote(name)} in [tool.uv.sources] must be a table")
+        if "extra" in source or "group" in source or not uv.is_true(str(source.get("marker", ""))):
+            continue
+        if "workspace" in source:
+            raise BuildError(f"{quote(name)} is a member of the workspace: run `uv lock`, and name uv.lock")
+        if set(source) - {"marker"} != {"index"}:
             raise BuildError(f"[tool.uv.sources] takes {quote(name)} from a URL or a path, and the fleet installs "
                              f"only from its indexes: {OWN_ENVIRONMENT}")
-    if "exclude-newer" in settings:
-        if not re.fullmatch(r"\d[\w:.+ -]*", str(settings["exclude-newer"]), re.ASCII):
-            raise BuildError("exclude-newer in [tool.uv] must be a date, such as 2025-01-31T00:00:00Z")
-        request.options.append(f"--exclude-newer={settings['exclude-newer']}")
-    for name in settings:
-        if name not in ("index", "sources", "exclude-newer"):
-            raise BuildError(f"the fleet does not support {quote(name)} in [tool.uv]: remove it, or send the output "
-                             "of `uv export --script FILE` as a requirements.txt")
-
-
-def _load(text: str, title: str) -> dict[str, Any]:
-    if sys.version_info < (3, 11):
-        raise BuildError(f"reading {title} needs Python 3.11, and this environment has {platform.python_version()}: "
-                         "send the output of `uv export` as a requirements.txt")
-    import tomllib
-
-    try:
-        return tomllib.loads(text)
-    except tomllib.TOMLDecodeError as error:
-        raise BuildError(f"{title} is not valid TOML: {error}") from None
-
-
-def _table(parent: dict[str, Any], name: str) -> dict[str, Any]:
-    value = parent.get(name, {})
-    if not isinstance(value, dict):
-        raise BuildError(f"{name} must be a table")
-    return value
-
-
-def _list_of(item_type: type, parent: dict[str, Any], name: str) -> list[Any]:
-    value = parent.get(name, [])
-    if not isinstance(value, list) or not all(isinstance(item, item_type) for item in value):
-        raise BuildError(f"{name} must be a list of {'strings' if item_type is str else 'tables'}")
-    return value
-
-
-def _project_name(lock: dict[str, Any]) -> str:
-    for package in _list_of(dict, lock, "package"):
-        if package.get("source") in PROJECT_SOURCES and re.fullmatch(requirements.NAME, str(package.get("name"))):
-            return str(package["name"])
-    raise BuildError("uv.lock has no project in its own folder: send the output of "
-                     "`uv export --package NAME --no-emit-workspace` as a requirements.txt")
-
-
-def _check_python(specifiers: object, title: str, uv: Uv) -> None:
-    text = " ".join(str(specifiers).split())
-    if not text:
-        return
-    if not re.fullmatch(requirements.SPECIFIERS, text):
-        raise BuildError(f"requires-python of {title} is {quote(text)}: write a version specifier, such as >=3.11")
-    if not uv.is_true(" and ".join(f"python_full_version {operator} '{version}'"
-                                   for operator, version in re.findall(requirements.SPECIFIER, text))):
-        raise BuildError(f"{title} requires Python {text}, and this environment has {platform.python_version()}: "
-                         "change requires-python, or choose another environment (--env)")
-
-
-def _check_platform(markers: list[str], uv: Uv) -> None:
-    """A lock for other platforms would otherwise install nothing, without an error."""
-    either = " or ".join(f"({marker})" for marker in markers)
-    if markers and not (re.fullmatch(requirements.MARKER, either, re.ASCII) and uv.is_true(either)):
-        raise BuildError(f"uv.lock is only for {quote(either)}: add Linux on {platform.machine()} to `environments` "
-                         "in [tool.uv], and run `uv lock`")
+        return str(source["index"])
+    return ""

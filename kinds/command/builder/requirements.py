@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from .errors import BuildError
 
 OWN_ENVIRONMENT = "send a virtual environment (--packages .venv)"
+FREEZE = "list your packages with `pip list --format=freeze`"
 NAME = r"[A-Za-z0-9](?:[A-Za-z0-9._-]*[A-Za-z0-9])?"
 SPECIFIER = r"(===|==|~=|!=|<=|>=|<|>) ?([A-Za-z0-9][A-Za-z0-9.*+!_-]*)"
 SPECIFIERS = rf"{SPECIFIER}(?: ?, ?{SPECIFIER})*(?: ?,)?"
@@ -19,19 +20,44 @@ REQUIREMENT = re.compile(rf"(?P<name>{NAME}) ?(?:\[ ?(?:{NAME}(?: ?, ?{NAME})*)?
 HASH = re.compile(r" --hash[= ](\w+:[0-9a-fA-F]+)(?= |$)", re.ASCII)
 FILE_NAME = re.compile(r".*\.(whl|zip|tar|tgz|tbz|txz|tlz|tar\.\w+|txt)", re.IGNORECASE)
 OPTION = re.compile(r"(--[\w-]*|-\w?)[= ]?(.*)")
+CONDA_LINE = re.compile(r"@EXPLICIT|[\w.:-]+(=\d[\w.*+!]*(=\S+)?| \d\S*( \S+){0,2})")  # of `conda list`
 CONSTRAINT = "--constraint"
 LINE_MAX = 1 << 18  # characters; a package with hundreds of wheels has as many hashes
 SHOWN_MAX = 60  # the remedy must fit into a cause of 200 bytes
 
 
 @dataclass
+class Project:
+    """One of the user's own, whose code is sent with the program. own_code.py checks these texts."""
+
+    name: str
+    version: str  # "": unknown
+    folder: str = "."  # relative to the list
+    scripts: dict[str, object] = field(default_factory=dict)
+
+
+@dataclass
 class Request:
-    """What to install. Every text in `requirements`, `constraints` and `options` is validated."""
+    """What to install. Every text in `requirements`, `constraints`, `overrides` and `options` is validated."""
 
     requirements: list[str] = field(default_factory=list)
     constraints: list[str] = field(default_factory=list)
+    overrides: list[str] = field(default_factory=list)
     options: list[str] = field(default_factory=list)  # of `uv pip install`
     indexes: list[str] = field(default_factory=list)  # URLs that the list names, to be searched first
+    explicit: list[str] = field(default_factory=list)  # URLs that are searched only for `sources`
+    sources: dict[str, str] = field(default_factory=dict)  # by name_of a requirement: the URL of its index
+    unlisted: dict[str, str] = field(default_factory=dict)  # likewise, of a lock: a listed index may be its mirror
+    projects: list[Project] = field(default_factory=list)
+
+
+def name_of(requirement: str) -> str:
+    """Returns the normalized name (PEP 503)."""
+    return re.sub(r"[-_.]+", "-", re.split(r"[^\w.-]", requirement, maxsplit=1)[0]).lower()
+
+
+def marker_of(requirement: str) -> str:
+    return HASH.sub("", requirement).partition(";")[2].strip()
 
 
 def decode(data: bytes) -> str:
@@ -54,6 +80,11 @@ def validate(text: str) -> str:
     match = REQUIREMENT.fullmatch(requirement)
     if match and not FILE_NAME.fullmatch(match["name"]):
         return " --hash=".join([requirement, *HASH.findall(line)])
+    if " @ file:" in line:  # `pip freeze` prints the folder in which conda's package was built
+        raise BuildError(f"{quote(name_of(line))} is a URL or a path, which the fleet does not install: with conda, "
+                         f"{FREEZE}; else {OWN_ENVIRONMENT}")
+    if CONDA_LINE.fullmatch(line):
+        raise BuildError(f"{quote(line)} is not a requirement: write it as in pandas==2.2.3, or {FREEZE}")
     if match or line.startswith(".") or re.search(r"[/\\@]", line):
         raise BuildError(f"{quote(line)} is a URL or a path, which the fleet does not install: "
                          f"{OWN_ENVIRONMENT}, or ask the operator for an index")

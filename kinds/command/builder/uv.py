@@ -12,7 +12,7 @@ from typing import NoReturn
 from .errors import BuildError, DiskFullError, UnreachableError
 from .indexes import Indexes
 from .limits import Limits
-from .requirements import Request
+from .requirements import MARKER, Request, quote
 
 COMMON_OPTIONS = ("--no-config", "--no-cache", "--no-python-downloads", "--no-progress", "--color=never", "--no-build",
                   f"--python={sys.executable}")
@@ -26,34 +26,34 @@ DISK_FULL = re.compile(r"No space left on device|Disk quota exceeded")
 class Uv:
     def __init__(self, program: str, indexes: Indexes, limits: Limits) -> None:
         self._program = program
-        self._indexes = indexes
+        self.indexes = indexes
         self._limits = limits
         # By default uv starts a thread for each CPU of the host, and their stacks count as the job's memory.
         self._variables = {"UV_CONCURRENT_INSTALLS": os.environ["OMP_NUM_THREADS"], **os.environ, "UV_NO_WRAP": "1"}
 
     def is_true(self, marker: str) -> bool:
-        """Evaluates a validated marker: without an index, a requirement has a solution only if it does not apply."""
+        """Evaluates a marker: without an index, a requirement has a solution only if it does not apply."""
+        if not marker:
+            return True
+        if not re.fullmatch(MARKER, marker, re.ASCII):
+            raise BuildError(f"{quote(marker)} is not a marker: write one such as sys_platform == 'linux'")
         done = self._run_offline("pip", "install", "--dry-run", "--no-index", "--prefix=probe", f"probe ; {marker}")
         if done.returncode not in (0, NO_SOLUTION):
             self._fail(done.stderr, done.returncode)
         return done.returncode == NO_SOLUTION
 
-    def export_lock(self) -> str:
-        """Returns the uv.lock of the working directory as a requirements.txt."""
-        done = self._run_offline("export", "--frozen", "--no-default-groups", "--no-emit-project")
+    def export_lock(self, *options: str) -> str:
+        """Returns a lock of the working directory as a requirements.txt."""
+        done = self._run_offline("export", "--frozen", *options)
         if done.returncode:
             self._fail(done.stderr, done.returncode)
         return done.stdout
 
     def install(self, request: Request, prefix: Path) -> None:
         """Installs with --prefix, because uv would start the Python of a virtual environment."""
-        variables = {**self._variables, **self._indexes.variables(request.indexes)}
-        for name, lines in ("requirements.txt", request.requirements), ("constraints.txt", request.constraints):
-            Path(name).write_text("".join(line + "\n" for line in lines), encoding="utf-8")
+        variables = {**self._variables, **self.indexes.variables(request)}
         command = [self._program, "pip", "install", *COMMON_OPTIONS, *dict.fromkeys(request.options),
-                   f"--prefix={prefix}", "--requirement=requirements.txt"]
-        if request.constraints:
-            command.append("--constraint=constraints.txt")
+                   f"--prefix={prefix}", *self._write_lists(request)]
         with subprocess.Popen(command, env=variables, stderr=subprocess.PIPE, encoding="utf-8",
                               errors="replace") as process:
             try:
@@ -61,8 +61,25 @@ class Uv:
             finally:
                 process.kill()
         if process.returncode:
+            for name, url in request.unlisted.items():
+                if f" {name}==" in output.replace("`", " "):
+                    output += (f"hint: {name} is locked from {quote(url)}, which the fleet does not list. Unless it "
+                               "has a mirror of that index, ask the operator to add it\n")
             self._fail(output, process.returncode)
-        sys.stderr.write(self._indexes.redact(output))
+        sys.stderr.write(self.indexes.redact(output))
+
+    def _write_lists(self, request: Request) -> list[str]:
+        """Returns the options that name the files."""
+        files = [("requirement", "requirements.txt", request.requirements or [""]),
+                 ("requirement", "sources/pyproject.toml", self.indexes.sources_lines(request)),
+                 # uv 0.8 uses no credentials for an index that only a pyproject.toml has.
+                 ("config-file", "indexes.toml", self.indexes.tables(request, "index") if request.explicit else []),
+                 ("constraint", "constraints.txt", request.constraints),
+                 ("override", "overrides.txt", request.overrides)]
+        Path("sources").mkdir()
+        for _, name, lines in files:
+            Path(name).write_text("".join(line + "\n" for line in lines), encoding="utf-8")
+        return [f"--{option}={name}" for option, name, lines in files if lines]
 
     def _run_offline(self, *arguments: str) -> "subprocess.CompletedProcess[str]":
         return subprocess.run([self._program, *arguments, *COMMON_OPTIONS, "--offline"], env=self._variables,
@@ -78,7 +95,7 @@ class Uv:
 
     def _fail(self, output: str, status: int) -> NoReturn:
         """Prints uv's output, and raises its error with the causes as one line."""
-        output = self._indexes.redact(output)
+        output = self.indexes.redact(output)
         sys.stderr.write(output)
         error = re.search(r"^(?:error:| *\u00d7) (.*(?:\n +\S.*)*)", output, re.MULTILINE)
         if not error:

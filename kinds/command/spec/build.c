@@ -11,6 +11,17 @@
 
 #define LIST_MAX (16 << 20) /* bytes; a large uv.lock has 2 MB */
 
+/* builder/main.py has a reader for each. */
+static bool is_format(const char *name)
+{
+    static const char *const formats[] = {"requirements", "lock", "script", "project", "script-lock", "pylock"};
+
+    for (size_t i = 0; i < sizeof formats / sizeof *formats; i++)
+        if (!strcmp(name, formats[i]))
+            return true;
+    return false;
+}
+
 const char *build_format(const struct args *args) { return args_text(args, kind_param_find(&run_spec, "build")); }
 
 enum err build_find_builder(const struct commands *environments, const char *key, const struct command **out,
@@ -69,8 +80,10 @@ enum err build_check(const struct args *args, const struct input *in, const stru
         e = check_params(args, why);
     if (e)
         return e;
-    if (strcmp(format, "requirements") != 0 && strcmp(format, "lock") != 0 && strcmp(format, "script") != 0)
-        return fault_set(why, ERR_PARAM, "build must be requirements, lock or script, not '%.60s'", format);
+    if (!is_format(format))
+        return fault_set(why, ERR_PARAM,
+                         "build must be requirements, lock or script, or project, script-lock or pylock, not '%.60s'",
+                         format);
     if (!language_of(environment->argv[0]))
         return fault_set(why, ERR_PARAM, "packages are for Python, and the environment '%.60s' is not; choose another",
                          environment->name);

@@ -54,7 +54,8 @@ static const struct param params[] = {
     [ROW_SET] = {"set", PARAM_LIST, 0, PARAMS_REST_BYTES - 5, false, NAN, "",
                  "NAME=VALUE: an environment variable of the program; no record shows it"},
     [ROW_BUILD] = {"build", PARAM_TEXT, 1, 16, false, NAN, "",
-                   "requirements, lock or script: in place of arg, builds the packages that the input lists"},
+                   "requirements, project, script, lock, script-lock or pylock: in place of arg, builds the packages "
+                   "that the input lists"},
     [ROW_COLLECT] = {"collect", PARAM_INT, 1, 1, false, NAN, "",
                      "1: the result is a tar that also has the files that the program wrote"},
     [ROW_DATA] = {"data", PARAM_LIST, 1, PARAMS_REST_BYTES - 6, false, NAN, "",

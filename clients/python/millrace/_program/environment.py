@@ -20,7 +20,7 @@ from ..errors import MillraceError, Refused, WrongPython, add_note
 from ..unpacking import RemoteTraceback
 from . import lookups, program
 from .data import DataSender
-from .requirements import Requirements
+from .requirements import Requirements, check_pin
 from .sources import Archive, Sent, Version
 from .variables import Variables
 
@@ -197,6 +197,8 @@ def _packages_for(client: Client, wanted: Path | Requirements, document: dict[st
 
     names = ranked(document["environments"], name, has_packages=True)
     if isinstance(wanted, Requirements):
+        if name is None:
+            check_pin(wanted)
         return Built(client, wanted, names[0])
     by_name = {one["name"]: one for one in document["environments"]}
     return Packed(client, wanted, {**document, "environments": [by_name[one] for one in names]}, name, has_progress)

@@ -9,6 +9,8 @@ import os
 import re
 import sys
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import NamedTuple, Union
 
@@ -20,10 +22,20 @@ Wanted = Union[str, "os.PathLike[str]", Iterable[str]]
 INCLUDE = re.compile(r"(?:-([rc])|--(requirement|constraint)(?![^\s=]))[\s=]*(.*)")
 SCRIPT_HEADER = re.compile(r"^# /// script\n(?:#(?: .*)?\n)*# ///$", re.MULTILINE)  # PEP 723
 CREDENTIALS = re.compile(r'(?<!ssh)://[^/"\s]*@|://[^/"\s]*:[^/"\s]*@')  # ssh://git@host has none
+PIN = re.compile(r"^[ \t]*(?:[a-z]*[-@]?|==)(3\.[0-9]+)", re.MULTILINE)  # in .python-version
+LIST = "the list in packages="
+NAME_IT, EXPORT_IT = "name it in packages= instead", "export it as a requirements.txt"
+DOCUMENTS = {  # the formats of the files that are sent whole
+    "uv.lock": "lock", "*.py.lock": "script-lock", "pyproject.toml": "project", "pylock.toml": "pylock",
+    "pylock.*.toml": "pylock"}
+UNREAD = {  # by format: the files beside a list that decide the versions on this machine, and the remedy
+    "script": {"{}.lock": NAME_IT, "uv.toml": "run `uv lock --script` and name the lock"},
+    "project": {"uv.lock": NAME_IT, "pylock.toml": NAME_IT, "poetry.lock": EXPORT_IT, "pdm.lock": EXPORT_IT,
+                "uv.toml": "run `uv lock` and name uv.lock"}}
 OTHER_FORMATS = {  # what to do instead, by the file's name or suffix
-    "pyproject.toml": "run `uv lock` and name uv.lock",
-    **dict.fromkeys([".yml", ".yaml"], "it installs no conda packages. List their names on PyPI instead"),
-    **dict.fromkeys([".toml", ".lock", "Pipfile"], "export it as a requirements.txt")}
+    **dict.fromkeys([".yml", ".yaml"], "it installs no conda packages. List their names on PyPI instead, as "
+                                       "`pip list --format=freeze` prints them"),
+    **dict.fromkeys([".toml", ".lock", "Pipfile"], EXPORT_IT)}
 
 
 class Requirements(NamedTuple):
@@ -44,7 +56,23 @@ def read(wanted: Wanted) -> Path | Requirements:
     if CREDENTIALS.search(found.text):
         raise ValueError(f"{found.origin} has a URL with a password or token, so it was not sent. Remove the URL and "
                          "ask the operator to list that index, or send a virtual environment")
+    for name, remedy in UNREAD.get(found.form, {}).items():
+        if os.path.exists(other := Path(found.origin).with_name(name.format(Path(found.origin).name))):
+            hazards.warn(f"{other} is not read, so the calls may get other versions than you have here: {remedy}.")
+            break
     return found
+
+
+def check_pin(requirements: Requirements) -> None:
+    """Warns if the .python-version of the list's project names another minor version than the calls get."""
+    here = "{}.{}".format(*sys.version_info)
+    for folder in Path(requirements.origin).resolve().parents if requirements.origin != LIST else ():
+        file = folder / ".python-version"
+        if (pin := PIN.search(_text_if_readable(file))) and pin[1] != here:
+            hazards.warn(f"{file} asks for Python {pin[1]}, but the calls get this program's, {here}. Start it with "
+                         "that Python, or name the environment with env=.")
+        if any(map(os.path.exists, (file, folder / "pyproject.toml", folder / ".git"))):
+            break
 
 
 def _read_list(wanted: object) -> Requirements:
@@ -55,7 +83,7 @@ def _read_list(wanted: object) -> Requirements:
         several = f", or list it as {'-r ' + file!r}" if file.endswith((".txt", ".in")) else ""
         raise ValueError(f"a list in packages= names packages, and {file!r} is not one: drop the brackets, as in "
                          f"packages={file!r}{several}")
-    return Requirements("the list in packages=", "requirements", "".join(_expand("\n".join(lines), Path(), ())))
+    return Requirements(LIST, "requirements", "".join(_expand("\n".join(lines), Path(), ())))
 
 
 def _is_no_requirement(item: str) -> bool:
@@ -68,9 +96,11 @@ def _is_no_requirement(item: str) -> bool:
 def _read_file(path: Path) -> Requirements:
     if not path.exists():
         raise FileNotFoundError(f"packages={str(path)!r}: no such file or folder. Name a virtual environment, a "
-                                'requirements.txt, a uv.lock or a script, or list requirements: ["pandas==2.2.3"]')
-    if path.name == "uv.lock":
-        return Requirements(str(path), "lock", _text_of(path))
+                                "requirements.txt, a pyproject.toml, a uv.lock or a script, or list requirements: "
+                                '["pandas==2.2.3"]')
+    if form := _document_form(path):
+        scripts = _script_lines(path) if form in ("lock", "pylock") else ()
+        return Requirements(str(path), form, _text_of(path) + "".join(scripts))
     suffix = path.suffix.lower()
     if remedy := OTHER_FORMATS.get(path.name) or OTHER_FORMATS.get(suffix):
         raise ValueError(f"the fleet cannot build from {path}: {remedy}")
@@ -83,6 +113,23 @@ def _read_file(path: Path) -> Requirements:
         raise ValueError(f"{path} lists no packages: it has no comment from `# /// script` to `# ///`. Add one with "
                          f"`uv add --script {path} NAME`, or name a requirements.txt")
     return Requirements(str(path), "requirements", "".join(_expand(text, path.parent, (path.resolve(),))))
+
+
+def _document_form(path: Path) -> str | None:
+    """A script need not end in .py."""
+    is_of_script = path.suffix.lower() == ".lock" and "# /// script" in _text_if_readable(path.with_suffix(""))
+    return next((form for pattern, form in DOCUMENTS.items() if fnmatchcase(path.name, pattern)),
+                "script-lock" if is_of_script else None)
+
+
+def _script_lines(lock: Path) -> Iterator[str]:
+    """A lock lacks the project's scripts, so they follow it as comments. Nothing else of pyproject.toml is sent."""
+    is_inside = False
+    for line in map(str.strip, _text_if_readable(lock.with_name("pyproject.toml")).split("\n")):
+        if line.startswith("["):
+            is_inside = line.startswith("[project.scripts]")
+        elif is_inside and (entry := line.partition("#")[0]):
+            yield f"\n#project.scripts {entry}"
 
 
 def _expand(text: str, folder: Path, including: tuple[Path, ...], is_constraint: bool = False) -> Iterator[str]:
@@ -103,6 +150,12 @@ def _expand(text: str, folder: Path, including: tuple[Path, ...], is_constraint:
                                is_constraint or (found[1] or found[2]).startswith("c"))
         elif line := " ".join(raw.split()):
             yield f"--constraint {line}\n" if is_constraint else f"{line}\n"
+
+
+def _text_if_readable(path: Path) -> str:
+    with suppress(OSError, ValueError):
+        return _text_of(path)
+    return ""
 
 
 def _text_of(path: Path) -> str:

@@ -553,7 +553,14 @@ LISTS = [
     ({"r.txt": "a\n".encode("utf-16-le")}, "requirements", "a\n"),
     ({"fit": f"#!/usr/bin/env python3\n{HEADER}# more\nURL = 'http://u:p@localhost'\n"}, "script", HEADER),
     ({"fit.py": f"# /// script\n\n{HEADER}\n# ///\n".replace("\n", "\r\n")}, "script", HEADER),
-    ({"a/uv.lock": LOCK}, "lock", LOCK)]
+    ({"a/uv.lock": LOCK}, "lock", LOCK),
+    ({"a/uv.lock": LOCK, "a/pyproject.toml": "x = 1\r\n[project.scripts]\r\n# no\n\n a = 'b:c' # d\n[tool]\ny = 2"},
+     "lock", LOCK + "\n#project.scripts a = 'b:c' "),
+    ({"pyproject.toml": "\ufeff[project]\r\n"}, "project", "[project]\n"),
+    ({"pylock.toml": LOCK}, "pylock", LOCK),
+    ({"pylock.cpu.toml": LOCK}, "pylock", LOCK),
+    ({"fit.py.lock": LOCK}, "script-lock", LOCK),
+    ({"fit.lock": LOCK, "fit": HEADER}, "script-lock", LOCK)]
 PIP_READS = """import sys
 from pip._internal.req.req_file import parse_requirements
 for path in sys.argv[1:]:
@@ -598,6 +605,22 @@ class TestLists:
         with pytest.warns(RuntimeWarning, match="Remove the block"):
             assert requirements.read(here / name).text == HEADER
 
+    @pytest.mark.parametrize("specifiers, chosen", [
+        (">=3.9", "3.9.18"), (">3.9", "3.9.18"), (">= 3.10", "3.11.2"), ("==3.12.*", "3.12.0"), ("==3.12", "3.12.0"),
+        ("~=3.10", "3.11.2"), ("~=3.10.1", "3.10.4"), (">=3.10, !=3.11.*", "3.12.0"), (">=3.10,<3.11", "3.10.4"),
+        (">3.9.18,<=3.10.4", "3.10.4"), (">=4", "3.9.18"), ("what", "3.9.18")])
+    def test_the_first_python_that_fits_is_chosen(self, here, specifiers, chosen):
+        listed = [{"name": version, "interpreter": PYTHON, "allowed": True, "versions": {"python": version}}
+                  for version in ("3.9.18", "3.11.2", "3.12.0", "3.10.4")]
+        files = {"uv.lock": f'version = 1\nrequires-python = "{specifiers}"',
+                 "fit.py": f"# /// script\n# requires-python='{specifiers}'\n# ///"}
+        write(here, files)
+        with serve({("GET", "/environments"): (200, {"environments": listed, "packages": {"has_builder": True}}),
+                    ("POST", "/jobs/run"): (400, {"code": "seen", "detail": "enough"})}) as (url, seen):
+            for name in files:
+                client_of(url, here).run("submit", "--packages", name, "--", "true", status=REFUSED)
+                assert seen[-1][1].endswith(f"&env={chosen}")
+
     def test_pip_reads_the_same_requirements(self, tmp_path):
         paths = [write_list(tmp_path / str(number), files) for number, (files, _) in enumerate(AS_IN_PIP)]
         read = subprocess.check_output([PYTHON, "-c", PIP_READS, *paths], env={"PYTHONPATH": pip_wheels()["pip"]})
@@ -618,7 +641,7 @@ class TestLists:
         ({"r.txt": "a\n\0b"}, LOCAL, "NUL"),
         ({"A.PY": "import a"}, LOCAL, "PEP 723"),
         ({"a.py": "# /// script\n# dependencies = []\n\n# ///\n"}, LOCAL, "PEP 723"),
-        ({"pyproject.toml": "[project]"}, USAGE, "uv lock"),
+        ({"Pipfile.lock": "{}", "Pipfile": ""}, USAGE, "export it"),
         ({"environment.yml": "name: a"}, USAGE, "requirements.txt"),
         ({"poetry.lock": "a"}, USAGE, "export it")])
     def test_what_cannot_be_built_is_not_sent(self, send, here, files, status, words):

@@ -53,6 +53,9 @@ def test_a_listed_index_that_the_list_names_is_searched_first(fleet):
 @pytest.mark.parametrize("line, words", [
     ("a @ git+ssh://git@HOST/a", "is a URL or a path"),
     ("a @ file:///build/a/work", "--packages .venv"),
+    ("a @ file:///home/conda/feedstock_root/build_artifacts/a_1770223234623/work", "`pip list --format=freeze`"),
+    ("_libgcc_mutex=0.1=main", "`pip list --format=freeze`"),
+    ("@EXPLICIT", "`pip list --format=freeze`"),
     (".", "is a URL or a path"),
     ("a-1.0-py3-none-any.whl", "is a URL or a path"),
     ("-e .", "editable install"),
@@ -96,7 +99,7 @@ def test_a_lock_gives_the_projects_dependencies_for_the_worker(fleet, tmp_path):
     elsewhere = text.replace(f"127.0.0.1:{fleet.public.port}", "HOST/mirror").replace("\n", "\r\n")
     versions = built(fleet, elsewhere, "lock")
     fleet.public.wheels.pop()
-    assert versions == {**GREET, "forked": "1.0", "inhouse": "9.0"}
+    assert versions == {**GREET, "forked": "1.0", "inhouse": "9.0", "mine": "1"}
 
 
 def test_a_lock_is_checked(fleet, tmp_path):
@@ -110,7 +113,7 @@ def test_a_lock_is_checked(fleet, tmp_path):
           "only for", "darwin", build="lock")
 
 
-@pytest.mark.parametrize("source", ['editable = "lib"', 'directory = "../lib"',
+@pytest.mark.parametrize("source", ['editable = "../lib"', 'directory = "../lib"',
                                     f'git = "https://HOST/lib#{"1" * 40}"'])
 def test_a_lock_with_another_source_is_refused(fleet, source):
     text = ('version = 1\nrequires-python = ">=3.9"\n'
@@ -140,7 +143,8 @@ def test_a_scripts_header_gives_its_dependencies(fleet):
     (header('dependencies = ["greet\\n--no-binary greet"]'), "is not a requirement"),
     (header('dependencies = ["words"]', "[tool.uv.sources]", 'words = { path = "../words" }'), "a URL or a path"),
     (header("[[tool.uv.index]]", 'url = "https://HOST/other"'), "does not list the index"),
-    (header("[[tool.uv.index]]", 'url = "https://HOST/other"', "explicit = true"), "remove `explicit`"),
+    (header('dependencies = ["words"]', "[tool.uv]", 'sources.words.index = "a"',
+            'index = [{ name = "a", url = "https://HOST/other", explicit = true }]'), "does not list the index"),
     (header("[tool.uv]", 'find-links = ["wheels"]'), "does not support 'find-links'"),
     (header('dependencies = ["words"]', "[tool.uv]", 'exclude-newer = "2001-01-01T00:00:00Z"'), "No solution found")])
 def test_a_header_that_cannot_work_is_refused(fleet, text, words):

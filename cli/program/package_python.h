@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* package_python.h - which of the fleet's Pythons a list of packages is built for. */
+#ifndef MILLRACE_CLI_PACKAGE_PYTHON_H
+#define MILLRACE_CLI_PACKAGE_PYTHON_H
+
+#include <jansson.h>
+
+/* Returns (owned) an array of the environments to try, in order: the first of each version that fits the list's
+ * requires-python. If none fits, it has the first that can build, whose builder gives the reason; or it is empty.
+ * fleet: the document of GET /environments. */
+json_t *package_python_candidates(const json_t *fleet, const char *list);
+
+/* Borrowed, such as "3.11.2"; "" until a worker has reported it. */
+const char *package_python_version(const json_t *environment);
+
+/* Warns if the .python-version that applies to the list at path names another minor version than the environment's. */
+void package_python_check_pin(const char *path, const json_t *environment);
+
+#endif
