@@ -54,8 +54,8 @@ def test_product__takes_a_new_timeout_and_keeps_its_versions(g):
         g.put(key, file.getvalue())
         return {"object": g.address(key)}
 
-    same, changed = (g.fleet.call("POST", "/jobs/matrix", json={"A": put(key, [[2]]), "B": [[3]]}, headers=ANN).json()["id"]
-                     for key in ("in/a", "in/b"))
+    same, changed = (g.fleet.call("POST", "/jobs/matrix", json={"A": put(key, [[2]]), "B": [[3]]},
+                                  headers=ANN).json()["id"] for key in ("in/a", "in/b"))
     put("in/b", [[5]])
     g.start_worker()
     g.completed(same)
@@ -89,7 +89,8 @@ def test_objects_of_data__are_repaired_or_replaced(g):
     for key, code in ("in/missing", "no-object"), ("secret", "not-allowed"):
         answer = g.fleet.call("POST", f"/jobs/retry?job={replaced}&data={g.address(key)}", headers=ANN)
         assert answer.json()["code"] == code
-    assert result(g, retry(g, replaced, data=[g.address("in/z"), "ref=" + g.address("in/other")])) == "input good other\n"
+    replaced = retry(g, replaced, data=[g.address("in/z"), "ref=" + g.address("in/other")])
+    assert result(g, replaced) == "input good other\n"
 
 
 @pytest.mark.parametrize("s3", ["seaweedfs"], indirect=True)  # Garage keeps no versions

@@ -105,8 +105,8 @@ def test_variables__are_changed_or_added_and_stay_secret(ann, fleet):
     ann.sweep("--set", "A=kept", "--set", "B=old", "--", "sh", "-c", 'printenv A B C # {1}', ":::", 1)
     operation = json.loads(ann.retry("--json", "--set", f"B={secret}", "--set", "C=new"))
     assert ann.results() == ["kept", secret, "new"]
-    assert fleet.events("jobs-acted")
-    for shown in ann.jobs("params"), fleet.events("jobs-acted"), fleet.servers.store().hgetall(f"act:{operation['id']}"):
+    stored = fleet.servers.store().hgetall(f"act:{operation['id']}")
+    for shown in ann.jobs("params"), fleet.events("jobs-acted"), stored:
         assert shown and "s3cr3t" not in str(shown)
 
 
@@ -128,9 +128,9 @@ def test_values_that_a_submit_refuses__stop_no_job(ann, fleet, tmp_path):
     before = bob.jobs("id")
     # As in a submit, the capacity is checked only once the gateway knows its workers.
     eventually(lambda: bob.call("POST", f"/jobs/retry?group={bob.name}&memory=100T&dry_run=1").json()["refused"], 60)
-    for option, value, text in (("-p", "timeout=5d", "at most"), ("-p", "memory=1", "memory"), ("-p", "cores=2", "slots=1"),
+    for option, value, text in (("-p", "timeout=5d", "at most"), ("-p", "memory=1", "memory"),
                                 ("-p", "memory=100T", "largest live worker"), ("--set", "HOME=/", "sandbox sets"),
-                                ("--set", "A=" + "x" * 3000, "4096 bytes")):
+                                ("-p", "cores=2", "slots=1"), ("--set", "A=" + "x" * 3000, "4096 bytes")):
         assert text in bob.retry(option, value, status=REFUSED)
     assert "takes memory=" in bob.retry("-p", "label=x", status=USAGE)
     theirs = ann.call.made("PUT", "/data?name=secret", data=b"of ann")
@@ -165,7 +165,7 @@ def test_waiting_and_cancelled_jobs__get_new_limits(ann):
 
 
 def test_checkpoint__outlives_new_limits_but_not_new_variables(ann):
-    script = 'cd "$MILLRACE_STATE"; test -e mark && cat mark >&2 && exit 1; od -N8 -An /dev/urandom >mark; exit 85 # {1}'
+    script = 'cd "$MILLRACE_STATE"; test -e m && cat m >&2 && exit 1; od -N8 -An /dev/urandom >m; exit 85 # {1}'
 
     def mark_after(*words):
         ann.retry(*words)
@@ -192,6 +192,17 @@ def test_job_that_was_replaced__names_the_one_to_retry(ann):
     told = ann.run("retry", old, "--set", "B=2", status=REFUSED).stderr
     ann.run("retry", re.search(r"by (\S+); retry that one", told)[1], "--set", "B=2")
     assert ann.results() == ["2"]
+
+
+def test_refusals_of_result_and_results__name_what_works(ann):
+    ann.sweep("--out", "first", "--", "sh", "-c", r"printf '\377' # {1}", ":::", 1, status=0)
+    job, = ann.jobs("id")
+    assert "add --out FOLDER" in ann.run("results", ann.name, "--csv", status=JOB).stderr
+    assert "`millrace results`" in ann.run("result", ann.name, "--out", "all", status=USAGE).stderr
+    ann.run("results", ann.name, "--csv", "--out", "all")
+    assert "`millrace result`" in ann.run("results", job, status=USAGE).stderr
+    ann.run("result", job, "--out", "one")
+    assert Path("one").read_bytes() == Path("all/1").read_bytes() == b"\xff"
 
 
 def test_data__stays_with_new_limits_and_is_replaced_with_the_program(ann):
