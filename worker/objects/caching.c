@@ -86,6 +86,7 @@ struct object_work *caching_fill(struct objects *o, const struct claim *claim, c
     f->download.index = order->index;
     f->order = *order;
     f->text = source->id ? xstrdup(source->id) : xprintf("%.*s", source->path_len, source->path);
+    /* cppcheck-suppress memleak ; the work is at the start of f, and frees it */
     return work_start(&f->download.work, o, claim, done, ctx);
 }
 
