@@ -133,7 +133,7 @@ const struct schema gateway_schemas[] = {
             {"names", "text[]", "Up to three, relative to the working directory."})},
     {"StandardError", "What the sent program of a completed job wrote to standard error.",
      FIELDS({"bytes", "integer", ""}, {"tail", "text", "The last lines."},
-            {"mixed?", "flag", "Standard output is not the result, and counts too."})},
+            {"mixed?", "flag", "Of a kept process: standard output counts too."})},
     {"Attempt", "One run of a job.",
      FIELDS({"number", "integer", "After an attempt that was requeued, the next has the same number."},
             {"worker", "text", ""}, {"started", "time", ""}, {"finished?", "time", "Absent while it runs."},

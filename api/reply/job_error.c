@@ -43,6 +43,6 @@ void job_raised_put(struct buf *out, const struct record *record)
 
 void job_remarks_put(struct buf *out, const struct record *record)
 {
-    for (int i = 0; record->state == JOB_COMPLETED && i < PARAMS_PIECES && record->remarks[i]; i++)
-        buf_text(out, record->remarks[i]);
+    if (record->state == JOB_COMPLETED && record->remarks)
+        buf_text(out, record->remarks);
 }

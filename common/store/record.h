@@ -40,7 +40,7 @@ struct record {
     const char    *called;      /* JSON: what came of telling its callback; "" without */
     const char    *options[JOB_OPTION_COUNT]; /* of common/job/job_options.def; NULL where it has none */
     const char    *params[PARAMS_PIECES];     /* together a JSON object, if it is kept; NULL after the last */
-    const char    *remarks[PARAMS_PIECES];    /* likewise: the JSON members `lost` and `stderr`, each after a comma */
+    const char    *remarks;                   /* the JSON members `lost` and `stderr`, each after a comma */
     const char    *replaced_by;               /* the job that has replaced it; "" without */
     const char    *waits; /* ids of jobs and groups, with commas between, for whose end it waits; "" of none */
     const char    *said;  /* where its output is kept: output_archive.lua; "" when it is not in a blob */

@@ -47,6 +47,7 @@ static const struct {
     {"tail", TEXT, AT(error_output)},
     {"raised", INTEGER, AT(raised)},
     {"raised-cause", TEXT, AT(raised_cause)},
+    {"remarks", TEXT, AT(remarks)},
     {"type", TEXT, AT(content_type)},
     {"blob", TEXT, AT(result_blob)},
     {"verified", TEXT, AT(verified)},
@@ -87,8 +88,6 @@ static void read_field(struct record *record, const char *name, const redisReply
         record->has_input = value->str[0] == '1';
     } else if (strncmp(name, "params", 6) == 0 && name[6] >= '0' && name[6] < '0' + PARAMS_PIECES) {
         record->params[name[6] - '0'] = value->str;
-    } else if (strncmp(name, "remarks", 7) == 0 && name[7] >= '0' && name[7] < '0' + PARAMS_PIECES) {
-        record->remarks[name[7] - '0'] = value->str;
     } else {
         for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
             char *member = (char *)record + fields[i].at;
@@ -111,7 +110,7 @@ static void read_nothing(struct record *record)
     record->worker = record->error_code = record->error_detail = record->content_type = "";
     record->result_blob = record->verified = record->called = record->layout = record->said = record->tries = "";
     record->waits = record->replaced_by = record->error_output = record->raised_cause = "";
-    record->schedule = record->schedule_name = record->written = "";
+    record->schedule = record->schedule_name = record->written = record->remarks = "";
     record->result_bytes = -1;
     record->state = JOB_STATE_COUNT;
 }

@@ -238,7 +238,7 @@ static enum err serve(const struct kept_job *job, int64_t begun_ms, bool *has_di
     enum err      e;
 
     r->task = task;
-    r->tail.len = 0;
+    r->tail.len = r->stderr_tail.len = 0;
     r->stderr_bytes = 0;
     r->progress = (struct progress){0};
     outlet_open(&answer.outlet, task);

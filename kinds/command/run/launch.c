@@ -137,8 +137,6 @@ uint64_t launch_process_memory(const struct run *r)
     return listed ? listed : r->memory_max;
 }
 
-bool launch_has_stdout_pipe(const struct run *r) { return r->command->output == OUTPUT_STDOUT || r->launch->collects; }
-
 static enum err make_folder(struct run *r, const char *path)
 {
     if (mkdirat(r->folder.fd, path, S_IRWXU) && errno != EEXIST)
@@ -172,7 +170,7 @@ static enum err start(struct run *r, int jobs)
            .sandbox = l->sandbox ? &sandbox : NULL,
            .copy_time = r->origin.copy_time,
            .is_stdin = c->input == INPUT_STDIN,
-           .is_stdout = launch_has_stdout_pipe(r),
+           .is_stdout = c->output == OUTPUT_STDOUT || (l->is_sent && jobs < 0),
            .jobs = jobs,
            .argv = argv,
            .envp = environment,
@@ -229,13 +227,16 @@ static void publish_output(struct run *r, const char *bytes, size_t len, bool is
     ringbuf_write(r->task->ringbuf, r->task->ringbuf_bytes, bytes, end ? (size_t)(end - bytes) : len);
 }
 
-static enum err read_result(struct run *r)
+static enum err read_stdout(struct run *r)
 {
     char   bytes[READ_BYTES];
     size_t len = read_pipe(&r->guard.out, bytes);
+    bool   has_out = r->command->output != OUTPUT_STDOUT;
 
-    publish_output(r, bytes, len, true);
-    if (!len)
+    publish_output(r, bytes, len, !has_out);
+    if (has_out)
+        tail_add(&r->tail, bytes, len);
+    if (!len || (has_out && !r->launch->collects))
         return ERR_OK;
     return r->launch->collects ? collecting_spool(r, bytes, len) : collect_write(&r->collect, bytes, len);
 }
@@ -247,7 +248,7 @@ size_t launch_read_errors(struct run *r)
 
     publish_output(r, bytes, len, false);
     tail_add(&r->tail, bytes, len);
-    r->stderr_bytes += (int64_t)len;
+    remarks_add_stderr(r, bytes, len);
     return len;
 }
 
@@ -288,7 +289,7 @@ static void note(struct run *r, char *line)
 /* The same for a line that the record of a completed job reports as standard error. */
 static void warn(struct run *r, char *line)
 {
-    r->stderr_bytes += (int64_t)strlen(line);
+    remarks_add_stderr(r, line, strlen(line));
     note(r, line);
 }
 
@@ -414,7 +415,7 @@ static enum err follow(struct run *r, struct guard_report *report)
         if (ready == 0 && is_reported)
             break;
         if (fds[0].revents)
-            e = read_result(r);
+            e = read_stdout(r);
         if (!e && fds[1].revents)
             (void)launch_read_errors(r);
         if (fds[3].revents)
@@ -429,6 +430,17 @@ static enum err follow(struct run *r, struct guard_report *report)
 
 /* ---- the outcome ---- */
 
+/* The record names only the files of the last attempt. */
+static void note_lost_at_pause(struct run *r)
+{
+    const struct program_report *report = &r->task->report;
+
+    remarks_report_lost(r);
+    if (report->lost)
+        note(r, xprintf("millrace: the next attempt will not find files such as %s; write them to {state}%s\n",
+                        report->lost_names[0], report->collectable ? ", or use --collect" : ""));
+}
+
 /* A program is continued only if it asks for that and has saved new state; otherwise it would repeat the same work. */
 static bool has_paused(struct run *r, const struct guard_report *report, enum err *e)
 {
@@ -436,6 +448,8 @@ static bool has_paused(struct run *r, const struct guard_report *report, enum er
         return false;
     *e = state_save_last(&r->state, &r->task->why);
     r->task->is_continued = !*e && r->state.is_new;
+    if (r->task->is_continued && r->launch->is_sent)
+        note_lost_at_pause(r);
     return *e || r->task->is_continued;
 }
 

@@ -45,6 +45,7 @@ struct run {
     struct written_origin origin; /* of the working directory */
     struct spool          spool;  /* standard output, if files are collected */
     struct lost           lost;
+    struct tail           stderr_tail; /* `tail` also has our notes, and standard output if the job has {out} */
     int64_t               stderr_bytes;
     bool                  is_out_folder; /* the program has left a folder at {out} */
     bool                  has_data;
@@ -57,9 +58,6 @@ void     launch_end(struct run *r);
 
 /* The memory limit of each process, in bytes. A job cannot raise a limit that the operator has set. */
 uint64_t launch_process_memory(const struct run *r);
-
-/* False: standard output goes into the pipe of standard error. */
-bool launch_has_stdout_pipe(const struct run *r);
 
 /* Each reads once from a readable pipe, and returns the number of bytes. */
 size_t launch_read_errors(struct run *r);
@@ -93,9 +91,10 @@ enum err collecting_finish(struct run *r, int out) MUST_CHECK;
 enum err collecting_save(void *ctx, tar_put_fn *put_bytes, void *put_ctx, struct fault *why) MUST_CHECK;
 enum err collecting_restore(void *ctx, int state, struct fault *why) MUST_CHECK;
 
-/* ---- remarks.c: these add to the report of a sent program that has completed ---- */
+/* ---- remarks.c: these add to the report of a sent program that has not failed ---- */
 
 void remarks_report_lost(struct run *r);
-void remarks_report_stderr(struct run *r);
+void remarks_report_stderr(struct run *r); /* what remarks_add_stderr has received */
+void remarks_add_stderr(struct run *r, const char *bytes, size_t len);
 
 #endif

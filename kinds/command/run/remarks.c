@@ -67,12 +67,18 @@ void remarks_report_stderr(struct run *r)
 
     if (!r->stderr_bytes)
         return;
-    failure_hide_variables(r, &r->tail);
-    lines = tail_lines(&r->tail, REPORT_STDERR_BYTES);
-    if (!starts_with(lines, JAVA_NOTICE) || strchr(lines, '\n') || r->tail.len > REPORT_STDERR_BYTES) {
+    failure_hide_variables(r, &r->stderr_tail);
+    lines = tail_lines(&r->stderr_tail, REPORT_STDERR_BYTES);
+    if (!starts_with(lines, JAVA_NOTICE) || strchr(lines, '\n') || r->stderr_bytes > REPORT_STDERR_BYTES) {
         report->stderr_bytes = r->stderr_bytes;
-        report->is_mixed = !launch_has_stdout_pipe(r);
+        report->is_mixed = r->task->process != NULL;
         memcpy(report->output, lines, strlen(lines) + 1);
     }
     free(lines);
+}
+
+void remarks_add_stderr(struct run *r, const char *bytes, size_t len)
+{
+    tail_add(&r->stderr_tail, bytes, len);
+    r->stderr_bytes += (int64_t)len;
 }

@@ -28,7 +28,7 @@
 --                   The first line of detail is the cause; a second line, if any, is the detail that clients see
 --     tail          the last lines of the program, if the last attempt ended without a result
 --     raised, raised-cause   of a completed job: calls that raised an exception, and one of the exceptions
---     remarks0..9   of a completed job: together the JSON members `lost` and `stderr`, each after a comma
+--     remarks       of a completed job: the JSON members `lost` and `stderr`, each after a comma
 --     finished, type, bytes   time of the end; content type and size of the result; verified: JSON of its check
 --     out           the result, if it has at most 64 bytes; blob: its name, if it is a blob
 --     written       JSON of the output object, if the result is one; upload: its multipart upload (objects.lua)

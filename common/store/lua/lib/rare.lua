@@ -226,20 +226,11 @@ rare = function()
         end
     end
 
-    -- In pieces like `params`: one value of more than 64 bytes would make Redis store the record as a hash table.
-    local function record_remarks(id, text)
-        local fields = {}
-        for i = 0, math.min(9, math.ceil(#text / 64) - 1) do
-            fields[2 * i + 1], fields[2 * i + 2] = 'remarks' .. i, string.sub(text, 64 * i + 1, i < 9 and 64 * i + 64 or -1)
-        end
-        call('HSET', 'job:' .. id, unpack(fields))
-    end
-
     -- Records the remarks and the calls that raised an exception, before the job completes. born: the owner's.
     function t.record_report(id, born)
         local e = cjson.decode(born).ended
         if e and (e.remarks or '') ~= '' then
-            record_remarks(id, e.remarks)
+            call('HSET', 'job:' .. id, 'remarks', e.remarks)
         end
         if e and e.raised then
             call('HSET', 'job:' .. id, 'raised', e.raised, 'raised-cause', e.cause or '')

@@ -39,7 +39,7 @@ struct guard_order {
     size_t                   file_count;
     time_t                   copy_time; /* for copy_folder */
     bool                     is_stdin;  /* the first of them is its standard input, else /dev/null */
-    bool                     is_stdout; /* its standard output is the result, else it goes where its errors go */
+    bool                     is_stdout; /* its standard output has its own pipe, else it goes where its errors go */
     int                      jobs;      /* the socket of a kept process (kept.h); -1: none */
     char *const             *argv;
     char *const             *envp;

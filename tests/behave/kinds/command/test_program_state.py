@@ -2,15 +2,19 @@
 """A program's state folder is available to the next attempt, however the previous attempt ended."""
 
 import contextlib
+import io
 import json
 import os
 import pathlib
+import tarfile
 import time
 
 import pytest
 
 from harness import eventually, seconds_to_start
+from lacking import lacking
 from proxy import Proxy
+from run_jobs import PYTHON, start_gateway, submit
 
 # Each run counts up by one, and exits with 85 (continue me) until the count reaches the given number.
 COUNT = """
@@ -228,3 +232,19 @@ def test_damaged_state_is_ignored(fleet, harm):
     assert b"this" in eventually(replacement, deadline=30, what="a new state blob").read_bytes()
     fleet.call("DELETE", f"/jobs/{job}")
     eventually(lambda: not state_blobs(fleet, job))
+
+
+def test_without_a_sandbox_the_files_to_collect_survive_a_killed_worker(servers, make_fleet, tmp_path):
+    own, listed = start_gateway(servers, make_fleet, tmp_path), tmp_path / "ann.json"
+    listed.write_text(json.dumps({"python3": {"interpreter": PYTHON, "keys": ["ann"]}}))
+    settings = {"within": lacking("namespaces,landlock"), "MILLRACE_KINDS": "run",
+                "MILLRACE_ENVIRONMENTS_FILE": listed}
+    worker = own.start_worker(**settings)
+    line = '[ -e "$MILLRACE_STATE/n" ] || { touch early "$MILLRACE_STATE/n"; sleep 3600; }; touch late'
+    job = submit(own, "sh", "-c", line, collect=1).json()["id"]
+    eventually(lambda: servers.store().hget(f"job:{job}", "marked"), deadline=30)
+    worker.kill9()
+    own.start_worker(**settings)
+    assert own.wait_end(job)["state"] == "completed"
+    with tarfile.open(fileobj=io.BytesIO(own.result(job).content)) as tar:
+        assert sorted(tar.getnames()) == [".millrace/result", "early", "late"]

@@ -6,12 +6,13 @@ import hashlib
 import io
 import json
 import tarfile
+import urllib.parse
 
 import pytest
 from run_jobs import KEY, SERVE, failed, run, submit
 
 from lacking import LANDLOCK
-from local_shell import SANDBOXES, no_workers, send  # noqa: F401 (fixture)
+from local_shell import SANDBOXES, no_workers, pack, send  # noqa: F401 (fixture)
 from shell_lines import Link
 
 RESULT, OUT, FOLDER = ".millrace/result", ".millrace/out/", None
@@ -114,6 +115,39 @@ def test_a_resumed_program_has_its_earlier_files(fleet):
         RESULT: "one", "old/n": changed("old/n", "1012"), **{f"{name}{n}": "" for name in ("x", OUT + "y") for n in "012"}}
 
 
+def test_a_pause_saves_the_files_written_since_the_last_checkpoint(fleet):
+    line = '[ -e "$MILLRACE_STATE/n" ] || { touch "$MILLRACE_STATE/n"; sleep 7; touch x; exit 85; }'  # one every 5 s
+    assert entries(fleet, shell(fleet, line, collect=1)) == {RESULT: "", "x": ""}
+
+
+def test_without_collect_a_pause_names_the_lost_files_in_the_output(fleet):
+    record = shell(fleet, '[ -e "$MILLRACE_STATE/n" ] || { touch "$MILLRACE_STATE/n" part1; exit 85; }')
+    assert "such as part1" in fleet.call("GET", f"/jobs/{record['id']}/output").text
+
+
+def test_an_idle_server_with_an_open_log_is_killed_and_reported(fleet):
+    record = shell(fleet, "python3 -c 'import signal; signal.pause()' > log 2>&1 &", collect=1)
+    assert entries(fleet, record) == {RESULT: "", "log": ""} and "killed 'python3'" in record["stderr"]["tail"]
+
+
+def test_large_data_is_neither_collected_nor_lost(fleet):
+    files = {"in/big": "data", **{f"many/{n}": "" for n in range(1001)}}
+    data = fleet.call("PUT", "/data", data=pack(files), headers=KEY).json()["id"]
+
+    def with_data(line, **params):
+        query = urllib.parse.urlencode({"arg": ["sh", "-ec", line], "data": data, **params}, doseq=True)
+        return fleet.wait_end(fleet.call("POST", f"/jobs/run?{query}", headers=KEY).json()["id"])
+
+    assert with_data("cat in/big many/7 > x")["lost"]["names"] == ["x"]
+    line = '[ -e in/copy ] || { cp -p in/big in/copy; touch "$MILLRACE_STATE/n"; exit 85; }; cat in/big'
+    assert entries(fleet, with_data(line, collect=1)) == {RESULT: "data", "in/copy": "data"}
+
+
+def test_reuse_tells_a_collecting_job_from_another(fleet):
+    ids = [submit(fleet, "touch", "x", reuse=1, **more).json()["id"] for more in ({}, {"collect": 1}, {"collect": 1})]
+    assert ids[0] != ids[1] == ids[2]
+
+
 def test_new_files_alone_do_not_continue_a_program(fleet):
     failed(fleet, "command-failed", "status 85", collect=1,
            arguments=["sh", "-c", 'echo >> x; cd "$MILLRACE_STATE"; [ -e n ] || touch n; exit 85'])
@@ -145,20 +179,30 @@ LOST = {
 @pytest.mark.parametrize("name", LOST)
 def test_the_record_names_lost_files(fleet, name):
     line, count, collectable, names = LOST[name]
-    assert shell(fleet, line, set="TOKEN=very-secret-text")["lost"] == {
-        "count": count, "collectable": collectable, "names": names}
+    record = shell(fleet, line, set="TOKEN=very-secret-text")
+    assert record["lost"] == {"count": count, "collectable": collectable, "names": names}
 
 
 def test_an_ordinary_job_has_no_remarks(fleet):
-    line = "mkdir ~/.cache empty; touch ~/.cache/x $TMPDIR/x x; rm x b; chmod +x a; ln -s {in} data; cat a > {out}"
+    line = "mkdir ~/.cache empty; touch ~/.cache/x $TMPDIR/x x; rm x b; chmod +x a; ln -s {in} data; tee {out} < a"
     assert not shell(fleet, line).keys() & {"lost", "stderr"}
 
 
 def test_the_record_has_the_end_of_standard_error(fleet):
     assert shell(fleet, "echo 1; echo bad $TOKEN >&2", set="TOKEN=very-secret-text")["stderr"] == {
         "bytes": 21, "tail": "bad ${TOKEN}"}
-    assert shell(fleet, "echo 1; touch {out}")["stderr"] == {"bytes": 2, "tail": "1", "mixed": True}
+    assert shell(fleet, "echo oh >&2; seq 9999; touch {out}")["stderr"] == {"bytes": 3, "tail": "oh"}
     assert shell(fleet, "yes '\"\"é' | head -n 9000 >&2")["stderr"] == {"bytes": 45000, "tail": "\n".join(['""é'] * 80)}
+
+
+def test_with_out_a_failure_still_quotes_standard_output(fleet):
+    record = failed(fleet, "command-failed", arguments=["sh", "-c", ": {out}; echo no mesh; exit 1"])
+    assert record["error"]["cause"] == "no mesh"
+
+
+def test_the_notice_of_java_about_our_own_variable_is_not_reported(fleet):
+    notice = "echo Picked up JAVA_TOOL_OPTIONS: -Djava.io.tmpdir=$TMPDIR >&2"
+    assert "stderr" not in shell(fleet, notice) and "stderr" in shell(fleet, notice + "; echo oh >&2")
 
 
 def test_each_job_of_a_kept_process_has_its_own_standard_error(fleet):
