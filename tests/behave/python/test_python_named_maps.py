@@ -127,8 +127,8 @@ os.kill(os.getpid(), signal.SIGKILL)
         assert (record["description"], record["retain_seconds"]) == ("Python map of fit: 30 calls, 1 per job", 259200)
         assert client.call("GET", "/stats").json()["jobs"]["pending"] == 30
     local = run(FIT + SHOW + """
-import concurrent.futures
-with concurrent.futures.ProcessPoolExecutor(2) as pool:
+import concurrent.futures, multiprocessing
+with concurrent.futures.ProcessPoolExecutor(2, multiprocessing.get_context("fork")) as pool:
     show([pool.submit(fit, config) for config in configs])
 """)
     attached = run(SHOW + """

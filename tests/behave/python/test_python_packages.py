@@ -268,7 +268,7 @@ def test_a_missing_module_gets_the_advice_that_applies(venv):
 
 
 @pytest.mark.filterwarnings("error::RuntimeWarning")
-@pytest.mark.parametrize("name, here", [("as_object", "1.0"), ("as_module", "2.0.1"), ("as_result", "3"), ("same", "2")])
+@pytest.mark.parametrize("name, here", [("as_object", "1.0"), ("as_module", "2.1"), ("as_result", "3"), ("same", "2")])
 def test_another_version_of_a_package_in_a_call_gets_a_warning(venv, tmp_path, monkeypatch, name, here):
     install(venv, make_wheel(tmp_path, "models", "2.0", {f"{name}.py": "class Model: pass"}))
     (tmp_path / "site-packages" / f"{name}-{here}.dist-info").mkdir(parents=True)

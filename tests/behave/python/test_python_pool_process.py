@@ -89,7 +89,8 @@ with EXECUTOR(1, initializer=prepare, initargs=[SERVICE]) as pool:
 
 
 def test_the_initializer_runs_once_and_globals_outlive_a_job_as_in_a_pool(run):
-    in_a_pool = run(STATE.replace("EXECUTOR", "concurrent.futures.ProcessPoolExecutor")).stdout
+    in_a_pool = run("multiprocessing.set_start_method('fork')\n"
+                    + STATE.replace("EXECUTOR", "concurrent.futures.ProcessPoolExecutor")).stdout
     assert run(STATE.replace("EXECUTOR", "millrace.Executor")).stdout == in_a_pool != ""
 
 

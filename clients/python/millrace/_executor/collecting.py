@@ -123,7 +123,7 @@ class Collector:
         """Like a second sweep, a new map also replaces the files that C code or child processes write."""
         self._folder.recent.clear()
 
-    def _forget(self, future: Future[Any]) -> None:
+    def _forget(self, future: Any) -> None:
         with self._lock:
             self._unfinished.discard(future)
 

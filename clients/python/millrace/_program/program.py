@@ -125,7 +125,7 @@ def _libraries() -> tuple[str, ...]:
     """The prefix of Homebrew's and uv's Python is a link. Windows has its extension modules in DLLs."""
     folders = [sysconfig.get_path("stdlib"), sysconfig.get_path("platstdlib"), site.getusersitepackages(),
                os.path.join(sys.base_exec_prefix, "DLLs")]
-    return tuple(dict.fromkeys([*folders, *map(os.path.realpath, folders)]))
+    return tuple(dict.fromkeys([*folders, *(os.path.realpath(folder) for folder in folders)]))
 
 
 def _package(name: str) -> Path:

@@ -123,7 +123,7 @@ class Runner:
         raised.report(self._progress, [one.cause for one in outcomes if not one.has_returned])
         has_wrong_files = bool(observed["files"].changed)  # the next job needs them as they were sent
         is_last = is_last or has_wrong_files or self._is_out_of_memory
-        head = {"cost": self._cost(outcomes, start), **observed}
+        head: dict[str, Any] = {"cost": self._cost(outcomes, start), **observed}
         if not self._gatherer:
             return Answer(_result(outcomes, head), is_last)
         files, left_out, removed, blocks = self._gatherer.end_job(len(outcomes))

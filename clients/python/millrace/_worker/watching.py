@@ -160,9 +160,11 @@ class Watcher:
 
     def _hook(self) -> Callable[[str, tuple[Any, ...]], None]:
         """Returns the audit hook. Python calls it even for id(), and a function is much cheaper than a bound method."""
+        events, ignoring_errors = EVENTS, suppress(Exception)  # at exit the hook outlives this module's globals
+
         def audit(event: str, arguments: tuple[Any, ...]) -> None:
-            if event in EVENTS:
-                with suppress(Exception):  # an exception would abort the audited operation
+            if event in events:
+                with ignoring_errors:  # an exception would abort the audited operation
                     frame = sys._getframe(1)
                     if frame.f_globals is not globals():
                         self._note(event, arguments, frame)
