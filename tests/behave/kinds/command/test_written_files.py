@@ -112,7 +112,8 @@ def test_a_resumed_program_has_its_earlier_files(fleet):
     line = ('n=$(ls -A "$MILLRACE_STATE" | wc -l); printf $n >> old/n; touch x$n {out}/y$n "$MILLRACE_STATE/$n";'
             "[ $n = 2 ] || exit 85; cat a")
     assert entries(fleet, shell(fleet, line, collect=1)) == {
-        RESULT: "one", "old/n": changed("old/n", "1012"), **{f"{name}{n}": "" for name in ("x", OUT + "y") for n in "012"}}
+        RESULT: "one", "old/n": changed("old/n", "1012"),
+        **{f"{name}{n}": "" for name in ("x", OUT + "y") for n in "012"}}
 
 
 def test_a_pause_saves_the_files_written_since_the_last_checkpoint(fleet):
