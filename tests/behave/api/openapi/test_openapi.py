@@ -429,7 +429,7 @@ def program_calls(client):
     parts = {"a.csv": ("a.csv", "1,2\n"), "b.csv": ("b.csv", "3\n4\n")}
     first, again = (client("POST", "/jobs/run", 202, query="arg=rev&reuse=1", data=b"y").json() for _ in range(2))
     assert again["id"] == first["id"] and again["reused"]
-    worker = client.fleet.start_worker(MILLRACE_KINDS="run")
+    worker = client.fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=2)
     client.end(client.submit("/jobs/run", "arg=ls&arg={in}", None, files=parts))  # after submit_calls()' jobs
     client("GET", "/jobs/{id}", 200, client.end(first["id"]))
     echoed = client.end(client.submit("/jobs/run", "arg=cat", archive({"share/a": "1"})))
@@ -439,12 +439,18 @@ def program_calls(client):
     client("PUT", "/packages", 404, query=f"result={NO_ID}")
     client("PUT", "/packages", 409, query="result=" + client.end(client.submit("/jobs/run", "arg=false")))
     group = client("POST", "/groups", 201).json()["id"]
-    for line in "echo+raised+2+KeyError+>%263", "exit+1":
+    for line in "echo+raised+2+KeyError+>%263", "exit+1", "exit+2", "exit+3", "echo+>a&collect=1", \
+            "echo+>a;echo+>{out};echo+a+>%262":
         client.end(client.submit("/jobs/run", f"arg=sh&arg=-c&arg={line}&group={group}&label=x"))
     assert client("GET", "/jobs", 200, query="raised=1").json()["jobs"][0]["raised"]["calls"] == 2
     assert client("GET", "/jobs/counts", 200, query="cause=sh+exited+with+status+1").json()["causes"][0]["labels"]
     for line in client("GET", "/groups/{id}/results", 200, group).text.splitlines():
         client.contract.validate({"$ref": "#/components/schemas/JobResult"}, json.loads(line))
+    assert client("GET", "/jobs/counts", 200, query="similar=sh+exited+with+status+1").json()["summary"][0]["similar"]
+    client("GET", "/groups/{id}/ends", 200, group)
+    large = client.submit("/jobs/run", "arg=sleep&arg=600&cores=2")
+    eventually(lambda: "more_slots" in client("GET", "/workers", 200).text)
+    client("DELETE", "/jobs/{id}", 202, large)
     replaced_job(client)
     client("DELETE", "/jobs/{id}/result", 204, first["id"])
     client("POST", "/jobs/run", 410, query=f"arg=rev&result={first['id']}/x", data=b"x")
