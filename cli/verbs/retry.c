@@ -155,13 +155,34 @@ static void report(const struct cli *cli, const json_t *operation, const json_t 
     char done[80];
 
     snprintf(done, sizeof done, "restarted with the new program %.12s", program_of(code));
-    bulk_print(cli, operation, is_new ? done : has_settings(&cli->line) ? "restarted with the new settings" : "retried");
+    bulk_print(cli, operation,
+               is_new                     ? done
+               : has_settings(&cli->line) ? "restarted with the new settings"
+                                          : "retried");
     if (strcmp(text_of(failed, "kind"), "run") != 0 || !count_of(operation, "jobs") || has_settings(&cli->line))
         return;
     if (!has_files && *param_of(failed, "program"))
         complain("they run the files that were sent with them; add --with to send changed ones");
     else if (has_files && !is_new)
         complain("the files of --with have not changed since the jobs were sent");
+}
+
+/* Only a bucket that keeps versions gives them ids. --with pins its objects anew. */
+static void warn_of_kept_version(const struct line *line, const json_t *failed)
+{
+    const char *address;
+    json_t     *pinned;
+
+    json_object_foreach(json_object_get(failed, "input_versions"), address, pinned)
+    {
+        if (*text_of(pinned, "version") &&
+            (!line_has(line, WITH) || !strcmp(address, text_of(failed, "input_object")))) {
+            complain("jobs read the version that they have pinned while the bucket keeps it, such as %s of %s; if you "
+                     "have repaired an object, delete its old version and retry, or submit the job again",
+                     text_of(pinned, "version"), address);
+            return;
+        }
+    }
 }
 
 static enum outcome call_and_report(struct cli *cli, const struct retry_call *call, const json_t *failed)
@@ -175,6 +196,8 @@ static enum outcome call_and_report(struct cli *cli, const struct retry_call *ca
         o = retry_call(cli, call, &operation);
     if (!o)
         report(cli, operation, failed, call->code);
+    if (!o && !has_settings(line) && count_of(operation, "jobs"))
+        warn_of_kept_version(line, failed);
     if (!o && running)
         complain("running jobs keep their limits; repeat this if they fail, or add --state in-progress to start them "
                  "over now");

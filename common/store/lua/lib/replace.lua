@@ -85,6 +85,25 @@ replace = function(job, change, is_dry, retention)
         publish('millrace:outbox', '')
     end
 
+    -- The message of a job that pins its objects when it starts has no versions, so these two ask the record.
+    local pinned = call('HGET', 'job:' .. job.id, 'input_versions')
+
+    local function keep_versions_if_in_place(message)
+        if pinned and message.output_object and cjson.decode(pinned)[message.output_object] then
+            message.input_versions = pinned
+        end
+    end
+
+    local function has_older_data()
+        for _, one in ipairs(pinned and change.data or {}) do
+            local old = one.object and cjson.decode(pinned)[one.object]
+            if type(old) == 'table' and old.etag ~= cjson.decode(one.version).etag then
+                return true
+            end
+        end
+        return false
+    end
+
     -- Returns true, or a reason, or nil. params: decoded.
     local function judge(params)
         local verdict = not change.kinds or change.kinds[job.kind]
@@ -109,7 +128,9 @@ replace = function(job, change, is_dry, retention)
     local message = line and cjson.decode(line) or {}
     local is_json, params = pcall(cjson.decode, message.params) -- a foreign producer may have written anything
     local is_readable, shown, is_new, excess = pcall(function()
-        return rewrite(message, change)
+        keep_versions_if_in_place(message)
+        local text, has_changed, limit = rewrite(message, change)
+        return text, has_changed or has_older_data(), limit
     end)
     if not is_json or not is_readable then
         return false

@@ -7,6 +7,8 @@ import numpy
 import pytest
 
 from buckets import ANN, BucketFleet
+from cli import Client
+from harness import eventually
 
 CHECK = 'grep good "$1"'
 
@@ -45,6 +47,25 @@ def test_each_form_of_retry__reads_the_repaired_object_unless_it_is_the_output(g
     g.completed(g.shell(CHECK, input=key, output=key))
     g.put(key, b"bad")
     assert g.shell(CHECK, input=key, reuse=1) != reused
+
+
+def test_job_in_place_that_pinned_at_its_start__keeps_that_version(g):
+    g.start_worker()
+    g.put("out/a", b"bad")
+    job = g.shell("sleep 600", input="out/a", output="out/a", not_before="2000-01-01T00:00:00Z")
+    eventually(lambda: g.fleet.job(job)["input_versions"][g.address("out/a")], deadline=60)
+    g.put("out/a", b"as if the job had written it")
+    g.failed(retry(g, job, state="in-progress", timeout=900), "object-changed")
+
+
+def test_waiting_job__is_replaced_once_if_its_data_has_changed_at_the_same_address(g):
+    g.put("in/ref", b"bad")
+    job = g.fleet.call("POST", f"/jobs/run?arg=cat&arg=ref&data={g.address('in/ref')}", headers=ANN).json()["id"]
+    g.put("in/ref", b"good")
+    job = retry(g, job, data=g.address("in/ref"))
+    assert g.fleet.call("POST", f"/jobs/retry?job={job}&data={g.address('in/ref')}", headers=ANN).json()["jobs"] == 0
+    g.start_worker()
+    assert result(g, job) == "good"
 
 
 def test_product__takes_a_new_timeout_and_keeps_its_versions(g):
@@ -102,6 +123,8 @@ def test_pinned_version__is_read_as_long_as_the_bucket_keeps_it(fleet, s3, tmp_p
     job = b.shell(CHECK, input="in/a")
     version = b.failed(job, "command-failed")["input_versions"][b.address("in/a")]["version"]
     b.put("in/a", b"good")
-    b.failed(retry(b, job), "command-failed")
+    client = Client(b.gateway.url, MILLRACE_API_KEY="ann")
+    assert f"{version} of {b.address('in/a')}" in client.run("retry", "--kind", "run").stderr
+    b.failed(job, "command-failed")
     s3.call("delete_object", Bucket=b.bucket, Key="in/a", VersionId=version)
     assert result(b, retry(b, job)) == "good\n"
