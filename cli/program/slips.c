@@ -18,7 +18,6 @@
 #define PIPE_WAIT_MS 50        /* the writer of a pipeline starts together with the client */
 
 static const char *const operators[] = {"|", "|&", "||", "&&", ";", "&", "<", ">", ">>", "1>", "2>", "2>>", "&>", NULL};
-static const char *const shells[] = {"sh", "bash", "dash", "zsh", "ksh", NULL};
 static const char *const calculators[] = {"expr", "test", "[", NULL};
 static const char *const searchers[] = {"grep", "egrep", "fgrep", "zgrep", "rg", "tr", NULL};
 static const char *const separator_options[] = {"-d", "-F", "-t", "-s", NULL};
@@ -34,15 +33,6 @@ static bool is_among(const char *word, const char *const *list)
     return *list;
 }
 
-bool slips_is_shell_line(const char *const *words, size_t i)
-{
-    if (!i || *words[i - 1] != '-' || words[i - 1][1] == '-' || !strchr(words[i - 1], 'c'))
-        return false;
-    while (i && !is_among(basename(words[i - 1]), shells))
-        i--;
-    return i;
-}
-
 bool slips_has_own_braces(const char *const *words)
 {
     for (; *words; words++)
@@ -50,6 +40,13 @@ bool slips_has_own_braces(const char *const *words)
             if (strstr(*words, *user))
                 return true;
     return false;
+}
+
+bool slips_is_same_file(const char *path, const char *other)
+{
+    struct stat a, b;
+
+    return !stat(path, &a) && !stat(other, &b) && a.st_dev == b.st_dev && a.st_ino == b.st_ino;
 }
 
 /* ---- the shell ---- */
@@ -128,7 +125,7 @@ static char *read_command(const char *const *words)
     return buf_detach(&text);
 }
 
-/* In a script, only an assignment from its argument counts: NAME=0 and NAME=${NAME:-0} are defaults. */
+/* In a script, only its argument counts: NAME=0 and NAME=${NAME:-0} are defaults. */
 static bool is_set(const struct line *line, const char *text, const char *name)
 {
     char *from_placeholder = xprintf("%s={", name);
@@ -139,8 +136,9 @@ static bool is_set(const struct line *line, const char *text, const char *name)
     for (const char *const *word = line->program; *word; word++)
         is_found |= strstr(*word, from_placeholder) != NULL;
     for (const char *at = text; (at = strstr(at, name));) {
+        is_found |= at >= text + strlen("${1:-$") && starts_with(at - strlen("${1:-$"), "${1:-$");
         at += strlen(name);
-        is_found |= starts_with(at, "=$1") || starts_with(at, "=\"$1");
+        is_found |= starts_with(at, "=$1") || starts_with(at, "=\"$1") || starts_with(at, ":-$1");
     }
     free(from_placeholder);
     return is_found;

@@ -20,10 +20,10 @@ void slips_sweep_placeholder(const char *const *words, const char *placeholder);
 /* Warns if the standard input has unread data. Reads none, and waits at most 50 ms for a pipe. */
 void slips_unread_input(const char *remedy);
 
-/* True if word i is the TEXT of `sh -c TEXT`. */
-bool slips_is_shell_line(const char *const *words, size_t i);
-
 /* True if the command uses a program that gives {} a meaning, as find -exec does. */
 bool slips_has_own_braces(const char *const *words);
+
+/* True if both paths lead to one file. */
+bool slips_is_same_file(const char *path, const char *other);
 
 #endif

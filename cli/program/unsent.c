@@ -5,9 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "cli/program/slips.h"
 #include "common/str.h"
+#include "common/sys/quote.h"
 
 #define SHELL_DELIMITERS " \t\n\"';|&<>()="
 
@@ -36,11 +38,13 @@ static const char *find_sent_end(const struct sent_program *program, const char 
     return NULL;
 }
 
-/* An absolute path that was not sent may exist on the workers too. */
+/* An absolute path that was not sent may exist on the workers too, and end like a sent one by chance. */
 static bool warn_of_outside(const struct sent_program *program, const char *path)
 {
     const char *sent = find_sent_end(program, path);
 
+    if (sent && *path == '/' && !access(sent, F_OK) && !slips_is_same_file(sent, path))
+        return false;
     if (sent)
         complain("a job finds the sent file as %s, not as %s; write that, or in a sweep use {1/} for a value without "
                  "its folder",
@@ -67,17 +71,22 @@ static bool warn_of_path(const struct sent_program *program, const char *path)
 
 static bool warn_of_shell_line(const struct sent_program *program, const char *at)
 {
-    bool is_output = false, has_warned = false;
+    json_t *written = json_object(); /* a set of the files that the line has written so far */
+    bool    is_output = false, has_warned = false;
 
     while (*at && !has_warned) {
-        size_t gap = strspn(at, SHELL_DELIMITERS), len = strcspn(at + gap, SHELL_DELIMITERS);
-        char  *word = xmemdup(at + gap, len);
+        size_t      gap = strspn(at, SHELL_DELIMITERS), len = strcspn(at + gap, SHELL_DELIMITERS);
+        char       *word = xmemdup(at + gap, len);
+        const char *file = starts_with(word, "./") ? word + 2 : word;
 
-        has_warned = !is_output && !memchr(at, '>', gap) && strpbrk(word, "./") && warn_of_path(program, word);
+        if (is_output || memchr(at, '>', gap))
+            json_object_set_new(written, file, json_true());
+        has_warned = !json_object_get(written, file) && strpbrk(word, "./") && warn_of_path(program, word);
         is_output = announces_output(word);
         at += gap + len;
         free(word);
     }
+    json_decref(written);
     return has_warned;
 }
 
@@ -87,7 +96,7 @@ static bool warn_of_word(const struct sent_program *program, const char *const *
 
     if (!i) /* a plain name is looked up in PATH */
         return strpbrk(word, "./") && warn_of_path(program, word);
-    if (slips_is_shell_line(words, i))
+    if (quote_is_shell_line(words, i))
         return warn_of_shell_line(program, word);
     if (announces_output(word) || (announces_output(words[i - 1]) && !strchr(words[i - 1], '=')))
         return false;

@@ -51,21 +51,21 @@ static bool is_in_file_name(const char *word, const struct placeholder *p)
            (*after == '.' && isalpha((unsigned char)after[1]));
 }
 
-/* {} as an empty object or a field of Python's format. */
+/* {} as an empty object. */
 static bool is_literal(const char *word, const char *braces)
 {
     const char *before = braces;
 
     while (before > word && before[-1] == ' ')
         before--;
-    return strstr(braces, ".format(") || (before > word && strchr(before < braces ? ":=,)" : ":([", before[-1]));
+    return before > word && strchr(before < braces ? ":=,)" : ":([", before[-1]);
 }
 
 static bool is_suspect(const struct sweep *s, const char *word, const struct placeholder *p)
 {
     const char *inside = p->at + 1, *number = inside + (*inside == '-'), *rest = number + strspn(number, DIGITS);
 
-    if (placeholder_is_perl_operand(word, p->at))
+    if (placeholder_is_perl_operand(word, p->at) || strstr(p->at, ".format("))
         return false;
     if (p->len == 2)
         return !slips_has_own_braces(s->cli->line.program) && !is_literal(word, p->at);
@@ -119,7 +119,13 @@ void sweep_warn_of_braces(const struct sweep *s)
     for (size_t i = 0; i < s->word_count; i++) {
         const struct word *w = &s->template.words[i];
 
-        if (strpbrk(w->text, CODE_CHARACTERS) && !slips_is_shell_line(s->cli->line.program, i))
+        if (w->code.at) {
+            complain("%.*s may be code where it stands, and is not replaced; for the value, pass it as an argument of "
+                     "its own",
+                     (int)w->code.len, w->code.at);
+            return;
+        }
+        if (strpbrk(w->text, CODE_CHARACTERS) && !w->is_shell_line)
             continue;
         for (struct placeholder p = {0}; placeholder_next_braces(w->text, &p);)
             if (!is_replaced(w, p.at) && is_suspect(s, w->text, &p)) {

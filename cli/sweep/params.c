@@ -48,16 +48,31 @@ static unsigned use_of(const char *name)
     return job_is_object_param(name, OUTPUT_OBJECT) ? USED_IN_OUTPUT : USED_IN_PARAM;
 }
 
+static const char *without_prefix(const char *name) { return starts_with(name, PREFIX) ? name + strlen(PREFIX) : name; }
+
+/* Braces in these parameters may be meant as text. Returns NULL for the others. */
+static const char *advice_for_text(const char *name)
+{
+    if (!strcmp(name, "label"))
+        return "without label=, each run is labelled with its values";
+    return strcmp(name, "callback") ? NULL : "the receiver finds the run's values in the body";
+}
+
 /* Marks the columns that the text uses, and warns of other braces. Returns true if it has a placeholder. */
 static bool mark_uses(struct sweep *s, const char *name, const char *text)
 {
-    bool has_any = false;
+    const char *advice = advice_for_text(without_prefix(name));
+    bool        has_any = false;
 
     for (struct placeholder p = {0}; placeholder_next_in_param(&s->grid, text, &p);) {
+        if (advice && p.column != NO_COLUMN) {
+            complain("%.*s in %s is not replaced; %s", (int)p.len, p.at, name, advice);
+            return false;
+        }
         has_any |= p.column != NO_COLUMN;
         if (p.column >= 0)
             s->grid.columns[p.column].uses |= use_of(name);
-        if (p.column == NO_COLUMN && !memchr(p.at, '"', p.len))
+        if (p.column == NO_COLUMN && !advice && !memchr(p.at, '"', p.len))
             sweep_warn_of_text(s, &p, name);
     }
     return has_any;
@@ -149,7 +164,7 @@ json_t *sweep_fill_params(const struct sweep *s, int64_t number)
  * limits of the fleet. */
 static enum err check_value(const char *name, const char *value, struct fault *why)
 {
-    enum job_option option = job_option_find(starts_with(name, PREFIX) ? name + strlen(PREFIX) : name);
+    enum job_option option = job_option_find(without_prefix(name));
     int64_t         number;
     char           *copy;
     enum err        e;
@@ -159,11 +174,6 @@ static enum err check_value(const char *name, const char *value, struct fault *w
     if (use_of(name) != USED_IN_PARAM && (strcmp(name, "output") != 0 || strcmp(value, "tar") != 0))
         return fault_set(why, ERR_PARAM, "%s must be s3://BUCKET/KEY, not '%.200s'; for local files, use %s", name,
                          value, use_of(name) == USED_IN_INPUT ? "--with" : "--out");
-    if (!strcmp(name, "name") && (!*value || *value == '-' || strchr(value, '/') || strlen(value) > NAME_MAX))
-        return fault_set(
-            why, ERR_PARAM,
-            "name must be a file name without a slash or leading dash, not '%.200s'; {1/} is the last part of {1}",
-            value);
     if ((!strcmp(name, "timeout") || !strcmp(name, "deadline")) && !amount_read(value, UNIT_SECONDS, &number))
         return fault_set(why, ERR_PARAM, "%s must be a duration such as 90, 5m or 1h30m, not '%.60s'", name, value);
     if (option == JOB_OPTION_COUNT)
@@ -172,6 +182,18 @@ static enum err check_value(const char *name, const char *value, struct fault *w
     e = job_option_read(option, &copy, why);
     free(copy);
     return e;
+}
+
+/* Most programs work with any name of their input, so an unusable one does not stop the sweep. name may be NULL. */
+static void keep_name_if_unusable(struct sweep *s, const char *name)
+{
+    if (!name || (*name && *name != '-' && !strchr(name, '/') && strlen(name) <= NAME_MAX))
+        return;
+    complain("the placeholders in name are not replaced, because '%.200s' is not a file name without a slash or "
+             "leading dash; {1/} is the last part of {1}",
+             name);
+    json_object_set(s->params, "name", json_object_get(s->varying, "name"));
+    json_object_del(s->varying, "name");
 }
 
 static enum outcome check_filled(struct sweep *s, int64_t number, json_t *params)
@@ -190,9 +212,12 @@ static enum outcome check_filled(struct sweep *s, int64_t number, json_t *params
         json_object_set_new(s->outputs, address, json_integer(number));
     json_object_foreach(params, name, value)
     {
-        if (check_value(name, text_at(value, 0), &why))
-            return sweep_refuse_run(s, number, &why);
+        if (check_value(name, text_at(value, 0), &why)) {
+            sweep_refuse_run(s, number, &why);
+            return EXIT_REFUSED; /* as if the gateway had found it */
+        }
     }
+    keep_name_if_unusable(s, text_at(json_object_get(params, "name"), 0));
     return EXIT_OK;
 }
 

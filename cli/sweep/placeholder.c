@@ -74,17 +74,23 @@ enum err placeholder_refuse(const struct grid *g, const char *subject, size_t le
     return ERR_PARAM;
 }
 
-/* Braces within a word may be code or a pattern. As a word or an option's value, they are a misspelt placeholder. */
-static bool is_mistake(const char *word, const char *braces, size_t len)
+/* These are never text. */
+static bool is_reserved(const char *braces, size_t len)
 {
     static const char *const of_parallel[] = {"{.}", "{/}",  "{//}", "{/.}",  "{#}",
                                               "{%}", "{1.}", "{1/}", "{1//}", "{1/.}"};
-    const char              *option_end = word + strspn(word, NAME_CHARACTERS);
-    bool is_alone = !braces[len] && (braces == word || (*option_end == '=' && braces == option_end + 1));
 
-    return is_among(braces, len, of_parallel, sizeof of_parallel / sizeof *of_parallel) ||
-           (is_alone && len > 2 && strspn(braces + 1, NAME_CHARACTERS) == len - 2 &&
-            !placeholder_is_for_worker(braces, len));
+    return is_among(braces, len, of_parallel, sizeof of_parallel / sizeof *of_parallel);
+}
+
+/* Braces within a word may be code or a pattern. As a word or an option's value, they are a misspelt placeholder. */
+static bool is_mistake(const char *word, const char *braces, size_t len)
+{
+    const char *option_end = word + strspn(word, NAME_CHARACTERS);
+    bool        is_alone = !braces[len] && (braces == word || (*option_end == '=' && braces == option_end + 1));
+
+    return is_reserved(braces, len) || (is_alone && len > 2 && strspn(braces + 1, NAME_CHARACTERS) == len - 2 &&
+                                        !placeholder_is_for_worker(braces, len));
 }
 
 /* Returns true for the name of a column in another case, or for a placeholder with a format, as in {lr:.2f}. A word
@@ -112,16 +118,45 @@ bool placeholder_is_perl_operand(const char *word, const char *braces)
     return start && is_among(start, (size_t)(first - start), operators, sizeof operators / sizeof *operators);
 }
 
-/* {2.} is also a number in a set or an initializer: f({2.}), x = {2.}; */
-static bool is_number_in_code(const char *word, const char *braces)
+static bool is_in_string(const char *word, const char *braces)
+{
+    const char *quote = NULL;
+
+    for (; word < braces; word++)
+        if (quote ? *word == *quote : *word == '"' || *word == '\'')
+            quote = quote ? NULL : word;
+    return quote;
+}
+
+/* {2.} is also a number in a set or an initializer. Within a shell line or a string, only its neighbours tell, as in
+ * f({2.}) and x = {2.}; */
+static bool is_number_in_code(const char *word, const char *braces, unsigned context)
 {
     size_t      digits = strspn(braces + 1, "0123456789");
     const char *dot = braces + 1 + digits;
 
-    if (!digits || !starts_with(dot, ".}") || !strchr("),;]", dot[2]) || braces < word + 2)
+    if (!digits || !starts_with(dot, ".}") || braces < word + 2)
         return false;
-    return strchr("([", braces[-1]) || starts_with(braces - 2, "= ") ||
-           (starts_with(braces - 2, ", ") && dot[2] == ')');
+    if (!(context & IS_SHELL_LINE) && strpbrk(word, "([;") && !is_in_string(word, braces))
+        return !strchr("/_", braces[-1]) && (!dot[2] || !strchr("./_", dot[2]));
+    return strchr("),;]", dot[2]) && (strchr("([", braces[-1]) || starts_with(braces - 2, "= ") ||
+                                      (starts_with(braces - 2, ", ") && dot[2] == ')'));
+}
+
+/* \input{dir/} and \graphicspath{{dir/}}, but not \input{{file.}} or printf's \t{2/}. */
+static bool is_tex_argument(const char *word, const char *braces)
+{
+    const char *macro = memrchr(word, '\\', (size_t)(braces - word)), *end = macro;
+
+    if (!macro)
+        return false;
+    while (isalpha((unsigned char)*++end))
+        continue;
+    if (starts_with(macro, "\\graphicspath{{"))
+        end++;
+    while (end < braces && strchr("{[", *end)) /* earlier arguments */
+        end += strcspn(end, "}]") + 1;
+    return end == braces && isalpha((unsigned char)macro[1]) && isalpha((unsigned char)macro[2]);
 }
 
 /* braces: around a name or number, without a suffix. */
@@ -176,14 +211,19 @@ enum err placeholder_resolve(const struct grid *g, const char *word, unsigned co
     bool     is_perl = (context & MAY_BE_PERL) && p->len > 2 && placeholder_is_perl_operand(word, p->at);
     enum err e = find_column(g, p->at, p->len, &p->column, why); /* a column "a." wins over a part of "a" */
 
-    if (!e && p->column == NO_COLUMN && !is_perl && !is_number_in_code(word, p->at))
-        e = find_part(g, context, p, why);
+    if (e || p->column != NO_COLUMN)
+        return e;
+    if (is_perl && is_reserved(p->at, p->len))
+        return fault_set(why, ERR_PARAM, "%.*s may be a placeholder or Perl; give Perl other delimiters, as in s|/|_|",
+                         (int)p->len, p->at);
+    e = find_part(g, context, p, why);
+    p->may_be_code = p->column != NO_COLUMN && !p->is_bare && !is_reserved(p->at, p->len) &&
+                     (is_perl || is_number_in_code(word, p->at, context) || is_tex_argument(word, p->at));
+    if (p->may_be_code)
+        p->column = NO_COLUMN;
     if (e || p->column != NO_COLUMN ||
         !(is_mistake(word, p->at, p->len) || resembles_placeholder(g, word, p->at, p->len)))
         return e;
-    if (is_perl)
-        return fault_set(why, ERR_PARAM, "%.*s may be a placeholder or Perl; give Perl other delimiters, as in s|/|_|",
-                         (int)p->len, p->at);
     return placeholder_refuse(g, p->at, p->len, "stands for nothing", why);
 }
 

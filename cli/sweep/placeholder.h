@@ -21,11 +21,12 @@ struct placeholder {
     size_t          len;    /* with both braces */
     int             column; /* NO_COLUMN: the braces are text */
     enum value_part part;
-    bool            is_bare; /* has no name or number */
+    bool            is_bare;     /* has no name or number */
+    bool            may_be_code; /* text here, although it would be a placeholder elsewhere */
 };
 
 /* The context of braces. Without TAKES_EMPTY, {} is text. */
-enum { TAKES_EMPTY = 1, MAY_BE_PERL = 2 };
+enum { TAKES_EMPTY = 1, MAY_BE_PERL = 2, IS_SHELL_LINE = 4 };
 
 /* Moves p, which is zeroed at first, to the next pair of braces. Returns false at the end. */
 bool placeholder_next_braces(const char *text, struct placeholder *p);

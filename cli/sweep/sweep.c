@@ -4,7 +4,6 @@
 
 #include "cli/client/group_status.h"
 #include "cli/client/groups.h"
-#include "cli/program/slips.h"
 #include "cli/results/collect.h"
 #include "cli/sweep/sweep.h"
 #include "common/amount.h"
@@ -144,8 +143,8 @@ static enum outcome run(struct cli *cli)
 
     if (!o)
         o = is_dry ? sweep_each_run(&s, sweep_print_run) : start(&s);
-    if (!o && !program_reads_stdin(&s.program))
-        slips_unread_input("to make its lines a list, add `:::: -` at the end");
+    if (!o)
+        sweep_warn_of_unread_input(&s);
     if (!o && !is_dry && line_has(&cli->line, DETACH))
         report_detached(&s);
     else if (!o && !is_dry)

@@ -16,6 +16,7 @@ struct sweep {
     size_t        word_count; /* of the command, before the first list */
     struct ranges ranges;
     struct grid   grid;
+    bool          reads_stdin; /* by a path, which leaves its offset at 0 */
     struct template template;
     json_t               *params;  /* owned: those that all jobs have */
     json_t               *varying; /* owned: those that are filled for each run */
@@ -64,6 +65,7 @@ json_t *sweep_fill_params(const struct sweep *s, int64_t number);
 /* ---- warnings.c ---- */
 
 void sweep_warn(struct sweep *s);
+void sweep_warn_of_unread_input(const struct sweep *s);
 
 /* Call it after program_send. */
 void sweep_warn_of_unsent(struct sweep *s, int64_t number, const struct command_line *line);

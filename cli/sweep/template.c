@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/str.h"
+#include "common/sys/quote.h"
 
 /* start: the end of a word, after a brace. The shell has split {learning rate} if it was not quoted. */
 static enum err check_not_split(const struct grid *g, const char *start, struct fault *why)
@@ -28,8 +29,10 @@ static enum err split_word(const struct grid *g, struct word *w, unsigned contex
 
     w->count = 0;
     for (struct placeholder p = {0}; placeholder_next_braces(w->text, &p);) {
-        if (placeholder_resolve(g, w->text, context, &p, why))
+        if (placeholder_resolve(g, w->text, context | (w->is_shell_line ? IS_SHELL_LINE : 0), &p, why))
             return ERR_PARAM;
+        if (p.may_be_code)
+            w->code = p;
         if (p.column != NO_COLUMN) {
             add_piece(w, rest, (size_t)(p.at - rest), p);
             rest = p.at + p.len;
@@ -163,7 +166,7 @@ enum err template_parse(struct template *t, const char *const *words, size_t cou
     *t = (struct template){grid, xcalloc(count + grid->column_count, sizeof *t->words), count,
                            xcalloc(grid->column_count + 1, sizeof *t->titles)};
     for (size_t i = 0; i < count; i++)
-        t->words[i].text = words[i];
+        t->words[i] = (struct word){.text = words[i], .is_shell_line = quote_is_shell_line(words, i)};
     e = split_all(t, 0, why);
     if (!e && !template_names_column(t))
         e = split_all(t, TAKES_EMPTY, why);

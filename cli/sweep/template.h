@@ -16,9 +16,11 @@ struct piece {
 };
 
 struct word {
-    const char   *text;
-    struct piece *pieces; /* owned */
-    size_t        count;
+    const char        *text;
+    struct piece      *pieces; /* owned */
+    size_t             count;
+    bool               is_shell_line;
+    struct placeholder code; /* the last braces with may_be_code, or zeroed */
 };
 
 struct template

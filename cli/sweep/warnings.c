@@ -2,6 +2,7 @@
 /* warnings.c - warns of sweeps that are valid but probably mistaken. */
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cli/program/slips.h"
 #include "cli/program/unsent.h"
@@ -99,8 +100,9 @@ static void warn_of_missing_names(struct sweep *s)
     for (const struct column *c = s->grid.columns; c < s->grid.columns + s->grid.column_count; c++)
         if (may_be_data(s, c)) {
             complain("the first row of %s names the columns, so '%.60s' gets no run; if it is a value, add a row of "
-                     "names, or give `:::: %s` after the command in place of --params",
-                     s->grid.csv.name, c->name, line_text(&s->cli->line, TABLE, ""));
+                     "names, or give `:::: %s` after the command in place of --params%s",
+                     s->grid.csv.name, c->name, line_text(&s->cli->line, TABLE, ""),
+                     template_names_column(&s->template) ? "" : ". Otherwise write that name in the braces");
             return;
         }
 }
@@ -117,6 +119,17 @@ void sweep_warn(struct sweep *s)
     for (size_t i = s->word_count; line->program[i]; i++)
         if (is_own_option(line->program[i]))
             complain("%s is taken as a value; the options of sweep come before the \"--\"", line->program[i]);
+}
+
+/* GNU parallel ignores its input beside a list too, so people call it in loops with `read`. */
+void sweep_warn_of_unread_input(const struct sweep *s)
+{
+    char *of_parent = xprintf("/proc/%d/fd/0", (int)getppid());
+
+    if (!s->reads_stdin && !program_reads_stdin(&s->program) &&
+        (line_has(&s->cli->line, ARRAY) || !slips_is_same_file(of_parent, "/dev/stdin")))
+        slips_unread_input("to make its lines a list, add `:::: -` at the end");
+    free(of_parent);
 }
 
 void sweep_warn_of_unsent(struct sweep *s, int64_t number, const struct command_line *line)

@@ -116,6 +116,17 @@ static enum next_word read_options(const struct interpreter *in, char *const *wo
     return is_text ? NEXT_TEXT : NEXT_SCRIPT;
 }
 
+bool quote_is_shell_line(const char *const *words, size_t at)
+{
+    for (size_t i = 0; i < at; i++) {
+        const struct interpreter *in = find_interpreter(words[i]);
+
+        if (in && !in->literals && read_options(in, (char *const *)words + i + 1, at - i - 1) == NEXT_TEXT)
+            return !is_option(words[at]);
+    }
+    return false;
+}
+
 static bool quote_for(const struct interpreter *in, const char *before, struct buf *path, int depth)
 {
     return in->literals ? quote_in_code(in->literals, before, path, depth) : quote_in_shell(before, path, depth);

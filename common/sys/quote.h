@@ -25,6 +25,9 @@ bool quote_path(char *const *words, size_t count, struct buf *arg, const char *p
  * is not quoted. Outside a string literal of Python and the like, only a number or a plain word can be inserted. */
 bool quote_value(char *const *words, size_t count, struct buf *arg, const char *value, const char *rest);
 
+/* True if that word of a command is the TEXT of `sh -c TEXT`. */
+bool quote_is_shell_line(const char *const *words, size_t at);
+
 /* Appends the words as a line that a POSIX shell splits into them again. */
 void quote_words(struct buf *out, const char *const *words, size_t count);
 

@@ -131,13 +131,25 @@ def test_group_without_a_size__gives_its_results_in_the_order_of_the_submits(cli
 
 
 def test_parameters__are_filled_for_each_run(client, ann, name):
-    params = [f"--param={pair}" for pair in ("memory={mem}", "timeout={min}m", "cores={n}", "name={f/}", "label=x{f.}")]
+    params = [f"--param={pair}" for pair in ("memory={mem}", "timeout={min}m", "cores={n}", "name={f/}")]
     ended = client.run("sweep", "--name", name, *params, "--params", "-", "--", "basename", "{in}",
                        input="mem,min,n,f\n64M,2,1,d/a.csv\n128M,3,1,b.csv\n")
     assert (ended.stdout, ended.stderr) == ("a.csv\nb.csv\n", "2 of 2 done.\n")
     jobs = ann("GET", f"/jobs?group={name}").json()["jobs"]
-    assert sorted((job["memory"], job["params"]["timeout"], job["cores"], job["label"]) for job in jobs) == [
-        (64 << 20, 120, 1, "xd/a"), (128 << 20, 180, 1, "xb")]
+    assert sorted((job["memory"], job["params"]["timeout"], job["cores"]) for job in jobs) == [
+        (64 << 20, 120, 1), (128 << 20, 180, 1)]
+
+
+def test_label_and_unusable_name__keep_their_braces(client, ann, name):
+    ended = client.run("sweep", "--name", name, "-p", "name={1}", "-p", "label=x{1}", "--", "basename", "{in}",
+                       ":::", "a", "d/b", "d/c")
+    assert ended.stdout == "{1}\n" * 3 and ended.stderr.count("{1/} is the last part") == 1
+    assert {job["label"] for job in ann("GET", f"/jobs?group={name}").json()["jobs"]} == {"x{1}"}
+
+
+def test_path_of_the_system_that_ends_like_a_sent_file__gets_no_warning(client, tmp_path):
+    (tmp_path / "env").write_text("a")
+    assert client.run("sweep", "--with", "env", "--", "/usr/bin/env", "cat", ":::", "env").stderr == "1 of 1 done.\n"
 
 
 def test_later_run_that_the_fleet_refuses__stops_no_other(client):

@@ -9,7 +9,7 @@ import subprocess
 
 import pytest
 
-from cli import AWAY, LOCAL, USAGE
+from cli import AWAY, LOCAL, PROGRAM, REFUSED, USAGE
 from sweeps import lines, offline_client
 
 FILES = {"seeds": "1\n2\n", "names": "ann\nbob\n", "runs": "seed\n7\n", "dots": "a,a.,dir\nx.y,z,d\n", "old.csv": "",
@@ -37,10 +37,15 @@ def dry(client, line, stdin=""):
     ("--array 4 -- f", "f 4"),
     ("--array 1,3 -- f ::::+ names", "f 1 ann, f 3 bob"),
     ("--params dots -- f {a.} {a..} {a/.}", "f z z x"),
-    ("-- f 'g({2.})' {1} {2.} ::: a ::: b.c", "f g({2.}) a b"),
+    ("-- f 'g({1.}, \"{2.}\")' '{2.}.pdf[0]' ::: a.b ::: c.d", 'f g(a, "c") c.pdf[0]'),
+    ("-- sh -c 'f $(g {2.}); h {1}' ::: a ::: b.c", "sh -c f $(g b); h a"),
+    (r"--params dots -- f '\input{{a/.}}' '\t{a/}'", r"f \input{x} \tx.y"),
+    ("-- sh -c 'f {1} > old.csv; g ./old.csv' ::: a", "sh -c f a > old.csv; g ./old.csv"),
+    ("-- sh -c 'f ${SGE_TASK_ID:-$1}' sh ::: 1", "sh -c f ${SGE_TASK_ID:-$1} sh 1"),
+    ("-- sh -c 'f ${1:-$SGE_TASK_ID}' sh ::: 1", "sh -c f ${1:-$SGE_TASK_ID} sh 1"),
     ("--params runs -- f {}", "f 7"),
     ("--collect {2} -- f {1} ::: a :::+ b", "f a"),
-    ("-p label={1} -- f ::: a", "f a"),
+    ("-p name={1} -p label={x} -- f ::: a", "f a"),
     ("-p memory={2} -- f {1} ::: a ::: 1G", "f a"),
     ("-p input={} -p output=s3://b/{/} -- f ::: s3://a/k", "f"),
     ("-p output=s3://b/{2} -- f {1} ::: a :::+ b", "f a"),
@@ -53,11 +58,20 @@ def test_right_line__has_no_warning(client, line, runs):
 CODE = [
     "find {1} -exec wc {} ';' -print", "sh -c 'ls {1} | xargs -I{} wc {}'", "awk '{print $1}' {1}",
     "awk '/x/{n++}END{print}' {1}", "jq '{a: .b} | {}' {1}", "jq '.[]|{a1}' {1}", "grep -E 'a{3}b{2,}.{4}-{5}' {1}",
-    "perl -pe 's{dir/}{};s{x}{index.}' {1}", "python3 -c 'print({}, {3.}, \"{:d}\".format({1}))'",
+    "perl -pe 's{tmp/}{};s{x}{y.}' {1}", "python3 -c 'print({}, {3.}, \"{:d}\".format({1}))'",
     "bash -c 'echo {1..3} {a,b} ${1/} ${dir%.*} {1}'", "sh -c 'python3 -c \"d = {}\" {1}'",
     "f --to ckpt_{epoch}.pt {1}", "f '{\"a\":{}}' {1}", "grep -c '>' {1}", "cut -d '|' {1}", "tr '|' {1}",
     "perl -pe 's{x}{}' {1}", "sed -E 's/ {3}/x/' {1}", "f --format {:.2f} {1}",
-    "expr {1} '<' 2", "f --sep ';' {1} '>=5' '<b>'", "f {1} -o old.csv --output=old.csv", "sh -c 'f {1} > old.csv'"]
+    "expr {1} '<' 2", "f --sep ';' {1} '>=5' '<b>'", "f {1} -o old.csv --output=old.csv", "sh -c 'f {1} > old.csv'",
+    "sh -c 'f {1} \"{0}\".format()'"]
+
+
+@pytest.mark.parametrize("code", [
+    "g({2.})", "for x in {2.}: print(x)", "double x{2.};", r"\input{dir/}", r"\graphicspath{{img/}{dir/}}",
+    r"\href[x]{y}{dir.}", "s{dir/}{}"])
+def test_part_that_may_be_code__stays_text_but_works_as_an_argument(client, code):
+    runs, [told] = dry(client, f"--params dots -- perl '{code}' {{1}} {{2.}} {{dir/}} ::: a ::: b.c")
+    assert runs == f"perl {code} a b d" and "an argument of its own" in told
 
 
 @pytest.mark.parametrize("command", CODE)
@@ -71,7 +85,10 @@ def test_braces_and_operators_of_other_programs__stay_text_without_a_warning(cli
     ("-p output=s3://b/{1}{2} -- f {1} ::: a ::: b", "f a", "has no {2}", ("f", "f {2}"), "f b a"),
     ("-p output=s3://b/{index} --array 3 -- f", "f", "has no {index}", ("f", "f {index}"), "f 3"),
     ("-p output=s3://b/{seed} --params runs -- f", "f", "has no {seed}", ("f", "f {seed}"), "f 7"),
-    ("-p label={dir} --params dots -- f", "f", "has no {a}", ("f", "f {a}"), "f x.y"),
+    ("-p label={1} -- f ::: a", "f a", "without label=", ("-p label={1}", ""), "f a"),
+    ("-p job.callback=http://h/{1} -- f ::: a", "f a", "in the body", ("{1}", ""), "f a"),
+    ("--params names -- f {}", "f bob", "name in the braces", ("{}", "{ann}"), "f bob"),
+    ("-p name={dir} --params dots -- f", "f", "has no {a}", ("f", "f {a}"), "f x.y"),
     ("-p input=s3://b/{1} -- f ::: a ::: b", "f", "has no {2}", ("f", "f {2}"), "f b"),
     ("-p output=s3://b/{sed} --params runs -- f {seed}", "f 7", "{sed} in output", ("sed", "seed"), "f 7"),
     ("-p input=s3://b/{1:03d} -- f {1} ::: 1", "f 1", "{1:03d} in input", (":03d", ""), "f 1"),
@@ -110,10 +127,13 @@ def test_doubtful_line__keeps_its_meaning_and_gets_a_remedy_that_works(client, l
     ("-- f {#} ::: a", USAGE, "{index}", ("#", "index")),
     ("-- perl -pe 's{/}{_}' ::: a", USAGE, "s|/|_|", ("{/}{_}", "|/|_|")),
     ("-- sh -c 'echo $(({1}))' ::: 'a b'", USAGE, "of its own", ("$(({1}))'", "\"$1\"' sh {1}")),
-    ("-p memory={1} -- f ::: 1G 2X", USAGE, "run 2: memory", ("X", "G")),
-    ("-p timeout={1} -- f ::: 1 1:30", USAGE, "such as 90, 5m or 1h30m", ("1:30", "1h30m")),
-    ("-p name={1} -- f ::: a d/b", USAGE, "{1/}", ("{1}", "{1/}")),
-    ("-p input={1} -- f ::: old.csv", USAGE, "use --with", ("-p input={1}", "--with old.csv")),
+    ("-p memory={1} -- f ::: 1G 2X", REFUSED, "run 2: memory", ("X", "G")),
+    ("-p timeout={1} -- f ::: 1 1:30", REFUSED, "such as 90, 5m or 1h30m", ("1:30", "1h30m")),
+    ("-p input=s3://{seed} --params runs -- f", REFUSED, "runs, line 2", ("//", "//b/")),
+    ("-- f {} ::: a ::: b", USAGE, "are {1}, {2}", ("{}", "{1} {2}")),
+    ("--set A={1} -- f ::: a", USAGE, "env A={1}", ("--set A={1} --", "-- env A={1}")),
+    ("-d --tag -- f ::: a", USAGE, "`millrace results`", ("--tag", "")),
+    ("-p input={1} -- f ::: old.csv", REFUSED, "use --with", ("-p input={1}", "--with old.csv")),
     ("-p output=tar -p output=s3://b/k -- f {1} ::: 1 2", USAGE, "would both write", ("/k", "/{1}")),
     ("-p output={1} -- f {1} ::: s3://b/k s3://b/k", USAGE, "would both write", ("={1}", "={1}{index}")),
 ])
@@ -151,6 +171,14 @@ def test_pipe_beside_an_array__is_neither_awaited_nor_read(client):
         writer.close()
         ended = client.run(*line, "::::", "-", stdin=pipe)
     assert (ended.stdout, ended.stderr) == ("f 1 a\n", "")
+
+
+@pytest.mark.parametrize("script", [
+    'cat seeds | while read n; do "$@" ::: $n; done', '"$@" :::: /dev/stdin < seeds; true'])
+def test_input_that_a_loop_or_a_list_reads__gets_no_warning(client, script):
+    ended = subprocess.run(["sh", "-c", script, "sh", PROGRAM, "sweep", "--dry-run", "--", "f"], env=client.env,
+                           capture_output=True, check=True, text=True)
+    assert (ended.stdout, ended.stderr) == ("f 1\nf 2\n", "")
 
 
 @pytest.mark.parametrize(("line", "ignored"), [
