@@ -164,6 +164,18 @@ def test_with_a_bucket_the_cache_of_workers_is_limited(values, limit):
     assert {pod.env(cluster).get("MILLRACE_BLOB_CACHE_MAX") for pod in cluster.workers} == {limit}
 
 
+@pytest.mark.parametrize(("values", "limit", "volume"), [
+    ({}, "4G", "16Gi"), ({"image": {"tag": "0.3.0"}}, None, "16Gi"),
+    ({"settings": {"MILLRACE_DATA_CACHE_MAX": "0.5TiB"}}, "0.5TiB", "524Gi"),
+    ({"settings": {"MILLRACE_DATA_CACHE_MAX": 10**10}}, "10000000000", "22Gi"),
+])
+def test_the_cache_of_data_fits_into_its_volume(values, limit, volume):
+    cluster = chart({**PYTHON, **values})
+    [pod] = (pod for pod in cluster.workers if pod.env(cluster)["MILLRACE_KINDS"] == "run")
+    assert pod.env(cluster).get("MILLRACE_DATA_CACHE_MAX") == limit
+    assert {"name": "tmp", "emptyDir": {"sizeLimit": volume}} in pod.spec["volumes"]
+
+
 def test_without_keda_it_fails_or_runs_a_fixed_number_of_workers():
     assert re.search("has no KEDA.*helm install keda.*scaling.keda=false", refusal({}, apis=()), re.DOTALL)
     cluster = chart({"scaling": {"keda": False}, "workers": {"kinds": {"spin": {"fixedReplicas": 0}}}}, apis=())

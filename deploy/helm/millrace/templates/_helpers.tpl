@@ -149,3 +149,10 @@ storageClassName: {{ quote . }}
 resources:
   requests: {storage: {{ .size }}}
 {{- end }}
+
+{{/* Takes a size as a setting has it, such as 50G or a number of bytes. Rounds up. */}}
+{{- define "millrace.gibibytes" -}}
+{{- $text := toString . | upper }}
+{{- $scale := get (dict "" 1 "K" 1024 "M" 1048576 "G" 1073741824 "T" 1099511627776) (regexFind "[KMGT]" $text) }}
+{{- divf (mulf (regexFind "[0-9.E+]+" $text) $scale) 1073741824 | ceil | int }}
+{{- end }}

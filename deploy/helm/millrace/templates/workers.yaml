@@ -2,11 +2,13 @@
 A Deployment for each kind. k8s/base/worker.yaml and k8s/components/programs give the reasons for these fields. */ -}}
 {{- $usesS3 := include "millrace.usesS3" . }}
 {{- $hasBucket := .Values.blobs.bucket.url }}
-{{- /* Workers before 0.4.0 would refuse the setting. */}}
-{{- $limitsCache := not (or (hasKey .Values.settings "MILLRACE_BLOB_CACHE_MAX") (regexMatch "^v?0[.][1-3][.]" .Values.image.tag)) }}
+{{- /* Workers before 0.4.0 would refuse the limits for the caches of blobs and data. */}}
+{{- $isOld := regexMatch "^v?0[.][1-3][.]" .Values.image.tag }}
+{{- $limitsCache := not (or (hasKey .Values.settings "MILLRACE_BLOB_CACHE_MAX") $isOld) }}
 {{- $timeLimit := int .Values.timeLimitSeconds }}
 {{- $images := dict "image" "millrace-worker-image" "run" "millrace-worker-python" }}
-{{- $tmpLimits := dict "command" (empty $usesS3 | ternary "4Gi" "16Gi") "run" "16Gi" }}
+{{- $dataGi := include "millrace.gibibytes" (get .Values.settings "MILLRACE_DATA_CACHE_MAX") | max 4 }}
+{{- $tmpLimits := dict "command" (empty $usesS3 | ternary "4Gi" "16Gi") "run" (printf "%dGi" (add 12 $dataGi)) }}
 {{- $lists := dict "command" .Values.commands "run" .Values.python.environments }}
 {{- range $kind, $worker := include "millrace.kinds" . | fromYaml }}
 {{- $role := list "worker" $kind }}
@@ -66,7 +68,7 @@ spec:
             {{- if not (hasKey $.Values.settings "MILLRACE_PACKAGES_CACHE_MAX") }}
             - {name: MILLRACE_PACKAGES_CACHE_MAX, value: 5G}
             {{- end }}
-            {{- if not (hasKey $.Values.settings "MILLRACE_DATA_CACHE_MAX") }}
+            {{- if not (or (hasKey $.Values.settings "MILLRACE_DATA_CACHE_MAX") $isOld) }}
             - {name: MILLRACE_DATA_CACHE_MAX, value: 4G}
             {{- end }}
             {{- else }}
