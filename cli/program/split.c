@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* split.c - finds the sets of similar files that make a program too large.
  *
- * A set is the files of one suffix and size class in one folder. Whether it is data depends on its own size, so an
- * edited script or a new result, which belongs to another set, leaves the archives of data as they are. */
+ * A set is the files of one suffix, mode and size class in one folder. Whether it is data depends on its own size, so
+ * an edited script or a new result, which belongs to another set, leaves the archives of data as they are. */
 #include "cli/program/split.h"
 
 #include <ctype.h>
@@ -13,7 +13,6 @@
 
 #define BASE_MAX (UINT64_C(64) << 20) /* a higher limit for programs does not change what is data */
 #define LARGE_SHARE 64                /* files from this fraction of the base on are a size class of their own */
-#define ROUND_FACTOR 8
 
 struct candidate {
     struct sent_file *file;
@@ -28,7 +27,7 @@ struct candidate {
 struct splitting {
     struct candidate *all; /* owned */
     size_t            count;
-    uint64_t          left_bytes; /* of those that are not data */
+    uint64_t          left_bytes, left_entries; /* of the program's tar */
     int               depth, round;
 };
 
@@ -42,12 +41,20 @@ static bool fits(const struct file_list *list, uint64_t limit)
            file_list_tar_bytes(list, PART_PROGRAM) <= limit;
 }
 
-/* "frame.0001" has none. */
+/* All numbers, as in "frame.0001", are one suffix. */
 static const char *suffix_of(const char *name)
 {
     const char *dot = strrchr(basename(name), '.');
 
-    return dot && !isdigit((unsigned char)dot[1]) ? dot : "";
+    return !dot ? "" : isdigit((unsigned char)dot[1]) ? ".0" : dot;
+}
+
+static void make_data(struct splitting *s, struct candidate *c, size_t set_len)
+{
+    c->round = s->round;
+    c->set_len = set_len;
+    s->left_bytes -= c->bytes;
+    s->left_entries--;
 }
 
 static void add_candidate(struct splitting *s, struct sent_file *file, uint64_t base)
@@ -59,12 +66,8 @@ static void add_candidate(struct splitting *s, struct sent_file *file, uint64_t 
         c.depth += *at == '/';
     if (c.depth > s->depth)
         s->depth = c.depth;
-    if (c.bytes >= base) {
-        c.round = s->round;
-        c.set_len = strlen(file->name);
-    } else {
-        s->left_bytes += c.bytes;
-    }
+    if (c.bytes >= base)
+        make_data(s, &c, strlen(file->name));
     s->all[s->count++] = c;
 }
 
@@ -72,6 +75,8 @@ static void add_candidate(struct splitting *s, struct sent_file *file, uint64_t 
 
 static int compare_types(const struct candidate *a, const struct candidate *b)
 {
+    if (a->file->is_executable != b->file->is_executable)
+        return a->file->is_executable - b->file->is_executable;
     return a->is_large != b->is_large ? a->is_large - b->is_large : strcmp(a->suffix, b->suffix);
 }
 
@@ -108,13 +113,9 @@ static void take_sets(struct splitting *s, uint64_t least, int depth, int deepes
             next++;
         for (const struct candidate *c = first; c < next; c++)
             bytes += !c->round && c->depth <= deepest ? c->bytes : 0;
-        for (struct candidate *c = first; bytes >= least && c < next; c++) {
-            if (c->round || c->depth > deepest)
-                continue;
-            c->round = s->round;
-            c->set_len = len;
-            s->left_bytes -= c->bytes;
-        }
+        for (struct candidate *c = first; bytes >= least && c < next; c++)
+            if (!c->round && c->depth <= deepest)
+                make_data(s, c, len);
     }
 }
 
@@ -180,12 +181,14 @@ int split_files(struct file_list *list, struct split_limits limits)
 
     if (fits(list, limits.program))
         return 0;
+    s.left_bytes = file_list_tar_bytes(list, PART_PROGRAM);
+    s.left_entries = list->count;
     s.all = xcalloc(list->count, sizeof *s.all);
     for (struct sent_file *file = list->files; file < list->files + list->count; file++)
         if (file->part == PART_PROGRAM && !file->contents && !sent_file_is_folder(file))
             add_candidate(&s, file, base);
     qsort(s.all, s.count, sizeof *s.all, by_type);
-    for (uint64_t least = base; s.left_bytes > base / 2; least /= ROUND_FACTOR)
+    for (uint64_t least = base; least && (s.left_bytes > base || s.left_entries > SPLIT_ENTRIES_MAX); least /= 2)
         take_round(&s, least);
     qsort(s.all, s.count, sizeof *s.all, by_set);
     for (int separate = SPLIT_PARTS_MAX - 1; parts < 0 && separate >= 0; separate--)

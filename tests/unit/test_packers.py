@@ -203,9 +203,10 @@ SPLITS = {  # the files besides sim.py, and the patterns in each archive of data
     "in many folders": ({"images/#/a.png": (150, 16)}, ["images/#/a.png"]),
     "above other files": ({"d/#.png": (150, 16), "d/out/a.png": 16}, ["d/#.png"]),
     "one archive for a folder": ({"d/#.png": (150, 16), "d/#.tif": (8, 300)}, ["d/#.png d/#.tif"]),
-    "numbers are no suffix": ({"frame.#": (150, 16)}, ["frame.#"]),
+    "numbers are one suffix": ({"frame.#": (150, 16), "README": 1}, ["frame.#"]),
     "only together too large": ({"a/x.h5": 1200, "b/y.npy": 1200, "c.db": 200}, ["a/x.h5", "b/y.npy"]),
-    "down to half the limit": ({"train/#.png": (150, 16), "test/#.png": (80, 16)}, ["train/#.png", "test/#.png"]),
+    "the rest fits": ({"ref.bin": 3000, "state.db": 1030}, ["ref.bin"]),
+    "the larger set is enough": ({"in/#.csv": (16, 100), "out/#.csv": (6, 100)}, ["in/#.csv"]),
     "more sets than archives": ({f"{name}/x": 400 for name in "abcdefg"}, [*(f"{n}/x" for n in "abcde"), "f/x g/x"]),
     "a set beyond an upload": ({"#.bin": (10, 1000)}, ["#.bin", "#.bin"]),
     "sets share to fit": ({f"{name}/x": 2100 for name in "abcdefghij"},
@@ -221,6 +222,17 @@ def test_data_is_split_off_and_stays_the_same_after_an_edit_and_new_results(pack
     assert sorted(name for tar in tars for name in listing(tar)) == sorted(patterns)
     make_sized({"sim.py": 3, "results/#.png": (5, 8), "out.csv": 2})
     assert list(tars_of(pack(["."], LIMITS)[0]))[1:] == tars[1:]
+
+
+def test_a_compiled_program_is_not_among_data_without_a_suffix(pack):
+    make_sized({"sim": 100, "chr#": (8, 300)})
+    os.chmod("sim", 0o755)
+    assert listing(next(tars_of(pack(["."], LIMITS)[0]))) == ["sim*"]
+
+
+def test_the_rest_fits_although_its_names_need_more_headers(pack):
+    make_sized({"sim.py": 1, "ref.bin": 3000, "é#": (1300, 0)})
+    assert len(next(tars_of(pack(["."], LIMITS)[0]))) <= LIMITS[0]
 
 
 def test_a_program_of_exactly_the_limit_stays_whole(pack):

@@ -411,6 +411,9 @@ def test_public_bucket__is_listed_and_read_without_credentials(fleet, settings, 
     eventually(lambda: fleet.call("GET", f"/objects?prefix={public}/").ok, deadline=30)
     user.map(f"{public}/in", "out", *UPPER)
     assert [file.read_text() for file in (tmp_path / "out").glob("a b+*")] == ["OPEN"]
+    data = "--with", f"{public}/in/", "--with", f"{public}/in/a b+.txt"
+    assert user.run("run", *data, "--", "sh", "-c", "cat in/a* a*").stdout == "openopen"
+    assert "bucket-denied" in user.run("run", "--with", f"{user.url}/a", *UPPER, status=REFUSED).stderr
     assert "bucket-denied" in user.run("run", "-f", f"{user.url}/a", *UPPER, status=REFUSED).stderr
 
 

@@ -100,7 +100,8 @@ def advice_on_data(error: OSError, use: FileUse, version: Sent) -> str | None:
         name = PurePosixPath(path.removeprefix(use.folder + "/"))
         if name in data or name.parent.name and any(name.parent in one.parents for one in data):
             return (f"{name} belongs to large data or an object, which calls can only read. Write to another folder, "
-                    "or change a copy. If it is the result of an earlier run, leave it out of files=.")
+                    "or change a copy. If it is the result of an earlier run, leave it out of files=, or list it in "
+                    ".gitignore.")
     return None
 
 

@@ -81,11 +81,16 @@ def _divide(chosen: Selection, code: dict[str, bool], data: Data) -> bytes:
         if len(whole) <= data.limits.program and entries <= split.ENTRIES_MAX:
             return whole
     least, _ = _tar(chosen, code, {}, without={file.name for file in data.files})
-    parts = split.split(data.files, data.limits, data.limits.program - len(least) - tarfile.RECORDSIZE)
-    taken = {file.name for part in parts for file in part}
-    mtimes = _ordered_times(chosen.entries, taken)
-    data.archives = [DataArchive(part, mtimes) for part in parts]
-    return _tar(chosen, code, mtimes, without=taken)[0]
+    room = min(data.limits.program - len(least) - tarfile.RECORDSIZE, split.BASE_MAX)
+    while True:
+        parts = split.split(data.files, data.limits, room)
+        taken = {file.name for part in parts for file in part}
+        mtimes = _ordered_times(chosen.entries, taken)
+        rest, entries = _tar(chosen, code, mtimes, without=taken)
+        if len(taken) == len(data.files) or len(rest) <= data.limits.program and entries <= split.ENTRIES_MAX:
+            data.archives = [DataArchive(part, mtimes) for part in parts]
+            return rest
+        room //= 2  # the weights lack the PAX headers of names that are not ASCII
 
 
 def _tar(chosen: Selection, code: dict[str, bool], mtimes: dict[str, int],

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Decides which files are data if they do not all fit into a program, and in which archive each travels.
 
-A set is the files of one suffix and size class in one folder. Whether it is data depends on its own size, so an edited
-script or a new result leaves the archives as they are. docs/guide/sending-files.md has the rule.
+A set is the files of one suffix, mode and size class in one folder. Whether it is data depends on its own size, so an
+edited script or a new result leaves the archives as they are. docs/guide/sending-files.md has the rule.
 tests/unit/test_packers.py checks this module and the C client (cli/program/split.c) against the same cases.
 """
 from __future__ import annotations
@@ -10,6 +10,7 @@ from __future__ import annotations
 import math
 import os
 import re
+import stat
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from pathlib import Path
@@ -20,9 +21,8 @@ ENTRIES_MAX = 100_000  # in one tar; the gateway refuses more
 MEMORY_MAX = 1 << 30  # of the files of a program, whose tar is built in memory
 BASE_MAX = 64 << 20  # a higher limit for programs does not change what is data
 LARGE_SHARE = 64  # files from this fraction of the base on are a size class of their own
-ROUND_FACTOR = 8
 BLOCK, END_BYTES, NAME_BYTES = 512, 1024, 100  # of a tar
-SUFFIX = re.compile(r"\.(?![0-9])[^./]*\Z")  # "frame.0001" has none
+SUFFIX = re.compile(r"(?:\.[0-9][^./]*|(\.[^./]*))\Z")  # all numbers, as in "frame.0001", are one suffix
 LARGEST_SHOWN = 3
 
 
@@ -71,11 +71,11 @@ def split(files: Sequence[File], limits: Limits, room: float) -> list[list[File]
     base = least = int(min(limits.program, BASE_MAX))
     files = sorted(files, key=_order)
     sets = [[file] for file in files if file.weight >= base]
-    left = {file: (file.weight >= base // LARGE_SHARE, *SUFFIX.findall(file.name))
+    left = {file: (file.weight >= base // LARGE_SHARE, file.stamp.mode & stat.S_IXUSR, *SUFFIX.findall(file.name))
             for file in files if file.weight < base}
-    while left and _weight(left) > min(base // 2, room):
+    while left and _weight(left) > room:
         sets += _take_round(left, least)
-        least //= ROUND_FACTOR
+        least //= 2
     for separate in reversed(range(PARTS_MAX)):
         parts = _fill_parts(sets, separate, limits.data)
         if len(parts) <= PARTS_MAX and all(_weight(part) + END_BYTES <= limits.data for part in parts):

@@ -12,6 +12,7 @@
 
 #define READABLE (S_IRUSR | S_IRGRP | S_IROTH)
 #define EXECUTABLE (S_IXUSR | S_IXGRP | S_IXOTH)
+#define AGE_S 2 /* of data without a time: a job's copies are a second old, and an index among them must be newer */
 
 static bool set_time(int folder, const char *path, struct stat *s)
 {
@@ -19,7 +20,7 @@ static bool set_time(int folder, const char *path, struct stat *s)
 
     if (fstatat(folder, path, s, AT_SYMLINK_NOFOLLOW))
         return false;
-    times[1] = (struct timespec){s->st_mtime < YEAR_1981 ? time(NULL) : s->st_mtime, shared_mark_ns(s)};
+    times[1] = (struct timespec){s->st_mtime < YEAR_1981 ? time(NULL) - AGE_S : s->st_mtime, shared_mark_ns(s)};
     return !utimensat(folder, path, times, AT_SYMLINK_NOFOLLOW);
 }
 

@@ -43,8 +43,8 @@ static const struct {
      "a job sees only the system's programs and its own files. Send a file with --with, or have the operator add its "
      "folder to \"folders\" of the environment"},
     {DATA, DENIED "|[Rr]ead-only file|readonly database|resource busy|not permitted|cross-device|other links? --",
-     "large sent files, and their folders of over 1,000 entries, are read-only. Write to another name or folder, or "
-     "change a copy: cat FILE > COPY"},
+     "large sent files, and their folders of over 1,000 entries, are read-only. List earlier results in "
+     ".gitignore, write elsewhere, or change a copy: cat FILE > COPY"},
 };
 
 static bool applies(enum when when, struct hint_facts facts)

@@ -245,9 +245,15 @@ static enum err expose_data(const struct data_view *data, const char *root, stru
 
     for (size_t i = 0; data && i < data->place_count; i++) {
         snprintf(path, sizeof path, "%s" SANDBOX_HOME "/" SANDBOX_WORK "/%s", root, data->places[i].path);
-        if (mount(data->places[i].source, path, NULL, MS_BIND, NULL) ||
-            mount_setattr(AT_FDCWD, path, 0, &read_only, sizeof read_only))
+        if (!mount(data->places[i].source, path, NULL, MS_BIND, NULL) &&
+            !mount_setattr(AT_FDCWD, path, 0, &read_only, sizeof read_only))
+            continue;
+        if (errno != ENOSPC)
             return refuse(why, "mounting", data->places[i].path);
+        return fault_set(why, ERR_PARAM,
+                         "the data needs %zu mounts, more than the host's fs.mount-max allows; put its files into "
+                         "subfolders of a few thousand each",
+                         data->place_count);
     }
     return ERR_OK;
 }

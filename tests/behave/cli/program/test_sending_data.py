@@ -121,6 +121,23 @@ def test_data_alone_is_read_only_unless_it_fits_into_a_program(ann):
     assert run(ann, *words).stdout == "two"
 
 
+def test_an_index_is_newer_than_its_data_also_in_the_first_job(ann):
+    Path("data/ref.idx").touch()
+    assert run(ann, "--with", ".", "--", "find", "data/ref.idx", "-newer", "data/ref.bin").stdout == "data/ref.idx\n"
+
+
+def test_a_sweep_that_would_overwrite_its_large_results_names_the_remedy(ann):
+    sweep = "sweep", "--with", ".", "--collect", ".", "--", "sh", "sim.sh", ":::", "a", "b"
+    os.mkdir("results")
+    Path("sim.sh").write_text("yes old | head -c 1500K > results/$1")
+    ann.run(*sweep)
+    Path("sim.sh").write_text("echo new > results/$1")
+    assert "earlier results in .gitignore" in ann.run(*sweep, status=JOB).stderr
+    Path(".gitignore").write_text("results/*")
+    ann.run(*sweep)
+    assert [path.read_text() for path in Path("results").iterdir()] == ["new\n"] * 2
+
+
 def test_a_retry_replaces_the_data(ann):
     name = f"fit-{uuid.uuid4().hex[:8]}"
     Path("sim.sh").write_text("head -c 3 data/ref.bin | grep two")
