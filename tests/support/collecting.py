@@ -35,6 +35,7 @@ CASES = {
                       {f"{LONG}.csv": "1", f"{LONG[:245]}.run-2.csv": "2"}, ".run-2.csv"),
     "read_only": Case([["echo 1 > own"], "chmod a-w own", ["echo 2 > own"]],
                       {"own": "1", "own.run-1": "2"}, "own.run-1"),
+    "executable": Case(["touch x y", ["echo 1 > x; chmod +x x y"], "test -x x; test -x y"], {"x": "1", "y": ""}),
     "file_against_folder": Case([["mkdir x; echo 1 > x/y", "echo 2 > x"]], {"x/y": "1", "x.run-2": "2"}, "x.run-2"),
     "folder_against_file": Case([["echo 1 > x", "mkdir x; echo 2 > x/y"]], {"x": "1", "x.run-2/y": "2"}, "x.run-2"),
     "link_to_a_file_outside": Case(["ln -s ../outside/x own", ["echo 1 > own"]],

@@ -119,8 +119,10 @@ def _entry(file: Written) -> Entry:
 
 def _carry_out(action: str, file: Written, new: Path, path: Path, slot: Slot) -> None:
     old, entry = slot.entry, _entry(file)
-    if action == REPLACE:
-        with suppress(OSError):  # the file system may have no modes
+    with suppress(OSError):  # the file system may have no modes
+        if action != CREATE and file.is_executable and not (mode := path.stat().st_mode) & stat.S_IXUSR:
+            path.chmod(mode | (mode & 0o444) >> 2)
+        if action == REPLACE:
             new.chmod(path.stat().st_mode & 0o777)
     if action != KEEP:
         new.replace(path)
