@@ -19,7 +19,6 @@ struct program_report {
 
     /* Of a sent program that completed. */
     int64_t stderr_bytes;
-    int64_t is_mixed;          /* 1: its stdout counts as stderr */
     int64_t lost, collectable; /* files that it wrote and that no result has; those that collect=1 would return */
     char    lost_names[REPORT_LOST_NAMES][REPORT_NAME_BYTES];
 };

@@ -210,7 +210,7 @@ static void put_remarks(struct buf *out, const struct program_report *report)
     if (report->stderr_bytes > 0) {
         buf_printf(out, ",\"stderr\":{\"bytes\":%lld,\"tail\":", (long long)report->stderr_bytes);
         buf_json_bytes(out, report->output, strnlen(report->output, REPORT_STDERR_BYTES));
-        buf_text(out, report->is_mixed ? ",\"mixed\":true}" : "}");
+        buf_text(out, "}");
     }
 }
 

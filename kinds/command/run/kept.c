@@ -238,8 +238,7 @@ static enum err serve(const struct kept_job *job, int64_t begun_ms, bool *has_di
     enum err      e;
 
     r->task = task;
-    r->tail.len = r->stderr_tail.len = 0;
-    r->stderr_bytes = 0;
+    r->tail.len = 0;
     r->progress = (struct progress){0};
     outlet_open(&answer.outlet, task);
     e = send_job(job);
@@ -248,8 +247,6 @@ static enum err serve(const struct kept_job *job, int64_t begun_ms, bool *has_di
     drain(r->guard.errors, launch_read_errors);
     drain(r->guard.progress, launch_read_progress);
     failure_end_report(r, e);
-    if (!e)
-        remarks_report_stderr(r);
     if (e)
         outlet_drop(&answer.outlet);
     else

@@ -227,18 +227,47 @@ static void publish_output(struct run *r, const char *bytes, size_t len, bool is
     ringbuf_write(r->task->ringbuf, r->task->ringbuf_bytes, bytes, end ? (size_t)(end - bytes) : len);
 }
 
+/* Adds output that is not the result, and may explain a failure. */
+static void log_output(struct run *r, const char *bytes, size_t len)
+{
+    publish_output(r, bytes, len, false);
+    tail_add(&r->tail, bytes, len);
+}
+
+/* The same for output that the record of a completed job reports. */
+static void log_stderr(struct run *r, const char *bytes, size_t len)
+{
+    log_output(r, bytes, len);
+    remarks_add_stderr(r, bytes, len);
+}
+
 static enum err read_stdout(struct run *r)
 {
     char   bytes[READ_BYTES];
     size_t len = read_pipe(&r->guard.out, bytes);
-    bool   has_out = r->command->output != OUTPUT_STDOUT;
+    bool   is_result = r->command->output == OUTPUT_STDOUT;
 
-    publish_output(r, bytes, len, !has_out);
-    if (has_out)
-        tail_add(&r->tail, bytes, len);
-    if (!len || (has_out && !r->launch->collects))
+    if (!len)
         return ERR_OK;
-    return r->launch->collects ? collecting_spool(r, bytes, len) : collect_write(&r->collect, bytes, len);
+    if (is_result)
+        publish_output(r, bytes, len, true);
+    else
+        log_output(r, bytes, len);
+    if (r->launch->collects)
+        return collecting_spool(r, bytes, len);
+    return is_result ? collect_write(&r->collect, bytes, len) : ERR_OK;
+}
+
+/* Earlier stdout is logged first, because the last line is taken for the cause of a failure. */
+static enum err read_stderr(struct run *r)
+{
+    char          bytes[READ_BYTES];
+    size_t        len = read_pipe(&r->guard.errors, bytes);
+    struct pollfd out = {.fd = r->command->output == OUTPUT_STDOUT ? -1 : r->guard.out, .events = POLLIN};
+    enum err      e = len && out.fd >= 0 && poll(&out, 1, 0) > 0 ? read_stdout(r) : ERR_OK;
+
+    log_stderr(r, bytes, len);
+    return e;
 }
 
 size_t launch_read_errors(struct run *r)
@@ -246,9 +275,7 @@ size_t launch_read_errors(struct run *r)
     char   bytes[READ_BYTES];
     size_t len = read_pipe(&r->guard.errors, bytes);
 
-    publish_output(r, bytes, len, false);
-    tail_add(&r->tail, bytes, len);
-    remarks_add_stderr(r, bytes, len);
+    log_output(r, bytes, len);
     return len;
 }
 
@@ -281,16 +308,15 @@ enum err launch_check_memory(struct run *r)
 /* Adds a line (taken) to the program's output. */
 static void note(struct run *r, char *line)
 {
-    publish_output(r, line, strlen(line), false);
-    tail_add(&r->tail, line, strlen(line));
+    log_output(r, line, strlen(line));
     free(line);
 }
 
 /* The same for a line that the record of a completed job reports as standard error. */
 static void warn(struct run *r, char *line)
 {
-    remarks_add_stderr(r, line, strlen(line));
-    note(r, line);
+    log_stderr(r, line, strlen(line));
+    free(line);
 }
 
 /* Called when the program itself has exited. Its leftover processes matter only if a result or state will be read. */
@@ -417,7 +443,7 @@ static enum err follow(struct run *r, struct guard_report *report)
         if (fds[0].revents)
             e = read_stdout(r);
         if (!e && fds[1].revents)
-            (void)launch_read_errors(r);
+            e = read_stderr(r);
         if (fds[3].revents)
             (void)launch_read_progress(r);
         if (fds[4].revents)

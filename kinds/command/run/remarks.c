@@ -71,7 +71,6 @@ void remarks_report_stderr(struct run *r)
     lines = tail_lines(&r->stderr_tail, REPORT_STDERR_BYTES);
     if (!starts_with(lines, JAVA_NOTICE) || strchr(lines, '\n') || r->stderr_bytes > REPORT_STDERR_BYTES) {
         report->stderr_bytes = r->stderr_bytes;
-        report->is_mixed = r->task->process != NULL;
         memcpy(report->output, lines, strlen(lines) + 1);
     }
     free(lines);

@@ -206,10 +206,15 @@ def test_the_notice_of_java_about_our_own_variable_is_not_reported(fleet):
     assert "stderr" not in shell(fleet, notice) and "stderr" in shell(fleet, notice + "; echo oh >&2")
 
 
-def test_each_job_of_a_kept_process_has_its_own_standard_error(fleet):
-    code = SERVE.replace("served += 1", "served += 1; os.write(2, b'first' * (served == 1))")
-    records = [run(fleet, "python3", "-c", code, process="p") for _ in range(2)]
-    assert [record.get("stderr") for record in records] == [{"bytes": 5, "tail": "first", "mixed": True}, None]
+@pytest.mark.parametrize("params", [{}, {"collect": 1}])
+def test_a_failure_with_out_is_explained_by_both_streams(fleet, params):
+    error = run(fleet, "sh", "-c", "seq 99999; echo bad >&2; : {out}; exit 1", **params)["error"]
+    assert error["cause"] == "bad" and error["output"].endswith("99999\nbad")
+
+
+def test_what_a_kept_process_prints_is_not_in_the_record(fleet):
+    record = run(fleet, "python3", "-c", SERVE.replace("served += 1", "served += 1; os.write(1, b'hi')"), process="p")
+    assert record["state"] == "completed" and "stderr" not in record
 
 
 def test_a_groups_results_and_ends_have_the_remarks(fleet):
