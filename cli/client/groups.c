@@ -271,19 +271,24 @@ enum outcome group_watch_look(struct group_watch *w, int wait_s, struct buf *not
     return count_jobs(group, "pending") && mono_ms() >= w->ask_why_ms ? ask_why(w, notice) : EXIT_OK;
 }
 
+enum outcome group_wait_once(struct group_watch *w)
+{
+    struct buf   notice = {0};
+    enum outcome o = group_watch_look(w, WAIT_SECONDS, &notice);
+
+    if (notice.len)
+        complain("%s", notice.data);
+    buf_free(&notice);
+    return o;
+}
+
 enum outcome group_wait(struct group_watch *w)
 {
     enum outcome o = EXIT_OK;
 
     if (!w->is_over && !count_of(w->group, "size") && !strcmp(text_of(w->group, "state"), "open"))
         complain("%s is open, and ends only after it is closed", group_title(w->group));
-    while (!o && !w->is_over) {
-        struct buf notice = {0};
-
-        o = group_watch_look(w, WAIT_SECONDS, &notice);
-        if (notice.len)
-            complain("%s", notice.data);
-        buf_free(&notice);
-    }
+    while (!o && !w->is_over)
+        o = group_wait_once(w);
     return o;
 }

@@ -76,6 +76,9 @@ void group_watch_fini(struct group_watch *w);
  * for a reason that the user should know. */
 enum outcome group_watch_look(struct group_watch *w, int wait_s, struct buf *notice);
 
+/* Looks once, for a few seconds at most, and prints any notice. */
+enum outcome group_wait_once(struct group_watch *w);
+
 /* Looks until is_over. */
 enum outcome group_wait(struct group_watch *w);
 

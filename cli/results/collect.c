@@ -245,6 +245,9 @@ static void print_advice(const struct collection *c)
         fputs("All results are empty. A result is what the program prints or writes to {out}; its other files are "
               "deleted.\n",
               stderr);
+    else if (c->given && !c->output.bytes && !c->output.unpack.with_files && !c->remarks.has_lost)
+        fputs("All results are empty, and no run left a file. Hidden files and those in /tmp are not collected.\n",
+              stderr);
 }
 
 static enum outcome conclude(struct collection *c)
@@ -278,8 +281,7 @@ enum outcome collect_results(struct cli *cli, const json_t *group, const char *t
     group_watch_init(&c.watch, cli, group);
     count = c.size ? c.size : count_jobs(&c, "accepted");
     c.option = unpack_option(options->collect);
-    c.remarks =
-        (struct remarks){.patience = &cli->patience, .remedy = "to get such files, start the sweep with `--collect .`"};
+    c.remarks = (struct remarks){.patience = &cli->patience, .remedy = REMEDY_FOR_SWEEP};
     output_init(&c.output, cli, options, group, count);
     progress_init(&c.progress, isatty(STDERR_FILENO), (size_t)count, 0, 0, mono_ms());
     cli->patience.progress = &c.progress;

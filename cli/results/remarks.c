@@ -4,9 +4,13 @@
 
 #include <stdlib.h>
 
+#include "cli/client/groups.h"
+#include "cli/client/jobs.h"
 #include "cli/progress.h"
 #include "common/member.h"
 #include "common/str.h"
+
+#define ENDS_CHECKED 1000 /* one page, so that a large group costs no more than a small one */
 
 static void put_job(struct buf *out, const json_t *job)
 {
@@ -31,12 +35,13 @@ static void report_lost(const struct remarks *r, const json_t *job, const json_t
     if (collectable)
         buf_printf(&text, "; %s", r->remedy);
     if (collectable < count)
-        buf_printf(&text, "; only files in {out}, or with --collect those below the working directory, can come back");
+        buf_printf(&text, "; only files in {out}, or with --collect those below the working directory, can come back, "
+                          "and no link that is absolute or leads out");
     remark(r->patience, "%s", text.data);
     buf_free(&text);
 }
 
-void remarks_add(struct remarks *r, const json_t *job)
+void remarks_add_lost(struct remarks *r, const json_t *job)
 {
     const json_t *lost = json_object_get(job, "lost");
 
@@ -44,6 +49,30 @@ void remarks_add(struct remarks *r, const json_t *job)
         report_lost(r, job, lost);
         r->has_lost = true;
     }
+}
+
+enum outcome remarks_check_group(struct remarks *r, struct cli *cli, const json_t *group)
+{
+    json_t      *page, *ends;
+    enum outcome o;
+
+    if (r->has_lost || r->checked >= ENDS_CHECKED || !count_of(json_object_get(group, "jobs"), "completed") ||
+        !count_of(group, "size") || group_is_python_map(group))
+        return EXIT_OK;
+    o = call_get(cli, &page, "/groups/%s/ends?after=%lld&limit=%lld", text_of(group, "id"), (long long)r->position,
+                 (long long)(ENDS_CHECKED - r->checked));
+    ends = json_object_get(page, "ends");
+    for (size_t i = 0; i < json_array_size(ends); i++)
+        remarks_add_lost(r, json_array_get(ends, i));
+    r->checked += (int64_t)json_array_size(ends);
+    r->position = count_of(page, "next");
+    json_decref(page);
+    return o;
+}
+
+void remarks_add(struct remarks *r, const json_t *job)
+{
+    remarks_add_lost(r, job);
     if (json_object_get(job, "stderr") && strcmp(text_of(job, "id"), text_of(r->example, "id")) != 0 && !r->noisy++)
         r->example = json_deep_copy(job);
 }
@@ -59,8 +88,7 @@ void remarks_end(struct remarks *r, const char *group)
     put_job(&text, r->example);
     if (r->noisy > 1)
         buf_printf(&text, " and %lld more", (long long)r->noisy - 1);
-    buf_printf(&text, " wrote to standard error%s; `millrace logs %s` shows all of it",
-               json_object_get(output, "mixed") ? " or output" : "", text_of(r->example, "id"));
+    buf_printf(&text, " wrote to standard error; `millrace logs %s` shows it", text_of(r->example, "id"));
     if (r->noisy > 1 && group)
         buf_printf(&text, ", `millrace results %s --json` the last lines of each run", group);
     remark(r->patience, "%s", text.data);

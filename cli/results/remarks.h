@@ -7,6 +7,9 @@
 
 #include "cli/cli.h"
 
+#define REMEDY_FOR_SWEEP "to get such files, start the sweep with `--collect .`"
+#define REMEDY_FOR_JOB "to get such files, use `millrace run --collect .`"
+
 /* Set the first two members and zero the others. */
 struct remarks {
     const struct patience *patience; /* knows the progress bar */
@@ -14,9 +17,17 @@ struct remarks {
     bool                   has_lost; /* and the user was told */
     int64_t                noisy;    /* jobs that wrote to standard error */
     json_t                *example;  /* owned: the first of them */
+    int64_t                checked;  /* ends that remarks_check_group has read */
+    int64_t                position; /* of the last of them */
 };
 
 /* job: a record, or an item of a group's results or ends. Reports the first job that lost a file. */
+void remarks_add_lost(struct remarks *r, const json_t *job);
+
+/* The same for the first jobs of a sweep or array to end. A repeated call reads only new ones. Reports any error. */
+enum outcome remarks_check_group(struct remarks *r, struct cli *cli, const json_t *group);
+
+/* Like remarks_add_lost, and counts standard error for remarks_end. */
 void remarks_add(struct remarks *r, const json_t *job);
 
 /* Reports standard error, and frees the example. group: a name or id for `millrace results`, or NULL. */

@@ -4,6 +4,7 @@
 
 #include <limits.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "cli/client/job_objects.h"
 #include "cli/results/remarks.h"
@@ -14,6 +15,12 @@ enum outcome single_check(const char *collect, const char *file)
     if (collect && is_object(file))
         return give_up(EXIT_USAGE, "with --collect the result cannot go into a bucket; give --out a local file");
     return unpack_check(collect, NULL);
+}
+
+void single_explain_failure(const json_t *record, const char *collect)
+{
+    if (collect && !strcmp(text_of(record, "state"), "failed"))
+        complain("a failed job returns no files; to get them whatever the exit status, run sh -c 'COMMAND || true'");
 }
 
 static enum outcome deliver_archive(struct unpack *u, const json_t *record, const char *file)
@@ -39,8 +46,7 @@ enum outcome single_deliver(struct cli *cli, const json_t *record, const char *a
                             const char *collect)
 {
     const char    *id = text_of(record, "id");
-    struct remarks remarks = {.patience = &cli->patience,
-                              .remedy = "to get such files, use `millrace run --collect .`"};
+    struct remarks remarks = {.patience = &cli->patience, .remedy = REMEDY_FOR_JOB};
     struct unpack  unpack;
     enum outcome   o;
 

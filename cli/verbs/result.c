@@ -32,8 +32,9 @@ static enum outcome fetch(struct cli *cli, const char *id)
     if (cli->is_json)
         form = "application/json";
     if (!o)
-        o = single_deliver(cli, record, line_text(line, ACCEPT_OPTION, form), file && strcmp(file, "-") ? file : NULL,
-                           line_text(line, COLLECT_OPTION, NULL));
+        o = single_deliver(cli, record, line_text(line, ACCEPT_OPTION, form),
+                           file && strcmp(file, "-") != 0 ? file : NULL, line_text(line, COLLECT_OPTION, NULL));
+    single_explain_failure(record, line_text(line, COLLECT_OPTION, NULL));
     json_decref(record);
     return o;
 }

@@ -105,6 +105,7 @@ static enum outcome run(struct cli *cli)
         !count_of(json_object_get(record, job_written(record) ? "written" : "result"), "size"))
         complain("the program ended with status 0, and its result is empty. The result is what it prints, or what it "
                  "writes to {out} if an argument has that; other files are kept only with --collect");
+    single_explain_failure(record, collect);
     json_decref(record);
     json_decref(job);
     return o;

@@ -3,6 +3,7 @@
 #include "cli/client/group_status.h"
 #include "cli/client/groups.h"
 #include "cli/client/jobs.h"
+#include "cli/results/remarks.h"
 
 static enum outcome show(struct cli *cli, const char *id)
 {
@@ -22,7 +23,15 @@ static enum outcome show(struct cli *cli, const char *id)
     return EXIT_OK;
 }
 
-static enum outcome run(struct cli *cli) { return for_each_id(cli, show, group_show); }
+static enum outcome show_group(struct cli *cli, const json_t *group)
+{
+    struct remarks remarks = {.patience = &cli->patience, .remedy = REMEDY_FOR_SWEEP};
+    enum outcome   o = group_show(cli, group);
+
+    return o || cli->is_json ? o : remarks_check_group(&remarks, cli, group);
+}
+
+static enum outcome run(struct cli *cli) { return for_each_id(cli, show, show_group); }
 
 const struct verb verb_status = {
     .name = "status",

@@ -3,17 +3,34 @@
 #include "cli/client/group_status.h"
 #include "cli/client/groups.h"
 #include "cli/client/jobs.h"
+#include "cli/results/remarks.h"
 
 static enum outcome await(struct cli *cli, const char *id)
 {
-    json_t      *record;
-    enum outcome o = job_wait(cli, id, &record);
+    static struct remarks remarks = {.remedy = REMEDY_FOR_JOB}; /* one warning for all ids */
+    json_t               *record;
+    enum outcome          o = job_wait(cli, id, &record);
 
     if (record && cli->is_json)
         print_json(record);
     else if (record)
         print_state(record);
+    remarks.patience = &cli->patience;
+    remarks_add_lost(&remarks, record);
     json_decref(record);
+    return o;
+}
+
+static enum outcome await_sweep(struct group_watch *w)
+{
+    struct remarks remarks = {.patience = &w->cli->patience, .remedy = REMEDY_FOR_SWEEP};
+    enum outcome   o = remarks_check_group(&remarks, w->cli, w->group);
+
+    while (!o && !w->is_over) {
+        o = group_wait_once(w);
+        if (!o)
+            o = remarks_check_group(&remarks, w->cli, w->group);
+    }
     return o;
 }
 
@@ -23,7 +40,7 @@ static enum outcome await_group(struct cli *cli, const json_t *group)
     enum outcome       o;
 
     group_watch_init(&watch, cli, group);
-    o = group_wait(&watch);
+    o = count_of(group, "size") ? await_sweep(&watch) : group_wait(&watch);
     if (!o)
         o = group_show(cli, watch.group);
     if (!o && !group_has_succeeded(watch.group))
@@ -42,9 +59,10 @@ const struct verb verb_wait = {
     .name = "wait",
     .operands = "ID...",
     .summary = "Wait until jobs or groups have ended",
-    .text = "Prints \"ID STATE\" for each, in the order in which they are named, and of a failed job why. For the name\n"
-            "or id of a group it prints what `millrace status` does. The exit status is 0 only if all jobs completed,\n"
-            "and no Python call of a group raised an exception.\n",
+    .text =
+        "Prints \"ID STATE\" for each, in the order in which they are named, and of a failed job why. For the name\n"
+        "or id of a group it prints what `millrace status` does. The exit status is 0 only if all jobs completed,\n"
+        "and no Python call of a group raised an exception.\n",
     .operands_min = 1,
     .operands_max = -1,
     .completes = OPERAND_JOB,

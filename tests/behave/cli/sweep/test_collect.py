@@ -187,6 +187,8 @@ def test_lost_files__are_reported_once_by_each_verb(client, here, name):
         (here / "in" / one).write_text(one)
     script = "echo 1 | tee lost.csv"
     for ended in (sweep(client, f"--name {name}", script, 1, 2), client.run("results", name),
+                  client.run("wait", name), client.run("status", name),
+                  client.run("wait", *re.findall(r'"id":"(.+?)"', client.out("results", name, "--json"))),
                   client.run("run", "--", "sh", "-c", script, input=""),
                   client.run("map", "in", "out", "--", "sh", "-c", script)):
         assert ended.stderr.count("not kept: lost.csv") == 1
@@ -194,14 +196,26 @@ def test_lost_files__are_reported_once_by_each_verb(client, here, name):
     assert ended.stdout == "1\n1\n" and "ran without --collect" in ended.stderr
 
 
-def test_lost_file__is_reported_before_its_result_is_due(client, fleet, name):
+@pytest.mark.parametrize(("words", "printed"), [(["results", "--wait"], "first\n"), (["wait"], "2 of 2 done.\n")])
+def test_lost_file__is_reported_before_its_result_is_due(client, fleet, name, words, printed):
     ann = Caller(fleet, "ann")
     ann.made("POST", f"/groups?name={name}&size=2")
     ann.made("POST", f"/jobs/run?group={name}&index=2&arg=touch&arg=x")
-    with client.start("results", name, "--wait") as process:
+    with client.start(*words, name) as process:
         assert any("not kept: x" in line for line in process.stderr)
         ann.made("POST", f"/jobs/run?group={name}&index=1&arg=echo&arg=first")
-        assert process.communicate(timeout=120)[0] == "first\n"
+        assert process.communicate(timeout=120)[0] == printed
+
+
+def test_failed_run__says_how_to_get_its_files(client, here):
+    words, script = ("run", "--collect", ".", "--", "sh", "-c"), "echo why > log; false"
+    remedy = re.search("returns no files.*'(.*)'", client.run(*words, script, input="", status=JOB).stderr)[1]
+    client.run(*words, remedy.replace("COMMAND", script), input="")
+    assert tree(here) == {"log": "why"}
+
+
+def test_sweep_that_collects_and_prints_nothing__says_so(client):
+    assert "no run left a file" in sweep(client, "--collect .", "touch .RData $TMPDIR/x", 1).stderr
 
 
 def test_standard_error__is_reported_once_by_each_verb(client, here, name):
