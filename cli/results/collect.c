@@ -245,9 +245,6 @@ static void print_advice(const struct collection *c)
         fputs("All results are empty. A result is what the program prints or writes to {out}; its other files are "
               "deleted.\n",
               stderr);
-    else if (c->given && !c->output.bytes && !c->output.unpack.with_files && !c->remarks.has_lost)
-        fputs("All results are empty, and no run left a file. Hidden files and those in /tmp are not collected.\n",
-              stderr);
 }
 
 static enum outcome conclude(struct collection *c)

@@ -126,6 +126,7 @@ static enum err on_begin(void *ctx, const struct untar_entry *entry, struct faul
         return fault_set(why, ERR_BODY, "the archive has a hard link");
     if (!strcmp(entry->path, COLLECTED_RESULT)) {
         r->content = PRINTED;
+        r->unpack->has_output |= entry->size > 0;
     } else if (!strcmp(entry->path, COLLECTED_SENT) && entry->size < sizeof r->sent) {
         r->content = SENT_DIGEST;
         memset(r->sent, 0, sizeof r->sent);
@@ -192,6 +193,7 @@ enum outcome unpack_job(struct unpack *u, const json_t *job, int64_t number, con
     if (!o && !r.is_stopped && (r.why.err || untar_end(r.untar, &r.why)))
         o = give_up(EXIT_AWAY, "the gateway sent a damaged result: %s (job %s)", r.why.detail, text_of(job, "id"));
     u->archives++;
+    u->has_output |= json_object_get(job, "lost") != NULL;
     u->with_files += r.has_files;
     untar_free(r.untar);
     buf_free(&r.subfolder);
@@ -206,6 +208,9 @@ enum outcome unpack_conclude(const struct unpack *u, int64_t results, const char
     if (!u->pattern && u->with_files)
         complain("the files of %lld run%s wait in the fleet; `millrace %s %s --collect .` fetches them",
                  (long long)u->with_files, u->with_files == 1 ? "" : "s", verb, title);
+    if (u->archives && !u->with_files && !u->has_output)
+        complain("no run left a file or printed anything; hidden files, such as .RData, and those in /tmp are not "
+                 "collected");
     if (u->pattern && u->archives < results)
         o = give_up(EXIT_JOB, "%s%s ran without --collect, so no files were kept; start it again with%s",
                     u->archives ? "a part of " : "", title, option);

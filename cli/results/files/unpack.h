@@ -18,6 +18,7 @@ struct unpack {
     struct place place;      /* its folder is the part of the pattern before the placeholders */
     int64_t      archives;   /* jobs that were read */
     int64_t      with_files; /* those of them that have any */
+    bool         has_output; /* one of them has a result, or has lost a file, which is reported anyway */
 };
 
 /* Checks the value of --collect, which may be NULL, before any job is sent. job: for its placeholders; NULL: check the

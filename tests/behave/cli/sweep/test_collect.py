@@ -216,6 +216,7 @@ def test_failed_run__says_how_to_get_its_files(client, here):
 
 def test_sweep_that_collects_and_prints_nothing__says_so(client):
     assert "no run left a file" in sweep(client, "--collect .", "touch .RData $TMPDIR/x", 1).stderr
+    assert "no run left a file" in client.run("run", "--collect", ".", "--", "touch", ".RData", input="").stderr
 
 
 def test_standard_error__is_reported_once_by_each_verb(client, here, name):
