@@ -393,3 +393,15 @@ def test_pace__gives_each_slot_one_job_of_a_few_short_calls(waiting, slots, size
     while sum(jobs) < waiting:
         jobs.append(pace.calls("f", waiting - sum(jobs), slots, len(jobs)))
     assert jobs == sizes
+
+
+def test_a_temporary_file_does_not_count_its_folder_as_written(tmp_path):
+    for name in "work", "tmp/inner":
+        (tmp_path / name).mkdir(parents=True)
+    subprocess.run([PYTHON, "-c", f"""
+import tempfile
+from millrace._worker.watching import Watcher
+watcher = Watcher()
+with tempfile.TemporaryFile(), tempfile.NamedTemporaryFile(dir="{tmp_path}/tmp/inner"):
+    assert watcher.written_outside() == []
+"""], env={"PYTHONPATH": PACKAGE, "TMPDIR": tmp_path / "tmp"}, cwd=tmp_path / "work", check=True)

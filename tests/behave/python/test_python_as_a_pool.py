@@ -111,16 +111,51 @@ with millrace.Executor() as fleet:
 
     def test_any_edit_of_a_function_resets_the_globals(self, run):
         run("""
-import functools, millrace
+import functools, sys, millrace
 def enclose(values):
     return lambda: values
 with millrace.Executor() as fleet:
     for text in ("lambda *, k=%s: k", "lambda k=[%s]: k", "lambda: (lambda: %s)()", "enclose({'k': %s})",
-                 "lambda inner=lambda: %s: inner()", "functools.cache(lambda *, k=%s: k)"):
+                 "lambda inner=lambda: %s: inner()", "functools.cache(lambda *, k=%s: k)",
+                 "lambda *, out=sys.stderr, k=%s: k"):
         for value in "-1", "-2", "-2.0":
             known, compute = {}, eval(text % value)
             assert repr(fleet.submit(lambda: known.setdefault(0, compute())).result()) == repr(compute()), (text, value)
     assert fleet.submit(lambda: compute and known).result() == {0: -2}
+""")
+
+    def test_a_function_that_was_not_edited_resets_nothing(self, run):
+        run("""
+import contextlib, dataclasses, functools, os, random, re, sys, numpy, millrace
+seen = []
+@dataclasses.dataclass
+class Options:
+    sizes: list = dataclasses.field(default_factory=list)
+@contextlib.contextmanager
+def quiet(out=sys.stderr, variables=os.environ, pattern=re.compile("a"), apply=numpy.sin):
+    yield
+@functools.singledispatch
+def add(value):
+    seen.append(value)
+def step(draw=random.random, other=numpy.random.rand, options=Options(), memo={}):
+    with quiet():
+        add(memo.setdefault(draw(), other()))
+    return len(seen)
+with millrace.Executor() as fleet:
+    counts = [fleet.submit(call).result() for call in (step, lambda: step(), step)]
+assert counts == [1, 2, 3], counts
+""")
+
+    def test_a_scratch_file_that_is_read_back_gets_no_warning(self, run):
+        run("""
+import pathlib, tempfile, warnings, millrace
+def through_a_file(text):
+    path = pathlib.Path(tempfile.gettempdir(), "scratch")
+    path.write_text(text)
+    return path.read_text()
+warnings.simplefilter("error", RuntimeWarning)
+with millrace.Executor() as fleet:
+    assert fleet.submit(through_a_file, "a").result() == "a"
 """)
 
     def test_a_lazy_map_keeps_the_globals_of_its_start(self, run):

@@ -31,7 +31,7 @@ from . import hazards
 from .mentions import imports_of
 from .pickling import CACHE, Pickler, is_closure, is_definition, is_in_modules
 from .records import Pinned
-from .state import Settings, variables_of
+from .state import Settings, hidden_generator, variables_of
 
 LOCKS = {type(threading.Lock()): False, type(threading.RLock()): True}  # value: is it reentrant?
 DISPATCHER = getattr(functools.singledispatch(abs), "__code__")
@@ -158,7 +158,7 @@ class DefinitionPickler(Pickler):
             return kind, (), dict(vars(thing))
         if kind is random.SystemRandom:
             return kind, ()
-        if place := hazards.hidden_generator(thing):  # each process seeds its own
+        if place := hidden_generator(thing):  # each process seeds its own
             return rebuild.variable, (*place, kind)
         self._check(thing)
         return self._reduce_named(thing) or super().reducer_override(thing)

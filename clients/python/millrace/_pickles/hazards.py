@@ -14,10 +14,9 @@ from typing import Any
 
 from . import versions
 from .records import Pinned, Report, State
-from .state import Place, fingerprint, variables_of
+from .state import Place, fingerprint, hidden_generator, variables_of
 
 PACKAGE = os.path.dirname(os.path.dirname(__file__)) + os.sep
-HIDDEN_GENERATORS = (("random", "_inst"), ("numpy.random.mtrand", "_rand"))  # used by random(), numpy.random.rand()
 SHARED = ("multiprocessing.shared_memory", "multiprocessing.managers")  # modules whose objects are handles
 OWN_GENERATOR = ("Make the generator inside the function, from a seed that is an argument, or call random.random() or "
                  "numpy.random.random() there.")
@@ -31,15 +30,6 @@ def warn(text: str) -> None:
                             or frame.f_globals.get("__name__", "").startswith(("cloudpickle", "joblib"))):
         level, frame = level + 1, frame.f_back
     warnings.warn(text, RuntimeWarning, stacklevel=level)
-
-
-def hidden_generator(thing: Any) -> tuple[str, str] | None:
-    """Returns (module, name) if thing is a library's global random generator."""
-    if type(thing).__name__ in ("Random", "RandomState"):
-        for module, name in HIDDEN_GENERATORS:
-            if getattr(sys.modules.get(module), name, None) is thing:
-                return module, name
-    return None
 
 
 def check_argument(thing: Any) -> None:

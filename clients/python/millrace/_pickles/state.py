@@ -27,6 +27,7 @@ DECIMAL_FIELDS = "prec", "rounding", "Emin", "Emax", "capitals", "clamp"
 DECIMAL_DEFAULT = (28, "ROUND_HALF_EVEN", -999999, 999999, 1, 0), ("DivisionByZero", "InvalidOperation", "Overflow")
 NUMPY_DEFAULT = {"divide": "warn", "over": "warn", "under": "ignore", "invalid": "warn"}
 ENVIRON_MODULES = "os", "collections.abc", "_collections_abc", "posixpath"  # implement getenv(), expandvars() etc.
+HIDDEN_GENERATORS = (("random", "_inst"), ("numpy.random.mtrand", "_rand"))  # used by random(), numpy.random.rand()
 VALUE_MODULES = "datetime", "decimal", "fractions", "re"  # repr() of their objects shows the value
 
 
@@ -77,6 +78,15 @@ def variables_of(module: str) -> dict[str, Any]:
     found = sys.modules.get(module)
     # vars() would make a lazy module load itself.
     return object.__getattribute__(found, "__dict__") if issubclass(type(found), types.ModuleType) else {}
+
+
+def hidden_generator(thing: Any) -> tuple[str, str] | None:
+    """Returns (module, name) if thing is a library's global random generator."""
+    if type(thing).__name__ in ("Random", "RandomState"):
+        for module, name in HIDDEN_GENERATORS:
+            if getattr(sys.modules.get(module), name, None) is thing:
+                return module, name
+    return None
 
 
 def fingerprints(places: Iterable[Place]) -> dict[Place, int]:

@@ -10,6 +10,7 @@ initializer runs again.
 """
 from __future__ import annotations
 
+import copyreg
 import enum
 import importlib.machinery
 import pickle
@@ -19,6 +20,7 @@ import threading
 import types
 import zlib
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from typing import Any, NamedTuple
 
 from .. import rebuild
@@ -227,7 +229,14 @@ class _CodePickler(_DataPickler):
 
     def reducer_override(self, thing: Any) -> Any:
         reduced = super().reducer_override(thing)
-        return reduced if reduced is NotImplemented else (*reduced, _held_by(thing))
+        if reduced is not NotImplemented:
+            return *reduced, _held_by(thing)
+        if thing is str or type(thing) in copyreg.dispatch_table:
+            return NotImplemented
+        if not state.hidden_generator(thing):  # its state is this process's, not the client's
+            with suppress(Exception):  # a default such as sys.stderr must not hide the others
+                return thing.__reduce_ex__(5)
+        return str, (type(thing).__name__,)
 
 
 def _held_by(thing: Any) -> object:

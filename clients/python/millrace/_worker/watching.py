@@ -188,7 +188,9 @@ class Watcher:
             return
         elif not _is_readable(path):
             self._note_missing(path, frame)
-        elif event != "open" and (frame is caller or frame.f_code.co_name in LISTERS):
+        elif event == "open":
+            self._in_temporary.pop(path, None)  # a file that is read back was for scratch
+        elif frame is caller or frame.f_code.co_name in LISTERS:
             self._note_pattern(path, "*", frame)
 
     def _note_mode(self, path: str, flags: int) -> None:
@@ -201,7 +203,7 @@ class Watcher:
                 self._modes[name] = APPENDED
 
     def _note_write(self, path: str, frame: types.FrameType) -> None:
-        if not (caller := _caller(frame)):
+        if not (caller := _caller(frame)) or _package(caller) == "tempfile":  # it gives open() the name of a folder
             return
         if not _is_readable(folder := os.path.dirname(path)) and not path.startswith(("/dev/", "/proc/")):
             self._note_missing(folder.removeprefix(self.folder + "/"), frame)
