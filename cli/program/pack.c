@@ -34,6 +34,7 @@ struct packing {
     size_t        skipped_count; /* times that a skipped folder was found */
     struct buf    walked;        /* the names of the folders that were read, each with a slash and a NUL */
     struct buf    import_list;   /* the contents of EDITABLE_LIST */
+    bool          is_venv_named; /* the current path of --with is in a .venv */
     bool          is_in_module;  /* the rules for editable installs apply */
     struct fault *why;
 };
@@ -77,13 +78,17 @@ static bool is_skipped(const struct packing *p, const struct stat *s)
     return false;
 }
 
+/* Nobody misses an ignored .venv. uv ignores its contents, by a .gitignore inside. */
+static bool is_in_venv(const char *name) { return starts_with(name, ".venv/") || strstr(name, "/.venv/"); }
+
 /* The name of a module's file may be one that --with does not take, so the notice has its path. */
 static void omit(struct packing *p, const char *path, const char *name, bool is_folder, enum omission_reason reason)
 {
     const char *known = p->is_in_module ? path : name;
     char *full = is_folder ? join(name, "") : xstrdup(name), *shown = is_folder ? join(known, "") : xstrdup(known);
 
-    omitted_add(&p->omitted, full, shown, reason);
+    if (reason != OMITTED_IGNORED || !is_in_venv(full) || p->is_venv_named)
+        omitted_add(&p->omitted, full, shown, reason);
     free(full);
     free(shown);
 }
@@ -224,6 +229,7 @@ static enum err add_named_folder(struct packing *p, const char *path, const char
 
     if (is_dot(path))
         e = real ? read_above(p, real, root_length(real, strlen(real)), &from_top) : io_error(p, ".");
+    p->is_venv_named = strstr(name, ".venv");
     if (!e)
         e = add_folder(p, path, name, from_top ? from_top : "", 0);
     ignore_free(&p->ignore);

@@ -303,6 +303,13 @@ def test_files_that_no_package_lists_are_named_and_not_sent(packer, venv):
     assert b"s3cret" not in packer.files(venv).values()
 
 
+def test_variables_beside_the_scripts_are_not_sent(packer, venv):
+    write(venv / "bin", dict.fromkeys(["postactivate", ".env", "prod.env", "activate~"], "s3cret"))
+    (notice,) = packer.inspect(venv)["notices"]
+    assert ": .env, activate~, prod.env. " in notice.replace(f"{venv}/bin/", "")
+    assert b"s3cret" not in packer.files(venv).values()
+
+
 @pytest.mark.parametrize("name", ["sitecustomize.py", "sitecustomize/__init__.py"])
 def test_a_sitecustomize_gets_a_warning(packer, venv, name):
     write(site_packages(venv), {name: "", "greet/sitecustomize.py": ""})

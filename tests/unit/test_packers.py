@@ -139,6 +139,12 @@ def test_the_archive_has_the_expected_files_and_the_notice_counts_the_omitted_on
     assert notice == (case.notice and f"left out of the program: {case.notice}")
 
 
+def test_an_ignored_venv_is_counted_only_if_it_was_named(pack):
+    make(["a", ".venv/bin/python", "b/.venv/pyvenv.cfg"], {".venv": "*", "b": ".venv"})
+    assert pack(["."])[1] == ""
+    assert ".venv/bin/" in pack(["a", ".venv"])[1]
+
+
 @pytest.mark.parametrize(("tree", "ignores", "paths", "words"), [
     ("a/x b/x", {}, "ROOT/a/x ROOT/b/x", "a/x and .*b/x would have the same name"),
     ("a/d/x b/d/x", {}, "ROOT/a/d ROOT/b/d", "a/d/x and .*b/d/x would have the same name"),

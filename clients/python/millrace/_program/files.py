@@ -139,7 +139,12 @@ class Selection:
         real = functools.cache(os.path.realpath)
         added = {(real(path.parent), path.name) for path in (*self.entries.values(), *self._folders)}
         return {name: reason for name, (reason, path) in self._omitted.items()
-                if name in names and (real(path.parent), path.name) not in added}
+                if name in names and (real(path.parent), path.name) not in added
+                and not (reason == IGNORED and self._is_in_unnamed_venv(name))}
+
+    def _is_in_unnamed_venv(self, name: str) -> bool:
+        """Nobody misses an ignored .venv. uv ignores its contents, by a .gitignore inside."""
+        return "/.venv/" in f"/{name}" and not any(".venv" in named and name.startswith(named) for named in self._named)
 
     def _walk(self, folder: Path, prefix: str, rules: list[ignore.Rule] | None,
               omitted: Omitted) -> Iterator[tuple[str, Path]]:

@@ -23,6 +23,9 @@ from .omitted import Omitted
 MODULE_END = re.compile(r"(/__init__)?(\.pyc?|(\.[\w-]+)?\.so)$")
 # Files that the tools for virtual environments add. The host brings its own interpreter.
 OWN_SCRIPT = re.compile(r"(python|pypy|\U0001d70bthon)[\d.]*t?|(de)?activate(_this)?(\.\w+)?|pydoc\.bat", re.IGNORECASE)
+HOOK_SCRIPT = re.compile(r"(pre|post)(de)?activate")  # virtualenvwrapper's; people export their passwords there
+# Likely to hold secrets: hidden files, lists of variables, and edited copies of the scripts above.
+PRIVATE_SCRIPT = re.compile(r"\..*|.*\.env|(pre|post)?(de)?activate(\.\w+)*~?")
 OWN_MODULES = "_virtualenv.pth", "_virtualenv.py"
 RESERVED_NAMES = "manifest.json", "pyvenv.cfg"  # a wheel's data could have them
 # Metadata about this one installation. direct_url.json can hold a password.
@@ -150,6 +153,8 @@ class Contents:
             name, path = f"bin/{file}", f"{folder}/{file}"
             if OWN_SCRIPT.fullmatch(file) or name in self._files or not os.path.isfile(path):
                 continue
+            if HOOK_SCRIPT.fullmatch(file) or PRIVATE_SCRIPT.fullmatch(file) and not os.access(path, os.X_OK):
+                continue  # unless a RECORD lists it
             self._add_tree(name, path)
             self._files[name] = self._files[name]._replace(is_executable=True)
             with open(path, "rb") as script:

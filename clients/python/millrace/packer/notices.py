@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 
 from . import ignore, layers
-from .contents import OWN_SCRIPT, Contents
+from .contents import HOOK_SCRIPT, OWN_SCRIPT, Contents
 from .editable import is_inside
 from .entry import PYTHON_FOLDER, SITE
 
@@ -55,8 +55,8 @@ def _unlisted(contents: Contents) -> Iterator[str]:
     paths = [path for prefix in contents.prefixes for path in _children(prefix)]
     while paths:
         name = contents.name_of(path := paths.pop())
-        is_own = name.startswith("bin/") and OWN_SCRIPT.fullmatch(name[4:]) or name == "lib64" and os.path.islink(path)
-        if name in known or is_own:
+        is_own = name.startswith("bin/") and (OWN_SCRIPT.fullmatch(name[4:]) or HOOK_SCRIPT.fullmatch(name[4:]))
+        if name in known or is_own or name == "lib64" and os.path.islink(path):
             continue
         if name in parents:
             paths += _children(path)
