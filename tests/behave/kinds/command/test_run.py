@@ -286,9 +286,10 @@ def test_program_can_write_only_to_its_own_folder(fleet):
 def test_program_cannot_see_or_kill_other_processes(fleet):
     other = submit(fleet, "sleep", "60").json()["id"]
     fleet.wait_state(other, "in-progress")
-    seen = python(fleet, "import os; print(sorted(int(p) for p in os.listdir('/proc') if p.isdigit()))")
-    assert seen == "[1, 2]\n"
-    python(fleet, "import os, signal\nfor pid in range(3, 40000):\n try: os.kill(pid, 9)\n except OSError: pass")
+    seen = python(fleet, "import os; print({int(p) for p in os.listdir('/proc') if p.isdigit()} - {os.getpid()})")
+    assert seen == "{1}\n"
+    python(fleet, "import os\nfor pid in {*range(2, 40000)} - {os.getpid()}:\n"
+                  " try: os.kill(pid, 9)\n except OSError: pass")
     assert fleet.job(other)["state"] == "in-progress"
     fleet.call("DELETE", f"/jobs/{other}")
 
