@@ -12,7 +12,7 @@ from typing import NamedTuple
 class Case(NamedTuple):
     steps: list
     files: dict  # the whole folder afterwards, as from tree()
-    told: str = ""  # a name that the last sweep's warning has; "": there is no warning
+    told: str = ""  # a text that the last sweep's warning has; "": there is no warning
 
 
 LONG = "n" * 251
@@ -20,7 +20,15 @@ LONG = "n" * 251
 CASES = {
     "new": Case([["mkdir -p a/b; echo 1 > a/b/x", "mkdir a; : > 'a/y z'"]], {"a/b/x": "1", "a/y z": ""}),
     "sent": Case(["echo 0 > x", ["echo 1 >> x"]], {"x": "0\n1"}),
-    "collected": Case([["echo 1 > own"], ["echo 2 > own"]], {"own": "2"}),
+    "collected": Case(["echo 1 > x", ["cat x > own"], "echo 2 > x", ["cat x > own"]], {"own": "2", "x": "2"}),
+    "collected_and_sent": Case([["echo 1 >> x"], ["echo 2 >> x"]], {"x": "1\n2"}),
+    "equal_appends": Case(["echo 0 > x", ["echo 1 >> x"] * 3], {"x": "0\n1"}, "x, which has it only once"),
+    "equal_rewrites": Case(["echo 0 > x", ["echo 123 > x"] * 2], {"x": "123"}),
+    "appends_of_two_sweeps": Case([["echo 1 >> x", "echo 2 >> x"], ["echo 3 >> x", "echo 4 >> x"]],
+                                  {"x": "1\n3", "x.run-2": "2", "x.run-2-2": "1\n4"}, "x.run-2-2"),
+    "equal_copy": Case([["echo 1 > own", "echo 2 > own"]] * 2, {"own": "1", "own.run-2": "2"}, "own.run-2"),
+    "copy_in_a_renamed_folder": Case(["touch own", ["mkdir own; echo 1 > own/x"], ["mkdir own; echo 2 > own/x"]],
+                                     {"own": "", "own.run-1/x": "1", "own.run-1/x.run-1": "2"}, "x.run-1"),
     "edited": Case([["echo 1 > own.txt"], "echo mine > own.txt", ["echo 2 > own.txt"]],
                    {"own.txt": "mine", "own.run-1.txt": "2"}, "own.run-1.txt"),
     "equal_local": Case(["echo 1 > own", ["echo 1 > own"]], {"own": "1"}),
@@ -28,7 +36,7 @@ CASES = {
     "two_runs": Case(["echo 0 > x", ["echo 1 > x", "echo 2 > x", "echo 3 > x"]],
                      {"x": "1", "x.run-2": "2", "x.run-3": "3"}, "x.run-2"),
     "two_runs_again": Case([["echo 1 > own", "echo 2 > own"], ["echo 1 > own", "echo 3 > own"]],
-                           {"own": "1", "own.run-2": "3"}, "own.run-2"),
+                           {"own": "1", "own.run-2": "2", "own.run-2-2": "3"}, "own.run-2-2"),
     "both_names_taken": Case(["echo a > own; echo b > own.run-1", ["echo 1 > own"]],
                              {"own": "a", "own.run-1": "b", "own.run-1-2": "1"}, "own.run-1-2"),
     "long_name": Case([[f"echo 1 > {LONG}.csv", f"echo 2 > {LONG}.csv"]],

@@ -11,6 +11,7 @@
 #include "cli/interrupt.h"
 #include "cli/results/files/folders.h"
 #include "common/hex.h"
+#include "common/job/job.h"
 #include "common/str.h"
 #include "common/sys/io.h"
 
@@ -48,12 +49,39 @@ struct ledger_entry ledger_entry(const char *path, const char *digest, const cha
     return entry;
 }
 
+struct ledger_job ledger_job(const char *id, const char *command)
+{
+    struct ledger_job job = {0};
+
+    if (strlen(id) == JOB_ID_BYTES - 1 && id[14] == '7') { /* a UUID of version 7 starts with its time */
+        read_hex(id, job.created, 4);
+        read_hex(id + 9, job.created + 4, 2);
+        read_hex(id + 14, job.created + 6, 2);
+    }
+    if (command)
+        hash_text(command, job.command, sizeof job.command);
+    return job;
+}
+
+bool ledger_is_newer(const struct ledger_job *one, const struct ledger_job *other)
+{
+    return *other->created && memcmp(one->created, other->created, sizeof one->created) > 0;
+}
+
+bool ledger_is_other_command(const struct ledger_job *one, const struct ledger_job *other)
+{
+    static const unsigned char unknown[sizeof one->command];
+
+    return memcmp(one->command, unknown, sizeof unknown) != 0 && memcmp(other->command, unknown, sizeof unknown) != 0 &&
+           memcmp(one->command, other->command, sizeof unknown) != 0;
+}
+
 bool ledger_has_digest(const struct ledger_entry *entry, const char *digest)
 {
     char hex[SHA256_HEX_BYTES];
 
     hex_write(hex, entry->digest, sizeof entry->digest);
-    return !strcmp(hex, digest);
+    return starts_with(digest, hex);
 }
 
 bool ledger_is_same_source(const struct ledger_entry *one, const struct ledger_entry *other)
@@ -135,7 +163,7 @@ void ledger_close(const struct ledger *l)
 
 /* ---- digests ---- */
 
-static bool add_contents(struct sha256 *sum, const char *path)
+static bool add_contents(struct sha256 *sum, const char *path, uint64_t left)
 {
     char        bytes[READ_BYTES];
     struct stat st;
@@ -150,18 +178,22 @@ static bool add_contents(struct sha256 *sum, const char *path)
     fd = !lstat(path, &st) && S_ISREG(st.st_mode) ? open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC) : -1;
     if (fd < 0)
         return false;
-    while ((len = read(fd, bytes, sizeof bytes)) > 0 && !interrupt_count())
+    while ((len = read(fd, bytes, left < sizeof bytes ? left : sizeof bytes)) > 0 && !interrupt_count()) {
         sha256_add(sum, bytes, (size_t)len);
+        left -= (uint64_t)len;
+    }
     close(fd);
     return len == 0;
 }
 
-void ledger_digest(const char *path, char out[SHA256_HEX_BYTES])
+void ledger_digest(const char *path, char out[SHA256_HEX_BYTES]) { ledger_digest_start(path, UINT64_MAX, out); }
+
+void ledger_digest_start(const char *path, uint64_t len, char out[SHA256_HEX_BYTES])
 {
     struct sha256 *sum = sha256_new();
 
     *out = '\0';
-    if (add_contents(sum, path))
+    if (add_contents(sum, path, len))
         sha256_hex(sum, out);
     sha256_free(sum);
 }

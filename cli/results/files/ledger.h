@@ -14,9 +14,16 @@
 
 #define LEDGER_BUCKET_ENTRIES 16
 
+/* The job that wrote a file. Numbers, here and below, are big endian, so that memcmp orders them. */
+struct ledger_job {
+    unsigned char created[8], command[7];
+};
+
 struct ledger_entry {
-    unsigned char key[16], digest[32], source[8];
-    unsigned char writer[8]; /* big endian, so that memcmp orders it */
+    unsigned char     key[16], digest[16];
+    struct ledger_job job;
+    unsigned char     extends_sent;
+    unsigned char     source[8], writer[8];
 };
 
 /* Start with a zeroed struct. The file is opened at the first use. */
@@ -31,6 +38,13 @@ struct ledger {
  * writer say where the contents come from, such as a group and a number within it. */
 struct ledger_entry ledger_entry(const char *path, const char *digest, const char *source, uint64_t writer);
 
+/* id: of its group, or of a single job. command: any text that identifies its command line, or NULL. */
+struct ledger_job ledger_job(const char *id, const char *command);
+
+/* Both are false if that is unknown of either job. */
+bool ledger_is_newer(const struct ledger_job *one, const struct ledger_job *other);
+bool ledger_is_other_command(const struct ledger_job *one, const struct ledger_job *other);
+
 bool ledger_has_digest(const struct ledger_entry *entry, const char *digest);
 bool ledger_is_same_source(const struct ledger_entry *one, const struct ledger_entry *other);
 
@@ -42,5 +56,8 @@ void                ledger_close(const struct ledger *l);
 
 /* Computes the digest of a regular file, or of a link's own text. It is "" for anything else, and after an error. */
 void ledger_digest(const char *path, char out[SHA256_HEX_BYTES]);
+
+/* Like ledger_digest, for the first len bytes of a file. */
+void ledger_digest_start(const char *path, uint64_t len, char out[SHA256_HEX_BYTES]);
 
 #endif

@@ -21,7 +21,19 @@
 #define FILE_BITS 20      /* of place.writer; an archive has fewer entries */
 #define EXTENSION_MAX 100 /* bytes; a longer end of a name is no extension */
 
-enum trouble { NO_TROUBLE, TWO_RUNS, LOCAL_FILE, READ_ONLY, NO_FOLDER, BAD_VALUE, BAD_LINK, NOT_WRITTEN };
+enum trouble {
+    NO_TROUBLE,
+    TWO_RUNS,
+    LOCAL_FILE,
+    READ_ONLY,
+    NO_FOLDER,
+    KEPT_COPY,
+    BAD_VALUE,
+    BAD_LINK,
+    NOT_WRITTEN,
+    EQUAL_APPENDS,
+    REPLACED
+};
 
 static const struct {
     const char *cause, *remedy;
@@ -32,6 +44,7 @@ static const struct {
     [READ_ONLY] = {"is read-only", "Make it writable to have it replaced"},
     [NO_FOLDER] = {"is a file, or a link that --collect does not follow",
                    "Move it away, or collect into another folder"},
+    [KEPT_COPY] = {"is from an earlier conflict", "Delete the copies that you do not need"},
 };
 
 static bool is_first(struct place *p, enum trouble trouble)
@@ -124,6 +137,7 @@ static void enter_folder(struct place *p, const char *name)
         char *path = candidate(p, name, attempt);
 
         real = try_folder(p, path);
+        p->is_renamed |= attempt > 0;
         if (real && attempt)
             report_conflict(p, NO_FOLDER, name, path);
         free(path);
@@ -246,6 +260,7 @@ static void forget_file(struct place *p)
     p->temporary = p->path = NULL;
     p->sum = NULL;
     p->error = 0;
+    p->is_renamed = false;
 }
 
 /* ---- the final name ---- */
@@ -295,7 +310,56 @@ static int replace(const struct place *p, const char *path)
     return replace_file(p->temporary, path);
 }
 
-static enum trouble take_existing(struct place *p, const struct attempt *a)
+/* Whether the current file starts with the local one, and that is the sent one. */
+static bool extends_sent(const struct place *p, const struct attempt *a, const char *local, off_t size)
+{
+    char        start[SHA256_HEX_BYTES];
+    struct stat st;
+
+    if (strcmp(local, a->sent) != 0 || lstat(p->temporary, &st) || st.st_size <= size)
+        return false;
+    ledger_digest_start(p->temporary, (uint64_t)size, start);
+    return !strcmp(start, local);
+}
+
+/* For a file that the run did not get. Running a command line again is meant to replace its files. */
+static void report_replaced(struct place *p, const struct attempt *a)
+{
+    bool is_newer = ledger_is_newer(&a->stored.job, &p->job);
+
+    if ((is_newer || ledger_is_other_command(&a->stored.job, &p->job)) && is_first(p, REPLACED))
+        remark(&p->cli->patience,
+               "%s%s came from %s and is now replaced, as further files may be. To keep both, collect each into its "
+               "own folder%s",
+               p->folder, p->path, is_newer ? "a newer job" : "another command line",
+               is_newer ? "" : "; to append to a file, send it with --with");
+}
+
+static enum trouble take_different(struct place *p, struct attempt *a, const char *local, const struct stat *st)
+{
+    enum trouble trouble = p->is_renamed ? KEPT_COPY : check_replace(a, local, st->st_mode);
+
+    if (trouble)
+        return trouble;
+    a->wanted.extends_sent = extends_sent(p, a, local, st->st_size);
+    p->error = replace(p, a->path);
+    if (!p->error && strcmp(local, a->sent) != 0 && !ledger_is_same_source(&a->stored, &a->wanted))
+        report_replaced(p, a);
+    return NO_TROUBLE;
+}
+
+static void take_equal(struct place *p, struct attempt *a)
+{
+    a->wanted.extends_sent = a->stored.extends_sent && ledger_has_digest(&a->stored, a->digest) &&
+                             ledger_is_same_source(&a->stored, &a->wanted);
+    if (a->wanted.extends_sent && compare_writers(a) && is_first(p, EQUAL_APPENDS))
+        remark(&p->cli->patience,
+               "several runs added the same text to their copies of %s%s, which has it only once. Let them print it, "
+               "or give each run its own file",
+               p->folder, p->path);
+}
+
+static enum trouble take_existing(struct place *p, struct attempt *a)
 {
     char         local[SHA256_HEX_BYTES];
     struct stat  st = {0};
@@ -303,10 +367,10 @@ static enum trouble take_existing(struct place *p, const struct attempt *a)
 
     ledger_digest(a->path, local);
     p->error = interrupt_count() ? EINTR : lstat(a->path, &st) ? errno : 0;
-    if (!p->error && strcmp(local, a->digest) != 0) {
-        trouble = check_replace(a, local, st.st_mode);
-        p->error = trouble ? 0 : replace(p, a->path);
-    }
+    if (!p->error && strcmp(local, a->digest) != 0)
+        trouble = take_different(p, a, local, &st);
+    else if (!p->error)
+        take_equal(p, a);
     if (!trouble && !p->error && p->is_executable && S_ISREG(st.st_mode) && !(st.st_mode & S_IXUSR))
         (void)chmod(a->path, st.st_mode | (st.st_mode & 0444) >> 2); /* not every file system has modes */
     return trouble;
@@ -318,6 +382,7 @@ static enum trouble try_name(struct place *p, const char *path, const char *dige
         .path = path, .digest = digest, .sent = sent, .wanted = ledger_entry(path, digest, p->source, p->writer)};
     enum trouble trouble;
 
+    a.wanted.job = p->job;
     a.stored = ledger_lock(&p->ledger, &a.wanted);
     p->error = rename_to_new(p->temporary, path);
     trouble = p->error == EEXIST ? take_existing(p, &a) : NO_TROUBLE;
@@ -336,6 +401,7 @@ static void choose_name(struct place *p, const char *digest, const char *sent)
     for (int attempt = 1; trouble; attempt++) {
         free(path);
         path = candidate(p, base_name(p), attempt);
+        p->is_renamed = true;
         trouble = try_name(p, path, digest, "");
     }
     if (!p->error)
@@ -345,8 +411,9 @@ static void choose_name(struct place *p, const char *digest, const char *sent)
 
 /* ---- the interface ---- */
 
-void place_start_run(struct place *p, int64_t run)
+void place_start_run(struct place *p, int64_t run, struct ledger_job job)
 {
+    p->job = job;
     p->run = run;
     p->writer = (uint64_t)run << FILE_BITS;
 }

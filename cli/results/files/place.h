@@ -21,8 +21,11 @@ struct place {
     struct ledger ledger;
     unsigned      told;     /* a bit for each kind of trouble */
     int64_t       failures; /* files that could not be written */
-    int64_t       run;      /* the number of the current run */
-    uint64_t      writer;   /* the run and the file's place in it */
+
+    /* ---- the current run */
+    struct ledger_job job;
+    int64_t           run;    /* its number */
+    uint64_t          writer; /* the run and the file's place in it */
 
     /* ---- the current file */
     struct buf     parent;    /* real path, with a slash at the end */
@@ -31,9 +34,10 @@ struct place {
     struct sha256 *sum;       /* owned; not NULL while fd is open */
     int            fd, error;
     bool           is_executable;
+    bool           is_renamed; /* a conflict gave it, or a folder above it, another name */
 };
 
-void place_start_run(struct place *p, int64_t run);
+void place_start_run(struct place *p, int64_t run, struct ledger_job job);
 
 /* path, which replaces the entry's own, may be any text: it is taken as relative, and ".." becomes "__". */
 void place_begin(struct place *p, const char *path, const struct untar_entry *entry);

@@ -174,6 +174,19 @@ bool unpack_is_archive(const json_t *job)
            !strcmp(text_of(json_object_get(job, "result"), "content_type"), COLLECTED_TYPE);
 }
 
+/* A run of a sweep is known by the sweep's command and its values, a single job by its arguments. */
+static struct ledger_job identify(const struct unpack *u, const json_t *job)
+{
+    const json_t *args = count_of(job, "index") ? NULL : json_object_get(json_object_get(job, "params"), "arg");
+    char *words = json_dumps(*u->command ? json_object_get(job, "values") : args, JSON_ENCODE_ANY | JSON_SORT_KEYS);
+    char *command = words ? xprintf("%s\n%s", u->command, words) : NULL;
+    struct ledger_job known = ledger_job(u->place.source, command);
+
+    free(command);
+    free(words);
+    return known;
+}
+
 enum outcome unpack_job(struct unpack *u, const json_t *job, int64_t number, const struct buf *archive,
                         const struct sink *printed)
 {
@@ -183,7 +196,7 @@ enum outcome unpack_job(struct unpack *u, const json_t *job, int64_t number, con
     enum outcome                        o = u->pattern ? fill(u->pattern, &values, &r.subfolder) : EXIT_OK;
 
     r.untar = untar_new(&callbacks, &r);
-    place_start_run(&u->place, number);
+    place_start_run(&u->place, number, identify(u, job));
     if (!o && archive)
         (void)feed(&r, archive->data, archive->len);
     else if (!o)

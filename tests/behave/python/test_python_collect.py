@@ -120,9 +120,20 @@ def test_a_later_call_replaces_a_file_unless_it_may_have_appended(here, told):
             executor.submit(Path("a").write_text, text).result()
             assert Path("a").read_text() == text
         for text in "1", "2":
-            assert list(executor.map(os.system, [f"echo {text} > b"])) == [0] and not told()
+            assert list(executor.map(os.system, [f"echo {text} > b"])) == [0]
+            assert ("b came from earlier calls" in told()) == (text == "2")
         executor.submit(os.system, "echo 3 >> b").result()
     assert tree(here) == {"a": "2", "b": "2", "b.run-1": "3"} and "appended" in told()
+
+
+def test_an_older_map_replaces_a_file_with_a_warning(here, told):
+    for name in "older", "newer":
+        with millrace.Executor(collect=".") as executor:
+            list(executor.map(Path("a").write_text, [name], name=name))
+    assert not told()
+    with millrace.Executor(collect=".") as executor:
+        list(executor.attach("older"))
+    assert tree(here) == {"a": "older"} and "a came from a newer job" in told()
 
 
 def test_later_calls_read_collected_files_and_a_sent_file_has_one_name(here, told):
@@ -209,7 +220,8 @@ def test_a_folder_that_cannot_be_written_fails_the_constructor_or_the_call():
 
 def test_no_name_leads_outside_and_a_late_part_does_not_shorten_a_file(here):
     def place(name, data):
-        Folder(here).place(Written(name, 0, "id", 1, 7, "a", None, hashlib.sha256(data).hexdigest(), len(data)), [data])
+        file = Written(name, 0, "id", 1, 7, "a", None, hashlib.sha256(data).hexdigest(), len(data))
+        Folder(here).place(file, [data])
     for name in "../a", f"{here}/a", "a/../../b", ".git/config":
         with pytest.raises(OSError, match="no name for"):
             place(name, b"")

@@ -165,6 +165,8 @@ class Collector:
                 add_note(error, f"The call has run, but its file {file.name} cannot be written to {self._folder.path}.")
                 done.errors.setdefault(file.call, error)
                 continue
+            if placed.loss:
+                notices.setdefault(("", placed.loss), placed.loss.format(self._folder.path / placed.name))
             if placed.cause:
                 notices.setdefault((file.source, placed.cause), f"{file.name} was collected as {placed.name} in "
                                    f"{self._folder.path}: {placed.cause}. Further such files are named likewise.")

@@ -15,11 +15,15 @@ from contextlib import contextmanager, suppress
 from typing import IO, NamedTuple
 
 BUCKETS, BUCKET_BYTES = 32768, 1024
-ENTRY = struct.Struct(">16s32s8sII")  # the key, then an Entry
+DIGEST_BYTES = 16
+ENTRY = struct.Struct(">16s16s8s7s?8sII")  # the key, then an Entry
 
 
 class Entry(NamedTuple):
-    digest: bytes
+    digest: bytes  # its first DIGEST_BYTES
+    created: bytes  # the time in the source's id, or zeros
+    command: bytes  # only the C client knows one
+    extends_sent: bool
     source: bytes  # the start of its SHA-256
     mark: int  # 0 from the C client
     run: int

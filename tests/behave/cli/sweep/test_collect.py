@@ -110,6 +110,21 @@ def test_retry__adds_its_files_and_replaces_none_of_another_run(client, here, na
         assert tree(here / "got") == {"x": "b", "x.run-1": "a"}
 
 
+def test_files_of_another_command_line__are_replaced_with_one_warning(client, here):
+    script = "od -N8 /dev/urandom | tee -a x y"
+    for value, count in ("a", 0), ("a", 0), ("b", 1):
+        for ended in (client.run("run", "--collect", "r", "--", "sh", "-c", script, value, input=""),
+                      sweep(client, "--collect s", script, value)):
+            assert ended.stderr.count("now replaced") == ended.stderr.count("another command line") == count
+
+
+def test_file_of_a_newer_job__is_replaced_with_a_warning(client, here, name):
+    old, _ = (sweep(client, f"--name {name}{n} --collect .", "od -N8 /dev/urandom | tee x", 1) for n in "12")
+    for count in 1, 0:
+        assert client.run("results", f"{name}1", "--collect", ".").stderr.count("x came from a newer job") == count
+        assert (here / "x").read_text() == old.stdout
+
+
 def test_file_edited_after_it_was_sent__is_kept(client, here):
     (here / "x").write_text("sent")
     started = sweep(client, "-d --with x --collect .", "echo $1 > x", "run")
