@@ -146,6 +146,30 @@ with millrace.Executor() as fleet:
 assert counts == [1, 2, 3], counts
 """)
 
+    def test_a_cache_that_the_client_fills_is_no_edit(self, run):
+        run("""
+import millrace
+seen, counts = [], []
+def memoize(function):
+    cache = {}
+    def cached(*args):
+        cache[repr(args), 0] = value = function(*args)
+        return value
+    return cached
+@memoize
+def square(x, memo={}, *, log=[]):
+    log.append(x)
+    memo[x] = x * x
+def step(x):
+    seen.append(square(x))
+    return len(seen)
+with millrace.Executor() as fleet:
+    for x in range(3):
+        counts += fleet.map(lambda y, x=x: step(x), [0])
+        square(x)
+assert counts == [1, 2, 3], counts
+""")
+
     def test_a_scratch_file_that_is_read_back_gets_no_warning(self, run):
         run("""
 import pathlib, tempfile, warnings, millrace

@@ -25,6 +25,7 @@ from typing import Any, NamedTuple
 
 from .. import rebuild
 from .._pickles import pickling, state
+from .memos import without_memos
 
 Key = tuple[str, str]  # the qualified name of a class or function ("" for the module), and a name in it
 
@@ -241,8 +242,11 @@ class _CodePickler(_DataPickler):
 
 def _held_by(thing: Any) -> object:
     if isinstance(thing, types.FunctionType) and pickling.is_definition(thing):
-        cells = [*map(_contents, thing.__closure__ or ())]
-        return _constants(thing.__code__), cells, thing.__defaults__, thing.__kwdefaults__
+        code = thing.__code__
+        held = [*zip(code.co_freevars, map(_contents, thing.__closure__ or ())),
+                *zip(reversed(code.co_varnames[:code.co_argcount]), reversed(thing.__defaults__ or ())),
+                *(thing.__kwdefaults__ or {}).items()]
+        return _constants(code), without_memos(code, held)
     if isinstance(thing, property):
         return thing.fget, thing.fset, thing.fdel
     if isinstance(thing, struct.Struct):
