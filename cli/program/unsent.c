@@ -103,8 +103,17 @@ static bool warn_of_word(const struct sent_program *program, const char *const *
     return warn_of_path(program, word) || (equals && warn_of_path(program, equals + 1));
 }
 
+/* Whether the program opens none of its arguments. */
+static bool takes_only_text(const char *program)
+{
+    return !strcmp(program, "echo") || !strcmp(program, "printf") || !strcmp(program, "basename") ||
+           !strcmp(program, "dirname");
+}
+
 bool unsent_warn(const struct sent_program *program, const char *const *words)
 {
+    if (*words && takes_only_text(*words))
+        return false;
     for (size_t i = 0; words[i]; i++)
         if (warn_of_word(program, words, i))
             return true;

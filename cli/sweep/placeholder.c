@@ -224,7 +224,8 @@ enum err placeholder_resolve(const struct grid *g, const char *word, unsigned co
     if (e || p->column != NO_COLUMN ||
         !(is_mistake(word, p->at, p->len) || resembles_placeholder(g, word, p->at, p->len)))
         return e;
-    return placeholder_refuse(g, p->at, p->len, "stands for nothing", why);
+    return placeholder_refuse(g, p->at, p->len,
+                              starts_with(p->at, "{#}") ? "is written {index} here" : "stands for nothing", why);
 }
 
 /* Within a longer text, {} may be JSON. */

@@ -55,7 +55,7 @@ def test_other_braces__stay_text(client):
     (["f", "{2}", ":::", "a"], "the placeholders of this sweep are {1}, {index}"),
     (["f", "--seed={sed}", ":::", "a"], "{sed} stands for nothing"),
     (["f", "out{1:03d}.csv", ":::", "a"], "{1:03d} stands for nothing"),
-    (["f", "{#}.png", ":::", "a"], "{#} stands for nothing; the placeholders of this sweep are {1}, {index}"),
+    (["f", "{#}.png", ":::", "a"], "{#} is written {index} here; the placeholders of this sweep are {1}, {index}"),
     (["f", "gpu{%}", ":::", "a"], "{%} stands for nothing"),
     (["f", "{-1}", ":::", "a"], "{-1} stands for nothing"),
     (["f", "{.}", ":::", "a", ":::", "b"], "does not say which value"),
@@ -98,6 +98,11 @@ def test_likely_slip__gets_a_warning(client, tmp_path, words, warning):
     (tmp_path / "fit.py").touch()
     assert warning in client.run("sweep", "--dry-run", "--", *words, cwd=tmp_path).stderr
     assert not client.run("sweep", "--dry-run", "--with", ".", "--", "f", "fit.py", ":::", "-v", cwd=tmp_path).stderr
+
+
+def test_local_file_that_is_only_printed__gets_no_warning(client, tmp_path):
+    (tmp_path / "f").touch()
+    assert not client.run("sweep", "--dry-run", "--", "echo", ":::", "f", cwd=tmp_path).stderr
 
 
 def test_command_without_dashes_before_it__is_told_so(client):
