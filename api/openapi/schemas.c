@@ -131,7 +131,7 @@ const struct schema gateway_schemas[] = {
     {"LostFiles", "Files that a sent program wrote, and that were deleted when its job completed.",
      FIELDS({"count", "integer", ""}, {"collectable", "integer", "How many of them `collect=1` would have returned."},
             {"names", "text[]", "Up to three, relative to the working directory."})},
-    {"StandardError", "What the sent program of a completed job wrote to standard error.",
+    {"StandardError", "What the sent program or the builder of a completed job wrote to standard error.",
      FIELDS({"bytes", "integer", ""}, {"tail", "text", "The last lines."})},
     {"Attempt", "One run of a job.",
      FIELDS({"number", "integer", "After an attempt that was requeued, the next has the same number."},

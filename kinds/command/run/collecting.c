@@ -106,7 +106,8 @@ enum err collecting_finish(struct run *r, int out)
     tar.prefix = COLLECTED_OUT;
     tar.lost_prefix = "{out}/";
     if (!e && has_out_files)
-        e = written_tar_add(&tar, out, ".", &(struct written_origin){.sent = r->origin.sent});
+        e = written_tar_add(&tar, out, ".",
+                            &(struct written_origin){.sent = r->origin.sent, .has_mounts = r->origin.has_mounts});
     if (!e)
         e = tar_end(put, &r->collect);
     return e == ERR_RESULT_LARGE ? refuse_size(r->task) : e;
@@ -123,7 +124,9 @@ enum err collecting_save(void *ctx, tar_put_fn *put_bytes, void *put_ctx, struct
     enum err           e = written_tar_add(&tar, r->folder.fd, SANDBOX_WORK, &r->origin);
 
     tar.prefix = SAVED FOLDER_OUT "/";
-    return e ? e : written_tar_add(&tar, r->folder.fd, FOLDER_OUT, &(struct written_origin){0});
+    return e ? e
+             : written_tar_add(&tar, r->folder.fd, FOLDER_OUT,
+                               &(struct written_origin){.has_mounts = r->origin.has_mounts});
 }
 
 enum err collecting_restore(void *ctx, int state, struct fault *why)

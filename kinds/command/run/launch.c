@@ -513,10 +513,10 @@ static enum err run_to_end(struct run *r)
         e = collect_output_folder(r);
     else if (!e && r->launch->collects)
         e = collecting_finish(r, -1);
-    if (!e && r->launch->is_sent) {
+    if (!e && r->launch->is_sent)
         remarks_report_lost(r);
+    if (!e && r->launch->sandbox) /* also of a build */
         remarks_report_stderr(r);
-    }
     if (err_class(e) == ERR_CLASS_TRANSIENT)
         (void)state_save(&r->state, &(struct fault){0}); /* the next attempt resumes from this state */
     return e;
@@ -535,6 +535,11 @@ enum err launch_start(struct run *r, struct task *task, const struct launch *lau
                       .spool = {.rest = -1}};
     r->origin.sent = launch->sandbox ? launch->sandbox->program : NULL;
     r->origin.copy_time = time(NULL) - 1; /* no write of the program can result in this mtime */
+    if (launch->sandbox && launch->sandbox->data) {
+        r->origin.data = launch->sandbox->data->entries;
+        r->origin.data_count = launch->sandbox->data->entry_count;
+        r->origin.has_mounts = sandbox_has_namespaces(launch->sandbox);
+    }
     r->memory_max = r->command->memory_max > task->memory_max ? r->command->memory_max : task->memory_max;
     if (task->memory)
         r->memory_max = task->memory;

@@ -94,6 +94,20 @@ static bool is_ignored(const struct walk *w)
     return false;
 }
 
+/* For an entry with the mark of data: false if the job has renamed or linked it to this path. */
+static bool is_data_in_place(const struct walk *w, const struct stat *now)
+{
+    static char path[FOLDER_PATH_BYTES + PATH_MAX];
+    struct stat cached;
+
+    for (int i = 0; i < w->origin->data_count; i++) {
+        snprintf(path, sizeof path, "%s/%s", w->origin->data[i].path, w->path);
+        if (!lstat(path, &cached) && (w->origin->has_mounts || !S_ISREG(now->st_mode) || cached.st_ino == now->st_ino))
+            return true;
+    }
+    return false;
+}
+
 static enum err visit(struct walk *w, int folder, int sent, const char *name)
 {
     struct written_entry entry = {WRITTEN_FILE, w->path, name, NULL, folder, sent};
@@ -103,8 +117,12 @@ static enum err visit(struct walk *w, int folder, int sent, const char *name)
         return ERR_OK;
     if (fstatat(folder, name, &s, AT_SYMLINK_NOFOLLOW)) /* such as in a folder without the x bit */
         return w->fn(w->ctx, &entry);
-    if (file_is_shared(&s) || (S_ISDIR(s.st_mode) && has_shared_time(&s)))
+    if (has_shared_time(&s) && is_data_in_place(w, &s))
         return ERR_OK;
+    if (w->origin->has_mounts && file_is_shared(&s) && !S_ISLNK(s.st_mode)) {
+        entry.type = WRITTEN_CLOSED_FOLDER;
+        return w->fn(w->ctx, &entry);
+    }
     if (S_ISDIR(s.st_mode))
         return visit_folder(w, entry, sent < 0 ? -1 : openat(sent, entry.name, OPEN_FOLDER));
     if (S_ISLNK(s.st_mode))

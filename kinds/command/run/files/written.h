@@ -2,7 +2,7 @@
 /* written.h - finds what a program has written below a folder, by comparing it with the files that were sent.
  *
  * A copy of a sent file starts with an mtime in the past (copy.h), so a write changes it however coarse the clock is.
- * Hidden names, __pycache__, pipes, sockets and shared data (shared.h) are ignored. No symlink is followed, and no list
+ * Hidden names, __pycache__, pipes, sockets and data at its own path are ignored. No symlink is followed, and no list
  * is kept in memory. */
 #ifndef MILLRACE_COMMAND_WRITTEN_H
 #define MILLRACE_COMMAND_WRITTEN_H
@@ -11,12 +11,13 @@
 #include <time.h>
 
 #include "common/err.h"
+#include "kinds/command/run/files/cache.h"
 
 enum written_type {
     WRITTEN_FILE,
     WRITTEN_LINK,
     WRITTEN_EMPTY_FOLDER,
-    WRITTEN_CLOSED_FOLDER /* unreadable, or nested too deeply */
+    WRITTEN_CLOSED_FOLDER /* unreadable, or nested too deeply; also a mount point of data that was moved */
 };
 
 /* Borrowed during the callback. */
@@ -33,6 +34,10 @@ struct written_origin {
     const char        *sent;      /* the folder of the sent files; NULL: none */
     time_t             copy_time; /* as given to copy_folder; 0: they were not copied here, so every file is new */
     const char *const *ignored;   /* paths that are neither entered nor reported; NULL-terminated, or NULL */
+
+    const struct cached *data; /* borrowed: the large data in the folder (data.h) */
+    int                  data_count;
+    bool                 has_mounts; /* outside the sandbox, the data is then only empty mount points */
 };
 
 typedef enum err written_fn(void *ctx, const struct written_entry *entry);

@@ -133,6 +133,15 @@ class TestInBothSandboxes:
         with tarfile.open(fileobj=io.BytesIO(fleet.result(job).content)) as tar:
             assert {name for name in tar.getnames() if not name.startswith(".")} == {"in/ref.fai", "filled/copy"}
 
+    def test_renamed_data_is_collected_or_reported(self, fleet):
+        data = upload(fleet, {"in/ref": b"x", "a": b"a", "b": b"b"})
+        job = submit(fleet, "mv in moved; ln a link && mv -f a b; true", data, collect=1)
+        text_of(fleet, job)
+        with tarfile.open(fileobj=io.BytesIO(fleet.result(job).content)) as tar:
+            files = {name: tar.extractfile(name).read() for name in tar.getnames() if not name.startswith(".")}
+        lost = fleet.call("GET", f"/jobs/{job}", headers=KEY).json().get("lost", {}).get("count")
+        assert (files, lost) in [({"moved/ref": b"x", "link": b"a", "b": b"a"}, None), ({}, 1)]
+
     def test_kept_process_serves_only_jobs_with_its_data(self, fleet):
         serve = ["python3", "-c", SERVE.replace("os.environ.get('A')", "open('ref').read()")]
         found = [printed(fleet, serve, upload(fleet, {"ref": text}), process="p") for text in (b"a", b"a", b"b")]
