@@ -95,6 +95,7 @@ enum err message_feed(struct submit *s, const char *bytes, size_t len, struct fa
     bool     is_build = s->kind_id == KIND_ID_run && build_format(s->args);
     enum err e = is_build ? build_scan_feed(&s->build_scan, bytes, len, why) : ERR_OK;
 
+    s->builds_toml = is_build && strcmp(build_format(s->args), "requirements") != 0;
     return e ? e : body_feed(s->body, bytes, len, why);
 }
 

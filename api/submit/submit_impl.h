@@ -77,6 +77,7 @@ struct submit {
     struct taken            input; /* owned, from READ to BUILD */
     struct submit_objects   objects;
     struct build_scan       build_scan;   /* of the body of a build */
+    bool                    builds_toml;  /* a build of anything but a requirements.txt */
     struct spill           *spill;        /* owned: the blobs that arrived with the job */
     struct msg             *msg;          /* owned */
     struct fault           *withheld;     /* owned: an error in the input that waits for ACCESS */

@@ -11,6 +11,7 @@
 #include "common/job/job.h"
 
 #define SILENT_WAIT "?wait=1" /* a build that takes longer is announced */
+#define WARNING_PREFIX "build warning: "
 
 static enum outcome submit(struct cli *cli, const struct package_list *list, const char *environment, json_t **job)
 {
@@ -43,6 +44,14 @@ static void report_failure(const char *path, json_t *record)
              strcmp(text_of(record, "state"), "cancelled") ? "failed" : "was cancelled", text_of(record, "id"),
              *cause ? ": " : "", cause);
     print_error_output(stderr, error, OUTPUT_INDENT);
+}
+
+static void report_warning(const json_t *record)
+{
+    const char *line = strstr(text_of(json_object_get(record, "stderr"), "tail"), WARNING_PREFIX);
+
+    if (line)
+        complain("%s", line + strlen(WARNING_PREFIX));
 }
 
 /* *record is owned. */
@@ -120,6 +129,8 @@ static enum outcome build_for_any(struct cli *cli, const json_t *candidates, con
     }
     if (o == EXIT_JOB)
         report_failure(name_of(packages), is_due_to_list(last) ? first : last);
+    if (!o)
+        report_warning(last);
     if (!o && *chosen)
         complain("%s cannot be built for the environment %s (job %s), so the jobs run in %s; --env %s saves that build",
                  name_of(packages), text_of(json_array_get(candidates, 0), "name"), text_of(first, "id"),

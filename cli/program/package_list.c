@@ -219,7 +219,7 @@ static enum outcome read_script_or_requirements(const char *path, struct package
     return o;
 }
 
-/* A lock lacks the project's scripts, so they follow it as comments. Nothing else of pyproject.toml is sent. */
+/* A lock lacks the project's scripts, so they follow it as comments. */
 static void put_scripts(const char *lock, struct buf *out)
 {
     char      *path = resolve(lock, "pyproject.toml");
@@ -237,12 +237,42 @@ static void put_scripts(const char *lock, struct buf *out)
     free(path);
 }
 
+/* With these comments the builder can tell a stale lock. None are sent with a URL, which may have a password. */
+static void put_dependencies(const char *lock, struct buf *out)
+{
+    char      *path = resolve(lock, "pyproject.toml");
+    struct buf text = {0}, found = {0};
+    char      *rest = textfile_read(path, LIST_MAX, &text, &(struct fault){0}) ? NULL : text.data;
+    bool       is_inside = false, is_complete = false;
+    int        number = 0;
+
+    for (const char *line; rest && !is_complete && (line = text_next_line(&rest, &number));) {
+        int len = (int)strcspn(line, "#");
+
+        while (len && strchr(BLANKS, line[len - 1]))
+            len--;
+        if (*line == '[') {
+            is_inside = starts_with(line, "[project]");
+        } else if (is_inside && len && (found.len || starts_with(line, "dependencies"))) {
+            buf_printf(&found, "\n#project %.*s", len, line);
+            is_complete = line[len - 1] == ']';
+        }
+    }
+    if (found.len && !strstr(found.data, "://"))
+        buf_printf(out, "%s", found.data);
+    buf_free(&found);
+    buf_free(&text);
+    free(path);
+}
+
 static enum outcome read_document(const char *path, struct package_list *list)
 {
     enum outcome o = read_text(path, &list->text);
 
     if (!o && (!strcmp(list->format, "lock") || !strcmp(list->format, "pylock")))
         put_scripts(path, &list->text);
+    if (!o && !strcmp(list->format, "lock"))
+        put_dependencies(path, &list->text);
     return o ? o : check_no_password(path, list->text.data);
 }
 

@@ -11,7 +11,7 @@ import re
 from pathlib import Path
 from typing import Any
 
-from . import requirements
+from . import requirements, stale
 from .documents import check_platform, check_python, list_of, load, table
 from .errors import BuildError
 from .requirements import OWN_ENVIRONMENT, Project, Request, marker_of, name_of, quote, validate
@@ -37,6 +37,9 @@ def read_lock(text: str, uv: Uv) -> Request:
     request = _read_export(uv.export_lock("--no-default-groups", "--no-emit-project"), packages, uv)
     if "editable" in own["source"]:
         request.projects.insert(0, _project(own, ".", text))
+    if changed := stale.changed_dependencies(own, text):
+        request.warning = (f"uv.lock and pyproject.toml differ in {quote(changed[0])}, and jobs get what is locked; "
+                           "run `uv lock`")
     return request
 
 

@@ -38,6 +38,9 @@ def read_script(text: str, uv: Uv) -> Request:
     check_python(header.get("requires-python", ""), "the script", uv)
     request = _read_dependencies(header, table(header, "tool", "uv"), uv)
     # Release 0.3.0 accepts the name of an index that only the user's machine knows.
+    if ignored := [name for name, url in request.sources.items() if not url]:
+        request.warning = (f"the script does not define the index of {quote(ignored[0])}, so any of the fleet's is "
+                           "used; add its [[tool.uv.index]]")
     request.sources = {name: url for name, url in request.sources.items() if url}
     return request
 

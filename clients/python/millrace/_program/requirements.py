@@ -100,7 +100,8 @@ def _read_file(path: Path) -> Requirements:
                                 '["pandas==2.2.3"]')
     if form := _document_form(path):
         scripts = _script_lines(path) if form in ("lock", "pylock") else ()
-        return Requirements(str(path), form, _text_of(path) + "".join(scripts))
+        dependencies = _dependency_lines(path) if form == "lock" else ""
+        return Requirements(str(path), form, _text_of(path) + "".join(scripts) + dependencies)
     suffix = path.suffix.lower()
     if remedy := OTHER_FORMATS.get(path.name) or OTHER_FORMATS.get(suffix):
         raise ValueError(f"the fleet cannot build from {path}: {remedy}")
@@ -123,13 +124,27 @@ def _document_form(path: Path) -> str | None:
 
 
 def _script_lines(lock: Path) -> Iterator[str]:
-    """A lock lacks the project's scripts, so they follow it as comments. Nothing else of pyproject.toml is sent."""
+    """A lock lacks the project's scripts, so they follow it as comments."""
     is_inside = False
     for line in map(str.strip, _text_if_readable(lock.with_name("pyproject.toml")).split("\n")):
         if line.startswith("["):
             is_inside = line.startswith("[project.scripts]")
         elif is_inside and (entry := line.partition("#")[0]):
             yield f"\n#project.scripts {entry}"
+
+
+def _dependency_lines(lock: Path) -> str:
+    """With these comments the builder can tell a stale lock. None are sent with a URL, which may have a password."""
+    found, is_inside = "", False
+    for raw in _text_if_readable(lock.with_name("pyproject.toml")).split("\n"):
+        line = raw.partition("#")[0].strip()
+        if line.startswith("["):
+            is_inside = line == "[project]"
+        elif is_inside and line and (found or line.startswith("dependencies")):
+            found += f"\n#project {line}"
+            if line.endswith("]"):
+                break
+    return "" if "://" in found else found
 
 
 def _expand(text: str, folder: Path, including: tuple[Path, ...], is_constraint: bool = False) -> Iterator[str]:

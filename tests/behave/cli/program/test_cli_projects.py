@@ -128,7 +128,27 @@ def test_the_default_index_is_searched_last(user):
 
 def test_a_script_may_name_an_index_that_it_does_not_define(user):
     user.write({"fit.py": script('dependencies = ["base"]\n[tool.uv]\nsources.base.index = "ours"')})
-    assert user.run("fit.py")[0] == "base-1.0"
+    output, said = user.run("fit.py")
+    assert output == "base-1.0" and said.count("[[tool.uv.index]]") == 1
+
+
+def test_only_a_stale_lock_gets_a_warning(user):
+    text = PROJECT + """dependencies = [  # why
+    "Base (<3.0, >=01.5)",
+    "twin >=1.0-RC1 ; python_version > '3'", "cloudpickle",
+]
+optional-dependencies.more = ["model"]
+"""
+    user.write({"pyproject.toml": text})
+    user.uv("lock")
+    assert user.run("uv.lock")[1] == ""
+    for old, new, name in ("<3.0", "<2", "base"), ('"Base', "#", "base"), ("# why", '"tensor",', "tensor"):
+        user.write({"pyproject.toml": text.replace(old, new)})
+        output, said = user.run("uv.lock")
+        assert "base-2.0" in output and said.count(f"differ in '{name}'") == 1
+    code = "import millrace\nwith millrace.Executor(packages='uv.lock') as fleet: fleet.submit(abs, 1).result()"
+    ended = subprocess.run([PYTHON, "-c", code], env=user.env, capture_output=True, text=True, check=True)
+    assert ended.stderr.count("differ in 'tensor'") == 1
 
 
 def locked(fleet, name, version, more="", host=None):
