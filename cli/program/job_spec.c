@@ -11,7 +11,7 @@
 #include "cli/client/fetch.h"
 #include "cli/client/job_batch.h"
 #include "cli/client/job_objects.h"
-#include "cli/program/slips.h"
+#include "cli/program/habits.h"
 #include "cli/program/unsent.h"
 #include "common/base64.h"
 #include "common/str.h"
@@ -134,7 +134,7 @@ void job_spec_free(struct job_spec *spec)
 
 void job_spec_warn(const struct sent_program *program, const char *const *words)
 {
-    slips_shell_syntax(words, strings_count((char *const *)words));
+    habits_shell_syntax(words, strings_count((char *const *)words));
     unsent_warn(program, words);
     while (*words && strcmp(*words, ":::") != 0)
         words++;

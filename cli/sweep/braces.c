@@ -7,7 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "cli/program/slips.h"
+#include "cli/program/habits.h"
 #include "cli/sweep/sweep.h"
 #include "common/str.h"
 
@@ -68,7 +68,7 @@ static bool is_suspect(const struct sweep *s, const char *word, const struct pla
     if (placeholder_is_perl_operand(word, p->at) || strstr(p->at, ".format("))
         return false;
     if (p->len == 2)
-        return !slips_has_own_braces(s->cli->line.program) && !is_literal(word, p->at);
+        return !habits_has_own_braces(s->cli->line.program) && !is_literal(word, p->at);
     if (placeholder_is_for_worker(p->at, p->len) || strcspn(inside, " ,\"$") < p->len - 2)
         return false;
     if (*rest == '}')

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/program/slips.h"
+#include "cli/program/habits.h"
 #include "cli/program/unsent.h"
 #include "cli/sweep/sweep.h"
 #include "common/str.h"
@@ -114,8 +114,8 @@ void sweep_warn(struct sweep *s)
     warn_of_lost_values(s);
     warn_of_missing_names(s);
     sweep_warn_of_braces(s);
-    slips_shell_syntax(line->program, s->word_count);
-    slips_task_variable(line, line_has(line, ARRAY) || line_has(line, TABLE) ? "{index}" : "{1}");
+    habits_shell_syntax(line->program, s->word_count);
+    habits_task_variable(line, line_has(line, ARRAY) || line_has(line, TABLE) ? "{index}" : "{1}");
     for (size_t i = s->word_count; line->program[i]; i++)
         if (is_own_option(line->program[i]))
             complain("%s is taken as a value; the options of sweep come before the \"--\"", line->program[i]);
@@ -127,8 +127,8 @@ void sweep_warn_of_unread_input(const struct sweep *s)
     char *of_parent = xprintf("/proc/%d/fd/0", (int)getppid());
 
     if (!s->reads_stdin && !program_reads_stdin(&s->program) &&
-        (line_has(&s->cli->line, ARRAY) || !slips_is_same_file(of_parent, "/dev/stdin")))
-        slips_unread_input("to make its lines a list, add `:::: -` at the end");
+        (line_has(&s->cli->line, ARRAY) || !habits_is_same_file(of_parent, "/dev/stdin")))
+        habits_unread_input("to make its lines a list, add `:::: -` at the end");
     free(of_parent);
 }
 

@@ -10,7 +10,7 @@
 #include "cli/program/job_spec.h"
 #include "cli/program/pack.h"
 #include "cli/program/package_list.h"
-#include "cli/program/slips.h"
+#include "cli/program/habits.h"
 #include "cli/query.h"
 
 #define OLD_PROGRAM "the program is used as it was sent before"
@@ -257,7 +257,7 @@ static enum outcome send_given(struct cli *cli, struct map_options *o, const str
 
     if (!outcome) {
         job_spec_warn(program, cli->line.program);
-        slips_sweep_placeholder(cli->line.program, "{in} or {out}");
+        habits_sweep_placeholder(cli->line.program, "{in} or {out}");
     }
     free(command); /* its first word may have changed */
     sources->files = *program->id ? join_files(program->with) : xstrdup("");

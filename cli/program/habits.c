@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* slips.c - recognizes the habits of other tools in a command. */
-#include "cli/program/slips.h"
+/* habits.c - recognizes the habits of other tools in a command. */
+#include "cli/program/habits.h"
 
 #include <ctype.h>
 #include <fcntl.h>
@@ -33,7 +33,7 @@ static bool is_among(const char *word, const char *const *list)
     return *list;
 }
 
-bool slips_has_own_braces(const char *const *words)
+bool habits_has_own_braces(const char *const *words)
 {
     for (; *words; words++)
         for (const char *const *user = brace_users; *user; user++)
@@ -42,7 +42,7 @@ bool slips_has_own_braces(const char *const *words)
     return false;
 }
 
-bool slips_is_same_file(const char *path, const char *other)
+bool habits_is_same_file(const char *path, const char *other)
 {
     struct stat a, b;
 
@@ -70,13 +70,13 @@ static bool is_ordinary_argument(const char *const *words, size_t i)
         operand--;
     if (is_among(basename(words[operand]), searchers) || is_among(basename(*words), calculators))
         return true;
-    if (*words[i] == ';' && slips_has_own_braces(words))
+    if (*words[i] == ';' && habits_has_own_braces(words))
         return true;
     return strchr("|;", *words[i]) && *before == '-' &&
            (is_among(before, separator_options) || strstr(before, "sep") || strstr(before, "delim"));
 }
 
-void slips_shell_syntax(const char *const *words, size_t count)
+void habits_shell_syntax(const char *const *words, size_t count)
 {
     if (count == 1 && strchr(*words, ' ') && access(*words, F_OK))
         complain("no shell splits '%.200s', so all of it is the program's name; write -- sh -c 'LINE'", *words);
@@ -144,7 +144,7 @@ static bool is_set(const struct line *line, const char *text, const char *name)
     return is_found;
 }
 
-void slips_task_variable(const struct line *line, const char *placeholder)
+void habits_task_variable(const struct line *line, const char *placeholder)
 {
     char       *text = read_command(line->program);
     const char *found = NULL;
@@ -162,9 +162,9 @@ void slips_task_variable(const struct line *line, const char *placeholder)
 
 /* ---- GNU parallel ---- */
 
-void slips_sweep_placeholder(const char *const *words, const char *placeholder)
+void habits_sweep_placeholder(const char *const *words, const char *placeholder)
 {
-    if (slips_has_own_braces(words))
+    if (habits_has_own_braces(words))
         return;
     for (; *words; words++)
         for (const char *const *braces = sweep_placeholders; *braces; braces++)
@@ -175,7 +175,7 @@ void slips_sweep_placeholder(const char *const *words, const char *placeholder)
 }
 
 /* A file that is partly read belongs to the caller, such as a loop with `read`. */
-void slips_unread_input(const char *remedy)
+void habits_unread_input(const char *remedy)
 {
     struct stat st;
     int         bytes = 0;

@@ -1,29 +1,29 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* slips.h - warns of commands that were written for a shell, GNU parallel or Slurm, and mean something else here.
+/* habits.h - warns of commands that were written for a shell, GNU parallel or Slurm, and mean something else here.
  *
  * Each may be intended, so none is refused. A list of words ends with NULL. */
-#ifndef MILLRACE_CLI_SLIPS_H
-#define MILLRACE_CLI_SLIPS_H
+#ifndef MILLRACE_CLI_HABITS_H
+#define MILLRACE_CLI_HABITS_H
 
 #include "cli/cli.h"
 
 /* Warns of an operator such as | among the first `count` words, or of a whole line in the first one. */
-void slips_shell_syntax(const char *const *words, size_t count);
+void habits_shell_syntax(const char *const *words, size_t count);
 
 /* Warns if the command, or a script that it names, reads SLURM_ARRAY_TASK_ID or the like, and nothing sets that.
  * placeholder: the one that has the job's number. */
-void slips_task_variable(const struct line *line, const char *placeholder);
+void habits_task_variable(const struct line *line, const char *placeholder);
 
 /* Warns of {} or {1} in a verb that has only `placeholder`. */
-void slips_sweep_placeholder(const char *const *words, const char *placeholder);
+void habits_sweep_placeholder(const char *const *words, const char *placeholder);
 
 /* Warns if the standard input has unread data. Reads none, and waits at most 50 ms for a pipe. */
-void slips_unread_input(const char *remedy);
+void habits_unread_input(const char *remedy);
 
 /* True if the command uses a program that gives {} a meaning, as find -exec does. */
-bool slips_has_own_braces(const char *const *words);
+bool habits_has_own_braces(const char *const *words);
 
 /* True if both paths lead to one file. */
-bool slips_is_same_file(const char *path, const char *other);
+bool habits_is_same_file(const char *path, const char *other);
 
 #endif
