@@ -83,8 +83,8 @@ def test_a_healthy_long_poll_is_not_reported(gateway, start):  # noqa: F811
 
 
 def test_the_cleanup_after_ctrl_c_does_not_wait_for_a_held_request(gateway, start):  # noqa: F811
-    gateway.answers = [says(201, {"id": ID, "size": 2}), held(COMPLETED), held(COMPLETED)]
+    gateway.answers = [problem(404, "not-found"), says(201, {"id": ID, "size": 2}), held(COMPLETED), held(COMPLETED)]
     process = start("submit spin --array 1-2 --name fits")
-    eventually(lambda: len(gateway.calls) == 2)
+    eventually(lambda: len(gateway.calls) == 3)
     process.send_signal(signal.SIGINT)
     assert process.wait(120) == INTERRUPTED and gateway.calls[-1].path.endswith("/close")

@@ -179,7 +179,7 @@ def test_a_leak_costs_no_call_its_result(run):
     run("""
 LEAKED = []
 def leak(number):
-    LEAKED.append(b"x" * 60_000_000)
+    LEAKED.append(b"x" * 70_000_000)  # three are well below the limit, and the fourth is refused
     time.sleep(0.3)
     return number
 with millrace.Executor(memory="250M", attempts=1) as fleet:

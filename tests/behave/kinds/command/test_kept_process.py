@@ -11,6 +11,7 @@ import pytest
 import run_jobs
 from run_jobs import KEY
 
+from descendants import descendants_called
 from harness import eventually, refused
 from lacking import LANDLOCK, lacking
 from kept_jobs import post, submit
@@ -78,7 +79,7 @@ def error(fleet, code, **params):
 def start_sleeper(fleet, **params):
     """Has the kept process start a child in its own session, and returns that."""
     call(fleet, "subprocess.Popen(['sleep', '600'], start_new_session=True)", **params)
-    return eventually(lambda: [one for one in fleet.worker.children(True) if one.name() == "sleep"])[0]
+    return eventually(lambda: descendants_called("sleep", fleet.worker))[0]
 
 
 def upload(fleet, data):

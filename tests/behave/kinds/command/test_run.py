@@ -13,6 +13,7 @@ import numpy
 import psutil
 import pytest
 
+from descendants import descendants_called
 from harness import eventually, refused
 from run_jobs import (PYTHON, check_a_script_runs_on_a_file, check_killed_fork_fails_only_its_job,
                       check_program_continues_from_its_state,
@@ -234,7 +235,7 @@ def test_job_runs_again_when_a_parent_of_its_fork_is_killed(fleet, victim):
     """The kernel may kill these processes when memory is short."""
     def sleeping():
         with contextlib.suppress(psutil.NoSuchProcess):
-            return [one for one in worker.children(recursive=True) if one.name() == "sleep"]
+            return descendants_called("sleep", worker)
     worker, again = psutil.Process(fleet.workers[0].pid), fleet.folder / "shown" / victim
     code = f"import os; print('whole') if os.path.exists('{again}') else os.execlp('sleep', 'sleep', '600')"
     job = submit(fleet, "python3", "-c", code, env="large").json()["id"]

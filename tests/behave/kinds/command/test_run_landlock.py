@@ -12,6 +12,7 @@ import pytest
 import run_jobs
 from run_jobs import PYTHON, failed, output, python, send, submit
 
+from descendants import descendants_called
 from harness import eventually
 from lacking import LANDLOCK, lacking
 
@@ -204,7 +205,7 @@ class TestLandlock:
 def descendants(fleet, name):
     """Returns the worker's descendant processes with this name."""
     try:
-        return [one for one in fleet.worker.children(recursive=True) if one.name() == name]
+        return descendants_called(name, fleet.worker)
     except psutil.NoSuchProcess:
         return []
 

@@ -10,6 +10,7 @@ import pytest
 from cli import PROGRAM
 from run_jobs import KEY, PYTHON, SERVE, output, python, run, send, start_gateway, submit
 
+from descendants import descendants_called
 from harness import eventually, refused
 from proxy import Proxy
 from users import inspects_processes
@@ -74,7 +75,7 @@ def test_kept_process__serves_only_jobs_with_its_variables(fleet):
 def test_variables__are_in_no_process_outside_the_sandbox(fleet):
     job = submit(fleet, "sleep", "600", set=f"TOKEN={SECRET}").json()["id"]
     worker = psutil.Process(fleet.workers[0].pid)
-    eventually(lambda: "sleep" in [one.name() for one in worker.children(recursive=True)], 60)
+    eventually(lambda: descendants_called("sleep", worker), 60)
     assert [one.name() for one in worker.children(recursive=True) if "TOKEN" in one.environ()] == ["sleep"]
     assert fleet.call("DELETE", f"/jobs/{job}", headers=KEY).ok
 
