@@ -178,7 +178,7 @@ def test_file_outside_the_folder__gets_advice_that_works(client, tmp_path):
     assert client.out("sweep", "--with", "fit.py", "--", "cat", ":::", "fit.py") == DIVIDE
     for path in "../fit.py", tmp_path / "fit.py":
         line = "sweep", "--with", path, "--"
-        assert "finds the sent file as fit.py" in client.run(*line, "echo", ":::", path, cwd=below).stderr
+        assert "finds the sent file as fit.py" in client.run(*line, "true", ":::", path, cwd=below).stderr
         ended = client.run(*line, "cat", "{1/}", ":::", path, cwd=below)
         assert (ended.stdout, ended.stderr) == (DIVIDE, "1 of 1 done.\n")
 
@@ -187,7 +187,7 @@ def test_file_outside_the_folder__gets_advice_that_works(client, tmp_path):
 def test_other_verbs__warn_of_operators_and_unsent_files_too(client, tmp_path, verb):
     (tmp_path / "in").mkdir()
     (tmp_path / "in" / "a").write_text("a")
-    told = client.run(*verb, "--", "echo", "fit.py", "|", "wc", input="").stderr
+    told = client.run(*verb, "--", "true", "fit.py", "|", "wc", input="").stderr
     assert "sh -c" in told and "--with fit.py" in told
 
 
