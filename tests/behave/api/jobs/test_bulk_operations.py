@@ -154,8 +154,8 @@ def test_a_paused_kind_finishes_running_jobs_and_starts_no_new_ones(gateway):
     assert gateway.wait_end(gateway.submit_hash(b"x"))["state"] == "completed"  # other kinds still run
     assert gateway.stats()["queues"]["spin"]["paused"] == since
     assert 'millrace_kind_paused{kind="spin"} 1\n' in gateway.call("GET", "/metrics").text
-    record = eventually(lambda: (r := gateway.job(waiting)) and "blocked" in r and r, what="the job is blocked")
-    assert record["state"] == "pending" and record["blocked"]["code"] == "paused"
+    eventually(lambda: gateway.job(waiting).get("blocked", {}).get("code") == "paused", what="the job is blocked")
+    assert gateway.job(waiting)["state"] == "pending"
     # The paused queue has no consumer, even after the gateway and the worker have restarted.
     worker.stop()
     gateway.gateways[0].stop()

@@ -30,7 +30,7 @@ def client(standing_fleet):
 def test_the_record_and_readyz_report_that_no_worker_serves_the_kind(standing_fleet, client):
     job = standing_fleet.submit("spin", seconds=0)
     blocked = {"code": "no-worker", "detail": NO_WORKER}  # "no worker runs now" until the worker's first heartbeat
-    eventually(lambda: standing_fleet.job(job)["blocked"] == blocked)
+    eventually(lambda: standing_fleet.job(job).get("blocked") == blocked)
     assert f"waits      {NO_WORKER}\n" in client.out("status", job)
     assert "blocked" not in standing_fleet.job(standing_fleet.submit_hash(b"x"))
     ready = eventually(lambda: (health := standing_fleet.call("GET", "/readyz").json()).get("no_worker_for") and health)

@@ -473,7 +473,7 @@ def dead_queue_calls(client):
         bundle = pika.BasicProperties(message_id=str(uuid.uuid4()), type="hash.bundles")
         channel.basic_publish("", "millrace.dead", f"{len(inner)}\n{inner}".encode(), bundle)
         while True:  # reject the job's message, as a foreign consumer might
-            method, properties, _ = channel.basic_get("millrace.command")
+            method, properties, _ = eventually(lambda: (got := channel.basic_get("millrace.command"))[0] and got)
             if properties.message_id == job:
                 break
         channel.basic_nack(method.delivery_tag, requeue=False)
@@ -514,7 +514,7 @@ def fleet_calls(client):
     assert client("GET", "/audit", 200).json()["exceptions"]  # the record that group_calls() deleted
     for path in "/stats", "/scaling", "/metrics", "/history", "/history/times", "/healthz", "/openapi.json":
         client("GET", path, 200)
-    assert client("GET", "/readyz", 200).json()["no_worker_for"] == ["command"]
+    eventually(lambda: client("GET", "/readyz", 200).json().get("no_worker_for") == ["command"])  # cached for 1 s
     with client("GET", "/events", 200, stream=True):
         pass
     eventually(lambda: client("GET", "/accounts", 200, query="sender=ann").json()["days"], what="ann's usage")
