@@ -63,11 +63,11 @@ def machine(tmp_path_factory):
         made.close()
 
 
-def play(machine):
+def play(machine, *options):
     """Runs the playbook; how many tasks changed something."""
     limit = ("timeout", 1500)  # unlike the timeout of subprocess, it leaves the output in the failure's message
     said = machine.run("env", "ANSIBLE_PIPELINING=1", *limit, "ansible-playbook", "-i", machine.shown / "hosts.ini",
-                       os.path.join(REPOSITORY, "deploy", "hosts", "site.yml"))
+                       *options, os.path.join(REPOSITORY, "deploy", "hosts", "site.yml"))
     return int(said.rsplit("changed=", 1)[1].split()[0])
 
 
@@ -182,24 +182,24 @@ def test_redis_comes_up_when_its_address_comes_late(fleet):
     eventually(lambda: show("ActiveState") == "active", what="redis-server is up")
 
 
-def test_a_program_of_a_client_runs_with_landlock_or_in_namespaces(fleet):
-    environments = json.dumps({"python3": {"interpreter": "/usr/bin/python3"}})
-    fleet.run("tee", "/etc/millrace/environments.json", input=environments)
-    fleet.run("tee", "--append", "/etc/millrace/common.env",
-              input="MILLRACE_ENVIRONMENTS_FILE=/etc/millrace/environments.json\n")
-    fleet.run("systemctl", "restart", "millrace-api", "millrace-worker")
-    eventually(lambda: is_ready(fleet), deadline=30, what="the worker is back")
-    ask = f"import urllib.request; urllib.request.urlopen('http://{ADDRESS}:8080/readyz')"
-    eventually(lambda: fleet.try_run("python3", "-c", ask).returncode == 0, deadline=30, what="the gateway is back")
-    if LANDLOCK > 0:
-        assert "no-rooms" not in fleet.run("journalctl", "--unit=millrace-worker")
-        code = "import os; os.system('ls /var/lib/millrace || echo closed')"
-        assert millrace(fleet, "run", "--", "python3", "-c", code) == "closed"
-    fleet.run("install", "-D", "--target-directory=/etc/systemd/system/millrace-worker.service.d",
-              os.path.join(REPOSITORY, "deploy", "systemd", "programs.conf"))
-    fleet.run("systemctl", "daemon-reload")
-    fleet.run("systemctl", "restart", "millrace-worker")
-    eventually(lambda: is_ready(fleet), deadline=30, what="the worker is back")
+def test_the_playbook_switches_sent_programs_on_and_off(fleet):
+    """They run in namespaces, and without the drop-in under Landlock."""
+    drop_in = "/etc/systemd/system/millrace-worker.service.d/sent-programs.conf"
+    play(fleet, "--extra-vars", "sent_programs=true")
+    assert millrace(fleet, "run", "--", "python3", "-c", "import numpy; print(numpy.eye(2).sum())") == "2.0"
     assert millrace(fleet, "run", "--", "sh", "-c", "pwd; cat /etc/millrace/common.env || true") == "/job/work"
     pids = [int(millrace(fleet, "run", "--", "sh", "-c", "echo $$")) for _ in range(6)]
     assert max(pids) > 1002, "the unit does not let the sandbox set its pids"
+
+    if LANDLOCK > 0:
+        fleet.run("mv", drop_in, "/root/drop-in")
+        fleet.run("systemctl", "daemon-reload")
+        fleet.run("systemctl", "restart", "millrace-worker")
+        code = "import os; os.system('ls /job || ls /var/lib/millrace || echo closed')"
+        assert millrace(fleet, "run", "--", "python3", "-c", code) == "closed"
+        assert "no-rooms" not in fleet.run("journalctl", "--unit=millrace-worker")
+        fleet.run("mv", "/root/drop-in", drop_in)
+
+    play(fleet)
+    assert "ENVIRONMENTS" not in fleet.run("cat", "/etc/millrace/common.env")
+    assert fleet.try_run("test", "-L", drop_in).returncode == 1

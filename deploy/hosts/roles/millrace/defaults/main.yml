@@ -17,6 +17,11 @@ buckets_file: ""
 grace_seconds: 30
 # The list of docs/guide/commands.md, a file of this machine. Its programs must be on the worker hosts.
 commands_file: ""
+# true, for all hosts: clients may send programs and Python functions, which run in the environments of this list.
+sent_programs: false
+environments_file: "{{ repository }}/deploy/python/environments.json"
+# Debian's packages that these environments need on the workers.
+environment_packages: [python3, python3-cloudpickle, python3-numpy]
 # false: workers reach large inputs and results through the gateway. true: one directory is mounted as
 # /var/lib/millrace/blobs on all gateways and workers; the playbook does not mount it.
 shares_directory: false

@@ -33,6 +33,15 @@
     group: millrace
   when: commands_file != ""
   register: commands
+- name: The environments of sent programs
+  ansible.builtin.copy:
+    src: "{{ environments_file }}"
+    dest: /etc/millrace/environments.json
+    mode: "0640"
+    group: millrace
+    backup: true # an administrator may have written one
+  when: sent_programs | bool
+  register: environments
 - name: What runs is no longer what should
   ansible.builtin.set_fact:
-    must_restart: "{{ programs.changed or common.changed or commands.changed }}"
+    must_restart: "{{ programs.changed or common.changed or commands.changed or environments.changed }}"

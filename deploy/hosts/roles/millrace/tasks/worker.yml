@@ -25,12 +25,23 @@
     src: grace.conf.j2
     dest: /etc/systemd/system/millrace-worker.service.d/grace.conf
     mode: "0644"
+- name: The packages of the environments
+  ansible.builtin.apt:
+    name: "{{ environment_packages }}"
+    install_recommends: false
+  when: sent_programs | bool
+  register: interpreters
+- name: Namespaces for sent programs # under another name than a copy by hand, which must stay
+  ansible.builtin.file:
+    src: "{{ '/usr/local/share/doc/millrace/examples/programs.conf' if sent_programs | bool else omit }}"
+    path: /etc/systemd/system/millrace-worker.service.d/sent-programs.conf
+    state: "{{ 'link' if sent_programs | bool else 'absent' }}"
 - name: It runs, and starts with the host
   ansible.builtin.systemd:
     name: millrace-worker
     daemon_reload: true
     enabled: true
-    state: "{{ 'restarted' if must_restart or settings.changed or key.changed else 'started' }}"
+    state: "{{ 'restarted' if must_restart or settings.changed or key.changed or interpreters.changed else 'started' }}"
 - name: The broker serves it
   ansible.builtin.wait_for:
     path: /run/millrace-worker/ready
