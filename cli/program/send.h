@@ -24,7 +24,7 @@ enum { PROGRAM_WITH, PROGRAM_PACKAGES, PROGRAM_SET, PROGRAM_ENVIRONMENT, PROGRAM
     [(first) + PROGRAM_ENVIRONMENT] = {"env", 'e', OPTION_TEXT, "NAME", \
         "the environment to run in (the first one, or the first that fits --packages)", 0, 0, NULL}, \
     [(first) + PROGRAM_PARAM] = {"param", 'p', OPTION_TEXT, "NAME=VALUE", \
-        "a parameter of each job, as timeout=60; may be repeated", 0, 0, NULL}
+        "a parameter of each job, as timeout=6h or memory=12G (one hour, 4 GiB); may be repeated", 0, 0, NULL}
 /* clang-format on */
 
 struct sent_program {

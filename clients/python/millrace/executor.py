@@ -57,7 +57,7 @@ class Executor(concurrent.futures.Executor):
     variables            environment variables for the calls
     progress             shows tqdm progress bars
     patience             seconds to keep retrying a request while no gateway accepts it
-    parameters           for each job, such as timeout=60
+    parameters           for each job, such as timeout="6h" or memory="12G". Default: one hour and 4 GiB
     """
 
     def __init__(self, url: str | int | None = None, key: str | None = None,
