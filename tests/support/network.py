@@ -66,11 +66,11 @@ class Machine:
 class Network:
     """The machines in the order of their names; the first has the bridge."""
 
-    def __init__(self, names, folder):
+    def __init__(self, names, folder, make_machine=Machine):
         self.machines = []
         try:
             for number, name in enumerate(names, 1):
-                self.machines.append(Machine(name, f"192.0.2.{number}", folder))
+                self.machines.append(make_machine(name, f"192.0.2.{number}", folder))
             self.head = self.machines[0]
             self.head.run("ip", "link", "add", "bridge", "type", "bridge")
             self.head.run("ip", "address", "add", f"{self.head.address}/24", "dev", "bridge")
@@ -82,8 +82,9 @@ class Network:
             raise
 
     def _plug_in(self, machine):
-        self.head.run("ip", "link", "add", machine.name, "type", "veth", "peer", "name", "uplink",
-                      "netns", str(machine.holder.pid))
+        with inside(self.head):  # head.run may enter a PID namespace, where the holder has no pid
+            subprocess.run(["ip", "link", "add", machine.name, "type", "veth", "peer", "name", "uplink",
+                            "netns", str(machine.holder.pid)], env={"PATH": PATH}, check=True)
         self.head.run("ip", "link", "set", machine.name, "master", "bridge", "up")
         machine.run("ip", "address", "add", f"{machine.address}/24", "dev", "uplink")
         machine.run("ip", "link", "set", "uplink", "up")
