@@ -27,6 +27,7 @@ if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES)
 endif()
 option(BUILD_TESTING "Also build the tests and benchmarks" ON)
 option(MILLRACE_WERROR "Treat warnings as errors" OFF)
+option(MILLRACE_CONDA "The libraries are from conda-forge" OFF)
 set(MILLRACE_BLAS openblas CACHE STRING "The matrix library: openblas or blis")
 set_property(CACHE MILLRACE_BLAS PROPERTY STRINGS openblas blis)
 set(MILLRACE_SANITIZE "" CACHE STRING "Value for -fsanitize, e.g. address,undefined")
@@ -47,10 +48,16 @@ include_directories(${CMAKE_SOURCE_DIR})
 include(GNUInstallDirs)
 find_package(Threads REQUIRED)
 find_package(PkgConfig REQUIRED)
-foreach(library IN ITEMS librabbitmq hiredis libmicrohttpd gnutls jansson openblas libuv libssl libcrypto libseccomp libxxhash
+foreach(library IN ITEMS hiredis libmicrohttpd gnutls jansson openblas libuv libssl libcrypto libseccomp libxxhash
     libcurl expat vips libturbojpeg zlib glib-2.0)
     pkg_check_modules(${library} REQUIRED IMPORTED_TARGET ${library})
 endforeach()
+if(MILLRACE_CONDA)
+    include(deploy/conda/rabbitmq-c.cmake)
+    link_libraries(Threads::Threads rt ${CMAKE_DL_LIBS}) # separate libraries before glibc 2.34
+else()
+    pkg_check_modules(librabbitmq REQUIRED IMPORTED_TARGET librabbitmq)
+endif()
 # Debian 13 deprecates the old path of librabbitmq's headers with a warning, but Debian 12 has only that path.
 target_compile_options(PkgConfig::librabbitmq INTERFACE -Wno-cpp)
 
