@@ -32,7 +32,7 @@ struct option {
     const char      *name;   /* without its dashes; NULL ends a table */
     char             letter; /* 0: it has no short form */
     enum option_type type;
-    const char      *value; /* what the help calls the value; NULL for a flag */
+    const char      *value; /* what the help calls the value; of a flag NULL, or "[=X]" if it may have one */
     const char      *help;  /* one sentence, in lower case and without a full stop */
     double           min, max;
     const char      *words; /* "png jpeg": what the shell offers; NULL */

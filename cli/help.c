@@ -8,7 +8,7 @@ static void print_options(FILE *to, const struct option *table)
         char left[64];
 
         snprintf(left, sizeof left, "%c%c%s--%s%s%s", o->letter ? '-' : ' ', o->letter ? o->letter : ' ',
-                 o->letter ? ", " : "  ", o->name, o->value ? " " : "", o->value ? o->value : "");
+                 o->letter ? ", " : "  ", o->name, o->type == OPTION_FLAG ? "" : " ", o->value ? o->value : "");
         fprintf(to, "  %-24s %s\n", left, o->help);
     }
 }

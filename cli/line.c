@@ -132,9 +132,9 @@ static bool take_option(struct parser *p, int option, const char *value, struct 
     const struct option *row = option_row(p->line, option);
 
     if (row->type == OPTION_FLAG) {
-        if (value)
+        if (value && !row->value)
             return fault_set(why, ERR_PARAM, "--%s takes no value", row->name) == ERR_OK;
-        return keep(p->line, option, "", why);
+        return keep(p->line, option, value ? value : "", why);
     }
     if (!value && p->at < p->argc)
         value = p->argv[p->at++];

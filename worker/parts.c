@@ -123,6 +123,7 @@ enum err parts_open_slots(struct worker *w, struct fault *why)
     int                    cpus = cpus_usable("");
 
     w->slot_count = w->is_once ? 1 : settings->slots > 0 ? (int)settings->slots : cpus;
+    w->slot_bytes = settings->memory_total ? (settings->memory_total - 1) / w->slot_count + 1 : settings->memory_max;
     for (int i = 0; i < PROGRAM_COUNT; i++)
         w->child_configs[i] = (struct child_config){
             .loop = w->loop,
@@ -206,7 +207,7 @@ enum err parts_connect_store(struct worker *w, const struct store_events *events
            .attempts_max = settings->attempts_max,
            .losses_max = settings->losses_max,
            .kept_max = settings->kept_max,
-           .slot_bytes = settings->memory_max,
+           .slot_bytes = w->slot_bytes,
            .tls = tls_files_of(settings),
     };
 

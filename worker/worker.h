@@ -285,6 +285,7 @@ struct worker {
     int64_t        bundle_turns;  /* bundles so far */
     struct rescue *rescues;       /* owned: unconfirmed successors of messages whose queue was deleted */
     char          *output_buffer; /* owned; NULL until output.c needs it */
+    int64_t        slot_bytes;    /* of a job's option memory, for each slot that it takes */
     int64_t        memory_limit;  /* bytes of the container; <= 0: none */
 
     /* report/ */

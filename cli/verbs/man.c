@@ -7,9 +7,10 @@ static void put_options(const struct option *table)
 {
     for (const struct option *o = table; o->name; o++) {
         char letter[] = {'-', o->letter, ',', ' ', '\0'}, term[64];
+        bool is_joined = o->type == OPTION_FLAG && o->value;
 
-        snprintf(term, sizeof term, "%s--%s", o->letter ? letter : "", o->name);
-        man_term(term, o->value);
+        snprintf(term, sizeof term, "%s--%s%s", o->letter ? letter : "", o->name, is_joined ? o->value : "");
+        man_term(term, is_joined ? NULL : o->value);
         man_text(o->help);
         puts(".");
     }

@@ -13,6 +13,8 @@ set(distribution millrace_fleet-${CPACK_PACKAGE_VERSION})
 file(ARCHIVE_EXTRACT INPUT ${share}/millrace/${distribution}-py3-none-any.whl DESTINATION ${modules} TOUCH)
 file(REMOVE ${modules}/${distribution}.dist-info/RECORD ${modules}/${distribution}.dist-info/LICENSE)
 file(WRITE ${modules}/${distribution}.dist-info/INSTALLER "debian\n")
+file(REMOVE_RECURSE ${share}/millrace/python/millrace) # the copy that `millrace up` names for PYTHONPATH
+file(CREATE_LINK ../../../lib/python3/dist-packages/millrace ${share}/millrace/python/millrace SYMBOLIC)
 
 file(CHMOD ${CPACK_TEMPORARY_INSTALL_DIRECTORY}/etc/millrace/common.env PERMISSIONS OWNER_READ OWNER_WRITE)
 file(COPY ${CMAKE_CURRENT_LIST_DIR}/debian/lintian-overrides DESTINATION ${share}/lintian/overrides)

@@ -1,7 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """The local fleet: RabbitMQ, Redis, the gateway and the workers of one machine.
 
-    cli         what `./run up`, `down` and `demo` understand
+    cli         the command line of `./run` and `millrace`
+    up, down    these verbs
+    flags       the flags that verbs share, and the types of their values
+    layout      where programs, servers and the Python client are, in a checkout or a prefix
+    machine     the CPUs and the memory of the machine, cgroup or Slurm allocation
+    settings    the daemons' settings in the user's environment
     supervisor  keeps the programs of one fleet alive, and takes them down
     scaler      how many workers there should be
     keys        the gateway's copy of the user's key file, kept up to date

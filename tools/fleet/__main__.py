@@ -4,7 +4,10 @@
 import os
 import sys
 
-sys.path[0] = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+if sys.version_info < (3, 11):
+    sys.exit(f"millrace: {sys.executable} is older than Python 3.11; Millrace's conda package brings a newer one")
+
+sys.path[0] = os.path.dirname(os.path.dirname(os.path.realpath(__file__)))
 
 from fleet.cli import main  # noqa: E402
 

@@ -20,8 +20,8 @@ import sys
 import tempfile
 import time
 
+from fleet.layout import PROGRAMS, ROOT
 from fleet.process import die_with
-from fleet.supervisor import BUILD, REPOSITORY
 
 A = [[1, 2, 3], [4, 5, 6]]
 B = [[0.5, -1], [2, 0.25], [-3, 7]]
@@ -31,7 +31,7 @@ TILE = 200, 250
 WINDOW = (198, 202), (248, 252)  # rows and columns of C where four tiles meet
 BOUNDARY = "millrace-demo-boundary"
 DEADLINE_SECONDS = 600
-PICTURES = os.path.join(REPOSITORY, "build", "demo")  # stays, for a look at the report
+PICTURES = os.path.join(ROOT, "build", "demo")  # stays, for a look at the report
 BROKEN = {"turned": 3, "processed": 1}  # of the pictures that tools/make_dataset.py makes, and of its herbs
 COUNT = """import collections, sys
 words = collections.Counter(open(sys.argv[1]).read().split())
@@ -72,7 +72,7 @@ def _leave(number, _frame):
 
 def _list_commands():
     """The example's list, with the script where it lies here."""
-    example = os.path.join(REPOSITORY, "examples", "process")
+    example = os.path.join(ROOT, "examples", "process")
     path = os.path.join(PICTURES, "commands.json")
     shutil.rmtree(PICTURES, ignore_errors=True)
     os.makedirs(PICTURES)
@@ -90,7 +90,7 @@ def _ready_url(fleet):
 
 
 def _show(client, url):
-    right = _multiply(client) & _multiply_in_tiles(client) & _hash(client, os.path.join(REPOSITORY, "run"))
+    right = _multiply(client) & _multiply_in_tiles(client) & _hash(client, os.path.join(ROOT, "run"))
     right &= _map(url) & _send(url)
     jobs = client.call("GET", "/stats")["jobs"]
     print("\nGET /stats     " + ", ".join(f"{count} {name}" for name, count in jobs.items() if count))
@@ -175,7 +175,7 @@ def _hash(client, path):
 def _map(url):
     """A folder through the fleet by the command line; what is broken in it fails by name, the rest does not."""
     dataset = os.path.join(PICTURES, "plants")
-    subprocess.run([sys.executable, os.path.join(REPOSITORY, "tools", "make_dataset.py"), dataset], check=True)
+    subprocess.run([sys.executable, os.path.join(ROOT, "tools", "make_dataset.py"), dataset], check=True)
     return (_map_by(url, dataset, "turned", "--ops", "rotate:30,scale:0.5") &
             _map_by(url, os.path.join(dataset, "herbs"), "processed", "--command", "process"))
 
@@ -185,8 +185,8 @@ def _send(url):
     script = os.path.join(PICTURES, "count.py")
     with open(script, "w", encoding="utf-8") as file:
         file.write(COUNT)
-    pages, output = os.path.join(REPOSITORY, "docs", "guide"), os.path.join(PICTURES, "words")
-    client = [os.path.join(BUILD, "millrace"), "map"]
+    pages, output = os.path.join(ROOT, "docs", "guide"), os.path.join(PICTURES, "words")
+    client = [os.path.join(PROGRAMS, "millrace"), "map"]
     options = ["--include", "*.md", "--with", script, pages, output, "--", "python3", "count.py", "{in}", "{out}"]
     shown = [os.path.relpath(word) if os.path.isabs(word) else word for word in client + options]
     print("\n$ " + " ".join(f"'{word}'" if "*" in word else word for word in shown))
@@ -199,7 +199,7 @@ def _send(url):
 
 
 def _map_by(url, dataset, output, *options):
-    command = [os.path.join(BUILD, "millrace"), "map", *options, dataset, os.path.join(PICTURES, output)]
+    command = [os.path.join(PROGRAMS, "millrace"), "map", *options, dataset, os.path.join(PICTURES, output)]
     print("\n$ " + " ".join(os.path.relpath(word) if os.path.isabs(word) else word for word in command))
     done = subprocess.run([*command, "--url", url], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True,
                           timeout=DEADLINE_SECONDS, check=False)

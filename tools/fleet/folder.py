@@ -21,7 +21,7 @@ import re
 import secrets
 import socket
 
-from fleet import process
+from fleet import layout, process
 
 # Below the range from which Linux takes ports for outgoing connections: one of
 # those could otherwise sit on our port while a server restarts.
@@ -46,7 +46,7 @@ class Folder:
         if not self.try_lock():
             holder = self.read().get("supervisor", [0])[0]
             raise Refused(f"a fleet already runs on {self.path} (process {holder}); "
-                          f"stop it by ./run down --data {self.path}, or choose another --data")
+                          f"stop it by {layout.COMMAND} down --data {self.path}, or choose another --data")
         self.state = self.read()
         kill_leftovers(self.state)
         self.state["processes"] = {}

@@ -12,6 +12,7 @@ import os
 import secrets
 from collections.abc import Callable
 
+from fleet import layout
 from fleet.folder import Refused
 from fleet.program_access import write_private
 
@@ -26,7 +27,8 @@ class KeyMirror:
         self._source = source.strip()  # as the daemons read their settings
         self._copied: bytes | None = None
         if os.path.realpath(self._source) == os.path.realpath(path):
-            raise Refused(f"MILLRACE_API_KEY_FILE: ./run up writes {path} itself; keep your keys in another file")
+            raise Refused(f"MILLRACE_API_KEY_FILE: {layout.COMMAND} up writes {path} itself; "
+                          "keep your keys in another file")
         try:
             self._copy()
         except OSError as error:

@@ -98,7 +98,8 @@ def environments() -> dict[str, dict[str, str | list[str]]]:
 def probe(program: str) -> tuple[str | None, list[str]]:
     """Returns the path of the real interpreter (`program` may be a wrapper script), and which of MODULES it has."""
     try:
-        done = subprocess.run([program, "-c", PROBE, *MODULES], capture_output=True, text=True, timeout=PROBE_SECONDS,
+        done = subprocess.run([program, "-I", "-c", PROBE, *MODULES],  # jobs do not get the user's PYTHONPATH either
+                              capture_output=True, text=True, timeout=PROBE_SECONDS,
                               check=True, stdin=subprocess.DEVNULL)
         real, modules = json.loads(done.stdout)
         return real, modules

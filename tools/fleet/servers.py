@@ -9,13 +9,12 @@ distribution may have started (port 5672, 6379, epmd on 4369, /etc/rabbitmq,
 
 import glob
 import os
-import re
 import shutil
 import socket
 import subprocess
 import urllib.parse
 
-from fleet import relocation
+from fleet import layout, machine, relocation
 from fleet.folder import Refused
 from fleet.process import Program
 
@@ -29,11 +28,12 @@ FIRST = []  # folders whose programs are taken before the system's; tests/suppor
 # default of 512 MiB is for servers with disks of their own.
 # dead_letter_worker_publisher_confirm_timeout: a delayed message that expires
 # while the broker boots may find no exchange yet, and is tried again after this
-# time, by default three minutes.
+# time, by default three minutes. channel_max: a worker opens four for each slot.
 RABBITMQ_CONFIG = """\
 [{{rabbit, [{{consumer_timeout, 604800000}},
            {{dead_letter_worker_publisher_confirm_timeout, 5000}},
            {{default_user, <<"{user}">>}}, {{default_pass, <<"{password}">>}},
+           {{channel_max, 8191}},
            {{disk_free_limit, 67108864}},
            {{vm_memory_high_watermark, 0.4}}]}},
  {{rabbitmq_prometheus, [{{tcp_config, [{{ip, "{address}"}}, {{port, {metrics_port}}}]}}]}},
@@ -43,6 +43,7 @@ RABBITMQ_CONFIG = """\
 # Idle Erlang threads spin by default, and RabbitMQ turns that off only for the server. With all CPUs busy, a spinning
 # rabbitmqctl needs a minute.
 NO_BUSY_WAITING = "+sbwt none +sbwtdcpu none +sbwtdio none"
+SCHEDULERS_MAX = 8  # Erlang starts two threads for each core of the machine, and login nodes limit a user's threads
 
 # RabbitMQ loads all modules of these applications at its start, one by one. Loading them in one call saves a third of
 # the start's CPU time. Only ERL_AFLAGS comes before the boot on the command line. Other Erlang programs read it too, so
@@ -85,11 +86,12 @@ class RabbitMQ:
     @staticmethod
     def _environment(folder, address):
         home = folder.file("rabbitmq")
+        schedulers = min(machine.cpus(), SCHEDULERS_MAX)
         ports = folder.state["ports"]
         return {
             **clean_environment(),
             "HOME": home,  # where the cookie is
-            "ERL_AFLAGS": f"{NO_BUSY_WAITING} -eval '{PRELOAD}'",
+            "ERL_AFLAGS": f"{NO_BUSY_WAITING} +S {schedulers}:{schedulers} -eval '{PRELOAD}'",
             "ERL_CRASH_DUMP": os.path.join(home, "erl_crash.dump"),
             "ERL_EPMD_ADDRESS": "127.0.0.1",
             "ERL_EPMD_PORT": str(ports["epmd"]),
@@ -190,7 +192,7 @@ class Redis:
         }
         if has_socket:
             options.update(unixsocket=path, unixsocketperm=700)
-        argv = [_find("redis-server")]
+        argv = [_find("redis-server", "valkey-server")]
         if password:  # not among the arguments, which all users see
             config = folder.file("redis", "password.conf")
             argv.append(glob.escape(config))  # Redis reads it as a pattern, and starts without a password if none matches
@@ -212,14 +214,8 @@ def clean_environment():
     """What a server gets of ours: no settings of other servers, of systemd, of OpenBLAS."""
     kept = {"PATH", "LANG", "LC_ALL", "TMPDIR", "TZ", "USER", "LOGNAME", "HOME"}
     env = {name: value for name, value in os.environ.items() if name in kept}
-    env["PATH"] = ":".join([*FIRST, "/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin"])
+    env["PATH"] = ":".join([*FIRST, *layout.SERVER_FOLDERS, "/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin"])
     return env
-
-
-def known_settings(repository):
-    """The names in the table of settings, which the daemons check their environment against."""
-    with open(os.path.join(repository, "common", "settings.def"), encoding="utf-8") as file:
-        return set(re.findall(r'^SETTING\([^"]*"(MILLRACE_[A-Z0-9_]+)"', file.read(), re.MULTILINE))
 
 
 def _ask(address, port, question):
@@ -233,14 +229,17 @@ def _ask(address, port, question):
 
 def _find(*names):
     """The first of these programs that exists; PATH may be a poor one (no sbin)."""
-    paths = [os.path.join(folder, os.path.basename(names[0])) for folder in FIRST]
+    paths = [os.path.join(folder, os.path.basename(name))
+             for folder in FIRST + layout.SERVER_FOLDERS for name in names]
     for name in names:
         paths += [os.path.join(folder, name)  # an absolute name stays as it is
                   for folder in ("/usr/local/bin", "/usr/bin", "/usr/sbin")]
     for path in paths:
         if os.access(path, os.X_OK):
             return path
-    raise Refused(f"{os.path.basename(names[0])} is not installed")
+    raise Refused(f"{os.path.basename(names[0])} is not installed. On Debian: sudo apt install rabbitmq-server "
+                  "redis-server. Without root, use Millrace's conda package, which brings both, or name running "
+                  "servers in MILLRACE_AMQP_URL and MILLRACE_REDIS_URL")
 
 
 def _write(path, text):

@@ -12,7 +12,6 @@ kernel kills its children (process.py), and the next `up` looks after the rest.
 import http.client
 import json
 import os
-import runpy
 import select
 import signal
 import socket
@@ -20,16 +19,14 @@ import ssl
 import subprocess
 import time
 
-from fleet import buckets, logs, process, program_access, relocation, scaler
+from fleet import buckets, layout, logs, process, program_access, relocation, scaler, settings
 from fleet.authority import Authority
 from fleet.folder import Refused, free_port
 from fleet.keys import KeyMirror
 from fleet.pool import Keeper, Pool
 from fleet.process import Program
-from fleet.servers import RabbitMQ, Redis, known_settings
+from fleet.servers import RabbitMQ, Redis
 
-REPOSITORY = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-BUILD = os.path.abspath(os.environ.get("MILLRACE_BUILD", os.path.join(REPOSITORY, "build", "release")))
 TICK_SECONDS = 0.1
 SCALE_SECONDS = 0.5
 LOGS_SECONDS = 10
@@ -37,7 +34,6 @@ SERVER_START_SECONDS = 300  # RabbitMQ takes minutes on a machine that is busy; 
 SERVER_STOP_SECONDS = 20  # RabbitMQ does not listen to SIGTERM while it starts
 READY_SECONDS = 120
 SETTLE_SECONDS = 5
-OWN_NAMES = {"MILLRACE_BUILD", "MILLRACE_SCHEMAS", "MILLRACE_TEST_LONG"}  # of these tools, not of the daemons
 
 
 class Stopped(Exception):
@@ -67,7 +63,7 @@ class Supervisor:
     def run(self, on_ready):
         """Returns when all is down again. on_ready(url) is called once it serves."""
         self._folder.open()
-        self._folder.state["grace_seconds"] = grace_seconds()  # `down` is as patient
+        self._folder.state["grace_seconds"] = settings.grace_seconds()  # `down` is as patient
         self._log_sizes = logs.sizes(self._folder.file("log"))
         process.adopt_orphans()
         self._listen_to_signals()
@@ -91,14 +87,11 @@ class Supervisor:
 
     def _refuse_early(self):
         """Everything that can be known to fail, before anything is started."""
-        known = known_settings(REPOSITORY)
-        for name in os.environ:
-            if name.startswith("MILLRACE_") and name not in known | OWN_NAMES:
-                raise Refused(f"{name} is not a setting; build/release/millrace-api --help lists them")
+        settings.refuse_unknown()
         if self._options.tls and os.environ.get("MILLRACE_TLS_CERT_FILE"):
             raise Refused("MILLRACE_TLS_CERT_FILE names a certificate: --tls would make another one")
         for program in ("millrace-api", "millrace-worker"):
-            self._binary(program)
+            layout.program(program)
         port = self._options.port
         if port == 0:
             self._options.port = free_port()
@@ -127,9 +120,9 @@ class Supervisor:
 
     def _start_daemons(self):
         options, env = self._options, self._daemon_environment()
-        gateway = Program("gateway", [self._binary("millrace-api")], env, self._folder.file("log", "gateway.log"))
+        gateway = Program("gateway", [layout.program("millrace-api")], env, self._folder.file("log", "gateway.log"))
         env = buckets.worker_environment(env, self.url, self._folder, self._keys.worker_key if self._keys else None)
-        worker = Program("worker", [self._binary("millrace-worker")], env, "")
+        worker = Program("worker", [layout.program("millrace-worker")], env, "")
         self._keepers.append(Keeper(gateway))
         self._pool = Pool(self._folder, worker, options.workers[0], options.workers[1], options.slots,
                           options.stabilise)
@@ -137,28 +130,15 @@ class Supervisor:
         self._wait_until(self._is_ready, READY_SECONDS, "the gateway and the workers")
         self._wait_until(self._is_settled, SETTLE_SECONDS, None)
 
-    def _binary(self, name):
-        path = os.path.join(BUILD, name)
-        try:
-            os.stat(path)
-        except FileNotFoundError:
-            raise Refused(f"{path} is missing: build it first (./run does)") from None
-        except OSError as error:
-            raise Refused(f"{path} cannot be run: {error.strerror}; check the folders above it") from None
-        if not os.access(path, os.X_OK):
-            raise Refused(f"{path} cannot be run: check its mode, and that its file system is not mounted noexec")
-        return path
-
     def _daemon_environment(self):
-        """Ours without OpenBLAS's own (a forced kernel halves its speed), the fleet's settings on top."""
-        env = {name: value for name, value in os.environ.items()
-               if not name.startswith(("OPENBLAS_", "GOTO_", "OMP_")) and name not in OWN_NAMES}
+        """The user's, with the fleet's settings on top."""
+        env = settings.inherited()
         for server in self._servers:
             env["MILLRACE_AMQP_URL" if isinstance(server, RabbitMQ) else "MILLRACE_REDIS_URL"] = server.url
         env.setdefault("MILLRACE_BLOB_DIR", self._folder.file("blobs"))
         env.setdefault("MILLRACE_SCALE_HORIZON_SECONDS", str(scaler.HORIZON_SECONDS))
         env["MILLRACE_PORT"] = str(self._options.port)
-        env["MILLRACE_SLOTS"] = str(self._options.slots)
+        env.update(self._options.size)
         if self._options.tls:
             env["MILLRACE_TLS_CERT_FILE"], env["MILLRACE_TLS_KEY_FILE"] = self._make_certificate()
         self._offered = program_access.settings(self._folder, self._options.port, os.environ)
@@ -321,16 +301,3 @@ class Supervisor:
             self._sleep(TICK_SECONDS)
         for keeper in keepers:
             keeper.kill()
-
-
-def seconds_of(text):
-    """The client's parser of durations, loaded without the rest of its package. Raises ValueError."""
-    return runpy.run_path(os.path.join(REPOSITORY, "clients", "python", "millrace", "durations.py"))["seconds_of"](text)
-
-
-def grace_seconds():
-    """What workers may take after SIGTERM, and some more to hand their jobs back."""
-    try:
-        return round(seconds_of(os.environ.get("MILLRACE_GRACE_SECONDS", "30").strip())) + 10
-    except (ValueError, OverflowError):  # the workers refuse the setting, and say why
-        return 10

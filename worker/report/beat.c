@@ -100,7 +100,7 @@ static void write_self(const struct worker *w, struct buf *out)
     buf_printf(out,
                ",\"pid\":%d,\"slots\":%d,\"slot_memory\":%" PRId64
                ",\"busy\":%d,\"draining\":%s,\"started\":\"%s\",\"kinds\":[",
-               (int)getpid(), w->slot_count, w->settings->memory_max, worker_busy(w),
+               (int)getpid(), w->slot_count, w->slot_bytes, worker_busy(w),
                w->phase == PHASE_SERVING ? "false" : "true", w->started);
     for (int i = 0; i < w->kind_count; i++)
         buf_printf(out, "%s\"%s\"", i ? "," : "", w->kind_names[i]);

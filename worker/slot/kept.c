@@ -97,8 +97,7 @@ void kept_begin(struct slot *s)
     if (!s->order.is_kept)
         return;
     k->begun_ms = mono_ms();
-    k->slots =
-        job_options_slots(options[JOB_OPTION_cores], options[JOB_OPTION_memory], s->worker->settings->memory_max);
+    k->slots = job_options_slots(options[JOB_OPTION_cores], options[JOB_OPTION_memory], s->worker->slot_bytes);
     if (!has_only_archives(s) || has_its_archives_open(s))
         return;
     close_archives(k);

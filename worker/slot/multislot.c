@@ -23,7 +23,7 @@
 static int slots_needed(const struct worker *w, const struct msg *m)
 {
     const char *cores = m->options[JOB_OPTION_cores], *memory = m->options[JOB_OPTION_memory];
-    int64_t     count = cores || memory ? job_options_slots(cores, memory, w->settings->memory_max) : 1;
+    int64_t     count = cores || memory ? job_options_slots(cores, memory, w->slot_bytes) : 1;
 
     return count > w->slot_count ? w->slot_count + 1 : (int)count;
 }

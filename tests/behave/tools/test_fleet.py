@@ -215,8 +215,8 @@ def test_up__a_server_that_dies_ends_it_at_once_with_the_cause(tmp_path, server,
 
 
 @pytest.mark.parametrize("argument, value", [
-    ("--workers", "4..2"), ("--workers", "0"), ("--workers", "-1..2"), ("--workers", "few"),
-    ("--port", "70000"), ("--slots", "x"),
+    ("--workers", "4..2"), ("--workers", "257"), ("--workers", "-1..2"), ("--workers", "few"),
+    ("--port", "70000"), ("--slots", "x"), ("--memory", "24"),
 ])
 def test_up__a_malformed_argument_is_named(argument, value):
     refused = run("up", f"{argument}={value}")

@@ -8,7 +8,7 @@ from datetime import datetime, timedelta, timezone
 
 import pytest
 from cli import LOCAL, REFUSED, USAGE, Client
-from fleet.supervisor import grace_seconds
+from fleet.settings import grace_seconds
 from harness import refused
 from python_client import millrace
 
@@ -86,7 +86,7 @@ def test_python_accepts_timedeltas_and_datetimes_in_single_and_batch_submits(fle
 
 
 @pytest.mark.parametrize("path, words", [
-    ("/jobs/command?command=true&cores=500m", "cores must be a whole number from 1 to 256, not '500m'"),
+    ("/jobs/command?command=true&cores=500m", "cores must be a whole number from 1 to 1024, not '500m'"),
     ("/jobs/command?command=true&memory=512", "a size from 16M to 256T"),
     ("/jobs/command?command=true&memory=1K", "not '1K'"),
     ("/jobs/spin?seconds=0&timeout=1.5", "in whole seconds from 1s to 6d"),

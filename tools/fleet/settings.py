@@ -1,0 +1,47 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The daemons' settings in the user's environment."""
+
+import os
+import re
+import runpy
+
+from fleet import layout
+from fleet.folder import Refused
+
+OWN_NAMES = {"MILLRACE_BUILD", "MILLRACE_SCHEMAS", "MILLRACE_TEST_LONG"}  # of these tools, not of the daemons
+
+
+def readers() -> dict[str, str]:
+    """For the name of each setting, who reads it: API, WORKER, BOTH or CLIENT."""
+    with open(layout.SETTINGS_TABLE, encoding="utf-8") as file:
+        rows = re.findall(r'^SETTING\((\w+)[^"]*"(MILLRACE_[A-Z0-9_]+)"', file.read(), re.MULTILINE)
+    return {name: reader for reader, name in rows}
+
+
+def refuse_unknown() -> None:
+    """The daemons would refuse such a name too, but only after the servers have started."""
+    known = readers().keys() | OWN_NAMES
+    gateway = "build/release/millrace-api" if layout.IS_RUN_SCRIPT else "millrace-api"
+    for name in os.environ:
+        if name.startswith("MILLRACE_") and name not in known:
+            raise Refused(f"{name} is not a setting; {gateway} --help lists them")
+
+
+def inherited() -> dict[str, str]:
+    """Our environment without the clients' variables and OpenBLAS's (a forced kernel halves its speed)."""
+    dropped = OWN_NAMES | {name for name, reader in readers().items() if reader == "CLIENT"}
+    return {name: value for name, value in os.environ.items()
+            if not name.startswith(("OPENBLAS_", "GOTO_", "OMP_")) and name not in dropped}
+
+
+def seconds_of(text: str) -> float:
+    """The client's parser of durations, loaded without the rest of its package. Raises ValueError."""
+    return float(runpy.run_path(os.path.join(layout.PYTHON_CLIENT, "millrace", "durations.py"))["seconds_of"](text))
+
+
+def grace_seconds() -> int:
+    """What workers may take after SIGTERM, and some more to hand their jobs back."""
+    try:
+        return round(seconds_of(os.environ.get("MILLRACE_GRACE_SECONDS", "30").strip())) + 10
+    except (ValueError, OverflowError):  # the workers refuse the setting, and say why
+        return 10

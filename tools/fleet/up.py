@@ -1,0 +1,123 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The verb `up`: runs the supervisor, in the foreground or detached, and tells the user how to reach the fleet."""
+
+import argparse
+import contextlib
+import os
+import signal
+import sys
+from collections.abc import Callable
+
+from fleet import flags, layout, machine, program_access
+from fleet.folder import Folder, Refused
+from fleet.scaler import STABILISATION_SECONDS
+from fleet.supervisor import Supervisor
+
+
+def add_parser(verbs: "argparse._SubParsersAction[argparse.ArgumentParser]") -> None:
+    up = verbs.add_parser("up", help="start a fleet and keep it running until Ctrl-C", allow_abbrev=False)
+    up.add_argument("--port", type=flags.port, default=os.environ.get("MILLRACE_PORT", "8080"),
+                    help="of the gateway; 0 takes a free one (default 8080)")
+    flags.add_data(up)
+    up.add_argument("--workers", type=flags.workers, metavar="MIN..MAX",
+                    default=(1, machine.cpus() if layout.IS_RUN_SCRIPT else 1),
+                    help="worker processes, as many as the backlog asks for (default 1..CPUs)")
+    flags.add_size(up, default_slots=1 if layout.IS_RUN_SCRIPT else 0)
+    up.add_argument("--stabilise", type=flags.seconds, metavar="SECONDS", default=STABILISATION_SECONDS,
+                    help="a worker goes when none of the last SECONDS needed it (default %(default)g)")
+    up.add_argument("--tls", action="store_true",
+                    help="the gateway speaks HTTPS, with a certificate of its own authority")
+    up.add_argument("--detach", action="store_true", help="return once it is ready; ./run down stops it")
+    up.set_defaults(run=_up)
+
+
+def _up(options: argparse.Namespace) -> int:
+    options.size = _worker_size(options)
+    options.slots = int(options.size["MILLRACE_SLOTS"])
+    options.data = os.path.abspath(options.data)
+    if options.detach:
+        return _up_detached(options)
+
+    def tell(url: str) -> None:
+        _say(f"ready: {url}")
+        _tell_names(options, url)
+
+    _supervise(options, tell)
+    return 0
+
+
+def _worker_size(options: argparse.Namespace) -> dict[str, str]:
+    """The workers of `millrace up` share the machine. Those of `./run up` offer MILLRACE_MEMORY_MAX for each slot."""
+    size = machine.worker_settings(options.slots, options.memory, max(1, options.workers[1]))
+    if layout.IS_RUN_SCRIPT:
+        size.update(MILLRACE_SLOTS=str(options.slots or machine.cpus()), MILLRACE_MEMORY_TOTAL=str(options.memory))
+    return size
+
+
+def _supervise(options: argparse.Namespace, on_ready: Callable[[str], None]) -> None:
+    Supervisor(Folder(options.data), options, _say).run(on_ready)
+
+
+def _tell_names(options: argparse.Namespace, url: str) -> None:
+    """What makes the clients and their gateway known to a shell; not for programs, which read the other lines."""
+    names = [("PYTHONPATH", layout.PYTHON_CLIENT)]
+    if layout.IS_RUN_SCRIPT or not layout.IS_ON_PATH:  # /usr/bin in front would hide a virtual environment
+        names.insert(0, ("PATH", layout.PROGRAMS))
+    lines = [f'{name}="{path}${{{name}:+:${name}}}"' for name, path in names if os.path.isdir(path)]
+    lines.append(f"MILLRACE_URL={url}")
+    if options.tls:
+        authority = Folder(options.data).file("tls", "authority.pem")
+        lines.append(f'MILLRACE_TLS_CA_FILE="{authority}"')
+        print(f'any other: curl --cacert "{authority}" {url}/readyz', file=sys.stderr, flush=True)
+    if line := program_access.describe_builder(Folder(options.data), os.environ):
+        print(line, file=sys.stderr, flush=True)
+    print("the clients, for this shell: export " + " ".join(lines), file=sys.stderr, flush=True)
+
+
+def _say(text: str) -> None:
+    with contextlib.suppress(OSError):  # the fleet outlives the reader of its output
+        print(text, flush=True)
+
+
+def _up_detached(options: argparse.Namespace) -> int:
+    """The supervisor is a child; what it says until it is ready comes through a pipe."""
+    reader, writer = os.pipe()
+    stops = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+    signal.pthread_sigmask(signal.SIG_BLOCK, stops)  # one that comes now waits until it meets the child, too
+    child = os.fork()
+    if child == 0:
+        os.close(reader)
+        os.setsid()
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, stops)
+        for stream in (1, 2):
+            os.dup2(writer, stream)
+        os.close(writer)
+        os._exit(_supervise_detached(options))
+    os.close(writer)
+    for number in stops:
+        signal.signal(number, lambda *_: os.kill(child, signal.SIGTERM))
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, stops)
+    with os.fdopen(reader, encoding="utf-8", errors="replace") as lines:
+        for line in lines:
+            print(line, end="", flush=True)
+            if line.startswith("ready: "):
+                _tell_names(options, line.split()[1])
+                return 0
+    return os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) or 1
+
+
+def _supervise_detached(options: argparse.Namespace) -> int:
+    def leave_terminal(url: str) -> None:
+        _say(f"ready: {url}")
+        log = os.open(os.path.join(options.data, "log", "supervisor.log"),
+                      os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
+        null = os.open(os.devnull, os.O_RDONLY)
+        for target, source in ((0, null), (1, log), (2, log)):
+            os.dup2(source, target)
+
+    try:
+        _supervise(options, leave_terminal)
+    except (Refused, OSError) as reason:
+        _say(f"millrace: {reason}")
+        return 1
+    return 0
