@@ -10,6 +10,7 @@
 static const struct {
     const char *one, *many;
 } labels[OMITTED_REASONS] = {
+    [OMITTED_SECRET] = {"secret of a fleet, never sent", "secrets of a fleet, never sent"},
     [OMITTED_IGNORED] = {"by .gitignore", "by .gitignore"},
     [OMITTED_HIDDEN] = {"hidden in an editable install", "hidden in editable installs"},
     [OMITTED_FOLDER_LINK] = {"link to a folder", "links to folders"},

@@ -8,7 +8,14 @@
 
 #include "common/buf.h"
 
-enum omission_reason { OMITTED_IGNORED, OMITTED_HIDDEN, OMITTED_FOLDER_LINK, OMITTED_SPECIAL, OMITTED_REASONS };
+enum omission_reason {
+    OMITTED_SECRET,
+    OMITTED_IGNORED,
+    OMITTED_HIDDEN,
+    OMITTED_FOLDER_LINK,
+    OMITTED_SPECIAL,
+    OMITTED_REASONS
+};
 
 struct omission {
     char                *name;  /* owned: the path in the archive; a folder ends with a slash */

@@ -13,6 +13,7 @@
 #include "cli/program/editable.h"
 #include "cli/program/ignore.h"
 #include "cli/program/omitted.h"
+#include "cli/program/secrets.h"
 #include "cli/program/split.h"
 #include "common/job/object.h"
 #include "common/str.h"
@@ -123,6 +124,8 @@ static enum err add_entry(struct packing *p, const char *folder, const char *fil
         omit(p, path, inner, leads_to_folder, OMITTED_IGNORED);
     else if (p->is_in_module && *file == '.')
         omit(p, path, inner, leads_to_folder, OMITTED_HIDDEN);
+    else if (has_target && is_fleet_secret(path, &target, !S_ISLNK(s.st_mode)))
+        omit(p, path, inner, leads_to_folder, OMITTED_SECRET);
     else if (S_ISDIR(s.st_mode))
         e = add_folder(p, path, inner, seen, depth + 1);
     else if (has_target && S_ISREG(target.st_mode))
@@ -246,6 +249,8 @@ static enum err add_path(struct packing *p, const char *path, char *name)
 
     if (stat(path, &s))
         e = io_error(p, path);
+    else if (is_fleet_secret(path, &s, false))
+        e = fault_set(p->why, ERR_PARAM, "%.300s has a secret of a fleet, which is never sent; leave it out", path);
     else if (S_ISREG(s.st_mode)) /* a file named explicitly overrides .gitignore */
         e = add_file(p, path, name, &s);
     else if (S_ISDIR(s.st_mode))

@@ -380,6 +380,13 @@ def test_a_file_that_changes_and_keeps_its_size_and_time_is_packed_again(packer,
     assert packer.inspect(venv)["id"] is None
 
 
+def test_a_token_among_the_packages_is_refused(packer, venv):
+    (site_packages(venv) / "greet" / "words.txt").write_text("millrace-token-" + "eJ" * 400)
+    done = packer.run("pack", venv, packer.archive)
+    assert done.returncode
+    assert b"words.txt has a secret of a fleet" in done.stderr + done.stdout
+
+
 def test_a_damaged_or_unwritable_cache_is_no_error(packer, venv):
     packed = packer.pack(venv)
     (stored,) = (packer.cache / "millrace" / "packages").iterdir()

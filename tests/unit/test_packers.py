@@ -139,6 +139,22 @@ def test_the_archive_has_the_expected_files_and_the_notice_counts_the_omitted_on
     assert notice == (case.notice and f"left out of the program: {case.notice}")
 
 
+def test_the_secrets_of_a_fleet_are_never_sent(pack):
+    make("password link@d/redis/password.conf d/lock d/state.json d/ready/ d/rabbitmq/cookie d/redis/password.conf "
+         "d/password d/tls/authority.key d/tls/authority.pem".split(), {})
+    token = "millrace-token-" + "eJ" * 400
+    Path("a.txt").write_text(token)
+    Path("b.txt").write_text(f"# the lab\n{token}", "utf-16")
+    Path("key").write_text("millrace-owner-" + "0" * 64)
+    Path("notes").write_text("it starts with millrace-token-, as you see in the file")
+    packed, notice = pack(["."])
+    assert listing(packed) == "d/lock d/ready/ d/state.json d/tls/authority.pem notes password".split()
+    assert notice == "left out of the program: 8 secrets of a fleet, never sent (a.txt, b.txt, d/password, ...)"
+    for named in "a.txt", "link", "d/rabbitmq", "d/rabbitmq/cookie":
+        with pytest.raises(RefusedError, match="secret of a fleet"):
+            pack([named])
+
+
 def test_an_ignored_venv_is_counted_only_if_it_was_named(pack):
     make(["a", ".venv/bin/python", "b/.venv/pyvenv.cfg"], {".venv": "*", "b": ".venv"})
     assert pack(["."])[1] == ""

@@ -14,6 +14,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path, PurePath
 
 from ..packer import ignore
+from ..packer.fleet_secrets import is_fleet_secret
 from .split import ENTRIES_MAX, PARTS_MAX
 
 FILES_MAX = (PARTS_MAX + 1) * ENTRIES_MAX
@@ -21,6 +22,7 @@ SCHEME = "s3://"
 EXAMPLES_MAX = 3
 # Why a file is omitted: the singular and the plural text.
 Reason = tuple[str, str]
+SECRET = "secret of a fleet, never sent", "secrets of a fleet, never sent"
 IGNORED = "by .gitignore", "by .gitignore"
 HIDDEN = "hidden in an imported package", "hidden in imported packages"
 FOLDER_LINK = "link to a folder", "links to folders"
@@ -81,6 +83,8 @@ class Selection:
         """Adds the paths that the user named. Call it after add_module(): it also checks all names for conflicts."""
         for path in sorted(paths):
             name = name_of(path)
+            if is_fleet_secret(path, is_entry=False):
+                raise ValueError(f"{path} has a secret of a fleet, which is never sent; leave it out")
             if path.is_dir():
                 name = posixpath.join(name, "")
                 rules = [] if path.parts else ignore.read_above(here := Path.cwd(), ignore.repository_of(here) or here)
@@ -124,11 +128,11 @@ class Selection:
         """Returns one line that counts the omitted files, or "" if there are none."""
         missing = self._missing()
         counts = []
-        for reason in IGNORED, HIDDEN, FOLDER_LINK, SPECIAL:
+        for reason in SECRET, IGNORED, HIDDEN, FOLDER_LINK, SPECIAL:
             if names := sorted(name for name in missing if missing[name] == reason):
                 examples = names[:EXAMPLES_MAX] + ["..."] * (len(names) > EXAMPLES_MAX)
                 counts.append(f"{len(names)} {reason[len(names) > 1]} ({', '.join(examples)})")
-        has_remedy = any(reason != SPECIAL for reason in missing.values())
+        has_remedy = any(reason not in (SECRET, SPECIAL) for reason in missing.values())
         remedy = "; to send one, name it in files=" if has_remedy else ""
         return f"left out of the program: {', '.join(counts)}{remedy}" if counts else ""
 
@@ -165,6 +169,8 @@ class Selection:
                 omitted[name] = HIDDEN, path
             elif rules and ignore.is_ignored(rules, path, is_folder):
                 omitted[name] = IGNORED, path
+            elif is_fleet_secret(path, is_entry=not path.is_symlink()):
+                omitted[name] = SECRET, path
             elif is_folder or path.is_file():
                 is_empty = False
                 yield from self._walk(path, name, rules, omitted) if is_folder else [(name, path)]

@@ -27,6 +27,7 @@ from .bytecode import compile_all
 from .contents import Contents
 from .entry import Entry
 from .fleet import own_platform
+from .fleet_secrets import is_secret_text
 from .glibc import least_glibc
 
 BATCH_BYTES = 4 << 20
@@ -150,6 +151,8 @@ def _read(piece: Piece) -> bytes:
         text = file.read(end - start)
         if len(text) != end - start or os.fstat(file.fileno()).st_size != entry.size:
             raise Refusal(f"{entry.path} changed while it was packed: wait until the installation has ended")
+    if start == 0 and is_secret_text(text):
+        raise Refusal(f"{entry.path} has a secret of a fleet, which is never sent: move it out of the packages")
     return text
 
 

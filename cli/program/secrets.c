@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* secrets.c - finds tokens by their first bytes (tools/fleet/token_file.py), and other secrets by their place. */
+#include "cli/program/secrets.h"
+
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/buf.h"
+#include "common/str.h"
+
+#define HEAD_BYTES 1024
+#define FILE_BYTES_MAX (128 << 10)
+#define DIGITS_MIN 24
+#define BASE64 "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
+
+static const char *const prefixes[] = {"millrace-token-", "millrace-owner-"};
+static const char *const data_folder_has[] = {"lock", "state.json", "rabbitmq", "ready"};
+static const struct {
+    const char *name, *data_folder; /* the latter relative to the folder that has the name */
+} places[] = {{"password", "."}, {"worker-key", "."},     {"environments.json", "."}, {"rabbitmq", "."},
+              {"redis", "."},    {"authority.key", ".."}, {"gateway.key", ".."}};
+
+static bool has_secret_text(const char *path)
+{
+    char    head[HEAD_BYTES + 1];
+    int     fd = open(path, O_RDONLY | O_CLOEXEC);
+    ssize_t got = fd < 0 ? 0 : read(fd, head, HEAD_BYTES);
+    size_t  len = 0;
+
+    if (fd >= 0)
+        close(fd);
+    for (ssize_t i = 0; i < got; i++)
+        if (head[i]) /* UTF-16 */
+            head[len++] = head[i];
+    head[len] = '\0';
+    for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++)
+        for (const char *at = head; (at = strstr(at, prefixes[i])); at++)
+            if (strspn(at + strlen(prefixes[i]), BASE64) >= DIGITS_MIN)
+                return true;
+    return false;
+}
+
+static bool is_secret_place(const char *path)
+{
+    const char *name = basename(path);
+    bool        is_found = false;
+
+    for (size_t i = 0; i < sizeof places / sizeof *places && !is_found; i++) {
+        is_found = strcmp(name, places[i].name) == 0;
+        for (size_t k = 0; k < sizeof data_folder_has / sizeof *data_folder_has && is_found; k++) {
+            char *sign = xprintf("%.*s%s/%s", (int)(name - path), path, places[i].data_folder, data_folder_has[k]);
+
+            is_found = access(sign, F_OK) == 0;
+            free(sign);
+        }
+    }
+    return is_found;
+}
+
+static bool leads_into_secret_place(const char *path)
+{
+    char *real = realpath(path, NULL);
+    bool  is_found = false;
+
+    for (char *slash; real && !is_found && (slash = strrchr(real, '/')); *slash = '\0')
+        is_found = is_secret_place(real);
+    free(real);
+    return is_found;
+}
+
+bool is_fleet_secret(const char *path, const struct stat *target, bool is_entry)
+{
+    return (is_entry ? is_secret_place(path) : leads_into_secret_place(path)) ||
+           (S_ISREG(target->st_mode) && target->st_size <= FILE_BYTES_MAX && has_secret_text(path));
+}
