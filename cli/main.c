@@ -11,6 +11,7 @@
 #include "cli/interrupt.h"
 #include "cli/client/localkey.h"
 #include "cli/messages.h"
+#include "common/str.h"
 #include "common/textfile.h"
 
 static const struct verb *const verbs[] = {
@@ -33,7 +34,7 @@ static const char *variable(const char *name, const char *fallback)
 static enum outcome connect_gateway(struct cli *cli)
 {
     const char        *ca_file = variable("MILLRACE_TLS_GATEWAY_CA_FILE", variable("MILLRACE_TLS_CA_FILE", NULL));
-    char              *text = NULL;
+    char              *text = NULL, *authority, *secure_url = NULL;
     struct http_config config = {.patience = &cli->patience};
     struct fault       why;
     enum outcome       o;
@@ -54,7 +55,14 @@ static enum outcome connect_gateway(struct cli *cli)
             return give_up(EXIT_LOCAL, "the file of the key, %s", why.detail);
         config.key = text;
     }
+    authority = config.proxy ? NULL : local_authority(config.url);
+    if (authority)
+        config.url = secure_url = xprintf("https%s", strchr(config.url, ':'));
+    if (!config.ca_file)
+        config.ca_file = authority;
     o = http_new(&config, &cli->http, &why);
+    free(secure_url);
+    free(authority);
     free(text);
     return o ? give_up(o, "%s", why.detail) : EXIT_OK;
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* localkey.c - finds the key file of a local fleet. */
+/* localkey.c - finds the key and the certificate authority of a local fleet. */
 #include "cli/client/localkey.h"
 
 #include <stdbool.h>
@@ -42,20 +42,33 @@ static bool is_private(const char *path)
     return stat(path, &s) == 0 && s.st_uid == geteuid() && !(s.st_mode & (S_IRWXG | S_IRWXO));
 }
 
-char *local_key(const char *url)
+/* Returns the path (owned) if the file exists and is private, else NULL. */
+static char *local_file(const char *url, const char *extension)
 {
-    const char  *config = getenv("XDG_CONFIG_HOME"), *home = getenv("HOME");
-    size_t       len = 0;
-    const char  *port = port_of(url, &len);
-    bool         is_set = config && *config == '/';
-    char        *path, *key = NULL;
-    struct fault why;
+    const char *config = getenv("XDG_CONFIG_HOME"), *home = getenv("HOME");
+    size_t      len = 0;
+    const char *port = port_of(url, &len);
+    bool        is_set = config && *config == '/';
+    char       *path;
 
     if (!port || (!is_set && !home))
         return NULL;
-    path = xprintf("%s%s/millrace/%.*s.key", is_set ? config : home, is_set ? "" : "/.config", (int)len, port);
-    if (is_private(path) && textfile_read_key(path, &key, &why))
+    path = xprintf("%s%s/millrace/%.*s.%s", is_set ? config : home, is_set ? "" : "/.config", (int)len, port, extension);
+    if (is_private(path))
+        return path;
+    free(path);
+    return NULL;
+}
+
+char *local_key(const char *url)
+{
+    char        *path = local_file(url, "key"), *key = NULL;
+    struct fault why;
+
+    if (path && textfile_read_key(path, &key, &why))
         key = NULL;
     free(path);
     return key;
 }
+
+char *local_authority(const char *url) { return local_file(url, "pem"); }

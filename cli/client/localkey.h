@@ -9,4 +9,7 @@
 /* Returns the key for the gateway at url; owned. NULL if the gateway is remote or has no key file. */
 char *local_key(const char *url);
 
+/* Returns the path of PORT.pem beside the key; owned. NULL unless that fleet is shared, and so serves only HTTPS. */
+char *local_authority(const char *url);
+
 #endif

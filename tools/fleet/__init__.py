@@ -12,6 +12,8 @@
     keys        the gateway's copy of the user's key file, kept up to date
     buckets     the workers' environment, if the fleet uses buckets
     builder     the entry that lets the fleet build packages with the user's uv
+    share       `up --share`; token_file is its token, and exposure keeps that from jobs
+    join        `join`, with reach (finds the fleet), lists (environments), join_time, join_folder and joined_worker
     servers     how a private RabbitMQ and Redis are started
     relocation  RabbitMQ's files in a data folder that was moved or copied
     folder      the data folder: lock, ports and names that survive a restart

@@ -2,8 +2,11 @@
 """A certificate authority for local fleets and tests. It calls the program `openssl`."""
 
 import os
+import socket
 import subprocess
 from typing import NamedTuple
+
+from fleet.folder import Folder, Refused
 
 DAYS = 3650  # the certificates are never renewed
 
@@ -46,6 +49,16 @@ class Authority:
 
     def _file(self, name: str) -> str:
         return os.path.join(self._folder, name)
+
+
+def certify_fleet(folder: Folder, names: list[str]) -> Certificate:
+    """For these names and this machine's own. The authority stays, so that clients go on trusting it."""
+    os.makedirs(folder.file("tls"), mode=0o700, exist_ok=True)
+    names = ["DNS:localhost", f"DNS:{socket.gethostname()}", "IP:127.0.0.1", "IP:::1", *names]
+    try:
+        return Authority(folder.file("tls")).issue("gateway", ",".join(dict.fromkeys(names)))
+    except subprocess.CalledProcessError as error:
+        raise Refused(f"no certificate: {error.stderr.decode(errors='replace').strip()}") from None
 
 
 def _new_key(path: str) -> list[str]:

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The builder of a local fleet (docs/operate/builder.md): the user's own uv, index, proxy and certificates."""
 
+import os
 import re
 import shutil
 import subprocess
@@ -23,10 +24,22 @@ def entry(environ: Mapping[str, str]) -> dict[str, Any] | None:
     uv = find_uv(environ) if index else None
     if not index or not uv:
         return None
+    return {"uv": uv, "indexes": [quote(index[1], safe=":/?[]@!$&'()*+,;=%")], **_network(environ)}
+
+
+def adapted(listed: Mapping[str, Any], environ: Mapping[str, str]) -> dict[str, Any] | None:
+    """Another machine's entry, with this one's uv, proxy and certificates; None without uv."""
+    uv, own = shutil.which(listed["uv"]) or find_uv(environ), _network(environ)
+    kept = {name: value for name, value in listed.get("environment", {}).items()
+            if name not in CERTIFICATE_VARIABLES or os.path.exists(value)}
+    return {**listed, "uv": uv, "environment": kept | own["environment"],
+            "folders": listed.get("folders", []) + own["folders"]} if uv else None
+
+
+def _network(environ: Mapping[str, str]) -> dict[str, Any]:
     certificates = {name: environ[name] for name in CERTIFICATE_VARIABLES if re.match("/.", environ.get(name, ""))}
     proxies = {name: value for name, value in environ.items() if name.upper() in PROXY_VARIABLES}
-    return {"uv": uv, "indexes": [quote(index[1], safe=":/?[]@!$&'()*+,;=%")], "environment": proxies | certificates,
-            "folders": list(certificates.values())}
+    return {"environment": proxies | certificates, "folders": list(certificates.values())}
 
 
 def find_uv(environ: Mapping[str, str]) -> str | None:

@@ -14,16 +14,17 @@ from collections.abc import Callable
 
 from fleet import layout
 from fleet.folder import Refused
-from fleet.program_access import write_private
+from fleet.program_access import SENDER, write_private
 
 
 class KeyMirror:
-    """The copy at `path` of the key file `source`, with lines for `scaler_key` and `worker_key`, if any."""
+    """The copy at `path` of the key file `source`, with lines for `scaler_key` and the other keys, if any."""
 
-    def __init__(self, source: str, path: str, has_worker_key: bool = False) -> None:
+    def __init__(self, source: str, path: str, worker_key: str | None = None, owner_key: str | None = None) -> None:
         self.path = path
         self.scaler_key = secrets.token_hex(32)
-        self.worker_key = secrets.token_hex(32) if has_worker_key else None
+        self.worker_key = worker_key
+        self._owner_key = owner_key
         self._source = source.strip()  # as the daemons read their settings
         self._copied: bytes | None = None
         if os.path.realpath(self._source) == os.path.realpath(path):
@@ -51,13 +52,14 @@ class KeyMirror:
         with open(self._source, "rb") as file:
             saved = file.read()
         if saved != self._copied:
-            own = [("local-scaler", self.scaler_key, "read"), ("local-worker", self.worker_key, "worker")]
-            lines = [f"{name}:{hashlib.sha256(key.encode()).hexdigest()}:{role}\n" for name, key, role in own if key]
-            write_private(self.path, f"{_decode(saved)}\n{''.join(lines)}")
+            own = [("local-scaler", self.scaler_key, ":read"), ("local-worker", self.worker_key, ":worker"),
+                   (SENDER, self._owner_key, "")]  # without a role it keeps the Idempotency-Keys of an open fleet
+            lines = [f"{name}:{hashlib.sha256(key.encode()).hexdigest()}{role}\n" for name, key, role in own if key]
+            write_private(self.path, f"{decode(saved)}\n{''.join(lines)}")
             self._copied = saved
 
 
-def _decode(saved: bytes) -> str:
+def decode(saved: bytes) -> str:
     """Detects the encoding by the rules of common/textfile.c."""
     encoding = "utf-8"
     if saved.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):

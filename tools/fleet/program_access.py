@@ -4,11 +4,13 @@
     DIR/environments.json            the Python interpreters of this machine, and a builder if it has uv
     DIR/program-keys                 the checksum of a key that is generated for this run
     ~/.config/millrace/PORT.key      the key, readable only by this user; the clients look for it there
+    ~/.config/millrace/PORT.pem      likewise the authority of a shared fleet, for which share.py has these written
 
 Other users of the machine can reach the gateway too. So the files are written only if the fleet listens on loopback and
 runs its own servers, whose passwords are private. A user who sets MILLRACE_ENVIRONMENTS_FILE configures access instead.
 """
 
+import contextlib
 import hashlib
 import json
 import os
@@ -16,6 +18,7 @@ import secrets
 import shutil
 import subprocess
 from collections.abc import Mapping
+from pathlib import Path
 
 from fleet import builder
 from fleet.folder import Folder
@@ -38,22 +41,41 @@ def settings(folder: Folder, port: int, environ: Mapping[str, str]) -> dict[str,
     """Writes the files and returns the daemons' settings for them, or {} if access is not set up automatically."""
     if not is_automatic(environ):
         return {}
+    found, key = entries(environ), secrets.token_hex(32)
+    if not found or not offer_key(port, environ, key):
+        return {}  # the fleet runs without sent programs
+    write_private(folder.file("program-keys"), f"{SENDER}:{hashlib.sha256(key.encode()).hexdigest()}\n")
+    return {"MILLRACE_ENVIRONMENTS_FILE": write_entries(folder, found),
+            "MILLRACE_PROGRAM_KEY_FILE": folder.file("program-keys")}
+
+
+def entries(environ: Mapping[str, str]) -> dict[str, dict[str, str | list[str]]]:
+    """The list of environments, with the builder."""
     found = environments()
+    if found and (entry := builder.entry(environ)):
+        found["builder"] = {**entry, "keys": [SENDER]}
+    return found
+
+
+def write_entries(folder: Folder, found: Mapping[str, object]) -> str:
+    path: str = folder.file("environments.json")
+    write_private(path, json.dumps(found, indent=4) + "\n")
+    return path
+
+
+def offer_key(port: int, environ: Mapping[str, str], key: str, authority: str | None = None) -> bool:
+    """Writes the files that the clients look for. False if the home folder is not writable."""
     path = key_path(port, environ)
-    if not found or not path:
-        return {}
-    key = secrets.token_hex(32)
+    if not path:
+        return False
     try:
         os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
+        if authority:
+            write_private(path.removesuffix("key") + "pem", Path(authority).read_text("ascii"))
         write_private(path, key + "\n")
     except OSError:
-        return {}  # the home folder is not writable: the fleet runs without sent programs
-    if entry := builder.entry(environ):
-        found["builder"] = {**entry, "keys": [SENDER]}
-    write_private(folder.file("environments.json"), json.dumps(found, indent=4) + "\n")
-    write_private(folder.file("program-keys"), f"{SENDER}:{hashlib.sha256(key.encode()).hexdigest()}\n")
-    return {"MILLRACE_ENVIRONMENTS_FILE": folder.file("environments.json"),
-            "MILLRACE_PROGRAM_KEY_FILE": folder.file("program-keys")}
+        return False
+    return True
 
 
 def describe_builder(folder: Folder, environ: Mapping[str, str]) -> str | None:
@@ -108,10 +130,14 @@ def probe(program: str) -> tuple[str | None, list[str]]:
 
 
 def forget(port: int, environ: Mapping[str, str]) -> None:
-    """Deletes the key file when the fleet stops."""
-    path = key_path(port, environ)
-    try:
-        if path:
-            os.unlink(path)
-    except OSError:
-        pass
+    """Deletes the clients' files when the fleet stops."""
+    if path := key_path(port, environ):
+        for extension in ".key", ".pem":
+            with contextlib.suppress(OSError):
+                Path(path).with_suffix(extension).unlink()
+
+
+def forget_shared(port: int, environ: Mapping[str, str]) -> None:
+    """Deletes what a killed shared fleet has left, with which the clients would still use HTTPS."""
+    if (path := key_path(port, environ)) and os.path.exists(Path(path).with_suffix(".pem")):
+        forget(port, environ)

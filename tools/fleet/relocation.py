@@ -35,12 +35,12 @@ def adopt(env: Mapping[str, str]) -> None:
             cookie.chmod(0o400)
     node = env["RABBITMQ_NODENAME"]
     for queues in Path(env["RABBITMQ_MNESIA_BASE"], node).glob(f"*/{node}"):
-        term = _erlang_term(str(queues), env)
+        term = erlang_term(str(queues), env)
         for config in queues.glob("*/config"):
             _store_path(config, term)
 
 
-def _erlang_term(path: str, env: Mapping[str, str]) -> bytes:
+def erlang_term(path: str, env: Mapping[str, str]) -> bytes:
     """Beyond ASCII, Erlang decodes file names by rules that depend on its version and the locale, so it is asked."""
     if path.isascii():
         return f'"{path}"'.encode()  # servers.py refuses quotes and backslashes

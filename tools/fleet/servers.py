@@ -2,7 +2,7 @@
 """How a private RabbitMQ and a private Redis are started.
 
 Everything they write lies under the fleet's folder, everything they listen on
-is loopback unless an address is given, and nothing of a server that the
+is loopback unless an address or a Listener is given, and nothing of a server that the
 distribution may have started (port 5672, 6379, epmd on 4369, /etc/rabbitmq,
 /var/lib/rabbitmq) is used.
 """
@@ -11,12 +11,16 @@ import glob
 import os
 import shutil
 import socket
+import ssl
 import subprocess
 import urllib.parse
+from typing import NamedTuple
 
 from fleet import layout, machine, relocation
+from fleet.authority import Certificate
 from fleet.folder import Refused
 from fleet.process import Program
+from fleet.reach import in_url
 
 # The script behind Debian's wrapper: that one insists on the user rabbitmq.
 RABBITMQ_SERVER = ("/usr/lib/rabbitmq/bin/rabbitmq-server", "/opt/rabbitmq/sbin/rabbitmq-server")
@@ -35,10 +39,14 @@ RABBITMQ_CONFIG = """\
            {{default_user, <<"{user}">>}}, {{default_pass, <<"{password}">>}},
            {{channel_max, 8191}},
            {{disk_free_limit, 67108864}},
-           {{vm_memory_high_watermark, 0.4}}]}},
+           {{vm_memory_high_watermark, 0.4}}{shared}]}},
  {{rabbitmq_prometheus, [{{tcp_config, [{{ip, "{address}"}}, {{port, {metrics_port}}}]}}]}},
  {{ra, [{{wal_max_size_bytes, 67108864}}]}}].
 """
+RABBITMQ_SHARED = """,
+           {{loopback_users, []}}, {{auth_mechanisms, ['PLAIN']}},
+           {{ssl_listeners, [{{"{address}", {port}}}]}},
+           {{ssl_options, [{{certfile, {certificate}}}, {{keyfile, {key}}}, {{versions, ['tlsv1.3', 'tlsv1.2']}}]}}"""
 
 # Idle Erlang threads spin by default, and RabbitMQ turns that off only for the server. With all CPUs busy, a spinning
 # rabbitmqctl needs a minute.
@@ -58,6 +66,14 @@ PRELOAD = ("catch code:ensure_modules_loaded([list_to_atom(filename:rootname(Fil
 NOT_IN_PATHS = "'\"`$\\\n"  # it asks `df` for the room on its disk through a shell, and waits for ever where that fails
 
 
+class Listener(NamedTuple):
+    """A port with TLS, for other machines."""
+
+    address: str
+    port: int
+    certificate: Certificate
+
+
 class RabbitMQ:
     """Two programs: epmd, which answers for the node's name, and the node.
 
@@ -66,7 +82,7 @@ class RabbitMQ:
     refused beyond loopback. metrics_port: where it tells Prometheus its numbers, 0 for nowhere.
     """
 
-    def __init__(self, folder, address="127.0.0.1", user="guest", password="guest", metrics_port=0):
+    def __init__(self, folder, address="127.0.0.1", user="guest", password="guest", metrics_port=0, listener=None):
         if set(folder.path) & set(NOT_IN_PATHS):
             raise Refused(f"RabbitMQ cannot keep its data in {folder.path}: no path with one of {NOT_IN_PATHS}")
         ports = folder.state["ports"]
@@ -79,8 +95,12 @@ class RabbitMQ:
             env.update(_needed_plugins(server, folder.file("rabbitmq", "plugins")))
         self.epmd = Program("epmd", [_find("epmd")], env, folder.file("log", "epmd.log"))
         self.node = Program("rabbitmq", [server], env, folder.file("log", "rabbitmq.log"))
+        shared = "" if not listener else RABBITMQ_SHARED.format(
+            address=listener.address, port=listener.port,
+            certificate=relocation.erlang_term(listener.certificate.path, env).decode(),
+            key=relocation.erlang_term(listener.certificate.key, env).decode())
         _write(folder.file("rabbitmq", "advanced.config"), RABBITMQ_CONFIG.format(
-            user=user, password=password, address=address, metrics_port=metrics_port))
+            user=user, password=password, address=address, metrics_port=metrics_port, shared=shared))
         _write(folder.file("rabbitmq", "enabled_plugins"), "[rabbitmq_prometheus].\n" if metrics_port else "[].\n")
 
     @staticmethod
@@ -122,9 +142,14 @@ class RabbitMQ:
 
     def change_password(self):
         """Of a broker whose data are older than the password. Takes some seconds."""
+        user, password = self._login
+        self._control("change_password", user, stdin=password + "\n")  # all users can see arguments
+        self._control("close_all_connections", "the password has changed")
+
+    def _control(self, *arguments, stdin=""):
         tool = os.path.join(os.path.dirname(self.node.argv[0]), "rabbitmqctl")
-        done = subprocess.run([tool, "-q", "change_password", *self._login], env=self.node.env, check=False,
-                              capture_output=True, text=True, stdin=subprocess.DEVNULL)
+        done = subprocess.run([tool, "-q", *arguments], env=self.node.env, check=False,
+                              capture_output=True, text=True, input=stdin)
         if done.returncode:
             raise Refused(f"RabbitMQ does not take a new password: {done.stderr.strip() or done.stdout.strip()}")
 
@@ -175,12 +200,20 @@ SOCKET_PATH_BYTES = 107  # the most that the kernel takes
 
 
 class Redis:
-    """Reached by a socket in the folder, which costs half of what loopback TCP does, and by TCP."""
+    """Reached by a socket in the folder, which costs half of what loopback TCP does, and by TCP.
 
-    def __init__(self, folder, address="127.0.0.1", password=""):
+    With a listener it has no port without TLS, because both would be bound to the same addresses.
+    """
+
+    def __init__(self, folder, address="127.0.0.1", password="", listener=None):
         self.address, self.port, self._password = address, folder.state["ports"]["redis"], password
         login = f":{password}@" if password else ""
         self.tcp_url = f"redis://{login}{address}:{self.port}/0"
+        self._tls = listener and ssl.create_default_context(cafile=listener.certificate.authority)
+        if listener:
+            self.address = address if listener.address in ("0.0.0.0", "::") else listener.address
+            self.port = listener.port
+            self.tcp_url = f"rediss://{login}{in_url(self.address)}:{self.port}/0"
         path = folder.file("redis", "redis.sock")
         has_socket = len(os.fsencode(path)) <= SOCKET_PATH_BYTES
         self.url = f"unix://{login}{urllib.parse.quote(path)}" if has_socket else self.tcp_url
@@ -190,6 +223,9 @@ class Redis:
             "maxmemory-policy": "noeviction", "daemonize": "no",
             "auto-aof-rewrite-min-size": "256mb",  # the default of 64 MB is reached by 100,000 jobs
         }
+        if listener:
+            options.update({"port": 0, "bind": listener.address, "tls-port": listener.port, "tls-auth-clients": "no",
+                            "tls-cert-file": listener.certificate.path, "tls-key-file": listener.certificate.key})
         if has_socket:
             options.update(unixsocket=path, unixsocketperm=700)
         argv = [_find("redis-server", "valkey-server")]
@@ -200,11 +236,14 @@ class Redis:
                 file.write(f"requirepass {password}\n")
         for name, value in options.items():
             argv += [f"--{name}", str(value)]
+        if options["bind"] == "::":  # for Redis that is only IPv6
+            argv.insert(argv.index("::"), "0.0.0.0")
         self.node = Program("redis", argv, clean_environment(), folder.file("log", "redis.log"))
 
     def is_ready(self):
         login = f"AUTH {self._password}\r\n" if self._password else ""
-        return b"+PONG" in _ask(self.address, self.port, f"{login}PING\r\n".encode())  # -LOADING while it reads its file
+        answer = _ask(self.address, self.port, f"{login}PING\r\n".encode(), self._tls)
+        return b"+PONG" in answer  # -LOADING while it reads its file
 
     def is_settled(self):
         return True  # a write is in its file before it is answered
@@ -218,9 +257,10 @@ def clean_environment():
     return env
 
 
-def _ask(address, port, question):
+def _ask(address, port, question, tls=None):
     try:
-        with socket.create_connection((address, port), timeout=1) as connection:
+        with (socket.create_connection((address, port), timeout=1) as plain,
+              tls.wrap_socket(plain, server_hostname=address) if tls else plain as connection):
             connection.sendall(question)
             return connection.recv(64)
     except OSError:

@@ -12,15 +12,15 @@ kernel kills its children (process.py), and the next `up` looks after the rest.
 import http.client
 import json
 import os
+import secrets
 import select
 import signal
 import socket
 import ssl
-import subprocess
 import time
 
-from fleet import buckets, layout, logs, process, program_access, relocation, scaler, settings
-from fleet.authority import Authority
+from fleet import buckets, layout, lists, logs, process, program_access, relocation, scaler, settings, share
+from fleet.authority import certify_fleet
 from fleet.folder import Refused, free_port
 from fleet.keys import KeyMirror
 from fleet.pool import Keeper, Pool
@@ -53,9 +53,10 @@ class Supervisor:
         self._log_sizes = {}  # before this start
         self._keys = None  # a KeyMirror, if the gateway requires keys
         self._offered = {}  # settings that let this user send programs
+        self._share = None  # a Share, with --share
         listen = os.environ.get("MILLRACE_LISTEN", "127.0.0.1")
         self._host = {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(listen, listen)
-        self._is_secure = options.tls or bool(os.environ.get("MILLRACE_TLS_CERT_FILE"))
+        self._is_secure = options.tls or options.share is not None or bool(os.environ.get("MILLRACE_TLS_CERT_FILE"))
         self._wake, self._waker = socket.socketpair()
 
     # -- the story ---------------------------------------------------------
@@ -69,6 +70,8 @@ class Supervisor:
         self._listen_to_signals()
         try:
             self._refuse_early()
+            if self._options.new_token:
+                share.forget_secrets(self._folder)
             self._start_servers()
             self._start_daemons()
             on_ready(self.url)
@@ -93,7 +96,10 @@ class Supervisor:
         for program in ("millrace-api", "millrace-worker"):
             layout.program(program)
         port = self._options.port
-        if port == 0:
+        if self._options.share is not None:
+            self._share = share.Share(self._folder, self._options.share, port)
+            self._options.port = self._share.port
+        elif port == 0:
             self._options.port = free_port()
         elif not process.port_is_free(port, os.environ.get("MILLRACE_LISTEN", "127.0.0.1")):
             raise Refused(f"port {port} is in use; choose another by --port (0: any free one)")
@@ -101,14 +107,15 @@ class Supervisor:
     def _start_servers(self):
         """Private ones, except where the environment names one that exists."""
         password = self._folder.password()
+        listeners = self._share.listeners(password) if self._share else {}
         if "MILLRACE_AMQP_URL" not in os.environ:
-            rabbitmq = RabbitMQ(self._folder, password=password)
+            rabbitmq = RabbitMQ(self._folder, password=password, listener=listeners.get("RabbitMQ"))
             if reason := relocation.why_unsafe(self._folder.path):
                 self._say(f"warning: move the data folder before the next start. {reason}")
             self._servers.append(rabbitmq)
             self._keepers += [Keeper(rabbitmq.epmd), Keeper(rabbitmq.node)]
         if "MILLRACE_REDIS_URL" not in os.environ:
-            redis = Redis(self._folder, password=password)
+            redis = Redis(self._folder, password=password, listener=listeners.get("Redis"))
             self._servers.append(redis)
             self._keepers.append(Keeper(redis.node))
         self._wait_until(lambda: all(server.is_ready() for server in self._servers),
@@ -139,24 +146,23 @@ class Supervisor:
         env.setdefault("MILLRACE_SCALE_HORIZON_SECONDS", str(scaler.HORIZON_SECONDS))
         env["MILLRACE_PORT"] = str(self._options.port)
         env.update(self._options.size)
-        if self._options.tls:
-            env["MILLRACE_TLS_CERT_FILE"], env["MILLRACE_TLS_KEY_FILE"] = self._make_certificate()
-        self._offered = program_access.settings(self._folder, self._options.port, os.environ)
+        if self._share:
+            self._offered = self._share.publish()
+            own_keys = [self._share.worker_key, self._share.owner_key]
+        else:
+            if self._options.tls:
+                certificate = certify_fleet(self._folder, [f"IP:{self._host}"])
+                env["MILLRACE_TLS_CERT_FILE"], env["MILLRACE_TLS_KEY_FILE"] = certificate[:2]
+            program_access.forget_shared(self._options.port, os.environ)
+            self._offered = program_access.settings(self._folder, self._options.port, os.environ)
+            own_keys = [secrets.token_hex(32)] if buckets.is_blob_store(env) else []
         env.update(self._offered)
+        if not self._share and os.path.exists(self._folder.file("token")):  # the next --share accepts it again
+            share.refuse_readable(self._folder, self._options.port, lists.read(lists.ENVIRONMENTS, env))
         if env.get("MILLRACE_API_KEY_FILE"):
-            self._keys = KeyMirror(env["MILLRACE_API_KEY_FILE"], self._folder.file("gateway-keys"),
-                                   has_worker_key=buckets.is_blob_store(env))
+            self._keys = KeyMirror(env["MILLRACE_API_KEY_FILE"], self._folder.file("gateway-keys"), *own_keys)
             env["MILLRACE_API_KEY_FILE"] = self._keys.path
         return env
-
-    def _make_certificate(self):
-        """For every name that this machine has for itself. Its authority stays, so that clients go on trusting it."""
-        os.makedirs(self._folder.file("tls"), mode=0o700, exist_ok=True)
-        names = ["DNS:localhost", f"DNS:{socket.gethostname()}", "IP:127.0.0.1", "IP:::1", f"IP:{self._host}"]
-        try:
-            return Authority(self._folder.file("tls")).issue("gateway", ",".join(dict.fromkeys(names)))[:2]
-        except subprocess.CalledProcessError as error:
-            raise Refused(f"no certificate: {error.stderr.decode(errors='replace').strip()}") from None
 
     def _is_ready(self):
         return all(worker.is_ready() for worker in self._pool.workers) and self._get("/readyz") is not None

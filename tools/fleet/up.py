@@ -8,7 +8,7 @@ import signal
 import sys
 from collections.abc import Callable
 
-from fleet import flags, layout, machine, program_access
+from fleet import flags, layout, machine, program_access, share
 from fleet.folder import Folder, Refused
 from fleet.scaler import STABILISATION_SECONDS
 from fleet.supervisor import Supervisor
@@ -28,6 +28,7 @@ def add_parser(verbs: "argparse._SubParsersAction[argparse.ArgumentParser]") -> 
     up.add_argument("--tls", action="store_true",
                     help="the gateway speaks HTTPS, with a certificate of its own authority")
     up.add_argument("--detach", action="store_true", help="return once it is ready; ./run down stops it")
+    share.add_arguments(up)
     up.set_defaults(run=_up)
 
 
@@ -65,7 +66,11 @@ def _tell_names(options: argparse.Namespace, url: str) -> None:
         names.insert(0, ("PATH", layout.PROGRAMS))
     lines = [f'{name}="{path}${{{name}:+:${name}}}"' for name, path in names if os.path.isdir(path)]
     lines.append(f"MILLRACE_URL={url}")
-    if options.tls:
+    if options.share is not None:
+        text, variables = share.describe(Folder(options.data), url)
+        lines += variables
+        print(text, file=sys.stderr, flush=True)
+    elif options.tls:
         authority = Folder(options.data).file("tls", "authority.pem")
         lines.append(f'MILLRACE_TLS_CA_FILE="{authority}"')
         print(f'any other: curl --cacert "{authority}" {url}/readyz', file=sys.stderr, flush=True)

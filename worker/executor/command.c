@@ -10,6 +10,7 @@
  */
 #include <errno.h>
 #include <signal.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -18,13 +19,15 @@
 #include "kinds/command/run/files/folder.h"
 #include "kinds/command/spec/list.h"
 #include "kinds/command/run/guard/tree.h"
+#include "kinds/command/run/sandbox/host_paths.h"
+#include "kinds/command/run/sandbox/sandbox.h"
 #include "worker/executor/serve.h"
 
 #define NAME "millrace-exec-command"
 
 static const char help[] =
-    "It takes no arguments but --help and --version. The worker hands it the list of commands that\n"
-    "MILLRACE_COMMANDS_FILE named; private folders are made below TMPDIR.\n";
+    "The worker hands it the list of commands that MILLRACE_COMMANDS_FILE named; private folders are made\n"
+    "below TMPDIR. --readable [INTERPRETER..] prints the paths that sent programs can read, each ended by NUL.\n";
 
 task_run *const task_runs[KIND_COUNT] = {[KIND_ID_command] = command_run, [KIND_ID_run] = run_run};
 
@@ -38,6 +41,19 @@ static void enter_jail(void)
     tree_adopt();
 }
 
+/* `millrace up` and `join` check that their secrets are outside these paths. */
+static int print_readable(char **interpreters)
+{
+    for (const char *const *path = sandbox_system(); *path; path++)
+        printf("%s%c", *path, '\0');
+    for (; *interpreters; interpreters++) {
+        struct prefixes prefixes = prefixes_of(*interpreters);
+
+        printf("%s%c%s%c", prefixes.called, '\0', prefixes.base, '\0');
+    }
+    return fflush(stdout) != 0;
+}
+
 int main(int argc, char **argv)
 {
     static const char *const names[LISTS] = {"commands", "environments"};
@@ -45,6 +61,8 @@ int main(int argc, char **argv)
     struct server            x;
     struct fault             why;
 
+    if (argc > 1 && strcmp(argv[1], "--readable") == 0)
+        return print_readable(argv + 2);
     serve_arguments(argc, argv, NAME, help);
     serve_greet(&x, NAME);
     enter_jail();

@@ -36,7 +36,10 @@ def http_proxy() -> Proxy | None:
 
 
 def addresses(url: str | None) -> list[str]:
-    """Splits `url` (default: MILLRACE_URL) at commas and whitespace, and validates each gateway URL."""
+    """Splits `url` (default: MILLRACE_URL) at commas and whitespace, and validates each gateway URL.
+
+    This user's fleet on this machine gets https while it is shared.
+    """
     text = url or os.environ.get("MILLRACE_URL") or DEFAULT_URL
     found = [word.rstrip("/") for word in re.split(r"[,\s]+", text) if word]
     for word in found:
@@ -45,7 +48,7 @@ def addresses(url: str | None) -> list[str]:
             raise ValueError(f"{word!r} is not the URL of a gateway, such as http://HOST:PORT")
     if not 1 <= len(found) <= GATEWAYS_MAX:
         raise ValueError(f"{text!r} names {len(found)} gateways; 1 to {GATEWAYS_MAX} are possible")
-    return found
+    return [found[0].replace("http://", "https://")] if _local_file(found, "pem") else found
 
 
 def bearer_key(key: str | None, urls: list[str]) -> str:
@@ -62,7 +65,12 @@ def bearer_key(key: str | None, urls: list[str]) -> str:
 
 
 def _key_of_this_machine(urls: list[str]) -> str:
-    """Finds the key file of `./run up`. It is used only for a gateway on this machine, and only if it is private."""
+    path = _local_file(urls, "key")
+    return path and f"@{path}"
+
+
+def _local_file(urls: list[str], extension: str) -> str:
+    """Finds a file of `millrace up`. It is used only for a gateway on this machine, and only if it is private."""
     parts = urlsplit(urls[0])
     if len(urls) > 1 or parts.hostname not in ("127.0.0.1", "::1", "localhost") or parts.path:
         return ""
@@ -70,12 +78,12 @@ def _key_of_this_machine(urls: list[str]) -> str:
         return ""
     config = os.environ.get("XDG_CONFIG_HOME", "")
     folder = config if config.startswith("/") else os.path.expanduser("~/.config")
-    path = os.path.join(folder, "millrace", f"{parts.port or PORTS[parts.scheme]}.key")
+    path = os.path.join(folder, "millrace", f"{parts.port or PORTS[parts.scheme]}.{extension}")
     try:
         status = os.stat(path)
     except OSError:
         return ""
-    return f"@{path}" if status.st_uid == os.geteuid() and not status.st_mode & 0o077 else ""
+    return path if status.st_uid == os.geteuid() and not status.st_mode & 0o077 else ""
 
 
 def trust(ca_file: str | None, urls: list[str]) -> ssl.SSLContext | None:
@@ -84,7 +92,7 @@ def trust(ca_file: str | None, urls: list[str]) -> ssl.SSLContext | None:
         return None
     context = ssl.create_default_context()
     file = ca_file or os.environ.get("MILLRACE_TLS_GATEWAY_CA_FILE") or os.environ.get("MILLRACE_TLS_CA_FILE")
-    if file:
+    if file := file or _local_file(urls, "pem"):
         context.load_verify_locations(file)
     return context
 

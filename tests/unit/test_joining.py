@@ -1,0 +1,128 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The parts of `join` that need no fleet: the token, the probes (against a stand-in), the lists and the times."""
+
+import contextlib
+import email.utils
+import math
+import socketserver
+import ssl
+import sys
+import textwrap
+import threading
+import types
+from pathlib import Path
+
+import pytest
+
+from fleet import exposure, join, join_time, lists, reach, token_file
+from fleet.authority import Authority
+from fleet.folder import Refused
+from harness import BUILD
+
+TOKEN = token_file.Token(["127.0.0.1"], 0, "", "secret", "key", {}, {}, {}, {})
+TEXT = token_file.encode(TOKEN)
+
+
+@pytest.mark.parametrize("saved", [TEXT.encode(), TEXT.encode("utf-16"), f'# lab\r\n"{TEXT}"\r\n$ exit'.encode(),
+                                   textwrap.fill(TEXT, 60, break_on_hyphens=False).encode("utf-8-sig")],
+                         ids=["plain", "utf-16", "pasted", "wrapped"])
+def test_a_token_survives_copying(saved):
+    assert token_file.decode(saved, "file") == TOKEN
+
+
+def test_a_damaged_token_is_refused():
+    for at in range(len(TEXT) - 6):
+        for damaged in TEXT[:at], TEXT[:at] + TEXT[at + 1:], TEXT * 2:
+            with pytest.raises(Refused, match="copy the file"):
+                token_file.decode(damaged.encode(), "file")
+
+
+def test_a_token_of_another_format_is_refused(monkeypatch):
+    monkeypatch.setattr(token_file, "FORMAT", 2)
+    with pytest.raises(Refused, match="another version"):
+        token_file.decode(TEXT.encode(), "file")
+
+
+@pytest.fixture
+def stand_in(tmp_path, monkeypatch):
+    """Returns a function that makes one port answer for all three servers, and returns its token."""
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    health = f'HTTP/1.0 200 OK\r\nDate: {email.utils.formatdate(0, usegmt=True)}\r\n\r\n{{"version": "9.9.9"}}'
+
+    def answer(plain, *_):
+        with contextlib.suppress(OSError), tls.wrap_socket(plain, server_side=True) as connection:
+            asked = connection.recv(4096)
+            connection.sendall(health.encode() if b"GET" in asked else b"+OK" if b"secret" in asked else b"-WRONGPASS")
+
+    def certify(names="IP:127.0.0.1", days=1, **fields):
+        certificate = Authority(tmp_path).issue("server", names, days)
+        tls.load_cert_chain(certificate.path, certificate.key)
+        return TOKEN._replace(port=server.server_address[1], authority=Path(certificate.authority).read_text(),
+                              **fields)
+
+    monkeypatch.setattr(reach, "ports_of", lambda port: dict.fromkeys(token_file.ports_of(port), port))
+    monkeypatch.setattr(reach, "SECONDS", 60)
+    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), answer) as server:
+        threading.Thread(target=server.serve_forever, args=[0.01]).start()
+        yield certify
+        server.shutdown()
+
+
+@pytest.mark.parametrize(("change", "cause"), [({}, "the fleet has Millrace 9.9.9"), ({"days": -1}, "clock"),
+                                               ({"names": "DNS:desk"}, "--share=127.0.0.1"),
+                                               ({"password": "old"}, "the token is old")])
+def test_a_fleet_that_does_not_match_is_refused(stand_in, change, cause):
+    with pytest.raises(Refused, match=cause):
+        join._connect(stand_in(**change), f"{BUILD}/millrace-worker")
+
+
+def test_the_host_that_answers_is_chosen_and_differences_get_warnings(stand_in):
+    token = stand_in(f"IP:127.0.0.1,URI:{TOKEN.settings_uri()}", hosts=["127.0.1.1", "127.0.0.1"])
+    found = reach.Search(token).wait()
+    assert found.host == "127.0.0.1"
+    assert ["s ahead of" in text for text in found.warnings] == [True]
+    assert "have changed" in reach.Search(token._replace(settings={"MILLRACE_SIDE_MAX": "9"})).wait().warnings[0]
+
+
+def test_the_lists_are_adapted_to_this_machine(monkeypatch, tmp_path):
+    (tmp_path / "python3").symlink_to(sys.executable)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    token = TOKEN._replace(environments={"py": {"interpreter": "/none/python3.1"}, "r": {"interpreter": "/none/R"},
+                                         "builder": {"uv": "/none/uv"}},
+                           commands={"sh": {"argv": ["/bin/sh"]}, "fit": {"argv": ["/none/fit"]}},
+                           pythons={"py": "3.1 on x86_64", "r": ""})
+    warnings = []
+    found = lists.environments_here(token, warnings.append)
+    lists.compare_pythons(token, found, warnings.append)
+    assert found == {"py": {"interpreter": f"{tmp_path}/python3"}}
+    assert lists.commands_here(token, warnings.append) == {}
+    for text, words in zip(warnings, ["py uses", "r is left", "3.1 on x86_64", "/none/fit"], strict=True):
+        assert words in text
+
+
+@pytest.mark.parametrize("path", ["/usr/local/fleet/token", "/etc/ssl/certs/token", "shown/token", "uv/lib/token"])
+def test_a_secret_may_not_be_where_jobs_read(tmp_path, monkeypatch, path):
+    monkeypatch.setenv("MILLRACE_EXEC_COMMAND", f"{BUILD}/millrace-exec-command")
+    for name in "shown", "uv/lib":
+        (tmp_path / name).mkdir(parents=True)
+    listed = {"sh": {"interpreter": "/bin/sh", "folders": [f"{tmp_path}/shown"]}, "b": {"uv": f"{tmp_path}/uv/bin/uv"}}
+    exposure.refuse_readable(dict.fromkeys(["/opt/token", "/etc/millrace/token", f"{tmp_path}/shown2"], ""), listed)
+    with pytest.raises(Refused, match="move it"):
+        exposure.refuse_readable({str(tmp_path / path): "move it"}, listed)
+
+
+@pytest.mark.parametrize(("seconds", "slurm", "expected"), [
+    (math.inf, None, (math.inf, 30)), (3600, None, (3555, 30)), (8, None, (4, 2)),
+    (math.inf, {"LEFT": "1-01:00:00"}, (89970, 15)), (math.inf, {"LEFT": "10:00", "WAIT": "300"}, (555, 30)),
+    (3600, {"LEFT": "10:00", "WAIT": "5"}, (585, 0)), (100, {"LEFT": "UNLIMITED"}, (70, 15)),
+    (math.inf, {"SLURM_JOB_END_TIME": "2000"}, (970, 15)), (math.inf, {}, (math.inf, 15)),
+])
+def test_the_worker_hands_back_its_jobs_before_the_time_ends(tmp_path, monkeypatch, seconds, slurm, expected):
+    for name, line in ("squeue", "$LEFT"), ("scontrol", "KillWait = $WAIT sec"):
+        (tmp_path / name).write_text(f"#!/bin/sh\necho {line}\n")
+        (tmp_path / name).chmod(0o755)
+    monkeypatch.setattr(join_time, "time", types.SimpleNamespace(time=lambda: 1000))
+    warnings = []
+    environ = {} if slurm is None else {"SLURM_JOB_ID": "7", "PATH": str(tmp_path), **slurm}
+    assert join_time.plan(seconds, 30, environ, warnings.append) == expected
+    assert bool(warnings) == (slurm == {})

@@ -1,0 +1,41 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Refuses to keep a fleet's secrets where sent programs can read them.
+
+Landlock cannot hide a file below a folder that it allows, so the secrets must be outside all such folders.
+"""
+
+import os
+import subprocess
+from collections.abc import Mapping
+from pathlib import Path
+
+from fleet import layout
+from fleet.folder import Refused
+from fleet.token_file import Entries
+
+
+def refuse_readable(secrets: Mapping[str, str], environments: Entries) -> None:
+    """secrets: for each path, which need not exist yet, the remedy."""
+    if not environments:
+        return
+    readable = [path for path in _readable(environments) if os.path.exists(path)]
+    for secret, remedy in secrets.items():
+        real = Path(os.path.realpath(secret))
+        for place in filter(os.path.exists, (real, *real.parents)):
+            if any(map(place.samefile, readable)):
+                raise Refused(f"sent programs could read the fleet's secrets in {real}: their sandbox shows {place}, "
+                              f"as part of the system, of an interpreter or of an environment's folders; {remedy}")
+
+
+def _readable(environments: Entries) -> list[str]:
+    interpreters = [entry["interpreter"] for entry in environments.values() if "interpreter" in entry]
+    executor = os.environ.get("MILLRACE_EXEC_COMMAND") or layout.program("millrace-exec-command")
+    done = subprocess.run([executor, "--readable", *interpreters], capture_output=True, check=False)
+    if done.returncode:
+        raise Refused(f"{executor} --readable has failed: {done.stderr.decode(errors='replace').strip()}")
+    paths = os.fsdecode(done.stdout).split("\0")
+    for entry in environments.values():
+        paths += map(str, entry.get("folders", []))
+        if "/bin/uv" in entry.get("uv", ""):  # as in kinds/command/run/build.c
+            paths.append(entry["uv"].partition("/bin/uv")[0] + "/lib")
+    return paths

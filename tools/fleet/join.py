@@ -1,0 +1,157 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The verb `join`: reads a token, checks that its fleet is reachable, and configures one worker for it.
+
+No message quotes an argument that it has not understood, since that may be a pasted token.
+"""
+
+import argparse
+import json
+import math
+import os
+import stat
+import subprocess
+import sys
+import tempfile
+import time
+import urllib.parse
+from pathlib import Path
+
+from fleet import exposure, flags, join_time, layout, lists, machine, reach, settings, share, token_file
+from fleet.folder import Folder, Refused
+from fleet.join_folder import SCRATCH, private_folder
+from fleet.joined_worker import JoinedWorker, warn
+from fleet.program_access import write_private
+from fleet.token_file import Entries, Token
+
+# The passwords go only to the token's servers, and no port is opened on the network.
+IGNORED = ("MILLRACE_GATEWAY_URL", "MILLRACE_TLS_GATEWAY_CA_FILE", "MILLRACE_LISTEN")
+NO_ARGUMENT = "a token is never an argument, because all users can see those: use --token @FILE, or --token - for stdin"
+
+
+def add_parser(verbs: "argparse._SubParsersAction[argparse.ArgumentParser]") -> None:
+    join = verbs.add_parser("join", help="run a worker for a fleet that was started with --share", allow_abbrev=False)
+    join.add_argument("url", nargs="?", metavar="URL", help="the gateway (default: the token's first reachable host)")
+    join.add_argument("--token", metavar="@FILE", default=f"@{layout.DEFAULT_DATA}/token",
+                      help="- reads it from stdin (default %(default)s)")
+    join.add_argument("--idle", type=_duration, metavar="DURATION", help="leave when no job has run for so long")
+    join.add_argument("--for", type=_duration, metavar="DURATION", dest="seconds", default=math.inf,
+                      help="leave within this time (default: the rest of Slurm's time limit)")
+    flags.add_size(join)
+    join.set_defaults(run=_join)
+
+
+def _duration(text: str) -> float:
+    if not 0 < (seconds := flags.seconds(text)) < math.inf:
+        raise argparse.ArgumentTypeError(f"{text!r} is not a time above 0, such as 5m")
+    return seconds
+
+
+def _join(options: argparse.Namespace) -> int:
+    end = time.monotonic() + options.seconds
+    settings.refuse_unknown()
+    if token_file.START.search(os.fsencode(f"{options.url} {options.token}")):
+        raise Refused(f"{NO_ARGUMENT}. If others use this machine, restart the fleet with --new-token")
+    program = layout.program("millrace-worker")
+    token, token_path = _read_token(options.token)
+    token = _connect(_at_url(token, options.url) if options.url else token, program)
+    listed = _lists(token)
+    _refuse_readable(token, token_path, listed[lists.ENVIRONMENTS])
+    env = _settings(token, options)
+    plan = join_time.plan(max(0, end - time.monotonic()), _grace(), os.environ, warn)
+    env["MILLRACE_GRACE_SECONDS"] = str(plan.grace_seconds)
+    worker = JoinedWorker(token, plan)
+    with private_folder() as folder:
+        worker.run(program, env | _write_files(folder, token, listed), folder)
+    return 0
+
+
+def _read_token(argument: str) -> tuple[Token, str]:
+    """Also returns the path of its file."""
+    is_stdin = argument in ("-", "@-")
+    if not is_stdin and not argument.startswith("@"):
+        raise Refused(NO_ARGUMENT)
+    path = "/dev/stdin" if is_stdin else os.path.expanduser(argument[1:])  # a shell leaves @~/token as it is
+    if is_stdin and os.isatty(0):
+        print("paste the token, then press Enter and Ctrl-D", file=sys.stderr, flush=True)
+    try:
+        with open(0 if is_stdin else path, "rb", closefd=not is_stdin) as file:
+            saved, mode = file.read(token_file.FILE_BYTES_MAX + 1), os.fstat(file.fileno()).st_mode
+    except OSError as error:
+        raise Refused(f"no token in {path}: {error.strerror}. `{layout.COMMAND} up --share` writes it on the fleet's "
+                      "machine; copy it from there, and name it with --token @FILE") from None
+    token = token_file.decode(saved, "the standard input" if is_stdin else path)
+    if stat.S_ISREG(mode) and mode & (stat.S_IRGRP | stat.S_IROTH):
+        warn(f"other users may be able to read the token: chmod 600 {os.path.realpath(path)}")
+    return token, path
+
+
+def _at_url(token: Token, url: str) -> Token:
+    try:
+        parts = urllib.parse.urlsplit(url if "://" in url else f"https://{url}")
+        port = parts.port or token.port
+        if parts.scheme == "https" and parts.hostname and port < 65534 and parts.path in ("", "/") and "@" not in url:
+            return token._replace(hosts=[parts.hostname], port=port)
+    except ValueError:
+        pass
+    raise Refused("the URL must be https://HOST[:PORT]; the token's file goes after --token")
+
+
+def _connect(token: Token, program: str) -> Token:
+    """Returns the token with only the host that has answered."""
+    search = reach.Search(token)
+    asked = subprocess.run([program, "--version"], capture_output=True, text=True, check=False)
+    if asked.returncode:
+        raise Refused(f"{program} does not run here: {asked.stderr.strip()}")
+    gateway, version = search.wait(), asked.stdout.split()[-1]
+    if gateway.version != version:
+        raise Refused(f"the fleet has Millrace {gateway.version}, and this machine has {version}; install the same "
+                      "version on both")
+    for text in gateway.warnings:
+        warn(text)
+    return token._replace(hosts=[gateway.host])
+
+
+def _lists(token: Token) -> dict[str, Entries]:
+    """By their settings. This machine's own lists replace the token's."""
+    listed = {name: lists.read(name, os.environ) if name in os.environ else adapt(token, warn)
+              for name, adapt in ((lists.ENVIRONMENTS, lists.environments_here), (lists.COMMANDS, lists.commands_here))}
+    lists.compare_pythons(token, listed[lists.ENVIRONMENTS], warn)
+    return listed
+
+
+def _refuse_readable(token: Token, path: str, environments: Entries) -> None:
+    exposure.refuse_readable({path: "move the token", tempfile.gettempdir(): "set TMPDIR to another folder"},
+                             environments)
+    for data in map(Folder, {layout.DEFAULT_DATA, os.path.dirname(os.path.realpath(path))}):
+        if os.path.exists(data.file("owner-key")):  # the home is shared with the fleet's machine
+            share.refuse_readable(data, token.port, environments)
+
+
+def _grace() -> float:
+    try:
+        return settings.seconds_of(os.environ.get("MILLRACE_GRACE_SECONDS", "30").strip())
+    except ValueError as error:
+        raise Refused(f"MILLRACE_GRACE_SECONDS: {error}") from None
+
+
+def _settings(token: Token, options: argparse.Namespace) -> dict[str, str]:
+    gateway, broker, store = (f"{reach.in_url(token.hosts[0])}:{port}"
+                              for port in token_file.ports_of(token.port).values())
+    return {"MILLRACE_LOG": "warn",
+            **token.settings,
+            **{name: value for name, value in settings.inherited().items() if name not in IGNORED},
+            **machine.worker_settings(options.slots, options.memory),
+            **({"MILLRACE_LEAVE_IDLE_SECONDS": str(math.ceil(options.idle))} if options.idle else {}),
+            "MILLRACE_BLOB_URL": f"https://{gateway}",
+            "MILLRACE_AMQP_URL": f"amqps://guest:{token.password}@{broker}/%2F",
+            "MILLRACE_REDIS_URL": f"rediss://:{token.password}@{store}/0"}
+
+
+def _write_files(folder: Path, token: Token, listed: dict[str, Entries]) -> dict[str, str]:
+    """Returns the settings that name them."""
+    texts = {"MILLRACE_TLS_CA_FILE": token.authority, "MILLRACE_BLOB_KEY_FILE": token.key,
+             **{name: json.dumps(entries) for name, entries in listed.items() if entries}}
+    paths = {name: str(folder / name.lower()) for name in texts}
+    for name, text in texts.items():
+        write_private(paths[name], text)
+    return paths | {"TMPDIR": str(folder / SCRATCH), "MILLRACE_BLOB_DIR": str(folder / "blobs")}

@@ -1,0 +1,139 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the worker of `join` until it has left, and prints its log. Only a crash makes it start again.
+
+A worker reconnects without end. So while it is not ready, the fleet is probed, to learn whether the token still holds.
+"""
+
+import contextlib
+import math
+import os
+import select
+import signal
+import socket
+import sys
+import time
+from pathlib import Path
+from typing import TextIO
+
+from fleet import lines, process, reach
+from fleet.folder import Refused
+from fleet.join_time import MARGIN_SECONDS, Plan
+from fleet.pool import Keeper
+from fleet.process import Program
+from fleet.token_file import Token
+
+TICK_SECONDS = 0.1
+PROBE_SECONDS = 3
+STARTS_MAX = 3  # of a worker that was never ready
+KILL_SECONDS = MARGIN_SECONDS - 3  # after the grace; the rest of the margin is for removing the folder
+CANNOT_START = 2  # this and the next: the worker's exit statuses
+LEFT = {0: "the worker was idle or stopped", 10: "this host was drained"}
+
+
+def _say(text: str, stream: TextIO) -> None:
+    with contextlib.suppress(OSError):  # the terminal may be gone, and the jobs must still be handed back
+        os.write(stream.fileno(), f"{text}\n".encode(errors="replace"))
+
+
+def warn(text: str) -> None:
+    _say(f"warning: {text}", sys.stderr)
+
+
+class JoinedWorker:
+    """Catches the signals from its construction on, so that the caller can clean up."""
+
+    def __init__(self, token: Token, plan: Plan) -> None:
+        self._token, self._plan = token, plan
+        self._leave_at = time.monotonic() + plan.stay_seconds
+        self._kill_at = math.inf
+        self._probe_at = time.monotonic() + PROBE_SECONDS
+        self._search: reach.Search | None = None
+        self._reason = ""  # for leaving
+        self._has_joined = self._is_cut_off = False
+        self._unprinted = b""  # of the log
+        self._signals: list[int] = []
+        for number in signal.SIGINT, signal.SIGTERM, signal.SIGHUP:
+            if number != signal.SIGHUP or signal.getsignal(number) != signal.SIG_IGN:  # nohup
+                signal.signal(number, lambda caught, _: self._signals.append(caught))
+
+    def run(self, program: str, env: dict[str, str], folder: Path) -> None:
+        """Raises Refused if the worker cannot start, or the token is no longer valid."""
+        pipe, ready = str(folder / "log"), str(folder / "ready")
+        os.mkfifo(pipe, 0o600)
+        log = os.open(pipe, os.O_RDWR)
+        keeper = Keeper(Program("the worker", [program], {**env, "MILLRACE_READY_FILE": ready}, pipe), ready)
+        process.adopt_orphans()
+        try:
+            while not keeper.is_gone():
+                self._stop_if_due(keeper)
+                self._step(keeper)
+                self._watch_connection(keeper)
+                self._print_log(log, TICK_SECONDS)
+        finally:
+            keeper.kill()
+            process.kill_orphans()
+            self._print_log(log, 0)
+            os.close(log)
+        _say(f"left: {self._reason}", sys.stdout)
+
+    def _stop_if_due(self, keeper: Keeper) -> None:
+        now = time.monotonic()
+        if now > self._kill_at:
+            warn("the worker has not ended in time, and is killed; its jobs run again elsewhere")
+            keeper.kill()
+        elif self._signals or now >= self._leave_at and not keeper.stopping:
+            reason = f"got {signal.Signals(self._signals.pop()).name}" if self._signals else "the time is over"
+            if not keeper.stopping:
+                self._reason, self._kill_at = reason, now + self._plan.grace_seconds + KILL_SECONDS
+                _say(f"leaving; running jobs get {self._plan.grace_seconds} s, then go to other workers", sys.stdout)
+            keeper.drain()
+
+    def _step(self, keeper: Keeper) -> None:
+        child = keeper.process
+        notes: list[str] = []
+        keeper.step(time.monotonic(), notes.append)
+        process.reap_orphans({keeper.pid})
+        status = child.returncode if child and not keeper.process else None
+        if self._reason:
+            return
+        if status in LEFT:
+            self._reason = LEFT[status]
+            keeper.drain()
+        elif status == CANNOT_START or not self._has_joined and keeper.deaths >= STARTS_MAX:
+            raise Refused(f"the worker does not start ({keeper.last_end}); see its log above")
+        else:
+            for note in notes:
+                warn(note)
+
+    def _watch_connection(self, keeper: Keeper) -> None:
+        if keeper.is_ready():
+            if not self._has_joined or self._is_cut_off:
+                _say("connected again" if self._has_joined else self._greeting(keeper.program.env), sys.stdout)
+            self._has_joined, self._is_cut_off, self._search = True, False, None
+        elif not keeper.stopping and time.monotonic() >= self._probe_at:
+            self._probe()
+
+    def _greeting(self, env: dict[str, str]) -> str:
+        stay = f"; takes jobs for {self._plan.stay_seconds:.0f} s" if self._plan.stay_seconds < math.inf else ""
+        slots, gib = int(env["MILLRACE_SLOTS"]), int(env["MILLRACE_MEMORY_TOTAL"]) / (1 << 30)
+        return (f"joined {env['MILLRACE_BLOB_URL']} as {socket.gethostname()}, with {slots} slot{'s' * (slots > 1)} "
+                f"and {gib:.1f} GiB{stay}")
+
+    def _probe(self) -> None:
+        self._search = self._search or reach.Search(self._token)
+        try:
+            if not self._search.poll():
+                return
+        except reach.OldTokenError:
+            raise
+        except Refused as cause:
+            if not self._is_cut_off:
+                warn(f"{cause}\nThe worker keeps trying.")
+            self._is_cut_off = True
+        self._search, self._probe_at = None, time.monotonic() + PROBE_SECONDS
+
+    def _print_log(self, log: int, seconds: float) -> None:
+        if select.select([log], [], [], seconds)[0]:
+            *whole, self._unprinted = (self._unprinted + os.read(log, 1 << 20)).split(b"\n")
+            for line in whole:
+                _say(lines.short(line.decode(errors="replace")), sys.stderr)
