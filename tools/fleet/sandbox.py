@@ -1,0 +1,37 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Tells the user of `up` and `join` if this machine cannot sandbox sent programs, and why."""
+
+import argparse
+import os
+import subprocess
+import sys
+
+NO_SANDBOX = "none: "  # how the answer of `millrace-worker --sandbox` then starts
+PROBE_SECONDS = 60
+UNCONFINED = "can read and change all files of this user, including the fleet's passwords and token"
+WITH_FLAG = f"If the fleet has only one sender, its programs run here without a sandbox (one-owner). They {UNCONFINED}."
+WITHOUT_FLAG = ("So it runs the built-in kinds, but no sweeps, functions or other sent programs: those wait for "
+                f"another machine. With --one-owner they run here, and {UNCONFINED}.")
+
+
+def add_argument(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--one-owner", action="store_true",
+                        help="if this machine allows no sandbox, run sent programs without one")
+
+
+def obstacle(worker: str | os.PathLike[str]) -> str | None:
+    """Why the program `worker` finds no sandbox here; None if it finds one."""
+    try:
+        answer = subprocess.run([worker, "--sandbox"], capture_output=True, text=True, timeout=PROBE_SECONDS,
+                                check=False, stdin=subprocess.DEVNULL).stdout
+    except (OSError, subprocess.TimeoutExpired):
+        return None  # the caller reports a worker that does not start
+    return answer.removeprefix(NO_SANDBOX).strip() if answer.startswith(NO_SANDBOX) else None
+
+
+def worker_settings(worker: str | os.PathLike[str], one_owner: bool) -> dict[str, str]:
+    """Warns on stderr if there is no sandbox. The settings also bind a worker that starts after the host has changed."""
+    if cause := obstacle(worker):
+        print(f"warning: this machine cannot sandbox programs: {cause}.\n{WITH_FLAG if one_owner else WITHOUT_FLAG}",
+              file=sys.stderr, flush=True)
+    return {} if one_owner else {"MILLRACE_ONE_OWNER": "0"}
