@@ -32,7 +32,7 @@
 #define TICK_MS 250      /* leases, limits, stalled steps: nothing here needs it finer */
 #define HANDBACK_MS 5000 /* the store answers or gives up within 3 s */
 #define LEAVE_MS 3500
-#define GIVE_UP_MS 60000 /* outlasts the restart or failover of a server */
+#define GIVE_UP_MS 60000           /* outlasts the restart or failover of a server */
 #define CACHE_SWEEP_MS (60 * 1000) /* where blobs come from a gateway: copies that nobody used are dropped */
 #define CACHE_KEEP_MS (60 * 60 * 1000)
 
@@ -271,8 +271,10 @@ static void stop(struct worker *w)
 int main(int argc, char **argv)
 {
     static const char *const extra[] = {
-        "--once", "run one job, then exit", "--health",
-        "ask the worker that runs with these settings (MILLRACE_PROBE_PORT) whether it lives", NULL};
+        "--once",    "run one job, then exit",
+        "--health",  "ask the worker that runs with these settings (MILLRACE_PROBE_PORT) whether it lives",
+        "--sandbox", "print which sandbox this host allows for sent programs, and why no stronger one",
+        NULL};
     uv_loop_t       loop;
     struct settings settings;
     struct worker   w = {.loop = &loop, .settings = &settings, .list_copies = {-1, -1}};
@@ -284,6 +286,8 @@ int main(int argc, char **argv)
         config_arguments(argc, argv, PROGRAM_WORKER, "takes jobs from RabbitMQ and has them computed", extra, &found);
     if (status >= 0)
         return status;
+    if (found & 4)
+        return programs_print_sandbox();
     if (config_load(&settings, &why)) {
         log_open("millrace-worker", LOG_INFO);
         log_event(EVENT_CANNOT_START, LOG_TEXT("reason", why.detail));

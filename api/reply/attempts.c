@@ -14,6 +14,7 @@
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/store/record.h"
+#include "common/sys/compat.h"
 
 #define TRIES_MAX 16 /* the store keeps fewer */
 
@@ -98,8 +99,8 @@ static void put_end(struct buf *out, const struct attempt *a)
     buf_printf(out, ",\"ended_by\":\"%s\"", ended_by(a->code));
     if (has_error(a->code))
         job_error_put(out, a->code, a->detail ? a->detail : "", a->detail_len, "");
-    if (a->status && WIFSIGNALED(a->status) && sigabbrev_np(WTERMSIG(a->status)))
-        buf_printf(out, ",\"signal\":\"SIG%s\"", sigabbrev_np(WTERMSIG(a->status)));
+    if (a->status && WIFSIGNALED(a->status) && compat_signal_name(WTERMSIG(a->status)))
+        buf_printf(out, ",\"signal\":\"SIG%s\"", compat_signal_name(WTERMSIG(a->status)));
     else if (a->status && WIFEXITED(a->status))
         buf_printf(out, ",\"exit_code\":%d", WEXITSTATUS(a->status));
 }

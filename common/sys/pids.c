@@ -7,12 +7,13 @@
 #include <sched.h>
 #include <signal.h>
 #include <stdalign.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#include "common/sys/compat.h"
 
 #define RESERVED_PIDS 300 /* the kernel does not use them again after pid_max */
 #define STRIDE 263        /* a prime, so that different pids give different ranges; leaves room for a job's children */
@@ -26,25 +27,25 @@ static int do_nothing(void *unused)
     return 0;
 }
 
-/* Without a place for the pidfd, clone fails after it has taken a pid. That is much cheaper than running a process. */
-static bool skip_one(void)
+/* Without a place for the pidfd, clone fails after it has taken a pid. That is much cheaper than running a process,
+ * which Linux before 5.2 does instead, because it ignores CLONE_PIDFD. */
+static void skip_some(unsigned most)
 {
     static alignas(16) char stack[STACK_BYTES];
     const int               flags = CLONE_VM | CLONE_VFORK | CLONE_FILES | CLONE_FS | CLONE_PIDFD | SIGCHLD;
-    pid_t                   pid = clone(do_nothing, stack + sizeof stack, flags, NULL, NULL);
-
-    if (pid > 0) /* a kernel that ignores CLONE_PIDFD */
-        waitpid(pid, NULL, 0);
-    return pid < 0 && errno == EFAULT;
-}
-
-static void skip_some(unsigned most)
-{
-    unsigned count = 0;
+    unsigned                count = 0;
 
     (void)!getrandom(&count, sizeof count, 0);
-    for (count %= most; count && skip_one(); count--)
-        continue;
+    for (count %= most; count--;) {
+        pid_t pid = clone(do_nothing, stack + sizeof stack, flags, NULL, NULL);
+
+        if (pid < 0 && errno != EFAULT)
+            return;
+        if (pid > 0) {
+            waitpid(pid, NULL, 0);
+            count %= JOB_SKIP_MAX;
+        }
+    }
 }
 
 /* Returns 0 if it is unknown. */

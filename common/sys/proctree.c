@@ -14,7 +14,10 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#include "common/str.h"
 #include "common/tempdir.h"
+
+#define UNKNOWN UINT64_MAX
 
 /* The children of one thread. */
 static void append_children_of(struct buf *pids, pid_t pid, const char *thread)
@@ -92,25 +95,41 @@ static uint64_t mapped_from_tmpfs(pid_t pid)
     return sum;
 }
 
+/* Returns the sum in bytes of two lines "NAME: N kB" of /proc/PID/FILE, or UNKNOWN without them. other may be NULL. */
+static uint64_t sum_lines(pid_t pid, const char *file, const char *name, const char *other)
+{
+    char     path[64], line[128];
+    uint64_t sum = UNKNOWN;
+    FILE    *f;
+
+    snprintf(path, sizeof path, "/proc/%d/%s", (int)pid, file);
+    f = fopen(path, "re");
+    while (f && fgets(line, sizeof line, f))
+        if (starts_with(line, name) || (other && starts_with(line, other)))
+            sum = (sum == UNKNOWN ? 0 : sum) + strtoull(line + strcspn(line, " \t"), NULL, 10) * 1024;
+    if (f)
+        fclose(f);
+    return sum;
+}
+
+/* Before Linux 5.3 there are only two upper bounds: one includes files, and one counts shared pages in full. */
+static uint64_t proportional_bound(pid_t pid)
+{
+    uint64_t with_files = sum_lines(pid, "smaps_rollup", "Pss:", NULL);
+    uint64_t in_full = with_files == UNKNOWN ? UNKNOWN : sum_lines(pid, "status", "RssAnon:", "RssShmem:");
+
+    return with_files < in_full ? with_files : in_full;
+}
+
 /* Proportional set size in bytes, without file-backed pages. */
 static uint64_t proportional(pid_t pid)
 {
-    char     path[64], line[128];
-    uint64_t kib, sum = 0, before = mapped_from_tmpfs(pid), files;
-    bool     has_pss = false;
-    FILE    *f;
+    uint64_t before = mapped_from_tmpfs(pid), files;
+    uint64_t sum = sum_lines(pid, "smaps_rollup", "Pss_Anon:", "Pss_Shmem:");
 
-    snprintf(path, sizeof path, "/proc/%d/smaps_rollup", (int)pid);
-    f = fopen(path, "re");
-    while (f && fgets(line, sizeof line, f)) {
-        if (sscanf(line, "Pss_Anon: %" SCNu64, &kib) != 1 && sscanf(line, "Pss_Shmem: %" SCNu64, &kib) != 1)
-            continue;
-        has_pss = true;
-        sum += kib * 1024;
-    }
-    if (f)
-        fclose(f);
-    if (!has_pss) /* another user's process, or an old kernel */
+    if (sum == UNKNOWN)
+        sum = proportional_bound(pid);
+    if (sum == UNKNOWN) /* another user's process */
         return resident(pid, false);
     files = mapped_from_tmpfs(pid);
     if (files < before) /* it maps and unmaps while we read */

@@ -16,7 +16,8 @@ FEATURES = {
     "namespaces": (b"clone", errno.EPERM, (0, MASKED, NEW_USER, NEW_USER)),
     "scopes": (b"landlock_create_ruleset", errno.E2BIG, (1, GREATER, 8, 0)),  # Landlock of Linux 6.1
     "listener": (b"seccomp", errno.EBUSY, (1, MASKED, 8, 8)),  # the container runtime has installed one already
-    "mount_setattr": (b"mount_setattr", errno.ENOSYS, (0, MASKED, 0, 0)),  # gVisor
+    "mount_setattr": (b"mount_setattr", errno.ENOSYS, (0, MASKED, 0, 0)),
+    "remount": (b"mount", errno.EINVAL, (3, MASKED, 32, 32)),
     "landlock": (b"landlock_create_ruleset", errno.ENOSYS, (0, MASKED, 0, 0)),
 }
 

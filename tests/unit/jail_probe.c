@@ -19,6 +19,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "common/sys/compat.h"
 #include "worker/executor/jail.h"
 
 #define MEMORY_MAX (64 * 1024 * 1024)
@@ -40,7 +41,7 @@ static bool try_ptrace(void) { return ptrace(PTRACE_TRACEME, 0, NULL, NULL) == 0
 static bool try_memfd(void) { return syscall(SYS_memfd_create, "x", 0) >= 0; }
 static bool try_shmget(void) { return syscall(SYS_shmget, 0, 4096, 0600) >= 0; }
 static bool try_shmat(void) { return syscall(SYS_shmat, 0, NULL, 0) >= 0; }
-static bool try_io_uring(void) { return syscall(SYS_io_uring_setup, 8, NULL) >= 0; }
+static bool try_io_uring(void) { return syscall(__NR_io_uring_setup, 8, NULL) >= 0; }
 
 static bool try_exec(void)
 {

@@ -7,7 +7,6 @@
 #include <fcntl.h>
 #include <malloc.h>
 #include <sched.h>
-#include <seccomp.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -21,6 +20,8 @@
 #include <gcov.h>
 #endif
 
+#include "common/sys/compat.h"
+#include "common/sys/compat_seccomp.h"
 #include "worker/frame.h"
 
 #define FILES_MAX (EXECUTOR_FD + 1 + FRAME_FDS) /* descriptors that may be open at one time */
@@ -134,8 +135,8 @@ static enum err close_others(int fd, struct fault *why)
     if (nowhere < 0 || dup2(nowhere, STDIN_FILENO) < 0 || dup2(nowhere, STDOUT_FILENO) < 0)
         return refuse(why, "/dev/null");
     if (fd > STDERR_FILENO + 1)
-        close_range(STDERR_FILENO + 1, (unsigned)fd - 1, 0);
-    close_range((unsigned)fd + 1, ~0U, 0);
+        compat_close_range(STDERR_FILENO + 1, (unsigned)fd - 1);
+    compat_close_range((unsigned)fd + 1, ~0U);
     return ERR_OK;
 }
 

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/log.h"
+#include "common/sys/compat.h"
 #include "kinds/batch.h"
 #include "kinds/checkpoint_files.h"
 #include "worker/executor/jail.h"
@@ -111,6 +112,7 @@ void serve_greet(struct server *x, const char *program)
     int          fds[FRAME_FDS], fd_count;
 
     *x = (struct server){.program = program};
+    compat_close_range(EXECUTOR_FD + 1, ~0U); /* inherited ones: posix_spawn can close them only since glibc 2.34 */
     if (jail_tie_to_parent(EXECUTOR_FD, &why))
         serve_die(program, "start", why.detail);
     fd_count = receive(x, &x->hello, sizeof(x->hello), fds);

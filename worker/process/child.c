@@ -166,9 +166,9 @@ static bool has_job(const struct child *c) { return c && (c->state == CHILD_BUSY
 
 static void take_done(struct child *process, const struct frame_done *done)
 {
-    struct child *c = done->position == 0          ? process
+    struct child *c = done->position == 0              ? process
                       : done->position < POSITIONS_MAX ? process->sharers[done->position]
-                                                   : NULL;
+                                                       : NULL;
     struct fault  why;
 
     if (!has_job(c)) {
@@ -309,7 +309,6 @@ static int spawn(struct child *c, int theirs)
     posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
     posix_spawn_file_actions_adddup2(&files, STDERR_FILENO, STDOUT_FILENO);
     posix_spawn_file_actions_adddup2(&files, theirs, EXECUTOR_FD);
-    posix_spawn_file_actions_addclosefrom_np(&files, EXECUTOR_FD + 1);
     posix_spawnattr_init(&attributes);
     posix_spawnattr_setsigmask(&attributes, &none);
     posix_spawnattr_setsigdefault(&attributes, &all);

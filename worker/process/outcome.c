@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 
 #include "common/job/retry.h"
+#include "common/sys/compat.h"
 
 #define RESTART_FIRST_MS 100
 #define RESTART_CAP_MS 5000
@@ -57,7 +58,8 @@ void outcome_of_end(int status, enum kill_reason reason, int64_t limit_s, struct
         fault_set(why, reasons[reason].err, "%s", reasons[reason].detail);
     else if (WIFSIGNALED(status))
         fault_set(why, ERR_EXECUTOR, "the executor was ended by signal %d (SIG%s)%s", WTERMSIG(status),
-                  sigabbrev_np(WTERMSIG(status)) ? sigabbrev_np(WTERMSIG(status)) : "?", signal_hint(WTERMSIG(status)));
+                  compat_signal_name(WTERMSIG(status)) ? compat_signal_name(WTERMSIG(status)) : "?",
+                  signal_hint(WTERMSIG(status)));
     else
         fault_set(why, ERR_EXECUTOR, "the executor exited with status %d", WEXITSTATUS(status));
 }

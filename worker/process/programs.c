@@ -16,6 +16,7 @@
 
 #define NO_ROOMS "this host or its container allows neither namespaces nor Landlock"
 #define NO_EXECUTOR "the program of no kind can be run; the events kind-not-served say why"
+#define NOT_ALLOWED ", and MILLRACE_ONE_OWNER is 0, as without the flag --one-owner"
 #define ONE_KEY "; to serve one trusted owner, name that key alone in \"keys\" of every environment"
 
 void programs_find(const struct settings *settings, struct programs *out)
@@ -89,8 +90,8 @@ static bool find_sender(const char *path, char out[KEY_NAME_BYTES])
     return *out != '\0';
 }
 
-/* Decides how sent programs are kept apart. False: none can run here. */
-static bool choose_rooms(const struct settings *settings, struct programs *programs)
+/* Decides how sent programs are kept apart. False: none can run here, and refusal says why. */
+static bool choose_rooms(const struct settings *settings, struct programs *programs, struct fault *refusal)
 {
     struct fault why;
 
@@ -99,10 +100,25 @@ static bool choose_rooms(const struct settings *settings, struct programs *progr
         log_event(EVENT_LANDLOCK, LOG_TEXT("reason", why.detail));
     if (programs->sandbox != SANDBOX_NONE)
         return true;
-    if (!find_sender(settings->environments_file, programs->sender))
+    if (!settings->one_owner || !find_sender(settings->environments_file, programs->sender)) {
+        fault_set(refusal, ERR_CONFIG, NO_ROOMS "%s (%s)", settings->one_owner ? ONE_KEY : NOT_ALLOWED, why.detail);
         return false;
-    log_event(EVENT_ONE_OWNER, LOG_TEXT("sender", programs->sender), LOG_TEXT("reason", NO_ROOMS));
+    }
+    log_event(EVENT_ONE_OWNER, LOG_TEXT("sender", programs->sender), LOG_TEXT("reason", NO_ROOMS),
+              LOG_TEXT("cause", why.detail));
     return true;
+}
+
+int programs_print_sandbox(void)
+{
+    struct fault      why;
+    enum sandbox_mode mode = sandbox_mode_find(&why);
+
+    if (mode == SANDBOX_NAMESPACES)
+        puts("namespaces");
+    else
+        printf("%s: %s\n", mode == SANDBOX_LANDLOCK ? "landlock" : "none", why.detail);
+    return mode == SANDBOX_NONE ? EXIT_FAILURE : EXIT_SUCCESS;
 }
 
 enum err programs_choose_kinds(const struct settings *settings, struct programs *programs, bool is_wanted[KIND_COUNT],
@@ -118,10 +134,10 @@ enum err programs_choose_kinds(const struct settings *settings, struct programs 
         is_wanted[i] |= is_all;
         if (is_all && lacks(settings, i))
             is_wanted[i] = false;
-        if (i == KIND_ID_run && is_wanted[i] && !lacks(settings, i) && !choose_rooms(settings, programs)) {
+        if (i == KIND_ID_run && is_wanted[i] && !lacks(settings, i) && !choose_rooms(settings, programs, &cause)) {
             if (!is_all)
-                return fault_set(why, ERR_CONFIG, "MILLRACE_KINDS names 'run', but " NO_ROOMS ONE_KEY);
-            log_event(EVENT_NO_ROOMS, LOG_TEXT("reason", NO_ROOMS ONE_KEY));
+                return fault_set(why, ERR_CONFIG, "MILLRACE_KINDS names 'run', but %s", cause.detail);
+            log_event(EVENT_NO_ROOMS, LOG_TEXT("reason", cause.detail));
             is_wanted[i] = false;
         }
         if (!is_wanted[i])

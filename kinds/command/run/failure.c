@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/wait.h>
 
+#include "common/sys/compat.h"
 #include "kinds/command/run/launch_impl.h"
 #include "kinds/command/run/output/cause.h"
 #include "kinds/command/run/output/hint.h"
@@ -83,7 +84,7 @@ enum err failure_of_memory(struct run *r, uint64_t bytes)
 /* A program that aborts has usually printed why. Before other signals, the last line is unrelated. */
 static enum err explain_signal(struct run *r, enum err e, int number, const char *line)
 {
-    const char *name = sigabbrev_np(number);
+    const char *name = compat_signal_name(number);
 
     e = failure_explain(r, e, "%.40s was ended by signal %d (SIG%s)%s", r->command->name, number, name ? name : "?",
                         number == SIGXFSZ ? ": a file became larger than a result may be" : "");

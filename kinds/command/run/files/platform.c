@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <jansson.h>
-#include <spawn.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,26 +16,25 @@
 /* Returns what the probe has printed (owned), or NULL. */
 static json_t *run_probe(const char *interpreter, char *const *envp)
 {
-    const struct language     *language = language_of(interpreter);
-    char *const                argv[] = {(char *)interpreter, (char *)language->option, (char *)language->probe, NULL};
-    posix_spawn_file_actions_t actions;
-    json_t                    *doc = NULL;
-    int                        ends[2];
-    pid_t                      pid;
-    bool                       is_started;
+    const struct language *language = language_of(interpreter);
+    char *const            argv[] = {(char *)interpreter, (char *)language->option, (char *)language->probe, NULL};
+    json_t                *doc = NULL;
+    int                    ends[2];
+    pid_t                  pid;
 
     if (pipe2(ends, O_CLOEXEC))
         return NULL;
-    posix_spawn_file_actions_init(&actions);
-    posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
-    posix_spawn_file_actions_addchdir_np(&actions, "/");
-    is_started = posix_spawn(&pid, interpreter, &actions, NULL, argv, envp) == 0;
-    posix_spawn_file_actions_destroy(&actions);
+    pid = fork(); /* posix_spawn can change the folder only since glibc 2.29 */
+    if (pid == 0) {
+        if (dup2(ends[1], STDOUT_FILENO) >= 0 && chdir("/") == 0)
+            execve(interpreter, argv, envp);
+        _exit(EXIT_FAILURE);
+    }
     close(ends[1]);
-    if (is_started)
+    if (pid > 0)
         doc = json_loadfd(ends[0], 0, NULL);
     close(ends[0]);
-    while (is_started && waitpid(pid, NULL, 0) < 0 && errno == EINTR)
+    while (pid > 0 && waitpid(pid, NULL, 0) < 0 && errno == EINTR)
         continue;
     return doc;
 }

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "common/sys/io.h"
@@ -140,7 +141,7 @@ static long visit_entries(struct walk *w, int folder, int sent, enum err *e)
     long                           count = 0;
 
     w->depth++;
-    while (!*e && (got = getdents64(folder, listing, LISTING_BYTES)) > 0)
+    while (!*e && (got = syscall(SYS_getdents64, folder, listing, LISTING_BYTES)) > 0)
         for (ssize_t at = 0; !*e && at < got; at += found->d_reclen) {
             found = (const void *)(listing + at);
             if (*found->d_name == '.' || strcmp(found->d_name, "__pycache__") == 0)

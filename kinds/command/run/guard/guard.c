@@ -18,12 +18,14 @@
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "common/sys/compat.h"
 #include "common/sys/io.h"
 #include "kinds/command/run/files/copy.h"
 #include "kinds/command/run/guard/exec.h"
 #include "kinds/command/run/guard/tree.h"
 #include "kinds/command/run/output/progress.h"
 #include "kinds/command/run/sandbox/landlock.h"
+#include "kinds/command/run/sandbox/process.h"
 
 #define CHUNK_BYTES (256 * 1024)
 #define KILL_AGAIN_MS 5
@@ -62,9 +64,10 @@ static enum err refuse(struct fault *why, const char *what)
  * is at 4 comes last. */
 static enum err set_descriptors(const struct guard_order *o, const struct ends *ends, int input, struct fault *why)
 {
+    compat_close_on_exec_from(PROGRESS_FD + 1);
     if (dup2(input, STDIN_FILENO) < 0 || dup2(o->is_stdout ? ends->out : ends->errors, STDOUT_FILENO) < 0 ||
         dup2(ends->errors, STDERR_FILENO) < 0 || dup2(ends->progress, PROGRESS_FD) < 0 ||
-        fcntl(PROGRESS_FD, F_SETFD, 0) || close_range(PROGRESS_FD + 1, ~0U, CLOSE_RANGE_CLOEXEC) ||
+        fcntl(PROGRESS_FD, F_SETFD, 0) ||
         (o->jobs >= 0 && (dup2(o->jobs, GUARD_JOBS_FD) < 0 || fcntl(GUARD_JOBS_FD, F_SETFD, 0))))
         return refuse(why, "descriptors");
     return ERR_OK;
@@ -162,7 +165,7 @@ static void close_others(const struct guard_order *o, const struct ends *ends)
             if (kept[i] >= (int)from && (next < 0 || kept[i] < next))
                 next = kept[i];
         if (next < 0 || (unsigned)next > from)
-            close_range(from, next < 0 ? ~0U : (unsigned)next - 1, 0);
+            compat_close_range(from, next < 0 ? ~0U : (unsigned)next - 1);
         if (next < 0)
             return;
         from = (unsigned)next + 1;
@@ -351,7 +354,7 @@ static enum err order_program(const struct guard_order *o, const struct ends *en
 /* Makes the room, and has a fork of the interpreter join it. */
 static enum err start_warm(const struct guard_order *o, const struct ends *ends, struct program *p, struct fault *why)
 {
-    int      alive[2] = {-1, -1}, failed[2] = {-1, -1}, first = -1;
+    int      alive[2] = {-1, -1}, failed[2] = {-1, -1}, namespaces = -1;
     enum err e = ERR_OK;
 
     if (!sandbox_has_namespaces(o->sandbox))
@@ -360,12 +363,13 @@ static enum err start_warm(const struct guard_order *o, const struct ends *ends,
         e = refuse(why, "a pipe");
     if (!e) {
         p->pid = sandbox_open(o->sandbox, o->warm->pid, alive[0], failed[1]);
-        first = p->pid < 0 ? -1 : (int)syscall(SYS_pidfd_open, p->pid, 0);
-        e = first < 0 ? refuse(why, "a process for the program") : await_word(failed, why);
+        e = p->pid < 0 ? refuse(why, "a process for the program") : await_word(failed, why);
     }
-    if (!e)
-        e = order_program(o, ends, p, first, why);
-    close_end(&first);
+    if (!e) {
+        namespaces = process_open(p->pid, "ns");
+        e = namespaces < 0 ? refuse(why, "the program's namespaces") : order_program(o, ends, p, namespaces, why);
+    }
+    close_end(&namespaces);
     close_end(&alive[0]);
     p->alive = alive[1];
     close_end(&failed[0]);

@@ -3,6 +3,7 @@
 #include "kinds/command/run/guard/handover.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -10,8 +11,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Not F_SEAL_WRITE: before Linux 6.7 it also refuses shared mappings that only read. */
-#define SEALS (F_SEAL_FUTURE_WRITE | F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL)
+#include "common/sys/compat.h"
+
+#define SIZE_SEALS (F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL)
 
 static void drop(struct handover *h, struct handover_copy *copy)
 {
@@ -55,6 +57,25 @@ static bool fill(int fd, const struct guard_file *file)
     return true;
 }
 
+/* Before Linux 5.1 there is only F_SEAL_WRITE. It also refuses shared mappings that only read, unless the descriptor is
+ * read-only. On failure sets errno. */
+static bool seal(int fd)
+{
+    char link[32];
+    int  read_only;
+    bool is_sealed;
+
+    if (fcntl(fd, F_ADD_SEALS, F_SEAL_FUTURE_WRITE | SIZE_SEALS) == 0)
+        return true;
+    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    read_only = open(link, O_RDONLY | O_CLOEXEC);
+    if (read_only < 0)
+        return false;
+    is_sealed = fcntl(fd, F_ADD_SEALS, F_SEAL_WRITE | SIZE_SEALS) == 0 && dup3(read_only, fd, O_CLOEXEC) == fd;
+    close(read_only);
+    return is_sealed;
+}
+
 /* The program can write to this folder; O_EXCL follows no link that it has put there. */
 static int create_on_disk(const struct folder *folder)
 {
@@ -75,7 +96,7 @@ static struct handover_copy *add_copy(struct handover *h, const struct guard_fil
 
     if (fd < 0)
         return NULL;
-    if (!fill(fd, file) || (is_in_memory && fcntl(fd, F_ADD_SEALS, SEALS))) {
+    if (!fill(fd, file) || (is_in_memory && !seal(fd))) {
         close(fd);
         return NULL;
     }

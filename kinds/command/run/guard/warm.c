@@ -15,6 +15,7 @@
 
 #include "common/buf.h"
 #include "common/str.h"
+#include "common/sys/compat.h"
 #include "kinds/command/run/sandbox/descriptors.h"
 #include "kinds/command/run/sandbox/sandbox.h"
 #include "kinds/command/spec/language.h"
@@ -89,8 +90,9 @@ static _Noreturn void become_interpreter(const struct command *e, const struct l
     sigprocmask(SIG_SETMASK, &none, NULL);
     socket = fcntl(socket, F_DUPFD_CLOEXEC, REQUEST_FD + 1); /* out of the way of the dup2 calls */
     if (dup2(null, STDIN_FILENO) < 0 || dup2(null, STDOUT_FILENO) < 0 || dup2(null, STDERR_FILENO) < 0 ||
-        dup2(socket, REQUEST_FD) < 0 || close_range(REQUEST_FD + 1, ~0U, 0))
+        dup2(socket, REQUEST_FD) < 0)
         _exit(EXIT_FAILURE);
+    compat_close_range(REQUEST_FD + 1, ~0U);
     execve(argv[0], argv, envp);
     _exit(EXIT_FAILURE);
 }

@@ -31,7 +31,6 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple, NoReturn
 
 REQUEST_FD = 3
-NAMESPACES, PROCESSES = 0x10000000 | 0x00020000 | 0x08000000, 0x20000000  # user, mount and ipc; pid
 PDEATHSIG, DUMPABLE, SECUREBITS, SUBREAPER, NO_NEW_PRIVS = 1, 4, 28, 36, 38  # of prctl
 BY_NAMESPACES, BY_LANDLOCK = 0, 1  # enum sandbox_mode
 LANDLOCK_RESTRICT_SELF = 446
@@ -59,7 +58,7 @@ class Descriptors(NamedTuple):
     rules: int  # receives the program's pid; replies with the job as a line of JSON, then the seccomp filter
     failed: int
     ended: int
-    sandbox: int = -1  # a pidfd of the init process, or the Landlock ruleset
+    sandbox: int = -1  # /proc/PID/ns of the init process, or the Landlock ruleset
     proxy: int = -1  # a socket that receives the filter's listener (syscall_proxy.h)
     jobs: int = -1  # the socket of a kept process (kept.h); it is sent last
 
@@ -112,7 +111,7 @@ def set_threads() -> None:
 def serve_one(request: dict[str, Any], requests: socket.socket, fds: Descriptors) -> None:
     try:
         if request["apart"] == BY_NAMESPACES:
-            call("setns", fds.sandbox, PROCESSES)  # applies to children, until the next request
+            join_namespaces(fds.sandbox, "pid")  # applies to children, until the next request
         else:
             call("prctl", PDEATHSIG, signal.SIGTERM, 0, 0, 0)
         program = os.fork()
@@ -156,6 +155,13 @@ def call(name: str, *arguments: Any) -> int:
     return result
 
 
+def join_namespaces(folder: int, *names: str) -> None:
+    """Joins them one by one, because setns takes a pidfd only since Linux 5.8."""
+    for fd in [os.open(name, os.O_RDONLY, dir_fd=folder) for name in names]:
+        call("setns", fd, 0)
+        os.close(fd)
+
+
 def become_program(request: dict[str, Any], fds: Descriptors) -> NoReturn:
     try:
         os.write(fds.rules, struct.pack("i", os.getpid()))
@@ -163,7 +169,7 @@ def become_program(request: dict[str, Any], fds: Descriptors) -> NoReturn:
         request.update(json.loads(line))
         call("prctl", NO_NEW_PRIVS, 1, 0, 0, 0)
         if request["apart"] == BY_NAMESPACES:
-            call("setns", fds.sandbox, NAMESPACES)
+            join_namespaces(fds.sandbox, "user", "mnt", "ipc")
             call("prctl", SECUREBITS, NO_ROOT, 0, 0, 0)
         elif request["apart"] == BY_LANDLOCK:
             call("syscall", LANDLOCK_RESTRICT_SELF, fds.sandbox, 0)

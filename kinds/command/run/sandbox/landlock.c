@@ -4,19 +4,32 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/landlock.h>
 #include <stdint.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "common/sys/compat.h"
 #include "kinds/command/run/sandbox/host_paths.h"
 
-#define READ (LANDLOCK_ACCESS_FS_EXECUTE | LANDLOCK_ACCESS_FS_READ_FILE | LANDLOCK_ACCESS_FS_READ_DIR)
-#define DEVICE (LANDLOCK_ACCESS_FS_READ_FILE | LANDLOCK_ACCESS_FS_WRITE_FILE)
+/* The kernel's interface; older systems have no linux/landlock.h, or only a part of it. */
+#define FS_EXECUTE (1ULL << 0)
+#define FS_WRITE_FILE (1ULL << 1)
+#define FS_READ_FILE (1ULL << 2)
+#define FS_READ_DIR (1ULL << 3)
+#define FS_MAKE_SYM (1ULL << 12)
+#define FS_REFER (1ULL << 13)
+#define SCOPE_SIGNAL 2
+#define RULE_PATH_BENEATH 1
+struct path_rule {
+    uint64_t allowed_access;
+    int32_t  parent_fd;
+};
+
+#define READ (FS_EXECUTE | FS_READ_FILE | FS_READ_DIR)
+#define DEVICE (FS_READ_FILE | FS_WRITE_FILE)
 #define UP_TO(right) (2 * (right)-1)
-#define SCOPE_SIGNAL 2 /* missing from the headers of Debian 12 */
 
 /* The rulesets to try, newest kernel first. */
 static const struct version {
@@ -25,9 +38,9 @@ static const struct version {
     } handled;    /* struct landlock_ruleset_attr */
     size_t bytes; /* size of that struct in this version */
 } versions[] = {
-    {{UP_TO(LANDLOCK_ACCESS_FS_REFER), 0, SCOPE_SIGNAL}, 24}, /* Linux 6.12 */
-    {{UP_TO(LANDLOCK_ACCESS_FS_REFER), 0, 0}, 8},             /* 5.19 */
-    {{UP_TO(LANDLOCK_ACCESS_FS_MAKE_SYM), 0, 0}, 8},          /* 5.13: no file can move to another folder */
+    {{UP_TO(FS_REFER), 0, SCOPE_SIGNAL}, 24}, /* Linux 6.12 */
+    {{UP_TO(FS_REFER), 0, 0}, 8},             /* 5.19 */
+    {{UP_TO(FS_MAKE_SYM), 0, 0}, 8},          /* 5.13: no file can move to another folder */
 };
 
 /* Files from which libraries learn the machine's CPUs and memory. */
@@ -45,15 +58,15 @@ static const char *const machine_info[] = {
 /* Skips a path that does not exist or that the executor cannot reach. */
 static enum err allow(int ruleset, const char *path, uint64_t rights, struct fault *why)
 {
-    struct landlock_path_beneath_attr rule = {.allowed_access = rights, .parent_fd = open(path, O_PATH | O_CLOEXEC)};
-    struct stat                       s;
-    enum err                          e = ERR_OK;
+    struct path_rule rule = {.allowed_access = rights, .parent_fd = open(path, O_PATH | O_CLOEXEC)};
+    struct stat      s;
+    enum err         e = ERR_OK;
 
     if (rule.parent_fd < 0)
         return ERR_OK;
     if (fstat(rule.parent_fd, &s) == 0 && !S_ISDIR(s.st_mode))
-        rule.allowed_access &= ~LANDLOCK_ACCESS_FS_READ_DIR;
-    if (syscall(SYS_landlock_add_rule, ruleset, LANDLOCK_RULE_PATH_BENEATH, &rule, 0))
+        rule.allowed_access &= ~FS_READ_DIR;
+    if (syscall(__NR_landlock_add_rule, ruleset, RULE_PATH_BENEATH, &rule, 0))
         e = fault_set(why, ERR_IO, "Landlock: allowing %.300s: %s", path, strerror(errno));
     close(rule.parent_fd);
     return e;
@@ -82,7 +95,7 @@ static enum err allow_all(int ruleset, const struct sandbox *box, uint64_t every
 enum err landlock_make(const struct sandbox *box, struct landlock *out, struct fault *why)
 {
     for (const struct version *v = versions; v < versions + sizeof versions / sizeof *versions; v++) {
-        int ruleset = (int)syscall(SYS_landlock_create_ruleset, &v->handled, v->bytes, 0);
+        int ruleset = (int)syscall(__NR_landlock_create_ruleset, &v->handled, v->bytes, 0);
 
         if (ruleset < 0)
             continue;
@@ -98,7 +111,7 @@ enum err landlock_make(const struct sandbox *box, struct landlock *out, struct f
 
 enum err landlock_enter(const struct landlock *l, struct fault *why)
 {
-    if (syscall(SYS_landlock_restrict_self, l->ruleset, 0))
+    if (syscall(__NR_landlock_restrict_self, l->ruleset, 0))
         return fault_set(why, ERR_IO, "Landlock: entering the ruleset: %s", strerror(errno));
     return ERR_OK;
 }

@@ -10,15 +10,19 @@
 
 #define PATH_BYTES 64
 
-size_t process_file(pid_t pid, const char *name, char *out, size_t capacity)
+int process_open(pid_t pid, const char *name)
 {
-    char    path[PATH_BYTES];
-    int     fd;
-    ssize_t got;
+    char path[PATH_BYTES];
 
     snprintf(path, sizeof path, "/proc/%d/%s", (int)pid, name);
-    fd = open(path, O_RDONLY | O_CLOEXEC);
-    got = fd < 0 ? 0 : read(fd, out, capacity - 1);
+    return open(path, O_RDONLY | O_CLOEXEC);
+}
+
+size_t process_file(pid_t pid, const char *name, char *out, size_t capacity)
+{
+    int     fd = process_open(pid, name);
+    ssize_t got = fd < 0 ? 0 : read(fd, out, capacity - 1);
+
     if (fd >= 0)
         close(fd);
     got = got < 0 ? 0 : got;

@@ -22,4 +22,7 @@ size_t process_file(pid_t pid, const char *name, char *out, size_t capacity);
 /* Opens the folder /proc/PID/NAME (owned). Returns NULL with errno set on failure. */
 DIR *process_folder(pid_t pid, const char *name);
 
+/* Opens /proc/PID/NAME for reading. Returns an owned descriptor, or -1 with errno. */
+int process_open(pid_t pid, const char *name);
+
 #endif

@@ -22,8 +22,11 @@
 
 #include "common/clock.h"
 #include "common/str.h"
+#include "common/sys/compat.h"
+#include "common/sys/mounts.h"
 #include "common/sys/pids.h"
 #include "kinds/command/run/sandbox/host_paths.h"
+#include "kinds/command/run/sandbox/process.h"
 
 #define PATH_BYTES 4096
 #define SYSTEM_VALID_MS 1000 /* matching the patterns reads /etc several times, too often for jobs of milliseconds */
@@ -41,6 +44,7 @@ static const char *const system_patterns[] = {
     "/etc/alternatives",
     "/etc/ca-certificates",
     "/etc/crypto-policies",
+    "/etc/flexiblasrc*",
     "/etc/fonts",
     "/etc/fpc*.cfg",
     "/etc/ghostscript",
@@ -50,6 +54,8 @@ static const char *const system_patterns[] = {
     "/etc/hosts",
     "/etc/ImageMagick-*",
     "/etc/java-*/[!m]*",
+    "/etc/java/*/*/conf/[!m]*",
+    "/etc/java/*/*/lib/[!m]*",
     "/etc/ld.so.cache",
     "/etc/ld.so.conf",
     "/etc/ld.so.conf.d",
@@ -70,9 +76,11 @@ static const char *const system_patterns[] = {
     "/etc/php/*/cli",
     "/etc/php/*/mods-available",
     "/etc/pki/ca-trust",
+    "/etc/pki/java/cacerts",
     "/etc/pki/tls/cert.pem",
     "/etc/pki/tls/certs",
     "/etc/pki/tls/openssl.cnf",
+    "/etc/pki/tls/openssl.d",
     "/etc/protocols",
     "/etc/python3*",
     "/etc/R",
@@ -82,6 +90,7 @@ static const char *const system_patterns[] = {
     "/etc/ssl/cert.pem",
     "/etc/ssl/certs",
     "/etc/ssl/openssl.cnf",
+    "/etc/texlive",
     "/etc/texmf",
     "/etc/timezone",
     "/etc/X11/rgb.txt",
@@ -189,8 +198,7 @@ static bool is_mounted_at(const char *from, const char *path)
 /* Mounts what a host path leads to, at its real path. Skips paths that are missing or visible. */
 static enum err expose_target(const char *root, const char *from, bool is_in_tmp, struct fault *why)
 {
-    struct mount_attr read_only = {.attr_set = MOUNT_ATTR_RDONLY | MOUNT_ATTR_NOSUID};
-    char              real[PATH_MAX], path[2 * PATH_BYTES];
+    char real[PATH_MAX], path[2 * PATH_BYTES];
 
     if (!realpath(from, real) || !real[1] || starts_with(real, "/tmp/") != is_in_tmp)
         return ERR_OK;
@@ -199,9 +207,7 @@ static enum err expose_target(const char *root, const char *from, bool is_in_tmp
         return ERR_OK;
     if (bind_at(root, real, real, why))
         return why->err;
-    return is_in_tmp && mount_setattr(AT_FDCWD, path, AT_RECURSIVE, &read_only, sizeof read_only)
-               ? refuse(why, "write-protecting", real)
-               : ERR_OK;
+    return is_in_tmp && mounts_protect_tree(path) ? refuse(why, "write-protecting", real) : ERR_OK;
 }
 
 /* Recreates the symlinks on the way to a host path, unless they are visible. */
@@ -240,13 +246,11 @@ static enum err expose_extras(const struct sandbox *box, const char *root, bool 
 /* Call it once the private folder is mounted. */
 static enum err expose_data(const struct data_view *data, const char *root, struct fault *why)
 {
-    struct mount_attr read_only = {.attr_set = MOUNT_ATTR_RDONLY | MOUNT_ATTR_NOSUID};
-    char              path[2 * PATH_BYTES];
+    char path[2 * PATH_BYTES];
 
     for (size_t i = 0; data && i < data->place_count; i++) {
         snprintf(path, sizeof path, "%s" SANDBOX_HOME "/" SANDBOX_WORK "/%s", root, data->places[i].path);
-        if (!mount(data->places[i].source, path, NULL, MS_BIND, NULL) &&
-            !mount_setattr(AT_FDCWD, path, 0, &read_only, sizeof read_only))
+        if (!mount(data->places[i].source, path, NULL, MS_BIND, NULL) && !mounts_protect(path))
             continue;
         if (errno != ENOSPC)
             return refuse(why, "mounting", data->places[i].path);
@@ -310,16 +314,13 @@ static enum err make_writable(const struct sandbox *box, const char *root, int h
 static enum err make_read_only(const char *root, struct fault *why)
 {
     static const char *const mount_points[] = {"/job", "/tmp", "/dev/shm", "/proc"};
-    struct mount_attr        read_only = {.attr_set = MOUNT_ATTR_RDONLY | MOUNT_ATTR_NOSUID};
     char                     path[PATH_BYTES];
 
     for (size_t i = 0; i < sizeof mount_points / sizeof *mount_points; i++) {
         snprintf(path, sizeof path, "%s%s", root, mount_points[i]);
         make_mount_point(path, true);
     }
-    return mount_setattr(AT_FDCWD, root, AT_RECURSIVE, &read_only, sizeof read_only)
-               ? refuse(why, "write-protecting", "its root")
-               : ERR_OK;
+    return mounts_protect_tree(root) ? refuse(why, "write-protecting", "its root") : ERR_OK;
 }
 
 /* ---- setup and processes ---- */
@@ -388,9 +389,9 @@ static _Noreturn void run_init(pid_t program, int status_fd)
     int   status = 0;
     pid_t pid;
 
-    close_range((unsigned)status_fd + 1, ~0U, 0);
+    compat_close_range((unsigned)status_fd + 1, ~0U);
     if (status_fd > 0)
-        close_range(0, (unsigned)status_fd - 1, 0);
+        compat_close_range(0, (unsigned)status_fd - 1);
     while ((pid = waitpid(-1, &status, 0)) > 0 || errno == EINTR) {
         if (pid != program)
             continue;
@@ -437,7 +438,7 @@ pid_t sandbox_fork_owner(void)
 /* Joins the owner's user namespace; this works only once. */
 static bool join_owner(pid_t owner)
 {
-    int  fd = (int)syscall(SYS_pidfd_open, owner, 0);
+    int  fd = process_open(owner, "ns/user");
     bool is_joined = fd >= 0 && setns(fd, CLONE_NEWUSER) == 0;
 
     if (fd >= 0)
@@ -457,7 +458,7 @@ pid_t sandbox_open(const struct sandbox *box, pid_t owner, int alive, int failed
     set_up_init(box, uid, gid, guard, failed);
     signal(SIGCHLD, SIG_IGN); /* reaps orphans automatically */
     alive = dup2(alive, STDIN_FILENO);
-    close_range(STDIN_FILENO + 1, ~0U, 0);
+    compat_close_range(STDIN_FILENO + 1, ~0U);
     while (read(alive, &byte, 1) < 0 && errno == EINTR)
         continue;
     _exit(EXIT_SUCCESS);

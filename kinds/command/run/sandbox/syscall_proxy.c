@@ -8,9 +8,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <linux/filter.h>
-#include <linux/seccomp.h>
 #include <poll.h>
-#include <seccomp.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,6 +22,7 @@
 #include <unistd.h>
 
 #include "common/str.h"
+#include "common/sys/compat_seccomp.h"
 #include "kinds/command/run/files/shared.h"
 #include "kinds/command/run/sandbox/descriptors.h"
 #include "kinds/command/run/sandbox/process.h"
@@ -239,7 +238,7 @@ static bool belongs_to_job(const struct syscall_proxy *p, pid_t pid)
 /* process: a pidfd of the target, or of the leader of the target process group. */
 static int signal_by_pidfd(int process, pid_t pid, int number)
 {
-    int result = result_of((int)syscall(SYS_pidfd_send_signal, process, pid > 0 ? number : 0, NULL, 0));
+    int result = result_of((int)syscall(__NR_pidfd_send_signal, process, pid > 0 ? number : 0, NULL, 0));
 
     return result || pid > 0 ? result : result_of(kill(pid, number));
 }
@@ -254,7 +253,7 @@ static int send_signal(const struct call *c, pid_t pid, int number)
         return -EPERM;
     if (pid == 0 || is_caller(c, pid) || (pid < 0 && getpgid(c->thread) == -pid))
         return TO_KERNEL;
-    process = (int)syscall(SYS_pidfd_open, abs(pid), 0);
+    process = (int)syscall(__NR_pidfd_open, abs(pid), 0);
     if (process >= 0 && belongs_to_job(c->proxy, abs(pid)))
         result = signal_by_pidfd(process, pid, number);
     else

@@ -6,10 +6,8 @@
 #include <fcntl.h>
 #include <linux/filter.h>
 #include <linux/fs.h>
-#include <linux/sched.h>
-#include <linux/seccomp.h>
 #include <linux/sockios.h>
-#include <seccomp.h>
+#include <sched.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
@@ -18,6 +16,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "common/sys/compat_seccomp.h"
 #include "kinds/command/run/sandbox/descriptors.h"
 
 #define PROCESSES_MAX 4096 /* of this user, threads too: ends a fork bomb before it ends the host */

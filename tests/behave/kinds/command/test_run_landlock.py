@@ -211,8 +211,8 @@ def descendants(fleet, name):
 
 
 @pytest.mark.skipif(LANDLOCK < 1, reason="this kernel has no Landlock")
-def test_namespaces_without_mount_setattr_are_not_chosen(no_workers):
-    worker = no_workers.start_worker(within=lacking("mount_setattr"), MILLRACE_KINDS="run")
+def test_namespaces_without_read_only_mounts_are_not_chosen(no_workers):
+    worker = no_workers.start_worker(within=lacking("mount_setattr,remount"), MILLRACE_KINDS="run")
     assert "mount_setattr" in worker.events("landlock")[0]["reason"]
     assert python(no_workers, "print(1)") == "1\n"
     worker.stop()
