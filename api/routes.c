@@ -474,7 +474,7 @@ const struct route gateway_routes[] = {
      .answers = ANSWERS({200, "Times"}),
      .errors = ERRORS(ERR_PARAM, ERR_STORE_DOWN)},
     {"GET", "/accounts", &accounts_handler, NULL, NULL, ACCESS_LIST,
-     .help = "Gives the CPU seconds, jobs and bytes of each sender in a month or on a day.",
+     .help = "Gives the CPU seconds, slot seconds, jobs and bytes of each sender in a month or on a day.",
      .params = PARAMS({"period", "text", .help = "A month (2027-01) or a day (2027-01-31), in UTC. Without it: this month."},
                       {"sender", "text", .help = "Only the account of the key of this name; of a month also its days."}),
      .answers = ANSWERS({200, "Accounts"}),

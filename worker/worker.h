@@ -200,6 +200,7 @@ struct slot {
     struct frame_done  done;        /* SEAL, FINISH: the executor's answer */
     int64_t            claimed_ms;  /* mono; 0: not claimed */
     int64_t            charged_ms;  /* mono: the delivery's lane has been charged until then */
+    int64_t            held_ms;     /* the part of the attempt's time that its sender's account has */
     int64_t            wait_ms;     /* from submit to claim */
     int64_t            limit_ms;    /* mono: the attempt's time limit */
     bool               is_preparing; /* FETCH, RUN: the job's packages or data are not unpacked yet */

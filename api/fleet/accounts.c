@@ -25,6 +25,7 @@ static const struct {
     [USE_JOBS] = {"jobs", METRIC_OWNER_JOBS, 1, 0},
     [USE_INPUT_BYTES] = {"input_bytes", METRIC_OWNER_INPUT, 1, 0},
     [USE_RESULT_BYTES] = {"result_bytes", METRIC_OWNER_RESULT, 1, 0},
+    [USE_SLOT_MS] = {"slot_seconds", METRIC_OWNER_SLOTS, 1000, 3},
 };
 
 static double amount_of(const json_t *sums, size_t use)
@@ -45,11 +46,12 @@ static void put_rows(json_t *rows, const char *field, struct buf *out)
     qsort(names, count, sizeof *names, compare_names);
     buf_text(out, "[");
     for (size_t i = 0; i < count; i++) {
+        const json_t *sums = json_object_get(rows, names[i]);
+
         buf_printf(out, "%s{\"%s\":", i ? ",\n" : "", field);
         buf_json(out, names[i]);
-        for (size_t use = 0; use < USE_COUNT; use++)
-            buf_printf(out, ",\"%s\":%.*f", uses[use].field, uses[use].decimals,
-                       amount_of(json_object_get(rows, names[i]), use));
+        for (size_t use = 0; use < USE_COUNT && use < json_array_size(sums); use++)
+            buf_printf(out, ",\"%s\":%.*f", uses[use].field, uses[use].decimals, amount_of(sums, use));
         buf_text(out, "}");
     }
     buf_text(out, "]");

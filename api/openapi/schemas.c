@@ -347,6 +347,7 @@ const struct schema gateway_schemas[] = {
             {"days?", "Account[]", "For one sender's month: each day with any usage."})},
     {"Account", "What a sender has used.",
      FIELDS({"sender?", "text", "In `accounts`: the name of the key."}, {"day?", "text", "In `days`."},
+            {"slot_seconds?", "number", "Time for which attempts held slots. Absent if it was not counted then."},
             {"cpu_seconds", "number", "Of all attempts."}, {"jobs", "integer", "Jobs that completed or failed."},
             {"input_bytes", "integer", "Of inputs, uploads and programs."}, {"result_bytes", "integer", ""})},
     {"WorkerList", "The running workers.", FIELDS({"workers", "Worker[]", ""})},

@@ -31,7 +31,7 @@ function shifted(period, by) {
 const path = (period, sender = "") => `/accounts?${new URLSearchParams(sender ? { period, sender } : { period })}`;
 
 /* Whole days would be too coarse for a bill. */
-const cpu = (seconds) => (seconds < 86000 ? duration(seconds) : `${number(Math.round(seconds / 3600))}\u00a0h`);
+const time = (seconds) => (seconds < 86000 ? duration(seconds) : `${number(Math.round(seconds / 3600))}\u00a0h`);
 
 function row(usage, period, total) {
     const name = usage.day ? nameOf(usage.day) : usage.sender,
@@ -41,8 +41,9 @@ function row(usage, period, total) {
         "tr",
         null,
         h("td", { class: "clip keep w", title: name }, maySeeAll() ? h("a", { href }, name) : name),
-        h("td", { class: "right keep t", title: `${usage.cpu_seconds} s` }, cpu(usage.cpu_seconds)),
+        h("td", { class: "right keep t", title: `${usage.cpu_seconds} s` }, time(usage.cpu_seconds)),
         h("td", { class: "soft" }, h("span", { class: "used", "--part": `${percent}%` }), `${Math.round(percent)} %`),
+        h("td", { class: "right" }, usage.slot_seconds === undefined ? "–" : time(usage.slot_seconds)),
         h("td", { class: "right" }, number(usage.jobs)),
         h("td", { class: "right soft" }, bytes(usage.input_bytes)),
         h("td", { class: "right soft" }, bytes(usage.result_bytes)),
@@ -51,7 +52,8 @@ function row(usage, period, total) {
 
 const COLUMNS = [
     ["CPU time", 130, true],
-    ["Share", 220],
+    ["Share", 180],
+    ["Slot time", 130, true],
     ["Jobs", 120, true],
     ["Inputs", 110, true],
     ["Results", 110, true],
@@ -84,7 +86,7 @@ export function accounts(main, route) {
             shown = days?.length ? days : [...all].sort((a, b) => b.cpu_seconds - a.cpu_seconds),
             rows = shown.map((usage) => row(usage, period, total)),
             columns = [[shown === days ? "Day" : "Sender", 0], ...COLUMNS];
-        setText(summary, all.length ? `${plural(jobs, "job")} and ${cpu(total)} of CPU time. Days are in UTC.` : "");
+        setText(summary, all.length ? `${plural(jobs, "job")} and ${time(total)} of CPU time. Days are in UTC.` : "");
         setChildren(
             box,
             all.length

@@ -15,7 +15,8 @@ static const struct option options[] = {
 /* clang-format off */
 #define USAGE_COLUMNS \
     {"JOBS", "jobs", cell_number}, {"CPU SECONDS", "cpu_seconds", cell_number}, \
-    {"INPUT BYTES", "input_bytes", cell_number}, {"RESULT BYTES", "result_bytes", cell_number}
+    {"INPUT BYTES", "input_bytes", cell_number}, {"RESULT BYTES", "result_bytes", cell_number}, \
+    {"SLOT SECONDS", "slot_seconds", cell_number}
 /* clang-format on */
 
 static const struct column senders[] = {{"SENDER", "sender", cell_text}, USAGE_COLUMNS, {0}};
@@ -49,7 +50,7 @@ static enum outcome run(struct cli *cli)
 const struct verb verb_accounts = {
     .name = "accounts",
     .operands = "",
-    .summary = "Show the jobs, CPU time and bytes that each sender has used",
+    .summary = "Show the jobs, CPU time, slot time and bytes that each sender has used",
     .text = "A key with the role submit sees only its own account. Jobs without a sender are not counted.\n",
     .options = options,
     .run = run,

@@ -9,8 +9,8 @@
 
 #include "common/store/store.h"
 
-/* Stored in this order. */
-enum use { USE_CPU_US, USE_JOBS, USE_INPUT_BYTES, USE_RESULT_BYTES, USE_COUNT };
+/* Stored in this order. Sums from older releases lack the last ones. */
+enum use { USE_CPU_US, USE_JOBS, USE_INPUT_BYTES, USE_RESULT_BYTES, USE_SLOT_MS, USE_COUNT };
 
 /* Adds to the account of this sender. Does nothing for NULL or "". */
 void store_tally(struct store *s, const char *sender, enum use use, int64_t amount);

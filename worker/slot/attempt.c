@@ -201,6 +201,7 @@ enum step attempt_begin(struct slot *s)
     s->usage.child = NULL; /* of an earlier one */
     s->ended_by = 0;
     s->others_ms = 0;
+    s->held_ms = 0;
     s->space = SPACE_UNCHECKED;
     s->is_preparing = false;
     s->is_resumed = s->lease.checkpoint.done > 0;

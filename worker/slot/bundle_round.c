@@ -6,6 +6,7 @@
 
 #include "common/clock.h"
 #include "common/job/bundle.h"
+#include "common/store/tally.h"
 #include "kinds/batch.h"
 #include "worker/inbox/consume.h"
 #include "worker/inbox/lanes.h"
@@ -21,6 +22,8 @@ void bundle_leave_slot(struct bundle *b)
 
     b->run_ms = mono_ms() - b->began_ms;
     lanes_charge(b->worker, b->kind, b->delivery->msg->lane, b->run_ms);
+    if (b->count)
+        store_tally(b->worker->store, b->jobs[0]->options[JOB_OPTION_sender], USE_SLOT_MS, b->run_ms);
     b->owner = s->owner;
     b->slot_index = s->index;
     b->slot = NULL;

@@ -208,6 +208,7 @@ static bool can_ack(const struct slot *s) { return broker_can_ack(s->worker->bro
 static enum step enter_free(struct slot *s)
 {
     lanes_charge_slot(s, mono_ms());
+    account_slots(s);
     delivery_free(s->delivery);
     s->delivery = NULL;
     s->is_detached = s->is_dead = false;

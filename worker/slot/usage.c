@@ -78,8 +78,24 @@ void account_cpu(struct slot *s)
     store_tally(s->worker->store, before.sender, USE_CPU_US, (int64_t)used);
 }
 
+void account_slots(struct slot *s)
+{
+    const struct msg *job = s->claimed_ms ? s->delivery->msg : NULL;
+    int64_t           before_ms = s->held_ms, slots = 1;
+
+    if (!job || !job->options[JOB_OPTION_sender])
+        return;
+    if (attempt_kind(s)->runs_programs)
+        slots = job_options_slots(job->options[JOB_OPTION_cores], job->options[JOB_OPTION_memory],
+                                  s->worker->settings->memory_max);
+    simd_share_time(s);
+    s->held_ms = mono_ms() - s->claimed_ms - (int64_t)s->others_ms;
+    store_tally(s->worker->store, job->options[JOB_OPTION_sender], USE_SLOT_MS, (s->held_ms - before_ms) * slots);
+}
+
 void account_tick(struct slot *s, int64_t now_ms)
 {
+    account_slots(s);
     if (is_running_on(&s->meter) && now_ms - s->meter.read_ms >= SHORT_MS)
         account_cpu(s);
 }

@@ -4,12 +4,14 @@
 import json
 import os
 import pathlib
+import time
 
 import pytest
 
 from browser import CHROMIUM, Browser
 from harness import eventually, refused
 from callers import Caller, KeyFile, sign_in
+from cli import Client
 
 BURN = "import time\nwhile time.process_time() < 0.4: pass\ntime.sleep(1)\nprint(end='done')"
 ODD_NAME = 'b"ö\\b'
@@ -21,7 +23,7 @@ def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
     computes and then sleeps."""
     keys = KeyFile(tmp_path_factory.mktemp("accounts") / "keys")
     keys.write(keys.line("rita", "read"), keys.line("bob", "submit").replace("bob", ODD_NAME),
-               *(keys.line(name, "submit") for name in ("ann", "cleo", "dan", "eve")))
+               *(keys.line(name, "submit") for name in ("ann", "cleo", "dan", "eve", "fay", "gus")))
     environments = keys.path.with_name("environments.json")
     environments.write_text(json.dumps({"python": {"interpreter": "/usr/bin/python3"}}))
     fleet = make_standing_fleet(standing_servers, MILLRACE_API_KEY_FILE=keys.path,
@@ -94,6 +96,7 @@ def test_the_page_shows_usage_by_sender_and_day(fleet, tmp_path):
         browser.sees(ODD_NAME, "main")
         browser.click("td a", "ann")
         browser.sees("501 jobs and", "main")
+        browser.sees("Slot time", "main")
         browser.click("a", "Earlier")
         browser.sees("Nothing was used")
         browser.click("button", "Sign out")
@@ -108,11 +111,44 @@ def test_jobs_that_share_an_executor_are_charged_its_cpu_time_in_total(fleet):
         stats = (pathlib.Path(f"/proc/{pid}/stat").read_text().split() for pid in fleet.workers[0].executors())
         ticks = sum(int(stat[13]) + int(stat[14]) for stat in stats if stat[1] == "(millrace-exec)")
         return ticks / os.sysconf("SC_CLK_TCK")
-    before = used()
+    before, began = used(), time.monotonic()
     Caller(fleet, "eve")("POST", "/jobs", json={"kind": "hash", "params": {"iterations": 1_000_000}, "input": "{index}",
                                                 "array": "1-8"})
     wait_for_total(fleet, "eve", "jobs", 8)
     assert total(fleet, "eve", "cpu_seconds") == pytest.approx(used() - before, rel=0.3)
+    assert 0 < total(fleet, "eve", "slot_seconds") <= time.monotonic() - began, "they had one slot"
+
+
+@pytest.mark.parametrize("end", ["completed", "failed", "cancelled", "handed back"])
+def test_slot_time_counts_all_slots_of_an_attempt_however_it_ends(fleet, end):
+    fay, worker = Caller(fleet, "fay"), fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=3)
+    last = {"completed": "true", "failed": "false"}.get(end, "sleep 600")
+    before, began = total(fleet, "fay", "slot_seconds"), time.monotonic()
+    query = {"arg": ["sh", "-c", f"sleep 1; echo slept; {last}"], "cores": 3}
+    job = eventually(lambda: fay("POST", "/jobs/run", params=query).json().get("id"))
+    eventually(lambda: "slept" in fay("GET", f"/jobs/{job}/output").text, deadline=60)
+    if end == "cancelled":
+        fay("DELETE", f"/jobs/{job}")
+    if end != "handed back":
+        eventually(lambda: fay("GET", f"/jobs/{job}").json()["state"] == end)
+    worker.sigterm()
+    worker.stop_without_grace()
+    fay("DELETE", f"/jobs/{job}")
+    eventually(lambda: 3 <= total(fleet, "fay", "slot_seconds") - before <= 3 * (time.monotonic() - began))
+
+
+def test_bundles_count_as_slot_time(fleet):
+    Caller(fleet, "gus")("POST", "/jobs", json={"kind": "hash", "params": {"iterations": 1000}, "input": "abc",
+                                                "array": "1-2000"})
+    wait_for_total(fleet, "gus", "jobs", 2000)
+    assert total(fleet, "gus", "slot_seconds") > total(fleet, "gus", "cpu_seconds") / 2
+
+
+def test_a_day_that_release_0_3_0_stored_has_no_slot_time(fleet):
+    fleet.servers.store().hset("account:2020-01-05", mapping={"new": "[2000000,3,4,5,6500]", "old": "[2000000,3,4,5]"})
+    client = Client(fleet.gateways[0].url, MILLRACE_API_KEY="key-of-rita")
+    assert [line.split() for line in client.out("accounts", "--period", "2020-01-05").splitlines()[2:]] == [
+        ["new", "3", "2.0", "4", "5", "6.5"], ["old", "3", "2.0", "4", "5", "-"]]
 
 
 def test_usage_is_counted_once_if_redis_does_not_answer_in_time(fleet):
