@@ -29,6 +29,7 @@
 #include "api/input/space.h"
 #include "api/jobs/bulk.h"
 #include "api/jobs/counts.h"
+#include "api/jobs/failing_hosts.h"
 #include "api/jobs/jobs.h"
 #include "api/jobs/list.h"
 #include "api/jobs/pause.h"
@@ -73,6 +74,7 @@
         PARAM("cause", "text", .help = "Only jobs whose error has exactly this cause."),                               \
         PARAM("similar", "text", .help = "Only jobs whose error has this cause, apart from numbers."),                 \
         PARAM("raised", "integer", 1, 1, .help = "1: only jobs with calls that raised and were not run again."),       \
+        PARAM("handed_back", "integer", 1, 1, .help = "1: only jobs whose record has `handed_back`."),                 \
         PARAM("since", "time", .help = "Only jobs that were accepted then or later."),                                 \
         PARAM("before", "time", .help = "Only jobs that were accepted before.")
 #define ACT                                                                                                            \
@@ -143,6 +145,12 @@ const struct route gateway_routes[] = {
      .help = "Counts the jobs that fit by their state, and the failed ones by their error code.",
      .params = PARAMS(FILTER),
      .answers = ANSWERS({200, "Counts"}),
+     .errors = ERRORS(ERR_PARAM, ERR_STORE_DOWN)},
+    {"GET", "/jobs/failing-hosts", &failing_hosts_handler, NULL, NULL, ACCESS_LIST,
+     .help = "Names the hosts on which jobs fail while the same program succeeds on others.",
+     .params = PARAMS({"group", "text", .help = "Only jobs of this group: its id or name."},
+                      {"kind", "Kind", .help = "Only jobs of this kind."}),
+     .answers = ANSWERS({200, "FailingHosts"}),
      .errors = ERRORS(ERR_PARAM, ERR_STORE_DOWN)},
     {"POST", "/jobs", &batch_handler, NULL, NULL, ACCESS_SUBMIT,
      .help = "Submits many jobs: a `JobLine` each, and a `JobAnswer` for each job.",

@@ -7,6 +7,7 @@
 #include "api/auth/access.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
+#include "api/reply/job_error.h"
 #include "common/clock.h"
 
 static enum err put_state(const char *name, struct buf *out, struct fault *why)
@@ -70,6 +71,14 @@ static enum err put_raised(const char *text, struct buf *out, struct fault *why)
     return strcmp(text, "1") ? fault_set(why, ERR_PARAM, "raised is '%.40s'; use 1, or leave it out", text) : ERR_OK;
 }
 
+static enum err put_handed_back(const char *text, struct buf *out, struct fault *why)
+{
+    buf_int(out, HANDED_BACK_MIN);
+    if (strcmp(text, "1") != 0)
+        return fault_set(why, ERR_PARAM, "handed_back is '%.40s'; use 1, or leave it out", text);
+    return ERR_OK;
+}
+
 static enum err put_time(const char *text, struct buf *out, struct fault *why)
 {
     int64_t wall = wall_parse(text);
@@ -84,7 +93,7 @@ static const struct {
 } conditions[] = {
     {"state", put_state}, {"kind", put_kind},     {"group", put_group},  {"label", put_text},  {"sender", put_text},
     {"code", put_code},   {"error", put_text},    {"since", put_time},   {"before", put_time}, {"job", put_job},
-    {"cause", put_text},  {"raised", put_raised}, {"similar", put_text},
+    {"cause", put_text},  {"raised", put_raised}, {"similar", put_text}, {"handed_back", put_handed_back},
 };
 
 /* Adds the implicit condition for a key that sees only its own jobs. */

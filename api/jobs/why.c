@@ -327,6 +327,7 @@ static void answer_reason(struct request *r, const struct record *job, const jso
         buf_text(&sentence, ".");
     buf_json_bytes(&a->body, sentence.data, sentence.len);
     buf_append(&a->body, more.data, more.len);
+    job_handed_back_put(&a->body, job);
     buf_free(&sentence);
     buf_free(&more);
     if (!reasons[i].needs_workers)

@@ -4,6 +4,7 @@ import { confirmAndCall } from "./actions.js";
 import { get, urlOf } from "./api.js";
 import { Cells, legendOf, opener, progressBar } from "./cells.js";
 import { causeChips } from "./filters.js";
+import { failingHosts, hostNotices } from "./health.js";
 import { pollOnActivity } from "./live.js";
 import { code, empty, h, head, icon, notice, panel, record, setChildren, state, table, setText } from "./dom.js";
 import { groupName, senderLink } from "./names.js";
@@ -150,6 +151,17 @@ function causeLinks(id) {
     return { el, setFailed };
 }
 
+/** Returns a box with the hosts on which the group's failures gather. */
+function hostBox(id) {
+    const box = h("div", { class: "notices" });
+    const load = async () => {
+        const found = await get(`/groups/${id}`).catch(() => null); /* the view reports that */
+        setChildren(box, hostNotices(found?.jobs.failed || found?.raised ? await failingHosts(id) : []));
+    };
+    pollOnActivity(load, 4500, 50);
+    return box;
+}
+
 function showNotFound(main, problem) {
     if (problem.status !== 404) throw problem;
     main.replaceChildren(
@@ -202,6 +214,7 @@ function group(main, id) {
         h("nav", { class: "crumbs", "aria-label": "Where" }, h("a", { href: "#/groups" }, "Groups")),
         h("div", { class: "head" }, h("div", null, title, summary, description), actions),
         warnings,
+        hostBox(id),
         causes.el,
         h(
             "div",

@@ -75,3 +75,27 @@ export function failureNotices({ states, causes, raised, complete }, deadMessage
             ),
     ];
 }
+
+const HOSTS_NAMED = 5;
+
+/** Returns the hosts on which failures gather, among the jobs of a group or the newest of all. */
+export const failingHosts = (group = "") =>
+    get(`/jobs/failing-hosts?group=${group}`).then(
+        ({ hosts }) => hosts,
+        () => [] /* during an upgrade, an older gateway may answer */,
+    );
+
+export const hostNotices = (hosts) => [
+    ...hosts.slice(0, HOSTS_NAMED).map(({ says, example }) => {
+        const cut = says.indexOf(": ") + 1,
+            parts = says.slice(cut + 1).split("`");
+        return notice(
+            "fail",
+            "warn",
+            says.slice(0, cut),
+            parts.map((part, i) => (i % 2 ? h("span", { class: "mono" }, part) : part)),
+            h("a", { class: "button small", href: `#/jobs/${example}` }, "See a job"),
+        );
+    }),
+    hosts.length > HOSTS_NAMED && notice("fail", "warn", `Failures gather on ${hosts.length} hosts in all.`, ""),
+];

@@ -277,7 +277,7 @@ class JobPage {
             ["pending", "retrying"].includes(job.state) && (await get(`/jobs/${this.id}/why`, 1500).catch(() => null));
         await loadGroupNames([job]);
         if (!this.drawnStage) this.frame(job);
-        setText(this.summary, sentence(job, why));
+        setText(this.summary, sentence(job, why) + (job.handed_back ? ` ${job.handed_back.says}` : ""));
         const stage = [job.state, job.finished, job.tiles?.total, job.result?.removed, job.replaced_by].join();
         if (stage === this.drawnStage && hasEnded(job.state)) return;
         setChildren(this.progress, progress(job));

@@ -3,7 +3,7 @@
 import { curl, pause, resume } from "./actions.js";
 import { get } from "./api.js";
 import { autoDraw } from "./canvas.js";
-import { deadCount, failureNotices, healthNotices } from "./health.js";
+import { deadCount, failingHosts, failureNotices, healthNotices, hostNotices } from "./health.js";
 import { poll, on } from "./live.js";
 import { choice, code, colour, h, icon, kind, notice, panel, setChildren, setText } from "./dom.js";
 import { drawSparkline, drawHistory, prepareHistory, rate } from "./charts.js";
@@ -359,8 +359,8 @@ const firstJobPanel = () =>
 function failureBox() {
     const box = h("div", { class: "notices" });
     poll(async () => {
-        const [counts, dead] = await Promise.all([get("/jobs/counts"), deadCount()]);
-        setChildren(box, failureNotices(counts, dead));
+        const [counts, dead, hosts] = await Promise.all([get("/jobs/counts"), deadCount(), failingHosts()]);
+        setChildren(box, failureNotices(counts, dead), hostNotices(hosts));
     }, 30000);
     return box;
 }

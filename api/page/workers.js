@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* workers.js - the list of workers, with their slots, CPU, memory, kinds and version, and how many are needed. */
-import { on } from "./live.js";
+import { failingHosts, hostNotices } from "./health.js";
+import { on, poll } from "./live.js";
 import { colour, empty, h, ellipsize, setChildren, table, setText } from "./dom.js";
 import { andList, bytes, plural, withNames, number, seconds, duration, sum } from "./format.js";
 
@@ -31,7 +32,7 @@ const meter = (used, all, text) =>
         ? h("span", { class: "soft" }, "–")
         : [h("span", { class: "used", "--part": `${Math.min(100, (100 * used) / all)}%` }), text()];
 
-const row = (worker, kindCount) =>
+const row = (worker, kindCount, failing) =>
     h(
         "tr",
         null,
@@ -39,6 +40,7 @@ const row = (worker, kindCount) =>
             "td",
             { class: "keep w" },
             ellipsize(worker.name),
+            failing.has(worker.host) && h("div", { class: "is-failed" }, "failures gather here"),
             worker.draining && h("span", { class: "is-retrying" }, "stopping, takes no more jobs"),
         ),
         h("td", { class: "keep t" }, slotSquares(worker)),
@@ -81,6 +83,7 @@ export function workers(main) {
     const title = h("h1"),
         summary = h("p"),
         needs = h("div", { class: "needs" }),
+        notices = h("div", { class: "notices" }),
         rows = h("tbody"),
         box = h("div");
     const listing = h(
@@ -88,8 +91,14 @@ export function workers(main) {
         { class: "panel list inert-rows", tabindex: 0, "aria-label": "Workers" },
         table(COLUMNS, rows),
     );
-    main.append(h("div", { class: "head" }, h("div", null, title, summary, needs)), box);
+    main.append(h("div", { class: "head" }, h("div", null, title, summary, needs)), notices, box);
     let kinds = [];
+    let failing = new Set();
+    poll(async () => {
+        const hosts = await failingHosts();
+        failing = new Set(hosts.map(({ host }) => host));
+        setChildren(notices, hostNotices(hosts));
+    }, 30000);
     on("status", ({ queues }) => {
         kinds = Object.keys(queues);
     });
@@ -118,7 +127,7 @@ export function workers(main) {
         );
         setChildren(
             rows,
-            withNames(all).map((worker) => row(worker, kinds.length)),
+            withNames(all).map((worker) => row(worker, kinds.length, failing)),
         );
         if (!all.length) box.replaceChildren(noWorker());
         else if (!listing.isConnected) box.replaceChildren(listing);

@@ -41,6 +41,16 @@ void job_raised_put(struct buf *out, const struct record *record)
     buf_text(out, "}");
 }
 
+void job_handed_back_put(struct buf *out, const struct record *record)
+{
+    if (record->handed_back < HANDED_BACK_MIN || job_state_is_terminal(record->state))
+        return;
+    buf_printf(out,
+               ",\"handed_back\":{\"times\":%lld,\"says\":\"It was handed back %lld times without a checkpoint, "
+               "because its workers stopped. Let it save checkpoints, or start a worker that stays long enough.\"}",
+               (long long)record->handed_back, (long long)record->handed_back);
+}
+
 void job_remarks_put(struct buf *out, const struct record *record)
 {
     if (record->state == JOB_COMPLETED && record->remarks)

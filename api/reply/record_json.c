@@ -84,6 +84,7 @@ static void put_record(const struct gateway *gw, const char *prefix, const struc
     if (r->error_code && *r->error_code)
         job_error_put(out, r->error_code, r->error_detail, strlen(r->error_detail), output);
     job_raised_put(out, r);
+    job_handed_back_put(out, r);
     job_remarks_put(out, r);
     put_group(out, r);
     put_text(out, "replaced_by", r->replaced_by);

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "cli/client/diagnosis.h"
 #include "cli/client/groups.h"
 #include "common/job/report.h"
 #include "common/text.h"
@@ -163,6 +164,8 @@ enum outcome group_print(struct cli *cli, const json_t *group, FILE *to)
     if (!o && count_of(group, "raised"))
         o = print_raised(cli, group, &line, to);
     print_missing(group, &line, to);
+    if (!o)
+        diagnose_group(cli, group, to);
     fflush(to);
     buf_free(&line);
     return o;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* status.c - millrace status ID...: how jobs and groups are at this moment. */
+#include "cli/client/diagnosis.h"
 #include "cli/client/group_status.h"
 #include "cli/client/groups.h"
 #include "cli/client/jobs.h"
@@ -16,6 +17,7 @@ static enum outcome show(struct cli *cli, const char *id)
         print_json(record);
     } else {
         print_record(record);
+        diagnose_job(cli, record);
         if (cli->line.operand_count > 1)
             putchar('\n');
     }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* why.c - millrace why ID...: what jobs wait for, or how they ended. */
+#include "cli/client/diagnosis.h"
 #include "cli/client/group_status.h"
 #include "cli/client/groups.h"
 #include "cli/client/jobs.h"
@@ -23,20 +24,31 @@ static enum outcome show(struct cli *cli, const char *id)
         if (json_object_get(why, "scaling"))
             print_line(text_of(json_object_get(why, "scaling"), "says"));
         print_error_output(stdout, json_object_get(why, "error"), OUTPUT_INDENT);
+        if (json_object_get(why, "handed_back"))
+            print_line(text_of(json_object_get(why, "handed_back"), "says"));
     }
     buf_free(&line);
     json_decref(why);
     return EXIT_OK;
 }
 
-static enum outcome run(struct cli *cli) { return for_each_id(cli, show, group_show); }
+static enum outcome show_group(struct cli *cli, const json_t *group)
+{
+    enum outcome o = group_show(cli, group);
+
+    if (!o && !cli->is_json)
+        diagnose_waiting(cli, group);
+    return o;
+}
+
+static enum outcome run(struct cli *cli) { return for_each_id(cli, show, show_group); }
 
 const struct verb verb_why = {
     .name = "why",
     .operands = "ID...",
     .summary = "Explain what jobs wait for, or how they ended",
     .text = "For a queued job, shows how many jobs are ahead of it, when it should start, and how many workers\n"
-            "its kind needs. For a group, shows the same as `millrace status`.\n",
+            "its kind needs. For a group, shows the same as `millrace status`, and why its jobs wait.\n",
     .operands_min = 1,
     .operands_max = -1,
     .completes = OPERAND_JOB,

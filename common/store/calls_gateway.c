@@ -320,6 +320,19 @@ void store_counts(struct store *s, const char *filter, int64_t after, const char
     call_run(c);
 }
 
+void store_outcomes(struct store *s, const char *filter, const char *kind, int64_t after, const char *after_id,
+                    store_fn *fn, void *ctx)
+{
+    struct call *c = call_new(s, SCRIPT_outcomes, fn, ctx);
+
+    call_int(c, LIST_CHUNK);
+    call_text(c, filter);
+    call_int(c, after);
+    call_text(c, after_id);
+    call_text(c, kind);
+    call_run(c);
+}
+
 static struct call *call_audit(struct store *s, const char *what, store_fn *fn, void *ctx)
 {
     struct call *c = call_new(s, SCRIPT_audit, fn, ctx);

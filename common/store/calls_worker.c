@@ -261,12 +261,12 @@ void store_fail(struct store *s, const struct lease *l, const struct fault *why,
     call_run(c);
 }
 
-void store_drain(struct store *s, const struct lease *l, bool is_paused, store_fn *fn, void *ctx)
+void store_drain(struct store *s, const struct lease *l, enum drain_reason reason, store_fn *fn, void *ctx)
 {
     struct call *c = call_of_owner(s, SCRIPT_drain, l, fn, ctx);
 
-    if (is_paused)
-        call_text(c, "paused");
+    if (reason != DRAIN_RETURNED)
+        call_text(c, reason == DRAIN_PAUSED ? "paused" : "stopped");
     call_run(c);
 }
 

@@ -22,6 +22,7 @@ struct record {
     int64_t        created_ms, queued_ms, started_ms, finished_ms;
     int64_t        next_attempt_ms, deadline_ms;
     int64_t        resumed_ms;         /* when the checkpoint was made with which it last began to run; 0: without */
+    int64_t        handed_back;        /* attempts since the last checkpoint that a stopping worker interrupted */
     int64_t        cpu_ms, peak_bytes; /* that the last run has used; 0: not known */
     int64_t        fetched_ms;         /* the result was marked as fetched then */
     int64_t        removed_ms;         /* the result was discarded then, because somebody had it */

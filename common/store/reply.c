@@ -33,6 +33,7 @@ static const struct {
     {"started", INTEGER, AT(started_ms)},
     {"finished", INTEGER, AT(finished_ms)},
     {"resumed", INTEGER, AT(resumed_ms)},
+    {"handed-back", INTEGER, AT(handed_back)},
     {"spare", INTEGER, AT(fetched_ms)},
     {"fetched", INTEGER, AT(removed_ms)},
     {"next", INTEGER, AT(next_attempt_ms)},
@@ -530,6 +531,7 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
     case SCRIPT_list:
         return read_list(r, out);
     case SCRIPT_counts:
+    case SCRIPT_outcomes:
         reply->has_more = integer_at(r, 1) == 1;
         reply->position = count_at(r, 2);
         reply->last_id = text_at(r, 3);

@@ -113,6 +113,10 @@ void store_list(struct store *s, const char *filter, int64_t limit, int64_t afte
 /* Counts some of the jobs that store_list would return. Answers OK with data (JSON, counts.lua) and the cursor. */
 void store_counts(struct store *s, const char *filter, int64_t after, const char *after_id, store_fn *fn, void *ctx);
 
+/* The same for the hosts and outcomes of the ended jobs of one kind. data: lines (outcomes.lua). */
+void store_outcomes(struct store *s, const char *filter, const char *kind, int64_t after, const char *after_id,
+                    store_fn *fn, void *ctx);
+
 /* Returns up to `top` completed jobs, newest first, each once. idempotency: "" or a key that repeats the same reply for
  * 10 min. Answers OK with items (id, result). */
 void store_pull(struct store *s, const char *kind, int64_t top, const char *idempotency, store_fn *fn, void *ctx);

@@ -67,9 +67,14 @@ void store_split(struct store *s, const struct lease *l, int64_t count, const ch
 void store_fail(struct store *s, const struct lease *l, const struct fault *why, int64_t wait_ms, store_fn *fn,
                 void *ctx);
 
-/* Makes the job pending again without counting the attempt. is_paused: the job yielded at a checkpoint, so its
- * deadline no longer applies. Answers OK. */
-void store_drain(struct store *s, const struct lease *l, bool is_paused, store_fn *fn, void *ctx);
+enum drain_reason {
+    DRAIN_RETURNED, /* the job cannot run here now */
+    DRAIN_PAUSED,   /* it yielded at a checkpoint, so its deadline no longer applies */
+    DRAIN_STOPPED,  /* the worker stops, and has interrupted it */
+};
+
+/* Makes the job pending again without counting the attempt. Answers OK. */
+void store_drain(struct store *s, const struct lease *l, enum drain_reason reason, store_fn *fn, void *ctx);
 
 /* Appends what a program has printed; the chunk is copied. Repeated bytes are ignored, and missing ones leave a gap.
  * Answers OK, FULL, STALE (also if the output was archived), GONE (Redis lost the claim; the next renewal restores

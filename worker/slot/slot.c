@@ -410,8 +410,10 @@ static enum step enter_ack(struct slot *s)
 
 static enum step enter_drain(struct slot *s)
 {
+    bool is_interrupted = s->worker->phase != PHASE_SERVING && usage_has_run(s);
+
     s->is_asked = true;
-    store_drain(s->worker->store, &s->lease, false, on_answer, s);
+    store_drain(s->worker->store, &s->lease, is_interrupted ? DRAIN_STOPPED : DRAIN_RETURNED, on_answer, s);
     return STEP_DRAIN;
 }
 
@@ -421,7 +423,7 @@ static enum step enter_pause(struct slot *s)
 
     s->is_asked = true;
     s->copy_reason = is_resumed ? COPY_RESUME : COPY_DELAY;
-    store_drain(s->worker->store, &s->lease, is_resumed, on_answer, s);
+    store_drain(s->worker->store, &s->lease, is_resumed ? DRAIN_PAUSED : DRAIN_RETURNED, on_answer, s);
     return STEP_PAUSE;
 }
 

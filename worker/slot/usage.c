@@ -124,6 +124,8 @@ void usage_end(struct slot *s)
         usage_sample(s);
 }
 
+bool usage_has_run(const struct slot *s) { return s->usage.child || s->lease.report; }
+
 void usage_sample(struct slot *s)
 {
     struct usage *u = &s->usage;

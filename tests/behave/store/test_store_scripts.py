@@ -841,3 +841,13 @@ def test_why_counts_the_time_of_a_shared_slot_once(store, pending):
         store.r.zincrby("ix:hash", -1_000_000, job.id)
     known = json.loads(store.call("why", pending.id)[2])["kinds"]["hash"]
     assert (known["jobs"], known["seconds"] // 1000) == (3, 2)
+
+
+def test_only_a_stopping_worker_without_a_new_checkpoint_counts_as_a_hand_back(store, pending):
+    def count_after(*why, checkpoint=()):
+        lease = store.leased(pending)
+        assert store.renew(lease, checkpoint=checkpoint) == "ok"
+        assert store.of_owner("drain", lease, *why) == store.of_owner("drain", lease, *why) == "ok"
+        return int(store.r.hget(f"job:{pending.id}", "handed-back") or 0)
+    assert [count_after("stopped"), count_after(), count_after("paused"), count_after("stopped")] == [1, 1, 1, 2]
+    assert [count_after("stopped", checkpoint=(7, "m" * 64)) for _ in range(2)] == [0, 1]

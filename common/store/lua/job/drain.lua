@@ -4,6 +4,7 @@
 -- drain(epoch, id, fence, claimed, born[, why]): requeues a job without spending an attempt. why `paused`: the job
 -- asked to continue from its checkpoint; it started in time, so its deadline is dropped. The fence stays, so that late
 -- calls of this owner are recognised. Not replayed: the requeued message finds its old claim and takes it over.
+-- why `stopped`: the worker stops, and has interrupted the job.
 local id = ARGV[2]
 local key = 'job:' .. id
 local job, refusal = transition.hold(id, ARGV[3], ARGV[4], ARGV[5])
@@ -18,9 +19,12 @@ if job.ties and call('HEXISTS', key, 'total') == 1 then
     return 'ok'
 end
 local now = clock()
-rare().record_try(id, now, ARGV[6] or 'drained', '', ARGV[5])
-if ARGV[6] then
+rare().record_try(id, now, ARGV[6] == 'paused' and 'paused' or 'drained', '', ARGV[5])
+if ARGV[6] == 'paused' then
     call('HDEL', key, 'deadline')
+elseif ARGV[6] == 'stopped' and call('HGET', key, 'marker') ~= ARGV[3] then
+    call('HINCRBY', key, 'handed-back', 1)
+    call('ZADD', 'listed:handed-back', call('ZSCORE', 'jobs', id) or 0, id)
 end
 transition.hand_back(job, now)
 return 'ok'

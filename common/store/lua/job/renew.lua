@@ -22,6 +22,7 @@ if ARGV[10] then
 end
 if ARGV[12] and call('HGET', 'job:' .. id, 'marked') ~= ARGV[12] then
     call('HSET', 'job:' .. id, 'marked', ARGV[12], 'mark', ARGV[13], 'marker', ARGV[3], 'marked_at', (clock()))
+    call('HDEL', 'job:' .. id, 'handed-back')
 end
 if not job.ties or call('HEXISTS', 'job:' .. id, 'total') == 0 then
     call('HSET', 'job:' .. id, 'progress', ARGV[7])

@@ -12,6 +12,8 @@
 --   cause          the error has exactly this cause
 --   similar        the error has this cause, apart from numbers
 --   raised         calls of the job raised an exception, and no other job repeats them
+--   handed_back    the job is live, and its `handed-back` is at least this number
+--   ended          the job has ended
 --   job            the job has this id
 --   since, before  the job was accepted at or after, or before, this time
 --
@@ -27,7 +29,7 @@ find = function(filter, limit, chunk, score, last)
     end
 
     local function is_wanted(name)
-        return not filter.state or filter.state == name
+        return (not filter.state or filter.state == name) and (not filter.ended or is_end(name))
     end
 
     -- ---- sorted sets ----
@@ -157,7 +159,8 @@ find = function(filter, limit, chunk, score, last)
     -- ---- one job ----
 
     -- Conditions that are not compared with a field of the record.
-    local OTHERS = {error = true, cause = true, similar = true, raised = true, since = true, before = true, job = true}
+    local OTHERS = {error = true, cause = true, similar = true, raised = true, since = true, before = true, job = true,
+                    handed_back = true, ended = true}
 
     -- The first line, as text_without_numbers gives it.
     local function without_numbers(detail)
@@ -186,6 +189,10 @@ find = function(filter, limit, chunk, score, last)
                 filter.cause and string.match(r[3] or '', '^[^\n]*') ~= filter.cause then
                 return false
             end
+            if not is_wanted(state) or filter.handed_back and
+                (is_end(state) or tonumber(call('HGET', 'job:' .. id, 'handed-back') or 0) < filter.handed_back) then
+                return false
+            end
             for i = 6, #names do
                 if r[i] ~= filter[names[i]] then
                     return false
@@ -199,9 +206,11 @@ find = function(filter, limit, chunk, score, last)
     if filter.before and filter.before < score then
         score, last = filter.before, ''
     end
-    local ids = filter.job and {filter.job} or few_of_group()
+    local ids = filter.job and {filter.job} or not filter.handed_back and few_of_group()
     if ids then
         add_unsorted(ids)
+    elseif filter.handed_back then
+        add(read_set('listed:handed-back', 0, chunk))
     elseif filter.raised then
         add(read_set('listed:raised', 0, chunk))
     elseif not add_by_index() then

@@ -21,6 +21,7 @@
 --     mark, marked  the checkpoint: 64 bytes, and a number that tells how far it is; the kind defines both
 --     marker, marked_at   the fence of the claim that saved the checkpoint, and when
 --     resumed       marked_at of the checkpoint from which the last claim started
+--     handed-back   attempts since the last checkpoint that a stopping worker interrupted
 --     cpu, peak     CPU ms and peak bytes of an attempt that took a second or more; cpu-before: of earlier attempts
 --     tries         the last 10 attempts without a result, newest first. Each is a line ATTEMPT OWNER STARTED FINISHED
 --                   CODE STATUS CPU PEAK DETAIL SAID, then DETAIL bytes of the error and SAID bytes of the last output
@@ -59,6 +60,7 @@
 --   listed:KIND     zset for lists by state. An ended job has LISTED[state] + its score in `jobs`. A job that is
 --                   pending again has that score alone, as its score in ix: is later; such an entry may be outdated
 --   listed:raised   zset of the jobs that have `raised`, by their score in `jobs`
+--   listed:handed-back   the same for the jobs that have had `handed-back`
 --   count           hash STATE:KIND -> jobs, for accepted, completed, failed and cancelled; ix: counts the live states
 --   unlisted        hash STATE:KIND -> ended jobs that `count` has and listed: lacks, because their records expired.
 --                   Release 0.1.0 writes neither listed: nor this key. After it has ended or retried a job, the numbers

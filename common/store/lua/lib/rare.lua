@@ -127,6 +127,7 @@ rare = function()
         call('ZREM', 'jobs', unpack(ids))
         call('ZREM', 'deadlines', unpack(ids))
         call('ZREM', 'listed:raised', unpack(ids))
+        call('ZREM', 'listed:handed-back', unpack(ids))
         for _, kind in ipairs(t.kinds()) do
             for _, score in ipairs(call('ZMSCORE', 'listed:' .. kind, unpack(ids))) do
                 adjust_unlisted(kind, score, 1)

@@ -30,6 +30,7 @@ CALLS = {  # (method, path): access letters, the type of "{id}", query, body
     ("POST", "/jobs/{id}/retry"): (CHANGE, "job"),
     ("GET", "/jobs"): (LIST, None),
     ("GET", "/jobs/counts"): (LIST, None),
+    ("GET", "/jobs/failing-hosts"): (LIST, None),
     ("POST", "/jobs"): (SUBMIT, None, "", b""),
     ("POST", "/jobs/retry"): (SUBMIT, None, "kind=image"),
     ("DELETE", "/jobs"): (SUBMIT, None, "kind=image"),

@@ -221,6 +221,8 @@ def job_calls(client):
         client("GET", "/jobs", 400, query=wrong)
         client("GET", "/jobs/counts", 400, query=wrong)
     client("GET", "/jobs/counts", 200)
+    client("GET", "/jobs/failing-hosts", 200)
+    client("GET", "/jobs/failing-hosts", 400, query="state=failed")
     assert client("POST", "/pullCompleted", 200, query="top=1").json()
     client("POST", "/pullCompleted", 400)
 
@@ -447,6 +449,7 @@ def program_calls(client):
     for line in client("GET", "/groups/{id}/results", 200, group).text.splitlines():
         client.contract.validate({"$ref": "#/components/schemas/JobResult"}, json.loads(line))
     assert client("GET", "/jobs/counts", 200, query="similar=sh+exited+with+status+1").json()["summary"][0]["similar"]
+    diagnosis_calls(client)
     client("GET", "/groups/{id}/ends", 200, group)
     large = client.submit("/jobs/run", "arg=sleep&arg=600&cores=2")
     eventually(lambda: "more_slots" in client("GET", "/workers", 200).text)
@@ -606,6 +609,20 @@ def no_blob_space(client):
         client(method, path, 507, f"{NO_ID}-2", query, data=body, gateway=gateway)
         if "iterations" not in query:
             client(method, path, 413, f"{NO_ID}-2", query, data=4 * LARGE, gateway=gateway)
+
+
+def diagnosis_calls(client):
+    """The records are edited, to save a second host and three workers that stop."""
+    store = client.fleet.servers.store()
+    for status in (0, 1) * 5:
+        job = client.end(client.submit("/jobs/run", f"arg=sh&arg=-c&arg=exit+{status}"))
+        store.hset(f"job:{job}", "owner", f"lab{status}-1-2-0")
+    assert client("GET", "/jobs/failing-hosts", 200).json()["hosts"][0]["host"] == "lab1"
+    job = client.submit("/jobs/run", "arg=true&delay=3600")
+    store.hset(f"job:{job}", "handed-back", 3)
+    client("GET", "/jobs/{id}", 200, job)
+    client("GET", "/jobs/{id}/why", 200, job)
+    client("DELETE", "/jobs/{id}", 202, job)
 
 
 def no_servers(client):

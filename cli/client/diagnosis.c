@@ -1,0 +1,167 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* diagnosis.c - asks the gateway, which has the rules and the sentences. */
+#include "cli/client/diagnosis.h"
+
+#include <stdarg.h>
+#include <string.h>
+
+#include "common/text.h"
+
+#define NAMED_MAX 5      /* hosts or jobs */
+#define WAITING_MAX 1000 /* jobs that are searched for different needs */
+#define NEEDS_MAX 20     /* each costs a request */
+
+/* Returns the owned answer of a GET, or NULL. */
+PRINTF_LIKE(2, 3) static json_t *ask(struct cli *cli, const char *path, ...)
+{
+    struct transfer t;
+    json_t         *answer;
+    va_list         args;
+
+    transfer_init(&t, "GET", "%s", "");
+    va_start(args, path);
+    buf_vprintf(&t.path, path, args);
+    va_end(args);
+    answer = http_do(cli->http, &t) ? NULL : json_loadb(t.answer.data, t.answer.len, 0, NULL);
+    transfer_free(&t);
+    return answer;
+}
+
+/* Returns an owned array of the group's newest jobs that meet the condition. */
+static json_t *list_jobs(struct cli *cli, const json_t *group, const char *condition, int64_t most)
+{
+    json_t *jobs = json_array(), *page = NULL;
+    int64_t left = most;
+
+    while (left > 0) {
+        json_t *next = ask(cli, "/jobs?group=%s&%s&limit=%lld%s%s", text_of(group, "id"), condition, (long long)left,
+                           page ? "&after=" : "", text_of(page, "next"));
+
+        json_decref(page);
+        page = next;
+        json_array_extend(jobs, json_object_get(page, "jobs"));
+        left = *text_of(page, "next") ? most - (int64_t)json_array_size(jobs) : 0;
+    }
+    json_decref(page);
+    return jobs;
+}
+
+/* Prints the sentence of `finding`, after the job's id and label if there is a job. */
+static void print_finding(const json_t *job, const json_t *finding, FILE *to)
+{
+    struct buf line = {0};
+
+    if (*text_of(job, "label"))
+        buf_printf(&line, "Job %s (%s): ", text_of(job, "id"), text_of(job, "label"));
+    else if (job)
+        buf_printf(&line, "Job %s: ", text_of(job, "id"));
+    buf_printf(&line, "%s", text_of(finding, "says"));
+    text_tame(line.data, line.len);
+    fprintf(to, "%s\n", line.data);
+    buf_free(&line);
+}
+
+static void print_hosts(struct cli *cli, const json_t *group, FILE *to)
+{
+    json_t       *answer = ask(cli, "/jobs/failing-hosts?group=%s", text_of(group, "id"));
+    const json_t *hosts = json_object_get(answer, "hosts");
+
+    for (size_t i = 0; i < json_array_size(hosts) && i < NAMED_MAX; i++)
+        print_finding(NULL, json_array_get(hosts, i), to);
+    if (json_array_size(hosts) > NAMED_MAX)
+        fprintf(to, "Failures gather on %zu hosts in all.\n", json_array_size(hosts));
+    json_decref(answer);
+}
+
+static void print_handed_back(struct cli *cli, const json_t *group, FILE *to)
+{
+    json_t *jobs = list_jobs(cli, group, "handed_back=1", NAMED_MAX + 1);
+
+    for (size_t i = 0; i < json_array_size(jobs) && i < NAMED_MAX; i++)
+        print_finding(json_array_get(jobs, i), json_object_get(json_array_get(jobs, i), "handed_back"), to);
+    if (json_array_size(jobs) > NAMED_MAX)
+        fputs("The same has happened to more jobs.\n", to);
+    json_decref(jobs);
+}
+
+void diagnose_group(struct cli *cli, const json_t *group, FILE *to)
+{
+    const json_t *jobs = json_object_get(group, "jobs");
+
+    if (count_of(jobs, "completed") && (count_of(jobs, "failed") || count_of(group, "raised")))
+        print_hosts(cli, group, to);
+    if (count_of(jobs, "pending") || count_of(jobs, "in-progress") || count_of(jobs, "retrying"))
+        print_handed_back(cli, group, to);
+}
+
+/* A record's worker is HOST-PID-START-SLOT. */
+static bool is_on_host(const char *worker, const char *host)
+{
+    size_t len = strlen(worker);
+
+    for (int dashes = 0; len && dashes < 3;)
+        dashes += worker[--len] == '-';
+    return len == strlen(host) && !strncmp(worker, host, len);
+}
+
+static void print_note(const json_t *finding)
+{
+    printf("%-10s ", "note");
+    print_finding(NULL, finding, stdout);
+}
+
+void diagnose_job(struct cli *cli, const json_t *record)
+{
+    const char   *worker = text_of(record, "worker");
+    bool          has_failed = !strcmp(text_of(record, "state"), "failed") || json_object_get(record, "raised");
+    json_t       *answer = NULL;
+    const json_t *hosts;
+
+    if (json_object_get(record, "handed_back"))
+        print_note(json_object_get(record, "handed_back"));
+    if (has_failed && *worker) /* not by its group, which costs more: a script may ask about each failed member */
+        answer = ask(cli, "/jobs/failing-hosts?kind=%s", text_of(record, "kind"));
+    hosts = json_object_get(answer, "hosts");
+    for (size_t i = 0; i < json_array_size(hosts); i++)
+        if (is_on_host(worker, text_of(json_array_get(hosts, i), "host")))
+            print_note(json_array_get(hosts, i));
+    json_decref(answer);
+}
+
+/* Returns whether the text is new in the set. */
+static bool add_to_set(json_t *set, const char *text)
+{
+    return !json_object_get(set, text) && !json_object_set_new(set, text, json_true());
+}
+
+void diagnose_waiting(struct cli *cli, const json_t *group)
+{
+    int64_t    pending = count_of(json_object_get(group, "jobs"), "pending");
+    json_t    *jobs = list_jobs(cli, group, "state=pending", pending < WAITING_MAX ? pending : WAITING_MAX);
+    json_t    *needs = json_object(), *reasons = json_object();
+    struct buf need = {0};
+
+    if (count_of(json_object_get(group, "jobs"), "retrying")) {
+        json_t *retrying = list_jobs(cli, group, "state=retrying", 1);
+
+        json_array_extend(jobs, retrying);
+        json_decref(retrying);
+    }
+    for (size_t i = 0; i < json_array_size(jobs) && json_object_size(needs) < NEEDS_MAX; i++) {
+        const json_t *job = json_array_get(jobs, i);
+        json_t       *why;
+
+        need.len = 0;
+        buf_printf(&need, "%s %s %lld %lld %s", text_of(job, "state"), text_of(job, "kind"),
+                   (long long)count_of(job, "cores"), (long long)count_of(job, "memory"),
+                   text_of(json_object_get(job, "params"), "env"));
+        why = add_to_set(needs, need.data) ? ask(cli, "/jobs/%s/why", text_of(job, "id")) : NULL;
+        if (why && add_to_set(reasons, text_of(why, "reason")))
+            print_finding(job, why, stdout);
+        json_decref(why);
+    }
+    buf_free(&need);
+    json_decref(reasons);
+    json_decref(needs);
+    json_decref(jobs);
+}
