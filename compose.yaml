@@ -67,6 +67,7 @@ services:
       <<: *servers
       MILLRACE_SLOTS: 1
       MILLRACE_GRACE_SECONDS: 30
+      MILLRACE_STAY_DRAINED: 1 # Docker would restart a worker that exits
     stop_grace_period: 45s
     volumes: ["blobs:/var/lib/millrace/blobs"]
     depends_on: *needs
@@ -84,6 +85,7 @@ services:
       MILLRACE_ENVIRONMENTS_FILE: /etc/millrace/environments.json
       MILLRACE_SLOTS: 1
       MILLRACE_GRACE_SECONDS: 30
+      MILLRACE_STAY_DRAINED: 1 # Docker would restart a worker that exits
     stop_grace_period: 45s
     volumes: ["blobs:/var/lib/millrace/blobs", "programs:/var/tmp", *environments]
     depends_on: *needs

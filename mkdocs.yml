@@ -44,6 +44,7 @@ nav:
   - Operate:
       - Deploy:
           - operate/machines.md
+          - operate/leaving.md
           - operate/blob-bucket.md
           - operate/kubernetes.md
           - operate/helm.md

@@ -14,6 +14,7 @@
 #include "api/blobs/programs.h"
 #include "api/blobs/urls.h"
 #include "api/fleet/accounts.h"
+#include "api/fleet/drain.h"
 #include "api/fleet/events.h"
 #include "api/fleet/history.h"
 #include "api/fleet/scaling.h"
@@ -491,6 +492,11 @@ const struct route gateway_routes[] = {
      .help = "Lists the workers, and what runs in each of their slots.",
      .answers = ANSWERS({200, "WorkerList"}),
      .errors = ERRORS(ERR_PARAM, ERR_STORE_DOWN)},
+    {"POST", "/hosts/*/drain", &drain_handler, NULL, NULL, ACCESS_OPERATE,
+     .help = "Has the workers of a host finish their jobs and exit. GET /workers lists them until then.",
+     .segment = "host of a worker",
+     .answers = ANSWERS({202, "Drain"}),
+     .errors = ERRORS(ERR_PARAM, ERR_NOT_FOUND, ERR_WRONG_STATE, ERR_STORE_DOWN)},
     {"GET", "/stats", &stats_handler, NULL, NULL, ACCESS_FLEET,
      .help = "Gives the numbers of jobs, queues and workers.",
      .answers = ANSWERS({200, "Stats"}),

@@ -5,6 +5,7 @@
  */
 #include <signal.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/random.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -20,8 +21,10 @@
 #include "worker/report/beat.h"
 #include "worker/report/environments.h"
 #include "worker/report/watch.h"
+#include "worker/slot/attempt.h"
 #include "worker/slot/bundle.h"
 #include "worker/slot/give_up.h"
+#include "worker/slot/interrupt.h"
 #include "worker/slot/memory.h"
 #include "worker/slot/output.h"
 #include "worker/slot/simd.h"
@@ -32,9 +35,11 @@
 #define TICK_MS 250      /* leases, limits, stalled steps: nothing here needs it finer */
 #define HANDBACK_MS 5000 /* the store answers or gives up within 3 s */
 #define LEAVE_MS 3500
+#define KILL_MARGIN_MS 5000 /* Slurm sends SIGKILL after 30 s, which is also the default grace period */
 #define GIVE_UP_MS 60000           /* outlasts the restart or failover of a server */
 #define CACHE_SWEEP_MS (60 * 1000) /* where blobs come from a gateway: copies that nobody used are dropped */
 #define CACHE_KEEP_MS (60 * 60 * 1000)
+#define EXIT_DRAINED 10 /* supervisors do not restart after this status */
 
 /* ---- the end ------------------------------------------------------------------- */
 
@@ -71,10 +76,17 @@ static void hand_back(struct worker *w, enum log_event reason)
     bundles_requeue(w);
 }
 
+static int64_t grace_end_ms(const struct worker *w)
+{
+    if (interrupt_has_reached_all(w))
+        return w->phase_end_ms - MIN(KILL_MARGIN_MS, w->settings->grace_s * 1000 / 2);
+    return w->has_quick_repeat ? w->sigterm_ms + TICK_MS : w->phase_end_ms;
+}
+
 /* After an uninstall the servers never return, and the grace period may be hours. */
 static void check_grace(struct worker *w, int64_t now_ms)
 {
-    if (now_ms >= w->phase_end_ms)
+    if (now_ms >= grace_end_ms(w))
         hand_back(w, EVENT_WORKER_HANDS_BACK);
     else if (!worker_may_give_up(w))
         w->outage_since_ms = 0;
@@ -82,6 +94,39 @@ static void check_grace(struct worker *w, int64_t now_ms)
         w->outage_since_ms = now_ms;
     else if (now_ms - w->outage_since_ms >= GIVE_UP_MS)
         hand_back(w, EVENT_WORKER_GIVES_UP);
+}
+
+/* A result that only waits for a server does not keep the worker: its fleet may be gone for good. */
+static void check_idle(struct worker *w, int64_t now_ms)
+{
+    bool has_job = false;
+
+    if (!w->settings->leave_idle_s || worker_has_deadline(w))
+        return;
+    for (const struct slot *s = w->slots; s; s = s->next) {
+        has_job |= attempt_is_at_work(s);
+        if (attempt_is_at_work(s) && s->step >= STEP_RUN) /* before that, the job may yet be passed on */
+            w->worked_ms = now_ms;
+    }
+    if (has_job || now_ms - w->worked_ms < w->settings->leave_idle_s * 1000)
+        return;
+    log_event(EVENT_WORKER_IDLE, LOG_TEXT("worker", w->id), LOG_INT("idle_s", w->settings->leave_idle_s));
+    slots_start_grace(w);
+}
+
+/* Blocks the signals to wait, because the first process of a container gets none that have their default action. */
+static void log_end_and_stay(const struct worker *w)
+{
+    sigset_t stops;
+    int      number;
+
+    sigemptyset(&stops);
+    sigaddset(&stops, SIGTERM);
+    sigaddset(&stops, SIGINT);
+    sigprocmask(SIG_BLOCK, &stops, NULL);
+    log_event(EVENT_WORKER_ENDED, LOG_TEXT("worker", w->id));
+    if (w->is_drained && w->settings->stay_drained && !w->sigterm_ms)
+        sigwait(&stops, &number);
 }
 
 /* ---- what comes in --------------------------------------------------------------- */
@@ -107,14 +152,28 @@ static void reap_strangers(const struct worker *w)
     }
 }
 
+/* If all processes get SIGTERM, a supervisor passes its own on as well. grace_end_ms ignores that repetition. */
+static void on_stop_signal(struct worker *w, int64_t now_ms)
+{
+    if (w->sigterm_ms && now_ms - w->sigterm_ms < INTERRUPT_SPREAD_MS)
+        w->has_quick_repeat = true;
+    else if (w->phase == PHASE_GRACE && worker_has_deadline(w))
+        hand_back(w, EVENT_WORKER_HANDS_BACK);
+    if (!w->sigterm_ms)
+        w->sigterm_ms = now_ms;
+    slots_start_grace(w);
+}
+
 static void on_signal(uv_signal_t *handle, int number)
 {
     struct worker *w = handle->data;
 
+    if (number == SIGCONT) {
+        w->sigcont_ms = mono_ms();
+        return;
+    }
     if (number != SIGCHLD) {
-        if (w->phase == PHASE_GRACE)
-            hand_back(w, EVENT_WORKER_HANDS_BACK);
-        slots_drain(w);
+        on_stop_signal(w, mono_ms());
         return;
     }
     for (int i = 0; i < w->slot_count; i++)
@@ -158,7 +217,8 @@ static void on_tick(uv_timer_t *timer)
     lanes_tick(w, now_ms);
     watch_tick(w, now_ms);
     sweep_cache(w, now_ms);
-    if (w->phase == PHASE_GRACE)
+    check_idle(w, now_ms);
+    if (w->phase == PHASE_GRACE && worker_has_deadline(w))
         check_grace(w, now_ms);
     else if ((w->phase == PHASE_HANDBACK || w->phase == PHASE_LEAVING) && now_ms >= w->phase_end_ms)
         finish(w);
@@ -192,11 +252,11 @@ static void before_poll(uv_prepare_t *handle)
 
 static void start_signals_and_tick(struct worker *w)
 {
-    static const int numbers[] = {SIGCHLD, SIGTERM, SIGINT};
+    static const int numbers[] = {SIGCHLD, SIGTERM, SIGINT, SIGCONT};
 
     signal(SIGPIPE, SIG_IGN);
     signal(SIGIO, SIG_IGN); /* a program of this user may make us the owner of a pipe */
-    for (int i = 0; i < 3; i++) {
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
         uv_signal_init(w->loop, &w->signals[i]);
         w->signals[i].data = w;
         uv_signal_start(&w->signals[i], on_signal, numbers[i]);
@@ -227,6 +287,7 @@ static enum err start(struct worker *w, struct fault *why)
     beat_open(w);
     dispatch_open(w);
     start_signals_and_tick(w);
+    interrupt_open(w);
     memory_open(w);
     environments_open(w);
     e = parts_open_slots(w, why);
@@ -306,12 +367,13 @@ int main(int argc, char **argv)
         log_event(EVENT_WORKER_STARTED, LOG_TEXT("worker", w.id), LOG_INT("slots", w.slot_count),
                   LOG_INT("threads", w.child_configs[PROGRAM_exec].threads), LOG_INT("kinds", w.kind_count),
                   LOG_TEXT("version", MILLRACE_VERSION));
+        w.worked_ms = mono_ms();
         log_gather();
         uv_run(&loop, UV_RUN_DEFAULT);
         log_gather_no_more();
-        status = 0;
+        status = w.is_drained ? EXIT_DRAINED : 0;
     }
     stop(&w);
-    log_event(EVENT_WORKER_ENDED, LOG_TEXT("worker", w.id));
+    log_end_and_stay(&w);
     return status;
 }

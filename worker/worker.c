@@ -21,6 +21,8 @@ int worker_busy(const struct worker *w)
     return busy;
 }
 
+bool worker_has_deadline(const struct worker *w) { return w->phase != PHASE_SERVING && w->phase_end_ms != INT64_MAX; }
+
 struct child *slot_child(struct slot *s, int kind) { return &s->children[kind_programs[s->worker->kind_ids[kind]]]; }
 
 void worker_touch(struct worker *w, int kind) { w->active_ms[kind] = mono_ms(); }

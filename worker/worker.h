@@ -71,7 +71,7 @@ enum step {
     STEP_FETCH,      /* fetches the input blobs */
     STEP_DOWNLOAD,   /* fetches large data and the input objects */
     STEP_RUN,        /* the executor computes */
-    STEP_CHECKPOINT, /* the program has ended; its state is made durable */
+    STEP_CHECKPOINT, /* the program has ended; its state is made durable, and interrupt.h may wait */
     STEP_SEAL,       /* the result blob is made durable */
     STEP_UPLOAD,     /* writes the result to the output object */
     STEP_JOIN,       /* the same for a product, from the results of its tiles */
@@ -198,6 +198,7 @@ struct slot {
     struct slot_data  *data;        /* DOWNLOAD to FINISH; owned; NULL: the job has no large data */
     enum space         space;       /* FETCH to FAIL */
     struct frame_done  done;        /* SEAL, FINISH: the executor's answer */
+    int64_t            done_ms;     /* mono: when that came */
     int64_t            claimed_ms;  /* mono; 0: not claimed */
     int64_t            charged_ms;  /* mono: the delivery's lane has been charged until then */
     int64_t            held_ms;     /* the part of the attempt's time that its sender's account has */
@@ -238,13 +239,17 @@ struct worker {
     char                   id[OWNER_BYTES]; /* "host-pid-start" */
     char                   started[32];
     bool                   is_once;
+    bool                   is_drained; /* by an admin; phase_end_ms is INT64_MAX until something else stops it */
     enum phase             phase;
     int64_t                phase_end_ms, sweep_ms; /* mono */
     int64_t                outage_since_ms;        /* GRACE, mono: since when it only waits for a server, or 0 */
-    uv_timer_t             tick_timer, poll_timer, hold_timer, memory_timer;
+    int64_t                worked_ms;              /* mono: when a job last ran, or the worker started */
+    int64_t                sigterm_ms, sigcont_ms; /* mono, or 0: the first SIGTERM or SIGINT; the last SIGCONT */
+    bool                   has_quick_repeat;       /* a second SIGTERM came right after the first */
+    uv_timer_t             tick_timer, poll_timer, hold_timer, memory_timer, interrupt_timer;
     uv_prepare_t           prepare;
     uv_check_t             check;
-    uv_signal_t            signals[3];
+    uv_signal_t            signals[4];
     unsigned short         random_state[3];
 
     /* Executors */
@@ -301,6 +306,9 @@ struct worker {
 
 double worker_random(struct worker *w);       /* in [0, 1) */
 int    worker_busy(const struct worker *w); /* slots that are not free */
+
+/* True from the start of the grace period. A drain has no such period. */
+bool worker_has_deadline(const struct worker *w);
 
 /* The slot's executor for one of the worker's kinds. */
 struct child *slot_child(struct slot *s, int kind);

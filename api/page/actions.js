@@ -187,6 +187,22 @@ export const pause = (kind) =>
         done: `${capitalize(kind)} is paused.`,
     });
 
+export const drain = (host) =>
+    confirmAndCall({
+        method: "POST",
+        path: `/hosts/${encodeURIComponent(host.name)}/drain`,
+        title: `Drain ${host.name}?`,
+        text: [
+            "Its workers take no new jobs, and exit when the running ones have ended.",
+            host.isPod ? "Kubernetes then restarts them." : "Only someone on that host can start them again.",
+            host.hasOldWorker ? "Those older than 0.4.0 cannot drain, and keep working." : "",
+        ].join(" "),
+        cancelLabel: "Keep it",
+        okLabel: "Drain host",
+        isDanger: true,
+        done: `${host.name} is draining.`,
+    });
+
 export async function resume(kind) {
     try {
         await call("POST", `/kinds/${kind}/resume`);

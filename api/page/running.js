@@ -144,7 +144,9 @@ class WorkerRow {
         this.status.classList.toggle("is-leaving", Boolean(worker.draining));
         setText(
             this.status,
-            worker.draining ? `stopping, ${worker.busy ? `${worker.busy} to finish` : "nothing to finish"}` : busy,
+            worker.draining
+                ? `${worker.drained ? "draining" : "stopping"}, ${worker.busy || "nothing"} to finish`
+                : busy,
         );
         this.canvas.setAttribute("aria-label", `Jobs on ${worker.name} in the last minutes, ${busy}`);
     }

@@ -2,6 +2,8 @@
 /* workers.js - the list of workers, with their slots, CPU, memory, kinds and version, and how many are needed. */
 import { failingHosts, hostNotices } from "./health.js";
 import { on, poll } from "./live.js";
+import { drain } from "./actions.js";
+import { mayOperate } from "./roles.js";
 import { colour, empty, h, ellipsize, setChildren, table, setText } from "./dom.js";
 import { andList, bytes, plural, withNames, number, seconds, duration, sum } from "./format.js";
 
@@ -32,7 +34,26 @@ const meter = (used, all, text) =>
         ? h("span", { class: "soft" }, "–")
         : [h("span", { class: "used", "--part": `${Math.min(100, (100 * used) / all)}%` }), text()];
 
-const row = (worker, kindCount, failing) =>
+const drainButton = (worker, all) =>
+    mayOperate() &&
+    worker.drained === false &&
+    h(
+        "button",
+        {
+            class: "button bare small",
+            "aria-label": `Drain ${worker.host}`,
+            "data-name": worker.id,
+            onclick: () =>
+                drain({
+                    name: worker.host,
+                    isPod: worker.in_pod,
+                    hasOldWorker: all.some((w) => w.host === worker.host && w.drained === undefined),
+                }),
+        },
+        "Drain",
+    );
+
+const row = (worker, all, kindCount, failing) =>
     h(
         "tr",
         null,
@@ -41,7 +62,8 @@ const row = (worker, kindCount, failing) =>
             { class: "keep w" },
             ellipsize(worker.name),
             failing.has(worker.host) && h("div", { class: "is-failed" }, "failures gather here"),
-            worker.draining && h("span", { class: "is-retrying" }, "stopping, takes no more jobs"),
+            worker.draining &&
+                h("span", { class: "is-retrying" }, `${worker.drained ? "draining" : "stopping"}, takes no more jobs`),
         ),
         h("td", { class: "keep t" }, slotSquares(worker)),
         h(
@@ -66,6 +88,7 @@ const row = (worker, kindCount, failing) =>
         h("td", { class: "keep full soft version" }, worker.version ?? "older"),
         h("td", { class: "right soft" }, String(worker.pid)),
         h("td", { class: "right soft" }, duration(seconds(worker.started))),
+        h("td", { class: "keep full right" }, drainButton(worker, all)),
     );
 
 const COLUMNS = [
@@ -77,6 +100,7 @@ const COLUMNS = [
     ["Version", 70],
     ["Process", 76, true],
     ["Uptime", 104, true],
+    ["Action", 80, true],
 ];
 
 export function workers(main) {
@@ -110,9 +134,9 @@ export function workers(main) {
         );
     });
     on("workers", ({ workers: all }) => {
-        const slots = sum(all.map((w) => w.slots)),
+        const slots = sum(all.map((w) => (w.drained ? w.busy : w.slots))),
             busy = sum(all.map((w) => w.busy)),
-            idle = kinds.filter((name) => !all.some((w) => w.kinds.includes(name)));
+            idle = kinds.filter((name) => !all.some((w) => !w.draining && w.kinds.includes(name)));
         setText(
             title,
             all.length
@@ -127,7 +151,7 @@ export function workers(main) {
         );
         setChildren(
             rows,
-            withNames(all).map((worker) => row(worker, kinds.length, failing)),
+            withNames(all).map((worker) => row(worker, all, kinds.length, failing)),
         );
         if (!all.length) box.replaceChildren(noWorker());
         else if (!listing.isConnected) box.replaceChildren(listing);

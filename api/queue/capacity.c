@@ -3,6 +3,7 @@
 #include "api/queue/capacity.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "api/gateway.h"
 #include "common/clock.h"
@@ -45,6 +46,8 @@ static bool runs_kind(const json_t *worker, int kind)
     const json_t *name;
     size_t        i;
 
+    if (json_is_true(json_object_get(worker, "drained"))) /* after SIGTERM it counts: that is usually a restart */
+        return false;
     json_array_foreach(json_object_get(worker, "kinds"), i, name)
     {
         if (json_is_string(name) && kind_find(json_string_value(name)) == kind)
@@ -150,7 +153,9 @@ void capacity_put_reason(const struct capacity *c, int kind, struct buf *out)
     if (kind < 0 || !is_known(c) || c->has_worker[kind])
         return;
     buf_text(out, ",\"blocked\":{\"code\":\"no-worker\",\"detail\":\"");
-    if (json_array_size(c->workers))
+    if (memchr(c->has_worker, true, sizeof c->has_worker) == NULL && json_array_size(c->workers))
+        buf_text(out, "all workers are draining");
+    else if (json_array_size(c->workers))
         buf_printf(out, "no worker takes jobs of the kind %s now; the fleet's workers take others", kinds[kind]->name);
     else
         buf_text(out, "no worker runs now");

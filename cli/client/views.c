@@ -68,13 +68,16 @@ void view_queues(const json_t *stats, struct buf *out)
     table_end(&t, out);
 }
 
-static void add_kinds(struct table *t, const json_t *kinds)
+static void add_kinds(struct table *t, const json_t *worker)
 {
+    const json_t *kinds = json_object_get(worker, "kinds");
     struct buf    text = {0};
     size_t        i;
     const json_t *kind;
 
     json_array_foreach(kinds, i, kind) buf_printf(&text, "%s%s", i ? " " : "", json_string_value(kind));
+    if (json_is_true(json_object_get(worker, "draining")))
+        buf_text(&text, json_is_true(json_object_get(worker, "drained")) ? " (draining)" : " (stopping)");
     table_add(t, "%.*s", (int)text.len, text.data ? text.data : "");
     buf_free(&text);
 }
@@ -96,7 +99,7 @@ void view_workers(const json_t *stats, struct buf *out)
         table_add(&t, "%lld", (long long)count_of(w, "pid"));
         table_add(&t, "%lld/%lld", (long long)count_of(w, "busy"), (long long)count_of(w, "slots"));
         table_add(&t, "%s", text_of(w, "started"));
-        add_kinds(&t, json_object_get(w, "kinds"));
+        add_kinds(&t, w);
     }
     table_end(&t, out);
 }

@@ -405,6 +405,14 @@ void store_demand(struct store *s, int64_t horizon_s, const char *kinds, store_f
 
 void store_workers(struct store *s, store_fn *fn, void *ctx) { call_run(call_new(s, SCRIPT_workers, fn, ctx)); }
 
+void store_drain_workers(struct store *s, const char *ids, store_fn *fn, void *ctx)
+{
+    struct call *c = call_new(s, SCRIPT_drain_workers, fn, ctx);
+
+    call_text(c, ids);
+    call_run(c);
+}
+
 void store_history_append(struct store *s, bool wants_text, store_fn *fn, void *ctx)
 {
     struct call *c = call_new(s, SCRIPT_history_append, fn, ctx);

@@ -494,6 +494,7 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
         return reply->now_ms > 0 && read_text(r, 1, reply);
     case SCRIPT_beat:
         reply->workers = integer_at(r, 1);
+        reply->is_drained = integer_at(r, 3) == 1;
         return reply->workers >= 0 && read_text(r, 2, reply);
     case SCRIPT_bulk:
         reply->bulk = &out->bulk;

@@ -244,6 +244,7 @@ void ring_keep(struct store *s, const struct call *c, const struct reply_parts *
         break;
     case SCRIPT_accept:
     case SCRIPT_pause:
+    case SCRIPT_drain_workers:
         if (reply->answer == STORE_OK)
             add(s, c, KNOWN_NONE);
         break;

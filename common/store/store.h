@@ -106,6 +106,7 @@ struct store_reply {
     const char *code, *detail;   /* TERMINAL: the reason, if this claim ended the job */
     int64_t     wait_ms;
     bool        is_paused;    /* LATER: only because the job's kind is paused */
+    bool        is_drained;   /* store_beat: the worker must finish its jobs and exit */
     bool        is_limited;   /* LATER: the sender is at its slot limit */
     bool        is_other_tiling; /* split: the job already has another tiling */
     bool        has_forgotten;   /* group_results: ends that followed the given position are no longer kept */

@@ -221,6 +221,9 @@ void store_stats(struct store *s, store_fn *fn, void *ctx);
 /* OK with an item for each worker: the json of its store_beat as id, and the slots, or "", as data. */
 void store_workers(struct store *s, store_fn *fn, void *ctx);
 
+/* Has the next store_beat of these workers answer is_drained. ids: a JSON array. Answers OK. */
+void store_drain_workers(struct store *s, const char *ids, store_fn *fn, void *ctx);
+
 /* Records the fleet's state, unless another gateway has in this interval. Answers OK with wait_ms until the next one
  * and, if wants_text, the current entry in data. */
 void store_history_append(struct store *s, bool wants_text, store_fn *fn, void *ctx);

@@ -4,13 +4,17 @@
     (not started) --start--> running --ends--> waiting for its delay --start--> running ...
                                 |
                               drain: SIGTERM; when it ends it is forgotten
+
+After `millrace drain` of this host, the pool starts no worker any more.
 """
 
 import itertools
 import os
+import socket
 import subprocess
 import time
 from dataclasses import replace
+from typing import Any
 
 from fleet import scaler
 from fleet.process import Process
@@ -19,6 +23,8 @@ from fleet.process import Process
 # that ran for STEADY_SECONDS starts again from the first delay.
 RESTART_DELAYS = (0.1, 0.5, 1.0, 2.0, 4.0)
 STEADY_SECONDS = 10.0
+EXIT_DRAINED = 10  # of a worker after `millrace drain`
+DRAIN_NOTICE_SECONDS = 10.0  # by then every worker that a drain has reached reports it
 
 
 class Keeper:
@@ -29,6 +35,7 @@ class Keeper:
         self.process = None
         self.deaths = 0  # in a row
         self.stopping = False
+        self.is_drained = False
         self.last_end = ""
         self._ready_file = ready_file
         self._start_at = 0.0
@@ -61,6 +68,9 @@ class Keeper:
         if now - self.process.started > STEADY_SECONDS:
             self.deaths = 0
         end = self.process.status()
+        if self._ready_file and self.process.returncode == EXIT_DRAINED:
+            self.stopping = self.is_drained = True
+            say(f"{self.program.name} was drained; it is not started again")
         self.process.kill()
         self.process = None
         self._forget_readiness()
@@ -103,6 +113,8 @@ class Pool:
         self._folder = folder
         self._program = program
         self._stabiliser = scaler.Stabiliser(stabilise_seconds)
+        self._drained_at = None
+        self._latecomers = []  # the workers that may have started too late for the drain
 
     def staying(self):
         return [worker for worker in self.workers if not worker.stopping]
@@ -122,16 +134,41 @@ class Pool:
 
     def scale(self, scaling, stats, say):
         """One step of the local scaler, on fresh answers of GET /scaling and GET /stats."""
+        host = socket.gethostname()
+        reports = [report for report in stats["workers"] if report["host"] == host]  # pids repeat on other hosts
+        self._read_drain(reports)
+        if self._drained_at is not None:
+            return
         wanted = scaler.workers_wanted(scaling["kinds"], self.slots, self.least, self.most)
         target = self._stabiliser.target(time.monotonic(), wanted)
         now = self.staying()
         if target != len(now):
             say(f"workers: {len(now)} -> {target}")
         self.grow_to(target)
-        for worker in scaler.surplus_first(now, stats["workers"])[:max(0, len(now) - target)]:
+        for worker in scaler.surplus_first(now, reports)[:max(0, len(now) - target)]:
             worker.drain()
+
+    def _read_drain(self, reports: list[dict[str, Any]]) -> None:
+        """Also stops a worker that the scaler started in the moment of the drain."""
+        drained = {report["pid"]: report.get("drained") for report in reports}
+        if any(drained.get(worker.pid) for worker in self.workers):
+            self._stop_replacing()
+        if self._drained_at is not None and time.monotonic() - self._drained_at > DRAIN_NOTICE_SECONDS:
+            for worker in [worker for worker in self._latecomers if drained.get(worker.pid) is False]:
+                self._latecomers.remove(worker)
+                worker.drain()
+
+    def _stop_replacing(self) -> None:
+        """Sends no SIGTERM, which would limit the running jobs to the grace period."""
+        if self._drained_at is None:
+            self._drained_at = time.monotonic()
+            self._latecomers = self.staying()
+            for worker in self.workers:
+                worker.stopping = True
 
     def step(self, now, say):
         changed = [worker.step(now, say) for worker in self.workers]
+        if any(worker.is_drained for worker in self.workers):
+            self._stop_replacing()
         self.workers = [worker for worker in self.workers if not worker.is_gone()]
         return any(changed)

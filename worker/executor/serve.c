@@ -3,6 +3,7 @@
 #include "worker/executor/serve.h"
 
 #include <errno.h>
+#include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,6 +12,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/clock.h"
 #include "common/log.h"
 #include "common/sys/compat.h"
 #include "kinds/batch.h"
@@ -106,6 +108,14 @@ static void send_frame(const struct server *x, const void *frame, size_t len)
         serve_die(x->program, "send", strerror(errno));
 }
 
+static _Atomic int64_t *sigterm_ms; /* in the shared memory, for worker/slot/interrupt.c */
+
+static void note_sigterm(int number)
+{
+    (void)number;
+    atomic_store(sigterm_ms, mono_ms());
+}
+
 void serve_greet(struct server *x, const char *program)
 {
     struct fault why;
@@ -127,6 +137,8 @@ void serve_greet(struct server *x, const char *program)
         serve_die(program, "mmap", strerror(errno));
     close(fds[0]);
     x->shared = (struct frame_shared *)x->map;
+    sigterm_ms = &x->shared->sigterm_ms;
+    sigaction(SIGTERM, &(struct sigaction){.sa_handler = note_sigterm, .sa_flags = SA_RESTART}, NULL);
 }
 
 /* ---- what a program leaves ------------------------------------------------- */

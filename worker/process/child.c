@@ -558,6 +558,13 @@ int64_t child_ready_ms(const struct child *c)
     return atomic_load_explicit(&shared->ready_ms, memory_order_relaxed);
 }
 
+int64_t child_sigterm_ms(const struct child *c)
+{
+    const struct frame_shared *shared = c->shared;
+
+    return shared ? atomic_load(&shared->sigterm_ms) : 0;
+}
+
 bool child_checkpoint(const struct child *c, struct checkpoint *out)
 {
     const struct frame_shared *shared = c->shared;

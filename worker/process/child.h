@@ -169,6 +169,9 @@ uint64_t    child_output_max(const struct child *c);
 double      child_progress(const struct child *c); /* 0 to 1 */
 int64_t     child_ready_ms(const struct child *c); /* as in struct frame_shared */
 
+/* Monotonic: when this executor, or an earlier one in its place, last got SIGTERM; 0: never. */
+int64_t child_sigterm_ms(const struct child *c);
+
 /* How far the job has come, also when the process has ended. False, and out is as it was: nothing is known of that. */
 bool child_checkpoint(const struct child *c, struct checkpoint *out);
 

@@ -19,6 +19,7 @@
 #include "worker/report/load.h"
 #include "worker/slot/attempt.h"
 #include "worker/slot/bundle.h"
+#include "worker/slot/slot.h"
 
 #define BEAT_MS 1000
 #define WORKERS_MAX 10000 /* more slots would make no other tiles */
@@ -97,6 +98,8 @@ static void write_self(const struct worker *w, struct buf *out)
     buf_json(out, w->host);
     buf_text(out, ",\"version\":\"" MILLRACE_VERSION "\"");
     load_put(&w->beat->load, w->memory_limit, out);
+    buf_text(out, w->is_drained ? ",\"drained\":true" : ",\"drained\":false");
+    buf_text(out, getenv("KUBERNETES_SERVICE_HOST") ? ",\"in_pod\":true" : "");
     buf_printf(out,
                ",\"pid\":%d,\"slots\":%d,\"slot_memory\":%" PRId64
                ",\"busy\":%d,\"draining\":%s,\"started\":\"%s\",\"kinds\":[",
@@ -169,6 +172,10 @@ static void on_told(void *ctx, const struct store_reply *reply)
         w->share.slots = w->slot_count * (int)(reply->workers < WORKERS_MAX ? reply->workers : WORKERS_MAX);
     if (reply->answer == STORE_OK && w->phase == PHASE_SERVING)
         consumers_set_paused(w, reply->data);
+    if (reply->answer == STORE_OK && reply->is_drained && !w->is_drained) {
+        slots_drain(w);
+        b->beat_ms = 0; /* the client waits until a beat confirms it */
+    }
 }
 
 void beat_tick(struct worker *w, int64_t now_ms)

@@ -21,6 +21,7 @@
 #include "worker/process/outcome.h"
 #include "worker/slot/bundle.h"
 #include "worker/slot/checkpoint.h"
+#include "worker/slot/interrupt.h"
 #include "worker/slot/kept.h"
 #include "worker/slot/output.h"
 #include "worker/slot/simd.h"
@@ -140,6 +141,12 @@ void attempt_tick(struct slot *s, int64_t now_ms)
     struct fault why;
 
     check_prepared(s);
+    /* Other programs get the time to save a state. A kept one has none, and its executor would start it again. */
+    if (s->step == STEP_RUN && (s->order.is_kept || now_ms >= s->limit_ms) && interrupt_has_hit(s)) {
+        log_event(EVENT_JOB_INTERRUPTED, SLOT_JOB(s), LOG_TEXT("worker", s->worker->id));
+        attempt_hand_back(s);
+        return;
+    }
     if (now_ms >= s->limit_ms && s->step == STEP_RUN) {
         usage_sample(s);
         child_end_job(slot_child(s, s->delivery->kind), KILL_TIMEOUT); /* its end fails the attempt */
@@ -316,7 +323,21 @@ enum step attempt_run(struct slot *s)
 /* What the executor's answer means, when all that it has brought is there. */
 static enum step conclude(struct slot *s);
 
-enum step attempt_checkpoint(struct slot *s) { return checkpoints_is_sealing(s) ? STEP_CHECKPOINT : conclude(s); }
+enum step attempt_checkpoint(struct slot *s)
+{
+    bool is_interrupted = interrupt_has_hit(s);
+
+    if ((s->done.err || s->done.is_continued || is_interrupted) && checkpoints_is_sealing(s))
+        return STEP_CHECKPOINT;
+    if (s->done.is_continued && checkpoints_is_sealed(s))
+        return STEP_PAUSE;
+    if (!is_interrupted)
+        return interrupt_wait(s) ? STEP_CHECKPOINT : conclude(s);
+    log_event(EVENT_JOB_INTERRUPTED, SLOT_JOB(s), LOG_TEXT("worker", s->worker->id));
+    s->usage.failure = NULL;
+    usage_report(s, 0);
+    return STEP_DRAIN;
+}
 
 enum step attempt_seal(struct slot *s)
 {
@@ -378,8 +399,6 @@ static enum step conclude(struct slot *s)
                                    .is_open_ended = attempt_kind(s)->is_open_ended};
     struct fault         why = {0};
 
-    if (s->done.is_continued && checkpoints_is_sealed(s))
-        return STEP_PAUSE;
     if (s->done.is_continued)
         return attempt_fail(s, &(struct fault){ERR_IO, "the state that the program left could not be kept"});
     bounds.room_max = bounds.is_open_ended ? c->config->inline_max : child_output_max(c);
@@ -415,9 +434,10 @@ static void on_child_done(void *ctx, struct child *c, const struct frame_done *d
         attempt_renew(s, mono_ms()); /* the record has the last word on it before the job ends */
     check_prepared(s);
     s->done = *done;
+    s->done_ms = s->worker->worked_ms = mono_ms();
     s->ended_by = done->status;
     s->usage.failure = done->err ? &s->done.report : NULL;
-    slot_go(s, done->err || done->is_continued ? attempt_checkpoint(s) : conclude(s));
+    slot_go(s, attempt_checkpoint(s));
 }
 
 /* ---- the state of its program ------------------------------------------------------ */

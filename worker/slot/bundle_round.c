@@ -20,7 +20,8 @@ void bundle_leave_slot(struct bundle *b)
 {
     struct slot *s = b->slot;
 
-    b->run_ms = mono_ms() - b->began_ms;
+    b->worker->worked_ms = mono_ms();
+    b->run_ms = b->worker->worked_ms - b->began_ms;
     lanes_charge(b->worker, b->kind, b->delivery->msg->lane, b->run_ms);
     if (b->count)
         store_tally(b->worker->store, b->jobs[0]->options[JOB_OPTION_sender], USE_SLOT_MS, b->run_ms);

@@ -71,7 +71,7 @@ void checkpoints_begin(struct slot *s)
 void checkpoints_tick(struct slot *s, int64_t now_ms)
 {
     struct checkpoints *k = &s->checkpoints;
-    bool                is_near = s->worker->phase != PHASE_SERVING || s->limit_ms - now_ms < NEAR_MS;
+    bool                is_near = worker_has_deadline(s->worker) || s->limit_ms - now_ms < NEAR_MS;
     int64_t             every_ms = is_near ? OFTEN_MS : EVERY_MS;
 
     if (every_ms < COST_FACTOR * k->took_ms)

@@ -402,7 +402,7 @@ static enum step enter_ack(struct slot *s)
     if (s->claimed_ms && !simd_is_virtual(s) && !simd_is_carrying(s))
         prefetch_on_job_end(s->worker, s->delivery->kind, mono_ms() - s->claimed_ms);
     if (s->worker->is_once && s->claimed_ms)
-        slots_drain(s->worker);
+        slots_start_grace(s->worker);
     consumers_after(s, simd_is_carrying(s)); /* first: after the ack the next message comes at once */
     broker_ack(s->worker->broker, s->delivery);
     return STEP_FREE;
@@ -616,14 +616,29 @@ void slots_stop(struct worker *w, bool is_forced)
     }
 }
 
-void slots_drain(struct worker *w)
+static void stop_taking_jobs(struct worker *w, int64_t deadline_ms)
 {
+    w->phase_end_ms = deadline_ms;
     if (w->phase != PHASE_SERVING)
         return;
-    log_event(EVENT_WORKER_STOPS, LOG_TEXT("worker", w->id), LOG_INT("grace_s", w->settings->grace_s));
     w->phase = PHASE_GRACE;
-    w->phase_end_ms = mono_ms() + w->settings->grace_s * 1000;
     consumers_stop(w);
     prefetch_suspend(w);
     slots_stop(w, false);
+}
+
+void slots_start_grace(struct worker *w)
+{
+    if (worker_has_deadline(w))
+        return;
+    log_event(EVENT_WORKER_STOPS, LOG_TEXT("worker", w->id), LOG_INT("grace_s", w->settings->grace_s));
+    stop_taking_jobs(w, mono_ms() + w->settings->grace_s * 1000);
+}
+
+void slots_drain(struct worker *w)
+{
+    log_event(EVENT_WORKER_DRAINS, LOG_TEXT("worker", w->id));
+    w->is_drained = true;
+    if (w->phase == PHASE_SERVING)
+        stop_taking_jobs(w, INT64_MAX);
 }

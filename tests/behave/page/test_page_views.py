@@ -680,3 +680,15 @@ def test_every_view_is_reachable_on_a_phone(browser, home):
                         " - document.querySelector('.kinds table').getBoundingClientRect().right")
     browser.resize(1280, 800)
     assert views and not hidden and spare > 0
+
+
+def test_a_host_is_drained(fleet, browser, home):
+    """Last in this file, because it ends the workers that the tests share."""
+    job = fleet.submit("spin", seconds=600)
+    eventually(lambda: job in fleet.call("GET", "/workers").text)
+    browser.open(home + "/#/workers")
+    browser.click("button", "Drain")
+    browser.click("dialog button", "Drain host")
+    browser.sees("draining, takes no more jobs")
+    fleet.call("DELETE", f"/jobs/{job}")
+    browser.sees("No worker is running")

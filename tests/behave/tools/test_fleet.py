@@ -9,6 +9,7 @@ import re
 import signal
 import subprocess
 import sys
+import time
 import types
 import urllib.parse
 
@@ -404,6 +405,21 @@ def test_scaling__from_zero_to_the_maximum_and_back(make_local, servers):
     eventually(lambda: local.workers() == [], deadline=20, what="no worker")
     assert [local.job(job)["attempt"] for job in jobs] == [1] * 4
     assert "ended" not in local.output()
+
+
+@pytest.mark.parametrize("workers", ["2", "2..3"])
+def test_drain__the_owner_needs_no_key_and_the_workers_are_not_replaced(make_local, servers, workers):
+    local = make_local("--workers", workers, "--slots", "1", MILLRACE_GRACE_SECONDS="0", **servers_of(servers)).up()
+    job = local.submit(600)
+    eventually(lambda: sorted(len(one["jobs"]) for one in local.call("GET", "/workers").json()["workers"]) == [0, 1])
+    assert local.call("POST", f"/hosts/{local.workers()[0]['host']}/drain").status_code == 202
+    eventually(lambda: "was drained" in local.output() and [one["drained"] for one in local.workers()] == [True])
+    waiting = local.submit(0)
+    time.sleep(2)  # for a restart or a step of the scaler, which must not come
+    assert local.job(job)["state"] == "in-progress"
+    local.call("DELETE", f"/jobs/{job}")
+    eventually(lambda: list(local.state()["processes"]) == ["gateway"])
+    assert local.job(waiting)["state"] == "pending" and "starts again" not in local.output()
 
 
 NAPS = """

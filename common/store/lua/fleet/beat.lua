@@ -2,7 +2,7 @@
 -- SPDX-License-Identifier: Apache-2.0
 -- beat(epoch, name, json, samples[, slots[, bundles]]): a worker's heartbeat. samples: JSON [[name, bucket, n], ..].
 -- slots: JSON, its running jobs. bundles: the kinds whose bundles it consumes, space-separated.
--- Returns ok, the number of workers, and the paused kinds, space-separated.
+-- Returns ok, the number of workers, the paused kinds, space-separated, and 1 if the worker is drained, else 0.
 local now = clock()
 local samples = ARGV[4] ~= '' and cjson.decode(ARGV[4]) or {}
 call('SET', 'worker:' .. ARGV[2], ARGV[3], 'PX', 5000)
@@ -39,4 +39,5 @@ for _, s in ipairs(samples) do
         update_pace(kind, s[2], s[3])
     end
 end
-return {'ok', call('ZCARD', 'workers'), table.concat(call('HKEYS', 'paused'), ' ')}
+return {'ok', call('ZCARD', 'workers'), table.concat(call('HKEYS', 'paused'), ' '),
+    call('EXISTS', 'work:drain:' .. ARGV[2])}

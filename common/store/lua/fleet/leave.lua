@@ -3,7 +3,7 @@
 -- uses: rare
 -- leave(epoch, name): removes a worker that is shutting down.
 call('ZREM', 'workers', ARGV[2])
-call('DEL', 'worker:' .. ARGV[2], 'slots:' .. ARGV[2])
+call('DEL', 'worker:' .. ARGV[2], 'slots:' .. ARGV[2], 'work:drain:' .. ARGV[2])
 if call('ZCARD', 'workers') == 0 then -- otherwise gateways would send bundles for some more seconds
     for _, kind in ipairs(rare().kinds()) do
         call('DEL', 'readers:' .. kind, 'lane-readers:' .. kind)

@@ -73,6 +73,7 @@
 --   callbacks       zset of records (job:ID, set:ID) whose end must be reported, by when
 --   quota:callback-pause:SENDER@HOST   exists while that host's Retry-After lasts
 --   workers         zset of names by last beat; worker:NAME and slots:NAME are the beat's JSON, 5 s
+--   work:drain:NAME exists if that worker must finish its jobs and exit, 1 day
 --   readers:KIND    exists while a worker consumes bundles of this kind, 5 s
 --   slot-limits     hash SENDER -> slots that its jobs may use at a time, from the gateways' key file
 --   running:SENDER  for a sender with a limit: hash ID -> slots of each claimed job, until a later claim finds that the

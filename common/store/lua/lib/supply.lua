@@ -13,7 +13,7 @@ supply = function()
             local text = call('GET', 'worker:' .. name) or ''
             local worker = string.find(text, '"' .. kind .. '"', 1, true) and cjson.decode(text) or {}
             for _, served in ipairs(worker.kinds or {}) do
-                if served == kind then
+                if served == kind and not worker.drained then
                     largest = (tonumber(worker.slots) or 0) > (tonumber(largest.slots) or -1) and worker or largest
                     left = left - 1
                 end

@@ -181,6 +181,7 @@ static void set_guard(void)
 
     prctl(PR_SET_NAME, "millrace-guard");
     prctl(PR_SET_PDEATHSIG, SIGCONT);
+    signal(SIGTERM, SIG_IGN); /* else a program could run the executor's handler, in its namespace's first process */
     setsid();
     tree_adopt();
     sigemptyset(&child);

@@ -38,6 +38,7 @@ CALLS = {  # (method, path): access letters, the type of "{id}", query, body
     ("GET", "/acts/{id}"): (SEE, "act"),
     ("POST", "/kinds/{id}/pause"): (OPERATE, "kind"),
     ("POST", "/kinds/{id}/resume"): (OPERATE, "kind"),
+    ("POST", "/hosts/{id}/drain"): (OPERATE, "host"),
     ("GET", "/jobs/{id}/result"): (SEE, "job"),
     ("GET", "/jobs/{id}/output"): (SEE, "job"),
     ("GET", "/jobs/{id}/why"): (SEE, "job"),
@@ -139,6 +140,7 @@ MAKE_OBJECT = {
     "data": lambda ann: ann.made("PUT", "/data?name=a.bin", data=b"of ann"),
     "result": lambda _: f"{uuid.uuid4()}-1",
     "kind": lambda _: "image",
+    "host": lambda _: "no-such-host",
     "dead": lambda _: str(uuid.uuid4()),
     "file": lambda _: "app.js",
 }
@@ -162,7 +164,8 @@ def test_each_role_gets_the_access_in_the_table(people, call):
         elif letter == "-":
             refused(answer, 404, "not-found")
         else:
-            assert answer.status_code not in ((401, 403) if thing == "dead" else (401, 403, 404)), (name, answer)
+            is_missing = thing in ("dead", "host")
+            assert answer.status_code not in ((401, 403) if is_missing else (401, 403, 404)), (name, answer)
     if letters != EVERYBODY:
         refused(people["ann"].fleet.call(method, f"{path.replace('{id}', 'x')}?{query}", data=body), 401, "no-key")
 

@@ -242,6 +242,24 @@ def bulk_calls(client):
     for path in "/kinds/{id}/pause", "/kinds/{id}/resume":
         client("POST", path, 400, "image", "no_such=1")
         client("POST", path, 404, "nothing")
+    drain_calls(client)
+
+
+def drain_calls(client):
+    """With copies of a beat, so that the fleet keeps its worker."""
+    store, path = client.fleet.servers.store(), "/hosts/{id}/drain"
+    beat = eventually(lambda: client.fleet.stats()["workers"])[0]
+    old = {name: value for name, value in beat.items() if name != "drained"}
+    for name, copy, status in ("pod", beat | {"in_pod": True}, 202), ("old", old, 409):
+        store.set(f"worker:{name}", json.dumps(copy | {"id": name, "host": name}))
+        store.zadd("workers", {name: 2**50})
+        eventually(lambda: client.fleet.call("POST", "/hosts/none/drain").status_code != 503, deadline=30)
+        client("GET", "/workers", 200)
+        client("POST", path, status, name)
+        store.zrem("workers", name)
+        store.delete(f"worker:{name}")
+    client("POST", path, 400, "none", "no_such=1")
+    client("POST", path, 404, "none")
 
 
 def output_calls(client):

@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* drain.c - finds the live workers of a host, and marks each in the store. The host itself gets no mark, so a worker
+ * that starts there later serves as usual. */
+#include "api/fleet/drain.h"
+
+#include <stdlib.h>
+#include <strings.h>
+
+#include "api/auth/caller.h"
+#include "api/gateway.h"
+#include "api/http/query.h"
+#include "api/reply/errors.h"
+#include "common/log.h"
+#include "common/member.h"
+
+#define HOSTS_BYTES 900 /* of the list in an error's detail */
+#define TOO_OLD "workers older than 0.4.0 cannot drain; stop them with SIGTERM on their host"
+#define IN_POD "Kubernetes restarts a container whose worker has exited; to empty a node, use kubectl drain"
+
+struct drain {
+    struct request *request;
+    json_t         *draining, *unsupported; /* arrays of worker ids */
+    json_t         *other_hosts;            /* an object, used as a set */
+    bool            is_in_pod;
+};
+
+static void drain_free(struct drain *d)
+{
+    json_decref(d->draining);
+    json_decref(d->unsupported);
+    json_decref(d->other_hosts);
+    free(d);
+}
+
+static void add_worker(struct drain *d, const char *beat)
+{
+    json_t     *worker = json_loads(beat, 0, NULL);
+    const char *host = text_of(worker, "host");
+
+    if (*host && strcasecmp(host, request_segment(d->request)) == 0) {
+        json_array_append(json_object_get(worker, "drained") ? d->draining : d->unsupported,
+                          json_object_get(worker, "id"));
+        d->is_in_pod |= json_is_true(json_object_get(worker, "in_pod"));
+    } else if (*host) {
+        json_object_set_new(d->other_hosts, host, json_true());
+    }
+    json_decref(worker);
+}
+
+static void answer_unknown_host(const struct drain *d)
+{
+    struct buf   list = {0};
+    struct fault why;
+    size_t       left = json_object_size(d->other_hosts);
+
+    for (void *at = json_object_iter(d->other_hosts); at && list.len < HOSTS_BYTES;
+         at = json_object_iter_next(d->other_hosts, at), left--)
+        buf_printf(&list, "%s%s", list.len ? ", " : "hosts with workers: ", json_object_iter_key(at));
+    if (left)
+        buf_printf(&list, " and %zu more", left);
+    if (!list.len)
+        buf_text(&list, "the fleet has no workers now");
+    fault_set(&why, ERR_NOT_FOUND, "no worker runs on the host '%.128s'; %.*s", request_segment(d->request),
+              (int)list.len, list.data);
+    buf_free(&list);
+    request_fail_why(d->request, &why);
+}
+
+static void answer_draining(const struct drain *d)
+{
+    struct request *r = d->request;
+    const char     *warning = json_array_size(d->unsupported) ? TOO_OLD : d->is_in_pod ? IN_POD : NULL;
+    json_t         *answer = json_pack("{ss sO sO ss*}", "host", request_segment(r), "draining", d->draining,
+                                       "unsupported", d->unsupported, "warning", warning);
+    char           *text = json_dumps(answer, JSON_COMPACT);
+    struct buf      body = {0};
+
+    log_event(EVENT_HOST_DRAINED, LOG_TEXT("host", request_segment(r)),
+              LOG_INT("workers", (int64_t)json_array_size(d->draining)), LOG_BY(r));
+    buf_printf(&body, "%s\n", text);
+    free(text);
+    json_decref(answer);
+    request_answer(r, 202, "application/json", &body);
+}
+
+static void on_marked(void *ctx, const struct store_reply *reply)
+{
+    struct drain *d = ctx;
+
+    if (reply->answer == STORE_OK)
+        answer_draining(d);
+    else
+        answer_store_error(d->request, reply->answer);
+    drain_free(d);
+}
+
+/* Answers the request if it cannot be carried out. */
+static bool is_refused(const struct drain *d, enum store_answer answer)
+{
+    struct request *r = d->request;
+
+    if (answer != STORE_OK)
+        answer_store_error(r, answer);
+    else if (store_has_just_reconnected(request_gateway(r)->store))
+        request_fail(r, ERR_STORE_DOWN, "Redis has just come back and may not list all workers yet; try again");
+    else if (json_array_size(d->draining))
+        return false;
+    else if (json_array_size(d->unsupported))
+        request_fail(r, ERR_WRONG_STATE, TOO_OLD);
+    else
+        answer_unknown_host(d);
+    return true;
+}
+
+static void on_workers(void *ctx, const struct store_reply *reply)
+{
+    struct drain *d = xmalloc(sizeof *d);
+    char         *ids;
+
+    *d = (struct drain){ctx, json_array(), json_array(), json_object(), false};
+    for (size_t i = 0; i < reply->item_count; i++)
+        add_worker(d, reply->items[i].id);
+    if (is_refused(d, reply->answer)) {
+        drain_free(d);
+        return;
+    }
+    ids = json_dumps(d->draining, JSON_COMPACT);
+    store_drain_workers(store_held(request_gateway(d->request)->store), ids, on_marked, d);
+    free(ids);
+}
+
+static void drain_end(struct request *r)
+{
+    struct fault why;
+
+    if (query_only(r, &why))
+        request_fail_why(r, &why);
+    else
+        store_workers(store_held(request_gateway(r)->store), on_workers, r);
+}
+
+const struct handler drain_handler = {NULL, NULL, drain_end, NULL};
