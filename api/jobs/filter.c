@@ -91,9 +91,13 @@ static const struct {
     const char *name;
     enum err (*put)(const char *value, struct buf *out, struct fault *why);
 } conditions[] = {
-    {"state", put_state}, {"kind", put_kind},     {"group", put_group},  {"label", put_text},  {"sender", put_text},
-    {"code", put_code},   {"error", put_text},    {"since", put_time},   {"before", put_time}, {"job", put_job},
-    {"cause", put_text},  {"raised", put_raised}, {"similar", put_text}, {"handed_back", put_handed_back},
+    {"state", put_state},  {"kind", put_kind},
+    {"group", put_group},  {"label", put_text},
+    {"sender", put_text},  {"code", put_code},
+    {"error", put_text},   {"since", put_time},
+    {"before", put_time},  {"job", put_job},
+    {"cause", put_text},   {"raised", put_raised},
+    {"similar", put_text}, {"handed_back", put_handed_back},
 };
 
 /* Adds the implicit condition for a key that sees only its own jobs. */
