@@ -60,6 +60,7 @@ static void match_background(const struct pipeline *p, double colour[3])
     const void *profile;
     size_t      len;
 
+    vips_error_freeze(); /* errors here do not matter, but earlier ones must stay */
     if (pixel && !vips_image_get_blob(p->image, VIPS_META_ICC_NAME, &profile, &len) &&
         !vips_icc_import(pixel, &lab, "input_profile", "srgb", NULL)) {
         vips_image_set_blob_copy(lab, VIPS_META_ICC_NAME, profile, len);
@@ -68,7 +69,7 @@ static void match_background(const struct pipeline *p, double colour[3])
     }
     for (int i = 0; i < 3 && samples; i++)
         colour[i] = samples[own->Bands < 3 ? 0 : i] / 257.0;
-    vips_error_clear();
+    vips_error_thaw();
     g_free(samples);
     g_clear_object(&own);
     g_clear_object(&lab);

@@ -6,10 +6,14 @@
 #include "kinds/image/run/pipeline.h"
 
 #include <math.h>
+#include <string.h>
 
 #include "kinds/image/run/sniff.h"
 
 #define WEBP_BYTES_PER_PIXEL 16 /* libwebp decodes the whole image: its planes, its frame and ours */
+
+/* Whether the loaded libvips is 8.MINOR or later. */
+static bool is_vips_from(int minor) { return vips_version(0) > 8 || vips_version(1) >= minor; }
 
 int pipeline_load(const struct pipeline *p, int shrink, VipsImage **out)
 {
@@ -29,10 +33,22 @@ int pipeline_load(const struct pipeline *p, int shrink, VipsImage **out)
     case IMAGE_GIF:
         return vips_gifload_buffer(bytes, len, out, "access", VIPS_ACCESS_SEQUENTIAL, "fail_on", VIPS_FAIL_ON_TRUNCATED,
                                    NULL);
-    default:
+    default: /* without "unlimited", libtiff gets too little memory for a large strip; the job's limit still holds */
         return vips_tiffload_buffer(bytes, len, out, "access", VIPS_ACCESS_SEQUENTIAL, "fail_on",
-                                    VIPS_FAIL_ON_TRUNCATED, NULL);
+                                    VIPS_FAIL_ON_TRUNCATED, is_vips_from(17) ? "unlimited" : NULL, TRUE, NULL);
     }
+}
+
+/* Newer libvips skips a strip or tile that libtiff cannot read, unless it is told to fail on warnings, which an unknown
+ * tag causes too. But libtiff's error stays in the error buffer. Errors about tags repeat there, and do not count. */
+bool pipeline_has_lost_pixels(const struct pipeline *p)
+{
+    if (!p->tag_errors)
+        return false;
+    for (const char *line = vips_error_buffer(); (line = strstr(line, "tiff2vips: ")); line++)
+        if (!memmem(p->tag_errors, strlen(p->tag_errors), line, strcspn(line, "\n")))
+            return true;
+    return false;
 }
 
 static enum err check_head(struct pipeline *p)
@@ -110,6 +126,8 @@ enum err pipeline_decode(struct pipeline *p)
         e = check_head(p);
     if (e)
         return e;
+    if (p->from == IMAGE_TIFF && is_vips_from(16))
+        p->tag_errors = vips_error_buffer_copy();
     orientation = vips_image_get_orientation(p->image);
     p->is_turned = orientation != 1;
     p->width = orientation >= 5 ? p->image->Ysize : p->image->Xsize;

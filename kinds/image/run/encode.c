@@ -302,7 +302,7 @@ enum err pipeline_encode(struct pipeline *p)
     rc = save(p, &outlet);
     if (p->task->why.err) /* of the outlet: it comes before what libvips says about it */
         e = p->task->why.err;
-    else if (rc)
+    else if (rc || pipeline_has_lost_pixels(p))
         e = pipeline_refuse(p);
     if (e)
         outlet_drop(&outlet);

@@ -36,6 +36,7 @@ struct pipeline {
         bool is_multiplied; /* the colours of the image are multiplied by alpha */
     } bands;
     struct buf    patched;          /* owned; if not empty, libvips reads this instead of the file */
+    char         *tag_errors;       /* owned, or NULL: what libtiff reported before it read any pixel */
     bool          has_made_profile; /* the profile stands for other chunks of a PNG */
     bool          is_on_side;       /* what was wide is high now */
     unsigned char background[3];
@@ -54,6 +55,9 @@ enum err pipeline_decode(struct pipeline *p) MUST_CHECK;
 /* The image as its file has it. shrink: of a JPEG, by how much its sides are made shorter while it is decoded: 1, 2, 4
  * or 8. Returns libvips' answer. */
 int pipeline_load(const struct pipeline *p, int shrink, VipsImage **out);
+
+/* Once the result is computed: whether libvips has ignored a part of the file that it could not decode. */
+bool pipeline_has_lost_pixels(const struct pipeline *p);
 
 /* samples.c: reads what the file says of its samples, before libvips does. ERR_BODY: of a type that is not taken. */
 enum err pipeline_samples(struct pipeline *p) MUST_CHECK;

@@ -135,6 +135,7 @@ enum err image_run(struct task *task)
     if (p.image)
         g_object_unref(p.image);
     buf_free(&p.patched);
+    g_free(p.tag_errors);
     filemap_close(&file);
     vips_error_clear();
     if (!e)
