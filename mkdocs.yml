@@ -75,6 +75,7 @@ nav:
       - reference/events.md
       - reference/metrics.md
       - reference/compatibility.md
+      - reference/kernels.md
       - reference/protocol.md
       - reference/kept-process.md
       - reference/licences.md

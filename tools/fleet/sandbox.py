@@ -30,7 +30,7 @@ def obstacle(worker: str | os.PathLike[str]) -> str | None:
 
 
 def worker_settings(worker: str | os.PathLike[str], one_owner: bool) -> dict[str, str]:
-    """Warns on stderr if there is no sandbox. The settings also bind a worker that starts after the host has changed."""
+    """Warns on stderr if there is no sandbox. The settings also hold if the host loses its sandbox later."""
     if cause := obstacle(worker):
         print(f"warning: this machine cannot sandbox programs: {cause}.\n{WITH_FLAG if one_owner else WITHOUT_FLAG}",
               file=sys.stderr, flush=True)

@@ -87,12 +87,14 @@ def upload(fleet, data):
 
 
 class TestEachSandbox:
-    @pytest.fixture(scope="class", params=["namespaces-warm", "namespaces-new", "landlock-warm", "landlock-new"])
+    @pytest.fixture(scope="class", params=["namespaces-warm", "namespaces-new", "landlock-warm", "landlock-new",
+                                           "old-warm"])
     def fleet(self, no_workers, request):
         if "landlock" in request.param and LANDLOCK < 1:
             pytest.skip("this kernel has no Landlock")
         no_workers.python = ["python3"] if "warm" in request.param else ["python3", "-E"]
-        yield from with_worker(no_workers, within=lacking("namespaces") if "landlock" in request.param else ())
+        hosts = {"namespaces": (), "landlock": lacking("namespaces"), "old": lacking("linux-4.18")}
+        yield from with_worker(no_workers, within=hosts[request.param.partition("-")[0]])
         no_workers.python = ["python3"]
 
     def test_one_process_serves_the_jobs_and_each_has_its_own_output(self, fleet):

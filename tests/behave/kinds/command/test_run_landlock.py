@@ -249,3 +249,12 @@ def test_without_landlock_a_worker_serves_one_sender_and_logs_it(no_workers):
     run_jobs.check_a_script_runs_on_a_file(fleet)
     assert not allowed(fleet, [], "socket.socket()", "os.kill(os.getppid(), 0)")
     anns_worker.stop()
+
+
+def test_a_worker_that_may_not_serve_one_owner_runs_only_built_in_kinds(no_workers, tmp_path):
+    (tmp_path / "list").write_text(json.dumps({"python3": {"interpreter": PYTHON, "keys": ["ann"]}}))
+    worker = no_workers.start_worker(within=NEITHER, MILLRACE_ONE_OWNER=0, MILLRACE_ENVIRONMENTS_FILE=tmp_path / "list")
+    assert "--one-owner" in eventually(lambda: worker.events("no-rooms"))[0]["reason"]
+    assert no_workers.wait_end(no_workers.submit_hash(b"abc", 2))["state"] == "completed"
+    assert not worker.events("one-owner")
+    worker.stop()
