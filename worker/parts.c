@@ -19,6 +19,7 @@
 #include "worker/inbox/consume.h"
 #include "worker/inbox/lanes.h"
 #include "worker/process/cpus.h"
+#include "worker/process/size.h"
 #include "worker/report/environments.h"
 #include "worker/slot/attempt.h"
 #include "worker/slot/bundle.h"
@@ -123,7 +124,9 @@ enum err parts_open_slots(struct worker *w, struct fault *why)
     int                    cpus = cpus_usable("");
 
     w->slot_count = w->is_once ? 1 : settings->slots > 0 ? (int)settings->slots : cpus;
-    w->slot_bytes = settings->memory_total ? (settings->memory_total - 1) / w->slot_count + 1 : settings->memory_max;
+    w->slot_bytes = size_slot_bytes(settings, w->slot_count);
+    size_warn_of_excess(settings, w->slot_count, cpus);
+    size_raise_file_limit(w->slot_count);
     for (int i = 0; i < PROGRAM_COUNT; i++)
         w->child_configs[i] = (struct child_config){
             .loop = w->loop,
@@ -176,7 +179,7 @@ enum err parts_open_blobs(struct worker *w, struct fault *why)
     struct fault           inner;
     enum err               e = ERR_OK;
 
-    w->share = (struct share){.memory_bytes = (uint64_t)settings->memory_max, .slots = w->slot_count};
+    w->share = (struct share){.memory_bytes = (uint64_t)size_tile_bytes(settings), .slots = w->slot_count};
     if (!settings->blob_dir[0] && settings->blob_url[0])
         return fault_set(why, ERR_CONFIG, "MILLRACE_BLOB_URL needs a directory as its cache: set MILLRACE_BLOB_DIR");
     if (!settings->blob_dir[0])
@@ -254,6 +257,7 @@ void parts_free(struct worker *w)
     simd_free(w);
     free(w->slots);
     free(w->output_buffer);
+    free(w->memory_cgroup);
     channels_free(w);
     lanes_free(w);
     for (int i = 0; i < LISTS; i++) {

@@ -293,6 +293,7 @@ struct worker {
     char          *output_buffer; /* owned; NULL until output.c needs it */
     int64_t        slot_bytes;    /* of a job's option memory, for each slot that it takes */
     int64_t        memory_limit;  /* bytes of the container; <= 0: none */
+    char          *memory_cgroup; /* owned: the folder with that limit */
 
     /* report/ */
     struct counters      counters;

@@ -364,7 +364,7 @@ const struct schema gateway_schemas[] = {
     {"WorkerList", "The running workers.", FIELDS({"workers", "Worker[]", ""})},
     {"Worker", "A worker, as it reports each second.",
      FIELDS({"id", "text", ""}, {"host", "text", ""}, {"pid", "integer", ""}, {"slots", "integer", "Concurrent jobs."},
-            {"slot_memory?", "integer", "Bytes that a job may use per slot."}, {"busy", "integer", "Slots with a job."},
+            {"slot_memory?", "integer", "Bytes of `memory` that take a slot."}, {"busy", "integer", "Slots with a job."},
             {"version?", "text", ""}, {"cpus?", "integer", "CPUs that it may use."},
             {"cpus_used?", "number", "By the worker and its jobs, in the last seconds."},
             {"memory?", "integer", "Bytes of its container, or of its machine."},

@@ -6,9 +6,11 @@
 #include <string.h>
 
 #include "api/gateway.h"
+#include "common/amount.h"
 #include "common/clock.h"
 #include "common/member.h"
 
+#define MIB (1 << 20)
 #define FRESH_MS 1000
 #define STALE_MS 5000 /* older data is ignored */
 #define LATE_MS 200   /* callers do not wait for a store whose reply is this late */
@@ -109,30 +111,47 @@ void capacity_ask(struct capacity *c, capacity_fn *fn, void *ctx)
 
 static bool is_known(const struct capacity *c) { return c->known_ms && mono_ms() - c->known_ms < STALE_MS; }
 
+static void explain_size(const json_t *worker, const char *cores, const char *memory, struct fault *why)
+{
+    int64_t    slots = count_of(worker, "slots"), slot_bytes = count_of(worker, "slot_memory");
+    struct buf sizes = {0};
+
+    buf_printf(&sizes, "cores=%lld", (long long)slots);
+    if (memory && slot_bytes > 0)
+        buf_printf(&sizes, " and memory=%s, and the job has memory=%s",
+                   amount_format(slots * slot_bytes / MIB * MIB, UNIT_BYTES).text,
+                   amount_format(strtoll(memory, NULL, 10), UNIT_BYTES).text);
+    (void)fault_set(why, ERR_PARAM,
+                    "the job takes %lld slots of one worker, and the largest live worker has %lld: it allows up to %s. "
+                    "Ask for less, or start a larger worker (--slots and --memory of up or join; MILLRACE_SLOTS and "
+                    "MILLRACE_MEMORY_TOTAL)",
+                    (long long)job_options_slots(cores, memory, slot_bytes), (long long)slots, sizes.data);
+    buf_free(&sizes);
+}
+
 bool capacity_is_too_large(const json_t *workers, int kind, const char *cores, const char *memory, struct fault *why)
 {
-    const json_t *worker;
-    int64_t       most = 0, needed = 0;
+    const json_t *worker, *largest = NULL;
+    double        best = 0; /* the share of the job that `largest` could hold */
     size_t        i;
 
     json_array_foreach(workers, i, worker)
     {
-        int64_t slots = count_of(worker, "slots");
         int64_t wanted = job_options_slots(cores, memory, count_of(worker, "slot_memory"));
+        double  share = (double)count_of(worker, "slots") / (double)wanted;
 
         if (!runs_kind(worker, kind))
             continue;
-        if (wanted <= slots)
+        if (share >= 1)
             return false;
-        if (slots > most) {
-            most = slots;
-            needed = wanted;
+        if (share > best) {
+            best = share;
+            largest = worker;
         }
     }
-    if (most)
-        (void)fault_set(why, ERR_PARAM, "the job takes %lld slots of one worker, and the largest live worker has %lld",
-                        (long long)needed, (long long)most);
-    return most > 0;
+    if (largest)
+        explain_size(largest, cores, memory, why);
+    return largest != NULL;
 }
 
 enum err capacity_check(const struct capacity *c, int kind, const struct msg *m, struct fault *why)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_cpus.c - CPU quotas, read from control group trees made for the purpose. */
+/* test_cpus.c - CPU quotas and memory limits, read from control group trees made for the purpose. */
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "tests/unit/check.h"
+#include "worker/process/cgroup.h"
 #include "worker/process/cpus.h"
 
 /* Writes root + path, with all folders on the way. */
@@ -125,6 +126,29 @@ static void cpus__nonsense_in_the_files_is_no_quota(void **state)
     assert_int_equal(cpus_by_quota(*state), -1);
 }
 
+static void memory__the_outermost_group_with_the_smallest_limit_counts(void **state)
+{
+    struct cgroup_limit limit;
+
+    put(*state, "/proc/self/cgroup", "0::/slurm/job/step/task\n");
+    put(*state, "/sys/fs/cgroup/slurm/job/step/task/memory.max", "max\n");
+    put(*state, "/sys/fs/cgroup/slurm/job/step/memory.max", "4096\n");
+    put(*state, "/sys/fs/cgroup/slurm/job/memory.max", "4096\n");
+    put(*state, "/sys/fs/cgroup/slurm/memory.max", "8192\n");
+    limit = cgroup_memory_limit(*state);
+    assert_true(limit.is_v2 && limit.amount == 4096);
+    assert_string_equal(strrchr(limit.folder, '/'), "/job");
+}
+
+static void memory__a_v1_limit_counts_if_the_machine_has_more(void **state)
+{
+    put(*state, "/proc/self/cgroup", "4:memory:/job/step\n0::/\n");
+    put(*state, "/sys/fs/cgroup/memory/job/step/memory.limit_in_bytes", "9223372036854771712\n");
+    assert_int_equal(cgroup_usable_memory(*state), sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE));
+    put(*state, "/sys/fs/cgroup/memory/job/memory.limit_in_bytes", "4096\n");
+    assert_int_equal(cgroup_usable_memory(*state), 4096);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, make_root, remove_root)
@@ -139,6 +163,8 @@ int main(void)
         TEST(cpus__groups_of_other_controllers_do_not_count),
         TEST(cpus__are_at_least_one_and_rounded_down),
         TEST(cpus__nonsense_in_the_files_is_no_quota),
+        TEST(memory__the_outermost_group_with_the_smallest_limit_counts),
+        TEST(memory__a_v1_limit_counts_if_the_machine_has_more),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

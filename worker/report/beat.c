@@ -97,7 +97,7 @@ static void write_self(const struct worker *w, struct buf *out)
     buf_text(out, ",\"host\":");
     buf_json(out, w->host);
     buf_text(out, ",\"version\":\"" MILLRACE_VERSION "\"");
-    load_put(&w->beat->load, w->memory_limit, out);
+    load_put(&w->beat->load, out);
     buf_text(out, w->is_drained ? ",\"drained\":true" : ",\"drained\":false");
     buf_text(out, getenv("KUBERNETES_SERVICE_HOST") ? ",\"in_pod\":true" : "");
     buf_printf(out,

@@ -8,13 +8,14 @@
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/sys/proctree.h"
+#include "worker/process/cgroup.h"
 #include "worker/process/cpus.h"
 
 #define EVERY_MS 2500 /* a reading opens several files of /proc for each process */
 
 void load_init(struct load *load)
 {
-    *load = (struct load){.cpus = cpus_usable(""), .read_ms = mono_ms()};
+    *load = (struct load){.cpus = cpus_usable(""), .bytes_max = cgroup_usable_memory(""), .read_ms = mono_ms()};
     proctree_usage(getpid(), &load->cpu_ms, &load->bytes);
 }
 
@@ -30,10 +31,8 @@ void load_update(struct load *load, int64_t now_ms)
     load->read_ms = now_ms;
 }
 
-void load_put(const struct load *load, int64_t container_bytes, struct buf *out)
+void load_put(const struct load *load, struct buf *out)
 {
-    int64_t machine_bytes = (int64_t)sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE);
-
     buf_printf(out, ",\"cpus\":%d,\"cpus_used\":%.2f,\"memory\":%" PRId64 ",\"memory_used\":%" PRId64, load->cpus,
-               load->cpus_used, container_bytes > 0 ? container_bytes : machine_bytes, load->bytes);
+               load->cpus_used, load->bytes_max, load->bytes);
 }

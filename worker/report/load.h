@@ -9,6 +9,7 @@ struct buf;
 
 struct load {
     int     cpus;            /* that the worker may use */
+    int64_t bytes_max;       /* likewise, of memory */
     double  cpus_used;       /* the mean between the last two readings */
     int64_t bytes;           /* anonymous resident memory at the last reading */
     int64_t cpu_ms, read_ms; /* of the last reading; the second is mono */
@@ -20,7 +21,7 @@ void load_init(struct load *load);
 /* Takes a reading, unless the last one is recent. now_ms: mono. */
 void load_update(struct load *load, int64_t now_ms);
 
-/* Appends members of a JSON object, each after a comma. container_bytes: the container's limit; <= 0: none. */
-void load_put(const struct load *load, int64_t container_bytes, struct buf *out);
+/* Appends members of a JSON object, each after a comma. */
+void load_put(const struct load *load, struct buf *out);
 
 #endif

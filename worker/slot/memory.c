@@ -3,6 +3,9 @@
  *
  * With cgroup v2 the kernel would kill all processes of a full container, including the worker and its other jobs.
  * Without a limit the kernel kills only one process, and this module does nothing.
+ *
+ * A nested cgroup, such as a Slurm allocation, counts as the container only with MILLRACE_MEMORY_TOTAL: the jobs of
+ * other workers may rely on swap beyond that limit.
  */
 #include "worker/slot/memory.h"
 
@@ -12,6 +15,7 @@
 #include <string.h>
 
 #include "common/sys/proctree.h"
+#include "worker/process/cgroup.h"
 #include "worker/slot/attempt.h"
 #include "worker/slot/kept.h"
 
@@ -22,13 +26,13 @@
 #define MARGIN_MAX (INT64_C(1) << 30)
 
 /* Returns the number after `name` in a file of the cgroup: -1 if it is missing, 0 for a word such as "max". */
-static int64_t read_number(const char *file, const char *name)
+static int64_t read_number(const struct worker *w, const char *file, const char *name)
 {
-    char    path[64], line[128];
+    char    path[PATH_MAX + NAME_MAX], line[128];
     int64_t number = -1;
     FILE   *f;
 
-    snprintf(path, sizeof path, CGROUP "/%s", file);
+    snprintf(path, sizeof path, "%s/%s", w->memory_cgroup, file);
     f = fopen(path, "re");
     while (f && number < 0 && fgets(line, sizeof line, f))
         if (strncmp(line, name, strlen(name)) == 0)
@@ -39,13 +43,13 @@ static int64_t read_number(const char *file, const char *name)
 }
 
 /* Excludes what the kernel can reclaim: the page cache and slab caches. */
-static int64_t bytes_used(void)
+static int64_t bytes_used(const struct worker *w)
 {
     static const char *const parts[] = {"inactive_file ", "active_file ", "slab_reclaimable "};
-    int64_t                  used = read_number("memory.current", "");
+    int64_t                  used = read_number(w, "memory.current", "");
 
     for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
-        int64_t bytes = read_number("memory.stat", parts[i]);
+        int64_t bytes = read_number(w, "memory.stat", parts[i]);
 
         used -= bytes > 0 ? bytes : 0;
     }
@@ -76,8 +80,8 @@ static void on_poll(uv_timer_t *timer)
     struct fault   why;
     uint64_t       bytes;
 
-    if (!worker_busy(w) || read_number("memory.current", "") < w->memory_limit - margin ||
-        bytes_used() < w->memory_limit - margin)
+    if (!worker_busy(w) || read_number(w, "memory.current", "") < w->memory_limit - margin ||
+        bytes_used(w) < w->memory_limit - margin)
         return;
     if (kept_end_idle(w))
         return;
@@ -94,7 +98,10 @@ static void on_poll(uv_timer_t *timer)
 
 void memory_open(struct worker *w)
 {
-    w->memory_limit = read_number("memory.max", "");
+    struct cgroup_limit limit = cgroup_memory_limit("");
+
+    w->memory_cgroup = xstrdup(w->settings->memory_total && limit.is_v2 ? limit.folder : CGROUP);
+    w->memory_limit = read_number(w, "memory.max", "");
     if (w->memory_limit <= 0)
         return;
     uv_timer_init(w->loop, &w->memory_timer);

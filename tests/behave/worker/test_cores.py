@@ -194,6 +194,27 @@ def test_cores_and_memory_set_the_programs_memory_limit(fleet):
     assert fleet.wait_end(submit(fleet, "eat", mib=100, memory="64M", attempts=1))["state"] == "failed"
 
 
+def test_a_total_divides_among_the_slots_and_leaves_the_default_limit(fleet, gate):
+    start_worker(fleet, 3, MILLRACE_MEMORY_TOTAL="200M")
+    large = "/jobs/command?command=short&memory=201M"
+    eventually(lambda: fleet.call("POST", large).status_code == 400, what="a refusal")
+    refused(fleet.call("POST", large), 400, "bad-parameter", "cores=3 and memory=200M", "memory=201M", "--memory")
+    fleet.wait_state(submit(fleet, "wait", memory="100M"), "in-progress")
+    eventually(lambda: fleet.stats()["workers"][0]["busy"] == 2, what="two slots for half of the memory")
+    assert fleet.wait_end(submit(fleet, "eat", mib=100))["state"] == "completed"  # in the third slot
+    gate.touch()
+    assert fleet.wait_end(submit(fleet, "short", memory="200M"))["state"] == "completed"
+
+
+def test_a_worker_larger_than_its_machine_warns_and_runs_a_job_of_its_whole_size(fleet):
+    small = start_worker(fleet, 1, MILLRACE_MEMORY_MAX="64M")
+    large = start_worker(fleet, 1024, MILLRACE_MEMORY_MAX="1T", within=["prlimit", "--nofile=1024:"])
+    eventually(lambda: [line["resource"] for line in large.events("worker-oversized")] == ["cores", "memory"])
+    small.stop()
+    assert not small.events("worker-oversized")
+    assert fleet.wait_end(submit(fleet, "short", cores=1024, memory="256T"))["state"] == "completed"
+
+
 def test_cores_and_memory_are_validated_and_a_commands_own_parameter_wins(fleet):
     refused(fleet.call("PUT", "/enqueue?iterations=1&cores=2", data=b"x"), 400, "bad-parameter", "cores")
     refused(fleet.call("POST", "/jobs/command?command=short&cores=0"), 400, "bad-parameter", "cores")

@@ -48,16 +48,25 @@ def test_memory__all_processes_of_a_program_count_together(fleet):
 
 
 def test_memory__the_largest_job_is_killed_before_the_container_runs_out(fleet, tmp_path):
-    cgroup = tmp_path / "group"
-    cgroup.mkdir()
+    assert_the_largest_job_is_killed(fleet, tmp_path, (*WITH_CGROUP, tmp_path))
+
+
+def test_memory__with_a_total_a_nested_cgroup_is_the_container(fleet, tmp_path):
+    (tmp_path / "job").mkdir()
+    (tmp_path / "own").write_text("0::/job/step\n")
+    within = (*WITH_CGROUP, tmp_path, "sh", "-c", 'mount --bind "$0" /proc/$$/cgroup && exec "$@"', tmp_path / "own")
+    assert_the_largest_job_is_killed(fleet, tmp_path / "job", within, MILLRACE_MEMORY_TOTAL="720M")
+
+
+def assert_the_largest_job_is_killed(fleet, cgroup, within, **settings):
     files = {"memory.max": 800 * MIB, "memory.current": 795 * MIB,
              "memory.stat": f"anon 1\nactive_file {50 * MIB}\ninactive_file {30 * MIB}\nslab_reclaimable {20 * MIB}\n"}
     for name, text in files.items():
         (cgroup / name).write_text(f"{text}\n")
-    within = (*WITH_CGROUP, cgroup)
     if subprocess.run([*within, "true"], capture_output=True, check=False).returncode:
         pytest.skip("this machine does not allow a new mount namespace")
-    worker = fleet.start_worker(MILLRACE_KINDS="command", MILLRACE_SLOTS=2, within=[str(word) for word in within])
+    worker = fleet.start_worker(MILLRACE_KINDS="command", MILLRACE_SLOTS=2, within=[str(word) for word in within],
+                                **settings)
     small, large = (fleet.submit("command", command="family", attempts=1, mine=mib, theirs=1, seconds=100)
                     for mib in (2, 60))
     for job in (small, large):
@@ -68,3 +77,4 @@ def test_memory__the_largest_job_is_killed_before_the_container_runs_out(fleet, 
     assert fleet.job(small)["state"] == "in-progress" and worker.is_alive()
     fleet.call("DELETE", f"/jobs/{small}")
     eventually(lambda: not fleet.stats()["jobs"]["in-progress"])
+    worker.stop()
