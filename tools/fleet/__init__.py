@@ -17,6 +17,7 @@
     servers     how a private RabbitMQ and Redis are started
     relocation  RabbitMQ's files in a data folder that was moved or copied
     folder      the data folder: lock, ports and names that survive a restart
+    host_file   the host that uses a data folder, if hosts share it
     process     one child process, from fork to the last signal
     demo        what a stranger sees first
 

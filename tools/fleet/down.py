@@ -27,6 +27,7 @@ def _down(options: argparse.Namespace) -> int:
     pid, start = state.get("supervisor", (0, None))
     if folder.try_lock():
         kill_leftovers(state)
+        folder.unlock()
         print(f"nothing runs on {folder.path}")
         return 0
     if start is None or process.start_time_of(pid) != start:

@@ -2,6 +2,7 @@
 """The data folder of a fleet.
 
     DIR/lock         held (flock) while a supervisor runs; the kernel lets go when it dies
+    DIR/host         where that supervisor runs, for hosts that share the folder
     DIR/state.json   ports and names that a restart keeps, and the processes of now
     DIR/password     of the servers: other users of this machine reach them, too
     DIR/gateway-keys follows MILLRACE_API_KEY_FILE, and adds the scaler's key
@@ -21,7 +22,7 @@ import re
 import secrets
 import socket
 
-from fleet import layout, process
+from fleet import host_file, layout, process
 
 # Below the range from which Linux takes ports for outgoing connections: one of
 # those could otherwise sit on our port while a server restarts.
@@ -47,6 +48,7 @@ class Folder:
             holder = self.read().get("supervisor", [0])[0]
             raise Refused(f"a fleet already runs on {self.path} (process {holder}); "
                           f"stop it by {layout.COMMAND} down --data {self.path}, or choose another --data")
+        host_file.write(self.file("host"))
         self.state = self.read()
         kill_leftovers(self.state)
         self.state["processes"] = {}
@@ -55,17 +57,38 @@ class Folder:
         self.write()
 
     def try_lock(self):
+        """False if the fleet runs on this host. Raises Refused if it may run on another."""
         lock = os.open(self.file("lock"), os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+        try:
+            has_lock = self._flock(lock)
+            self._refuse_other_host(has_lock)
+        except Refused:
+            os.close(lock)
+            raise
+        if has_lock:
+            self._lock = lock
+        else:
+            os.close(lock)
+        return has_lock
+
+    def _flock(self, lock):
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
-            os.close(lock)
             return False
-        self._lock = lock
+        except OSError as error:
+            raise Refused(f"{self.path} cannot be locked ({error.strerror}); choose a --data on a local disk") from None
         return True
+
+    def _refuse_other_host(self, has_lock):
+        if host := host_file.other_host(self.file("host"), has_lock):
+            remedy = f". If that host has crashed, or was this one, delete {self.file('host')}" if has_lock else ""
+            raise Refused(f"the fleet of {self.path} was started on {host}, and may still run there; "
+                          f"run {layout.COMMAND} down on that host, or choose another --data{remedy}")
 
     def unlock(self):
         if self._lock is not None:
+            host_file.remove(self.file("host"))
             os.close(self._lock)
             self._lock = None
 
