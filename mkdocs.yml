@@ -43,6 +43,7 @@ nav:
           - guide/image.md
   - Operate:
       - Deploy:
+          - operate/local-fleet.md
           - operate/machines.md
           - operate/leaving.md
           - operate/blob-bucket.md

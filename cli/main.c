@@ -46,7 +46,7 @@ static enum outcome connect_gateway(struct cli *cli)
     config.key_source = line_has(&cli->line, OPTION_KEY) ? "--key" : "MILLRACE_API_KEY";
     if (!config.key && !config.proxy) { /* the key of this machine must not leave it */
         config.key = text = local_key(config.url);
-        config.key_source = "the file that `./run up` wrote into ~/.config/millrace";
+        config.key_source = "the file that `up` wrote into ~/.config/millrace";
     }
     cli->patience.fixed_ms = line_count(&cli->line, OPTION_PATIENCE, -1) * 1000;
     cli->patience.is_terminal = isatty(STDERR_FILENO);

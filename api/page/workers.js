@@ -10,7 +10,7 @@ import { andList, bytes, plural, withNames, number, seconds, duration, sum } fro
 export const noWorker = () =>
     empty(
         "Jobs are accepted, and wait",
-        "They start when a worker comes: run millrace-worker, or ./run up on this machine.",
+        "They start when a worker comes: run millrace join or millrace-worker.",
     );
 
 /** A square for each slot, in the colour of what runs in it. */

@@ -28,11 +28,12 @@ set(CPACK_DEBIAN_PACKAGE_SECTION net)
 set(CPACK_DEBIAN_COMPRESSION_TYPE xz)
 # dpkg-shlibdeps finds libcurl and libmicrohttpd too: a worker loads them at run time, but the client and the gateway in
 # the same package link them. systemd is needed to create the user and the folders. The Python
-# client runs functions with cloudpickle.
+# client runs functions with cloudpickle, and `millrace up` makes certificates with openssl.
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
-set(CPACK_DEBIAN_PACKAGE_DEPENDS "systemd, python3 (>= 3.11), python3-cloudpickle")
+set(CPACK_DEBIAN_PACKAGE_DEPENDS "systemd, python3 (>= 3.11), python3-cloudpickle, openssl")
 set(CPACK_DEBIAN_PACKAGE_RECOMMENDS python3-numpy)
-# Only suggested, because one host of a fleet runs the servers for all.
+# Only suggested, because one host of a fleet runs the servers for all. Debian starts them when they are installed,
+# and an upgrade installs new recommendations.
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS "rabbitmq-server, redis-server (>= 5:7)")
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${debian}/postinst ${debian}/prerm ${debian}/postrm ${debian}/conffiles)

@@ -37,7 +37,8 @@ def assert_complete(prefix, home):
     assert {"LICENSE", "copyright", "CHANGELOG.md"} <= set(os.listdir(documents))
     assert (documents / "examples" / "common.env").exists()
     wheel = f"millrace_fleet-{run(prefix / 'bin' / 'millrace', '--version').split()[1]}-py3-none-any.whl"
-    assert set(os.listdir(prefix / "share" / "millrace")) == {wheel, "environments.json", "programs.conf"}
+    assert set(os.listdir(prefix / "share" / "millrace")) == {wheel, "environments.json", "programs.conf",
+                                                              "fleet", "python", "settings.def"}
     assert "python.env" in run(prefix / "sbin" / "millrace-enable-python", "--help")
 
 

@@ -127,6 +127,22 @@ def test_switching_on_python_keeps_the_list_and_uses_the_key_file_of_the_adminis
 
 
 @pytest.fixture(scope="module")
+def as_user(machine):
+    """Runs a script as an ordinary user."""
+    machine.run("useradd", "--create-home", "user")
+    return lambda script: machine.try_run("runuser", "--login", "user", "--command", f"set -e\n{script}")
+
+
+def test_the_package_brings_no_servers_and_up_names_them(machine, package, as_user):
+    plan = apt(machine, "--install-recommends", "--simulate", "install", package[0])
+    assert "Inst millrace" in plan and "Inst rabbitmq" not in plan and "Inst redis" not in plan
+    apt(machine, "install", package[0])
+    done = as_user("millrace up")
+    assert done.returncode == 1 and "apt install rabbitmq-server redis-server" in done.stderr
+    apt(machine, "purge", "millrace")
+
+
+@pytest.fixture(scope="module")
 def fleet(machine, package):
     """A fleet installed as docs/start/install.md describes."""
     apt(machine, "install", package[0], "rabbitmq-server", "redis-server")
@@ -151,6 +167,20 @@ def test_the_installed_fleet_multiplies(fleet):
         process = f"/proc/{main_pid(fleet, unit)}"
         assert fleet.run("readlink", f"{process}/exe").strip() == f"/usr/bin/{unit}"
         assert fleet.run("stat", "-c", "%U", process).strip() == "millrace"
+
+
+def test_an_ordinary_user_starts_a_fleet_beside_that_of_the_system(fleet, as_user):
+    done = as_user("""
+        millrace up --port 8443 --tls --detach >up.txt 2>&1 || cat up.txt
+        trap 'millrace down' EXIT
+        eval "$(grep -o 'export .*' up.txt)"
+        echo "$MILLRACE_URL"
+        echo '{"A": [[1, 2], [3, 4]], "B": [[5, 6], [7, 8]]}' >operands.json
+        echo "$(millrace result -w "$(millrace submit matrix -f operands.json)")"
+        python3 -c 'import millrace; print(millrace.Executor().submit(pow, 2, 10).result())'
+    """)
+    assert done.stdout.splitlines() == ["https://127.0.0.1:8443", '{"C":[[19,22],[43,50]]}', "1024",
+                                        "stopped the fleet on /home/user/.millrace/fleet"], done.stderr
 
 
 def test_the_temporary_files_of_the_worker_are_on_disk_and_outlive_a_restart(fleet):

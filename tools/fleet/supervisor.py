@@ -168,7 +168,12 @@ class Supervisor:
         return all(worker.is_ready() for worker in self._pool.workers) and self._get("/readyz") is not None
 
     def _is_settled(self):
-        return all(server.is_settled() for server in self._servers)
+        return all(server.is_settled() for server in self._servers) and self._are_workers_listed()
+
+    def _are_workers_listed(self):
+        """Until then the gateway accepts jobs of any size."""
+        listed = {worker["pid"] for worker in (self._get("/stats") or {}).get("workers", ())}
+        return all(worker.pid in listed for worker in self._pool.workers)
 
     def _wait_until(self, is_true, seconds, what):
         """what: for the complaint when time runs out; None goes on without one."""
