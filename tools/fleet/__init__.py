@@ -8,6 +8,7 @@
     machine     the CPUs and the memory of the machine, cgroup or Slurm allocation
     settings    the daemons' settings in the user's environment
     supervisor  keeps the programs of one fleet alive, and takes them down
+    daemons     the settings of that fleet's gateway and workers
     scaler      how many workers there should be
     keys        the gateway's copy of the user's key file, kept up to date
     buckets     the workers' environment, if the fleet uses buckets

@@ -12,19 +12,16 @@ kernel kills its children (process.py), and the next `up` looks after the rest.
 import http.client
 import json
 import os
-import secrets
 import select
 import signal
 import socket
 import ssl
 import time
 
-from fleet import buckets, layout, lists, logs, process, program_access, relocation, scaler, settings, share
-from fleet.authority import certify_fleet
+from fleet import layout, logs, process, relocation, settings, share
+from fleet.daemons import Daemons
 from fleet.folder import Refused, free_port
-from fleet.keys import KeyMirror
 from fleet.pool import Keeper, Pool
-from fleet.process import Program
 from fleet.servers import RabbitMQ, Redis
 
 TICK_SECONDS = 0.1
@@ -51,11 +48,10 @@ class Supervisor:
         self._is_recorded = True  # who runs
         self._servers = []
         self._log_sizes = {}  # before this start
-        self._keys = None  # a KeyMirror, if the gateway requires keys
-        self._offered = {}  # settings that let this user send programs
         self._share = None  # a Share, with --share
         listen = os.environ.get("MILLRACE_LISTEN", "127.0.0.1")
         self._host = {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(listen, listen)
+        self._daemons = Daemons(folder, options, self._host)
         self._is_secure = options.tls or options.share is not None or bool(os.environ.get("MILLRACE_TLS_CERT_FILE"))
         self._wake, self._waker = socket.socketpair()
 
@@ -126,43 +122,14 @@ class Supervisor:
         self._folder.keep_password(password)
 
     def _start_daemons(self):
-        options, env = self._options, self._daemon_environment()
-        gateway = Program("gateway", [layout.program("millrace-api")], env, self._folder.file("log", "gateway.log"))
-        env = buckets.worker_environment(env, self.url, self._folder, self._keys.worker_key if self._keys else None)
-        worker = Program("worker", [layout.program("millrace-worker")], env, "")
+        options = self._options
+        gateway, worker = self._daemons.prepare(self._servers, self._share, self.url)
         self._keepers.append(Keeper(gateway))
         self._pool = Pool(self._folder, worker, options.workers[0], options.workers[1], options.slots,
                           options.stabilise)
         self._pool.grow_to(options.workers[0])
         self._wait_until(self._is_ready, READY_SECONDS, "the gateway and the workers")
         self._wait_until(self._is_settled, SETTLE_SECONDS, None)
-
-    def _daemon_environment(self):
-        """The user's, with the fleet's settings on top."""
-        env = settings.inherited()
-        for server in self._servers:
-            env["MILLRACE_AMQP_URL" if isinstance(server, RabbitMQ) else "MILLRACE_REDIS_URL"] = server.url
-        env.setdefault("MILLRACE_BLOB_DIR", self._folder.file("blobs"))
-        env.setdefault("MILLRACE_SCALE_HORIZON_SECONDS", str(scaler.HORIZON_SECONDS))
-        env["MILLRACE_PORT"] = str(self._options.port)
-        env.update(self._options.size)
-        if self._share:
-            self._offered = self._share.publish()
-            own_keys = [self._share.worker_key, self._share.owner_key]
-        else:
-            if self._options.tls:
-                certificate = certify_fleet(self._folder, [f"IP:{self._host}"])
-                env["MILLRACE_TLS_CERT_FILE"], env["MILLRACE_TLS_KEY_FILE"] = certificate[:2]
-            program_access.forget_shared(self._options.port, os.environ)
-            self._offered = program_access.settings(self._folder, self._options.port, os.environ)
-            own_keys = [secrets.token_hex(32)] if buckets.is_blob_store(env) else []
-        env.update(self._offered)
-        if not self._share and os.path.exists(self._folder.file("token")):  # the next --share accepts it again
-            share.refuse_readable(self._folder, self._options.port, lists.read(lists.ENVIRONMENTS, env))
-        if env.get("MILLRACE_API_KEY_FILE"):
-            self._keys = KeyMirror(env["MILLRACE_API_KEY_FILE"], self._folder.file("gateway-keys"), *own_keys)
-            env["MILLRACE_API_KEY_FILE"] = self._keys.path
-        return env
 
     def _is_ready(self):
         return all(worker.is_ready() for worker in self._pool.workers) and self._get("/readyz") is not None
@@ -220,8 +187,8 @@ class Supervisor:
         return self._keepers + (self._pool.workers if self._pool else [])
 
     def _step(self, is_starting=False):
-        if self._keys:
-            self._keys.refresh(self._say)
+        if self._daemons.keys:
+            self._daemons.keys.refresh(self._say)
         now = time.monotonic()
         # A server that ends during the start is not started again, so its keeper must not announce that.
         changed = [keeper.step(now, (lambda _: None) if is_starting and self._is_server(keeper) else self._say)
@@ -247,7 +214,7 @@ class Supervisor:
         """The document at path, or None. No proxy, no patience: supervision must go on."""
         connection = self._connection()
         try:
-            headers = {"Authorization": f"Bearer {self._keys.scaler_key}"} if self._keys else {}
+            headers = {"Authorization": f"Bearer {self._daemons.keys.scaler_key}"} if self._daemons.keys else {}
             connection.request("GET", path, headers=headers)
             answer = connection.getresponse()
             body = answer.read()
@@ -293,8 +260,7 @@ class Supervisor:
         for stage in stages:
             self._stop_all(stage, seconds, asked)
         process.kill_orphans()
-        if self._offered:
-            program_access.forget(self._options.port, os.environ)
+        self._daemons.clean_up()
         self._folder.state.pop("supervisor", None)
         self._record([])
         self._folder.unlock()

@@ -8,7 +8,7 @@ import signal
 import sys
 from collections.abc import Callable
 
-from fleet import flags, layout, machine, program_access, share
+from fleet import flags, layout, machine, program_access, sandbox, share
 from fleet.folder import Folder, Refused
 from fleet.scaler import STABILISATION_SECONDS
 from fleet.supervisor import Supervisor
@@ -29,12 +29,16 @@ def add_parser(verbs: "argparse._SubParsersAction[argparse.ArgumentParser]") -> 
                     help="the gateway speaks HTTPS, with a certificate of its own authority")
     up.add_argument("--detach", action="store_true", help="return once it is ready; ./run down stops it")
     share.add_arguments(up)
+    sandbox.add_argument(up)
     up.set_defaults(run=_up)
 
 
 def _up(options: argparse.Namespace) -> int:
-    options.size = _worker_size(options)
-    options.slots = int(options.size["MILLRACE_SLOTS"])
+    options.worker_settings = _worker_size(options)
+    options.slots = int(options.worker_settings["MILLRACE_SLOTS"])
+    if options.workers[1]:
+        one_owner = options.one_owner or layout.IS_RUN_SCRIPT
+        options.worker_settings |= sandbox.worker_settings(os.path.join(layout.PROGRAMS, "millrace-worker"), one_owner)
     options.data = os.path.abspath(options.data)
     if options.detach:
         return _up_detached(options)

@@ -96,7 +96,7 @@ def test_the_build_folder_starts_the_workers_that_the_flags_ask_for(servers, tmp
         local.end()
 
 
-@pytest.mark.parametrize("verb", ["down"])
+@pytest.mark.parametrize("verb", ["up", "down"])
 def test_the_client_and_the_launcher_have_the_same_flags(verb):
     def flags(done):
         return set(re.findall(r"^ {2,6}(--[a-z-]+)", done.stdout, re.MULTILINE))
