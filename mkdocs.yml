@@ -44,6 +44,7 @@ nav:
   - Operate:
       - Deploy:
           - operate/local-fleet.md
+          - operate/joining.md
           - operate/machines.md
           - operate/leaving.md
           - operate/blob-bucket.md
