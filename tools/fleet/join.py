@@ -16,7 +16,7 @@ import time
 import urllib.parse
 from pathlib import Path
 
-from fleet import exposure, flags, join_time, layout, lists, machine, reach, settings, share, token_file
+from fleet import exposure, flags, join_time, layout, lists, machine, reach, sandbox, settings, share, token_file
 from fleet.folder import Folder, Refused
 from fleet.join_folder import SCRATCH, private_folder
 from fleet.joined_worker import JoinedWorker, warn
@@ -37,6 +37,7 @@ def add_parser(verbs: "argparse._SubParsersAction[argparse.ArgumentParser]") -> 
     join.add_argument("--for", type=_duration, metavar="DURATION", dest="seconds", default=math.inf,
                       help="leave within this time (default: the rest of Slurm's time limit)")
     flags.add_size(join)
+    sandbox.add_argument(join)
     join.set_defaults(run=_join)
 
 
@@ -56,7 +57,7 @@ def _join(options: argparse.Namespace) -> int:
     token = _connect(_at_url(token, options.url) if options.url else token, program)
     listed = _lists(token)
     _refuse_readable(token, token_path, listed[lists.ENVIRONMENTS])
-    env = _settings(token, options)
+    env = _settings(token, options) | sandbox.worker_settings(program, options.one_owner)
     plan = join_time.plan(max(0, end - time.monotonic()), _grace(), os.environ, warn)
     env["MILLRACE_GRACE_SECONDS"] = str(plan.grace_seconds)
     worker = JoinedWorker(token, plan)

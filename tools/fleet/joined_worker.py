@@ -18,7 +18,7 @@ from typing import TextIO
 from fleet import lines, process, reach
 from fleet.folder import Refused
 from fleet.join_time import MARGIN_SECONDS, Plan
-from fleet.pool import Keeper
+from fleet.pool import EXIT_DRAINED, Keeper
 from fleet.process import Program
 from fleet.token_file import Token
 
@@ -27,7 +27,7 @@ PROBE_SECONDS = 3
 STARTS_MAX = 3  # of a worker that was never ready
 KILL_SECONDS = MARGIN_SECONDS - 3  # after the grace; the rest of the margin is for removing the folder
 CANNOT_START = 2  # this and the next: the worker's exit statuses
-LEFT = {0: "the worker was idle or stopped", 10: "this host was drained"}
+LEFT = {0: "the worker was idle or stopped", EXIT_DRAINED: "this host was drained"}
 
 
 def _say(text: str, stream: TextIO) -> None:

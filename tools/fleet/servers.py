@@ -63,6 +63,13 @@ PRELOAD = ("catch code:ensure_modules_loaded([list_to_atom(filename:rootname(Fil
            "Folder <- [code:lib_dir(list_to_atom(Name))], is_list(Folder), "
            'File <- filelib:wildcard("*.beam", Folder ++ "/ebin")])')
 
+# The node takes the password from its own configuration: all users can see arguments, and the rabbitmqctl of RabbitMQ 4
+# hangs when it is to read one from a pipe.
+CHANGE_PASSWORD = ("{ok, User} = application:get_env(rabbit, default_user), "
+                   "{ok, Password} = application:get_env(rabbit, default_pass), "
+                   "ok = rabbit_auth_backend_internal:change_password(User, Password, User), "
+                   'rabbit_networking:close_all_connections("the password has changed").')
+
 NOT_IN_PATHS = "'\"`$\\\n"  # it asks `df` for the room on its disk through a shell, and waits for ever where that fails
 
 
@@ -86,7 +93,7 @@ class RabbitMQ:
         if set(folder.path) & set(NOT_IN_PATHS):
             raise Refused(f"RabbitMQ cannot keep its data in {folder.path}: no path with one of {NOT_IN_PATHS}")
         ports = folder.state["ports"]
-        self.address, self.port, self._login = address, ports["amqp"], (user, password)
+        self.address, self.port = address, ports["amqp"]
         self.url = f"amqp://{user}:{password}@{address}:{self.port}/%2F"
         env = self._environment(folder, address)
         server = os.path.realpath(_find(*RABBITMQ_SERVER))
@@ -142,14 +149,9 @@ class RabbitMQ:
 
     def change_password(self):
         """Of a broker whose data are older than the password. Takes some seconds."""
-        user, password = self._login
-        self._control("change_password", user, stdin=password + "\n")  # all users can see arguments
-        self._control("close_all_connections", "the password has changed")
-
-    def _control(self, *arguments, stdin=""):
         tool = os.path.join(os.path.dirname(self.node.argv[0]), "rabbitmqctl")
-        done = subprocess.run([tool, "-q", *arguments], env=self.node.env, check=False,
-                              capture_output=True, text=True, input=stdin)
+        done = subprocess.run([tool, "-q", "eval", CHANGE_PASSWORD], env=self.node.env, check=False,
+                              capture_output=True, text=True, stdin=subprocess.DEVNULL)
         if done.returncode:
             raise Refused(f"RabbitMQ does not take a new password: {done.stderr.strip() or done.stdout.strip()}")
 
