@@ -1,16 +1,31 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# build.sh PRESET [TARGET..]: builds these targets, or all, and shows the progress on stderr. The build's output goes to
-# build/PRESET.log, and is shown if the build fails.
+# build.sh [--conda] PRESET [TARGET..]: builds these targets, or all, and shows the progress on stderr. The build's output
+# goes to build/PRESET.log, and is shown if the build fails. --conda uses the compilers and libraries of build/conda-env.
 set -eu
 cd "$(dirname "$0")/.."
+is_conda=OFF options=
+if [ "$1" = --conda ]; then
+    shift
+    conda=$(pwd -P)/build/conda-env
+    export PATH="$conda/bin:$PATH" CMAKE_PREFIX_PATH="$conda" PKG_CONFIG_PATH="$conda/lib/pkgconfig" \
+        CC=x86_64-conda-linux-gnu-cc CXX=x86_64-conda-linux-gnu-c++ \
+        CFLAGS="-isystem $conda/include" CXXFLAGS="-isystem $conda/include" \
+        LDFLAGS="-L$conda/lib -Wl,--as-needed,--disable-new-dtags,-rpath,$conda/lib"
+    # The newest compiler may have new warnings, and the tests need Debian's packages.
+    is_conda=ON options="-DMILLRACE_CONDA=ON -DMILLRACE_WERROR=OFF -DBUILD_TESTING=OFF -DPython3_EXECUTABLE=$conda/bin/python3"
+fi
 preset=$1
 shift
 log=$PWD/build/$preset.log
 success="the build succeeded" # the last line of the output, since sh has no pipefail
 
 build() {
-    cmake --preset "$preset" &&
+    was_conda=OFF
+    if grep -qs '^MILLRACE_CONDA:.*=ON' "build/$preset/CMakeCache.txt"; then was_conda=ON; fi
+    [ "$was_conda" = "$is_conda" ] || options="--fresh $options" # the cache has the paths of compilers and libraries
+    # shellcheck disable=SC2086 # a list of words
+    cmake --preset "$preset" $options &&
         NINJA_STATUS='step %f of %t ' cmake --build --preset "$preset" ${1:+--target} "$@" &&
         echo "$success"
 }

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # install.sh SECTION..: installs the missing packages of these sections of packages.txt. apt's output goes to
 # build/apt.log, and is shown if apt fails. Servers that Debian may start with the packages do no harm: a fleet has its
-# own, on other ports.
+# own, on other ports. The exit status is 3 if packages are missing and this user cannot run apt.
 set -eu
 cd "$(dirname "$0")/.."
 log=$PWD/build/apt.log
@@ -18,6 +18,15 @@ apt_get() {
     if [ "$(id -u)" = 0 ]; then "$@"; else sudo "$@"; fi
 }
 
+# Prints why this user cannot run apt, or nothing. `sudo -v` asks for the password only if the user may use sudo.
+obstacle() {
+    if ! command -v apt-get >/dev/null; then
+        echo "this system has no apt"
+    elif [ "$(id -u)" != 0 ] && ! sudo -n true 2>/dev/null && ! sudo -v 2>/dev/null; then
+        echo "that needs root or sudo"
+    fi
+}
+
 install_missing() {
     missing=
     for package; do
@@ -25,6 +34,11 @@ install_missing() {
     done
     [ -n "$missing" ] || return 0
     echo "installing$missing" >&2
+    cause=$(obstacle)
+    if [ -n "$cause" ]; then
+        echo "run: cannot install these Debian packages: $cause" >&2
+        exit 3
+    fi
     echo "this may take some minutes; apt's output is in $log" >&2
     mkdir -p build
     # shellcheck disable=SC2086 # a list of words

@@ -71,13 +71,13 @@ def _leave(number, _frame):
 
 
 def _list_commands():
-    """The example's list, with the script where it lies here."""
+    """The example's list, with the paths of the script and of the interpreter on this machine."""
     example = os.path.join(ROOT, "examples", "process")
     path = os.path.join(PICTURES, "commands.json")
     shutil.rmtree(PICTURES, ignore_errors=True)
     os.makedirs(PICTURES)
     with open(os.path.join(example, "commands.json"), encoding="utf-8") as listed, open(path, "w", encoding="utf-8") as file:
-        file.write(listed.read().replace("/opt/process/", example + "/"))
+        file.write(listed.read().replace("/opt/process/", example + "/").replace("/usr/bin/python3", sys.executable))
     return path
 
 
