@@ -3,7 +3,6 @@
 #include "api/queue/capacity.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "api/gateway.h"
 #include "common/amount.h"
@@ -43,12 +42,22 @@ void capacity_stop(struct gateway *gw)
     free(gw->capacity);
 }
 
+static bool is_drained(const json_t *worker) { return json_is_true(json_object_get(worker, "drained")); }
+
+static bool are_all_drained(const json_t *workers)
+{
+    for (size_t i = 0; i < json_array_size(workers); i++)
+        if (!is_drained(json_array_get(workers, i)))
+            return false;
+    return json_array_size(workers) > 0;
+}
+
 static bool runs_kind(const json_t *worker, int kind)
 {
     const json_t *name;
     size_t        i;
 
-    if (json_is_true(json_object_get(worker, "drained"))) /* after SIGTERM it counts: that is usually a restart */
+    if (is_drained(worker)) /* after SIGTERM it counts: that is usually a restart */
         return false;
     json_array_foreach(json_object_get(worker, "kinds"), i, name)
     {
@@ -172,7 +181,7 @@ void capacity_put_reason(const struct capacity *c, int kind, struct buf *out)
     if (kind < 0 || !is_known(c) || c->has_worker[kind])
         return;
     buf_text(out, ",\"blocked\":{\"code\":\"no-worker\",\"detail\":\"");
-    if (memchr(c->has_worker, true, sizeof c->has_worker) == NULL && json_array_size(c->workers))
+    if (are_all_drained(c->workers))
         buf_text(out, "all workers are draining");
     else if (json_array_size(c->workers))
         buf_printf(out, "no worker takes jobs of the kind %s now; the fleet's workers take others", kinds[kind]->name);

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* interrupt.c - tells SIGTERM to all processes from SIGTERM to the worker alone.
  *
- * The exit status cannot: a script whose child was killed may exit with 0 and half of its output. So each executor notes
- * when it gets SIGTERM. If it and the worker both have, the program is assumed to have got one too.
+ * The exit status cannot: a script whose child was killed may exit with 0 and half of its output. So each executor
+ * notes when it gets SIGTERM. If it and the worker both have, the program is assumed to have got one too.
  *
  * The signals are sent one by one, so a program may end before the other two have theirs. Its outcome therefore waits,
  * for longer the more it looks like an interruption. scancel announces its SIGTERM with SIGCONT.

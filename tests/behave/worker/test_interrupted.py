@@ -4,6 +4,7 @@
 import contextlib
 import json
 import signal
+import subprocess
 import time
 
 import psutil
@@ -12,7 +13,7 @@ import pytest
 import kept_jobs
 import run_jobs
 from descendants import descendants_called
-from harness import eventually, seconds_to_start
+from harness import REPOSITORY, eventually, seconds_to_start
 from lacking import lacking
 
 CHILD = "import subprocess; subprocess.run(['sleep', '600'], check=True)"
@@ -99,6 +100,33 @@ def test_programs_are_handed_back_however_they_end(fleet, sandbox, terminate):
     await_sleeps(worker, len(jobs))
     terminate(worker)
     assert_handed_back(fleet, worker, jobs)
+
+
+CALL = """
+import signal, subprocess, sys, millrace
+def call():
+    signal.signal(signal.SIGTERM, lambda *_: None)
+    if subprocess.run(["sleep", "600"]).returncode == -signal.SIGTERM:
+        raise RuntimeError("the child died")
+    return "whole"
+with millrace.Executor(sys.argv[1], key="one", env="python3") as fleet:
+    print(fleet.submit(call).result())
+"""
+
+
+def test_python_call_that_raises_because_its_child_died_runs_again(fleet, tmp_path):
+    worker = fleet.start_worker(MILLRACE_KINDS="run")
+    env = {"PYTHONPATH": f"{REPOSITORY}/clients/python", "HOME": str(tmp_path)}
+    with subprocess.Popen([run_jobs.PYTHON, "-c", CALL, fleet.gateways[0].url], env=env, cwd=tmp_path,
+                          stdout=subprocess.PIPE, text=True) as client:
+        try:
+            await_sleeps(worker, 1)
+            children_first(worker)
+            assert worker.wait(60) == 0 and worker.events("job-interrupted")
+            send(await_sleeps(fleet.start_worker(MILLRACE_KINDS="run"), 1), signal.SIGKILL)
+            assert client.communicate(timeout=120)[0] == "whole\n"
+        finally:
+            client.kill()
 
 
 def test_program_may_die_before_its_worker_has_any_signal(fleet):

@@ -91,7 +91,8 @@ tiles = function()
         local slots = 0
         for _, name in ipairs(call('ZRANGE', 'workers', 0, -1)) do
             local is_json, worker = pcall(cjson.decode, call('GET', 'worker:' .. name) or '')
-            slots = slots + (is_json and type(worker) == 'table' and not worker.draining and tonumber(worker.slots) or 0)
+            local is_serving = is_json and type(worker) == 'table' and not worker.draining
+            slots = slots + (is_serving and tonumber(worker.slots) or 0)
         end
         return math.max(4, 2 * slots)
     end
