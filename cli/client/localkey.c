@@ -53,7 +53,8 @@ static char *local_file(const char *url, const char *extension)
 
     if (!port || (!is_set && !home))
         return NULL;
-    path = xprintf("%s%s/millrace/%.*s.%s", is_set ? config : home, is_set ? "" : "/.config", (int)len, port, extension);
+    path =
+        xprintf("%s%s/millrace/%.*s.%s", is_set ? config : home, is_set ? "" : "/.config", (int)len, port, extension);
     if (is_private(path))
         return path;
     free(path);

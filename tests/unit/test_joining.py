@@ -95,7 +95,7 @@ def test_the_lists_are_adapted_to_this_machine(monkeypatch, tmp_path):
     found = lists.environments_here(token, warnings.append)
     lists.compare_pythons(token, found, warnings.append)
     assert found == {"py": {"interpreter": f"{tmp_path}/python3"}}
-    assert lists.commands_here(token, warnings.append) == {}
+    assert lists.commands_here(token, warnings.append) == {"sh": {"argv": ["/bin/sh"]}}
     for text, words in zip(warnings, ["py uses", "r is left", "3.1 on x86_64", "/none/fit"], strict=True):
         assert words in text
 

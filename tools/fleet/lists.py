@@ -50,7 +50,7 @@ def python_of(entry: Mapping[str, Any]) -> str:
 
 
 def environments_here(token: Token, warn: Warn) -> Entries:
-    """Leaves out what this machine lacks, since a worker does not start with a missing program."""
+    """Leaves out what this machine lacks. The worker passes such jobs on."""
     found = {}
     for name, entry in token.environments.items():
         if "uv" in entry:
@@ -74,14 +74,13 @@ def compare_pythons(token: Token, environments: Entries, warn: Warn) -> None:
 
 
 def commands_here(token: Token, warn: Warn) -> Entries:
-    """All or none: a worker of the kind command fails the jobs of a command that it does not know."""
     found = {}
     for name, entry in token.commands.items():
         program, *arguments = entry["argv"]
-        if not (path := _find(program)):
-            warn(f"all listed commands are left to other workers: {program} is missing, also on PATH")
-            return {}
-        found[name] = {**entry, "argv": [path, *arguments]}
+        if path := _find(program):
+            found[name] = {**entry, "argv": [path, *arguments]}
+        else:
+            warn(f"the command {name} is left to other workers: {program} is missing, also on PATH")
     return found
 
 

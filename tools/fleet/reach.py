@@ -78,7 +78,7 @@ class Probe(threading.Thread):
         client.request("GET", "/healthz")
         with client.getresponse() as answer:
             self.version = json.load(answer)["version"]
-            ahead = time.time() - email.utils.parsedate_to_datetime(answer.headers["Date"]).timestamp()
+            ahead = time.time() - email.utils.parsedate_to_datetime(answer.getheader("Date", "")).timestamp()
         if abs(ahead) > CLOCK_SECONDS:
             self.warnings.append(f"this machine's clock is {abs(ahead):.0f} s {'ahead of' if ahead > 0 else 'behind'} "
                                  "the fleet's; have both synchronised")
