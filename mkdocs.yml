@@ -47,6 +47,7 @@ nav:
           - operate/joining.md
           - operate/machines.md
           - operate/leaving.md
+          - operate/mixed-workers.md
           - operate/blob-bucket.md
           - operate/kubernetes.md
           - operate/helm.md

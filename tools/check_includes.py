@@ -76,7 +76,7 @@ LAYERS = {
 }
 
 GROUND = r"common/((job|net|sys)/)?[a-z0-9_]+\.(h|def)"
-SPECS = r"kinds/(kind\.h|batch\.h|bind\.h|decode\.h|media\.h|render\.h|kinds\.def|programs\.def|command/spec/(list|sent|language|manifest|variables|build|data)\.h)"
+SPECS = r"kinds/(kind\.h|batch\.h|bind\.h|decode\.h|media\.h|render\.h|kinds\.def|programs\.def|command/spec/(list|sent|language|manifest|needs|variables|build|data)\.h)"
 S3 = r"common/s3/(s3|transfer|threads)\.h"
 # KIND is that of the file the rule is about: no kind knows another.
 RUNS = rf"{GROUND}|{SPECS}|kinds/(task|raw|crew|checkpoint_files)\.h|kinds/KIND/.*"

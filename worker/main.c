@@ -14,12 +14,13 @@
 #include "common/net/health.h"
 #include "common/store/tally.h"
 #include "worker/dispatch.h"
+#include "worker/environments.h"
 #include "worker/inbox/consume.h"
 #include "worker/inbox/lanes.h"
 #include "worker/inbox/prefetch.h"
 #include "worker/parts.h"
 #include "worker/report/beat.h"
-#include "worker/report/environments.h"
+#include "worker/report/offer.h"
 #include "worker/report/watch.h"
 #include "worker/slot/attempt.h"
 #include "worker/slot/bundle.h"
@@ -103,11 +104,8 @@ static void check_idle(struct worker *w, int64_t now_ms)
 
     if (!w->settings->leave_idle_s || worker_has_deadline(w))
         return;
-    for (const struct slot *s = w->slots; s; s = s->next) {
-        has_job |= attempt_is_at_work(s);
-        if (attempt_is_at_work(s) && s->step >= STEP_RUN) /* before that, the job may yet be passed on */
-            w->worked_ms = now_ms;
-    }
+    for (const struct slot *s = w->slots; s; s = s->next)
+        has_job |= attempt_is_at_work(s) || (s->step == STEP_FIT && s->claimed_ms && store_is_up(w->store));
     if (has_job || now_ms - w->worked_ms < w->settings->leave_idle_s * 1000)
         return;
     log_event(EVENT_WORKER_IDLE, LOG_TEXT("worker", w->id), LOG_INT("idle_s", w->settings->leave_idle_s));
@@ -213,6 +211,8 @@ static void on_tick(uv_timer_t *timer)
     prefetch_tick(w);
     successor_tick(w);
     staging_tick(w, now_ms);
+    environments_tick(w, now_ms);
+    offer_tick(w, now_ms);
     beat_tick(w, now_ms);
     lanes_tick(w, now_ms);
     watch_tick(w, now_ms);
@@ -229,7 +229,7 @@ static void on_store(void *ctx, bool is_up)
     if (!is_up)
         return;
     slots_wake(ctx);
-    environments_report(ctx);
+    offer_tick(ctx, mono_ms());
 }
 
 static const struct store_events store_events = {.state = on_store};

@@ -15,12 +15,12 @@
 #include "common/job/bundle.h"
 #include "common/textfile.h"
 #include "common/sys/pids.h"
+#include "worker/environments.h"
 #include "worker/inbox/channel.h"
 #include "worker/inbox/consume.h"
 #include "worker/inbox/lanes.h"
 #include "worker/process/cpus.h"
 #include "worker/process/size.h"
-#include "worker/report/environments.h"
 #include "worker/slot/attempt.h"
 #include "worker/slot/bundle.h"
 #include "worker/slot/checkpoint.h"
@@ -254,6 +254,7 @@ void parts_close_slots(struct worker *w)
 void parts_free(struct worker *w)
 {
     environments_free(w);
+    free(w->lacks);
     simd_free(w);
     free(w->slots);
     free(w->output_buffer);

@@ -76,11 +76,14 @@ enum step {
     STEP_UPLOAD,     /* writes the result to the output object */
     STEP_JOIN,       /* the same for a product, from the results of its tiles */
     STEP_RECLAIM,    /* deletes fetched results to free disk space */
+    STEP_PROBE,      /* waits until it is known whether the job's environment works */
     STEP_LIST,       /* lists the results of tiles that exist already */
     STEP_SPLIT,      /* the store creates the tiles of a product */
     STEP_FINISH,     /* stores the result */
     STEP_PAUSE,      /* makes the job pending, to continue from its checkpoint */
     STEP_FAIL,       /* stores the error */
+    STEP_FIT,        /* asks the store whether to pass the job on */
+    STEP_PASS,       /* makes the job pending, for a worker that fits it */
     STEP_COPY,       /* publishes a successor */
     STEP_BURY,       /* publishes the message to the dead queue */
     STEP_ACK,        /* acks the message */
@@ -162,11 +165,21 @@ struct kept {
     uint64_t archive_bytes[KEPT_ARCHIVES];
 };
 
+/* fit.c: whether the job stays on this worker. */
+struct fit {
+    enum step next;       /* if it does */
+    bool      is_decoded; /* the slot's order has the job's parameters */
+    bool      has_report; /* the slot's `done` is of this attempt */
+    bool      may_try;    /* the store has advised that */
+    int       advice;     /* enum advice, with its wait_ms */
+    int64_t   wait_ms;
+};
+
 /* Why STEP_COPY publishes a successor. */
 enum copy_reason {
     COPY_DELAY,   /* retry or duplicate: through a delay queue */
     COPY_TILED,   /* the job was split: the same, and the copy carries the tile sizes */
-    COPY_RESUME,  /* the job continues from its checkpoint: straight to the work queue */
+    COPY_RESUME,  /* the job continues from its checkpoint, or is passed on: straight to the work queue */
     COPY_REROUTE, /* the sender is at its slot limit: a gateway picks the lane again */
 };
 
@@ -211,6 +224,7 @@ struct slot {
     double             others_ms;  /* the part of the attempt's time that went to other jobs of a SIMD pass */
     int                ended_by;   /* waitpid status of the process whose end failed the attempt, or 0 */
     struct kept        kept;
+    struct fit         fit;
     struct output      output;
     struct usage       usage;
     struct meter       meter;
@@ -299,7 +313,9 @@ struct worker {
     struct counters      counters;
     int64_t              active_ms[KIND_COUNT]; /* mono: the last worker_touch */
     struct beat         *beat;
-    struct environments *environments; /* NULL: none are listed */
+    struct environments *environments; /* NULL: it runs no programs */
+    int64_t              offer_ms;     /* mono: the next report of the offer */
+    char                *lacks;        /* owned, or NULL: JSON from the answer to that */
     struct probe        *probe;        /* NULL without a probe port */
     struct metrics      *metrics;      /* likewise */
     struct pod          *pod;          /* NULL outside a cluster */

@@ -2,24 +2,26 @@
 /* environments.c - combines the operator's list of environments with what workers have reported about them. */
 #include "api/blobs/environments.h"
 
-#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "api/auth/caller.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
 #include "api/reply/errors.h"
-#include "kinds/command/spec/language.h"
+#include "common/member.h"
+#include "common/str.h"
 #include "kinds/command/spec/list.h"
 
-static void put_reported(const struct store_reply *reply, const char *name, struct buf *out)
+/* Returns the store's JSON under the environment's name and this suffix, or the fallback; owned. */
+static json_t *reported(const struct store_reply *reply, const char *name, const char *suffix, const char *fallback)
 {
-    for (size_t i = 0; i < reply->item_count; i++)
-        if (strcmp(reply->items[i].id, name) == 0) {
-            buf_append(out, reply->items[i].data, reply->items[i].len); /* a worker's JSON object */
-            return;
-        }
-    buf_text(out, "{}");
+    json_t *found = NULL;
+
+    for (const struct store_item *item = reply->items; !found && item < reply->items + reply->item_count; item++)
+        if (starts_with(item->id, name) && strcmp(item->id + strlen(name), suffix) == 0)
+            found = json_loadb(item->data, item->len, 0, NULL);
+    return found ? found : json_loads(fallback, 0, NULL);
 }
 
 static bool is_allowed(const struct request *r, const struct command *c)
@@ -31,22 +33,54 @@ static bool is_allowed(const struct request *r, const struct command *c)
     return key && !environment_choose(request_gateway(r)->limits.environments, c->name, key, &chosen, &why);
 }
 
+static void put_entry(const json_t *entry, struct buf *out)
+{
+    char *text = json_dumps(entry, JSON_COMPACT);
+
+    buf_printf(out, "%s%s", out->data[out->len - 1] == '[' ? "" : ",\n", text);
+    free(text);
+}
+
+static bool has_several_pythons(const json_t *variants)
+{
+    const char *first = text_of(json_object_get(json_array_get(variants, 0), "platform"), "abi");
+
+    for (size_t i = 1; i < json_array_size(variants); i++)
+        if (strcmp(text_of(json_object_get(json_array_get(variants, i), "platform"), "abi"), first) != 0)
+            return true;
+    return false;
+}
+
+/* The Python package before 0.4.0 knows one version for each entry, and refuses to work without its own. So it gets an
+ * entry for each variant. By name it takes the first or the last one; these have no version, which it accepts. */
+static void put_each_variant(json_t *entry, const json_t *variants, struct buf *out)
+{
+    json_t *unknown = json_pack("{s:{}, s:{}}", "versions", "platform");
+
+    for (size_t i = 0; i < json_array_size(variants) + 2; i++) {
+        json_t *variant = i ? json_array_get(variants, i - 1) : NULL;
+
+        json_object_update_existing(entry, variant ? variant : unknown);
+        put_entry(entry, out);
+    }
+    json_decref(unknown);
+}
+
 static void put_environment(const struct request *r, const struct command *c, const struct store_reply *reply,
                             struct buf *out)
 {
-    char platform[128];
+    const char *agent = request_header(r, "User-Agent");
+    json_t     *variants = reported(reply, c->name, "/variants", "[]");
+    json_t     *entry =
+        json_pack("{s:s, s:s, s:o, s:o, s:o, s:b, s:b}", "name", c->name, "interpreter", c->argv[0], "versions",
+                  reported(reply, c->name, "", "{}"), "platform", reported(reply, c->name, "/platform", "{}"),
+                  "variants", variants, "allowed", is_allowed(r, c), "network", c->has_network);
 
-    snprintf(platform, sizeof platform, "%s" PLATFORM_SUFFIX, c->name);
-    buf_text(out, "{\"name\":");
-    buf_json(out, c->name);
-    buf_text(out, ",\"interpreter\":");
-    buf_json(out, c->argv[0]);
-    buf_text(out, ",\"versions\":");
-    put_reported(reply, c->name, out);
-    buf_text(out, ",\"platform\":");
-    put_reported(reply, platform, out);
-    buf_printf(out, ",\"allowed\":%s", is_allowed(r, c) ? "true" : "false");
-    buf_printf(out, ",\"network\":%s}", c->has_network ? "true" : "false");
+    if (agent && strcmp(agent, "millrace-python") == 0 && has_several_pythons(variants))
+        put_each_variant(entry, variants, out);
+    else
+        put_entry(entry, out);
+    json_decref(entry);
 }
 
 static bool may_build(const struct request *r)
@@ -78,10 +112,8 @@ static void on_versions(void *ctx, const struct store_reply *reply)
         return;
     }
     buf_text(&body, "{\"environments\":[");
-    for (size_t at = 0; list && (c = commands_next(list, &at));) {
-        buf_text(&body, at > 1 ? ",\n" : "");
+    for (size_t at = 0; list && (c = commands_next(list, &at));)
         put_environment(r, c, reply, &body);
-    }
     buf_text(&body, "],\"packages\":");
     put_package_limits(r, &body);
     buf_printf(&body, ",\"program_max\":%lld,\"data_max\":%lld}\n", (long long)request_gateway(r)->settings.program_max,
@@ -96,7 +128,7 @@ static void environments_end(struct request *r)
     if (query_only(r, &why))
         request_fail_why(r, &why);
     else
-        store_environments(store_held(request_gateway(r)->store), NULL, 0, on_versions, r);
+        store_environments(store_held(request_gateway(r)->store), on_versions, r);
 }
 
 const struct handler environments_handler = {NULL, NULL, environments_end, NULL};

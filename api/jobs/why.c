@@ -3,6 +3,7 @@
  * function that writes the explanation if the reason applies; the first such reason is returned. */
 #include "api/jobs/why.h"
 
+#include <ctype.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -201,6 +202,15 @@ static bool is_too_large(struct question *q)
     return true;
 }
 
+static bool is_unfit(struct question *q)
+{
+    const char *sentence = *q->job->blocked ? q->job->blocked : text_of(q->fleet, "unfit");
+
+    if (*sentence)
+        buf_printf(q->sentence, "%c%s", toupper((unsigned char)*sentence), sentence + 1);
+    return *sentence;
+}
+
 static bool is_limited(struct question *q)
 {
     int64_t limit = count_of(q->fleet, "limit"), taken = count_of(q->fleet, "taken");
@@ -276,7 +286,8 @@ static const struct {
     {"ended", has_ended, false},         {"tiles", has_tiles, true},      {"running", is_running, false},
     {"after", comes_after, false},       {"delayed", is_delayed, false},  {"paused", is_paused, false},
     {"retrying", is_backing_off, false}, {"outbox", is_in_outbox, false}, {"no-worker", has_no_worker, true},
-    {"too-large", is_too_large, false},  {"limited", is_limited, false},  {"queued", is_queued, true},
+    {"too-large", is_too_large, false},  {"limited", is_limited, false},  {"unfit", is_unfit, false},
+    {"queued", is_queued, true},
 };
 
 struct answer {

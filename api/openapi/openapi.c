@@ -128,7 +128,7 @@ static void add_options(json_t *all, const struct kind_spec *kind)
         const struct job_option_row *row = &job_options[i];
 
         if (!row->is_internal && (!row->is_need || kind->runs_programs) &&
-            (i != JOB_OPTION_process || kind->check_process))
+            (i != JOB_OPTION_process || kind->check_process) && (i != JOB_OPTION_abi || kind == &run_spec))
             json_array_append_new(all, new_parameter("query", row->name, row->help, false, describe_option(row)));
     }
 }

@@ -84,6 +84,7 @@ const row = (worker, all, kindCount, failing) =>
             "td",
             { class: "keep full soft" },
             worker.kinds.length === kindCount ? "every kind" : worker.kinds.join(", "),
+            (worker.lacks ?? []).map((what) => h("div", { class: "is-retrying lacks" }, `lacks ${what}`)),
         ),
         h("td", { class: "keep full soft version" }, worker.version ?? "older"),
         h("td", { class: "right soft" }, String(worker.pid)),

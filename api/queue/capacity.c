@@ -172,14 +172,20 @@ enum err capacity_check(const struct capacity *c, int kind, const struct msg *m,
     return is_known(c) && capacity_is_too_large(c->workers, kind, cores, memory, why) ? ERR_PARAM : ERR_OK;
 }
 
-void capacity_put_reason(const struct capacity *c, int kind, struct buf *out)
+void capacity_put_reason(const struct capacity *c, int kind, const char *unfit, struct buf *out)
 {
     if (kind >= 0 && is_known(c) && c->paused_ms[kind]) {
         buf_printf(out, ",\"blocked\":{\"code\":\"paused\",\"detail\":\"the kind %s is paused\"}", kinds[kind]->name);
         return;
     }
-    if (kind < 0 || !is_known(c) || c->has_worker[kind])
+    if (kind < 0 || !is_known(c) || c->has_worker[kind]) {
+        if (!*unfit)
+            return;
+        buf_text(out, ",\"blocked\":{\"code\":\"unfit\",\"detail\":");
+        buf_json(out, unfit);
+        buf_text(out, "}");
         return;
+    }
     buf_text(out, ",\"blocked\":{\"code\":\"no-worker\",\"detail\":\"");
     if (are_all_drained(c->workers))
         buf_text(out, "all workers are draining");

@@ -27,8 +27,8 @@ bool capacity_is_too_large(const json_t *workers, int kind, const char *cores, c
 /* The same check with the cached workers, after capacity_ask. ERR_PARAM. */
 enum err capacity_check(const struct capacity *c, int kind, const struct msg *m, struct fault *why) MUST_CHECK;
 
-/* Appends ,"blocked":{..} if the kind is paused or has no worker. */
-void capacity_put_reason(const struct capacity *c, int kind, struct buf *out);
+/* Appends ,"blocked":{..} if the kind is paused or has no worker, or if the sentence `unfit` is not "". */
+void capacity_put_reason(const struct capacity *c, int kind, const char *unfit, struct buf *out);
 
 /* Appends ,"no_worker_for":[..] if some kinds have waiting jobs and no worker. */
 void capacity_put_missing(const struct capacity *c, struct buf *out);

@@ -102,4 +102,11 @@ void view_workers(const json_t *stats, struct buf *out)
         add_kinds(&t, w);
     }
     table_end(&t, out);
+    json_array_foreach(json_object_get(stats, "workers"), i, w)
+    {
+        const json_t *lacks = json_object_get(w, "lacks");
+
+        for (size_t j = 0; json_is_string(json_array_get(lacks, j)); j++)
+            buf_printf(out, "%s lacks %s\n", text_of(w, "id"), json_string_value(json_array_get(lacks, j)));
+    }
 }

@@ -13,13 +13,16 @@
 #define SILENT_WAIT "?wait=1" /* a build that takes longer is announced */
 #define WARNING_PREFIX "build warning: "
 
-static enum outcome submit(struct cli *cli, const struct package_list *list, const char *environment, json_t **job)
+static enum outcome submit(struct cli *cli, const struct package_list *list, const char *environment, const char *abi,
+                           json_t **job)
 {
     struct transfer t;
 
     transfer_init(&t, "POST", "/jobs/run?build=%s&reuse=1", list->format);
     if (environment)
         query_put(&t.path, "env", environment);
+    if (*abi)
+        query_put(&t.path, "abi", abi);
     query_text(&t.path);
     t.content_type = "application/octet-stream";
     t.body = list->text.data;
@@ -92,10 +95,11 @@ static const char *name_of(const struct packages *packages)
 }
 
 /* *record is owned, and may be NULL. */
-static enum outcome build(struct cli *cli, const struct package_list *list, struct packages *packages, json_t **record)
+static enum outcome build(struct cli *cli, const json_t *fleet, const struct package_list *list,
+                          struct packages *packages, json_t **record)
 {
     json_t      *job;
-    enum outcome o = submit(cli, list, packages->environment, &job);
+    enum outcome o = submit(cli, list, packages->environment, package_python_abi(fleet, packages->environment), &job);
 
     *record = NULL;
     if (!o)
@@ -114,18 +118,18 @@ static bool is_due_to_list(const json_t *record)
 }
 
 /* Only a build shows for which Pythons the packages have wheels. *chosen: the index of the last candidate tried. */
-static enum outcome build_for_any(struct cli *cli, const json_t *candidates, const struct package_list *list,
-                                  struct packages *packages, size_t *chosen)
+static enum outcome build_for_any(struct cli *cli, const json_t *fleet, const json_t *candidates,
+                                  const struct package_list *list, struct packages *packages, size_t *chosen)
 {
     json_t      *first;
-    enum outcome o = build(cli, list, packages, &first);
+    enum outcome o = build(cli, fleet, list, packages, &first);
     json_t      *last = json_incref(first);
 
     while (o == EXIT_JOB && is_due_to_list(last) && *chosen + 1 < json_array_size(candidates)) {
         free(packages->environment);
         packages->environment = xstrdup(text_of(json_array_get(candidates, ++*chosen), "name"));
         json_decref(last);
-        o = build(cli, list, packages, &last);
+        o = build(cli, fleet, list, packages, &last);
     }
     if (o == EXIT_JOB)
         report_failure(name_of(packages), is_due_to_list(last) ? first : last);
@@ -143,13 +147,15 @@ static enum outcome build_for_any(struct cli *cli, const json_t *candidates, con
 enum outcome build_packages(struct cli *cli, const json_t *fleet, const struct package_list *list, bool is_dry,
                             struct packages *packages)
 {
-    json_t      *candidates = packages->environment ? NULL : package_python_candidates(fleet, list->text.data);
+    json_t      *candidates;
     size_t       chosen = 0;
     enum outcome o;
 
+    package_python_choose_variants(fleet, list->text.data);
+    candidates = packages->environment ? NULL : package_python_candidates(fleet, list->text.data);
     if (json_array_size(candidates)) /* without any environment, the gateway says why it cannot build */
         packages->environment = xstrdup(text_of(json_array_get(candidates, 0), "name"));
-    o = is_dry ? EXIT_OK : build_for_any(cli, candidates, list, packages, &chosen);
+    o = is_dry ? EXIT_OK : build_for_any(cli, fleet, candidates, list, packages, &chosen);
     if (!o && !package_list_is_stream(packages->path))
         package_python_check_pin(packages->path, json_array_get(candidates, chosen));
     json_decref(candidates);

@@ -104,6 +104,40 @@ static bool has_version(const json_t *environments, const char *version)
     return false;
 }
 
+void package_python_choose_variants(const json_t *fleet, const char *list)
+{
+    const json_t *environments = json_object_get(fleet, "environments");
+    char         *specifiers = find(REQUIRES, list);
+
+    for (size_t i = 0; i < json_array_size(environments); i++) {
+        json_t *each = json_array_get(environments, i), *variants = json_object_get(each, "variants");
+
+        for (size_t j = 0; j < json_array_size(variants); j++) {
+            json_t *variant = json_array_get(variants, j);
+
+            if (json_is_true(json_object_get(variant, "has_builder")) &&
+                (!specifiers || fits(package_python_version(variant), specifiers))) {
+                json_object_update(each, variant);
+                break;
+            }
+        }
+    }
+    free(specifiers);
+}
+
+const char *package_python_abi(const json_t *fleet, const char *name)
+{
+    const json_t *environments = json_object_get(fleet, "environments");
+
+    for (size_t i = 0; name && i < json_array_size(environments); i++) {
+        const json_t *each = json_array_get(environments, i);
+
+        if (!strcmp(text_of(each, "name"), name) && json_object_get(each, "has_builder"))
+            return text_of(json_object_get(each, "platform"), "abi");
+    }
+    return "";
+}
+
 json_t *package_python_candidates(const json_t *fleet, const char *list)
 {
     const json_t *environments = json_object_get(fleet, "environments");

@@ -16,4 +16,10 @@ const char *package_python_version(const json_t *environment);
 /* Warns if the .python-version that applies to the list at path names another minor version than the environment's. */
 void package_python_check_pin(const char *path, const json_t *environment);
 
+/* Workers may differ. Updates each environment of fleet with its most common variant that can build the list. */
+void package_python_choose_variants(const json_t *fleet, const char *list);
+
+/* Returns the ABI of that variant of the named environment, borrowed; "" if none was chosen. */
+const char *package_python_abi(const json_t *fleet, const char *name);
+
 #endif

@@ -63,15 +63,9 @@ void store_callback_pause(struct store *s, const char *receiver, int64_t pause_m
     call_run(c);
 }
 
-void store_environments(struct store *s, const struct store_versions *found, size_t count, store_fn *fn, void *ctx)
+void store_environments(struct store *s, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_environments, fn, ctx);
-
-    for (size_t i = 0; i < count; i++) {
-        call_text(c, found[i].name);
-        call_text(c, found[i].versions);
-    }
-    call_run(c);
+    call_run(call_new(s, SCRIPT_environments, fn, ctx));
 }
 
 void store_reuse(struct store *s, const char *key, const char *etag, store_fn *fn, void *ctx)

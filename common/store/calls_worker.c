@@ -263,10 +263,33 @@ void store_fail(struct store *s, const struct lease *l, const struct fault *why,
 
 void store_drain(struct store *s, const struct lease *l, enum drain_reason reason, store_fn *fn, void *ctx)
 {
-    struct call *c = call_of_owner(s, SCRIPT_drain, l, fn, ctx);
+    static const char *const words[] = {[DRAIN_PAUSED] = "paused", [DRAIN_STOPPED] = "stopped", [DRAIN_UNFIT] = "unfit"};
+    struct call             *c = call_of_owner(s, SCRIPT_drain, l, fn, ctx);
 
-    if (reason != DRAIN_RETURNED)
-        call_text(c, reason == DRAIN_PAUSED ? "paused" : "stopped");
+    if (words[reason])
+        call_text(c, words[reason]);
+    call_run(c);
+}
+
+void store_unfit(struct store *s, const struct msg *m, const char *worker, const char *host, const char *question,
+                 store_fn *fn, void *ctx)
+{
+    struct call *c = call_new(s, SCRIPT_unfit, fn, ctx);
+
+    call_text(c, m->id);
+    call_text(c, m->params);
+    call_text(c, worker);
+    call_text(c, host);
+    call_text(c, question);
+    call_run(c);
+}
+
+void store_offer(struct store *s, const char *worker, const char *offer, store_fn *fn, void *ctx)
+{
+    struct call *c = call_new(s, SCRIPT_offer, fn, ctx);
+
+    call_text(c, worker);
+    call_text(c, offer);
     call_run(c);
 }
 

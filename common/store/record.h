@@ -32,6 +32,7 @@ struct record {
     const char    *error_output;              /* the last lines of the program that failed */
     int64_t        raised;                    /* calls that raised an exception, such as raised_cause */
     const char    *raised_cause;
+    const char    *blocked; /* why no live worker fits it, or "" */
     const char    *tries;        /* earlier runs, as lua/lib/lib.lua has them */
     const char    *content_type; /* of the result */
     int64_t        result_bytes; /* -1: no result */

@@ -47,6 +47,7 @@ static const struct {
     {"detail", TEXT, AT(error_detail)},
     {"tail", TEXT, AT(error_output)},
     {"raised", INTEGER, AT(raised)},
+    {"blocked", TEXT, AT(blocked)},
     {"raised-cause", TEXT, AT(raised_cause)},
     {"remarks", TEXT, AT(remarks)},
     {"type", TEXT, AT(content_type)},
@@ -110,7 +111,7 @@ static void read_nothing(struct record *record)
 {
     record->worker = record->error_code = record->error_detail = record->content_type = "";
     record->result_blob = record->verified = record->called = record->layout = record->said = record->tries = "";
-    record->waits = record->replaced_by = record->error_output = record->raised_cause = "";
+    record->blocked = record->waits = record->replaced_by = record->error_output = record->raised_cause = "";
     record->schedule = record->schedule_name = record->written = record->remarks = "";
     record->result_bytes = -1;
     record->state = JOB_STATE_COUNT;
@@ -439,6 +440,7 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
         reply->is_other_tiling = r->elements > 2;
         reply->is_paused = reply->answer == STORE_LATER && integer_at(r, 2) == 1;
         reply->is_limited = reply->answer == STORE_LATER && integer_at(r, 2) == 2;
+        reply->was_passed_on = reply->answer == STORE_LATER && integer_at(r, 2) == 3;
         return reply->wait_ms >= 0;
     case STORE_EXISTS:
         reply->record = &out->record;
@@ -472,6 +474,7 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
     case SCRIPT_bundle_create:
     case SCRIPT_audit:
     case SCRIPT_lost:
+    case SCRIPT_offer:
     case SCRIPT_stats:
     case SCRIPT_demand:
         return read_text(r, 1, reply);
@@ -502,6 +505,11 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
                                       integer_at(r, 2), integer_at(r, 3),      integer_at(r, 6),
                                       text_at(r, 7)};
         return out->bulk.verb != NULL;
+    case SCRIPT_unfit:
+        reply->wait_ms = integer_at(r, 1);
+        reply->advice = (int)integer_at(r, 2);
+        reply->detail = text_at(r, 3);
+        return reply->wait_ms >= 0 && reply->advice >= 0;
     case SCRIPT_idle_slots:
         reply->idle_slots = integer_at(r, 1);
         return reply->idle_slots >= 0;

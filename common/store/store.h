@@ -114,6 +114,8 @@ struct store_reply {
     int64_t     now_ms;       /* the store's clock */
     int64_t     paused_ms;    /* since when the kind is paused; 0: it is not */
     int64_t     workers, idle_slots;
+    bool        was_passed_on; /* LATER for CLAIM_UNLESS_PASSED */
+    int         advice;        /* enum advice */
 
     /* The cursor of a call that works in steps. */
     int64_t     position;
@@ -231,11 +233,7 @@ void store_accept_all(struct store *s, const struct store_batch *batch, store_fn
  * blobs to delete. has_more: this call dropped them, and another may drop more; otherwise they were already spent. */
 void store_reclaim_disk(struct store *s, int64_t needed, int64_t wanted, store_fn *fn, void *ctx);
 
-/* Records the versions that a worker found in its environments, a JSON object each; count may be 0. OK with items
- * (name, JSON) for all known environments. */
-struct store_versions {
-    const char *name, *versions; /* borrowed */
-};
-void store_environments(struct store *s, const struct store_versions *found, size_t count, store_fn *fn, void *ctx);
+/* OK with items (name, JSON) about all known environments, as environments.lua lists them. */
+void store_environments(struct store *s, store_fn *fn, void *ctx);
 
 #endif

@@ -25,6 +25,7 @@ enum claim_mode {
     CLAIM_FIRST,
     CLAIM_AFTER_ASK,  /* the answer 400 ms ago was ASK */
     CLAIM_CANNOT_RUN, /* this worker can never run the job: the answer is TERMINAL, GONE or LATER */
+    CLAIM_UNLESS_PASSED, /* as FIRST, but LATER with was_passed_on if a worker did not fit the job */
 };
 
 /* Recreates a missing record if the message is of an older epoch.
@@ -71,10 +72,17 @@ enum drain_reason {
     DRAIN_RETURNED, /* the job cannot run here now */
     DRAIN_PAUSED,   /* it yielded at a checkpoint, so its deadline no longer applies */
     DRAIN_STOPPED,  /* the worker stops, and has interrupted it */
+    DRAIN_UNFIT,    /* the worker does not fit it; its list of attempts gets no entry */
 };
 
 /* Makes the job pending again without counting the attempt. Answers OK. */
 void store_drain(struct store *s, const struct lease *l, enum drain_reason reason, store_fn *fn, void *ctx);
+
+/* Asks what to do with a job that this worker may not fit; it needs no claim. unfit.lua describes the question and
+ * the advice. Answers OK with advice, wait_ms, and unless that is CONTINUE a sentence in detail. */
+enum advice { ADVICE_CONTINUE, ADVICE_REQUEUE, ADVICE_REPUBLISH, ADVICE_DELAY };
+void store_unfit(struct store *s, const struct msg *m, const char *worker, const char *host, const char *question,
+                 store_fn *fn, void *ctx);
 
 /* Appends what a program has printed; the chunk is copied. Repeated bytes are ignored, and missing ones leave a gap.
  * Answers OK, FULL, STALE (also if the output was archived), GONE (Redis lost the claim; the next renewal restores
@@ -116,6 +124,9 @@ void store_finish_all(struct store *s, const struct store_batch *batch, const st
  * whose bundles it consumes. Answers OK with workers, and the paused kinds in data. Kinds are separated by spaces. */
 void store_beat(struct store *s, const char *worker, const char *json, const char *samples, const char *slots,
                 const char *bundles, store_fn *fn, void *ctx);
+
+/* Reports what the worker offers to programs (offers.lua); "" withdraws it. OK with data: a JSON array of its lacks. */
+void store_offer(struct store *s, const char *worker, const char *offer, store_fn *fn, void *ctx);
 
 /* Removes the worker from the list. */
 void store_leave(struct store *s, const char *worker, store_fn *fn, void *ctx);

@@ -43,7 +43,8 @@ static const struct consume_view *look(struct slot *s, struct outlook *out)
 
     count_waiting(w, s, out->waiting);
     for (int i = 0; i < w->kind_count; i++)
-        out->is_out[i] = w->is_paused[i] || child_is_failing(slot_child(s, i));
+        out->is_out[i] = w->is_paused[i] || child_is_failing(slot_child(s, i)) ||
+                         (lanes_is_resting(w, i, i) && !lanes_ready(w, i, false));
     out->view = (struct consume_view){w->kind_count, w->ready, out->waiting, out->is_out};
     return &out->view;
 }
@@ -87,6 +88,11 @@ static void on_poll(uv_timer_t *timer)
 
 void consumers_tick(struct worker *w, int64_t now_ms)
 {
+    if (lanes_end_rests(w, now_ms)) {
+        for (struct slot *s = w->slots; s < w->slots + w->slot_count; s++)
+            consumers_slot(s);
+        consumers_on_up(w, broker_consumer_is_up(w->broker)); /* idle consumers may return from other queues */
+    }
     if (now_ms < w->check_ms || w->phase != PHASE_SERVING || !broker_consumer_is_up(w->broker) ||
         worker_busy(w) == w->slot_count)
         return;
@@ -140,6 +146,8 @@ void consumers_slot(struct slot *s)
         return; /* again when an executor is ready */
     c->idle_ms = mono_ms();
     queue = lanes_next(s, kind, CONSUME_TURN_MS, true);
+    if (lanes_is_resting(w, kind, queue))
+        return; /* again at the next tick */
     if (queue != c->queue) /* else its turn goes on: repeated suspends of the prefetch would make it endless */
         c->since_ms = 0;
     c->kind = kind;
@@ -214,6 +222,15 @@ void consumers_suspend(struct slot *s, const struct child *c)
     stop(w, s->channel); /* where it goes next is seen when it is idle */
     if (has_choice(w))
         poll_soon(w);
+}
+
+void consumers_rest(struct worker *w, const struct delivery *d, int64_t ms, bool is_at_once)
+{
+    if (!lanes_rest(w, d, ms, is_at_once))
+        return;
+    for (struct channel *c = w->channels; c < w->channels + w->channel_count; c++)
+        if (c->role != CHANNEL_GET && c->queue == delivery_queue(w, d))
+            channel_requeue(w, c);
 }
 
 void consumers_stop(struct worker *w)

@@ -20,6 +20,9 @@ void consumers_tick(struct worker *w, int64_t now_ms);
 void consumers_stop(struct worker *w);
 void consumers_on_up(void *ctx, bool is_up);
 
+/* The worker passes this message on, and leaves its queue to others for ms. Short rests add up, unless is_at_once. */
+void consumers_rest(struct worker *w, const struct delivery *d, int64_t ms, bool is_at_once);
+
 /* No channel consumes a paused kind. A worker learns of a pause from its heartbeat, or from a refused claim. */
 void consumers_pause(struct worker *w, int kind, bool is_paused);
 void consumers_set_paused(struct worker *w, const char *names); /* of all paused kinds, separated by blanks */

@@ -15,6 +15,8 @@
 #define REPORT_MS 400  /* for an idle worker; a busy one reports at each tick, since a new sender waits for that */
 #define SILENT_MS 5000 /* a queue that reports no length for this long counts as empty: it may have no leader */
 #define SENDER_BYTES 129
+#define REST_MIN_MS 250 /* a rest ends at a tick, so shorter ones are saved up */
+#define REST_MAX_MS 3000
 
 /* At each tick, the reports would be two thirds of what a busy worker costs Redis. In a large fleet a worker reports
  * only once a second; the workers are out of step, so many of them still learn of a new sender at their next tick. */
@@ -37,6 +39,8 @@ struct lanes {
     int64_t           fresh_ms[BROKER_LANES]; /* not reported yet */
     int64_t           sent_ms[BROKER_LANES];  /* in the report that is in flight */
     int64_t           depth_ms;               /* mono: when lane 0 last reported its length */
+    int64_t           rest_ms[BROKER_LANES];  /* mono: the end of the rests so far */
+    bool              is_resting[BROKER_LANES];
 };
 
 /* ---- queues ---- */
@@ -55,6 +59,36 @@ static int place_of(const struct worker *w, int queue)
 static bool has_place(const struct worker *w, int kind, int place) { return place % 2 == 0 || w->kinds[kind]->work_us; }
 
 bool lanes_in_use(const struct worker *w, int kind) { return w->lanes[kind].is_in_use; }
+
+/* ---- lanes with jobs for other workers ---- */
+
+bool lanes_rest(struct worker *w, const struct delivery *d, int64_t ms, bool is_at_once)
+{
+    struct lanes *l = &w->lanes[d->kind];
+    int           lane = delivery_queue(w, d) / w->queue_count;
+    int64_t       now_ms = mono_ms(), left_ms = ms + (l->rest_ms[lane] > now_ms ? l->rest_ms[lane] - now_ms : 0);
+
+    l->rest_ms[lane] = now_ms + (left_ms < REST_MAX_MS ? left_ms : REST_MAX_MS);
+    l->is_resting[lane] |= is_at_once || left_ms >= REST_MIN_MS;
+    return l->is_resting[lane];
+}
+
+bool lanes_is_resting(const struct worker *w, int kind, int queue)
+{
+    return w->lanes[kind].is_resting[queue / w->queue_count];
+}
+
+bool lanes_end_rests(struct worker *w, int64_t now_ms)
+{
+    bool had_any = false;
+
+    for (struct lanes *l = w->lanes; l < w->lanes + w->kind_count; l++)
+        for (int lane = 0; lane < BROKER_LANES; lane++) {
+            had_any |= l->is_resting[lane];
+            l->is_resting[lane] &= now_ms < l->rest_ms[lane];
+        }
+    return had_any;
+}
 
 /* ---- limits of senders ---- */
 
@@ -90,7 +124,7 @@ static int64_t count_ready(const struct worker *w, int kind, int place, const st
 
         ready = left < ready ? left : ready;
     }
-    return ready > 0 ? ready : 0;
+    return ready > 0 && !w->lanes[kind].is_resting[place / 2] ? ready : 0;
 }
 
 bool lanes_on_limit(struct worker *w, const struct delivery *d)

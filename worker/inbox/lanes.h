@@ -26,4 +26,10 @@ bool lanes_on_limit(struct worker *w, const struct delivery *d);
 void lanes_charge(struct worker *w, int kind, int lane, int64_t ms); /* slot time */
 void lanes_charge_slot(struct slot *s, int64_t now_ms); /* the time since the last charge, to its job's lane */
 
+/* No channel consumes a lane that rests. lanes_rest adds ms to the rest of the delivery's lane, and returns whether
+ * that has begun. lanes_end_rests returns whether any lane was resting. */
+bool lanes_rest(struct worker *w, const struct delivery *d, int64_t ms, bool is_at_once);
+bool lanes_is_resting(const struct worker *w, int kind, int queue);
+bool lanes_end_rests(struct worker *w, int64_t now_ms);
+
 #endif

@@ -21,7 +21,7 @@ static int count_bundle_slots(const struct worker *w)
 void prefetch_consume(struct worker *w, struct channel *c)
 {
     if (c->state != CHANNEL_IDLE || w->is_prefetch_suspended || w->phase != PHASE_SERVING || w->is_paused[c->kind] ||
-        lanes_in_use(w, c->kind) || mono_ms() < c->retry_ms)
+        lanes_in_use(w, c->kind) || lanes_is_resting(w, c->kind, c->kind) || mono_ms() < c->retry_ms)
         return;
     if (c->role == CHANNEL_SINGLE && c->is_enabled)
         channel_consume(w, c, c->kind);

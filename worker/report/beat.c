@@ -100,6 +100,7 @@ static void write_self(const struct worker *w, struct buf *out)
     load_put(&w->beat->load, out);
     buf_text(out, w->is_drained ? ",\"drained\":true" : ",\"drained\":false");
     buf_text(out, getenv("KUBERNETES_SERVICE_HOST") ? ",\"in_pod\":true" : "");
+    buf_printf(out, ",\"lacks\":%s", w->lacks ? w->lacks : "[]"); /* offers.lua knows older workers by its absence */
     buf_printf(out,
                ",\"pid\":%d,\"slots\":%d,\"slot_memory\":%" PRId64
                ",\"busy\":%d,\"draining\":%s,\"started\":\"%s\",\"kinds\":[",

@@ -21,6 +21,7 @@
 #include "worker/process/outcome.h"
 #include "worker/slot/bundle.h"
 #include "worker/slot/checkpoint.h"
+#include "worker/slot/fit.h"
 #include "worker/slot/interrupt.h"
 #include "worker/slot/kept.h"
 #include "worker/slot/output.h"
@@ -53,6 +54,7 @@ static void check_prepared(struct slot *s)
 enum step attempt_fail(struct slot *s, const struct fault *why)
 {
     const struct settings *settings = s->worker->settings;
+    enum step              next;
 
     s->fault = *why;
     usage_report(s, s->ended_by);
@@ -60,7 +62,8 @@ enum step attempt_fail(struct slot *s, const struct fault *why)
         s->worker->counters.unverified++;
     s->rung = outcome_rung(why->err, s->lease.errors, settings->backoff_base_s, settings->backoff_cap_s,
                            worker_random(s->worker));
-    return space_after_failure(s);
+    next = space_after_failure(s);
+    return next == STEP_FAIL ? fit_after_run(s, next) : next;
 }
 
 /* Ends the work at once. The caller then leaves the step, which drops the blobs. */
@@ -207,6 +210,7 @@ enum step attempt_begin(struct slot *s)
     s->limit_ms = INT64_MAX; /* until the job is read */
     s->usage.child = NULL; /* of an earlier one */
     s->ended_by = 0;
+    s->fit = (struct fit){0};
     s->others_ms = 0;
     s->held_ms = 0;
     s->space = SPACE_UNCHECKED;
@@ -225,13 +229,19 @@ enum step attempt_fetch(struct slot *s)
 {
     struct worker *w = s->worker;
     int64_t        now_ms = mono_ms();
+    enum step      next;
     struct fault   why = {0};
 
     order_free(&s->order);
     if (order_read(w->settings, w->lists, &w->share, attempt_kind(s), s->delivery, &s->order, &why)) {
         s->is_dead = s->order.is_undecodable;
+        s->fit.is_decoded = !s->is_dead;
         return attempt_fail(s, &why);
     }
+    s->fit.is_decoded = true;
+    next = fit_before_run(s);
+    if (next != STEP_FETCH)
+        return next;
     s->is_preparing = s->order.has_packages || s->order.data.count;
     s->limit_ms = now_ms + s->order.limit_s * 1000 + (s->is_preparing ? PREPARE_MS : 0);
     if (s->is_detached)
@@ -410,12 +420,12 @@ static enum step conclude(struct slot *s)
     if (bounds.is_open_ended)
         s->order.is_blob = s->done.is_file;
     if (s->order.has_output)
-        return STEP_UPLOAD;
+        return fit_after_run(s, STEP_UPLOAD);
     if (!s->order.is_blob) {
         s->done.sum[0] = '\0';
         move_to_blob(s, c);
     }
-    return s->order.is_blob ? STEP_SEAL : STEP_FINISH;
+    return fit_after_run(s, s->order.is_blob ? STEP_SEAL : STEP_FINISH);
 }
 
 static void on_child_done(void *ctx, struct child *c, const struct frame_done *done)
@@ -434,7 +444,8 @@ static void on_child_done(void *ctx, struct child *c, const struct frame_done *d
         attempt_renew(s, mono_ms()); /* the record has the last word on it before the job ends */
     check_prepared(s);
     s->done = *done;
-    s->done_ms = s->worker->worked_ms = mono_ms();
+    s->done_ms = mono_ms();
+    s->fit.has_report = true;
     s->ended_by = done->status;
     s->usage.failure = done->err ? &s->done.report : NULL;
     slot_go(s, attempt_checkpoint(s));

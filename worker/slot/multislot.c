@@ -6,7 +6,8 @@
  *
  * Another worker may have enough free slots meanwhile, so the message is requeued now and then. The interval grows with
  * the job's age: each requeue counts as a delivery, and the job must be able to outwait long jobs here. A worker that
- * can never run the job claims with CLAIM_CANNOT_RUN. It then delays the message, or acks it if the job has ended.
+ * can never run the job claims with CLAIM_CANNOT_RUN. It then passes the message on (fit.c), or acks it if the job has
+ * ended.
  */
 #include "worker/slot/multislot.h"
 
@@ -14,6 +15,7 @@
 
 #include "common/clock.h"
 #include "worker/slot/attempt.h"
+#include "worker/slot/fit.h"
 #include "worker/slot/kept.h"
 #include "worker/slot/slot.h"
 
@@ -98,7 +100,7 @@ enum step multislot_reserve(struct slot *s)
 
     if (!attempt_kind(s)->runs_programs)
         return STEP_CLAIM;
-    s->claim_mode = fits_here(s, count) ? CLAIM_FIRST : CLAIM_CANNOT_RUN;
+    s->claim_mode = fits_here(s, count) ? CLAIM_UNLESS_PASSED : CLAIM_CANNOT_RUN;
     if (s->claim_mode == CLAIM_CANNOT_RUN || count == 1)
         return STEP_CLAIM;
     missing = count - count_reserved(s);
@@ -107,6 +109,8 @@ enum step multislot_reserve(struct slot *s)
     w->reserver = NULL; /* or reserve_free would re-enter this step */
     if (reserve_free(s, reserve_free(s, missing, false), true) <= 0)
         return STEP_CLAIM;
+    if (!s->fit.may_try) /* waiting is useless on a worker that will pass the job on */
+        return fit_before_claim(s, STEP_AWAIT);
     now_ms = mono_ms();
     if (has_begun && now_ms >= s->requeue_ms)
         return STEP_RETURN;

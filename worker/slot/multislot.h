@@ -5,7 +5,7 @@
 
 #include "worker/worker.h"
 
-/* For a message whose executor is ready. Returns CLAIM once the job has all its slots, else AWAIT, RETURN or COPY. */
+/* For a message whose executor is ready. Returns CLAIM once the job has all its slots, else AWAIT, RETURN or FIT. */
 enum step multislot_reserve(struct slot *s);
 bool      multislot_offer(struct slot *s);           /* s becomes free; true if a waiting job reserves it */
 void      multislot_on_reserved(struct worker *w);   /* that job continues if it has enough slots now */

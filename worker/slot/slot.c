@@ -9,7 +9,8 @@
  *                        |    PAUSE -> COPY                    the successor goes to the end of the queue
  *                        +-> COPY, ACK
  *
- * A step starts something and waits, or returns the next step. The steps of the work itself are in attempt.c.
+ * A step starts something and waits, or returns the next step. The steps of the work itself are in attempt.c,
+ * and those for a job that this worker does not fit in fit.c.
  * A message is acked only in ACK, and ACK is reached only after the store reported that the job has ended, or the
  * broker confirmed a successor. While either server is down a step stalls: the slot keeps result and message, and
  * repeats the step later.
@@ -28,6 +29,7 @@
 #include "worker/slot/attempt.h"
 #include "worker/slot/checkpoint.h"
 #include "worker/slot/data.h"
+#include "worker/slot/fit.h"
 #include "worker/slot/kept.h"
 #include "worker/slot/multislot.h"
 #include "worker/slot/simd.h"
@@ -42,7 +44,7 @@
 /* ---- waiting ---------------------------------------------------------------- */
 
 /* No answer, or none that is in the table: repeats the step later. */
-static void stall(struct slot *s)
+void slot_stall(struct slot *s)
 {
     enum phase phase = s->worker->phase;
 
@@ -83,6 +85,9 @@ static const struct move {
     {STEP_PAUSE, STORE_STALE, STEP_AWAIT, EVENT_JOB_TAKEN_OVER},
     {STEP_PAUSE, STORE_CANCELLED, STEP_ACK, EVENT_JOB_STOPPED},
     {STEP_PAUSE, STORE_GONE, STEP_ACK, EVENT_JOB_GONE},
+    {STEP_PASS, STORE_STALE, STEP_AWAIT, EVENT_JOB_TAKEN_OVER},
+    {STEP_PASS, STORE_CANCELLED, STEP_ACK, EVENT_JOB_STOPPED},
+    {STEP_PASS, STORE_GONE, STEP_ACK, EVENT_JOB_GONE},
     {STEP_DRAIN, STORE_OK, STEP_RETURN, EVENT_JOB_HANDED_BACK},
     {STEP_DRAIN, STORE_STALE, STEP_RETURN, EVENT_JOB_TAKEN_OVER},
     {STEP_DRAIN, STORE_CANCELLED, STEP_ACK, EVENT_JOB_STOPPED},
@@ -114,8 +119,6 @@ static enum log_event event_of(const struct slot *s, const struct move *move, co
         return strcmp(reply->code, "cancelled") ? EVENT_JOB_FAILED : EVENT_JOB_CANCELLED;
     if (s->step == STEP_SPLIT && move->answer == STORE_RETRYING && !s->lease.is_tiled)
         return EVENT_JOB_SPLIT;
-    if (move->answer == STORE_LATER && s->claim_mode == CLAIM_CANNOT_RUN)
-        return EVENT_COUNT; /* multislot.c has logged why */
     return move->event;
 }
 
@@ -160,6 +163,15 @@ static void on_answer(void *ctx, const struct store_reply *reply)
         slot_go(s, after_limit(s, reply->epoch));
         return;
     }
+    if (reply->was_passed_on || (reply->answer == STORE_LATER && s->claim_mode == CLAIM_CANNOT_RUN)) {
+        slot_go(s, fit_before_claim(s, STEP_CLAIM));
+        return;
+    }
+    if (s->step == STEP_PASS && reply->answer == STORE_OK) {
+        checkpoints_on_stored(s);
+        slot_go(s, fit_pass_message(s));
+        return;
+    }
     if (s->step == STEP_SPLIT && reply->fence_count) {
         staging_take_tiles(s, reply);
         slot_go(s, STEP_JOIN);
@@ -168,7 +180,7 @@ static void on_answer(void *ctx, const struct store_reply *reply)
     while (move < moves + MOVE_COUNT && (move->at != s->step || move->answer != reply->answer))
         move++;
     if (move == moves + MOVE_COUNT) {
-        stall(s);
+        slot_stall(s);
         return;
     }
     log_move(s, event_of(s, move, reply), reply);
@@ -211,7 +223,7 @@ static enum step enter_free(struct slot *s)
     account_slots(s);
     delivery_free(s->delivery);
     s->delivery = NULL;
-    s->is_detached = s->is_dead = false;
+    s->is_detached = s->is_dead = s->fit.may_try = false;
     s->claim_mode = CLAIM_FIRST;
     s->copy_reason = COPY_DELAY;
     s->claimed_ms = 0;
@@ -357,7 +369,7 @@ static void on_copied(void *ctx, enum broker_outcome outcome)
     if (s->worker->phase == PHASE_ENDED)
         return;
     if (outcome != BROKER_CONFIRMED) {
-        stall(s);
+        slot_stall(s);
         return;
     }
     if (s->step == STEP_BURY) {
@@ -427,6 +439,13 @@ static enum step enter_pause(struct slot *s)
     return STEP_PAUSE;
 }
 
+static enum step enter_pass(struct slot *s)
+{
+    s->is_asked = true;
+    store_drain(s->worker->store, &s->lease, DRAIN_UNFIT, on_answer, s);
+    return STEP_PASS;
+}
+
 static enum step enter_return(struct slot *s)
 {
     broker_nack(s->worker->broker, s->delivery, true);
@@ -455,6 +474,9 @@ static const struct {
     [STEP_SPLIT] = {enter_split, STEP_SPLIT, true},
     [STEP_FINISH] = {enter_finish, STEP_FINISH, true},
     [STEP_FAIL] = {enter_fail, STEP_FAIL, false},
+    [STEP_PROBE] = {fit_probe, STEP_PROBE, true},
+    [STEP_FIT] = {fit_ask, STEP_FIT, true},
+    [STEP_PASS] = {enter_pass, STEP_PASS, false},
     [STEP_COPY] = {enter_copy, STEP_COPY, false},
     [STEP_BURY] = {enter_bury, STEP_BURY, false},
     [STEP_ACK] = {enter_ack, STEP_ACK, false},
@@ -466,6 +488,14 @@ static const struct {
     [STEP_RECLAIM] = {space_reclaim, STEP_RECLAIM, true},
 };
 
+/* For the idle timer. Work on a job that is passed on does not count, and that is known only at its end. */
+static bool ends_work(const struct slot *s, enum step next)
+{
+    bool has_run = (attempt_is_at_work(s) && s->step >= STEP_RUN) || (s->step == STEP_FIT && s->claimed_ms);
+
+    return has_run && (next < STEP_BEGIN || next > STEP_LIST) && next != STEP_FIT && next != STEP_PASS;
+}
+
 void slot_go(struct slot *s, enum step step)
 {
     enum step next = step;
@@ -476,6 +506,8 @@ void slot_go(struct slot *s, enum step step)
         step = next;
         if (s->step == STEP_RUN || step == STEP_RUN)
             simd_share_time(s);
+        if (ends_work(s, step))
+            s->worker->worked_ms = mono_ms();
         s->step = step;
         s->again_ms = 0;
         FAULT_POINT("step", step);

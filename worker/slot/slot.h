@@ -7,6 +7,7 @@
 
 /* Enters a step, and the following ones until one has to wait. */
 void slot_go(struct slot *s, enum step step);
+void slot_stall(struct slot *s); /* the step got no answer, and is repeated later */
 /* Returns STEP_COPY, prepared to send the unclaimed message through a delay queue. */
 enum step slot_defer(struct slot *s, int64_t wait_ms);
 bool      slot_has_message(const struct slot *s, const struct msg *m); /* the same job and copy header */

@@ -13,6 +13,7 @@
 #include "kinds/command/run/launch_impl.h"
 #include "kinds/command/run/output/cause.h"
 #include "kinds/command/run/output/hint.h"
+#include "kinds/command/spec/needs.h"
 #include "kinds/command/spec/variables.h"
 
 #define MEMORY_CAUSE "out of memory: the limit is %llu MiB (%s)"
@@ -55,7 +56,7 @@ static void set_memory_cause(struct run *r, uint64_t limit)
     set_cause(r, MEMORY_CAUSE, (unsigned long long)limit >> 20,
               limit == r->command->memory_max ? listed
               : r->task->memory               ? "the job's memory="
-                                              : "the worker's default; ask for more with memory=");
+                                              : NEEDS_MEMORY);
 }
 
 enum err failure_explain(struct run *r, enum err e, const char *format, ...)

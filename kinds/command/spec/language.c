@@ -8,14 +8,18 @@
 static const char python_probe[] =
     "import importlib, json, os, sys, sysconfig\n"
     "found = {'python': '%d.%d.%d' % sys.version_info[:3]}\n"
+    "error = ''\n"
     "for name in sys.argv[1:]:\n"
-    "    found[name] = str(getattr(importlib.import_module(name), '__version__', ''))\n"
+    "    try:\n"
+    "        found[name] = str(getattr(importlib.import_module(name), '__version__', ''))\n"
+    "    except Exception as e:\n"
+    "        error = error or ' '.join(('%s: %s' % (type(e).__name__, e)).split())\n"
     "try:\n"
     "    glibc = os.confstr('CS_GNU_LIBC_VERSION').split()[1]\n"
     "except (AttributeError, OSError, ValueError):\n"
     "    glibc = ''\n"
     "platform = {'abi': sysconfig.get_config_var('SOABI') or '', 'machine': os.uname()[4], 'glibc': glibc}\n"
-    "print(json.dumps({'versions': found, 'platform': platform, 'executable': sys.executable}))\n";
+    "print('\\n' + json.dumps({'error': error, 'versions': found, 'platform': platform, 'executable': sys.executable}))\n";
 
 extern const char warm_python[]; /* run/guard/warm.py, embedded by the build */
 

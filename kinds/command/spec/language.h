@@ -8,15 +8,12 @@ struct language {
     const char *name;   /* the interpreter's file name, without a version: "python" for python3.11 */
     const char *option; /* the option that takes program text */
     /* Program text that prints {"versions":{..},"platform":{..}}, as GET /environments has them, and the path
-     * "executable". Its arguments are the modules. */
+     * "executable". Its arguments are the modules; "error" says why one cannot be imported. That member starts a line. */
     const char *probe;
     /* Program text that imports the modules in its arguments and serves requests (run/guard/warm.h); may be NULL. */
     const char *warm;
     const char *options; /* option letters that the warm interpreter supports, each with a value: "-c TEXT" */
 };
-
-/* The store keeps an environment's platform under its name with this suffix, which no name can have. */
-#define PLATFORM_SUFFIX "/platform"
 
 /* Finds the language by the interpreter's path; NULL if it is unknown. */
 const struct language *language_of(const char *interpreter);

@@ -15,7 +15,7 @@ from .silence import TICK_SECONDS
 SILENT_SECONDS = 2  # before each probe
 ANSWER_SECONDS = 2.5  # for its answer; the sum stays below 5 s
 NO_ANSWER, NO_REDIS = "does not answer", "cannot reach its Redis"
-USER_AGENT = {"User-Agent": "millrace-python"}
+USER_AGENT = {"User-Agent": "millrace-python/2"}  # gateways take the bare name for a release before 0.4.0
 REQUEST = Request("GET", "/readyz", USER_AGENT)
 
 

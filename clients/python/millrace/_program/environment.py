@@ -45,7 +45,7 @@ class Environment:
         self._client = client
         self._variables = variables or Variables({})
         end = time.monotonic() + REPORT_SECONDS
-        while _is_best_pending((document := client.call("GET", "/environments").json())["environments"]):
+        while _is_best_pending((document := _fetch(client))["environments"]):
             if name is not None or time.monotonic() > end:
                 break
             time.sleep(0.2)
@@ -191,16 +191,29 @@ class Environment:
             raise
 
 
+def _fetch(client: Client) -> dict[str, Any]:
+    """Returns GET /environments. Where workers differ, an entry describes those that have this Python version."""
+    document: dict[str, Any] = client.call("GET", "/environments").json()
+    for one in document["environments"]:
+        one.update(next(iter(_own_variants(one)), {}))
+    return document
+
+
+def _own_variants(environment: Listed) -> list[Listed]:
+    return [variant for variant in environment.get("variants", ()) if _python(variant) == HERE]
+
+
 def _packages_for(client: Client, wanted: Path | Requirements, document: dict[str, Any], name: str | None,
                   has_progress: bool) -> Packages:
     from .packages import Built, Packed  # most programs need neither subprocess nor tempfile
 
     names = ranked(document["environments"], name, has_packages=True)
+    by_name = {one["name"]: one for one in document["environments"]}
     if isinstance(wanted, Requirements):
         if name is None:
             check_pin(wanted)
-        return Built(client, wanted, names[0])
-    by_name = {one["name"]: one for one in document["environments"]}
+        variants = sorted(_own_variants(by_name[names[0]]), key=lambda variant: not variant["has_builder"])
+        return Built(client, wanted, names[0], variants[0]["platform"].get("abi") if variants else None)
     return Packed(client, wanted, {**document, "environments": [by_name[one] for one in names]}, name, has_progress)
 
 
@@ -213,7 +226,8 @@ def ranked(environments: list[Listed], name: str | None, *, has_packages: bool =
     candidates = _usable(environments) if name is None else [environments[names.index(name)]]
     fitting = [one for one in candidates if _python(one) == HERE]
     if not fitting and (known := [one for one in candidates if _python(one)]):
-        versions = ", ".join(f"{one['versions']['python']} ({one['name']})" for one in known)
+        versions = ", ".join(dict.fromkeys(f"{variant['versions']['python']} ({one['name']})"
+                                           for one in known for variant in one.get("variants") or [one]))
         raise WrongPython(f"this is Python {HERE}, and the fleet has {versions}: functions need the same version on "
                           "both sides. Start this program with that Python, or list one of this version in "
                           "MILLRACE_ENVIRONMENTS_FILE")

@@ -134,14 +134,15 @@ class Packed(Packages):
 class Built(Packages):
     """Requirements that the fleet builds. It reuses a build of the same text, also one that still runs."""
 
-    def __init__(self, client: Client, requirements: Requirements, env: str) -> None:
+    def __init__(self, client: Client, requirements: Requirements, env: str, abi: str | None) -> None:
+        """abi: of the Python to build for; None leaves it to the worker."""
         super().__init__(client, env, requirements.origin, f"Add its package to {requirements.origin}")
-        self._requirements = requirements
+        self._requirements, self._abi = requirements, abi
 
     def _send(self) -> str:
         origin, form, text = self._requirements
         answer = self._client.call("POST", "/jobs/run", text.encode(), is_repeatable=True, build=form, env=self.env,
-                                   reuse=True)
+                                   abi=self._abi, reuse=True)
         job = Job(self._client, answer.json())
         try:
             job.wait(NOTICE_SECONDS)

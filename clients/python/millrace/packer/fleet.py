@@ -85,6 +85,9 @@ def _is_python(environment: Json) -> bool:
 
 def _obstacle(environment: Json, glibc: str | None) -> str | None:
     """Returns why the environment cannot run the packages, as a predicate; None if no reason is known."""
+    if variants := environment.get("variants"):
+        obstacles = [_obstacle(variant, glibc) for variant in variants]
+        return obstacles[0] if all(obstacles) else None
     here, there = own_platform(), environment.get("platform", {})
     python = ".".join(environment.get("versions", {}).get("python", PYTHON).split(".")[:2])
     if python != PYTHON:

@@ -4,17 +4,18 @@
 -- claim(epoch, id, copy, owner, msg_epoch, jitter, lease_ms, second, born[, packed]): decides whether the worker that
 -- holds this copy of the message may run the job. jitter: 0 to 15, the fence's low bits; Redis seeds math.random alike
 -- in each script. `born` also has losses_max, retention, kept_max, and `slots` if the job needs several.
--- second: 1 after the answer `ask`; 2 from a worker that cannot run the job, and only needs to know if it is still live.
+-- second: 1 after the answer `ask`; 2 from a worker that cannot run the job, and only needs to know if it is still live;
+-- 3 from one that asks unfit.lua before it runs a job that has been passed on.
 -- docs/reference/protocol.md lists the answers and how to replay them. Details:
 --   run, mine   fence, attempt, errors, started, lost, is_tiled[, marked, mark]. lost: the job's losses if this claim
 --               found its owner lost, else -1; an owner that saved a new checkpoint does not count. is_tiled: 1 for a
 --               split parent, which gets a new fence but spends no attempt. marked, mark: the checkpoint to resume from
---   later       ms, then 1 if the kind is paused, or 2 if the sender is at its slot limit
+--   later       ms, then 1 if the kind is paused, 2 if the sender is at its slot limit, or 3 for `second` 3
 local PAUSED_MS = 8000 -- for a worker that ignores the reason and delays the message
 local LIMITED_MS, CANNOT_RUN_MS = 1000, 1000
 local id, copy, owner = ARGV[2], ARGV[3], ARGV[4]
 local key = 'job:' .. id
-local r = call('HMGET', key, 'state', 'kind', 'fence', 'attempt', 'errors', 'deadline', 'input', 'ties', 'sender')
+local r = call('HMGET', key, 'state', 'kind', 'fence', 'attempt', 'errors', 'deadline', 'input', 'ties', 'sender', 'unfit')
 local state, kind, old, attempt, errors, deadline = r[1], r[2], tonumber(r[3]) or 0, r[4], r[5], r[6]
 local ties, sender = r[8], r[9]
 if is_end(state) then
@@ -45,6 +46,8 @@ if ties then
 end
 if ARGV[8] == '2' then
     return {'later', CANNOT_RUN_MS}
+elseif r[10] and ARGV[8] == '3' and state ~= 'in-progress' then
+    return {'later', CANNOT_RUN_MS, 3}
 end
 
 local fence = math.max(old + 1, us - us % 16 + ARGV[6])

@@ -1,6 +1,6 @@
 #!lua flags=no-writes
 -- SPDX-License-Identifier: Apache-2.0
--- uses: slots_taken
+-- uses: slots_taken wants
 -- why(epoch, id): the data that explains a job's state. Returns ok, the record, and JSON:
 --   now       ms
 --   ahead     jobs of its kind that start before it, if it is pending
@@ -8,6 +8,7 @@
 --   is_held   1 if its message is in the outbox
 --   kinds     KIND -> pending, running, paused (since when); jobs and seconds of recent runs, from beat.lua
 --   overdue   WORKER -> slots whose jobs have run far longer than the forecast assumes
+--   unfit     why a worker has just passed on a job of the same program, or ''
 --   workers   as in stats.lua
 local key, id, now = 'job:' .. ARGV[2], ARGV[2], (clock())
 local r = call('HMGET', key, 'state', 'kind', 'sender', 'priority')
@@ -105,8 +106,10 @@ for _, name in ipairs(call('ZRANGE', 'workers', 0, -1)) do
 end
 local ahead = r[1] == 'pending' and jobs_ahead(r[2], lanes_of(r[2])) or 0
 local limit = r[3] and call('HGET', 'slot-limits', r[3])
-local form = '{"now":%.0f,"ahead":%d,"limit":%d,"taken":%d,"is_held":%d,"kinds":%s,"overdue":%s,"workers":[%s]}'
+local form = '{"unfit":%s,' ..
+    '"now":%.0f,"ahead":%d,"limit":%d,"taken":%d,"is_held":%d,"kinds":%s,"overdue":%s,"workers":[%s]}'
 return {'ok', call('HGETALL', key),
-        string.format(form, now, ahead, limit or 0, limit and slots_taken(r[3], now).all or 0,
+        string.format(form, cjson.encode(call('GET', wants(id).like) or ''),
+                      now, ahead, limit or 0, limit and slots_taken(r[3], now).all or 0,
                       call('EXISTS', 'ob:' .. id), next(kinds) and cjson.encode(kinds) or '{}', cjson.encode(overdue),
                       table.concat(workers, ','))}

@@ -46,6 +46,7 @@
 --     input         1: in:ID exists
 --     message       the packed message of a job whose input is in blobs, or of a `run` job without input; sent: how
 --                   often it was lost and republished
+--     unfit, blocked   of a job that a worker has passed on (unfit.lua)
 --     watch         1: publish the end on millrace:ended
 --     pulled        1: pull.lua returned the result before Redis lost data, and must not return it again
 --     forgotten     1: a client deleted the record in the last two minutes
@@ -98,7 +99,7 @@
 -- retention once it has ended.
 local call = redis.call
 -- Each is set by its library.
-local fetched, find, groups, lengths, links, needs, rare, repin, replace, rewrite, supply, tiles, transition
+local fetched, find, groups, lengths, links, needs, offers, rare, repin, replace, rewrite, supply, tiles, transition
 local RUNNING, WAITING = 1e13, 2e13
 local GROUP_ONLY = '2'
 local SOON_MS = 1000 -- a pending job whose score in ix: is further ahead than this may not start yet

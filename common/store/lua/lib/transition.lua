@@ -341,7 +341,7 @@ local function define(t, name)
             call('HSET', key, 'waits', others)
         end
         call('HDEL', key, 'finished', 'away', 'progress', 'code', 'detail', 'next', 'deadline', 'cpu-before', 'expires',
-             'tail')
+             'tail', 'unfit', 'blocked')
         call('PERSIST', key)
         if job.idem and call('GET', 'idem:' .. job.idem) == id then
             call('PERSIST', 'idem:' .. job.idem)

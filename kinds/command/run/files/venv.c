@@ -13,6 +13,7 @@
 #include "common/sha256.h"
 #include "kinds/command/run/files/platform.h"
 #include "kinds/command/spec/manifest.h"
+#include "kinds/command/spec/needs.h"
 
 #define BLOCK_BYTES 4096 /* a file or folder takes up to this much more than its size */
 #define BUILD_REMEDY "Pass a requirements.txt as the packages, so that the fleet builds them"
@@ -33,10 +34,10 @@ static enum err check_platform(void *ctx, struct fault *why)
     enum err               e = platform_probe(o->environment, &o->platform, why);
 
     if (!e && strcmp(m->abi, here->abi) != 0)
-        e = fault_set(why, ERR_PARAM, "the packages are for %s, and %.200s on this worker is %s. " BUILD_REMEDY, m->abi,
+        e = fault_set(why, ERR_PARAM, NEEDS_ABI "%s, and %.200s on this worker is %s. " BUILD_REMEDY, m->abi,
                       o->listed, here->abi);
     if (!e && strverscmp(m->glibc, here->glibc) > 0)
-        e = fault_set(why, ERR_PARAM, "the packages need glibc %s, and this worker has %s. " BUILD_REMEDY, m->glibc,
+        e = fault_set(why, ERR_PARAM, NEEDS_GLIBC "%s, and this worker has %s. " BUILD_REMEDY, m->glibc,
                       here->glibc);
     return e;
 }

@@ -16,6 +16,8 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "kinds/command/spec/needs.h"
+
 #define HEAD_BYTES 256 /* what the kernel reads of a script */
 
 static bool is_file(const char *path)
@@ -85,6 +87,20 @@ static bool find_loader(const char *path, char loader[HEAD_BYTES])
     return false;
 }
 
+/* Returns the end of the message for a binary of another machine type that workers can have, else "". */
+static const char *advise_machine(const char *path, const char *own)
+{
+    char       bytes[sizeof(Elf64_Ehdr) + 1];
+    Elf64_Ehdr file;
+
+    if (read_at(path, 0, bytes, sizeof bytes) != sizeof file || strncmp(bytes, ELFMAG, SELFMAG) != 0)
+        return "";
+    memcpy(&file, bytes, sizeof file);
+    if (file.e_machine == EM_X86_64 && strcmp(own, "x86_64") != 0)
+        return NEEDS_MACHINE "x86_64";
+    return file.e_machine == EM_AARCH64 && strcmp(own, "aarch64") != 0 ? NEEDS_MACHINE "aarch64" : "";
+}
+
 static void explain_script(char *line, struct fault *out)
 {
     char *interpreter = line + strspn(line, " \t");
@@ -117,7 +133,8 @@ static void explain_file(const char *path, int error, struct fault *out)
     else if (strncmp(head, "#!", 2) == 0)
         explain_script(head + 2, out);
     else if (error == ENOEXEC)
-        fault_set(out, ERR_COMMAND, "it is not a program for Linux on %s. Build it for that system", host.machine);
+        fault_set(out, ERR_COMMAND, "it is not a program for Linux on %s. Build it for that system%s", host.machine,
+                  advise_machine(path, host.machine));
     else if (find_loader(path, head))
         fault_set(out, ERR_COMMAND,
                   "it needs the loader %s, which this worker lacks or may not run. Link it statically", head);

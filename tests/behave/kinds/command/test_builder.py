@@ -275,7 +275,7 @@ class TestOtherWorkers:
         assert archive_of(no_workers, run(no_workers, "greet"))["bin/hi"].startswith(b"#!/usr/bin/env ")
 
     def test_a_worker_without_a_builder_says_so(self, no_workers, start_worker, tmp_path):
-        start_worker(**other_list(no_workers, tmp_path))
+        start_worker(**other_list(no_workers, tmp_path), MILLRACE_UNFIT_SECONDS=0)
         assert "has no builder" in run(no_workers, "words")["error"]["detail"]
 
     @pytest.mark.parametrize("setting, value", [

@@ -68,7 +68,7 @@ class TestInBothSandboxes:
         if request.param == "landlock" and LANDLOCK < 1:
             pytest.skip("this kernel has no Landlock")
         worker = no_workers.start_worker(within=lacking("namespaces") if request.param == "landlock" else (),
-                                         MILLRACE_KINDS="run", MILLRACE_SLOTS=1)
+                                         MILLRACE_KINDS="run", MILLRACE_SLOTS=1, MILLRACE_UNFIT_SECONDS=0)
         yield no_workers
         worker.stop()
 

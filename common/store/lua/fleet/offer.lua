@@ -1,0 +1,66 @@
+#!lua flags=allow-oom
+-- SPDX-License-Identifier: Apache-2.0
+-- uses: offers
+-- offer(epoch, name, offer): a worker reports what it offers to programs (offers.lua); '' when it takes no more jobs.
+-- Returns ok and a JSON array of phrases: what is broken there, and what only other live workers have.
+local KEPT_MS = 3600000 -- unfit.lua asks when a fitting worker was last seen
+local name, text, now = ARGV[2], ARGV[3], (clock())
+local key = offers().key(text)
+if not call('ZSCORE', key, name) then
+    offers().withdraw(name)
+end
+if text == '' then
+    return {'ok', '[]'}
+end
+call('ZADD', key, now, name)
+call('ZREMRANGEBYSCORE', key, '-inf', now - offers().LIVE_MS)
+call('PEXPIRE', key, offers().LIVE_MS)
+call('ZADD', 'work:offers', now, text)
+call('ZREMRANGEBYSCORE', 'work:offers', '-inf', now - KEPT_MS)
+call('PEXPIRE', 'work:offers', KEPT_MS)
+call('SET', 'work:offered-since', call('GET', 'work:offered-since') or now, 'PX', offers().LIVE_MS)
+
+-- The hash is for older gateways, and for the time without workers. An older worker writes it only once.
+local all, write = offers().all(now), offers().has_older('run') and 'HSETNX' or 'HSET'
+for environment, variants in pairs(offers().variants(all)) do
+    call(write, 'environments', environment, variants[1].versions)
+    call(write, 'environments', environment .. '/platform', variants[1].platform)
+end
+
+local own, phrases, is_said = cjson.decode(text), {}, {}
+local function say(...)
+    local phrase = string.format(...)
+    phrases[#phrases + 1] = not is_said[phrase] and phrase or nil
+    is_said[phrase] = true
+end
+
+-- Of two workers that differ, only the one with the rarer offer is said to lack something.
+local function compare(other, is_more_common)
+    for title, entry in pairs(other.entries) do
+        local here = own.entries[title]
+        if not here and own.kinds[string.find(title, '^command ') and 'command' or 'run'] then
+            say('the %s', title)
+        elseif is_more_common and here and here.python and entry.python and here.python ~= entry.python then
+            say('Python %s in the %s (it has %s)', entry.python, title, here.python)
+        end
+    end
+    if is_more_common and other.machine ~= own.machine then
+        say('the machine type %s (it is %s)', other.machine, own.machine)
+    end
+end
+
+for title, entry in pairs(own.entries) do
+    if entry.error then
+        say('a working %s (%s)', title, entry.error)
+    end
+end
+if own.sender then
+    say('a sandbox (it runs only programs of %s)', own.sender)
+end
+for _, other in ipairs(all) do
+    if other.count > 0 and other.key ~= key then
+        compare(other, other.count >= call('ZCARD', key))
+    end
+end
+table.sort(phrases)
+return {'ok', #phrases > 0 and cjson.encode(phrases) or '[]'}

@@ -1,0 +1,181 @@
+#!lua flags=allow-oom
+-- SPDX-License-Identifier: Apache-2.0
+-- uses: offers supply wants
+-- unfit(epoch, id, params, worker, host, question): advises a worker that may not fit a job. It changes no job's state.
+-- question: JSON with offer, slots, slot_memory, has_lanes, unfit_ms, and `learned`: what an attempt
+-- has shown the job to need (python, abi, glibc, machine, default_memory), with is_certain if it cannot run without that.
+-- Returns ok, ms, an advice by its number, and a sentence:
+--   CONTINUE    the worker fits, or there is nothing better to wait for: run the job, or store its outcome
+--   REQUEUE     another worker fits, and nothing in the queue is for this one: leave the queue alone for ms
+--   REPUBLISH   the same, but a job for this worker may follow: move the message to the end of the queue first
+--   DELAY       no live worker fits: publish the message to the delay queue for ms
+--
+--   job:ID            unfit: JSON of all that was learned, with passes, the lacks that were fatal, and since when no
+--                     worker fits; blocked: the sentence for that case
+--   work:unfit:SHA    the last sentence about a job of this program, for why.lua
+--   work:seek:WORKER  hash: the job that this worker tries to reach
+local CONTINUE, REQUEUE, REPUBLISH, DELAY = 0, 1, 2, 3
+local REST_FIRST_MS, REST_MS, SEEK_MS = 50, 1000, 20
+local DELAY_EACH_MS, DELAY_MAX_MS = 100, 32000
+local REQUEUES_MAX = 100 -- in a row: the broker limits the deliveries of one message
+local SCAN_JOBS, SCAN_NEWEST, SCAN_MS, SLOW_PASSES = 64, 16, 500, 60
+local id, asker, host, q, now = ARGV[2], ARGV[4], ARGV[5], cjson.decode(ARGV[6]), (clock())
+local key, job = 'job:' .. id, wants(id, ARGV[3])
+if not job.state or is_end(job.state) then
+    return {'ok', 0, CONTINUE}
+end
+job.learned = job.learned or {}
+local learned, index = job.learned, 'ix:' .. job.kind
+for name, value in pairs(q.learned) do
+    learned[name] = name ~= 'is_certain' and value or nil
+end
+
+-- ---- who fits ----
+
+local function version(text)
+    local major, minor = string.match(text, '^(%d+)%.(%d+)')
+    return (major or 0) * 10000 + (minor or 0)
+end
+
+local function is_foreign(offer, w)
+    return w.kind == 'run' and offer.sender and offer.sender ~= w.sender
+end
+
+local function has_slots(worker, w)
+    return supply().slots_on(worker, w.cores, w.memory) <= (tonumber(worker.slots) or 0)
+end
+
+local function entry_lack(offer, title, has_modules)
+    local entry = offer.entries[title]
+    if not entry then
+        return 'the ' .. title
+    end
+    return entry.error and (entry.is_down or has_modules) and 'a working ' .. title .. ' (' .. entry.error .. ')'
+end
+
+-- Returns what the offer lacks for a job, if anything. What is not known yet counts as present.
+local function lack(offer, w)
+    local entry, l = offer.entries[w.entry or ''] or {}, w.learned or {}
+    local abi = w.abi or l.abi
+    return not offer.kinds[w.kind] and 'the kind ' .. w.kind
+        or is_foreign(offer, w) and 'a sandbox'
+        or w.entry and entry_lack(offer, w.entry, w.has_modules)
+        or w.is_build and entry_lack(offer, 'builder')
+        or l.python and (entry.python or l.python) ~= l.python and 'Python ' .. l.python
+        or abi and (entry.abi or abi) ~= abi and 'a Python with the ABI ' .. abi
+        or l.glibc and version(offer.glibc) < version(l.glibc) and 'glibc ' .. l.glibc
+        or l.machine and offer.machine ~= l.machine and 'the machine type ' .. l.machine
+        or l.default_memory and offer.default_memory < l.default_memory and 'a large enough default for memory='
+end
+
+local function lack_here(w)
+    return lack(q.offer, w) or not has_slots(q, w) and 'enough slots'
+end
+
+local function has_other_worker(offer)
+    local is_large = job.cores or job.memory
+    for _, name in ipairs(call('ZRANGEBYSCORE', offer.key, now - offers().LIVE_MS, '+inf', 'LIMIT', 0,
+                               is_large and -1 or 2)) do
+        if name ~= asker and (not is_large or has_slots(cjson.decode(call('GET', 'worker:' .. name) or '{}'), job)) then
+            return true
+        end
+    end
+    return false
+end
+
+-- Returns whether another live worker fits, and if not, when the last one was seen.
+local function find_fitting()
+    local seen = 0
+    for _, offer in ipairs(offers().all(now)) do
+        if not lack(offer, job) then
+            if has_other_worker(offer) then
+                return true
+            end
+            seen = math.max(seen, offer.count == 0 and offer.seen or 0)
+        end
+    end
+    local may_have_older = q.learned.is_certain or offers().has_older(job.kind) -- no job fails because of a cache
+    return may_have_older and offers().find_older(job.kind, function(worker)
+        return not worker.draining and has_slots(worker, job) and (worker.slot_memory or 0) >= (learned.default_memory or 0)
+    end), seen
+end
+
+-- ---- what else waits ----
+
+-- Jobs of one program need the same Python, but their memory and their binaries may differ.
+local function may_fit(other)
+    local w = wants(other)
+    if not w.learned and w.like == job.like then
+        w.learned = {python = learned.python, abi = learned.abi, glibc = learned.glibc}
+    end
+    return other ~= id and w.is_queued and (not q.has_lanes or w.sender == job.sender) and not lack_here(w)
+end
+
+local function scan(from, count, waiting)
+    for _, other in ipairs(from < waiting and call('ZRANGE', index, from, math.min(from + count, waiting) - 1) or {}) do
+        if may_fit(other) then
+            return other
+        end
+    end
+end
+
+-- Returns the ms per message at which to move through the queue, or nil if no job for this worker is known in it. One
+-- round must reach that job. If it does not, its message is elsewhere, and the worker slows down.
+local function seek(waiting)
+    local state = 'work:seek:' .. asker .. ':' .. job.kind
+    local r = call('HMGET', state, 'id', 'left', 'at', 'next')
+    local sought, left, at, next_ms = r[1], (tonumber(r[2]) or 0) - 1, tonumber(r[3]) or 0, tonumber(r[4]) or 0
+    if not sought or left < -SLOW_PASSES or not may_fit(sought) then
+        if now < next_ms then
+            return nil
+        end
+        at = at < waiting and at or 0
+        sought = scan(math.max(0, waiting - SCAN_NEWEST), SCAN_NEWEST, waiting) or scan(at, SCAN_JOBS, waiting)
+        left, at, next_ms = waiting + q.slots, sought and at or at + SCAN_JOBS, sought and 0 or now + SCAN_MS
+    end
+    call('HSET', state, 'id', sought or '', 'left', left, 'at', at, 'next', next_ms)
+    call('PEXPIRE', state, 60000)
+    return sought and (left > 0 and SEEK_MS or REST_MS)
+end
+
+-- ---- the advice ----
+
+local function pass(ms, advice, sentence)
+    learned.passes = (learned.passes or 0) + 1
+    call('HSET', key, 'unfit', cjson.encode(learned), 'blocked', advice == DELAY and sentence or '')
+    call('SET', job.like, sentence, 'PX', ms + 10000)
+    return {'ok', ms, advice, sentence}
+end
+
+local missing = lack_here(job)
+if not missing then
+    if learned.passes then
+        learned.since = nil
+        call('HSET', key, 'unfit', cjson.encode(learned), 'blocked', '')
+    end
+    return {'ok', 0, CONTINUE}
+end
+learned.fatal = learned.fatal or {}
+learned.fatal[missing] = learned.fatal[missing] or q.learned.is_certain
+local sentence, waiting = host .. ' lacks ' .. missing, call('ZCOUNT', index, 0, now + SOON_MS)
+local has_fitting, seen = find_fitting()
+if has_fitting then
+    local passes, seek_ms = learned.passes or 0, seek(waiting)
+    learned.since = nil
+    return pass(seek_ms or math.min(REST_MS, REST_FIRST_MS * 2 ^ passes),
+                (seek_ms or (passes + 1) % REQUEUES_MAX == 0) and REPUBLISH or REQUEUE,
+                'it waits for a free slot of a worker that fits: ' .. sentence)
+end
+local delay_ms = math.min(DELAY_MAX_MS, waiting * DELAY_EACH_MS)
+sentence = 'no live worker fits the job: ' .. sentence
+if is_foreign(q.offer, job) or not has_slots(q, job) then -- this worker may not even try
+    return pass(delay_ms, DELAY, sentence)
+end
+learned.since = math.max(learned.since or now, seen, tonumber(call('GET', 'work:offered-since')) or 0)
+local left_ms = learned.since + q.unfit_ms - now
+if left_ms <= 0 or not learned.fatal[missing] then
+    call('HDEL', key, 'blocked')
+    return {'ok', 0, CONTINUE}
+end
+return pass(math.min(delay_ms, left_ms), DELAY,
+            string.format('%s; it fails after %d s without one', sentence, q.unfit_ms / 1000))

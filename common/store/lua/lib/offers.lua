@@ -1,0 +1,92 @@
+-- SPDX-License-Identifier: Apache-2.0
+-- offers.lua - what workers offer to programs. Equal workers share one offer, so reading them does not grow with the fleet.
+--
+--   work:offers         zset of offers by their last report
+--   work:offer:SHA      zset of the workers with this offer, by their last report
+--   work:offered-since  since when some worker has reported without a gap
+--   work:older          cache of has_older, 1 s
+--
+-- An offer is JSON: kinds (a set), machine, glibc, default_memory, sender (if it serves only one), and entries by title:
+-- "environment NAME", "command NAME", "builder". An entry has `error` if it is broken, and is_down if its program does
+-- not even start. A Python has python (major.minor) and abi, and the JSON texts versions and platform.
+offers = function()
+    local t = {LIVE_MS = 6000}
+    offers = function()
+        return t
+    end
+
+    function t.key(text)
+        return 'work:offer:' .. redis.sha1hex(text)
+    end
+
+    -- Returns the offers, each with its key, seen (ms) and count of live workers; the most common first.
+    function t.all(now)
+        local all, found = {}, call('ZRANGE', 'work:offers', 0, -1, 'WITHSCORES')
+        for i = 1, #found, 2 do
+            local offer = cjson.decode(found[i])
+            offer.key, offer.seen = t.key(found[i]), tonumber(found[i + 1])
+            offer.count = call('ZCOUNT', offer.key, now - t.LIVE_MS, '+inf')
+            all[#all + 1] = offer
+        end
+        table.sort(all, function(a, b)
+            return a.count > b.count or a.count == b.count and a.key < b.key
+        end)
+        return all
+    end
+
+    function t.withdraw(name)
+        for _, text in ipairs(call('ZRANGE', 'work:offers', 0, -1)) do
+            call('ZREM', t.key(text), name)
+        end
+    end
+
+    -- Whether `accepts` is true for the beat of a worker of this kind that makes no offers, as before release 0.4.0.
+    function t.find_older(kind, accepts)
+        for _, name in ipairs(call('ZRANGE', 'workers', 0, -1)) do
+            local text = call('GET', 'worker:' .. name)
+            local is_older = text and not string.find(text, '"lacks":', 1, true)
+            if is_older and string.find(string.match(text, '"kinds": ?(%b[])') or '', '"' .. kind .. '"', 1, true) and
+                (not accepts or accepts(cjson.decode(text))) then
+                return true
+            end
+        end
+        return false
+    end
+
+    function t.has_older(kind)
+        local field = kind .. call('ZCARD', 'workers')
+        if call('HEXISTS', 'work:older', field) == 0 then
+            call('HSET', 'work:older', field, t.find_older(kind) and 1 or 0)
+            call('PEXPIRE', 'work:older', 1000, 'NX')
+        end
+        return call('HGET', 'work:older', field) == '1'
+    end
+
+    -- Returns NAME -> the different intact installations of this environment on live workers, the most common first.
+    function t.variants(all)
+        local by_name, known = {}, {}
+        for rank, offer in ipairs(all) do
+            for title, entry in pairs(offer.count > 0 and offer.entries or {}) do
+                local name = entry.versions and not entry.error and string.match(title, '^environment (.*)$')
+                local id = name and name .. entry.versions .. entry.platform
+                if id and not known[id] then
+                    known[id] = {versions = entry.versions, platform = entry.platform, count = 0, rank = rank}
+                    by_name[name] = by_name[name] or {}
+                    table.insert(by_name[name], known[id])
+                end
+                if id then
+                    known[id].count = known[id].count + offer.count
+                    known[id].has_builder = known[id].has_builder or offer.entries.builder ~= nil
+                end
+            end
+        end
+        for _, variants in pairs(by_name) do
+            table.sort(variants, function(a, b)
+                return a.count > b.count or a.count == b.count and a.rank < b.rank
+            end)
+        end
+        return by_name
+    end
+
+    return t
+end

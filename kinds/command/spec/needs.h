@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* needs.h - the parts of error messages from which a worker learns what a job needs (worker/slot/fit.c). */
+#ifndef MILLRACE_COMMAND_NEEDS_H
+#define MILLRACE_COMMAND_NEEDS_H
+
+/* The value follows each of these. */
+#define NEEDS_ABI "the packages are for "
+#define NEEDS_GLIBC "the packages need glibc "
+#define NEEDS_MACHINE ", or start a worker on "
+#define NEEDS_PYTHON ", the calls come from " /* printed by check_version of the Python package, in every release */
+
+#define NEEDS_MEMORY "the worker's default; ask for more with memory="
+
+#endif

@@ -1,0 +1,266 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* fit.c - finds signs that this worker does not fit a job, and follows the store's advice (unfit.lua).
+ *
+ *   AWAIT, CLAIM -----------------> FIT -+-> as before: AWAIT, CLAIM, FETCH, FAIL or FINISH
+ *   FETCH, end of RUN -> [PROBE] -> FIT -+-> [PASS] -> RETURN or COPY
+ *
+ * What a job needs is often in its files, so it shows only in an attempt's error. The store keeps that in the record,
+ * and other unfit workers then do not claim the job. The store also compares it with this worker's own offer, so a
+ * program that merely prints such a text fails as usual. A job without any of these signs causes no call.
+ */
+#include "worker/slot/fit.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/clock.h"
+#include "common/job/retry.h"
+#include "common/member.h"
+#include "common/str.h"
+#include "kinds/command/spec/build.h"
+#include "kinds/command/spec/needs.h"
+#include "worker/environments.h"
+#include "worker/inbox/consume.h"
+#include "worker/inbox/lanes.h"
+#include "worker/slot/attempt.h"
+#include "worker/slot/slot.h"
+#include "worker/slot/usage.h"
+
+#define VALUE_CHARACTERS "abcdefghijklmnopqrstuvwxyz0123456789._-"
+#define VALUE_MAX 64
+#define MORE_MEMORY_SHARE 8 /* another run is worthwhile with 1/8 more */
+
+/* Texts in an error that are followed by what the job needs. */
+static const struct {
+    const char *text, *need;
+    enum err    err;
+    bool        is_certain; /* the job waits for such a worker; otherwise it moves only if there is one */
+} signs[] = {
+    {NEEDS_ABI, "abi", ERR_PARAM, true},
+    {NEEDS_GLIBC, "glibc", ERR_PARAM, true},
+    {NEEDS_MACHINE, "machine", ERR_COMMAND, true},
+    {NEEDS_PYTHON, "python", ERR_COMMAND, true},
+    {"version `GLIBC_", "glibc", ERR_COMMAND, false}, /* from the dynamic loader */
+};
+
+/* ---- the job and its attempt ---- */
+
+static bool is_sent(const struct slot *s) { return attempt_kind(s) == &run_spec; }
+
+static bool is_build(const struct slot *s) { return is_sent(s) && build_format(&s->order.job.args); }
+
+/* Returns the job's environment or command; NULL if this worker does not list it. */
+static const struct command *find_listed(const struct slot *s)
+{
+    const char *name = args_text(&s->order.job.args, kind_param_find(attempt_kind(s), is_sent(s) ? "env" : "command"));
+
+    return name ? commands_find(s->worker->lists[is_sent(s) ? LIST_OF_ENVIRONMENTS : LIST_OF_COMMANDS], name) : NULL;
+}
+
+static const struct command *find_builder(const struct slot *s)
+{
+    return is_build(s) ? commands_builder(s->worker->lists[LIST_OF_ENVIRONMENTS]) : NULL;
+}
+
+static bool is_down(const struct slot *s, const struct command *listed)
+{
+    return !listed || json_object_get(environments_condition(s->worker, listed)->entry, "is_down");
+}
+
+static bool has_failed(const struct slot *s) { return s->fit.next == STEP_FAIL; }
+
+/* Whether the attempt's error, or the exception of one of its calls, contains the text. */
+static bool mentions(const struct slot *s, const char *text)
+{
+    const struct program_report *report = &s->done.report;
+
+    return (has_failed(s) && strstr(s->fault.detail, text)) ||
+           (s->fit.has_report &&
+            memmem(report->cause, strnlen(report->cause, sizeof report->cause), text, strlen(text)));
+}
+
+/* A probe can take seconds, so the ordinary errors of a program start none. */
+static bool blames_environment(const struct slot *s, const struct command *listed)
+{
+    static const char *const texts[] = {"ImportError", "Fatal Python error", "error while loading shared libraries",
+                                        "exited with status 127", "does not start on this worker"};
+    static const char *const around_module[][2] = {{"module named '", ""}, {"/", "/__init__.py\""}, {"/", ".py\""}};
+    bool                     is_blamed = false;
+
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+        is_blamed |= mentions(s, texts[i]);
+    for (char **module = listed->modules; module && *module; module++)
+        for (size_t i = 0; i < sizeof around_module / sizeof *around_module; i++) {
+            char *text =
+                xprintf("%s%.*s%s", around_module[i][0], (int)strcspn(*module, "."), *module, around_module[i][1]);
+
+            is_blamed |= mentions(s, text);
+            free(text);
+        }
+    return is_blamed;
+}
+
+/* Returns what the attempt has shown, as `learned` of unfit.lua; owned. */
+static json_t *learn(const struct slot *s)
+{
+    const struct command *listed = find_listed(s);
+    json_t               *learned = json_object();
+    int64_t               memory = s->worker->settings->memory_max;
+    bool                  is_certain = is_down(s, listed) || (is_build(s) && is_down(s, find_builder(s))) ||
+                      (environments_condition(s->worker, listed)->is_broken && blames_environment(s, listed));
+
+    for (size_t i = 0; i < sizeof signs / sizeof *signs && has_failed(s); i++) {
+        const char *at = s->fault.err == signs[i].err ? strstr(s->fault.detail, signs[i].text) : NULL;
+        const char *value = at ? at + strlen(signs[i].text) : "";
+        size_t      len = strspn(value, VALUE_CHARACTERS);
+
+        if (!len || len > VALUE_MAX)
+            continue;
+        json_object_set_new(learned, signs[i].need, json_stringn(value, len));
+        is_certain |= signs[i].is_certain;
+    }
+    if (mentions(s, NEEDS_MEMORY))
+        json_object_set_new(learned, "default_memory", json_integer(memory + memory / MORE_MEMORY_SHARE));
+    if (is_certain)
+        json_object_set_new(learned, "is_certain", json_true());
+    return learned;
+}
+
+/* ---- when to ask ---- */
+
+static enum step await_probe(struct slot *s)
+{
+    if (s->limit_ms < mono_ms() + 2L * PROBE_MS)
+        s->limit_ms = mono_ms() + 2L * PROBE_MS;
+    return STEP_PROBE;
+}
+
+static enum step ask_if_suspect(const struct slot *s)
+{
+    json_t *learned = learn(s);
+    bool    is_suspect = json_object_size(learned) || environments_condition(s->worker, find_listed(s))->is_broken;
+
+    json_decref(learned);
+    return is_suspect ? STEP_FIT : s->fit.next;
+}
+
+enum step fit_before_claim(struct slot *s, enum step next)
+{
+    s->fit.next = next;
+    return STEP_FIT;
+}
+
+/* A job that does not import the missing module succeeds in a broken environment. So the store lets it try, unless a
+ * fitting worker lives. */
+enum step fit_before_run(struct slot *s)
+{
+    const char             *abi = s->delivery->msg->options[JOB_OPTION_abi];
+    const struct condition *here;
+    struct fault            why;
+
+    if (!attempt_kind(s)->runs_programs)
+        return STEP_FETCH;
+    here = environments_condition(s->worker, find_listed(s));
+    s->fit.next = STEP_FETCH;
+    if (abi && here->is_probing)
+        return await_probe(s);
+    if (abi && strcmp(text_or(here->entry, "abi", abi), abi) != 0) {
+        fault_set(&why, ERR_PARAM, NEEDS_ABI "%s, and the Python of this worker is %s. Start a worker that has it", abi,
+                  text_of(here->entry, "abi"));
+        return attempt_fail(s, &why);
+    }
+    return here->is_broken && !s->fit.may_try ? STEP_FIT : STEP_FETCH;
+}
+
+enum step fit_after_run(struct slot *s, enum step next)
+{
+    const struct command *listed;
+
+    if (!attempt_kind(s)->runs_programs || !s->fit.is_decoded || (next != STEP_FAIL && !s->done.report.raised))
+        return next;
+    s->fit.next = next;
+    listed = find_listed(s);
+    if (!listed)
+        return STEP_FIT;
+    if (find_builder(s))
+        environments_check(s->worker, find_builder(s), false);
+    environments_check(s->worker, listed,
+                       !environments_condition(s->worker, listed)->is_broken && blames_environment(s, listed));
+    return environments_condition(s->worker, listed)->is_probing ? await_probe(s) : ask_if_suspect(s);
+}
+
+enum step fit_probe(struct slot *s)
+{
+    if (!environments_condition(s->worker, find_listed(s))->is_probing)
+        return s->fit.next == STEP_FETCH ? STEP_FETCH : ask_if_suspect(s);
+    s->again_ms = mono_ms(); /* at the next tick */
+    return STEP_PROBE;
+}
+
+/* ---- the store's advice ---- */
+
+static enum step resume(struct slot *s)
+{
+    if (s->fit.next != STEP_CLAIM) {
+        s->fit.may_try = true;
+        return s->fit.next == STEP_FETCH && s->worker->phase != PHASE_SERVING ? STEP_DRAIN : s->fit.next;
+    }
+    if (s->claim_mode == CLAIM_CANNOT_RUN) /* the job has just ended; the next claim finds that out */
+        return slot_defer(s, 0);
+    s->claim_mode = CLAIM_FIRST;
+    return STEP_CLAIM;
+}
+
+static void on_advice(void *ctx, const struct store_reply *reply)
+{
+    struct slot *s = ctx;
+
+    s->is_asked = false;
+    if (s->worker->phase == PHASE_ENDED)
+        return;
+    if (reply->answer != STORE_OK) {
+        slot_stall(s);
+    } else if (reply->advice == ADVICE_CONTINUE) {
+        slot_go(s, resume(s));
+    } else {
+        s->fit.advice = reply->advice;
+        s->fit.wait_ms = reply->wait_ms;
+        s->lease_epoch = reply->epoch;
+        if (s->claimed_ms)
+            log_event(EVENT_JOB_PASSED_ON, SLOT_JOB(s), LOG_TEXT("worker", s->worker->id),
+                      LOG_TEXT("reason", reply->detail));
+        slot_go(s, s->claimed_ms ? STEP_PASS : fit_pass_message(s));
+    }
+}
+
+enum step fit_ask(struct slot *s)
+{
+    struct worker *w = s->worker;
+    bool           has_run = s->claimed_ms && s->fit.next != STEP_FETCH;
+    json_t        *question =
+        json_pack("{s:O, s:o, s:i, s:I, s:I, s:b}", "offer", environments_offer(w), "learned",
+                  has_run ? learn(s) : json_object(), "slots", w->slot_count, "slot_memory", (json_int_t)w->slot_bytes,
+                  "unfit_ms", (json_int_t)w->settings->unfit_s * 1000, "has_lanes", lanes_in_use(w, s->delivery->kind));
+    char *text = json_dumps(question, JSON_COMPACT);
+
+    s->is_asked = true;
+    store_unfit(w->store, s->delivery->msg, w->id, w->host, text, on_advice, s);
+    free(text);
+    json_decref(question);
+    return STEP_FIT;
+}
+
+enum step fit_pass_message(struct slot *s)
+{
+    account_slots(s);
+    s->claimed_ms = 0; /* it does not count as a job of this worker */
+    if (s->fit.advice == ADVICE_DELAY) {
+        s->rung = retry_rung_within(s->fit.wait_ms);
+        s->copy_reason = COPY_DELAY;
+        return STEP_COPY;
+    }
+    /* Before the message goes back, or it would come here again. */
+    consumers_rest(s->worker, s->delivery, s->fit.wait_ms, s->fit.advice == ADVICE_REQUEUE);
+    s->copy_reason = COPY_RESUME;
+    return s->fit.advice == ADVICE_REQUEUE ? STEP_RETURN : STEP_COPY;
+}

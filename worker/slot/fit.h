@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* fit.h - passes a job on to other workers if this one lacks what its program needs. */
+#ifndef MILLRACE_FIT_H
+#define MILLRACE_FIT_H
+
+#include "worker/worker.h"
+
+/* Each returns the next step. If the job stays here, the slot continues as it would have without the call. */
+enum step fit_before_claim(struct slot *s, enum step next); /* next: AWAIT or CLAIM */
+enum step fit_before_run(struct slot *s);                   /* with the decoded job; FETCH: continue at once */
+enum step fit_after_run(struct slot *s, enum step next);    /* next: FAIL, or a step that stores the result */
+
+/* The steps PROBE and FIT. */
+enum step fit_probe(struct slot *s);
+enum step fit_ask(struct slot *s);
+
+/* Returns the step that follows the store's advice for the message of a job that is not claimed, or no longer. */
+enum step fit_pass_message(struct slot *s);
+
+#endif
