@@ -38,6 +38,23 @@ static enum err transform(struct pipeline *p, bool is_embedded)
     return e;
 }
 
+/* Alpha bypasses the conversion: libvips 8.18 scales that of CMYK as if it had 8 bits. */
+static enum err convert_cmyk(struct pipeline *p)
+{
+    VipsImage *alpha = NULL;
+    enum err   e = ERR_OK;
+
+    if (p->image->Bands == 5 && p->image->BandFmt == VIPS_FORMAT_USHORT)
+        e = pipeline_step(p, vips_extract_band(p->image, &alpha, 4, NULL) ||
+                                 vips_extract_band(p->image, &p->next, 0, "n", 4, NULL));
+    if (!e)
+        e = transform(p, has_profile(p, "CMYK"));
+    if (!e && alpha)
+        e = pipeline_step(p, vips_bandjoin2(p->image, alpha, &p->next, NULL));
+    g_clear_object(&alpha);
+    return e;
+}
+
 static bool is_gray(const struct pipeline *p) { return p->image->Bands - vips_image_hasalpha(p->image) < 3; }
 
 bool pipeline_has_profile(const struct pipeline *p) { return has_profile(p, is_gray(p) ? "GRAY" : "RGB "); }
@@ -274,7 +291,7 @@ enum err pipeline_colours(struct pipeline *p)
     case VIPS_INTERPRETATION_scRGB: /* floating-point samples */
         return check_samples(p);
     case VIPS_INTERPRETATION_CMYK:
-        return transform(p, has_profile(p, "CMYK"));
+        return convert_cmyk(p);
     case VIPS_INTERPRETATION_LABQ:
     case VIPS_INTERPRETATION_LABS:
     case VIPS_INTERPRETATION_LAB:

@@ -105,11 +105,12 @@ def test_a_large_strip_is_decoded(image):
 
 @pytest.mark.part("systems")
 @pytest.mark.skipif(not conda.is_available(), reason="needs micromamba")
-def test_all_this_holds_with_the_newest_libvips(tmp_path):
+def test_damage_and_samples_with_the_newest_libvips(tmp_path):
     libraries = conda.install("libvips") / "lib"
     driver = tmp_path / "image_driver"
     driver.write_text(f'#!/bin/sh\nLD_LIBRARY_PATH="{libraries}" exec "{DRIVER}"\n')
     driver.chmod(0o755)
     assert (libraries / "libvips.so.42").exists()
-    subprocess.run([sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", f"--basetemp={tmp_path}/t", __file__,
+    files = __file__, __file__.replace("_damage.py", "_samples.py")
+    subprocess.run([sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", f"--basetemp={tmp_path}/t", *files,
                     "-k", "not newest"], env={**os.environ, "MILLRACE_BUILD": str(tmp_path)}, check=True)
