@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The namespace sandbox keeps its rules when the system calls of newer kernels are refused, and on RHEL's layout."""
 
+import json
 import os
 import pathlib
 import tempfile
@@ -8,10 +9,11 @@ import tempfile
 import pytest
 import run_jobs
 from run_jobs import output, python
+from suite import conda
 
 import data_jobs
 from lacking import lacking
-from users import IS_ROOT
+from users import IS_ROOT, as_nobody
 
 pytestmark = pytest.mark.skipif(not IS_ROOT, reason="only root can mount")
 warm_and_new = pytest.mark.parametrize("options", [[], ["-E"]], ids=["warm", "new"])
@@ -60,8 +62,8 @@ class TestOldKernel:
     def test_only_the_folders_of_the_job_are_writable(self, fleet, options):
         paths = [f"{top}/{name}" for top in (fleet.folder / "shown", "/usr/local/src")
                  for name in ("", "a b", "twice", "covered", "covered/plain")]
-        found = output(fleet, "python3", *options, "-c", UNPROTECTED, "/", "/usr", "/etc/passwd", "/job", "/tmp", *paths,
-                       env="large")
+        found = output(fleet, "python3", *options, "-c", UNPROTECTED, "/", "/usr", "/etc/passwd", "/job", "/tmp",
+                       *paths, env="large")
         assert found.text == "/job /tmp\n"
 
     def test_data_is_read_only(self, fleet):
@@ -72,6 +74,20 @@ class TestOldKernel:
     def test_a_program_gets_only_its_own_descriptors(self, fleet, options):
         code = "import os; print(*filter(os.path.exists, range(200)))"
         assert output(fleet, "python3", *options, "-c", code).text == "0 1 2 3\n"
+
+
+@pytest.mark.part("systems")
+@pytest.mark.skipif(not conda.is_available(), reason="no micromamba")
+def test_an_ordinary_user_runs_the_python_of_a_conda_prefix_at_home(no_workers, tmp_path):
+    code = "import os, sqlite3, ssl, sys; print(os.listdir(sys.prefix + '/../../..'), os.access(sys.prefix, os.W_OK))"
+    with as_nobody() as user:
+        prefix = user.home / "miniforge" / "envs" / "lab"
+        conda.create(prefix, "python")
+        os.chown(prefix, user.home.stat().st_uid, -1)
+        (tmp_path / "list").write_text(json.dumps({"python3": {"interpreter": f"{prefix}/bin/python3"}}))
+        user.start_run_worker(no_workers, tmp_path / "list", HOSTS["4.18"])
+        for options in [], ["-E"]:
+            assert output(no_workers, "python3", *options, "-c", code).text == "['miniforge'] False\n"
 
 
 def test_a_job_finds_what_rhel_keeps_in_etc(no_workers):
