@@ -13,7 +13,7 @@ import interface  # noqa: E402
 import recording  # noqa: E402
 import stored  # noqa: E402
 import versions  # noqa: E402
-from harness import BUILD, REPOSITORY  # noqa: E402
+from harness import BUILD, REPOSITORY, eventually  # noqa: E402
 
 WHAT_TO_DO = """
 
@@ -46,6 +46,7 @@ def fleet(make_fleet, standing_servers, version):
                                   MILLRACE_API_KEY_FILE=os.path.join(version.folder, "client.keys"))
     gateway.wait_ready(60)
     fleet.start_worker(MILLRACE_SLOTS=2)
+    eventually(lambda: standing_servers.store().zcard("workers"), what="the worker's first beat")
     return fleet
 
 

@@ -92,7 +92,8 @@ def eventually(condition, deadline=10.0, every=0.02, what=None):
 def thread_states(pid):
     """The kernel's letter for each thread of the process: R, S, T .."""
     for task in os.listdir(f"/proc/{pid}/task"):
-        with open(f"/proc/{pid}/task/{task}/stat", encoding="ascii") as file:
+        with (contextlib.suppress(FileNotFoundError, ProcessLookupError),  # it has ended meanwhile
+              open(f"/proc/{pid}/task/{task}/stat", encoding="ascii") as file):
             yield file.read().rsplit(")", 1)[1].split()[0]
 
 

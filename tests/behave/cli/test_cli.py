@@ -246,7 +246,7 @@ def test_stats_and_workers_show_the_fleet(client, fleet):
     assert "accepted" in client.out("stats") and "matrix" in client.out("stats")
     jobs = client.json("stats")["jobs"]
     assert jobs["accepted"] == sum(count for name, count in jobs.items() if name != "accepted")
-    assert f"{fleet.workers[0].pid}" in client.out("workers")
+    eventually(lambda: f"{fleet.workers[0].pid}" in client.out("workers"), what="the first beat")
     assert [worker["pid"] for worker in client.json("workers")] == [fleet.workers[0].pid]
 
 

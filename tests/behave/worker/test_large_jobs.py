@@ -2,6 +2,7 @@
 """Jobs whose inputs or results are blobs, and groups, as workers live through them. Messages go in by hand; a gateway
 is there where a group's members have to be published, or where a worker has no directory of its own."""
 
+import contextlib
 import hashlib
 import io
 import json
@@ -78,6 +79,12 @@ def bench(standing_servers, renewed_fleet):
 # ---- one job ------------------------------------------------------------------------
 
 
+def open_paths(pid):
+    for fd in os.listdir(f"/proc/{pid}/fd"):
+        with contextlib.suppress(FileNotFoundError):  # it was closed meanwhile
+            yield os.readlink(f"/proc/{pid}/fd/{fd}")
+
+
 def test_a_product_of_blobs_that_is_large_becomes_a_blob(bench):
     worker = bench.fleet.start_worker()
     a, b = integers(300, 200), integers(200, 250, 1)
@@ -93,8 +100,7 @@ def test_a_product_of_blobs_that_is_large_becomes_a_blob(bench):
     eventually(lambda: worker.events("job-completed", job_id=job))  # it holds the inputs until Redis has answered
     executor, = worker.executors()
     readable = (worker.pid, executor) if IS_ROOT else (worker.pid,)  # an executor is not dumpable
-    assert not any("/blobs/" in os.readlink(f"/proc/{process}/fd/{fd}") for process in readable
-                   for fd in os.listdir(f"/proc/{process}/fd"))
+    eventually(lambda: not any("/blobs/" in path for process in readable for path in open_paths(process)))
     bench.assert_all_acked("matrix")
 
 

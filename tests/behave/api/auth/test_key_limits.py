@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A key's limits (rate, waiting jobs, bytes), which two gateways enforce together."""
 
+import contextlib
 import hashlib
 import http.client
 import json
@@ -133,14 +134,19 @@ def test_uploads_programs_and_inputs_count_as_bytes(fleet):
     calls = ("PUT", "/blobs"), ("PUT", "/programs?name=a"), ("POST", "/jobs/hash?iterations=1&delay=3000")
 
     def files():
-        return sum(os.path.getsize(os.path.join(folder, name)) >= len(half)
-                   for folder, _, names in os.walk(fleet.blob_dir) for name in names)
+        found = set()
+        for folder, _, names in os.walk(fleet.blob_dir):
+            for name in names:
+                with contextlib.suppress(FileNotFoundError):  # a refused upload is removed in the background
+                    if os.path.getsize(os.path.join(folder, name)) >= len(half):
+                        found.add(name)
+        return found
     refused(ann("PUT", f"/blobs?sha256={'0' * 64}", data=half), 400, "bad-digest")
     blob, before = ann.made("PUT", "/blobs", data=half), files()
     for call in *calls, ("PUT", "/data?name=a"):
         assert is_over(ann(*call, data=half, gateway=fleet.gateways[1]), "bytes")
         refused(ann(*call, data=half * 2), 413, "too-large", "1048576")
-    assert ann("GET", "/healthz").ok and files() == before
+    eventually(lambda: {blob} <= files() <= before, what="the refused uploads are removed")
     assert Caller(fleet, "adam")("DELETE", f"/blobs/{blob}").ok
     job = ann.made(*calls[2], data=half)
     assert ann(*calls[0], data=half).headers["RateLimit"] == '"bytes";r=448576;t=1'

@@ -400,9 +400,8 @@ def blob_calls(client):
     client.contract.check_body("POST", "/matrix_multiplication", "application/json", operands)
     client("POST", "/matrix_multiplication", 400, data=json.dumps(operands))  # the blob is not a NumPy file
     client("POST", "/matrix_multiplication", 422, data=json.dumps({**operands, "A": {"blob": NO_ID}}))
-    before = blob_names(client.fleet)
     waiting_job = client.submit("/jobs/command", "command=upper", LARGE)
-    used, = blob_names(client.fleet) - before
+    used, = client.fleet.servers.store().hget(f"job:{waiting_job}", "blobs").split()
     client("DELETE", "/blobs/{id}", 409, used)
     client("DELETE", "/jobs/{id}", 202, waiting_job)
     client("DELETE", "/blobs/{id}", 204, blob)
@@ -420,6 +419,8 @@ def replaced_job(client):
     for line in client("GET", "/groups/{id}/results", 200, group).text.splitlines():
         client.contract.validate({"$ref": "#/components/schemas/JobResult"}, json.loads(line))
     failed = client.end(client.submit("/jobs/run", "arg=false"))
+    eventually(lambda: client("POST", "/jobs/run", 400, query="arg=true&cores=256&delay=3600").text,
+               what="the worker is in the gateway's cache")
     assert client("POST", "/jobs/retry", 200, query=f"job={failed}&cores=256", headers=SENDER).json()["reason"]
     client("POST", "/jobs/retry", 422, query=f"group={group}&program={'0' * 64}", headers=SENDER)
 
@@ -481,10 +482,6 @@ def program_calls(client):
     client("GET", "/environments", 400, query="no_such=1")
 
 
-def blob_names(fleet):
-    return {name for _, _, names in os.walk(fleet.blob_dir) for name in names if not name.endswith(".sum")}
-
-
 def dead_queue_calls(client):
     job = client.submit("/jobs/command", "command=upper", b"x")
     with client.fleet.servers.amqp() as connection:
@@ -529,8 +526,7 @@ def fleet_calls(client):
     running = client("POST", "/jobs/spin", 202, query="seconds=60", headers=SENDER).json()["id"]
     why = client("GET", "/jobs/{id}/why", 200, client.submit("/jobs/spin", "seconds=0")).json()
     assert why["reason"] in ("queued", "running", "ended")
-    eventually(lambda: any(worker["jobs"] for worker in client("GET", "/workers", 200).json()["workers"]),
-               what="the job is in its slot")
+    eventually(lambda: running in client("GET", "/workers", 200).text, what="the job is in its slot")
     client("DELETE", "/jobs/{id}", 202, running)
     assert client("GET", "/audit", 200).json()["exceptions"]  # the record that group_calls() deleted
     for path in "/stats", "/scaling", "/metrics", "/history", "/history/times", "/healthz", "/openapi.json":

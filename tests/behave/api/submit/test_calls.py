@@ -328,7 +328,7 @@ def test_idempotency_key_gives_the_first_job(fleet):
 
 def test_liveness_and_readiness(fleet):
     assert fleet.call("GET", "/healthz").status_code == 200
-    assert fleet.call("GET", "/readyz").json() == {"ready": True, "accepts_by": "broker"}
+    eventually(lambda: fleet.call("GET", "/readyz").json() == {"ready": True, "accepts_by": "broker"})  # cached for 1 s
     assert fleet.call("HEAD", "/healthz").status_code == 200
 
 

@@ -186,7 +186,7 @@ def test_workers_of_a_host_fetch_once_and_keep_no_second_copy(no_workers, start_
     os.close(draft)  # and had died
     assert [text_of(no_workers, job) for job in jobs] == [f"{MIB}\n"] * 4
     assert sum(len(worker.events("data-fetched")) for worker in workers) == 2
-    assert [files_of(worker) for worker in workers] == [[], []]
+    eventually(lambda: [files_of(worker) for worker in workers] == [[], []])
 
 
 def test_cache_evicts_the_least_recently_used_but_not_data_in_use(no_workers, start_worker, tmp_path):
