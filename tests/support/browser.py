@@ -119,14 +119,14 @@ class Browser:
         return answer["result"].get("value")
 
     def open(self, url):
-        """Returns when the page has loaded. The current URL is reloaded; a change of the #fragment loads nothing."""
-        here = self.run("window.isOld = true, location.href")
+        """Returns when the page has loaded, or has handled the change of its #fragment. The current URL is reloaded."""
+        here = self.run("window.isOld = true, addEventListener('hashchange', () => isOld = false, {once: true}),"
+                        "location.href")
         if here == url:
             self.call("Page.reload")
         else:
             self.call("Page.navigate", url=url)
-        if here == url or here.split("#", maxsplit=1)[0] != url.split("#", maxsplit=1)[0]:
-            eventually(lambda: self.run("!window.isOld && document.readyState == 'complete'"), what=url)
+        eventually(lambda: self.run("!window.isOld && document.readyState == 'complete'"), what=url)
 
     def text(self, selector="body"):
         """The element's visible text, with non-breaking spaces as plain spaces."""

@@ -80,6 +80,7 @@ def test_page_offers_only_what_the_role_allows(fleet, browser, tmp_path):
     gateway = fleet.start_gateway(MILLRACE_API_KEY_FILE=keys)
     bearer = {"Authorization": "Bearer ann"}
     job = fleet.submit("spin", seconds=0, gateway=gateway, headers=bearer)
+    fleet.wait_end(job)
     offered = {"ann": (False, True, False), "rita": (True, False, False), "adam": (True, True, True)}
     for name, (sees_all, may_change, may_pause) in offered.items():
         browser.open(f"{gateway.url}/#/")
@@ -89,6 +90,7 @@ def test_page_offers_only_what_the_role_allows(fleet, browser, tmp_path):
         browser.sees(f"Signed in as {name}")
         browser.sees("RabbitMQ and Redis are healthy.")
         assert browser.has("nav", "Workers") == browser.has("nav", "Dead messages") == sees_all
+        browser.sees("hash", ".kinds")
         assert browser.has("nav", "Try it") == may_change and browser.has("button", "Pause") == may_pause
         browser.open(f"{gateway.url}/#/jobs/{job}")
         browser.sees("Sent by")
@@ -470,7 +472,7 @@ def test_running_view_lists_jobs_by_slot(fleet, browser, home):
 
 def test_utilisation_band_counts_a_shared_slot_once(fleet, browser, home):
     store, names = fleet.servers.store(), [f"copy-{i}" for i in range(25)]
-    worker = fleet.stats()["workers"][0] | {"kinds": ["hash"], "slots": 2, "busy": 1}
+    worker = eventually(lambda: fleet.stats()["workers"])[0] | {"kinds": ["hash"], "slots": 2, "busy": 1}
     jobs = [{"slot": 0, "id": f"00000000-0000-0000-0000-{i:012}", "kind": "hash", "since": worker["started"]}
             for i in range(17)]
     is_half_full = """(() => {
