@@ -40,7 +40,7 @@ _PREFIXES = [ROOT] if IS_INSTALLED else [sys.prefix] if os.path.isdir(os.path.jo
 SERVER_FOLDERS = [os.path.join(prefix, name) for prefix in _PREFIXES for name in ("lib/rabbitmq/sbin", "bin")]
 
 # As the user's shell has it, before `activate`.
-IS_ON_PATH = os.path.realpath(PROGRAMS) in map(os.path.realpath, os.get_exec_path())
+IS_ON_PATH = os.path.realpath(PROGRAMS) in [os.path.realpath(folder) for folder in os.get_exec_path()]
 
 
 def activate() -> None:

@@ -128,17 +128,22 @@ class Supervisor:
         self._pool = Pool(self._folder, worker, options.workers[0], options.workers[1], options.slots,
                           options.stabilise)
         self._pool.grow_to(options.workers[0])
+        self._wait_until(self._are_workers_ready, READY_SECONDS, "the gateway and the workers")
+        self._wait_until(self._are_workers_listed, SETTLE_SECONDS, None)
         self._wait_until(self._is_ready, READY_SECONDS, "the gateway and the workers")
         self._wait_until(self._is_settled, SETTLE_SECONDS, None)
 
     def _is_ready(self):
-        return all(worker.is_ready() for worker in self._pool.workers) and self._get("/readyz") is not None
+        return self._are_workers_ready() and self._get("/readyz") is not None
 
     def _is_settled(self):
-        return all(server.is_settled() for server in self._servers) and self._are_workers_listed()
+        return all(server.is_settled() for server in self._servers)
+
+    def _are_workers_ready(self):
+        return all(worker.is_ready() for worker in self._pool.workers)
 
     def _are_workers_listed(self):
-        """Until then the gateway accepts jobs of any size."""
+        """Until then the gateway accepts jobs of any size. It caches the list at /readyz, so that is asked later."""
         listed = {worker["pid"] for worker in (self._get("/stats") or {}).get("workers", ())}
         return all(worker.pid in listed for worker in self._pool.workers)
 

@@ -79,7 +79,7 @@ static void read_hierarchy(const struct controller *c, const char *root, char *l
     char               *path = line, *controllers;
 
     line[strcspn(line, "\n")] = '\0';
-    strsep(&path, ":");
+    (void)strsep(&path, ":"); /* the hierarchy's number */
     controllers = strsep(&path, ":");
     if (!path)
         return;

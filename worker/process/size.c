@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* size.c - compares the settings with the machine. An excess is no error, because jobs rarely all reach their limits. */
+/* size.c - compares the settings with the machine. An excess is no error: jobs rarely all reach their limits. */
 #include "worker/process/size.h"
 
 #include <sys/resource.h>

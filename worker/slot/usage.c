@@ -86,8 +86,8 @@ void account_slots(struct slot *s)
     if (!job || !job->options[JOB_OPTION_sender])
         return;
     if (attempt_kind(s)->runs_programs)
-        slots = job_options_slots(job->options[JOB_OPTION_cores], job->options[JOB_OPTION_memory],
-                                  s->worker->slot_bytes);
+        slots =
+            job_options_slots(job->options[JOB_OPTION_cores], job->options[JOB_OPTION_memory], s->worker->slot_bytes);
     simd_share_time(s);
     s->held_ms = mono_ms() - s->claimed_ms - (int64_t)s->others_ms;
     store_tally(s->worker->store, job->options[JOB_OPTION_sender], USE_SLOT_MS, (s->held_ms - before_ms) * slots);

@@ -56,9 +56,10 @@ def shell(home, prefix):
 
 
 def test_a_job_that_needs_more_than_the_machine_is_refused_with_a_size_that_fits(shell):
-    eventually(lambda: "slot_memory" in shell("millrace stats --json").stdout)
-    assert f"up to cores={machine.cpus()}." in shell(f"millrace run -p cores={machine.cpus() + 1} -- true").stderr
-    refusal = shell(f"millrace run -p memory={machine.memory()} -- true").stderr
+    def refusal_of(size):
+        return eventually(lambda: re.search("400 .*", shell(f"millrace submit run arg=true delay=1h {size}").stderr))[0]
+    assert f"up to cores={machine.cpus()}." in refusal_of(f"cores={machine.cpus() + 1}")
+    refusal = refusal_of(f"memory={machine.memory()}")
     cores, memory = re.search(r"up to (cores=\d+) and (memory=\w+),.* --memory", refusal).groups()
     assert 0.8 < int(shell(f"millrace run -p {cores} -p {memory} -- {LIMIT}").stdout) / machine.memory() < 1
 
@@ -96,7 +97,7 @@ def test_the_build_folder_starts_the_workers_that_the_flags_ask_for(servers, tmp
         local.end()
 
 
-@pytest.mark.parametrize("verb", ["up", "down"])
+@pytest.mark.parametrize("verb", ["up", "down", "join"])
 def test_the_client_and_the_launcher_have_the_same_flags(verb):
     def flags(done):
         return set(re.findall(r"^ {2,6}(--[a-z-]+)", done.stdout, re.MULTILINE))
