@@ -103,8 +103,9 @@ def test_up__a_job_is_computed_and_its_result_is_right(steady):
 
 @inspects_processes
 def test_up__everything_listens_on_loopback_alone(steady):
-    addresses = {connection.laddr.ip for process in steady.everyone()
-                 for connection in process.connections() if connection.status == psutil.CONN_LISTEN}
+    pids = {process.pid for process in steady.everyone()}  # helpers among them may end at any time
+    addresses = {each.laddr.ip for each in psutil.net_connections()
+                 if each.pid in pids and each.status == psutil.CONN_LISTEN}
     assert addresses and addresses <= {"127.0.0.1", "::1"}
 
 
