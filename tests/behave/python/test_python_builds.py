@@ -4,6 +4,7 @@ import importlib
 import importlib.metadata
 import pathlib
 import subprocess
+import sysconfig
 from concurrent.futures import ThreadPoolExecutor
 
 import builds
@@ -19,6 +20,8 @@ pytestmark = builds.needs_uv
 def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
     fleet = builds.start_gateway(standing_servers, make_standing_fleet, tmp_path_factory.mktemp("builder"))
     fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=2)
+    eventually(lambda: all(one["variants"] for one in fleet.call("GET", "/environments").json()["environments"]
+                           if "python" in one["interpreter"].rpartition("/")[2]), 60)
     with fleet.public, fleet.private:
         yield fleet
 
@@ -89,8 +92,8 @@ def test_a_missing_module_is_to_be_added_to_the_list():
 def lose_packages(fleet, text):
     """Removes what the fleet has of this list's build, as happens a day after its last use."""
     with millrace.Client() as client:
-        client.job(client.call("POST", "/jobs/run", text, build="requirements", env="python3", reuse=1).json()["id"]
-                   ).delete_result()
+        client.job(client.call("POST", "/jobs/run", text, build="requirements", env="python3", reuse=1,
+                               abi=sysconfig.get_config_var("SOABI")).json()["id"]).delete_result()
     for path in pathlib.Path(fleet.blob_dir).rglob("*"):
         if path.is_file():
             path.unlink()

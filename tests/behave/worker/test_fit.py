@@ -249,7 +249,7 @@ with millrace.Executor(env=sys.argv[1] or None) as pool:
 
 @pytest.mark.part("systems")
 @pytest.mark.skipif(not conda.is_available(), reason="no micromamba")
-def test_functions_run_on_the_workers_with_their_python(fleet):
+def test_functions_run_on_the_workers_with_their_python(fleet, capfd):
     other_python = (conda.install("python") / "bin/python3").resolve()
     others = [start(fleet, {"py": {"interpreter": str(other_python)}}) for _ in range(2)]
     own = start(fleet)
@@ -259,6 +259,7 @@ def test_functions_run_on_the_workers_with_their_python(fleet):
             "PYTHONPATH": f"{REPOSITORY}/clients/python", "MILLRACE_URL": fleet.gateways[0].url, "MILLRACE_API_KEY": "one"})
     eventually(lambda: any(worker.events("job-passed-on") for worker in others))
     assert not fleet.events("job-failed")
+    assert "this worker has" not in "".join(capfd.readouterr())
     for_older = fleet.call("GET", "/environments", headers={"User-Agent": "millrace-python"}).json()["environments"]
     assert [bool(one["versions"]) for one in for_older if one["name"] == "py"] == [False, True, True, False]
 

@@ -24,7 +24,8 @@ FOREIGN = {"Origin": "https://elsewhere.example"}
 LARGE = bytes(300_000)  # too large for an AMQP message
 
 # Fields that appear only after failures which a test of a whole fleet cannot cause in reasonable time.
-RARE = {"Verified.unchecked", "Ready.unconfirmed", "Ready.warnings", "Job.next_attempt_at", "Job.resumed_from",
+RARE = {"Job.abi",  # needs a builder
+        "Verified.unchecked", "Ready.unconfirmed", "Ready.warnings", "Job.next_attempt_at", "Job.resumed_from",
         "AuditException.kind", "AuditException.suspected", "Why.until", "Why.tiles", "JobResult.output",
         "Job.process", "Ready.store_needs", "Job.warning", "JobResult.warning", "JobAnswer.warning"}
 # These need an S3 server, and have a test of their own.
@@ -88,7 +89,7 @@ def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
     keys.write_text(f"ann:{hashlib.sha256(b'secret').hexdigest()}\n")
     environments = folder / "environments.json"
     environments.write_text(json.dumps({"sh": {"interpreter": "/bin/sh"},
-                                        "theirs": {"interpreter": "/bin/sh", "keys": []}}))
+                                        "theirs": {"interpreter": "/usr/bin/python3", "keys": []}}))
     fleet = make_standing_fleet(standing_servers, MILLRACE_COMMANDS_FILE=commands,
                                 MILLRACE_ENVIRONMENTS_FILE=environments, MILLRACE_PROGRAM_KEY_FILE=keys,
                                 MILLRACE_CALLBACK_HOSTS="127.0.0.1")
@@ -451,6 +452,7 @@ def program_calls(client):
     first, again = (client("POST", "/jobs/run", 202, query="arg=rev&reuse=1", data=b"y").json() for _ in range(2))
     assert again["id"] == first["id"] and again["reused"]
     worker = client.fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=2)
+    eventually(lambda: client("GET", "/environments", 200).json()["environments"][1]["variants"], 60)
     client.end(client.submit("/jobs/run", "arg=ls&arg={in}", None, files=parts))  # after submit_calls()' jobs
     client("GET", "/jobs/{id}", 200, client.end(first["id"]))
     echoed = client.end(client.submit("/jobs/run", "arg=cat", archive({"share/a": "1"})))

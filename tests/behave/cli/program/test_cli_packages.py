@@ -52,7 +52,8 @@ def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
         fleet.index = index
         fleet.start_gateway()
         fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=2)
-        eventually(lambda: fleet.call("GET", "/environments").json()["environments"][2]["platform"], 60)
+        eventually(lambda: all(one["variants"] for one in fleet.call("GET", "/environments").json()["environments"]
+                               if "python" in one["interpreter"].rpartition("/")[2]), 60)
         yield fleet
 
 
