@@ -250,7 +250,9 @@ with millrace.Executor(env=sys.argv[1] or None) as pool:
 @pytest.mark.part("systems")
 @pytest.mark.skipif(not conda.is_available(), reason="no micromamba")
 def test_functions_run_on_the_workers_with_their_python(fleet, capfd):
-    other_python = (conda.install("python") / "bin/python3").resolve()
+    if not (conda.HOME / "python/bin/python3").exists():
+        conda.install("python")
+    other_python = (conda.HOME / "python/bin/python3").resolve()
     others = [start(fleet, {"py": {"interpreter": str(other_python)}}) for _ in range(2)]
     own = start(fleet)
     eventually(lambda: len(variants(fleet)) == 2, 60)
