@@ -258,7 +258,8 @@ def test_functions_run_on_the_workers_with_their_python(fleet, capfd):
     eventually(lambda: len(variants(fleet)) == 2, 60)
     for name in "", "py":
         subprocess.run([sys.executable, "-c", CALLS, name], check=True, timeout=300, cwd=fleet.folder, env={
-            "PYTHONPATH": f"{REPOSITORY}/clients/python", "MILLRACE_URL": fleet.gateways[0].url, "MILLRACE_API_KEY": "one"})
+            "PYTHONPATH": f"{REPOSITORY}/clients/python", "MILLRACE_URL": fleet.gateways[0].url,
+            "MILLRACE_API_KEY": "one"})
     eventually(lambda: any(worker.events("job-passed-on") for worker in others))
     assert not fleet.events("job-failed")
     assert "this worker has" not in "".join(capfd.readouterr())
