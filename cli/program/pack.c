@@ -250,7 +250,7 @@ static enum err add_path(struct packing *p, const char *path, char *name)
     if (stat(path, &s))
         e = io_error(p, path);
     else if (is_fleet_secret(path, &s, false))
-        e = fault_set(p->why, ERR_PARAM, "%.300s has a secret of a fleet, which is never sent; leave it out", path);
+        e = fault_set(p->why, ERR_PARAM, SECRET_REFUSAL, path);
     else if (S_ISREG(s.st_mode)) /* a file named explicitly overrides .gitignore */
         e = add_file(p, path, name, &s);
     else if (S_ISDIR(s.st_mode))

@@ -3,6 +3,7 @@
 #include "cli/program/secrets.h"
 
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -11,7 +12,7 @@
 #include "common/str.h"
 
 #define HEAD_BYTES 1024
-#define FILE_BYTES_MAX (128 << 10)
+#define USUAL_NAMES "@(*token|*key|*curlrc)"
 #define DIGITS_MIN 24
 #define BASE64 "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 
@@ -22,15 +23,12 @@ static const struct {
 } places[] = {{"password", "."}, {"worker-key", "."},     {"environments.json", "."}, {"rabbitmq", "."},
               {"redis", "."},    {"authority.key", ".."}, {"gateway.key", ".."}};
 
-static bool has_secret_text(const char *path)
+bool has_secret_text(int fd)
 {
     char    head[HEAD_BYTES + 1];
-    int     fd = open(path, O_RDONLY | O_CLOEXEC);
-    ssize_t got = fd < 0 ? 0 : read(fd, head, HEAD_BYTES);
+    ssize_t got = pread(fd, head, HEAD_BYTES, 0);
     size_t  len = 0;
 
-    if (fd >= 0)
-        close(fd);
     for (ssize_t i = 0; i < got; i++)
         if (head[i]) /* UTF-16 */
             head[len++] = head[i];
@@ -40,6 +38,16 @@ static bool has_secret_text(const char *path)
             if (strspn(at + strlen(prefixes[i]), BASE64) >= DIGITS_MIN)
                 return true;
     return false;
+}
+
+static bool is_secret_with_usual_name(const char *path)
+{
+    int  fd = fnmatch(USUAL_NAMES, basename(path), FNM_EXTMATCH) ? -1 : open(path, O_RDONLY | O_CLOEXEC);
+    bool is_secret = fd >= 0 && has_secret_text(fd);
+
+    if (fd >= 0)
+        close(fd);
+    return is_secret;
 }
 
 static bool is_secret_place(const char *path)
@@ -73,5 +81,5 @@ static bool leads_into_secret_place(const char *path)
 bool is_fleet_secret(const char *path, const struct stat *target, bool is_entry)
 {
     return (is_entry ? is_secret_place(path) : leads_into_secret_place(path)) ||
-           (S_ISREG(target->st_mode) && target->st_size <= FILE_BYTES_MAX && has_secret_text(path));
+           (S_ISREG(target->st_mode) && is_secret_with_usual_name(path));
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/program/secrets.h"
 #include "common/sys/io.h"
 #include "common/sys/tar.h"
 
@@ -41,7 +42,7 @@ static enum err begin_entry(struct tar_stream *s, struct fault *why)
     if (s->fd < 0)
         return fail(file, errno, why);
     s->open = file;
-    return e;
+    return has_secret_text(s->fd) ? fault_set(why, ERR_IO, SECRET_REFUSAL, file->path) : e;
 }
 
 static enum err end_file(struct tar_stream *s, struct fault *why)

@@ -19,7 +19,7 @@ struct tar_stream {
 };
 
 /* Reads exactly the next len bytes; file_list_tar_bytes has their total. ERR_IO, also if a file of data has changed
- * since it was listed. A file of the program, such as a log, may have grown. */
+ * since it was listed, or if a file has a token. A file of the program, such as a log, may have grown. */
 enum err tar_stream_read(struct tar_stream *stream, char *out, size_t len, struct fault *why) MUST_CHECK;
 
 /* Frees everything. Another read starts at the beginning. */

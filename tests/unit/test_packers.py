@@ -143,16 +143,32 @@ def test_the_secrets_of_a_fleet_are_never_sent(pack):
     make("password link@d/redis/password.conf d/lock d/state.json d/ready/ d/rabbitmq/cookie d/redis/password.conf "
          "d/password d/tls/authority.key d/tls/authority.pem".split(), {})
     token = "millrace-token-" + "eJ" * 400
-    Path("a.txt").write_text(token)
-    Path("b.txt").write_text(f"# the lab\n{token}", "utf-16")
+    Path("a.token").write_text(token)
+    Path("b-token").write_text(f"# the lab\n{token}", "utf-16")
     Path("key").write_text("millrace-owner-" + "0" * 64)
-    Path("notes").write_text("it starts with millrace-token-, as you see in the file")
+    Path("no-token").write_text("it starts with millrace-token-, as you see in the file")
     packed, notice = pack(["."])
-    assert listing(packed) == "d/lock d/ready/ d/state.json d/tls/authority.pem notes password".split()
-    assert notice == "left out of the program: 8 secrets of a fleet, never sent (a.txt, b.txt, d/password, ...)"
-    for named in "a.txt", "link", "d/rabbitmq", "d/rabbitmq/cookie":
+    assert listing(packed) == "d/lock d/ready/ d/state.json d/tls/authority.pem no-token password".split()
+    assert notice == "left out of the program: 8 secrets of a fleet, never sent (a.token, b-token, d/password, ...)"
+    for named in "a.token", "link", "d/rabbitmq", "d/rabbitmq/cookie":
         with pytest.raises(RefusedError, match="secret of a fleet"):
             pack([named])
+
+
+@pytest.mark.parametrize("name", ["notes.txt", "data/7.csv"])
+def test_a_token_under_another_name_is_refused_in_the_program_and_in_data(pack, name):
+    make_sized({"notes.txt": 1, "data/#.csv": (30, 100)})
+    with open(name, "r+b") as file:
+        file.write(b"millrace-token-" + b"eJ" * 400)
+    with pytest.raises(RefusedError, match=f"{name} has a secret of a fleet"):
+        pack(["."], LIMITS)
+
+
+def test_the_copy_of_millrace_in_an_archive_can_be_imported(tmp_path, monkeypatch):
+    monkeypatch.setattr(program, "_compiled", lambda *_: b"")
+    packed = program.archive((), [program.PACKAGE], Data(split.Limits()))
+    subprocess.run(["tar", "-x"], input=packed, cwd=tmp_path, check=True)
+    subprocess.run([sys.executable, "-ESc", "from millrace import *"], cwd=tmp_path, check=True)
 
 
 def test_an_ignored_venv_is_counted_only_if_it_was_named(pack):

@@ -171,7 +171,7 @@ def test_no_job_argument_or_log_has_a_secret(lab, desk, prefix):
 
 def test_a_client_sends_no_secret_of_the_real_data_folder(desk, node):
     node.start(JOIN).wait_for("joined")
-    done = desk.try_sh(f"""set -e; mkdir project; cp -r .config project; cp {DATA}/token project/notes.txt
+    done = desk.try_sh(f"""set -e; mkdir project; cp -r .config project; cp {DATA}/token project/lab.token
         tar -c --exclude blobs --exclude data --exclude appendonlydir --exclude log {DATA} | tar -x -C project
         cd project; millrace run --with . -- grep -rah '' .""")
     assert "secrets of a fleet, never sent" in done.stderr

@@ -15,6 +15,7 @@ from pathlib import Path
 
 from .._http.body import BLOCK_BYTES, Body
 from ..packer import cache_folder
+from ..packer.fleet_secrets import refuse_secret_text
 from ..progress import Progress
 from .split import BLOCK, END_BYTES, File, Stamp
 
@@ -23,7 +24,7 @@ COARSE_TICK_SECONDS = 2.04  # of a file system that stores no fractions; FAT has
 
 
 class DataArchive(Body):
-    """Reading raises OSError, or ValueError if a file has changed since it was listed.
+    """Reading raises OSError, or ValueError if a file has changed since it was listed, or has a token.
 
     id        the SHA-256 of the tar; None if it has to be computed
     progress  moves while the tar is read
@@ -83,6 +84,8 @@ class DataArchive(Body):
             yield member.tobuf(tarfile.GNU_FORMAT)
             with open(file.path, "rb", buffering=0) as opened:
                 while left and (piece := opened.read(min(left, BLOCK_BYTES))):
+                    if left == member.size:
+                        refuse_secret_text(file.path, piece)
                     left -= len(piece)
                     yield piece
             if left or Stamp.of(file.path) != file.stamp:

@@ -14,7 +14,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path, PurePath
 
 from ..packer import ignore
-from ..packer.fleet_secrets import is_fleet_secret
+from ..packer.fleet_secrets import NEVER_SENT, is_fleet_secret
 from .split import ENTRIES_MAX, PARTS_MAX
 
 FILES_MAX = (PARTS_MAX + 1) * ENTRIES_MAX
@@ -84,7 +84,7 @@ class Selection:
         for path in sorted(paths):
             name = name_of(path)
             if is_fleet_secret(path, is_entry=False):
-                raise ValueError(f"{path} has a secret of a fleet, which is never sent; leave it out")
+                raise ValueError(f"{path} {NEVER_SENT}")
             if path.is_dir():
                 name = posixpath.join(name, "")
                 rules = [] if path.parts else ignore.read_above(here := Path.cwd(), ignore.repository_of(here) or here)

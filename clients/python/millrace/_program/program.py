@@ -24,6 +24,7 @@ import warnings
 from collections.abc import Collection, Iterable
 from pathlib import Path
 
+from ..packer.fleet_secrets import refuse_secret_text
 from . import split
 from .data import Data
 from .data_archive import DataArchive
@@ -31,8 +32,8 @@ from .files import Selection
 
 PACKAGE = Path(__file__).parents[1]  # it counts as an own module if it is on PYTHONPATH
 RUNNER = "millrace_call.py"
-# Every job would have to copy these files. `import millrace` needs the three exceptions.
-CLIENT_ONLY = re.compile(r"millrace/(README\.md|packer/(?!(__init__|encoding|ignore)\.py))")
+# Every job would have to copy these files. `import millrace` needs the four exceptions.
+CLIENT_ONLY = re.compile(r"millrace/(README\.md|packer/(?!(__init__|encoding|fleet_secrets|ignore)\.py))")
 # Later marshal versions depend on reference counts, so the same source could give different bytes in another process.
 # Python 3.14 needs them anyway, for its new constants.
 MARSHAL_VERSION = 2 if sys.version_info < (3, 14) else marshal.version
@@ -197,6 +198,7 @@ def _add_path(tar: tarfile.TarFile, name: str, path: Path, mtime: int, *, is_cod
         _add_folder(tar, name)
         return
     data = path.read_bytes()
+    refuse_secret_text(path, data)
     _add(tar, name, data, 0o755 if path.stat().st_mode & stat.S_IXUSR else 0o644, mtime)
     if is_code and name.endswith(".py") and (code := _compiled(data, name, path if is_runtime else None)):
         _add(tar, _cache_name(name), code, 0o644, mtime)
