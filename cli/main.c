@@ -33,36 +33,39 @@ static const char *variable(const char *name, const char *fallback)
 
 static enum outcome connect_gateway(struct cli *cli)
 {
-    const char        *ca_file = variable("MILLRACE_TLS_GATEWAY_CA_FILE", variable("MILLRACE_TLS_CA_FILE", NULL));
-    char              *text = NULL, *authority, *secure_url = NULL;
-    struct http_config config = {.patience = &cli->patience};
-    struct fault       why;
-    enum outcome       o;
+    const char         *ca_file = variable("MILLRACE_TLS_GATEWAY_CA_FILE", variable("MILLRACE_TLS_CA_FILE", NULL));
+    char               *text = NULL, *secure_url = NULL;
+    struct local_access local = {0};
+    struct http_config  config = {.patience = &cli->patience};
+    struct fault        why;
+    enum outcome        o;
 
     config.url = line_text(&cli->line, OPTION_URL, variable("MILLRACE_URL", "http://127.0.0.1:8080"));
     config.key = line_text(&cli->line, OPTION_KEY, variable("MILLRACE_API_KEY", NULL));
     config.ca_file = line_text(&cli->line, OPTION_CACERT, ca_file);
     config.proxy = variable("MILLRACE_PROXY", NULL);
     config.key_source = line_has(&cli->line, OPTION_KEY) ? "--key" : "MILLRACE_API_KEY";
-    if (!config.key && !config.proxy) { /* the key of this machine must not leave it */
-        config.key = text = local_key(config.url);
-        config.key_source = "the file that `up` wrote into ~/.config/millrace";
-    }
     cli->patience.fixed_ms = line_count(&cli->line, OPTION_PATIENCE, -1) * 1000;
     cli->patience.is_terminal = isatty(STDERR_FILENO);
-    if (config.key && !text && config.key[0] == '@') {
+    if (config.key && config.key[0] == '@') {
         if (textfile_read_key(config.key + 1, &text, &why))
             return give_up(EXIT_LOCAL, "the file of the key, %s", why.detail);
         config.key = text;
     }
-    authority = config.proxy ? NULL : local_authority(config.url);
-    if (authority)
+    if (!config.proxy) /* the key of this machine must not leave it */
+        local = local_access(config.url);
+    if (!config.key && !config.proxy) {
+        config.key = local.key;
+        config.key_source = "the file that `up` wrote into ~/.config/millrace";
+    }
+    if (local.authority)
         config.url = secure_url = xprintf("https%s", strchr(config.url, ':'));
     if (!config.ca_file)
-        config.ca_file = authority;
+        config.ca_file = local.authority;
     o = http_new(&config, &cli->http, &why);
     free(secure_url);
-    free(authority);
+    free(local.authority);
+    free(local.key);
     free(text);
     return o ? give_up(o, "%s", why.detail) : EXIT_OK;
 }

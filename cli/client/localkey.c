@@ -3,9 +3,13 @@
 #include "cli/client/localkey.h"
 
 #include <stdbool.h>
+#include <stddef.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include "common/str.h"
@@ -61,15 +65,38 @@ static char *local_file(const char *url, const char *extension)
     return NULL;
 }
 
-char *local_key(const char *url)
+/* The supervisor of a shared fleet holds an abstract socket, which is visible only where its loopback is. */
+static bool is_shared_here(const char *url)
 {
-    char        *path = local_file(url, "key"), *key = NULL;
-    struct fault why;
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    char              *name = address.sun_path + 1;
+    size_t             len = 0;
+    const char        *port = port_of(url, &len);
+    int                fd = port ? socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0) : -1;
+    bool               is_bound;
 
-    if (path && textfile_read_key(path, &key, &why))
-        key = NULL;
-    free(path);
-    return key;
+    if (fd < 0)
+        return false;
+    snprintf(name, sizeof address.sun_path - 1, "millrace-shared-%.*s", (int)len, port);
+    len = offsetof(struct sockaddr_un, sun_path) + 1 + strlen(name);
+    is_bound = connect(fd, (struct sockaddr *)&address, (socklen_t)len) == 0;
+    close(fd);
+    return is_bound;
 }
 
-char *local_authority(const char *url) { return local_file(url, "pem"); }
+struct local_access local_access(const char *url)
+{
+    struct local_access found = {0};
+    char               *path = local_file(url, "key");
+    struct fault        why;
+
+    if (path && textfile_read_key(path, &found.key, &why))
+        found.key = NULL;
+    free(path);
+    found.authority = local_file(url, "pem");
+    if (!found.authority || is_shared_here(url))
+        return found;
+    free(found.key);
+    free(found.authority);
+    return (struct local_access){0};
+}

@@ -6,10 +6,13 @@
 #ifndef MILLRACE_CLI_LOCALKEY_H
 #define MILLRACE_CLI_LOCALKEY_H
 
-/* Returns the key for the gateway at url; owned. NULL if the gateway is remote or has no key file. */
-char *local_key(const char *url);
+/* Both are owned, and may be NULL. */
+struct local_access {
+    char *key;
+    char *authority; /* the path of PORT.pem, if the fleet is shared and so serves only HTTPS */
+};
 
-/* Returns the path of PORT.pem beside the key; owned. NULL unless that fleet is shared, and so serves only HTTPS. */
-char *local_authority(const char *url);
+/* Finds nothing for a remote gateway, nor if the files are of a shared fleet that was killed or is on another host. */
+struct local_access local_access(const char *url);
 
 #endif

@@ -135,7 +135,7 @@ class Folder:
         self.state.setdefault("node", self._node_of_data() or f"millrace-{secrets.token_hex(4)}@localhost")
         ports = self.state.setdefault("ports", {})
         for name in ("epmd", "amqp", "dist", "redis"):
-            if name not in ports or not process.port_is_free(ports[name]) or not _reserve(ports[name]):
+            if name not in ports or not process.port_is_free(ports[name]) or not reserve(ports[name]):
                 ports[name] = free_port(taken=ports.values())
 
     def _node_of_data(self):
@@ -162,16 +162,16 @@ def free_port(taken=()):
     """Nobody else who asks here is given it while this process lives: it may take seconds until somebody listens there."""
     for _ in range(1000):
         port = random.choice(PORTS)
-        if port not in taken and process.port_is_free(port) and _reserve(port):
+        if port not in taken and process.port_is_free(port) and reserve(port):
             return port
     raise Refused(f"no free port between {PORTS.start} and {PORTS.stop}")
 
 
-def _reserve(port):
+def reserve(port, purpose="port"):
     """By an abstract name, which the kernel forgets with the process, and keeps for each network apart as it does ports."""
     reservation = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
     try:
-        reservation.bind(f"\0millrace-port-{port}")
+        reservation.bind(f"\0millrace-{purpose}-{port}")
     except OSError:
         reservation.close()
         return False

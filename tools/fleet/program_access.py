@@ -138,6 +138,6 @@ def forget(port: int, environ: Mapping[str, str]) -> None:
 
 
 def forget_shared(port: int, environ: Mapping[str, str]) -> None:
-    """Deletes what a killed shared fleet has left, with which the clients would still use HTTPS."""
+    """Deletes what a killed shared fleet has left, beside which the clients would ignore a new key."""
     if (path := key_path(port, environ)) and os.path.exists(Path(path).with_suffix(".pem")):
         forget(port, environ)

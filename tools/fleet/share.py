@@ -23,7 +23,7 @@ import struct
 from pathlib import Path
 
 from fleet import authority, exposure, layout, lists, process, program_access, token_file
-from fleet.folder import Folder, Refused, free_port
+from fleet.folder import Folder, Refused, free_port, reserve
 from fleet.program_access import write_private
 from fleet.servers import Listener
 from fleet.token_file import Token, ports_of
@@ -157,6 +157,7 @@ class Share:
         write_private(file("token"), self._token)
         write_private(file("curlrc"), f'header = "Authorization: Bearer {self.owner_key}"\n'
                                       f'cacert = "{certificate.authority}"\nnoproxy = "*"\n')
+        reserve(self.port, "shared")  # without this name, the clients ignore the next files
         program_access.offer_key(self.port, os.environ, self.owner_key, certificate.authority)
         settings = {"MILLRACE_LISTEN": self._address, "MILLRACE_TLS_CA_FILE": certificate.authority,
                     "MILLRACE_TLS_CERT_FILE": certificate.path, "MILLRACE_TLS_KEY_FILE": certificate.key,

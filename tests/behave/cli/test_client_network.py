@@ -16,6 +16,8 @@ import pytest
 
 from certificates import Authority
 from cli import AWAY, USAGE, Client
+from fleet.folder import reserve
+from fleet.program_access import offer_key
 from harness import free_port
 from python_client import millrace
 
@@ -133,6 +135,17 @@ def test_the_local_key_is_not_sent_to_a_proxy(gateways, proxy, submit, tmp_path)
     key.chmod(0o600)
     submit(gateways["http"], {"MILLRACE_PROXY": f"http://{LOGIN}@{address}/", "XDG_CONFIG_HOME": str(tmp_path)})
     assert "secret" not in heads[0]
+
+
+@each_client
+def test_the_files_of_a_shared_fleet_count_only_while_it_runs_on_this_host(gateways, authority, submit, tmp_path):
+    ports = {scheme: urlsplit(url).port for scheme, url in gateways.items()}
+    env = {"XDG_CONFIG_HOME": str(tmp_path)}
+    offer_key(ports["http"], env, "secret", authority.path)
+    assert submit(gateways["http"], env)
+    offer_key(ports["https"], env, "secret", authority.path)
+    reserve(ports["https"], "shared")
+    assert submit(gateways["https"].replace("https:", "http:"), env)
 
 
 @each_scheme

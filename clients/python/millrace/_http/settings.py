@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import os
 import re
+import socket
 import ssl
 from typing import NamedTuple
 from urllib.parse import unquote_to_bytes, urlsplit
@@ -78,12 +79,25 @@ def _local_file(urls: list[str], extension: str) -> str:
         return ""
     config = os.environ.get("XDG_CONFIG_HOME", "")
     folder = config if config.startswith("/") else os.path.expanduser("~/.config")
-    path = os.path.join(folder, "millrace", f"{parts.port or PORTS[parts.scheme]}.{extension}")
+    port = parts.port or PORTS[parts.scheme]
+    path, authority = (os.path.join(folder, "millrace", f"{port}.{end}") for end in (extension, "pem"))
+    if _is_private(authority) and not _is_shared_here(port):
+        return ""  # that fleet was killed, or runs on another host with this home
+    return path if _is_private(path) else ""
+
+
+def _is_private(path: str) -> bool:
     try:
         status = os.stat(path)
     except OSError:
-        return ""
-    return path if status.st_uid == os.geteuid() and not status.st_mode & 0o077 else ""
+        return False
+    return status.st_uid == os.geteuid() and not status.st_mode & 0o077
+
+
+def _is_shared_here(port: int) -> bool:
+    """The supervisor of a shared fleet holds an abstract socket, which is visible only where its loopback is."""
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as probe:
+        return probe.connect_ex(f"\0millrace-shared-{port}") == 0
 
 
 def trust(ca_file: str | None, urls: list[str]) -> ssl.SSLContext | None:
