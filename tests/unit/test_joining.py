@@ -3,6 +3,7 @@
 
 import contextlib
 import email.utils
+import errno
 import math
 import socketserver
 import ssl
@@ -17,6 +18,7 @@ import pytest
 from fleet import exposure, join, join_time, lists, reach, token_file
 from fleet.authority import Authority
 from fleet.folder import Refused
+from fleet.join_folder import private_folder
 from harness import BUILD
 
 TOKEN = token_file.Token(["127.0.0.1"], 0, "", "secret", "key", {}, {}, {}, {})
@@ -89,15 +91,29 @@ def test_the_lists_are_adapted_to_this_machine(monkeypatch, tmp_path):
     monkeypatch.setenv("PATH", str(tmp_path))
     token = TOKEN._replace(environments={"py": {"interpreter": "/none/python3.1"}, "r": {"interpreter": "/none/R"},
                                          "builder": {"uv": "/none/uv"}},
-                           commands={"sh": {"argv": ["/bin/sh"]}, "fit": {"argv": ["/none/fit"]}},
+                           commands={"sh": {"argv": ["/bin/sh"]}, "fit": {"argv": ["/none/fit"]},
+                                     "py": {"argv": ["/none/python3"]}},
                            pythons={"py": "3.1 on x86_64", "r": ""})
     warnings = []
     found = lists.environments_here(token, warnings.append)
     lists.compare_pythons(token, found, warnings.append)
     assert found == {"py": {"interpreter": f"{tmp_path}/python3"}}
-    assert lists.commands_here(token, warnings.append) == {"sh": {"argv": ["/bin/sh"]}}
-    for text, words in zip(warnings, ["py uses", "r is left", "3.1 on x86_64", "/none/fit"], strict=True):
+    assert lists.commands_here(token, warnings.append) == {"sh": {"argv": ["/bin/sh"]},
+                                                           "py": {"argv": [f"{tmp_path}/python3"]}}
+    expected = "py uses", "r is left", "uv is missing", "3.1 on x86_64", "/none/fit", "command py uses"
+    for text, words in zip(warnings, expected, strict=True):
         assert words in text
+
+
+def test_the_private_folder_needs_no_file_system_with_locks(tmp_path, monkeypatch):
+    def unsupported(*_):
+        raise OSError(errno.ENOSYS, "as on Lustre without the option flock")
+
+    monkeypatch.setattr("fcntl.flock", unsupported)
+    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
+    with private_folder() as first, private_folder() as second:
+        assert set(tmp_path.iterdir()) == {first, second}
+    assert not list(tmp_path.iterdir())
 
 
 @pytest.mark.parametrize("path", ["/usr/local/fleet/token", "/etc/ssl/certs/token", "shown/token", "uv/lib/token"])

@@ -25,7 +25,9 @@ def private_folder() -> Iterator[Path]:
                 with _locked(other):
                     _remove(other)
     path = Path(tempfile.mkdtemp(prefix=prefix))
-    with _locked(path):
+    with contextlib.ExitStack() as lock:
+        with contextlib.suppress(OSError):  # on a file system without locks, no other `join` gets one either
+            lock.enter_context(_locked(path))
         try:
             (path / SCRATCH).mkdir()
             yield path

@@ -56,6 +56,8 @@ def environments_here(token: Token, warn: Warn) -> Entries:
         if "uv" in entry:
             if adapted := builder.adapted(entry, os.environ):
                 found[name] = adapted
+            else:
+                warn("building packages from requirements is left to other workers: uv is missing, also on PATH")
         elif path := _find_python(entry["interpreter"]) if token.pythons[name] else _find(entry["interpreter"]):
             found[name] = {**entry, "interpreter": path}
             if path != entry["interpreter"]:
@@ -79,6 +81,8 @@ def commands_here(token: Token, warn: Warn) -> Entries:
         program, *arguments = entry["argv"]
         if path := _find(program):
             found[name] = {**entry, "argv": [path, *arguments]}
+            if os.path.isabs(program) and path != program:
+                warn(f"the command {name} uses {path}, since this machine lacks {program}")
         else:
             warn(f"the command {name} is left to other workers: {program} is missing, also on PATH")
     return found

@@ -44,9 +44,11 @@ RABBITMQ_CONFIG = """\
  {{ra, [{{wal_max_size_bytes, 67108864}}]}}].
 """
 RABBITMQ_SHARED = """,
-           {{loopback_users, []}}, {{auth_mechanisms, ['PLAIN']}},
+           {{auth_mechanisms, ['PLAIN']}},
            {{ssl_listeners, [{{"{address}", {port}}}]}},
            {{ssl_options, [{{certfile, {certificate}}}, {{keyfile, {key}}}, {{versions, ['tlsv1.3', 'tlsv1.2']}}]}}"""
+# Left out until the user has its new password, so that no other machine can log in with the old one.
+RABBITMQ_REMOTE_LOGIN = ", {loopback_users, []}"
 
 # Idle Erlang threads spin by default, and RabbitMQ turns that off only for the server. With all CPUs busy, a spinning
 # rabbitmqctl needs a minute.
@@ -68,7 +70,8 @@ PRELOAD = ("catch code:ensure_modules_loaded([list_to_atom(filename:rootname(Fil
 CHANGE_PASSWORD = ("{ok, User} = application:get_env(rabbit, default_user), "
                    "{ok, Password} = application:get_env(rabbit, default_pass), "
                    "ok = rabbit_auth_backend_internal:change_password(User, Password, User), "
-                   'rabbit_networking:close_all_connections("the password has changed").')
+                   'rabbit_networking:close_all_connections("the password has changed")')
+ALLOW_REMOTE_LOGIN = ", application:set_env(rabbit, loopback_users, [])"
 
 NOT_IN_PATHS = "'\"`$\\\n"  # it asks `df` for the room on its disk through a shell, and waits for ever where that fails
 
@@ -102,13 +105,17 @@ class RabbitMQ:
             env.update(_needed_plugins(server, folder.file("rabbitmq", "plugins")))
         self.epmd = Program("epmd", [_find("epmd")], env, folder.file("log", "epmd.log"))
         self.node = Program("rabbitmq", [server], env, folder.file("log", "rabbitmq.log"))
-        shared = "" if not listener else RABBITMQ_SHARED.format(
+        self._shared = "" if not listener else RABBITMQ_SHARED.format(
             address=listener.address, port=listener.port,
             certificate=relocation.erlang_term(listener.certificate.path, env).decode(),
             key=relocation.erlang_term(listener.certificate.key, env).decode())
-        _write(folder.file("rabbitmq", "advanced.config"), RABBITMQ_CONFIG.format(
-            user=user, password=password, address=address, metrics_port=metrics_port, shared=shared))
+        self._config = {"user": user, "password": password, "address": address, "metrics_port": metrics_port}
+        self._write_config(is_open=bool(listener) and not folder.has_old_password)
         _write(folder.file("rabbitmq", "enabled_plugins"), "[rabbitmq_prometheus].\n" if metrics_port else "[].\n")
+
+    def _write_config(self, is_open):
+        shared = self._shared + (RABBITMQ_REMOTE_LOGIN if is_open else "")
+        _write(self.node.env["RABBITMQ_ADVANCED_CONFIG_FILE"], RABBITMQ_CONFIG.format(**self._config, shared=shared))
 
     @staticmethod
     def _environment(folder, address):
@@ -150,10 +157,12 @@ class RabbitMQ:
     def change_password(self):
         """Of a broker whose data are older than the password. Takes some seconds."""
         tool = os.path.join(os.path.dirname(self.node.argv[0]), "rabbitmqctl")
-        done = subprocess.run([tool, "-q", "eval", CHANGE_PASSWORD], env=self.node.env, check=False,
+        code = f"{CHANGE_PASSWORD}{ALLOW_REMOTE_LOGIN if self._shared else ''}."
+        done = subprocess.run([tool, "-q", "eval", code], env=self.node.env, check=False,
                               capture_output=True, text=True, stdin=subprocess.DEVNULL)
         if done.returncode:
             raise Refused(f"RabbitMQ does not take a new password: {done.stderr.strip() or done.stdout.strip()}")
+        self._write_config(is_open=bool(self._shared))
 
     def is_settled(self):
         return not self.unsaved_queues()

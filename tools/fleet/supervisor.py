@@ -89,6 +89,8 @@ class Supervisor:
         settings.refuse_unknown()
         if self._options.tls and os.environ.get("MILLRACE_TLS_CERT_FILE"):
             raise Refused("MILLRACE_TLS_CERT_FILE names a certificate: --tls would make another one")
+        if self._options.new_token and "MILLRACE_AMQP_URL" in os.environ:
+            raise Refused("--new-token must give the folder's own RabbitMQ a new password; unset MILLRACE_AMQP_URL")
         for program in ("millrace-api", "millrace-worker"):
             layout.program(program)
         port = self._options.port

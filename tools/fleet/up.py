@@ -37,7 +37,7 @@ def _up(options: argparse.Namespace) -> int:
     options.worker_settings = _worker_size(options)
     options.slots = int(options.worker_settings["MILLRACE_SLOTS"])
     if options.workers[1]:
-        one_owner = options.one_owner or layout.IS_RUN_SCRIPT
+        one_owner = options.one_owner or layout.IS_RUN_SCRIPT and options.share is None
         options.worker_settings |= sandbox.worker_settings(os.path.join(layout.PROGRAMS, "millrace-worker"), one_owner)
     options.data = os.path.abspath(options.data)
     if options.detach:
@@ -56,6 +56,8 @@ def _worker_size(options: argparse.Namespace) -> dict[str, str]:
     size = machine.worker_settings(options.slots, options.memory, max(1, options.workers[1]))
     if layout.IS_RUN_SCRIPT:
         size.update(MILLRACE_SLOTS=str(options.slots or machine.cpus()), MILLRACE_MEMORY_TOTAL=str(options.memory))
+        if not options.memory and "MILLRACE_MEMORY_TOTAL" not in os.environ:
+            del size["MILLRACE_MEMORY_TOTAL"]  # MILLRACE_BUILD may name an older release, which would refuse it
     return size
 
 

@@ -25,7 +25,7 @@ from wheels import make_venv, make_wheel
 
 DATA = ".millrace/fleet"
 UP = "millrace up --workers 0 --detach"
-JOIN = "millrace join --token @token"
+JOIN = "millrace join --token @~/token"
 PROXIES = dict.fromkeys(("http_proxy", "https_proxy", "HTTPS_PROXY", "ALL_PROXY"), "http://127.0.0.1:9")
 HASH = "millrace wait $(millrace submit hash iterations=1 -f /etc/hosts)"
 
@@ -139,13 +139,18 @@ def test_each_port_beyond_loopback_needs_tls_and_a_password(desk, node):
             assert_refused(desk, password)
 
 
+def connect_to_broker(desk, password):
+    tls = ssl.create_default_context(cafile=desk.home / DATA / "tls/authority.pem")
+    pika.BlockingConnection(pika.ConnectionParameters(
+        desk.address, 8081, credentials=pika.PlainCredentials("guest", password), stack_timeout=120,
+        ssl_options=pika.SSLOptions(tls, "desk")))
+
+
 def assert_refused(desk, password):
     """Call it inside a host."""
     authority = str(desk.home / DATA / "tls/authority.pem")
     with pytest.raises(pika.exceptions.ProbableAuthenticationError):
-        pika.BlockingConnection(pika.ConnectionParameters(
-            desk.address, 8081, credentials=pika.PlainCredentials("guest", password),
-            ssl_options=pika.SSLOptions(ssl.create_default_context(cafile=authority), "desk")))
+        connect_to_broker(desk, password)
     with pytest.raises(redis.RedisError, match="(?i)authentication|password"):
         redis.Redis(desk.address, 8082, password=password, ssl=True, ssl_ca_certs=authority).ping()
 
@@ -167,6 +172,16 @@ def test_no_job_argument_or_log_has_a_secret(lab, desk, prefix):
     assert joined.exit_status() == 0
     seen += lab.told + joined.output() + "".join(map(Path.read_text, (desk.home / DATA / "log").iterdir()))
     assert not [secret for secret in secrets_of(desk) if secret in seen]
+
+
+def test_without_a_sandbox_programs_run_only_with_one_owner(desk, node):
+    line = f"python3 {CHECKOUT}/tests/support/lacking.py namespaces,landlock {JOIN}"
+    careful = node.start(line).wait_for("joined").wait_for("no-rooms")
+    assert "With --one-owner" in careful.output()
+    desk.sh(HASH)
+    desk.sh("millrace sweep --name unconfined --detach -- ls ~/{1} ::: token")
+    node.start(f"{line} --one-owner").wait_for("without a sandbox")
+    assert desk.sh("millrace wait unconfined >&2; millrace results unconfined") == f"{HOME}/token\n"
 
 
 def test_a_client_sends_no_secret_of_the_real_data_folder(desk, node):
@@ -203,6 +218,7 @@ def test_secrets_in_a_folder_that_jobs_can_read_are_refused(desk, node):
     ("MILLRACE_METRICS_PORT=9000 millrace up --share", "without TLS"),
     ("MILLRACE_REDIS_URL=redis://127.0.0.1:9 millrace up --share", "own RabbitMQ and Redis"),
     ("MILLRACE_TLS_CERT_FILE=own.pem millrace up --share", "own authority"),
+    ("MILLRACE_AMQP_URL=amqp://127.0.0.1:9 millrace up --new-token", "unset MILLRACE_AMQP_URL"),
     ("millrace up --share --port 65535", "port 65536"),
 ])
 def test_a_refusal_gives_its_cause(node, line, cause):
@@ -259,8 +275,13 @@ def test_a_new_token_locks_out_the_old_one_and_brings_the_owners_lists(desk, nod
     old, password = secrets_of(desk), token_of(desk).password
     desk.write("own.json", json.dumps({"python3": {"interpreter": "/usr/bin/python3", "environment": {"OWN": "1"}}}))
     desk.write("commands.json", json.dumps({"host": {"argv": ["/usr/bin/uname", "-n"]}}))
-    desk.sh(f"millrace key new ann --append keys > ann.key && millrace down && {UP} --share=desk --new-token",
-            MILLRACE_API_KEY_FILE="keys", MILLRACE_ENVIRONMENTS_FILE="own.json", MILLRACE_COMMANDS_FILE="commands.json")
+    desk.sh("millrace key new ann --append keys > ann.key && millrace down")
+    starting = desk.start(f"{UP} --share=desk --new-token", MILLRACE_API_KEY_FILE="keys",
+                          MILLRACE_ENVIRONMENTS_FILE="own.json", MILLRACE_COMMANDS_FILE="commands.json")
+    eventually(lambda: ":8081 " in desk.run("ss", "-Hltn"), 300)
+    with inside(node), pytest.raises(pika.exceptions.AMQPConnectionError):
+        connect_to_broker(desk, password)  # which still has this password for some seconds
+    assert starting.exit_status() == 0
     assert joined.exit_status() == 1
     assert "the token is old" in joined.output()
     assert "the token is old" in refusal(node, JOIN)
