@@ -9,7 +9,7 @@ import time
 import drive
 import measure
 from bench import Options
-from fleet.authority import Authority
+from fleet.access.authority import Authority
 from fleet.folder import free_port
 from report import Report
 from rig import QUEUE_TYPES, Rig

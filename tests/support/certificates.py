@@ -12,7 +12,7 @@ import time
 
 from harness import eventually, free_port
 
-from fleet import authority
+from fleet.access import authority
 
 LOOPBACK = "DNS:localhost,IP:127.0.0.1"
 CLOCK_TICK = 0.01  # seconds by which C's time() may lag

@@ -15,10 +15,12 @@ from pathlib import Path
 
 import pytest
 
-from fleet import exposure, join, join_time, lists, reach, token_file
-from fleet.authority import Authority
+from fleet import join
+from fleet.access import exposure, token_file
+from fleet.access.authority import Authority
 from fleet.folder import Refused
-from fleet.join_folder import private_folder
+from fleet.joining import adapt, time_limit, reach
+from fleet.joining.private_folder import private_folder
 from harness import BUILD
 
 TOKEN = token_file.Token(["127.0.0.1"], 0, "", "secret", "key", {}, {}, {}, {})
@@ -95,10 +97,10 @@ def test_the_lists_are_adapted_to_this_machine(monkeypatch, tmp_path):
                                      "py": {"argv": ["/none/python3"]}},
                            pythons={"py": "3.1 on x86_64", "r": ""})
     warnings = []
-    found = lists.environments_here(token, warnings.append)
-    lists.compare_pythons(token, found, warnings.append)
+    found = adapt.environments_here(token, warnings.append)
+    adapt.compare_pythons(token, found, warnings.append)
     assert found == {"py": {"interpreter": f"{tmp_path}/python3"}}
-    assert lists.commands_here(token, warnings.append) == {"sh": {"argv": ["/bin/sh"]},
+    assert adapt.commands_here(token, warnings.append) == {"sh": {"argv": ["/bin/sh"]},
                                                            "py": {"argv": [f"{tmp_path}/python3"]}}
     expected = "py uses", "r is left", "uv is missing", "3.1 on x86_64", "/none/fit", "command py uses"
     for text, words in zip(warnings, expected, strict=True):
@@ -137,8 +139,8 @@ def test_the_worker_hands_back_its_jobs_before_the_time_ends(tmp_path, monkeypat
     for name, line in ("squeue", "$LEFT"), ("scontrol", "KillWait = $WAIT sec"):
         (tmp_path / name).write_text(f"#!/bin/sh\necho {line}\n")
         (tmp_path / name).chmod(0o755)
-    monkeypatch.setattr(join_time, "time", types.SimpleNamespace(time=lambda: 1000))
+    monkeypatch.setattr(time_limit, "time", types.SimpleNamespace(time=lambda: 1000))
     warnings = []
     environ = {} if slurm is None else {"SLURM_JOB_ID": "7", "PATH": str(tmp_path), **slurm}
-    assert join_time.plan(seconds, 30, environ, warnings.append) == expected
+    assert time_limit.plan(seconds, 30, environ, warnings.append) == expected
     assert bool(warnings) == (slurm == {})

@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""tools/fleet/builder.py: the builder that `./run up` lists. Nothing is built here."""
+"""tools/fleet/access/builder.py: the builder that `./run up` lists. Nothing is built here."""
 
 import os
 
 import pytest
 from builds import UV, needs_uv
 
-from fleet import builder
+from fleet.access import builder
 
 
 def test_without_uv_there_is_no_builder(tmp_path):

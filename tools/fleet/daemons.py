@@ -6,10 +6,11 @@ import os
 import secrets
 from collections.abc import Sequence
 
-from fleet import buckets, layout, lists, program_access, scaler, settings, share
-from fleet.authority import certify_fleet
+from fleet import layout, scaler, settings
+from fleet.access import buckets, lists, program_access, share
+from fleet.access.authority import certify_fleet
+from fleet.access.keys import KeyMirror
 from fleet.folder import Folder
-from fleet.keys import KeyMirror
 from fleet.process import Program
 from fleet.servers import RabbitMQ, Redis
 

@@ -16,12 +16,15 @@ import time
 import urllib.parse
 from pathlib import Path
 
-from fleet import exposure, flags, join_time, layout, lists, machine, reach, sandbox, settings, share, token_file
+from fleet import flags, layout, machine, sandbox, settings
+from fleet.access import exposure, lists, share, token_file
+from fleet.access.program_access import write_private
+from fleet.access.token_file import Entries, Token
 from fleet.folder import Folder, Refused
-from fleet.join_folder import SCRATCH, private_folder
-from fleet.joined_worker import JoinedWorker, warn
-from fleet.program_access import write_private
-from fleet.token_file import Entries, Token
+from fleet.joining import adapt, time_limit, reach
+from fleet.joining.private_folder import SCRATCH, private_folder
+from fleet.joining.worker import JoinedWorker, warn
+from fleet.servers import in_url
 
 # The passwords go only to the token's servers, and no port is opened on the network.
 IGNORED = ("MILLRACE_GATEWAY_URL", "MILLRACE_TLS_GATEWAY_CA_FILE", "MILLRACE_LISTEN")
@@ -58,7 +61,7 @@ def _join(options: argparse.Namespace) -> int:
     listed = _lists(token)
     _refuse_readable(token, token_path, listed[lists.ENVIRONMENTS])
     env = _settings(token, options) | sandbox.worker_settings(program, options.one_owner)
-    plan = join_time.plan(max(0, end - time.monotonic()), _grace(), os.environ, warn)
+    plan = time_limit.plan(max(0, end - time.monotonic()), _grace(), os.environ, warn)
     env["MILLRACE_GRACE_SECONDS"] = str(plan.grace_seconds)
     worker = JoinedWorker(token, plan)
     with private_folder() as folder:
@@ -114,9 +117,9 @@ def _connect(token: Token, program: str) -> Token:
 
 def _lists(token: Token) -> dict[str, Entries]:
     """By their settings. This machine's own lists replace the token's."""
-    listed = {name: lists.read(name, os.environ) if name in os.environ else adapt(token, warn)
-              for name, adapt in ((lists.ENVIRONMENTS, lists.environments_here), (lists.COMMANDS, lists.commands_here))}
-    lists.compare_pythons(token, listed[lists.ENVIRONMENTS], warn)
+    listed = {name: lists.read(name, os.environ) if name in os.environ else here(token, warn)
+              for name, here in ((lists.ENVIRONMENTS, adapt.environments_here), (lists.COMMANDS, adapt.commands_here))}
+    adapt.compare_pythons(token, listed[lists.ENVIRONMENTS], warn)
     return listed
 
 
@@ -136,7 +139,7 @@ def _grace() -> float:
 
 
 def _settings(token: Token, options: argparse.Namespace) -> dict[str, str]:
-    gateway, broker, store = (f"{reach.in_url(token.hosts[0])}:{port}"
+    gateway, broker, store = (f"{in_url(token.hosts[0])}:{port}"
                               for port in token_file.ports_of(token.port).values())
     return {"MILLRACE_LOG": "warn",
             **token.settings,

@@ -17,10 +17,9 @@ import urllib.parse
 from typing import NamedTuple
 
 from fleet import layout, machine, relocation
-from fleet.authority import Certificate
+from fleet.access.authority import Certificate
 from fleet.folder import Refused
 from fleet.process import Program
-from fleet.reach import in_url
 
 # The script behind Debian's wrapper: that one insists on the user rabbitmq.
 RABBITMQ_SERVER = ("/usr/lib/rabbitmq/bin/rabbitmq-server", "/opt/rabbitmq/sbin/rabbitmq-server")
@@ -258,6 +257,10 @@ class Redis:
 
     def is_settled(self):
         return True  # a write is in its file before it is answered
+
+
+def in_url(host: str) -> str:
+    return f"[{host}]" if ":" in host else host
 
 
 def clean_environment():

@@ -18,11 +18,12 @@ import socket
 import ssl
 import time
 
-from fleet import layout, logs, process, relocation, settings, share
+from fleet import layout, logs, process, relocation, settings
+from fleet.access import share
 from fleet.daemons import Daemons
 from fleet.folder import Refused, free_port
 from fleet.pool import Keeper, Pool
-from fleet.servers import RabbitMQ, Redis
+from fleet.servers import RabbitMQ, Redis, in_url
 
 TICK_SECONDS = 0.1
 SCALE_SECONDS = 0.5
@@ -79,8 +80,7 @@ class Supervisor:
 
     @property
     def url(self):
-        host = f"[{self._host}]" if ":" in self._host else self._host
-        return f"{'https' if self._is_secure else 'http'}://{host}:{self._options.port}"
+        return f"{'https' if self._is_secure else 'http'}://{in_url(self._host)}:{self._options.port}"
 
     # -- up ----------------------------------------------------------------
 

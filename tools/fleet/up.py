@@ -8,7 +8,8 @@ import signal
 import sys
 from collections.abc import Callable
 
-from fleet import flags, layout, machine, program_access, sandbox, share
+from fleet import flags, layout, machine, sandbox
+from fleet.access import program_access, share
 from fleet.folder import Folder, Refused
 from fleet.scaler import STABILISATION_SECONDS
 from fleet.supervisor import Supervisor

@@ -16,8 +16,8 @@ import pytest
 
 from certificates import Authority
 from cli import AWAY, USAGE, Client
+from fleet.access.program_access import offer_key
 from fleet.folder import reserve
-from fleet.program_access import offer_key
 from harness import free_port
 from python_client import millrace
 

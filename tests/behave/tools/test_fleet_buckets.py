@@ -11,7 +11,7 @@ import psutil
 import pytest
 import requests
 
-from fleet.authority import Authority
+from fleet.access.authority import Authority
 from harness import BUILD, eventually
 from local import Local, environment
 from users import inspects_processes

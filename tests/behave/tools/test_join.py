@@ -16,7 +16,7 @@ import psutil
 import pytest
 import redis
 
-from fleet import token_file
+from fleet.access import token_file
 from harness import eventually
 from lab import CHECKOUT, HOME, open_lab
 from lacking import LANDLOCK

@@ -8,8 +8,8 @@ import threading
 import pytest
 import requests
 
+from fleet.access.keys import KeyMirror
 from fleet.folder import Refused
-from fleet.keys import KeyMirror
 from harness import events_of, eventually
 from local import Local
 from callers import KeyFile

@@ -15,12 +15,13 @@ import time
 from pathlib import Path
 from typing import TextIO
 
-from fleet import lines, process, reach
+from fleet import lines, process
+from fleet.access.token_file import Token
 from fleet.folder import Refused
-from fleet.join_time import MARGIN_SECONDS, Plan
+from fleet.joining import reach
+from fleet.joining.time_limit import MARGIN_SECONDS, Plan
 from fleet.pool import EXIT_DRAINED, Keeper
 from fleet.process import Program
-from fleet.token_file import Token
 
 TICK_SECONDS = 0.1
 PROBE_SECONDS = 3

@@ -10,8 +10,8 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from fleet import layout
+from fleet.access.token_file import Entries
 from fleet.folder import Refused
-from fleet.token_file import Entries
 
 
 def refuse_readable(secrets: Mapping[str, str], environments: Entries) -> None:

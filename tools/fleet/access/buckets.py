@@ -14,8 +14,8 @@ import subprocess
 import urllib.parse
 from collections.abc import Mapping
 
+from fleet.access.program_access import write_private
 from fleet.folder import Folder
-from fleet.program_access import write_private
 
 TMPDIR = "/var/tmp"  # noqa: S108 - workers stage objects in private folders there; /tmp may be in memory
 

@@ -13,8 +13,8 @@ import secrets
 from collections.abc import Callable
 
 from fleet import layout
+from fleet.access.program_access import SENDER, write_private
 from fleet.folder import Refused
-from fleet.program_access import SENDER, write_private
 
 
 class KeyMirror:

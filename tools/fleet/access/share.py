@@ -22,11 +22,12 @@ import socket
 import struct
 from pathlib import Path
 
-from fleet import authority, exposure, layout, lists, process, program_access, token_file
+from fleet import layout, process
+from fleet.access import authority, exposure, lists, program_access, token_file
+from fleet.access.program_access import write_private
+from fleet.access.token_file import Token, ports_of
 from fleet.folder import Folder, Refused, free_port, reserve
-from fleet.program_access import write_private
 from fleet.servers import Listener
-from fleet.token_file import Token, ports_of
 
 OWN_SERVERS = "the token is for the fleet's own RabbitMQ and Redis"
 OPEN_PORT = "that port would be on the network without TLS or a key"

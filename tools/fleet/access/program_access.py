@@ -20,7 +20,7 @@ import subprocess
 from collections.abc import Mapping
 from pathlib import Path
 
-from fleet import builder
+from fleet.access import builder
 from fleet.folder import Folder
 
 MODULES = ("numpy", "cloudpickle")  # preloaded for function calls, if they are installed

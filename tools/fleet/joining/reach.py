@@ -15,8 +15,8 @@ import threading
 import time
 from typing import Any
 
+from fleet.access.token_file import COPY_AGAIN, Token, ports_of
 from fleet.folder import Refused
-from fleet.token_file import COPY_AGAIN, Token, ports_of
 
 SECONDS = 6
 PREFERENCE_SECONDS = 1  # how long a host that answers waits for those before it
@@ -28,10 +28,6 @@ OLD_TOKEN = f"the token is old (after --new-token), or from another fleet; {COPY
 
 class OldTokenError(Refused):
     """Waiting does not help."""
-
-
-def in_url(host: str) -> str:
-    return f"[{host}]" if ":" in host else host
 
 
 class Probe(threading.Thread):

@@ -1,52 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reads a shared fleet's lists of environments and commands, and adapts them to the machine that joins."""
+"""Adapts the token's lists of environments and commands to the machine that joins."""
 
-import json
 import os
 import shutil
-import subprocess
-from collections.abc import Callable, Mapping
-from typing import Any
+from collections.abc import Callable
 
-from fleet import builder, keys, program_access
-from fleet.folder import Refused
-from fleet.token_file import Entries, Token
-
-ENVIRONMENTS, COMMANDS = "MILLRACE_ENVIRONMENTS_FILE", "MILLRACE_COMMANDS_FILE"
-FIELDS = {"interpreter": str, "uv": str, "folders": list}  # those that are used before a daemon checks the list
-VERSION = "import os, sys; print('%d.%d on %s' % (sys.version_info[:2] + os.uname()[4:]))"
+from fleet.access import builder, program_access
+from fleet.access.lists import python_of
+from fleet.access.token_file import Entries, Token
 
 Warn = Callable[[str], None]
-
-
-def read(setting: str, env: Mapping[str, str]) -> Entries:
-    """The list that the setting names, or {}."""
-    path = env.get(setting, "").strip()
-    if not path:
-        return {}
-    try:
-        with open(path, "rb") as file:
-            entries = json.loads(keys.decode(file.read()).removeprefix("\ufeff"))
-    except (OSError, ValueError) as error:
-        raise Refused(f"{setting}: {error}") from None
-    if not isinstance(entries, dict) or not all(isinstance(entry, dict) for entry in entries.values()):
-        raise Refused(f"{setting}: {path} must be a JSON object of objects")
-    for name, entry in entries.items():
-        for field, wanted in FIELDS.items():
-            if not isinstance(entry.get(field, wanted()), wanted):
-                raise Refused(f"{setting}: {path}: the field {field} of {name!r} has the wrong type")
-    return entries
-
-
-def python_of(entry: Mapping[str, Any]) -> str:
-    """The version and machine type of an environment's Python; "" for another interpreter, or one that fails."""
-    if not os.path.basename(entry.get("interpreter", "")).startswith(("python", "pypy")):
-        return ""
-    try:
-        return subprocess.run([entry["interpreter"], "-ESc", VERSION], capture_output=True, text=True, check=True,
-                              timeout=program_access.PROBE_SECONDS, stdin=subprocess.DEVNULL).stdout.strip()
-    except (OSError, subprocess.SubprocessError):
-        return ""
 
 
 def environments_here(token: Token, warn: Warn) -> Entries:
