@@ -40,11 +40,11 @@ def pack_in_python(paths, limits=()):
         warnings.simplefilter("always")
         try:
             packed = program.archive(map(Path, paths), (), data)
+            for archive in data.archives:
+                packed += (tar := b"".join(archive.blocks()))
+                assert len(tar) == archive.length
         except (OSError, ValueError) as error:
             raise RefusedError(str(error)) from error
-    for archive in data.archives:
-        packed += (tar := b"".join(archive.blocks()))
-        assert len(tar) == archive.length
     return packed, "\n".join(str(one.message) for one in caught).replace("in files=", "OPTION")
 
 
