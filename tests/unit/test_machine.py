@@ -7,7 +7,7 @@ import os
 import pytest
 
 import harness  # noqa: F401 (puts tools/ on the path)
-from fleet import flags, machine
+from fleet import flags, machine, up
 
 GIB = 1 << 30
 
@@ -74,3 +74,7 @@ def test_sizes_are_written_as_for_the_daemons():
     for text in "24", "", "-1G", "1X", "300T", "1e99":
         with pytest.raises(argparse.ArgumentTypeError):
             flags.memory(text)
+
+
+def test_the_run_script_sets_nothing_that_the_programs_of_0_3_0_refuse():
+    assert up._worker_size(argparse.Namespace(slots=1, memory=0, workers=(1, 4))) == {"MILLRACE_SLOTS": "1"}
