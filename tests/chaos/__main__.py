@@ -23,6 +23,7 @@ import network  # noqa: E402
 from burst import Burst  # noqa: E402
 from faults import choose_faults, matches  # noqa: E402
 from fleet.process import adopt_orphans  # noqa: E402
+from joining_faults import other_python  # noqa: E402
 from program_faults import previous_release  # noqa: E402
 from leftovers import Leftovers  # noqa: E402
 from loads import LOADS  # noqa: E402
@@ -44,12 +45,14 @@ def main():
     faults = choose_faults(brokers, options.buckets, options.faults, options.without, options.sentinel)
     if any(fault.name.endswith("release-before") for fault in faults):
         previous_release()  # build it now rather than during a burst
+    if any(fault.name.startswith("joiner") for fault in faults):
+        other_python()  # likewise
     faulthandler.register(signal.SIGUSR1)  # SIGUSR1 prints the stack of every thread
     adopt_orphans()
     folder = tempfile.mkdtemp(prefix="millrace-chaos-")
     testbed = Testbed(folder, brokers, options.buckets, options.sentinel)
     try:
-        problems = run(testbed, options, [fault for fault in faults if testbed.has_disk or not fault.needs_disk])
+        problems = run(testbed, options, [fault for fault in faults if testbed.is_root or not fault.needs_root])
     finally:
         testbed.close()
     if problems:

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from check import LOST_SECONDS, Check
 from client import Client, Unanswered
 from harness import patience
-from program_faults import Busy
+from program_faults import Busy, Unexpected
 from ledger import Ledger
 from loads import User
 from plan import BURST_SECONDS, plan
@@ -109,4 +109,6 @@ class Burst:
                 time.sleep(planned.seconds)
         except Busy:
             return
+        except Unexpected as error:
+            self.ledger.unexpected.append(f"{planned.fault}: {error}")
         self.injected.append(InjectedFault(planned.fault, time.time()))

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from signal import SIGKILL, SIGSTOP
 from typing import Callable
 
+import joining_faults
 import link_faults
 import program_faults
 import sentinel_faults
@@ -19,7 +20,7 @@ class Fault:
     longest: float
     inject: Callable
     brokers: int = 1  # the number of brokers that the fault needs
-    needs_disk: bool = False  # needs the run's own tmpfs, which only root can mount
+    needs_root: bool = False  # for the run's own tmpfs, or for a host name
     buckets: bool | None = None  # True: only with --buckets; False: only without
     sentinel: bool | None = None  # the same for --sentinel
 
@@ -33,6 +34,9 @@ FAULTS = (
     Fault("worker-clock-jumped", 1, 2, 5, program_faults.clock_jumps("worker")),
     Fault("worker-of-release-before", 1, 3, 8, program_faults.previous_release_runs("worker"), buckets=False,
           sentinel=False),
+    Fault("joiner-drained", 3, 2, 8, joining_faults.joins(joining_faults.drained), needs_root=True),
+    Fault("joiner-cancelled", 3, 2, 10, joining_faults.joins(joining_faults.cancelled)),
+    Fault("joiner-killed", 2, 2, 10, joining_faults.joins(joining_faults.killed)),
     Fault("executor-killed", 4, 0, 0, program_faults.executor(SIGKILL)),
     Fault("executor-frozen", 1, 1, 5, program_faults.executor(SIGSTOP)),
     Fault("kept-process-killed", 3, 0, 0, program_faults.kept_process_killed),
@@ -60,7 +64,7 @@ FAULTS = (
     Fault("store-failed-over", 1, 0.2, 2, server_faults.store_failed_over, sentinel=False),
     Fault("store-replaced", 1, 6, 9, server_faults.store_replaced, sentinel=False),
     Fault("store-replay-cut", 1, 0, 0, server_faults.store_replay_cut),
-    Fault("disk-full", 1, 0.5, 4, server_faults.disk_full, needs_disk=True),
+    Fault("disk-full", 1, 0.5, 4, server_faults.disk_full, needs_root=True),
     Fault("blob-truncated", 1, 0, 0, server_faults.blob_truncated, buckets=False),
     Fault("s3-killed", 4, 0, 3, server_faults.s3_killed, buckets=True),
     Fault("s3-frozen", 3, 0.5, 9, server_faults.s3_frozen, buckets=True),

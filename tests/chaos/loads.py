@@ -165,6 +165,13 @@ def sent_program(user):
                 arg=["python3", "job.py", "{in}"])
 
 
+def trapping_script(user):
+    """A script that exits with 0 and half of its output if it gets SIGTERM. Some take two slots."""
+    text = user.name()
+    user.submit("run", b"", f"{text}\nend\n".encode().__eq__, cores=user.rng.choice((1, 1, 1, 2)),
+                arg=["sh", "-c", f"trap 'exit 0' TERM; echo {text}; sleep 1; echo end"])
+
+
 def sent_packages(user):
     """Three jobs need packages that no worker has unpacked before, and each reads all of their files."""
     text, count = user.name(), 300
@@ -318,4 +325,4 @@ LOADS = (  # function, relative frequency
     (hashes, 90), (hash_without_key, 10), (large_hash, 2), (long_hash, 0.3), (passing_hashes, 0.5),
     (product, 20), (tiles, 1), (image, 3),
     (command, 3), (followed, 30), (spin, 3), (cancelled, 2), (retried, 2), (group, 3), (files, 0.3),
-    (sent_program, 2), (sent_packages, 0.5), (python_calls, 1), (sweep, 0.5))
+    (sent_program, 2), (trapping_script, 1.5), (sent_packages, 0.5), (python_calls, 1), (sweep, 0.5))

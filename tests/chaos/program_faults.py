@@ -30,6 +30,10 @@ class Busy(Exception):
     """Every possible target of this fault is in use by another fault."""
 
 
+class Unexpected(Exception):
+    """The target did not react to the fault as it should."""
+
+
 @contextlib.contextmanager
 def exclusive(rng, targets):
     """Locks and yields a random target that no other fault is using."""

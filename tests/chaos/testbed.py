@@ -3,6 +3,9 @@
 
     client - link - gateway - link - broker, store     worker - link - broker, store
 
+Two more workers, the joiners, run only during a fault (joining_faults.py). They reach the blobs through a gateway, and
+under root each has its own host name.
+
 With --buckets each program has its own directory for blobs, and each worker a link to one of the gateways. Each gateway
 has a link to the S3 server, which the URLs that it signs for workers also lead through.
 
@@ -45,6 +48,7 @@ SETTINGS = {
     "MILLRACE_TIMEOUT_SECONDS": 60}
 WORKER_KEY = "worker"
 GRACES = (0, 5, 30)  # each worker's grace period, in seconds
+WITH_HOST_NAME = ("unshare", "--uts", "sh", "-c", 'hostname "$0" && exec "$@"')
 REPLAY_WINDOW_SECONDS = 7  # programs can replay their last 5 s of writes; this adds a margin
 WARNING = re.compile(r'"time":"([^"]+)","level":"(?:warn|error)".*?"event":(.*)}')
 LAST_WARNINGS = 4
@@ -54,8 +58,8 @@ WARNING_CHARACTERS = 200
 class Member:
     """A gateway or worker with its links."""
 
-    def __init__(self, running, own, point, on_death):
-        self.running, self.links, self.point = running, own, point
+    def __init__(self, name, running, own, point, on_death):
+        self.name, self.running, self.links, self.point = name, running, own, point
         self.usual = running.program
         self.busy = threading.Lock()
         self.deaths = []  # time.time()
@@ -87,7 +91,7 @@ class Testbed:
         # Long-lived threads, because the kernel ends a program when the thread that started it exits
         # (fleet/process.py).
         self.fault_threads = ThreadPoolExecutor(FAULTS_PER_BURST)
-        self.has_disk = self._mount()  # before the namespaces, which see no later mount
+        self.is_root = self._mount()  # before the namespaces, which see no later mount
         self._closing = contextlib.ExitStack()
         nodes = self._closing.enter_context(three_nodes(folder)) if has_sentinel else None
         self.proxies = links.Links()
@@ -103,8 +107,8 @@ class Testbed:
         self.scratch = os.path.join(folder, "scratch")  # the commands' TMPDIR
         os.makedirs(self.scratch)
         self.amqp_url = self.redis_url = ""  # each program has its own
-        self.fleet = Fleet(self, folder, MILLRACE_COMMANDS_FILE=self._write("commands.json", COMMANDS),
-                           MILLRACE_ENVIRONMENTS_FILE=self._write("environments.json", ENVIRONMENTS),
+        self.fleet = Fleet(self, folder, MILLRACE_COMMANDS_FILE=self.write("commands.json", COMMANDS),
+                           MILLRACE_ENVIRONMENTS_FILE=self.write("environments.json", ENVIRONMENTS),
                            TMPDIR=self.scratch, **SETTINGS, **executors())
         self.fleet.build = os.path.join(BUILD, "chaos")
         keys = os.path.join(folder, "keys")
@@ -116,8 +120,11 @@ class Testbed:
         self.workers = [self._member("worker", number, MILLRACE_GRACE_SECONDS=grace, MILLRACE_SLOTS=2,
                                      MILLRACE_PASS_JOBS=8)
                         for number, grace in enumerate(GRACES)]
-        for member in self.members:
+        self.joiners = [self._member("joiner", number) for number in range(2)]
+        for member in self.members + self.joiners:
             member.running.wait_ready(60)
+        for member in self.joiners:
+            member.running.stop()
         self.client_links = [self.proxies.open(member.port) for member in self.gateways]
         for member, link in zip(self.gateways, self.client_links):
             member.links["client"] = link
@@ -130,32 +137,35 @@ class Testbed:
         store_link, redis_url = self.store.open_link()
         own = {"broker": self.proxies.open(self.broker.port), "store": store_link}
         self.broker.links.append(own["broker"])
-        if self.buckets:
-            env |= self._bucket_settings(role, number, own)
-        point = os.path.join(self.folder, f"{role}-{number}.point")
+        name, within = f"{role}-{number}", self.store.within
+        if self.buckets or role == "joiner":
+            env |= self._blob_settings(role, number, own)
+        if role == "joiner" and self.is_root:
+            within = (*within, *WITH_HOST_NAME, name)
+        point = os.path.join(self.folder, f"{name}.point")
         start = self.fleet.start_gateway if role == "gateway" else self.fleet.start_worker
         running = start(wait=False, MILLRACE_AMQP_URL=f"amqp://guest:guest@127.0.0.1:{own['broker'].port}/%2F",
-                        MILLRACE_REDIS_URL=redis_url, FAULT_POINT_FILE=point, within=self.store.within, **env)
+                        MILLRACE_REDIS_URL=redis_url, FAULT_POINT_FILE=point, within=within, **env)
 
         def on_death():
             for failover in self.failovers:
-                failover.record_death(role, running.program.log)
-        return Member(running, own, point, on_death)
+                failover.record_death("gateway" if role == "gateway" else "worker", running.program.log)
+        return Member(name, running, own, point, on_death)
 
-    def _bucket_settings(self, role, number, own):
-        """Also adds the program's link to the S3 server or to a gateway to `own`."""
+    def _blob_settings(self, role, number, own):
+        """For a program without the shared directory. Also adds its link to the S3 server or a gateway to `own`."""
         cache = {"MILLRACE_BLOB_DIR": os.path.join(self.blobs, f"{role}-{number}")}
         if role == "gateway":
             own["s3"] = self.proxies.open(self.buckets.server.relay.port)
             endpoint = f"http://127.0.0.1:{own['s3'].port}"
-            entries = self._write(f"buckets-{number}.json", self.buckets.entries(endpoint))
+            entries = self.write(f"buckets-{number}.json", self.buckets.entries(endpoint))
             return {**cache, **self.buckets.gateway_settings(endpoint), "MILLRACE_BUCKETS_FILE": entries}
         own["gateway"] = self.proxies.open(self.gateways[number % len(self.gateways)].port)
-        key = Path(self.folder, f"worker-{number}.key")
+        key = Path(self.folder, f"{role}-{number}.key")
         key.write_text(WORKER_KEY, encoding="ascii")
         return {**cache, "MILLRACE_BLOB_URL": f"http://127.0.0.1:{own['gateway'].port}", "MILLRACE_BLOB_KEY_FILE": key}
 
-    def _write(self, name, document):
+    def write(self, name, document):
         """Returns the path of the new JSON file."""
         with open(os.path.join(self.folder, name), "w", encoding="utf-8") as file:
             json.dump(document, file)
@@ -180,7 +190,7 @@ class Testbed:
     def worker_lines(self):
         """What the workers have logged since the last call."""
         text = ""
-        for member in self.workers:
+        for member in self.workers + self.joiners:
             with open(member.usual.log, encoding="utf-8", errors="replace") as file:
                 file.seek(self._read.get(member.usual.log, 0))
                 text += file.read()
@@ -206,7 +216,7 @@ class Testbed:
 
     def record_deaths(self):
         """Records in each loss of this burst which roles had a program die around the same time."""
-        for role, members in (("gateway", self.gateways), ("worker", self.workers)):
+        for role, members in (("gateway", self.gateways), ("worker", self.workers + self.joiners)):
             times = [at for member in members for at in member.deaths]
             for loss in self._losses:
                 if any(loss.began - REPLAY_WINDOW_SECONDS < at < loss.at + loss.replay_seconds for at in times):
@@ -224,7 +234,8 @@ class Testbed:
     def failing_over(self):
         """Encloses a fault after which the Sentinels may replace the primary. Yields that node."""
         old = self.store.nodes.wait_healthy()
-        failover = Failover(self.store.routes[old.address], [member.usual.log for member in self.members])
+        logs = [member.usual.log for member in self.members + self.joiners]
+        failover = Failover(self.store.routes[old.address], logs)
         self.failovers.append(failover)
         self.store.wait_replicated(old)
         yield old
@@ -261,7 +272,7 @@ class Testbed:
         self._closing.close()
         if self.buckets:
             self.buckets.server.close()
-        if self.has_disk:
+        if self.is_root:
             subprocess.run(["umount", "--lazy", self.blobs], check=False)
 
 

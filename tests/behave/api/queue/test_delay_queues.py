@@ -59,7 +59,7 @@ def test_delayed_job_stays_out_of_the_work_queue_and_the_backlog(fleet):
     why = fleet.call("GET", f"/jobs/{jobs[0]}/why").json()
     assert why["reason"] == "delayed" and why["until"] == fleet.job(jobs[0])["not_before"]
     assert "blocked" not in fleet.job(jobs[0])
-    assert "no_worker_for" not in fleet.call("GET", "/readyz").json()
+    eventually(lambda: "no_worker_for" not in fleet.call("GET", "/readyz").json())
     stats = fleet.stats()
     assert stats["queues"]["image"]["delayed"] == 2 and stats["queues"]["image"]["oldest_seconds"] == 0
     assert audit(fleet)["ok"], audit(fleet)
