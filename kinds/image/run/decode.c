@@ -8,8 +8,10 @@
 #include <math.h>
 #include <string.h>
 
+#include "common/str.h"
 #include "kinds/image/run/sniff.h"
 
+#define TIFF_ERROR "tiff2vips: "
 #define WEBP_BYTES_PER_PIXEL 16 /* libwebp decodes the whole image: its planes, its frame and ours */
 
 /* Whether the loaded libvips is 8.MINOR or later. */
@@ -39,14 +41,22 @@ int pipeline_load(const struct pipeline *p, int shrink, VipsImage **out)
     }
 }
 
+/* libtiff continues after a bad line of a fax, which is common, and after a bad tag. */
+static bool is_recoverable(const struct pipeline *p, const char *line)
+{
+    return starts_with(line, TIFF_ERROR "Bad code word") || starts_with(line, TIFF_ERROR "Uncompressed data") ||
+           memmem(p->tag_errors, strlen(p->tag_errors), line, strcspn(line, "\n"));
+}
+
 /* Newer libvips skips a strip or tile that libtiff cannot read, unless it is told to fail on warnings, which an unknown
- * tag causes too. But libtiff's error stays in the error buffer. Errors about tags repeat there, and do not count. */
+ * tag causes too. But libtiff's error stays in the error buffer. A full buffer has no last newline, and may hide one.
+ */
 bool pipeline_has_lost_pixels(const struct pipeline *p)
 {
     if (!p->tag_errors)
         return false;
-    for (const char *line = vips_error_buffer(); (line = strstr(line, "tiff2vips: ")); line++)
-        if (!memmem(p->tag_errors, strlen(p->tag_errors), line, strcspn(line, "\n")))
+    for (const char *line = vips_error_buffer(); (line = strstr(line, TIFF_ERROR)); line++)
+        if (!is_recoverable(p, line) || line[strlen(line) - 1] != '\n')
             return true;
     return false;
 }

@@ -96,6 +96,14 @@ def test_unknown_and_invalid_tags_are_no_damage(image):
     assert distance(image(tiff("raw", more={274: [0], 296: [9], 65000: [1]})), PICTURE) == 0
 
 
+def test_a_fax_with_a_bad_line_is_converted_unless_it_is_cut(image):
+    file = bytearray(tiff("group4", rows=16))
+    for start in range(400, 1600, 300):
+        file[start:start + 4] = b"\x02\x00\x80\x02"  # no valid code words
+    assert distance(image(file), image(tiff("group4"))) > 0
+    check_cuts(image, file, "convert:png")
+
+
 def test_a_large_strip_is_decoded(image):
     """By default, newer libvips gives libtiff only 50 MiB."""
     noise = Image.fromarray(numpy.random.default_rng(1).integers(0, 256, (7500, 7500), "u1"))
