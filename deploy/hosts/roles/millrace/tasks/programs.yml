@@ -1,8 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 # The programs, built and laid out on the machine that runs the playbook.
 
-- name: They are built
-  ansible.builtin.command: "{{ repository }}/run build release"
+- name: They are built # not by ./run, which may link conda's libraries: the hosts have Debian's
+  ansible.builtin.shell:
+    cmd: tools/install.sh build && tools/build.sh release
+    chdir: "{{ repository }}"
   when: build_here | bool
   changed_when: false
 - name: They are installed into a folder of their own
