@@ -42,13 +42,6 @@ bool habits_has_own_braces(const char *const *words)
     return false;
 }
 
-bool habits_is_same_file(const char *path, const char *other)
-{
-    struct stat a, b;
-
-    return !stat(path, &a) && !stat(other, &b) && a.st_dev == b.st_dev && a.st_ino == b.st_ino;
-}
-
 /* ---- the shell ---- */
 
 /* >out.txt or 2>&1, but not >=5 or <b>. */

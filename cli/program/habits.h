@@ -23,7 +23,4 @@ void habits_unread_input(const char *remedy);
 /* True if the command uses a program that gives {} a meaning, as find -exec does. */
 bool habits_has_own_braces(const char *const *words);
 
-/* True if both paths lead to one file. */
-bool habits_is_same_file(const char *path, const char *other);
-
 #endif

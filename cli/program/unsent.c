@@ -7,8 +7,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/program/habits.h"
 #include "common/str.h"
+#include "common/sys/paths.h"
 #include "common/sys/quote.h"
 
 #define SHELL_DELIMITERS " \t\n\"';|&<>()="
@@ -43,7 +43,7 @@ static bool warn_of_outside(const struct sent_program *program, const char *path
 {
     const char *sent = find_sent_end(program, path);
 
-    if (sent && *path == '/' && !access(sent, F_OK) && !habits_is_same_file(sent, path))
+    if (sent && *path == '/' && !access(sent, F_OK) && !paths_are_same_file(sent, path))
         return false;
     if (sent)
         complain("a job finds the sent file as %s, not as %s; write that, or in a sweep use {1/} for a value without "

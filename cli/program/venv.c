@@ -6,12 +6,12 @@
 #include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/client/calls.h"
 #include "cli/program/packer.h"
 #include "cli/scratch.h"
+#include "common/sys/paths.h"
 
 #define MAKE_ONE "make one with `python3 -m venv .venv` and install the packages there"
 #define OR_A_LIST "or give a requirements.txt, which the fleet builds (`pip list --format=freeze` prints one)"
@@ -61,13 +61,11 @@ const char *venv_command(const char *prefix, const char *word)
 {
     const char *file = basename(word);
     struct buf  bin = {0}, folder = {0};
-    struct stat one, other;
     bool        is_inside;
 
     buf_printf(&bin, "%s/bin", prefix);
     buf_printf(&folder, "%.*s", (int)(file - word), word);
-    is_inside = *file && file > word && !access(word, F_OK) && !stat(bin.data, &one) && !stat(folder.data, &other) &&
-                one.st_dev == other.st_dev && one.st_ino == other.st_ino;
+    is_inside = *file && file > word && !access(word, F_OK) && paths_are_same_file(bin.data, folder.data);
     buf_free(&bin);
     buf_free(&folder);
     if (!is_inside)

@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include "cli/interrupt.h"
-#include "cli/program/habits.h"
 #include "cli/sweep/sweep.h"
+#include "common/sys/paths.h"
 
 #define LIST_MARK ":::"
 
@@ -38,7 +38,7 @@ static enum outcome add_file(struct sweep *s, enum source_kind kind, const char 
     fd = is_stdin ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return give_up(EXIT_LOCAL, "%s: %s", path, strerror(errno));
-    s->reads_stdin |= habits_is_same_file(path, "/dev/stdin");
+    s->reads_stdin |= paths_are_same_file(path, "/dev/stdin");
     e = grid_add_file(&s->grid, kind, form_of(s, kind), fd, is_stdin ? "the standard input" : path, &why);
     if (!is_stdin)
         close(fd);

@@ -8,6 +8,7 @@
 #include "cli/program/unsent.h"
 #include "cli/sweep/sweep.h"
 #include "common/str.h"
+#include "common/sys/paths.h"
 
 #define RUNS_SEARCHED 10000 /* for files that are not sent; each word costs a stat */
 #define DATA_CHARACTERS "0123456789./"
@@ -127,7 +128,7 @@ void sweep_warn_of_unread_input(const struct sweep *s)
     char *of_parent = xprintf("/proc/%d/fd/0", (int)getppid());
 
     if (!s->reads_stdin && !program_reads_stdin(&s->program) &&
-        (line_has(&s->cli->line, ARRAY) || !habits_is_same_file(of_parent, "/dev/stdin")))
+        (line_has(&s->cli->line, ARRAY) || !paths_are_same_file(of_parent, "/dev/stdin")))
         habits_unread_input("to make its lines a list, add `:::: -` at the end");
     free(of_parent);
 }

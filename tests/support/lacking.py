@@ -21,6 +21,9 @@ FEATURES = {
     "landlock": (b"landlock_create_ruleset", errno.ENOSYS, (0, MASKED, 0, 0)),
     "pivot_root": (b"pivot_root", errno.EINVAL),  # the root is the initramfs
     "mount": (b"mount", errno.EACCES),  # AppArmor
+    "rename_flags": (b"renameat2", errno.EINVAL, (4, GREATER, 0, 0)),  # NFS, Lustre
+    "fallocate": (b"fallocate", errno.EOPNOTSUPP),  # NFS before 4.2
+    "flock": (b"flock", errno.ENOLCK),
 }
 # System calls from 424 on are numbered in the order of their release, and alike on all architectures.
 FIRST_MISSING_CALL, CALLS_END = {(4, 18): 424, (5, 4): 436, (5, 10): 441}, 512

@@ -16,6 +16,7 @@
 #include "common/job/job.h"
 #include "common/str.h"
 #include "common/sys/io.h"
+#include "common/sys/paths.h"
 #include "common/text.h"
 
 #define FILE_BITS 20      /* of place.writer; an archive has fewer entries */
@@ -265,17 +266,6 @@ static void forget_file(struct place *p)
 
 /* ---- the final name ---- */
 
-/* Returns 0, EEXIST, or another errno. */
-static int rename_to_new(const char *source, const char *target)
-{
-    if (!renameat2(AT_FDCWD, source, AT_FDCWD, target, RENAME_NOREPLACE))
-        return 0;
-    if (errno != EINVAL && errno != ENOSYS)
-        return errno;
-    /* NFS lacks that flag. There the ledger's lock has to do. */
-    return !lstat(target, &(struct stat){0}) ? EEXIST : rename(source, target) ? errno : 0;
-}
-
 /* One name that the current file may get. */
 struct attempt {
     const char         *path, *digest, *sent;
@@ -384,7 +374,7 @@ static enum trouble try_name(struct place *p, const char *path, const char *dige
 
     a.wanted.job = p->job;
     a.stored = ledger_lock(&p->ledger, &a.wanted);
-    p->error = rename_to_new(p->temporary, path);
+    p->error = paths_rename_new(AT_FDCWD, p->temporary, AT_FDCWD, path) ? errno : 0;
     trouble = p->error == EEXIST ? take_existing(p, &a) : NO_TROUBLE;
     /* Of runs with equal files the first stays the writer, so that the successor of a later one cannot replace it. */
     if (!trouble && !p->error && !(ledger_has_digest(&a.stored, digest) && compare_writers(&a) < 0))

@@ -5,11 +5,11 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/str.h"
+#include "common/sys/paths.h"
 #include "kinds/command/run/build.h"
 #include "kinds/command/run/files/venv.h"
 #include "kinds/command/run/kept.h"
@@ -26,19 +26,12 @@ struct job {
     struct cached      cached[JOB_CACHED]; /* lock -1: none was sent */
 };
 
-static bool is_same_file(const char *path, const char *other)
-{
-    struct stat a, b;
-
-    return stat(path, &a) == 0 && stat(other, &b) == 0 && a.st_dev == b.st_dev && a.st_ino == b.st_ino;
-}
-
 /* The interpreter's own path would bypass the virtual environment. */
 static char **make_argv(const struct launch *l, const struct args *args, const struct places *places)
 {
     char **argv = sent_argv(args, places);
 
-    if (l->venv && *argv[0] == '/' && is_same_file(argv[0], l->sandbox->interpreter)) {
+    if (l->venv && *argv[0] == '/' && paths_are_same_file(argv[0], l->sandbox->interpreter)) {
         free(argv[0]);
         argv[0] = xstrdup(strrchr(l->sandbox->interpreter, '/') + 1);
     }

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "common/sys/paths.h"
 #include "common/tempdir.h"
 
 #define ORPHAN_S 60   /* age of an abandoned temporary folder; a live one is locked sooner */
@@ -90,7 +91,7 @@ static bool remove_entry(int cache, const char *path, const char *name)
         return false;
     }
     snprintf(old, sizeof old, ".%.95s", name);
-    if (*name != '.' && renameat2(cache, name, cache, old, RENAME_NOREPLACE)) {
+    if (*name != '.' && paths_rename_new(cache, name, cache, old)) {
         folder_leave(&f);
         return false;
     }
@@ -271,7 +272,7 @@ static enum err fill(int cache, const struct cache_entry *entry, struct folder *
         e = refuse(why, "making the folder", f->path);
     if (!e)
         e = entry->fill(entry->ctx, root, why);
-    if (!e && renameat2(cache, strrchr(f->path, '/') + 1, cache, entry->name, RENAME_NOREPLACE) == 0)
+    if (!e && paths_rename_new(cache, strrchr(f->path, '/') + 1, cache, entry->name) == 0)
         folder_leave(f);
     else if (!e && errno != EEXIST) /* EEXIST: an executor of an older version was faster */
         e = refuse(why, "renaming the folder", f->path);

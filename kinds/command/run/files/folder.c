@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "common/sys/io.h"
+#include "common/sys/paths.h"
 #include "common/tempdir.h"
 
 #define PREFIX "millrace-run-"
@@ -61,7 +62,7 @@ static bool remove_folder(int top, const char *name, unsigned *serial)
             close(shut);
         do
             snprintf(moved, sizeof moved, "+%u", (*serial)++);
-        while (renameat2(fd, inner, top, moved, RENAME_NOREPLACE) && errno == EEXIST);
+        while (paths_rename_new(fd, inner, top, moved) && errno == EEXIST);
     }
     if (stream)
         closedir(stream);
@@ -114,24 +115,28 @@ static enum err refuse(struct fault *why, const char *what, const char *path)
     return fault_set(why, disk_err(), "%s the private folder %s: %s", what, path, strerror(errno));
 }
 
-/* Opens the folder and locks it. False: it is locked already, or went away meanwhile. */
-static bool take(struct folder *f)
+/* Opens the folder and locks it. Returns 0 or an errno: EWOULDBLOCK if it is locked, ENOENT if it went away. */
+static int take(struct folder *f)
 {
     struct stat ours, there;
+    int         error = ENOENT;
 
     f->fd = open(f->path, OPEN_FOLDER);
     if (f->fd < 0)
-        return false;
-    if (flock(f->fd, LOCK_EX | LOCK_NB) == 0 && fstat(f->fd, &ours) == 0 && lstat(f->path, &there) == 0 &&
-        ours.st_ino == there.st_ino && ours.st_dev == there.st_dev)
-        return true;
+        return errno == ESTALE ? ENOENT : errno;
+    if (flock(f->fd, LOCK_EX | LOCK_NB))
+        error = errno;
+    else if (fstat(f->fd, &ours) == 0 && lstat(f->path, &there) == 0 && ours.st_ino == there.st_ino &&
+             ours.st_dev == there.st_dev)
+        return 0;
     folder_leave(f);
-    return false;
+    return error;
 }
 
 enum err folder_make(struct folder *f, struct fault *why)
 {
     static const char *const names[] = {FOLDER_IN, FOLDER_OUT, FOLDER_TMP, FOLDER_STATE};
+    int                      error;
 
     f->fd = -1;
     if (*tempdir() != '/') /* the program will be elsewhere */
@@ -142,7 +147,13 @@ enum err folder_make(struct folder *f, struct fault *why)
         snprintf(f->path, sizeof f->path, "%s/" PREFIX "XXXXXX", tempdir());
         if (!mkdtemp(f->path))
             return refuse(why, "making", f->path);
-    } while (!take(f));
+        error = take(f);
+    } while (error == EWOULDBLOCK || error == ENOENT);
+    if (error) {
+        (void)rmdir(f->path);
+        return fault_set(why, ERR_IO, "locking the private folder %.200s: %s; TMPDIR needs a file system with flock",
+                         f->path, strerror(error));
+    }
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if (mkdirat(f->fd, names[i], S_IRWXU)) {
             refuse(why, "making", f->path);
@@ -164,7 +175,7 @@ void folder_sweep(void)
         if (strncmp(entry->d_name, PREFIX, sizeof PREFIX - 1) != 0 ||
             snprintf(left.path, sizeof left.path, "%s/%s", tempdir(), entry->d_name) >= (int)sizeof left.path)
             continue;
-        if (lstat(left.path, &s) == 0 && S_ISDIR(s.st_mode) && s.st_uid == geteuid() && take(&left))
+        if (lstat(left.path, &s) == 0 && S_ISDIR(s.st_mode) && s.st_uid == geteuid() && take(&left) == 0)
             folder_remove(&left);
     }
     if (stream)

@@ -24,6 +24,7 @@
 #include "common/str.h"
 #include "common/sys/compat.h"
 #include "common/sys/mounts.h"
+#include "common/sys/paths.h"
 #include "common/sys/pids.h"
 #include "kinds/command/run/sandbox/host_paths.h"
 #include "kinds/command/run/sandbox/process.h"
@@ -187,14 +188,6 @@ static enum err expose(const char *root, const char *from, struct fault *why)
     return symlink(target, path) ? refuse(why, "linking", from) : ERR_OK;
 }
 
-/* A folder that was only created as the parent of a mount point does not count. */
-static bool is_mounted_at(const char *from, const char *path)
-{
-    struct stat host, shown;
-
-    return !stat(path, &shown) && !stat(from, &host) && host.st_dev == shown.st_dev && host.st_ino == shown.st_ino;
-}
-
 /* Mounts what a host path leads to, at its real path. Skips paths that are missing or visible. */
 static enum err expose_target(const char *root, const char *from, bool is_in_tmp, struct fault *why)
 {
@@ -203,7 +196,7 @@ static enum err expose_target(const char *root, const char *from, bool is_in_tmp
     if (!realpath(from, real) || !real[1] || starts_with(real, "/tmp/") != is_in_tmp)
         return ERR_OK;
     snprintf(path, sizeof path, "%s%s", root, real);
-    if (is_mounted_at(real, path))
+    if (paths_are_same_file(path, real)) /* not if it was only created as the parent of a mount point */
         return ERR_OK;
     if (bind_at(root, real, real, why))
         return why->err;
