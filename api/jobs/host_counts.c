@@ -3,7 +3,10 @@
  * does not explain that (Fisher's exact test, with Bonferroni's correction for the number of hosts).
  *
  * Jobs do not reach hosts independently: if neighbouring runs of a sweep fail at once, the first free slot takes them
- * all. So on a host where the program also succeeds, failures count as one unless a job between them has succeeded. */
+ * all. So on a host where the program also succeeds, failures count as one unless a job between them has succeeded.
+ *
+ * That would hide a host that breaks during a sweep. So a host is also failing if all its latest jobs have failed,
+ * unless the other hosts fail from the same job on. */
 #include "api/jobs/host_counts.h"
 
 #include <math.h>
@@ -15,22 +18,30 @@
 #include "common/member.h"
 
 #define FAILURES_MIN 3
+#define LATEST_FAILURES_MIN 10
+#define HEALTHY_MIN 3 /* a host is healthy if so many of its latest jobs have succeeded */
 #define RATE_FACTOR 4
 #define CHANCE_MAX 0.001
 #define CHANCE_MAX_WITHOUT_SUCCESS 0.01 /* such a host may fail so fast that the others get few jobs */
 
+/* What the other hosts did with the jobs that follow a failure. */
+enum later { LATER_FAILED, LATER_UNKNOWN, LATER_SUCCEEDED };
+
 /* One program on one host. */
 struct row {
-    int64_t failed, succeeded, raised;
-    int64_t streaks;   /* of failures */
-    int64_t streak_at; /* the program's successes before the last streak */
-    char    example[JOB_ID_BYTES];
+    int64_t    failed, succeeded, raised;
+    int64_t    streaks;   /* of failures */
+    int64_t    streak_at; /* the program's successes before the last streak */
+    int64_t    latest;    /* failures since its last success */
+    enum later later;     /* after the first of these */
+    char       example[JOB_ID_BYTES];
 };
 
 struct finding {
     const char       *host;
     const struct row *row;
     int64_t           succeeded_elsewhere;
+    bool              has_broken; /* only its latest failures stand out */
 };
 
 /* ---- counting ---- */
@@ -59,6 +70,18 @@ static struct row *row_of(struct host_counts *c, json_t *hosts, const char *host
     return row_at(c, json_object_get(hosts, host));
 }
 
+/* The counts so far are those of the later jobs. */
+static enum later later_of(const json_t *program, const struct row *row)
+{
+    int64_t failed = count_of(program, "failed") - row->failed, succeeded = count_of(program, "succeeded");
+
+    if (json_object_get(program, "has_healthy_host"))
+        return LATER_SUCCEEDED;
+    if (failed * RATE_FACTOR > failed + succeeded)
+        return LATER_FAILED;
+    return succeeded ? LATER_SUCCEEDED : LATER_UNKNOWN;
+}
+
 static void add_job(struct host_counts *c, char *line)
 {
     const char *name = strsep(&line, " "), *id = strsep(&line, " "), *failed = strsep(&line, " ");
@@ -70,12 +93,13 @@ static void add_job(struct host_counts *c, char *line)
     if (!host)
         return;
     if (!program) {
-        program = json_pack("{s:i, s:{}}", "succeeded", 0, "hosts");
+        program = json_pack("{s:i, s:i, s:{}}", "succeeded", 0, "failed", 0, "hosts");
         json_object_set_new_nocheck(c->programs, name, program);
     }
     row = row_of(c, json_object_get(program, "hosts"), host);
     if (*failed == '0') {
-        row->succeeded++;
+        if (++row->succeeded == HEALTHY_MIN && !row->failed)
+            json_object_set_new(program, "has_healthy_host", json_true());
         json_integer_set(json_object_get(program, "succeeded"), succeeded + 1);
         return;
     }
@@ -84,6 +108,11 @@ static void add_job(struct host_counts *c, char *line)
     row->raised += strtoll(raised, NULL, 10);
     row->streaks += row->streak_at != succeeded;
     row->streak_at = succeeded;
+    json_integer_set(json_object_get(program, "failed"), count_of(program, "failed") + 1);
+    if (!row->succeeded) {
+        row->latest++;
+        row->later = later_of(program, row);
+    }
 }
 
 void host_counts_add(struct host_counts *c, const char *lines, size_t len)
@@ -125,6 +154,14 @@ static bool is_failing(const struct row *row, const struct row *others, size_t h
                (row->succeeded ? CHANCE_MAX : CHANCE_MAX_WITHOUT_SUCCESS);
 }
 
+static bool has_broken(const struct row *row, const struct row *others)
+{
+    struct row before = {.failed = row->failed - row->latest, .succeeded = row->succeeded};
+
+    return row->latest >= LATEST_FAILURES_MIN && row->later != LATER_FAILED && others->succeeded && before.succeeded &&
+           rate_of(&before) * RATE_FACTOR <= 1;
+}
+
 /* The failures with which other hosts are compared. Two broken hosts must not hide each other. */
 static int64_t usual_failures(const struct row *row)
 {
@@ -141,9 +178,10 @@ static void find_failing(const struct host_counts *c, const json_t *program, str
     for (void *at = json_object_iter(hosts); at; at = json_object_iter_next(hosts, at)) {
         const struct row *row = row_at(c, json_object_iter_value(at));
         struct row        others = {.failed = failed - usual_failures(row), .succeeded = succeeded - row->succeeded};
-        struct finding    found = {json_object_iter_key(at), row, others.succeeded};
+        bool              is_named = is_failing(row, &others, json_object_size(hosts));
+        struct finding    found = {json_object_iter_key(at), row, others.succeeded, !is_named};
 
-        if (is_failing(row, &others, json_object_size(hosts)))
+        if (is_named || has_broken(row, &others))
             buf_append(findings, &found, sizeof found);
     }
 }
@@ -160,6 +198,10 @@ static void put_finding(const struct finding *f, struct buf *out)
     if (raised)
         buf_printf(&says, " or had exceptions (%lld call%s)", raised, raised == 1 ? "" : "s");
     buf_printf(&says, ", while %lld of the same program succeeded on other hosts. ", elsewhere);
+    if (f->has_broken)
+        buf_printf(&says, "Its last %lld all failed%s. ", (long long)f->row->latest,
+                   f->row->later == LATER_UNKNOWN ? "; no later job has ended elsewhere, so check their arguments first"
+                                                  : "");
     buf_printf(&says, "Repair it or run `millrace drain %s`, then %s.", f->host,
                raised ? "repeat the calls" : "`millrace retry` the jobs");
     buf_text(out, "{\"host\":");

@@ -8,7 +8,7 @@
 #include "common/buf.h"
 
 struct host_counts {
-    json_t    *programs; /* PROGRAM -> {succeeded, hosts: HOST -> index of its row} */
+    json_t    *programs; /* PROGRAM -> {succeeded, failed, has_healthy_host, hosts: HOST -> index of its row} */
     struct buf rows;
 };
 

@@ -110,22 +110,29 @@ static void print_note(const json_t *finding)
     print_finding(NULL, finding, stdout);
 }
 
+/* Asks once for each kind, because one command may show a thousand failed jobs. Asking by group would cost more. */
+static const json_t *failing_hosts_of(struct cli *cli, const char *kind)
+{
+    static json_t *answers;
+
+    if (!answers)
+        answers = json_object();
+    if (!json_object_get(answers, kind))
+        json_object_set_new(answers, kind, ask(cli, "/jobs/failing-hosts?kind=%s", kind));
+    return json_object_get(json_object_get(answers, kind), "hosts");
+}
+
 void diagnose_job(struct cli *cli, const json_t *record)
 {
     const char   *worker = text_of(record, "worker");
     bool          has_failed = !strcmp(text_of(record, "state"), "failed") || json_object_get(record, "raised");
-    json_t       *answer = NULL;
-    const json_t *hosts;
+    const json_t *hosts = has_failed && *worker ? failing_hosts_of(cli, text_of(record, "kind")) : NULL;
 
     if (json_object_get(record, "handed_back"))
         print_note(json_object_get(record, "handed_back"));
-    if (has_failed && *worker) /* not by its group, which costs more: a script may ask about each failed member */
-        answer = ask(cli, "/jobs/failing-hosts?kind=%s", text_of(record, "kind"));
-    hosts = json_object_get(answer, "hosts");
     for (size_t i = 0; i < json_array_size(hosts); i++)
         if (is_on_host(worker, text_of(json_array_get(hosts, i), "host")))
             print_note(json_array_get(hosts, i));
-    json_decref(answer);
 }
 
 /* Returns whether the text is new in the set. */

@@ -31,7 +31,7 @@ static json_t *conclude(struct host_counts *c)
     return hosts;
 }
 
-/* jobs: the letter of each job's host, a capital one if it failed. A space starts another program. */
+/* jobs: the letter of each job's host, newest first; a capital one if it failed. A space starts another program. */
 static void assert_named(const char *jobs, const char *expected)
 {
     struct host_counts c;
@@ -66,6 +66,18 @@ static void host_counts__broken_hosts_do_not_hide_each_other(void **state)
 {
     (void)state;
     assert_named("aaaaaBCBCBCBCBCBCBCBCBCC", "cb");
+}
+
+static void host_counts__a_host_that_breaks_during_a_sweep_is_named(void **state)
+{
+    (void)state;
+    assert_named("BBBBBBBBBBBBababababab", "b");
+    assert_named("BBBBBBaBBBBBBababababab", "b");
+    assert_named("BCBCBCaBCBCBCaBCBCBCaBCBCabcabcabc", "bc");
+    assert_named("BBBBBBABBBBBBababababab", ""); /* the last runs fail on any host */
+    assert_named("ABABABABABABABABABABABababababab", "");
+    assert_named("BBBBababababab", "");
+    assert_named("BBBBBBBBBBBBbbbbbb", "");
 }
 
 static void host_counts__the_faults_of_a_program_name_no_host(void **state)
@@ -108,6 +120,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(host_counts__a_broken_host_is_named_once),
         cmocka_unit_test(host_counts__broken_hosts_do_not_hide_each_other),
+        cmocka_unit_test(host_counts__a_host_that_breaks_during_a_sweep_is_named),
         cmocka_unit_test(host_counts__the_faults_of_a_program_name_no_host),
         cmocka_unit_test(host_counts__random_failures_rarely_name_a_host),
     };
