@@ -33,7 +33,7 @@ LAYERS = {
     ],
     "worker": [
         "main parts",
-        "dispatch report/ executor/",
+        "dispatch leave report/ executor/",
         "slot/",
         "inbox/",
         "*",

@@ -5,26 +5,23 @@
  */
 #include <signal.h>
 #include <string.h>
-#include <sys/param.h>
 #include <sys/random.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/clock.h"
 #include "common/net/health.h"
-#include "common/store/tally.h"
 #include "worker/dispatch.h"
 #include "worker/environments.h"
 #include "worker/inbox/consume.h"
 #include "worker/inbox/lanes.h"
 #include "worker/inbox/prefetch.h"
+#include "worker/leave.h"
 #include "worker/parts.h"
 #include "worker/report/beat.h"
 #include "worker/report/offer.h"
 #include "worker/report/watch.h"
-#include "worker/slot/attempt.h"
 #include "worker/slot/bundle.h"
-#include "worker/slot/give_up.h"
 #include "worker/slot/interrupt.h"
 #include "worker/slot/memory.h"
 #include "worker/slot/output.h"
@@ -33,99 +30,10 @@
 #include "worker/slot/staging.h"
 #include "worker/slot/successor.h"
 
-#define TICK_MS 250      /* leases, limits, stalled steps: nothing here needs it finer */
-#define HANDBACK_MS 5000 /* the store answers or gives up within 3 s */
-#define LEAVE_MS 3500
-#define KILL_MARGIN_MS 5000 /* Slurm sends SIGKILL after 30 s, which is also the default grace period */
-#define GIVE_UP_MS 60000           /* outlasts the restart or failover of a server */
+#define TICK_MS 250                /* leases, limits, stalled steps: nothing here needs it finer */
 #define CACHE_SWEEP_MS (60 * 1000) /* where blobs come from a gateway: copies that nobody used are dropped */
 #define CACHE_KEEP_MS (60 * 60 * 1000)
 #define EXIT_DRAINED 10 /* supervisors do not restart after this status */
-
-/* ---- the end ------------------------------------------------------------------- */
-
-static void finish(struct worker *w)
-{
-    w->phase = PHASE_ENDED;
-    uv_stop(w->loop);
-}
-
-static void on_left(void *ctx, const struct store_reply *reply)
-{
-    (void)reply;
-    finish(ctx);
-}
-
-static void check_end(struct worker *w)
-{
-    if (w->phase != PHASE_GRACE && w->phase != PHASE_HANDBACK)
-        return;
-    if (worker_busy(w) || w->rescues || w->bundles)
-        return;
-    w->phase = PHASE_LEAVING;
-    w->phase_end_ms = mono_ms() + LEAVE_MS;
-    store_tally_flush(w->store);
-    store_leave(w->store, w->id, on_left, w);
-}
-
-static void hand_back(struct worker *w, enum log_event reason)
-{
-    log_event(reason, LOG_TEXT("worker", w->id));
-    w->phase = PHASE_HANDBACK;
-    w->phase_end_ms = mono_ms() + HANDBACK_MS;
-    slots_stop(w, true);
-    bundles_requeue(w);
-}
-
-static int64_t grace_end_ms(const struct worker *w)
-{
-    if (interrupt_has_reached_all(w))
-        return w->phase_end_ms - MIN(KILL_MARGIN_MS, w->settings->grace_s * 1000 / 2);
-    return w->has_quick_repeat ? w->sigterm_ms + TICK_MS : w->phase_end_ms;
-}
-
-/* After an uninstall the servers never return, and the grace period may be hours. */
-static void check_grace(struct worker *w, int64_t now_ms)
-{
-    if (now_ms >= grace_end_ms(w))
-        hand_back(w, EVENT_WORKER_HANDS_BACK);
-    else if (!worker_may_give_up(w))
-        w->outage_since_ms = 0;
-    else if (!w->outage_since_ms)
-        w->outage_since_ms = now_ms;
-    else if (now_ms - w->outage_since_ms >= GIVE_UP_MS)
-        hand_back(w, EVENT_WORKER_GIVES_UP);
-}
-
-/* A result that only waits for a server does not keep the worker: its fleet may be gone for good. */
-static void check_idle(struct worker *w, int64_t now_ms)
-{
-    bool has_job = false;
-
-    if (!w->settings->leave_idle_s || worker_has_deadline(w))
-        return;
-    for (const struct slot *s = w->slots; s; s = s->next)
-        has_job |= attempt_is_at_work(s) || (s->step == STEP_FIT && s->claimed_ms && store_is_up(w->store));
-    if (has_job || now_ms - w->worked_ms < w->settings->leave_idle_s * 1000)
-        return;
-    log_event(EVENT_WORKER_IDLE, LOG_TEXT("worker", w->id), LOG_INT("idle_s", w->settings->leave_idle_s));
-    slots_start_grace(w);
-}
-
-/* Blocks the signals to wait, because the first process of a container gets none that have their default action. */
-static void log_end_and_stay(const struct worker *w)
-{
-    sigset_t stops;
-    int      number;
-
-    sigemptyset(&stops);
-    sigaddset(&stops, SIGTERM);
-    sigaddset(&stops, SIGINT);
-    sigprocmask(SIG_BLOCK, &stops, NULL);
-    log_event(EVENT_WORKER_ENDED, LOG_TEXT("worker", w->id));
-    if (w->is_drained && w->settings->stay_drained && !w->sigterm_ms)
-        sigwait(&stops, &number);
-}
 
 /* ---- what comes in --------------------------------------------------------------- */
 
@@ -150,18 +58,6 @@ static void reap_strangers(const struct worker *w)
     }
 }
 
-/* If all processes get SIGTERM, a supervisor passes its own on as well. grace_end_ms ignores that repetition. */
-static void on_stop_signal(struct worker *w, int64_t now_ms)
-{
-    if (w->sigterm_ms && now_ms - w->sigterm_ms < INTERRUPT_SPREAD_MS)
-        w->has_quick_repeat = true;
-    else if (w->phase == PHASE_GRACE && worker_has_deadline(w))
-        hand_back(w, EVENT_WORKER_HANDS_BACK);
-    if (!w->sigterm_ms)
-        w->sigterm_ms = now_ms;
-    slots_start_grace(w);
-}
-
 static void on_signal(uv_signal_t *handle, int number)
 {
     struct worker *w = handle->data;
@@ -171,7 +67,7 @@ static void on_signal(uv_signal_t *handle, int number)
         return;
     }
     if (number != SIGCHLD) {
-        on_stop_signal(w, mono_ms());
+        leave_on_signal(w, mono_ms());
         return;
     }
     for (int i = 0; i < w->slot_count; i++)
@@ -217,11 +113,7 @@ static void on_tick(uv_timer_t *timer)
     lanes_tick(w, now_ms);
     watch_tick(w, now_ms);
     sweep_cache(w, now_ms);
-    check_idle(w, now_ms);
-    if (w->phase == PHASE_GRACE && worker_has_deadline(w))
-        check_grace(w, now_ms);
-    else if ((w->phase == PHASE_HANDBACK || w->phase == PHASE_LEAVING) && now_ms >= w->phase_end_ms)
-        finish(w);
+    leave_tick(w, now_ms);
 }
 
 static void on_store(void *ctx, bool is_up)
@@ -240,13 +132,13 @@ static const struct store_events store_events = {.state = on_store};
 static void after_poll(uv_check_t *handle)
 {
     dispatch_run(handle->data);
-    check_end(handle->data);
+    leave_if_done(handle->data);
 }
 
 static void before_poll(uv_prepare_t *handle)
 {
     dispatch_run(handle->data);
-    check_end(handle->data);
+    leave_if_done(handle->data);
     log_flush();
 }
 
@@ -374,6 +266,6 @@ int main(int argc, char **argv)
         status = w.is_drained ? EXIT_DRAINED : 0;
     }
     stop(&w);
-    log_end_and_stay(&w);
+    leave_log_end(&w);
     return status;
 }

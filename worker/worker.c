@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/clock.h"
+#include "common/str.h"
 
 double worker_random(struct worker *w) { return erand48(w->random_state); }
 
@@ -27,19 +28,33 @@ struct child *slot_child(struct slot *s, int kind) { return &s->children[kind_pr
 
 void worker_touch(struct worker *w, int kind) { w->active_ms[kind] = mono_ms(); }
 
-void worker_set_served(struct worker *w, int count)
+static void set_file(const char *path, bool is_present)
 {
-    const char *path = w->settings->ready_file;
-    int         fd;
+    int fd;
 
-    w->served_count = count;
-    if (!path[0] || (count == 0 && (unlink(path) == 0 || errno == ENOENT)))
+    if (!path[0] || (!is_present && (unlink(path) == 0 || errno == ENOENT)))
         return;
-    fd = count ? open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0644) : -1;
+    fd = is_present ? open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0644) : -1;
     if (fd < 0)
         log_event(EVENT_READY_FILE, LOG_TEXT("path", path), LOG_TEXT("reason", strerror(errno)));
     else
         close(fd);
+}
+
+void worker_set_served(struct worker *w, int count)
+{
+    w->served_count = count;
+    set_file(w->settings->ready_file, count > 0);
+}
+
+void worker_set_drained(struct worker *w)
+{
+    char *path = xprintf("%s.drained", w->settings->ready_file);
+
+    w->is_drained = true;
+    if (w->settings->ready_file[0])
+        set_file(path, true);
+    free(path);
 }
 
 /* Measuring kernels blocks the event loop. That is safe: millrace-exec has no job before its first executor is ready,

@@ -71,7 +71,7 @@ enum step {
     STEP_FETCH,      /* fetches the input blobs */
     STEP_DOWNLOAD,   /* fetches large data and the input objects */
     STEP_RUN,        /* the executor computes */
-    STEP_CHECKPOINT, /* the program has ended; its state is made durable, and interrupt.h may wait */
+    STEP_CONCLUDE,   /* the executor has answered; waits for the last checkpoint, and for a possible SIGTERM */
     STEP_SEAL,       /* the result blob is made durable */
     STEP_UPLOAD,     /* writes the result to the output object */
     STEP_JOIN,       /* the same for a product, from the results of its tiles */
@@ -87,7 +87,7 @@ enum step {
     STEP_COPY,       /* publishes a successor */
     STEP_BURY,       /* publishes the message to the dead queue */
     STEP_ACK,        /* acks the message */
-    STEP_DRAIN,      /* makes the job pending, without counting the attempt */
+    STEP_HAND_BACK,  /* makes the job pending, without counting the attempt */
     STEP_RETURN,     /* requeues the message */
     STEP_BUNDLE,     /* the executor computes a bundle */
     STEP_RESERVED,   /* reserved by the job of another slot */
@@ -323,6 +323,9 @@ struct worker {
 
 double worker_random(struct worker *w);       /* in [0, 1) */
 int    worker_busy(const struct worker *w); /* slots that are not free */
+
+/* Also creates READY_FILE.drained, so that a supervisor knows of the drain even after a crash. */
+void worker_set_drained(struct worker *w);
 
 /* True from the start of the grace period. A drain has no such period. */
 bool worker_has_deadline(const struct worker *w);

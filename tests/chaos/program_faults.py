@@ -20,7 +20,7 @@ sys.path.insert(0, os.path.join(REPOSITORY, "tests", "compat"))
 import versions  # noqa: E402
 
 POINT = re.compile(r'FAULT_POINT\("([a-z-]+)", 0\)')
-STEP = re.compile(r"^    STEP_([A-Z]+),", re.MULTILINE)
+STEP = re.compile(r"^    STEP_([A-Z_]+),", re.MULTILINE)
 FAKETIME = "/usr/$LIB/faketime/libfaketime.so.1"  # the dynamic linker expands $LIB for this architecture
 ARRIVAL_SECONDS = 5  # how long to wait for a program to reach the chosen step, or for a kept process
 KEPT_NAME = "chaos-calls"  # the initializer of python_user.py gives its process this name

@@ -169,7 +169,7 @@ def test_a_job_for_each_message_runs_one_and_ends():
 
 @each_rendering()
 def test_the_longest_job_fits_into_the_grace_of_its_worker(cluster):
-    after_s = math.ceil(sum(defined("worker/main.c", name) for name in ("HANDBACK_MS", "LEAVE_MS")) / 1000)
+    after_s = math.ceil(sum(defined("worker/leave.c", name) for name in ("HANDBACK_MS", "LEAVE_MS")) / 1000)
     for pod in cluster.workers:
         env = pod.env(cluster)
         grace_s = int(env["MILLRACE_GRACE_SECONDS"])

@@ -67,7 +67,7 @@ def test_a_unit_starts_a_program_that_is_installed_with_files_that_are_described
 
 def test_a_worker_has_the_time_to_drain():
     unit = (SYSTEMD / "millrace-worker.service.in").read_text()
-    source = (ROOT / "worker" / "main.c").read_text()
+    source = (ROOT / "worker" / "leave.c").read_text()
     stop_s = int(re.search(r"^TimeoutStopSec=(\d+)", unit, re.MULTILINE)[1])
     after_ms = sum(int(re.search(rf"#define {name} (\d+)", source)[1]) for name in ("HANDBACK_MS", "LEAVE_MS"))
     grace_s = int(settings()["MILLRACE_GRACE_SECONDS"][1])

@@ -3,7 +3,7 @@
 
     (not started) --start--> running --ends--> waiting for its delay --start--> running ...
                                 |
-                              drain: SIGTERM; when it ends it is forgotten
+                            terminate: SIGTERM; when it ends it is forgotten
 
 After `millrace drain` of this host, the pool starts no worker any more.
 """
@@ -38,6 +38,7 @@ class Keeper:
         self.is_drained = False
         self.last_end = ""
         self._ready_file = ready_file
+        self._drained_file = ready_file and f"{ready_file}.drained"  # from the start of a drain, in case of a crash
         self._start_at = 0.0
 
     @property
@@ -68,7 +69,7 @@ class Keeper:
         if now - self.process.started > STEADY_SECONDS:
             self.deaths = 0
         end = self.process.status()
-        if self._ready_file and self.process.returncode == EXIT_DRAINED:
+        if self._ready_file and (self.process.returncode == EXIT_DRAINED or os.path.exists(self._drained_file)):
             self.stopping = self.is_drained = True
             say(f"{self.program.name} was drained; it is not started again")
         self.process.kill()
@@ -85,10 +86,11 @@ class Keeper:
             say(f"{self.program.name} {what} ({why}); it starts again in {delay:g} s")
 
     def _forget_readiness(self):
-        if self._ready_file and os.path.exists(self._ready_file):
-            os.unlink(self._ready_file)
+        for path in self._ready_file, self._drained_file:
+            if path and os.path.exists(path):
+                os.unlink(path)
 
-    def drain(self):
+    def terminate(self):
         self.stopping = True
         if self.process:
             self.process.terminate()
@@ -146,7 +148,7 @@ class Pool:
             say(f"workers: {len(now)} -> {target}")
         self.grow_to(target)
         for worker in scaler.surplus_first(now, reports)[:max(0, len(now) - target)]:
-            worker.drain()
+            worker.terminate()
 
     def _read_drain(self, reports: list[dict[str, Any]]) -> None:
         """Also stops a worker that the scaler started in the moment of the drain."""
@@ -156,7 +158,7 @@ class Pool:
         if self._drained_at is not None and time.monotonic() - self._drained_at > DRAIN_NOTICE_SECONDS:
             for worker in [worker for worker in self._latecomers if drained.get(worker.pid) is False]:
                 self._latecomers.remove(worker)
-                worker.drain()
+                worker.terminate()
 
     def _stop_replacing(self) -> None:
         """Sends no SIGTERM, which would limit the running jobs to the grace period."""

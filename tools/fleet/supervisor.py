@@ -276,7 +276,7 @@ class Supervisor:
         """SIGTERM, and SIGKILL after that time or at a further signal."""
         keepers = list(keepers)
         for keeper in keepers:
-            keeper.drain()
+            keeper.terminate()
         deadline = time.monotonic() + seconds
         while not all(keeper.is_gone() for keeper in keepers):
             self._step()

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* attempt.c - what is done for a job between its claim and its settle.
  *
- *   FETCH -+---------------> RUN -+---------> FINISH
- *          | blobs fetched        +-> SEAL ---/  the result is a blob
- *          |                      +-> CHECKPOINT -> PAUSE or FAIL: the program has left a state
+ *   FETCH -+---------------> RUN -> CONCLUDE -+---------> FINISH
+ *          | blobs fetched                    +-> SEAL ---/  the result is a blob
+ *          |                                  +-> PAUSE      the program has left a state
+ *          |                                  +-> HAND_BACK  it got the worker's SIGTERM
  *          +-> LIST -> SPLIT                     it falls into members
  *
  * All the while the lease is renewed, and the time limit, a cancel and a
@@ -81,7 +82,7 @@ void attempt_hand_back(struct slot *s)
 {
     attempt_renew(s, mono_ms()); /* with the last checkpoint */
     attempt_stop(s, KILL_END);
-    slot_go(s, STEP_DRAIN);
+    slot_go(s, STEP_HAND_BACK);
 }
 
 void attempt_pass_on(struct slot *s)
@@ -221,7 +222,7 @@ enum step attempt_begin(struct slot *s)
         s->wait_ms = 0; /* the producer's clock is ahead, or it made the time up */
     log_start(s);
     if (s->worker->phase != PHASE_SERVING)
-        return STEP_DRAIN; /* the claim was under way when the end was asked for */
+        return STEP_HAND_BACK; /* the claim was under way when the end was asked for */
     return staging_pin(s);
 }
 
@@ -331,22 +332,22 @@ enum step attempt_run(struct slot *s)
 }
 
 /* What the executor's answer means, when all that it has brought is there. */
-static enum step conclude(struct slot *s);
+static enum step take_answer(struct slot *s);
 
-enum step attempt_checkpoint(struct slot *s)
+enum step attempt_conclude(struct slot *s)
 {
     bool is_interrupted = interrupt_has_hit(s);
 
     if ((s->done.err || s->done.is_continued || is_interrupted) && checkpoints_is_sealing(s))
-        return STEP_CHECKPOINT;
+        return STEP_CONCLUDE;
     if (s->done.is_continued && checkpoints_is_sealed(s))
         return STEP_PAUSE;
     if (!is_interrupted)
-        return interrupt_wait(s) ? STEP_CHECKPOINT : conclude(s);
+        return interrupt_wait(s) ? STEP_CONCLUDE : take_answer(s);
     log_event(EVENT_JOB_INTERRUPTED, SLOT_JOB(s), LOG_TEXT("worker", s->worker->id));
     s->usage.failure = NULL;
     usage_report(s, 0);
-    return STEP_DRAIN;
+    return STEP_HAND_BACK;
 }
 
 enum step attempt_seal(struct slot *s)
@@ -401,7 +402,7 @@ static void move_to_blob(struct slot *s, const struct child *c)
     s->order.is_blob = !goods_put(&s->goods, blobs, name, child_output(c), (size_t)s->done.output_len, &why);
 }
 
-static enum step conclude(struct slot *s)
+static enum step take_answer(struct slot *s)
 {
     struct child        *c = slot_child(s, s->delivery->kind);
     struct result_bounds bounds = {.file_bytes = goods_output_bytes(&s->goods),
@@ -448,7 +449,7 @@ static void on_child_done(void *ctx, struct child *c, const struct frame_done *d
     s->fit.has_report = true;
     s->ended_by = done->status;
     s->usage.failure = done->err ? &s->done.report : NULL;
-    slot_go(s, attempt_checkpoint(s));
+    slot_go(s, attempt_conclude(s));
 }
 
 /* ---- the state of its program ------------------------------------------------------ */

@@ -16,7 +16,7 @@ const struct kind_spec *attempt_kind(const struct slot *s);
 enum step attempt_begin(struct slot *s);
 enum step attempt_fetch(struct slot *s);
 enum step attempt_run(struct slot *s);
-enum step attempt_checkpoint(struct slot *s);
+enum step attempt_conclude(struct slot *s);
 enum step attempt_seal(struct slot *s);
 enum step attempt_list(struct slot *s);
 

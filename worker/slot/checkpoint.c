@@ -131,8 +131,8 @@ static void on_sealed(void *ctx, enum err e, const struct fault *why, const stru
         attempt_renew(s, mono_ms());
     }
     free(call);
-    if (is_current && s->step == STEP_CHECKPOINT && !k->sealing)
-        slot_go(s, STEP_CHECKPOINT);
+    if (is_current && s->step == STEP_CONCLUDE && !k->sealing)
+        slot_go(s, STEP_CONCLUDE);
 }
 
 void checkpoints_on_written(struct slot *s, const struct frame_kept *kept)

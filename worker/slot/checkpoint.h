@@ -12,7 +12,7 @@ void checkpoints_begin(struct slot *s); /* just before the executor gets the job
 void checkpoints_tick(struct slot *s, int64_t now_ms);
 int  checkpoints_create(struct slot *s);                                    /* a descriptor for the next one, or -1 */
 void checkpoints_on_written(struct slot *s, const struct frame_kept *kept); /* see child_events.kept */
-bool checkpoints_is_sealing(const struct slot *s); /* STEP_CHECKPOINT is entered again after the seal */
+bool checkpoints_is_sealing(const struct slot *s); /* STEP_CONCLUDE is entered again after the seal */
 bool checkpoints_is_sealed(const struct slot *s);  /* the last one that was started is durable */
 void checkpoints_on_renew(struct slot *s);         /* the lease is being sent with the latest name */
 void checkpoints_on_stored(struct slot *s);        /* the store has that name: deletes the blob before it */

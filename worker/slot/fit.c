@@ -203,7 +203,7 @@ static enum step resume(struct slot *s)
 {
     if (s->fit.next != STEP_CLAIM) {
         s->fit.may_try = true;
-        return s->fit.next == STEP_FETCH && s->worker->phase != PHASE_SERVING ? STEP_DRAIN : s->fit.next;
+        return s->fit.next == STEP_FETCH && s->worker->phase != PHASE_SERVING ? STEP_HAND_BACK : s->fit.next;
     }
     if (s->claim_mode == CLAIM_CANNOT_RUN) /* the job has just ended; the next claim finds that out */
         return slot_defer(s, 0);

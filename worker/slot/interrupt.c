@@ -59,8 +59,8 @@ static void on_timer(uv_timer_t *timer)
     struct worker *w = timer->data;
 
     for (struct slot *s = w->slots; s && w->phase != PHASE_ENDED; s = s->next)
-        if (s->step == STEP_CHECKPOINT)
-            slot_go(s, STEP_CHECKPOINT); /* one that must wait on starts the timer again */
+        if (s->step == STEP_CONCLUDE)
+            slot_go(s, STEP_CONCLUDE); /* one that must wait on starts the timer again */
 }
 
 void interrupt_open(struct worker *w)

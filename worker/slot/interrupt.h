@@ -13,7 +13,7 @@ void interrupt_open(struct worker *w);
 bool interrupt_has_hit(struct slot *s);
 
 /* For a job whose executor has answered: true while the signal may still be on its way to the worker or the executor.
- * The slot must then wait in STEP_CHECKPOINT, which is entered again when the time is over. */
+ * The slot must then wait in STEP_CONCLUDE, which is entered again when the time is over. */
 bool interrupt_wait(struct slot *s);
 
 /* True if an executor got SIGTERM together with the worker, or later. */

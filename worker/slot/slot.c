@@ -5,7 +5,7 @@
  *                     |  |      | | \-> FAIL --+---------/  |
  *                    ASK |      | |            +-> COPY ----+  a successor is confirmed first
  *                        |      | \-> SPLIT ---+-> BURY ----+
- *                        |    DRAIN -> RETURN -> FREE          the message is requeued
+ *                        |    HAND_BACK -> RETURN -> FREE      the message is requeued
  *                        |    PAUSE -> COPY                    the successor goes to the end of the queue
  *                        +-> COPY, ACK
  *
@@ -88,11 +88,11 @@ static const struct move {
     {STEP_PASS, STORE_STALE, STEP_AWAIT, EVENT_JOB_TAKEN_OVER},
     {STEP_PASS, STORE_CANCELLED, STEP_ACK, EVENT_JOB_STOPPED},
     {STEP_PASS, STORE_GONE, STEP_ACK, EVENT_JOB_GONE},
-    {STEP_DRAIN, STORE_OK, STEP_RETURN, EVENT_JOB_HANDED_BACK},
-    {STEP_DRAIN, STORE_STALE, STEP_RETURN, EVENT_JOB_TAKEN_OVER},
-    {STEP_DRAIN, STORE_CANCELLED, STEP_ACK, EVENT_JOB_STOPPED},
-    {STEP_DRAIN, STORE_GONE, STEP_ACK, EVENT_JOB_GONE},
-    {STEP_DRAIN, STORE_DOWN, STEP_RETURN, EVENT_JOB_DROPPED},
+    {STEP_HAND_BACK, STORE_OK, STEP_RETURN, EVENT_JOB_HANDED_BACK},
+    {STEP_HAND_BACK, STORE_STALE, STEP_RETURN, EVENT_JOB_TAKEN_OVER},
+    {STEP_HAND_BACK, STORE_CANCELLED, STEP_ACK, EVENT_JOB_STOPPED},
+    {STEP_HAND_BACK, STORE_GONE, STEP_ACK, EVENT_JOB_GONE},
+    {STEP_HAND_BACK, STORE_DOWN, STEP_RETURN, EVENT_JOB_DROPPED},
 };
 #define MOVE_COUNT (sizeof moves / sizeof *moves)
 
@@ -420,13 +420,13 @@ static enum step enter_ack(struct slot *s)
     return STEP_FREE;
 }
 
-static enum step enter_drain(struct slot *s)
+static enum step enter_hand_back(struct slot *s)
 {
     bool is_interrupted = s->worker->phase != PHASE_SERVING && usage_has_run(s);
 
     s->is_asked = true;
     store_drain(s->worker->store, &s->lease, is_interrupted ? DRAIN_STOPPED : DRAIN_RETURNED, on_answer, s);
-    return STEP_DRAIN;
+    return STEP_HAND_BACK;
 }
 
 static enum step enter_pause(struct slot *s)
@@ -465,7 +465,7 @@ static const struct {
     [STEP_FETCH] = {attempt_fetch, STEP_FETCH, true},
     [STEP_DOWNLOAD] = {data_download, STEP_DOWNLOAD, true},
     [STEP_RUN] = {attempt_run, STEP_RUN, true},
-    [STEP_CHECKPOINT] = {attempt_checkpoint, STEP_CHECKPOINT, true},
+    [STEP_CONCLUDE] = {attempt_conclude, STEP_CONCLUDE, true},
     [STEP_PAUSE] = {enter_pause, STEP_PAUSE, true},
     [STEP_SEAL] = {attempt_seal, STEP_SEAL, true},
     [STEP_UPLOAD] = {staging_upload, STEP_UPLOAD, true},
@@ -480,7 +480,7 @@ static const struct {
     [STEP_COPY] = {enter_copy, STEP_COPY, false},
     [STEP_BURY] = {enter_bury, STEP_BURY, false},
     [STEP_ACK] = {enter_ack, STEP_ACK, false},
-    [STEP_DRAIN] = {enter_drain, STEP_DRAIN, false},
+    [STEP_HAND_BACK] = {enter_hand_back, STEP_HAND_BACK, false},
     [STEP_RETURN] = {enter_return, STEP_RETURN, false},
     [STEP_BUNDLE] = {stay, STEP_BUNDLE, false},
     [STEP_RESERVED] = {enter_reserved, STEP_RESERVED, false},
@@ -670,7 +670,7 @@ void slots_start_grace(struct worker *w)
 void slots_drain(struct worker *w)
 {
     log_event(EVENT_WORKER_DRAINS, LOG_TEXT("worker", w->id));
-    w->is_drained = true;
+    worker_set_drained(w);
     if (w->phase == PHASE_SERVING)
         stop_taking_jobs(w, INT64_MAX);
 }

@@ -2,7 +2,7 @@
 /* space.c - the step RECLAIM.
  *
  *   too little space before RUN  -> RECLAIM -> RUN
- *   the disk became full in RUN  -> RECLAIM -> DRAIN if that helped, else FAIL
+ *   the disk became full in RUN  -> RECLAIM -> HAND_BACK if that helped, else FAIL
  *   no space for packages or data -> PAUSE, and a copy through a delay queue
  *
  * The second path is for results of unknown size. The executor's write cannot be repeated, so the job runs again,
@@ -79,7 +79,7 @@ static void on_reclaimed(void *ctx, bool has_dropped)
         return;
     fits = !blob_lack(s->worker->blobs, call.needed).bytes;
     if (s->space == SPACE_MISSED) {
-        slot_go(s, fits && (has_dropped || call.was_short) ? STEP_DRAIN : STEP_FAIL);
+        slot_go(s, fits && (has_dropped || call.was_short) ? STEP_HAND_BACK : STEP_FAIL);
     } else {
         s->space = fits ? SPACE_CHECKED : SPACE_HOPELESS;
         slot_go(s, STEP_RUN);

@@ -423,6 +423,16 @@ def test_drain__the_owner_needs_no_key_and_the_workers_are_not_replaced(make_loc
     assert local.job(waiting)["state"] == "pending" and "starts again" not in local.output()
 
 
+def test_drain__a_worker_that_crashes_meanwhile_is_not_replaced(make_local, servers):
+    local = make_local("--workers", "1", "--slots", "1", **servers_of(servers)).up()
+    local.submit(600)
+    worker, = eventually(lambda: [one for one in local.call("GET", "/workers").json()["workers"] if one["jobs"]])
+    assert local.call("POST", f"/hosts/{worker['host']}/drain").status_code == 202
+    eventually(lambda: [one["drained"] for one in local.workers()] == [True])
+    os.kill(worker["pid"], signal.SIGKILL)
+    eventually(lambda: "was drained" in local.output() and list(local.state()["processes"]) == ["gateway"])
+
+
 NAPS = """
 import sys, time
 from millrace import Executor

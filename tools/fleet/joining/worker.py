@@ -20,15 +20,14 @@ from fleet.access.token_file import Token
 from fleet.folder import Refused
 from fleet.joining import reach
 from fleet.joining.time_limit import MARGIN_SECONDS, Plan
-from fleet.pool import EXIT_DRAINED, Keeper
+from fleet.pool import Keeper
 from fleet.process import Program
 
 TICK_SECONDS = 0.1
 PROBE_SECONDS = 3
 STARTS_MAX = 3  # of a worker that was never ready
 KILL_SECONDS = MARGIN_SECONDS - 3  # after the grace; the rest of the margin is for removing the folder
-CANNOT_START = 2  # this and the next: the worker's exit statuses
-LEFT = {0: "the worker was idle or stopped", EXIT_DRAINED: "this host was drained"}
+CANNOT_START = 2  # the worker's exit status
 
 
 def _say(text: str, stream: TextIO) -> None:
@@ -87,7 +86,7 @@ class JoinedWorker:
             if not keeper.stopping:
                 self._reason, self._kill_at = reason, now + self._plan.grace_seconds + KILL_SECONDS
                 _say(f"leaving; running jobs get {self._plan.grace_seconds} s, then go to other workers", sys.stdout)
-            keeper.drain()
+            keeper.terminate()
 
     def _step(self, keeper: Keeper) -> None:
         child = keeper.process
@@ -97,9 +96,9 @@ class JoinedWorker:
         status = child.returncode if child and not keeper.process else None
         if self._reason:
             return
-        if status in LEFT:
-            self._reason = LEFT[status]
-            keeper.drain()
+        if keeper.is_drained or status == 0:
+            self._reason = "this host was drained" if keeper.is_drained else "the worker was idle or stopped"
+            keeper.terminate()
         elif status == CANNOT_START or not self._has_joined and keeper.deaths >= STARTS_MAX:
             raise Refused(f"the worker does not start ({keeper.last_end}); see its log above")
         else:
