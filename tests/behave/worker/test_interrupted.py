@@ -187,6 +187,7 @@ def test_jobs_that_keep_running_are_handed_back_before_sigkill(fleet):
 def test_jobs_that_are_only_passed_on_do_not_keep_an_idle_worker(fleet):
     eventually(lambda: fleet.call("POST", "/jobs/run?arg=true&cores=2", headers=run_jobs.KEY).status_code == 202)
     jobs = [submit(fleet, "true", cores=2, delay=second) for second in range(60)]
-    worker = fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_LEAVE_IDLE_SECONDS=seconds_to_start(), wait=False)
+    idle = min(seconds_to_start(), 15)  # jobs must still arrive at its end
+    worker = fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_LEAVE_IDLE_SECONDS=idle, wait=False)
     eventually(lambda: worker.events("job-too-large-here"), deadline=30)
     assert_handed_back(fleet, worker, jobs)

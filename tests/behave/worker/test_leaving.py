@@ -36,7 +36,7 @@ def client_of(fleet):
 
 
 def test_idle_worker_exits_but_not_during_a_job(fleet):
-    idle = seconds_to_start() + 2
+    idle = min(seconds_to_start() + 2, 15)  # the test waits for it twice
     job = fleet.submit("spin", seconds=600)
     worker = fleet.start_worker(MILLRACE_KINDS="spin", MILLRACE_LEAVE_IDLE_SECONDS=idle)
     fleet.wait_state(job, "in-progress")
