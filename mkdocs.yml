@@ -9,6 +9,7 @@ hooks:
 nav:
   - index.md
   - Start:
+      - start/tutorial.md
       - start/install.md
       - start/containers.md
       - start/client.md
