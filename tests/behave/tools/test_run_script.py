@@ -151,3 +151,10 @@ def test_the_environment_follows_the_recipe_and_the_build_follows_the_environmen
     shutil.rmtree(tmp_path / "build/conda-env")
     run("build")
     assert "MILLRACE_CONDA" not in cache.read_text()
+
+
+def test_a_checkout_with_data_of_debians_servers_does_not_switch_to_conda(run, tmp_path):
+    (tmp_path / "bin/sudo").unlink()
+    (tmp_path / ".millrace").mkdir()
+    assert "move that folder away" in run("demo", fails=True, CONDA_EXE=tmp_path / "conda-client").stderr
+    assert not (tmp_path / "conda-calls").exists()
