@@ -23,11 +23,10 @@ LEAVE_SECONDS = 120  # a job may take 60 s, and other faults may delay its end
 @functools.cache
 def other_python():
     """conda-forge's newest, if it can be installed; otherwise this one."""
-    path = conda.HOME / "python" / "bin" / "python3"
-    if not path.exists() and conda.is_available():
+    if conda.is_available():
         with contextlib.suppress(conda.Unavailable):
-            conda.install("python")
-    return str(path) if path.exists() else sys.executable
+            return conda.python()
+    return sys.executable
 
 
 def differences():

@@ -2,9 +2,9 @@
 """Programs from conda-forge, installed by micromamba below build/conda. Nothing else on the machine changes, apart
 from micromamba's cache of downloads."""
 
+import fcntl
 import json
 import shutil
-from functools import cache
 from pathlib import Path
 
 from suite.download import Unavailable, call
@@ -28,13 +28,23 @@ def create(prefix: Path, *arguments: str) -> None:
           "--channel", "conda-forge", *arguments])
 
 
-@cache
 def install(package: str, *more: str) -> Path:
-    """A new environment with the package (NAME for the newest, or NAME=VERSION) and `more`. Raises Unavailable."""
+    """An environment with the package (NAME for the newest, or NAME=VERSION) and `more`. An earlier one is kept, since
+    other processes may be using it. Raises Unavailable."""
     prefix = HOME / package.partition("=")[0]
-    shutil.rmtree(prefix, ignore_errors=True)
-    create(prefix, package, *more)
+    history = prefix / "conda-meta" / "history"  # gets the requested packages when all are installed
+    HOME.mkdir(parents=True, exist_ok=True)
+    with open(f"{prefix}.lock", "wb") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not history.exists() or any(f'"{one}"' not in history.read_text() for one in (package, *more)):
+            shutil.rmtree(prefix, ignore_errors=True)
+            create(prefix, package, *more)
     return prefix
+
+
+def python() -> str:
+    """The path of the newest Python. Raises Unavailable."""
+    return str(install("python") / "bin" / "python3")
 
 
 def version(package: str) -> str:
@@ -49,8 +59,7 @@ def provide(programs: tuple[str, ...]) -> list[str]:
     for program in programs:
         if is_available() and not shutil.which(program):
             try:
-                earlier = HOME / PACKAGES[program] / "bin"
-                folders.append(str(earlier if (earlier / program).exists() else install(PACKAGES[program]) / "bin"))
+                folders.append(str(install(PACKAGES[program]) / "bin"))
             except Unavailable as reason:
                 print(f"no {program} from conda-forge: {reason}", flush=True)
     return folders

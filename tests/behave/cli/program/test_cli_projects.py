@@ -30,9 +30,8 @@ CPU = '{ name = "cpu", url = "CPU", explicit = true }'
 @pytest.fixture(scope="module")
 def fleet(standing_servers, make_standing_fleet, tmp_path_factory, request):
     """The operator lists the index `cpu`, which needs a password, before `main`. Each has its own twin 1.0.
-    A test may name a package of conda-forge with a second Python."""
-    package = getattr(request, "param", None)
-    other = {"other": {"interpreter": str(conda.install(package) / "bin" / "python3")}} if package else {}
+    With a parameter, there is a second Python."""
+    other = {"other": {"interpreter": conda.python()}} if hasattr(request, "param") else {}
     folder = tmp_path_factory.mktemp("projects")
     main = Index([wheel(folder, "tensor", "2.0"), wheel(folder, "base", "2.0"), wheel(folder, "base", "1.5"),
                   wheel(folder, "model", requires=["base>=2"]), wheel(folder, "twin"),

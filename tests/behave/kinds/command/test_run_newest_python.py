@@ -16,7 +16,7 @@ pytestmark = [pytest.mark.part("systems"), pytest.mark.skipif(not conda.is_avail
 @pytest.fixture(autouse=True)
 def newest(fleet, tmp_path):
     environments, keys = tmp_path / "environments.json", tmp_path / "keys"
-    environments.write_text(json.dumps({"newest": {"interpreter": str(conda.install("python") / "bin" / "python3")}}))
+    environments.write_text(json.dumps({"newest": {"interpreter": conda.python()}}))
     keys.write_text(f"ann:{hashlib.sha256(b'one').hexdigest()}\n")
     fleet.start_gateway(MILLRACE_ENVIRONMENTS_FILE=environments, MILLRACE_PROGRAM_KEY_FILE=keys)
     fleet.start_worker(MILLRACE_ENVIRONMENTS_FILE=environments, MILLRACE_KINDS="run")
