@@ -49,6 +49,8 @@ static enum outcome read_json(struct cli *cli, struct transfer *t, const char *i
     return o;
 }
 
+enum outcome call_read(struct cli *cli, struct transfer *t, json_t **out) { return read_json(cli, t, NULL, out); }
+
 enum outcome call_json(struct cli *cli, struct transfer *t, json_t **out)
 {
     http_do(cli->http, t);

@@ -12,6 +12,7 @@
 /* Makes the call and reads the JSON object of its answer into *out (owned by the caller; NULL unless EXIT_OK).
  * Complains where it cannot be had. In any case t is freed. */
 enum outcome call_json(struct cli *cli, struct transfer *t, json_t **out);
+enum outcome call_read(struct cli *cli, struct transfer *t, json_t **out); /* the same after http_do */
 enum outcome call_get(struct cli *cli, json_t **out, const char *path, ...) PRINTF_LIKE(3, 4); /* the same of a GET */
 
 /* call_json of "METHOD /jobs/ID" and what stands behind the id. */

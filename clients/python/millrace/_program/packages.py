@@ -20,7 +20,7 @@ from typing import Any
 from .._http.body import Body
 from .._pickles import hazards
 from ..client import Client
-from ..errors import GatewayAway, JobCancelled, JobFailed, MillraceError, WrongPython, add_note
+from ..errors import GatewayAway, JobCancelled, JobFailed, MillraceError, Refused, WrongPython, add_note
 from ..job import Job
 from ..progress import Progress
 from .program import PACKAGE
@@ -139,11 +139,20 @@ class Built(Packages):
         super().__init__(client, env, requirements.origin, f"Add its package to {requirements.origin}")
         self._requirements, self._abi = requirements, abi
 
-    def _send(self) -> str:
-        origin, form, text = self._requirements
+    def _submit(self, abi: str | None) -> Job:
+        _, form, text = self._requirements
         answer = self._client.call("POST", "/jobs/run", text.encode(), is_repeatable=True, build=form, env=self.env,
-                                   abi=self._abi, reuse=True)
-        job = Job(self._client, answer.json())
+                                   abi=abi, reuse=True)
+        return Job(self._client, answer.json())
+
+    def _send(self) -> str:
+        origin = self._requirements.origin
+        try:
+            job = self._submit(self._abi)
+        except Refused as refused:
+            if "no parameter 'abi'" not in refused.detail:
+                raise
+            job = self._submit(None)  # a gateway before 0.4.0, beside the one that listed the variants
         try:
             job.wait(NOTICE_SECONDS)
         except TimeoutError:
