@@ -20,8 +20,8 @@ static json_t *reported(const struct store_reply *reply, const char *name, const
 
     for (const struct store_item *item = reply->items; !found && item < reply->items + reply->item_count; item++)
         if (starts_with(item->id, name) && strcmp(item->id + strlen(name), suffix) == 0)
-            found = json_loadb(item->data, item->len, 0, NULL);
-    return found ? found : json_loads(fallback, 0, NULL);
+            found = json_loadb(item->data, item->len, JSON_DECODE_ANY, NULL);
+    return found ? found : json_loads(fallback, JSON_DECODE_ANY, NULL);
 }
 
 static bool is_allowed(const struct request *r, const struct command *c)
@@ -72,9 +72,10 @@ static void put_environment(const struct request *r, const struct command *c, co
     const char *agent = request_header(r, "User-Agent");
     json_t     *variants = reported(reply, c->name, "/variants", "[]");
     json_t     *entry =
-        json_pack("{s:s, s:s, s:o, s:o, s:o, s:b, s:b}", "name", c->name, "interpreter", c->argv[0], "versions",
+        json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:b, s:b}", "name", c->name, "interpreter", c->argv[0], "versions",
                   reported(reply, c->name, "", "{}"), "platform", reported(reply, c->name, "/platform", "{}"),
-                  "variants", variants, "allowed", is_allowed(r, c), "network", c->has_network);
+                  "variants", variants, "settling", reported(reply, c->name, "/settling", "false"), "allowed",
+                  is_allowed(r, c), "network", c->has_network);
 
     if (agent && strcmp(agent, "millrace-python") == 0 && has_several_pythons(variants))
         put_each_variant(entry, variants, out);

@@ -308,6 +308,7 @@ const struct schema gateway_schemas[] = {
             {"versions", "text{}", "Of the language and of the preloaded modules."},
             {"platform", "text{}", "Of a Python: abi, machine and glibc. Empty until a worker has reported."},
             {"variants", "Variant[]", "What the live workers have, the most common first."},
+            {"settling", "flag", "Whether a worker with another Python may be about to report."},
             {"allowed", "flag", "Whether the key of this request may use it."},
             {"network", "flag", "Whether programs may open connections."})},
     {"Variant", "An environment as some live workers have it.",

@@ -410,6 +410,15 @@ def test_choice_of_environment_waits_for_the_workers_version_report(gateway):  #
         assert Environment(client, None).name == "own"
 
 
+@pytest.mark.parametrize("env", [None, "py"])
+def test_another_python_is_no_error_while_the_environment_settles(gateway, env):  # noqa: F811
+    entry = {"name": "py", "interpreter": PYTHON, "settling": True}
+    gateway.answers = [says(200, {"environments": [{**entry, "versions": {"python": one}}]})
+                       for one in ("3.99.2", HERE)]
+    with millrace.Client(f"http://127.0.0.1:{gateway.server_address[1]}") as client:
+        assert Environment(client, env).name == "py"
+
+
 def test_another_major_version_of_numpy_is_a_warning(fleet, monkeypatch):
     monkeypatch.setattr("numpy.__version__", "99.0.0")
     with millrace.Executor(fleet.gateways[0].url, KEY) as executor:

@@ -5,6 +5,7 @@ import hashlib
 import itertools
 import json
 import os
+import signal
 import subprocess
 import sys
 
@@ -106,6 +107,11 @@ def with_module(folder):
     return {"py": {**PLAIN, "modules": ["pear"], "folders": [str(folder)], "environment": {"PYTHONPATH": str(folder)}}}
 
 
+def with_python_3_99(folder):
+    (folder / "sitecustomize.py").write_text("import sys; sys.version_info = 3, 99, 0")
+    return {"py": {**with_module(folder)["py"], "modules": []}}
+
+
 def variants(fleet):
     return fleet.call("GET", "/environments").json()["environments"][0]["variants"]
 
@@ -123,6 +129,16 @@ def test_a_backlog_waits_for_the_busy_worker_that_fits(fleet):
     assert odd.is_ready()
     cancel(fleet, blocker)
     assert_completes(fleet, *jobs)
+
+
+def test_a_draining_worker_does_not_fit(fleet):
+    start_busy(fleet, MILLRACE_GRACE_SECONDS=3000)
+    start(fleet, {"sh": SHELL})
+    job = submit(fleet, "true")
+    await_why(fleet, job, "a free slot")
+    os.kill(fleet.workers[0].pid, signal.SIGTERM)
+    await_why(fleet, job, "No live worker")
+    assert "handed_back" not in fleet.job(job)
 
 
 def test_with_only_unfit_workers_a_job_fails_after_the_wait_and_a_retry_waits_again(fleet):
@@ -239,6 +255,36 @@ def test_a_worker_of_an_older_release_counts_as_fitting(fleet):
     assert fleet.wait_end(job)["state"] == "failed"
 
 
+def test_a_job_that_always_asks_for_the_other_python_fails(fleet, tmp_path):
+    start(fleet)
+    start(fleet, with_python_3_99(tmp_path))
+    eventually(lambda: len(variants(fleet)) == 2, 60)
+    own, = {one["versions"]["python"].rpartition(".")[0] for one in variants(fleet)} - {"3.99"}
+    job = submit(fleet, "sh", "-c",
+                 f'test "$PYTHONPATH" && v={own}; echo "no, the calls come from ${{v:-3.99}}" >&2; exit 1')
+    assert fleet.wait_end(job, 120)["state"] == "failed" and passes(fleet, job)
+
+
+def test_an_environment_settles_while_the_only_worker_of_a_python_restarts(fleet, tmp_path):
+    def is_settling():
+        return fleet.call("GET", "/environments").json()["environments"][0]["settling"]
+
+    def settles():
+        store.set("work:offered-since", 1)
+        return len(variants(fleet)) == 2 and not is_settling()
+    store = fleet.servers.store()
+    store.delete("work:offers")  # of earlier tests
+    start(fleet, with_python_3_99(tmp_path))
+    own = start(fleet)
+    eventually(settles, 60)
+    own.stop()
+    assert is_settling()
+    start(fleet)
+    eventually(settles, 60)
+    store.delete("work:offered-since")  # it expires while Redis is down
+    assert is_settling()
+
+
 CALLS = """
 import sys, millrace
 with millrace.Executor(env=sys.argv[1] or None) as pool:
@@ -250,10 +296,7 @@ with millrace.Executor(env=sys.argv[1] or None) as pool:
 @pytest.mark.part("systems")
 @pytest.mark.skipif(not conda.is_available(), reason="no micromamba")
 def test_functions_run_on_the_workers_with_their_python(fleet, capfd):
-    if not (conda.HOME / "python/bin/python3").exists():
-        conda.install("python")
-    other_python = (conda.HOME / "python/bin/python3").resolve()
-    others = [start(fleet, {"py": {"interpreter": str(other_python)}}) for _ in range(2)]
+    others = [start(fleet, {"py": {"interpreter": conda.python()}}) for _ in range(2)]
     own = start(fleet)
     eventually(lambda: len(variants(fleet)) == 2, 60)
     for name in "", "py":

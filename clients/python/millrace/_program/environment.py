@@ -31,6 +31,7 @@ if TYPE_CHECKING:
 HERE = "{}.{}".format(*sys.version_info[:2])
 ARGUMENTS = ["python3", program.RUNNER, "{in}", "{out}"]
 REPORT_SECONDS = 10  # time that new workers may need to report an interpreter's versions
+RESTART_SECONDS = 30  # the same for a worker that restarts
 RESERVED_VARIABLE = "MILLRACE_TRIAL"
 MISSING_NAME = re.compile(r"(?:name|local variable) '(\w+)' is not defined")
 
@@ -44,11 +45,7 @@ class Environment:
         MillraceError if the fleet cannot take the packages or the variables. Sends nothing."""
         self._client = client
         self._variables = variables or Variables({})
-        end = time.monotonic() + REPORT_SECONDS
-        while _is_best_pending((document := _fetch(client))["environments"]):
-            if name is not None or time.monotonic() > end:
-                break
-            time.sleep(0.2)
+        document = _await_reports(client, name)
         listed, self._takes_packages = document["environments"], "packages" in document
         if not self._takes_packages and (packages or self._variables.parameter()):
             raise MillraceError(f"this gateway is too old for {'packages' if packages else 'variables'}=: upgrade the "
@@ -197,6 +194,21 @@ def _fetch(client: Client) -> dict[str, Any]:
     for one in document["environments"]:
         one.update(next(iter(_own_variants(one)), {}))
     return document
+
+
+def _await_reports(client: Client, name: str | None) -> dict[str, Any]:
+    """Repeats _fetch while a worker that suits this process may be about to report."""
+    start = time.monotonic()
+    while True:
+        document = _fetch(client)
+        listed = [one for one in document["environments"] if name in (None, one["name"])]
+        if HERE not in map(_python, _usable(listed)) and any(one.get("settling") for one in listed):
+            seconds = RESTART_SECONDS
+        else:
+            seconds = REPORT_SECONDS if _is_best_pending(listed) else 0
+        if time.monotonic() - start >= seconds:
+            return document
+        time.sleep(0.2)
 
 
 def _own_variants(environment: Listed) -> list[Listed]:

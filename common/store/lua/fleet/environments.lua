@@ -4,6 +4,10 @@
 -- environments(epoch): returns ok, then pairs of a name and JSON. For each known environment:
 --   NAME, NAME/platform   the versions and the platform that most live workers have, else those of the last report
 --   NAME/variants         an array of all that live workers have
+--   NAME/settling         true if another Python may be about to report
+local RECONNECT_MS, RESTART_MS = 8000, 30000
+local now = clock()
+local all, since = offers().all(now), tonumber(call('GET', 'work:offered-since')) or now
 local found, fields = {}, call('HGETALL', 'environments')
 for i = 1, #fields, 2 do
     found[fields[i]] = fields[i + 1]
@@ -20,7 +24,22 @@ local function add_older(name, variants)
     variants[#variants + 1] = older
 end
 
-for name, variants in pairs(offers().variants(offers().all((clock())))) do
+-- Reports have only just begun, a worker still probes its interpreter, or the last one with some Python has just left.
+local function is_settling(name)
+    local is_live = {}
+    for _, offer in ipairs(all) do -- those without workers come last
+        local entry = offer.entries['environment ' .. name]
+        if entry and offer.count > 0 then
+            is_live[entry.python or entry.error or 'probing'] = true
+        elseif entry and entry.python and not is_live[entry.python] and now - offer.seen < RESTART_MS then
+            return true
+        end
+    end
+    return is_live.probing or now - since < RECONNECT_MS
+end
+
+for name, variants in pairs(offers().variants(all)) do
+    found[name .. '/settling'] = tostring(is_settling(name))
     if found[name] and offers().has_older('run') then
         add_older(name, variants)
     end

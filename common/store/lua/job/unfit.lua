@@ -26,8 +26,12 @@ if not job.state or is_end(job.state) then
 end
 job.learned = job.learned or {}
 local learned, index = job.learned, 'ix:' .. job.kind
-for name, value in pairs(q.learned) do
-    learned[name] = name ~= 'is_certain' and value or nil
+-- An exact need is never replaced: otherwise two workers could pass a job back and forth for ever.
+for _, name in ipairs({'python', 'abi', 'machine'}) do
+    learned[name] = learned[name] or q.learned[name]
+end
+for _, name in ipairs({'glibc', 'default_memory'}) do
+    learned[name] = q.learned[name] or learned[name]
 end
 
 -- ---- who fits ----

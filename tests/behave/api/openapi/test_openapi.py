@@ -24,8 +24,7 @@ FOREIGN = {"Origin": "https://elsewhere.example"}
 LARGE = bytes(300_000)  # too large for an AMQP message
 
 # Fields that appear only after failures which a test of a whole fleet cannot cause in reasonable time.
-RARE = {"Job.abi",  # needs a builder
-        "Verified.unchecked", "Ready.unconfirmed", "Ready.warnings", "Job.next_attempt_at", "Job.resumed_from",
+RARE = {"Verified.unchecked", "Ready.unconfirmed", "Ready.warnings", "Job.next_attempt_at", "Job.resumed_from",
         "AuditException.kind", "AuditException.suspected", "Why.until", "Why.tiles", "JobResult.output",
         "Job.process", "Ready.store_needs", "Job.warning", "JobResult.warning", "JobAnswer.warning"}
 # These need an S3 server, and have a test of their own.
@@ -89,7 +88,9 @@ def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
     keys.write_text(f"ann:{hashlib.sha256(b'secret').hexdigest()}\n")
     environments = folder / "environments.json"
     environments.write_text(json.dumps({"sh": {"interpreter": "/bin/sh"},
-                                        "theirs": {"interpreter": "/usr/bin/python3", "keys": []}}))
+                                        "theirs": {"interpreter": "/usr/bin/python3", "keys": []},
+                                        "py": {"interpreter": "/usr/bin/python3"},
+                                        "builder": {"uv": "/bin/false", "indexes": ["http://127.0.0.1:1/simple"]}}))
     fleet = make_standing_fleet(standing_servers, MILLRACE_COMMANDS_FILE=commands,
                                 MILLRACE_ENVIRONMENTS_FILE=environments, MILLRACE_PROGRAM_KEY_FILE=keys,
                                 MILLRACE_CALLBACK_HOSTS="127.0.0.1")
@@ -448,6 +449,9 @@ def program_calls(client):
     client("GET", "/packages/{id}", 404, NO_ID)
     client("GET", "/environments", 200)
     client("POST", "/jobs/run", 403, query="arg=rev&env=theirs", data=b"x")
+    build = client.submit("/jobs/run", "build=requirements&env=py&abi=cpython-399&delay=3600", b"pear")
+    client("GET", "/jobs/{id}", 200, build)
+    client("DELETE", "/jobs/{id}", 202, build)
     parts = {"a.csv": ("a.csv", "1,2\n"), "b.csv": ("b.csv", "3\n4\n")}
     first, again = (client("POST", "/jobs/run", 202, query="arg=rev&reuse=1", data=b"y").json() for _ in range(2))
     assert again["id"] == first["id"] and again["reused"]

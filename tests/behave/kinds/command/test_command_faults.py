@@ -299,7 +299,8 @@ def test_a_changed_commands_file_has_no_effect_on_a_running_worker(commands, tmp
     program = tmp_path / "program"
     program.write_text("#!/bin/sh\necho first\n")
     program.chmod(0o755)
-    fleet = commands({"c": {"argv": ["/bin/echo", "first"]}, "gone": {"argv": [str(program)]}})
+    fleet = commands({"c": {"argv": ["/bin/echo", "first"]}, "gone": {"argv": [str(program)]}},
+                     MILLRACE_UNFIT_SECONDS=0)
     worker, = fleet.workers
     assert output(fleet, "c").content == b"first\n"
     program.unlink()
