@@ -33,7 +33,7 @@ def differences():
     """Rows of settings. A dictionary is the content of the file that its setting names."""
     return (
         {"MILLRACE_ENVIRONMENTS_FILE": {"python3": {"interpreter": other_python()}}},
-        {"MILLRACE_ENVIRONMENTS_FILE": {"python3": {"interpreter": "/bin/false", "modules": ["numpy"]}}},
+        {"MILLRACE_ENVIRONMENTS_FILE": {"python3": {"interpreter": sys.executable, "modules": ["no_such"]}}},
         {"MILLRACE_ENVIRONMENTS_FILE": {"another": {"interpreter": sys.executable}}},
         {"MILLRACE_COMMANDS_FILE": {"another": {"argv": ["/bin/true"]}}},
         {"MILLRACE_SLOTS": "4", "MILLRACE_KINDS": "run,command"},
