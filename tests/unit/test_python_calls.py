@@ -293,7 +293,7 @@ def test_of_the_packer_only_what_the_client_imports_is_sent_with_the_program():
     names = tarfile.open(fileobj=io.BytesIO(program.archive([], program.own_modules()))).getnames()
     assert "millrace/_worker/serving.py" in names
     assert [name for name in names if name.startswith("millrace/packer/") and name.endswith(".py")] == [
-        f"millrace/packer/{module}.py" for module in ("__init__", "encoding", "ignore")]
+        f"millrace/packer/{module}.py" for module in ("__init__", "encoding", "fleet_secrets", "ignore")]
 
 
 def names(extra=()):
@@ -321,7 +321,7 @@ def test_own_modules_are_sent_and_installed_ones_are_not(tmp_path, monkeypatch):
     assert {"helpers.py", "model/__init__.py", "model/weights.txt", "loose_parts/part.py"} <= {*sent}
     assert {program.RUNNER, "cloudpickle/__init__.py"} <= {*sent}
     assert f"__pycache__/helpers.{sys.implementation.cache_tag}.pyc" in sent
-    assert [n for n in sent if n.startswith(("numpy", "pytest", "json")) or "secret" in n or "nowhere" in n] == []
+    assert [n for n in sent if n.startswith(("numpy", "pytest", "json")) or ".secret" in n or "nowhere" in n] == []
 
 
 def test_the_same_files_make_the_same_program(tmp_path):
