@@ -71,7 +71,7 @@ def run(tmp_path):
     return call
 
 
-@pytest.mark.parametrize("verb", ["up", "demo"])
+@pytest.mark.parametrize("verb", ["up", "demo", "join"])
 def test_a_fleet_needs_only_its_programs_built(run, tmp_path, verb):
     run(verb)
     assert {path.stem for path in tmp_path.rglob("*.built")} == {"millrace", "millrace-api", "millrace-worker"}
