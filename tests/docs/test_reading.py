@@ -15,6 +15,7 @@ def commands(*lines, language="sh"):
     (["one"], "one\ntwo\n", False),
     (["one", "..."], "one\ntwo\nthree\n", True),
     (["..."], "", True),
+    (["6 of 6 done."], "4 of 6, 0.4/s, 5 s left\n6 of 6 done.\n", True),
     (['{"id":"019...","state":"pending",...}'], '{"id":"01a28a41","state":"pending","links":{}}\n', True),
     (['{"id":"019...","state":"pending",...}'], '{"id":"01a28a41","state":"failed","links":{}}\n', False),
     (["wall time 3.57 s"], "wall time 12 s\n", True),

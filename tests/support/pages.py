@@ -21,6 +21,7 @@ from dataclasses import dataclass, field
 from harness import LONG
 
 LANGUAGES = ("sh", "python")  # only blocks in these languages are run
+PROGRESS = re.compile(r"^\d+ of \d+(, \d+ failed)?, [\d.]+/s.*\n", re.MULTILINE)  # printed every 10 s
 FENCE = re.compile(r"^( *)```(\w*)$")
 NOT_RUN = re.compile(r"^ *<!-- not run( in short tests)?: *(.*?) *-->$")
 EXIT_STATUS = re.compile(r"exit status (\d+)")
@@ -46,7 +47,7 @@ class Command:
     status: int = 0
 
     def is_as_shown(self, output):
-        return not self.prints or re.fullmatch(pattern(self.prints), tidy(output)) is not None
+        return not self.prints or re.fullmatch(pattern(self.prints), tidy(PROGRESS.sub("", output))) is not None
 
 
 def blocks(text):
