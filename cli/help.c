@@ -56,7 +56,8 @@ void help_print(FILE *to, const struct verb *const *verbs, const struct verb *ve
     print_verb(to, verb);
     if (verb->subverbs)
         print_subverbs(to, verb);
-    print_options(to, common_options);
+    if (verb->run != verb_up.run) /* the launcher's verbs refuse them */
+        print_options(to, common_options);
 }
 
 static enum outcome run(struct cli *cli)

@@ -103,6 +103,19 @@ static void fill_standard(void)
             (void)!open("/dev/null", fd == STDIN_FILENO ? O_WRONLY : O_RDONLY); /* it gets the lowest number */
 }
 
+/* Other schedulers have options for what are parameters here. refusal: from line_parse; it starts with the option. */
+static void suggest_param(const struct verb *verb, const char *refusal)
+{
+    static const char *const examples[][2] = {{"'--cores'", "cores=2"},      {"'--cpus'", "cores=2"},
+                                              {"'--memory'", "memory=12G"},  {"'--mem'", "memory=12G"},
+                                              {"'--timeout'", "timeout=6h"}, {"'--time'", "timeout=6h"}};
+
+    for (const struct option *o = verb ? verb->options : NULL; o && o->name; o++)
+        for (size_t i = 0; !strcmp(o->name, "param") && i < sizeof examples / sizeof *examples; i++)
+            if (starts_with(refusal, examples[i][0]))
+                complain("a job asks for that with a parameter, as in --param %s", examples[i][1]);
+}
+
 int main(int argc, char **argv)
 {
     struct cli   cli = {0};
@@ -116,6 +129,7 @@ int main(int argc, char **argv)
         o = run(&cli);
     } else {
         o = give_up(EXIT_USAGE, "%s", why.detail);
+        suggest_param(cli.line.verb, why.detail);
     }
     if ((fflush(stdout) || ferror(stdout)) && !o)
         o = give_up(EXIT_LOCAL, "output: %s", strerror(errno));

@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <string.h>
 
+#include "common/str.h"
 #include "common/text.h"
 
 #define NAMED_MAX 5      /* hosts or jobs */
@@ -95,13 +96,54 @@ void diagnose_group(struct cli *cli, const json_t *group, FILE *to)
 }
 
 /* A record's worker is HOST-PID-START-SLOT. */
-static bool is_on_host(const char *worker, const char *host)
+static size_t host_len(const char *worker)
 {
     size_t len = strlen(worker);
 
     for (int dashes = 0; len && dashes < 3;)
         dashes += worker[--len] == '-';
-    return len == strlen(host) && !strncmp(worker, host, len);
+    return len;
+}
+
+static bool is_on_host(const char *worker, const char *host) { return span_is(worker, host_len(worker), host); }
+
+char *diagnose_host(struct cli *cli, const char *id)
+{
+    json_t     *record = ask(cli, "/jobs/%s", id);
+    const char *worker = text_of(record, "worker");
+    char       *host = host_len(worker) ? xprintf("%.*s", (int)host_len(worker), worker) : NULL;
+
+    json_decref(record);
+    return host;
+}
+
+static const char *python_of(const json_t *variants, size_t i)
+{
+    return text_of(json_object_get(json_array_get(variants, i), "versions"), "python");
+}
+
+static void warn_of_pythons(const json_t *variants)
+{
+    const char *usual = python_of(variants, 0), *patch = strrchr(usual, '.');
+
+    for (size_t i = 1; patch && i < json_array_size(variants); i++)
+        if (*python_of(variants, i) && strncmp(usual, python_of(variants, i), (size_t)(patch - usual) + 1) != 0) {
+            complain("the workers have Python %s and %s, and each run takes that of its worker, so results may differ; "
+                     "--packages ties the runs to one version",
+                     usual, python_of(variants, i));
+            return;
+        }
+}
+
+void diagnose_pythons(struct cli *cli, const char *environment)
+{
+    json_t       *answer = ask(cli, "/environments");
+    const json_t *all = json_object_get(answer, "environments");
+
+    for (size_t i = 0; i < json_array_size(all); i++)
+        if (environment ? !strcmp(text_of(json_array_get(all, i), "name"), environment) : !i)
+            warn_of_pythons(json_object_get(json_array_get(all, i), "variants"));
+    json_decref(answer);
 }
 
 static void print_note(const json_t *finding)

@@ -16,4 +16,10 @@ void diagnose_job(struct cli *cli, const json_t *record);
 /* Prints one of the group's waiting jobs for each reason to wait. */
 void diagnose_waiting(struct cli *cli, const json_t *group);
 
+/* Returns the host of the job's last attempt (owned), or NULL. */
+char *diagnose_host(struct cli *cli, const char *id);
+
+/* Warns if live workers have several minor versions of Python in this environment; NULL: the first one. */
+void diagnose_pythons(struct cli *cli, const char *environment);
+
 #endif

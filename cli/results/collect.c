@@ -10,6 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/client/diagnosis.h"
 #include "cli/client/group_status.h"
 #include "cli/client/groups.h"
 #include "cli/interrupt.h"
@@ -286,6 +287,8 @@ enum outcome collect_results(struct cli *cli, const json_t *group, const char *t
     o = c.error ? give_up(EXIT_LOCAL, SCRATCH_ERROR, strerror(c.error)) : read_all(&c);
     progress_wipe(&c.progress);
     cli->patience.progress = NULL;
+    if (c.remarks.example && !o)
+        c.remarks.host = diagnose_host(cli, text_of(c.remarks.example, "id"));
     remarks_end(&c.remarks, title);
     if (!o)
         o = conclude(&c);

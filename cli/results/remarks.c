@@ -91,6 +91,8 @@ void remarks_end(struct remarks *r, const char *group)
     buf_printf(&text, " wrote to standard error; `millrace logs %s` shows it", text_of(r->example, "id"));
     if (r->noisy > 1 && group)
         buf_printf(&text, ", `millrace results %s --json` the last lines of each run", group);
+    if (r->host)
+        buf_printf(&text, ". From the host %s:", r->host);
     remark(r->patience, "%s", text.data);
     rest = tail = xstrdup(text_of(output, "tail"));
     while (rest && *rest)
@@ -98,7 +100,9 @@ void remarks_end(struct remarks *r, const char *group)
     free(tail);
     buf_free(&text);
     json_decref(r->example);
+    free(r->host);
     r->example = NULL;
+    r->host = NULL;
 }
 
 void remark(const struct patience *patience, const char *fmt, ...)

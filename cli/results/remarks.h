@@ -17,6 +17,7 @@ struct remarks {
     bool                   has_lost; /* and the user was told */
     int64_t                noisy;    /* jobs that wrote to standard error */
     json_t                *example;  /* owned: the first of them */
+    char                  *host;     /* owned: where that ran, or NULL */
     int64_t                checked;  /* ends that remarks_check_group has read */
     int64_t                position; /* of the last of them */
 };
@@ -30,7 +31,7 @@ enum outcome remarks_check_group(struct remarks *r, struct cli *cli, const json_
 /* Like remarks_add_lost, and counts standard error for remarks_end. */
 void remarks_add(struct remarks *r, const json_t *job);
 
-/* Reports standard error, and frees the example. group: a name or id for `millrace results`, or NULL. */
+/* Reports standard error, and frees example and host. group: a name or id for `millrace results`, or NULL. */
 void remarks_end(struct remarks *r, const char *group);
 
 /* Like complain, while results are printed or a progress bar is up. */

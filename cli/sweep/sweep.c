@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* sweep.c - millrace sweep: a named group with one job for each set of arguments. */
 #include <stdlib.h>
+#include <string.h>
 
+#include "cli/client/diagnosis.h"
 #include "cli/client/group_status.h"
 #include "cli/client/groups.h"
 #include "cli/results/collect.h"
 #include "cli/sweep/sweep.h"
 #include "common/amount.h"
+#include "common/str.h"
 
 #define RUNS_UNASKED 1000000
 #define DEFAULT_NAME "sweep"
@@ -115,6 +118,13 @@ static void report_detached(const struct sweep *s)
     buf_free(&runs);
 }
 
+static bool is_python(const char *program)
+{
+    const char *extension = strrchr(program, '.');
+
+    return starts_with(basename(program), "python") || (extension && !strcmp(extension, ".py"));
+}
+
 static enum outcome start(struct sweep *s)
 {
     enum outcome o = check_size(s);
@@ -128,7 +138,11 @@ static enum outcome start(struct sweep *s)
         o = output_read_options(s->cli, &s->output);
     if (!o)
         o = send_program(s);
-    return o ? o : sweep_submit(s);
+    if (!o)
+        o = sweep_submit(s);
+    if (!o && s->word_count && is_python(s->cli->line.program[0]) && !json_object_get(s->params, "packages"))
+        diagnose_pythons(s->cli, s->program.environment);
+    return o;
 }
 
 static enum outcome run(struct cli *cli)

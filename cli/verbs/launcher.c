@@ -93,7 +93,6 @@ static enum outcome run(struct cli *cli)
     return o;
 }
 
-#define NO_CALLS "The options for calls to a gateway, --url to --patience, do not apply.\n"
 #define DATA_HELP "the folder with the fleet's data and logs (~/.millrace/fleet)"
 #define SLOTS_HELP "jobs that a worker runs at a time (the CPUs of the machine or allocation)"
 #define MEMORY_HELP "memory that a worker's jobs may ask for together (nine tenths of the machine or allocation)"
@@ -122,7 +121,7 @@ const struct verb verb_up = {
     .summary = "Start a fleet on this machine",
     .text = "Starts a private RabbitMQ and Redis, a gateway and a worker, as this user, and runs until Ctrl-C. "
             "The next start on the same data folder continues the jobs. The daemons read their settings from the "
-            "environment. The exit status is 1 if the fleet cannot start.\n" NO_CALLS,
+            "environment. The exit status is 1 if the fleet cannot start.\n",
     .options = up_options,
     .is_offline = true,
     .run = run,
@@ -137,7 +136,7 @@ const struct verb verb_down = {
     .name = "down",
     .operands = "",
     .summary = "Stop the fleet that up has started",
-    .text = "Running jobs get MILLRACE_GRACE_SECONDS to finish. The others stay in the data folder.\n" NO_CALLS,
+    .text = "Running jobs get MILLRACE_GRACE_SECONDS to finish. The others stay in the data folder.\n",
     .options = down_options,
     .is_offline = true,
     .run = run,
@@ -158,7 +157,7 @@ const struct verb verb_join = {
     .operands = "[URL]",
     .summary = "Run a worker for the fleet of another machine",
     .text = "Joins a fleet that was started with up --share, and runs in the foreground until it leaves. "
-            "URL chooses one of the token's hosts. The exit status is 1 if it cannot join.\n" NO_CALLS,
+            "URL chooses one of the token's hosts. The exit status is 1 if it cannot join.\n",
     .options = join_options,
     .operands_max = 1,
     .is_offline = true,

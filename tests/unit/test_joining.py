@@ -80,6 +80,12 @@ def test_a_fleet_that_does_not_match_is_refused(stand_in, change, cause):
         join._connect(stand_in(**change), f"{BUILD}/millrace-worker")
 
 
+def test_an_old_token_gets_no_advice_about_its_other_hosts(stand_in):
+    with pytest.raises(reach.OldTokenError) as refusal:
+        reach.Search(stand_in(password="old", hosts=["127.0.1.1", "127.0.0.1"])).wait()
+    assert "127.0.1.1" not in str(refusal.value)
+
+
 def test_the_host_that_answers_is_chosen_and_differences_get_warnings(stand_in):
     token = stand_in(f"IP:127.0.0.1,URI:{TOKEN.settings_uri()}", hosts=["127.0.1.1", "127.0.0.1"])
     found = reach.Search(token).wait()

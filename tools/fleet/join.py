@@ -8,6 +8,7 @@ import argparse
 import json
 import math
 import os
+import re
 import stat
 import subprocess
 import sys
@@ -45,6 +46,10 @@ def add_parser(verbs: "argparse._SubParsersAction[argparse.ArgumentParser]") -> 
 
 
 def _duration(text: str) -> float:
+    if clock := re.fullmatch(r"(?:(\d+)-)?(\d+):(\d\d):(\d\d)", text):  # as in Slurm
+        counts = map(int, clock.groups("0"))
+        form = "".join(f"{count}{unit}" for count, unit in zip(counts, "dhms", strict=True) if count)
+        raise argparse.ArgumentTypeError(f"{text!r} is not a duration; write it with units, as {form or '5m'}")
     if not 0 < (seconds := flags.seconds(text)) < math.inf:
         raise argparse.ArgumentTypeError(f"{text!r} is not a time above 0, such as 5m")
     return seconds
@@ -55,6 +60,8 @@ def _join(options: argparse.Namespace) -> int:
     settings.refuse_unknown()
     if token_file.START.search(os.fsencode(f"{options.url} {options.token}")):
         raise Refused(f"{NO_ARGUMENT}. If others use this machine, restart the fleet with --new-token")
+    if options.url and os.path.isfile(path := os.path.expanduser(options.url.removeprefix("@"))):
+        raise Refused(f"{path} is a file; for a token, write --token @{path}, and for a host, https://HOST")
     program = layout.program("millrace-worker")
     token, token_path = _read_token(options.token)
     token = _connect(_at_url(token, options.url) if options.url else token, program)

@@ -47,6 +47,12 @@ def worker_settings(slots: int | None = None, memory: int | None = None, workers
             "MILLRACE_MEMORY_TOTAL": str(_memory_of_worker(memory, workers))}
 
 
+def describe(settings: dict[str, str]) -> str:
+    """The result of worker_settings in words."""
+    slots, gib = int(settings["MILLRACE_SLOTS"]), int(settings["MILLRACE_MEMORY_TOTAL"]) / (1 << 30)
+    return f"{slots} slot{'s' * (slots > 1)} and {gib:.1f} GiB"
+
+
 def _memory_of_worker(wanted: int | None, workers: int) -> int:
     available = memory()
     if wanted and wanted * workers > available:

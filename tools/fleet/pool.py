@@ -35,10 +35,11 @@ class Keeper:
         self.process = None
         self.deaths = 0  # in a row
         self.stopping = False
-        self.is_drained = False
+        self.is_drained = self.was_idle = False
         self.last_end = ""
         self._ready_file = ready_file
         self._drained_file = ready_file and f"{ready_file}.drained"  # from the start of a drain, in case of a crash
+        self._idle_file = ready_file and f"{ready_file}.idle"
         self._start_at = 0.0
 
     @property
@@ -69,6 +70,7 @@ class Keeper:
         if now - self.process.started > STEADY_SECONDS:
             self.deaths = 0
         end = self.process.status()
+        self.was_idle = bool(self._idle_file) and os.path.exists(self._idle_file)
         if self._ready_file and (self.process.returncode == EXIT_DRAINED or os.path.exists(self._drained_file)):
             self.stopping = self.is_drained = True
             say(f"{self.program.name} was drained; it is not started again")
@@ -86,7 +88,7 @@ class Keeper:
             say(f"{self.program.name} {what} ({why}); it starts again in {delay:g} s")
 
     def _forget_readiness(self):
-        for path in self._ready_file, self._drained_file:
+        for path in self._ready_file, self._drained_file, self._idle_file:
             if path and os.path.exists(path):
                 os.unlink(path)
 

@@ -83,7 +83,16 @@ def _tell_names(options: argparse.Namespace, url: str) -> None:
         print(f'any other: curl --cacert "{authority}" {url}/readyz', file=sys.stderr, flush=True)
     if line := program_access.describe_builder(Folder(options.data), os.environ):
         print(line, file=sys.stderr, flush=True)
+    if options.workers[1] and not layout.IS_RUN_SCRIPT:
+        print(_describe_size(options), file=sys.stderr, flush=True)
     print("the clients, for this shell: export " + " ".join(lines), file=sys.stderr, flush=True)
+
+
+def _describe_size(options: argparse.Namespace) -> str:
+    seconds, memory = (f"{name}={os.environ[name]}" if os.environ.get(name) else default for name, default in
+                       (("MILLRACE_TIMEOUT_SECONDS", "one hour"), ("MILLRACE_MEMORY_MAX", "4 GiB")))
+    return (f"{'each' if options.workers[1] > 1 else 'the'} worker has {machine.describe(options.worker_settings)}; "
+            f"a job may take {seconds} and {memory}, unless it has --param timeout=TIME or --param memory=SIZE")
 
 
 def _say(text: str) -> None:

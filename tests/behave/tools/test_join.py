@@ -249,6 +249,15 @@ def test_joins_share_a_host_restart_a_crashed_worker_and_clean_up_after_a_killed
     desk.sh(HASH)
 
 
+def test_a_missing_module_gets_a_warning_and_a_stopped_worker_is_not_called_idle(node):
+    node.write("broken.json", json.dumps({"py": {"interpreter": "/usr/bin/python3", "modules": ["pear"]}}))
+    joined = node.start(f"env MILLRACE_ENVIRONMENTS_FILE=broken.json {JOIN} --idle 1h").wait_for("joined")
+    eventually(lambda: "not even shell lines" in joined.output(), 60)
+    children = psutil.Process(joined.pid).children(recursive=True)
+    next(one for one in children if one.name() == "millrace-worker").terminate()
+    assert joined.exit_status() == 0 and "left: the worker was stopped" in joined.output()
+
+
 def test_a_worker_leaves_when_idle_or_drained(desk, node):
     assert "left: the worker was idle" in node.sh(f"{JOIN} --idle 1s")
     joined = node.start(JOIN).wait_for("joined")

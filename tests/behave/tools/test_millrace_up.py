@@ -48,6 +48,7 @@ def shell(home, prefix):
     try:
         up = call(home / "link", "up", "--port", "0", "--detach", env=env | project, cwd=home / "project")
         assert up.returncode == 0, up.stdout + up.stderr
+        assert re.search(r"worker has \d+ slots? and .* one hour and 4 GiB", up.stderr)
         exports = re.search("export .*", up.stderr)[0]
         yield lambda line: call("sh", "-c", f"{exports}; {line}", env=env, cwd=home)
     finally:
@@ -102,6 +103,15 @@ def test_the_client_and_the_launcher_have_the_same_flags(verb):
     def flags(done):
         return set(re.findall(r"^ {2,6}(--[a-z-]+)", done.stdout, re.MULTILINE))
     assert flags(call(CLIENT, "help", verb)) - flags(call(CLIENT, "help")) == flags(run(verb, "--help")) != set()
+
+
+@pytest.mark.parametrize(("line", "advice"), [("join token", "--token @token"), ("join --for 4:00:00", "as 4h\n"),
+                                              ("run --cores 2", "--param cores="),
+                                              ("run --timeout=2", "--param timeout=")])
+def test_a_habit_from_other_tools_gets_the_right_form(tmp_path, line, advice):
+    (tmp_path / "token").touch()
+    done = call(CLIENT, *line.split(), cwd=tmp_path, env={"HOME": str(tmp_path)})
+    assert done.returncode and advice in done.stderr
 
 
 @pytest.mark.parametrize(("word", "message"), [("--memory=24", "millrace up: error: argument --memory"),

@@ -192,6 +192,34 @@ def test_a_broken_environment_runs_nothing_while_an_intact_one_lives(fleet, tmp_
     assert_completes(fleet, job)
 
 
+def test_a_large_job_goes_to_the_only_large_worker_although_that_lacks_a_module(fleet, tmp_path):
+    large = start(fleet, with_module(tmp_path), MILLRACE_SLOTS=2, MILLRACE_UNFIT_SECONDS=1)
+    eventually(lambda: "pear" in str(beat(fleet, large).get("lacks")), 60)
+    blocker = submit(fleet, "sleep", "3000", cores=2)
+    fleet.wait_state(blocker, "in-progress")
+    for _ in range(2):
+        start(fleet, MILLRACE_SLOTS=1, MILLRACE_UNFIT_SECONDS=1)
+    job = submit(fleet, "true", cores=2)
+    await_why(fleet, job, "a free slot", "enough slots", "pear")
+    cancel(fleet, blocker)
+    assert_completes(fleet, job)
+    assert "pear" in str(fleet.wait_end(submit(fleet, "python3", "-c", "import pear", cores=2), 120)["error"])
+
+
+def test_a_sweep_names_differing_pythons_and_the_host_of_its_standard_error(fleet, tmp_path):
+    def sweep(*command):
+        return subprocess.run([f"{BUILD}/millrace", "sweep", "--", *command, ":::", "1", "2"], check=True, text=True,
+                              env={"MILLRACE_URL": fleet.gateways[0].url, "MILLRACE_API_KEY": "one"}, cwd=tmp_path,
+                              stdin=subprocess.DEVNULL, capture_output=True).stderr
+    start(fleet)
+    assert "may differ" not in sweep("python3", "-c", "{1}")
+    start(fleet, with_python_3_99(tmp_path))
+    eventually(lambda: len(variants(fleet)) == 2, 60)
+    assert sweep("python3", "-c", "{1}").count("may differ") == 1
+    said = sweep("sh", "-c", "echo {1} >&2")
+    assert f"From the host {os.uname().nodename}:" in said and "may differ" not in said
+
+
 def test_an_interpreter_that_disappears(fleet, tmp_path):
     link = tmp_path / "ownsh"
     link.symlink_to("/bin/sh")

@@ -35,7 +35,8 @@ def compare_pythons(token: Token, environments: Entries, warn: Warn) -> None:
         here, there = python_of(entry), token.pythons.get(name)
         if here and there and here != there:
             warn(f"the environment {name} has Python {here} here, and {there} on the fleet's machine. Functions and "
-                 "packages that need the fleet's Python go to other workers")
+                 "packages that need the fleet's Python go to other workers. Scripts run under either version, so "
+                 "their results may differ within one sweep")
 
 
 def commands_here(token: Token, warn: Warn) -> Entries:

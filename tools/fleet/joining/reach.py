@@ -23,6 +23,7 @@ PREFERENCE_SECONDS = 1  # how long a host that answers waits for those before it
 CLOCK_SECONDS = 60  # a larger difference gets a warning
 CLOCK_ERRORS = (9, 10)  # of OpenSSL: not yet valid, expired
 NAME_ERRORS = (62, 64)  # host name mismatch, IP address mismatch
+UNKNOWN_NAME = "the name is unknown on this machine"
 OLD_TOKEN = f"the token is old (after --new-token), or from another fleet; {COPY_AGAIN}"
 
 
@@ -97,7 +98,7 @@ class Probe(threading.Thread):
             return OLD_TOKEN
         by_address = f"name the fleet's address: join https://ADDRESS:{self._token.port}"
         if isinstance(error, socket.gaierror):
-            return f"the name is unknown on this machine; {by_address}"
+            return f"{UNKNOWN_NAME}; {by_address}"
         if isinstance(error, ConnectionRefusedError) and self._loopback:
             return (f"connection refused, and here this name means {self._loopback}, this machine; if the fleet runs "
                     f"elsewhere, {by_address}")
@@ -129,7 +130,10 @@ class Search:
         if is_pending and elapsed < SECONDS:
             return None
         is_old = any(probes[-1].failure == OLD_TOKEN for probes in self._hosts)
-        lines = [line for probes in self._hosts for line in _describe(probes)]
+        # A name that does not lead to the fleet is no cause if another host of the token does.
+        relevant = ([probes for probes in self._hosts if any(probe.failure in ("", OLD_TOKEN) for probe in probes)]
+                    or [probes for probes in self._hosts if not probes[0].failure.startswith(UNKNOWN_NAME)])
+        lines = [line for probes in relevant or self._hosts for line in _describe(probes)]
         raise (OldTokenError if is_old else Refused)("\n    ".join(["cannot connect to the fleet:", *lines]))
 
     def wait(self) -> Probe:

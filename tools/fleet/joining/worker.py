@@ -15,7 +15,7 @@ import time
 from pathlib import Path
 from typing import TextIO
 
-from fleet import lines, process
+from fleet import lines, machine, process
 from fleet.access.token_file import Token
 from fleet.folder import Refused
 from fleet.joining import reach
@@ -28,6 +28,8 @@ PROBE_SECONDS = 3
 STARTS_MAX = 3  # of a worker that was never ready
 KILL_SECONDS = MARGIN_SECONDS - 3  # after the grace; the rest of the margin is for removing the folder
 CANNOT_START = 2  # the worker's exit status
+BROKEN = ("while another worker has this environment intact, this host gets none of its jobs, not even shell lines, "
+          "unless they bring their own packages. Install what is missing; the worker notices that within a minute")
 
 
 def _say(text: str, stream: TextIO) -> None:
@@ -97,7 +99,8 @@ class JoinedWorker:
         if self._reason:
             return
         if keeper.is_drained or status == 0:
-            self._reason = "this host was drained" if keeper.is_drained else "the worker was idle or stopped"
+            self._reason = ("this host was drained" if keeper.is_drained else
+                            "the worker was idle" if keeper.was_idle else "the worker was stopped by a signal")
             keeper.terminate()
         elif status == CANNOT_START or not self._has_joined and keeper.deaths >= STARTS_MAX:
             raise Refused(f"the worker does not start ({keeper.last_end}); see its log above")
@@ -115,9 +118,7 @@ class JoinedWorker:
 
     def _greeting(self, env: dict[str, str]) -> str:
         stay = f"; takes jobs for {self._plan.stay_seconds:.0f} s" if self._plan.stay_seconds < math.inf else ""
-        slots, gib = int(env["MILLRACE_SLOTS"]), int(env["MILLRACE_MEMORY_TOTAL"]) / (1 << 30)
-        return (f"joined {env['MILLRACE_BLOB_URL']} as {socket.gethostname()}, with {slots} slot{'s' * (slots > 1)} "
-                f"and {gib:.1f} GiB{stay}")
+        return f"joined {env['MILLRACE_BLOB_URL']} as {socket.gethostname()}, with {machine.describe(env)}{stay}"
 
     def _probe(self) -> None:
         self._search = self._search or reach.Search(self._token)
@@ -137,3 +138,5 @@ class JoinedWorker:
             *whole, self._unprinted = (self._unprinted + os.read(log, 1 << 20)).split(b"\n")
             for line in whole:
                 _say(lines.short(line.decode(errors="replace")), sys.stderr)
+                if b'"event":"environment-broken"' in line:
+                    warn(BROKEN)

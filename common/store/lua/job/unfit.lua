@@ -6,7 +6,8 @@
 -- has shown the job to need (python, abi, glibc, machine, default_memory), with is_certain if it cannot run without that.
 -- Returns ok, ms, an advice by its number, and a sentence:
 --   CONTINUE    the worker fits, or there is nothing better to wait for: run the job, or store its outcome
---   REQUEUE     another worker fits, and nothing in the queue is for this one: leave the queue alone for ms
+--   REQUEUE     another worker fits, or only another may try, and nothing in the queue is for this one: leave the queue
+--               alone for ms
 --   REPUBLISH   the same, but a job for this worker may follow: move the message to the end of the queue first
 --   DELAY       no live worker fits: publish the message to the delay queue for ms
 --
@@ -19,6 +20,7 @@ local REST_FIRST_MS, REST_MS, SEEK_MS = 50, 1000, 20
 local DELAY_EACH_MS, DELAY_MAX_MS = 100, 32000
 local REQUEUES_MAX = 100 -- in a row: the broker limits the deliveries of one message
 local SCAN_JOBS, SCAN_NEWEST, SCAN_MS, SLOW_PASSES = 64, 16, 500, 60
+local NONE_FITS = 'no live worker fits the job: '
 local id, asker, host, q, now = ARGV[2], ARGV[4], ARGV[5], cjson.decode(ARGV[6]), (clock())
 local key, job = 'job:' .. id, wants(id, ARGV[3])
 if not job.state or is_end(job.state) then
@@ -76,15 +78,14 @@ local function lack_here(w)
     return lack(q.offer, w) or not has_slots(q, w) and 'enough slots'
 end
 
-local function has_other_worker(offer)
+local function other_worker(offer)
     local is_large = job.cores or job.memory
     for _, name in ipairs(call('ZRANGEBYSCORE', offer.key, now - offers().LIVE_MS, '+inf', 'LIMIT', 0,
                                is_large and -1 or 2)) do
         if name ~= asker and (not is_large or has_slots(cjson.decode(call('GET', 'worker:' .. name) or '{}'), job)) then
-            return true
+            return name
         end
     end
-    return false
 end
 
 -- Returns whether another live worker fits, and if not, when the last one was seen.
@@ -92,7 +93,7 @@ local function find_fitting()
     local seen = 0
     for _, offer in ipairs(offers().all(now)) do
         if not lack(offer, job) then
-            if has_other_worker(offer) then
+            if other_worker(offer) then
                 return true
             end
             seen = math.max(seen, offer.count == 0 and offer.seen or 0)
@@ -102,6 +103,18 @@ local function find_fitting()
     return may_have_older and offers().find_older(job.kind, function(worker)
         return not worker.draining and has_slots(worker, job) and (worker.slot_memory or 0) >= (learned.default_memory or 0)
     end), seen
+end
+
+-- For a job that no worker fits: returns the host of another that may try it, and its lack; if possible, no fatal one.
+local function find_permitted()
+    local name, its_lack
+    for _, offer in ipairs(offers().all(now)) do
+        local other = offer.kinds[job.kind] and not is_foreign(offer, job) and other_worker(offer)
+        if other and (not name or learned.fatal[its_lack]) then
+            name, its_lack = other, lack(offer, job)
+        end
+    end
+    return name and (cjson.decode(call('GET', 'worker:' .. name) or '{}').host or name), its_lack
 end
 
 -- ---- what else waits ----
@@ -162,24 +175,36 @@ end
 learned.fatal = learned.fatal or {}
 learned.fatal[missing] = learned.fatal[missing] or q.learned.is_certain
 local sentence, waiting = host .. ' lacks ' .. missing, call('ZCOUNT', index, 0, now + SOON_MS)
-local has_fitting, seen = find_fitting()
-if has_fitting then
+
+local function leave_to_others(which)
     local passes, seek_ms = learned.passes or 0, seek(waiting)
-    learned.since = nil
     return pass(seek_ms or math.min(REST_MS, REST_FIRST_MS * 2 ^ passes),
                 (seek_ms or (passes + 1) % REQUEUES_MAX == 0) and REPUBLISH or REQUEUE,
-                'it waits for a free slot of a worker that fits: ' .. sentence)
+                'it waits for a free slot of a worker that ' .. which .. ': ' .. sentence)
+end
+
+local has_fitting, seen = find_fitting()
+if has_fitting then
+    learned.since = nil
+    return leave_to_others('fits')
 end
 local delay_ms = math.min(DELAY_MAX_MS, waiting * DELAY_EACH_MS)
-sentence = 'no live worker fits the job: ' .. sentence
-if is_foreign(q.offer, job) or not has_slots(q, job) then -- this worker may not even try
-    return pass(delay_ms, DELAY, sentence)
+local may_try = not is_foreign(q.offer, job) and has_slots(q, job)
+if not may_try then -- advise as for a worker that may: a delayed message might never reach that one
+    local other_host, its_lack = find_permitted()
+    if not other_host then
+        return pass(delay_ms, DELAY, NONE_FITS .. sentence)
+    end
+    missing, sentence = its_lack, sentence .. ', and ' .. other_host .. ' lacks ' .. its_lack
 end
 learned.since = math.max(learned.since or now, seen, tonumber(call('GET', 'work:offered-since')) or 0)
 local left_ms = learned.since + q.unfit_ms - now
-if left_ms <= 0 or not learned.fatal[missing] then
-    call('HDEL', key, 'blocked')
-    return {'ok', 0, CONTINUE}
+if left_ms > 0 and learned.fatal[missing] then
+    return pass(math.min(delay_ms, left_ms), DELAY,
+                string.format('%s%s; it fails after %d s without one', NONE_FITS, sentence, q.unfit_ms / 1000))
 end
-return pass(math.min(delay_ms, left_ms), DELAY,
-            string.format('%s; it fails after %d s without one', sentence, q.unfit_ms / 1000))
+if not may_try then
+    return leave_to_others('can at least try it')
+end
+call('HDEL', key, 'blocked')
+return {'ok', 0, CONTINUE}
