@@ -5,15 +5,11 @@
  */
 #include "worker/leave.h"
 
-#include <fcntl.h>
 #include <signal.h>
-#include <stdlib.h>
 #include <sys/param.h>
-#include <unistd.h>
 
 #include "common/clock.h"
 #include "common/store/tally.h"
-#include "common/str.h"
 #include "worker/slot/attempt.h"
 #include "worker/slot/bundle.h"
 #include "worker/slot/give_up.h"
@@ -79,17 +75,6 @@ static void check_grace(struct worker *w, int64_t now_ms)
         hand_back(w, EVENT_WORKER_GIVES_UP);
 }
 
-/* Tells a supervisor the reason, since the exit status is that of SIGTERM. */
-static void mark_idle(const char *ready_file)
-{
-    char *path = xprintf("%s.idle", ready_file);
-    int   fd = open(path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0644);
-
-    if (fd >= 0)
-        close(fd);
-    free(path);
-}
-
 /* A result that only waits for a server does not keep the worker: its fleet may be gone for good. */
 static void check_idle(struct worker *w, int64_t now_ms)
 {
@@ -102,8 +87,7 @@ static void check_idle(struct worker *w, int64_t now_ms)
     if (has_job || now_ms - w->worked_ms < w->settings->leave_idle_s * 1000)
         return;
     log_event(EVENT_WORKER_IDLE, LOG_TEXT("worker", w->id), LOG_INT("idle_s", w->settings->leave_idle_s));
-    if (w->settings->ready_file[0])
-        mark_idle(w->settings->ready_file);
+    worker_tell_supervisor(w, "idle");
     slots_start_grace(w);
 }
 

@@ -47,11 +47,10 @@ void worker_set_served(struct worker *w, int count)
     set_file(w->settings->ready_file, count > 0);
 }
 
-void worker_set_drained(struct worker *w)
+void worker_tell_supervisor(const struct worker *w, const char *reason)
 {
-    char *path = xprintf("%s.drained", w->settings->ready_file);
+    char *path = xprintf("%s.%s", w->settings->ready_file, reason);
 
-    w->is_drained = true;
     if (w->settings->ready_file[0])
         set_file(path, true);
     free(path);

@@ -324,8 +324,8 @@ struct worker {
 double worker_random(struct worker *w);       /* in [0, 1) */
 int    worker_busy(const struct worker *w); /* slots that are not free */
 
-/* Also creates READY_FILE.drained, so that a supervisor knows of the drain even after a crash. */
-void worker_set_drained(struct worker *w);
+/* Creates READY_FILE.REASON, so that a supervisor knows why the worker leaves, even after a crash. */
+void worker_tell_supervisor(const struct worker *w, const char *reason);
 
 /* True from the start of the grace period. A drain has no such period. */
 bool worker_has_deadline(const struct worker *w);

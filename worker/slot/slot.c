@@ -670,7 +670,8 @@ void slots_start_grace(struct worker *w)
 void slots_drain(struct worker *w)
 {
     log_event(EVENT_WORKER_DRAINS, LOG_TEXT("worker", w->id));
-    worker_set_drained(w);
+    w->is_drained = true;
+    worker_tell_supervisor(w, "drained");
     if (w->phase == PHASE_SERVING)
         stop_taking_jobs(w, INT64_MAX);
 }
