@@ -111,7 +111,8 @@ static void conclude(struct query *q)
         buf_append(&q->error_text, "", 1);
         set_condition(q, *q->error_text.data ? q->error_text.data : "the interpreter ended without a message", true);
     }
-    q->again_ms = q->condition.is_broken || q->was_stopped ? mono_ms() + (pause_ms < PROBE_MS ? pause_ms : PROBE_MS) : 0;
+    q->again_ms =
+        q->condition.is_broken || q->was_stopped ? mono_ms() + (pause_ms < PROBE_MS ? pause_ms : PROBE_MS) : 0;
     q->condition.is_probing = false;
     json_decref(doc);
 }

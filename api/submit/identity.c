@@ -20,8 +20,8 @@ bool identity_may_reuse(char *const options[JOB_OPTION_COUNT])
  * its process, its objects, and the Python of a build. */
 static void put_reuse_options(const struct submit *s, struct buf *out)
 {
-    static const int digested[] = {JOB_OPTION_result_of,      JOB_OPTION_after,        JOB_OPTION_after_any,
-                                   JOB_OPTION_delay,          JOB_OPTION_not_before,   JOB_OPTION_process,
+    static const int digested[] = {JOB_OPTION_result_of,      JOB_OPTION_after,         JOB_OPTION_after_any,
+                                   JOB_OPTION_delay,          JOB_OPTION_not_before,    JOB_OPTION_process,
                                    JOB_OPTION_input_versions, JOB_OPTION_output_object, JOB_OPTION_abi};
     const char      *scope = s->kind_id == KIND_ID_run || !s->caller.is_plain ? s->sender : "";
 

@@ -23,8 +23,8 @@ struct lease {
 /* The values are those of claim.lua's argument `second`. */
 enum claim_mode {
     CLAIM_FIRST,
-    CLAIM_AFTER_ASK,  /* the answer 400 ms ago was ASK */
-    CLAIM_CANNOT_RUN, /* this worker can never run the job: the answer is TERMINAL, GONE or LATER */
+    CLAIM_AFTER_ASK,     /* the answer 400 ms ago was ASK */
+    CLAIM_CANNOT_RUN,    /* this worker can never run the job: the answer is TERMINAL, GONE or LATER */
     CLAIM_UNLESS_PASSED, /* as FIRST, but LATER with was_passed_on if a worker did not fit the job */
 };
 

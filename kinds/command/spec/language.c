@@ -19,7 +19,8 @@ static const char python_probe[] =
     "except (AttributeError, OSError, ValueError):\n"
     "    glibc = ''\n"
     "platform = {'abi': sysconfig.get_config_var('SOABI') or '', 'machine': os.uname()[4], 'glibc': glibc}\n"
-    "print('\\n' + json.dumps({'error': error, 'versions': found, 'platform': platform, 'executable': sys.executable}))\n";
+    "print('\\n' + json.dumps({'error': error, 'versions': found, 'platform': platform, 'executable': "
+    "sys.executable}))\n";
 
 extern const char warm_python[]; /* run/guard/warm.py, embedded by the build */
 

@@ -8,7 +8,8 @@ struct language {
     const char *name;   /* the interpreter's file name, without a version: "python" for python3.11 */
     const char *option; /* the option that takes program text */
     /* Program text that prints {"versions":{..},"platform":{..}}, as GET /environments has them, and the path
-     * "executable". Its arguments are the modules; "error" says why one cannot be imported. That member starts a line. */
+     * "executable". Its arguments are the modules; "error" says why one cannot be imported. That member starts a line.
+     */
     const char *probe;
     /* Program text that imports the modules in its arguments and serves requests (run/guard/warm.h); may be NULL. */
     const char *warm;

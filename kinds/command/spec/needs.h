@@ -7,7 +7,7 @@
 #define NEEDS_ABI "the packages are for "
 #define NEEDS_GLIBC "the packages need glibc "
 #define NEEDS_MACHINE ", or start a worker on "
-#define NEEDS_PYTHON ", the calls come from " /* printed by check_version of the Python package, in every release */
+#define NEEDS_PYTHON ", the calls come from "  /* printed by check_version of the Python package, in every release */
 #define OTHER_PYTHON "this worker has Python " /* the start of that line */
 
 #define NEEDS_MEMORY "the worker's default; ask for more with memory="

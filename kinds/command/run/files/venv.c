@@ -34,11 +34,10 @@ static enum err check_platform(void *ctx, struct fault *why)
     enum err               e = platform_probe(o->environment, &o->platform, why);
 
     if (!e && strcmp(m->abi, here->abi) != 0)
-        e = fault_set(why, ERR_PARAM, NEEDS_ABI "%s, and %.200s on this worker is %s. " BUILD_REMEDY, m->abi,
-                      o->listed, here->abi);
+        e = fault_set(why, ERR_PARAM, NEEDS_ABI "%s, and %.200s on this worker is %s. " BUILD_REMEDY, m->abi, o->listed,
+                      here->abi);
     if (!e && strverscmp(m->glibc, here->glibc) > 0)
-        e = fault_set(why, ERR_PARAM, NEEDS_GLIBC "%s, and this worker has %s. " BUILD_REMEDY, m->glibc,
-                      here->glibc);
+        e = fault_set(why, ERR_PARAM, NEEDS_GLIBC "%s, and this worker has %s. " BUILD_REMEDY, m->glibc, here->glibc);
     return e;
 }
 
