@@ -8,10 +8,7 @@ import { colour, empty, h, ellipsize, setChildren, table, setText } from "./dom.
 import { andList, bytes, plural, withNames, number, seconds, duration, sum } from "./format.js";
 
 export const noWorker = () =>
-    empty(
-        "Jobs are accepted, and wait",
-        "They start when a worker comes: run millrace join or millrace-worker.",
-    );
+    empty("Jobs are accepted, and wait", "They start when a worker comes: run millrace join or millrace-worker.");
 
 /** A square for each slot, in the colour of what runs in it. */
 function slotSquares({ slots, busy, jobs }) {

@@ -246,8 +246,8 @@ def _result(outcomes: Sequence[Outcome], head: dict[str, Any]) -> list[bytes | m
 
 
 def check_version(version: list[int]) -> None:
-    """Functions are sent as bytecode, which is specific to the Python version. Workers read the version from the message,
-    and pass the job on."""
+    """Functions are sent as bytecode, which is specific to the Python version. Workers read the version from the
+    message, and pass the job on."""
     if version != [*sys.version_info[:2]]:
         sys.exit("this worker has Python {}.{}, the calls come from {}.{}".format(*sys.version_info[:2], *version))
 
