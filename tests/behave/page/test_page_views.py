@@ -688,6 +688,7 @@ def test_a_host_is_drained(fleet, browser, home):
     """Last in this file, because it ends the workers that the tests share."""
     job = fleet.submit("spin", seconds=600)
     eventually(lambda: job in fleet.call("GET", "/workers").text)
+    eventually(lambda: fleet.call("POST", "/hosts/none/drain").status_code == 404, deadline=30)  # 503 after a renewal
     browser.open(home + "/#/workers")
     browser.click("button", "Drain")
     browser.click("dialog button", "Drain host")
