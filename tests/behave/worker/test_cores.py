@@ -197,7 +197,7 @@ def test_cores_and_memory_set_the_programs_memory_limit(fleet):
 def test_a_total_divides_among_the_slots_and_leaves_the_default_limit(fleet, gate):
     start_worker(fleet, 3, MILLRACE_MEMORY_TOTAL="200M")
     large = "/jobs/command?command=short&memory=201M&delay=3600"
-    eventually(lambda: fleet.call("POST", large).status_code == 400, what="a refusal")
+    eventually(lambda: "memory=200M" in fleet.call("POST", large).text, what="a refusal with this size")
     refused(fleet.call("POST", large), 400, "bad-parameter", "cores=3 and memory=200M", "memory=201M", "--memory")
     fleet.wait_state(submit(fleet, "wait", memory="100M"), "in-progress")
     eventually(lambda: fleet.stats()["workers"][0]["busy"] == 2, what="two slots for half of the memory")
