@@ -7,6 +7,7 @@ import threading
 
 import pytest
 
+from client_clock import Clock
 from python_client import millrace
 from scripted_gateway import WHOLE, breaks_off, gateway, part, problem, rest, says  # noqa: F401 (gateway is a fixture)
 
@@ -81,11 +82,10 @@ def test_a_repeated_submit_has_the_same_key_and_body(gateway, client, tmp_path):
 
 
 def test_retry_after_is_honoured(gateway, client, monkeypatch):  # noqa: F811
-    pauses = []
-    monkeypatch.setattr("millrace._http.gateways.time.sleep", pauses.append)
+    clock = Clock(monkeypatch)
     gateway.answers = [problem(503, "busy", Retry_After="7"), problem(429, "busy", Retry_After="5"), says(200, JOB)]
     client.job("a")
-    assert pauses == [7, 5]
+    assert clock.pauses == [7, 5]
 
 
 def test_retry_after_beyond_the_patience_raises_at_once(gateway, client):  # noqa: F811

@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from client_clock import Clock
 from harness import eventually
 from python_client import millrace
 from millrace._executor.results import Results
@@ -24,22 +25,9 @@ WAITS = {"wait": lambda client, timeout: millrace.Job(client, RECORD).wait(timeo
          "as_completed": lambda client, timeout: list(millrace.Group(client, RECORD).as_completed(timeout))}
 
 
-class Clock:
-    now = 0
-
-    def monotonic(self):
-        return self.now
-
-    def sleep(self, seconds):
-        self.now += seconds
-
-
 @pytest.fixture
 def clock(monkeypatch):
-    clock = Clock()
-    for module in "_http.patience", "_http.gateways", "_executor.slots":
-        monkeypatch.setattr(f"millrace.{module}.time", clock)
-    return clock
+    return Clock(monkeypatch)
 
 
 @pytest.fixture
