@@ -72,30 +72,30 @@ def extract(commit: str, folder: str, left_out: Sequence[str] = LEFT_OUT) -> Non
     subprocess.run(["tar", "-x", "--touch", "-C", folder], input=archive.stdout, check=True)
 
 
-def _home(version: Version) -> str:
+def _home(version: Version, options: Sequence[str]) -> str:
     """Systems may share a home directory, and the programs run only with the libraries of the one that built them."""
-    recipe = repr((platform.freedesktop_os_release(), platform.machine(), OPTIONS, TARGETS))
+    recipe = repr((platform.freedesktop_os_release(), platform.machine(), options, TARGETS))
     return os.path.join(CACHE, f"{version.commit}-{hashlib.sha256(recipe.encode()).hexdigest()[:12]}")
 
 
-def tree(version: Version) -> str:
+def tree(version: Version, options: Sequence[str] = OPTIONS) -> str:
     """The folder with the sources from which the version's programs were built."""
-    return os.path.join(_home(version), "source")
+    return os.path.join(_home(version, options), "source")
 
 
-def programs(version: Version, targets: Sequence[str] = TARGETS) -> str:
+def programs(version: Version, targets: Sequence[str] = TARGETS, options: Sequence[str] = OPTIONS) -> str:
     """The folder with the version's programs. Builds those of `targets` that are missing, or older than a library of
     the system. Raises NoHistory."""
-    home = _home(version)
+    home, source = _home(version, options), tree(version, options)
     folder = os.path.join(home, "bin")
     os.makedirs(home, exist_ok=True)
     with open(home + ".lock", "w", encoding="utf-8") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # several tests may need the build at once
         if not os.path.exists(os.path.join(folder, "build.ninja")):
             shutil.rmtree(home)
-            os.makedirs(tree(version))
-            extract(version.commit, tree(version))
-            _run("cmake", "-G", "Ninja", "-S", tree(version), "-B", folder, *OPTIONS)
+            os.makedirs(source)
+            extract(version.commit, source)
+            _run("cmake", "-G", "Ninja", "-S", source, "-B", folder, *options)
         _run("cmake", "--build", folder, "--target", *targets)
     return folder
 

@@ -1,0 +1,22 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Release 0.3.0, which some benchmarks compare with. It is built from the git history at first use."""
+
+import os
+import sys
+
+from rig import REPOSITORY, Failed
+
+sys.path.append(os.path.join(REPOSITORY, "tests", "compat"))
+
+import versions  # noqa: E402
+
+VERSION = next(version for version in versions.versions() if version.name == "3")
+OPTIONS = ()  # CMake's defaults have the flags of build/release; the tests' build is not optimised
+
+
+def build() -> str:
+    """The folder with its programs, for `Rig(build=)` and `built`."""
+    try:
+        return versions.programs(VERSION, options=OPTIONS)
+    except versions.NoHistory as error:
+        raise Failed(str(error)) from None
