@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: groups rare tiles transition
+-- uses: members rare tiles transition
 -- bundle - accepts or completes all jobs of one bundle (common/job/bundle.h). sent: its publish time, by Redis' clock.
 --
 -- bundle(epoch, 'accept', msg_epoch, sent, kind, sender, id, created, max, born, ..): counts the jobs after the
@@ -144,7 +144,7 @@ local function finish_common(key, id, created, max, born, result, verified)
         call('HMGET', key, 'state', 'created', 'watch', 'ties', 'idem', 'group', 'fence')
     local state, group = r[1], r[4] == GROUP_ONLY and r[6]
     if group and is_cancelled[group] == nil then
-        is_cancelled[group] = groups().is_cancelled(group)
+        is_cancelled[group] = members().is_cancelled(group)
     end
     if not state and born == '' and is_young and call('EXISTS', key) == 0 then
         batch.complete(key, id, state, created, nil, nil,

@@ -1,6 +1,6 @@
 #!lua
 -- SPDX-License-Identifier: Apache-2.0
--- uses: groups rare transition
+-- uses: members rare transition
 -- bundle_create(epoch, kind, sender, id, created, max, idem, digest, group, options, ..): create.lua for the jobs of a
 -- bundle, in the common case only: a new id, a new Idempotency-Key, an open group. Returns ok and a status code for
 -- each job: a created; g nothing was done, call create.lua.
@@ -15,7 +15,7 @@ local function create(key, id, created, max, idem, digest, group, options)
     local n = common
     if group ~= '' then
         if incoming[group] == nil then
-            incoming[group] = not groups().refuses(group) and {created = tonumber(created)}
+            incoming[group] = not members().refuses(group) and {created = tonumber(created)}
         end
         if not incoming[group] or string.find(options, '"replaces":"', 1, true) then
             return false
@@ -48,7 +48,7 @@ for n, key in ipairs(keys) do
 end
 for group, ids in pairs(incoming) do
     if ids and #ids > 0 then
-        groups().expect(group, ids, ids.created)
+        members().expect(group, ids, ids.created)
     end
 end
 return {'ok', table.concat(codes)}

@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: rare slots_taken tiles transition
+-- uses: members rare slots_taken tiles transition
 -- claim(epoch, id, copy, owner, msg_epoch, jitter, lease_ms, second, born[, packed]): decides whether the worker that
 -- holds this copy of the message may run the job. jitter: 0 to 15, the fence's low bits; Redis seeds math.random alike
 -- in each script. `born` also has losses_max, retention, kept_max, and `slots` if the job needs several.
@@ -34,12 +34,12 @@ end
 
 local parent, is_split
 if ties then
-    local group = call('HMGET', key, 'parent', 'total', 'partial')
-    parent, is_split = group[1], group[2] and state == 'in-progress'
-    if group[3] then
+    local tied = call('HMGET', key, 'parent', 'total', 'partial', 'group', 'again')
+    parent, is_split = tied[1], tied[2] and state == 'in-progress'
+    if tied[3] then
         tiles().fill_in(id, ARGV[9])
     end
-    if tiles().is_abandoned(id) then
+    if (parent or tied[3]) and tiles().is_abandoned(id) or tied[4] and members().is_cancelled(tied[4], tied[5]) then
         transition.cancel(transition.read(id), cjson.decode(ARGV[9]).retention)
         return {'terminal', old, tonumber(attempt) or 0, tonumber(errors) or 0, 0, 'cancelled', 'nobody waits for it'}
     end
@@ -140,8 +140,9 @@ if is_split then
     return grant('run', fence, held[6], lost, true)
 end
 attempt = (tonumber(attempt) or 0) + 1
-transition.claim(id, kind, state, ties, now, 'fence', fence, 'copy', copy, 'owner', owner, 'lease', now + ARGV[7],
-                 'attempt', attempt)
+local format = string.format
+transition.claim(id, kind, state, ties, format('%d', now), 'fence', format('%d', fence), 'copy', copy, 'owner', owner,
+                 'lease', format('%d', now + ARGV[7]), 'attempt', format('%d', attempt))
 if attempt > 1 then
     call('HSET', key, 'away', 0, 'progress', 0, 'input', 0)
 end

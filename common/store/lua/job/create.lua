@@ -1,6 +1,6 @@
 #!lua
 -- SPDX-License-Identifier: Apache-2.0
--- uses: groups links rare transition
+-- uses: groups links members rare transition
 -- create(epoch, id, kind, created, deadline, max, sender[, idem, digest[, refs[, group[, packed[, own[, options
 -- [, params..]]]]]]]): creates the unconfirmed record. packed: the message, if the record is to keep it or
 -- the job waits for others. own: the blobs uploaded with the job. options, params (in pieces): JSON.
@@ -31,7 +31,7 @@ if state and state ~= 'unconfirmed' then
 end
 local group = ARGV[11] ~= '' and ARGV[11]
 local options = ARGV[14] and ARGV[14] ~= '' and cjson.decode(ARGV[14])
-local refusal = group and not state and groups().refuses(group, options and options.replaces, ARGV[7])
+local refusal = group and not state and members().refuses(group, options and options.replaces, ARGV[7])
 if refusal then
     return refusal
 end
@@ -51,7 +51,7 @@ if ARGV[7] ~= '' then
 end
 if group and not state and options and options.replaces then
     call('HSET', 'job:' .. options.replaces, 'replacing', id)
-    if groups().is_cancelled(group) then
+    if members().is_cancelled(group) then
         call('HSET', key, 'again', 1) -- a worker may claim the job before its submit is confirmed
     end
 end
@@ -86,6 +86,6 @@ end
 if group then
     call('HSET', key, 'group', group)
     call('HSETNX', key, 'ties', GROUP_ONLY)
-    groups().expect(group, {id}, tonumber(ARGV[4]))
+    members().expect(group, {id}, tonumber(ARGV[4]))
 end
 return 'ok'

@@ -34,7 +34,7 @@ end
 if ARGV[8] == '1' and not job.pulled then
     call('ZADD', 'done:' .. job.kind, now, id)
 end
-if job.ties then
+if job.ties and job.is_tiled then
     tiles().on_completed(id, ARGV[3], verified, retention)
 end
 return 'ok'

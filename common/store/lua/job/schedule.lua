@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: groups needs
+-- uses: groups members needs
 -- schedule(epoch, verb, id, ..): stores the schedules (api/schedules/schedules.c). Returns ok, then the id and a JSON
 -- object of text fields for each schedule concerned; or gone.
 --
@@ -240,7 +240,7 @@ local function done(key, was, due, job, note, turn)
 end
 
 if verb == 'check' then
-    return ARGV[3] ~= '' and groups().refuses(ARGV[3]) or groups().refuses_after(ARGV[4]) or 'ok'
+    return ARGV[3] ~= '' and members().refuses(ARGV[3]) or groups().refuses_after(ARGV[4]) or 'ok'
 elseif verb == 'find' then
     return find_repeat(ARGV[3], ARGV[4], ARGV[5]) or 'gone'
 elseif verb == 'changes' then

@@ -1,9 +1,10 @@
 -- SPDX-License-Identifier: Apache-2.0
--- uses: needs rare
+-- uses: endings members needs rare
 -- groups.lua - the groups that clients create with POST /groups. A job with tiles can be a member; a tile cannot.
 --
 -- A member's transition updates its group in the same script and under the same guards, so a replay counts nothing
--- twice, and each end is appended once.
+-- twice, and each end is appended once. What each member needs is in members.lua and endings.lua, so that the frequent
+-- scripts do not define the functions of this file.
 --
 -- Keys. Released programs fix their names, in which `set` means a group.
 --   job:ID         also group; again: a client retried the job after the group was cancelled; failed-as: the error code
@@ -37,7 +38,7 @@
 -- set: and set-ends: have no TTL while members are live. After that a closed group lasts for the retention, and an open
 -- one for at least a day after its last use.
 groups = function()
-    local ENDS_MAX, OPEN_MS, COMING_MS, CANCEL_AGAIN_MS = 1000000, 86400000, 60000, 1000
+    local CANCEL_AGAIN_MS = 1000
     local WALK_STEP = 500
     local REPLACED_MS = 3600000 -- the least time for which the record of a replaced job names the new one
     local t = {}
@@ -45,16 +46,11 @@ groups = function()
         return t
     end
 
-    -- time_of() must be able to parse the id.
+    -- members().time_of() must be able to parse the id.
     local function is_id(text)
         local digit = '[0-9a-f]'
         return type(text) == 'string' and #text == 36 and
             string.find(text, '^' .. string.rep(digit, 8) .. '%-' .. string.rep(digit, 4) .. '%-[0-9a-f-]+$') == 1
-    end
-
-    -- Returns the time in a UUIDv7, ms.
-    local function time_of(group)
-        return tonumber(string.sub(group, 1, 8) .. string.sub(group, 10, 13), 16)
     end
 
     local function has_submits(group)
@@ -62,7 +58,7 @@ groups = function()
     end
 
     -- Returns whether no member is live or being submitted.
-    local function is_empty(group)
+    function t.is_empty(group)
         return call('ZCARD', 'set-live:' .. group) == 0 and not has_submits(group)
     end
 
@@ -83,31 +79,16 @@ groups = function()
         end
     end
 
-    -- Runs a command on each key that expires with the group.
-    local function on_keys(command, group, ...)
-        call(command, 'set:' .. group, ...)
-        call(command, 'set-ends:' .. group, ...)
-        call(command, 'set-ends:' .. group .. ':replaced', ...)
-    end
-
-    -- Extends the group's TTL to at least `ms`.
-    local function extend_ttl(group, ms)
-        on_keys('PEXPIRE', group, ms, 'GT')
-        -- applies again when no job needs the group (needs.lua)
-        local expires = call('HGET', 'set:' .. group, 'expires')
-        if expires then
-            call('HSET', 'set:' .. group, 'expires', math.max(expires, clock() + ms))
-        end
-    end
-
-    -- Sets the TTL of a group without live members.
-    local function start_expiry(group, is_closed, retention)
-        local ms = is_closed and retention or math.max(retention, OPEN_MS)
-        add_to_list(group)
-        on_keys('PEXPIRE', group, ms)
+    -- Call after members().start_expiry: keeps the group for longer if it is needed or retains its members.
+    function t.review_expiry(group)
         call('HDEL', 'set:' .. group, 'expires')
         needs().keep_group(group)
         needs().review_retained(group)
+    end
+
+    local function start_expiry(group, is_closed, retention)
+        members().start_expiry(group, call('HGET', 'set:' .. group, 'created'), is_closed, retention)
+        t.review_expiry(group)
     end
 
     -- Returns whether the group was open until now.
@@ -125,12 +106,12 @@ groups = function()
     -- Extends the TTL of an open group that a client has used.
     function t.touch(group, retention)
         if call('HEXISTS', 'set:' .. group, 'closed') == 0 then
-            extend_ttl(group, math.max(retention, OPEN_MS))
+            members().extend_ttl(group, math.max(retention, members().OPEN_MS))
         end
     end
 
     -- Recreates a lost group and returns its `last`. Its stream may have survived, and XADD refuses a lower position.
-    local function recreate(group)
+    function t.recreate(group)
         local top = call('XREVRANGE', 'set-ends:' .. group, '+', '-', 'COUNT', 1)[1]
         local last = top and string.match(top[1], '^%d+') or '0'
         call('HSET', 'set:' .. group, 'name', '', 'created', (clock()), 'remade', 1, 'last', last)
@@ -140,7 +121,7 @@ groups = function()
 
     function t.state(group)
         local s = call('HMGET', 'set:' .. group, 'created', 'closed', 'remade')
-        if (s[2] or s[3]) and is_empty(group) then
+        if (s[2] or s[3]) and t.is_empty(group) then
             return 'ended'
         end
         return s[1] and (s[2] and 'closed' or 'open')
@@ -168,60 +149,12 @@ groups = function()
             call('HSET', 'set:' .. group, 'callback', callback)
         end
         call('HDEL', 'set:' .. group, 'remade', 'incomplete')
-        if is_empty(group) then
+        if t.is_empty(group) then
             start_expiry(group, false, retention)
         end
     end
 
     -- ---- members ----
-
-    -- Returns why the group accepts no new member, or nil. replaced: the job that the new one is to replace, if any;
-    -- then the group may be closed. sender: of the new one.
-    function t.refuses(group, replaced, sender)
-        local s = call('HMGET', 'set:' .. group, 'created', 'closed')
-        if s[1] and replaced then
-            local r = call('HMGET', 'job:' .. replaced, 'state', 'group', 'replaced-by', 'replacing', 'sender')
-            local is_taken = r[3] or r[4] and call('EXISTS', 'job:' .. r[4]) == 1
-            return (not is_end(r[1]) or r[2] ~= group or is_taken or r[5] and r[5] ~= sender) and 'refused' or nil
-        end
-        return not s[1] and 'no-group' or s[2] and 'closed' or nil
-    end
-
-    -- Records submits in flight; the group cannot end before they do. created: of the oldest job.
-    function t.expect(group, ids, created)
-        if created < time_of(group) then
-            local oldest = call('HGET', 'set:' .. group, 'oldest') or created
-            call('HSET', 'set:' .. group, 'oldest', math.min(created, oldest))
-        end
-        local key, now, entries = 'set-coming:' .. group, (clock()), {}
-        local till = string.format('%d', now + COMING_MS)
-        for i, id in ipairs(ids) do
-            entries[2 * i - 1], entries[2 * i] = till, id
-        end
-        call('ZREMRANGEBYSCORE', key, '-inf', now) -- submits that timed out
-        call('ZADD', key, unpack(entries))
-        call('PEXPIRE', key, COMING_MS)
-        if call('PTTL', 'set:' .. group) ~= -1 then -- else it has live members
-            extend_ttl(group, 2 * COMING_MS)
-        end
-    end
-
-    -- Counts these members as accepted.
-    function t.count_all(group, ids)
-        call('HINCRBY', 'set:' .. group, 'accepted', #ids)
-        call('ZREM', 'set-coming:' .. group, unpack(ids))
-    end
-
-    -- Counts the job in its group, if it has one.
-    function t.count_member(id)
-        local r = call('HMGET', 'job:' .. id, 'group', 'replaces')
-        if r[1] then
-            t.count_all(r[1], {id})
-        end
-        if r[1] and r[2] then
-            t.mark_replaced(r[2], id)
-        end
-    end
 
     -- Adds a recreated job to the group that its message names, which may be any text. Returns the job's `ties`.
     function t.restore_member(id, group)
@@ -230,31 +163,10 @@ groups = function()
         end
         call('HSET', 'job:' .. id, 'ties', 1, 'group', group)
         if call('EXISTS', 'set:' .. group) == 0 then
-            recreate(group)
+            t.recreate(group)
         end
-        t.count_member(id)
+        members().count_member(id)
         return '1'
-    end
-
-    -- Sets the scores of live members. entries: score, id, ..
-    function t.index_all(group, entries)
-        if call('ZADD', 'set-live:' .. group, unpack(entries)) > 0 then
-            if call('EXISTS', 'set:' .. group) == 0 then
-                recreate(group)
-            end
-            if call('PERSIST', 'set:' .. group) == 1 then
-                on_keys('PERSIST', group)
-                needs().review_retained(group)
-            end
-        end
-    end
-
-    -- Sets the job's score in its group, if it has one.
-    function t.index_member(id, score)
-        local group = call('HGET', 'job:' .. id, 'group')
-        if group then
-            t.index_all(group, {score, id})
-        end
     end
 
     -- ---- members in the order of their submits ----
@@ -268,7 +180,8 @@ groups = function()
     -- Returns a member's score in `jobs`, even if it has left that set. noted: the score in its entry of set-ends:. The
     -- last resort is the time in a UUIDv7.
     function t.score_of(id, noted)
-        return noted or call('ZSCORE', 'jobs', id) or is_id(id) and string.sub(id, 15, 15) == '7' and time_of(id) or 0
+        return noted or call('ZSCORE', 'jobs', id) or
+            is_id(id) and string.sub(id, 15, 15) == '7' and members().time_of(id) or 0
     end
 
     -- Returns up to WALK_STEP entries {score, id} after the given one, and whether they are the last.
@@ -291,7 +204,7 @@ groups = function()
     function t.walk(group, cursor, take, order)
         local s = call('HMGET', 'set:' .. group, 'accepted', 'oldest')
         local score, last, seen = string.match(cursor, '^(%S+) (%S+) (%d+)$')
-        local first = tonumber(s[2]) or time_of(group)
+        local first = tonumber(s[2]) or members().time_of(group)
         local is_early = not score or tonumber(score) < first
         local jobs, are_all_jobs = entries_after('jobs', is_early and first or score, is_early and '' or last)
         local ended, are_all_ended = {}, true
@@ -317,24 +230,6 @@ groups = function()
     end
 
     -- ---- the summary ----
-
-    -- Adds an ended member to the group's sums. Returns when the member started, if it did, and when it ended.
-    local function sum_up(key, id, state)
-        local j = call('HMGET', 'job:' .. id, 'started', 'finished', 'cpu', 'cpu-before', 'code', 'raised')
-        local cpu = (tonumber(j[3]) or 0) + (tonumber(j[4]) or 0)
-        if cpu > 0 then
-            call('HINCRBY', key, 'cpu', cpu)
-        end
-        if state == 'completed' and j[6] then
-            call('HINCRBY', key, 'raised', j[6])
-        elseif state == 'failed' then
-            local code = j[5] or 'lost'
-            call('HINCRBY', key, 'error:' .. code, 1)
-            call('HSETNX', key, 'example:' .. code, id)
-            call('HSET', 'job:' .. id, 'failed-as', code)
-        end
-        return j[1], j[2] or (clock())
-    end
 
     -- Removes a failed member from the counts by error code.
     local function uncount_failure(key, id)
@@ -431,41 +326,12 @@ groups = function()
         return call('ZSCORE', 'set-ends:' .. group .. ':replaced', id) ~= false
     end
 
-    -- Returns whether a member must end because its group was cancelled. is_again: the member's field `again`.
-    function t.is_cancelled(group, is_again)
-        return not is_again and call('HEXISTS', 'set:' .. group, 'cancelled') == 1
-    end
-
-    -- Notifies the clients and jobs that wait for the next end, or for the end of the group.
-    local function notify(group, watch, await, has_ended)
-        if watch or await and has_ended then
-            call('HDEL', 'set:' .. group, 'watch', 'await')
-            publish('millrace:group', group)
-        end
-        if has_ended and call('HDEL', 'set:' .. group, 'awaited') == 1 then
-            rare().request_check('after:' .. group)
-        end
-    end
-
     -- Stops a group that has reached `on-fail`. tasks.lua cancels its members, unless a claim or renewal is first.
-    local function stop(group, key)
+    function t.stop(group)
         local now = (clock())
         mark_closed(group, now)
-        call('HSET', key, 'cancelled', now, 'stopped', 1)
+        call('HSET', 'set:' .. group, 'cancelled', now, 'stopped', 1)
         call('ZADD', 'works', now, 'cancel:' .. group)
-    end
-
-    -- Appends these members to the stream of ends. Returns the position of the last one.
-    local function append_ends(group, ids, last)
-        local created_us = (time_of(group) + 1) * 1000
-        local key, before = 'set-ends:' .. group, math.max(tonumber(last) or 0, ARGV[1] - created_us)
-        local scores, format = call('ZMSCORE', 'jobs', unpack(ids)), string.format
-        for i = 1, #ids - 1 do
-            call('XADD', key, format('%d-0', before + i), 'id', ids[i], 'at', scores[i] or 0)
-        end
-        last = format('%d', before + #ids)
-        call('XADD', key, 'MAXLEN', '~', ENDS_MAX, last .. '-0', 'id', ids[#ids], 'at', scores[#ids] or 0)
-        return last
     end
 
     -- Returns whether the stream of ends has dropped entries, and has none left up to the entry id `after`.
@@ -476,52 +342,7 @@ groups = function()
         end
         local s = call('HMGET', 'set:' .. group, 'completed', 'failed', 'cancelled-jobs')
         local kept = call('XLEN', key)
-        return kept >= ENDS_MAX or kept < (s[1] or 0) + (s[2] or 0) + (s[3] or 0)
-    end
-
-    -- Records the end of these counted members. started: false if they never ran.
-    function t.end_all(group, ids, state, retention, started, finished)
-        local key, live = 'set:' .. group, 'set-live:' .. group
-        call('ZREM', live, unpack(ids))
-        local s = call('HMGET', key, 'last', 'watch', 'await', 'closed', 'remade', 'created', 'callback', 'began',
-                       'on-fail', 'cancelled')
-        if not s[6] then
-            s[1] = recreate(group)
-        end
-        local count = call('HINCRBY', key, state == 'cancelled' and 'cancelled-jobs' or state, #ids)
-        call('HSET', key, 'last', append_ends(group, ids, s[1]), 'finished', finished)
-        if call('EXISTS', 'blob:result-' .. group) == 1 then
-            -- needs.lua has not set this if, after a loss of data, the group was recreated after the job that needs it.
-            call('HSET', key, 'members-kept', 1)
-            for _, id in ipairs(ids) do
-                needs().keep_job(id)
-            end
-        end
-        if started and (not s[8] or tonumber(started) < tonumber(s[8])) then
-            call('HSET', key, 'began', started)
-        end
-        if state == 'failed' and s[9] and count >= tonumber(s[9]) and not s[10] then
-            stop(group, key)
-            s[4] = '1'
-        end
-        local is_last = call('ZCARD', live) == 0
-        if is_last then
-            start_expiry(group, s[4], retention)
-        end
-        notify(group, s[2], s[3], is_last and (s[4] or s[5]) and is_empty(group))
-        if s[7] and s[4] and is_last then
-            rare().queue_callback('set:' .. group)
-        end
-    end
-
-    function t.end_member(group, id, from, state, retention)
-        if from == 'unconfirmed' then
-            t.count_member(id)
-        end
-        t.end_all(group, {id}, state, retention, sum_up('set:' .. group, id, state))
-        if call('HEXISTS', 'set:' .. group, 'retain') == 1 then -- tasks.lua does this for the jobs of bundles
-            needs().keep_job(id)
-        end
+        return kept >= tonumber(endings().KEPT_MAX) or kept < (s[1] or 0) + (s[2] or 0) + (s[3] or 0)
     end
 
     -- ---- the group as a whole ----
@@ -552,7 +373,7 @@ groups = function()
                 rare().queue_callback(key)
             end
         end
-        notify(group, s[1], s[2], is_empty(group))
+        endings().notify(group, s[1], s[2], t.is_empty(group))
         return true
     end
 

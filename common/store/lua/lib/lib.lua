@@ -100,6 +100,7 @@
 local call = redis.call
 -- Each is set by its library.
 local fetched, find, groups, lengths, links, needs, offers, rare, repin, replace, rewrite, supply, tiles, transition
+local endings, members
 local RUNNING, WAITING = 1e13, 2e13
 local GROUP_ONLY = '2'
 local SOON_MS = 1000 -- a pending job whose score in ix: is further ahead than this may not start yet
@@ -108,9 +109,12 @@ if call('GET', 'epoch') ~= ARGV[1] then
     return 'epoch'
 end
 
+local clock_ms -- the last answer of clock(), if any
 local function clock()
     local t = call('TIME')
-    return t[1] * 1000 + math.floor(t[2] / 1000), t[1] * 1000000 + t[2]
+    local seconds, us = t[1] + 0, t[2] + 0
+    clock_ms = seconds * 1000 + (us - us % 1000) / 1000
+    return clock_ms, seconds * 1000000 + us
 end
 
 local function is_end(state)

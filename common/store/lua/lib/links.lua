@@ -1,5 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
--- uses: groups needs rare
+-- uses: endings needs rare
 -- links.lua - what a job with `ties` is linked to: input blobs, jobs that it comes after, a group, tiles, a callback.
 --
 --   job:ID   also blobs: the names that the job needs (needs.lua), space-separated; own: blobs uploaded with the job
@@ -67,9 +67,11 @@ links = function()
     -- The job's own blobs are deleted only when Redis has surely persisted the end; until then it may have to run
     -- again.
     function t.on_end(id, from, state, retention)
-        local r = call('HMGET', 'job:' .. id, 'input', 'total', 'group', 'own', 'callback', 'awaited', 'kind')
+        local r = call('HMGET', 'job:' .. id, 'input', 'total', 'group', 'own', 'callback', 'awaited', 'kind', 'blobs')
         local till = state == 'failed' and r[1] == '1' and clock() + retention or nil
-        t.need_blobs(id, till)
+        if r[8] then
+            needs().set(id, r[8], till)
+        end
         for name in string.gmatch(r[4] or '', '%S+') do
             call('ZADD', 'spent', till or clock() + WRITTEN_MS, name)
         end
@@ -86,7 +88,7 @@ links = function()
             end
         end
         if r[3] then
-            groups().end_member(r[3], id, from, state, retention)
+            endings().end_member(r[3], id, from, state, retention)
         end
         if r[5] then
             rare().queue_callback('job:' .. id)

@@ -18,7 +18,7 @@
 -- does not know these names.
 needs = function()
     local LEASE_MS = 30 * 86400000
-    local now = clock()
+    local now = clock_ms or clock()
     local t = {}
     needs = function()
         return t
@@ -26,7 +26,7 @@ needs = function()
 
     -- Returns until when the name is needed: a time, math.huge, or 0 if it is not needed.
     function t.till(name)
-        local last = call('ZRANGE', 'blob:' .. name, -1, -1, 'WITHSCORES')[2]
+        local last = call('ZRANGE', 'blob:' .. name, '-1', '-1', 'WITHSCORES')[2]
         return last == 'inf' and math.huge or tonumber(last) or 0
     end
 
@@ -135,13 +135,15 @@ needs = function()
             local key = 'blob:' .. name
             local other = string.match(name, '^result%-(.+)') or string.match(name, '^end%-(.+)')
             local before = other and t.till(name)
-            if till then
+            if till == '+inf' then
+                call('ZADD', key, till, holder)
+            elseif till then
                 call('ZREMRANGEBYSCORE', key, '-inf', now) -- a blob may outlive many holders
                 call('ZADD', key, till, holder)
             else
                 call('ZREM', key, holder)
             end
-            local last = t.till(name)
+            local last = till == '+inf' and math.huge or t.till(name)
             if last == math.huge then
                 call('PERSIST', key)
             elseif last > 0 then

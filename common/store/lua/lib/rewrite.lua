@@ -16,15 +16,15 @@ rewrite = function(message, change)
 
     -- ---- JSON objects as lists of names, with each value's text by its name: cjson loses order and digits ----
 
-    local function put(members, name, text)
-        if members[name] == nil then
-            members[#members + 1] = name
+    local function put(object, name, text)
+        if object[name] == nil then
+            object[#object + 1] = name
         end
-        members[name] = text or false
+        object[name] = text or false
     end
 
     local function split(json)
-        local inner, members = string.match(json, '^%s*{(.*)}%s*$'), {}
+        local inner, object = string.match(json, '^%s*{(.*)}%s*$'), {}
         local masked = inner
         for _, pattern in ipairs({'\\.', '"[^"]*"', '%b[]', '%b{}'}) do
             masked = string.gsub(masked, pattern, function(part)
@@ -32,9 +32,9 @@ rewrite = function(message, change)
             end)
         end
         for from, colon, to in string.gmatch(masked, '()[^,:]+():[^,]+()') do
-            put(members, cjson.decode(string.sub(inner, from, colon - 1)), string.sub(inner, colon + 1, to - 1))
+            put(object, cjson.decode(string.sub(inner, from, colon - 1)), string.sub(inner, colon + 1, to - 1))
         end
-        return members
+        return object
     end
 
     -- Without the \/ of cjson: objects.lua compares input_versions with the text that a gateway writes.
@@ -43,12 +43,12 @@ rewrite = function(message, change)
     end
 
     -- `set` comes last, where msg_shown_params cuts it off.
-    local function join(members)
+    local function join(object)
         local parts = {}
-        for _, name in ipairs(members) do
-            parts[#parts + 1] = name ~= 'set' and members[name] and encode(name) .. ':' .. members[name] or nil
+        for _, name in ipairs(object) do
+            parts[#parts + 1] = name ~= 'set' and object[name] and encode(name) .. ':' .. object[name] or nil
         end
-        parts[#parts + 1] = members.set and '"set":' .. members.set or nil
+        parts[#parts + 1] = object.set and '"set":' .. object.set or nil
         return '{' .. table.concat(parts, ',') .. '}'
     end
 

@@ -1,5 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
--- uses: groups rare transition
+-- uses: groups members rare transition
 -- tiles.lua - a job that is split into tiles, and how tiles and their parent change each other's records.
 --
 -- The parent stays in-progress without an owner. Its message keeps returning through a delay queue, and each such visit
@@ -41,7 +41,7 @@ tiles = function()
     function t.is_abandoned(id)
         local m = call('HMGET', 'job:' .. id, 'parent', 'member', 'remade', 'group', 'again')
         local parent = m[1]
-        if m[4] and groups().is_cancelled(m[4], m[5]) then
+        if m[4] and members().is_cancelled(m[4], m[5]) then
             return true
         end
         local state = parent and call('HGET', 'job:' .. parent, 'state')
@@ -196,7 +196,7 @@ tiles = function()
         call('ZADD', 'jobs', math.min(b.created, (clock())), id)
         rare().restore_key(id, b)
         if b.group and groups().restore_member(id, b.group) then
-            groups().index_member(id, call('ZSCORE', 'ix:' .. p[3], id))
+            members().index_member(id, call('ZSCORE', 'ix:' .. p[3], id))
         end
     end
 

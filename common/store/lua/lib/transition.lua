@@ -1,5 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
--- uses: groups links rare tiles
+-- uses: endings groups links members rare tiles
 -- transition.lua - the only code that writes a job's `state`, together with the counters and indexes that depend on it.
 -- The calling script decides whether a transition is allowed.
 --
@@ -17,9 +17,10 @@
 local function define(t, name)
     if name == 'read' then
         return function(id)
-            local r = call('HMGET', 'job:' .. id, 'state', 'fence', 'kind', 'idem', 'watch', 'pulled', 'ties', 'history')
+            local r = call('HMGET', 'job:' .. id, 'state', 'fence', 'kind', 'idem', 'watch', 'pulled', 'ties',
+                           'history', 'parent', 'total')
             return {id = id, state = r[1], fence = r[2], kind = r[3], idem = r[4], watch = r[5], pulled = r[6],
-                    ties = r[7], history = r[8]}
+                    ties = r[7], history = r[8], is_tiled = r[9] or r[10]}
         end
     end
 
@@ -50,7 +51,7 @@ local function define(t, name)
                 links().need_blobs(id, '+inf')
             end
             if ties then
-                groups().count_member(id)
+                members().count_member(id)
             end
         end
     end
@@ -60,11 +61,13 @@ local function define(t, name)
         return function(id, kind, score, ties)
             score = tonumber(score)
             if ties and ties ~= GROUP_ONLY and score < RUNNING then
-                score = rare().wait_for_start(id, kind, score)
+                local r = call('HMGET', 'job:' .. id, 'delay', 'not_before', 'waits')
+                score = (r[1] or r[2] or r[3]) and rare().wait_for_start(id, kind, score) or score
             end
-            call('ZADD', 'ix:' .. kind, score, id)
+            local text = score % 1 == 0 and score < 2 ^ 53 and string.format('%d', score) or score
+            call('ZADD', 'ix:' .. kind, text, id)
             if ties then
-                groups().index_member(id, score)
+                members().index_member(id, text)
             end
             transition.emit(id, kind, score < RUNNING and 'pending' or score < WAITING and 'in-progress' or 'retrying')
         end
@@ -190,7 +193,7 @@ local function define(t, name)
                 entries[n + 1], entries[n + 2] = score, id
             end
 
-            local function members_of(group)
+            local function lists_of(group)
                 by_group[group] = by_group[group] or {counted = {}, placed = {}, ended = {}}
                 return by_group[group]
             end
@@ -211,7 +214,7 @@ local function define(t, name)
                 end
                 add(counted, created, id)
                 if group then
-                    table.insert(members_of(group).counted, id)
+                    table.insert(lists_of(group).counted, id)
                     add(by_group[group].placed, created, id)
                 end
                 moved[#moved + 1] = id
@@ -219,17 +222,17 @@ local function define(t, name)
 
             -- from: pending, unconfirmed, or false without a record.
             function batch.complete(key, id, from, created, idem, group, result, verified, ...)
-                local members = group and members_of(group)
+                local lists = group and lists_of(group)
                 if from == 'pending' then
                     unindexed[#unindexed + 1] = id
                 else
                     add(counted, created, id)
-                    if members then
-                        members.counted[#members.counted + 1] = id
+                    if lists then
+                        lists.counted[#lists.counted + 1] = id
                     end
                 end
-                if members then
-                    members.ended[#members.ended + 1] = id
+                if lists then
+                    lists.ended[#lists.ended + 1] = id
                 end
                 if idem and call('GET', 'idem:' .. idem) == id then
                     call('PEXPIRE', 'idem:' .. idem, retention)
@@ -257,15 +260,15 @@ local function define(t, name)
                 if unindexed[1] then
                     call('ZREM', 'ix:' .. kind, unpack(unindexed))
                 end
-                for group, members in pairs(by_group) do
-                    if members.counted[1] then
-                        groups().count_all(group, members.counted)
+                for group, lists in pairs(by_group) do
+                    if lists.counted[1] then
+                        members().count_all(group, lists.counted)
                     end
-                    if members.placed[1] then
-                        groups().index_all(group, members.placed)
+                    if lists.placed[1] then
+                        members().index_all(group, lists.placed)
                     end
-                    if members.ended[1] then
-                        groups().end_all(group, members.ended, state, retention, started, now)
+                    if lists.ended[1] then
+                        endings().end_all(group, lists.ended, state, retention, started, now)
                     end
                 end
                 if moved[1] and call('EXISTS', 'listeners') == 1 then

@@ -1,0 +1,106 @@
+-- SPDX-License-Identifier: Apache-2.0
+-- uses: groups members needs rare
+-- endings.lua - records the ends of members in their group, and notifies those who wait. groups.lua describes the keys.
+endings = function()
+    local t = {KEPT_MAX = '1000000'} -- entries in a stream of ends
+    endings = function()
+        return t
+    end
+
+    -- Notifies the clients and jobs that wait for the next end, or for the end of the group.
+    function t.notify(group, watch, await, has_ended)
+        if watch or await and has_ended then
+            call('HDEL', 'set:' .. group, 'watch', 'await')
+            publish('millrace:group', group)
+        end
+        if has_ended and call('HDEL', 'set:' .. group, 'awaited') == 1 then
+            rare().request_check('after:' .. group)
+        end
+    end
+
+    -- Appends these members to the stream of ends. Returns the position of the last one.
+    local function append_ends(group, ids, last)
+        local created_us = (members().time_of(group) + 1) * 1000
+        local key, before = 'set-ends:' .. group, math.max(tonumber(last) or 0, ARGV[1] - created_us)
+        local scores, format = call('ZMSCORE', 'jobs', unpack(ids)), string.format
+        for i = 1, #ids - 1 do
+            call('XADD', key, format('%d-0', before + i), 'id', ids[i], 'at', scores[i] or 0)
+        end
+        last = format('%d', before + #ids)
+        call('XADD', key, 'MAXLEN', '~', t.KEPT_MAX, last .. '-0', 'id', ids[#ids], 'at', scores[#ids] or 0)
+        return last
+    end
+
+    -- Returns the group's fields. Recreates a lost group.
+    local function read(group)
+        local s = call('HMGET', 'set:' .. group, 'last', 'watch', 'await', 'closed', 'remade', 'created', 'callback',
+                       'began', 'on-fail', 'cancelled', 'retain', 'expires')
+        if not s[6] then
+            s[1] = groups().recreate(group)
+            s[6] = call('HGET', 'set:' .. group, 'created')
+        end
+        return {last = s[1], watch = s[2], await = s[3], closed = s[4], remade = s[5], created = s[6], callback = s[7],
+                began = s[8], on_fail = s[9], cancelled = s[10], retain = s[11], expires = s[12]}
+    end
+
+    -- Records the end of these counted members. started: false if they never ran. Returns the group's `retain`.
+    function t.end_all(group, ids, state, retention, started, finished)
+        local key, live, s = 'set:' .. group, 'set-live:' .. group, read(group)
+        call('ZREM', live, unpack(ids))
+        local count = call('HINCRBY', key, state == 'cancelled' and 'cancelled-jobs' or state, ids[2] and #ids or '1')
+        local position = append_ends(group, ids, s.last)
+        call('HSET', key, 'last', position, 'finished', finished)
+        local is_needed = call('EXISTS', 'blob:result-' .. group, 'blob:end-' .. group) > 0
+        if is_needed and call('EXISTS', 'blob:result-' .. group) == 1 then
+            -- needs.lua has not set this if, after a loss of data, the group was recreated after the job that needs it.
+            call('HSET', key, 'members-kept', 1)
+            for _, id in ipairs(ids) do
+                needs().keep_job(id)
+            end
+        end
+        if started and (not s.began or tonumber(started) < tonumber(s.began)) then
+            call('HSET', key, 'began', started)
+        end
+        if state == 'failed' and s.on_fail and count >= tonumber(s.on_fail) and not s.cancelled then
+            groups().stop(group)
+            s.closed, s.retain = '1', call('HGET', key, 'retain')
+        end
+        local is_last = call('ZCARD', live) == 0
+        if is_last then
+            members().start_expiry(group, s.created, s.closed, retention)
+            if is_needed or s.retain or s.expires then
+                groups().review_expiry(group)
+            end
+        end
+        t.notify(group, s.watch, s.await, is_last and (s.closed or s.remade) and groups().is_empty(group))
+        if s.callback and s.closed and is_last then
+            rare().queue_callback(key)
+        end
+        return s.retain
+    end
+
+    -- The same for one member, which is also added to the group's sums. from: its state before.
+    function t.end_member(group, id, from, state, retention)
+        if from == 'unconfirmed' then
+            members().count_member(id)
+        end
+        local j = call('HMGET', 'job:' .. id, 'started', 'finished', 'cpu', 'cpu-before', 'code', 'raised')
+        local key, cpu = 'set:' .. group, (tonumber(j[3]) or 0) + (tonumber(j[4]) or 0)
+        if cpu > 0 then
+            call('HINCRBY', key, 'cpu', cpu)
+        end
+        if state == 'completed' and j[6] then
+            call('HINCRBY', key, 'raised', j[6])
+        elseif state == 'failed' then
+            local code = j[5] or 'lost'
+            call('HINCRBY', key, 'error:' .. code, 1)
+            call('HSETNX', key, 'example:' .. code, id)
+            call('HSET', 'job:' .. id, 'failed-as', code)
+        end
+        if t.end_all(group, {id}, state, retention, j[1], j[2] or clock()) then
+            needs().keep_job(id) -- tasks.lua does this for the jobs of bundles
+        end
+    end
+
+    return t
+end
