@@ -315,6 +315,11 @@ static void on_ended(void *ctx, const char *id, const struct store_reply *reply)
 }
 
 static void on_group(void *ctx, const char *id) { on_ended(ctx, id, NULL); }
+
+static void on_result(void *ctx, const char *group, const struct store_end *end)
+{
+    longpolls_result(((struct gateway *)ctx)->longpolls, group, end);
+}
 static void on_missed(void *ctx) { on_ended(ctx, NULL, NULL); }
 
 static void on_store(void *ctx, bool is_up)
@@ -338,8 +343,12 @@ static void on_outbox(void *ctx)
 
 static enum err open_store(struct gateway *gw, struct fault *why)
 {
-    static const struct store_events events = {
-        .state = on_store, .ended = on_ended, .group = on_group, .missed = on_missed, .outbox = on_outbox};
+    static const struct store_events events = {.state = on_store,
+                                               .ended = on_ended,
+                                               .group = on_group,
+                                               .missed = on_missed,
+                                               .outbox = on_outbox,
+                                               .result = on_result};
     const struct settings    *s = &gw->settings;
     const struct tls_files    tls = {s->tls_ca_file, s->tls_client_cert_file, s->tls_client_key_file};
     const struct store_config store = {.url = s->redis_url,

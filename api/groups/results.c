@@ -4,7 +4,8 @@
  *   records and results of ended jobs, PAGE at a time -> entries -> client
  *
  * With follow=1, the store call that returns the last end so far also asks for a notice of the next one. The notice
- * comes on another connection and may overtake the reply, so the stream listens before it asks.
+ * comes on another connection and may overtake the reply, so the stream listens before it asks. A notice may bring the
+ * end with its result; the stream takes it if it directly follows the last one, and otherwise asks the store.
  *
  * Only one page of entries is in memory, with their small results; blobs are read while they are sent. An expired job
  * gets a line, and so does a group that has lost jobs. In a tar such a line is the file ID.missing. */
@@ -412,10 +413,29 @@ static void on_poll(void *ctx)
     wait_end(s);
 }
 
-static void on_news(void *ctx)
+/* Returns false if the end must be read from the store. */
+static bool take_end(struct results *s, const struct store_end *end)
+{
+    bool is_idle = ticker_is_scheduled(&s->ticker);
+
+    if (end->job.epoch != s->epoch || end->previous != s->after || (s->pending && !is_idle) || s->count >= PAGE ||
+        s->is_last || !s->request)
+        return false;
+    if (is_idle)
+        ticker_cancel(&s->ticker);
+    else
+        wait_begin(s);
+    add_end(s, end);
+    end_page(s, &end->job);
+    return true;
+}
+
+static void on_news(void *ctx, const struct store_end *end)
 {
     struct results *s = ctx;
 
+    if (end && take_end(s, end))
+        return;
     s->has_news = true;
     if (ticker_is_scheduled(&s->ticker)) {
         ticker_cancel(&s->ticker);

@@ -34,7 +34,7 @@ struct waiter {
     struct request        *request;
     int64_t                until_ms; /* mono; 0: answers with what there is */
     struct ticker ticker;    /* active while it waits */
-    void (*on_news)(void *ctx); /* of a listener, which has no poll, request or ticker */
+    longpoll_news_fn      *on_news;   /* of a listener, which has no poll, request or ticker */
     void *ctx;
 };
 
@@ -147,7 +147,7 @@ static void wake_list(struct waiter *w, const struct store_reply *reply, bool is
     for (struct waiter *next; w; w = next) {
         next = w->same;
         if (w->on_news)
-            w->on_news(w->ctx);
+            w->on_news(w->ctx, NULL);
         else
             wake(w, reply, is_last);
     }
@@ -177,11 +177,22 @@ void longpolls_ended(struct longpolls *set, const char *id, const struct store_r
         wake_all(set, false);
 }
 
+void longpolls_result(struct longpolls *set, const char *group, const struct store_end *end)
+{
+    struct waiter **node = tfind(group, &set->tree, compare);
+
+    for (struct waiter *w = node ? *node : NULL, *next; w; w = next) {
+        next = w->same;
+        if (w->on_news)
+            w->on_news(w->ctx, end);
+    }
+}
+
 void longpolls_finish(struct gateway *gw) { wake_all(gw->longpolls, true); }
 
 /* ---- listeners ----------------------------------------------------------------- */
 
-struct waiter *longpoll_listener_new(struct gateway *gw, const char *id, void (*fn)(void *ctx), void *ctx)
+struct waiter *longpoll_listener_new(struct gateway *gw, const char *id, longpoll_news_fn *fn, void *ctx)
 {
     struct waiter *w = xcalloc(1, sizeof *w);
 

@@ -25,10 +25,12 @@ struct longpoll {
 void longpoll_start(struct request *r, const char *id, const struct longpoll *poll);
 void longpoll_gone(struct request *r);
 
-/* For a response that reads the store itself. After longpoll_listen, fn is called once: at the next event of id, when
- * events may have been missed, or when the gateway stops. The listener is owned; longpoll_listener_free
- * accepts NULL. */
-struct waiter *longpoll_listener_new(struct gateway *gw, const char *id, void (*fn)(void *ctx), void *ctx);
+typedef void longpoll_news_fn(void *ctx, const struct store_end *end);
+
+/* For a response that reads the store itself. After longpoll_listen, fn is called once without `end`: at the next event
+ * of id, when events may have been missed, or when the gateway stops. Until then it gets the ends of longpolls_result.
+ * The listener is owned; longpoll_listener_free accepts NULL. */
+struct waiter *longpoll_listener_new(struct gateway *gw, const char *id, longpoll_news_fn *fn, void *ctx);
 void           longpoll_listen(struct waiter *listener);
 void           longpoll_listener_free(struct waiter *listener);
 
@@ -38,5 +40,8 @@ void longpolls_free(struct gateway *gw);
 
 /* The store's event for a job or group. reply NULL: the waiters must read it. id NULL: all waiters read again. */
 void longpolls_ended(struct longpolls *set, const char *id, const struct store_reply *reply);
+
+/* The store's event `result`. Only listeners get it. */
+void longpolls_result(struct longpolls *set, const char *group, const struct store_end *end);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* notice.c - reads what rare.lua's `notice` packs of a job that has ended.
+/* notice.c - reads what rare.lua's `notice` and endings.lua pack of a job that has ended.
  *
  * It is MessagePack, which Redis writes in a fourth of the time that Lua takes
  * to write anything else: of each watched job the server pays for it. Strings
@@ -88,7 +88,7 @@ static void free_value(redisReply *r)
     free(r->element);
 }
 
-bool notice_read(const char *id, const char *bytes, size_t len, struct notice *out)
+static bool unpack(const char *bytes, size_t len, struct notice *out)
 {
     struct packed p;
 
@@ -97,7 +97,17 @@ bool notice_read(const char *id, const char *bytes, size_t len, struct notice *o
     if (!read_value(&p, 1, &out->value))
         return false;
     end_strings(&out->value);
-    return reply_read_notice(id, &out->value, &out->parts);
+    return true;
+}
+
+bool notice_read(const char *id, const char *bytes, size_t len, struct notice *out)
+{
+    return unpack(bytes, len, out) && reply_read_notice(id, &out->value, &out->parts);
+}
+
+bool notice_read_member(const char *bytes, size_t len, struct notice *out, struct store_end *end)
+{
+    return unpack(bytes, len, out) && reply_read_member_notice(&out->value, &out->parts, end);
 }
 
 void notice_free(struct notice *n)

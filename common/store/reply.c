@@ -387,7 +387,7 @@ static bool read_end(const redisReply *r, struct reply_parts *member, struct sto
         member->reply.answer = STORE_GONE;
     else if (!read_job(text_at(r, 0), r, member))
         return false;
-    *end = (struct store_end){text_at(r, 0), count_at(r, 3), integer_at(r, 4) == 1, false, member->reply};
+    *end = (struct store_end){text_at(r, 0), count_at(r, 3), integer_at(r, 4) == 1, false, member->reply, 0};
     return true;
 }
 
@@ -583,6 +583,20 @@ bool reply_read_notice(const char *id, const redisReply *r, struct reply_parts *
         return false;
     out->reply.answer = STORE_OK;
     out->reply.epoch = strtoll(epoch, NULL, 10);
+    return true;
+}
+
+bool reply_read_member_notice(const redisReply *r, struct reply_parts *out, struct store_end *end)
+{
+    const char *id = r->elements >= 7 ? text_at(r, 3) : NULL;
+
+    if (!id || !job_id_is_valid(id) || !reply_read_notice(id, r, out))
+        return false;
+    *end = (struct store_end){.id = id,
+                              .position = count_at(r, 5),
+                              .previous = count_at(r, 4),
+                              .has_output = count_at(r, 6) == 1,
+                              .job = out->reply};
     return true;
 }
 

@@ -139,6 +139,7 @@ struct store_end {
     bool               has_output; /* the job has printed something */
     bool               is_replaced; /* the job was replaced, and job is empty */
     struct store_reply job;        /* as from store_result */
+    int64_t            previous;   /* only in the event `result`: the position of the end before this one */
 };
 
 typedef void store_fn(void *ctx, const struct store_reply *reply);
@@ -152,6 +153,9 @@ struct store_events {
     void (*group)(void *ctx, const char *id); /* a watched group, or one of its members, has ended */
     void (*missed)(void *ctx);                /* the subscription was down: check all that is watched */
     void (*outbox)(void *ctx);                /* a job has put tiles into the outbox */
+
+    /* In place of `group`, for callers of store_group_results: a member has completed, and the group stays watched. */
+    void (*result)(void *ctx, const char *group, const struct store_end *end);
 };
 
 struct store_config {

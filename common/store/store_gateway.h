@@ -159,7 +159,7 @@ void store_group_ends(struct store *s, const char *id, int64_t after, int64_t co
                       void *ctx);
 
 /* The same with results: OK with group (only its state), ends and has_forgotten; GONE. watch: asks for the event
- * `group` if there are fewer than count ends. */
+ * `group` if there are fewer than count ends. Events `result` may precede it. */
 void store_group_results(struct store *s, const char *id, int64_t after, int64_t count, bool watch, store_fn *fn,
                          void *ctx);
 

@@ -227,6 +227,37 @@ def test_who_waits_for_the_end_of_all_hears_of_that_alone(store, name):
     heard.close()
 
 
+@pytest.mark.parametrize("case", ["only streams", "long poll before", "long poll after", "stream gone", "large", "last"])
+def test_notices_have_results_only_while_nobody_needs_the_plain_one(store, name, case):
+    jobs = [make_pending(store, group=name) for _ in range(2)]
+    if case == "last":
+        store.close_set(name)
+    if case == "long poll before":
+        store.ends(name, watch=1)
+    store.call("group_results", name, DAY, 0, 32, 1)
+    if store.r.hget(f"set:{name}", "watch") != b"1":
+        store.r.hincrby(f"set:{name}", "watch", -DAY if case == "stream gone" else DAY)
+    if case == "long poll after":
+        store.ends(name, watch=1)
+    with store.r.pubsub(ignore_subscribe_messages=True) as heard:
+        heard.subscribe("millrace:group")
+        assert heard.get_message(timeout=5) is None
+        for job in jobs:
+            store.finish(store.leased(job), b"result" * (1000 if case == "large" else 100))
+        store.r.publish("millrace:group", "mark")
+        notices = list(iter(lambda: heard.get_message(timeout=30)["data"], b"mark"))
+    has_results = [b"result" * 100 in notice for notice in notices]
+    assert has_results == {"only streams": [True, True], "last": [True, False]}.get(case, [False])
+
+
+def test_the_only_live_member_takes_few_commands(store, name):
+    """Like each of a series of single Python calls."""
+    job = make_pending(store, group=name, refs='{"blobs":["program"]}')
+    before = store.r.info("stats")["total_commands_processed"]
+    store.finish(store.leased(job))
+    assert store.r.info("stats")["total_commands_processed"] - before <= 45
+
+
 def test_a_close_tells_who_waits(store, name):
     heard = store.r.pubsub(ignore_subscribe_messages=True)
     heard.subscribe("millrace:group")

@@ -6,6 +6,8 @@
 -- {id, record (nil if expired), result as from get.lua, position, 1 if the job has printed something (else 0)}. Of a
 -- replaced job it returns only {id, position}.
 -- watch 1: if these are all ends so far, publish the next one, or the group's, on millrace:group.
+local FOLLOW_MS = 3000 -- longer than an idle stream waits between two calls
+local FEW = 2 -- with more ends for each call, pages cost less than a notice with each result
 local group, after = ARGV[2], ARGV[4] .. '-0'
 local key = 'set:' .. group
 if call('HEXISTS', key, 'created') == 0 then
@@ -31,6 +33,7 @@ for i, entry in ipairs(ends) do
     answer[3 + i] = read_end(entry[2][2], string.match(entry[1], '^%d+'))
 end
 if #ends < tonumber(ARGV[5]) and state ~= 'ended' and ARGV[6] == '1' then
-    call('HSET', key, 'watch', 1)
+    local wants_results = #ends <= FEW and call('HGET', key, 'watch') ~= '1'
+    call('HSET', key, 'watch', wants_results and clock() + FOLLOW_MS or 1)
 end
 return answer

@@ -2,6 +2,7 @@
 -- uses: groups members needs rare
 -- endings.lua - records the ends of members in their group, and notifies those who wait. groups.lua describes the keys.
 endings = function()
+    local NOTICE_RESULT_BYTES = 4096
     local t = {KEPT_MAX = '1000000'} -- entries in a stream of ends
     endings = function()
         return t
@@ -16,6 +17,24 @@ endings = function()
         if has_ended and call('HDEL', 'set:' .. group, 'awaited') == 1 then
             rare().request_check('after:' .. group)
         end
+    end
+
+    -- Publishes a completed member with its result, if only streams of results watch the group. That saves them a call.
+    -- s: the group before this end. Returns whether it did.
+    local function publish_result(group, s, id, position)
+        if not s.watch or tonumber(s.watch) < (clock_ms or clock()) then
+            return false
+        end
+        local key = 'job:' .. id
+        local r = call('HMGET', key, 'out', 'bytes', 'total', 'said')
+        local result = not r[3] and (r[1] or (tonumber(r[2]) or 0) <= NOTICE_RESULT_BYTES and call('GET', 'out:' .. id))
+        if not result then
+            return false
+        end
+        local has_output = (r[4] or call('EXISTS', 'said:' .. id) == 1) and '1' or '0'
+        local notice = {ARGV[1], call('HGETALL', key), result, id, s.last or '0', position, has_output}
+        publish('millrace:group', group .. '\n' .. cmsgpack.pack(notice))
+        return true
     end
 
     -- Appends these members to the stream of ends. Returns the position of the last one.
@@ -72,7 +91,10 @@ endings = function()
                 groups().review_expiry(group)
             end
         end
-        t.notify(group, s.watch, s.await, is_last and (s.closed or s.remade) and groups().is_empty(group))
+        local has_ended = is_last and (s.closed or s.remade) and groups().is_empty(group)
+        if has_ended or ids[2] or state ~= 'completed' or not publish_result(group, s, ids[1], position) then
+            t.notify(group, s.watch, s.await, has_ended)
+        end
         if s.callback and s.closed and is_last then
             rare().queue_callback(key)
         end

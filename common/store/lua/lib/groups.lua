@@ -17,7 +17,8 @@
 --                  remade: the group was lost and recreated by a member. Whether it was closed is unknown, so it
 --                  accepts members and counts as ended whenever none is live;
 --                  incomplete: the group was lost and then closed; members that had ended before are unknown;
---                  watch, await: publish the next member's end, or the group's end;
+--                  watch, await: publish the next member's end, or the group's end. If watch is a time and not 1, ends
+--                  until then may be published with their results, and leave it set. Older releases take it for 1;
 --                  callback and its fields, as in a job; deleted: a client's cancel also ends retried members;
 --                  on-fail: cancel the group after so many failed members; stopped: that has happened;
 --                  began, finished: when the first member started and the last one ended; cpu (ms);

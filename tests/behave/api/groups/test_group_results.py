@@ -184,6 +184,26 @@ def test_a_stream_with_positions_asks_for_notices_and_survives_a_lost_one(workin
         assert list(ends) == []
 
 
+def test_results_from_notices_equal_stored_ones_also_after_a_lost_notice(working_fleet):
+    fleet, store = working_fleet, working_fleet.servers.store()
+    group = create_group(fleet)
+
+    def complete(number):
+        eventually(lambda: store.hget(f"set:{group}", "watch"))
+        if number == 2:
+            store.hdel(f"set:{group}", "watch")
+        fleet.wait_end(*submit(fleet, group, hashes(number, number)))
+        if number == 2:
+            store.hset(f"set:{group}", "watch", 2**50)
+
+    with fleet.call("GET", f"/groups/{group}/results", params={"follow": 1, "from": 0}, stream=True) as answer:
+        for number in range(5):
+            complete(number)
+        close(fleet, group)
+        followed = [json.loads(line) for line in answer.iter_lines() if line]
+    assert len(followed) == 5 and followed == results(fleet, group, params={"from": 0})
+
+
 def test_from_continues_after_a_position_and_reports_forgotten_ends(working_fleet):
     fleet = working_fleet
     group = create_group(fleet)
