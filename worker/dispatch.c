@@ -79,6 +79,7 @@ void dispatch_open(struct worker *w)
 {
     uv_timer_init(w->loop, &w->hold_timer);
     w->hold_timer.data = w;
+    prefetch_open(w);
 }
 
 void dispatch_run(struct worker *w)

@@ -52,6 +52,8 @@ struct channel {
     int                queue;      /* of the last consumer, as the broker numbers queues */
     struct delivery   *held;       /* owned; waits for a slot */
     int64_t            held_ms;    /* mono: when the last one arrived */
+    struct delivery    unacked;    /* its job has ended, and prefetch.c delays the ack; only if owes_ack */
+    bool               owes_ack;
     struct slot       *slot;       /* SLOT, else NULL */
     bool               is_served;  /* SLOT: had a confirmed consumer and is not meant to stop */
     int64_t            since_ms;   /* SLOT, mono: the start of its turn at this queue; 0: not confirmed yet */
@@ -199,6 +201,7 @@ struct slot {
     int64_t            requeue_ms;  /* AWAIT, mono: when to give up reserving slots */
     bool               is_detached; /* the delivery's channel or queue is gone; renewals report that */
     bool               is_dead;     /* the message must go to the dead queue before its ack */
+    bool               is_completed; /* the store has accepted the result */
     enum claim_mode    claim_mode;
     enum copy_reason   copy_reason;
     struct lease       lease;
@@ -261,6 +264,7 @@ struct worker {
     int64_t                sigterm_ms, sigcont_ms; /* mono, or 0: the first SIGTERM or SIGINT; the last SIGCONT */
     bool                   has_quick_repeat;       /* a second SIGTERM came right after the first */
     uv_timer_t             tick_timer, poll_timer, hold_timer, memory_timer, interrupt_timer;
+    uv_timer_t             ack_timer; /* sends the delayed acks */
     uv_prepare_t           prepare;
     uv_check_t             check;
     uv_signal_t            signals[4];

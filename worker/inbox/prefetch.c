@@ -6,7 +6,55 @@
 #include "worker/inbox/channel.h"
 #include "worker/inbox/lanes.h"
 
+#define AHEAD_MS 16 /* work that is prefetched for each slot; less than HOLD_MS */
 #define MOVE_MS 100 /* after this long without a message, a channel for single jobs may move to another kind */
+
+/* ---- delayed acks: a quorum queue syncs its log once for acks that arrive together ---- */
+
+static void send_acks(struct worker *w)
+{
+    uv_timer_stop(&w->ack_timer);
+    for (struct channel *c = w->channels; c < w->channels + w->channel_count; c++) {
+        if (c->owes_ack)
+            broker_ack(w->broker, &c->unacked);
+        c->owes_ack = false;
+    }
+}
+
+static void on_ack_timer(uv_timer_t *timer) { send_acks(timer->data); }
+
+/* Counts the channels that have, or can get, a message of this queue for a job that has not ended. */
+static int count_suppliers(const struct worker *w, int queue)
+{
+    int count = 0;
+
+    for (const struct channel *c = w->channels; c < w->channels + w->channel_count; c++)
+        count += c->state == CHANNEL_CONSUMING && c->queue == queue && !c->owes_ack;
+    return count;
+}
+
+void prefetch_ack(struct worker *w, const struct delivery *d)
+{
+    struct channel *c = &w->channels[d->channel];
+
+    if (c->owes_ack || c->state != CHANNEL_CONSUMING || count_suppliers(w, c->queue) <= w->slot_count + 1) {
+        broker_ack(w->broker, d);
+        send_acks(w);
+        return;
+    }
+    c->unacked = (struct delivery){.tag = d->tag, .generation = d->generation, .channel = d->channel};
+    c->owes_ack = true;
+    if (!uv_is_active((uv_handle_t *)&w->ack_timer))
+        uv_timer_start(&w->ack_timer, on_ack_timer, HOLD_MS, 0);
+}
+
+/* ---- consumers ---- */
+
+void prefetch_open(struct worker *w)
+{
+    uv_timer_init(w->loop, &w->ack_timer);
+    w->ack_timer.data = w;
+}
 
 static int count_bundle_slots(const struct worker *w)
 {
@@ -41,6 +89,7 @@ void prefetch_suspend(struct worker *w)
     for (struct channel *c = w->channels; c < w->channels + w->channel_count; c++)
         if (channel_is_prefetch(c) || c->held)
             channel_requeue(w, c);
+    send_acks(w);
 }
 
 void prefetch_resume(struct worker *w)
@@ -60,12 +109,24 @@ void prefetch_pause(struct worker *w, int kind, bool is_paused)
     prefetch_tick(w);
 }
 
+/* With more channels, messages of jobs this long would be held beyond HOLD_MS, and all would be requeued. */
+static bool has_enough(const struct worker *w, int kind, int64_t run_ms)
+{
+    int64_t enabled = 0;
+
+    for (const struct channel *c = w->channels; c < w->channels + w->channel_count; c++)
+        enabled += c->is_enabled && c->kind == kind;
+    return enabled * (run_ms + 1) / w->slot_count >= AHEAD_MS;
+}
+
 /* Each short job enables only one more channel, so a long job requeues at most one message per short job before it. */
 void prefetch_on_job_end(struct worker *w, int kind, int64_t run_ms)
 {
     int64_t now_ms = mono_ms();
 
-    for (struct channel *c = w->channels; c < w->channels + w->channel_count && run_ms < HOLD_MS; c++) {
+    if (run_ms >= HOLD_MS || has_enough(w, kind, run_ms))
+        return;
+    for (struct channel *c = w->channels; c < w->channels + w->channel_count; c++) {
         if (c->role != CHANNEL_SINGLE || (c->is_enabled && (c->kind == kind || now_ms - c->held_ms < MOVE_MS)))
             continue;
         channel_requeue(w, c);

@@ -204,6 +204,7 @@ static void on_answer(void *ctx, const struct store_reply *reply)
         break;
     }
     settle_checkpoints(s, move->answer);
+    s->is_completed = move->event == EVENT_JOB_COMPLETED;
     if (move->event == EVENT_JOB_COMPLETED || move->event == EVENT_JOB_FAILED)
         account_end(s->worker, s->delivery->msg, s->step == STEP_FINISH ? s->done.output_len : 0);
     s->lease_epoch = reply->epoch;
@@ -223,7 +224,7 @@ static enum step enter_free(struct slot *s)
     account_slots(s);
     delivery_free(s->delivery);
     s->delivery = NULL;
-    s->is_detached = s->is_dead = s->fit.may_try = false;
+    s->is_detached = s->is_dead = s->is_completed = s->fit.may_try = false;
     s->claim_mode = CLAIM_FIRST;
     s->copy_reason = COPY_DELAY;
     s->claimed_ms = 0;
@@ -416,7 +417,10 @@ static enum step enter_ack(struct slot *s)
     if (s->worker->is_once && s->claimed_ms)
         slots_start_grace(s->worker);
     consumers_after(s, simd_is_carrying(s)); /* first: after the ack the next message comes at once */
-    broker_ack(s->worker->broker, s->delivery);
+    if (s->is_completed)
+        prefetch_ack(s->worker, s->delivery);
+    else
+        broker_ack(s->worker->broker, s->delivery);
     return STEP_FREE;
 }
 

@@ -11,6 +11,8 @@ from job_lists import start_times
 from proxy import Proxy
 from senders import submit_many
 
+BASIC_ACK = b"\0\x3c\0\x50"
+
 
 def short_jobs(fleet, count):
     """Jobs with a deadline are not bundled."""
@@ -78,7 +80,7 @@ def test_a_slot_keeps_working_when_another_takes_a_message_of_its_channel(fleet)
 
 
 @pytest.mark.parametrize(("seconds", "count"), [(0.001, 3000), (0.005, 1200)],
-                         ids=["prefetch stays on", "prefetch is often suspended"])
+                         ids=["prefetch stays on", "few prefetch channels"])
 def test_short_jobs_do_not_starve_another_kind(fleet, seconds, count):
     """The hash job is found within 300 ms and a turn lasts 100 ms, so it overtakes most of the queued work."""
     fleet.start_gateway()
@@ -111,14 +113,13 @@ def test_short_jobs_between_long_ones_cause_few_requeues(fleet, servers):
 def test_held_jobs_are_requeued_if_their_queue_is_wrongly_reported_missing(fleet, servers):
     """The worker publishes copies of its jobs. It must settle the originals too, or the broker keeps them unacked."""
     passive_declare = b"\0\x32\0\x0a\0\0\x0dmillrace.spin\x01"  # class, method, ticket, queue, flags
-    basic_ack = b"\0\x3c\0\x50"
 
     def misname_queue(data):
         return data.replace(passive_declare, passive_declare.replace(b"spin", b"none"))
 
     def await_first_ack(data):
         """A worker that never sees the queue would never consume it."""
-        if basic_ack in data:
+        if BASIC_ACK in data:
             proxy.edit_request = misname_queue
         return data
     fleet.start_gateway()
@@ -132,3 +133,19 @@ def test_held_jobs_are_requeued_if_their_queue_is_wrongly_reported_missing(fleet
         eventually(lambda: fleet.stats()["jobs"]["completed"] == 1000, deadline=60)
         eventually(lambda: len(worker.events("job-ended-before")) == len(worker.events("message-rescued")),
                    deadline=5, what="the second message of each copied job is acked")
+
+
+@pytest.mark.parametrize("is_stopped", [False, True], ids=["idle", "stopped"])
+def test_delayed_acks_are_sent(fleet, servers, is_stopped):
+    sent = []
+    fleet.start_gateway()
+    jobs = short_jobs(fleet, 37)
+    with contextlib.closing(Proxy(servers.amqp_port)) as proxy:
+        proxy.edit_request = lambda data: sent.append(data) or data
+        worker = fleet.start_worker(MILLRACE_SLOTS=1, MILLRACE_AMQP_URL=proxy.url(servers.amqp_url))
+        for job in jobs:
+            fleet.wait_end(job)
+        fleet.wait_end(*short_jobs(fleet, 1))
+        if is_stopped:
+            worker.stop()
+        eventually(lambda: b"".join(sent).count(BASIC_ACK) > len(jobs))
