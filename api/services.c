@@ -349,6 +349,7 @@ static enum err open_store(struct gateway *gw, struct fault *why)
                                                .missed = on_missed,
                                                .outbox = on_outbox,
                                                .result = on_result};
+
     const struct settings    *s = &gw->settings;
     const struct tls_files    tls = {s->tls_ca_file, s->tls_client_cert_file, s->tls_client_key_file};
     const struct store_config store = {.url = s->redis_url,
