@@ -39,7 +39,7 @@ services:
 
   store:
     image: docker.io/library/redis:7.2-bookworm
-    command: [redis-server, --appendonly, "yes", --maxmemory-policy, noeviction]
+    command: [redis-server, --appendonly, "yes", --maxmemory-policy, noeviction, --hash-max-listpack-value, "2048"]
     volumes: ["store:/data"]
     healthcheck: {test: [CMD, redis-cli, ping], interval: 2s, timeout: 2s, retries: 20}
     restart: unless-stopped

@@ -46,6 +46,8 @@ spec:
             - ""
             - --auto-aof-rewrite-min-size
             - 256mb
+            - --hash-max-listpack-value # keeps the records of runs compact
+            - "2048"
             - --maxmemory-policy
             - noeviction
             - --maxmemory

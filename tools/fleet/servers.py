@@ -232,6 +232,7 @@ class Redis:
             "appendonly": "yes", "appendfsync": "everysec", "save": "",
             "maxmemory-policy": "noeviction", "daemonize": "no",
             "auto-aof-rewrite-min-size": "256mb",  # the default of 64 MB is reached by 100,000 jobs
+            "hash-max-listpack-value": 2048,  # keeps the record of a run compact, although it has the message
         }
         if listener:
             options.update({"port": 0, "bind": listener.address, "tls-port": listener.port, "tls-auth-clients": "no",

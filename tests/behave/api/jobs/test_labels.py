@@ -85,9 +85,10 @@ def test_a_label_survives_the_loss_of_the_record(fleet):
         assert record.get("label") == label
 
 
-@pytest.mark.parametrize("count, form", [(1, "listpack"), (150, "listpack"), (300, "hashtable")])
-def test_a_record_has_its_parameters_and_stays_compact_unless_they_are_long(fleet, count, form):
+@pytest.mark.parametrize("count, is_compact", [(1, True), (150, True), (300, False)])
+def test_a_record_has_its_parameters_and_stays_compact_unless_they_are_long(fleet, count, is_compact):
     job = fleet.submit("command", command="say", words="€" * count, delay=600)
     assert fleet.job(job)["params"]["words"] == "€" * count
-    assert fleet.servers.store().object("encoding", f"job:{job}") == form
+    longest = max(len(value.encode()) for value in fleet.servers.store().hvals(f"job:{job}"))
+    assert (longest <= 64) == is_compact  # Redis's default for hash-max-listpack-value
     fleet.call("DELETE", f"/jobs/{job}")
