@@ -93,6 +93,8 @@ static void on_flush(uv_idle_t *idle)
 {
     struct link *l = idle->data;
 
+    if (l->events && l->events->writing)
+        l->events->writing(l->ctx);
     uv_idle_stop(idle);
     if (l->tls) {
         exchange(l, true);
@@ -221,6 +223,8 @@ struct link *link_open(const struct store *s, const char *ip, const struct link_
 }
 
 redisAsyncContext *link_context(struct link *l) { return l->ac; }
+
+void link_write_soon(struct link *l) { uv_idle_start(&l->flush, on_flush); }
 
 void link_close(struct link *l)
 {

@@ -259,6 +259,7 @@ void boot_again(struct store *s)
     if (s->phase == PHASE_BOOT || !s->link)
         return;
     s->phase = PHASE_BOOT;
+    merge_flush(s);
     store_expect(s);
     if (s->config.is_replica)
         ask_epoch(s);

@@ -258,14 +258,12 @@ static void deliver(struct call *c, const redisReply *r)
     call_free(c);
 }
 
-static void on_reply(redisAsyncContext *ac, void *reply, void *data)
+void call_answered(struct call *c, const redisReply *r)
 {
-    struct call  *c = data, *first;
+    struct call  *first;
     struct store *s = c->store;
-    redisReply   *r = reply;
     bool          is_replay = c->is_replay, is_last;
 
-    (void)ac;
     first = call_list_take(&s->sent);
     assert(first == c);
     (void)first;
@@ -303,7 +301,7 @@ static void on_reply(redisAsyncContext *ac, void *reply, void *data)
         boot_replayed(s);
 }
 
-void call_send(struct call *c)
+void call_write(struct call *c, redisCallbackFn *fn, void *data)
 {
     struct store             *s = c->store;
     const struct script_text *script = &scripts[c->script];
@@ -338,13 +336,18 @@ void call_send(struct call *c)
         len = text.len;
     }
     store_expect(s);
-    c->sent_ms = uv_now(s->loop);
-    c->may_have_run = true;
-    call_list_add(&s->sent, c); /* first: the send may fail */
-    status = redisAsyncFormattedCommand(link_context(s->link), on_reply, c, start, len);
+    status = redisAsyncFormattedCommand(link_context(s->link), fn, data, start, len);
     assert(status == REDIS_OK); /* a dying connection has no phase that sends */
     (void)status;
     buf_free(&text);
+}
+
+void call_send(struct call *c)
+{
+    c->sent_ms = uv_now(c->store->loop);
+    c->may_have_run = true;
+    call_list_add(&c->store->sent, c); /* first: the send may fail */
+    merge_add(c);
 }
 
 void call_run(struct call *c)

@@ -92,6 +92,8 @@ void call_born(struct call *c, const struct msg *m, const struct lease *l)
         }
     } else {
         put_number(&b, ",\"attempt\":", m->attempt);
+    }
+    if (c->script == SCRIPT_claim) {
         put_number(&b, ",\"losses_max\":", config->losses_max);
         put_number(&b, ",\"retention\":", config->retention_ms);
         put_number(&b, ",\"kept_max\":", config->kept_max);

@@ -43,12 +43,16 @@ struct link;
 struct link_events {
     void (*up)(void *ctx);                    /* TCP is connected */
     void (*down)(void *ctx, const char *why); /* the last call; all replies came before, as NULL */
+    void (*writing)(void *ctx);               /* the last moment to add commands to this round's write; may be NULL */
 };
 
 /* Begins to connect to a numeric address of the host in the store's URL, or to its path; NULL when that fails at once.
  * The link lives until down or link_close. */
 struct link       *link_open(const struct store *s, const char *ip, const struct link_events *events, void *ctx);
 redisAsyncContext *link_context(struct link *l);
+
+/* Asks for the event `writing` before the loop sleeps. Only on a connection that is up. */
+void link_write_soon(struct link *l);
 
 /* Ends it without a down event; outstanding replies come as NULL, from inside
  * this call or, inside a reply's callback, right after it. Accepts NULL. */
@@ -86,6 +90,8 @@ struct call {
     enum held_rule held_rule;
     uint64_t       held_until_ms; /* loop clock; 0: it has not been held */
     bool           may_have_run;
+
+    size_t merged_count; /* of the first call of a merged command: how many calls that has */
 };
 
 struct call *call_new(struct store *s, enum script script, store_fn *fn, void *ctx);
@@ -120,6 +126,12 @@ void call_run(struct call *c);
 /* Takes c: puts it on the connection whatever the phase. */
 void call_send(struct call *c);
 
+/* Gives c's command to hiredis, which will call fn with data. */
+void call_write(struct call *c, redisCallbackFn *fn, void *data);
+
+/* Takes the oldest call that was sent. r: its answer; NULL if the connection was lost. */
+void call_answered(struct call *c, const redisReply *r);
+
 struct call_list {
     struct call *first, **last;
 };
@@ -129,6 +141,22 @@ struct call *call_list_take(struct call_list *list);
 
 /* Takes c, for which there is no connection any more: holds it, or answers STORE_DOWN. */
 void call_unanswered(struct call *c);
+
+/* ---- merge.c ------------------------------------------------------------- */
+
+struct merge { /* the last calls of store.sent, which hiredis does not have yet */
+    struct call *first;
+    size_t       count, bytes;
+};
+
+/* c is the last of store.sent. Its command is written in this round of the loop, alone or merged. */
+void merge_add(struct call *c);
+
+/* Gives the waiting calls to hiredis. Needed before any command whose place among the calls matters. */
+void merge_flush(struct store *s);
+
+/* Answers the waiting calls as lost with the connection. */
+void merge_abort(struct store *s);
 
 /* ---- held.c -------------------------------------------------------------- */
 
@@ -289,6 +317,7 @@ struct store {
     struct call_list refused; /* to be answered DOWN by the idle handle */
     int              replaying;
 
+    struct merge         merge;
     struct held          held;
     struct ring          ring;
     struct subscription *subscription; /* NULL when nobody listens */

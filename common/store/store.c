@@ -185,6 +185,7 @@ void store_lose(struct store *s, const char *why)
     if (!link)
         return;
     snprintf(text, sizeof text, "%s", why); /* why may lie in a reply */
+    merge_flush(s);                         /* hiredis answers them after the older calls */
     on_lost(s, text);
     link_close(link);
 }
@@ -229,9 +230,15 @@ static void on_link_up(void *ctx)
     boot_start(s);
 }
 
-static void on_link_down(void *ctx, const char *why) { on_lost(ctx, why); }
+static void on_link_down(void *ctx, const char *why)
+{
+    merge_abort(ctx);
+    on_lost(ctx, why);
+}
 
-static const struct link_events link_events = {on_link_up, on_link_down};
+static void on_link_writing(void *ctx) { merge_flush(ctx); }
+
+static const struct link_events link_events = {on_link_up, on_link_down, on_link_writing};
 
 /* To s->ip, the url's path or a numeric address. */
 static void connect_there(struct store *s)
@@ -256,6 +263,7 @@ static void release(struct store *s)
 {
     if (--s->open_handles)
         return;
+    merge_abort(s);
     ring_free(&s->ring);
     uv_freeaddrinfo(s->addresses);
     free(s->reservations);

@@ -183,6 +183,7 @@ void store_close(struct store *s);
 
 bool    store_is_up(const struct store *s);               /* connected and booted */
 bool    store_is_late(const struct store *s, int64_t ms); /* a reply has been pending for longer than ms */
+bool    store_ring_is_nearly_full(const struct store *s); /* at this rate, a replay would soon lack some writes */
 bool    store_is_durable(const struct store *s);          /* Redis writes an append-only file; true while unknown */
 int64_t store_epoch(const struct store *s);               /* 0 before the first boot */
 

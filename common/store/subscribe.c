@@ -134,7 +134,7 @@ static void on_link_down(void *ctx, const char *why)
     plan_again(sub);
 }
 
-static const struct link_events link_events = {on_link_up, on_link_down};
+static const struct link_events link_events = {on_link_up, on_link_down, NULL};
 
 static void connect_start(struct subscription *sub)
 {

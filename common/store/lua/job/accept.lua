@@ -1,29 +1,57 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: groups tiles transition
+-- uses: groups merged needs tiles transition
 -- accept(epoch, id, msg_epoch[, born]): counts a job whose message the broker has confirmed, unless a claim was first.
 -- A record that was lost with an older epoch is recreated: a worker may have run the job and acked its message, and
--- then nothing else would restore it.
-local id = ARGV[2]
-local key = 'job:' .. id
-local r = call('HMGET', key, 'state', 'kind', 'created', 'idem', 'ties', 'replaces')
-if not r[1] then
-    if ARGV[3] == ARGV[1] then
-        return 'gone'
+-- then nothing else would restore it. Calls may be merged.
+local batches = {} -- by kind
+local holders = {} -- a record's `blobs` -> the ids of the jobs in batches that have it
+
+local function accept_unconfirmed(key, id, kind, created, idem, ties, group)
+    if ARGV[2] == id then -- not merged; a batch of one would cost more
+        return transition.accept(id, kind, created, idem, ties)
+    elseif ties and ties ~= GROUP_ONLY then
+        local r = call('HMGET', key, 'blobs', 'delay', 'not_before', 'waits', 'replaces')
+        if r[2] or r[3] or r[4] or r[5] then
+            return transition.accept(id, kind, created, idem, ties)
+        elseif r[1] then
+            holders[r[1]] = holders[r[1]] or {}
+            table.insert(holders[r[1]], id)
+        end
     end
-    if ARGV[4] and call('EXISTS', key) == 0 then -- a hash without a state marks a job that has ended
-        transition.recreate(id, cjson.decode(ARGV[4]))
+    batches[kind] = batches[kind] or transition.batch(kind)
+    batches[kind].accept(key, id, created, idem, group)
+end
+
+local function accept(id, msg_epoch, born)
+    local key = 'job:' .. id
+    local r = call('HMGET', key, 'state', 'kind', 'created', 'idem', 'ties', 'group')
+    if not r[1] then
+        if msg_epoch == ARGV[1] then
+            return 'gone'
+        end
+        if born and call('EXISTS', key) == 0 then -- a hash without a state marks a job that has ended
+            transition.recreate(id, cjson.decode(born))
+        end
+    elseif r[1] == 'unconfirmed' then
+        accept_unconfirmed(key, id, unpack(r, 2))
+    elseif r[5] then
+        local more = call('HMGET', key, 'partial', 'replaces')
+        if born and more[1] then
+            tiles().fill_in(id, born)
+        end
+        if more[2] then -- the claim of an older worker has counted the job, but knows no `replaces`
+            groups().mark_replaced(more[2], id)
+        end
     end
     return 'ok'
 end
-if r[1] == 'unconfirmed' then
-    transition.accept(id, r[2], r[3], r[4], r[5])
-elseif r[5] then
-    if ARGV[4] then
-        tiles().fill_in(id, ARGV[4])
-    end
-    if r[6] then -- the claim of an older worker has counted the job, but knows no `replaces`
-        groups().mark_replaced(r[6], id)
-    end
+
+local answer = merged(accept)
+for names, ids in pairs(holders) do
+    needs().set_all(ids, names, '+inf')
 end
-return 'ok'
+for _, batch in pairs(batches) do
+    batch.flush()
+end
+return answer

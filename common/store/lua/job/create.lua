@@ -1,91 +1,134 @@
 #!lua
 -- SPDX-License-Identifier: Apache-2.0
--- uses: groups links members rare transition
+-- uses: groups links members merged needs needs_ties transition
 -- create(epoch, id, kind, created, deadline, max, sender[, idem, digest[, refs[, group[, packed[, own[, options
 -- [, params..]]]]]]]): creates the unconfirmed record. packed: the message, if the record is to keep it or
 -- the job waits for others. own: the blobs uploaded with the job. options, params (in pieces): JSON.
 -- A repeated request that finds the job unconfirmed calls again with that id. Both messages may be delivered, so the
--- blobs of both are kept. Refused when memory is full. Answers other than ok:
---   exists id kind state   the Idempotency-Key has a job; publish nothing. mismatch: that job has another digest
+-- blobs of both are kept. Calls may be merged. Refused when memory is full. Answers other than ok:
+--   exists id kind state   the Idempotency-Key or the id has a job; publish nothing. mismatch: it has another digest
 --   closed, no-group       the group accepts no member
 --   refused                the option `replaces` names no ended member of the group, one of another sender, or one that
 --                          another job replaces
 --   no-other, open-other   the job would come after an unknown id, or after an open group
-local id, idem = ARGV[2], ARGV[8] ~= '' and ARGV[8]
-local key = 'job:' .. id
-if idem then
-    local other = call('GET', 'idem:' .. idem)
-    if other then
-        local r = call('HMGET', 'job:' .. other, 'state', 'kind', 'digest')
-        if r[1] and (other ~= id or r[1] ~= 'unconfirmed') then
-            if r[3] ~= ARGV[9] then
-                return 'mismatch'
-            end
-            return {'exists', other, r[2], r[1]}
-        end
+local UNCONFIRMED_MS = '60000'
+local NONE = {}
+local PARAMS = {'params0', 'params1', 'params2', 'params3', 'params4', 'params5', 'params6', 'params7', 'params8',
+                'params9'}
+local create_record = transition.create
+local fields, count = {}, 0 -- of the current job's record
+local is_open = {} -- by group
+local incoming = {} -- group -> the ids of its submits, and `created` of the oldest
+local holders = {} -- refs -> the ids of the new jobs that have them, and `names` of the blobs
+
+local function given(argument)
+    return argument ~= '' and argument
+end
+
+local function put(field, value)
+    if value and value ~= '' then
+        fields[count + 1], fields[count + 2], count = field, value, count + 2
     end
 end
-local state = call('HGET', key, 'state')
-if state and state ~= 'unconfirmed' then
+
+-- Returns the answer if the Idempotency-Key has a job, other than this one while it is unconfirmed.
+local function find_by_key(id, idem, digest)
+    local other = call('GET', 'idem:' .. idem)
+    local r = other and call('HMGET', 'job:' .. other, 'state', 'kind', 'digest') or NONE
+    if r[1] and (other ~= id or r[1] ~= 'unconfirmed') then
+        return r[3] ~= digest and 'mismatch' or {'exists', other, r[2], r[1]}
+    end
+end
+
+local function group_refuses(group, replaced, sender)
+    if replaced then
+        return members().refuses(group, replaced, sender)
+    end
+    local refusal = not is_open[group] and members().refuses(group)
+    is_open[group] = not refusal
+    return refusal
+end
+
+-- Puts the fields that a repeated request leaves or adds to. Returns the names of the job's blobs, if any.
+local function put_first(id, refs, group, replaced, ...)
+    for i = 1, select('#', ...) do -- the pieces of two requests would not fit together
+        put(PARAMS[i], (select(i, ...)))
+    end
+    if group and replaced then
+        call('HSET', 'job:' .. replaced, 'replacing', id)
+        put('again', members().is_cancelled(group) and '1') -- a worker may claim the job before its submit is confirmed
+    end
+    if refs then
+        holders[refs] = holders[refs] or {names = links().blob_names(refs)}
+        table.insert(holders[refs], id)
+        put('blobs', holders[refs].names)
+        return holders[refs].names
+    end
+end
+
+local function expect(group, id, created)
+    local ids = incoming[group] or {created = created}
+    incoming[group], ids[#ids + 1], ids.created = ids, id, math.min(ids.created, created)
+end
+
+local function create(id, kind, created, deadline, max, sender, idem, digest, refs, group, packed, own, options, ...)
+    idem, refs, group, own = given(idem), given(refs), given(group), given(own)
+    options = given(options) and cjson.decode(options) or NONE
+    local key, others = 'job:' .. id, options.after
+    local old = call('EXISTS', key) == 1 and call('HMGET', key, 'state', 'kind', 'created', 'ties', 'own') or NONE
+    local state = old[1]
+    local refusal = idem and find_by_key(id, idem, digest) or
+        state and state ~= 'unconfirmed' and {'exists', id, old[2], state} or
+        group and not state and group_refuses(group, options.replaces, sender) or
+        others and groups().refuses_after(others)
+    if refusal then
+        return refusal
+    end
+    count = 0
+    put('group', group)
+    local blobs = not state and put_first(id, refs, group, options.replaces, ...)
+    put('ties', (blobs or needs_ties(options)) and '1' or old[4] or group and GROUP_ONLY)
+    put('sender', not options.sender and sender)
+    for name, value in pairs(options) do
+        fields[count + 1], fields[count + 2], count = name, value, count + 2
+    end
+    if deadline ~= '0' then
+        put('deadline', deadline)
+        call('ZADD', 'deadlines', deadline, id)
+    end
+    if idem then
+        put('idem', idem)
+        fields[count + 1], fields[count + 2], count = 'digest', digest, count + 2
+        call('SET', 'idem:' .. idem, id, 'PX', UNCONFIRMED_MS)
+    end
+    if others then
+        put('waits', others)
+        put('input', '1')
+        call('SET', 'in:' .. id, packed, 'PX', UNCONFIRMED_MS)
+    end
+    put('own', own and old[5] and old[5] .. ' ' .. own or own)
+    put('message', (not others or refs) and packed)
+    -- A resubmitted member keeps its place in its group's order, because later members may already be counted.
+    create_record(key, kind, state and group and old[3] or created, max, unpack(fields, 1, count))
+    if state and refs then
+        links().add_blobs(id, refs, clock() + UNCONFIRMED_MS)
+    end
+    if others then
+        links().need_predecessors(id, clock() + UNCONFIRMED_MS)
+    end
+    if group then
+        expect(group, id, tonumber(created))
+    end
     return 'ok'
 end
-local group = ARGV[11] ~= '' and ARGV[11]
-local options = ARGV[14] and ARGV[14] ~= '' and cjson.decode(ARGV[14])
-local refusal = group and not state and members().refuses(group, options and options.replaces, ARGV[7])
-if refusal then
-    return refusal
-end
-local others = options and options.after
-refusal = others and groups().refuses_after(others)
-if refusal then
-    return refusal
-end
--- A resubmitted member keeps its place in its group's order, because later members may already be counted.
-local created = state and group and call('HGET', key, 'created') or ARGV[4]
-transition.create(key, ARGV[3], created, ARGV[6])
-for i = 15, state and 0 or #ARGV do -- only once: the pieces of two requests would not fit together
-    call('HSET', key, 'params' .. (i - 15), ARGV[i])
-end
-if ARGV[7] ~= '' then
-    call('HSET', key, 'sender', ARGV[7])
-end
-if group and not state and options and options.replaces then
-    call('HSET', 'job:' .. options.replaces, 'replacing', id)
-    if members().is_cancelled(group) then
-        call('HSET', key, 'again', 1) -- a worker may claim the job before its submit is confirmed
+
+local answer = merged(create)
+for _, ids in pairs(holders) do
+    if ids.names then
+        needs().set_all(ids, ids.names, string.format('%d', clock() + UNCONFIRMED_MS))
     end
 end
-if ARGV[5] ~= '0' then
-    call('HSET', key, 'deadline', ARGV[5])
-    call('ZADD', 'deadlines', ARGV[5], id)
+for group, ids in pairs(incoming) do
+    members().expect(group, ids, ids.created)
 end
-if idem then
-    call('HSET', key, 'idem', idem, 'digest', ARGV[9])
-    call('SET', 'idem:' .. idem, id, 'PX', 60000)
-end
-if ARGV[10] and ARGV[10] ~= '' then
-    links().add_blobs(id, ARGV[10], clock() + 60000)
-end
-if ARGV[12] and ARGV[12] ~= '' and (not others or ARGV[10] ~= '') then
-    call('HSET', key, 'message', ARGV[12])
-end
-if others then
-    call('SET', 'in:' .. id, ARGV[12], 'PX', 60000)
-    call('HSET', key, 'input', 1)
-end
-if ARGV[13] and ARGV[13] ~= '' then
-    local more = call('HGET', key, 'own') -- from another message with the same key
-    call('HSET', key, 'own', (more and more .. ' ' or '') .. ARGV[13])
-end
-if options then
-    rare().save_options(key, options)
-end
-if others then
-    links().need_predecessors(id, clock() + 60000)
-end
-if group then
-    call('HSET', key, 'group', group)
-    call('HSETNX', key, 'ties', GROUP_ONLY)
-    members().expect(group, {id}, tonumber(ARGV[4]))
-end
-return 'ok'
+return answer

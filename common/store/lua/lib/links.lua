@@ -11,7 +11,7 @@ links = function()
     end
 
     -- Returns the blob names in a message's refs, or nil. A foreign producer may have written anything there.
-    local function blob_names(refs)
+    function t.blob_names(refs)
         local is_json, value = pcall(cjson.decode, refs)
         local names = {}
         if is_json and type(value) == 'table' and type(value.blobs) == 'table' then
@@ -59,7 +59,7 @@ links = function()
 
     -- Adds the blobs of a message's refs to those of the job's earlier messages. Returns its `ties`.
     function t.add_blobs(id, refs, till)
-        local names = blob_names(refs)
+        local names = t.blob_names(refs)
         return names and add_needs(id, names, till)
     end
 

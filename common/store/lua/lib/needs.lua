@@ -155,5 +155,17 @@ needs = function()
         end
     end
 
+    -- The same for a list of holders. `till` is required.
+    function t.set_all(holders, names, till)
+        local entries = {}
+        for i = 2, #holders do
+            entries[2 * i - 3], entries[2 * i - 2] = till, holders[i]
+        end
+        t.set(holders[1], names, till) -- also sets the expiry, which the others share
+        for name in string.gmatch(entries[1] and names or '', '%S+') do
+            call('ZADD', 'blob:' .. name, unpack(entries))
+        end
+    end
+
     return t
 end

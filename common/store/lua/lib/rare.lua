@@ -1,4 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: needs_ties
 -- rare.lua - helpers that a job's common path does not need: kept inputs, job lists, attempt history, delayed starts,
 -- the outbox.
 rare = function()
@@ -330,7 +331,7 @@ rare = function()
         if options.after then
             call('HSET', key, 'waits', options.after)
         end
-        if options.callback or options.delay or options.not_before or options.after or options.replaces then
+        if needs_ties(options) then
             call('HSET', key, 'ties', 1)
             return '1'
         end

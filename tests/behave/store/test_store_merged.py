@@ -1,0 +1,60 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Calls of create.lua and accept.lua that share one run of the script."""
+
+import json
+import math
+
+import redis
+
+from store_scripts import KIND, Job, server, store  # noqa: F401  (fixtures)
+
+REFS = '{"blobs":["a","b"]}'
+
+
+def merged(store, script, calls):
+    return store.call(script, "merged", *(word for call in calls for word in (len(call), *call)))
+
+
+def creation(job, options=""):
+    return job.id, KIND, job.created, 0, 3, "", job.idem, job.digest, job.refs or "", job.group or "", "", "", options
+
+
+def accept(store, *jobs):
+    return merged(store, "accept", [(job.id, job.epoch, job.born()) for job in jobs])
+
+
+def test_each_call_gets_its_own_answer(store):
+    group, closed = store.make_set(), store.make_set()
+    store.close_set(closed)
+    old, first, last = Job(store), Job(store, "key", "digest", group=group), Job(store, group=group)
+    store.create(old)
+    store.accept(old)
+    late = Job(store, group=closed)
+    jobs = [first, Job(store, "key", "digest"), Job(store, "key", "other"), late, late, old, last, last]
+    assert merged(store, "create", map(creation, jobs)) == [
+        "ok", ["exists", first.id, KIND, "unconfirmed"], "mismatch", "closed", "closed",
+        ["exists", old.id, KIND, "pending"], "ok", "ok"]
+    assert store.close_set(group)["state"] == "closed", "it must wait for the submits"
+    store.leased(first)
+    assert accept(store, first, late, last, last) == ["ok", "gone", "ok", "ok"]
+    assert [store.view(group)[count] for count in ("accepted", "pending", "in-progress")] == [2, 1, 1]
+
+
+def test_each_job_needs_its_blobs_and_keeps_its_delay(store):
+    jobs = [Job(store, refs=REFS) for _ in range(4)]
+    merged(store, "create", [creation(jobs[0], json.dumps({"delay": "60"})), *map(creation, jobs[1:])])
+    assert store.r.zcard("blob:a") == 4 and store.ttl("blob:a") > 0
+    accept(store, *jobs[:3])
+    for blob in "blob:a", "blob:b":
+        assert [store.r.zscore(blob, job.id) == math.inf for job in jobs] == [True, True, True, False]
+    assert [store.r.zscore(f"ix:{KIND}", job.id) - job.created for job in jobs[:3]] == [60_000, 0, 0]
+
+
+def test_an_error_fails_only_its_call(store):
+    first, damaged, last = Job(store), Job(store), Job(store)
+    store.r.set(f"job:{damaged.id}", "no hash")
+    answers = merged(store, "create", [creation(first), creation(damaged), creation(Job(store), "{"), creation(last)])
+    answers += accept(store, first, damaged, last)
+    store.r.delete(f"job:{damaged.id}")
+    assert [at for at, answer in enumerate(answers) if isinstance(answer, redis.ResponseError)] == [1, 2, 5]
+    assert store.stats()["jobs"]["pending"] == 2
