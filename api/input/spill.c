@@ -49,6 +49,8 @@ struct spill {
     struct buf           unproven;
     struct named        *named;   /* owned */
     size_t               lookups; /* in flight */
+    struct spill        *shared;  /* borrowed, or NULL: see spill_share_lookups */
+    uint64_t             named_ms; /* of a shared spill: the loop time of its lookups */
     struct alias        *aliases; /* owned */
     size_t               alias_count;
     struct spilled      *first, **end;
@@ -228,6 +230,33 @@ void spill_look_up(struct spill *s, spill_fn *done, void *ctx)
     end_lookup(s);
 }
 
+static void forget_named(struct spill *s)
+{
+    for (struct named *n; (n = s->named);) {
+        s->named = n->next;
+        buf_free(&n->start);
+        free(n->why);
+        free(n);
+    }
+}
+
+void spill_share_lookups(struct spill *s, struct spill *shared) { s->shared = shared; }
+
+static const struct named *find_in_directory(struct spill *s, const char *name, size_t len)
+{
+    struct spill       *holder = s->shared && blob_name_is_program(name) ? s->shared : s;
+    const struct named *n;
+
+    if (holder != s && holder->named_ms != uv_now(s->gw->loop)) {
+        forget_named(holder);
+        holder->named_ms = uv_now(s->gw->loop);
+    }
+    holder->caller = s->caller;
+    n = want(holder, name, len);
+    spill_look_up(holder, NULL, NULL);
+    return n;
+}
+
 enum err spill_peek(struct spill *s, const char *name, void *bytes, size_t len, size_t *got, uint64_t *size,
                     struct fault *why)
 {
@@ -237,9 +266,7 @@ enum err spill_peek(struct spill *s, const char *name, void *bytes, size_t len, 
         return fault_set(why, ERR_NO_BLOB, "this gateway keeps no blobs: it has no MILLRACE_BLOB_DIR");
     if (s->caller && access_sole_sender(s->caller) && strlen(name) >= JOB_ID_BYTES && blob_name_is_valid(name))
         buf_printf(&s->unproven, "%.*s,", JOB_ID_BYTES - 1, name);
-    n = want(s, name, len);
-    if (!blob_has_bucket(s->gw->blobs))
-        spill_look_up(s, NULL, NULL);
+    n = blob_has_bucket(s->gw->blobs) ? want(s, name, len) : find_in_directory(s, name, len);
     if (!n->is_asked)
         return fault_set(why, ERR_INTERNAL, "the blob %s was not looked up in the bucket", name);
     if (n->why)
@@ -340,12 +367,7 @@ void spill_free(struct spill *s)
     if (s->next)
         s->next->before = s->before;
     *(s->before ? &s->before->next : &s->gw->spills) = s->next;
-    for (struct named *n; (n = s->named);) {
-        s->named = n->next;
-        buf_free(&n->start);
-        free(n->why);
-        free(n);
-    }
+    forget_named(s);
     buf_free(&s->unproven);
     free(s->aliases);
     free(s);

@@ -41,6 +41,10 @@ void spill_set_head(struct spilled *b, const void *head);
  * another one would tell what is in it. caller: borrowed while s lives. */
 void spill_confine(struct spill *s, const struct caller *caller);
 
+/* Spills with the same `shared` look a program up once in a round of the loop. They must be of one request.
+ * shared: a spill without another use, borrowed until the last spill_peek; or NULL. */
+void spill_share_lookups(struct spill *s, struct spill *shared);
+
 /* The name of a result does not tell its owner. These are the jobs whose results a confined spill_peek was asked for,
  * each with a comma; borrowed, NULL: none. Nothing of what it found may be told before they are known to be his. */
 const char *spill_unproven(const struct spill *s);

@@ -31,7 +31,8 @@ struct answer {
 struct batch {
     struct request      *request; /* NULL: the client has left */
     struct gateway      *gw;
-    struct batch_parser *parser; /* owned */
+    struct batch_parser *parser;  /* owned */
+    struct spill        *lookups; /* owned */
     char                 key[BATCH_KEY_BYTES + 1];
     int                  refs; /* the request, the response, and each job in flight */
     int                  in_flight;
@@ -52,6 +53,7 @@ static void unref(struct batch *b)
     if (--b->refs)
         return;
     batch_parser_free(b->parser);
+    spill_free(b->lookups);
     json_decref(b->outputs);
     buf_free(&b->ready);
     free(b);
@@ -199,6 +201,7 @@ static void submit_next(struct batch *b)
         snprintf(key, sizeof key, "%s:%" PRId64, b->key, a->number);
     spec.key = key;
     spec.first_denial = &b->denial;
+    spec.lookups = b->lookups;
     spec.client = &b->request;
     spec.group = request_segment(b->request);
     submit_spec(b->request, &spec, on_outcome, a);
@@ -213,8 +216,12 @@ static bool has_writers(const struct batch *b)
            b->gw->writers + b->gw->result_lookups * INPUT_BLOBS_MAX < SPILL_WRITERS_MAX / 2;
 }
 
-/* During an outage of Redis, one held job is enough to resume the batch. */
-static int in_flight_max(const struct batch *b) { return store_is_holding(b->gw->store) ? 1 : IN_FLIGHT_MAX; }
+/* A batch slows down during an outage of Redis, and before it pushes recent jobs out of the redo ring. One job is
+ * enough to resume it. */
+static int in_flight_max(const struct batch *b)
+{
+    return store_is_holding(b->gw->store) || store_ring_is_nearly_full(b->gw->store) ? 1 : IN_FLIGHT_MAX;
+}
 
 static bool may_submit(const struct batch *b)
 {
@@ -265,6 +272,7 @@ static void on_start(struct request *r)
     b->request = r;
     b->gw = request_gateway(r);
     b->refs = 1;
+    b->lookups = spill_new(b->gw);
     b->outputs = json_object();
     b->last = &b->first;
     b->parser = batch_parser_new((size_t)b->gw->settings.inline_max / 3 * 4 + LINE_SLACK);

@@ -164,6 +164,10 @@ static void create_record(struct submit *s)
     buf_free(&own);
 }
 
+/* A repeat of a job with a derived id is found by that id, so a key would only take memory. But EARLIER looks for a
+ * key, and so do gateways up to release 0.3.0: without one they publish the repeat, and do not record its own blobs. */
+static bool needs_key(const struct submit *s) { return spill_count(s->spill) || s->objects.lookup; }
+
 void commit_record(struct submit *s)
 {
     struct msg *m = s->msg;
@@ -187,8 +191,10 @@ void commit_record(struct submit *s)
             s->go(s, PUBLISH);
             return;
         }
-        if (s->has_derived_id) /* outside a bundle, a repeat is looked up by key */
+        if (s->has_derived_id && needs_key(s))
             memcpy(m->idempotency, m->id, JOB_ID_BYTES);
+        else if (s->has_derived_id)
+            m->digest[0] = 0;
     }
     create_record(s);
 }

@@ -287,6 +287,7 @@ static void start_spec(struct submit *s, const struct job_spec *spec, submit_fn 
     s->first_denial = spec->first_denial;
     s->client = spec->client;
     s->is_check = spec->is_check;
+    spill_share_lookups(s->spill, spec->lookups);
     s->gw->submits++;
     if (message_read_spec(s, spec, &why))
         submit_fail(s, why.err, why.detail);

@@ -4,12 +4,14 @@
 import base64
 import hashlib
 import json
+import re
 import socket
 import urllib.parse
 
 import pytest
 
 from cli import REFUSED, USAGE, Client
+from group_calls import Group
 from harness import eventually, refused
 from python_client import millrace
 
@@ -242,3 +244,30 @@ def test_resending_jobs_that_wait_for_a_predecessor_creates_no_duplicates(workin
     eventually(lambda: fleet.assert_adds_up()["completed"] == 21)
     assert send(fleet, [line], headers=key) == answers
     assert fleet.assert_adds_up()["accepted"] == 21
+
+
+def large_jobs(count):
+    """A line of jobs that are too long for a bundle."""
+    return hash_job("{index}", array=f"1-{count}", params={"iterations": 1_000_000})
+
+
+def test_the_jobs_of_a_batch_share_script_calls_and_a_repeat_publishes_nothing(renewed_fleet):
+    fleet, store = renewed_fleet, renewed_fleet.servers.store()
+    request = {"path": f"/groups/{Group(fleet).id}/jobs", "headers": {"Idempotency-Key": "k"}}
+    store.config_resetstat()
+    answers = send(fleet, [large_jobs(1000)], **request)
+    calls = {name: stats["calls"] for name, stats in store.info("commandstats").items()}
+    assert calls["cmdstat_evalsha"] < 1500 and calls["cmdstat_hset"] < 2500  # even if the confirms come one by one
+    assert not store.keys("idem:*")
+
+    def published():
+        return re.search(r"confirm_seconds_count (\d+)", fleet.call("GET", "/metrics").text)[1]
+    before = published()
+    assert send(fleet, [large_jobs(1000)], **request) == answers and published() == before
+
+
+@pytest.mark.parametrize("loss", ["script_flush", "flushall"])
+def test_all_jobs_of_a_shared_call_are_sent_again_if_redis_has_lost_its_scripts_or_its_epoch(renewed_fleet, loss):
+    getattr(renewed_fleet.servers.store(), loss)()
+    for answer in send(renewed_fleet, [large_jobs(20)]):
+        assert renewed_fleet.job(answer["id"])["state"] == "pending"
