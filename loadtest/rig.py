@@ -196,6 +196,13 @@ class Rig:
             roles["executors"] = lambda: sum(measure.children_cpu_seconds(w.pid) for w in self.workers)
         return roles
 
+    def use_default_hash_encoding(self):
+        """As in a Redis that Millrace has not configured; for the records created from now on."""
+        with socket.create_connection(("127.0.0.1", self.redis_port), timeout=10) as connection:
+            connection.sendall(b"CONFIG SET hash-max-listpack-value 64\r\n")
+            if (answer := connection.recv(1024)) != b"+OK\r\n":
+                raise Failed(f"Redis refused CONFIG SET: {answer}")
+
     def redis_info(self, field):
         """A number of INFO; for a command, as in "cmdstat_get:calls"."""
         with socket.create_connection(("127.0.0.1", self.redis_port), timeout=10) as connection:

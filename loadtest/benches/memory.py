@@ -1,20 +1,24 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What each process holds: idle, under load, and with jobs queued; what a queued job costs in Redis.
+"""What each process holds: idle, under load, and with jobs queued; what a job costs in Redis.
 
 Flat means: the gateway holds with 400,000 jobs queued what it held with 200,000.
 Both are taken after more than 5 s of load, since the redo ring (what was
 accepted in the last 5 s) grows with the rate until then, and no further.
 """
 
+import json
+import time
+
 import drive
 import measure
-from benches import floor
-from rig import QUEUE_TYPES, Rig
+from benches import floor, sweep
+from rig import QUEUE_TYPES, Rig, wait_for
 
 QUEUED_JOBS = 400_000
 FIRST_JOBS = 200_000
 LIMITS_MB = {"gateway": 10, "worker": 8, "executor": 16}
 REDIS_BYTES = 600
+RUNS, TINY_JOBS = 2000, 20_000
 FLAT = 1.1  # what is left to the allocator
 
 
@@ -26,6 +30,7 @@ def run(report, options):
             _idle(report, rig, worker, queue_type)
             rig.stop_worker(worker)
             _queued(report, rig, queue_type)
+    _records(report)
 
 
 def _idle(report, rig, worker, queue_type):
@@ -57,6 +62,48 @@ def _queued(report, rig, queue_type):
     report.fact(f"gateway_rss_mb_under_load_{queue_type}", last_mb, idle_mb)
     report.bounded(f"redis_bytes_per_pending_job_{queue_type}", (used[1] - used[0]) / (QUEUED_JOBS - FIRST_JOBS),
                    at_most=REDIS_BYTES)
+
+
+def _records(report):
+    """The first jobs of each sort are not counted: they create what Redis has only once."""
+    with Rig(QUEUE_TYPES[0]) as rig:
+        rig.start_for_programs("/usr/bin/python3", floor.SLOTS)
+        _run_bytes(report, rig, 200)
+        for state, size in _run_bytes(report, rig, RUNS).items():
+            report.fact(f"redis_bytes_per_{state}_run", size)
+        rig.use_default_hash_encoding()
+        for state, size in _run_bytes(report, rig, RUNS).items():
+            report.fact(f"redis_bytes_per_{state}_run_default_config", size)
+    with Rig(QUEUE_TYPES[0]) as rig:
+        rig.start_gateway()
+        rig.start_worker(floor.SLOTS)
+        used = []
+        for _ in range(2):
+            drive.run("load_submit", rig.port, TINY_JOBS, drive.CONNECTIONS)
+            used.append(_data_bytes(rig))
+        report.fact("redis_bytes_per_ended_tiny_job", (used[1] - used[0]) / TINY_JOBS)
+
+
+def _run_bytes(report, rig, count):
+    """For each run of a sweep that sends a file, by state."""
+    def have_ended():
+        time.sleep(0.2)
+        jobs = json.loads(rig.call("GET", "/stats")[1])["jobs"]
+        return jobs["completed"] == completed + count
+
+    completed = json.loads(rig.call("GET", "/stats")[1])["jobs"]["completed"]
+    before = _data_bytes(rig)
+    sweep.submit_paused(report, "sweep", rig, [*sweep.SWEEP, "--with", __file__], count)
+    waiting = _data_bytes(rig)
+    rig.call("POST", "/kinds/run/resume")
+    wait_for(have_ended, 300, "the end of the sweep")
+    return {"waiting": (waiting - before) / count, "ended": (_data_bytes(rig) - before) / count}
+
+
+def _data_bytes(rig):
+    """Without the buffers of clients and of the append-only file, whose sizes Redis updates once a second."""
+    time.sleep(1.2)
+    return rig.redis_info("used_memory") - rig.redis_info("mem_clients_normal") - rig.redis_info("mem_aof_buffer")
 
 
 def _submit(rig, jobs):

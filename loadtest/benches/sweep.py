@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`millrace sweep` beside `submit --array` with the same jobs, and beside GNU parallel with the same runs."""
+"""`millrace sweep` beside release 0.3.0, `submit --array` and GNU parallel, each with the same runs."""
 
 import contextlib
 import subprocess
@@ -7,42 +7,53 @@ import time
 from collections.abc import Iterator
 
 import measure
+import release
 from bench import Options
 from report import Report
-from rig import PROGRAM_KEY, QUEUE_TYPES, Failed, Rig, built, clean_environment
+from rig import BUILD, PROGRAM_KEY, QUEUE_TYPES, Failed, Rig, built, clean_environment
 
 MANY, FEW, RUNS = 100_000, 10_000, 2000
 SLOTS = 2
-SUBMITS = {  # name: the client's verb, and the number of jobs
-    "plain_array": (["submit"], MANY),
-    "array": (["submit", "--name", "array"], MANY),  # the same jobs: in a group, with index, values and label
-    "sweep": (["sweep", "--detach"], MANY),
-    "short_sweep": (["sweep", "--detach"], FEW),
-}
+SWEEP = ["sweep", "--detach"]
 
 
 def run(report: Report, options: Options) -> None:
+    released = release.build()
     for _ in range(options.rounds):
-        for name, (verb, count) in SUBMITS.items():
-            with _fleet() as rig:  # a new one, so that each submit finds an empty queue
-                rig.call("POST", "/kinds/run/pause")
-                _time(report, name, rig, [built("millrace"), *verb, "--array", f"1-{count}", "--", "true", "{index}"])
+        _accept(report, "released_sweep", SWEEP, released)
+        _accept(report, "sweep", SWEEP)
+        _accept(report, "array", ["submit", "--name", "array"])  # the same jobs: with group, index, values and label
     numbers = [":::", *map(str, range(RUNS))]
-    with _fleet() as rig:
+    with _fleet(BUILD) as rig:
         sweep = [built("millrace"), "sweep", "--", "true"]
         _time(report, "first_runs", rig, [*sweep, *numbers[:10]])  # starts the executors
         for _ in range(options.rounds):
             _time(report, "runs", rig, [*sweep, *numbers])
             _time(report, "parallel", rig, ["parallel", "--will-cite", "--keep-order", f"-j{SLOTS}", "true", *numbers])
+        submit_paused(report, "short_sweep", rig, SWEEP, FEW)
+    report.paired_ratio("accept_seconds_to_release", "sweep", "released_sweep", "seconds", at_most=0.6)
     report.paired_ratio("accept_seconds", "sweep", "array", "seconds", at_most=1.2)
-    report.paired_ratio("accept_seconds_to_plain_jobs", "sweep", "plain_array", "seconds")
-    report.paired_ratio("client_peak_mb", "sweep", "short_sweep", "peak_mb", at_most=1.1)
-    report.paired_ratio("run_seconds", "runs", "parallel", "seconds", at_most=1.5)
+    report.ratio("client_peak_mb", report.median("sweep", "peak_mb"), report.median("short_sweep", "peak_mb"),
+                 at_most=1.1)
+    report.paired_ratio("run_seconds", "runs", "parallel", "seconds", at_most=1.2)
+
+
+def submit_paused(report: Report, name: str, rig: Rig, verb: list[str], count: int) -> None:
+    """Pauses the kind `run`, and submits `count` runs of `true`."""
+    rig.call("POST", "/kinds/run/pause")
+    _time(report, name, rig, [built("millrace", rig.build), *verb, "--array", f"1-{count}", "--", "true", "{index}"])
+
+
+def _accept(report: Report, name: str, verb: list[str], build: str = BUILD) -> None:
+    with _fleet(build) as rig:  # a new one, so that each submit finds an empty queue
+        if build != BUILD:
+            rig.use_default_hash_encoding()  # as that release configures Redis
+        submit_paused(report, name, rig, verb, MANY)
 
 
 @contextlib.contextmanager
-def _fleet() -> Iterator[Rig]:
-    with Rig(QUEUE_TYPES[0]) as rig:
+def _fleet(build: str) -> Iterator[Rig]:
+    with Rig(QUEUE_TYPES[0], build=build) as rig:
         rig.start_for_programs("/usr/bin/python3", slots=SLOTS)
         yield rig
 
