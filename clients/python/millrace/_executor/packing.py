@@ -57,7 +57,7 @@ class Packer:
                  one.state.argv) for one in calls]
 
     def plain(self, pickled: Pickled) -> Packed:
-        return [part.data for part in pickled.parts], [self._span_or_bytes(array) for array in pickled.buffers]
+        return [bytes(part.data) for part in pickled.parts], [self._span_or_bytes(array) for array in pickled.buffers]
 
     def value(self, future: Future[Any]) -> Packed:
         if future not in self._values:
@@ -75,10 +75,8 @@ class Packer:
         return value[:1], value[1:]
 
     def _span_or_bytes(self, piece: Piece) -> Span | bytes:
-        if len(piece.data) < LARGE_BYTES:
-            return piece.data
-        blob = self._blob_of(piece)
+        blob = self._blob_of(piece) if len(piece.data) >= LARGE_BYTES else None
         if not blob or blob not in self.blobs and not self._has_room():
-            return piece.data
+            return bytes(piece.data)
         self.blobs.add(blob)
         return blob, 0, len(piece.data)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import http.client
 from typing import BinaryIO, Protocol
 
+from .._memory import allocate
 from .connections import FAULTS, Lost, read
 
 BLOCK_BYTES = 65536  # a lost connection loses at most one block
@@ -64,7 +65,7 @@ class MemoryDownload(Resumable):
             self.data = memoryview(bytearray(self.data[:self.received]) + read(response))
             return
         if not self.received:
-            self.data = memoryview(bytearray(response.length))
+            self.data = allocate(response.length)
         while self.received < len(self.data):
             try:
                 count = response.readinto(self.data[self.received:])

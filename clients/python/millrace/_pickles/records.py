@@ -27,11 +27,14 @@ class Call(NamedTuple):
 
 
 class Piece:
-    """Bytes of a pickle or of a large array, which the snapshots of many calls may share."""
+    """Bytes of a pickle or of a large array, which the snapshots of many calls may share.
+
+    Only an array in the value of a future may be a memoryview, so bytes() of any other piece copies nothing.
+    """
 
     __slots__ = "data", "_key", "__weakref__"
 
-    def __init__(self, data: bytes, key: str = "") -> None:
+    def __init__(self, data: bytes | memoryview, key: str = "") -> None:
         self.data, self._key = data, key
 
     def key(self) -> str:

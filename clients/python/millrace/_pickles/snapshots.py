@@ -23,6 +23,7 @@ from collections.abc import Collection, Sequence
 from typing import Any, NamedTuple
 
 from .. import rebuild
+from .._memory import frozen
 from ..futures import Future
 from . import hazards, plain, sharing
 from .definitions import DefinitionPickler, uses_of
@@ -273,7 +274,7 @@ def _definitions(file: Writer, pickler: DefinitionPickler, roots: Sequence[Any])
 
 def _stored(parts: Sequence[bytes | memoryview]) -> Pickled:
     """Copies a pickle and its buffers. Random keys spare the time for checksums."""
-    data, *buffers = (Piece(bytes(part), uuid.uuid4().hex) for part in parts)
+    data, *buffers = (Piece(frozen(part), uuid.uuid4().hex) for part in parts)
     return Pickled([data], buffers)
 
 
@@ -301,7 +302,7 @@ class Pieces:
     def of_array(self, data: memoryview, place: tuple[int, int]) -> tuple[Piece, bool]:
         """Comparing with the last copy of the same memory is much faster than copying and hashing."""
         piece, is_new = self._by_place.get(place), False
-        if not piece or not piece.data.startswith(data):
+        if not piece or not bytes(piece.data).startswith(data):
             piece, is_new = self.of(bytes(data))
             self._by_place[place] = piece
         return piece, is_new
