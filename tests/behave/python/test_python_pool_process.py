@@ -310,7 +310,21 @@ with millrace.Executor() as fleet:
     stored = fleet.put(box)
     box.array[0] = 9
     assert set(fleet.map(change, [stored] * 50, range(50))) == {(True, 1, 199_999)} and stored.result() is box
-assert len([size for size in uploads if size > 100_000]) == 2
+assert len(uploads) == 2  # the array and the pickle, but nothing for each job
+""")
+
+
+def test_large_values_in_mapped_memory_behave_like_small_ones(run):
+    run("""
+with millrace.Executor() as fleet:
+    stored = [fleet.put(numpy.full(600_000, number)) for number in range(13)]  # more than a job has files
+    total = fleet.submit(sum, stored).result()
+    assert list(fleet.map(numpy.max, [stored[5]] * 2, name="mapped")) == [5, 5]
+total += 1
+if not os.fork():
+    total[:] = 0
+    os._exit(0)
+assert os.wait()[1] == 0 and (total == 79).all()
 """)
 
 
@@ -327,7 +341,7 @@ with millrace.Executor() as fleet:
     blocks = [fleet.submit(Block, number) for number in range(3)]
     sums = [fleet.submit(total, {"all": blocks}) for _ in range(2)]
     fleet.cancel([blocker])
-    assert [one.result() for one in sums] == [4, 4] and not downloads and max(uploads) < 100_000
+    assert [one.result() for one in sums] == [4, 4] and not downloads and not uploads
 assert blocks[1].result().array.sum() == 500_000 and blocks[1].result() is blocks[1].result() and len(downloads) == 1
 print(blocks[0].job)
 """)

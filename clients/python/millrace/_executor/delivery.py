@@ -108,7 +108,8 @@ class Delivery:
         """Submits a job per batch, in order. Yields each batch with its job set, or with the reason why it has none."""
         lines: dict[Batch, dict[str, Any]] = {}
         for number, batch in enumerate(batches):
-            if lines and not _is_small(batch):  # their jobs need not wait for its upload, and may free the quota for it
+            # Their jobs need not wait for its upload, and may free the quota for it.
+            if lines and not _is_small(batch, next(reversed(lines))):
                 yield from self._submit_lines(lines)
             try:
                 lines[batch] = self._line(batch)
@@ -161,11 +162,12 @@ class Delivery:
         parameters["process"] = None if self._is_old_fleet else self._process
         if self.collector and parameters["process"]:
             parameters["process"] += f"-{self.collector.kept.generation}"
-        if body.length <= LINE_BYTES and not packer.blobs and not packer.results:
+        blobs = [f"{blob}/{blob}" for blob in packer.blobs]
+        parameters["blob"], parameters["result"] = blobs or None, [f"{job}/{job}" for job in packer.results] or None
+        if body.length <= LINE_BYTES:
             return {"kind": "run", "params": parameters, "base64": base64.b64encode(b"".join(body.blocks())).decode()}
         batch.input_blob = self._client.upload(body)
-        parameters["blob"] = [f"{batch.input_blob}/input", *(f"{blob}/{blob}" for blob in packer.blobs)]
-        parameters["result"] = [f"{job}/{job}" for job in packer.results] or None
+        parameters["blob"] = [f"{batch.input_blob}/input", *blobs]
         return {"kind": "run", "params": parameters}
 
     def value_of(self, future: Future[Any], has_room: bool) -> Pickled | list[Span]:
@@ -251,9 +253,11 @@ class Delivery:
         self._client.close()
 
 
-def _is_small(batch: Batch) -> bool:
+def _is_small(batch: Batch, previous: Batch) -> bool:
+    """Whether it probably needs no upload after those of the previous batch."""
+    uploaded = set() if previous.input_blob else {one for task in previous.tasks for one in task.snapshot.futures}
     calls = [task.snapshot for task in batch.tasks]
-    return (not any(call.futures or call.call.buffers for call in calls)
+    return (all(uploaded.issuperset(call.futures) and not call.call.buffers for call in calls)
             and sum(call.new_bytes for call in calls) <= LINE_BYTES)
 
 
