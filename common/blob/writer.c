@@ -38,6 +38,7 @@ struct blob_writer {
     struct fault        why;
     struct seal        *seal; /* to begin behind the last piece */
     bool                is_aborted;
+    bool                is_syncing;  /* one of the pieces is a sync */
     int64_t             handed_over; /* bytes in front that the disk was given */
     struct write_back  *write_back;  /* under way, or NULL */
 };
@@ -89,13 +90,20 @@ static void write_back_start(struct blob_writer *w, int64_t from, int64_t len)
     pool_start(w->store, &wb->job, write_back_run, write_back_end);
 }
 
+static void sync_start(struct blob_writer *w);
+
+/* A sync also empties the disk's own cache, which takes half the time on some virtual disks. It occupies a thread of
+ * the pool for longer, so only the oldest writer does that, and only if its file will be the blob. */
 static void hand_over(struct blob_writer *w)
 {
     int64_t written = w->size - (int64_t)w->buffered - (int64_t)w->pieces * BUFFER_BYTES;
 
-    if (w->write_back || written - w->handed_over < WRITE_BACK_BYTES)
+    if (w->write_back || w->is_syncing || written - w->handed_over < WRITE_BACK_BYTES)
         return;
-    write_back_start(w, w->handed_over, written - w->handed_over);
+    if (!w->next && !w->store->remote && !w->store->bucket)
+        sync_start(w);
+    else
+        write_back_start(w, w->handed_over, written - w->handed_over);
     w->handed_over = written;
 }
 
@@ -188,7 +196,7 @@ enum err blob_create(struct blob_store *b, const char *name, int64_t size, size_
 struct piece {
     struct pool_job     job;
     struct blob_writer *writer;
-    char               *bytes; /* owned, BUFFER_BYTES of them */
+    char               *bytes; /* owned, BUFFER_BYTES of them; NULL: a sync */
     int64_t             offset;
     struct fault        why;
     enum err            e;
@@ -214,7 +222,9 @@ static void piece_end(struct pool_job *job, bool is_closing, bool has_begun)
         w->failed = p->e;
         w->why = p->why;
     }
-    if (w->buffer)
+    if (!p->bytes)
+        w->is_syncing = false;
+    else if (w->buffer)
         free(p->bytes);
     else
         w->buffer = p->bytes;
@@ -226,6 +236,25 @@ static void piece_end(struct pool_job *job, bool is_closing, bool has_begun)
         seal_start(w);
 }
 
+static void sync_run(struct pool_job *job)
+{
+    struct piece *p = (struct piece *)job;
+
+    if (fdatasync(p->writer->draft.fd))
+        p->e = io_fault(&p->why, errno, "writing", p->writer->name);
+}
+
+/* It counts as a piece, so that the seal waits for it: the kernel reports a write error to only one sync. */
+static void sync_start(struct blob_writer *w)
+{
+    struct piece *p = xcalloc(1, sizeof *p);
+
+    p->writer = w;
+    w->is_syncing = true;
+    w->pieces++;
+    pool_start(w->store, &p->job, sync_run, piece_end);
+}
+
 /* What has gathered goes to the file: by the pool, or by us where that has enough to do. */
 static enum err write_buffer(struct blob_writer *w, struct fault *why)
 {
@@ -233,7 +262,7 @@ static enum err write_buffer(struct blob_writer *w, struct fault *why)
     struct piece *p;
     enum err      e;
 
-    if (w->buffered < BUFFER_BYTES || w->pieces == PIECES_MAX) {
+    if (w->buffered < BUFFER_BYTES || w->pieces - w->is_syncing == PIECES_MAX) {
         e = draft_write(&w->draft, w->buffer, w->buffered, at, why);
         w->buffered = 0;
         return e;
@@ -301,7 +330,7 @@ int64_t writers_unwritten(const struct blob_store *b)
 
     for (const struct blob_writer *w = b->writers; w; w = w->next)
         if (!w->has_room)
-            bytes += (int64_t)w->buffered + (int64_t)w->pieces * (int64_t)BUFFER_BYTES;
+            bytes += (int64_t)w->buffered + (int64_t)(w->pieces - w->is_syncing) * (int64_t)BUFFER_BYTES;
     return bytes;
 }
 

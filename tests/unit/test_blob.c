@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_blob.c - blobs of a directory: as they were written, whole or not there. */
+#include <errno.h>
+
 #include "common/clock.h"
 #include "tests/unit/blob_bench.h"
 
@@ -262,6 +264,31 @@ static void blob__sha256_is_checked_where_it_is_wanted(void **state)
     assert_int_equal(seal(t, w, NULL, NULL, abc).e, ERR_OK);
 }
 
+static _Atomic int syncs_to_fail;
+
+/* Replaces the C library's. Like the kernel, it reports an error only once. */
+int fdatasync(int fd)
+{
+    if (!syncs_to_fail)
+        return fsync(fd);
+    syncs_to_fail--;
+    errno = EIO;
+    return -1;
+}
+
+static void blob__a_failed_sync_during_the_upload_fails_the_seal(void **state)
+{
+    struct bench *t = *state;
+    size_t        len = 6 << 20;
+    char         *bytes = random_bytes(len);
+
+    syncs_to_fail = 1;
+    assert_int_equal(put(t, UUID, bytes, len).e, ERR_IO);
+    assert_int_equal(files_in(t), 0);
+    assert_int_equal(put(t, UUID, bytes, len).e, ERR_OK);
+    free(bytes);
+}
+
 static void blob__cut_short_behind_our_back_is_an_error(void **state)
 {
     struct bench    *t = *state;
@@ -350,6 +377,7 @@ int main(void)
         TEST(blob__of_two_seals_at_once_one_wins_whole),
         TEST(blob__a_sum_left_by_a_crash_does_not_keep_the_name),
         TEST(blob__sha256_is_checked_where_it_is_wanted),
+        TEST(blob__a_failed_sync_during_the_upload_fails_the_seal),
         TEST(blob__cut_short_behind_our_back_is_an_error),
         TEST(blob__fetched_comes_later),
         TEST(blob__deleted_is_gone_but_readers_read_on),
