@@ -41,6 +41,8 @@ static enum err write_file(struct outlet *o, const char *bytes, size_t len)
 
     checksum_add(o->sum, bytes, len);
     o->len += io_write_at(task->output_fd, bytes, len, (int64_t)o->len);
+    if (o->len == end && task->is_synced)
+        io_write_back(task->output_fd, end - len, end);
     if (o->len == end)
         return ERR_OK;
     if (errno == ENOSPC || errno == EDQUOT)

@@ -30,6 +30,7 @@ struct task {
     /* A kind that is_open_ended has output for room_max bytes, and for a larger result output_fd, empty, which grows
      * (-1: there is no place for one); output_max bounds either. */
     uint64_t        room_max;
+    bool            is_synced;                /* the worker will sync output_fd, rather than upload and delete it */
     bool            is_file;                  /* set by run of such a kind: the result is in output_fd */
     char            type[RESULT_TYPE_BYTES];  /* set by run of such a kind: content type; "": the kind's own */
     uint64_t        output_len;               /* set by run */

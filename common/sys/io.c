@@ -44,6 +44,14 @@ size_t io_read_at(int fd, void *out, size_t len, int64_t offset)
     return done;
 }
 
+void io_write_back(int fd, uint64_t from, uint64_t to)
+{
+    const uint64_t step = UINT64_C(4) << 20, start = from / step * step, end = to / step * step;
+
+    if (end > start)
+        (void)sync_file_range(fd, (off_t)start, (off_t)(end - start), SYNC_FILE_RANGE_WRITE);
+}
+
 DIR *io_open_dir(int fd, const char *path)
 {
     int  own = openat(fd, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);

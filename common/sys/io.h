@@ -16,6 +16,10 @@ size_t io_write_at(int fd, const void *bytes, size_t len, int64_t offset);
 /* errno is 0 if the file ends early. */
 size_t io_read_at(int fd, void *out, size_t len, int64_t offset);
 
+/* Call after a file has grown from `from` to `to` bytes. Starts the write-back of each 4 MiB that are now complete, so
+ * that a later fsync has little left to do. That fsync reports any error. */
+void io_write_back(int fd, uint64_t from, uint64_t to);
+
 /* Like opendir, with a path relative to the directory fd, which stays open. */
 DIR *io_open_dir(int fd, const char *path);
 

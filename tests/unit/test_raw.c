@@ -79,6 +79,36 @@ static void raw__a_result_that_outgrows_its_room_goes_into_its_file(void **state
     close(fd);
 }
 
+static off64_t written_back;
+
+/* Replaces the C library's. */
+int sync_file_range(int fd, off64_t offset, off64_t count, unsigned flags)
+{
+    (void)fd, (void)flags;
+    assert_int_equal(offset, written_back);
+    written_back += count;
+    return 0;
+}
+
+static void raw__only_a_file_that_will_be_synced_is_written_back_early(void **state)
+{
+    static char bytes[1000000];
+
+    (void)state;
+    for (int is_synced = 0; is_synced <= 1; is_synced++) {
+        struct task   task = with_room(new_file(), 9 * sizeof bytes);
+        struct outlet o;
+
+        task.is_synced = is_synced;
+        outlet_open(&o, &task);
+        while (o.len < task.output_max)
+            assert_int_equal(outlet_write(&o, bytes, sizeof bytes), ERR_OK);
+        outlet_close(&o, "");
+        close(task.output_fd);
+        assert_int_equal(written_back, is_synced ? 8 << 20 : 0);
+    }
+}
+
 static void raw__more_than_may_be_kept_is_refused_for_good(void **state)
 {
     int           fd = new_file();
@@ -164,6 +194,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(raw__a_result_that_fits_stays_in_its_room),
         cmocka_unit_test(raw__a_result_that_outgrows_its_room_goes_into_its_file),
+        cmocka_unit_test(raw__only_a_file_that_will_be_synced_is_written_back_early),
         cmocka_unit_test(raw__more_than_may_be_kept_is_refused_for_good),
         cmocka_unit_test(raw__without_a_file_the_room_is_all_there_is),
         cmocka_unit_test(raw__the_kind_may_allow_less_than_the_room_holds),

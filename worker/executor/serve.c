@@ -218,6 +218,7 @@ struct task serve_describe(const struct server *x, const struct frame_job *job, 
     if (job->has_output)
         task.output_fd = fds[job->blob_count + job->has_state];
     task.output_max = job->output_max;
+    task.is_synced = atomic_load_explicit(&shared->is_synced, memory_order_relaxed);
     task.progress = &shared->progress;
     task.ready_ms = &shared->ready_ms;
     task.checkpoint = &shared->checkpoint;

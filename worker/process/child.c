@@ -508,6 +508,7 @@ void child_run(struct child *c, const struct child_job *job)
     atomic_store_explicit(&shared->is_wished, 0, memory_order_relaxed);
     atomic_store_explicit(&shared->is_dropped, 0, memory_order_relaxed);
     atomic_store_explicit(&shared->ready_ms, 0, memory_order_relaxed);
+    atomic_store_explicit(&shared->is_synced, job->is_synced, memory_order_relaxed);
     checkpoint_write(&shared->checkpoint, job->from);
     if (c->config->ringbuf_bytes)
         ringbuf_clear(ringbuf_of(c));

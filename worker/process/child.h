@@ -66,6 +66,7 @@ struct child_job {
     const char        *state_sum; /* CHECKSUM_BYTES */
     int                output_fd; /* of a file of output_max bytes; -1: the result goes to child_output. A kind that is
                                    * open-ended may use either, and the file grows to output_max at most */
+    bool                     is_synced; /* as in struct task */
     uint64_t                 output_max;
     int64_t                  limit_s; /* for the sentence when it is over */
     const struct checkpoint *from;    /* where it goes on; done 0: at its beginning */

@@ -320,6 +320,7 @@ enum step attempt_run(struct slot *s)
                                      .state_bytes = (uint64_t)s->goods.state_info.size,
                                      .state_sum = s->goods.state_info.sum,
                                      .output_fd = goods_output(&s->goods),
+                                     .is_synced = !s->order.has_output && !*s->worker->settings->blob_url,
                                      .output_max = s->order.result_max,
                                      .limit_s = s->order.limit_s,
                                      .from = has_state ? &(struct checkpoint){0} : &s->lease.checkpoint,

@@ -3,14 +3,11 @@
 #include "kinds/matrix/run/result.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "common/sys/io.h"
 #include "kinds/matrix/spec/npy.h"
-
-#define WRITE_BACK_BYTES (8u << 20) /* handed to the disk at one time */
 
 uint64_t result_bytes(uint64_t rows, uint64_t cols, enum dtype dtype)
 {
@@ -36,16 +33,6 @@ static enum err write_piece(int fd, const char *bytes, size_t len, uint64_t at, 
     return fault_set(why, ERR_IO, "writing the product at byte %llu: %s", (unsigned long long)at, strerror(errno));
 }
 
-/* A wish: what goes wrong with the bytes is told by the sync of the seal. */
-static void hand_over(struct result *r)
-{
-    if (r->written - r->handed_over < WRITE_BACK_BYTES)
-        return;
-    (void)sync_file_range(r->task->output_fd, (off_t)r->handed_over, (off_t)(r->written - r->handed_over),
-                          SYNC_FILE_RANGE_WRITE);
-    r->handed_over = r->written;
-}
-
 enum err result_write(struct result *r, const void *numbers, uint64_t len, struct fault *why)
 {
     enum err e;
@@ -54,8 +41,8 @@ enum err result_write(struct result *r, const void *numbers, uint64_t len, struc
         return ERR_OK;
     e = write_piece(r->task->output_fd, numbers, len, r->written, why);
     if (!e) {
+        io_write_back(r->task->output_fd, r->written, r->written + len);
         r->written += len;
-        hand_over(r);
     }
     return e;
 }

@@ -15,7 +15,7 @@ struct result {
     struct task     *task;                 /* borrowed */
     uint64_t         len;                  /* of the whole */
     struct checksum *sum;                  /* owned; NULL: numbers are in their place already */
-    uint64_t         written, handed_over; /* bytes of the file, and those that the disk was asked to take */
+    uint64_t         written; /* bytes of the file */
 };
 
 /* Bytes of the NumPy file of a product; UINT64_MAX when they cannot be counted. */
