@@ -247,6 +247,7 @@ void parts_close_slots(struct worker *w)
         order_free(&s->order);
         delivery_free(s->delivery);
         buf_free(&s->usage.report);
+        proctree_free(&s->processes);
     }
     bundles_free(w);
 }

@@ -16,6 +16,7 @@
 #include "common/log.h"
 #include "common/metrics.h"
 #include "common/store/store_worker.h"
+#include "common/sys/proctree.h"
 #include "kinds/command/spec/list.h"
 #include "worker/counters.h"
 #include "worker/objects/objects.h"
@@ -231,6 +232,7 @@ struct slot {
     struct output      output;
     struct usage       usage;
     struct meter       meter;
+    struct proctree    processes; /* of the executor that was measured last */
     struct checkpoints checkpoints;
     struct simd_slot  *simd;       /* owned; NULL if the worker's simd is */
     int                get_queue;  /* virtual: the queue of its last basic.get */

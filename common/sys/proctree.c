@@ -1,37 +1,86 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* proctree.c - reads process trees and their resource usage from /proc. */
+/* proctree.c - reads process trees and their resource usage from /proc.
+ *
+ * A process must run to allocate or to fork. It also gains children by adoption or CLONE_PARENT, but for that one of
+ * its descendants must run. So a reading stays valid while the CPU clocks of a process and all its descendants are
+ * unchanged. These clocks count nanoseconds, include all threads, and cost one system call without a path.
+ *
+ *   - A clock is read before the files, so whatever happens during a reading shows at the next update.
+ *   - A reading can miss an orphan that is just moving to its new parent. Only a second one is kept.
+ *   - The kernel can change a sleeping process's memory (swap, huge pages), so a reading expires.
+ *
+ * Timers on these clocks cannot replace the polling: the kernel checks them only if a tick interrupts the process, and
+ * a shell can wake, fork and sleep again between two ticks. */
 #include "common/sys/proctree.h"
 
+#include <ctype.h>
 #include <dirent.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <linux/magic.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <sys/vfs.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "common/str.h"
 #include "common/tempdir.h"
 
 #define UNKNOWN UINT64_MAX
+#define IDLE_TRUSTED 2 /* from this value of idle_count on, a process is not read again */
+#define IDLE_MAX 100   /* after this one it is read once more */
+#define CLOCK_PROBES 8
+
+struct proctree_process {
+    pid_t     pid;
+    clockid_t clock;
+    uint64_t  clock_ns;   /* at the last update, or UNKNOWN */
+    int       idle_count; /* updates in a row at which neither it nor a descendant had run */
+    size_t    first_child, child_count;
+    int64_t   cpu_ms;              /* with its reaped children; -1: it is gone */
+    uint64_t  resident, anonymous; /* bytes; resident is UNKNOWN until somebody asks */
+};
+
+/* Reads a file that the kernel returns in one piece. text is "" on failure. */
+static void read_text(const char *path, char *text, size_t size)
+{
+    int     fd = open(path, O_RDONLY | O_CLOEXEC);
+    ssize_t len = fd < 0 ? 0 : read(fd, text, size - 1);
+
+    text[len > 0 ? len : 0] = '\0';
+    if (fd >= 0)
+        close(fd);
+}
+
+/* ---- children ---- */
 
 /* The children of one thread. */
-static void append_children_of(struct buf *pids, pid_t pid, const char *thread)
+static void append_children_of(struct buf *pids, pid_t pid, pid_t thread)
 {
-    char  path[64];
-    FILE *list;
-    int   child;
+    char    path[64], text[4096];
+    int     fd, child = 0;
+    ssize_t len;
 
-    snprintf(path, sizeof path, "/proc/%d/task/%.20s/children", (int)pid, thread);
-    list = fopen(path, "re");
-    while (list && fscanf(list, "%d", &child) == 1)
-        buf_append(pids, &child, sizeof child);
-    if (list)
-        fclose(list);
+    snprintf(path, sizeof path, "/proc/%d/task/%d/children", (int)pid, (int)thread);
+    fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return;
+    while ((len = read(fd, text, sizeof text)) > 0)
+        for (ssize_t i = 0; i < len; i++) {
+            if (isdigit((unsigned char)text[i])) {
+                child = child * 10 + (text[i] - '0');
+            } else if (child) { /* a space follows each number */
+                buf_append(pids, &child, sizeof child);
+                child = 0;
+            }
+        }
+    close(fd);
 }
 
 void proctree_children(struct buf *pids, pid_t pid)
@@ -44,25 +93,28 @@ void proctree_children(struct buf *pids, pid_t pid)
     threads = opendir(path);
     while (threads && (thread = readdir(threads)))
         if (thread->d_name[0] != '.')
-            append_children_of(pids, pid, thread->d_name);
+            append_children_of(pids, pid, (pid_t)strtol(thread->d_name, NULL, 10));
     if (threads)
         closedir(threads);
 }
 
-/* Resident bytes. Without with_files, file-backed pages and shared memory are excluded. */
-static uint64_t resident(pid_t pid, bool with_files)
-{
-    char     path[64];
-    uint64_t pages = 0, shared = 0;
-    FILE    *f;
+/* ---- memory ---- */
 
-    snprintf(path, sizeof path, "/proc/%d/statm", (int)pid);
-    f = fopen(path, "re");
-    if (f && fscanf(f, "%*d %" SCNu64 " %" SCNu64, &pages, &shared) != 2)
+static void read_memory(struct proctree_process *p)
+{
+    char     path[64], text[160];
+    uint64_t pages, shared, page_bytes = (uint64_t)sysconf(_SC_PAGESIZE);
+
+    if (p->resident != UNKNOWN)
+        return;
+    snprintf(path, sizeof path, "/proc/%d/statm", (int)p->pid);
+    read_text(path, text, sizeof text);
+    if (sscanf(text, "%*d %" SCNu64 " %" SCNu64, &pages, &shared) != 2) {
         pages = shared = 0;
-    if (f)
-        fclose(f);
-    return (pages - (with_files ? 0 : shared)) * (uint64_t)sysconf(_SC_PAGESIZE);
+        p->clock_ns = UNKNOWN; /* a failure is not kept */
+    }
+    p->resident = pages * page_bytes;
+    p->anonymous = (pages - shared) * page_bytes;
 }
 
 /* If TMPDIR is a tmpfs, the kernel reports mapped data as shared memory. Returns the bytes that the process maps from
@@ -121,7 +173,7 @@ static uint64_t proportional_bound(pid_t pid)
     return with_files < in_full ? with_files : in_full;
 }
 
-/* Proportional set size in bytes, without file-backed pages. */
+/* Proportional set size in bytes, without file-backed pages; UNKNOWN for another user's process. */
 static uint64_t proportional(pid_t pid)
 {
     uint64_t before = mapped_from_tmpfs(pid), files;
@@ -129,95 +181,184 @@ static uint64_t proportional(pid_t pid)
 
     if (sum == UNKNOWN)
         sum = proportional_bound(pid);
-    if (sum == UNKNOWN) /* another user's process */
-        return resident(pid, false);
+    if (sum == UNKNOWN)
+        return UNKNOWN;
     files = mapped_from_tmpfs(pid);
     if (files < before) /* it maps and unmaps while we read */
         files = before;
     return sum > files ? sum - files : 0;
 }
 
-static uint64_t sum_of(const struct buf *pids, bool is_exact)
-{
-    uint64_t sum = 0;
-    int      pid;
+/* ---- CPU clocks ---- */
 
-    for (size_t at = 0; at < pids->len; at += sizeof pid) {
-        memcpy(&pid, pids->data + at, sizeof pid);
-        sum += is_exact ? proportional(pid) : resident(pid, true);
+static uint64_t read_clock(clockid_t clock)
+{
+    struct timespec used;
+
+    return clock_gettime(clock, &used) ? UNKNOWN : (uint64_t)used.tv_sec * 1000000000 + (uint64_t)used.tv_nsec;
+}
+
+/* gVisor counts CPU time in ticks, which miss a short run. On a CPU without ticks (nohz_full), the clock of a running
+ * process lags by up to a second. */
+static bool probe_clocks(void)
+{
+    char     tickless[8];
+    uint64_t before = read_clock(CLOCK_PROCESS_CPUTIME_ID);
+    int      steps = 0;
+
+    for (int i = 0; i < CLOCK_PROBES; i++) {
+        uint64_t now = read_clock(CLOCK_PROCESS_CPUTIME_ID);
+
+        steps += now != before;
+        before = now;
     }
-    return sum;
+    read_text("/sys/devices/system/cpu/nohz_full", tickless, sizeof tickless);
+    return steps > CLOCK_PROBES / 2 && !isdigit((unsigned char)*tickless);
 }
 
-/* Appends top and all its descendants. */
-static void append_tree(struct buf *pids, int top)
+/* Sets each idle_count. Children come after their parents, so it goes backwards. */
+static void count_idle(struct proctree *t)
 {
-    int pid = top;
+    for (size_t i = t->count; i--;) {
+        struct proctree_process *p = &t->processes[i];
+        uint64_t                 ns = p->clock_ns == UNKNOWN ? UNKNOWN : read_clock(p->clock);
 
-    buf_append(pids, &pid, sizeof pid);
-    for (size_t at = 0; at < pids->len; at += sizeof pid) {
-        memcpy(&pid, pids->data + at, sizeof pid);
-        proctree_children(pids, pid);
+        p->idle_count = ns == UNKNOWN || ns != p->clock_ns ? 0 : p->idle_count % IDLE_MAX + 1;
+        p->clock_ns = ns;
+        for (size_t child = p->first_child; child < p->first_child + p->child_count; child++)
+            p->idle_count = MIN(p->idle_count, t->processes[child].idle_count);
     }
 }
 
-/* CPU time in ms of a process and its reaped children; -1 if the process is gone. */
-static int64_t cpu_of(pid_t pid)
-{
-    char    path[64], text[1024];
-    int64_t user, system, child_user, child_system;
-    FILE   *f;
-    size_t  len;
+/* ---- the tree ---- */
 
-    snprintf(path, sizeof path, "/proc/%d/stat", (int)pid);
-    f = fopen(path, "re");
-    if (!f)
-        return -1;
-    len = fread(text, 1, sizeof text - 1, f);
-    fclose(f);
-    text[len] = 0;
-    if (!strrchr(text, ')') ||
-        sscanf(strrchr(text, ')') + 1, /* the command name may contain any character */
-               " %*c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %" SCNd64 " %" SCNd64 " %" SCNd64 " %" SCNd64, &user,
-               &system, &child_user, &child_system) != 4)
-        return -1;
-    return (user + system + child_user + child_system) * 1000 / sysconf(_SC_CLK_TCK);
+static void append(struct proctree *t, struct proctree_process p)
+{
+    if (t->count == t->capacity) {
+        t->capacity = 2 * t->capacity + 8;
+        t->processes = xrealloc(t->processes, t->capacity * sizeof p);
+    }
+    t->processes[t->count++] = p;
 }
 
-bool proctree_usage(pid_t top, int64_t *cpu_ms, int64_t *bytes)
+static struct proctree_process unread(pid_t pid) { return (struct proctree_process){.pid = pid, .clock_ns = UNKNOWN}; }
+
+/* Reads the CPU time, and appends the children to pids. */
+static void read_process(struct proctree_process *p, bool has_exact_clock, struct buf *pids)
 {
+    char        path[64], text[1024];
+    const char *fields;
+    int64_t     user, system, child_user, child_system;
+    int         threads = 0;
+
+    if (has_exact_clock && p->clock_ns == UNKNOWN && clock_getcpuclockid(p->pid, &p->clock) == 0)
+        p->clock_ns = read_clock(p->clock);
+    p->resident = UNKNOWN;
+    snprintf(path, sizeof path, "/proc/%d/stat", (int)p->pid);
+    read_text(path, text, sizeof text);
+    fields = strrchr(text, ')'); /* the command name may contain any character */
+    if (fields && sscanf(fields + 1,
+                         " %*c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %" SCNd64 " %" SCNd64 " %" SCNd64 " %" SCNd64
+                         " %*d %*d %d",
+                         &user, &system, &child_user, &child_system, &threads) == 5) {
+        p->cpu_ms = (user + system + child_user + child_system) * 1000 / sysconf(_SC_CLK_TCK);
+    } else {
+        p->cpu_ms = -1;
+        p->clock_ns = UNKNOWN; /* a failure is not kept */
+    }
+    if (threads == 1)
+        append_children_of(pids, p->pid, p->pid);
+    else
+        proctree_children(pids, p->pid);
+}
+
+/* Appends the children of process i, whose first_child still refers to `old`. The kernel lists children in a stable
+ * order, so one pass finds the known ones; one that it misses is only read again. */
+static void append_children(struct proctree *t, size_t i, const struct proctree *old)
+{
+    size_t     known = t->processes[i].first_child, end = known + t->processes[i].child_count, first = t->count;
     struct buf pids = {0};
-    int64_t    cpu = 0, memory = 0;
-    bool       exists = cpu_of(top) >= 0;
     int        pid;
 
-    append_tree(&pids, top);
+    if (t->processes[i].idle_count < IDLE_TRUSTED)
+        read_process(&t->processes[i], t->has_exact_clocks, &pids);
+    else
+        while (known < end)
+            append(t, old->processes[known++]);
     for (size_t at = 0; at < pids.len; at += sizeof pid) {
-        int64_t used;
-
         memcpy(&pid, pids.data + at, sizeof pid);
-        used = cpu_of(pid);
-        cpu += used > 0 ? used : 0;
-        memory += bytes ? (int64_t)resident(pid, false) : 0;
+        while (known < end && old->processes[known].pid != pid)
+            known++;
+        append(t, known < end ? old->processes[known++] : unread(pid));
     }
+    t->processes[i].first_child = first;
+    t->processes[i].child_count = t->count - first;
     buf_free(&pids);
-    if (!exists)
+}
+
+bool proctree_update(struct proctree *t, pid_t top)
+{
+    struct proctree old = *t;
+    bool            is_known = old.count && old.processes->pid == top;
+
+    if (is_known)
+        count_idle(&old);
+    if (is_known && old.processes->idle_count >= IDLE_TRUSTED)
         return false;
-    *cpu_ms = cpu;
-    if (bytes)
-        *bytes = memory;
+    *t = (struct proctree){.has_exact_clocks = old.count ? old.has_exact_clocks : probe_clocks()};
+    append(t, is_known ? *old.processes : unread(top));
+    for (size_t i = 0; i < t->count; i++)
+        append_children(t, i, &old);
+    proctree_free(&old);
     return true;
 }
 
-uint64_t proctree_memory(pid_t top, uint64_t enough)
+void proctree_free(struct proctree *t)
 {
-    struct buf pids = {0};
-    uint64_t   sum;
+    free(t->processes);
+    *t = (struct proctree){0};
+}
 
-    append_tree(&pids, top);
-    sum = sum_of(&pids, false);
-    if (sum >= enough)
-        sum = sum_of(&pids, true);
-    buf_free(&pids);
-    return sum;
+uint64_t proctree_memory(struct proctree *t, uint64_t enough)
+{
+    uint64_t estimate = 0, exact = 0;
+
+    for (size_t i = 0; i < t->count; i++) {
+        read_memory(&t->processes[i]);
+        estimate += t->processes[i].resident;
+    }
+    if (estimate < enough)
+        return estimate;
+    for (size_t i = 0; i < t->count; i++) {
+        struct proctree_process *p = &t->processes[i];
+        uint64_t                 bytes = proportional(p->pid);
+
+        if (bytes == UNKNOWN) { /* it may have exited since the estimate, and left its shared pages to the others */
+            p->resident = UNKNOWN;
+            read_memory(p);
+            bytes = p->anonymous;
+        }
+        exact += bytes;
+    }
+    return exact;
+}
+
+int64_t proctree_anonymous(struct proctree *t)
+{
+    uint64_t sum = 0;
+
+    for (size_t i = 0; i < t->count; i++) {
+        read_memory(&t->processes[i]);
+        sum += t->processes[i].anonymous;
+    }
+    return (int64_t)sum;
+}
+
+int64_t proctree_cpu_ms(const struct proctree *t)
+{
+    int64_t sum = 0;
+
+    for (size_t i = 0; i < t->count; i++)
+        sum += MAX(t->processes[i].cpu_ms, 0);
+    return t->count && t->processes->cpu_ms >= 0 ? sum : -1;
 }

@@ -9,15 +9,28 @@
 
 #include "common/buf.h"
 
+/* Starts zeroed. Keep it between updates: processes that have not run meanwhile are not read again. */
+struct proctree {
+    struct proctree_process *processes; /* owned; breadth first */
+    size_t                   count, capacity;
+    bool                     has_exact_clocks; /* false: every update reads all processes */
+};
+
 /* Appends the children of pid, each as an int; none if pid has exited. */
 void proctree_children(struct buf *pids, pid_t pid);
 
-/* Returns the memory of top and its descendants in bytes, without file-backed pages; shared pages count once. If a
- * cheap overestimate is already below `enough`, returns that estimate. */
-uint64_t proctree_memory(pid_t top, uint64_t enough);
+/* Makes t the present tree of top; the functions below then describe it. Returns false if nothing has changed. */
+bool proctree_update(struct proctree *t, pid_t top);
+void proctree_free(struct proctree *t);
 
-/* Sets the CPU time of top and its descendants, including reaped ones. bytes (may be NULL): the sum of their anonymous
- * resident memory. Returns false if top is gone. */
-bool proctree_usage(pid_t top, int64_t *cpu_ms, int64_t *bytes);
+/* Returns the memory in bytes, without file-backed pages; shared pages count once. If a cheap overestimate is already
+ * below `enough`, returns that estimate. */
+uint64_t proctree_memory(struct proctree *t, uint64_t enough);
+
+/* Returns the sum of the processes' anonymous resident memory, in bytes. */
+int64_t proctree_anonymous(struct proctree *t);
+
+/* Returns the CPU time, including that of reaped processes; -1 if top is gone. */
+int64_t proctree_cpu_ms(const struct proctree *t);
 
 #endif

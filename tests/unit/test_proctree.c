@@ -1,11 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_proctree.c - a process's memory, from /proc as new and old kernels write it. */
+/* test_proctree.c - a process's memory, from /proc as new and old kernels write it; and what an update of a
+ * real tree skips. */
+#include <fcntl.h>
+#include <pthread.h>
 #include <setjmp.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <time.h>
 
 #include <cmocka.h>
 
@@ -20,7 +28,27 @@ static FILE *open_mock(const char *path, const char *mode)
     return text ? fmemopen((void *)text, strlen(text), mode) : NULL;
 }
 
+static int         opened;
+static const char *nohz_full = "/dev/null";
+static long        clock_step_ns = 1;
+
+static int open_counted(const char *path, int flags)
+{
+    opened++;
+    return open(strstr(path, "nohz_full") ? nohz_full : path, flags);
+}
+
+static int read_coarse_clock(clockid_t clock, struct timespec *now)
+{
+    if (clock_gettime(clock, now))
+        return -1;
+    now->tv_nsec -= now->tv_nsec % clock_step_ns;
+    return 0;
+}
+
 #define fopen open_mock
+#define open open_counted
+#define clock_gettime read_coarse_clock
 #include "common/sys/proctree.c" /* NOLINT(bugprone-suspicious-include): compiled with the mock */
 
 static uint64_t kib_with(const char *text)
@@ -37,9 +65,149 @@ static void proctree__counts_shared_pages_once_on_old_kernels_too(void **state)
     assert_int_equal(kib_with("Rss: 5900 kB\nPss: 5900 kB\n"), 900);               /* with a large mapped file */
 }
 
+/* ---- a child that sleeps between orders ---- */
+
+#define GROWTH (32 << 20)
+#define TRIES 30000 /* a millisecond apart */
+
+enum order { ALLOCATE, HAND_TO_THREAD, HAND_TO_CHILD, HAND_TO_ORPHAN };
+
+static int             orders[2], answers[2];
+static pid_t           sleeper;
+static struct proctree tree;
+
+static void *obey(void *unused)
+{
+    enum order order;
+    pthread_t  thread;
+
+    (void)unused;
+    while (write(answers[1], "", 1) == 1 && read(orders[0], &order, sizeof order) > 0) {
+        if (order == ALLOCATE)
+            (void)mmap(NULL, GROWTH, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_POPULATE, -1, 0);
+        if (order == HAND_TO_THREAD && pthread_create(&thread, NULL, obey, NULL) == 0)
+            pthread_join(thread, NULL);
+        if (order == HAND_TO_CHILD && fork())
+            pause();
+        if (order == HAND_TO_ORPHAN && fork())
+            break;
+    }
+    _exit(0);
+}
+
+static int start_sleeper(void **state)
+{
+    (void)state;
+    if (pipe(orders) || pipe(answers))
+        return -1;
+    sleeper = fork();
+    if (sleeper == 0) {
+        setpgid(0, 0);
+        prctl(PR_SET_CHILD_SUBREAPER, 1);
+        signal(SIGCHLD, SIG_IGN); /* so it adopts an orphan without running */
+        obey(NULL);
+    }
+    close(orders[0]);
+    close(answers[1]);
+    return read(answers[0], &(char){0}, 1) == 1 ? 0 : -1;
+}
+
+static int end_sleeper(void **state)
+{
+    (void)state;
+    kill(-sleeper, SIGKILL);
+    waitpid(sleeper, NULL, 0);
+    close(orders[1]);
+    close(answers[0]);
+    proctree_free(&tree);
+    return 0;
+}
+
+static void give(enum order order)
+{
+    assert_int_equal(write(orders[1], &order, sizeof order), sizeof order);
+    assert_int_equal(read(answers[0], &(char){0}, 1), 1);
+}
+
+/* Updates until it skips a tree of that size. Readings do not expire here, since that would hide a missed change. */
+static void wait_until_skipped(size_t processes, int64_t least_bytes)
+{
+    if (!probe_clocks())
+        skip();
+    for (int i = 0; i < TRIES; i++) {
+        for (size_t k = 0; k < tree.count; k++)
+            tree.processes[k].idle_count = MIN(tree.processes[k].idle_count, IDLE_TRUSTED);
+        if (!proctree_update(&tree, sleeper) && proctree_anonymous(&tree) >= least_bytes && tree.count == processes)
+            return;
+        usleep(1000);
+    }
+    fail();
+}
+
+static void assert_growth_is_seen(size_t processes)
+{
+    int64_t before;
+
+    wait_until_skipped(processes, 0);
+    before = proctree_anonymous(&tree);
+    give(ALLOCATE);
+    wait_until_skipped(processes, before + GROWTH / 2);
+}
+
+static void proctree__sees_whoever_wakes_and_allocates(void **state)
+{
+    (void)state;
+    assert_growth_is_seen(1);
+    give(HAND_TO_CHILD);
+    assert_growth_is_seen(2);
+    give(HAND_TO_ORPHAN);
+    assert_growth_is_seen(2);
+    give(HAND_TO_THREAD);
+    assert_growth_is_seen(2);
+}
+
+static int count_opens(int updates)
+{
+    opened = 0;
+    while (updates--) {
+        proctree_update(&tree, sleeper);
+        (void)proctree_anonymous(&tree);
+    }
+    return opened;
+}
+
+static void proctree__reads_a_sleeping_process_only_when_its_reading_expires(void **state)
+{
+    (void)state;
+    wait_until_skipped(1, 0);
+    for (int i = 0; count_opens(IDLE_MAX) != 3; i++) {
+        assert_true(i < TRIES);
+        usleep(1000);
+    }
+}
+
+static void proctree__skips_nothing_where_clocks_can_miss_a_run(void **state)
+{
+    (void)state;
+    clock_step_ns = 10000000;
+    assert_true(count_opens(50) >= 3 * 50);
+    clock_step_ns = 1;
+    proctree_free(&tree);
+    nohz_full = "/proc/self/statm"; /* starts with a digit, like a list of CPUs */
+    assert_true(count_opens(50) >= 3 * 50);
+    nohz_full = "/dev/null";
+}
+
+#define WITH_SLEEPER(test) cmocka_unit_test_setup_teardown(test, start_sleeper, end_sleeper)
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(proctree__counts_shared_pages_once_on_old_kernels_too)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(proctree__counts_shared_pages_once_on_old_kernels_too),
+        WITH_SLEEPER(proctree__sees_whoever_wakes_and_allocates),
+        WITH_SLEEPER(proctree__reads_a_sleeping_process_only_when_its_reading_expires),
+        WITH_SLEEPER(proctree__skips_nothing_where_clocks_can_miss_a_run),
+    };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -211,6 +211,7 @@ void beat_close(struct worker *w)
     worker_set_served(w, 0);
     if (!w->beat)
         return;
+    load_fini(&w->beat->load);
     buf_free(&w->beat->json);
     buf_free(&w->beat->samples);
     buf_free(&w->beat->slots);

@@ -7,24 +7,32 @@
 
 #include "common/buf.h"
 #include "common/clock.h"
-#include "common/sys/proctree.h"
 #include "worker/process/cgroup.h"
 #include "worker/process/cpus.h"
 
-#define EVERY_MS 2500 /* a reading opens several files of /proc for each process */
+#define EVERY_MS 2500 /* a reading opens several files of /proc for each process that has run */
 
 void load_init(struct load *load)
 {
     *load = (struct load){.cpus = cpus_usable(""), .bytes_max = cgroup_usable_memory(""), .read_ms = mono_ms()};
-    proctree_usage(getpid(), &load->cpu_ms, &load->bytes);
+    proctree_update(&load->processes, getpid());
+    load->cpu_ms = proctree_cpu_ms(&load->processes);
+    load->bytes = proctree_anonymous(&load->processes);
 }
+
+void load_fini(struct load *load) { proctree_free(&load->processes); }
 
 void load_update(struct load *load, int64_t now_ms)
 {
     int64_t cpu_ms;
 
-    if (now_ms - load->read_ms < EVERY_MS || !proctree_usage(getpid(), &cpu_ms, &load->bytes))
+    if (now_ms - load->read_ms < EVERY_MS)
         return;
+    proctree_update(&load->processes, getpid());
+    cpu_ms = proctree_cpu_ms(&load->processes);
+    if (cpu_ms < 0)
+        return;
+    load->bytes = proctree_anonymous(&load->processes);
     /* The sum falls if a process has ended and no ancestor has reaped it. */
     load->cpus_used = cpu_ms > load->cpu_ms ? (double)(cpu_ms - load->cpu_ms) / (double)(now_ms - load->read_ms) : 0;
     load->cpu_ms = cpu_ms;

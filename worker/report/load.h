@@ -5,7 +5,7 @@
 
 #include <stdint.h>
 
-struct buf;
+#include "common/sys/proctree.h"
 
 struct load {
     int     cpus;            /* that the worker may use */
@@ -13,10 +13,13 @@ struct load {
     double  cpus_used;       /* the mean between the last two readings */
     int64_t bytes;           /* anonymous resident memory at the last reading */
     int64_t cpu_ms, read_ms; /* of the last reading; the second is mono */
+
+    struct proctree processes;
 };
 
 /* Takes the first reading. */
 void load_init(struct load *load);
+void load_fini(struct load *load);
 
 /* Takes a reading, unless the last one is recent. now_ms: mono. */
 void load_update(struct load *load, int64_t now_ms);

@@ -62,8 +62,12 @@ static struct slot *find_largest(struct worker *w, uint64_t *most)
 
     *most = 0;
     for (struct slot *s = w->slots; s < w->slots + w->slot_count; s++) {
-        uint64_t bytes = s->step == STEP_RUN ? proctree_memory(slot_child(s, s->delivery->kind)->pid, 0) : 0;
+        uint64_t bytes;
 
+        if (s->step != STEP_RUN)
+            continue;
+        proctree_update(&s->processes, slot_child(s, s->delivery->kind)->pid);
+        bytes = proctree_memory(&s->processes, 0);
         if (bytes > *most) {
             *most = bytes;
             largest = s;

@@ -8,6 +8,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include "common/clock.h"
@@ -24,14 +25,15 @@
 #define TAIL_LINES 3
 
 /* CPU time of an executor and of the programs that it has run; 0 if it is gone. */
-static int64_t cpu_us_of(const struct child *c)
+static int64_t cpu_us_of(struct slot *s, const struct child *c)
 {
     struct timespec used;
     clockid_t       clock;
-    int64_t         ms;
 
-    if (c->config->lists) /* it runs programs as child processes; ended ones count too */
-        return proctree_usage(c->pid, &ms, NULL) ? ms * 1000 : 0;
+    if (c->config->lists) { /* it runs programs as child processes; ended ones count too */
+        proctree_update(&s->processes, c->pid);
+        return MAX(proctree_cpu_ms(&s->processes), 0) * 1000;
+    }
     if (clock_getcpuclockid(child_pid(c), &clock) != 0 || clock_gettime(clock, &used) != 0)
         return 0;
     return (int64_t)used.tv_sec * 1000000 + used.tv_nsec / 1000;
@@ -39,7 +41,7 @@ static int64_t cpu_us_of(const struct child *c)
 
 static struct meter read_meter(struct slot *s, const struct child *c, const char *sender)
 {
-    struct meter m = {.child = c, .pid = child_pid(c), .cpu_us = cpu_us_of(c), .read_ms = mono_ms()};
+    struct meter m = {.child = c, .pid = child_pid(c), .cpu_us = cpu_us_of(s, c), .read_ms = mono_ms()};
 
     simd_share_time(s);
     m.others_ms = s->others_ms;
@@ -50,7 +52,7 @@ static struct meter read_meter(struct slot *s, const struct child *c, const char
 /* True while the meter measures a kept process, whose sender also pays for the time between jobs. */
 static bool is_running_on(const struct meter *m) { return m->child && m->child->keeping && m->child->pid == m->pid; }
 
-static bool is_fresh(const struct meter *m) { return is_running_on(m) && mono_ms() - m->read_ms < FRESH_MS; }
+static bool is_charged(const struct meter *m) { return m->child && *m->sender && child_pid(m->child) == m->pid; }
 
 void account_begin(struct slot *s, const struct child *c, const struct msg *job)
 {
@@ -66,7 +68,7 @@ void account_cpu(struct slot *s)
     struct meter before = s->meter, now;
     double       used;
 
-    if (!before.child || !*before.sender || child_pid(before.child) != before.pid)
+    if (!is_charged(&before))
         return;
     now = read_meter(s, before.child, before.sender);
     used = (double)(now.cpu_us - before.cpu_us);
@@ -96,7 +98,7 @@ void account_slots(struct slot *s)
 void account_tick(struct slot *s, int64_t now_ms)
 {
     account_slots(s);
-    if (is_running_on(&s->meter) && now_ms - s->meter.read_ms >= SHORT_MS)
+    if (s->step != STEP_RUN && is_running_on(&s->meter) && now_ms - s->meter.read_ms >= SHORT_MS)
         account_cpu(s);
 }
 
@@ -108,12 +110,26 @@ void account_end(struct worker *w, const struct msg *job, uint64_t result_bytes)
     store_tally(w->store, sender, USE_RESULT_BYTES, (int64_t)result_bytes);
 }
 
+/* Whether the last reading can be the start of this job: it goes to the same kept process, or follows a program of the
+ * same sender, whose end was measured. */
+static bool can_reuse_reading(const struct slot *s, const struct child *c)
+{
+    const struct meter *m = &s->meter;
+    const char         *sender = s->delivery->msg->options[JOB_OPTION_sender];
+
+    if (m->child != c || mono_ms() - m->read_ms >= FRESH_MS)
+        return false;
+    if (is_running_on(m))
+        return kept_fit(s, s->delivery->msg) == KEPT_SAME;
+    return c->config->lists && is_charged(m) && sender && strcmp(sender, m->sender) == 0;
+}
+
 void usage_begin(struct slot *s, const struct child *c)
 {
     struct usage *u = &s->usage;
 
     buf_free(&u->report);
-    if (s->meter.child != c || !is_fresh(&s->meter) || kept_fit(s, s->delivery->msg) != KEPT_SAME)
+    if (!can_reuse_reading(s, c))
         account_begin(s, c, s->delivery->msg);
     *u = (struct usage){.child = c, .begun_ms = mono_ms(), .cpu_before_ms = s->meter.cpu_us / 1000};
 }
@@ -129,12 +145,19 @@ bool usage_has_run(const struct slot *s) { return s->usage.child || s->lease.rep
 void usage_sample(struct slot *s)
 {
     struct usage *u = &s->usage;
+    bool          charges = s->step == STEP_RUN && is_charged(&s->meter);
     int64_t       cpu_ms, bytes;
 
-    if (s->step == STEP_RUN)
+    if (charges)
         account_cpu(s);
-    if (!u->child || mono_ms() - u->begun_ms < SHORT_MS || !proctree_usage(child_pid(u->child), &cpu_ms, &bytes))
+    if (!u->child || mono_ms() - u->begun_ms < SHORT_MS)
         return;
+    if (!charges || !u->child->config->lists) /* else account_cpu has just done it */
+        proctree_update(&s->processes, child_pid(u->child));
+    cpu_ms = proctree_cpu_ms(&s->processes);
+    if (cpu_ms < 0)
+        return;
+    bytes = proctree_anonymous(&s->processes);
     s->lease.cpu_ms = cpu_ms > u->cpu_before_ms ? cpu_ms - u->cpu_before_ms : 0;
     simd_share_time(s);
     s->lease.cpu_ms -= (int64_t)((double)s->lease.cpu_ms * s->others_ms / (double)(mono_ms() - u->begun_ms));

@@ -18,7 +18,7 @@ void usage_report_completed(struct slot *s, const struct program_report *report)
 void account_begin(struct slot *s, const struct child *c, const struct msg *job);
 void account_cpu(struct slot *s);                  /* charges the time since the last call */
 void account_slots(struct slot *s);                /* the same for the time that a claimed job has held its slots */
-void account_tick(struct slot *s, int64_t now_ms); /* charges slot time, and now and then a kept process's CPU time */
+void account_tick(struct slot *s, int64_t now_ms); /* charges slot time, and an idle kept process's CPU time */
 void account_end(struct worker *w, const struct msg *job, uint64_t result_bytes); /* the job has ended */
 
 #endif

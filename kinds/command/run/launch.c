@@ -19,7 +19,6 @@
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/str.h"
-#include "common/sys/proctree.h"
 #include "common/sys/ringbuf.h"
 #include "kinds/command/run/launch_impl.h"
 #include "kinds/command/spec/fill.h"
@@ -294,14 +293,19 @@ size_t launch_read_progress(struct run *r)
 enum err launch_check_memory(struct run *r)
 {
     int64_t  now_ms = mono_ms();
-    uint64_t bytes;
+    uint64_t bytes = 0;
+    bool     has_changed;
 
     if (now_ms < r->memory_check_ms)
         return ERR_OK;
-    bytes = proctree_memory(r->guard.pid, r->memory_max);
+    has_changed = proctree_update(&r->guard_tree, r->guard.pid);
     if (r->warm) /* the program is the interpreter's child */
-        bytes += proctree_memory(r->warm->pid, r->memory_max);
+        has_changed |= proctree_update(&r->warm_tree, r->warm->pid);
+    if (has_changed)
+        bytes = proctree_memory(&r->guard_tree, r->memory_max) + proctree_memory(&r->warm_tree, r->memory_max);
     r->memory_check_ms = mono_ms() + MEMORY_MS + MEMORY_BACKOFF * (mono_ms() - now_ms);
+    if (!has_changed) /* waking a CPU then costs more than the check, so the executors of a host wake together */
+        r->memory_check_ms -= r->memory_check_ms % MEMORY_MS;
     return bytes <= r->memory_max ? ERR_OK : failure_of_memory(r, bytes);
 }
 
@@ -387,7 +391,7 @@ static enum err supervise(struct run *r)
 static int poll_timeout_ms(const struct run *r)
 {
     int64_t due_ms = r->leftovers.ancestor && r->leftovers_ms < r->deadline_ms ? r->leftovers_ms : r->deadline_ms;
-    int64_t left_ms = due_ms - mono_ms();
+    int64_t left_ms = (r->memory_check_ms < due_ms ? r->memory_check_ms : due_ms) - mono_ms();
 
     return left_ms > MEMORY_MS ? MEMORY_MS : left_ms > 0 ? (int)left_ms : 0;
 }
@@ -570,6 +574,8 @@ void launch_end(struct run *r)
         close(r->spool.rest);
     buf_free(&r->spool.head);
     lost_free(&r->lost);
+    proctree_free(&r->guard_tree);
+    proctree_free(&r->warm_tree);
 }
 
 enum err launch_run(struct task *task, const struct launch *launch)

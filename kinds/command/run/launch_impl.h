@@ -5,6 +5,7 @@
 #define MILLRACE_COMMAND_LAUNCH_IMPL_H
 
 #include "common/buf.h"
+#include "common/sys/proctree.h"
 #include "kinds/command/run/files/collect.h"
 #include "kinds/command/run/files/lost.h"
 #include "kinds/command/run/files/state.h"
@@ -38,6 +39,7 @@ struct run {
     int64_t               deadline_ms;     /* monotonic; INT64_MAX: only the worker's limit applies */
     uint64_t              memory_max;      /* bytes of all its processes together */
     int64_t               memory_check_ms; /* monotonic time of the next check */
+    struct proctree       guard_tree, warm_tree;
     struct syscall_proxy  proxy;
     struct leftovers      leftovers;    /* ancestor 0: we are not waiting for any */
     int64_t               leftovers_ms; /* monotonic time of their next check */

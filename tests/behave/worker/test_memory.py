@@ -28,6 +28,8 @@ WITH_CGROUP = ("unshare", "--mount", "sh", "-c", 'mount --bind "$0" /sys/fs/cgro
 def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
     path = tmp_path_factory.mktemp("commands") / "commands.json"
     path.write_text(json.dumps({
+        "late": {"argv": ["/bin/sh", "-c", 'sleep 1; "$@"; exit', "sh", "/usr/bin/python3", "-c", ALLOCATE, "1", "60",
+                          "100"], "input": "none"},
         "family": {"argv": ["/usr/bin/python3", "-c", ALLOCATE, "{mine}", "{theirs}", "{seconds}"], "input": "none",
                    "parameters": {name: {"pattern": "[0-9]+"} for name in ("mine", "theirs", "seconds")}}}))
     fleet = make_standing_fleet(standing_servers, MILLRACE_COMMANDS_FILE=path, MILLRACE_MEMORY_MAX=120 * MIB)
@@ -44,6 +46,8 @@ def test_memory__all_processes_of_a_program_count_together(fleet):
     assert 120 <= used <= 250, error
     job = fleet.submit("command", command="family", attempts=1, mine=60, theirs=1, seconds=1)
     assert fleet.wait_end(job)["state"] == "completed", "shared memory counts once"
+    job = fleet.submit("command", command="late", attempts=1)
+    assert fleet.wait_end(job)["error"]["code"] == "out-of-memory", "also processes that start after a sleep"
     worker.stop()
 
 
