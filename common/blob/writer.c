@@ -334,12 +334,20 @@ int64_t writers_unwritten(const struct blob_store *b)
     return bytes;
 }
 
+/* On NFS, fstat would wait for the file's dirty pages. */
+static bool is_empty(int fd)
+{
+    struct statx file;
+
+    return statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_SIZE, &file) == 0 && !file.stx_size;
+}
+
 void writers_tend(struct blob_store *b, bool is_due)
 {
     for (struct blob_writer *w = b->writers; w; w = w->next) {
         bool is_lent = w->size == w->head; /* somebody may write through the descriptor */
 
-        if (is_lent && !w->write_back)
+        if (is_lent && !w->write_back && !is_empty(w->draft.fd))
             write_back_start(w, 0, 0);
         if (is_due)
             (void)futimens(w->draft.fd, NULL);
