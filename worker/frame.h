@@ -67,6 +67,7 @@ struct frame_hello {
     uint64_t positions;     /* 1 to POSITIONS_MAX: the shared memory has its layout so many times */
 
     struct package_limits packages;
+    uint64_t              sweeps; /* 1: it removes the private folders that killed executors have left */
 };
 
 struct frame_ready {

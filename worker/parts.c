@@ -141,6 +141,7 @@ enum err parts_open_slots(struct worker *w, struct fault *why)
             .rest_ms = settings->rest_s * 1000,
             .ringbuf_bytes = i == PROGRAM_command ? 2 * (size_t)settings->output_max : 0,
             .positions = 1,
+            .sweep_ms = i == PROGRAM_command ? &w->folder_sweep_ms : NULL,
             .packages = {(uint64_t)settings->packages_max, (uint64_t)settings->packages_unpacked_max,
                          (uint64_t)settings->packages_files_max, (uint64_t)settings->packages_cache_max},
         };

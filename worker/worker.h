@@ -277,6 +277,7 @@ struct worker {
     struct commands     *lists[LISTS];       /* owned: the operator's lists; NULL: the kind is not served */
     int                  list_copies[LISTS]; /* owned descriptors for the executors, or -1 */
     struct child_config  child_configs[PROGRAM_COUNT];
+    int64_t              folder_sweep_ms; /* for child_config.sweep_ms */
     bool                 has_seen_kernel;
     struct kernel_choice kernel;
 

@@ -32,7 +32,7 @@ IS_SANITIZED = b"__asan_init" in open(EXECUTOR, "rb").read() or b"__tsan_init" i
 class Hello(ctypes.Structure):
     _fields_ = [("type", ctypes.c_uint32), ("threads", ctypes.c_uint32), ("inline_max", ctypes.c_uint64),
                 ("memory_max", ctypes.c_uint64), ("ringbuf_bytes", ctypes.c_uint64), ("lists", ctypes.c_uint64),
-                ("positions", ctypes.c_uint64), ("packages", ctypes.c_uint64 * 4)]
+                ("positions", ctypes.c_uint64), ("packages", ctypes.c_uint64 * 4), ("sweeps", ctypes.c_uint64)]
 
 
 class Ready(ctypes.Structure):

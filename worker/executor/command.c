@@ -75,6 +75,7 @@ int main(int argc, char **argv)
         x.listed[i] = list;
     }
     x.keeper = &kept_keeper;
-    folder_sweep();
+    if (x.hello.sweeps)
+        folder_sweep();
     serve_jobs(&x, "");
 }

@@ -262,8 +262,12 @@ void consumers_spread(struct worker *w)
     for (int is_any = 0; is_any <= 1; is_any++)
         for (struct slot *s = w->slots; s < w->slots + w->slot_count; s++) {
             struct channel            *c = s->channel;
-            const struct consume_view *view = look(s, &outlook);
-            if (s->step != STEP_FREE || c->state != CHANNEL_CONSUMING || (!is_any && view->waiting[c->kind] == 0))
+            const struct consume_view *view;
+
+            if (s->step != STEP_FREE || c->state != CHANNEL_CONSUMING)
+                continue;
+            view = look(s, &outlook);
+            if (!is_any && view->waiting[c->kind] == 0)
                 continue;
             next = consume_pick_idle(view, c->kind, now_ms - c->idle_ms);
             if (next == c->kind && lanes_next(s, next, 0, true) == c->queue)

@@ -28,6 +28,7 @@
 #include "common/log.h"
 
 #define READY_DEADLINE_MS 10000
+#define SWEEP_MS 10000
 #define MAPPINGS_PER_BLOB 2               /* both operands may lie in the same one */
 #define LOOK_JOBS 1000                    /* the size of a READY executor is looked at after so many jobs */
 #define LOOK_MS 10000                     /* or so long */
@@ -256,6 +257,18 @@ static bool send_frame(struct child *c, const void *frame, size_t len, const int
     return sendmsg(c->fd, &m, MSG_NOSIGNAL | MSG_DONTWAIT) == (ssize_t)len;
 }
 
+/* A sweep visits the folders of all running jobs, so of many executors that start together only the first does it, and
+ * one whose predecessor has died. */
+static bool claim_sweep(const struct child *c)
+{
+    int64_t *due_ms = c->config->sweep_ms;
+
+    if (!due_ms || (!c->failures && mono_ms() < *due_ms))
+        return false;
+    *due_ms = mono_ms() + SWEEP_MS;
+    return true;
+}
+
 /* The first frame, the shared memory and the lists lie in the socket before the process exists. */
 static bool send_hello(struct child *c)
 {
@@ -265,7 +278,8 @@ static bool send_hello(struct child *c)
                                 .memory_max = c->config->memory_max,
                                 .ringbuf_bytes = c->config->ringbuf_bytes,
                                 .positions = (uint64_t)c->config->positions,
-                                .packages = c->config->packages};
+                                .packages = c->config->packages,
+                                .sweeps = claim_sweep(c)};
     int                fds[HELLO_FDS_MAX] = {c->memfd}, count = 1;
 
     for (int i = 0; c->config->lists && i < LISTS; i++)

@@ -47,6 +47,7 @@ struct child_config {
     int64_t     rest_ms;       /* without a job for so long it may go to sleep */
     size_t      ringbuf_bytes; /* for what its programs print; 0: nothing is wanted of it */
     int         positions;     /* jobs that it may have at once, 1 to POSITIONS_MAX */
+    int64_t    *sweep_ms;      /* monotonic: from when a new executor sweeps the private folders; NULL: it makes none */
 
     struct package_limits packages;
 };

@@ -39,6 +39,7 @@
 #include "worker/slot/usage.h"
 
 #define ASK_MS 400   /* between the two claims of a job whose owner may have lost its message */
+#define STARTS_MS 250 /* of one turn of the loop, for starting executors */
 #define STALL_MS 250 /* a stalled step is repeated after this long, or when a server is back */
 
 /* ---- waiting ---------------------------------------------------------------- */
@@ -255,6 +256,10 @@ static enum step enter_reserved(struct slot *s)
     return STEP_RESERVED;
 }
 
+/* Each start blocks until the new process gets a CPU. On a busy host, hundreds in a row would delay leases and
+ * heartbeats by seconds. */
+static bool has_time_to_start(const struct worker *w) { return uv_hrtime() / 1000000 < uv_now(w->loop) + STARTS_MS; }
+
 /* The job is claimed when its executor is ready, which may have to be started first. */
 static enum step enter_await(struct slot *s)
 {
@@ -267,6 +272,10 @@ static enum step enter_await(struct slot *s)
     s->claim_mode = CLAIM_FIRST;
     if (simd_is_virtual(s))
         return simd_await(s);
+    if (c->state == CHILD_ASLEEP && !has_time_to_start(s->worker)) {
+        s->again_ms = mono_ms(); /* at the next tick */
+        return STEP_AWAIT;
+    }
     if (child_is_held_back(c, mono_ms()) || !child_start(c, mono_ms())) {
         consumers_suspend(s, c); /* before the message goes back, or it would come here again */
         return STEP_RETURN;
