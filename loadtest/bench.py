@@ -20,7 +20,7 @@ from report import Report, note  # noqa: E402
 
 BENCHES = ("floor", "submit", "endtoend", "latency", "memory", "start", "kernels", "passes", "ingest", "product", "big",
            "tiles", "group", "resume", "output", "map", "lag", "many", "array", "readers", "page", "https", "functions",
-           "sweep", "packages", "data", "buckets", "why", "fair", "slots", "reactions", "failover",
+           "sweep", "packages", "data", "buckets", "why", "fair", "slots", "watch", "reactions", "failover",
            "simulation", "peers")
 WITH_OWN_OPTIONS = {"load": "load", "python": "calls.compare"}  # name: module
 
@@ -28,10 +28,11 @@ WITH_OWN_OPTIONS = {"load": "load", "python": "calls.compare"}  # name: module
 class Options:
     """How much is measured. quick is for a look at everything: fewer rounds, the same questions."""
 
-    def __init__(self, quick, queue_type, slots=None):
+    def __init__(self, quick, queue_type, slots=None, job_seconds=None):
         self._queue_type = queue_type
         self.is_quick = quick
         self.slots = slots                 # of the benchmark `slots`; None: its default
+        self.job_seconds = job_seconds     # likewise
         self.rounds = 1 if quick else 3    # of floor and product in turns
         self.repeats = 3 if quick else 10  # of single events: starts, jobs of one second
         self.run_seconds = 2               # of one side of one round
@@ -50,10 +51,13 @@ def main():
     parser.add_argument("--quick", action="store_true", help="one round instead of three")
     parser.add_argument("--type", choices=rig.QUEUE_TYPES, help="only this type of queue")
     parser.add_argument("--slots", type=int, metavar="N", help="the size of the fleet in the benchmark slots")
+    parser.add_argument("--seconds", type=int, metavar="S",
+                        help="in the benchmark slots: rounds of one job of this length for each slot")
     chosen = parser.parse_args()
-    if chosen.slots is not None and (chosen.name != "slots" or chosen.slots < 1):
-        parser.error("--slots takes a positive number, and only the benchmark slots has it")
-    options = Options(chosen.quick or not chosen.name, chosen.type, chosen.slots)
+    for flag, value in (("--slots", chosen.slots), ("--seconds", chosen.seconds)):
+        if value is not None and (chosen.name != "slots" or value < 1):
+            parser.error(f"{flag} takes a positive number, and only the benchmark slots has it")
+    options = Options(chosen.quick or not chosen.name, chosen.type, chosen.slots, chosen.seconds)
     failures = 0
     for name in (chosen.name,) if chosen.name else BENCHES:
         note(name)

@@ -127,6 +127,11 @@ class CpuMeter:
         return {name: read() - start[name] for name, read in self._roles.items()}
 
 
+def exact_meter(roles: dict[str, list[int]]) -> CpuMeter:
+    """For processes that may each use less than a clock tick, and that stay alive. roles: {name: pids}."""
+    return CpuMeter({role: lambda pids=pids: sum(map(on_cpu_seconds, pids)) for role, pids in roles.items()})
+
+
 class HostMeter:
     """How busy the machine was with what is not ours, as a share of all its CPUs: a result taken beside a compiler
     is worth nothing. stolen: time in which the hypervisor ran somebody else."""

@@ -3,6 +3,7 @@
 
 The same slots are measured as a few large workers and as many small ones, as on a cluster. Each fleet is first idle,
 then runs three jobs for each slot, and at last has a job in every slot that does not end, and as many that wait.
+With --seconds, the three jobs are three rounds, each of which starts and ends with an idle fleet.
 """
 
 import itertools
@@ -11,7 +12,7 @@ import os
 import statistics
 import subprocess
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 import measure
@@ -20,9 +21,8 @@ from report import Report, note
 from rig import QUEUE_TYPES, Failed, Rig, built, clean_environment
 
 WORKER_SLOTS = {"large": 250, "small": 4}
-JOBS_PER_SLOT = 3
 RATIO_MAX = 1.25
-SLOTS_PER_CPU = 600  # watching more commands leaves no CPU for the servers, although the jobs sleep
+SLOTS_PER_CPU = 1250  # watching more commands leaves no CPU for the servers, although the jobs sleep
 ROUTES = ("scaling", "stats", "metrics")
 REQUESTS = 10  # of each route
 WAIT_SECONDS = 600
@@ -36,10 +36,14 @@ class Size:
     slots: int
     job_seconds: int
     watch_seconds: int  # over which the CPU of a steady state is measured
+    jobs_per_slot: int = 3  # in each round
+    rounds: int = 1
 
 
 def run(report: Report, options: Options) -> None:
     size = Size(options.slots or 40, 2, 1) if options.is_quick else Size(options.slots or 1000, 20, 8)
+    if options.job_seconds:
+        size = replace(size, job_seconds=options.job_seconds, jobs_per_slot=1, rounds=options.rounds)
     slots_max = SLOTS_PER_CPU * len(os.sched_getaffinity(0))
     has_jobs = options.slots is None or options.slots <= slots_max
     if not has_jobs:
@@ -50,7 +54,7 @@ def run(report: Report, options: Options) -> None:
             if has_jobs:
                 _measure_jobs(report, name, rig, size)
                 report.ratio(f"{name}_seconds", report.median(f"{name}_jobs", "seconds"),
-                             JOBS_PER_SLOT * size.job_seconds, at_most=None if options.is_quick else RATIO_MAX)
+                             size.jobs_per_slot * size.job_seconds, at_most=None if options.is_quick else RATIO_MAX)
             for worker in rig.workers:
                 worker.terminate()  # all at once: the rig would wait for one after the other
 
@@ -66,7 +70,8 @@ def _measure_idle(report: Report, name: str, rig: Rig, size: Size, worker_slots:
 
 
 def _measure_jobs(report: Report, name: str, rig: Rig, size: Size) -> None:
-    report.measured(f"{name}_jobs", **_run_jobs(rig, size))
+    for _ in range(size.rounds):
+        report.measured(f"{name}_jobs", **_run_jobs(rig, size))
     _submit(rig, 2 * size.slots, 3600)
     _wait_running(rig, size.slots, size.slots)
     cores = _cores(rig, size.watch_seconds)
@@ -77,7 +82,7 @@ def _measure_jobs(report: Report, name: str, rig: Rig, size: Size) -> None:
 
 def _start_workers(rig: Rig, slots: int, worker_slots: int, commands: str) -> dict[str, float]:
     """One after the other. The executors of commands start later, with their first job."""
-    meter = _meter({"broker": [rig.broker.pid]})
+    meter = measure.exact_meter({"broker": [rig.broker.pid]})
     cpu, start = meter.start(), time.monotonic()
     for first in range(0, slots, worker_slots):
         rig.start_worker(min(worker_slots, slots - first), executors=0, kinds="command", commands_file=commands,
@@ -90,14 +95,16 @@ def _start_workers(rig: Rig, slots: int, worker_slots: int, commands: str) -> di
 
 def _run_jobs(rig: Rig, size: Size) -> dict[str, float]:
     """The time from the first submit until no job is left, and the CPU milliseconds for a job."""
-    count, meter = JOBS_PER_SLOT * size.slots, measure.CpuMeter(rig.cpu_roles())
+    count, meter = size.jobs_per_slot * size.slots, measure.CpuMeter(rig.cpu_roles())
+    before = _get(rig, "/stats")["jobs"]["completed"]
     cpu, start = meter.start(), time.monotonic()
     _submit(rig, count, size.job_seconds)
-    waits_ms = _wait_running(rig, 0, 0)
+    time.sleep(1)  # until then, /scaling may repeat the last answer of the round before
+    waits_ms = _wait_running(rig, 0, 0, size.job_seconds + WAIT_SECONDS)
     seconds, used = time.monotonic() - start, meter.since(cpu)
     jobs = _get(rig, "/stats")["jobs"]
-    if jobs["completed"] != count:
-        raise Failed(f"{count} jobs were counted as {jobs}")
+    if jobs["completed"] != before + count:
+        raise Failed(f"{before + count} jobs were counted as {jobs}")
     return {"jobs": count, "seconds": seconds, **{f"{role}_ms": 1000 * each / count for role, each in used.items()},
             "scaling_p50_ms": statistics.median(waits_ms), "scaling_max_ms": max(waits_ms)}
 
@@ -110,16 +117,16 @@ def _submit(rig: Rig, count: int, seconds: int) -> None:
         raise Failed(f"millrace submit ended with {done.returncode}: {done.stderr[-300:]}")
 
 
-def _wait_running(rig: Rig, running: int, waiting: int) -> list[float]:
+def _wait_running(rig: Rig, running: int, waiting: int, seconds: int = WAIT_SECONDS) -> list[float]:
     """Asks /scaling once a second until it has these counts. Returns the milliseconds that each answer took."""
-    waits_ms, deadline = [], time.monotonic() + WAIT_SECONDS
+    waits_ms, deadline = [], time.monotonic() + seconds
     while (start := time.monotonic()) < deadline:
         demand = _get(rig, "/scaling")["kinds"]["command"]
         waits_ms.append(1000 * (time.monotonic() - start))
         if (demand["running"], demand["waiting"]) == (running, waiting):
             return waits_ms
         time.sleep(1)
-    raise Failed(f"{running} running and {waiting} waiting jobs: not within {WAIT_SECONDS} s; {demand['says']}")
+    raise Failed(f"{running} running and {waiting} waiting jobs: not within {seconds} s; {demand['says']}")
 
 
 def _get(rig: Rig, path: str) -> Any:
@@ -142,15 +149,9 @@ def _pids(rig: Rig) -> dict[str, list[int]]:
             "executors": [pid for worker in workers for pid in measure.descendants(worker)]}
 
 
-def _meter(roles: dict[str, list[int]]) -> measure.CpuMeter:
-    """Counts nanoseconds, since each of these processes may use less than a clock tick."""
-    return measure.CpuMeter({role: lambda pids=pids: sum(map(measure.on_cpu_seconds, pids))
-                             for role, pids in roles.items()})
-
-
 def _cores(rig: Rig, seconds: int) -> dict[str, float]:
     """The CPU seconds a second of each role and the scripts of Redis, while no client sends anything."""
-    meter = _meter(_pids(rig))
+    meter = measure.exact_meter(_pids(rig))
     scripts, start, cpu = rig.redis_info(SCRIPTS), time.monotonic(), meter.start()
     time.sleep(seconds)
     scripts, elapsed = rig.redis_info(SCRIPTS) - scripts, time.monotonic() - start
@@ -160,7 +161,7 @@ def _cores(rig: Rig, seconds: int) -> dict[str, float]:
 
 def _requests(rig: Rig, path: str, cores: dict[str, float]) -> dict[str, float]:
     """Latency of a route, and its CPU time beyond `cores`, which the fleet uses anyway."""
-    meter = _meter({"redis": [rig.redis.pid], "gateway": [rig.gateway.pid]})
+    meter = measure.exact_meter({"redis": [rig.redis.pid], "gateway": [rig.gateway.pid]})
     cpu, times = meter.start(), [time.monotonic()]
     for _ in range(REQUESTS):
         size = len(_body(rig, path))

@@ -47,6 +47,12 @@ def test_slots_that_the_cpus_cannot_keep_busy_are_measured_idle():
     assert lines["small_start"]["workers"] == 2 and "small_idle" in lines and "small_jobs" not in lines
 
 
+@pytest.mark.part("long")
+def test_with_seconds_each_slot_gets_one_job_of_that_length():
+    lines = lines_of(bench("slots", "--quick", "--slots", "4", "--seconds", "1"))
+    assert (lines["small_jobs"]["jobs"], lines["small_seconds"]["floor"]) == (4, 1)
+
+
 @pytest.mark.parametrize("arguments", [("slots", "--slots", "0"), ("submit", "--slots", "8")])
 def test_a_size_that_cannot_apply_is_refused(arguments):
     done = bench(*arguments)
