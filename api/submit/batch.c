@@ -247,7 +247,9 @@ static void pump(struct batch *b)
         request_release(b->request);
     if (b->is_answering)
         request_go_on(b->request);
-    else if (!b->has_ended && b->ready.len >= EARLY_BYTES)
+    else if (is_done(b))
+        request_answer(b->request, 200, "application/x-ndjson", &b->ready);
+    else if (b->ready.len >= (b->has_ended ? 1 : EARLY_BYTES))
         begin_answer(b);
 }
 
@@ -297,7 +299,8 @@ static void on_end(struct request *r)
 
     b->has_ended = true;
     batch_parser_end(b->parser);
-    if (!b->is_answering)
+    /* Otherwise the head waits for the first answer, so that the client of a short batch wakes only once. */
+    if (!b->is_answering && batch_parser_has_next(b->parser))
         begin_answer(b);
     pump(b);
 }

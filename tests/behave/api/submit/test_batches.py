@@ -134,6 +134,12 @@ def test_the_requests_parameters_and_headers_are_validated(renewed_fleet):
     assert send(fleet, []) == []
 
 
+def test_a_batch_of_one_line_is_answered_in_one_piece(renewed_fleet):
+    answer = renewed_fleet.call("POST", "/jobs", data='{"kind": "spin", "params": {"seconds": 0}}\n')
+    assert answer.headers["Content-Length"] == str(len(answer.content))
+    assert renewed_fleet.job(answer.json()["id"])
+
+
 def test_the_response_streams_while_lines_are_still_being_sent(renewed_fleet):
     """The lines exceed the buffers between client and gateway. A client that never reads would eventually block."""
     fleet = renewed_fleet
