@@ -33,7 +33,7 @@
 #include "common/ticker.h"
 
 #define PAGE 32
-#define ENDS_MAX 1000000        /* as in common/store/lua/lib/groups.lua */
+#define ENDS_MAX 1000000        /* as in common/store/lua/lib/endings.lua */
 #define FALLBACK_MS 2000        /* between store calls with follow=1, in case a notice is lost */
 #define ORDERED_POLL_MS 250     /* most ends are not the next in submit order, so that order takes no notices */
 #define SILENCE_MS 10000        /* before an empty line */
