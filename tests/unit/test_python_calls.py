@@ -374,6 +374,7 @@ def test_pace__follows_slower_calls_at_once_and_makes_longer_jobs_for_a_large_or
 @pytest.mark.parametrize("cost, waiting, slots, calls", [
     (Cost(0.001, 0, 0), 90, 2, 15),  # each slot gets several jobs, to balance the load
     (Cost(0.001, 0, 0), 30, 2, 12),  # at least enough calls to be worth a job's overhead
+    (Cost(0.007, 0, 0), 4, 2, 2),  # rounded up
     (Cost(0, 0, 0), 40, 4, 10),  # but never fewer jobs than slots
     (Cost(0.01, 0, 9 * WAY_SECONDS), 10_000, 2, 150),  # more calls if a job's overhead is higher
     (Cost(10, 0, 0), 1000, 2, 1),

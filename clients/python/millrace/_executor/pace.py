@@ -60,7 +60,8 @@ class Pace:
         """Returns the number of calls that is worth the overhead of a job."""
         if function not in self._known:
             return 1
-        return int(min(WORTH_LEAST * self._way(function) / self._known[function].seconds, self._most_calls(function)))
+        worth = math.ceil(WORTH_LEAST * self._way(function) / self._known[function].seconds)
+        return int(min(worth, self._most_calls(function)))
 
     def budget(self, function: Hashable, slots: int) -> float:
         return max(BUDGET_SECONDS, 2 * self._job_seconds(function, slots) if function in self._known else 0)
