@@ -91,7 +91,7 @@ class Client:
                      idempotency_key: str | None = None) -> Iterator[Reply]:
         """As submit_many(), but yields the gateway's answer or refusal for each job."""
         path = f"/groups/{group.id}/jobs" if group else "/jobs"
-        return submit_many(self._gateways, path, jobs, idempotency_key or str(uuid.uuid4()))
+        return submit_many(self._gateways, path, jobs, idempotency_key or os.urandom(16).hex())
 
     def job(self, id: str) -> Job:
         """Fetches an existing job."""

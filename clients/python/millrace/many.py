@@ -101,7 +101,7 @@ def _answers(answer: Answer) -> Iterator[dict[str, Any]]:
 
 def _server_error(answer: Answer) -> Failure | None:
     """Finds a 5xx for any job. The whole request is then resent, which creates no job twice."""
-    for one in _answers(answer):
+    for one in _answers(answer) if b'"error"' in answer.body else ():
         error = one.get("error")
         if error and error["status"] >= 500:
             return Failure(GatewayAway(f"{error['status']} {error['code']}: {error['detail']}"))

@@ -20,6 +20,8 @@ def plain(parameters: Mapping[str, Any]) -> dict[str, Any]:
 
 def _plain(name: str, value: Any) -> Any:
     """Booleans become 1 or 0; jobs and groups become comma-separated ids. A naive datetime is local time."""
+    if isinstance(value, str):
+        return value
     if isinstance(value, bool):
         return int(value)
     if isinstance(value, datetime):

@@ -48,7 +48,7 @@ class Arrays:
     def trim(self, limit: int = KEPT_BYTES) -> None:
         """Deletes the least recently used blobs above the limit, except those that a job uses. Does nothing during
         another thread's upload."""
-        if not self._lock.acquire(blocking=False):
+        if not self._blobs or not self._lock.acquire(blocking=False):
             return
         try:
             excess = sum(size for _, size in self._blobs.values()) - limit

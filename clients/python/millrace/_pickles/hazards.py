@@ -58,6 +58,8 @@ def check_module_variable(place: Place) -> None:
 
 def check_state(report: Report, submitted: Sequence[State]) -> None:
     """Compares the variables that a job reported with their values here when the calls were submitted."""
+    if not report.variables and not report.missing:
+        return
     states = {id(state): state for state in submitted}.values()
     if places := sorted({place for state in states for place, here in state.variables.items()
                          if report.variables.get(place, here) != here}):

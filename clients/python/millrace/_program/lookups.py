@@ -35,6 +35,8 @@ def check(report: Report, version: Sent) -> None:
         hazards.warn(f"files that calls write outside their working directory, here below {place}, stay on the worker "
                      "and are deleted with their process. Write them below the working directory by a relative path, "
                      "and bring them back with Executor(collect=FOLDER); or use the module tempfile for scratch files.")
+    if not use.missing and not use.patterns:
+        return
     raised = {os.path.normpath(path) for one in report.outcomes
               if one.error is not None and (path := path_of(one.error))}
     for texts in _missed(use, version, raised.union(map(os.path.dirname, raised))), _searched(use, version):

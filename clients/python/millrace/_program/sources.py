@@ -78,15 +78,19 @@ class Version:
         self.imported, self.modules, self._files, self._new_data = imported, modules, files, new_data
         self.paths = files | imported
         self.main_file = os.path.abspath(getattr(sys.modules["__main__"], "__file__", None) or "-")
-        self._specs = [getattr(module, "__spec__", None) for module in modules.values()]
+        self._specs = [(name, module, getattr(module, "__spec__", None)) for name, module in modules.items()]
         self._loaded = {getattr(module, "__file__", None) for module in modules.values()}
+        self._watched = [path for path in self.paths - {program.PACKAGE}
+                         if not path.is_absolute() or os.path.abspath(path) not in self._loaded]
         self._lock = threading.Lock()
         self.may_be_stale = False  # a call was submitted since the files were last checked
         self._pack(self._stamps())
 
     def is_reloaded(self) -> bool:
-        return any(sys.modules.get(name) is not module or getattr(module, "__spec__", None) is not spec
-                   for (name, module), spec in zip(self.modules.items(), self._specs))
+        for name, module, spec in self._specs:
+            if sys.modules.get(name) is not module or getattr(module, "__spec__", None) is not spec:
+                return True
+        return False
 
     def archive(self) -> Archive:
         with self._lock:
@@ -115,7 +119,7 @@ class Version:
     def _stamps(self) -> dict[str, tuple[int, ...]]:
         """Returns inode, size and times of each file, except loaded modules, to detect writes."""
         stamps: dict[str, tuple[int, ...]] = {}
-        files = (file for path in self.paths - {program.PACKAGE} for file in _files_below(path))
+        files = (file for path in self._watched for file in _files_below(path))
         for file in (file for file in files if os.path.abspath(file) not in self._loaded):
             with suppress(OSError):  # removed meanwhile, or a dangling link
                 status = os.stat(file)
