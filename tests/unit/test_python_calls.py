@@ -2,6 +2,7 @@
 """Function calls in clients/python: packing them, running them with calling.py in a separate process as a worker does,
 unpacking the outcomes, and choosing how many calls share a job."""
 import base64
+import decimal
 import io
 import pathlib
 import platform
@@ -221,6 +222,23 @@ def test_a_global_that_is_slow_to_pickle_is_reused_with_a_warning_until_a_call_h
     read()[:] = original
     snapshots.forget_variables()
     assert take() is not waiting[1]
+
+
+def test_repeated_calls_share_their_definitions_and_state_until_these_change(monkeypatch):
+    function, snapshots = by_value("import sys\ndef f(x): return sys.argv", "f"), Snapshots()
+
+    def take():
+        return snapshots.take(Call(function, (1,), {}), ())
+    take()  # may import modules
+    with decimal.localcontext() as context:
+        first, second = take(), take()
+        assert second.definitions is first.definitions and second.state is first.state
+        context.traps[decimal.Inexact] = True
+        assert b"Inexact" in b"".join(part.data for part in take().definitions.pickled.parts)
+        monkeypatch.setattr(sys, "argv", ["changed"])
+        assert take().state.argv == ("changed",)
+        monkeypatch.setenv("SET_LATER", "1")
+        assert "SET_LATER" in take().state.environment - first.state.environment
 
 
 def test_files_that_cannot_be_packed_again_fail_every_job(tmp_path):

@@ -30,6 +30,7 @@ class Future(concurrent.futures.Future[T]):
 
     def __init__(self) -> None:
         super().__init__()
+        self._has_returned = False  # spares result() a lock
         self._process = os.getpid()
 
     def __reduce__(self) -> NoReturn:
@@ -38,7 +39,7 @@ class Future(concurrent.futures.Future[T]):
 
     def result(self, timeout: float | None = None) -> T:
         """Unlike the base class, also raises an exception that is falsy, such as one with a length of 0."""
-        if (error := self.exception(timeout)) is not None:
+        if not self._has_returned and (error := self.exception(timeout)) is not None:
             try:
                 raise error
             finally:
@@ -57,8 +58,11 @@ class Future(concurrent.futures.Future[T]):
 
     def finish(self, value: T, error: BaseException | None) -> None:
         """Sets the outcome, unless Executor.cancel() has done so. A callback's SystemExit would only end our thread."""
-        with suppress(concurrent.futures.InvalidStateError, SystemExit):
+        try:
             if error is None:
                 self.set_result(value)
+                self._has_returned = True
             else:
                 self.set_exception(error)
+        except (concurrent.futures.InvalidStateError, SystemExit):
+            pass

@@ -5,6 +5,7 @@ from __future__ import annotations
 import io
 import json
 import linecache
+import pickle
 import re
 from collections.abc import Iterator, Sequence
 from typing import Any
@@ -16,6 +17,7 @@ from .errors import add_note
 
 FRAME_WITHOUT_SOURCE = re.compile(r'^( *)File "(.+)", line (\d+), in .*\n(?!\1  )', re.MULTILINE)
 FIRST_LINE = re.compile(rb".*\n")
+SHORT_BYTES = 256  # reading such a pickle takes less time than making an Unpickler
 
 Entry = tuple[bool, float | None, list[Span]]  # whether a call returned, its run time, and where its parts are
 
@@ -62,8 +64,10 @@ def report(head: dict[str, Any], outcomes: list[Outcome]) -> Report:
 
 
 def value_at(result: memoryview, spans: Sequence[Span], definitions: Sequence[Any]) -> Any:
-    data, *buffers = (result[offset:offset + length] for _, offset, length in spans)
+    data, *buffers = [result[offset:offset + length] for _, offset, length in spans]
     try:
+        if len(data) <= SHORT_BYTES and pickle.STACK_GLOBAL not in data.tobytes():  # it names no class or function
+            return pickle.loads(data, buffers=buffers)
         return rebuild.Unpickler(io.BytesIO(data), definitions, buffers).load()
     except BaseException as error:
         add_note(error, "What the call returned cannot be read here: its module may exist only on the workers, or in "

@@ -118,10 +118,10 @@ class Dispatcher:
                 self._finishers.run(functools.partial(self._fail, [waiting.pop()], error))
 
     def _enqueue(self, task: Task) -> None:
-        with self._lock:
-            self._backlog.add(task)
-            if self._jobs < self._window():
-                self._wake_sender()
+        """Call with the lock."""
+        self._backlog.add(task)
+        if self._wakeups.empty() and self._jobs < self._window():
+            self._wake_sender()
 
     def cancel(self, unwanted: Iterable[Future[Any]]) -> None:
         """A job that also has other calls keeps running."""

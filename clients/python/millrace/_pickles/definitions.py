@@ -313,10 +313,10 @@ _known_uses: weakref.WeakKeyDictionary[types.CodeType, Uses] = weakref.WeakKeyDi
 
 
 def uses_of(code: types.CodeType) -> Uses:
-    if code not in _known_uses:
+    if not (uses := _known_uses.get(code)):
         inner = [uses_of(constant) for constant in code.co_consts if isinstance(constant, types.CodeType)]
         variables = frozenset(step.argval for step in dis.get_instructions(code) if step.opname == "LOAD_GLOBAL")
-        _known_uses[code] = Uses(variables.union(*(one.variables for one in inner)),
-                                 frozenset(code.co_names).union(*(one.attributes for one in inner)),
-                                 frozenset(imports_of(code)))
-    return _known_uses[code]
+        uses = _known_uses[code] = Uses(variables.union(*(one.variables for one in inner)),
+                                        frozenset(code.co_names).union(*(one.attributes for one in inner)),
+                                        frozenset(imports_of(code)))
+    return uses

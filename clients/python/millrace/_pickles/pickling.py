@@ -47,7 +47,7 @@ def is_definition(thing: Any) -> bool:
     """Whether thing is a function, a class or similar that the other side cannot import by name."""
     kind = type(thing)
     if issubclass(kind, (types.FunctionType, CACHE, type)):
-        return not _is_importable(thing)
+        return getattr(thing, "__module__", None) == "__main__" or not _is_importable(thing)
     # If __reduce__ returns a string, as for typing.NewType or a singleton, pickle looks the object up by name.
     return (isinstance(kind.__reduce__, types.FunctionType) and getattr(thing, "__module__", None) == "__main__"
             and isinstance(thing.__reduce__(), str))

@@ -61,10 +61,13 @@ def contents(roots: Sequence[Any]) -> list[Any] | None:
     return found
 
 
-def _parts(function: FunctionType) -> Iterable[Any]:
-    yield from (function.__code__, function.__qualname__, function.__doc__, function.__defaults__)
-    yield from (function.__kwdefaults__ or {}).values()
-    yield from (function.__globals__.get(name, MISSING) for name in uses_of(function.__code__).variables)
+def _parts(function: FunctionType) -> list[Any]:
+    code = function.__code__
+    parts = [code, function.__qualname__, function.__doc__, function.__defaults__,
+             *(function.__kwdefaults__ or {}).values()]
+    for name in uses_of(code).variables:
+        parts.append(function.__globals__.get(name, MISSING))
+    return parts
 
 
 def _is_imported(thing: Any) -> bool:

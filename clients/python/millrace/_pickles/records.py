@@ -44,8 +44,18 @@ class Piece:
 
 
 class Pickled(NamedTuple):
-    parts: list[Piece]
-    buffers: list[Piece]  # its large arrays
+    parts: Sequence[Piece]
+    buffers: Sequence[Piece]  # its large arrays
+
+
+class Reach(NamedTuple):
+    """Which parts of the State concern the functions and classes of a call."""
+
+    modules: frozenset[str]
+    variables: list[Place]
+    has_argv: bool
+    key: tuple[int, ...]  # the id() of each object in kept
+    kept: list[Any]  # the own modules, then those functions and classes
 
 
 class Definitions(NamedTuple):
@@ -56,6 +66,7 @@ class Definitions(NamedTuple):
     imports: frozenset[str]  # modules that they import at run time
     roots: Sequence[Any]  # those that the call itself names
     own: list[Any]  # the functions and classes of own modules that they refer to
+    reaches: dict[tuple[int, ...], Reach]  # a cache, by the id() of the own modules and of what a call adds to own
 
 
 class State(NamedTuple):

@@ -29,7 +29,7 @@ from . import hazards, plain, sharing
 from .definitions import DefinitionPickler, uses_of
 from .mentions import Mentions, mentioned
 from .pickling import Pickler, ResultPickler, dump_result, is_closure, is_definition, is_in_modules
-from .records import LARGE_BYTES, Call, Definitions, Pickled, Piece, Pinned, Series, Snapshot, State
+from .records import LARGE_BYTES, Call, Definitions, Pickled, Piece, Pinned, Reach, Series, Snapshot, State
 from .state import Settings, fingerprint, fingerprints, settings
 
 BULKY_ITEMS = 1000  # from this size on, OutlinePickler represents a container or an array by its identity
@@ -129,29 +129,33 @@ class Snapshots:
         self._environment_names: frozenset[str] = frozenset()
         self._environment_keys: set[Any] = set()
         self._mentioned: dict[tuple[int, ...], tuple[Mentions, Any]] = {}  # the value keeps the key's objects alive
+        self._last_state: State | None = None  # a job packs and checks a state once if its calls share the object
 
     def take(self, call: Call, own_modules: Collection[str], series: Series | None = None,
              start: CallPickler | None = None) -> Snapshot:
         """own_modules: names of the modules sent as files. start: has pickled the function. Raises as pickle does."""
         if data := plain.dump_call(call):
-            pickled, new_bytes, roots, own, futures = Pickled([Piece(data)], []), len(data), [call.function], [], []
-        else:
-            file = Writer(self.pieces, series)
-            pickler = CallPickler(file, own_modules)
-            if start:
-                pickler.resume(start)
-            pickler.dump(tuple(call))
-            pickled, new_bytes = file.pickled(), file.new_bytes
-            roots, own, futures = pickler.roots, pickler.own, pickler.futures
-        key = tuple(map(id, roots))
-        definitions = series.definitions.get(key) if series else None
-        if not definitions:
-            definitions, more = self._reuse_or_define(roots, own_modules, series)
-            new_bytes += more
-            if series:
-                _remember(series.definitions, key, definitions._replace(roots=roots))
-        state = self._state([*definitions.objects, *definitions.own, *own], own_modules, series)
-        return Snapshot(definitions, pickled, state, new_bytes, futures)
+            definitions, new_bytes = self._definitions_of([call.function], own_modules, series)
+            state = self._state(definitions, (), own_modules, series)
+            return Snapshot(definitions, Pickled((Piece(data),), ()), state, len(data) + new_bytes, ())
+        file = Writer(self.pieces, series)
+        pickler = CallPickler(file, own_modules)
+        if start:
+            pickler.resume(start)
+        pickler.dump(tuple(call))
+        definitions, new_bytes = self._definitions_of(pickler.roots, own_modules, series)
+        state = self._state(definitions, pickler.own, own_modules, series)
+        return Snapshot(definitions, file.pickled(), state, file.new_bytes + new_bytes, pickler.futures)
+
+    def _definitions_of(self, roots: Sequence[Any], own_modules: Collection[str],
+                        series: Series | None) -> tuple[Definitions, int]:
+        if not series:
+            return self._reuse_or_define(roots, own_modules, None)
+        if known := series.definitions.get(key := tuple(map(id, roots))):
+            return known, 0
+        definitions, new_bytes = self._reuse_or_define(roots, own_modules, series)
+        _remember(series.definitions, key, definitions._replace(roots=roots))
+        return definitions, new_bytes
 
     def _reuse_or_define(self, roots: Sequence[Any], own_modules: Collection[str],
                          series: Series | None) -> tuple[Definitions, int]:
@@ -193,24 +197,34 @@ class Snapshots:
         """Pickles the value that a call with these definitions has returned, as its worker did."""
         return _stored(dump_result(value, {id(thing): place for place, thing in enumerate(definitions)}))
 
-    def _state(self, things: list[Any], own_modules: Collection[str], series: Series | None) -> State:
+    def _state(self, definitions: Definitions, own: Sequence[Any], own_modules: Collection[str],
+               series: Series | None) -> State:
+        """own: the functions and classes of own modules that the call itself refers to."""
+        if not (reach := definitions.reaches.get(key := (id(own_modules), *map(id, own)))):
+            reach = self._reach([*definitions.objects, *definitions.own, *own], own_modules)
+            _remember(definitions.reaches, key, reach)
+        if series and (state := series.states.get(reach.key)):
+            return state
+        for place in reach.variables:
+            hazards.check_module_variable(place)
+        fields = (reach.modules, fingerprints(reach.variables), self._environment(),
+                  tuple(sys.argv) if reach.has_argv else None)
+        if (state := self._last_state) is None or state != fields:
+            state = self._last_state = State(*fields)
+        if series:
+            _remember(series.states, reach.key, state)
+        return state
+
+    def _reach(self, things: list[Any], own_modules: Collection[str]) -> Reach:
         """things: the functions and classes of a call."""
         # Closures are keyed by their code: a loop creates many, and they may hold much memory.
         kept = [own_modules, *(getattr(one, "__code__", one) if is_definition(one) else one for one in things)]
         key = tuple(map(id, kept))
-        if series and (state := series.states.get(key)):
-            return state
         if not (known := self._mentioned.get(key)):
             known = mentioned(things, own_modules), kept
             _remember(self._mentioned, key, known)
-        places, has_argv = known[0]
-        for place in places:
-            hazards.check_module_variable(place)
         modules = frozenset(thing.__module__ for thing in things if is_in_modules(thing, own_modules))
-        state = State(modules, fingerprints(places), self._environment(), tuple(sys.argv) if has_argv else None)
-        if series:
-            _remember(series.states, key, state)
-        return state
+        return Reach(modules, *known[0], key, kept)
 
     def _environment(self) -> frozenset[str]:
         """Returns the names in os.environ, as the same object while they do not change."""
@@ -269,7 +283,7 @@ class Snapshots:
 
 
 def _definitions(file: Writer, pickler: DefinitionPickler, roots: Sequence[Any]) -> Definitions:
-    return Definitions(file.pickled(), list(pickler.found.values()), frozenset(pickler.imports), roots, pickler.own)
+    return Definitions(file.pickled(), list(pickler.found.values()), frozenset(pickler.imports), roots, pickler.own, {})
 
 
 def _stored(parts: Sequence[bytes | memoryview]) -> Pickled:

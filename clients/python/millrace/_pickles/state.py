@@ -26,6 +26,7 @@ SAMPLE_ITEMS = 100  # sampled from a longer list or array
 DECIMAL_FIELDS = "prec", "rounding", "Emin", "Emax", "capitals", "clamp"
 DECIMAL_DEFAULT = (28, "ROUND_HALF_EVEN", -999999, 999999, 1, 0), ("DivisionByZero", "InvalidOperation", "Overflow")
 NUMPY_DEFAULT = {"divide": "warn", "over": "warn", "under": "ignore", "invalid": "warn"}
+NUMPY_CALLING = {"call", "log"}  # the modes that use the object of seterrcall()
 ENVIRON_MODULES = "os", "collections.abc", "_collections_abc", "posixpath"  # implement getenv(), expandvars() etc.
 HIDDEN_GENERATORS = (("random", "_inst"), ("numpy.random.mtrand", "_rand"))  # used by random(), numpy.random.rand()
 VALUE_MODULES = "datetime", "decimal", "fractions", "re"  # repr() of their objects shows the value
@@ -45,14 +46,20 @@ def settings() -> Settings:
     context: Any = DECIMAL_DEFAULT
     errors: dict[str, Any] = NUMPY_DEFAULT
     if hasattr(decimal := sys.modules.get("decimal"), "getcontext"):
-        now = getattr(decimal, "getcontext")()
-        context = (tuple(getattr(now, name) for name in DECIMAL_FIELDS),
-                   tuple(sorted(signal.__name__ for signal, is_on in now.traps.items() if is_on)))
+        context = _decimal_settings(getattr(decimal, "Context").__repr__(getattr(decimal, "getcontext")()))
     if hasattr(numpy := sys.modules.get("numpy"), "geterr"):
         errors = getattr(numpy, "geterr")()
-        if {"call", "log"} & set(errors.values()):
+        if not NUMPY_CALLING.isdisjoint(errors.values()):
             errors["call"] = getattr(numpy, "geterrcall")()
     return Settings(sys.getrecursionlimit(), context, errors)
+
+
+@functools.lru_cache
+def _decimal_settings(_text: str) -> tuple[tuple[Any, ...], tuple[str, ...]]:
+    """Reads this thread's context. Its repr() is the key of the cache, and takes a fraction of the time."""
+    now = sys.modules["decimal"].getcontext()
+    return (tuple(getattr(now, name) for name in DECIMAL_FIELDS),
+            tuple(sorted(signal.__name__ for signal, is_on in now.traps.items() if is_on)))
 
 
 def apply(wanted: Settings) -> None:
