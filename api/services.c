@@ -390,6 +390,7 @@ static void on_depths(void *ctx, const int64_t *ready)
     struct gateway *gw = ctx;
 
     depths_arrived(gw->depths, ready);
+    bundler_on_depths(gw->bundler, ready);
     requeue_on_depths(gw, ready);
     lanes_on_depths(gw->lanes, ready);
 }

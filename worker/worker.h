@@ -66,35 +66,35 @@ struct channel {
 };
 
 enum step {
-    STEP_FREE,       /* no message */
-    STEP_AWAIT,      /* has a message; waits for a ready executor, and for all slots that the job needs */
-    STEP_CLAIM,      /* claims the job in the store */
-    STEP_ASK,        /* the owner may have lost the message: claims again in a moment */
-    STEP_BEGIN,      /* starts the attempt; pins the input objects of a job that has waited */
-    STEP_FETCH,      /* fetches the input blobs */
-    STEP_DOWNLOAD,   /* fetches large data and the input objects */
-    STEP_RUN,        /* the executor computes */
-    STEP_CONCLUDE,   /* the executor has answered; waits for the last checkpoint, and for a possible SIGTERM */
-    STEP_SEAL,       /* the result blob is made durable */
-    STEP_UPLOAD,     /* writes the result to the output object */
-    STEP_JOIN,       /* the same for a product, from the results of its tiles */
-    STEP_RECLAIM,    /* deletes fetched results to free disk space */
-    STEP_PROBE,      /* waits until it is known whether the job's environment works */
-    STEP_LIST,       /* lists the results of tiles that exist already */
-    STEP_SPLIT,      /* the store creates the tiles of a product */
-    STEP_FINISH,     /* stores the result */
-    STEP_PAUSE,      /* makes the job pending, to continue from its checkpoint */
-    STEP_FAIL,       /* stores the error */
-    STEP_FIT,        /* asks the store whether to pass the job on */
-    STEP_PASS,       /* makes the job pending, for a worker that fits it */
-    STEP_COPY,       /* publishes a successor */
-    STEP_BURY,       /* publishes the message to the dead queue */
-    STEP_ACK,        /* acks the message */
-    STEP_HAND_BACK,  /* makes the job pending, without counting the attempt */
-    STEP_RETURN,     /* requeues the message */
-    STEP_BUNDLE,     /* the executor computes a bundle */
-    STEP_RESERVED,   /* reserved by the job of another slot */
-    STEP_CARRY,      /* its own job has ended, but its executor still has shared jobs */
+    STEP_FREE,      /* no message */
+    STEP_AWAIT,     /* has a message; waits for a ready executor, and for all slots that the job needs */
+    STEP_CLAIM,     /* claims the job in the store */
+    STEP_ASK,       /* the owner may have lost the message: claims again in a moment */
+    STEP_BEGIN,     /* starts the attempt; pins the input objects of a job that has waited */
+    STEP_FETCH,     /* fetches the input blobs */
+    STEP_DOWNLOAD,  /* fetches large data and the input objects */
+    STEP_RUN,       /* the executor computes */
+    STEP_CONCLUDE,  /* the executor has answered; waits for the last checkpoint, and for a possible SIGTERM */
+    STEP_SEAL,      /* the result blob is made durable */
+    STEP_UPLOAD,    /* writes the result to the output object */
+    STEP_JOIN,      /* the same for a product, from the results of its tiles */
+    STEP_RECLAIM,   /* deletes fetched results to free disk space */
+    STEP_PROBE,     /* waits until it is known whether the job's environment works */
+    STEP_LIST,      /* lists the results of tiles that exist already */
+    STEP_SPLIT,     /* the store creates the tiles of a product */
+    STEP_FINISH,    /* stores the result */
+    STEP_PAUSE,     /* makes the job pending, to continue from its checkpoint */
+    STEP_FAIL,      /* stores the error */
+    STEP_FIT,       /* asks the store whether to pass the job on */
+    STEP_PASS,      /* makes the job pending, for a worker that fits it */
+    STEP_COPY,      /* publishes a successor */
+    STEP_BURY,      /* publishes the message to the dead queue */
+    STEP_ACK,       /* acks the message */
+    STEP_HAND_BACK, /* makes the job pending, without counting the attempt */
+    STEP_RETURN,    /* requeues the message */
+    STEP_BUNDLE,    /* the executor computes a bundle */
+    STEP_RESERVED,  /* reserved by the job of another slot */
+    STEP_CARRY,     /* its own job has ended, but its executor still has shared jobs */
     STEP_COUNT
 };
 
@@ -150,8 +150,8 @@ struct meter {
 struct staging {
     struct object_work *work; /* under way */
     int64_t             input_bytes[INPUT_OBJECTS_MAX];
-    char               *written;        /* JSON of the output object, once that is complete */
-    int64_t            *fences, *ends;  /* JOIN: of each tile's result; where it ends in the scratch file */
+    char               *written;       /* JSON of the output object, once that is complete */
+    int64_t            *fences, *ends; /* JOIN: of each tile's result; where it ends in the scratch file */
     size_t              tile_count, joined;
     char               *layout;
 };
@@ -160,9 +160,9 @@ struct staging {
 
 /* kept.c: what a slot remembers while it keeps a process. */
 struct kept {
-    int64_t  slots;                    /* that its last job had */
-    int64_t  begun_ms;                 /* monotonic: the start of its last job */
-    int      archive_count;            /* open blobs: of its program, its packages or both */
+    int64_t  slots;         /* that its last job had */
+    int64_t  begun_ms;      /* monotonic: the start of its last job */
+    int      archive_count; /* open blobs: of its program, its packages or both */
     char     archives[KEPT_ARCHIVES][BLOB_NAME_BYTES];
     int      archive_fds[KEPT_ARCHIVES]; /* owned */
     uint64_t archive_bytes[KEPT_ARCHIVES];
@@ -206,23 +206,23 @@ struct slot {
     enum claim_mode    claim_mode;
     enum copy_reason   copy_reason;
     struct lease       lease;
-    int64_t            lease_epoch; /* for the successor: of the store that last had the record */
-    int                rung;        /* for the successor: its delay level */
-    struct fault       fault;       /* FAIL: why */
-    struct order       order;       /* FETCH to FINISH, COPY_TILED: the decoded job */
-    struct goods       goods;       /* FETCH to FINISH: the attempt's blobs */
-    struct staging     staging;     /* BEGIN to FINISH */
-    struct slot_data  *data;        /* DOWNLOAD to FINISH; owned; NULL: the job has no large data */
-    enum space         space;       /* FETCH to FAIL */
-    struct frame_done  done;        /* SEAL, FINISH: the executor's answer */
-    int64_t            done_ms;     /* mono: when that came */
-    int64_t            claimed_ms;  /* mono; 0: not claimed */
-    int64_t            charged_ms;  /* mono: the delivery's lane has been charged until then */
-    int64_t            held_ms;     /* the part of the attempt's time that its sender's account has */
-    int64_t            wait_ms;     /* from submit to claim */
-    int64_t            limit_ms;    /* mono: the attempt's time limit */
+    int64_t            lease_epoch;  /* for the successor: of the store that last had the record */
+    int                rung;         /* for the successor: its delay level */
+    struct fault       fault;        /* FAIL: why */
+    struct order       order;        /* FETCH to FINISH, COPY_TILED: the decoded job */
+    struct goods       goods;        /* FETCH to FINISH: the attempt's blobs */
+    struct staging     staging;      /* BEGIN to FINISH */
+    struct slot_data  *data;         /* DOWNLOAD to FINISH; owned; NULL: the job has no large data */
+    enum space         space;        /* FETCH to FAIL */
+    struct frame_done  done;         /* SEAL, FINISH: the executor's answer */
+    int64_t            done_ms;      /* mono: when that came */
+    int64_t            claimed_ms;   /* mono; 0: not claimed */
+    int64_t            charged_ms;   /* mono: the delivery's lane has been charged until then */
+    int64_t            held_ms;      /* the part of the attempt's time that its sender's account has */
+    int64_t            wait_ms;      /* from submit to claim */
+    int64_t            limit_ms;     /* mono: the attempt's time limit */
     bool               is_preparing; /* FETCH, RUN: the job's packages or data are not unpacked yet */
-    int64_t            renewed_ms;  /* mono */
+    int64_t            renewed_ms;   /* mono */
     bool               is_renewing;
     bool               is_resumed; /* the attempt began with a checkpoint */
     double             others_ms;  /* the part of the attempt's time that went to other jobs of a SIMD pass */
@@ -252,7 +252,7 @@ struct worker {
     const struct settings *settings;
     struct broker         *broker;
     struct store          *store;
-    struct blob_store     *blobs; /* NULL: not configured */
+    struct blob_store     *blobs;   /* NULL: not configured */
     struct objects        *objects; /* NULL until a job has s3:// objects */
     char                   host[HOST_BYTES];
     char                   id[OWNER_BYTES]; /* "host-pid-start" */
@@ -295,6 +295,7 @@ struct worker {
     int             channel_count, served_count;
     bool            needs_dispatch; /* a slot or an executor may have become free */
     bool            is_prefetch_suspended, is_reporting_lanes, is_paused[KIND_COUNT];
+    bool            knows_pauses; /* a heartbeat was answered. Bundles wait for that, as they run without a claim */
     int64_t         ready[KIND_COUNT]; /* the last known depth, less the messages taken since; < 0: unknown */
     int64_t        *depths;            /* owned: the same by queue; 0 for unused lanes */
     int64_t         poll_ms;           /* the interval between polls of the depths */
@@ -328,7 +329,7 @@ struct worker {
     struct pod          *pod;          /* NULL outside a cluster */
 };
 
-double worker_random(struct worker *w);       /* in [0, 1) */
+double worker_random(struct worker *w);     /* in [0, 1) */
 int    worker_busy(const struct worker *w); /* slots that are not free */
 
 /* Creates READY_FILE.REASON, so that a supervisor knows why the worker leaves, even after a crash. */

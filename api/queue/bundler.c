@@ -4,9 +4,11 @@
  *   add -> [linger.h] -> [create records] -> publish -> confirm -> accept all -> callbacks
  *
  * Only jobs with a key, a group or options get records before the publish. On an idle gateway a job is published at
- * once. Bundles have their own queue, which older workers do not consume. So a job gets its own message
- * (submit/commit.c) unless a live worker reports that it consumes bundles. Bundling also stops while Redis is nearly
- * full, because a bundled job may be published before it has a record.
+ * once. Bundling stops while Redis is nearly full, because a bundled job may be published before it has a record.
+ *
+ * Bundles have their own queue, which older workers do not consume and older scalers do not count. So a job gets its
+ * own message (submit/commit.c) unless a live worker reports that it consumes bundles, or the kind has no worker at all
+ * and its queue is already long enough to start many. In every other case repair/requeue.c splits the queued bundles.
  */
 #include "api/queue/bundler.h"
 
@@ -22,6 +24,10 @@
 #define WORK_US_MAX 5000 /* estimated CPU time of all jobs in a bundle */
 #define POLL_MS 1000
 #define STALE_MS 3000 /* an older poll is ignored */
+/* While a kind has no worker: */
+#define SINGLES_MIN 1000 /* messages in its queue before bundles are used; a scaler wants a slot for each */
+#define TINY_US 100      /* of a bundled job, at most: demand.lua assumes this length until a worker has measured it */
+#define CLAIMED_MS 5000  /* no poll has found a running job for so long; a single poll can miss short jobs */
 
 struct entry {
     struct entry *next;
@@ -56,10 +62,12 @@ struct bundler {
     int             open_handles;
     uv_idle_t       idle; /* publishes the jobs of one loop iteration together */
     bool            is_stopped;
-    char            codes[KIND_COUNT]; /* from lua/fleet/readers.lua */
-    int64_t         polled_ms;         /* mono; 0: nothing yet */
-    int64_t         offset_ms;         /* the store's clock minus the monotonic clock */
-    struct queue    queues[KIND_COUNT][BROKER_LANES];
+    char            codes[KIND_COUNT];   /* from lua/fleet/readers.lua */
+    int64_t         polled_ms;           /* mono; 0: nothing yet */
+    int64_t         offset_ms;           /* the store's clock minus the monotonic clock */
+    int64_t      claimed_ms[KIND_COUNT]; /* mono: of the last STORE_BUNDLES_UNREAD; 0: none since bundles were read */
+    int64_t      singles[KIND_COUNT];    /* in the kind's queue: the last depth, plus our messages since */
+    struct queue queues[KIND_COUNT][BROKER_LANES];
 };
 
 static void on_readers(void *ctx, const struct store_reply *reply)
@@ -73,6 +81,12 @@ static void on_readers(void *ctx, const struct store_reply *reply)
     b->polled_ms = mono_ms();
     b->offset_ms = reply->now_ms - b->polled_ms;
     memcpy(b->codes, reply->data, KIND_COUNT);
+    for (int i = 0; i < KIND_COUNT; i++) {
+        if (b->codes[i] == STORE_BUNDLES_UNREAD)
+            b->claimed_ms[i] = b->polled_ms;
+        else if (b->codes[i] == STORE_BUNDLES_READ) /* the depths are not polled meanwhile */
+            b->claimed_ms[i] = b->singles[i] = 0;
+    }
 }
 
 void bundler_poll(struct bundler *b)
@@ -91,19 +105,35 @@ static bool is_known(const struct bundler *b) { return b->polled_ms && mono_ms()
 
 void bundler_pause(struct bundler *b, int kind) { b->codes[kind] = STORE_BUNDLES_PAUSED; }
 
+void bundler_on_depths(struct bundler *b, const int64_t *ready) { memcpy(b->singles, ready, sizeof b->singles); }
+
+void bundler_count_singles(struct bundler *b, int kind, size_t count) { b->singles[kind] += (int64_t)count; }
+
 bool bundles_are_orphaned(const struct bundler *b, int kind)
 {
-    return is_known(b) && b->codes[kind] == STORE_BUNDLES_UNREAD;
+    return is_known(b) && (b->codes[kind] == STORE_BUNDLES_UNREAD || b->codes[kind] == STORE_BUNDLES_IDLE);
+}
+
+bool bundles_may_wait(const struct bundler *b, int kind)
+{
+    return b->codes[kind] == STORE_BUNDLES_IDLE && b->singles[kind] >= SINGLES_MIN &&
+           (!b->claimed_ms[kind] || b->polled_ms - b->claimed_ms[kind] >= CLAIMED_MS);
+}
+
+static bool is_bundling(const struct bundler *b, int kind, double work_us)
+{
+    if (b->codes[kind] == STORE_BUNDLES_READ)
+        return work_us <= WORK_US_MAX;
+    return work_us <= TINY_US && bundles_may_wait(b, kind);
 }
 
 bool bundler_accepts(const struct bundler *b, int kind, const struct msg *m, double work_us, uint64_t result_bytes)
 {
-    return kinds[kind]->work_us && work_us <= WORK_US_MAX && is_known(b) && b->codes[kind] == STORE_BUNDLES_READ &&
-           !m->deadline_ms && !msg_starts_ms(m) && !m->options[JOB_OPTION_after] && !*m->refs &&
-           !m->options[JOB_OPTION_output_object] && m->body_len + BUNDLE_JOB_BYTES <= BUNDLE_BYTES_MAX / 4 &&
-           result_bytes <= BUNDLE_RESULT_MAX && store_is_up(b->gw->store) &&
-           store_percent_full(b->gw->store) < STORE_NEARLY_FULL && broker_publisher_is_up(b->gw->broker) &&
-           broker_queue_confirms(b->gw->broker, b->gw->bundle_queues[kind]);
+    return kinds[kind]->work_us && is_known(b) && is_bundling(b, kind, work_us) && !m->deadline_ms &&
+           !msg_starts_ms(m) && !m->options[JOB_OPTION_after] && !*m->refs && !m->options[JOB_OPTION_output_object] &&
+           m->body_len + BUNDLE_JOB_BYTES <= BUNDLE_BYTES_MAX / 4 && result_bytes <= BUNDLE_RESULT_MAX &&
+           store_is_up(b->gw->store) && store_percent_full(b->gw->store) < STORE_NEARLY_FULL &&
+           broker_publisher_is_up(b->gw->broker) && broker_queue_confirms(b->gw->broker, b->gw->bundle_queues[kind]);
 }
 
 static void send_due(struct bundler *b, int kind, int lane);

@@ -2,7 +2,8 @@
 /* requeue.c - moves the jobs of orphaned queues to lane 0, each in a message of its own.
  *
  * A bundle queue or a lane above 0 is orphaned when no live worker consumes it. Older workers do not know these queues,
- * and an older ScaledObject would start no worker for them. One message is in flight at a time.
+ * and an older ScaledObject would start no worker for them. While a kind has no worker at all, only as many bundles
+ * of lane 0 are split as keep its queue long (bundles_may_wait). One message is in flight at a time.
  */
 #include "api/repair/requeue.h"
 
@@ -29,6 +30,32 @@ struct requeue {
     size_t           count;
 };
 
+static int kind_of(const struct gateway *gw, int queue)
+{
+    int kind = 0, in_lane = queue % gw->queue_count;
+
+    while (kind != in_lane && (!kinds[kind]->work_us || gw->bundle_queues[kind] != in_lane))
+        kind++;
+    return kind;
+}
+
+static bool is_orphaned(const struct gateway *gw, int queue)
+{
+    int kind;
+
+    if (queue % gw->queue_count == gw->due_queue)
+        return false; /* gateways consume it */
+    kind = kind_of(gw, queue);
+    if (queue >= gw->queue_count)
+        return lanes_are_orphaned(gw->lanes, kind);
+    return queue >= KIND_COUNT && bundles_are_orphaned(gw->bundler, kind);
+}
+
+static bool must_move(const struct gateway *gw, int queue)
+{
+    return is_orphaned(gw, queue) && (queue >= gw->queue_count || !bundles_may_wait(gw->bundler, kind_of(gw, queue)));
+}
+
 static void release(struct requeue *r)
 {
     bundle_free(r->jobs, r->count);
@@ -48,8 +75,8 @@ static void stop_consuming(struct requeue *r)
 
 static void settle(struct requeue *r, bool is_done)
 {
-    if (!is_done)
-        stop_consuming(r); /* before the nack, or the message would return at once */
+    if (!is_done || !must_move(r->gw, r->queue))
+        stop_consuming(r); /* first, or the broker would deliver the next message, or this one again */
     if (!r->is_lost && is_done)
         broker_ack(r->gw->broker, r->taken);
     else if (!r->is_lost)
@@ -61,6 +88,8 @@ static void on_sent(void *ctx, bool is_done)
 {
     struct requeue *r = ctx;
 
+    if (is_done)
+        bundler_count_singles(r->gw->bundler, kind_of(r->gw, r->queue), r->count);
     if (is_done && !r->is_lost)
         log_event(EVENT_BUNDLE_TAKEN_APART, LOG_TEXT("kind", r->jobs[0]->kind), LOG_INT("jobs", (int64_t)r->count));
     settle(r, is_done);
@@ -90,15 +119,6 @@ static void send_single(struct requeue *r, const struct msg *m)
     msg_free(copy);
 }
 
-static int kind_of(const struct gateway *gw, int queue)
-{
-    int kind = 0, in_lane = queue % gw->queue_count;
-
-    while (kind != in_lane && (!kinds[kind]->work_us || gw->bundle_queues[kind] != in_lane))
-        kind++;
-    return kind;
-}
-
 void requeue_on_delivery(struct gateway *gw, struct delivery *taken)
 {
     struct requeue    *r = gw->requeue;
@@ -121,18 +141,6 @@ void requeue_on_delivery(struct gateway *gw, struct delivery *taken)
     unbundle(gw->store, gw->broker, &batch, gw->settings.confirm_ms, on_sent, r);
 }
 
-static bool is_orphaned(const struct gateway *gw, int queue)
-{
-    int kind;
-
-    if (queue % gw->queue_count == gw->due_queue)
-        return false; /* gateways consume it */
-    kind = kind_of(gw, queue);
-    if (queue >= gw->queue_count)
-        return lanes_are_orphaned(gw->lanes, kind);
-    return queue >= KIND_COUNT && bundles_are_orphaned(gw->bundler, kind);
-}
-
 /* Requests the depths if a queue is orphaned. Stops consuming when the queue is empty or has workers again. */
 static void on_poll(void *ctx)
 {
@@ -142,9 +150,9 @@ static void on_poll(void *ctx)
 
     for (int queue = KIND_COUNT; queue < 2 * gw->queue_count; queue++) /* lane 1 stands for all lanes above 0 */
         is_any = is_any || is_orphaned(gw, queue);
-    if (r->channel == CHANNEL_CONSUMING && (!r->taken || !is_orphaned(gw, r->queue)))
+    if (r->channel == CHANNEL_CONSUMING && (!r->taken || !must_move(gw, r->queue)))
         stop_consuming(r);
-    else if (r->channel == CHANNEL_IDLE && is_any && !r->taken && !gw->is_stopping)
+    if (is_any && !gw->is_stopping)
         broker_ask_depths(gw->broker);
 }
 
@@ -153,7 +161,7 @@ void requeue_on_depths(struct gateway *gw, const int64_t *ready)
     struct requeue *r = gw->requeue;
 
     for (int queue = KIND_COUNT; queue < gw->queue_count * BROKER_LANES; queue++) {
-        if (r->channel != CHANNEL_IDLE || r->taken || ready[queue] <= 0 || !is_orphaned(gw, queue))
+        if (r->channel != CHANNEL_IDLE || r->taken || ready[queue] <= 0 || !must_move(gw, queue))
             continue;
         r->queue = queue;
         r->channel = CHANNEL_CONSUMING;

@@ -232,6 +232,8 @@ static void on_published(void *ctx, enum broker_outcome outcome)
         spill_keep(s->spill); /* a worker may have the message already */
     FAULT_POINT("submit-accept", 0);
     s->is_confirmed = outcome == BROKER_CONFIRMED;
+    if (s->is_confirmed)
+        bundler_count_singles(s->gw->bundler, s->kind_id, 1);
     s->go(s, ACCEPT);
 }
 

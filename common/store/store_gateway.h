@@ -37,7 +37,12 @@ void store_due(struct store *s, const struct msg *m, store_fn *fn, void *ctx);
 void store_reuse(struct store *s, const char *key, const char *etag, store_fn *fn, void *ctx);
 
 /* OK with now_ms, and in data one of these codes for each kind; FULL. */
-enum store_bundling { STORE_BUNDLES_READ = 'y', STORE_BUNDLES_UNREAD = 'n', STORE_BUNDLES_PAUSED = 'p' };
+enum store_bundling {
+    STORE_BUNDLES_READ = 'y',
+    STORE_BUNDLES_UNREAD = 'n', /* jobs are running, but no worker consumes bundles */
+    STORE_BUNDLES_IDLE = 'i',   /* none consumes them, and no job is running */
+    STORE_BUNDLES_PAUSED = 'p'
+};
 void store_readers(struct store *s, const char *const *kinds, int count, store_fn *fn, void *ctx);
 
 /* Assigns a lane to a sender's next jobs. Answers OK with data: the lane's number, and own, guest or limited. */

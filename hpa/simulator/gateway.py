@@ -2,7 +2,8 @@
 """Simulates how the gateway turns jobs into messages (api/queue/bundler.c and api/repair/requeue.c), and GET /scaling.
 
 A small job is published at once if no bundle waits for its confirm, and otherwise with the next bundle. Bundles are
-used only while a worker is known to read them. Otherwise each job gets its own message, and queued bundles are split.
+used while a worker is known to read them, and for tiny jobs behind a long queue. Otherwise each job gets its own
+message, and queued bundles are split.
 """
 
 import itertools
@@ -63,12 +64,15 @@ class Gateway:
     def _has_bundle_reader(self) -> bool:
         return self._clock.now < self._crew.serves_until + self._rules.read_for
 
+    def _may_bundles_wait(self) -> bool:
+        return not self._crew.running and len(self._queue.ready) >= self._rules.singles
+
     def submit(self, job: Job) -> None:
         rules = self._rules
         job.submitted = self._clock.now
         self.demand.arrived(job)
         if (job.seconds > rules.work or job.kind not in rules.kinds or self._queue.is_paused
-                or not self._has_bundle_reader()):
+                or not (self._has_bundle_reader() or job.seconds <= rules.tiny and self._may_bundles_wait())):
             self._crew.submit(job)
             return
         if self._work + job.seconds > rules.work:
@@ -96,8 +100,7 @@ class Gateway:
         bundles = self._queue.bundles
         if not bundles or self._queue.is_paused or self._has_bundle_reader():
             return
-        self._diary.note("gateway", "no worker reads bundles: the {} jobs of {} get their own messages",
-                         sum(len(bundle.jobs) for bundle in bundles), len(bundles))
-        while bundles:
+        while bundles and not self._may_bundles_wait():
+            self._diary.note("gateway", "no worker reads bundles: {} jobs get their own messages", len(bundles[0].jobs))
             for job in bundles.popleft().jobs:
                 self._crew.submit(job)

@@ -175,6 +175,8 @@ def _bundles():
              if ".work_us =" in path.read_text(encoding="utf-8")}
     return Bundles(tuple(sorted(kinds)), work=_defined("api/queue/bundler.c", "WORK_US_MAX") / 1e6,
                    jobs=_defined("common/job/bundle.h", "BUNDLE_JOBS_MAX"),
+                   singles=_defined("api/queue/bundler.c", "SINGLES_MIN"),
+                   tiny=_defined("api/queue/bundler.c", "TINY_US") / 1e6,
                    read_for=_number("common/store/lua/fleet/beat.lua", "'readers:' .*'PX',") / 1000,
                    look=_defined("api/repair/requeue.c", "POLL_MS") / 1000)
 

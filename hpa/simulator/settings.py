@@ -156,6 +156,8 @@ class Bundles:
     jobs: int = 1           # likewise
     read_for: float = 0     # after a worker's last beat gateways take its bundles for read
     look: float = 1         # between their looks for bundles that nobody reads
+    singles: int = 1        # messages that the queue of a kind without workers needs before bundles may wait
+    tiny: float = 0         # work of a job in such a bundle, at most
     confirm: float = 0.002  # from a publish to the broker's confirm: jobs that come meanwhile leave together
 
 

@@ -56,7 +56,7 @@ def run(report, options):
 
     for _ in range(options.rounds):
         for side in SIDES:
-            attempt(side, _measure_round, options.run_seconds)
+            attempt(side, measure_round, options.run_seconds)
     for side in PRODUCT_SIDES:
         attempt(side, _measure_product)
     for side in LOSSES_SIDES:
@@ -72,7 +72,7 @@ def _start(rig):
     return rig.start_worker(floor.SLOTS)
 
 
-def _measure_round(report, side, make, seconds):
+def measure_round(report, side, make, seconds, sizes=SIZES):
     with make() as rig:
         worker = _start(rig)
         drive.run("load_submit", rig.port, 1000, drive.CONNECTIONS)  # to warm up
@@ -83,7 +83,7 @@ def _measure_round(report, side, make, seconds):
         for role, process in (("gateway", rig.gateway), ("worker", worker)):
             report.measured(f"{role}_memory_{side}", **tree_memory_mb(process.pid))
         rig.stop_worker(worker)
-        for size, what in SIZES:
+        for size, what in sizes:
             report.measured(f"submit_{size}_{side}", **drive.flat(
                 drive.wrk(rig.port, what, seconds, measure.CpuMeter(rig.cpu_roles()))))
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """How many jobs a gateway accepts, against publishing the same messages without a gateway.
 
-Nothing is computed: small jobs travel together only while a worker is there, so there is
+Nothing is computed: all small jobs are bundled only while a worker is there, so there is
 one, whose slot has a job that stands still.
 Floor and product take turns on the same servers: a C client with
 64 confirms outstanding, then wrk with 64 keep-alive connections. Load

@@ -8,7 +8,7 @@ from paper import KIND, Run, settings
 
 from simulator.settings import Bundles
 
-BUNDLES = Bundles((KIND,), work=0.005, jobs=256, read_for=5.0, look=1.0, confirm=0.002)
+BUNDLES = Bundles((KIND,), work=0.005, jobs=256, read_for=5.0, look=1.0, singles=100, tiny=0.0001, confirm=0.002)
 TINY = 2 ** -18  # seconds; 4 us
 WARM = 30.0      # the first pod runs by then
 
@@ -68,11 +68,11 @@ def test_a_stream_of_small_jobs_keeps_its_worker_except_with_an_older_scaler():
 
 
 @pytest.mark.parametrize("counts_bundles", [True, False])
-def test_without_workers_jobs_are_not_bundled_and_any_scaler_starts_one(counts_bundles):
-    run = fleet([(0, TINY)] * 100, counts_bundles=counts_bundles)
+def test_without_workers_the_first_jobs_are_not_bundled_and_any_scaler_starts_one(counts_bundles):
+    run = fleet([(0, TINY)] * 150 + [(0.5, 0.001)], counts_bundles=counts_bundles)
     run.to(1)
-    assert len(run.queue.ready) == 100
-    run.until(lambda: run.cluster.tally.completed == 100)
+    assert len(run.queue.ready) == 101 and [len(bundle.jobs) for bundle in run.queue.bundles] == [1, 49]
+    run.until(lambda: run.cluster.tally.completed == 151)
 
 
 def test_bundles_left_by_the_last_worker_are_unbundled_so_an_older_scaler_sees_them():

@@ -20,6 +20,7 @@ from contract import put
 
 COUNTS = 2          # per audit; the real audit counts four times
 BUNDLE_JOBS_MAX = 3
+SINGLES_MIN = 1     # api/queue/bundler.c
 
 
 class Counts(NamedTuple):
@@ -118,6 +119,13 @@ def prompt_steps(state, scenario, rules):
         yield f'worker: ends short job {running[0]}', move(state, running, 'ended')
     if state.foreign and singles and not state.at_foreign:
         yield f'foreign consumer: gets {singles[0]}', take(state, singles[0], at_foreign=singles[0])
+    if running or len(singles) < SINGLES_MIN:
+        yield from split_steps(state, scenario, rules)
+
+
+def split_steps(state, scenario, rules):
+    """Bundles may wait behind a long queue while no job runs. An older gateway splits them even then."""
+    _, bundles = queues(state, rules)
     is_unread = state.worker == 'away' or scenario.is_old
     if bundles and is_unread and not state.at_gateway and 'unread_taken_apart' in rules:
         yield f'gateway: takes {bundles[0]}', take(state, bundles[0], at_gateway=bundles[0])
@@ -143,7 +151,7 @@ def holder_steps(state, scenario):
 
 
 def send_steps(state, scenario):
-    """The gateway may send a bundle that no worker consumes, because its knowledge of the workers is seconds old."""
+    """The gateway may send a bundle that no worker consumes: behind a long queue, or from outdated knowledge."""
     for message in [message for message in scenario.messages if state.records[message[0]] == 'unsent'][:1]:
         yield f'gateway: sends {message}', move(state._replace(ready=state.ready | {message}), message, 'pending')
 
@@ -258,6 +266,8 @@ def steps(state, scenario, rules):
     for label, after in (*send_steps(state, scenario), *prompt_steps(state, scenario, rules),
                          *holder_steps(state, scenario)):
         yield label, False, after
+    for label, after in split_steps(state, scenario, rules):  # counted as a fault, so that no progress relies on it
+        yield f'older {label}', True, after
     for fault, label, after in faults(state):
         if can(state, scenario, fault):
             yield label, True, pay(after, fault)

@@ -147,7 +147,7 @@ void consumers_slot(struct slot *s)
     c->idle_ms = mono_ms();
     queue = lanes_next(s, kind, CONSUME_TURN_MS, true);
     if (lanes_is_resting(w, kind, queue))
-        return; /* again at the next tick */
+        return;            /* again at the next tick */
     if (queue != c->queue) /* else its turn goes on: repeated suspends of the prefetch would make it endless */
         c->since_ms = 0;
     c->kind = kind;
@@ -306,4 +306,6 @@ void consumers_set_paused(struct worker *w, const char *names)
             is_named = strcspn(at, " ") == len && memcmp(at, w->kind_names[i], len) == 0;
         consumers_pause(w, i, is_named);
     }
+    w->knows_pauses = true;
+    prefetch_tick(w);
 }

@@ -73,7 +73,7 @@ void prefetch_consume(struct worker *w, struct channel *c)
         return;
     if (c->role == CHANNEL_SINGLE && c->is_enabled)
         channel_consume(w, c, c->kind);
-    else if (c->role == CHANNEL_BUNDLE && c->rank < count_bundle_slots(w) + SPARE_BUNDLES)
+    else if (c->role == CHANNEL_BUNDLE && w->knows_pauses && c->rank < count_bundle_slots(w) + SPARE_BUNDLES)
         channel_consume(w, c, w->bundle_queues[c->kind]);
 }
 

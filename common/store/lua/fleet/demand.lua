@@ -13,7 +13,7 @@
 --   work:ended:KIND     "TIME COUNTS": the counters of ended attempts, and when a call found them changed; expires alike
 local NEWEST, SAMPLE, RUNNING_SAMPLE = 128, 64, 512
 local WINDOW_SHARE, BINS = 0.4, 9 -- arrivals are counted over this share of the horizon, in so many intervals
-local SMALL_S, SMALL_USUAL_S = 0.005, 0.0001 -- of a job in a bundle: the most (WORK_US_MAX in bundler.c), and a guess
+local SMALL_S, SMALL_USUAL_S = 0.005, 0.0001 -- of a job in a bundle: WORK_US_MAX and TINY_US in bundler.c
 local OVERHEAD_S = 0.1 -- a running job that is younger says nothing about its estimate
 local STANDBY_S = 15 -- the period of the HPA: a job between two of its polls counts at the second one
 local horizon, now = tonumber(ARGV[2]), clock()

@@ -20,6 +20,7 @@ from harness import LONG, eventually, refused
 
 QUEUE = "millrace.hash.bundles"
 READERS = "readers:hash"  # exists while a worker consumes QUEUE
+SINGLES_MIN = 1000  # of api/queue/bundler.c
 
 
 def digest(data, iterations=1):
@@ -128,6 +129,92 @@ def test_without_a_bundle_consumer_each_job_has_its_own_message(fleet, servers):
         assert channel.queue_declare("millrace.hash", passive=True).method.message_count == 20
         assert channel.queue_declare(QUEUE, passive=True).method.message_count == 0
     fleet.start_worker()
+    check_results(fleet, jobs)
+
+
+def depth(fleet, queue):
+    with fleet.servers.amqp() as connection:
+        return connection.channel().queue_declare(queue, passive=True).method.message_count
+
+
+def submit_batch(fleet, count, iterations=2):
+    """Returns {id: input}."""
+    inputs = [str(uuid.uuid4()) for _ in range(count)]
+    lines = [json.dumps({"kind": "hash", "params": {"iterations": iterations}, "input": text}) for text in inputs]
+    answers = fleet.call("POST", "/jobs", data="\n".join(lines) + "\n").text.splitlines()
+    return {json.loads(answer)["id"]: text.encode() for answer, text in zip(answers, inputs, strict=True)}
+
+
+def backlog_without_a_worker(fleet, count=20):
+    """Fills the kind's queue. Returns `count` further jobs, which wait in bundles, and the number of all jobs."""
+    jobs = submit_batch(fleet, SINGLES_MIN)
+
+    def bundled():
+        more = submit_batch(fleet, count)
+        jobs.update(more)
+        return depth(fleet, "millrace.hash") <= len(jobs) - count and depth(fleet, QUEUE) and more
+    return eventually(bundled, what="bundles"), len(jobs)
+
+
+def await_completed(fleet, count):
+    eventually(lambda: fleet.stats()["jobs"]["completed"] == count, deadline=120, what="all jobs are completed")
+    fleet.assert_adds_up()
+
+
+def test_without_a_worker_tiny_jobs_wait_in_bundles_behind_a_long_queue(fleet):
+    jobs, count = backlog_without_a_worker(fleet)
+    demand = fleet.call("GET", "/scaling").json()["kinds"]["hash"]
+    assert demand["waiting"] == count and demand["slots"] >= 1
+    eventually(lambda: fleet.stats()["queues"]["hash"]["ready"] == count, what="all jobs are ready")
+    assert fleet.call("GET", "/audit").json()["ok"]
+    [longer] = submit_batch(fleet, 1, iterations=10_000)
+    assert "params" in fleet.job(longer), "only a job with its own message has them"
+    cancelled, _ = jobs.popitem()
+    assert fleet.call("DELETE", f"/jobs/{cancelled}").status_code == 202
+    fleet.start_worker()
+    await_completed(fleet, count)
+    check_results(fleet, jobs)
+    assert fleet.job(cancelled)["state"] == "cancelled"
+
+
+def test_only_enough_bundles_are_split_to_keep_the_queue_long(fleet, servers):
+    backlog_without_a_worker(fleet, 3 * SINGLES_MIN)
+    with servers.amqp() as connection:
+        connection.channel().queue_purge("millrace.hash")
+        eventually(lambda: depth(fleet, "millrace.hash") >= SINGLES_MIN and
+                   connection.channel().queue_declare(QUEUE, passive=True).method.consumer_count == 0,
+                   deadline=60, what="the gateway has refilled the queue, and stopped")
+    assert depth(fleet, QUEUE) > 0
+
+
+def test_waiting_bundles_are_split_for_a_worker_that_reads_none(fleet):
+    """Its job keeps the queue long, as a steady backlog would."""
+    first = fleet.submit("hash", b"long", iterations=1_000_000_000)
+    _, count = backlog_without_a_worker(fleet)
+    worker = fleet.start_worker("--once", MILLRACE_KINDS="hash")
+    eventually(lambda: fleet.job(first)["state"] == "in-progress", what="the claim")
+    eventually(lambda: depth(fleet, "millrace.hash") == count, deadline=60, what="a message for each job")
+    worker.kill9()
+
+
+def test_waiting_bundles_outlast_the_gateway_and_the_data_of_redis(fleet, servers):
+    jobs, count = backlog_without_a_worker(fleet)
+    fleet.gateways.pop().kill9()
+    servers.store().flushall()
+    fleet.start_gateway()
+    eventually(lambda: fleet.call("GET", "/scaling").json()["kinds"]["hash"]["slots"], what="a worker is asked for")
+    fleet.start_worker()
+    await_completed(fleet, count)
+    check_results(fleet, jobs)
+
+
+def test_a_new_worker_runs_no_bundle_of_a_paused_kind(fleet):
+    jobs = queue_bundles(fleet, 20)
+    assert fleet.call("POST", "/kinds/hash/pause").ok
+    worker = fleet.start_worker()
+    fleet.wait_end(fleet.submit("spin", b"", seconds=0.3))
+    assert {fleet.job(job)["state"] for job in jobs} == {"pending"} and not worker.events("job-completed", kind="hash")
+    assert fleet.call("POST", "/kinds/hash/resume").ok
     check_results(fleet, jobs)
 
 
