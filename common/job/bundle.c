@@ -6,7 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PARAMS_BYTES_MAX 65536 /* the limit of the AMQP header */
+#define PARAMS_BYTES_MAX 65536  /* the limit of the AMQP header */
+#define LINE_START "{\"id\":\"" /* as msg_pack writes it */
 #define DAY_MS INT64_C(86400000)
 #define JOB_TYPE "application/octet-stream" /* gateways send all inputs with this type */
 
@@ -90,11 +91,31 @@ static void inherit(struct msg *job, const struct msg *bundle, const char *kind)
     job->options[JOB_OPTION_sender] = sender ? xstrdup(sender) : NULL;
 }
 
+/* Most jobs have the first line of the job before them, but for the id, and parsing JSON is slow. Returns such a job as
+ * a copy of `before`, or NULL. Both packed forms have `length` bytes. */
+static struct msg *copy_similar(const struct msg *before, const char *packed_before, const char *packed, size_t length)
+{
+    const size_t id_at = strlen(LINE_START), id_end = id_at + JOB_ID_BYTES - 1, body_at = length - before->body_len;
+    char         id[JOB_ID_BYTES] = "";
+    struct msg  *job;
+
+    memcpy(id, packed + id_at, id_end - id_at); /* no line with a valid id is shorter */
+    if (memcmp(packed_before, LINE_START, id_at) != 0 || memcmp(packed, LINE_START, id_at) != 0 ||
+        packed[id_end] != '"' || memcmp(packed + id_end, packed_before + id_end, body_at - id_end) != 0 ||
+        !job_id_is_valid(id))
+        return NULL;
+    job = msg_dup(before);
+    memcpy(job->id, id, sizeof id);
+    if (job->body_len)
+        memcpy(job->body, packed + body_at, job->body_len);
+    return job;
+}
+
 enum err bundle_read(const struct msg *bundle, const char *kind, struct msg ***out, size_t *count, struct fault *why)
 {
-    const char  *at = bundle->body, *end = at + bundle->body_len;
+    const char  *at = bundle->body, *end = at + bundle->body_len, *before = NULL;
     struct msg **jobs = xcalloc(BUNDLE_JOBS_MAX, sizeof(struct msg *));
-    size_t       n = 0, length;
+    size_t       n = 0, length, length_before = 0;
     enum err     e = bundle->body_len ? ERR_OK : fault_set(why, ERR_UNDECODABLE, "the bundle is empty");
 
     while (at < end && !e) {
@@ -102,7 +123,8 @@ enum err bundle_read(const struct msg *bundle, const char *kind, struct msg ***o
             e = fault_set(why, ERR_UNDECODABLE, "job %zu of the bundle cannot be read", n);
             break;
         }
-        e = msg_unpack(at, length, &jobs[n], why);
+        jobs[n] = before && length == length_before ? copy_similar(jobs[n - 1], before, at, length) : NULL;
+        e = jobs[n] ? ERR_OK : msg_unpack(at, length, &jobs[n], why);
         if (e)
             break;
         inherit(jobs[n++], bundle, kind);
@@ -110,6 +132,8 @@ enum err bundle_read(const struct msg *bundle, const char *kind, struct msg ***o
         if (*jobs[n - 1]->refs || strlen(jobs[n - 1]->params) > PARAMS_BYTES_MAX)
             e = fault_set(why, ERR_UNDECODABLE, "job %zu of the bundle has an input elsewhere, or too many params",
                           n - 1);
+        before = at;
+        length_before = length;
         at += length;
     }
     if (e) {

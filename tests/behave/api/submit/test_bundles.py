@@ -353,11 +353,12 @@ def test_cancelling_a_bundled_job_does_not_affect_the_others(fleet):
 def test_a_worker_dead_letters_a_malformed_bundle(fleet, servers):
     worker = start_worker(fleet, MILLRACE_SLOTS=1)
     with servers.amqp() as connection:
-        for body in b"", b"12\n{}", b"x":
+        line = b'55\n{"id":"%s","body":0}\n'
+        for body in b"", b"12\n{}", b"x", line % str(uuid.uuid4()).encode() + line % (b"?" * 36):
             properties = pika.BasicProperties(message_id=str(uuid.uuid4()), delivery_mode=2)
             connection.channel().basic_publish("", QUEUE, body, properties)
-    eventually(lambda: len(worker.events("message-dead")) == 3, what="three dead messages")
-    assert fleet.call("GET", "/dead").json()["count"] == 3
+    eventually(lambda: len(worker.events("message-dead")) == 4, what="four dead messages")
+    assert fleet.call("GET", "/dead").json()["count"] == 4
 
 
 def counted_as_dead(fleet):
