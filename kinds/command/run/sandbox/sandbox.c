@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* sandbox.c - the sandbox's root is a small tmpfs into which parts of the host are bind-mounted. The whole tree is made
- * read-only before the writable folders are mounted. */
+ * read-only before the writable folders are mounted.
+ *
+ * While the root is built it is the working directory: "/usr" is the host's folder, and "usr" the sandbox's. */
 #include "kinds/command/run/sandbox/sandbox.h"
 
 #include <errno.h>
@@ -132,117 +134,123 @@ static enum err refuse(struct fault *why, const char *what, const char *path)
     return fault_set(why, ERR_IO, "setting up the sandbox: %s %.300s: %s", what, path, strerror(errno));
 }
 
-static void make_parents(char *path)
+/* Returns where the new root has this absolute path. */
+static const char *inside(const char *path) { return path + 1; }
+
+static bool make_parents(const char *path)
 {
-    for (char *slash = strchr(path + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
+    char parent[PATH_BYTES];
+
+    snprintf(parent, sizeof parent, "%s", path);
+    for (char *slash = strchr(parent, '/'); slash; slash = strchr(slash + 1, '/')) {
         *slash = '\0';
-        (void)mkdir(path, 0755);
+        if (mkdir(parent, 0755) && errno != EEXIST)
+            return false;
         *slash = '/';
     }
+    return true;
 }
 
-static int make_entry(const char *path, bool is_folder)
+static bool make_entry(const char *path, bool is_folder)
 {
-    int fd = is_folder ? -1 : open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
-
-    return is_folder ? mkdir(path, 0755) : fd < 0 ? -1 : close(fd);
+    return (is_folder ? mkdir(path, 0755) : mknod(path, S_IFREG | 0644, 0)) == 0;
 }
 
-static void make_mount_point(char *path, bool is_folder)
+/* This and make_link set errno on failure; EEXIST: the path is visible. */
+static bool make_mount_point(const char *path, bool is_folder)
 {
-    if (make_entry(path, is_folder) && errno == ENOENT) {
-        make_parents(path);
-        (void)make_entry(path, is_folder);
-    }
+    return make_entry(path, is_folder) || (errno == ENOENT && make_parents(path) && make_entry(path, is_folder));
 }
 
-static enum err bind_at(const char *root, const char *from, const char *to, struct fault *why)
+static bool make_link(const char *target, const char *path)
 {
-    char        path[PATH_BYTES];
+    return symlink(target, path) == 0 || (errno == ENOENT && make_parents(path) && symlink(target, path) == 0);
+}
+
+static enum err bind_over(const char *from, const char *to, struct fault *why)
+{
+    return mount(from, inside(to), NULL, MS_BIND | MS_REC, NULL) ? refuse(why, "mounting", to) : ERR_OK;
+}
+
+static enum err bind_at(const char *from, const char *to, struct fault *why)
+{
     struct stat s;
 
-    snprintf(path, sizeof path, "%s%s", root, to);
     if (stat(from, &s))
         return refuse(why, "checking", from);
-    make_mount_point(path, S_ISDIR(s.st_mode));
-    return mount(from, path, NULL, MS_BIND | MS_REC, NULL) ? refuse(why, "mounting", to) : ERR_OK;
+    (void)make_mount_point(inside(to), S_ISDIR(s.st_mode));
+    return bind_over(from, to, why);
 }
 
-/* Makes a host path visible in the new root; a symlink stays a symlink. Skips paths that are missing or visible. */
-static enum err expose(const char *root, const char *from, struct fault *why)
+/* Makes a host path visible in the new root. A symlink stays a symlink, except in /etc, where its target may be
+ * invisible. Skips paths that are missing or visible. */
+static enum err expose(const char *from, struct fault *why)
 {
-    char        path[PATH_BYTES], target[PATH_BYTES];
+    char        target[PATH_BYTES];
     struct stat s;
     ssize_t     len;
 
-    snprintf(path, sizeof path, "%s%s", root, from);
-    if (lstat(from, &s) || lstat(path, &(struct stat){0}) == 0)
+    if (starts_with(from, "/etc/") ? stat(from, &s) : lstat(from, &s))
         return ERR_OK;
     len = S_ISLNK(s.st_mode) ? readlink(from, target, sizeof target - 1) : -1;
-    if (len < 0)
-        return bind_at(root, from, from, why);
-    target[len] = '\0';
-    if (strncmp(from, "/etc/", 5) == 0) /* the link's target may be invisible, so bind the target itself */
-        return stat(from, &s) ? ERR_OK : bind_at(root, from, from, why);
-    make_parents(path);
-    return symlink(target, path) ? refuse(why, "linking", from) : ERR_OK;
+    if (len >= 0) {
+        target[len] = '\0';
+        return make_link(target, inside(from)) || errno == EEXIST ? ERR_OK : refuse(why, "linking", from);
+    }
+    if (!make_mount_point(inside(from), S_ISDIR(s.st_mode)) && errno == EEXIST)
+        return ERR_OK;
+    return bind_over(from, from, why);
 }
 
 /* Mounts what a host path leads to, at its real path. Skips paths that are missing or visible. */
-static enum err expose_target(const char *root, const char *from, bool is_in_tmp, struct fault *why)
+static enum err expose_target(const char *from, bool is_in_tmp, struct fault *why)
 {
-    char real[PATH_MAX], path[2 * PATH_BYTES];
+    char real[PATH_MAX];
 
     if (!realpath(from, real) || !real[1] || starts_with(real, "/tmp/") != is_in_tmp)
         return ERR_OK;
-    snprintf(path, sizeof path, "%s%s", root, real);
-    if (paths_are_same_file(path, real)) /* not if it was only created as the parent of a mount point */
+    if (paths_are_same_file(inside(real), real)) /* not if it was only created as the parent of a mount point */
         return ERR_OK;
-    if (bind_at(root, real, real, why))
+    if (bind_at(real, real, why))
         return why->err;
-    return is_in_tmp && mounts_protect_tree(path) ? refuse(why, "write-protecting", real) : ERR_OK;
+    return is_in_tmp && mounts_protect_tree(inside(real)) ? refuse(why, "write-protecting", real) : ERR_OK;
 }
 
 /* Recreates the symlinks on the way to a host path, unless they are visible. */
-static void expose_links(const char *root, const char *from, bool is_in_tmp)
+static void expose_links(const char *from, bool is_in_tmp)
 {
     struct link_walk walk;
-    char             path[2 * PATH_BYTES];
 
-    for (link_walk_start(&walk, from); link_walk_next(&walk);) {
-        snprintf(path, sizeof path, "%s%s", root, walk.link);
-        if (starts_with(walk.link, "/tmp/") == is_in_tmp && symlink(walk.target, path) && errno == ENOENT) {
-            make_parents(path);
-            (void)!symlink(walk.target, path);
-        }
-    }
+    for (link_walk_start(&walk, from); link_walk_next(&walk);)
+        if (starts_with(walk.link, "/tmp/") == is_in_tmp)
+            (void)make_link(walk.target, inside(walk.link));
 }
 
 /* Exposes the interpreter and box->folders. Paths below /tmp need a second call, once /tmp is mounted. */
-static enum err expose_extras(const struct sandbox *box, const char *root, bool is_in_tmp, struct fault *why)
+static enum err expose_extras(const struct sandbox *box, const struct prefixes *prefixes, bool is_in_tmp,
+                              struct fault *why)
 {
-    struct prefixes prefixes = prefixes_of(box->interpreter);
-    enum err        e = expose_target(root, prefixes.called, is_in_tmp, why);
+    enum err e = expose_target(prefixes->called, is_in_tmp, why);
 
-    if (!e && strcmp(prefixes.base, prefixes.called) != 0) {
-        e = expose_target(root, prefixes.base, is_in_tmp, why);
-        expose_links(root, prefixes.base, is_in_tmp);
+    if (!e && strcmp(prefixes->base, prefixes->called) != 0) {
+        e = expose_target(prefixes->base, is_in_tmp, why);
+        expose_links(prefixes->base, is_in_tmp);
     }
     for (char *const *folder = box->folders; folder && *folder && !e; folder++) {
-        e = expose_target(root, *folder, is_in_tmp, why);
-        expose_links(root, *folder, is_in_tmp);
+        e = expose_target(*folder, is_in_tmp, why);
+        expose_links(*folder, is_in_tmp);
     }
-    expose_links(root, box->interpreter, is_in_tmp);
+    expose_links(box->interpreter, is_in_tmp);
     return e;
 }
 
 /* Call it once the private folder is mounted. */
-static enum err expose_data(const struct data_view *data, const char *root, struct fault *why)
+static enum err expose_data(const struct data_view *data, struct fault *why)
 {
     char path[2 * PATH_BYTES];
 
     for (size_t i = 0; data && i < data->place_count; i++) {
-        snprintf(path, sizeof path, "%s" SANDBOX_HOME "/" SANDBOX_WORK "/%s", root, data->places[i].path);
+        snprintf(path, sizeof path, "." SANDBOX_HOME "/" SANDBOX_WORK "/%s", data->places[i].path);
         if (!mount(data->places[i].source, path, NULL, MS_BIND, NULL) && !mounts_protect(path))
             continue;
         if (errno != ENOSPC)
@@ -255,65 +263,57 @@ static enum err expose_data(const struct data_view *data, const char *root, stru
     return ERR_OK;
 }
 
-static enum err expose_devices(const char *root, struct fault *why)
+static enum err expose_devices(struct fault *why)
 {
     static const char *const links[][2] = {
         {"/proc/self/fd", "/dev/fd"}, {"fd/0", "/dev/stdin"}, {"fd/1", "/dev/stdout"}, {"fd/2", "/dev/stderr"}};
-    char     path[PATH_BYTES];
     enum err e = ERR_OK;
 
     for (size_t i = 0; sandbox_devices[i] && !e; i++)
-        e = bind_at(root, sandbox_devices[i], sandbox_devices[i], why);
-    for (size_t i = 0; i < sizeof links / sizeof *links && !e; i++) {
-        snprintf(path, sizeof path, "%s%s", root, links[i][1]);
-        if (symlink(links[i][0], path))
+        e = bind_at(sandbox_devices[i], sandbox_devices[i], why);
+    for (size_t i = 0; i < sizeof links / sizeof *links && !e; i++)
+        if (symlink(links[i][0], inside(links[i][1])))
             e = refuse(why, "linking", links[i][1]);
-    }
     return e;
 }
 
-static enum err expose_all(const struct sandbox *box, const char *root, struct fault *why)
+static enum err expose_all(const struct sandbox *box, const struct prefixes *prefixes, struct fault *why)
 {
     enum err e = ERR_OK;
 
     for (const char *const *path = sandbox_system(); *path && !e; path++)
-        e = expose(root, *path, why);
+        e = expose(*path, why);
     if (!e)
-        e = expose_extras(box, root, false, why);
+        e = expose_extras(box, prefixes, false, why);
     if (!e && box->packages)
-        e = bind_at(root, box->packages, SANDBOX_PACKAGES, why);
-    return e ? e : expose_devices(root, why);
+        e = bind_at(box->packages, SANDBOX_PACKAGES, why);
+    return e ? e : expose_devices(why);
 }
 
 /* ---- writable mounts ---- */
 
-static enum err make_writable(const struct sandbox *box, const char *root, int home, int scratch, struct fault *why)
+static enum err make_writable(const struct sandbox *box, struct fault *why)
 {
-    static const char *const mount_points[] = {"/job", "/tmp", "/dev/shm"};
-    const int                folders[] = {home, scratch, -1};
-    char                     path[PATH_BYTES], from[64], options[64];
+    char options[64];
 
     snprintf(options, sizeof options, "mode=1777,size=%llu", (unsigned long long)box->memory_max);
-    for (size_t i = 0; i < sizeof mount_points / sizeof *mount_points; i++) {
-        snprintf(path, sizeof path, "%s%s", root, mount_points[i]);
-        snprintf(from, sizeof from, "/proc/self/fd/%d", folders[i]);
-        if (folders[i] < 0 ? mount("shm", path, "tmpfs", MS_NOSUID | MS_NODEV, options)
-                           : mount(from, path, NULL, MS_BIND, NULL))
-            return refuse(why, "mounting", mount_points[i]);
-    }
+    /* Without MS_REC, this shows the private folder's own "tmp", and not the root that covers it. */
+    if (mount("..", inside(SANDBOX_HOME), NULL, MS_BIND, NULL))
+        return refuse(why, "mounting", SANDBOX_HOME);
+    if (mount(inside(SANDBOX_HOME "/" FOLDER_TMP), "tmp", NULL, MS_BIND, NULL))
+        return refuse(why, "mounting", "/tmp");
+    if (mount("shm", "dev/shm", "tmpfs", MS_NOSUID | MS_NODEV, options))
+        return refuse(why, "mounting", "/dev/shm");
     return ERR_OK;
 }
 
-static enum err make_read_only(const char *root, struct fault *why)
+static enum err make_read_only(struct fault *why)
 {
-    static const char *const mount_points[] = {"/job", "/tmp", "/dev/shm", "/proc"};
-    char                     path[PATH_BYTES];
+    static const char *const mount_points[] = {SANDBOX_HOME, "/tmp", "/dev/shm", "/proc"};
 
-    for (size_t i = 0; i < sizeof mount_points / sizeof *mount_points; i++) {
-        snprintf(path, sizeof path, "%s%s", root, mount_points[i]);
-        make_mount_point(path, true);
-    }
-    return mounts_protect_tree(root) ? refuse(why, "write-protecting", "its root") : ERR_OK;
+    for (size_t i = 0; i < sizeof mount_points / sizeof *mount_points; i++)
+        (void)make_mount_point(inside(mount_points[i]), true);
+    return mounts_protect_tree(".") ? refuse(why, "write-protecting", "its root") : ERR_OK;
 }
 
 /* ---- setup and processes ---- */
@@ -342,37 +342,32 @@ static enum err map_user(uid_t uid, gid_t gid, struct fault *why)
     return refuse(why, "mapping", "the user");
 }
 
-/* Mounts the new root over the private folder's "tmp", which is opened first and then mounted as /tmp. */
+/* Mounts the new root over the private folder's "tmp", and enters it. */
 static enum err build_root(const struct sandbox *box, struct fault *why)
 {
-    char     root[PATH_BYTES], proc[PATH_BYTES + 8];
-    int      home = open(box->folder->path, O_PATH | O_CLOEXEC);
-    int      scratch = openat(home, FOLDER_TMP, O_PATH | O_CLOEXEC);
-    enum err e = ERR_OK;
+    struct prefixes prefixes = prefixes_of(box->interpreter);
+    char            root[FOLDER_PATH_BYTES + sizeof "/" FOLDER_TMP];
+    enum err        e;
 
     snprintf(root, sizeof root, "%s/" FOLDER_TMP, box->folder->path);
-    snprintf(proc, sizeof proc, "%s/proc", root);
-    if (scratch < 0 || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) ||
-        mount("room", root, "tmpfs", MS_NOSUID | MS_NODEV, "mode=0755"))
+    if (mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) ||
+        mount("room", root, "tmpfs", MS_NOSUID | MS_NODEV, "mode=0755") || chdir(root))
         return refuse(why, "making", root);
-    e = expose_all(box, root, why);
+    e = expose_all(box, &prefixes, why);
     if (!e)
-        e = make_read_only(root, why);
+        e = make_read_only(why);
     if (!e)
-        e = make_writable(box, root, home, scratch, why);
+        e = make_writable(box, why);
     if (!e)
-        e = expose_extras(box, root, true, why);
+        e = expose_extras(box, &prefixes, true, why);
     if (!e)
-        e = expose_data(box->data, root, why);
+        e = expose_data(box->data, why);
     /* /proc is read-only because root can write to /proc/sys without capabilities. If parts of the host's /proc are
      * masked, as in a container, the kernel refuses the mount and the sandbox has no /proc. */
     if (!e)
-        (void)mount("proc", proc, "proc", MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL);
-    if (!e && (chdir(root) || syscall(SYS_pivot_root, ".", ".") || umount2(".", MNT_DETACH) ||
-               chdir(SANDBOX_HOME "/" SANDBOX_WORK)))
+        (void)mount("proc", "proc", "proc", MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL);
+    if (!e && (syscall(SYS_pivot_root, ".", ".") || umount2(".", MNT_DETACH) || chdir(SANDBOX_HOME "/" SANDBOX_WORK)))
         e = refuse(why, "entering", root);
-    close(home);
-    close(scratch);
     return e;
 }
 
