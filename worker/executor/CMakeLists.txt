@@ -9,6 +9,8 @@ add_executable(millrace-exec-image image.c)
 target_link_libraries(millrace-exec-image PRIVATE executor kind_image)
 add_executable(millrace-exec-command command.c)
 target_link_libraries(millrace-exec-command PRIVATE executor kind_command)
+# With lazy binding, the children of every job would look up the same symbols again.
+target_link_options(millrace-exec-command PRIVATE LINKER:-z,now)
 install(TARGETS millrace-exec millrace-exec-image millrace-exec-command RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 # The worker's manual page is theirs, too.
 foreach(program IN ITEMS millrace-exec millrace-exec-image millrace-exec-command)

@@ -84,7 +84,8 @@ static void empty(int top)
 
         is_any = false;
         while (stream && (name = next_name(stream)))
-            is_any |= unlinkat(top, name, 0) == 0 || remove_folder(top, name, &serial);
+            is_any |= unlinkat(top, name, 0) == 0 || unlinkat(top, name, AT_REMOVEDIR) == 0 ||
+                      remove_folder(top, name, &serial);
         if (stream)
             closedir(stream);
     }

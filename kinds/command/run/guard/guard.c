@@ -107,21 +107,30 @@ static struct walls walls_of(const struct guard_order *o, const struct program *
     return walls;
 }
 
-/* failed: a pipe that the exec closes; what is written there says why there was none. */
-static _Noreturn void become_program(const struct guard_order *o, const struct ends *ends, const struct program *p,
-                                     int failed)
-{
-    struct walls walls = walls_of(o, p, getpid());
-    struct fault why;
-    enum err     e = set_process(p->guard, o, &why);
+struct start {
+    const struct guard_order *order;
+    const struct ends        *ends;
+    const struct program     *program;
+    int                       failed; /* a pipe that the exec closes; what is written there says why there was none */
+};
 
-    failed = fcntl(failed, F_DUPFD_CLOEXEC, GUARD_JOBS_FD + 1); /* it may be where the program's own is to be */
+/* ctx: a struct start. */
+static _Noreturn void become_program(const void *ctx)
+{
+    const struct start       *start = ctx;
+    const struct guard_order *o = start->order;
+    const struct program     *p = start->program;
+    struct walls              walls = walls_of(o, p, getpid());
+    struct fault              why;
+    enum err                  e = set_process(p->guard, o, &why);
+    int failed = fcntl(start->failed, F_DUPFD_CLOEXEC, GUARD_JOBS_FD + 1); /* out of the way of the dup2 calls */
+
     if (walls.listener_flags)
         walls.listener_socket = fcntl(walls.listener_socket, F_DUPFD_CLOEXEC, GUARD_JOBS_FD + 1);
     if (!e && walls.has_landlock)
         e = landlock_enter(&p->landlock, &why);
     if (!e)
-        e = set_descriptors(o, ends, p->input, &why);
+        e = set_descriptors(o, start->ends, p->input, &why);
     if (!e)
         e = walls_enter(&walls, &why);
     if (!e && o->sandbox)
@@ -381,14 +390,18 @@ static enum err start_warm(const struct guard_order *o, const struct ends *ends,
 /* The pipe ends without a word when the exec has succeeded. */
 static enum err start_anew(const struct guard_order *o, const struct ends *ends, struct program *p, struct fault *why)
 {
-    int      failed[2];
-    enum err e;
+    struct start start = {.order = o, .ends = ends, .program = p};
+    int          failed[2];
+    enum err     e;
 
     if (pipe2(failed, O_CLOEXEC))
         return refuse(why, "a pipe");
-    p->pid = sandbox_has_namespaces(o->sandbox) ? sandbox_fork(o->sandbox, &p->ended, failed[1]) : fork();
+    start.failed = failed[1];
+    p->pid = sandbox_has_namespaces(o->sandbox)
+                 ? sandbox_start(o->sandbox, become_program, &start, &p->ended, failed[1])
+                 : fork();
     if (p->pid == 0)
-        become_program(o, ends, p, failed[1]);
+        become_program(&start);
     e = p->pid < 0 ? refuse(why, "a process for the program") : await_word(failed, why);
     close_end(&failed[0]);
     close_end(&failed[1]);

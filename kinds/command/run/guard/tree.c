@@ -36,6 +36,8 @@ void tree_kill(void)
 {
     static const struct timespec moment = {.tv_nsec = 1000 * 1000};
 
+    if (waitid(P_ALL, 0, &(siginfo_t){0}, WEXITED | WNOHANG | WNOWAIT | __WALL) && errno == ECHILD)
+        return; /* the usual case needs no walk through /proc */
     for (;;) {
         pid_t pid;
 

@@ -452,7 +452,21 @@ pid_t sandbox_open(const struct sandbox *box, pid_t owner, int alive, int failed
     _exit(EXIT_SUCCESS);
 }
 
-pid_t sandbox_fork(const struct sandbox *box, int *ended, int failed)
+/* Init has nothing to do before the exec, so its memory need not be copied. */
+static pid_t spawn(sandbox_exec_fn *exec, const void *ctx)
+{
+    /* NOLINTBEGIN(clang-analyzer-*fork,bugprone-unsafe-functions,cert-*): init uses nothing that the child changes */
+    pid_t pid = vfork();
+
+    if (pid == 0) {
+        exec(ctx);
+        _exit(EXIT_FAILURE);
+    }
+    /* NOLINTEND(clang-analyzer-*fork,bugprone-unsafe-functions,cert-*) */
+    return pid;
+}
+
+pid_t sandbox_start(const struct sandbox *box, sandbox_exec_fn *exec, const void *ctx, int *ended, int failed)
 {
     uid_t        uid = geteuid();
     gid_t        gid = getegid();
@@ -472,16 +486,13 @@ pid_t sandbox_fork(const struct sandbox *box, int *ended, int failed)
     }
     close(status_fd[0]);
     set_up_init(box, uid, gid, guard, failed);
-    pid = fork();
+    pid = spawn(exec, ctx);
     if (pid < 0) {
         refuse(&why, "forking", "the program");
         (void)!write(failed, &why, sizeof why);
         _exit(EXIT_FAILURE);
     }
-    if (pid > 0)
-        run_init(pid, status_fd[1]);
-    close(status_fd[1]);
-    return 0;
+    run_init(pid, status_fd[1]);
 }
 
 enum err sandbox_drop_capabilities(const struct sandbox *box, struct fault *why)

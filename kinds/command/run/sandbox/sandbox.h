@@ -5,7 +5,7 @@
  * /job, /tmp and /dev/shm are writable, and they end with the run. Other processes, other jobs' files, the files of the
  * worker's user and most of /etc, which may hold passwords, are invisible.
  *
- *   guard --sandbox_fork--> init process (pid 1) --fork--> the program (sandbox_fork returns 0 there)
+ *   guard --sandbox_start--> init process (pid 1) --vfork--> the program
  *
  * When the init process dies, the kernel kills everything in the sandbox. If the host allows no namespaces, landlock.h
  * enforces as much of the same struct sandbox as it can. */
@@ -55,12 +55,15 @@ pid_t sandbox_fork_owner(void);
 
 /* Creates a sandbox for a fork of `owner` (from sandbox_fork_owner) to join, and moves the caller into the owner's user
  * namespace. Returns the init process, or -1 with errno. Init exits when the write end of the pipe `alive` is closed.
- * failed: as for sandbox_fork; init closes it when the sandbox is ready. */
+ * failed: as for sandbox_start; init closes it when the sandbox is ready. */
 pid_t sandbox_open(const struct sandbox *box, pid_t owner, int alive, int failed);
 
-/* Forks into a new sandbox. Returns 0 in the program's process; in the caller, the init process or -1 with errno.
+/* Runs in the program's process, which shares the memory of init until it execs or exits. */
+typedef void sandbox_exec_fn(const void *ctx);
+
+/* Calls exec(ctx) in a new sandbox. Returns the init process, or -1 with errno.
  * *ended (owned) delivers the program's wait status. If the setup fails, a struct fault is written to `failed`. */
-pid_t sandbox_fork(const struct sandbox *box, int *ended, int failed);
+pid_t sandbox_start(const struct sandbox *box, sandbox_exec_fn *exec, const void *ctx, int *ended, int failed);
 
 /* Drops all capabilities: the last step of the setup in the program's process. ERR_IO. */
 enum err sandbox_drop_capabilities(const struct sandbox *box, struct fault *why) MUST_CHECK;
