@@ -92,17 +92,29 @@ static enum err set_process(pid_t guard, const struct guard_order *o, struct fau
     return ERR_OK;
 }
 
-/* The walls of the program that has this pid. Keepers need a rule only where nothing else protects them; in namespaces
- * their pids are those of other processes. */
-static struct walls walls_of(const struct guard_order *o, const struct program *p, pid_t pid)
+static bool is_sandboxed(const struct guard_order *o) { return o->sandbox && o->sandbox->mode != SANDBOX_NONE; }
+
+/* The walls without the pids of one run. Keepers need a rule only where nothing else protects them; in namespaces their
+ * pids are those of other processes. */
+static struct walls common_walls(const struct guard_order *o)
 {
     struct walls walls = o->walls;
 
-    walls.keepers[WALLS_KEEPERS - 2] = o->warm ? o->warm->pid : 0;
-    walls.keepers[WALLS_KEEPERS - 1] = p->guard;
-    if (o->sandbox && o->sandbox->mode != SANDBOX_NONE)
+    if (is_sandboxed(o))
         memset(walls.keepers, 0, sizeof walls.keepers);
-    walls.has_landlock = p->landlock.ruleset >= 0;
+    walls.has_landlock = o->sandbox && o->sandbox->mode == SANDBOX_LANDLOCK;
+    return walls;
+}
+
+/* The walls of the program that has this pid. */
+static struct walls walls_of(const struct guard_order *o, const struct program *p, pid_t pid)
+{
+    struct walls walls = common_walls(o);
+
+    if (!is_sandboxed(o)) {
+        walls.keepers[WALLS_KEEPERS - 2] = o->warm ? o->warm->pid : 0;
+        walls.keepers[WALLS_KEEPERS - 1] = p->guard;
+    }
     walls.only_target = walls.has_landlock && !p->landlock.confines_signals ? pid : 0;
     return walls;
 }
@@ -599,11 +611,14 @@ static void close_ours(struct guard *g)
 
 enum err guard_start(struct guard *g, const struct guard_order *order, struct fault *why)
 {
-    struct ends ends;
-    enum err    e = ERR_OK;
+    struct walls walls = common_walls(order);
+    struct ends  ends;
+    enum err     e = ERR_OK;
 
     if (!make_pipes(g, &ends, order->is_stdout))
         e = refuse(why, "pipes for the program");
+    if (!e && is_sandboxed(order))
+        e = walls_compile(&walls, why);
     if (!e) {
         g->pid = fork();
         if (g->pid == 0)

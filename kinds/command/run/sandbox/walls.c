@@ -9,7 +9,6 @@
 #include <linux/sockios.h>
 #include <sched.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
@@ -17,6 +16,7 @@
 #include <unistd.h>
 
 #include "common/sys/compat_seccomp.h"
+#include "common/sys/io.h"
 #include "kinds/command/run/sandbox/descriptors.h"
 
 #define PROCESSES_MAX 4096 /* of this user, threads too: ends a fork bomb before it ends the host */
@@ -318,41 +318,75 @@ static int add_rules(scmp_filter_ctx filter, const struct walls *w)
     return rc || (w->has_network && !w->has_landlock) ? rc : add_network_rules(filter, w->has_network);
 }
 
-/* Loads the filter, or writes it to fd. */
-static enum err filter(const struct walls *w, int fd, struct fault *why)
-{
-    scmp_filter_ctx filter = seccomp_init(SCMP_ACT_ALLOW);
-    int             rc = filter ? 0 : -ENOMEM;
+/* The filter that was compiled last, by this process or before its fork. */
+static struct {
+    struct walls       walls;
+    size_t             bytes;                  /* 0: none */
+    struct sock_filter code[BPF_MAXINSNS + 1]; /* the kernel refuses one that fills this, and may be cut off */
+} compiled;
 
-    if (!rc)
-        rc = seccomp_attr_set(filter, SCMP_FLTATR_CTL_OPTIMIZE, 2); /* a binary tree: fewer steps per call */
+/* Compares all that add_rules reads. */
+static bool have_same_rules(const struct walls *a, const struct walls *b)
+{
+    return a->has_network == b->has_network && a->has_landlock == b->has_landlock && a->only_target == b->only_target &&
+           a->listener_flags == b->listener_flags && memcmp(a->keepers, b->keepers, sizeof a->keepers) == 0;
+}
+
+/* libseccomp 2.5 exports only to a descriptor, with one write. A file would be subject to RLIMIT_FSIZE. */
+static int store_code(scmp_filter_ctx filter, const struct walls *w)
+{
+    int     pair[2], rc;
+    ssize_t got;
+
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair))
+        return -errno;
+    rc = seccomp_export_bpf(filter, pair[0]);
+    got = rc ? 0 : read(pair[1], compiled.code, sizeof compiled.code);
+    compiled.walls = *w;
+    compiled.bytes = got > 0 ? (size_t)got : 0;
+    close(pair[0]);
+    close(pair[1]);
+    return rc || compiled.bytes ? rc : -EIO;
+}
+
+enum err walls_compile(const struct walls *w, struct fault *why)
+{
+    scmp_filter_ctx filter;
+    int             rc;
+
+    if (compiled.bytes && have_same_rules(w, &compiled.walls))
+        return ERR_OK;
+    filter = seccomp_init(SCMP_ACT_ALLOW);
+    rc = filter ? seccomp_attr_set(filter, SCMP_FLTATR_CTL_OPTIMIZE, 2) : -ENOMEM; /* a tree: fewer steps per call */
     if (!rc)
         rc = add_rules(filter, w);
     if (!rc)
-        rc = fd < 0 ? seccomp_load(filter) : seccomp_export_bpf(filter, fd);
+        rc = store_code(filter, w);
     seccomp_release(filter);
     return rc ? fault_set(why, ERR_IO, "seccomp: %s", strerror(-rc)) : ERR_OK;
 }
 
-enum err walls_export(const struct walls *w, int fd, struct fault *why) { return filter(w, fd, why); }
-
-/* Loaded by hand: libseccomp 2.5 does not know all of the flags. */
-static enum err filter_with_listener(const struct walls *w, struct fault *why)
+enum err walls_export(const struct walls *w, int fd, struct fault *why)
 {
-    struct sock_filter code[BPF_MAXINSNS];
-    int                file = memfd_create("filter", MFD_CLOEXEC), listener = -1;
-    enum err           e = file < 0 ? ERR_OK : filter(w, file, why);
-    ssize_t            len = file < 0 || e ? -1 : pread(file, code, sizeof code, 0);
+    enum err e = walls_compile(w, why);
 
-    if (len > 0)
-        listener = (int)syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, w->listener_flags,
-                                &(struct sock_fprog){(unsigned short)((size_t)len / sizeof *code), code});
-    if (!e && (listener < 0 || !descriptors_send(w->listener_socket, "", 1, &listener, 1)))
+    if (!e && io_write(fd, compiled.code, compiled.bytes) < compiled.bytes)
+        e = fault_set(why, ERR_IO, "seccomp: %s", strerror(errno));
+    return e;
+}
+
+static enum err load_compiled(const struct walls *w, struct fault *why)
+{
+    struct sock_fprog program = {(unsigned short)(compiled.bytes / sizeof *compiled.code), compiled.code};
+    int               listener = (int)syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, w->listener_flags, &program);
+    enum err          e = ERR_OK;
+
+    if (!w->listener_flags)
+        return listener < 0 ? fault_set(why, ERR_IO, "seccomp: %s", strerror(errno)) : ERR_OK;
+    if (listener < 0 || !descriptors_send(w->listener_socket, "", 1, &listener, 1))
         e = fault_set(why, ERR_IO, "seccomp with a listener: %s", strerror(errno));
     if (listener >= 0)
         close(listener);
-    if (file >= 0)
-        close(file);
     return e;
 }
 
@@ -385,7 +419,9 @@ enum err walls_enter(const struct walls *w, struct fault *why)
 
     if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0))
         return fault_set(why, ERR_IO, "PR_SET_NO_NEW_PRIVS: %s", strerror(errno));
-    e = w->listener_flags ? filter_with_listener(w, why) : filter(w, -1, why);
+    e = walls_compile(w, why);
+    if (!e)
+        e = load_compiled(w, why);
     walls_limits(w, limits);
     for (int i = 0; i < WALLS_LIMITS && !e; i++)
         e = limit(&limits[i], why);

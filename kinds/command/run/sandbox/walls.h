@@ -33,6 +33,10 @@ struct walls {
     int      listener_socket;        /* with those: where the listener is sent (syscall_proxy.h); borrowed */
 };
 
+/* Compiles the filter, unless the last one had the same rules. The functions below do that themselves; call it before a
+ * fork to save each child the work. ERR_IO. */
+enum err walls_compile(const struct walls *w, struct fault *why) MUST_CHECK;
+
 /* For the calling process and its children, for good. To be called just before the exec. ERR_IO. */
 enum err walls_enter(const struct walls *w, struct fault *why) MUST_CHECK;
 
