@@ -35,7 +35,8 @@ target_link_libraries(kind_cache PUBLIC ground sha256)
 # Programs of others: linked by the program that runs them.
 files_of(command_run command/run run sent build kept launch failure collecting remarks)
 files_of(command_guard command/run/guard guard tree exec warm leftovers handover)
-files_of(command_sandbox command/run/sandbox sandbox host_paths landlock walls syscall_proxy descriptors process)
+files_of(command_sandbox command/run/sandbox sandbox root root_cache userns host_paths landlock walls
+    syscall_proxy descriptors process)
 files_of(command_output command/run/output tail cause hint progress answer)
 files_of(command_files command/run/files copy filelist data collect state venv platform
     written written_tar lost)

@@ -21,6 +21,7 @@ FEATURES = {
     "landlock": (b"landlock_create_ruleset", errno.ENOSYS, (0, MASKED, 0, 0)),
     "pivot_root": (b"pivot_root", errno.EINVAL),  # the root is the initramfs
     "mount": (b"mount", errno.EACCES),  # AppArmor
+    "unshare": (b"unshare", errno.EPERM),
     "rename_flags": (b"renameat2", errno.EINVAL, (4, GREATER, 0, 0)),  # NFS, Lustre
     "fallocate": (b"fallocate", errno.EOPNOTSUPP),  # NFS before 4.2
     "flock": (b"flock", errno.ENOLCK),

@@ -3,6 +3,7 @@
 #include "worker/executor/serve.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -396,6 +397,16 @@ void serve_receive(const struct server *x, struct frame_job *job, int fds[FRAME_
         serve_die(x->program, "protocol", "expected a job");
 }
 
+/* Returns when a frame has arrived, or nothing is left to expire. */
+static void expire_while_idle(const struct server *x)
+{
+    struct pollfd frame = {.fd = EXECUTOR_FD, .events = POLLIN};
+    int           wait_ms;
+
+    while (x->expire && (wait_ms = x->expire()) >= 0 && poll(&frame, 1, wait_ms) < 1)
+        continue;
+}
+
 _Noreturn void serve_jobs(struct server *x, const char *kernel)
 {
     struct frame_ready ready = {.type = FRAME_READY, .pid = (uint32_t)getpid()};
@@ -407,6 +418,7 @@ _Noreturn void serve_jobs(struct server *x, const char *kernel)
     for (;;) {
         if (x->is_keeping && !x->keeper->wait(EXECUTOR_FD))
             release(x);
+        expire_while_idle(x);
         serve_receive(x, &job, fds);
         if (job.type == FRAME_RELEASE)
             release(x);

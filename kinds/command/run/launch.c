@@ -21,6 +21,7 @@
 #include "common/str.h"
 #include "common/sys/ringbuf.h"
 #include "kinds/command/run/launch_impl.h"
+#include "kinds/command/run/sandbox/root_cache.h"
 #include "kinds/command/spec/fill.h"
 
 #define READ_BYTES (64UL * 1024)
@@ -186,6 +187,11 @@ static enum err start(struct run *r, int jobs)
     sandbox.memory_max = r->memory_max;
     if (l->environment)
         order.warm = r->warm = warm_find(l->environment, argv);
+    /* A warm fork has no right to join a cached root, and nothing would expire it while a process is kept. */
+    if (sandbox_has_namespaces(l->sandbox) && !r->warm && jobs < 0)
+        sandbox.root = root_cache_find(&sandbox);
+    else
+        root_cache_drop();
     e = prepare_folder(r);
     if (!e && order.walls.listener_flags)
         e = syscall_proxy_open(&r->proxy, &r->folder, &r->task->why);
@@ -385,6 +391,7 @@ static enum err supervise(struct run *r)
                                (long long)r->command->timeout_s, r->command->name);
     if (r->leftovers.ancestor && mono_ms() >= r->leftovers_ms)
         check_leftovers(r);
+    (void)root_cache_expire();
     return launch_check_memory(r);
 }
 

@@ -26,6 +26,7 @@
 #include "kinds/command/run/output/progress.h"
 #include "kinds/command/run/sandbox/landlock.h"
 #include "kinds/command/run/sandbox/process.h"
+#include "kinds/command/run/sandbox/root_cache.h"
 
 #define CHUNK_BYTES (256 * 1024)
 #define KILL_AGAIN_MS 5
@@ -102,6 +103,7 @@ static struct walls common_walls(const struct guard_order *o)
 
     if (is_sandboxed(o))
         memset(walls.keepers, 0, sizeof walls.keepers);
+    walls.has_namespaces = sandbox_has_namespaces(o->sandbox);
     walls.has_landlock = o->sandbox && o->sandbox->mode == SANDBOX_LANDLOCK;
     return walls;
 }
@@ -162,7 +164,7 @@ static _Noreturn void become_program(const void *ctx)
 /* Leaves nothing open but what is used here: the executor's socket and the result are not the guard's. */
 static void close_others(const struct guard_order *o, const struct ends *ends)
 {
-    int      kept[9 + INPUT_BLOBS_MAX], count = 0; /* several files may come from one descriptor, one after the other */
+    int kept[11 + INPUT_BLOBS_MAX], count = 0; /* several files may come from one descriptor, one after the other */
     unsigned from = STDERR_FILENO + 1;
 
     kept[count++] = ends->lifeline;
@@ -174,6 +176,10 @@ static void close_others(const struct guard_order *o, const struct ends *ends)
     kept[count++] = o->folder->fd;
     if (o->warm)
         kept[count++] = o->warm->socket;
+    if (o->sandbox && o->sandbox->root) {
+        kept[count++] = o->sandbox->root->user;
+        kept[count++] = o->sandbox->root->mounts;
+    }
     if (o->walls.listener_flags)
         kept[count++] = o->walls.listener_socket;
     for (size_t i = 0; i < o->file_count; i++)

@@ -35,6 +35,8 @@ struct sandbox {
     const char          *interpreter; /* absolute path; its whole installation is visible */
     char *const         *folders;     /* more absolute paths to show read-only; NULL-terminated, or NULL */
     uint64_t             memory_max;  /* size of /dev/shm in bytes, whose files count for no process; > 0 */
+
+    const struct cached_root *root; /* from root_cache_find, only for sandbox_start; NULL: build one */
 };
 
 /* Returns the paths that every program may read, NULL-terminated and borrowed; some may not exist. */
@@ -45,6 +47,9 @@ void sandbox_find_system(void);
 
 /* The devices that every program may read and write; NULL-terminated. */
 extern const char *const sandbox_devices[];
+
+/* Sets the fault for a step of the setup that has failed with errno. Returns ERR_IO. */
+enum err sandbox_refuse(struct fault *why, const char *what, const char *path);
 
 /* Accepts NULL: a listed command has no sandbox. */
 static inline bool sandbox_has_namespaces(const struct sandbox *box) { return box && box->mode == SANDBOX_NAMESPACES; }
@@ -61,7 +66,8 @@ pid_t sandbox_open(const struct sandbox *box, pid_t owner, int alive, int failed
 /* Runs in the program's process, which shares the memory of init until it execs or exits. */
 typedef void sandbox_exec_fn(const void *ctx);
 
-/* Calls exec(ctx) in a new sandbox. Returns the init process, or -1 with errno.
+/* Calls exec(ctx) in a new sandbox. Returns the init process, or -1 with errno. With box->root, the caller
+ * joins its user namespace and closes its descriptors.
  * *ended (owned) delivers the program's wait status. If the setup fails, a struct fault is written to `failed`. */
 pid_t sandbox_start(const struct sandbox *box, sandbox_exec_fn *exec, const void *ctx, int *ended, int failed);
 

@@ -311,6 +311,10 @@ static int add_rules(scmp_filter_ctx filter, const struct walls *w)
     /* its flags lie in memory, where no filter looks: the C library does with clone then */
     if (!rc)
         rc = seccomp_rule_add(filter, SCMP_ACT_ERRNO(ENOSYS), SCMP_SYS(clone3), 0);
+    /* A write hint is ignored: it would stay in an inode of the cached root, where the next job could read it. */
+    if (!rc && w->has_namespaces)
+        rc = seccomp_rule_add(filter, SCMP_ACT_ERRNO(0), SCMP_SYS(fcntl), 1,
+                              SCMP_A1(SCMP_CMP_MASKED_EQ, low_half, F_SET_RW_HINT));
     if (!rc)
         rc = add_signal_rules(filter, w);
     if (!rc && w->has_landlock)
@@ -328,7 +332,8 @@ static struct {
 /* Compares all that add_rules reads. */
 static bool have_same_rules(const struct walls *a, const struct walls *b)
 {
-    return a->has_network == b->has_network && a->has_landlock == b->has_landlock && a->only_target == b->only_target &&
+    return a->has_network == b->has_network && a->has_namespaces == b->has_namespaces &&
+           a->has_landlock == b->has_landlock && a->only_target == b->only_target &&
            a->listener_flags == b->listener_flags && memcmp(a->keepers, b->keepers, sizeof a->keepers) == 0;
 }
 

@@ -27,6 +27,7 @@ struct walls {
     uint64_t memory_max;             /* bytes of data of each process */
     uint64_t file_max;               /* bytes of each file that it writes */
     pid_t    keepers[WALLS_KEEPERS]; /* who sees to its end: it may not signal them, nor their groups; 0: none */
+    bool     has_namespaces;         /* its root may be that of other jobs too (root_cache.h) */
     bool     has_landlock;           /* also closes what Landlock leaves open between processes of one user */
     pid_t    only_target;            /* signals go to this process alone; 0: no such rule */
     unsigned listener_flags;         /* with has_landlock: of syscall_proxy_flags; 0: no call is forwarded */
