@@ -19,8 +19,8 @@
 #include "kinds/command/run/files/folder.h"
 #include "kinds/command/spec/list.h"
 #include "kinds/command/run/guard/tree.h"
+#include "kinds/command/run/launch.h"
 #include "kinds/command/run/sandbox/host_paths.h"
-#include "kinds/command/run/sandbox/root_cache.h"
 #include "kinds/command/run/sandbox/sandbox.h"
 #include "worker/executor/serve.h"
 
@@ -76,7 +76,7 @@ int main(int argc, char **argv)
         x.listed[i] = list;
     }
     x.keeper = &kept_keeper;
-    x.expire = root_cache_expire;
+    x.expire = launch_expire;
     if (x.hello.sweeps)
         folder_sweep();
     serve_jobs(&x, "");

@@ -30,7 +30,7 @@ struct server {
     const struct task_keeper *keeper;     /* likewise, if it keeps processes */
     bool                      is_keeping; /* it has one now */
 
-    /* Frees what was cached for later jobs and is too old. Returns the ms until the next call, or -1. May be NULL. */
+    /* Frees what earlier jobs have left open. Returns the ms until the next call, or -1. May be NULL. */
     int (*expire)(void);
 };
 

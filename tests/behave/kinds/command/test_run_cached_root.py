@@ -53,13 +53,17 @@ def check_view(fleet):
     assert in_cached_root(fleet, f"{VIEW}; touch /tmp/a /job/a /dev/shm/a /a /etc/a; ipcmk -M 1 >&2") == in_new_root
 
 
-def cached_namespaces(worker):
+def executor_files(worker):
     links = []
     for executor in pathlib.Path(f"/proc/{worker.pid}/task/{worker.pid}/children").read_text().split():
         for fd in pathlib.Path(f"/proc/{executor}/fd").iterdir():
             with contextlib.suppress(FileNotFoundError):
                 links.append(os.readlink(fd))
-    return [link for link in links if link.startswith(("mnt:", "user:"))]
+    return links
+
+
+def cached_namespaces(worker):
+    return [link for link in executor_files(worker) if link.startswith(("mnt:", "user:"))]
 
 
 class TestOneSlot:
@@ -123,6 +127,10 @@ class TestOneSlot:
         assert "2" in run_line(fleet, line, packages=second)[1]
         in_cached_root(fleet, packages=second)
         assert run_line(fleet, "ls -d /packages")[1] == ""
+
+    def test_an_idle_executor_has_no_folder_of_a_job_open(self, fleet):
+        run_line(fleet, ":")
+        eventually(lambda: not any("millrace-run-" in link for link in executor_files(fleet.worker)))
 
     def test_the_cache_is_dropped_while_idle_and_during_a_long_job(self, fleet):
         in_cached_root(fleet)
