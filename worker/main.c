@@ -21,6 +21,7 @@
 #include "worker/report/beat.h"
 #include "worker/report/offer.h"
 #include "worker/report/watch.h"
+#include "worker/slot/attempt.h"
 #include "worker/slot/bundle.h"
 #include "worker/slot/interrupt.h"
 #include "worker/slot/memory.h"
@@ -102,6 +103,7 @@ static void on_tick(uv_timer_t *timer)
         slot_tick(s, now_ms);
         output_tick(s, now_ms);
     }
+    attempts_renew(w, now_ms);
     bundles_tick(w, now_ms);
     consumers_tick(w, now_ms);
     prefetch_tick(w);

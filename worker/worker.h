@@ -118,6 +118,13 @@ struct output {
     bool                is_pending, has_ended;
 };
 
+/* attempt.c: what store_renew_all last sent for the attempt. */
+struct renewed {
+    int64_t epoch; /* of the store; 0: the record may have other values, or say that the job is detached */
+    int64_t peak_bytes, checkpoint;
+    double  progress;
+};
+
 /* checkpoint.c: the checkpoints of a program's attempt. */
 struct checkpoints {
     int64_t             fence;   /* of the attempt; 0: it makes no such checkpoints */
@@ -224,6 +231,7 @@ struct slot {
     bool               is_preparing; /* FETCH, RUN: the job's packages or data are not unpacked yet */
     int64_t            renewed_ms;   /* mono */
     bool               is_renewing;
+    struct renewed     renewed;
     bool               is_resumed; /* the attempt began with a checkpoint */
     double             others_ms;  /* the part of the attempt's time that went to other jobs of a SIMD pass */
     int                ended_by;   /* waitpid status of the process whose end failed the attempt, or 0 */

@@ -74,7 +74,7 @@ static void on_depths(void *ctx)
 {
     struct latest *l = ctx;
 
-    store_stats(l->all->gw->store, on_stats, l);
+    store_stats(l->all->gw->store, STATS_PROFILES, on_stats, l);
 }
 
 static void on_workers(void *ctx, const struct store_reply *reply)

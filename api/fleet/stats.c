@@ -252,10 +252,13 @@ static void answer_outbox_room(struct request *r, json_t *store)
 
 /* ---- both in short, as an event ------------------------------------------------------ */
 
-static json_t *worker_totals(json_t *workers)
+static json_t *worker_totals(json_t *store)
 {
+    json_t    *workers = json_object_get(store, "workers"), *totals = json_object_get(store, "totals");
     json_int_t busy = 0, slots = 0, busy_slots = 0;
 
+    if (totals)
+        return json_incref(totals);
     for (size_t i = 0; i < json_array_size(workers); i++) {
         json_t *worker = json_array_get(workers, i);
 
@@ -310,7 +313,7 @@ void status_to_json(struct gateway *gw, const struct store_reply *reply, struct 
     put_member("raised", raised_calls(store), out);
     put_member("queues", queues_with_pending(gw, store), out);
     put_member("outbox", json_incref(json_object_get(store, "outbox")), out);
-    put_member("workers", worker_totals(json_object_get(store, "workers")), out);
+    put_member("workers", worker_totals(store), out);
     buf_text(out, "}");
     json_decref(store);
 }
@@ -336,9 +339,9 @@ static void on_stats(void *ctx, const struct store_reply *reply)
     json_decref(store);
 }
 
-static void stats_ask(struct request *r) { store_stats(request_gateway(r)->store, on_stats, r); }
+static void stats_ask(struct request *r) { store_stats(request_gateway(r)->store, STATS_NO_WORKERS, on_stats, r); }
 
-static void on_depths(void *ctx) { store_stats(store_held(request_gateway(ctx)->store), on_stats, ctx); }
+static void on_depths(void *ctx) { store_stats(store_held(request_gateway(ctx)->store), STATS_BEATS, on_stats, ctx); }
 
 static void stats_end(struct request *r) { depths_then(request_gateway(r)->depths, on_depths, r); }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* capacity.c - caches the workers' beats from store_stats. Polls only on demand, at most once a second. */
+/* capacity.c - caches the workers' profiles from store_stats. Polls only on demand, at most once a second. */
 #include "api/queue/capacity.h"
 
 #include <stdlib.h>
@@ -22,7 +22,7 @@ struct waiter {
 
 struct capacity {
     struct gateway *gw;
-    json_t         *workers; /* owned: an array of their beats */
+    json_t         *workers; /* owned: an array of their profiles or beats */
     bool            has_worker[KIND_COUNT];
     int64_t         waiting[KIND_COUNT];   /* jobs */
     int64_t         paused_ms[KIND_COUNT]; /* wall: when the kind was paused; 0: it is not paused */
@@ -115,7 +115,7 @@ void capacity_ask(struct capacity *c, capacity_fn *fn, void *ctx)
     *one = (struct waiter){c->waiters, fn, ctx};
     c->waiters = one;
     if (!one->next)
-        store_stats(c->gw->store, on_stats, c);
+        store_stats(c->gw->store, STATS_PROFILES, on_stats, c);
 }
 
 static bool is_known(const struct capacity *c) { return c->known_ms && mono_ms() - c->known_ms < STALE_MS; }

@@ -392,7 +392,7 @@ static void on_counted(void *ctx, const struct browsed *seen)
         a->consumers[i] = lanes_sum(a->gw, seen->consumers, i) + lanes_sum_bundles(a->gw, seen->consumers, i);
     }
     a->balance.delayed = a->has_broker ? seen->delayed : 0;
-    store_stats(store_held(a->gw->store), on_books, a);
+    store_stats(store_held(a->gw->store), STATS_BEATS, on_books, a);
 }
 
 static void on_before(void *ctx, const struct store_reply *reply)
@@ -406,7 +406,7 @@ static void on_before(void *ctx, const struct store_reply *reply)
     broker_count(a->gw->broker, on_counted, a);
 }
 
-static void count_messages(struct audits *a) { store_stats(store_held(a->gw->store), on_before, a); }
+static void count_messages(struct audits *a) { store_stats(store_held(a->gw->store), STATS_BEATS, on_before, a); }
 
 static void begin(struct audits *a)
 {

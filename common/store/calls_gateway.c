@@ -392,7 +392,15 @@ void store_lost_end(struct store *s, const struct store_mark *marks, size_t coun
     call_run(c);
 }
 
-void store_stats(struct store *s, store_fn *fn, void *ctx) { call_run(call_new(s, SCRIPT_stats, fn, ctx)); }
+void store_stats(struct store *s, enum stats_detail detail, store_fn *fn, void *ctx)
+{
+    static const char *const words[] = {
+        [STATS_NO_WORKERS] = "none", [STATS_PROFILES] = "profiles", [STATS_BEATS] = "beats"};
+    struct call *c = call_new(s, SCRIPT_stats, fn, ctx);
+
+    call_text(c, words[detail]);
+    call_run(c);
+}
 
 void store_demand(struct store *s, int64_t horizon_s, const char *kinds, store_fn *fn, void *ctx)
 {

@@ -149,14 +149,20 @@ static struct call *call_of_owner(struct store *s, enum script script, const str
     return c;
 }
 
+static void call_progress(struct call *c, double progress)
+{
+    char text[32];
+
+    snprintf(text, sizeof text, "%.4g", progress);
+    call_text(c, text);
+}
+
 void store_renew(struct store *s, const struct lease *l, double progress, bool detached, store_fn *fn, void *ctx)
 {
     struct call *c = call_of_owner(s, SCRIPT_renew, l, fn, ctx);
-    char         text[32];
 
-    snprintf(text, sizeof text, "%.4g", progress);
     call_int(c, s->config.lease_ms);
-    call_text(c, text);
+    call_progress(c, progress);
     call_int(c, detached);
     call_int(c, s->config.retention_ms);
     if (l->cpu_ms || l->peak_bytes || l->checkpoint.done) {
@@ -166,6 +172,32 @@ void store_renew(struct store *s, const struct lease *l, double progress, bool d
     if (l->checkpoint.done) {
         call_int(c, l->checkpoint.done);
         call_bytes(c, l->checkpoint.bytes, sizeof l->checkpoint.bytes);
+    }
+    call_run(c);
+}
+
+void store_renew_all(struct store *s, const struct store_renewal *renewals, size_t count, store_fn *fn, void *ctx)
+{
+    struct call *c = call_new(s, SCRIPT_renew_all, fn, ctx);
+
+    call_int(c, s->config.lease_ms);
+    for (size_t i = 0; i < count; i++) {
+        const struct lease *l = renewals[i].lease;
+        char                key[sizeof "job:" + JOB_ID_BYTES];
+
+        snprintf(key, sizeof key, "job:%s", l->msg->id);
+        call_text(c, key);
+        call_int(c, l->fence);
+        call_int(c, l->cpu_ms);
+        if (renewals[i].is_same && !*l->msg->parent && *l->msg->group != '*') { /* a foreign group may be any text */
+            call_text(c, l->msg->group);
+            continue;
+        }
+        call_text(c, "*");
+        call_int(c, l->peak_bytes);
+        call_progress(c, renewals[i].progress);
+        call_int(c, l->checkpoint.done);
+        call_bytes(c, l->checkpoint.bytes, l->checkpoint.done ? sizeof l->checkpoint.bytes : 0);
     }
     call_run(c);
 }
@@ -296,7 +328,7 @@ void store_offer(struct store *s, const char *worker, const char *offer, store_f
 }
 
 void store_beat(struct store *s, const char *worker, const char *json, const char *samples, const char *slots,
-                const char *bundles, store_fn *fn, void *ctx)
+                const char *bundles, const char *profile, int busy, store_fn *fn, void *ctx)
 {
     struct call *c = call_new(s, SCRIPT_beat, fn, ctx);
 
@@ -305,6 +337,8 @@ void store_beat(struct store *s, const char *worker, const char *json, const cha
     call_text(c, samples);
     call_text(c, slots);
     call_text(c, bundles);
+    call_text(c, profile);
+    call_int(c, busy);
     call_run(c);
 }
 

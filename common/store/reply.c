@@ -475,6 +475,7 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
     case SCRIPT_audit:
     case SCRIPT_lost:
     case SCRIPT_offer:
+    case SCRIPT_renew_all:
     case SCRIPT_stats:
     case SCRIPT_demand:
         return read_text(r, 1, reply);

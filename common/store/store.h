@@ -54,7 +54,7 @@ enum store_answer {
 
 /* A call for many jobs returns one of these status codes for each job, as the bytes of data. */
 enum store_status {
-    STORE_JOB_DONE = 'a',    /* created, accepted or completed, as the call asked */
+    STORE_JOB_DONE = 'a',    /* created, accepted, renewed or completed, as the call asked */
     STORE_JOB_SKIPPED = 'g', /* nothing was done */
     STORE_JOB_OWN = 'o',     /* finish: completed before, by the same run */
     STORE_JOB_OTHER = 'b',   /* finish: completed before, by another run */

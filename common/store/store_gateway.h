@@ -220,8 +220,14 @@ void store_schedule(struct store *s, const char *const words[], store_fn *fn, vo
 
 /* ---- the fleet ---- */
 
+enum stats_detail {
+    STATS_NO_WORKERS,
+    STATS_PROFILES, /* one entry for equal workers (census.lua), and `totals`; as BEATS while an older worker lives */
+    STATS_BEATS,    /* its cost grows with the fleet */
+};
+
 /* OK with data: JSON with epoch, jobs, kinds, outbox, workers and histograms (docs/reference/protocol.md). */
-void store_stats(struct store *s, store_fn *fn, void *ctx);
+void store_stats(struct store *s, enum stats_detail detail, store_fn *fn, void *ctx);
 
 /* OK with an item for each worker: the json of its store_beat as id, and the slots, or "", as data. */
 void store_workers(struct store *s, store_fn *fn, void *ctx);

@@ -36,6 +36,15 @@ void store_claim(struct store *s, struct lease *l, enum claim_mode mode, store_f
  * the job still runs. Answers OK. */
 void store_renew(struct store *s, const struct lease *l, double progress, bool detached, store_fn *fn, void *ctx);
 
+/* The same for many leases that are not detached. Answers OK with a store_status for each; after SKIPPED, only
+ * store_renew can renew that lease or tell why not. */
+struct store_renewal {
+    const struct lease *lease;
+    double              progress;
+    bool                is_same; /* but for cpu_ms, as in the lease's last renewal, which was DONE in this epoch */
+};
+void store_renew_all(struct store *s, const struct store_renewal *renewals, size_t count, store_fn *fn, void *ctx);
+
 /* Completes the job; the result is copied. A tile also counts in its parent, releases the next tiles, and completes the
  * parent if it was the last one. Answers OK. */
 struct store_result {
@@ -121,9 +130,10 @@ void store_finish_all(struct store *s, const struct store_batch *batch, const st
 
 /* The worker's heartbeat, kept for 5 s. json: an object for /stats. samples: JSON [[name, bucket, n], ..] to add to the
  * histograms; bucket is an upper bound, "sum" or "count". slots: a JSON array of its running jobs. bundles: the kinds
- * whose bundles it consumes. Answers OK with workers, and the paused kinds in data. Kinds are separated by spaces. */
+ * whose bundles it consumes. Answers OK with workers, and the paused kinds in data. Kinds are separated by spaces.
+ * profile, busy: the members of json that census.lua counts. */
 void store_beat(struct store *s, const char *worker, const char *json, const char *samples, const char *slots,
-                const char *bundles, store_fn *fn, void *ctx);
+                const char *bundles, const char *profile, int busy, store_fn *fn, void *ctx);
 
 /* Reports what the worker offers to programs (offers.lua); "" withdraws it. OK with data: a JSON array of its lacks. */
 void store_offer(struct store *s, const char *worker, const char *offer, store_fn *fn, void *ctx);

@@ -53,7 +53,7 @@ class Records:
         self.r.set(f"work:length:{name}", f"{runs} {runs} {runs * seconds}")
 
     def worker(self, **beat):
-        self.r.zadd("workers", {"w": self.now})
+        self.r.zadd("workers", {"w": 2**50})
         self.r.set("worker:w", json.dumps({"kinds": [KIND], "slots": 4, **beat}))
 
     def demand(self, ready=0, horizon=HORIZON):

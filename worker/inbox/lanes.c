@@ -22,6 +22,7 @@
  * only once a second; the workers are out of step, so many of them still learn of a new sender at their next tick. */
 #define LARGE_FLEET_WORKERS 128
 #define LARGE_FLEET_REPORT_MS 900
+#define UNUSED_KIND_REPORT_MS 2700 /* there, without a free slot; the store forgets a worker after 5 s */
 
 /* As in the store's last answer. */
 struct lane {
@@ -39,6 +40,7 @@ struct lanes {
     int64_t           fresh_ms[BROKER_LANES]; /* not reported yet */
     int64_t           sent_ms[BROKER_LANES];  /* in the report that is in flight */
     int64_t           depth_ms;               /* mono: when lane 0 last reported its length */
+    int64_t           reported_ms;            /* mono */
     int64_t           rest_ms[BROKER_LANES];  /* mono: the end of the rests so far */
     bool              is_resting[BROKER_LANES];
 };
@@ -318,11 +320,23 @@ static int64_t waiting_in(const struct worker *w, int kind, int lane)
     return sum;
 }
 
+static bool is_large_fleet(const struct worker *w) { return w->share.slots >= LARGE_FLEET_WORKERS * w->slot_count; }
+
 static int64_t report_pause_ms(const struct worker *w)
 {
-    if (w->share.slots >= LARGE_FLEET_WORKERS * w->slot_count)
+    if (is_large_fleet(w))
         return LARGE_FLEET_REPORT_MS;
     return worker_busy(w) ? 0 : REPORT_MS;
+}
+
+/* Whether the report may leave the kind out, because jobs of other kinds have all slots. */
+static bool can_wait(const struct worker *w, const struct lanes *l, int64_t now_ms)
+{
+    for (int lane = 0; lane < BROKER_LANES; lane++)
+        if (l->fresh_ms[lane])
+            return false;
+    return is_large_fleet(w) && !l->is_in_use && now_ms - l->reported_ms < UNUSED_KIND_REPORT_MS &&
+           worker_busy(w) >= w->slot_count;
 }
 
 void lanes_tick(struct worker *w, int64_t now_ms)
@@ -338,6 +352,9 @@ void lanes_tick(struct worker *w, int64_t now_ms)
     for (int kind = 0; kind < w->kind_count; kind++) {
         struct lanes *l = &w->lanes[kind];
 
+        if (can_wait(w, l, now_ms))
+            continue;
+        l->reported_ms = now_ms;
         for (int lane = 0; lane < BROKER_LANES; lane++) {
             int64_t waiting = l->is_in_use ? waiting_in(w, kind, lane) : lane ? 0 : -1;
 

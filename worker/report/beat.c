@@ -29,7 +29,7 @@ struct beat {
     bool            is_asked;
     int64_t         beat_ms;
     struct load     load;
-    struct buf      json, samples, slots, bundles;
+    struct buf      json, samples, slots, bundles, profile;
 };
 
 /* ---- a beat -------------------------------------------------------------------- */
@@ -89,6 +89,21 @@ static void write_queue(const struct worker *w, int kind, struct buf *out)
                w->kind_names[kind], consumers, quiet_ms, held);
 }
 
+static void write_kinds(const struct worker *w, struct buf *out)
+{
+    for (int i = 0; i < w->kind_count; i++)
+        buf_printf(out, "%s\"%s\"", i ? "," : "", w->kind_names[i]);
+}
+
+static void write_profile(const struct worker *w, struct buf *out)
+{
+    out->len = 0;
+    buf_printf(out, "{\"slots\":%d,\"slot_memory\":%" PRId64 ",\"drained\":%s,\"kinds\":[", w->slot_count,
+               w->slot_bytes, w->is_drained ? "true" : "false");
+    write_kinds(w, out);
+    buf_append(out, "]}", 3);
+}
+
 static void write_self(const struct worker *w, struct buf *out)
 {
     out->len = 0;
@@ -106,8 +121,7 @@ static void write_self(const struct worker *w, struct buf *out)
                ",\"busy\":%d,\"draining\":%s,\"started\":\"%s\",\"kinds\":[",
                (int)getpid(), w->slot_count, w->slot_bytes, worker_busy(w),
                w->phase == PHASE_SERVING ? "false" : "true", w->started);
-    for (int i = 0; i < w->kind_count; i++)
-        buf_printf(out, "%s\"%s\"", i ? "," : "", w->kind_names[i]);
+    write_kinds(w, out);
     buf_printf(out, "],\"output\":%s,\"queues\":{", w->settings->output_max ? "true" : "false");
     for (int i = 0; i < w->kind_count; i++)
         write_queue(w, i, out);
@@ -193,8 +207,10 @@ void beat_tick(struct worker *w, int64_t now_ms)
     write_samples(w, &b->told, &b->samples);
     write_slots(w, &b->slots);
     write_bundles(w, &b->bundles);
+    write_profile(w, &b->profile);
     b->is_asked = true;
-    store_beat(w->store, w->id, b->json.data, b->samples.data, b->slots.data, b->bundles.data, on_told, w);
+    store_beat(w->store, w->id, b->json.data, b->samples.data, b->slots.data, b->bundles.data, b->profile.data,
+               worker_busy(w), on_told, w);
 }
 
 /* ---- life ------------------------------------------------------------------------ */
@@ -216,6 +232,7 @@ void beat_close(struct worker *w)
     buf_free(&w->beat->samples);
     buf_free(&w->beat->slots);
     buf_free(&w->beat->bundles);
+    buf_free(&w->beat->profile);
     free(w->beat);
     w->beat = NULL;
 }

@@ -15,6 +15,7 @@
 #include "worker/slot/attempt.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "common/clock.h"
 #include "worker/inbox/consume.h"
@@ -126,7 +127,8 @@ static void on_renewed(void *ctx, const struct store_reply *reply)
     }
 }
 
-void attempt_renew(struct slot *s, int64_t now_ms)
+/* Brings the lease up to date for a renewal that the caller sends. Returns the progress. */
+static double begin_renewal(struct slot *s, int64_t now_ms)
 {
     bool   has_run = s->step >= STEP_RUN && s->step <= STEP_UPLOAD; /* else it is the progress of another job */
     double progress = has_run ? child_progress(slot_child(s, s->delivery->kind)) : 0;
@@ -137,7 +139,81 @@ void attempt_renew(struct slot *s, int64_t now_ms)
     s->renewed_ms = now_ms;
     s->is_renewing = true;
     checkpoints_on_renew(s);
-    store_renew(s->worker->store, &s->lease, progress, s->is_detached, on_renewed, s);
+    return progress;
+}
+
+void attempt_renew(struct slot *s, int64_t now_ms)
+{
+    s->renewed.epoch = 0;
+    store_renew(s->worker->store, &s->lease, begin_renewal(s, now_ms), s->is_detached, on_renewed, s);
+}
+
+/* ctx: the slots of the call, then NULL; taken. */
+static void on_all_renewed(void *ctx, const struct store_reply *reply)
+{
+    struct slot **slots = ctx;
+    const char   *codes = reply->data;
+
+    for (size_t i = 0; slots[i]; i++) {
+        struct slot *s = slots[i];
+
+        if (i < reply->data_len && codes[i] == STORE_JOB_DONE) {
+            on_renewed(s, reply);
+            continue;
+        }
+        s->is_renewing = false;
+        s->renewed.epoch = 0;
+        if (attempt_is_at_work(s) && s->worker->phase != PHASE_ENDED && store_is_up(s->worker->store))
+            attempt_renew(s, mono_ms()); /* also after a script error: one damaged record must not cost all leases */
+    }
+    free(slots);
+}
+
+static struct store_renewal renewal_of(struct slot *s, int64_t now_ms)
+{
+    double         progress = begin_renewal(s, now_ms);
+    struct renewed now = {store_epoch(s->worker->store), s->lease.peak_bytes, s->lease.checkpoint.done, progress};
+    bool           is_same = s->renewed.epoch == now.epoch && s->renewed.peak_bytes == now.peak_bytes &&
+                   s->renewed.checkpoint == now.checkpoint && s->renewed.progress == now.progress;
+
+    s->renewed = now;
+    return (struct store_renewal){&s->lease, progress, is_same};
+}
+
+/* is_early: also before the second is over, except for an attempt's first second, in which its usage is not sampled. */
+static bool needs_renewal(const struct slot *s, int64_t now_ms, bool is_early)
+{
+    return attempt_is_at_work(s) && !s->is_renewing &&
+           (now_ms - s->renewed_ms >= RENEW_MS || (is_early && now_ms - s->claimed_ms >= RENEW_MS));
+}
+
+void attempts_renew(struct worker *w, int64_t now_ms)
+{
+    struct store_renewal *renewals;
+    struct slot         **slots;
+    size_t                room = 1, count = 0;
+    bool                  is_early = false;
+
+    /* When a lease is due again, all others are renewed with it, so that they are due together from then on. */
+    for (const struct slot *s = w->slots; s; s = s->next, room++)
+        is_early |= needs_renewal(s, now_ms, false) && s->renewed_ms != s->claimed_ms;
+    renewals = xcalloc(room, sizeof *renewals);
+    slots = xcalloc(room, sizeof(struct slot *));
+    for (struct slot *s = w->slots; s; s = s->next) {
+        if (!needs_renewal(s, now_ms, is_early))
+            continue;
+        if (s->is_detached) {
+            attempt_renew(s, now_ms);
+        } else {
+            renewals[count] = renewal_of(s, now_ms);
+            slots[count++] = s;
+        }
+    }
+    if (count)
+        store_renew_all(w->store, renewals, count, on_all_renewed, slots);
+    else
+        free(slots);
+    free(renewals);
 }
 
 void attempt_tick(struct slot *s, int64_t now_ms)
@@ -159,8 +235,6 @@ void attempt_tick(struct slot *s, int64_t now_ms)
         slot_go(s, attempt_fail(s, &why));
         return;
     }
-    if (now_ms - s->renewed_ms >= RENEW_MS && !s->is_renewing)
-        attempt_renew(s, now_ms);
     checkpoints_tick(s, now_ms);
 }
 
@@ -211,6 +285,7 @@ enum step attempt_begin(struct slot *s)
     s->limit_ms = INT64_MAX; /* until the job is read */
     s->usage.child = NULL; /* of an earlier one */
     s->ended_by = 0;
+    s->renewed.epoch = 0;
     s->fit = (struct fit){0};
     s->others_ms = 0;
     s->held_ms = 0;

@@ -41,7 +41,7 @@ static void store__a_job_lives_from_create_to_pull(void **state)
     assert_int_equal(answer(b), STORE_OK);
     assert_int_equal(b->seen.item_count, 1);
     assert_string_equal(b->seen.item_id, m->id);
-    store_stats(b->store, on_answer, &b->seen);
+    store_stats(b->store, STATS_BEATS, on_answer, &b->seen);
     assert_int_equal(answer(b), STORE_OK);
     b->seen.data[b->seen.data_len] = 0;
     assert_non_null(strstr(b->seen.data, "\"completed\":1"));

@@ -1,18 +1,23 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- beat(epoch, name, json, samples[, slots[, bundles]]): a worker's heartbeat. samples: JSON [[name, bucket, n], ..].
--- slots: JSON, its running jobs. bundles: the kinds whose bundles it consumes, space-separated.
+-- uses: census
+-- beat(epoch, name, json, samples[, slots[, bundles[, profile, busy]]]): a worker's heartbeat. samples: JSON [[name,
+-- bucket, n], ..]. slots: JSON, its running jobs. bundles: the kinds whose bundles it consumes, space-separated.
+-- profile, busy: for census.lua, only from a worker whose json has `lacks`.
 -- Returns ok, the number of workers, the paused kinds, space-separated, and 1 if the worker is drained, else 0.
-local now = clock()
+local now = string.format('%d', (clock()))
 local samples = ARGV[4] ~= '' and cjson.decode(ARGV[4]) or {}
-call('SET', 'worker:' .. ARGV[2], ARGV[3], 'PX', 5000)
+call('SET', 'worker:' .. ARGV[2], ARGV[3], 'PX', '5000')
 if ARGV[5] then
-    call('SET', 'slots:' .. ARGV[2], ARGV[5], 'PX', 5000)
+    call('SET', 'slots:' .. ARGV[2], ARGV[5], 'PX', '5000')
 end
 for kind in string.gmatch(ARGV[6] or '', '%S+') do
-    call('SET', 'readers:' .. kind, 1, 'PX', 5000)
+    call('SET', 'readers:' .. kind, '1', 'PX', '5000')
 end
 call('ZADD', 'workers', now, ARGV[2])
+if ARGV[7] then
+    census().note(ARGV[2], now, ARGV[7], ARGV[8])
+end
 if call('EXISTS', 'settling') == 0 then -- settled.lua waits for the workers of the previous epoch
     call('ZREMRANGEBYSCORE', 'workers', '-inf', now - 5000)
 end

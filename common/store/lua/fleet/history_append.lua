@@ -1,5 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: census
 -- history_append(epoch[, want]): records the fleet's state once per interval; all gateways call it, and the first one
 -- writes. Returns ok, the ms until the interval ends, and the current text if it was written or `want` is 1, else ''.
 --
@@ -24,19 +25,6 @@ local function due(key, step)
     return (last < moment or last > now) and string.format('%.0f-0', moment)
 end
 
-local function workers()
-    local count, slots, busy = 0, 0, 0
-    for _, name in ipairs(call('ZRANGEBYSCORE', 'workers', now - 5000, '+inf')) do
-        local is_json, worker = pcall(cjson.decode, call('GET', 'worker:' .. name) or '')
-        if is_json and type(worker) == 'table' then
-            count = count + 1
-            slots = slots + (tonumber(worker.slots) or 0)
-            busy = busy + (tonumber(worker.busy) or 0)
-        end
-    end
-    return string.format('%.0f %.0f %.0f', count, slots, busy)
-end
-
 -- A retry removes a job from the counter `failed`, so retries are added back.
 local function kind_text(kind)
     local index = 'ix:' .. kind
@@ -48,7 +36,7 @@ local function kind_text(kind)
 end
 
 local function fleet()
-    local text = workers()
+    local text = string.format('%.0f %.0f %.0f', census().totals())
     for _, field in ipairs(call('HKEYS', 'count')) do
         local kind = string.match(field, '^accepted:(.*)$')
         text = text .. (kind and kind_text(kind) or '')

@@ -30,7 +30,7 @@
 local LANES = 32
 local HELD_MS = 3000 -- a lane stays its sender's for so long after a submit, or after a worker saw a message in it
 local YOUNG_MS = 5000 -- and so much longer while gateways wait for the queue to be durable
-local BEAT_MS = 5000
+local BEAT_MS = '5000'
 local LIMITS_MS = 86400000 -- limits outlast a gateway outage, but not a key file that is no longer used
 local SOON_MS = 100 -- small jobs that start within this time need no lane: all senders' jobs share lane 0
 -- cost: of one ms. start: the offset from a normal lane, which gives the higher priority the first five seconds.
@@ -68,7 +68,7 @@ local function is_held(lanes, lane)
 end
 
 local function count_pending(kind)
-    return call('ZCOUNT', 'ix:' .. kind, 0, now + 1000)
+    return call('ZCOUNT', 'ix:' .. kind, '0', string.format('%d', now + 1000))
 end
 
 -- share: a name. spent, inner: the priority that scales each of the two counters.
@@ -238,12 +238,12 @@ end
 
 -- ---- told ----
 
-local function count_worker(kind)
-    local readers = 'lane-readers:' .. kind
-    call('ZADD', readers, now, ARGV[3])
-    call('ZREMRANGEBYSCORE', readers, '-inf', now - BEAT_MS)
+local function count_worker(lanes)
+    local readers = 'lane-readers:' .. lanes.kind
+    call('ZADD', readers, string.format('%d', now), ARGV[3])
+    call('ZREMRANGEBYSCORE', readers, '-inf', string.format('%d', now - BEAT_MS))
     call('PEXPIRE', readers, BEAT_MS)
-    call('HSET', 'lanes:' .. kind, 'slots', call('ZCARD', readers) * ARGV[4])
+    write(lanes, 'slots', string.format('%d', call('ZCARD', readers) * ARGV[4]))
 end
 
 -- Returns the slots of this worker that the lane's sender may use, and whether the sender is at its limit.
@@ -299,8 +299,9 @@ if what == 'told' then
         kinds[kind][tonumber(ARGV[i + 1])] = {ms = tonumber(ARGV[i + 2]), waiting = waiting}
     end
     for kind, seen in pairs(kinds) do
-        count_worker(kind)
-        note(read(kind), seen, lines)
+        local lanes = read(kind)
+        count_worker(lanes)
+        note(lanes, seen, lines)
     end
     return {'ok', table.concat(lines)}
 end

@@ -4,17 +4,23 @@
 -- offer(epoch, name, offer): a worker reports what it offers to programs (offers.lua); '' when it takes no more jobs.
 -- Returns ok and a JSON array of phrases: what is broken there, and what only other live workers have.
 local KEPT_MS = 3600000 -- unfit.lua asks when a fitting worker was last seen
+local SHARED_MS = 100 -- equal workers that report within this time get the same answer
 local name, text, now = ARGV[2], ARGV[3], (clock())
 local key = offers().key(text)
-if not call('ZSCORE', key, name) then
+local is_known, cache = call('ZSCORE', key, name), string.gsub(key, 'offer', 'lacks')
+if not is_known then
     offers().withdraw(name)
 end
 if text == '' then
     return {'ok', '[]'}
 end
 call('ZADD', key, now, name)
-call('ZREMRANGEBYSCORE', key, '-inf', now - offers().LIVE_MS)
 call('PEXPIRE', key, offers().LIVE_MS)
+local answer = is_known and call('GET', cache)
+if answer then
+    return {'ok', answer}
+end
+call('ZREMRANGEBYSCORE', key, '-inf', now - offers().LIVE_MS)
 call('ZADD', 'work:offers', now, text)
 call('ZREMRANGEBYSCORE', 'work:offers', '-inf', now - KEPT_MS)
 call('PEXPIRE', 'work:offers', KEPT_MS)
@@ -63,4 +69,6 @@ for _, other in ipairs(all) do
     end
 end
 table.sort(phrases)
-return {'ok', #phrases > 0 and cjson.encode(phrases) or '[]'}
+answer = #phrases > 0 and cjson.encode(phrases) or '[]'
+call('SET', cache, answer, 'PX', SHARED_MS)
+return {'ok', answer}

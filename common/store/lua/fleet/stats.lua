@@ -1,7 +1,8 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: supply
--- stats(epoch): returns ok and a consistent snapshot of the fleet as JSON.
+-- uses: census supply
+-- stats(epoch[, detail]): returns ok and a consistent snapshot of the fleet as JSON. detail is what `workers` has:
+-- `beats` (the default), `none`, or `profiles`. The last adds `totals`, but means `beats` if the census is incomplete.
 local now = clock()
 local states = {'accepted', 'pending', 'in-progress', 'retrying', 'completed', 'failed', 'cancelled'}
 local kinds, jobs, hist, workers, beats = {}, {}, {}, {}, {} -- beats: worker -> time of its last beat
@@ -37,7 +38,14 @@ for i = 1, #fields, 2 do
     hist[name] = hist[name] or {}
     hist[name][bucket] = tonumber(fields[i + 1])
 end
-local reported = call('ZRANGE', 'workers', 0, -1, 'WITHSCORES')
+local reported, totals = {}, ''
+if ARGV[2] == 'profiles' and census().is_complete() then
+    local count, slots, busy_slots, busy = census().totals()
+    totals = string.format(',"totals":{"count":%d,"busy":%d,"slots":%d,"busy_slots":%d}', count, busy, slots, busy_slots)
+    workers = census().profiles()
+elseif ARGV[2] ~= 'none' then
+    reported = call('ZRANGE', 'workers', 0, -1, 'WITHSCORES')
+end
 for i = 1, #reported, 2 do
     workers[#workers + 1] = call('GET', 'worker:' .. reported[i]) or nil
     beats[reported[i]] = tonumber(reported[i + 1])
@@ -63,5 +71,5 @@ for _, kind in ipairs({'command', 'run'}) do
 end
 return {'ok', '{"epoch":' .. ARGV[1] .. ',"jobs":' .. cjson.encode(jobs) .. ',"kinds":' .. cjson.encode(kinds) ..
     ',"outbox":{"count":' .. call('ZCARD', 'outbox') .. ',"bytes":' .. (call('GET', 'outbox:bytes') or '0') ..
-    '},"workers":[' .. table.concat(workers, ',') .. '],"beats":' .. cjson.encode(beats) ..
+    '},"workers":[' .. table.concat(workers, ',') .. '],"beats":' .. cjson.encode(beats) .. totals ..
     ',"histograms":' .. cjson.encode(hist) .. '}'}

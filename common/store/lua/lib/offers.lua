@@ -1,9 +1,11 @@
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: census
 -- offers.lua - what workers offer to programs. Equal workers share one offer, so reading them does not grow with the fleet.
 --
 --   work:offers         zset of offers by their last report
 --   work:offer:SHA      zset of the workers with this offer, by their last report
 --   work:offered-since  since when some worker has reported without a gap
+--   work:lacks:SHA      cache of offer.lua's answer to this offer
 --   work:older          cache of has_older, 1 s
 --
 -- An offer is JSON: kinds (a set), machine, glibc, default_memory, sender (if it serves only one), and entries by title:
@@ -42,7 +44,7 @@ offers = function()
 
     -- Whether `accepts` is true for the beat of a worker of this kind that makes no offers, as before release 0.4.0.
     function t.find_older(kind, accepts)
-        for _, name in ipairs(call('ZRANGE', 'workers', 0, -1)) do
+        for _, name in ipairs(census().is_complete() and {} or call('ZRANGE', 'workers', 0, -1)) do
             local text = call('GET', 'worker:' .. name)
             local is_older = text and not string.find(text, '"lacks":', 1, true)
             if is_older and string.find(string.match(text, '"kinds": ?(%b[])') or '', '"' .. kind .. '"', 1, true) and

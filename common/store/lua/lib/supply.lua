@@ -1,4 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: census
 -- supply.lua - the slots that workers offer, and how many of them a job takes.
 supply = function()
     local t = {}
@@ -6,22 +7,18 @@ supply = function()
         return t
     end
 
-    -- Returns the last beat of this kind's worker with the most slots, decoded, or {}. A large fleet is only sampled.
+    -- Returns the profile or beat of this kind's worker with the most slots, decoded, or {}. Beats are only sampled.
     function t.worker_of(kind)
         local largest, left = {}, 16
-        for _, name in ipairs(call('ZRANGE', 'workers', 0, -1)) do
-            local text = call('GET', 'worker:' .. name) or ''
-            local worker = string.find(text, '"' .. kind .. '"', 1, true) and cjson.decode(text) or {}
+        census().each(function(worker)
             for _, served in ipairs(worker.kinds or {}) do
                 if served == kind and not worker.drained then
                     largest = (tonumber(worker.slots) or 0) > (tonumber(largest.slots) or -1) and worker or largest
                     left = left - 1
                 end
             end
-            if left <= 0 then
-                break
-            end
-        end
+            return left <= 0 and worker.id ~= nil -- a profile has no id
+        end, '"' .. kind .. '"')
         return largest
     end
 

@@ -1,0 +1,110 @@
+-- SPDX-License-Identifier: Apache-2.0
+-- census.lua - counts the live workers by profile, so that a summary of the fleet need not read every beat.
+--
+-- A profile is JSON with these members of a beat: kinds, slots, slot_memory, drained. Workers before release
+-- 0.4.0 send none. While one of them lives, the census is incomplete, and the beats are read instead.
+--
+--   work:census:seen      zset of the counted workers by their last beat
+--   work:census:entries   hash NAME -> its busy slots, followed by its profile
+--   work:census:profiles  hash PROFILE -> workers
+--   work:census:busy      hash: workers (with a busy slot), slots
+census = function()
+    local t = {}
+    census = function()
+        return t
+    end
+    local SEEN, ENTRIES = 'work:census:seen', 'work:census:entries'
+    local PROFILES, BUSY = 'work:census:profiles', 'work:census:busy'
+    local LIVE_MS, PAGE = 5000, 64 -- the first is the TTL of worker:NAME
+
+    -- sign: '' adds the entry, '-' subtracts it.
+    local function count(entry, sign)
+        local busy, profile = string.match(entry, '^(%d+)(.*)$')
+        if call('HINCRBY', PROFILES, profile, sign .. '1') <= 0 then
+            call('HDEL', PROFILES, profile)
+        end
+        if busy ~= '0' then
+            call('HINCRBY', BUSY, 'workers', sign .. '1')
+            call('HINCRBY', BUSY, 'slots', sign .. busy)
+        end
+    end
+
+    function t.remove(name)
+        local entry = call('HGET', ENTRIES, name)
+        if entry then
+            count(entry, '-')
+        end
+        call('HDEL', ENTRIES, name)
+        call('ZREM', SEEN, name)
+    end
+
+    local function expire(now)
+        for _, name in ipairs(call('ZRANGEBYSCORE', SEEN, '-inf', now - LIVE_MS)) do
+            t.remove(name)
+        end
+    end
+
+    function t.note(name, now, profile, busy)
+        local entry, before = busy .. profile, call('HGET', ENTRIES, name)
+        call('ZADD', SEEN, now, name)
+        if entry == before then
+            return
+        end
+        call('HSET', ENTRIES, name, entry)
+        count(entry, '')
+        if before then
+            count(before, '-')
+        else
+            expire(now) -- older gateways never do
+        end
+    end
+
+    function t.is_complete()
+        local now = clock()
+        expire(now)
+        return call('ZCARD', SEEN) == call('ZCOUNT', 'workers', now - LIVE_MS + 1, '+inf')
+    end
+
+    -- Only if is_complete.
+    function t.profiles()
+        return call('HKEYS', PROFILES)
+    end
+
+    -- Calls visit(worker, how many there are of it) with each decoded profile or beat, until that returns true.
+    -- word: beats without this text may be skipped. Returns whether the census was complete.
+    function t.each(visit, word)
+        if t.is_complete() then
+            local found = call('HGETALL', PROFILES)
+            for i = 1, #found, 2 do
+                if visit(cjson.decode(found[i]), tonumber(found[i + 1])) then
+                    break
+                end
+            end
+            return true
+        end
+        for first = 0, call('ZCARD', 'workers') - 1, PAGE do
+            for _, name in ipairs(call('ZRANGE', 'workers', first, first + PAGE - 1)) do
+                local text = call('GET', 'worker:' .. name)
+                local worker = text and string.find(text, word or '', 1, true) and select(2, pcall(cjson.decode, text))
+                if type(worker) == 'table' and visit(worker, 1) then
+                    return false
+                end
+            end
+        end
+        return false
+    end
+
+    -- Returns the number of workers, of their slots, of busy slots, and of workers with a busy slot.
+    function t.totals()
+        local workers, slots, busy_slots, busy_workers = 0, 0, 0, 0
+        local is_complete = t.each(function(worker, n)
+            local busy = tonumber(worker.busy) or 0
+            workers, slots = workers + n, slots + n * (tonumber(worker.slots) or 0)
+            busy_slots, busy_workers = busy_slots + busy, busy_workers + math.min(busy, 1)
+        end)
+        local busy = is_complete and call('HMGET', BUSY, 'slots', 'workers') or {}
+        return workers, slots, tonumber(busy[1]) or busy_slots, tonumber(busy[2]) or busy_workers
+    end
+
+    return t
+end

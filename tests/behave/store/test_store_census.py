@@ -1,0 +1,64 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Summaries of the fleet agree with the workers' beats, without reading each."""
+
+import json
+
+import pytest
+from store_scripts import server, store  # noqa: F401
+
+NEVER = 2**50
+
+
+def profile(slots, drained=False):
+    return {"slots": slots, "slot_memory": 1, "drained": drained, "kinds": ["run"]}
+
+
+def set_last_beat(store, name, ms):
+    for key in ("workers", "work:census:seen"):
+        store.r.zadd(key, {name: ms}, xx=True)
+
+
+def beat(store, name, slots, busy, drained=False, is_older=False):
+    own = profile(slots, drained)
+    store.call("beat", name, json.dumps(own | {"id": name, "busy": busy}), "", "[]", "",
+               *(() if is_older else (json.dumps(own), busy)))
+    store.r.persist(f"worker:{name}")
+    set_last_beat(store, name, NEVER)
+
+
+def summary(store):
+    return json.loads(store.call("stats", "profiles")[1])
+
+
+def history(store):
+    return store.call("history_append", 1)[2]
+
+
+def test_workers_are_counted_as_they_change_leave_and_die(store):
+    for name, slots, busy in (("a", 4, 1), ("b", 4, 0), ("c", 64, 9), ("a", 4, 3), ("a", 4, 3)):
+        beat(store, name, slots, busy)
+    assert summary(store)["totals"] == {"count": 3, "busy": 2, "slots": 72, "busy_slots": 12}
+    assert len(summary(store)["workers"]) == 2 and history(store) == "3 72 12"
+    store.call("leave", "a")
+    beat(store, "b", 4, 1, drained=True)
+    set_last_beat(store, "c", store.now() - 5000)
+    assert summary(store)["workers"] == [profile(4, drained=True)] and history(store) == "1 4 1"
+
+
+def test_an_older_worker_is_counted_by_its_beat(store):
+    for number in range(70):
+        beat(store, f"new-{number}", 1, 1)
+    beat(store, "old", 8, 2, is_older=True)
+    assert summary(store) == store.stats() and history(store) == "71 78 72"
+    store.call("leave", "old")
+    assert summary(store)["workers"] == [profile(1)]
+
+
+@pytest.mark.parametrize("call", [("stats", "none"), ("stats", "profiles"), ("history_append", 1),
+                                  ("offer", "w0", '{"entries":{},"kinds":{}}')], ids=lambda call: str(call[1]))
+def test_no_beats_are_read(store, call):
+    for number in range(20):
+        beat(store, f"w{number}", 64, number)
+    store.r.config_resetstat()
+    assert store.call(*call)[0] == "ok"
+    assert store.r.info("commandstats")["cmdstat_get"]["calls"] < 5
