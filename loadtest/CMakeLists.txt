@@ -28,6 +28,10 @@ target_link_libraries(load_submit PRIVATE loadtest_tool)
 add_executable(load_latency load_latency.c)
 target_link_libraries(load_latency PRIVATE loadtest_tool)
 
+# Simulates many workers, with the worker's own store client.
+add_executable(load_workers load_workers.c)
+target_link_libraries(load_workers PRIVATE loadtest_tool store)
+
 # Large bodies. They link common/numtext, a wrapper of to_chars, because the speed of to_chars is the floor.
 add_library(loadtest_large STATIC text.c bare.c from_chars.cc ${CMAKE_SOURCE_DIR}/common/numtext.cc)
 target_link_libraries(loadtest_large PUBLIC loadtest_tool)

@@ -1,0 +1,158 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What 20,000 busy slots cost Redis, beside release 0.3.0; and /readyz and /metrics in fleets of several sizes.
+
+The workers are simulated by load_workers, which is built with the store client and the scripts of each release. They
+repeat the heartbeat and the offer of one real worker with the default kinds, and claim the runs of a real sweep.
+"""
+
+import contextlib
+import json
+import os
+import subprocess
+import time
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import measure
+import redis
+import release
+from bench import Options
+from report import Report
+from rig import PROGRAM_KEY, QUEUE_TYPES, REPOSITORY, Failed, Rig, built, clean_environment, wait_for
+
+WORKERS, SLOTS = 313, 20_000
+WORKER_SLOTS = {"large": 64, "small": 4}
+CORES_RATIO_MAX = {"large": 0.25}
+RUNS = {"release": ("release", "second"), "now": ("now", "second"), "changing": ("now", "changing")}
+FLEETS = (1, 313, 5000)  # ascending, because each includes the workers of the one before
+ROUTES = ("readyz", "metrics")
+ROUTE_RATIO_MAX = 2
+CACHE_SECONDS = 1.05  # until /readyz asks Redis again
+PROFILE = ("slots", "slot_memory", "drained", "kinds")
+
+
+def run(report: Report, options: Options) -> None:
+    with Rig(options.queue_types(QUEUE_TYPES)[0]) as rig:
+        programs = {"release": _build_for_release(rig.path), "now": built("load_workers")}
+        write_sample(rig, WORKERS * max(WORKER_SLOTS.values()))
+        rig.gateway.stop(20)  # its background tasks are not the workers' cost
+        for size in WORKER_SLOTS:
+            _measure_cores(report, options, rig, programs, size)
+        rig.start_gateway_again()
+        _measure_routes(report, options, rig)
+
+
+def _build_for_release(folder: str) -> str:
+    build, program = release.build(), os.path.join(folder, "load_workers")
+    flags = _output("pkg-config", "--cflags", "--libs", "hiredis", "libuv", "jansson", "openssl", "libxxhash", "zlib")
+    _output("cc", "-O2", "-D_GNU_SOURCE", "-DRELEASE_3", "-o", program,
+            "-I", release.versions.tree(release.VERSION, release.OPTIONS), "-I", REPOSITORY,
+            *(os.path.join(REPOSITORY, "loadtest", name) for name in ("load_workers.c", "tool.c")),
+            *(os.path.join(build, "common", name) for name in ("store/libstore.a", "libtls.a", "libground.a")),
+            *flags.split(), "-lstdc++", "-lm")
+    return program
+
+
+def _output(*argv: str, env: dict[str, str] | None = None) -> str:
+    done = subprocess.run(argv, env=env, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+    if done.returncode:
+        raise Failed(f"{argv[0]} ended with {done.returncode}: {done.stderr[-600:]}")
+    return done.stdout
+
+
+# ---- simulated workers ----
+
+def _store(rig: Rig) -> Any:
+    return redis.Redis("127.0.0.1", rig.redis_port, decode_responses=True)
+
+
+def start_real_worker(rig: Rig, slots: int) -> Any:
+    return rig.start_worker(slots, executors=0, grace_seconds=0,
+                            environments_file=rig.gateway.program.env["MILLRACE_ENVIRONMENTS_FILE"])
+
+
+def _sample_worker(rig: Rig) -> dict[str, Any]:
+    store = _store(rig)
+    store.delete("work:offers")
+    worker = start_real_worker(rig, 1)
+    offer = wait_for(lambda: [one for one in store.zrange("work:offers", 0, -1) if "versions" in one], 60, "an offer")
+    readers = wait_for(lambda: store.keys("readers:*"), 60, "a heartbeat")
+    beat = store.get("worker:" + store.zrange("workers", -1, -1)[0])
+    rig.stop_worker(worker)
+    profile = {name: json.loads(beat)[name] for name in PROFILE}
+    return {"beat": beat, "kinds": profile["kinds"], "profile": json.dumps(profile), "offer": offer[0],
+            "bundles": " ".join(key.removeprefix("readers:") for key in readers)}
+
+
+def write_sample(rig: Rig, jobs: int) -> None:
+    """Starts a gateway, submits the jobs, and writes the file for load_workers."""
+    rig.start_for_programs("/usr/bin/python3", slots=1)
+    rig.stop_worker(rig.workers[0])
+    sample, store = _sample_worker(rig), _store(rig)
+    _output(built("millrace"), "sweep", "--detach", "--array", f"1-{jobs}", "--", "sleep", "3600", "{index}",
+            env=clean_environment() | {"MILLRACE_URL": f"http://127.0.0.1:{rig.port}", "MILLRACE_API_KEY": PROGRAM_KEY})
+    wait_for(lambda: store.zcard("ix:run") == jobs, 60, "all records")
+    messages = store.pipeline(transaction=False)
+    for job in store.zrange("ix:run", 0, -1):
+        messages.hget(f"job:{job}", "message")
+    with open(os.path.join(rig.path, "sample.json"), "w", encoding="utf-8") as file:
+        json.dump(sample | {"messages": messages.execute()}, file)
+
+
+@contextlib.contextmanager
+def simulated(rig: Rig, program: str, workers: int, slots: int) -> Iterator[Callable[[str], None]]:
+    """Yields a function that runs one command of load_workers."""
+    argv = [program, rig.redis_url, os.path.join(rig.path, "sample.json"), str(workers), str(slots)]
+    with subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
+        def command(word: str) -> None:
+            print(word, file=process.stdin, flush=True)
+            if not process.stdout or not process.stdout.readline():
+                raise Failed(f"load_workers ended with {process.wait()}")
+
+        command("beat")
+        yield command
+
+
+# ---- measurements ----
+
+def _measure_cores(report: Report, options: Options, rig: Rig, programs: dict[str, str], size: str) -> None:
+    slots = WORKER_SLOTS[size]
+    with contextlib.ExitStack() as stack:
+        fleets = {name: stack.enter_context(simulated(rig, path, WORKERS, slots)) for name, path in programs.items()}
+        fleets["now"]("second")  # the first renewal adds fields to each record
+        for _ in range(options.repeats if size in CORES_RATIO_MAX else options.rounds):
+            for name, (fleet, word) in RUNS.items():
+                command = fleets[fleet]
+                command("beat")
+                start, before = time.monotonic(), measure.on_cpu_seconds(rig.redis.pid)
+                command(word)
+                cores = measure.on_cpu_seconds(rig.redis.pid) - before
+                report.measured(f"{size}_{name}", redis_cores=cores * SLOTS / (WORKERS * slots),
+                                slowdown=time.monotonic() - start)
+    report.paired_ratio(f"{size}_redis_cores", f"{size}_now", f"{size}_release", "redis_cores",
+                        at_most=CORES_RATIO_MAX.get(size))
+    report.paired_ratio(f"{size}_changing_redis_cores", f"{size}_changing", f"{size}_release", "redis_cores")
+
+
+def _measure_routes(report: Report, options: Options, rig: Rig) -> None:
+    store = _store(rig)
+    names = [f"worker:{name}" for name in store.zrange("workers", 0, -1)]
+    wait_for(lambda: not store.exists(*names), 60, "the end of the simulated workers")
+    for workers in FLEETS:
+        with simulated(rig, built("load_workers"), workers, 1) as command:
+            for _ in range(options.rounds):
+                command("beat")
+                time.sleep(CACHE_SECONDS)
+                report.measured(f"workers_{workers}", **{f"{route}_ms": _get_ms(rig, route) for route in ROUTES})
+    for route in ROUTES:
+        for workers in FLEETS[1:]:
+            report.ratio(f"{route}_ms_{workers}_workers", report.median(f"workers_{workers}", f"{route}_ms"),
+                         report.median("workers_1", f"{route}_ms"), at_most=ROUTE_RATIO_MAX)
+
+
+def _get_ms(rig: Rig, route: str) -> float:
+    start = time.monotonic()
+    status, body = rig.call("GET", f"/{route}")
+    if status != 200:
+        raise Failed(f"GET /{route} was answered by {status}: {body[:300]}")
+    return 1000 * (time.monotonic() - start)
