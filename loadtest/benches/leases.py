@@ -138,6 +138,7 @@ def _measure_routes(report: Report, options: Options, rig: Rig) -> None:
     store = _store(rig)
     names = [f"worker:{name}" for name in store.zrange("workers", 0, -1)]
     wait_for(lambda: not store.exists(*names), 60, "the end of the simulated workers")
+    _get_ms(rig, "readyz")  # removes them from the census, which would count as the time for one worker
     for workers in FLEETS:
         with simulated(rig, built("load_workers"), workers, 1) as command:
             for _ in range(options.rounds):
