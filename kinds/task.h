@@ -56,6 +56,8 @@ struct task {
     /* For a job with packages. run sets *ready_ms (monotonic) when it has them unpacked: the time limit starts then. */
     const struct package_limits *package_limits;
     _Atomic int64_t             *ready_ms;
+    /* Set by run, unless NULL. Monotonic: since when its checks find that the program has not run; else 0. */
+    _Atomic int64_t *asleep_ms;
     /* For a job with the option `process`; else process is NULL. It has no output_fd until it calls create_output,
      * which returns one, or -1. */
     const struct process_order *process;

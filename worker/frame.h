@@ -138,6 +138,7 @@ struct frame_shared {
     _Atomic uint32_t       is_dropped; /* 1: the job in a pass is to be answered now, without a result */
     _Atomic int64_t        ready_ms;   /* monotonic: when the job's packages were unpacked; 0: not yet */
     _Atomic int64_t        sigterm_ms; /* monotonic, at position 0: when the executor last got SIGTERM; 0: never */
+    _Atomic int64_t        asleep_ms;  /* as in struct task */
     _Atomic uint32_t       is_synced;  /* as in struct task */
 };
 

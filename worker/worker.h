@@ -139,7 +139,7 @@ struct checkpoints {
 /* usage.c: the start of the attempt, and the last reading for the account. */
 struct usage {
     const struct child *child; /* borrowed; NULL: has not run, or has been reported */
-    int64_t             begun_ms, cpu_before_ms;
+    int64_t             begun_ms, sampled_ms, cpu_before_ms;
     struct buf          report; /* owned */
 
     const struct program_report *failure; /* borrowed from the slot's `done`; NULL unless that is an error */

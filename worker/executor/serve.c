@@ -222,6 +222,7 @@ struct task serve_describe(const struct server *x, const struct frame_job *job, 
     task.is_synced = atomic_load_explicit(&shared->is_synced, memory_order_relaxed);
     task.progress = &shared->progress;
     task.ready_ms = &shared->ready_ms;
+    task.asleep_ms = &shared->asleep_ms;
     task.checkpoint = &shared->checkpoint;
     task.cores = (int)job->cores;
     task.memory_max *= job->cores ? job->cores : 1; /* each is a slot, and brings its memory */

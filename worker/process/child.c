@@ -523,6 +523,7 @@ void child_run(struct child *c, const struct child_job *job)
     atomic_store_explicit(&shared->is_dropped, 0, memory_order_relaxed);
     atomic_store_explicit(&shared->ready_ms, 0, memory_order_relaxed);
     atomic_store_explicit(&shared->is_synced, job->is_synced, memory_order_relaxed);
+    atomic_store_explicit(&shared->asleep_ms, 0, memory_order_relaxed);
     checkpoint_write(&shared->checkpoint, job->from);
     if (c->config->ringbuf_bytes)
         ringbuf_clear(ringbuf_of(c));
@@ -571,6 +572,14 @@ int64_t child_ready_ms(const struct child *c)
     const struct frame_shared *shared = c->shared;
 
     return atomic_load_explicit(&shared->ready_ms, memory_order_relaxed);
+}
+
+bool child_has_slept_since(const struct child *c, int64_t ms)
+{
+    const struct frame_shared *shared = c->shared;
+    int64_t                    asleep_ms = c->state == CHILD_BUSY ? atomic_load(&shared->asleep_ms) : 0;
+
+    return asleep_ms > 0 && asleep_ms < ms;
 }
 
 int64_t child_sigterm_ms(const struct child *c)

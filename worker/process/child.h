@@ -171,6 +171,9 @@ uint64_t    child_output_max(const struct child *c);
 double      child_progress(const struct child *c); /* 0 to 1 */
 int64_t     child_ready_ms(const struct child *c); /* as in struct frame_shared */
 
+/* Whether it has a job whose program has not run between that time (monotonic) and the last check of its memory. */
+bool child_has_slept_since(const struct child *c, int64_t ms);
+
 /* Monotonic: when this executor, or an earlier one in its place, last got SIGTERM; 0: never. */
 int64_t child_sigterm_ms(const struct child *c);
 

@@ -146,12 +146,15 @@ void usage_sample(struct slot *s)
 {
     struct usage *u = &s->usage;
     bool          charges = s->step == STEP_RUN && is_charged(&s->meter);
-    int64_t       cpu_ms, bytes;
+    int64_t       cpu_ms, bytes, now_ms = mono_ms();
 
+    if (u->child && child_has_slept_since(u->child, u->sampled_ms))
+        return;
     if (charges)
         account_cpu(s);
-    if (!u->child || mono_ms() - u->begun_ms < SHORT_MS)
+    if (!u->child || now_ms - u->begun_ms < SHORT_MS)
         return;
+    u->sampled_ms = now_ms;
     if (!charges || !u->child->config->lists) /* else account_cpu has just done it */
         proctree_update(&s->processes, child_pid(u->child));
     cpu_ms = proctree_cpu_ms(&s->processes);

@@ -295,6 +295,15 @@ size_t launch_read_progress(struct run *r)
     return len;
 }
 
+/* The worker then skips its own readings. It cannot tell from the CPU clocks, because ours advances with each check. */
+static void publish_sleep(const struct run *r, bool is_asleep)
+{
+    _Atomic int64_t *asleep_ms = r->task->asleep_ms;
+
+    if (asleep_ms && is_asleep != (atomic_load(asleep_ms) > 0))
+        atomic_store(asleep_ms, is_asleep ? mono_ms() : 0);
+}
+
 /* The kernel limits each process, and we limit their sum: the kernel would enforce it by killing the container. */
 enum err launch_check_memory(struct run *r)
 {
@@ -307,6 +316,7 @@ enum err launch_check_memory(struct run *r)
     has_changed = proctree_update(&r->guard_tree, r->guard.pid);
     if (r->warm) /* the program is the interpreter's child */
         has_changed |= proctree_update(&r->warm_tree, r->warm->pid);
+    publish_sleep(r, !has_changed);
     if (has_changed)
         bytes = proctree_memory(&r->guard_tree, r->memory_max) + proctree_memory(&r->warm_tree, r->memory_max);
     r->memory_check_ms = mono_ms() + MEMORY_MS + MEMORY_BACKOFF * (mono_ms() - now_ms);
@@ -405,6 +415,7 @@ static int poll_timeout_ms(const struct run *r)
 
 enum err launch_read_report(struct run *r, struct guard_report *report)
 {
+    publish_sleep(r, false);
     if (!guard_read_report(&r->guard, report))
         return fault_set(&r->task->why, ERR_EXECUTOR, "the process that watches over the program was killed");
     return ERR_OK;

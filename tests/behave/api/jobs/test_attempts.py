@@ -15,6 +15,8 @@ COMMANDS = {
     "again": {"argv": ["/bin/sh", "-c", "for i in 1 2 3 4; do echo line $i; done; printf 'a\\377\\000b' >&2; exit 3"],
               "input": "none", "retry": [3]},
     "crash": {"argv": ["/bin/sh", "-c", "kill -SEGV $$"], "input": "none"},
+    "wakes": {"argv": ["/usr/bin/python3", "-c", "import time; time.sleep(2); a = b'x' * 2**26; time.sleep(600)"],
+              "input": "none"},
     "busy": {"argv": ["/usr/bin/python3", "-c", LOOP + "print('done')"], "input": "none"},
 }
 
@@ -66,6 +68,13 @@ def test_a_longer_attempt_has_cpu_seconds_and_peak_memory(fleet):
     fleet.wait_end(job)
     only, = attempts(fleet, job, "completed")
     assert 1.4 < only["cpu_seconds"] < 20 and 1 << 20 < only["peak_memory"] < 1 << 30
+
+
+def test_the_record_follows_a_program_that_wakes_between_two_sleeps(fleet):
+    job = fleet.submit("command", command="wakes")
+    eventually(lambda: attempts(fleet, job, None)[0].get("peak_memory", 0) >= 2**26, deadline=60)
+    fleet.call("DELETE", f"/jobs/{job}")
+    fleet.wait_end(job)
 
 
 def test_ended_by_distinguishes_time_limit_crash_and_cancel(fleet):
