@@ -23,6 +23,7 @@ from rig import QUEUE_TYPES, Failed, Rig, built, clean_environment
 WORKER_SLOTS = {"large": 250, "small": 4}
 RATIO_MAX = 1.25
 SLOTS_PER_CPU = 1250  # watching more commands leaves no CPU for the servers, although the jobs sleep
+WORKERS_PER_CPU = 150  # when more start jobs at once, Redis gets so little CPU that its clients time out
 ROUTES = ("scaling", "stats", "metrics")
 REQUESTS = 10  # of each route
 WAIT_SECONDS = 600
@@ -44,11 +45,12 @@ def run(report: Report, options: Options) -> None:
     size = Size(options.slots or 40, 2, 1) if options.is_quick else Size(options.slots or 1000, 20, 8)
     if options.job_seconds:
         size = replace(size, job_seconds=options.job_seconds, jobs_per_slot=1, rounds=options.rounds)
-    slots_max = SLOTS_PER_CPU * len(os.sched_getaffinity(0))
-    has_jobs = options.slots is None or options.slots <= slots_max
-    if not has_jobs:
-        note(f"these CPUs can run jobs in at most {slots_max} slots, so only the idle fleets are measured")
     for name, worker_slots in WORKER_SLOTS.items():
+        slots_max = min(SLOTS_PER_CPU, WORKERS_PER_CPU * worker_slots) * measure.cpu_count()
+        has_jobs = options.slots is None or options.slots <= slots_max
+        if not has_jobs:
+            note(f"with {name} workers, these CPUs can run jobs in at most {slots_max} slots, "
+                 "so only the idle fleets are measured")
         with Rig(options.queue_types(QUEUE_TYPES)[0]) as rig:
             _measure_idle(report, name, rig, size, worker_slots)
             if has_jobs:
