@@ -320,6 +320,7 @@ static void on_result(void *ctx, const char *group, const struct store_end *end)
 {
     longpolls_result(((struct gateway *)ctx)->longpolls, group, end);
 }
+
 static void on_missed(void *ctx) { on_ended(ctx, NULL, NULL); }
 
 static void on_store(void *ctx, bool is_up)

@@ -209,7 +209,9 @@ void reply_free(struct reply_parts *parts);
 
 /* The same for what is told of a job that has ended: epoch, record, perhaps the result. */
 bool reply_read_notice(const char *id, const redisReply *r, struct reply_parts *out);
-bool reply_read_member_notice(const redisReply *r, struct reply_parts *out, struct store_end *end);
+
+/* Reads what endings.lua appends to the notice of a member. Returns its group, or NULL for any other notice. */
+const char *reply_read_member(const redisReply *r, const struct store_reply *job, struct store_end *end);
 
 /* ---- notice.c ------------------------------------------------------------- */
 
@@ -221,7 +223,6 @@ struct notice {
 
 /* Reads the packed text; false: nothing that could be understood. To be freed either way. */
 bool notice_read(const char *id, const char *bytes, size_t len, struct notice *out);
-bool notice_read_member(const char *bytes, size_t len, struct notice *out, struct store_end *end);
 void notice_free(struct notice *n);
 
 /* ---- ring.c --------------------------------------------------------------- */

@@ -88,7 +88,7 @@ static void free_value(redisReply *r)
     free(r->element);
 }
 
-static bool unpack(const char *bytes, size_t len, struct notice *out)
+bool notice_read(const char *id, const char *bytes, size_t len, struct notice *out)
 {
     struct packed p;
 
@@ -97,17 +97,7 @@ static bool unpack(const char *bytes, size_t len, struct notice *out)
     if (!read_value(&p, 1, &out->value))
         return false;
     end_strings(&out->value);
-    return true;
-}
-
-bool notice_read(const char *id, const char *bytes, size_t len, struct notice *out)
-{
-    return unpack(bytes, len, out) && reply_read_notice(id, &out->value, &out->parts);
-}
-
-bool notice_read_member(const char *bytes, size_t len, struct notice *out, struct store_end *end)
-{
-    return unpack(bytes, len, out) && reply_read_member_notice(&out->value, &out->parts, end);
+    return reply_read_notice(id, &out->value, &out->parts);
 }
 
 void notice_free(struct notice *n)

@@ -587,18 +587,18 @@ bool reply_read_notice(const char *id, const redisReply *r, struct reply_parts *
     return true;
 }
 
-bool reply_read_member_notice(const redisReply *r, struct reply_parts *out, struct store_end *end)
+const char *reply_read_member(const redisReply *r, const struct store_reply *job, struct store_end *end)
 {
-    const char *id = r->elements >= 7 ? text_at(r, 3) : NULL;
+    const char *group = r->elements >= 7 ? text_at(r, 3) : NULL;
 
-    if (!id || !job_id_is_valid(id) || !reply_read_notice(id, r, out))
-        return false;
-    *end = (struct store_end){.id = id,
+    if (!group || !job_id_is_valid(group))
+        return NULL;
+    *end = (struct store_end){.id = job->record->id,
                               .position = count_at(r, 5),
                               .previous = count_at(r, 4),
                               .has_output = count_at(r, 6) == 1,
-                              .job = out->reply};
-    return true;
+                              .job = *job};
+    return group;
 }
 
 void reply_free(struct reply_parts *parts)

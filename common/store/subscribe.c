@@ -12,7 +12,7 @@
 #include "common/store/internal.h"
 
 #define ENDED "millrace:ended"   /* the id of a watched job, a newline and its record: rare.lua, notice */
-#define GROUP "millrace:group"   /* the id of a watched group in which somebody ended, perhaps with the result */
+#define GROUP "millrace:group"   /* the id of a watched group in which somebody ended */
 #define OUTBOX "millrace:outbox" /* some script has made entries */
 
 struct subscription {
@@ -37,26 +37,21 @@ static void plan_again(struct subscription *sub)
  * listener has to ask. */
 static void tell_ended(struct store *s, const char *id, const char *rest, size_t len)
 {
-    struct notice n;
-    bool          is_told = notice_read(id, rest, len, &n) && n.parts.reply.epoch == s->epoch;
-
-    s->events.ended(s->ctx, id, is_told ? &n.parts.reply : NULL);
-    notice_free(&n);
-}
-
-static void tell_group(struct store *s, const char *id, const char *rest, size_t len)
-{
     struct notice    n;
     struct store_end end;
+    bool             is_read = notice_read(id, rest, len, &n), is_told = is_read && n.parts.reply.epoch == s->epoch;
+    const char      *group = is_read ? reply_read_member(&n.value, &n.parts.reply, &end) : NULL;
 
-    if (notice_read_member(rest, len, &n, &end) && end.job.epoch == s->epoch && s->events.result)
-        s->events.result(s->ctx, id, &end);
-    else
-        s->events.group(s->ctx, id);
+    if (!group)
+        s->events.ended(s->ctx, id, is_told ? &n.parts.reply : NULL);
+    else if (is_told && s->events.result)
+        s->events.result(s->ctx, group, &end);
+    else if (s->events.group)
+        s->events.group(s->ctx, group);
     notice_free(&n);
 }
 
-static void on_ended(struct store *s, bool is_job, const char *text, size_t len)
+static void on_ended(struct store *s, const char *text, size_t len)
 {
     const char *end = memchr(text, '\n', len);
     size_t      id_len = end ? (size_t)(end - text) : len;
@@ -67,7 +62,7 @@ static void on_ended(struct store *s, bool is_job, const char *text, size_t len)
     memcpy(id, text, id_len);
     id[id_len] = 0;
     if (job_id_is_valid(id))
-        (is_job ? tell_ended : tell_group)(s, id, text + id_len + 1, end ? len - id_len - 1 : 0);
+        tell_ended(s, id, text + id_len + 1, end ? len - id_len - 1 : 0);
 }
 
 static void on_message(redisAsyncContext *ac, void *reply, void *data)
@@ -93,8 +88,10 @@ static void on_message(redisAsyncContext *ac, void *reply, void *data)
     } else if (strcmp(channel, OUTBOX) == 0) {
         if (s->events.outbox)
             s->events.outbox(s->ctx);
-    } else if ((is_ended && s->events.ended) || (!is_ended && s->events.group)) {
-        on_ended(s, is_ended, r->element[2]->str, (size_t)r->element[2]->len);
+    } else if (is_ended && s->events.ended) {
+        on_ended(s, r->element[2]->str, (size_t)r->element[2]->len);
+    } else if (!is_ended && s->events.group && job_id_is_valid(r->element[2]->str)) {
+        s->events.group(s->ctx, r->element[2]->str);
     }
 }
 

@@ -240,12 +240,16 @@ def test_notices_have_results_only_while_nobody_needs_the_plain_one(store, name,
     if case == "long poll after":
         store.ends(name, watch=1)
     with store.r.pubsub(ignore_subscribe_messages=True) as heard:
-        heard.subscribe("millrace:group")
-        assert heard.get_message(timeout=5) is None
+        for channel in ("millrace:group", "millrace:ended"):
+            heard.subscribe(channel)
+            assert heard.get_message(timeout=30) is None
         for job in jobs:
             store.finish(store.leased(job), b"result" * (1000 if case == "large" else 100))
         store.r.publish("millrace:group", "mark")
-        notices = list(iter(lambda: heard.get_message(timeout=30)["data"], b"mark"))
+        notices = []
+        while (notice := heard.get_message(timeout=30))["data"] != b"mark":
+            assert notice["channel"] == b"millrace:ended" or notice["data"] == name.encode()
+            notices.append(notice["data"])
     has_results = [b"result" * 100 in notice for notice in notices]
     assert has_results == {"only streams": [True, True], "last": [True, False]}.get(case, [False])
 

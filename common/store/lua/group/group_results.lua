@@ -5,7 +5,8 @@
 -- the group's state, 1 if ends that followed `after` are forgotten (else 0), then for each end
 -- {id, record (nil if expired), result as from get.lua, position, 1 if the job has printed something (else 0)}. Of a
 -- replaced job it returns only {id, position}.
--- watch 1: if these are all ends so far, publish the next one, or the group's, on millrace:group.
+-- watch 1: if these are all ends so far, publish the next one, or the group's, on millrace:group. Until then,
+-- endings.lua may publish ends with their results instead.
 local FOLLOW_MS = 3000 -- longer than an idle stream waits between two calls
 local FEW = 2 -- with more ends for each call, pages cost less than a notice with each result
 local group, after = ARGV[2], ARGV[4] .. '-0'

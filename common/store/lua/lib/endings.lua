@@ -20,6 +20,7 @@ endings = function()
     end
 
     -- Publishes a completed member with its result, if only streams of results watch the group. That saves them a call.
+    -- The notice extends that of a watched job, because subscribers of millrace:group expect nothing but an id.
     -- s: the group before this end. Returns whether it did.
     local function publish_result(group, s, id, position)
         if not s.watch or tonumber(s.watch) < (clock_ms or clock()) then
@@ -32,8 +33,8 @@ endings = function()
             return false
         end
         local has_output = (r[4] or call('EXISTS', 'said:' .. id) == 1) and '1' or '0'
-        local notice = {ARGV[1], call('HGETALL', key), result, id, s.last or '0', position, has_output}
-        publish('millrace:group', group .. '\n' .. cmsgpack.pack(notice))
+        local notice = {ARGV[1], call('HGETALL', key), result, group, s.last or '0', position, has_output}
+        publish('millrace:ended', id .. '\n' .. cmsgpack.pack(notice))
         return true
     end
 
