@@ -179,6 +179,7 @@ static void on_consuming(void *ctx, int channel, int queue)
     if (c->state != CHANNEL_STARTING)
         return; /* cancelled meanwhile */
     c->state = CHANNEL_CONSUMING;
+    prefetch_on_consuming(ctx, c);
     c->since_ms = c->since_ms ? c->since_ms : mono_ms();
     channel_set_served(ctx, c, c->role == CHANNEL_SLOT);
 }

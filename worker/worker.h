@@ -53,6 +53,7 @@ struct channel {
     int                queue;      /* of the last consumer, as the broker numbers queues */
     struct delivery   *held;       /* owned; waits for a slot */
     int64_t            held_ms;    /* mono: when the last one arrived */
+    int64_t            asked_us;   /* mono: when the last consumer was requested */
     struct delivery    unacked;    /* its job has ended, and prefetch.c delays the ack; only if owes_ack */
     bool               owes_ack;
     struct slot       *slot;       /* SLOT, else NULL */
@@ -302,6 +303,7 @@ struct worker {
     struct channel *channels; /* ordered by role */
     int             channel_count, served_count;
     bool            needs_dispatch; /* a slot or an executor may have become free */
+    int64_t         broker_us;      /* the shortest time that a queue took to confirm a consumer; 0: not known */
     bool            is_prefetch_suspended, is_reporting_lanes, is_paused[KIND_COUNT];
     bool            knows_pauses; /* a heartbeat was answered. Bundles wait for that, as they run without a claim */
     int64_t         ready[KIND_COUNT]; /* the last known depth, less the messages taken since; < 0: unknown */

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "common/buf.h"
+#include "common/clock.h"
 
 /* Prefetch channels beyond one per slot: the broker syncs once for acks that arrive together. */
 #define SPARE_SINGLES 10
@@ -48,6 +49,7 @@ void channel_consume(struct worker *w, struct channel *c, int queue)
 {
     c->state = CHANNEL_STARTING;
     c->queue = queue;
+    c->asked_us = mono_us();
     broker_consume(w->broker, c->number, queue);
 }
 
@@ -80,6 +82,7 @@ void channel_set_served(struct worker *w, struct channel *c, bool is_served)
 void channel_on_lost(struct worker *w, struct channel *c)
 {
     c->state = CHANNEL_AWAY;
+    w->broker_us = 0; /* the next connection may go to another node */
     channel_set_served(w, c, false);
     delivery_free(channel_take(c));
     for (struct slot *s = w->slots; s; s = s->next)

@@ -7,6 +7,7 @@
 #include "worker/inbox/lanes.h"
 
 #define AHEAD_MS 16 /* work that is prefetched for each slot; less than HOLD_MS */
+#define NEAR_US 3000 /* with a slower broker, slots would idle after delayed acks */
 #define MOVE_MS 100 /* after this long without a message, a channel for single jobs may move to another kind */
 
 /* ---- delayed acks: a quorum queue syncs its log once for acks that arrive together ---- */
@@ -37,7 +38,8 @@ void prefetch_ack(struct worker *w, const struct delivery *d)
 {
     struct channel *c = &w->channels[d->channel];
 
-    if (c->owes_ack || c->state != CHANNEL_CONSUMING || count_suppliers(w, c->queue) <= w->slot_count + 1) {
+    if (c->owes_ack || c->state != CHANNEL_CONSUMING || w->broker_us > NEAR_US ||
+        count_suppliers(w, c->queue) <= w->slot_count + 1) {
         broker_ack(w->broker, d);
         send_acks(w);
         return;
@@ -109,6 +111,15 @@ void prefetch_pause(struct worker *w, int kind, bool is_paused)
     prefetch_tick(w);
 }
 
+/* Like an ack, a new consumer takes a round trip and a sync of the queue's log. */
+void prefetch_on_consuming(struct worker *w, const struct channel *c)
+{
+    int64_t took_us = mono_us() - c->asked_us;
+
+    if (!w->broker_us || took_us < w->broker_us)
+        w->broker_us = took_us;
+}
+
 /* With more channels, messages of jobs this long would be held beyond HOLD_MS, and all would be requeued. */
 static bool has_enough(const struct worker *w, int kind, int64_t run_ms)
 {
@@ -116,7 +127,7 @@ static bool has_enough(const struct worker *w, int kind, int64_t run_ms)
 
     for (const struct channel *c = w->channels; c < w->channels + w->channel_count; c++)
         enabled += c->is_enabled && c->kind == kind;
-    return enabled * (run_ms + 1) / w->slot_count >= AHEAD_MS;
+    return enabled * (run_ms + 1) / w->slot_count >= AHEAD_MS + w->broker_us / 1000;
 }
 
 /* Each short job enables only one more channel, so a long job requeues at most one message per short job before it. */

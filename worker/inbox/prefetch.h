@@ -17,6 +17,7 @@ void prefetch_tick(struct worker *w);                       /* the same for all 
 void prefetch_suspend(struct worker *w);                    /* requeues all held messages, and stops prefetching .. */
 void prefetch_resume(struct worker *w);                     /* .. until a slot is free */
 void prefetch_pause(struct worker *w, int kind, bool is_paused);
+void prefetch_on_consuming(struct worker *w, const struct channel *c);
 void prefetch_on_job_end(struct worker *w, int kind, int64_t run_ms); /* of a single job */
 
 /* Acks a completed job's message. While other channels supply the slots, the ack waits up to HOLD_MS for more. */

@@ -3,6 +3,8 @@
 
 import contextlib
 import json
+import re
+import time
 
 import pytest
 
@@ -149,3 +151,23 @@ def test_delayed_acks_are_sent(fleet, servers, is_stopped):
         if is_stopped:
             worker.stop()
         eventually(lambda: b"".join(sent).count(BASIC_ACK) > len(jobs))
+
+
+def test_a_slow_broker_gets_more_prefetch_channels(fleet, servers):
+    """With a fast one, jobs of 4 ms use at most five channels."""
+    channels = set()
+
+    def delay_consumers(data):
+        channels.update(re.findall(rb"millrace\.spin.slot-(\d+)-", data, re.DOTALL))
+        if b"slot-" in data:
+            time.sleep(0.2)
+        return data
+
+    def has_enough():
+        fleet.wait_end(*submit_many(fleet, None, 1, seconds=0.004, deadline=3600))
+        return len(channels) > 6
+    fleet.start_gateway()
+    with contextlib.closing(Proxy(servers.amqp_port)) as proxy:
+        proxy.edit_request = delay_consumers
+        fleet.start_worker(MILLRACE_SLOTS=1, MILLRACE_KINDS="spin", MILLRACE_AMQP_URL=proxy.url(servers.amqp_url))
+        eventually(has_enough, deadline=60)
