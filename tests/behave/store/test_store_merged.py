@@ -4,6 +4,7 @@
 import json
 import math
 
+import pytest
 import redis
 
 from store_scripts import KIND, Job, server, store  # noqa: F401  (fixtures)
@@ -58,3 +59,16 @@ def test_an_error_fails_only_its_call(store):
     store.r.delete(f"job:{damaged.id}")
     assert [at for at, answer in enumerate(answers) if isinstance(answer, redis.ResponseError)] == [1, 2, 5]
     assert store.stats()["jobs"]["pending"] == 2
+
+
+@pytest.mark.parametrize("script", ["create", "accept"])
+def test_an_error_in_a_shared_write_fails_only_the_calls_that_share_it(store, script):
+    damaged, group = store.make_set(), store.make_set()
+    jobs = [Job(store, group=each) for each in (damaged, group, damaged, group)]
+    if script == "accept":
+        merged(store, "create", map(creation, jobs))
+    store.r.set(f"set-coming:{damaged}", "no zset")
+    answers = accept(store, *jobs) if script == "accept" else merged(store, "create", map(creation, jobs))
+    assert [answer == "ok" for answer in answers] == [False, True, False, True]
+    assert store.r.zcard(f"set-live:{group}" if script == "accept" else f"set-coming:{group}") == 2
+    store.r.delete(*(key for key in store.r.keys() if key != b"epoch"))  # the fixture would report the damage

@@ -4,8 +4,13 @@
 -- accept(epoch, id, msg_epoch[, born]): counts a job whose message the broker has confirmed, unless a claim was first.
 -- A record that was lost with an older epoch is recreated: a worker may have run the job and acked its message, and
 -- then nothing else would restore it. Calls may be merged.
-local batches = {} -- by kind
-local holders = {} -- a record's `blobs` -> the ids of the jobs in batches that have it
+local function need_blobs(ids, names)
+    needs().set_all(ids, names, '+inf')
+end
+
+local function flush(ids)
+    ids.batch.flush()
+end
 
 local function accept_unconfirmed(key, id, kind, created, idem, ties, group)
     if ARGV[2] == id then -- not merged; a batch of one would cost more
@@ -15,12 +20,12 @@ local function accept_unconfirmed(key, id, kind, created, idem, ties, group)
         if r[2] or r[3] or r[4] or r[5] then
             return transition.accept(id, kind, created, idem, ties)
         elseif r[1] then
-            holders[r[1]] = holders[r[1]] or {}
-            table.insert(holders[r[1]], id)
+            share('blobs ' .. r[1], id, need_blobs, r[1])
         end
     end
-    batches[kind] = batches[kind] or transition.batch(kind)
-    batches[kind].accept(key, id, created, idem, group)
+    local ids = share('jobs ' .. kind .. ' ' .. (group or ''), id, flush)
+    ids.batch = ids.batch or transition.batch(kind)
+    ids.batch.accept(key, id, created, idem, group)
 end
 
 local function accept(id, msg_epoch, born)
@@ -47,11 +52,4 @@ local function accept(id, msg_epoch, born)
     return 'ok'
 end
 
-local answer = merged(accept)
-for names, ids in pairs(holders) do
-    needs().set_all(ids, names, '+inf')
-end
-for _, batch in pairs(batches) do
-    batch.flush()
-end
-return answer
+return merged(accept)

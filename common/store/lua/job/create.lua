@@ -18,8 +18,6 @@ local PARAMS = {'params0', 'params1', 'params2', 'params3', 'params4', 'params5'
 local create_record = transition.create
 local fields, count = {}, 0 -- of the current job's record
 local is_open = {} -- by group
-local incoming = {} -- group -> the ids of its submits, and `created` of the oldest
-local holders = {} -- refs -> the ids of the new jobs that have them, and `names` of the blobs
 
 local function given(argument)
     return argument ~= '' and argument
@@ -49,6 +47,12 @@ local function group_refuses(group, replaced, sender)
     return refusal
 end
 
+local function need_blobs(ids)
+    if ids.names then
+        needs().set_all(ids, ids.names, string.format('%d', clock() + UNCONFIRMED_MS))
+    end
+end
+
 -- Puts the fields that a repeated request leaves or adds to. Returns the names of the job's blobs, if any.
 local function put_first(id, refs, group, replaced, ...)
     for i = 1, select('#', ...) do -- the pieces of two requests would not fit together
@@ -59,16 +63,15 @@ local function put_first(id, refs, group, replaced, ...)
         put('again', members().is_cancelled(group) and '1') -- a worker may claim the job before its submit is confirmed
     end
     if refs then
-        holders[refs] = holders[refs] or {names = links().blob_names(refs)}
-        table.insert(holders[refs], id)
-        put('blobs', holders[refs].names)
-        return holders[refs].names
+        local ids = share('blobs ' .. refs, id, need_blobs)
+        ids.names = ids.names or links().blob_names(refs)
+        put('blobs', ids.names)
+        return ids.names
     end
 end
 
-local function expect(group, id, created)
-    local ids = incoming[group] or {created = created}
-    incoming[group], ids[#ids + 1], ids.created = ids, id, math.min(ids.created, created)
+local function expect(ids, group)
+    members().expect(group, ids, ids.oldest)
 end
 
 local function create(id, kind, created, deadline, max, sender, idem, digest, refs, group, packed, own, options, ...)
@@ -77,7 +80,7 @@ local function create(id, kind, created, deadline, max, sender, idem, digest, re
     local key, others = 'job:' .. id, options.after
     local old = call('EXISTS', key) == 1 and call('HMGET', key, 'state', 'kind', 'created', 'ties', 'own') or NONE
     local state = old[1]
-    local refusal = idem and find_by_key(id, idem, digest) or
+    local refusal = idem and idem ~= id and find_by_key(id, idem, digest) or
         state and state ~= 'unconfirmed' and {'exists', id, old[2], state} or
         group and not state and group_refuses(group, options.replaces, sender) or
         others and groups().refuses_after(others)
@@ -117,18 +120,10 @@ local function create(id, kind, created, deadline, max, sender, idem, digest, re
         links().need_predecessors(id, clock() + UNCONFIRMED_MS)
     end
     if group then
-        expect(group, id, tonumber(created))
+        local ids = share('group ' .. group, id, expect, group)
+        ids.oldest = math.min(ids.oldest or math.huge, created)
     end
     return 'ok'
 end
 
-local answer = merged(create)
-for _, ids in pairs(holders) do
-    if ids.names then
-        needs().set_all(ids, ids.names, string.format('%d', clock() + UNCONFIRMED_MS))
-    end
-end
-for group, ids in pairs(incoming) do
-    members().expect(group, ids, ids.created)
-end
-return answer
+return merged(create)

@@ -2,21 +2,43 @@
 -- merged.lua - lets one run of a script serve several calls, which merge.c has merged.
 --
 -- SCRIPT(epoch, 'merged', count, arguments.., count, arguments.., ..) returns an array with the answer of each call.
--- An error in one call is that call's answer, and the others go on.
+-- An error is the answer of the calls that it concerns, and the others go on.
+local answers = {}
+local shares = {} -- by name, and in the order of first use
+
+-- Adds an item of the current call to the list with this name, and returns the list. After the last call,
+-- write(list, subject) runs once for each list.
+local function share(name, item, write, subject)
+    local list = shares[name]
+    if not list then
+        list = {write = write, subject = subject, calls = {}}
+        shares[name], shares[#shares + 1] = list, list
+    end
+    local n = #list + 1
+    list[n], list.calls[n] = item, #answers + 1
+    return list
+end
+
+local function error_answer(text)
+    return {err = string.find(text, '^%u+ ') and text or 'ERR ' .. text} -- errors of Lua itself have no code
+end
 
 -- Runs serve(arguments..) for each call, merged or not, and returns the script's answer.
 local function merged(serve)
-    if ARGV[2] ~= 'merged' then
-        return serve(unpack(ARGV, 2))
+    local is_merged, at = ARGV[2] == 'merged', 3
+    if not is_merged then
+        answers[1] = serve(unpack(ARGV, 2))
     end
-    local answers, at = {}, 3
-    while ARGV[at] do
+    while is_merged and ARGV[at] do
         local last = at + ARGV[at]
         local is_ok, answer = pcall(serve, unpack(ARGV, at + 1, last))
-        if not is_ok then -- errors of Lua itself have no code
-            answer = {err = string.find(answer, '^%u+ ') and answer or 'ERR ' .. answer}
-        end
-        answers[#answers + 1], at = answer, last + 1
+        answers[#answers + 1], at = is_ok and answer or error_answer(answer), last + 1
     end
-    return answers
+    for _, list in ipairs(shares) do
+        local is_ok, why = pcall(list.write, list, list.subject)
+        for i = 1, is_ok and 0 or #list do
+            answers[list.calls[i]] = error_answer(why)
+        end
+    end
+    return is_merged and answers or answers[1]
 end
