@@ -21,6 +21,11 @@
 #define LINE_SLACK (64u << 10)   /* bytes of a line besides its input in base64 */
 #define OUTPUTS_MAX 10000        /* addresses that a batch remembers */
 
+/* A batch must not push recent jobs out of the redo ring. It never stops, since other submits may keep that full. */
+#define RING_SERIAL_PERCENT 75 /* from here on, one job at a time */
+#define RING_PAUSE_PERCENT 90  /* and a pause after each */
+#define PAUSE_MS 20
+
 struct answer {
     struct answer *next;
     struct batch  *batch;
@@ -33,6 +38,7 @@ struct batch {
     struct gateway      *gw;
     struct batch_parser *parser;  /* owned */
     struct spill        *lookups; /* owned */
+    uv_timer_t           pause;
     char                 key[BATCH_KEY_BYTES + 1];
     int                  refs; /* the request, the response, and each job in flight */
     int                  in_flight;
@@ -48,6 +54,8 @@ struct batch {
     json_t              *outputs; /* owned: a set of the objects that its jobs write; NULL after the warning */
 };
 
+static void on_timer_closed(uv_handle_t *timer) { free(timer->data); }
+
 static void unref(struct batch *b)
 {
     if (--b->refs)
@@ -56,7 +64,7 @@ static void unref(struct batch *b)
     spill_free(b->lookups);
     json_decref(b->outputs);
     buf_free(&b->ready);
-    free(b);
+    uv_close((uv_handle_t *)&b->pause, on_timer_closed);
 }
 
 /* Only a warning, since any one of the results may be enough. */
@@ -164,6 +172,15 @@ static void begin_answer(struct batch *b)
         request_answer_duplex(b->request, 200, "application/x-ndjson", &source);
 }
 
+static void on_pause_end(uv_timer_t *timer)
+{
+    struct batch *b = timer->data;
+
+    b->refs++;
+    pump(b);
+    unref(b);
+}
+
 static void on_outcome(void *ctx, const struct outcome *outcome)
 {
     struct answer *a = ctx;
@@ -174,6 +191,8 @@ static void on_outcome(void *ctx, const struct outcome *outcome)
         b->is_denial_logged = true;
         request_log_refused(b->request, ERR_LIMIT);
     }
+    if (!outcome->err && store_ring_percent_full(b->gw->store) >= RING_PAUSE_PERCENT)
+        uv_timer_start(&b->pause, on_pause_end, PAUSE_MS, 0);
     b->in_flight--;
     pump(b);
     unref(b);
@@ -216,11 +235,14 @@ static bool has_writers(const struct batch *b)
            b->gw->writers + b->gw->result_lookups * INPUT_BLOBS_MAX < SPILL_WRITERS_MAX / 2;
 }
 
-/* A batch slows down during an outage of Redis, and before it pushes recent jobs out of the redo ring. One job is
- * enough to resume it. */
+/* During an outage of Redis, one held job is enough to resume the batch. */
 static int in_flight_max(const struct batch *b)
 {
-    return store_is_holding(b->gw->store) || store_ring_is_nearly_full(b->gw->store) ? 1 : IN_FLIGHT_MAX;
+    const struct store *store = b->gw->store;
+
+    if (uv_is_active((const uv_handle_t *)&b->pause))
+        return 0;
+    return store_is_holding(store) || store_ring_percent_full(store) >= RING_SERIAL_PERCENT ? 1 : IN_FLIGHT_MAX;
 }
 
 static bool may_submit(const struct batch *b)
@@ -274,6 +296,8 @@ static void on_start(struct request *r)
     b->request = r;
     b->gw = request_gateway(r);
     b->refs = 1;
+    uv_timer_init(b->gw->loop, &b->pause);
+    b->pause.data = b;
     b->lookups = spill_new(b->gw);
     b->outputs = json_object();
     b->last = &b->first;

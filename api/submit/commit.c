@@ -160,13 +160,27 @@ static void create_record(struct submit *s)
     FAULT_POINT("submit-create", 0);
     s->has_record = true;
     lane_router_expect(s->gw->lane_router, s->msg, small_us(s));
-    store_create(store_held(s->gw->store), s->msg, own.len ? own.data : "", on_created, s);
+    if (*s->record_digest)
+        store_create_keyed(store_held(s->gw->store), s->msg, "", s->msg->id, s->record_digest, on_created, s);
+    else
+        store_create(store_held(s->gw->store), s->msg, own.len ? own.data : "", on_created, s);
     buf_free(&own);
 }
 
-/* A repeat of a job with a derived id is found by that id, so a key would only take memory. But EARLIER looks for a
- * key, and so do gateways up to release 0.3.0: without one they publish the repeat, and do not record its own blobs. */
-static bool needs_key(const struct submit *s) { return spill_count(s->spill) || s->objects.lookup; }
+/* A derived id is also the job's key, by which EARLIER and gateways up to release 0.3.0 find a repeat. Most jobs have
+ * it in the record alone, which keeps messages and the redo ring small. With own blobs or objects the message has it,
+ * so that a lost record gets it back: the repeat of such a job may differ from it, or fail. */
+static void use_id_as_key(struct submit *s)
+{
+    struct msg *m = s->msg;
+
+    if (spill_count(s->spill) || s->objects.lookup) {
+        memcpy(m->idempotency, m->id, JOB_ID_BYTES);
+    } else {
+        memcpy(s->record_digest, m->digest, sizeof s->record_digest);
+        m->digest[0] = 0;
+    }
+}
 
 void commit_record(struct submit *s)
 {
@@ -191,10 +205,8 @@ void commit_record(struct submit *s)
             s->go(s, PUBLISH);
             return;
         }
-        if (s->has_derived_id && needs_key(s))
-            memcpy(m->idempotency, m->id, JOB_ID_BYTES);
-        else if (s->has_derived_id)
-            m->digest[0] = 0;
+        if (s->has_derived_id)
+            use_id_as_key(s);
     }
     create_record(s);
 }

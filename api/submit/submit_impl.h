@@ -85,6 +85,7 @@ struct submit {
     uint64_t                result_bytes; /* upper bound */
 
     int64_t input_bytes, published_us;
+    char    record_digest[65]; /* if only the record has the key; else "" */
     bool    has_derived_id, has_quota, has_record, is_bundled, is_confirmed;
 };
 

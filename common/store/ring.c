@@ -310,7 +310,7 @@ void ring_keep(struct store *s, const struct call *c, const struct reply_parts *
     trim(&s->ring, c->sent_ms);
 }
 
-bool store_ring_is_nearly_full(const struct store *s) { return s->ring.bytes > RING_BYTES / 4 * 3; }
+int store_ring_percent_full(const struct store *s) { return (int)(s->ring.bytes / (RING_BYTES / 100)); }
 
 static void say_again(struct store *s, const struct ring_entry *e)
 {

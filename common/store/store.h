@@ -105,14 +105,14 @@ struct store_reply {
     int64_t     attempt, errors; /* RUN, MINE: this attempt, counted from 1; transient errors so far */
     const char *code, *detail;   /* TERMINAL: the reason, if this claim ended the job */
     int64_t     wait_ms;
-    bool        is_paused;    /* LATER: only because the job's kind is paused */
-    bool        is_drained;   /* store_beat: the worker must finish its jobs and exit */
-    bool        is_limited;   /* LATER: the sender is at its slot limit */
+    bool        is_paused;       /* LATER: only because the job's kind is paused */
+    bool        is_drained;      /* store_beat: the worker must finish its jobs and exit */
+    bool        is_limited;      /* LATER: the sender is at its slot limit */
     bool        is_other_tiling; /* split: the job already has another tiling */
     bool        has_forgotten;   /* group_results: ends that followed the given position are no longer kept */
-    bool        has_no_output;      /* output_read: the job's worker sends no output */
-    int64_t     now_ms;       /* the store's clock */
-    int64_t     paused_ms;    /* since when the kind is paused; 0: it is not */
+    bool        has_no_output;   /* output_read: the job's worker sends no output */
+    int64_t     now_ms;          /* the store's clock */
+    int64_t     paused_ms;       /* since when the kind is paused; 0: it is not */
     int64_t     workers, idle_slots;
     bool        was_passed_on; /* LATER for CLAIM_UNLESS_PASSED */
     int         advice;        /* enum advice */
@@ -136,10 +136,10 @@ struct store_reply {
 struct store_end {
     const char        *id;
     int64_t            position;
-    bool               has_output; /* the job has printed something */
+    bool               has_output;  /* the job has printed something */
     bool               is_replaced; /* the job was replaced, and job is empty */
-    struct store_reply job;        /* as from store_result */
-    int64_t            previous;   /* only in the event `result`: the position of the end before this one */
+    struct store_reply job;         /* as from store_result */
+    int64_t            previous;    /* only in the event `result`: the position of the end before this one */
 };
 
 typedef void store_fn(void *ctx, const struct store_reply *reply);
@@ -183,7 +183,7 @@ void store_close(struct store *s);
 
 bool    store_is_up(const struct store *s);               /* connected and booted */
 bool    store_is_late(const struct store *s, int64_t ms); /* a reply has been pending for longer than ms */
-bool    store_ring_is_nearly_full(const struct store *s); /* at this rate, a replay would soon lack some writes */
+int     store_ring_percent_full(const struct store *s);   /* beyond 100, a replay would lack some writes */
 bool    store_is_durable(const struct store *s);          /* Redis writes an append-only file; true while unknown */
 int64_t store_epoch(const struct store *s);               /* 0 before the first boot */
 

@@ -25,6 +25,8 @@ def test_runs_are_compact_and_run_once_whichever_gateway_gets_them_first(servers
 
     jobs = send(new, "a") + send(old, "b")
     assert send(old, "a") + send(new, "b") == jobs
+    for gateway in old, new:
+        assert "confirm_seconds_count 3\n" in fleet.call("GET", "/metrics", gateway).text, "a repeat was published"
     assert {servers.store().object("encoding", f"job:{job}") for job in jobs} == {"listpack"}
     ours, theirs = fleet.job(jobs[0], old), fleet.job(jobs[3], old)
     assert ours.keys() == theirs.keys() and all(ours[name] == theirs[name] for name in ("params", "label", "group"))

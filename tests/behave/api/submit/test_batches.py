@@ -264,7 +264,6 @@ def test_the_jobs_of_a_batch_share_script_calls_and_a_repeat_publishes_nothing(r
     answers = send(fleet, [large_jobs(1000)], **request)
     calls = {name: stats["calls"] for name, stats in store.info("commandstats").items()}
     assert calls["cmdstat_evalsha"] < 1500 and calls["cmdstat_hset"] < 2500  # even if the confirms come one by one
-    assert not store.keys("idem:*")
 
     def published():
         return re.search(r"confirm_seconds_count (\d+)", fleet.call("GET", "/metrics").text)[1]
@@ -277,3 +276,10 @@ def test_all_jobs_of_a_shared_call_are_sent_again_if_redis_has_lost_its_scripts_
     getattr(renewed_fleet.servers.store(), loss)()
     for answer in send(renewed_fleet, [large_jobs(20)]):
         assert renewed_fleet.job(answer["id"])["state"] == "pending"
+
+
+def test_a_batch_of_large_records_does_not_overflow_the_redo_ring(renewed_fleet):
+    line = large_jobs(8000)  # 34 MiB in the ring
+    line["params"]["values"] = json.dumps({"text": "x" * 4080})
+    assert sum("id" in answer for answer in send(renewed_fleet, [line])) == 8000
+    assert not renewed_fleet.events("store-ring-full")
