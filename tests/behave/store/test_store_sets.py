@@ -227,7 +227,8 @@ def test_who_waits_for_the_end_of_all_hears_of_that_alone(store, name):
     heard.close()
 
 
-@pytest.mark.parametrize("case", ["only streams", "long poll before", "long poll after", "stream gone", "large", "last"])
+@pytest.mark.parametrize("case",
+                         ["only streams", "long poll before", "long poll after", "stream gone", "large", "last"])
 def test_notices_have_results_only_while_nobody_needs_the_plain_one(store, name, case):
     jobs = [make_pending(store, group=name) for _ in range(2)]
     if case == "last":
