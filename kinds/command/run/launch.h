@@ -33,8 +33,7 @@ struct launch {
 /* Runs the program to its end. Returns what a task_run returns. */
 enum err launch_run(struct task *task, const struct launch *launch) MUST_CHECK;
 
-/* Frees what earlier runs have left open. Call it after each answer, and again after the ms that it returns, unless -1.
- */
+/* Frees what earlier runs have left open. Call it after each answer. Returns the ms until the next call, or -1. */
 int launch_expire(void);
 
 #endif

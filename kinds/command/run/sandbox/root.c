@@ -237,8 +237,8 @@ enum err root_enter(const struct sandbox *box, struct fault *why)
 
 /* ---- the description; it must cover all that expose_all reads ---- */
 
-/* The ctime tells a new file or link from a deleted one with the same inode number. A mounted folder keeps its number.
- */
+/* The ctime tells a new file or link from a deleted one with the same inode number. A folder's ctime changes with its
+ * entries, and is not needed: its number cannot be reused while it is mounted. */
 static void describe_file(const char *path, int (*examine)(const char *path, struct stat *out), struct buf *out)
 {
     struct stat s;
