@@ -596,32 +596,9 @@ void launch_end(struct run *r)
     proctree_free(&r->warm_tree);
 }
 
-/* The folders of the last run. A file system frees a removed folder at its last close, and may wait for the disk there.
- * So they stay open until the worker has the answer. */
-static const char *const held_names[] = {".", FOLDER_IN, FOLDER_OUT, FOLDER_TMP, FOLDER_STATE, SANDBOX_WORK};
-static int               held[sizeof held_names / sizeof *held_names];
-static size_t            held_count;
-
-static void release_folders(void)
-{
-    while (held_count)
-        close(held[--held_count]);
-}
-
-static void hold_folders(const struct folder *folder)
-{
-    release_folders();
-    for (size_t i = 0; i < sizeof held / sizeof *held; i++) {
-        int fd = openat(folder->fd, held_names[i], O_PATH | OPEN_FOLDER);
-
-        if (fd >= 0)
-            held[held_count++] = fd;
-    }
-}
-
 int launch_expire(void)
 {
-    release_folders();
+    folder_release();
     return root_cache_expire();
 }
 
@@ -639,7 +616,7 @@ enum err launch_run(struct task *task, const struct launch *launch)
         collect_drop(&r.collect);
     else
         collect_close(&r.collect, r.command->type);
-    hold_folders(&r.folder);
+    folder_hold(&r.folder, SANDBOX_WORK); /* until the worker has the answer */
     launch_end(&r);
     return e;
 }

@@ -18,6 +18,7 @@
 #include "common/tempdir.h"
 
 #define PREFIX "millrace-run-"
+#define HELD_MAX 6 /* the names in folder_hold */
 
 /* ---- removing ------------------------------------------------------------------ */
 
@@ -105,6 +106,28 @@ void folder_remove(struct folder *f)
     empty(f->fd);
     (void)rmdir(f->path);
     folder_leave(f);
+}
+
+static int    held[HELD_MAX];
+static size_t held_count;
+
+void folder_release(void)
+{
+    while (held_count)
+        close(held[--held_count]);
+}
+
+void folder_hold(const struct folder *f, const char *work)
+{
+    const char *const names[HELD_MAX] = {".", FOLDER_IN, FOLDER_OUT, FOLDER_TMP, FOLDER_STATE, work};
+
+    folder_release();
+    for (size_t i = 0; i < HELD_MAX; i++) {
+        int fd = openat(f->fd, names[i], O_PATH | OPEN_FOLDER);
+
+        if (fd >= 0)
+            held[held_count++] = fd;
+    }
 }
 
 /* ---- making --------------------------------------------------------------------- */

@@ -35,6 +35,11 @@ enum err folder_make(struct folder *f, struct fault *why) MUST_CHECK;
  * What cannot be removed stays. */
 void folder_remove(struct folder *f);
 
+/* A file system frees a removed folder at its last close, and may wait for the disk there. To defer that, this keeps
+ * f, its standard subfolders and the one named `work` open until the next call of either function. Not thread-safe. */
+void folder_hold(const struct folder *f, const char *work);
+void folder_release(void);
+
 /* Closes the descriptor alone: another process removes the folder. */
 void folder_leave(struct folder *f);
 

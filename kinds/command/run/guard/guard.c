@@ -164,24 +164,26 @@ static _Noreturn void become_program(const void *ctx)
 /* Leaves nothing open but what is used here: the executor's socket and the result are not the guard's. */
 static void close_others(const struct guard_order *o, const struct ends *ends)
 {
-    int kept[11 + INPUT_BLOBS_MAX], count = 0; /* several files may come from one descriptor, one after the other */
+    const struct cached_root *root = o->sandbox ? o->sandbox->root : NULL;
+
+    const int fixed[] = {
+        ends->lifeline,
+        ends->report,
+        ends->errors,
+        ends->out,
+        ends->progress,
+        o->jobs,
+        o->folder->fd,
+        o->warm ? o->warm->socket : -1,
+        root ? root->user : -1,
+        root ? root->mounts : -1,
+        o->walls.listener_flags ? o->walls.listener_socket : -1,
+    };
+    int      kept[sizeof fixed / sizeof *fixed + INPUT_BLOBS_MAX], count = sizeof fixed / sizeof *fixed;
     unsigned from = STDERR_FILENO + 1;
 
-    kept[count++] = ends->lifeline;
-    kept[count++] = ends->report;
-    kept[count++] = ends->errors;
-    kept[count++] = ends->out;
-    kept[count++] = ends->progress;
-    kept[count++] = o->jobs;
-    kept[count++] = o->folder->fd;
-    if (o->warm)
-        kept[count++] = o->warm->socket;
-    if (o->sandbox && o->sandbox->root) {
-        kept[count++] = o->sandbox->root->user;
-        kept[count++] = o->sandbox->root->mounts;
-    }
-    if (o->walls.listener_flags)
-        kept[count++] = o->walls.listener_socket;
+    memcpy(kept, fixed, sizeof fixed);
+    /* Several files may come from one descriptor, one after the other. */
     for (size_t i = 0; i < o->file_count; i++)
         if (o->files[i].fd >= 0 && o->files[i].fd != kept[count - 1])
             kept[count++] = o->files[i].fd;
