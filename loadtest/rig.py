@@ -178,6 +178,12 @@ class Rig:
         if not process.is_alive():
             raise Failed(f"{process.name} ended ({process.status()}): {tail(process.program.log)}")
 
+    def prevent_bundles(self) -> None:
+        """Pauses `matrix`, so that each further job of it waits in a message of its own."""
+        status, _ = self.call("POST", "/kinds/matrix/pause")
+        if status >= 300:
+            raise Failed(f"the pause was answered by {status}")
+
     def stop_worker(self, worker):
         worker.stop(20)
         self.workers.remove(worker)

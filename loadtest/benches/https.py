@@ -22,6 +22,7 @@ def run(report: Report, options: Options) -> None:
     with Rig(QUEUE_TYPES[0]) as rig:
         certificate = Authority(rig.path).issue("gateway", "IP:127.0.0.1")
         rig.start_gateway()
+        rig.prevent_bundles()
         gateways = {"http": (rig.port, rig.gateway.pid)}
         rig.start_gateway(metrics_port=free_port(), tls_cert_file=certificate.path, tls_key_file=certificate.key)
         gateways["https"] = (rig.port, rig.gateway.pid)

@@ -2,7 +2,7 @@
 """Measures lists and the audit with a long queue, and how much the audit slows down other clients.
 
 Small requests run during the audit, and equally long without it. Submits alternate with a second fleet whose queue is
-short. No worker runs, so each job has its own message.
+short. The kind is paused, so each job has its own message.
 """
 
 import json
@@ -32,6 +32,7 @@ def run(report: Report, options: Any) -> None:
     for queue_type in options.queue_types(("quorum",)):
         with Rig(queue_type) as rig:
             rig.start_gateway()
+            rig.prevent_bundles()
             report.measured("fill", **drive.run("load_submit", rig.port, jobs, drive.CONNECTIONS, "nowait",
                                                 seconds=FILL_SECONDS))
             _lists(report, rig, options)
@@ -49,6 +50,7 @@ def run(report: Report, options: Any) -> None:
 def _submits(report: Report, rig: Rig, options: Any) -> None:
     with Rig(rig.queue_type) as short:
         short.start_gateway()
+        short.prevent_bundles()
         drive.run("load_submit", short.port, FEW, drive.CONNECTIONS, "nowait")
         for _ in range(options.rounds):
             for name, port in ("submit_few", short.port), ("submit_many", rig.port):

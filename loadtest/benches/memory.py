@@ -48,7 +48,8 @@ def _idle(report, rig, worker, queue_type):
 
 
 def _queued(report, rig, queue_type):
-    """The gateway's memory may not depend on how many jobs wait."""
+    """The gateway's memory may not depend on how many jobs wait. Bundled jobs would have smaller records."""
+    rig.prevent_bundles()
     used = []
     for more, queued in ((FIRST_JOBS, FIRST_JOBS), (QUEUED_JOBS - FIRST_JOBS, QUEUED_JOBS)):
         _submit(rig, more)
