@@ -36,6 +36,20 @@ def test_limit_holds_across_workers_kinds_and_priorities(senders):
     senders.assert_adds_up()
 
 
+def test_tiny_jobs_of_a_limited_sender_do_not_wait_in_bundles_for_a_first_worker(senders):
+    """Bundled jobs run without the claim that enforces the limit. Only their records have no params."""
+    def is_bundled(sender):
+        jobs.extend(submit_many(senders, sender, 1, "hash", iterations=2))
+        return "params" not in senders.job(jobs[-1])
+
+    jobs = submit_many(senders, "ann", 1000, "hash", iterations=2)
+    eventually(lambda: is_bundled("ann"), what="a bundle behind the long queue")
+    assert not any(is_bundled("dave") for _ in range(3))
+    start_lane_worker(senders, 2)
+    jobs += submit_many(senders, "eve", 20, "hash", iterations=2, priority="low")  # these use a lane
+    eventually(lambda: senders.assert_adds_up()["completed"] == len(jobs), deadline=120)
+
+
 def test_jobs_over_the_limit_stay_queued_and_other_senders_get_the_slots(senders, servers):
     write_keys(senders, dave=":submit:slots=1")
     eventually(lambda: servers.store().hget("slot-limits", "dave") == "1", what="the new limit")
