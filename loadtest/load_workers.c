@@ -4,9 +4,9 @@
  *   load_workers URL FILE WORKERS SLOTS
  *
  * FILE is JSON: `beat`, `kinds`, `profile`, `bundles` and `offer` of a real worker, and packed `messages` of jobs, of
- * which each slot claims one. Each line of stdin is a command, and is echoed when it is done: `second` simulates one
- * second, `changing` one in which each job's progress or peak memory changes, and `beat` sends only each worker's
- * heartbeat.
+ * which each slot claims one. Each line of stdin is a command, and is echoed when it is done: `steady` simulates a
+ * second in which only each job's CPU time grows, `changing` one in which its peak memory grows too, and `beat` sends
+ * only each worker's heartbeat.
  *
  * The workers share one connection, and their ticks are spread evenly. A tick waits for the answers to the one before,
  * so a simulated second takes longer if Redis cannot keep up. With -DRELEASE_3 it builds with the store of 0.3.0.
@@ -87,6 +87,8 @@ static void beat(struct fleet *f, const struct worker *w)
 
 static void offer(struct fleet *f, const struct worker *w) { (void)f, (void)w; }
 
+static void tally_slot_time(struct fleet *f, const char *sender) { (void)f, (void)sender; }
+
 #else
 
 #define UNUSED_KIND_TICKS 12 /* as in worker/inbox/lanes.c */
@@ -120,6 +122,8 @@ static void offer(struct fleet *f, const struct worker *w)
     store_offer(f->store, w->name, sampled(f, "offer"), on_answer, expect(f));
 }
 
+static void tally_slot_time(struct fleet *f, const char *sender) { store_tally(f->store, sender, USE_SLOT_MS, 1000); }
+
 #endif
 
 /* ---- a worker ---- */
@@ -143,7 +147,9 @@ static void account(struct fleet *f, const struct worker *w)
 {
     for (struct lease *l = w->leases; l < w->leases + f->slots; l++) {
         l->cpu_ms += 997;
+        l->peak_bytes += f->is_changing ? 4096 : 0;
         store_tally(f->store, l->msg->options[JOB_OPTION_sender], USE_CPU_US, 997000);
+        tally_slot_time(f, l->msg->options[JOB_OPTION_sender]);
     }
     while (store_tally_flush(f->store))
         uv_run(uv_default_loop(), UV_RUN_ONCE);

@@ -23,7 +23,8 @@ from rig import PROGRAM_KEY, QUEUE_TYPES, REPOSITORY, Failed, Rig, built, clean_
 WORKERS, SLOTS = 313, 20_000
 WORKER_SLOTS = {"large": 64, "small": 4}
 CORES_RATIO_MAX = {"large": 0.25}
-RUNS = {"release": ("release", "second"), "now": ("now", "second"), "changing": ("now", "changing")}
+CASES = ("steady", "changing")  # commands of load_workers; the release writes all fields in both
+RUNS = {"release": ("release", "changing")} | {case: ("now", case) for case in CASES}
 FLEETS = (1, 313, 5000)  # ascending, because each includes the workers of the one before
 ROUTES = ("readyz", "metrics")
 ROUTE_RATIO_MAX = 2
@@ -119,7 +120,7 @@ def _measure_cores(report: Report, options: Options, rig: Rig, programs: dict[st
     slots = WORKER_SLOTS[size]
     with contextlib.ExitStack() as stack:
         fleets = {name: stack.enter_context(simulated(rig, path, WORKERS, slots)) for name, path in programs.items()}
-        fleets["now"]("second")  # the first renewal adds fields to each record
+        fleets["now"]("steady")  # the first renewal adds fields to each record
         for _ in range(options.repeats if size in CORES_RATIO_MAX else options.rounds):
             for name, (fleet, word) in RUNS.items():
                 command = fleets[fleet]
@@ -129,9 +130,9 @@ def _measure_cores(report: Report, options: Options, rig: Rig, programs: dict[st
                 cores = measure.on_cpu_seconds(rig.redis.pid) - before
                 report.measured(f"{size}_{name}", redis_cores=cores * SLOTS / (WORKERS * slots),
                                 slowdown=time.monotonic() - start)
-    report.paired_ratio(f"{size}_redis_cores", f"{size}_now", f"{size}_release", "redis_cores",
-                        at_most=CORES_RATIO_MAX.get(size))
-    report.paired_ratio(f"{size}_changing_redis_cores", f"{size}_changing", f"{size}_release", "redis_cores")
+    for case in CASES:
+        report.paired_ratio(f"{size}_{case}_redis_cores", f"{size}_{case}", f"{size}_release", "redis_cores",
+                            at_most=CORES_RATIO_MAX.get(size))
 
 
 def _measure_routes(report: Report, options: Options, rig: Rig) -> None:
