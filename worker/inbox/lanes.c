@@ -329,14 +329,14 @@ static int64_t report_pause_ms(const struct worker *w)
     return worker_busy(w) ? 0 : REPORT_MS;
 }
 
-/* Whether the report may leave the kind out, because jobs of other kinds have all slots. */
+/* Whether the report may leave the kind out, because jobs of other kinds have all slots. Not while one of its lanes is
+ * held: the reports keep it for its sender, and each does so for only 3 s. */
 static bool can_wait(const struct worker *w, const struct lanes *l, int64_t now_ms)
 {
     for (int lane = 0; lane < BROKER_LANES; lane++)
-        if (l->fresh_ms[lane])
+        if (l->fresh_ms[lane] || l->each[lane].is_used)
             return false;
-    return is_large_fleet(w) && !l->is_in_use && now_ms - l->reported_ms < UNUSED_KIND_REPORT_MS &&
-           worker_busy(w) >= w->slot_count;
+    return is_large_fleet(w) && now_ms - l->reported_ms < UNUSED_KIND_REPORT_MS && worker_busy(w) >= w->slot_count;
 }
 
 void lanes_tick(struct worker *w, int64_t now_ms)

@@ -68,6 +68,22 @@ def test_a_worker_of_a_large_fleet_reports_once_a_second_and_still_serves_a_new_
     assert senders.job(many[-1])["state"] == "pending"
 
 
+def test_a_full_worker_of_a_large_fleet_reports_less_on_other_kinds_and_still_serves_their_lanes(senders, servers):
+    def has_left_hash_out():
+        spin, other = (store.zscore(f"lane-readers:{kind}", name) for kind in ("spin", "hash"))
+        return spin and other and spin > other
+
+    store = servers.store()
+    store.zadd("workers", {f"other-{number}": 2**52 for number in range(127)})
+    start_lane_worker(senders, 1)
+    name, = store.zrange("lane-readers:spin", 0, -1)
+    wait_for_lanes(senders)
+    many = submit_many(senders, "ann", 300, seconds=1)
+    eventually(has_left_hash_out, deadline=60, what="a report without the kind hash")
+    completed(senders, [submit(senders, "dave", "hash", b"x", iterations=1)])  # his limit keeps him out of lane 0
+    assert senders.job(many[-1])["state"] == "pending"
+
+
 def test_a_single_sender_uses_only_the_kinds_queue(senders, servers):
     start_lane_worker(senders, 1)
     wait_for_lanes(senders)
