@@ -10,7 +10,9 @@ from run_jobs import KEY, start_gateway, submit
 from harness import BUILD, eventually
 
 
-def test_a_job_waits_for_its_busy_worker(servers, make_fleet, tmp_path):
+@pytest.fixture
+def busy(servers, make_fleet, tmp_path):
+    """A fleet whose only worker is of that release, and the job that has its slot."""
     fleet = start_gateway(servers, make_fleet, tmp_path)
     try:
         fleet.build = versions.programs(next(one for one in versions.versions() if one.name == "3"))
@@ -21,6 +23,25 @@ def test_a_job_waits_for_its_busy_worker(servers, make_fleet, tmp_path):
     blocker = submit(fleet, "sleep", "3000").json()["id"]
     fleet.wait_state(blocker, "in-progress")
     fleet.build = BUILD
+    return fleet, blocker
+
+
+def test_readyz_counts_the_worker_beside_a_new_one_until_it_dies(busy):
+    def lacking():
+        return set(fleet.call("GET", "/readyz").json().get("no_worker_for", ()))
+
+    fleet, _ = busy
+    fleet.start_worker(MILLRACE_KINDS="hash", MILLRACE_SLOTS=1)
+    eventually(lambda: len(fleet.call("GET", "/workers").json()["workers"]) == 2, 60)
+    submit(fleet, "true")
+    fleet.submit("spin", seconds=0, headers=KEY)
+    eventually(lambda: lacking() == {"spin"}, 60)
+    fleet.workers[0].kill9()
+    eventually(lambda: lacking() == {"spin", "run"}, 60)
+
+
+def test_a_job_waits_for_its_busy_worker(busy, tmp_path):
+    fleet, blocker = busy
     (tmp_path / "odd").write_text(json.dumps({"sh": {"interpreter": "/bin/sh"}}))
     odd = fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_ENVIRONMENTS_FILE=tmp_path / "odd",
                              MILLRACE_UNFIT_SECONDS=0)

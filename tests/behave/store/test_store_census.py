@@ -1,16 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
 """Summaries of the fleet agree with the workers' beats, without reading each."""
 
+import hashlib
 import json
 
 import pytest
 from store_scripts import server, store  # noqa: F401
 
+from harness import eventually
+
 NEVER = 2**50
 
 
-def profile(slots, drained=False):
-    return {"slots": slots, "slot_memory": 1, "drained": drained, "kinds": ["run"]}
+def profile(slots, drained=False, slot_memory=1):
+    return {"slots": slots, "slot_memory": slot_memory, "drained": drained, "kinds": ["run"]}
 
 
 def set_last_beat(store, name, ms):
@@ -18,8 +21,8 @@ def set_last_beat(store, name, ms):
         store.r.zadd(key, {name: ms}, xx=True)
 
 
-def beat(store, name, slots, busy, drained=False, is_older=False):
-    own = profile(slots, drained)
+def beat(store, name, slots, busy, is_older=False, **more):
+    own = profile(slots, **more)
     store.call("beat", name, json.dumps(own | {"id": name, "busy": busy}), "", "[]", "",
                *(() if is_older else (json.dumps(own), busy)))
     store.r.persist(f"worker:{name}")
@@ -62,3 +65,24 @@ def test_no_beats_are_read(store, call):
     store.r.config_resetstat()
     assert store.call(*call)[0] == "ok"
     assert store.r.info("commandstats")["cmdstat_get"]["calls"] < 5
+
+
+@pytest.mark.parametrize("sizes", [(100, 400), (400, 100)])
+def test_of_workers_with_equal_slots_the_one_with_more_memory_is_the_largest(store, sizes):
+    for size in sizes:
+        beat(store, f"w{size}", 4, 0, slot_memory=size)
+    store.r.hset("count", "accepted:run", 1)
+    store.r.zadd("ix:run", {"large": 1})
+    store.r.hset("job:large", "memory", 800)
+    assert store.stats()["kinds"]["run"]["slots"] == 2
+    store.lose_all()  # the fixture would check the incomplete record
+
+
+def test_a_shared_answer_serves_only_workers_that_have_made_this_offer_before(store):
+    offer = '{"entries":{},"kinds":{}}'
+    cache = "work:lacks:" + hashlib.sha1(offer.encode()).hexdigest()
+    store.call("offer", "known", offer)
+    store.r.set(cache, '["shared"]')
+    assert store.call("offer", "known", offer) == ["ok", '["shared"]']
+    assert store.call("offer", "new", offer) == ["ok", "[]"]
+    eventually(lambda: not store.r.exists(cache))

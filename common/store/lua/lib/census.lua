@@ -70,40 +70,39 @@ census = function()
         return call('HKEYS', PROFILES)
     end
 
-    -- Calls visit(worker, how many there are of it) with each decoded profile or beat, until that returns true.
-    -- word: beats without this text may be skipped. Returns whether the census was complete.
-    function t.each(visit, word)
-        if t.is_complete() then
-            local found = call('HGETALL', PROFILES)
-            for i = 1, #found, 2 do
-                if visit(cjson.decode(found[i]), tonumber(found[i + 1])) then
-                    break
-                end
-            end
-            return true
-        end
+    -- Calls visit with each decoded beat that contains this text, until it returns true.
+    function t.each_beat(word, visit)
         for first = 0, call('ZCARD', 'workers') - 1, PAGE do
             for _, name in ipairs(call('ZRANGE', 'workers', first, first + PAGE - 1)) do
                 local text = call('GET', 'worker:' .. name)
-                local worker = text and string.find(text, word or '', 1, true) and select(2, pcall(cjson.decode, text))
-                if type(worker) == 'table' and visit(worker, 1) then
-                    return false
+                local worker = text and string.find(text, word, 1, true) and select(2, pcall(cjson.decode, text))
+                if type(worker) == 'table' and visit(worker) then
+                    return
                 end
             end
         end
-        return false
+    end
+
+    local function totals_of_beats()
+        local workers, slots, busy_slots, busy_workers = 0, 0, 0, 0
+        t.each_beat('', function(worker)
+            local busy = tonumber(worker.busy) or 0
+            workers, slots = workers + 1, slots + (tonumber(worker.slots) or 0)
+            busy_slots, busy_workers = busy_slots + busy, busy_workers + math.min(busy, 1)
+        end)
+        return workers, slots, busy_slots, busy_workers
     end
 
     -- Returns the number of workers, of their slots, of busy slots, and of workers with a busy slot.
     function t.totals()
-        local workers, slots, busy_slots, busy_workers = 0, 0, 0, 0
-        local is_complete = t.each(function(worker, n)
-            local busy = tonumber(worker.busy) or 0
-            workers, slots = workers + n, slots + n * (tonumber(worker.slots) or 0)
-            busy_slots, busy_workers = busy_slots + busy, busy_workers + math.min(busy, 1)
-        end)
-        local busy = is_complete and call('HMGET', BUSY, 'slots', 'workers') or {}
-        return workers, slots, tonumber(busy[1]) or busy_slots, tonumber(busy[2]) or busy_workers
+        if not t.is_complete() then
+            return totals_of_beats()
+        end
+        local slots, found, busy = 0, call('HGETALL', PROFILES), call('HMGET', BUSY, 'slots', 'workers')
+        for i = 1, #found, 2 do
+            slots = slots + cjson.decode(found[i]).slots * found[i + 1]
+        end
+        return call('ZCARD', SEEN), slots, tonumber(busy[1]) or 0, tonumber(busy[2]) or 0
     end
 
     return t

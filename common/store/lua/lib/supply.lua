@@ -7,18 +7,30 @@ supply = function()
         return t
     end
 
-    -- Returns the profile or beat of this kind's worker with the most slots, decoded, or {}. Beats are only sampled.
+    local function is_larger(worker, other)
+        local more = (tonumber(worker.slots) or 0) - (tonumber(other.slots) or -1)
+        return more > 0 or more == 0 and (tonumber(worker.slot_memory) or 0) > (tonumber(other.slot_memory) or 0)
+    end
+
+    -- Returns the profile or beat of this kind's largest worker, decoded, or {}. Beats are only sampled.
     function t.worker_of(kind)
         local largest, left = {}, 16
-        census().each(function(worker)
+        local function consider(worker)
             for _, served in ipairs(worker.kinds or {}) do
                 if served == kind and not worker.drained then
-                    largest = (tonumber(worker.slots) or 0) > (tonumber(largest.slots) or -1) and worker or largest
+                    largest = is_larger(worker, largest) and worker or largest
                     left = left - 1
                 end
             end
-            return left <= 0 and worker.id ~= nil -- a profile has no id
-        end, '"' .. kind .. '"')
+            return left <= 0
+        end
+        if census().is_complete() then
+            for _, profile in ipairs(census().profiles()) do
+                consider(cjson.decode(profile))
+            end
+        else
+            census().each_beat('"' .. kind .. '"', consider)
+        end
         return largest
     end
 
