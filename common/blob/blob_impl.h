@@ -316,6 +316,7 @@ struct blob_store {
     struct pool_job    *jobs;
     struct pool_job    *waiting, *waiting_last; /* long ones, who came first in front */
     int                 long_count;             /* that have a thread, or will have the next one */
+    bool                is_syncing;             /* a writer syncs its file before the seal */
     struct blob_writer *writers;
     struct fetch       *fetches;
     struct tender      *tender;

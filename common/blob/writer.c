@@ -93,14 +93,14 @@ static void write_back_start(struct blob_writer *w, int64_t from, int64_t len)
 static void sync_start(struct blob_writer *w);
 
 /* A sync also empties the disk's own cache, which takes half the time on some virtual disks. It occupies a thread of
- * the pool for longer, so only the oldest writer does that, and only if its file will be the blob. */
+ * the pool for longer, so only one writer at a time does that, and only if its file will be the blob. */
 static void hand_over(struct blob_writer *w)
 {
     int64_t written = w->size - (int64_t)w->buffered - (int64_t)w->pieces * BUFFER_BYTES;
 
     if (w->write_back || w->is_syncing || written - w->handed_over < WRITE_BACK_BYTES)
         return;
-    if (!w->next && !w->store->remote && !w->store->bucket)
+    if (!w->store->is_syncing && !w->store->remote && !w->store->bucket)
         sync_start(w);
     else
         write_back_start(w, w->handed_over, written - w->handed_over);
@@ -223,7 +223,7 @@ static void piece_end(struct pool_job *job, bool is_closing, bool has_begun)
         w->why = p->why;
     }
     if (!p->bytes)
-        w->is_syncing = false;
+        w->is_syncing = w->store->is_syncing = false;
     else if (w->buffer)
         free(p->bytes);
     else
@@ -250,7 +250,7 @@ static void sync_start(struct blob_writer *w)
     struct piece *p = xcalloc(1, sizeof *p);
 
     p->writer = w;
-    w->is_syncing = true;
+    w->is_syncing = w->store->is_syncing = true;
     w->pieces++;
     pool_start(w->store, &p->job, sync_run, piece_end);
 }

@@ -264,11 +264,12 @@ static void blob__sha256_is_checked_where_it_is_wanted(void **state)
     assert_int_equal(seal(t, w, NULL, NULL, abc).e, ERR_OK);
 }
 
-static _Atomic int syncs_to_fail;
+static _Atomic int syncs, syncs_to_fail;
 
 /* Replaces the C library's. Like the kernel, it reports an error only once. */
 int fdatasync(int fd)
 {
+    syncs++;
     if (!syncs_to_fail)
         return fsync(fd);
     syncs_to_fail--;
@@ -286,6 +287,24 @@ static void blob__a_failed_sync_during_the_upload_fails_the_seal(void **state)
     assert_int_equal(put(t, UUID, bytes, len).e, ERR_IO);
     assert_int_equal(files_in(t), 0);
     assert_int_equal(put(t, UUID, bytes, len).e, ERR_OK);
+    free(bytes);
+}
+
+/* Or a slow disk would leave the pool no thread for reads. */
+static void blob__one_upload_at_a_time_syncs_early(void **state)
+{
+    struct bench       *t = *state;
+    size_t              len = 6 << 20;
+    char               *bytes = random_bytes(len);
+    struct blob_writer *w = create(t, UUID, (int64_t)len, 0);
+    struct answer       first = {0};
+
+    syncs = 0;
+    append(w, bytes, len);
+    blob_seal(w, NULL, NULL, NULL, on_done, &first);
+    assert_int_equal(put(t, "0d9e3c52-6f1b-4a7e-8c40-5b2f7a91e6d3", bytes, len).e, ERR_OK);
+    assert_int_equal(wait_for(t, &first)->e, ERR_OK);
+    assert_int_equal(syncs, 1);
     free(bytes);
 }
 
@@ -378,6 +397,7 @@ int main(void)
         TEST(blob__a_sum_left_by_a_crash_does_not_keep_the_name),
         TEST(blob__sha256_is_checked_where_it_is_wanted),
         TEST(blob__a_failed_sync_during_the_upload_fails_the_seal),
+        TEST(blob__one_upload_at_a_time_syncs_early),
         TEST(blob__cut_short_behind_our_back_is_an_error),
         TEST(blob__fetched_comes_later),
         TEST(blob__deleted_is_gone_but_readers_read_on),
