@@ -8,6 +8,10 @@ from contextlib import suppress
 HUGE_BYTES = 4 * 1024 ** 2  # a mapping of this size contains a huge page, wherever it starts
 
 
+class PrivatePages(mmap.mmap):
+    """Unlike a user's mapping, it is shared with no file or process."""
+
+
 def allocate(size: int) -> memoryview:
     """Returns writable zeros. Raises MemoryError."""
     return _huge_pages(size) or memoryview(bytearray(size))
@@ -24,7 +28,7 @@ def frozen(data: bytes | memoryview) -> bytes | memoryview:
 def _huge_pages(size: int) -> memoryview | None:
     if size >= HUGE_BYTES and hasattr(mmap, "MADV_HUGEPAGE"):
         with suppress(OSError):  # the kernel has no huge pages, or no memory
-            pages = mmap.mmap(-1, size, flags=mmap.MAP_PRIVATE)  # by default, a forked child would share them
+            pages = PrivatePages(-1, size, flags=mmap.MAP_PRIVATE)  # by default, a forked child would share them
             pages.madvise(mmap.MADV_HUGEPAGE)
             return memoryview(pages)
     return None

@@ -314,11 +314,19 @@ assert len(uploads) == 2  # the array and the pickle, but nothing for each job
 """)
 
 
-def test_large_values_in_mapped_memory_behave_like_small_ones(run):
+def test_the_parameter_name_does_not_hide_the_calls_from_the_worker(run):
     run("""
+with millrace.Executor(name="sums") as fleet:
+    assert [fleet.submit(numpy.sum, numpy.ones(size)).result() for size in (1, 500_000)] == [1, 500_000]
+""")
+
+
+def test_large_values_in_mapped_memory_behave_like_small_ones(run):
+    ended = run("""
 with millrace.Executor() as fleet:
     stored = [fleet.put(numpy.full(600_000, number)) for number in range(13)]  # more than a job has files
     total = fleet.submit(sum, stored).result()
+    assert fleet.submit(numpy.max, total).result() == 78
     assert list(fleet.map(numpy.max, [stored[5]] * 2, name="mapped")) == [5, 5]
 total += 1
 if not os.fork():
@@ -326,6 +334,7 @@ if not os.fork():
     os._exit(0)
 assert os.wait()[1] == 0 and (total == 79).all()
 """)
+    assert "shared memory" not in ended.stderr
 
 
 def test_a_large_result_goes_from_worker_to_worker(run, fleet):

@@ -162,6 +162,7 @@ class Delivery:
         parameters["process"] = None if self._is_old_fleet else self._process
         if self.collector and parameters["process"]:
             parameters["process"] += f"-{self.collector.kept.generation}"
+        parameters.pop("name", None)  # the worker looks for the body under its default name
         blobs = [f"{blob}/{blob}" for blob in packer.blobs]
         parameters["blob"], parameters["result"] = blobs or None, [f"{job}/{job}" for job in packer.results] or None
         if body.length <= LINE_BYTES:

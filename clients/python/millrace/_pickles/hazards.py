@@ -12,6 +12,7 @@ import warnings
 from collections.abc import Collection, Sequence
 from typing import Any
 
+from .._memory import PrivatePages
 from . import versions
 from .records import Pinned, Report, State
 from .state import Place, fingerprint, hidden_generator, variables_of
@@ -124,4 +125,5 @@ def _is_shared_array(array: Any) -> bool:
         if getattr(owner, "mode", None) == "c":  # a memmap that copies on write
             return False
         owner = owner.obj if isinstance(owner, memoryview) else getattr(owner, "base", None)
-    return isinstance(owner, mmap.mmap) or hasattr(owner, "_wrapper")  # _wrapper: a multiprocessing.RawArray
+    is_mapped = isinstance(owner, mmap.mmap) and not isinstance(owner, PrivatePages)
+    return is_mapped or hasattr(owner, "_wrapper")  # _wrapper: a multiprocessing.RawArray
