@@ -70,6 +70,9 @@ def main(words: list[str]) -> int:
         if report.has(f"{name}_millrace") and report.has(f"{name}_{row.peer}"):
             report.ratio(f"{name}_to_{row.peer}", report.median(f"{name}_millrace", "seconds"),
                          report.median(f"{name}_{row.peer}", "seconds"), at_most=row.at_most)
+        if report.has(f"{name}_floor") and report.has(f"{name}_{row.peer}"):
+            report.beside(f"{name}_floor_to_{row.peer}", report.median(f"{name}_floor", "seconds"),
+                          report.median(f"{name}_{row.peer}", "seconds"))
     report.measured("host", **measure.machine(), **host.shares())
     print_table(report, options.rows, options.systems)
     for failure in failures:
@@ -128,6 +131,8 @@ def measure_system(report: Report, system: systems.System, rows: Collection[str]
             errors.append(f"{system.name}, {row}: {answer['error']}")
         else:
             report.measured(f"{row}_{system.name}", **answer, cpu_seconds=systems.cpu_seconds() - before)
+    for row, seconds in system.floors(rows).items():
+        report.measured(f"{row}_floor", seconds=seconds)
     if "killed" in rows and system.name != "pool":
         report.measured(f"killed_{system.name}", **arrivals_despite_kill(system))
     return errors

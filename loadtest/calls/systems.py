@@ -10,12 +10,13 @@ import signal
 import subprocess
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from pathlib import Path
 from typing import Any
 
 import measure
 from rig import PROGRAM_KEY, QUEUE_TYPES, REPOSITORY, Failed, Rig, clean_environment, tail, wait_for
+from calls.floors import FLOORS
 from fleet.folder import free_port
 from fleet.process import Process, Program, die_with, kill_orphans, start_time_of
 
@@ -43,6 +44,10 @@ class System:
 
     def start_servers(self) -> None:
         pass
+
+    def floors(self, rows: Collection[str]) -> dict[str, float]:
+        """The seconds of each row that has a floor. Call after the timed rows: it may end the kept processes."""
+        return {}
 
     def kill_head(self) -> None:
         raise NotImplementedError
@@ -74,6 +79,9 @@ class Millrace(System):
         self._rig.start_for_programs(self.python, SLOTS)
         self.env.update(MILLRACE_URL=f"http://127.0.0.1:{self._rig.port}", MILLRACE_API_KEY=PROGRAM_KEY,
                         PYTHONPATH=os.path.join(REPOSITORY, "clients", "python"))
+
+    def floors(self, rows: Collection[str]) -> dict[str, float]:
+        return {row: floor(self._rig) for row, floor in FLOORS.items() if row in rows}
 
     def kill_head(self) -> None:
         self._rig.gateway.kill()
