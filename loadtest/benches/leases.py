@@ -15,7 +15,7 @@ from typing import Any
 
 import measure
 import redis
-import release
+import released
 from bench import Options
 from report import Report
 from rig import PROGRAM_KEY, QUEUE_TYPES, REPOSITORY, Failed, Rig, built, clean_environment, wait_for
@@ -44,10 +44,10 @@ def run(report: Report, options: Options) -> None:
 
 
 def _build_for_release(folder: str) -> str:
-    build, program = release.build(), os.path.join(folder, "load_workers")
+    build, program = released.build(), os.path.join(folder, "load_workers")
     flags = _output("pkg-config", "--cflags", "--libs", "hiredis", "libuv", "jansson", "openssl", "libxxhash", "zlib")
     _output("cc", "-O2", "-D_GNU_SOURCE", "-DRELEASE_3", "-o", program,
-            "-I", release.versions.tree(release.VERSION, release.OPTIONS), "-I", REPOSITORY,
+            "-I", released.sources(), "-I", REPOSITORY,
             *(os.path.join(REPOSITORY, "loadtest", name) for name in ("load_workers.c", "tool.c")),
             *(os.path.join(build, "common", name) for name in ("store/libstore.a", "libtls.a", "libground.a")),
             *flags.split(), "-lstdc++", "-lm")

@@ -7,7 +7,7 @@ import time
 from collections.abc import Iterator
 
 import measure
-import release
+import released
 from bench import Options
 from report import Report
 from rig import BUILD, PROGRAM_KEY, QUEUE_TYPES, Failed, Rig, built, clean_environment
@@ -18,9 +18,9 @@ SWEEP = ["sweep", "--detach"]
 
 
 def run(report: Report, options: Options) -> None:
-    released = release.build()
+    old_build = released.build()
     for _ in range(options.rounds):
-        _accept(report, "released_sweep", SWEEP, released)
+        _accept(report, "released_sweep", SWEEP, old_build)
         _accept(report, "sweep", SWEEP)
         _accept(report, "array", ["submit", "--name", "array"])  # the same jobs: with group, index, values and label
     numbers = [":::", *map(str, range(RUNS))]

@@ -16,7 +16,7 @@ import time
 from collections.abc import Iterator
 
 import measure
-import release
+import released
 from bench import Options
 from report import Report
 from rig import BUILD, PROGRAM_KEY, QUEUE_TYPES, REPOSITORY, Failed, Rig, clean_environment
@@ -40,7 +40,7 @@ list(executor.map(time.sleep, [3600] * {JOBS}, chunksize=1))
 
 
 def run(report: Report, options: Options) -> None:
-    builds = {"new": BUILD, "old": release.build()}
+    builds = {"new": BUILD, "old": released.build()}
     with Rig(options.queue_types(QUEUE_TYPES)[0]) as rig:
         files = {name: pathlib.Path(rig.path, name) for name in FILES}
         for name, text in FILES.items():

@@ -20,3 +20,8 @@ def build() -> str:
         return versions.programs(VERSION, options=OPTIONS)
     except versions.NoHistory as error:
         raise Failed(str(error)) from None
+
+
+def sources() -> str:
+    """The folder from which `build` has built them."""
+    return versions.tree(VERSION, OPTIONS)
