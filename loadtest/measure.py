@@ -6,6 +6,7 @@ single jobs on_cpu_seconds has nanoseconds, of threads that are still alive.
 """
 
 import concurrent.futures
+import contextlib
 import os
 import time
 
@@ -48,7 +49,10 @@ def reaped_cpu_seconds(pid):
 
 def children_cpu_seconds(pid):
     """Of all its descendants, dead or alive."""
-    return reaped_cpu_seconds(pid) + sum(tree_cpu_seconds(child) for child in children(pid))
+    while True:
+        reaped, living = reaped_cpu_seconds(pid), children(pid)
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # one has just been reaped
+            return reaped + sum(map(tree_cpu_seconds, living))
 
 
 def tree_cpu_seconds(pid):

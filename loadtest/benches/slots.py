@@ -3,15 +3,17 @@
 
 The same slots are measured as a few large workers and as many small ones, as on a cluster. Each fleet is first idle,
 then runs three jobs for each slot, and at last has a job in every slot that does not end, and as many that wait.
-With --seconds, the three jobs are three rounds, each of which starts and ends with an idle fleet.
+With --seconds, only the time of jobs in large workers is measured, in rounds of one job for each slot.
 """
 
+import contextlib
 import itertools
 import json
 import os
 import statistics
 import subprocess
 import time
+from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -38,42 +40,56 @@ class Size:
     job_seconds: int
     watch_seconds: int  # over which the CPU of a steady state is measured
     jobs_per_slot: int = 3  # in each round
-    rounds: int = 1
 
 
 def run(report: Report, options: Options) -> None:
     size = Size(options.slots or 40, 2, 1) if options.is_quick else Size(options.slots or 1000, 20, 8)
     if options.job_seconds:
-        size = replace(size, job_seconds=options.job_seconds, jobs_per_slot=1, rounds=options.rounds)
+        _measure_rounds(report, options, replace(size, job_seconds=options.job_seconds, jobs_per_slot=1))
+        return
     for name, worker_slots in WORKER_SLOTS.items():
         slots_max = min(SLOTS_PER_CPU, WORKERS_PER_CPU * worker_slots) * measure.cpu_count()
         has_jobs = options.slots is None or options.slots <= slots_max
         if not has_jobs:
             note(f"with {name} workers, these CPUs can run jobs in at most {slots_max} slots, "
                  "so only the idle fleets are measured")
-        with Rig(options.queue_types(QUEUE_TYPES)[0]) as rig:
-            _measure_idle(report, name, rig, size, worker_slots)
+        with _fleet(report, options, name, size) as rig:
+            report.measured(f"{name}_idle", **_cores(rig, size.watch_seconds), **_memory(rig), **_connections(rig))
             if has_jobs:
-                _measure_jobs(report, name, rig, size)
-                report.ratio(f"{name}_seconds", report.median(f"{name}_jobs", "seconds"),
-                             size.jobs_per_slot * size.job_seconds, at_most=None if options.is_quick else RATIO_MAX)
-            for worker in rig.workers:
-                worker.terminate()  # all at once: the rig would wait for one after the other
+                report.measured(f"{name}_jobs", **_run_jobs(rig, size))
+                _measure_busy(report, name, rig, size)
+                _report_ratio(report, options, name, size)
 
 
-def _measure_idle(report: Report, name: str, rig: Rig, size: Size, worker_slots: int) -> None:
-    commands = os.path.join(rig.path, "commands.json")
-    with open(commands, "w", encoding="utf-8") as file:
-        json.dump(COMMANDS, file)
-    rig.start_gateway(commands_file=commands)
-    report.measured(f"{name}_empty", **_memory(rig))
-    report.measured(f"{name}_start", **_start_workers(rig, size.slots, worker_slots, commands))
-    report.measured(f"{name}_idle", **_cores(rig, size.watch_seconds), **_memory(rig), **_connections(rig))
+def _measure_rounds(report: Report, options: Options, size: Size) -> None:
+    if size.slots > (slots_max := SLOTS_PER_CPU * measure.cpu_count()):
+        raise Failed(f"these CPUs can run jobs in at most {slots_max} slots; lower --slots")
+    with _fleet(report, options, "large", size) as rig:
+        for _ in range(options.rounds):
+            report.measured("large_jobs", **_run_jobs(rig, size))
+        _report_ratio(report, options, "large", size)
 
 
-def _measure_jobs(report: Report, name: str, rig: Rig, size: Size) -> None:
-    for _ in range(size.rounds):
-        report.measured(f"{name}_jobs", **_run_jobs(rig, size))
+def _report_ratio(report: Report, options: Options, name: str, size: Size) -> None:
+    report.ratio(f"{name}_seconds", report.median(f"{name}_jobs", "seconds"), size.jobs_per_slot * size.job_seconds,
+                 at_most=None if options.is_quick else RATIO_MAX)
+
+
+@contextlib.contextmanager
+def _fleet(report: Report, options: Options, name: str, size: Size) -> Iterator[Rig]:
+    with Rig(options.queue_types(QUEUE_TYPES)[0]) as rig:
+        commands = os.path.join(rig.path, "commands.json")
+        with open(commands, "w", encoding="utf-8") as file:
+            json.dump(COMMANDS, file)
+        rig.start_gateway(commands_file=commands)
+        report.measured(f"{name}_empty", **_memory(rig))
+        report.measured(f"{name}_start", **_start_workers(rig, size.slots, WORKER_SLOTS[name], commands))
+        yield rig
+        for worker in rig.workers:
+            worker.terminate()  # all at once: the rig would wait for one after the other
+
+
+def _measure_busy(report: Report, name: str, rig: Rig, size: Size) -> None:
     _submit(rig, 2 * size.slots, 3600)
     _wait_running(rig, size.slots, size.slots)
     cores = _cores(rig, size.watch_seconds)
@@ -101,8 +117,7 @@ def _run_jobs(rig: Rig, size: Size) -> dict[str, float]:
     before = _get(rig, "/stats")["jobs"]["completed"]
     cpu, start = meter.start(), time.monotonic()
     _submit(rig, count, size.job_seconds)
-    time.sleep(1)  # until then, /scaling may repeat the last answer of the round before
-    waits_ms = _wait_running(rig, 0, 0, size.job_seconds + WAIT_SECONDS)
+    waits_ms = _wait_running(rig, 0, 0, not_before=start + size.job_seconds)
     seconds, used = time.monotonic() - start, meter.since(cpu)
     jobs = _get(rig, "/stats")["jobs"]
     if jobs["completed"] != before + count:
@@ -119,16 +134,21 @@ def _submit(rig: Rig, count: int, seconds: int) -> None:
         raise Failed(f"millrace submit ended with {done.returncode}: {done.stderr[-300:]}")
 
 
-def _wait_running(rig: Rig, running: int, waiting: int, seconds: int = WAIT_SECONDS) -> list[float]:
-    """Asks /scaling once a second until it has these counts. Returns the milliseconds that each answer took."""
-    waits_ms, deadline = [], time.monotonic() + seconds
+def _wait_running(rig: Rig, running: int, waiting: int, not_before: float = 0) -> list[float]:
+    """Asks /scaling once a second until it has these counts. Returns the milliseconds that each answer took.
+    not_before (monotonic): earlier answers may not include the new jobs yet."""
+    waits_ms, deadline = [], max(time.monotonic(), not_before) + WAIT_SECONDS
     while (start := time.monotonic()) < deadline:
-        demand = _get(rig, "/scaling")["kinds"]["command"]
+        status, body = rig.call("GET", "/scaling")
         waits_ms.append(1000 * (time.monotonic() - start))
-        if (demand["running"], demand["waiting"]) == (running, waiting):
-            return waits_ms
+        if status != 200:  # a burst of starts can leave the servers too little CPU
+            note(f"GET /scaling was answered by {status}: {body[:300]}")
+        elif start >= not_before:
+            demand = json.loads(body)["kinds"]["command"]
+            if (demand["running"], demand["waiting"]) == (running, waiting):
+                return waits_ms
         time.sleep(1)
-    raise Failed(f"{running} running and {waiting} waiting jobs: not within {seconds} s; {demand['says']}")
+    raise Failed(f"{running} running and {waiting} waiting jobs: not within {WAIT_SECONDS} s; {body[:1000]}")
 
 
 def _get(rig: Rig, path: str) -> Any:

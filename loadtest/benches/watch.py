@@ -23,7 +23,7 @@ from rig import BUILD, PROGRAM_KEY, QUEUE_TYPES, REPOSITORY, Failed, Rig, clean_
 
 SLOTS = 32  # of each worker
 JOBS = 2 * SLOTS
-ROUND_SECONDS = 5  # the interval of checkpoints
+ROUND_SECONDS = 10  # so that each round has all periodic work, including one full reading of /proc
 SETTLE_SECONDS = 3
 START_SECONDS = 120
 RATIO_MAX = 0.25

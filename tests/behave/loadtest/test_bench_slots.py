@@ -49,8 +49,9 @@ def test_slots_that_the_cpus_cannot_keep_busy_are_measured_idle():
 
 @pytest.mark.part("long")
 def test_with_seconds_each_slot_gets_one_job_of_that_length():
-    lines = lines_of(bench("slots", "--quick", "--slots", "4", "--seconds", "1"))
-    assert (lines["small_jobs"]["jobs"], lines["small_seconds"]["floor"]) == (4, 1)
+    lines = lines_of(bench("slots", "--slots", "4", "--seconds", "1"))
+    assert (lines["large_jobs"]["jobs"], lines["large_seconds"]["floor"]) == (4, 1)
+    assert not {"large_busy", "small_start"} & set(lines)
 
 
 @pytest.mark.parametrize("arguments", [("slots", "--slots", "0"), ("submit", "--slots", "8")])
