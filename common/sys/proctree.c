@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* proctree.c - reads process trees and their resource usage from /proc.
  *
- * A process must run to allocate or to fork. It also gains children by adoption or CLONE_PARENT, but for that one of
- * its descendants must run. So a reading stays valid while the CPU clocks of a process and all its descendants are
+ * A job must run to allocate or to fork, so a reading stays valid while the CPU clocks of all its processes are
  * unchanged. These clocks count nanoseconds, include all threads, and cost one system call without a path.
  *
+ *   - If one process of a job has run, all are read. It may have written to the memory of a sleeping one, and the
+ *     orphans of a warm interpreter's fork go to the sandbox's init, which is not their ancestor and does not wake.
  *   - A clock is read before the files, so whatever happens during a reading shows at the next update.
  *   - A reading can miss an orphan that is just moving to its new parent. Only a second one is kept.
  *   - The kernel can change a sleeping process's memory (swap, huge pages), so a reading expires.
@@ -42,6 +43,7 @@ struct proctree_process {
     clockid_t clock;
     uint64_t  clock_ns;   /* at the last update, or UNKNOWN */
     int       idle_count; /* updates in a row at which neither it nor a descendant had run */
+    bool      is_stale;   /* it and all its descendants must be read, whatever their clocks say */
     size_t    first_child, child_count;
     int64_t   cpu_ms;              /* with its reaped children; -1: it is gone */
     uint64_t  resident, anonymous; /* bytes; resident is UNKNOWN until somebody asks */
@@ -230,6 +232,19 @@ static void count_idle(struct proctree *t)
     }
 }
 
+/* Extends is_stale to descendants. Below the top, it also applies wherever a descendant has run. */
+static void mark_stale(struct proctree *t)
+{
+    for (size_t i = 0; i < t->count; i++) {
+        struct proctree_process *p = &t->processes[i], *children = &t->processes[p->first_child];
+
+        for (size_t k = 0; i > 0 && k < p->child_count; k++)
+            p->is_stale |= children[k].idle_count < IDLE_TRUSTED;
+        for (size_t k = 0; k < p->child_count; k++)
+            children[k].is_stale = p->is_stale;
+    }
+}
+
 /* ---- the tree ---- */
 
 static void append(struct proctree *t, struct proctree_process p)
@@ -254,6 +269,8 @@ static void read_process(struct proctree_process *p, bool has_exact_clock, struc
     if (has_exact_clock && p->clock_ns == UNKNOWN && clock_getcpuclockid(p->pid, &p->clock) == 0)
         p->clock_ns = read_clock(p->clock);
     p->resident = UNKNOWN;
+    p->is_stale = false;
+    p->idle_count = MIN(p->idle_count, IDLE_TRUSTED); /* what is read together expires together */
     snprintf(path, sizeof path, "/proc/%d/stat", (int)p->pid);
     read_text(path, text, sizeof text);
     fields = strrchr(text, ')'); /* the command name may contain any character */
@@ -280,7 +297,7 @@ static void append_children(struct proctree *t, size_t i, const struct proctree 
     struct buf pids = {0};
     int        pid;
 
-    if (t->processes[i].idle_count < IDLE_TRUSTED)
+    if (t->processes[i].is_stale || t->processes[i].idle_count < IDLE_TRUSTED)
         read_process(&t->processes[i], t->has_exact_clocks, &pids);
     else
         while (known < end)
@@ -296,21 +313,36 @@ static void append_children(struct proctree *t, size_t i, const struct proctree 
     buf_free(&pids);
 }
 
-bool proctree_update(struct proctree *t, pid_t top)
+static void rebuild(struct proctree *t, pid_t top)
 {
     struct proctree old = *t;
     bool            is_known = old.count && old.processes->pid == top;
 
-    if (is_known)
-        count_idle(&old);
-    if (is_known && old.processes->idle_count >= IDLE_TRUSTED)
-        return false;
+    mark_stale(&old);
     *t = (struct proctree){.has_exact_clocks = old.count ? old.has_exact_clocks : probe_clocks()};
     append(t, is_known ? *old.processes : unread(top));
     for (size_t i = 0; i < t->count; i++)
         append_children(t, i, &old);
     proctree_free(&old);
-    return true;
+}
+
+void proctree_read(struct proctree *t, pid_t top)
+{
+    if (t->count)
+        t->processes->is_stale = true;
+    rebuild(t, top);
+}
+
+bool proctree_has_changed(struct proctree *t)
+{
+    count_idle(t);
+    return !t->count || t->processes->idle_count < IDLE_TRUSTED;
+}
+
+void proctree_update(struct proctree *t, pid_t top)
+{
+    count_idle(t);
+    rebuild(t, top);
 }
 
 void proctree_free(struct proctree *t)

@@ -9,7 +9,7 @@
 
 #include "common/buf.h"
 
-/* Starts zeroed. Keep it between updates: processes that have not run meanwhile are not read again. */
+/* Starts zeroed. Keep it between readings: it has the CPU clocks that show which processes have run. */
 struct proctree {
     struct proctree_process *processes; /* owned; breadth first */
     size_t                   count, capacity;
@@ -19,8 +19,14 @@ struct proctree {
 /* Appends the children of pid, each as an int; none if pid has exited. */
 void proctree_children(struct buf *pids, pid_t pid);
 
-/* Makes t the present tree of top; the functions below then describe it. Returns false if nothing has changed. */
-bool proctree_update(struct proctree *t, pid_t top);
+/* Makes t the present tree of top; the functions below then describe it. */
+void proctree_read(struct proctree *t, pid_t top);
+
+/* The same for a worker: it skips the descendants of each child of top, unless one of them has run. */
+void proctree_update(struct proctree *t, pid_t top);
+
+/* Whether the last reading may be out of date; the caller must then take a new one. Opens no file. */
+bool proctree_has_changed(struct proctree *t);
 void proctree_free(struct proctree *t);
 
 /* Returns the memory in bytes, without file-backed pages; shared pages count once. If a cheap overestimate is already

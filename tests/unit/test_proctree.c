@@ -129,6 +129,16 @@ static void give(enum order order)
     assert_int_equal(read(answers[0], &(char){0}, 1), 1);
 }
 
+/* As an executor does. */
+static bool check(void)
+{
+    bool has_changed = proctree_has_changed(&tree);
+
+    if (has_changed)
+        proctree_read(&tree, sleeper);
+    return has_changed;
+}
+
 /* Updates until it skips a tree of that size. Readings do not expire here, since that would hide a missed change. */
 static void wait_until_skipped(size_t processes, int64_t least_bytes)
 {
@@ -137,7 +147,7 @@ static void wait_until_skipped(size_t processes, int64_t least_bytes)
     for (int i = 0; i < TRIES; i++) {
         for (size_t k = 0; k < tree.count; k++)
             tree.processes[k].idle_count = MIN(tree.processes[k].idle_count, IDLE_TRUSTED);
-        if (!proctree_update(&tree, sleeper) && proctree_anonymous(&tree) >= least_bytes && tree.count == processes)
+        if (!check() && proctree_anonymous(&tree) >= least_bytes && tree.count == processes)
             return;
         usleep(1000);
     }
@@ -170,7 +180,7 @@ static int count_opens(int updates)
 {
     opened = 0;
     while (updates--) {
-        proctree_update(&tree, sleeper);
+        (void)check();
         (void)proctree_anonymous(&tree);
     }
     return opened;
@@ -198,6 +208,33 @@ static void proctree__skips_nothing_where_clocks_can_miss_a_run(void **state)
     nohz_full = "/dev/null";
 }
 
+static void proctree__reads_all_processes_of_a_job_if_one_has_run(void **state)
+{
+    (void)state;
+    give(HAND_TO_CHILD);
+    wait_until_skipped(2, 0);
+    tree.processes[0].clock_ns--;
+    assert_int_equal(count_opens(1), 2 * 3);
+}
+
+static void proctree__a_worker_skips_only_jobs_that_sleep_entirely(void **state)
+{
+    enum { WORKER, EXECUTOR, OTHER_EXECUTOR, INTERPRETER, GUARD, OTHER_GUARD, INIT, COUNT };
+    struct proctree_process all[COUNT] = {
+        [WORKER] = {.first_child = EXECUTOR, .child_count = 2},
+        [EXECUTOR] = {.first_child = INTERPRETER, .child_count = 2},
+        [OTHER_EXECUTOR] = {.first_child = OTHER_GUARD, .child_count = 1},
+        [GUARD] = {.idle_count = IDLE_TRUSTED, .first_child = INIT, .child_count = 1},
+        [OTHER_GUARD] = {.idle_count = IDLE_TRUSTED},
+        [INIT] = {.idle_count = IDLE_TRUSTED},
+    };
+
+    (void)state;
+    mark_stale(&(struct proctree){.processes = all, .count = COUNT});
+    assert_true(all[INIT].is_stale);
+    assert_false(all[OTHER_GUARD].is_stale);
+}
+
 #define WITH_SLEEPER(test) cmocka_unit_test_setup_teardown(test, start_sleeper, end_sleeper)
 
 int main(void)
@@ -206,6 +243,8 @@ int main(void)
         cmocka_unit_test(proctree__counts_shared_pages_once_on_old_kernels_too),
         WITH_SLEEPER(proctree__sees_whoever_wakes_and_allocates),
         WITH_SLEEPER(proctree__reads_a_sleeping_process_only_when_its_reading_expires),
+        WITH_SLEEPER(proctree__reads_all_processes_of_a_job_if_one_has_run),
+        cmocka_unit_test(proctree__a_worker_skips_only_jobs_that_sleep_entirely),
         WITH_SLEEPER(proctree__skips_nothing_where_clocks_can_miss_a_run),
     };
 

@@ -133,7 +133,7 @@ static double begin_renewal(struct slot *s, int64_t now_ms)
     bool   has_run = s->step >= STEP_RUN && s->step <= STEP_UPLOAD; /* else it is the progress of another job */
     double progress = has_run ? child_progress(slot_child(s, s->delivery->kind)) : 0;
 
-    usage_sample(s);
+    usage_refresh(s);
     if (has_run && now_ms - s->claimed_ms >= CHECKPOINT_MS)
         (void)child_checkpoint(slot_child(s, s->delivery->kind), &s->lease.checkpoint);
     s->renewed_ms = now_ms;

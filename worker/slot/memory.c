@@ -66,7 +66,7 @@ static struct slot *find_largest(struct worker *w, uint64_t *most)
 
         if (s->step != STEP_RUN)
             continue;
-        proctree_update(&s->processes, slot_child(s, s->delivery->kind)->pid);
+        proctree_read(&s->processes, slot_child(s, s->delivery->kind)->pid);
         bytes = proctree_memory(&s->processes, 0);
         if (bytes > *most) {
             *most = bytes;

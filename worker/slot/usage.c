@@ -31,7 +31,7 @@ static int64_t cpu_us_of(struct slot *s, const struct child *c)
     clockid_t       clock;
 
     if (c->config->lists) { /* it runs programs as child processes; ended ones count too */
-        proctree_update(&s->processes, c->pid);
+        proctree_read(&s->processes, c->pid);
         return MAX(proctree_cpu_ms(&s->processes), 0) * 1000;
     }
     if (clock_getcpuclockid(child_pid(c), &clock) != 0 || clock_gettime(clock, &used) != 0)
@@ -148,15 +148,13 @@ void usage_sample(struct slot *s)
     bool          charges = s->step == STEP_RUN && is_charged(&s->meter);
     int64_t       cpu_ms, bytes, now_ms = mono_ms();
 
-    if (u->child && child_has_slept_since(u->child, u->sampled_ms))
-        return;
     if (charges)
         account_cpu(s);
     if (!u->child || now_ms - u->begun_ms < SHORT_MS)
         return;
     u->sampled_ms = now_ms;
     if (!charges || !u->child->config->lists) /* else account_cpu has just done it */
-        proctree_update(&s->processes, child_pid(u->child));
+        proctree_read(&s->processes, child_pid(u->child));
     cpu_ms = proctree_cpu_ms(&s->processes);
     if (cpu_ms < 0)
         return;
@@ -165,6 +163,12 @@ void usage_sample(struct slot *s)
     simd_share_time(s);
     s->lease.cpu_ms -= (int64_t)((double)s->lease.cpu_ms * s->others_ms / (double)(mono_ms() - u->begun_ms));
     s->lease.peak_bytes = bytes > s->lease.peak_bytes ? bytes : s->lease.peak_bytes;
+}
+
+void usage_refresh(struct slot *s)
+{
+    if (!s->usage.child || !child_has_slept_since(s->usage.child, s->usage.sampled_ms))
+        usage_sample(s);
 }
 
 /* Returns the offset of the last lines of a text without trailing newlines. */

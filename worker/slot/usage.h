@@ -7,6 +7,7 @@
 
 void usage_begin(struct slot *s, const struct child *c); /* just before the executor gets the job */
 void usage_sample(struct slot *s);                       /* updates the account and the lease */
+void usage_refresh(struct slot *s);                      /* the same, unless the executor finds its program asleep */
 void usage_end(struct slot *s);                          /* the same, when the executor has answered */
 bool usage_has_run(const struct slot *s);                /* whether this attempt has reached the executor */
 /* Adds a report to the lease of an attempt that ends without a result. status: of waitpid, or 0. */

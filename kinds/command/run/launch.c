@@ -304,6 +304,15 @@ static void publish_sleep(const struct run *r, bool is_asleep)
         atomic_store(asleep_ms, is_asleep ? mono_ms() : 0);
 }
 
+/* In this order, an orphan that is just moving to the guard's tree does not count twice. */
+static uint64_t measure_memory(struct run *r)
+{
+    proctree_read(&r->guard_tree, r->guard.pid);
+    if (r->warm)
+        proctree_read(&r->warm_tree, r->warm->pid);
+    return proctree_memory(&r->guard_tree, r->memory_max) + proctree_memory(&r->warm_tree, r->memory_max);
+}
+
 /* The kernel limits each process, and we limit their sum: the kernel would enforce it by killing the container. */
 enum err launch_check_memory(struct run *r)
 {
@@ -313,12 +322,12 @@ enum err launch_check_memory(struct run *r)
 
     if (now_ms < r->memory_check_ms)
         return ERR_OK;
-    has_changed = proctree_update(&r->guard_tree, r->guard.pid);
+    has_changed = proctree_has_changed(&r->guard_tree);
     if (r->warm) /* the program is the interpreter's child */
-        has_changed |= proctree_update(&r->warm_tree, r->warm->pid);
+        has_changed |= proctree_has_changed(&r->warm_tree);
     publish_sleep(r, !has_changed);
     if (has_changed)
-        bytes = proctree_memory(&r->guard_tree, r->memory_max) + proctree_memory(&r->warm_tree, r->memory_max);
+        bytes = measure_memory(r);
     r->memory_check_ms = mono_ms() + MEMORY_MS + MEMORY_BACKOFF * (mono_ms() - now_ms);
     if (!has_changed) /* waking a CPU then costs more than the check, so the executors of a host wake together */
         r->memory_check_ms -= r->memory_check_ms % MEMORY_MS;

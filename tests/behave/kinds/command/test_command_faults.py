@@ -171,6 +171,15 @@ def test_a_starting_worker_removes_folders_left_by_a_crash(commands, tmp_path):
         os.close(other)
 
 
+def test_the_successor_of_a_killed_executor_removes_leftover_folders(commands):
+    fleet = commands({"quick": {"argv": ["/bin/true"]}})
+    assert run(fleet, "quick")["state"] == "completed"
+    left = fleet.scratch / "millrace-run-unused"
+    left.mkdir(mode=0o700)
+    os.kill(executor_of(fleet.workers[0]), signal.SIGKILL)
+    eventually(lambda: not left.exists())
+
+
 def test_output_is_limited_and_a_flood_on_stderr_is_harmless(commands, tmp_path):
     flood = "import sys\nwhile True: sys.{}.buffer.write(b'x' * 65536)"
     fleet = commands({"out": script(flood.replace("{}", "stdout")),

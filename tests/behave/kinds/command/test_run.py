@@ -251,6 +251,23 @@ def test_job_runs_again_when_a_parent_of_its_fork_is_killed(fleet, victim):
     assert (record["state"], record["attempt"]) == ("completed", 2) and fleet.result(job).text == "whole\n"
 
 
+def test_orphans_of_a_warm_fork_count_as_the_jobs_memory(fleet):
+    """Init adopts them without running. The job ends before the executor's reading of init expires."""
+    code = """import os, time
+time.sleep(1)
+done, alive = os.pipe()
+for _ in range(3):
+    if not os.fork():
+        if not os.fork():
+            held = b"x" * (120 << 20)
+            time.sleep(6)
+        os._exit(0)
+os.close(alive)
+os.read(done, 1)
+"""
+    failed(fleet, "out-of-memory", "together", arguments=["python3", "-c", code], attempts=1)
+
+
 def test_dev_shm_is_limited_to_the_jobs_memory(fleet):
     fill = "head -c 40M /dev/zero > /dev/shm/a; echo one; head -c 40M /dev/zero > /dev/shm/b"
     failed(fleet, "command-failed", "No space left", arguments=["sh", "-c", fill], memory="64M")
