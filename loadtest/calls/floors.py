@@ -32,7 +32,7 @@ def _call(gateway: socket.socket, answers: IO[bytes], request: str, status: int)
                     "Content-Length: 0\r\n\r\n".encode())
     if not (line := answers.readline()).startswith(b"HTTP/1.1 %d" % status):
         raise Failed(f"{request} was answered by {line!r}")
-    headers = dict(one.split(b": ", 1) for one in iter(lambda: answers.readline().strip().lower(), b""))
+    headers = dict(one.partition(b": ")[::2] for one in iter(lambda: answers.readline().strip().lower(), b""))
     return json.loads(answers.read(int(headers[b"content-length"])))
 
 
