@@ -164,7 +164,8 @@ class Delivery:
             parameters["process"] += f"-{self.collector.kept.generation}"
         parameters.pop("name", None)  # the worker looks for the body under its default name
         blobs = [f"{blob}/{blob}" for blob in packer.blobs]
-        parameters["blob"], parameters["result"] = blobs or None, [f"{job}/{job}" for job in packer.results] or None
+        if blobs or packer.results or body.length > LINE_BYTES:  # other jobs keep the user's own blob= and result=
+            parameters["blob"], parameters["result"] = blobs or None, [f"{job}/{job}" for job in packer.results] or None
         if body.length <= LINE_BYTES:
             return {"kind": "run", "params": parameters, "base64": base64.b64encode(b"".join(body.blocks())).decode()}
         batch.input_blob = self._client.upload(body)
