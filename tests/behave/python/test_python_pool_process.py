@@ -321,6 +321,16 @@ with millrace.Executor(name="sums") as fleet:
 """)
 
 
+def test_the_parameter_blob_reaches_the_job_of_a_small_call(run, fleet):
+    ended = run("""
+with millrace.Executor(blob=millrace.Client().upload(b"pear") + "/extra") as fleet:
+    future = fleet.submit(abs, -1)
+    assert future.result() == 1
+print(future.job)
+""")
+    assert "extra" in str(fleet.job(ended.stdout.strip())["params"])
+
+
 def test_large_values_in_mapped_memory_behave_like_small_ones(run):
     ended = run("""
 with millrace.Executor() as fleet:

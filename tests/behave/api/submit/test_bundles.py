@@ -163,8 +163,8 @@ def await_completed(fleet, count):
 
 def test_without_a_worker_tiny_jobs_wait_in_bundles_behind_a_long_queue(fleet):
     jobs, count = backlog_without_a_worker(fleet)
-    demand = fleet.call("GET", "/scaling").json()["kinds"]["hash"]
-    assert demand["waiting"] == count and demand["slots"] >= 1
+    eventually(lambda: fleet.call("GET", "/scaling").json()["kinds"]["hash"]["waiting"] == count, what="all jobs wait")
+    assert fleet.call("GET", "/scaling").json()["kinds"]["hash"]["slots"] >= 1
     eventually(lambda: fleet.stats()["queues"]["hash"]["ready"] == count, what="all jobs are ready")
     assert fleet.call("GET", "/audit").json()["ok"]
     [longer] = submit_batch(fleet, 1, iterations=10_000)
