@@ -162,7 +162,7 @@ def _defaults():
 
 def _number(path, before):
     """What follows this in a source file."""
-    return int(re.search(rf"{before} ([0-9]+)", (ROOT / path).read_text(encoding="utf-8"))[1])
+    return int(re.search(rf"{before} '?([0-9]+)", (ROOT / path).read_text(encoding="utf-8"))[1])
 
 
 def _defined(path, name):
