@@ -3,7 +3,7 @@
 
 import json
 
-from test_data_versions import released
+from old_daemons import released
 
 import run_jobs
 from group_calls import Group

@@ -1,24 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Release 0.3.0 never runs a job without its data."""
 
-import contextlib
-
-import pytest
-import versions
+from old_daemons import released
 
 from buckets import ANN, BucketFleet
 from data_jobs import post, submit, text_of, upload
-from harness import BUILD, refused
-
-
-@contextlib.contextmanager
-def released(fleet):
-    try:
-        fleet.build = versions.programs(next(one for one in versions.versions() if one.name == "3"))
-    except versions.NoHistory as error:
-        pytest.skip(str(error))
-    yield
-    fleet.build = BUILD
+from harness import refused
 
 
 def test_its_worker_fails_a_job_with_data_and_its_gateway_passes_the_data_on(fleet, garage, tmp_path):

@@ -75,6 +75,7 @@ enum order { ALLOCATE, HAND_TO_THREAD, HAND_TO_CHILD, HAND_TO_ORPHAN };
 static int             orders[2], answers[2];
 static pid_t           sleeper;
 static struct proctree tree;
+static void           *grown;
 
 static void *obey(void *unused)
 {
@@ -84,7 +85,9 @@ static void *obey(void *unused)
     (void)unused;
     while (write(answers[1], "", 1) == 1 && read(orders[0], &order, sizeof order) > 0) {
         if (order == ALLOCATE)
-            (void)mmap(NULL, GROWTH, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_POPULATE, -1, 0);
+            grown = mmap(NULL, GROWTH, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_POPULATE, -1, 0);
+        if (grown == MAP_FAILED)
+            break;
         if (order == HAND_TO_THREAD && pthread_create(&thread, NULL, obey, NULL) == 0)
             pthread_join(thread, NULL);
         if (order == HAND_TO_CHILD && fork())

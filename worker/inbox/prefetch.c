@@ -6,9 +6,9 @@
 #include "worker/inbox/channel.h"
 #include "worker/inbox/lanes.h"
 
-#define AHEAD_MS 16 /* work that is prefetched for each slot; less than HOLD_MS */
+#define AHEAD_MS 16  /* work that is prefetched for each slot; less than HOLD_MS */
 #define NEAR_US 3000 /* with a slower broker, slots would idle after delayed acks */
-#define MOVE_MS 100 /* after this long without a message, a channel for single jobs may move to another kind */
+#define MOVE_MS 100  /* after this long without a message, a channel for single jobs may move to another kind */
 
 /* ---- delayed acks: a quorum queue syncs its log once for acks that arrive together ---- */
 
