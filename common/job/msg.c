@@ -186,7 +186,7 @@ static bool unpack_fields(json_t *line, struct msg *m, int64_t *body_len)
     const char *params = json_string_value(json_object_get(line, "params"));
     const char *refs = json_string_value(json_object_get(line, "input"));
 
-    if (params) {
+    if (params && *params) { /* msg_pack writes an empty text as an absent one */
         free(m->params);
         m->params = xstrdup(params);
     }
