@@ -164,9 +164,10 @@ def test_a_token_under_another_name_is_refused_in_the_program_and_in_data(pack, 
         pack(["."], LIMITS)
 
 
-def test_the_copy_of_millrace_in_an_archive_can_be_imported(tmp_path, monkeypatch):
-    monkeypatch.setattr(program, "_compiled", lambda *_: b"")
-    packed = program.archive((), [program.PACKAGE], Data(split.Limits()))
+def test_the_copy_of_millrace_in_an_archive_can_be_imported(tmp_path):
+    """Also within a limit that is too small for its bytecode."""
+    packed = program.archive((), [program.PACKAGE], Data(split.Limits(1 << 20, 1 << 30)))
+    assert len(packed) <= 1 << 20
     subprocess.run(["tar", "-x"], input=packed, cwd=tmp_path, check=True)
     subprocess.run([sys.executable, "-ESc", "from millrace import *"], cwd=tmp_path, check=True)
 

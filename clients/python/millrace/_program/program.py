@@ -81,7 +81,11 @@ def _divide(chosen: Selection, code: dict[str, bool], data: Data) -> bytes:
         whole, entries = _tar(chosen, code, _ordered_times(chosen.entries, ()), without=())
         if len(whole) <= data.limits.program and entries <= split.ENTRIES_MAX:
             return whole
-    least, _ = _tar(chosen, code, {}, without={file.name for file in data.files})
+    data_names = {file.name for file in data.files}
+    least, _ = _tar(chosen, code, {}, without=data_names)
+    if len(least) > data.limits.program:  # bytecode is two thirds of it, and only saves time
+        code = {}
+        least, _ = _tar(chosen, code, {}, without=data_names)
     room = min(data.limits.program - len(least) - tarfile.RECORDSIZE, split.BASE_MAX)
     while True:
         parts = split.split(data.files, data.limits, room)

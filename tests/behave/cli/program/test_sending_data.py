@@ -21,7 +21,7 @@ from python_client import millrace
 from scripted_gateway import ID, gateway, problem, says  # noqa: F401 (a fixture)
 
 MIB = 1 << 20
-LIMITS = {"program_max": 5 * MIB // 2, "data_max": 40 * MIB}  # the Python package itself takes 2 MiB
+LIMITS = {"program_max": 2 * MIB, "data_max": 40 * MIB}
 IN_OPEN = 0x20
 
 
