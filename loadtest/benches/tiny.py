@@ -2,10 +2,10 @@
 """Tiny jobs beside BullMQ: the rounds of `peers` for these two systems alone, with bounds."""
 
 import contextlib
-import os
 from collections.abc import Iterator
 
 import drive
+import measure
 from bench import Options
 from benches import peers
 from peers.node import BullRig
@@ -24,7 +24,7 @@ def run(report: Report, options: Options) -> None:
         report.paired_ratio(f"{name}_to_bullmq", f"{what}_millrace", f"{what}_bullmq", "per_second", at_least=bound)
     report.paired_ratio("completed_ceiling_by_submits", "submits_only", "endtoend_bullmq", "per_second")
     cpu_us = report.median("endtoend_millrace", "fleet_us") + report.median("endtoend_millrace", "client_us")
-    report.fact("completed_ceiling_by_cpu", len(os.sched_getaffinity(0)) * 1e6 / cpu_us,
+    report.fact("completed_ceiling_by_cpu", measure.cpu_count() * 1e6 / cpu_us,
                 report.median("endtoend_bullmq", "per_second"))
 
 

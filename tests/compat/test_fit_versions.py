@@ -4,25 +4,21 @@
 import json
 
 import pytest
-import versions
+from old_daemons import released
 from run_jobs import KEY, start_gateway, submit
 
-from harness import BUILD, eventually
+from harness import eventually
 
 
 @pytest.fixture
 def busy(servers, make_fleet, tmp_path):
     """A fleet whose only worker is of that release, and the job that has its slot."""
     fleet = start_gateway(servers, make_fleet, tmp_path)
-    try:
-        fleet.build = versions.programs(next(one for one in versions.versions() if one.name == "3"))
-    except versions.NoHistory as error:
-        pytest.skip(str(error))
-    fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=1)
+    with released(fleet):
+        fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=1)
     eventually(lambda: fleet.call("GET", "/workers").json()["workers"], 30)
     blocker = submit(fleet, "sleep", "3000").json()["id"]
     fleet.wait_state(blocker, "in-progress")
-    fleet.build = BUILD
     return fleet, blocker
 
 

@@ -7,7 +7,7 @@ import os
 import sys
 
 import pytest
-import versions
+from old_daemons import released
 
 from collecting import tree
 from lacking import LANDLOCK, lacking
@@ -22,11 +22,8 @@ def test_its_worker_returns_the_files_of_calls(fleet, tmp_path, monkeypatch):
     keys.write_text(f"ann:{hashlib.sha256(b'one').hexdigest()}\n")
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     gateway = fleet.start_gateway(MILLRACE_ENVIRONMENTS_FILE=environments, MILLRACE_PROGRAM_KEY_FILE=keys)
-    try:
-        fleet.build = versions.programs(next(one for one in versions.versions() if one.name == "3"))
-    except versions.NoHistory as error:
-        pytest.skip(str(error))
-    fleet.start_worker(MILLRACE_ENVIRONMENTS_FILE=environments, MILLRACE_KINDS="run", within=lacking("namespaces"))
+    with released(fleet):
+        fleet.start_worker(MILLRACE_ENVIRONMENTS_FILE=environments, MILLRACE_KINDS="run", within=lacking("namespaces"))
     for fresh in False, True:
         with millrace.Executor(gateway.url, "one", collect=tmp_path / "out", fresh=fresh) as executor:
             assert executor.submit(os.system, f"echo 1 > {fresh}").result() == 0

@@ -80,7 +80,7 @@ def test_a_full_worker_of_a_large_fleet_reports_less_on_other_kinds_and_still_se
     wait_for_lanes(senders)
     many = submit_many(senders, "ann", 300, seconds=1)
     eventually(has_left_hash_out, deadline=60, what="a report without the kind hash")
-    completed(senders, [submit(senders, "dave", "hash", b"x", iterations=1)])  # his limit keeps him out of lane 0
+    completed(senders, [submit(senders, "dave", "hash", b"x", iterations=1)])  # a key with a limit does not use lane 0
     assert senders.job(many[-1])["state"] == "pending"
 
 
