@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
+#include <sys/syscall.h>
 #include <sys/time.h>
 #include <unistd.h>
 
@@ -21,9 +22,12 @@ static volatile sig_atomic_t signal_count, received_len;
 static void on_alarm(int number)
 {
     int     saved = errno;
-    ssize_t got = ++signal_count % 2 ? 0 : read(ends[0], received + received_len, BYTES - (size_t)received_len);
+    ssize_t got;
 
     (void)number;
+    if (syscall(SYS_gettid) != getpid()) /* a thread of OpenBLAS, which would race with the main one */
+        return;
+    got = ++signal_count % 2 ? 0 : read(ends[0], received + received_len, BYTES - (size_t)received_len);
     received_len += got > 0 ? (int)got : 0;
     errno = saved;
 }

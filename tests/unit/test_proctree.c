@@ -69,6 +69,11 @@ static void proctree__counts_shared_pages_once_on_old_kernels_too(void **state)
 
 #define GROWTH (32 << 20)
 #define TRIES 30000 /* a millisecond apart */
+#if defined(__SANITIZE_THREAD__) /* it adds a thread to each process, and each thread has a file of children */
+#define FILES_PER_PROCESS 4
+#else
+#define FILES_PER_PROCESS 3
+#endif
 
 enum order { ALLOCATE, HAND_TO_THREAD, HAND_TO_CHILD, HAND_TO_ORPHAN };
 
@@ -193,7 +198,7 @@ static void proctree__reads_a_sleeping_process_only_when_its_reading_expires(voi
 {
     (void)state;
     wait_until_skipped(1, 0);
-    for (int i = 0; count_opens(IDLE_MAX) != 3; i++) {
+    for (int i = 0; count_opens(IDLE_MAX) != FILES_PER_PROCESS; i++) {
         assert_true(i < TRIES);
         usleep(1000);
     }
@@ -217,7 +222,7 @@ static void proctree__reads_all_processes_of_a_job_if_one_has_run(void **state)
     give(HAND_TO_CHILD);
     wait_until_skipped(2, 0);
     tree.processes[0].clock_ns--;
-    assert_int_equal(count_opens(1), 2 * 3);
+    assert_int_equal(count_opens(1), 2 * FILES_PER_PROCESS);
 }
 
 static void proctree__a_worker_skips_only_jobs_that_sleep_entirely(void **state)
