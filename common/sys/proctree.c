@@ -351,21 +351,26 @@ void proctree_free(struct proctree *t)
     *t = (struct proctree){0};
 }
 
-uint64_t proctree_memory(struct proctree *t, uint64_t enough)
+uint64_t proctree_resident(struct proctree *t)
 {
-    uint64_t estimate = 0, exact = 0;
+    uint64_t sum = 0;
 
     for (size_t i = 0; i < t->count; i++) {
         read_memory(&t->processes[i]);
-        estimate += t->processes[i].resident;
+        sum += t->processes[i].resident;
     }
-    if (estimate < enough)
-        return estimate;
+    return sum;
+}
+
+uint64_t proctree_memory(struct proctree *t)
+{
+    uint64_t exact = 0;
+
     for (size_t i = 0; i < t->count; i++) {
         struct proctree_process *p = &t->processes[i];
         uint64_t                 bytes = proportional(p->pid);
 
-        if (bytes == UNKNOWN) { /* it may have exited since the estimate, and left its shared pages to the others */
+        if (bytes == UNKNOWN) { /* it may have exited since it was read, and left its shared pages to the others */
             p->resident = UNKNOWN;
             read_memory(p);
             bytes = p->anonymous;

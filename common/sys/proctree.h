@@ -29,9 +29,11 @@ void proctree_update(struct proctree *t, pid_t top);
 bool proctree_has_changed(struct proctree *t);
 void proctree_free(struct proctree *t);
 
-/* Returns the memory in bytes, without file-backed pages; shared pages count once. If a cheap overestimate is already
- * below `enough`, returns that estimate. */
-uint64_t proctree_memory(struct proctree *t, uint64_t enough);
+/* Returns the memory in bytes, without file-backed pages; shared pages count once. */
+uint64_t proctree_memory(struct proctree *t);
+
+/* A cheap upper bound of that: it includes mapped files, and shared pages for each process. */
+uint64_t proctree_resident(struct proctree *t);
 
 /* Returns the sum of the processes' anonymous resident memory, in bytes. */
 int64_t proctree_anonymous(struct proctree *t);

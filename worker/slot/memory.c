@@ -67,7 +67,7 @@ static struct slot *find_largest(struct worker *w, uint64_t *most)
         if (s->step != STEP_RUN)
             continue;
         proctree_read(&s->processes, slot_child(s, s->delivery->kind)->pid);
-        bytes = proctree_memory(&s->processes, 0);
+        bytes = proctree_memory(&s->processes);
         if (bytes > *most) {
             *most = bytes;
             largest = s;

@@ -307,10 +307,13 @@ static void publish_sleep(const struct run *r, bool is_asleep)
 /* In this order, an orphan that is just moving to the guard's tree does not count twice. */
 static uint64_t measure_memory(struct run *r)
 {
+    uint64_t estimate;
+
     proctree_read(&r->guard_tree, r->guard.pid);
     if (r->warm)
         proctree_read(&r->warm_tree, r->warm->pid);
-    return proctree_memory(&r->guard_tree, r->memory_max) + proctree_memory(&r->warm_tree, r->memory_max);
+    estimate = proctree_resident(&r->guard_tree) + proctree_resident(&r->warm_tree);
+    return estimate <= r->memory_max ? estimate : proctree_memory(&r->guard_tree) + proctree_memory(&r->warm_tree);
 }
 
 /* The kernel limits each process, and we limit their sum: the kernel would enforce it by killing the container. */

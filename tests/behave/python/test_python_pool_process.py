@@ -187,6 +187,25 @@ with millrace.Executor(memory="250M", attempts=1) as fleet:
 """)
 
 
+def test_a_mapped_file_does_not_count_while_it_grows_beyond_the_limit(run):
+    """The cheap estimate includes the file. Small steps find where it passes the limit only with the guard."""
+    run("""
+def resident():
+    with open("/proc/self/statm") as file:
+        return int(file.read().split()[1]) * os.sysconf("SC_PAGESIZE")
+def map_often():
+    import mmap
+    maps = []
+    with open(sys.executable, "rb") as file:
+        while resident() < 200 << 20:
+            maps.append(mmap.mmap(file.fileno(), 1 << 20, mmap.MAP_SHARED | mmap.MAP_POPULATE, mmap.PROT_READ))
+            time.sleep(0.06 if resident() > 140 << 20 else 0)
+    return len(maps)
+with millrace.Executor(memory="200M", attempts=1) as fleet:
+    assert fleet.submit(map_often).result() > 100
+""")
+
+
 # ---- the interface ----------------------------------------------------------------------------
 
 @pytest.mark.parametrize("arguments, error, words", [
