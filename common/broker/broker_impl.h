@@ -222,6 +222,11 @@ enum chan_state {
     CHAN_CANCELLED, /* by the broker: idle once the topology stands again */
 };
 
+struct deferred_cancel { /* a consumer that is cancelled when its delivery is settled */
+    struct deferred_cancel *next;
+    uint64_t                consumer, delivery_tag;
+};
+
 struct chan {
     enum chan_state  state;
     uint64_t         generation;
@@ -238,6 +243,8 @@ struct chan {
     bool             content_has_header;
     uint64_t         content_remaining; /* body bytes still to come */
     struct buf       asked;             /* owned: the queue of each basic.get without an answer, an int */
+
+    struct deferred_cancel *deferred; /* owned: a list */
 };
 
 struct consumer {

@@ -9,6 +9,10 @@
  *               \                                \ basic.cancel
  *                \-- its queue was missing -----> CANCELLED -- topology --> IDLE
  *   any -- channel.close, connection lost --> CLOSED
+ *
+ * When a node of a cluster dies, a quorum queue requeues the messages of that node's consumers, but not of cancelled
+ * ones (RabbitMQ 3.10 to 4.2). So the cancel of a consumer that has a message is deferred until that is settled. The
+ * channel is IDLE at once: with a prefetch of 1, such a consumer gets nothing more.
  */
 #include "common/broker/broker_impl.h"
 
@@ -32,9 +36,9 @@ static bool is_room(const struct broker *b, const struct chan *ch)
 }
 
 /* No tag is used twice: a quorum queue would count against the new consumer what the old one has not acked. */
-static amqp_bytes_t consumer_tag(const struct broker *b, const struct chan *ch, char out[TAG_BYTES])
+static amqp_bytes_t consumer_tag(const struct broker *b, const struct chan *ch, uint64_t consumer, char out[TAG_BYTES])
 {
-    snprintf(out, TAG_BYTES, "slot-%d-%llu", number_of(b, ch), (unsigned long long)ch->consumers);
+    snprintf(out, TAG_BYTES, "slot-%d-%llu", number_of(b, ch), (unsigned long long)consumer);
     return bytes_of(out);
 }
 
@@ -52,6 +56,48 @@ static void drop_content(struct chan *ch)
     delivery_free(ch->content);
     ch->content = NULL;
     ch->content_has_header = false;
+}
+
+/* ---- deferred cancels ---- */
+
+static void defer_cancel(struct chan *ch)
+{
+    struct deferred_cancel one = {ch->deferred, ch->consumers, ch->held_tag};
+
+    ch->deferred = xmemdup(&one, sizeof one);
+}
+
+static void remove_deferred(struct deferred_cancel **at)
+{
+    struct deferred_cancel *one = *at;
+
+    *at = one->next;
+    free(one);
+}
+
+static bool is_deferred(const struct broker *b, const struct chan *ch, amqp_bytes_t tag)
+{
+    char text[TAG_BYTES];
+
+    for (const struct deferred_cancel *one = ch->deferred; one; one = one->next)
+        if (consumer_tag(b, ch, one->consumer, text).len == tag.len && memcmp(text, tag.bytes, tag.len) == 0)
+            return true;
+    return false;
+}
+
+static void send_deferred(struct broker *b, struct chan *ch, uint64_t delivery_tag)
+{
+    struct deferred_cancel **at = &ch->deferred;
+    amqp_basic_cancel_t      cancel = {.nowait = 1};
+    char                     tag[TAG_BYTES];
+
+    while (*at && (*at)->delivery_tag != delivery_tag)
+        at = &(*at)->next;
+    if (!*at)
+        return;
+    cancel.consumer_tag = consumer_tag(b, ch, (*at)->consumer, tag);
+    frames_method(conn_of(b), number_of(b, ch) + 1, AMQP_BASIC_CANCEL_METHOD, &cancel);
+    remove_deferred(at);
 }
 
 /* ---- life of a channel ---- */
@@ -85,10 +131,21 @@ static void lose(struct broker *b, struct chan *ch)
 {
     drop_content(ch);
     buf_free(&ch->asked);
+    while (ch->deferred)
+        remove_deferred(&ch->deferred);
     ch->state = CHAN_CLOSED;
     if (ch->is_announced)
         say(b, NOTE_LOST, ch, false);
     ch->is_announced = ch->is_cancelled = ch->owes_cancel = false;
+}
+
+/* It is opened again when the broker has answered. */
+static void close_chan(struct broker *b, struct chan *ch)
+{
+    amqp_channel_close_t close = {.reply_code = AMQP_REPLY_SUCCESS};
+
+    frames_method(conn_of(b), number_of(b, ch) + 1, AMQP_CHANNEL_CLOSE_METHOD, &close);
+    lose(b, ch);
 }
 
 static void wait_for_topology(struct conn *c, struct chan *ch)
@@ -115,14 +172,16 @@ static void on_close(struct conn *c, struct chan *ch, const amqp_channel_close_t
 static void send_cancel(struct broker *b, struct chan *ch)
 {
     char                tag[TAG_BYTES];
-    amqp_basic_cancel_t cancel = {.consumer_tag = consumer_tag(b, ch, tag)};
+    amqp_basic_cancel_t cancel = {.consumer_tag = consumer_tag(b, ch, ch->consumers, tag)};
 
     ch->owes_cancel = false;
     frames_method(conn_of(b), number_of(b, ch) + 1, AMQP_BASIC_CANCEL_METHOD, &cancel);
 }
 
-static void on_cancel(struct conn *c, struct chan *ch)
+static void on_cancel(struct conn *c, struct chan *ch, const amqp_basic_cancel_t *cancel)
 {
+    if (is_deferred(c->b, ch, cancel->consumer_tag))
+        return;
     log_event(EVENT_BROKER_CONSUMER_CANCELLED, LOG_INT("channel", number_of(c->b, ch)),
               LOG_TEXT("kind", c->b->config.kinds[ch->queue % c->b->config.kind_count]));
     if (ch->state == CHAN_STOPPING)
@@ -273,7 +332,10 @@ void consume_on_method(struct conn *c, const struct frame *f)
     } else if (f->method == AMQP_BASIC_DELIVER_METHOD) {
         const amqp_basic_deliver_t *deliver = f->decoded;
 
-        on_deliver(c, ch, deliver->delivery_tag, deliver->redelivered);
+        if (is_deferred(c->b, ch, deliver->consumer_tag)) /* the queue took its message back, as in a partition */
+            close_chan(c->b, ch);
+        else
+            on_deliver(c, ch, deliver->delivery_tag, deliver->redelivered);
     } else if ((f->method == AMQP_BASIC_GET_OK_METHOD || f->method == AMQP_BASIC_GET_EMPTY_METHOD) && ch->asked.len) {
         on_got(c, ch, f->method == AMQP_BASIC_GET_OK_METHOD ? f->decoded : NULL);
     } else if (f->method == AMQP_BASIC_QOS_OK_METHOD && ch->state == CHAN_OPENING) {
@@ -293,7 +355,7 @@ void consume_on_method(struct conn *c, const struct frame *f)
             become_idle(c->b, ch, false);
         ch->is_cancelled = false;
     } else if (f->method == AMQP_BASIC_CANCEL_METHOD) {
-        on_cancel(c, ch); /* sent with nowait: no answer */
+        on_cancel(c, ch, f->decoded); /* sent with nowait: no answer */
     } else if (f->method == AMQP_CHANNEL_CLOSE_METHOD) {
         on_close(c, ch, f->decoded);
     }
@@ -303,8 +365,7 @@ void consume_on_method(struct conn *c, const struct frame *f)
  * them. So one that has nothing while messages wait gets a new channel. */
 void consume_on_depths(struct conn *c, const int64_t *ready)
 {
-    amqp_channel_close_t close = {.reply_code = AMQP_REPLY_SUCCESS};
-    struct broker       *b = c->b;
+    struct broker *b = c->b;
 
     for (struct chan *ch = b->consumer.chans; ch < b->consumer.chans + b->config.channels; ch++) {
         if (ch->state != CHAN_CONSUMING || ch->held_tag || is_room(b, ch) || ready[ch->queue] <= 0) {
@@ -314,8 +375,7 @@ void consume_on_depths(struct conn *c, const int64_t *ready)
         } else if (b->now_ms - ch->starved_ms >= STARVED_MS) {
             log_event(EVENT_BROKER_CONSUMER_STARVED, LOG_INT("channel", number_of(b, ch)),
                       LOG_TEXT("kind", b->config.kinds[ch->queue % b->config.kind_count]));
-            frames_method(conn_of(b), number_of(b, ch) + 1, AMQP_CHANNEL_CLOSE_METHOD, &close);
-            lose(b, ch);
+            close_chan(b, ch);
         }
     }
 }
@@ -351,7 +411,7 @@ void consume_begin(struct broker *b, int channel, int queue)
     ch->consumers++;
     ch->held_tag = 0;
     ch->starved_ms = 0;
-    consume.consumer_tag = consumer_tag(b, ch, tag);
+    consume.consumer_tag = consumer_tag(b, ch, ch->consumers, tag);
     consume.queue = bytes_of(name);
     ch->queue = queue;
     ch->state = CHAN_STARTING;
@@ -377,6 +437,11 @@ void consume_end(struct broker *b, int channel)
 {
     struct chan *ch = &b->consumer.chans[channel];
 
+    if (ch->state == CHAN_CONSUMING && ch->held_tag && !ch->content && b->config.is_quorum && !is_room(b, ch)) {
+        defer_cancel(ch);
+        become_idle(b, ch, false);
+        return;
+    }
     if (ch->state == CHAN_STARTING)
         ch->owes_cancel = true;
     else if (ch->state == CHAN_CONSUMING)
@@ -401,6 +466,7 @@ static void settle(struct broker *b, const struct delivery *d, amqp_method_numbe
         return;
     if (d->tag == ch->held_tag)
         ch->held_tag = 0;
+    send_deferred(b, ch, d->tag);
     frames_method(conn_of(b), d->channel + 1, method, decoded);
 }
 

@@ -18,6 +18,7 @@ import uuid
 import pika
 import pytest
 
+from cluster import start_cluster, stop_cluster
 from harness import BUILD, events_of, eventually, patience
 from proxy import Proxy
 
@@ -309,6 +310,41 @@ def test_broker__a_requeued_delivery_comes_again_and_an_unconsumed_channel_is_id
     driver.expect("idle", by_broker=False)
     driver.say("consume 0 hash")
     assert driver.expect("delivery")["id"] == first["id"]
+
+
+def leave_with_a_delivery(driver):
+    """Returns a delivery of hash that is unacked on a channel that now consumes matrix."""
+    assert driver.outcome() == "confirmed"
+    driver.say("consume 0 hash")
+    delivery = driver.expect("delivery")
+    driver.say("unconsume 0")
+    driver.expect("idle", by_broker=False)
+    driver.say("consume 0 matrix")
+    driver.expect("consuming", kind="matrix")
+    return delivery
+
+
+def test_broker__a_queue_that_a_channel_has_left_may_be_deleted(servers, make_driver, channel):
+    driver = make_driver(servers).up()
+    leave_with_a_delivery(driver)
+    channel.queue_delete("millrace.hash")
+    driver.say("ack 0")
+    assert driver.outcome(kind="matrix") == "confirmed"
+    driver.expect("delivery")
+    assert not [event for event in driver.events if event["event"] == "lost" or event.get("by_broker")]
+
+
+@pytest.mark.part("long")
+def test_broker__a_delivery_of_a_stopped_consumer_comes_again_when_its_node_dies(servers, make_driver, tmp_path):
+    nodes = start_cluster(servers.rabbitmq.program, str(tmp_path), 3)
+    try:
+        at_leader = make_driver(nodes[0].url).up()
+        delivery = leave_with_a_delivery(make_driver(nodes[1].url).up())
+        nodes[1].kill9()
+        at_leader.say("consume 0 hash")
+        at_leader.expect("delivery", id=delivery["id"])
+    finally:
+        stop_cluster(nodes)
 
 
 def test_broker__a_consumer_may_be_cancelled_before_it_is_confirmed(servers, make_driver):
