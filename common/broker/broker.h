@@ -138,7 +138,7 @@ void broker_consume(struct broker *b, int channel, int queue);
 void broker_get(struct broker *b, int channel, int queue);
 
 /* Cancels the channel's consumer. A delivery that was under way may still
- * come before the idle event. */
+ * come before the idle event. The broker may keep the consumer until its delivery is settled. */
 void broker_unconsume(struct broker *b, int channel);
 
 /* False once the channel that delivered d is gone, which can be just before the event channel_lost. */

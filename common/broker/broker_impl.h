@@ -230,7 +230,7 @@ struct deferred_cancel { /* a consumer that is cancelled when its delivery is se
 struct chan {
     enum chan_state  state;
     uint64_t         generation;
-    uint64_t         consumers;  /* that it has had */
+    uint64_t         consumers;  /* the number of the current one */
     uint64_t         held_tag;   /* of what the present one has not acked; 0: nothing */
     int64_t          starved_ms; /* since when it gets nothing though messages wait; 0: that is not so */
     int              queue;

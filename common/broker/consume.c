@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* consume.c - the consuming channels, each with at most one consumer, and a prefetch of 1 unless it is the waiting
- * room's.
+/* consume.c - the consuming channels, each with at most one current consumer, and a prefetch of 1 unless it is the
+ * waiting room's.
  *
  * A generation is one opening of one channel. Acks carry the one they mean, so
  * that those for a delivery of an earlier one are dropped.
@@ -42,6 +42,13 @@ static amqp_bytes_t consumer_tag(const struct broker *b, const struct chan *ch, 
     return bytes_of(out);
 }
 
+static bool is_current(const struct broker *b, const struct chan *ch, amqp_bytes_t tag)
+{
+    char text[TAG_BYTES];
+
+    return consumer_tag(b, ch, ch->consumers, text).len == tag.len && memcmp(text, tag.bytes, tag.len) == 0;
+}
+
 static void say(struct broker *b, enum note_type type, const struct chan *ch, bool flag)
 {
     struct note *n = note_new(type, number_of(b, ch));
@@ -65,6 +72,7 @@ static void defer_cancel(struct chan *ch)
     struct deferred_cancel one = {ch->deferred, ch->consumers, ch->held_tag};
 
     ch->deferred = xmemdup(&one, sizeof one);
+    ch->consumers++; /* its tag is no longer current */
 }
 
 static void remove_deferred(struct deferred_cancel **at)
@@ -73,16 +81,6 @@ static void remove_deferred(struct deferred_cancel **at)
 
     *at = one->next;
     free(one);
-}
-
-static bool is_deferred(const struct broker *b, const struct chan *ch, amqp_bytes_t tag)
-{
-    char text[TAG_BYTES];
-
-    for (const struct deferred_cancel *one = ch->deferred; one; one = one->next)
-        if (consumer_tag(b, ch, one->consumer, text).len == tag.len && memcmp(text, tag.bytes, tag.len) == 0)
-            return true;
-    return false;
 }
 
 static void send_deferred(struct broker *b, struct chan *ch, uint64_t delivery_tag)
@@ -180,7 +178,7 @@ static void send_cancel(struct broker *b, struct chan *ch)
 
 static void on_cancel(struct conn *c, struct chan *ch, const amqp_basic_cancel_t *cancel)
 {
-    if (is_deferred(c->b, ch, cancel->consumer_tag))
+    if (!is_current(c->b, ch, cancel->consumer_tag))
         return;
     log_event(EVENT_BROKER_CONSUMER_CANCELLED, LOG_INT("channel", number_of(c->b, ch)),
               LOG_TEXT("kind", c->b->config.kinds[ch->queue % c->b->config.kind_count]));
@@ -332,7 +330,7 @@ void consume_on_method(struct conn *c, const struct frame *f)
     } else if (f->method == AMQP_BASIC_DELIVER_METHOD) {
         const amqp_basic_deliver_t *deliver = f->decoded;
 
-        if (is_deferred(c->b, ch, deliver->consumer_tag)) /* the queue took its message back, as in a partition */
+        if (!is_current(c->b, ch, deliver->consumer_tag)) /* its queue took a message back, as in a partition */
             close_chan(c->b, ch);
         else
             on_deliver(c, ch, deliver->delivery_tag, deliver->redelivered);

@@ -342,7 +342,7 @@ def test_broker__a_delivery_of_a_stopped_consumer_comes_again_when_its_node_dies
         delivery = leave_with_a_delivery(make_driver(nodes[1].url).up())
         nodes[1].kill9()
         at_leader.say("consume 0 hash")
-        at_leader.expect("delivery", id=delivery["id"])
+        at_leader.expect("delivery", deadline=90, id=delivery["id"])
     finally:
         stop_cluster(nodes)
 

@@ -194,9 +194,9 @@ def resident():
     with open("/proc/self/statm") as file:
         return int(file.read().split()[1]) * os.sysconf("SC_PAGESIZE")
 def map_often():
-    import mmap
+    import glob, mmap, numpy
     maps = []
-    with open(sys.executable, "rb") as file:
+    with open(max(glob.glob(numpy.__path__[0] + "/*/*.so"), key=os.path.getsize), "rb") as file:
         while resident() < 200 << 20:
             maps.append(mmap.mmap(file.fileno(), 1 << 20, mmap.MAP_SHARED | mmap.MAP_POPULATE, mmap.PROT_READ))
             time.sleep(0.06 if resident() > 140 << 20 else 0)
