@@ -9,6 +9,7 @@ import signal
 from pathlib import Path
 
 FAULTS = (signal.SIGABRT, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGSEGV, signal.SIGSYS)
+DRAINED = 10  # no crash: a worker exits with it only after its test has drained it
 
 _watched = set()
 
@@ -23,7 +24,8 @@ def expect_end(process):
 
 def find():
     """The set of crashed processes. Any thread may call this."""
-    return {process for process in _watched.copy() if (code := process.returncode) and (code > 0 or -code in FAULTS)}
+    return {process for process in _watched.copy()
+            if (code := process.returncode) and code != DRAINED and (code > 0 or -code in FAULTS)}
 
 
 def describe(process):

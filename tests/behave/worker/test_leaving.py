@@ -8,10 +8,10 @@ import time
 import pytest
 
 from cli import REFUSED, Client
+from crashes import DRAINED
 from harness import eventually, free_port, refused, seconds_to_start
 
 HOST = socket.gethostname()
-DRAINED = 10
 
 
 @pytest.fixture
