@@ -69,6 +69,7 @@ static void proctree__counts_shared_pages_once_on_old_kernels_too(void **state)
 
 #define GROWTH (32 << 20)
 #define TRIES 30000 /* a millisecond apart */
+
 #if defined(__SANITIZE_THREAD__) /* it adds a thread to each process, and each thread has a file of children */
 #define FILES_PER_PROCESS 4
 #else
