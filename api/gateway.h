@@ -8,6 +8,7 @@
 #include <uv.h>
 
 #include "api/http/http.h"
+#include "api/queue/queues.h"
 #include "common/broker/broker.h"
 #include "common/config.h"
 #include "common/metrics.h"
@@ -18,6 +19,7 @@ struct gateway {
     uv_loop_t          *loop;
     struct settings     settings;
     struct limits       limits;                  /* of inputs, from the settings */
+    struct pools        pools;                   /* likewise */
     struct commands    *commands, *environments; /* owned; NULL: none are listed */
     struct auth        *auth;                    /* NULL without keys */
     struct auth        *senders;                 /* keys that may send programs (auth/program_auth.h), or NULL */
@@ -62,10 +64,11 @@ struct gateway {
     struct backup      *backup;      /* schedules/backup.c */
     struct scheduler   *scheduler;   /* schedules/scheduler.c */
 
-    /* The broker's numbers for the queues of lane 0. Each further lane adds queue_count. */
-    int queue_count;
-    int bundle_queues[KIND_COUNT]; /* only for kinds that have bundles */
-    int due_queue;                /* delayed messages arrive here when their delay has passed */
+    /* The broker's numbers for the queues of lane 0 (queue/queues.h). Each further lane adds queue_count. */
+    const char *queue_names[QUEUES_MAX];
+    int         queue_count, work_queue_count;
+    int         bundle_queues[KIND_COUNT]; /* only for kinds that have bundles */
+    int         due_queue;                 /* delayed messages arrive here when their delay has passed */
 
     int     writers;         /* blobs that spills are writing */
     int     released_bodies; /* requests with a large body that were held, and are in progress now */

@@ -45,7 +45,6 @@
 #include "api/schedules/backup.h"
 #include "api/schedules/scheduler.h"
 #include "common/blob/blob.h"
-#include "common/job/bundle.h"
 #include "common/log.h"
 #include "common/net/address.h"
 #include "kinds/command/spec/list.h"
@@ -69,6 +68,7 @@ static const struct service {
     step_fn *start, *drain, *stop, *free;
 } services[] = {
     {.open = read_settings},
+    {.open = queues_open},
     {.open = read_keys, .free = free_keys_and_lists},
     {.open = check_origins},
     {.open = read_lists},
@@ -430,27 +430,6 @@ static void on_delivery(void *ctx, struct delivery *taken)
         requeue_on_delivery(ctx, taken);
 }
 
-/* Numbers the queues of one lane: each kind's, then each kind's bundle queue, then the queue of due messages.
- * Returns their names; static. */
-static const char **name_queues(struct gateway *gw)
-{
-    static const char *names[2 * KIND_COUNT + 1];
-    static char        bundles[KIND_COUNT][KIND_BYTES];
-
-    gw->queue_count = KIND_COUNT;
-    for (int i = 0; i < KIND_COUNT; i++) {
-        names[i] = kinds[i]->name;
-        if (!kinds[i]->work_us)
-            continue;
-        bundle_queue(kinds[i]->name, bundles[i]);
-        gw->bundle_queues[i] = gw->queue_count++;
-        names[gw->bundle_queues[i]] = bundles[i];
-    }
-    gw->due_queue = gw->queue_count++;
-    names[gw->due_queue] = BROKER_DUE;
-    return names;
-}
-
 static enum err open_broker(struct gateway *gw, struct fault *why)
 {
     static const struct broker_events events = {.publisher = on_publisher,
@@ -462,12 +441,11 @@ static enum err open_broker(struct gateway *gw, struct fault *why)
                                                 .idle = on_idle,
                                                 .delivery = on_delivery};
     const struct settings            *s = &gw->settings;
-    const char                      **names = name_queues(gw);
     const struct tls_files            tls = {s->tls_ca_file, s->tls_client_cert_file, s->tls_client_key_file};
     const struct broker_config        config = {.url = s->amqp_url,
                                                 .tls = tls,
                                                 .name = "millrace-api",
-                                                .kinds = names,
+                                                .kinds = gw->queue_names,
                                                 .kind_count = gw->queue_count,
                                                 .channels = 1 + DUE_CHANNEL,
                                                 .has_due_queue = true,

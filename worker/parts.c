@@ -33,7 +33,10 @@ static void name_queues(struct worker *w)
 {
     memcpy(w->queue_names, w->kind_names, sizeof w->kind_names);
     w->queue_count = w->kind_count;
+    pool_queue(POOL_KIND, w->settings->pool, w->pool_queue);
     for (int i = 0; i < w->kind_count; i++) {
+        if (w->kind_ids[i] == KIND_ID_run)
+            w->queue_names[i] = w->pool_queue;
         if (!w->kinds[i]->work_us)
             continue;
         bundle_queue(w->kind_names[i], w->bundle_names[i]);
@@ -47,6 +50,8 @@ enum err parts_choose_kinds(struct worker *w, struct fault *why)
     bool     is_wanted[KIND_COUNT] = {false};
     enum err e;
 
+    if (*w->settings->pool && !pool_name_is_valid(w->settings->pool))
+        return fault_set(why, ERR_CONFIG, "MILLRACE_POOL is '%s'; a name is " POOL_NAME_WANTED, w->settings->pool);
     programs_find(w->settings, &w->programs);
     e = programs_choose_kinds(w->settings, &w->programs, is_wanted, why);
     for (int i = 0; i < KIND_COUNT && !e; i++) {

@@ -296,6 +296,7 @@ struct worker {
     enum kind_id            kind_ids[KIND_COUNT];
     const char             *queue_names[2 * KIND_COUNT]; /* of the kinds, then of their bundles */
     char                    bundle_names[KIND_COUNT][KIND_BYTES];
+    char                    pool_queue[KIND_BYTES];
     int                     bundle_queues[KIND_COUNT];
     int                     kind_count, queue_count;
 

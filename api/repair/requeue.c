@@ -34,7 +34,9 @@ static int kind_of(const struct gateway *gw, int queue)
 {
     int kind = 0, in_lane = queue % gw->queue_count;
 
-    while (kind != in_lane && (!kinds[kind]->work_us || gw->bundle_queues[kind] != in_lane))
+    if (in_lane < gw->work_queue_count)
+        return queues_kind(in_lane);
+    while (!kinds[kind]->work_us || gw->bundle_queues[kind] != in_lane)
         kind++;
     return kind;
 }
@@ -48,7 +50,7 @@ static bool is_orphaned(const struct gateway *gw, int queue)
     kind = kind_of(gw, queue);
     if (queue >= gw->queue_count)
         return lanes_are_orphaned(gw->lanes, kind);
-    return queue >= KIND_COUNT && bundles_are_orphaned(gw->bundler, kind);
+    return queue >= gw->work_queue_count && bundles_are_orphaned(gw->bundler, kind);
 }
 
 static bool must_move(const struct gateway *gw, int queue)
@@ -128,7 +130,7 @@ void requeue_on_delivery(struct gateway *gw, struct delivery *taken)
     r->taken = taken;
     r->is_lost = false;
     taken->msg->lane = 0; /* copies and unbundled jobs inherit it */
-    if (taken->kind < KIND_COUNT && !taken->bad.err) {
+    if (taken->kind < gw->work_queue_count && !taken->bad.err) {
         send_single(r, taken->msg);
         return;
     }

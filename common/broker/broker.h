@@ -21,13 +21,15 @@
 
 #include "common/err.h"
 #include "common/job/msg.h"
+#include "common/job/pool.h"
 #include "common/net/tls.h"
 
 struct broker; /* one per process */
 
 /* Each kind has several work queues, its lanes. Lane 0 is millrace.KIND, which everybody knows; millrace.KIND.lane.1
  * and so on are declared when they are first used. Any of them holds any job of the kind. A queue is told by one
- * number, and so are its messages in what is counted: lane x kind_count + kind. */
+ * number, and so are its messages in what is counted: lane x kind_count + kind. The queue of a pool, and
+ * that of a kind's bundles, counts as one more kind here. */
 #define BROKER_LANES 32
 #define BROKER_DUE "due" /* in the place of a kind: the queue to which messages come back that had to wait */
 
@@ -45,7 +47,7 @@ enum broker_outcome {
 
 /* Where a message goes. */
 enum broker_target {
-    BROKER_TO_WORK,     /* the queue of the message's kind and lane */
+    BROKER_TO_WORK,     /* the queue of the message's kind, pool and lane */
     BROKER_TO_DELAY,    /* millrace.delay.<2^rung>, from there to the work queue */
     BROKER_TO_DUE,     /* the waiting room: millrace.due, after 2^rung seconds */
     BROKER_TO_DEAD,     /* millrace.dead; broker_bury alone says why */

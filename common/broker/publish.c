@@ -51,10 +51,20 @@ static void give_back(struct broker *b, struct request *r, enum broker_outcome o
     loop_say(b, &r->note);
 }
 
+static const char *queue_of(const struct msg *m, char room[KIND_BYTES])
+{
+    if (!*m->pool)
+        return m->kind;
+    pool_queue(m->kind, m->pool, room);
+    return room;
+}
+
 /* Where r goes: the exchange, and the routing key, which for a delay is the
  * queue it comes to in the end. */
 static void address(const struct request *r, char exchange[QUEUE_NAME_BYTES], char key[QUEUE_NAME_BYTES])
 {
+    char room[KIND_BYTES];
+
     exchange[0] = 0;
     if (r->to == BROKER_TO_DELAY)
         topology_delay(r->rung, exchange);
@@ -63,16 +73,19 @@ static void address(const struct request *r, char exchange[QUEUE_NAME_BYTES], ch
     else if (r->to == BROKER_TO_DEAD)
         snprintf(key, QUEUE_NAME_BYTES, "%s", topology_dead_queue());
     else
-        topology_work_queue(r->msg->kind, r->msg->lane, key);
+        topology_work_queue(queue_of(r->msg, room), r->msg->lane, key);
 }
 
 /* ---- mute queues ---- */
 
 static struct outlet *outlet_of(struct broker *b, const struct request *r)
 {
+    char        room[KIND_BYTES];
+    const char *queue = queue_of(r->msg, room);
+
     if (r->to == BROKER_TO_WORK || r->to == BROKER_FROM_OUTBOX)
         for (int i = 0; i < b->config.kind_count; i++)
-            if (strcmp(b->config.kinds[i], r->msg->kind) == 0)
+            if (strcmp(b->config.kinds[i], queue) == 0)
                 return &b->publisher.outlets[r->msg->lane * b->config.kind_count + i];
     return NULL;
 }

@@ -266,6 +266,9 @@ struct msg *wire_decode(amqp_bytes_t payload, amqp_pool_t *pool, const char *kin
 
     bool is_any = strcmp(kind, BROKER_DUE) == 0;
 
+    snprintf(m->pool, sizeof m->pool, "%s", pool_of_queue(kind));
+    if (*m->pool)
+        kind = POOL_KIND;
     snprintf(m->kind, sizeof m->kind, "%s", is_any ? "" : kind);
     if (!p) {
         complain(bad, "the properties", "cannot be decoded");

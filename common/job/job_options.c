@@ -40,7 +40,8 @@ const struct job_option_row job_options[JOB_OPTION_COUNT] = {
 };
 
 /* Numeric options that are not listed here are counts. */
-static const enum unit units[JOB_OPTION_COUNT] = {[JOB_OPTION_delay] = UNIT_SECONDS, [JOB_OPTION_memory] = UNIT_BYTES};
+static const enum unit units[JOB_OPTION_COUNT] = {
+    [JOB_OPTION_delay] = UNIT_SECONDS, [JOB_OPTION_memory] = UNIT_BYTES, [JOB_OPTION_memory_max] = UNIT_BYTES};
 
 enum job_option job_option_find(const char *name)
 {

@@ -18,6 +18,7 @@
 #include "common/job/job_options.h"
 
 #define KIND_BYTES 32
+#define POOL_BYTES 21
 #define IDEMPOTENCY_BYTES 256
 #define TRACEPARENT_BYTES 64
 #define CONTENT_TYPE_BYTES 128
@@ -30,6 +31,7 @@ struct msg {
     char    id[JOB_ID_BYTES]; /* "" when the message had no usable message-id */
     char    kind[KIND_BYTES];
     int     lane; /* which queue of its kind it travels in: not sent, as that queue's name says it (broker.h) */
+    char    pool[POOL_BYTES]; /* likewise not sent: whose queue that is (pool.h); "" for the default pool */
     char    content_type[CONTENT_TYPE_BYTES];
     char    copy[COPY_BYTES];               /* new at every publish; "" from a foreign producer */
     int64_t epoch;                          /* of the store, refreshed at each publish; 0: foreign */
