@@ -198,7 +198,7 @@ static void on_idle(void *ctx, int channel, bool by_broker)
     c->state = CHANNEL_IDLE;
     if (by_broker) {
         log_event(EVENT_QUEUE_GONE,
-                  LOG_TEXT("kind", c->role == CHANNEL_BUNDLE ? w->bundle_names[c->kind] : w->kind_names[c->kind]),
+                  LOG_TEXT("kind", c->role == CHANNEL_BUNDLE ? w->bundle_names[c->kind] : w->queue_names[c->kind]),
                   LOG_INT("channel", channel));
         channel_set_served(w, c, false);
         on_queue_deleted(w, c->queue, c);

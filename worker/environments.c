@@ -261,6 +261,8 @@ void environments_open(struct worker *w)
     all->offer = json_pack("{s:{s:b, s:b}, s:s, s:s, s:I, s:{}}", "kinds", "run", list != NULL, "command",
                            commands != NULL, "machine", host.machine, "glibc", gnu_get_libc_version(), "default_memory",
                            (json_int_t)w->settings->memory_max, "entries");
+    if (!pool_is_default(w->settings->pool))
+        json_object_set_new(all->offer, "pool", json_string(w->settings->pool));
     if (list && w->programs.sandbox == SANDBOX_NONE)
         json_object_set_new(all->offer, "sender", json_string(w->programs.sender));
     for (size_t at = 0; list && (c = commands_next(list, &at));)

@@ -21,7 +21,7 @@
 #define BURST_US 10000 /* small jobs with less CPU time in total are not a burst */
 
 struct pick {
-    uint64_t hash; /* of kind, size class, priority and sender */
+    uint64_t hash; /* of queue, size class, priority and sender */
     int      lane;
     bool     is_guest;              /* the sender uses lane 0, because few jobs wait */
     bool     is_limited;            /* the sender has a slot limit */
@@ -32,7 +32,7 @@ struct pick {
 struct pending { /* a job that waits for its lane */
     struct pending    *next;
     struct msg        *msg; /* owned */
-    int                kind;
+    int                queue;
     enum broker_target to;
     broker_publish_fn *done;
     void              *ctx;
@@ -49,7 +49,7 @@ struct lane_router {
 struct ask { /* a store call in flight */
     struct lane_router *router;
     uint64_t            hash;
-    int                 kind;
+    int                 queue;
     struct pending     *pending; /* owned; may be NULL */
 };
 
@@ -63,14 +63,20 @@ static const char *priority_of(const struct msg *m)
     return m->options[JOB_OPTION_priority] ? m->options[JOB_OPTION_priority] : "normal";
 }
 
+/* Returns -1 for a pool that this gateway does not declare: its jobs use lane 0. */
+static int queue_of(const struct lane_router *router, const struct msg *m)
+{
+    return queues_find(router->gw, m->kind, m->pool);
+}
+
 static const struct key *key_of(const struct lane_router *router, const struct msg *m)
 {
     return router->gw->auth ? auth_named(router->gw->auth, sender_of(m)) : NULL;
 }
 
-static bool is_confirming(const struct gateway *gw, int kind, int lane, bool is_small)
+static bool is_confirming(const struct gateway *gw, int queue, int lane, bool is_small)
 {
-    return broker_queue_confirms(gw->broker, lane * gw->queue_count + (is_small ? gw->bundle_queues[kind] : kind));
+    return broker_queue_confirms(gw->broker, lane * gw->queue_count + (is_small ? gw->bundle_queues[queue] : queue));
 }
 
 static ticker_fn retry_waiting;
@@ -79,7 +85,7 @@ static void publish(struct lane_router *router, struct pending *taken)
 {
     const struct gateway *gw = router->gw;
     struct msg           *m = taken->msg;
-    bool                  is_durable = lanes_is_durable(gw->lanes, taken->kind, m->lane);
+    bool                  is_durable = lanes_is_durable(gw->lanes, taken->queue, m->lane);
 
     if (router->ticker.is_closed) {
         taken->done(taken->ctx, BROKER_DOWN);
@@ -91,7 +97,7 @@ static void publish(struct lane_router *router, struct pending *taken)
         router->last = &taken->next;
         return;
     } else {
-        if (!is_durable || !is_confirming(gw, taken->kind, m->lane, false))
+        if (!is_durable || !is_confirming(gw, taken->queue, m->lane, false))
             m->lane = 0;
         broker_publish(gw->broker, m, taken->to, 0, gw->settings.confirm_ms, taken->done, taken->ctx);
     }
@@ -116,13 +122,13 @@ static void retry_waiting(void *ctx)
 static struct pick *pick_for(struct lane_router *router, const struct msg *m, bool is_small)
 {
     const char  *sender = sender_of(m), *priority = priority_of(m);
-    int          kind = router->gw->auth || *sender || strcmp(priority, "normal") != 0 ? kind_find(m->kind) : -1;
+    int          queue = router->gw->auth || *sender || strcmp(priority, "normal") != 0 ? queue_of(router, m) : -1;
     uint64_t     hash = UINT64_C(14695981039346656037);
-    const char   head[] = {(char)(1 + kind * 2 + is_small), *priority, 0};
+    const char   head[] = {(char)(1 + queue * 2 + is_small), *priority, 0};
     const char  *parts[] = {head, sender};
     struct pick *pick;
 
-    if (kind < 0)
+    if (queue < 0)
         return NULL;
     for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
         for (const char *c = parts[i]; *c; c++)
@@ -150,7 +156,7 @@ static void on_picked(void *ctx, const struct store_reply *reply)
         pick->answered_ms = mono_ms();
     }
     if (!router->ticker.is_closed)
-        lanes_want(router->gw->lanes, ask->kind, lane);
+        lanes_want(router->gw->lanes, ask->queue, lane);
     if (ask->pending) {
         ask->pending->msg->lane = lane;
         publish(router, ask->pending);
@@ -163,7 +169,7 @@ static void ask_store(struct lane_router *router, const struct pick *pick, const
 {
     const struct key *key = key_of(router, m);
     struct ask       *ask = xcalloc(1, sizeof *ask);
-    struct store_pick args = {.kind = m->kind,
+    struct store_pick args = {.kind = router->gw->queue_names[queue_of(router, m)],
                               .sender = sender_of(m),
                               .priority = priority_of(m),
                               .weight = key ? key->weight : 1,
@@ -171,9 +177,9 @@ static void ask_store(struct lane_router *router, const struct pick *pick, const
                               .small_us = small_us,
                               .coming = pick->coming};
 
-    *ask = (struct ask){router, pick->hash, kind_find(m->kind), taken};
+    *ask = (struct ask){router, pick->hash, queue_of(router, m), taken};
     for (int lane = 1; lane < BROKER_LANES; lane++)
-        args.unconfirmed |= (uint32_t)!is_confirming(router->gw, ask->kind, lane, small_us > 0) << lane;
+        args.unconfirmed |= (uint32_t)!is_confirming(router->gw, ask->queue, lane, small_us > 0) << lane;
     store_lane_pick(router->gw->store, &args, on_picked, ask);
 }
 
@@ -227,10 +233,10 @@ bool lane_router_assign_small(struct lane_router *router, struct msg *m, int64_t
         return true;
     if (is_due(pick, true))
         ask_store(router, pick, m, small_us, NULL);
-    if (pick->lane && is_confirming(router->gw, kind_find(m->kind), pick->lane, true))
+    if (pick->lane && is_confirming(router->gw, queue_of(router, m), pick->lane, true))
         m->lane = pick->lane;
     return is_known(pick) && !pick->is_limited &&
-           (!m->lane || lanes_is_durable(router->gw->lanes, kind_find(m->kind), m->lane));
+           (!m->lane || lanes_is_durable(router->gw->lanes, queue_of(router, m), m->lane));
 }
 
 void lane_router_send(struct lane_router *router, struct msg *m, enum broker_target to, broker_publish_fn *done,
@@ -245,7 +251,7 @@ void lane_router_send(struct lane_router *router, struct msg *m, enum broker_tar
         return;
     }
     p = xcalloc(1, sizeof *p);
-    *p = (struct pending){NULL, msg_ref(m), kind_find(m->kind), to, done, ctx, mono_ms() + WAIT_MS};
+    *p = (struct pending){NULL, msg_ref(m), queue_of(router, m), to, done, ctx, mono_ms() + WAIT_MS};
     if (is_known(pick) && (to != BROKER_FROM_OUTBOX || !pick->is_guest)) /* the relay does not prefetch */
         publish(router, p);
     else

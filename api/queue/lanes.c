@@ -21,42 +21,44 @@
 struct lanes {
     struct gateway *gw;
     struct ticker   ticker;
-    int             top[KIND_COUNT];                   /* the highest declared lane */
-    int             durable[KIND_COUNT];               /* the highest lane that may be used */
-    int             reports[KIND_COUNT][BROKER_LANES]; /* depth reports since the lane was declared */
-    bool            has_report;                        /* the broker has answered since the last tick */
-    bool            has_consumer[KIND_COUNT];          /* a live worker consumes the lanes */
-    int64_t         polled_ms;                         /* mono: the store's last answer */
-    uint32_t        waiting[KIND_COUNT];               /* a bit for each lane that had messages */
+    int             top[WORK_QUEUES_MAX];                   /* the highest declared lane */
+    int             durable[WORK_QUEUES_MAX];               /* the highest lane that may be used */
+    int             reports[WORK_QUEUES_MAX][BROKER_LANES]; /* depth reports since the lane was declared */
+    bool            has_report;                             /* the broker has answered since the last tick */
+    bool            has_consumer[WORK_QUEUES_MAX];          /* a live worker consumes the lanes */
+    int64_t         polled_ms;                              /* mono: the store's last answer */
+    uint32_t        waiting[WORK_QUEUES_MAX];               /* a bit for each lane that had messages */
 };
 
 static ticker_fn on_tick;
 
-static void open_lanes(struct lanes *l, int kind, int top)
+static bool has_bundles(int queue) { return kinds[queues_kind(queue)]->work_us; }
+
+static void open_lanes(struct lanes *l, int queue, int top)
 {
     const struct gateway *gw = l->gw;
 
-    for (int lane = l->top[kind] + 1; lane <= top && lane < BROKER_LANES; lane++) {
-        broker_open_lane(gw->broker, lane * gw->queue_count + kind, true);
-        if (kinds[kind]->work_us)
-            broker_open_lane(gw->broker, lane * gw->queue_count + gw->bundle_queues[kind], true);
-        l->top[kind] = lane;
+    for (int lane = l->top[queue] + 1; lane <= top && lane < BROKER_LANES; lane++) {
+        broker_open_lane(gw->broker, lane * gw->queue_count + queue, true);
+        if (has_bundles(queue))
+            broker_open_lane(gw->broker, lane * gw->queue_count + gw->bundle_queues[queue], true);
+        l->top[queue] = lane;
         l->has_report = false;
         ticker_after(&l->ticker, 0, on_tick);
     }
 }
 
-void lanes_want(struct lanes *l, int kind, int lane) { open_lanes(l, kind, 2 * lane); }
+void lanes_want(struct lanes *l, int queue, int lane) { open_lanes(l, queue, 2 * lane); }
 
-bool lanes_is_durable(const struct lanes *l, int kind, int lane) { return lane <= l->durable[kind]; }
+bool lanes_is_durable(const struct lanes *l, int queue, int lane) { return lane <= l->durable[queue]; }
 
 void lanes_on_broker(struct lanes *l) { memset(l->reports, 0, sizeof l->reports); }
 
-static void count_report(struct lanes *l, int kind)
+static void count_report(struct lanes *l, int queue)
 {
-    for (int lane = l->durable[kind] + 1; lane <= l->top[kind]; lane++)
-        if (++l->reports[kind][lane] >= DURABLE_REPORTS)
-            l->durable[kind] = lane;
+    for (int lane = l->durable[queue] + 1; lane <= l->top[queue]; lane++)
+        if (++l->reports[queue][lane] >= DURABLE_REPORTS)
+            l->durable[queue] = lane;
 }
 
 static void on_polled(void *ctx, const struct store_reply *reply)
@@ -68,25 +70,22 @@ static void on_polled(void *ctx, const struct store_reply *reply)
     if (reply->answer != STORE_OK || l->gw->is_stopping)
         return;
     l->polled_ms = mono_ms();
-    for (int kind = 0; kind < KIND_COUNT; kind++) {
+    for (int queue = 0; queue < l->gw->work_queue_count; queue++) {
         int top = (int)strtol(at, &end, 10), durable = (int)strtol(end, &end, 10);
 
-        open_lanes(l, kind, top);
-        if (durable > l->durable[kind])
-            l->durable[kind] = durable;
-        l->has_consumer[kind] = strtol(end, &end, 10) == 1;
+        open_lanes(l, queue, top);
+        if (durable > l->durable[queue])
+            l->durable[queue] = durable;
+        l->has_consumer[queue] = strtol(end, &end, 10) == 1;
         at = end;
     }
 }
 
 void lanes_on_store(struct lanes *l)
 {
-    const char *names[KIND_COUNT];
-    struct buf  limits = {0};
+    struct buf limits = {0};
 
-    for (int i = 0; i < KIND_COUNT; i++)
-        names[i] = kinds[i]->name;
-    store_lanes_poll(l->gw->store, names, l->durable, l->waiting, KIND_COUNT, on_polled, l);
+    store_lanes_poll(l->gw->store, l->gw->queue_names, l->durable, l->waiting, l->gw->work_queue_count, on_polled, l);
     if (!l->gw->auth)
         return;
     auth_put_slots(l->gw->auth, &limits);
@@ -99,13 +98,13 @@ static void on_tick(void *ctx)
     struct lanes *l = ctx;
     bool          has_lanes = false, has_new = false;
 
-    for (int kind = 0; kind < KIND_COUNT; kind++) {
+    for (int queue = 0; queue < l->gw->work_queue_count; queue++) {
         if (l->gw->auth)
-            open_lanes(l, kind, SPARE_LANES);
+            open_lanes(l, queue, SPARE_LANES);
         if (l->has_report)
-            count_report(l, kind);
-        has_lanes = has_lanes || l->top[kind];
-        has_new = has_new || l->top[kind] > l->durable[kind];
+            count_report(l, queue);
+        has_lanes = has_lanes || l->top[queue];
+        has_new = has_new || l->top[queue] > l->durable[queue];
     }
     l->has_report = false;
     if (has_lanes)
@@ -120,23 +119,23 @@ void lanes_on_depths(struct lanes *l, const int64_t *ready)
     const struct gateway *gw = l->gw;
 
     l->has_report = true;
-    for (int kind = 0; kind < KIND_COUNT; kind++) {
-        l->waiting[kind] = 0;
-        for (int lane = 0; l->top[kind] && lane <= l->top[kind]; lane++) {
+    for (int queue = 0; queue < l->gw->work_queue_count; queue++) {
+        l->waiting[queue] = 0;
+        for (int lane = 0; l->top[queue] && lane <= l->top[queue]; lane++) {
             const int64_t *of_lane = ready + (ptrdiff_t)lane * gw->queue_count;
 
-            if (of_lane[kind] > 0 || (kinds[kind]->work_us && of_lane[gw->bundle_queues[kind]] > 0))
-                l->waiting[kind] |= UINT32_C(1) << lane;
+            if (of_lane[queue] > 0 || (has_bundles(queue) && of_lane[gw->bundle_queues[queue]] > 0))
+                l->waiting[queue] |= UINT32_C(1) << lane;
         }
     }
 }
 
-bool lanes_are_orphaned(const struct lanes *l, int kind)
+bool lanes_are_orphaned(const struct lanes *l, int queue)
 {
-    return l->polled_ms && mono_ms() - l->polled_ms < STALE_MS && !l->has_consumer[kind];
+    return l->polled_ms && mono_ms() - l->polled_ms < STALE_MS && !l->has_consumer[queue];
 }
 
-static int64_t sum(const struct gateway *gw, const int64_t *numbers, int queue)
+int64_t lanes_sum(const struct gateway *gw, const int64_t *numbers, int queue)
 {
     int64_t all = 0;
 
@@ -150,11 +149,9 @@ static int64_t sum(const struct gateway *gw, const int64_t *numbers, int queue)
     return all;
 }
 
-int64_t lanes_sum(const struct gateway *gw, const int64_t *numbers, int kind) { return sum(gw, numbers, kind); }
-
-int64_t lanes_sum_bundles(const struct gateway *gw, const int64_t *numbers, int kind)
+int64_t lanes_sum_bundles(const struct gateway *gw, const int64_t *numbers, int queue)
 {
-    return kinds[kind]->work_us ? sum(gw, numbers, gw->bundle_queues[kind]) : 0;
+    return has_bundles(queue) ? lanes_sum(gw, numbers, gw->bundle_queues[queue]) : 0;
 }
 
 void lanes_start(struct gateway *gw)

@@ -30,12 +30,13 @@ struct requeue {
     size_t           count;
 };
 
-static int kind_of(const struct gateway *gw, int queue)
+/* Returns the work queue of lane 0 that takes this queue's jobs. For bundles, that is the number of their kind. */
+static int target_of(const struct gateway *gw, int queue)
 {
     int kind = 0, in_lane = queue % gw->queue_count;
 
     if (in_lane < gw->work_queue_count)
-        return queues_kind(in_lane);
+        return in_lane;
     while (!kinds[kind]->work_us || gw->bundle_queues[kind] != in_lane)
         kind++;
     return kind;
@@ -43,19 +44,16 @@ static int kind_of(const struct gateway *gw, int queue)
 
 static bool is_orphaned(const struct gateway *gw, int queue)
 {
-    int kind;
-
     if (queue % gw->queue_count == gw->due_queue)
         return false; /* gateways consume it */
-    kind = kind_of(gw, queue);
     if (queue >= gw->queue_count)
-        return lanes_are_orphaned(gw->lanes, kind);
-    return queue >= gw->work_queue_count && bundles_are_orphaned(gw->bundler, kind);
+        return lanes_are_orphaned(gw->lanes, target_of(gw, queue));
+    return queue >= gw->work_queue_count && bundles_are_orphaned(gw->bundler, target_of(gw, queue));
 }
 
 static bool must_move(const struct gateway *gw, int queue)
 {
-    return is_orphaned(gw, queue) && (queue >= gw->queue_count || !bundles_may_wait(gw->bundler, kind_of(gw, queue)));
+    return is_orphaned(gw, queue) && (queue >= gw->queue_count || !bundles_may_wait(gw->bundler, target_of(gw, queue)));
 }
 
 static void release(struct requeue *r)
@@ -91,7 +89,7 @@ static void on_sent(void *ctx, bool is_done)
     struct requeue *r = ctx;
 
     if (is_done)
-        bundler_count_singles(r->gw->bundler, kind_of(r->gw, r->queue), r->count);
+        bundler_count_singles(r->gw->bundler, target_of(r->gw, r->queue), r->count);
     if (is_done && !r->is_lost)
         log_event(EVENT_BUNDLE_TAKEN_APART, LOG_TEXT("kind", r->jobs[0]->kind), LOG_INT("jobs", (int64_t)r->count));
     settle(r, is_done);
@@ -125,7 +123,7 @@ void requeue_on_delivery(struct gateway *gw, struct delivery *taken)
 {
     struct requeue    *r = gw->requeue;
     struct store_batch batch = {
-        .epoch = taken->msg->epoch, .sent_ms = taken->msg->created_ms, .kind = kinds[kind_of(gw, r->queue)]->name};
+        .epoch = taken->msg->epoch, .sent_ms = taken->msg->created_ms, .kind = gw->queue_names[target_of(gw, r->queue)]};
 
     r->taken = taken;
     r->is_lost = false;
@@ -150,7 +148,7 @@ static void on_poll(void *ctx)
     struct gateway *gw = r->gw;
     bool            is_any = false;
 
-    for (int queue = KIND_COUNT; queue < 2 * gw->queue_count; queue++) /* lane 1 stands for all lanes above 0 */
+    for (int queue = gw->work_queue_count; queue < 2 * gw->queue_count; queue++) /* lane 1 stands for all lanes above 0 */
         is_any = is_any || is_orphaned(gw, queue);
     if (r->channel == CHANNEL_CONSUMING && (!r->taken || !must_move(gw, r->queue)))
         stop_consuming(r);
@@ -162,7 +160,7 @@ void requeue_on_depths(struct gateway *gw, const int64_t *ready)
 {
     struct requeue *r = gw->requeue;
 
-    for (int queue = KIND_COUNT; queue < gw->queue_count * BROKER_LANES; queue++) {
+    for (int queue = gw->work_queue_count; queue < gw->queue_count * BROKER_LANES; queue++) {
         if (r->channel != CHANNEL_IDLE || r->taken || ready[queue] <= 0 || !must_move(gw, queue))
             continue;
         r->queue = queue;

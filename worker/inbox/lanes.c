@@ -263,7 +263,7 @@ static int kind_named(const struct worker *w, const char *name)
 {
     int kind = 0;
 
-    while (kind < w->kind_count && strcmp(w->kind_names[kind], name) != 0)
+    while (kind < w->kind_count && strcmp(w->queue_names[kind], name) != 0)
         kind++;
     return kind;
 }
@@ -361,7 +361,7 @@ void lanes_tick(struct worker *w, int64_t now_ms)
             l->sent_ms[lane] = l->fresh_ms[lane];
             l->fresh_ms[lane] = 0;
             if (lane == 0 || l->sent_ms[lane] || l->each[lane].is_used)
-                report[count++] = (struct store_lane){w->kind_names[kind], lane, l->sent_ms[lane], waiting};
+                report[count++] = (struct store_lane){w->queue_names[kind], lane, l->sent_ms[lane], waiting};
         }
     }
     w->is_reporting_lanes = true;

@@ -86,22 +86,26 @@ static void write_queue(const struct worker *w, int kind, struct buf *out)
     if (held || lanes_in_use(w, kind))
         quiet_ms = 0;
     buf_printf(out, "%s\"%s\":{\"consumers\":%d,\"quiet_ms\":%" PRId64 ",\"held\":%d}", kind ? "," : "",
-               w->kind_names[kind], consumers, quiet_ms, held);
+               w->queue_names[kind], consumers, quiet_ms, held);
 }
 
 static void write_kinds(const struct worker *w, struct buf *out)
 {
+    if (!pool_is_default(w->settings->pool))
+        buf_printf(out, ",\"pool\":\"%s\"", w->settings->pool);
+    buf_text(out, ",\"kinds\":[");
     for (int i = 0; i < w->kind_count; i++)
         buf_printf(out, "%s\"%s\"", i ? "," : "", w->kind_names[i]);
+    buf_text(out, "]");
 }
 
 static void write_profile(const struct worker *w, struct buf *out)
 {
     out->len = 0;
-    buf_printf(out, "{\"slots\":%d,\"slot_memory\":%" PRId64 ",\"drained\":%s,\"kinds\":[", w->slot_count,
-               w->slot_bytes, w->is_drained ? "true" : "false");
+    buf_printf(out, "{\"slots\":%d,\"slot_memory\":%" PRId64 ",\"drained\":%s", w->slot_count, w->slot_bytes,
+               w->is_drained ? "true" : "false");
     write_kinds(w, out);
-    buf_append(out, "]}", 3);
+    buf_append(out, "}", 2);
 }
 
 static void write_self(const struct worker *w, struct buf *out)
@@ -117,12 +121,11 @@ static void write_self(const struct worker *w, struct buf *out)
     buf_text(out, getenv("KUBERNETES_SERVICE_HOST") ? ",\"in_pod\":true" : "");
     buf_printf(out, ",\"lacks\":%s", w->lacks ? w->lacks : "[]"); /* offers.lua knows older workers by its absence */
     buf_printf(out,
-               ",\"pid\":%d,\"slots\":%d,\"slot_memory\":%" PRId64
-               ",\"busy\":%d,\"draining\":%s,\"started\":\"%s\",\"kinds\":[",
+               ",\"pid\":%d,\"slots\":%d,\"slot_memory\":%" PRId64 ",\"busy\":%d,\"draining\":%s,\"started\":\"%s\"",
                (int)getpid(), w->slot_count, w->slot_bytes, worker_busy(w),
                w->phase == PHASE_SERVING ? "false" : "true", w->started);
     write_kinds(w, out);
-    buf_printf(out, "],\"output\":%s,\"queues\":{", w->settings->output_max ? "true" : "false");
+    buf_printf(out, ",\"output\":%s,\"queues\":{", w->settings->output_max ? "true" : "false");
     for (int i = 0; i < w->kind_count; i++)
         write_queue(w, i, out);
     buf_append(out, "}}", 3);

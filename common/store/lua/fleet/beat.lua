@@ -22,13 +22,18 @@ if call('EXISTS', 'settling') == 0 then -- settled.lua waits for the workers of 
     call('ZREMRANGEBYSCORE', 'workers', '-inf', now - 5000)
 end
 
--- Tracks the run time of about the last PACE_MAX jobs of a kind, for why.lua: both sums are halved at that count.
+local function own_queue(kind)
+    local pool = kind == 'run' and string.match(ARGV[7] or '', '"pool":"(.-)"')
+    return pool and 'run-' .. pool or kind
+end
+
+-- Tracks the run time of about the last PACE_MAX jobs of a queue, for why.lua: both sums are halved at that count.
 local PACE_MAX = 200
-local function update_pace(kind, bucket, n)
-    call('HINCRBYFLOAT', 'pace', kind .. (bucket == 'sum' and '|seconds' or '|jobs'), n)
-    if bucket == 'sum' and tonumber(call('HGET', 'pace', kind .. '|jobs') or 0) > PACE_MAX then
+local function update_pace(queue, bucket, n)
+    call('HINCRBYFLOAT', 'pace', queue .. (bucket == 'sum' and '|seconds' or '|jobs'), n)
+    if bucket == 'sum' and tonumber(call('HGET', 'pace', queue .. '|jobs') or 0) > PACE_MAX then
         for _, field in ipairs({'|jobs', '|seconds'}) do
-            call('HSET', 'pace', kind .. field, call('HGET', 'pace', kind .. field) / 2)
+            call('HSET', 'pace', queue .. field, call('HGET', 'pace', queue .. field) / 2)
         end
     end
 end
@@ -41,7 +46,7 @@ for _, s in ipairs(samples) do
     end
     local kind = string.match(s[1], '^run:(.*)$')
     if kind then
-        update_pace(kind, s[2], s[3])
+        update_pace(own_queue(kind), s[2], s[3])
     end
 end
 return {'ok', call('ZCARD', 'workers'), table.concat(call('HKEYS', 'paused'), ' '),

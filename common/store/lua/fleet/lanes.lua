@@ -2,7 +2,8 @@
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: slots_taken
 -- lanes - assigns each sender's jobs to one of a kind's queues, and tracks the slot time that each lane has used. This
--- affects only fairness, never correctness: the data may be lost at any time.
+-- affects only fairness, never correctness: the data may be lost at any time. Each pool has lanes of its own: `kind`
+-- is then the name of its work queue. Only the slot limits count across pools.
 --
 -- A lane holds the jobs of one sender and one priority. A sender's lanes form one share. Each lane of an admin is a
 -- share of its own, so that an admin's priorities count against all senders. Workers serve the share that has spent the
