@@ -28,6 +28,7 @@ import pytest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "support"))
 
+from cluster import start_cluster, stop_cluster  # noqa: E402
 from harness import Fleet, Gateway, Servers, Worker  # noqa: E402
 import cpu_times  # noqa: E402
 import selection  # noqa: E402
@@ -70,6 +71,14 @@ def private_servers():
     servers = Servers()
     yield servers
     servers.close()
+
+
+@pytest.fixture
+def broker_nodes(servers, tmp_path):
+    """A RabbitMQ cluster of three."""
+    nodes = start_cluster(servers.rabbitmq.program, str(tmp_path), 3)
+    yield nodes
+    stop_cluster(nodes)
 
 
 class Fleets:

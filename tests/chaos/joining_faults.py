@@ -12,11 +12,11 @@ import time
 import psutil
 
 from client import Client, Unanswered
+from crashes import DRAINED
 from harness import Program, patience
 from program_faults import Unexpected, exclusive
 from suite import conda
 
-DRAINED = 10  # a worker's exit status
 LEAVE_SECONDS = 120  # a job may take 60 s, and other faults may delay its end
 
 

@@ -4,8 +4,7 @@
 import subprocess
 
 import builds
-import pytest
-import versions
+from old_daemons import released
 from run_jobs import PYTHON, output, start_gateway
 
 from harness import BUILD, eventually
@@ -15,19 +14,11 @@ from scripted_gateway import gateway  # noqa: F401 (a fixture)
 from wheels import make_venv, pack
 
 
-@pytest.fixture
-def released():
-    try:
-        return versions.programs(next(one for one in versions.versions() if one.name == "3"))
-    except versions.NoHistory as error:
-        pytest.skip(str(error))
-
-
 @builds.needs_uv
-def test_only_its_builds_of_requirements_are_reused(standing_servers, make_standing_fleet, tmp_path, released):
+def test_only_its_builds_of_requirements_are_reused(standing_servers, make_standing_fleet, tmp_path):
     fleet = builds.start_gateway(standing_servers, make_standing_fleet, tmp_path)
-    fleet.build = released
-    gateways = fleet.start_gateway(), fleet.gateways[0]
+    with released(fleet):
+        gateways = fleet.start_gateway(), fleet.gateways[0]
     with fleet.public, fleet.private:
         for form, count in ("requirements", 1), ("script", 2), ("lock", 2):
             path, key = f"/jobs/run?build={form}&reuse=1", builds.key("ann")
@@ -37,7 +28,7 @@ def test_only_its_builds_of_requirements_are_reused(standing_servers, make_stand
 
 @builds.needs_uv
 def test_clients_build_on_its_gateway_after_a_new_one_has_listed_variants(
-        private_servers, make_fleet, tmp_path, released, gateway):  # noqa: F811
+        private_servers, make_fleet, tmp_path, gateway):  # noqa: F811
     def balance(call):
         headers = {name: value for name, value in call.headers.items() if name not in ("Host", "Transfer-Encoding")}
         answer = fleet.call(call.command, call.path, old if "build=" in call.path else new, data=call.body(),
@@ -46,8 +37,8 @@ def test_clients_build_on_its_gateway_after_a_new_one_has_listed_variants(
     fleet = builds.start_gateway(private_servers, make_fleet, tmp_path)
     fleet.start_worker(MILLRACE_KINDS="run")
     eventually(lambda: fleet.call("GET", "/environments").json()["environments"][0]["variants"], 60)
-    fleet.build = released
-    new, old = fleet.gateways[0], fleet.start_gateway()
+    with released(fleet):
+        new, old = fleet.gateways[0], fleet.start_gateway()
     gateway.answers, url = [balance] * 1000, f"http://127.0.0.1:{gateway.server_address[1]}"
     (tmp_path / "requirements.txt").write_text("greet")
     with fleet.public, fleet.private:
@@ -59,10 +50,10 @@ def test_clients_build_on_its_gateway_after_a_new_one_has_listed_variants(
     assert ["abi=" in call.path for call in gateway.calls if "build=" in call.path] == [True, False] * 2
 
 
-def test_its_worker_takes_links_and_scripts(standing_servers, make_standing_fleet, tmp_path, released):
+def test_its_worker_takes_links_and_scripts(standing_servers, make_standing_fleet, tmp_path):
     fleet = start_gateway(standing_servers, make_standing_fleet, tmp_path)
-    fleet.build = released
-    worker = fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=1)
+    with released(fleet):
+        worker = fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=1)
     venv, long = make_venv(tmp_path / "venv", python=PYTHON), "x" * 120
     (venv / SITE / long).write_text("print(7)")
     (venv / SITE / "pear.py").symlink_to(long)

@@ -2,7 +2,8 @@
 """Finds the programs of the harness that have ended although their test did not expect it.
 
 A crash is an exit status above 0, or a signal that a program's own fault raises. SIGKILL and the like do not count,
-since tests send them in many ways. Nor does any end of a program that the test has stopped, waited for or seen dead.
+since tests send them in many ways. Nor does the status of a drained worker, or any end of a program that the test has
+stopped, waited for or seen dead.
 """
 
 import signal
@@ -22,10 +23,15 @@ def expect_end(process):
     _watched.discard(process)
 
 
+def _is_drained(process):
+    """The worker may follow a wrapper, such as nsenter."""
+    return process.returncode == DRAINED and any(Path(word).name == "millrace-worker" for word in process.program.argv)
+
+
 def find():
     """The set of crashed processes. Any thread may call this."""
     return {process for process in _watched.copy()
-            if (code := process.returncode) and code != DRAINED and (code > 0 or -code in FAULTS)}
+            if (code := process.returncode) and (code > 0 or -code in FAULTS) and not _is_drained(process)}
 
 
 def describe(process):

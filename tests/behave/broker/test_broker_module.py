@@ -18,7 +18,6 @@ import uuid
 import pika
 import pytest
 
-from cluster import start_cluster, stop_cluster
 from harness import BUILD, events_of, eventually, patience
 from proxy import Proxy
 
@@ -335,16 +334,12 @@ def test_broker__a_queue_that_a_channel_has_left_may_be_deleted(servers, make_dr
 
 
 @pytest.mark.part("long")
-def test_broker__a_delivery_of_a_stopped_consumer_comes_again_when_its_node_dies(servers, make_driver, tmp_path):
-    nodes = start_cluster(servers.rabbitmq.program, str(tmp_path), 3)
-    try:
-        at_leader = make_driver(nodes[0].url).up()
-        delivery = leave_with_a_delivery(make_driver(nodes[1].url).up())
-        nodes[1].kill9()
-        at_leader.say("consume 0 hash")
-        at_leader.expect("delivery", deadline=90, id=delivery["id"])
-    finally:
-        stop_cluster(nodes)
+def test_broker__a_delivery_of_a_stopped_consumer_comes_again_when_its_node_dies(make_driver, broker_nodes):
+    at_leader = make_driver(broker_nodes[0].url).up()
+    delivery = leave_with_a_delivery(make_driver(broker_nodes[1].url).up())
+    broker_nodes[1].kill9()
+    at_leader.say("consume 0 hash")
+    at_leader.expect("delivery", deadline=90, id=delivery["id"])
 
 
 def test_broker__a_consumer_may_be_cancelled_before_it_is_confirmed(servers, make_driver):

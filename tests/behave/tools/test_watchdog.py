@@ -46,8 +46,8 @@ def test_a_program_that_exits_is_not_awaited_to_be_ready(broken_fleet, start):
         start(broken_fleet, wait=False).wait_ready(HOUR)
 
 
-def ended(folder, script):
-    running = Running(Program("shell", ["/bin/sh", "-c", f"ulimit -c 0; {script}"], {}, folder / "log"))
+def ended(folder, script, name="sh"):
+    running = Running(Program("shell", ["/bin/sh", "-c", f"ulimit -c 0; {script}", name], {}, folder / "log"))
     eventually(running.process.status)
     return running
 
@@ -56,6 +56,14 @@ def ended(folder, script):
                                               ("kill -KILL $$", False), ("kill -TERM $$", False)])
 def test_only_a_failure_of_the_program_itself_is_a_crash(tmp_path, script, is_crash):
     running = ended(tmp_path, script)
+    crashed = crashes.find()
+    running.stop()
+    assert (running.process in crashed) == is_crash
+
+
+@pytest.mark.parametrize("name, is_crash", [("bin/millrace-worker", False), ("bin/millrace-api", True)])
+def test_only_a_worker_may_exit_as_drained(tmp_path, name, is_crash):
+    running = ended(tmp_path, f"exit {crashes.DRAINED}", name)
     crashed = crashes.find()
     running.stop()
     assert (running.process in crashed) == is_crash
