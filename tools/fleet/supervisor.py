@@ -22,7 +22,7 @@ from fleet import layout, logs, process, relocation, settings
 from fleet.access import share
 from fleet.daemons import Daemons
 from fleet.folder import Refused, free_port
-from fleet.pool import Keeper, Pool
+from fleet.keepers import Keeper, WorkerSet
 from fleet.servers import RabbitMQ, Redis, in_url
 
 TICK_SECONDS = 0.1
@@ -44,7 +44,7 @@ class Supervisor:
         self._options = options
         self._say = say
         self._keepers = []  # servers, then the gateway: all but the workers
-        self._pool = None
+        self._own = None  # the WorkerSet of this machine
         self._signals = 0
         self._is_recorded = True  # who runs
         self._servers = []
@@ -127,9 +127,9 @@ class Supervisor:
         options = self._options
         gateway, worker = self._daemons.prepare(self._servers, self._share, self.url)
         self._keepers.append(Keeper(gateway))
-        self._pool = Pool(self._folder, worker, options.workers[0], options.workers[1], options.slots,
-                          options.stabilise)
-        self._pool.grow_to(options.workers[0])
+        self._own = WorkerSet(self._folder, worker, options.workers[0], options.workers[1], options.slots,
+                              options.stabilise)
+        self._own.grow_to(options.workers[0])
         self._wait_until(self._are_workers_ready, READY_SECONDS, "the gateway and the workers")
         self._wait_until(self._are_workers_listed, SETTLE_SECONDS, None)
         self._wait_until(self._is_ready, READY_SECONDS, "the gateway and the workers")
@@ -142,12 +142,12 @@ class Supervisor:
         return all(server.is_settled() for server in self._servers)
 
     def _are_workers_ready(self):
-        return all(worker.is_ready() for worker in self._pool.workers)
+        return all(worker.is_ready() for worker in self._own.workers)
 
     def _are_workers_listed(self):
         """Until then the gateway accepts jobs of any size. It caches the list at /readyz, so that is asked later."""
         listed = {worker["pid"] for worker in (self._get("/stats") or {}).get("workers", ())}
-        return all(worker.pid in listed for worker in self._pool.workers)
+        return all(worker.pid in listed for worker in self._own.workers)
 
     def _wait_until(self, is_true, seconds, what):
         """what: for the complaint when time runs out; None goes on without one."""
@@ -180,18 +180,18 @@ class Supervisor:
             if time.monotonic() >= logs_at:
                 logs_at = time.monotonic() + LOGS_SECONDS
                 logs.bound(self._folder.file("log"))
-            if self._pool.least < self._pool.most and time.monotonic() >= scale_at:
+            if self._own.least < self._own.most and time.monotonic() >= scale_at:
                 scale_at = time.monotonic() + SCALE_SECONDS
                 # Without Redis, which this loop must restart, /scaling fails at once, but the gateway holds /stats.
                 scaling = self._get("/scaling")
                 stats = scaling and self._get("/stats")
                 if stats:  # no answer: as many as before
-                    self._pool.scale(scaling, stats, self._say)
+                    self._own.scale(scaling, stats, self._say)
             self._step()
             self._sleep(TICK_SECONDS)
 
     def _all_keepers(self):
-        return self._keepers + (self._pool.workers if self._pool else [])
+        return self._keepers + (self._own.workers if self._own else [])
 
     def _step(self, is_starting=False):
         if self._daemons.keys:
@@ -200,8 +200,8 @@ class Supervisor:
         # A server that ends during the start is not started again, so its keeper must not announce that.
         changed = [keeper.step(now, (lambda _: None) if is_starting and self._is_server(keeper) else self._say)
                    for keeper in self._keepers]
-        if self._pool:
-            changed.append(self._pool.step(now, self._say))
+        if self._own:
+            changed.append(self._own.step(now, self._say))
         running = [keeper.process for keeper in self._all_keepers() if keeper.process]
         process.reap_orphans({child.pid for child in running})
         if any(changed) or not self._is_recorded:
@@ -258,12 +258,12 @@ class Supervisor:
 
     def _take_down(self):
         asked = self._signals
-        if self._pool and self._pool.workers and asked:
+        if self._own and self._own.workers and asked:
             self._say("stopping; running jobs may finish (again: at once)")
         stages = [[keeper] for keeper in reversed(self._keepers)]  # the gateway first, epmd last
-        if self._pool:
-            self._stop_all(self._pool.workers, self._folder.state["grace_seconds"], asked)
-        seconds = SERVER_STOP_SECONDS if self._pool else 0  # before there is a pool no server has served yet
+        if self._own:
+            self._stop_all(self._own.workers, self._folder.state["grace_seconds"], asked)
+        seconds = SERVER_STOP_SECONDS if self._own else 0  # before that, no server has served yet
         for stage in stages:
             self._stop_all(stage, seconds, asked)
         process.kill_orphans()

@@ -291,7 +291,7 @@ def test_supervision__asks_for_nothing_that_the_gateway_holds_while_redis_is_dow
 
 
 def test_supervision__restarts_are_never_more_than_five_seconds_apart():
-    from fleet.pool import RESTART_DELAYS
+    from fleet.keepers import RESTART_DELAYS
     assert RESTART_DELAYS[0] < 1 and max(RESTART_DELAYS) <= 5
 
 

@@ -20,7 +20,7 @@ from fleet.access.token_file import Token
 from fleet.folder import Refused
 from fleet.joining import reach
 from fleet.joining.time_limit import MARGIN_SECONDS, Plan
-from fleet.pool import Keeper
+from fleet.keepers import Keeper
 from fleet.process import Program
 
 TICK_SECONDS = 0.1

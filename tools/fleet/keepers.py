@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Programs that are kept alive, and the pool of workers that grows and shrinks.
+"""Programs that are kept alive, and the set of workers that grows and shrinks.
 
     (not started) --start--> running --ends--> waiting for its delay --start--> running ...
                                 |
                             terminate: SIGTERM; when it ends it is forgotten
 
-After `millrace drain` of this host, the pool starts no worker any more.
+After `millrace drain` of this host, no worker is started any more.
 """
 
 import itertools
@@ -108,7 +108,7 @@ class Keeper:
         return self.stopping and not self.process
 
 
-class Pool:
+class WorkerSet:
     """The workers: least..most of them, of some slots each."""
 
     def __init__(self, folder, program, least, most, slots, stabilise_seconds):
