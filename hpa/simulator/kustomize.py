@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a simulation needs of `kubectl kustomize`, for machines that have none: resources, components, patches.
 
-Names get no hash, labels are not spread, replacements are not made: nothing
-that scaling reads depends on them. A test holds the two against each other.
+Names get no hash, labels are not spread, replacements copy only a whole `spec`: nothing
+that scaling reads depends on the rest. A test holds the two against each other.
 """
 
 import copy
@@ -39,7 +39,19 @@ def _build(folder, above):
         documents = _build(folder / name, documents)
     for patch in rules.get("patches", ()):
         documents = _patched(documents, patch, folder)
+    for replacement in rules.get("replacements", ()):
+        if replacement.get("source", {}).get("fieldPath") == "spec":
+            _copy_spec(documents, replacement)
     return documents
+
+
+def _copy_spec(documents, replacement):
+    source = next((document for document in documents if _is_meant(document, replacement["source"])), None)
+    if not source:
+        raise SettingsError(f"the source of a replacement is missing: {replacement['source']}")
+    for document in documents:
+        if any(_is_meant(document, target["select"]) for target in replacement["targets"]):
+            document["spec"] = copy.deepcopy(source["spec"])
 
 
 def load(path):
