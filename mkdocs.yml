@@ -48,6 +48,7 @@ nav:
           - operate/joining.md
           - operate/machines.md
           - operate/leaving.md
+          - operate/pools.md
           - operate/mixed-workers.md
           - operate/blob-bucket.md
           - operate/kubernetes.md

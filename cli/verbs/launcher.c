@@ -108,6 +108,8 @@ static const struct option up_options[] = {
      "workers that share this machine: a number, also 0, or a range that follows the backlog (1)", 0, 0, NULL},
     {"stabilise", 0, OPTION_TEXT, "DURATION", "with a range, stop a worker that was not needed for so long (10)", 0, 0,
      NULL},
+    {"pools", 0, OPTION_TEXT, "LIST", "as in default:4x3G,large:16x8G,licensed; this machine serves default", 0, 0,
+     NULL},
     {"tls", 0, OPTION_FLAG, NULL, "serve HTTPS, with a certificate of the fleet's own authority", 0, 0, NULL},
     {"share", 0, OPTION_FLAG, "[=HOST,..]", "let other machines join, which reach this one by these names", 0, 0, NULL},
     {"new-token", 0, OPTION_FLAG, NULL, "with --share, replace the token and all its secrets", 0, 0, NULL},
@@ -144,6 +146,7 @@ const struct verb verb_down = {
 
 static const struct option join_options[] = {
     {"token", 0, OPTION_FILE, "@FILE", "the token of up --share, or - for stdin (~/.millrace/fleet/token)", 0, 0, NULL},
+    {"pool", 0, OPTION_TEXT, "NAME", "take the jobs of this pool of up --pools (default)", 0, 0, NULL},
     {"idle", 0, OPTION_TEXT, "DURATION", "leave when no job has run for so long", 0, 0, NULL},
     {"for", 0, OPTION_TEXT, "DURATION", "leave within this time (the rest of Slurm's time limit)", 0, 0, NULL},
     {"slots", 0, OPTION_TEXT, "N", SLOTS_HELP, 0, 0, NULL},

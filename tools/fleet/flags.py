@@ -20,9 +20,9 @@ def add_data(parser: argparse.ArgumentParser) -> None:
 
 
 def add_size(parser: argparse.ArgumentParser, default_slots: int = 0) -> None:
-    """--slots and --memory, for machine.worker_settings. Defaults are texts, so that argparse checks them too."""
+    """--slots (None if not given) and --memory. Defaults are texts, so that argparse checks them too."""
     parser.add_argument("--slots", type=slots, metavar="N",
-                        default=os.environ.get("MILLRACE_SLOTS", str(default_slots)),
+                        default=os.environ.get("MILLRACE_SLOTS"),
                         help=f"jobs that one worker runs at a time; 0: as many as CPUs (default {default_slots})")
     parser.add_argument("--memory", type=memory, metavar="SIZE", default=os.environ.get("MILLRACE_MEMORY_TOTAL", "0"),
                         help="memory that the jobs of one worker may ask for together")
@@ -40,12 +40,16 @@ def slots(text: str) -> int:
     return int(text)
 
 
+def bytes_of(text: str) -> int | None:
+    found = SIZE.fullmatch(text.strip().lower())
+    size = float(found[1]) * (1 << 10 * "bkmgt".index(found[2] or "b")) if found else math.inf
+    return math.ceil(size) if size < MEMORY_RANGE.stop else None
+
+
 def memory(text: str) -> int:
     """Bytes; 0 stands for the default."""
-    if found := SIZE.fullmatch(text.strip().lower()):
-        size = float(found[1]) * (1 << 10 * "bkmgt".index(found[2] or "b"))
-        if not size or MEMORY_RANGE.start <= size < MEMORY_RANGE.stop:
-            return math.ceil(size)
+    if (size := bytes_of(text)) is not None and (not size or size in MEMORY_RANGE):
+        return size
     raise argparse.ArgumentTypeError(f"{text!r} is not a size from 64M to 256T, such as 24G")
 
 

@@ -17,7 +17,7 @@ import time
 import urllib.parse
 from pathlib import Path
 
-from fleet import flags, layout, machine, sandbox, settings
+from fleet import flags, layout, machine, pools, sandbox, settings
 from fleet.access import exposure, lists, share, token_file
 from fleet.access.program_access import write_private
 from fleet.access.token_file import Entries, Token
@@ -40,6 +40,8 @@ def add_parser(verbs: "argparse._SubParsersAction[argparse.ArgumentParser]") -> 
     join.add_argument("--idle", type=_duration, metavar="DURATION", help="leave when no job has run for so long")
     join.add_argument("--for", type=_duration, metavar="DURATION", dest="seconds", default=math.inf,
                       help="leave within this time (default: the rest of Slurm's time limit)")
+    join.add_argument("--pool", metavar="NAME", default=os.environ.get("MILLRACE_POOL", "").strip() or pools.DEFAULT,
+                      help="take the jobs of this pool (default: %(default)s)")
     flags.add_size(join)
     sandbox.add_argument(join)
     join.set_defaults(run=_join)
@@ -68,6 +70,7 @@ def _join(options: argparse.Namespace) -> int:
     listed = _lists(token)
     _refuse_readable(token, token_path, listed[lists.ENVIRONMENTS])
     env = _settings(token, options) | sandbox.worker_settings(program, options.one_owner)
+    env |= pools.worker_settings(options.pool, token.settings.get(pools.SETTING, ""), env, warn)
     plan = time_limit.plan(max(0, end - time.monotonic()), _grace(), os.environ, warn)
     env["MILLRACE_GRACE_SECONDS"] = str(plan.grace_seconds)
     worker = JoinedWorker(token, plan)

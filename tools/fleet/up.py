@@ -8,11 +8,13 @@ import signal
 import sys
 from collections.abc import Callable
 
-from fleet import flags, layout, machine, sandbox
+from fleet import flags, layout, machine, pools, sandbox
 from fleet.access import program_access, share
 from fleet.folder import Folder, Refused
 from fleet.scaler import STABILISATION_SECONDS
 from fleet.supervisor import Supervisor
+
+DEFAULT_SLOTS = 1 if layout.IS_RUN_SCRIPT else 0
 
 
 def add_parser(verbs: "argparse._SubParsersAction[argparse.ArgumentParser]") -> None:
@@ -21,9 +23,9 @@ def add_parser(verbs: "argparse._SubParsersAction[argparse.ArgumentParser]") -> 
                     help="of the gateway; 0 takes a free one (default 8080)")
     flags.add_data(up)
     up.add_argument("--workers", type=flags.workers, metavar="MIN..MAX",
-                    default=(1, machine.cpus() if layout.IS_RUN_SCRIPT else 1),
                     help="worker processes, as many as the backlog asks for (default 1..CPUs)")
-    flags.add_size(up, default_slots=1 if layout.IS_RUN_SCRIPT else 0)
+    flags.add_size(up, DEFAULT_SLOTS)
+    up.add_argument("--pools", metavar="LIST", help=f"as in {pools.EXAMPLE}; this machine's workers serve `default`")
     up.add_argument("--stabilise", type=flags.seconds, metavar="SECONDS", default=STABILISATION_SECONDS,
                     help="a worker goes when none of the last SECONDS needed it (default %(default)g)")
     up.add_argument("--tls", action="store_true",
@@ -35,6 +37,9 @@ def add_parser(verbs: "argparse._SubParsersAction[argparse.ArgumentParser]") -> 
 
 
 def _up(options: argparse.Namespace) -> int:
+    pools.declare(options)
+    options.workers = options.workers or (1, machine.cpus() if layout.IS_RUN_SCRIPT else 1)
+    options.slots = DEFAULT_SLOTS if options.slots is None else options.slots
     options.worker_settings = _worker_size(options)
     options.slots = int(options.worker_settings["MILLRACE_SLOTS"])
     if options.workers[1]:
@@ -85,6 +90,9 @@ def _tell_names(options: argparse.Namespace, url: str) -> None:
         print(line, file=sys.stderr, flush=True)
     if options.workers[1] and not layout.IS_RUN_SCRIPT:
         print(_describe_size(options), file=sys.stderr, flush=True)
+    if others := [name for name in pools.parse(os.environ.get(pools.SETTING, "")) if name != pools.DEFAULT]:
+        print(f"jobs of other pools ({', '.join(others)}) wait for `{layout.COMMAND} join --pool NAME`"
+              + ", which needs `up --share`" * (options.share is None), file=sys.stderr, flush=True)
     print("the clients, for this shell: export " + " ".join(lines), file=sys.stderr, flush=True)
 
 

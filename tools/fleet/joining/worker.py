@@ -118,7 +118,8 @@ class JoinedWorker:
 
     def _greeting(self, env: dict[str, str]) -> str:
         stay = f"; takes jobs for {self._plan.stay_seconds:.0f} s" if self._plan.stay_seconds < math.inf else ""
-        return f"joined {env['MILLRACE_BLOB_URL']} as {socket.gethostname()}, with {machine.describe(env)}{stay}"
+        pool = f" in the pool {env['MILLRACE_POOL']}" if env.get("MILLRACE_POOL") else ""
+        return f"joined {env['MILLRACE_BLOB_URL']} as {socket.gethostname()}{pool}, with {machine.describe(env)}{stay}"
 
     def _probe(self) -> None:
         self._search = self._search or reach.Search(self._token)
