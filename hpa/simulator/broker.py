@@ -13,9 +13,10 @@ from collections import deque
 
 
 class Job:
-    __slots__ = ("arrived", "seconds", "kind", "program", "is_in_open_group", "submitted", "begun")
+    __slots__ = ("arrived", "seconds", "kind", "program", "is_in_open_group", "submitted", "begun", "slots")
 
-    def __init__(self, arrived, seconds, kind, program="", is_in_open_group=False):
+    def __init__(self, arrived, seconds, kind, program="", is_in_open_group=False, slots=1):
+        self.slots = slots
         self.arrived = arrived
         self.submitted = arrived  # later if its client holds it back
         self.program = program    # jobs of one program share their history
@@ -33,6 +34,7 @@ class Job:
 class Bundle:
     """Small jobs in one message: a slot computes them in a row."""
     __slots__ = ("jobs", "seconds")
+    slots = 1
 
     def __init__(self, jobs):
         self.jobs = jobs

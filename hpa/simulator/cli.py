@@ -7,7 +7,7 @@ import os
 import pathlib
 import sys
 
-from simulator import manifests, plot, report
+from simulator import manifests, plot, pools, report
 from simulator.cluster import Cluster
 from simulator.settings import SettingsError, known_kind, names, policies_text, with_changes
 from simulator.traces import FileTrace, SHAPES, Trace, YEAR
@@ -18,6 +18,7 @@ examples:
   simulate burst --set scale.max=24,48,96             a line for each value
   simulate spike --explain 590-800 --svg spike.svg    why, and the curves
   simulate jobs.csv --overlay k8s/overlays/eks        a trace of one's own: columns arrived, seconds and, maybe, kind, program
+  simulate --pools                                    two pools beside one of large nodes, if a few jobs need much memory
   simulate --settings                                 every name that --set takes, and its value
 """
 
@@ -60,6 +61,9 @@ def parser():
     option("--explain", nargs="?", const="0-", metavar="FROM-TO", help="the decisions, step by step (seconds)")
     option("--pause", metavar="FROM-TO", help="the kinds are paused then (seconds)")
     option("--svg", metavar="FILE", help="the curves of the last run")
+    option("--pools", nargs="?", const=pools.EXAMPLE, metavar="SMALL,LARGE",
+           help="compare two pools with one of large nodes, for the kind run. Each is SLOTSxMEMORY@PRICE: the memory of "
+           f"a slot, and the price of a node per hour ({pools.EXAMPLE})")
     option("--settings", action="store_true", help="print what the manifests came to, and end")
     option("--targets", action="store_true",
            help="the targets of all traces that have any, or of those named; status 1 where one is missed")
@@ -186,11 +190,28 @@ def targets(settings, args):
     return 0 if is_reached else 1
 
 
+def compare_pools(settings, args):
+    sizes = pools.parse(args.pools)
+    if args.explain or args.pause or args.svg or args.targets or args.settings:
+        raise SettingsError("--pools does not work with --explain, --pause, --svg, --targets or --settings")
+    if pools.KIND not in settings.scales:
+        args.components.insert(0, manifests.ROOT / "k8s" / "components" / "programs")
+        settings = settings_of(args)
+    for name in args.trace or ["burst"]:
+        traces = {seed: make_trace(name, settings, argparse.Namespace(**{**vars(args), "kind": pools.KIND, "seed": seed}))
+                  for seed in range(args.seed, args.seed + pools.SEEDS)}
+        for remark, changes in trials(args):
+            print(f"{name} on {args.pools} {remark}".strip(), pools.compare(settings, changes, sizes, traces), sep="\n")
+    print(pools.LEGEND)
+
+
 def main():
     args = parser().parse_args()
     try:
         settings = settings_of(args)
-        if args.settings:
+        if args.pools is not None:
+            compare_pools(settings, args)
+        elif args.settings:
             show_settings(with_changes(settings, next(trials(args))[1]), args.kind.split(",")[0])
         elif args.targets:
             return targets(settings, args)

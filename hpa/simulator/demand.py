@@ -2,7 +2,7 @@
 """The slots that the gateways ask for: the rules of common/store/lua/fleet/demand.lua and lib/lengths.lua.
 
 It sees what the script sees: when jobs arrived and started, and the lengths of those that have ended. It leaves out
-what traces do not have, such as cores, tiles and slot limits. tests/behave/store/test_demand_simulated.py
+what traces do not have, such as tiles and slot limits. tests/behave/store/test_demand_simulated.py
 compares the two.
 """
 
@@ -64,6 +64,11 @@ class Demand:
         while self._recent[0].submitted <= job.submitted - self._window:
             self._recent.popleft()
 
+    def forget(self, job: Job) -> None:
+        """The job has grown: its record has another size now, and maybe another pool."""
+        if job in self._recent:
+            self._recent.remove(job)
+
     def ended(self, job: Job) -> None:
         self.lengths.learn(job.program, job.seconds)
         self.ends += 1
@@ -84,23 +89,30 @@ class Demand:
 
     def slots(self, now: float, running: Running, waiting: Sequence[Job], is_paused: bool) -> int:
         within, lengths = self._time_for_backlog(now), self._corrected_lengths(now, running)
-        unknown, work, new_work = 0, 0.0, 0.0
+        unknown, work, new_work, held = 0, 0.0, 0.0, 0.0
         for job in waiting:
             if job.is_in_open_group or job.program not in lengths:
-                unknown += 1
+                unknown += job.slots
             else:
-                work += min(lengths[job.program], within)
+                work += job.slots * min(lengths[job.program], within)
         for job, began in running.items():
             if job.is_in_open_group or job.program not in lengths:
-                unknown += 1
-            elif job.submitted > now - self._window:
-                new_work += min(abs(lengths[job.program] - (now - began)), within)
+                unknown, held = unknown + job.slots, held + job.slots
+                continue
+            rest = job.slots * min(abs(lengths[job.program] - (now - began)), within)
+            held += rest / within
+            if job.submitted > now - self._window:
+                new_work += rest
             else:
-                work += min(abs(lengths[job.program] - (now - began)), within)
+                work += rest
         self.note_backlog(now, waiting)
         by_work = unknown + max(self._arriving(now, lengths), new_work / within) + work / within
         needs_one = (self.was_active(now) and not is_paused) or bool(waiting)
-        return math.ceil(max(min(len(running) + len(waiting), by_work), len(running), needs_one) - 1e-6)
+        if (largest := max((job.slots for job in waiting), default=0)) > 1:
+            by_work = max(by_work, held + largest)
+        busy: int = sum(job.slots for job in running)
+        most: int = busy + sum(job.slots for job in waiting)
+        return math.ceil(max(min(most, by_work), busy, needs_one) - 1e-6)
 
     def _time_for_backlog(self, now: float) -> float:
         late = 0 if self._backlog_since is None else max(0, now - self._backlog_since - 2 * self._horizon)
@@ -121,6 +133,6 @@ class Demand:
         for job in self._recent:
             if job.submitted > start and job.program in lengths and not job.is_in_open_group:
                 number = min(BINS, math.ceil((job.submitted - start) / self._window * BINS))
-                bins[number - 1] += min(lengths[job.program], self._horizon)
+                bins[number - 1] += job.slots * min(lengths[job.program], self._horizon)
         bins.sort()
         return (sum(bins[:-1]) + bins[-2]) / self._window

@@ -47,7 +47,8 @@ class Gateway:
         """The jobs of a bundle are never claimed, so they count as waiting until they have ended."""
         queue = self._queue
         bundles = itertools.chain(queue.bundles, (each for each in self._crew.running if isinstance(each, Bundle)))
-        return iter(()) if queue.is_paused else itertools.chain(queue.ready, (job for b in bundles for job in b.jobs))
+        jobs = itertools.chain(queue.ready, self._crew.reserving.values(), (job for b in bundles for job in b.jobs))
+        return iter(()) if queue.is_paused else jobs
 
     def slots_needed(self) -> int:
         running = {job: began for job, began in self._crew.running.items() if isinstance(job, Job)}

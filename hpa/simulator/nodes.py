@@ -50,7 +50,7 @@ class Cloud:
         self._clock, self._diary, self._world = clock, diary, world
         self._dice = clock.dice("node boot")
         self._made = 0
-        self._paid_of_ended = 0.0  # core-seconds
+        self._ended = []
         self.nodes = []
         self.on_ready = None       # told of each node that can take pods
         self.groups = groups
@@ -78,13 +78,14 @@ class Cloud:
 
     def end(self, node):
         node.ended_at = self._clock.now
-        self._paid_of_ended += node.group.cores * (node.ended_at - node.ordered_at)
+        self._ended.append(node)
         self.nodes.remove(node)
 
     def count(self, group):
         return sum(node.group is group for node in self.nodes)
 
-    def paid(self):
-        """Core-seconds up to now."""
+    def paid(self, group_name=None):
+        """Core-seconds up to now, of one group or of all."""
         now = self._clock.now
-        return self._paid_of_ended + sum(node.group.cores * (now - node.ordered_at) for node in self.nodes)
+        return sum(node.group.cores * ((node.ended_at or now) - node.ordered_at) for node in self._ended + self.nodes
+                   if group_name in (None, node.group.name))

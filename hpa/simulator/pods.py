@@ -6,15 +6,19 @@
 It starts to consume as soon as it runs. Deleted while it runs jobs, it takes no
 more, finishes what it has, and goes; what is still running when its grace ends
 is cut short and goes back to the queue.
+
+A job of several slots waits in the pod that has received it until enough are free (worker/slot/multislot.c).
 """
 
 import math
 from collections import deque
 
+REQUEUE_SECONDS = 5  # plus the job's age: so long it waits for slots in one pod
+
 
 class Pod:
     __slots__ = ("name", "uid", "workload", "created", "node", "running_since", "is_deleted", "is_gone", "jobs",
-                 "cost_kept", "cost_falls_at", "is_waiting", "deleted_at")
+                 "cost_kept", "cost_falls_at", "is_waiting", "deleted_at", "free", "requeue_at")
 
     def __init__(self, name, uid, workload, created):
         self.name = name
@@ -27,6 +31,8 @@ class Pod:
         self.is_gone = False
         self.deleted_at = None
         self.jobs = {}                # job, or bundle of them -> when it began here
+        self.free = 0                 # slots
+        self.requeue_at = None        # of the job that waits for slots here
         self.cost_kept = 0            # slots that its deletion cost still stands for, and how long at least
         self.cost_falls_at = 0.0
         self.is_waiting = False       # it stands in the workload's row for the next message
@@ -42,6 +48,7 @@ class Crew:
         self._cost_after = math.inf if workload.cost_after is None else workload.cost_after
         self._row = deque()  # pods with a free slot; the broker serves them in turn
         self.running = {}    # job, or bundle of them -> when it began
+        self.reserving = {}  # pod -> the job that waits for slots there
         self._serving = 0    # pods that consume
         self.serves_until = -math.inf  # when the last of them was deleted; inf while there is one
         self.on_gone = None  # told of each pod that has ended
@@ -49,7 +56,7 @@ class Crew:
     @property
     def busy(self):
         """Slots with a job."""
-        return len(self.running)
+        return sum(job.slots for job in self.running)
 
     @property
     def slots(self):
@@ -69,6 +76,7 @@ class Crew:
         if pod.is_deleted:
             return
         pod.running_since = self._clock.now
+        pod.free = self._workload.slots
         self._serving += 1
         self.serves_until = math.inf
         self._join(pod)
@@ -81,6 +89,7 @@ class Crew:
             self.serves_until = math.inf if self._serving else self._clock.now
         pod.is_deleted = True
         pod.deleted_at = self._clock.now
+        self._stop_reserving(pod)
         if not pod.jobs:
             self._clock.after(self._world.pod_end if pod.running_since is not None else 0.0, self._leave, pod)
             return
@@ -100,17 +109,33 @@ class Crew:
             if pod.is_deleted:
                 continue
             job = queue.take()
-            for one in job.jobs:
-                if one.begun is None:
-                    one.begun = clock.now
-                    self._tally.waited(one)
-            if pod.cost_kept > len(pod.jobs) and pod.cost_falls_at <= clock.now:
-                pod.cost_kept = len(pod.jobs)
-            pod.jobs[job] = clock.now
-            self.running[job] = clock.now
-            clock.after(job.seconds, self._finish, pod, job)
-            if len(pod.jobs) < self._workload.slots:
-                self._join(pod)
+            if job.slots <= pod.free:
+                self._start(pod, job)
+            else:
+                self.reserving[pod] = job
+                pod.requeue_at = clock.now + REQUEUE_SECONDS + clock.now - job.submitted
+                clock.at(pod.requeue_at, self._stop_reserving, pod)
+
+    def _start(self, pod, job):
+        clock = self._clock
+        for one in job.jobs:
+            if one.begun is None:
+                one.begun = clock.now
+                self._tally.waited(one)
+        if pod.cost_kept > len(pod.jobs) and pod.cost_falls_at <= clock.now:
+            pod.cost_kept = len(pod.jobs)
+        pod.jobs[job] = clock.now
+        pod.free -= job.slots
+        self.running[job] = clock.now
+        clock.after(job.seconds, self._finish, pod, job)
+        if pod.free:
+            self._join(pod)
+
+    def _stop_reserving(self, pod):
+        if pod in self.reserving and (pod.is_deleted or pod.requeue_at <= self._clock.now):
+            self._queue.requeue(self.reserving.pop(pod))
+            self._join(pod)
+            self._deliver()
 
     def cost(self, pod):
         """The deletion cost that the worker has told the cluster (worker/report/pod.c), in slots: those that have been at the
@@ -137,6 +162,7 @@ class Crew:
         if job not in pod.jobs:
             return  # it was cut short
         began = pod.jobs.pop(job)
+        pod.free += job.slots
         del self.running[job]
         self._queue.acknowledge(job)
         for one in job.jobs:
@@ -145,7 +171,10 @@ class Crew:
             if not pod.jobs:
                 self._clock.after(self._world.pod_end, self._leave, pod)
             return
-        self._join(pod)
+        if pod not in self.reserving:
+            self._join(pod)
+        elif self.reserving[pod].slots <= pod.free:
+            self._start(pod, self.reserving.pop(pod))
         self._deliver()
         self._note_cost(pod, began)
 

@@ -31,9 +31,11 @@ def write_state(records, estimator, now, running, waiting):
     for jobs, add in (waiting, records.waiting), (ended, records.completed), (running, records.running):
         for job in jobs:
             more = {"elapsed": now - running[job]} if job in running else {}
-            add(1, age=now - job.submitted, history="p", **more, **({"group": "open"} if job.is_in_open_group else {}))
+            add(1, age=now - job.submitted, history="p", cores=job.slots, **more,
+                **({"group": "open"} if job.is_in_open_group else {}))
 
 
+@pytest.mark.parametrize("most_slots", [1, 4])
 @pytest.mark.parametrize("shape, rate, seconds, changes", [
     ("minute", 100, 20, {}),
     ("minute", 100, 20, {"demand.length": "unknown", "scale.max": "3"}),
@@ -42,7 +44,8 @@ def write_state(records, estimator, now, running, waiting):
     ("window", 10, 30, {}),
     ("loop", 12, 10, {"scale.max": "1", "demand.horizon": "60"}),
 ])
-def test_the_script_agrees_with_each_decision(server, monkeypatch, shape, rate, seconds, changes):  # noqa: F811
+def test_the_script_agrees_with_each_decision(server, monkeypatch, shape, rate, seconds, changes,  # noqa: F811
+                                              most_slots):
     """The loads are so small that the script samples every job."""
     server.flushall()
     records, pairs = Records(server), []
@@ -59,6 +62,10 @@ def test_the_script_agrees_with_each_decision(server, monkeypatch, shape, rate, 
     monkeypatch.setattr(demand.Demand, "slots", both)
     monkeypatch.setattr("simulator.cluster.REST_MAX_SECONDS", 900)  # the minimum keeps a node for ever
     trace = traces.Trace(shape, [KIND], rate, seconds)
+    jobs = list(trace.jobs())
+    for job in jobs[::7]:
+        job.slots = most_slots
+    trace.jobs = lambda: jobs
     Cluster(dataclasses.replace(settings, scales={KIND: scale}), [KIND]).run(trace, trace.window)
     assert [(number, *pair) for number, pair in enumerate(pairs) if pair[0] != pair[1]] == []
     assert len({script for script, _ in pairs}) >= 4
