@@ -28,7 +28,9 @@ metadata:
 {{- define "millrace.storeSecret" }}{{ .Values.redis.existingSecret | default "millrace-store" }}{{ end }}
 {{- define "millrace.keySecret" }}{{ .Values.keys.existingSecret | default "millrace-api-keys" }}{{ end }}
 
-{{/* The next five are conditions: they give "true" or nothing. */}}
+{{/* The next six are conditions: they give "true" or nothing. */}}
+{{- define "millrace.hasOldImages" }}{{ if regexMatch "^v?0[.][1-3][.]" .Values.image.tag }}true{{ end }}{{ end }}
+
 {{- define "millrace.hasSentinel" }}{{ if eq (int .Values.redis.replicas) 3 }}true{{ end }}{{ end }}
 
 {{- define "millrace.usesS3" }}{{ if or .Values.buckets .Values.blobs.bucket.url }}true{{ end }}{{ end }}
@@ -55,9 +57,19 @@ metadata:
 {{- define "millrace.kinds" }}
 {{- range $kind, $own := .Values.workers.kinds }}
 {{- if or (ne $kind "run") $.Values.python.enabled }}
-{{- $values := omit $.Values.workers "kinds" }}
+{{- $values := omit $.Values.workers "kinds" "pools" }}
 {{- range $name, $value := $own }}{{ $_ := set $values $name $value }}{{ end }}
 {{ $kind }}: {{ toJson $values }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* YAML: the values of each Deployment of workers, by the name of its queue. */}}
+{{- define "millrace.workers" }}
+{{- include "millrace.kinds" . }}
+{{- range $queue, $pool := include "millrace.pools" . | fromYaml }}
+{{- if not $pool.external }}
+{{ $queue }}: {{ toJson $pool }}
 {{- end }}
 {{- end }}
 {{- end }}
@@ -150,9 +162,22 @@ resources:
   requests: {storage: {{ .size }}}
 {{- end }}
 
-{{/* Takes a size as a setting has it, such as 50G or a number of bytes. Rounds up. */}}
-{{- define "millrace.gibibytes" -}}
+{{/* Takes a size as a setting has it, such as 50G or a number of bytes. */}}
+{{- define "millrace.bytes" -}}
 {{- $text := toString . | upper }}
 {{- $scale := get (dict "" 1 "K" 1024 "M" 1048576 "G" 1073741824 "T" 1099511627776) (regexFind "[KMGT]" $text) }}
-{{- divf (mulf (regexFind "[0-9.E+]+" $text) $scale) 1073741824 | ceil | int }}
+{{- mulf (regexFind "[0-9.E+]+" $text) $scale | int64 }}
+{{- end }}
+
+{{/* Takes the same. Rounds up. */}}
+{{- define "millrace.gibibytes" }}{{ divf (include "millrace.bytes" .) 1073741824 | ceil | int }}{{ end }}
+
+{{/* Takes a quantity of Kubernetes, where G is less than Gi. */}}
+{{- define "millrace.quantityBytes" -}}
+{{- $text := toString . }}
+{{- with get (dict "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12) (regexFind ".$" $text) }}
+{{- mulf (regexFind "[0-9.]+" $text) . | int64 }}
+{{- else }}
+{{- include "millrace.bytes" $text }}
+{{- end }}
 {{- end }}

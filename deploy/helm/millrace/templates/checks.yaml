@@ -12,9 +12,10 @@ Renders nothing. It stops an installation or upgrade that cannot work, before an
 {{- if and .Values.rabbitmq.embedded (ne .Values.rabbitmq.vhost "/") }}
   {{- fail "the embedded RabbitMQ has only the vhost /: remove rabbitmq.vhost, or set rabbitmq.embedded=false" }}
 {{- end }}
-{{- range $kind, $worker := include "millrace.kinds" . | fromYaml }}
+{{- range $queue, $worker := include "millrace.workers" . | fromYaml }}
   {{- if gt (int $worker.minReplicas) (int $worker.maxReplicas) }}
-    {{- fail (printf "minReplicas of the kind %s is above its maxReplicas: lower the one or raise the other" $kind) }}
+    {{- $owner := empty $worker.pool | ternary (print "kind " $queue) (print "pool " $worker.pool) }}
+    {{- fail (printf "minReplicas of the %s is above its maxReplicas: lower the one or raise the other" $owner) }}
   {{- end }}
 {{- end }}
 {{- $valueOf := dict
@@ -22,7 +23,7 @@ Renders nothing. It stops an installation or upgrade that cannot work, before an
   "API_KEY_FILE|PROGRAM_KEY_FILE|INSECURE" "keys" "COMMANDS_FILE" "commands" "ENVIRONMENTS_FILE" "python"
   "BUCKETS_FILE|GATEWAY_URL" "buckets" "BLOB_(DIR|URL|KEY_FILE|BUCKET.*)" "blobs" "SLOTS|KINDS|MEMORY_MAX" "workers"
   "TIMEOUT_MAX_SECONDS|GRACE_SECONDS" "timeLimitSeconds" "SCALE_HORIZON_SECONDS" "scaling.horizonSeconds"
-  "LISTEN|(METRICS_|PROBE_)?PORT" "gateway.service" "TLS_(CERT|KEY)_FILE" "ingress" }}
+  "LISTEN|(METRICS_|PROBE_)?PORT" "gateway.service" "TLS_(CERT|KEY)_FILE" "ingress" "POOLS?" "workers.pools" }}
 {{- range $setting, $_ := .Values.settings }}
   {{- range $pattern, $value := $valueOf }}
     {{- if regexMatch (printf "^MILLRACE_(%s)$" $pattern) $setting }}
@@ -33,6 +34,26 @@ Renders nothing. It stops an installation or upgrade that cannot work, before an
 {{- with include "millrace.unknownSettings" . }}
   {{- if has $.Values.image.tag (list "" $.Chart.AppVersion) }} {{- /* other images may have more settings; NOTES.txt warns */}}
     {{- fail (printf "Millrace %s has no setting %s, so no pod would start: correct the name in settings (docs/reference/settings.md)" $.Chart.AppVersion .) }}
+  {{- end }}
+{{- end }}
+
+{{- /* Pools. The gateways place jobs by the declared sizes, so the pods must have room for them. */}}
+{{- with $pools := include "millrace.pools" . | fromYaml }}
+  {{- if include "millrace.hasOldImages" $ }}
+    {{- fail (printf "Millrace %s has no pools: raise image.tag, or remove workers.pools" $.Values.image.tag) }}
+  {{- else if gt (len $pools) 7 }}
+    {{- fail (printf "workers.pools has %d pools, and takes up to 7: remove some" (len $pools)) }}
+  {{- end }}
+  {{- $default := set (include "millrace.kinds" $ | fromYaml).run "memoryMax" (include "millrace.defaultSlotSize" $) }}
+  {{- range set $pools "run" $default }}
+    {{- $path := empty .pool | ternary "workers.kinds.run" (print "workers.pools." .pool) }}
+    {{- $slotBytes := include "millrace.bytes" .memoryMax | int64 }}
+    {{- $limit := dig "limits" "memory" "" .resources }}
+    {{- if or (lt $slotBytes 67108864) (gt $slotBytes 1099511627776) }}
+      {{- fail (printf "%s has slots of %s: set its memoryMax to between 64M and 1024G" $path .memoryMax) }}
+    {{- else if and $limit (le (include "millrace.quantityBytes" $limit | int64) (mul .slots $slotBytes)) }}
+      {{- fail (printf "%s has a memory limit of %v, too little for the worker and %v slots of %s: raise resources.limits.memory, or lower slots or memoryMax" $path $limit .slots .memoryMax) }}
+    {{- end }}
   {{- end }}
 {{- end }}
 

@@ -110,7 +110,7 @@ spec:
   podSelector:
     matchLabels: {app.kubernetes.io/name: millrace-worker}
     matchExpressions:
-      - {key: app.kubernetes.io/component, operator: In, values: [command, run]}
+      - {key: app.kubernetes.io/component, operator: In, values: [command, {{ include "millrace.runComponents" . }}]}
   policyTypes: [Egress]
   egress:
     - to:

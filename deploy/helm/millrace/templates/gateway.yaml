@@ -57,6 +57,9 @@ spec:
             {{- if .Values.python.enabled }}
             - {name: MILLRACE_ENVIRONMENTS_FILE, value: /etc/millrace/environments/environments.json}
             {{- end }}
+            {{- with include "millrace.poolList" . }}
+            - {name: MILLRACE_POOLS, value: {{ quote . }}}
+            {{- end }}
             {{- if $usesS3 }}
             - {name: MILLRACE_BUCKETS_FILE, value: /etc/millrace/buckets/buckets.json}
             {{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" }}

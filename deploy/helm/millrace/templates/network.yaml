@@ -73,7 +73,7 @@ spec:
     matchLabels: {app.kubernetes.io/name: millrace-worker}
     {{- if .Values.python.enabled }}
     matchExpressions:
-      - {key: app.kubernetes.io/component, operator: NotIn, values: [run]}
+      - {key: app.kubernetes.io/component, operator: NotIn, values: [{{ include "millrace.runComponents" . }}]}
     {{- end }}
   policyTypes: [Egress]
   egress:

@@ -1,5 +1,5 @@
 {{- /* SPDX-License-Identifier: Apache-2.0
-A ScaledObject for each kind, as in hpa/. docs/operate/scaling.md explains the fields. */ -}}
+A ScaledObject for each kind and pool, as in hpa/. docs/operate/scaling.md explains the fields. */ -}}
 {{- if .Values.scaling.keda }}
 {{- $usesFormula := include "millrace.usesFormula" . }}
 {{- $hasOwnCa := and .Values.tls.caSecret (not .Values.rabbitmq.embedded) -}}
@@ -33,16 +33,16 @@ kind: ConfigMap
 {{ include "millrace.metadata" (list . "millrace-keda") }}
 data: {tls: enable}
 {{- end }}
-{{- range $kind, $worker := include "millrace.kinds" . | fromYaml }}
+{{- range $queue, $worker := include "millrace.workers" . | fromYaml }}
 ---
 apiVersion: keda.sh/v1alpha1
 kind: ScaledObject
 metadata:
-  name: millrace-worker-{{ $kind }}
+  name: millrace-worker-{{ $queue }}
   namespace: {{ quote $.Release.Namespace }}
-  labels: {{ include "millrace.labels" (list "worker" $kind) }}
+  labels: {{ include "millrace.labels" (list "worker" $queue) }}
 spec:
-  scaleTargetRef: {name: millrace-worker-{{ $kind }}}
+  scaleTargetRef: {name: millrace-worker-{{ $queue }}}
   minReplicaCount: {{ $worker.minReplicas }}
   maxReplicaCount: {{ $worker.maxReplicas }}
   pollingInterval: 5
@@ -55,14 +55,14 @@ spec:
         mode: QueueLength
         value: {{ quote $worker.slots }}
         useRegex: "true"
-        queueName: '^millrace\.{{ $kind }}(\..*)?$'
+        queueName: '^millrace\.{{ $queue }}(\..*)?$'
         vhostName: {{ quote $.Values.rabbitmq.vhost }}
       authenticationRef: {name: millrace-broker}
     - type: metrics-api
       name: slots
       metadata:
         url: http://millrace-api-scaling.{{ $.Release.Namespace }}.svc:9090/scaling
-        valueLocation: kinds.{{ $kind }}.slots
+        valueLocation: {{ with $worker.pool }}pools.{{ . }}{{ else }}kinds.{{ $queue }}{{ end }}.slots
         targetValue: {{ quote $worker.slots }}
   {{- if $usesFormula }}
   fallback: {behavior: scalingModifiers, failureThreshold: 3, replicas: 1}

@@ -1,22 +1,26 @@
 {{- /* SPDX-License-Identifier: Apache-2.0
-A Deployment for each kind. k8s/base/worker.yaml and k8s/components/programs give the reasons for these fields. */ -}}
+A Deployment for each kind and pool. k8s/base/worker.yaml and k8s/components/programs give the reasons for these fields. */ -}}
 {{- $usesS3 := include "millrace.usesS3" . }}
 {{- $hasBucket := .Values.blobs.bucket.url }}
 {{- /* Workers before 0.4.0 would refuse the limits for the caches of blobs and data. */}}
-{{- $isOld := regexMatch "^v?0[.][1-3][.]" .Values.image.tag }}
+{{- $isOld := include "millrace.hasOldImages" . }}
 {{- $limitsCache := not (or (hasKey .Values.settings "MILLRACE_BLOB_CACHE_MAX") $isOld) }}
 {{- $timeLimit := int .Values.timeLimitSeconds }}
 {{- $images := dict "image" "millrace-worker-image" "run" "millrace-worker-python" }}
 {{- $dataGi := include "millrace.gibibytes" (get .Values.settings "MILLRACE_DATA_CACHE_MAX") | max 4 }}
 {{- $tmpLimits := dict "command" (empty $usesS3 | ternary "4Gi" "16Gi") "run" (printf "%dGi" (add 12 $dataGi)) }}
 {{- $lists := dict "command" .Values.commands "run" .Values.python.environments }}
-{{- range $kind, $worker := include "millrace.kinds" . | fromYaml }}
-{{- $role := list "worker" $kind }}
+{{- range $queue, $worker := include "millrace.workers" . | fromYaml }}
+{{- $kind := empty $worker.pool | ternary $queue "run" }}
+{{- /* MILLRACE_MEMORY_TOTAL would replace a pool's size. */}}
+{{- $values := deepCopy $.Values }}
+{{- if $worker.pool }}{{ $_ := unset $values.settings "MILLRACE_MEMORY_TOTAL" }}{{ end }}
+{{- $role := list "worker" $queue }}
 ---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  name: millrace-worker-{{ $kind }}
+  name: millrace-worker-{{ $queue }}
   namespace: {{ quote $.Release.Namespace }}
   labels: {{ include "millrace.labels" $role }}
 spec:
@@ -56,9 +60,12 @@ spec:
           {{- include "millrace.containerSecurity" $ | nindent 10 }}
           resources: {{ toJson $worker.resources }}
           env:
-            {{- include "millrace.settingsEnv" $ | trim | nindent 12 }}
+            {{- include "millrace.settingsEnv" (dict "Values" $values) | trim | nindent 12 }}
             {{- include "millrace.serverEnv" $ | nindent 12 }}
             - {name: MILLRACE_KINDS, value: {{ $kind }}}
+            {{- with $worker.pool }}
+            - {name: MILLRACE_POOL, value: {{ quote . }}}
+            {{- end }}
             - {name: MILLRACE_SLOTS, value: {{ quote $worker.slots }}}
             - {name: MILLRACE_MEMORY_MAX, value: {{ $worker.memoryMax }}}
             - {name: MILLRACE_GRACE_SECONDS, value: {{ quote $timeLimit }}}
