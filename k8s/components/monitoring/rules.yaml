@@ -81,14 +81,14 @@ spec:
         - alert: MillraceNoConsumers # delay queues and the dead one want none; hashes that share a slot are taken without
           expr: |-
             max by (kind) (label_replace(
-              rabbitmq_detailed_queue_messages_ready{queue=~"millrace[.][a-z]+([.](bundles|lane).*)?", queue!="millrace.dead"},
-              "kind", "$1", "queue", "millrace[.]([a-z]+).*")) > 0
+              rabbitmq_detailed_queue_messages_ready{queue=~"millrace[.][a-z0-9-]+([.](bundles|lane).*)?", queue!="millrace.dead"},
+              "kind", "$1", "queue", "millrace[.]([a-z0-9-]+).*")) > 0
             unless
             max by (kind) (label_replace(
-              rabbitmq_detailed_queue_consumers, "kind", "$1", "queue", "millrace[.]([a-z]+).*")) > 0
+              rabbitmq_detailed_queue_consumers, "kind", "$1", "queue", "millrace[.]([a-z0-9-]+).*")) > 0
             unless
             max by (kind) (label_replace(
-              rabbitmq_detailed_queue_messages_unacked, "kind", "$1", "queue", "millrace[.]([a-z]+).*")) > 0
+              rabbitmq_detailed_queue_messages_unacked, "kind", "$1", "queue", "millrace[.]([a-z0-9-]+).*")) > 0
           for: 5m
           labels: {severity: critical}
           annotations:

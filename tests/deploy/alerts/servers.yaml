@@ -86,6 +86,17 @@ tests:
       - alertname: MillraceNoConsumers
         eval_time: 6m
         exp_alerts: [{exp_labels: {severity: critical, kind: hash}}]
+  - name: the workers of one pool do not count for another
+    interval: 1m
+    input_series:
+      - {series: 'rabbitmq_detailed_queue_messages_ready{queue="millrace.run"}', values: '5x20'}
+      - {series: 'rabbitmq_detailed_queue_messages_ready{queue="millrace.run-x2.lane.1"}', values: '5x20'}
+      - {series: 'rabbitmq_detailed_queue_messages_ready{queue="millrace.run-x2-large"}', values: '5x20'}
+      - {series: 'rabbitmq_detailed_queue_consumers{queue="millrace.run-x2-large"}', values: '2x20'}
+    alert_rule_test:
+      - alertname: MillraceNoConsumers
+        eval_time: 6m
+        exp_alerts: [{exp_labels: {severity: critical, kind: run}}, {exp_labels: {severity: critical, kind: run-x2}}]
   - name: a fleet at zero, retries that wait, and dead messages, want no consumer
     interval: 1m
     input_series:
