@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The groups of nodes that overlays/eks is made for, which no Kubernetes object says. Read by the tests (requests
-# fit and divide a node) and by the simulator; whoever makes the groups makes them so.
+# fit and divide a node) and by the simulator; whoever makes the groups makes them so. The nodes of a pool
+# get the labels and taints of the first group, and millrace/pool as both (deploy/aws/pools.tf).
 groups:
   - name: millrace-worker # grown by the Cluster Autoscaler
     instanceType: m7i.xlarge # or others of the same CPUs and memory

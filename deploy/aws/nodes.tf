@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The node groups of hpa/nodes.yaml: one system group across all zones, and one worker group per zone. EC2 balances a
 # group that spans zones by terminating nodes, even busy ones (AZRebalance); a group in one zone avoids that.
+# Each pool (pools.tf) also has a group per zone.
 
 # The nodes' role. Pods cannot use it (see the hop limit below) and have their own roles.
 resource "aws_iam_role" "node" {
@@ -89,21 +90,25 @@ resource "aws_eks_node_group" "system" {
 
 locals {
   effects = { NoSchedule = "NO_SCHEDULE", NoExecute = "NO_EXECUTE", PreferNoSchedule = "PREFER_NO_SCHEDULE" }
+  worker_groups = merge(
+    { for zone in local.zones : zone => merge(local.workers, { name = "worker", zone = zone, types = local.offered[zone], max = local.max_workers }) },
+    { for group in local.pool_groups : "${group.name} ${group.zone}" => group if length(group.types) > 0 },
+  )
 }
 
 resource "aws_eks_node_group" "worker" {
-  for_each = toset(local.zones)
+  for_each = local.worker_groups
 
   cluster_name           = aws_eks_cluster.this.name
   version                = aws_eks_cluster.this.version
-  node_group_name_prefix = "worker-${each.key}-"
+  node_group_name_prefix = "${each.value.name}-${each.value.zone}-"
   node_role_arn          = aws_iam_role.node.arn
-  subnet_ids             = [aws_subnet.private[each.key].id]
+  subnet_ids             = [aws_subnet.private[each.value.zone].id]
   ami_type               = "AL2023_x86_64_STANDARD"
   capacity_type          = var.spot ? "SPOT" : "ON_DEMAND"
   # For Spot, EKS has EC2 choose the instance type that is least likely to be reclaimed.
-  instance_types = var.spot ? local.offered[each.key] : slice(local.offered[each.key], 0, 1)
-  labels         = local.workers.labels
+  instance_types = var.spot ? each.value.types : slice(each.value.types, 0, 1)
+  labels         = each.value.labels
 
   launch_template {
     id      = aws_launch_template.node.id
@@ -111,9 +116,9 @@ resource "aws_eks_node_group" "worker" {
   }
 
   scaling_config {
-    min_size     = local.workers.min
-    max_size     = local.max_workers
-    desired_size = local.workers.min
+    min_size     = each.value.min
+    max_size     = each.value.max
+    desired_size = each.value.min
   }
 
   update_config {
@@ -121,7 +126,7 @@ resource "aws_eks_node_group" "worker" {
   }
 
   dynamic "taint" {
-    for_each = local.workers.taints
+    for_each = each.value.taints
     content {
       key    = taint.value.key
       value  = taint.value.value
@@ -141,21 +146,22 @@ resource "aws_eks_node_group" "worker" {
 # EKS itself adds the discovery tags k8s.io/cluster-autoscaler/enabled and .../NAME = owned.
 locals {
   template = "k8s.io/cluster-autoscaler/node-template"
-  template_tags = merge(
-    { for key, value in local.workers.labels : "${local.template}/label/${key}" => value },
-    { for taint in local.workers.taints : "${local.template}/taint/${taint.key}" => "${taint.value}:${taint.effect}" },
-    { "${local.template}/resources/ephemeral-storage" = "34Gi" }, # the volume, less what the kubelet reserves
-  )
-  group_tags = {
-    for pair in setproduct(local.zones, keys(local.template_tags)) :
-    "${pair[0]} ${pair[1]}" => { zone = pair[0], key = pair[1], value = local.template_tags[pair[1]] }
+  template_tags = {
+    for id, group in local.worker_groups : id => merge(
+      { for key, value in group.labels : "${local.template}/label/${key}" => value },
+      { for taint in group.taints : "${local.template}/taint/${taint.key}" => "${taint.value}:${taint.effect}" },
+      { "${local.template}/resources/ephemeral-storage" = "34Gi" }, # the volume, less what the kubelet reserves
+    )
   }
+  group_tags = merge([
+    for id, tags in local.template_tags : { for key, value in tags : "${id} ${key}" => { group = id, key = key, value = value } }
+  ]...)
 }
 
 resource "aws_autoscaling_group_tag" "worker" {
   for_each = local.group_tags
 
-  autoscaling_group_name = aws_eks_node_group.worker[each.value.zone].resources[0].autoscaling_groups[0].name
+  autoscaling_group_name = aws_eks_node_group.worker[each.value.group].resources[0].autoscaling_groups[0].name
 
   tag {
     key                 = each.value.key

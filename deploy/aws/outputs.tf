@@ -58,7 +58,21 @@ output "log_days" {
 
 output "nodes_max" {
   description = "the maximum number of nodes in all groups, for the Cluster Autoscaler"
-  value       = local.max_workers + local.system.max
+  value       = sum(concat([local.max_workers, local.system.max], values(var.pools)[*].max_nodes))
+}
+
+output "pool_pods" {
+  description = "for deploy/aws/render: NAME:SLOTS:SLOT_MEMORY:POD_CPU:POD_MEMORY:MAX_PODS:BY_NAME of each pool, separated by spaces"
+  value       = join(" ", values(local.pool_pods))
+
+  precondition {
+    condition     = length(local.unoffered_pools) == 0
+    error_message = "pools: no zone of the cluster offers the instance types of ${join(", ", local.unoffered_pools)}; choose others."
+  }
+  precondition {
+    condition     = length(local.uneven_pools) == 0
+    error_message = "pools: the instance types of ${join(", ", local.uneven_pools)} differ in CPUs or memory; make a pool for each size."
+  }
 }
 
 output "spot" {
@@ -81,5 +95,8 @@ output "look_role" {
 # For the cost estimate of deploy/up.
 output "priced" {
   description = "the resources that always run, and the type and maximum number of workers"
-  value       = "system=${aws_eks_node_group.system.instance_types[0]} systems=${local.system.min} worker=${var.spot ? "spot" : "on-demand"} type=${local.offered[local.zones[0]][0]} nats=${length(local.nat_zones)} workers=${local.max_workers}"
+  value = join(" ", concat(
+    ["system=${aws_eks_node_group.system.instance_types[0]} systems=${local.system.min} worker=${var.spot ? "spot" : "on-demand"} type=${local.offered[local.zones[0]][0]} nats=${length(local.nat_zones)} workers=${local.max_workers}"],
+    [for name, pool in var.pools : "pool=${pool.instance_types[0]},${pool.max_nodes},${name}"],
+  ))
 }

@@ -89,6 +89,29 @@ variable "max_workers" {
   }
 }
 
+variable "pools" {
+  description = "name -> further nodes for the kind run. instance_types: x86 types of equal size, the preferred one first; max_nodes: in addition to max_workers; by_name: only for jobs that name the pool"
+  type = map(object({
+    instance_types = list(string)
+    max_nodes      = number
+    by_name        = optional(bool, false)
+  }))
+  default = {}
+
+  validation {
+    condition     = alltrue([for name in keys(var.pools) : name != "default" && can(regex("^[a-z]([a-z0-9-]{0,18}[a-z0-9])?$", name))])
+    error_message = "pools: a name is up to 20 lower-case letters, digits and hyphens, begins with a letter, does not end with a hyphen, and is not default."
+  }
+  validation {
+    condition     = length(var.pools) <= 7
+    error_message = "pools: at most 7."
+  }
+  validation {
+    condition     = alltrue([for pool in var.pools : length(pool.instance_types) > 0 && pool.max_nodes >= 1])
+    error_message = "pools: each needs an instance type, and max_nodes of at least 1."
+  }
+}
+
 variable "network" {
   description = "the VPC's addresses, a private /16; change it if it overlaps with a network that you connect"
   type        = string

@@ -129,6 +129,7 @@ controller:
     cluster-autoscaler.kubernetes.io/enable-ds-eviction: "true"
   tolerations:
     - {key: millrace/worker, operator: Exists, effect: NoSchedule}
+    - {key: millrace/pool, operator: Exists, effect: NoSchedule}
     - {key: millrace/gateway, operator: Exists, effect: NoSchedule} # of deploy/ec2
   volumes:
     extra:

@@ -22,7 +22,7 @@ def triggers_of(scaler):
 
 
 def check_scaling_by_work(cluster):
-    """Each ScaledObject asks this fleet's gateways about its own kind, and divides by the slots of its pods."""
+    """Each ScaledObject asks this fleet's gateways about its own kind or pool, and divides by the slots of its pods."""
     service = cluster.get("Service", "millrace-api-scaling")
     port, = service["spec"]["ports"]
     gateway = cluster.pod("millrace-api")
@@ -33,8 +33,9 @@ def check_scaling_by_work(cluster):
         pod, triggers = cluster.pod(target(one)), triggers_of(one)
         slots = pod.env(cluster)["MILLRACE_SLOTS"]
         url = f"http://millrace-api-scaling.{cluster.namespace}.svc:{port['port']}/scaling"
-        assert triggers["slots"] == {"url": url,
-                                     "valueLocation": f"kinds.{pod.kind}.slots", "targetValue": slots}
+        pool = pod.env(cluster).get("MILLRACE_POOL")
+        entry = f"pools.{pool}" if pool else f"kinds.{pod.kind}"
+        assert triggers["slots"] == {"url": url, "valueLocation": f"{entry}.slots", "targetValue": slots}
         assert triggers["jobs"]["value"] == slots and re.search(triggers["jobs"]["queueName"], queue_of(pod.kind))
         formula = f"max(slots ?? jobs ?? 1, hours * {slots} )" if "hours" in triggers else "slots ?? jobs"
         assert one["spec"]["advanced"]["scalingModifiers"] == {"formula": formula, "target": slots}

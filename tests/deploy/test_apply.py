@@ -303,3 +303,12 @@ def test_what_cannot_be_repaired_is_refused_before_any_change(cluster, earlier):
     refused = cluster.apply_overlay("eks", patches=[patch(("add", "triggers/-", QUEUE | {"name": "jobs"}))])
     assert refused.returncode == 1 and "two triggers are named jobs" in refused.stderr
     assert not cluster.objects
+
+
+def test_a_pool_is_applied_without_repairs_and_is_reported_when_the_manifests_lose_it(cluster):
+    programs, pool = (ROOT / "k8s/components" / name for name in ("programs", "pool"))
+    added = cluster.apply_overlay("eks", programs, pool)
+    assert (added.returncode, added.stderr) == (0, "")
+    assert cluster.objects["deployment/millrace-worker-run-large"]["spec"]["replicas"] == 0
+    assert "lack the pool large" in cluster.apply_overlay("eks", programs).stderr
+    assert "millrace-worker-run-large" in cluster.named("scaledobject")

@@ -44,7 +44,7 @@ def test_a_wrong_taint_would_be_noticed(tmp_path):
     """The assertions look at what is planned: without the taint they fail."""
     changed = terraform.Root(tmp_path, "aws").init()
     nodes = changed.path / "nodes.tf"
-    nodes.write_text(nodes.read_text().replace("for_each = local.workers.taints", "for_each = []"))
+    nodes.write_text(nodes.read_text().replace("for_each = each.value.taints", "for_each = []"))
     assertions = changed.path / "tests" / "invariants" / "cluster.tftest.hcl"
     assertions.write_text("\nrun ".join(assertions.read_text().split("\nrun ")[:2]))
     failed = changed.run("test", "-no-color", "-test-directory=tests/invariants")
@@ -72,11 +72,14 @@ def test_a_dry_run_needs_no_account(program, tmp_path):
     cloud = Cloud(tmp_path, **terraform.environment(TF_CLI_ARGS_init=init, REAL_TERRAFORM=terraform.program(program),
                                                    PATH=f"{tmp_path}/bin:{os.environ['PATH']}"))
     (cloud.state / "nobody").touch()
-    ended = cloud.up("--allow", "203.0.113.0/24", "--spot", "--dry-run")
+    (cloud.tree / "deploy/aws/eu-central-1-mill.tfvars").write_text(
+        'pools = { big = { instance_types = ["r7i.4xlarge"], max_nodes = 2 } }')
+    ended = cloud.up("--allow", "203.0.113.0/24", "--spot", "--python", "--dry-run")
     assert not ended.returncode, ended.stdout[-3000:] + ended.stderr
     plan, _, manifests = ended.stdout.partition("# ---- ")
     assert re.search(r"Plan: \d+ to add, 0 to change, 0 to destroy", plan) and "made up" in plan
-    assert len(re.findall(r'capacity_type += "SPOT"', plan)) == 3 and "on Spot, about" in plan
+    assert len(re.findall(r'capacity_type += "SPOT"', plan)) == 6 and "on Spot, about" in plan
+    assert "plus pool big, at the most: 2 r7i.4xlarge" in plan and ",big:16x6425M" in manifests
     objects = list(yaml.safe_load_all(manifests.partition("\n")[2].rpartition("deploy/up:")[0]))
     assert {"RabbitmqCluster", "ScaledObject", "Deployment"} <= {one["kind"] for one in objects}
     assert not any(" apply" in call or "upgrade" in call for call in cloud.calls())

@@ -17,6 +17,9 @@ mock_provider "aws" {
       locations      = ["zone-a", "zone-a", "zone-b", "zone-b", "zone-c", "zone-c"]
     }
   }
+  mock_data "aws_ec2_instance_type" {
+    defaults = { default_vcpus = 16, memory_size = 131072, supported_architectures = ["x86_64"] }
+  }
   mock_data "aws_eks_addon_version" {
     defaults = { version = "v1.2.3-eksbuild.4" }
   }

@@ -22,6 +22,9 @@ mock_provider "aws" {
       locations      = ["zone-b", "zone-b", "zone-c", "zone-c", "zone-c", "zone-d", "zone-d"]
     }
   }
+  mock_data "aws_ec2_instance_type" {
+    defaults = { default_vcpus = 16, memory_size = 131072, supported_architectures = ["x86_64"] }
+  }
   mock_data "aws_eks_addon_version" {
     defaults = { version = "v1.2.3-eksbuild.4" }
   }
@@ -572,4 +575,86 @@ run "fewer_than_three_zones_fail_the_check" {
   }
 
   expect_failures = [check.zones]
+}
+
+run "a_pool_has_a_tainted_group_in_each_zone_that_offers_its_type" {
+  command = plan
+
+  variables {
+    pools = {
+      huge  = { instance_types = ["r7i.16xlarge"], max_nodes = 1, by_name = true }
+      large = { instance_types = ["r7i.4xlarge", "r6i.4xlarge"], max_nodes = 4 }
+    }
+  }
+  override_data {
+    target = data.aws_ec2_instance_type.pool["r7i.16xlarge"]
+    values = { default_vcpus = 64, memory_size = 524288, supported_architectures = ["x86_64"] }
+  }
+  override_data {
+    target = data.aws_ec2_instance_type_offerings.pool["r7i.16xlarge"]
+    values = { locations = ["zone-c"] }
+  }
+
+  assert {
+    condition     = join(",", keys(aws_eks_node_group.worker)) == "huge zone-c,large zone-b,large zone-c,large zone-d,zone-b,zone-c,zone-d"
+    error_message = "the groups of pools must be added, and the others keep their keys"
+  }
+  assert {
+    condition     = toset([for taint in aws_eks_node_group.worker["large zone-b"].taint : "${taint.key}=${taint.value}"]) == toset(["millrace/worker=true", "millrace/pool=large"])
+    error_message = "other workers must not run on a pool's nodes"
+  }
+  assert {
+    condition     = aws_eks_node_group.worker["large zone-b"].scaling_config[0].min_size == 0 && aws_eks_node_group.worker["large zone-b"].scaling_config[0].max_size == 4 && output.nodes_max == 147 + 5
+    error_message = "a pool must scale from zero to max_nodes, in addition to the other nodes"
+  }
+  assert {
+    condition     = [for tag in ["label", "taint"] : aws_autoscaling_group_tag.worker["large zone-b k8s.io/cluster-autoscaler/node-template/${tag}/millrace/pool"].tag[0].value] == ["large", "large:NoSchedule"]
+    error_message = "without these tags the autoscaler does not scale up an empty pool"
+  }
+  assert {
+    condition     = output.pool_pods == "large:16:6425M:15440m:109875Mi:4:false huge:64:6521M:63200m:444108Mi:1:true"
+    error_message = "the smaller pool must come first"
+  }
+}
+
+run "a_pool_of_unequal_types_is_refused" {
+  command = plan
+
+  variables {
+    pools = { large = { instance_types = ["r7i.4xlarge", "r7i.16xlarge"], max_nodes = 4 } }
+  }
+  override_data {
+    target = data.aws_ec2_instance_type.pool["r7i.16xlarge"]
+    values = { default_vcpus = 64, memory_size = 524288, supported_architectures = ["x86_64"] }
+  }
+
+  expect_failures = [output.pool_pods]
+}
+
+run "a_pool_that_no_zone_offers_is_refused" {
+  command = plan
+
+  variables {
+    pools = { large = { instance_types = ["r7i.4xlarge"], max_nodes = 4 } }
+  }
+  override_data {
+    target = data.aws_ec2_instance_type_offerings.pool["r7i.4xlarge"]
+    values = { locations = ["zone-a"] }
+  }
+
+  expect_failures = [output.pool_pods]
+}
+
+run "a_pool_of_arm_nodes_is_refused" {
+  command = plan
+
+  variables {
+    pools = { large = { instance_types = ["r7g.4xlarge"], max_nodes = 4 } }
+  }
+  override_data {
+    target = data.aws_ec2_instance_type.pool["r7g.4xlarge"]
+    values = { default_vcpus = 16, memory_size = 131072, supported_architectures = ["arm64"] }
+  }
+
+  expect_failures = [data.aws_ec2_instance_type.pool]
 }
