@@ -402,7 +402,9 @@ enum err args_from_json(const struct kind_spec *kind, const char *json, struct a
     }
     json_object_foreach(doc, name, value)
     {
-        e = strcmp(name, PARAMS_OUTPUT_MARK) == 0 ? ERR_OK : set_from_json(kind, args, name, value, why);
+        if (strcmp(name, PARAMS_OUTPUT_MARK) == 0 || strcmp(name, PARAMS_POOL_MARK) == 0)
+            continue;
+        e = set_from_json(kind, args, name, value, why);
         if (e)
             goto out;
     }

@@ -191,6 +191,7 @@ enum copy_reason {
     COPY_DELAY,   /* retry or duplicate: through a delay queue */
     COPY_TILED,   /* the job was split: the same, and the copy carries the tile sizes */
     COPY_RESUME,  /* the job continues from its checkpoint, or is passed on: straight to the work queue */
+    COPY_CORRECT, /* the message differs from its record: straight to the record's pool, with the slot's placing */
     COPY_REROUTE, /* the sender is at its slot limit: a gateway picks the lane again */
 };
 
@@ -213,6 +214,8 @@ struct slot {
     bool               is_completed; /* the store has accepted the result */
     enum claim_mode    claim_mode;
     enum copy_reason   copy_reason;
+    struct placing     placing;  /* for COPY_CORRECT */
+    bool               may_move; /* this worker cannot run the job, and a gateway may find it another pool */
     struct lease       lease;
     int64_t            lease_epoch;  /* for the successor: of the store that last had the record */
     int                rung;         /* for the successor: its delay level */

@@ -80,6 +80,20 @@ static bool read_whole(const char *value, int64_t max, int64_t *out)
 static bool read_weight(struct key *key, const char *value) { return read_whole(value, WEIGHT_MAX, &key->weight); }
 static bool read_slots(struct key *key, const char *value) { return read_whole(value, SLOTS_MAX, &key->slots); }
 
+static bool read_pools(struct key *key, const char *value)
+{
+    for (size_t len; key->pool_count < POOLS_MAX; value += len + 1) {
+        char *name = key->pools[key->pool_count++];
+
+        len = strcspn(value, ",");
+        if (len >= POOL_BYTES || !pool_name_is_valid(memcpy(name, value, len)))
+            return false;
+        if (!value[len])
+            return true;
+    }
+    return false;
+}
+
 static const struct {
     const char *name;
     bool (*read)(struct key *key, const char *value);
@@ -91,6 +105,7 @@ static const struct {
     {"bytes", read_bytes, "a size, such as 500M or 20G"},
     {"weight", read_weight, "a whole number from 1 to 1000"},
     {"slots", read_slots, "a whole number from 1 to 10000"},
+    {"pools", read_pools, "the names of up to 8 pools, such as default,large"},
 };
 #define OPTION_COUNT (sizeof options / sizeof *options)
 
@@ -111,9 +126,10 @@ static enum err read_option(struct key *key, char *text, unsigned *seen, struct 
                    ? ERR_OK
                    : fault_set(why, ERR_CONFIG, "%s= takes %s", text, options[i].wants);
     }
-    return fault_set(
-        why, ERR_CONFIG,
-        "there is no option '%.40s': a role is followed by expires=, weight=, slots=, rate=, waiting= or bytes=", text);
+    return fault_set(why, ERR_CONFIG,
+                     "there is no option '%.40s': a role is followed by expires=, weight=, slots=, pools=, rate=, "
+                     "waiting= or bytes=",
+                     text);
 }
 
 /* ---- what follows the hash ---------------------------------------------------------- */
@@ -281,7 +297,7 @@ static enum err check_program_key(const struct key *key, struct fault *why)
                          roles[key->role]);
     if (key->quota.rate || key->quota.waiting || key->quota.bytes || key->weight || key->slots)
         return fault_set(why, ERR_CONFIG,
-                         "expires= is the only option of this file; limits need MILLRACE_API_KEY_FILE");
+                         "expires= and pools= are the only options of this file; limits need MILLRACE_API_KEY_FILE");
     return ERR_OK;
 }
 
@@ -363,6 +379,30 @@ static void share_by_name(struct key *keys, int count)
     }
 }
 
+/* pools= belongs to the name too, since a job has only that. *line: that of the error. */
+static enum err share_pools(struct key *keys, int count, int *line, struct fault *why)
+{
+    qsort(keys, (size_t)count, sizeof *keys, by_name);
+    for (int first = 0, end = 0; first < count; first = end) {
+        struct key limited = {0};
+
+        for (; end < count && !strcmp(keys[end].name, keys[first].name); end++) {
+            if (!keys[end].pool_count)
+                continue;
+            *line = keys[end].line;
+            if (limited.pool_count && memcmp(limited.pools, keys[end].pools, sizeof limited.pools) != 0)
+                return fault_set(why, ERR_CONFIG, "line %d gives the same name other pools=; write one list in both",
+                                 limited.line);
+            limited = keys[end];
+        }
+        for (int i = first; i < end; i++) {
+            memcpy(keys[i].pools, limited.pools, sizeof limited.pools);
+            keys[i].pool_count = limited.pool_count;
+        }
+    }
+    return ERR_OK;
+}
+
 /* ---- the file ---------------------------------------------------------------------- */
 
 /* Appends to *keys, even on error. *number: the last line that was read. */
@@ -398,7 +438,8 @@ enum err keyfile_read(const char *setting, const char *path, unsigned flags, str
 
     if (e)
         fault_set(why, e, "%s %s", setting, inner.detail);
-    else if (read_lines(text.data, flags, &all, &n, &number, &inner) || check_repeats(all, n, &number, &inner))
+    else if (read_lines(text.data, flags, &all, &n, &number, &inner) || check_repeats(all, n, &number, &inner) ||
+             share_pools(all, n, &number, &inner))
         e = fault_set(why, ERR_CONFIG, "%s %.120s, line %d: %s", setting, path, number, inner.detail);
     else if (!n && !(flags & KEYFILE_MAY_BE_EMPTY))
         e = fault_set(why, ERR_CONFIG, "%s %.120s holds no key", setting, path);

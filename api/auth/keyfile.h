@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #include "common/err.h"
+#include "common/job/pool.h"
 
 #define KEY_HASH_DIGITS 64
 #define KEY_MARK_BYTES 8
@@ -37,6 +38,9 @@ struct key {
     int64_t       weight;     /* the sender's share of the slots */
     int64_t       slots;      /* that the sender's jobs may use at a time; 0: no limit */
     int           line;       /* in the file, from 1 */
+
+    char pools[POOLS_MAX][POOL_BYTES]; /* that the sender's jobs may use */
+    int  pool_count;                   /* 0: all */
 };
 
 /* Returns the name as in the file; static. */

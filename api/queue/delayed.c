@@ -20,6 +20,7 @@
 
 #include "api/gateway.h"
 #include "api/queue/lane_router.h"
+#include "api/queue/placement.h"
 #include "common/clock.h"
 #include "common/faultpoint.h"
 #include "common/job/retry.h"
@@ -51,7 +52,8 @@ static int64_t remaining_ms(const struct msg *m)
     return msg_starts_ms(m) - now_ms;
 }
 
-void publish_or_delay(struct gateway *gw, struct msg *m, enum broker_target to, broker_publish_fn *done, void *ctx)
+/* Returns false, and publishes nothing, if the job may start. */
+static bool delay(struct gateway *gw, struct msg *m, broker_publish_fn *done, void *ctx)
 {
     int64_t wait_ms = remaining_ms(m), grace_ms = gw->settings.retention_s * 1000;
 
@@ -59,8 +61,19 @@ void publish_or_delay(struct gateway *gw, struct msg *m, enum broker_target to, 
         wait_ms = grace_ms / 2;
     if (wait_ms > 0)
         broker_publish(gw->broker, m, BROKER_TO_DUE, retry_rung_within(wait_ms), gw->settings.confirm_ms, done, ctx);
-    else
+    return wait_ms > 0;
+}
+
+void publish_or_delay(struct gateway *gw, struct msg *m, enum broker_target to, broker_publish_fn *done, void *ctx)
+{
+    if (!delay(gw, m, done, ctx))
         lane_router_send(gw->lane_router, m, to, done, ctx);
+}
+
+void republish_or_delay(struct gateway *gw, struct msg *m, enum broker_target to, broker_publish_fn *done, void *ctx)
+{
+    if (!delay(gw, m, done, ctx))
+        placement_send(gw, m, to, done, ctx);
 }
 
 /* Validates and lower-cases a comma-separated list of ids. */
@@ -152,7 +165,7 @@ static void forward(struct held *h, int64_t epoch)
     job_copy_new(m->copy);
     m->epoch = epoch;
     FAULT_POINT("delayed-publish", 0);
-    publish_or_delay(h->gw, m, BROKER_TO_WORK, on_sent, h);
+    republish_or_delay(h->gw, m, BROKER_TO_WORK, on_sent, h);
     msg_free(m);
 }
 
@@ -160,6 +173,7 @@ static void on_checked(void *ctx, const struct store_reply *reply)
 {
     struct held *h = ctx;
 
+    memcpy(h->taken->msg->pool, reply->placing.placed, POOL_BYTES);
     if (h->is_lost)
         held_free(h);
     else if (reply->answer == STORE_TERMINAL || reply->answer == STORE_GONE)
@@ -183,6 +197,7 @@ static void check(void *ctx)
     else if (h->taken->bad.err)
         broker_bury(gw->broker, h->taken, h->taken->bad.detail, gw->settings.confirm_ms, on_sent, h);
     else {
+        placement_guess(gw, h->taken->msg);
         lane_router_expect(gw->lane_router, h->taken->msg, 0);
         store_due(gw->store, h->taken->msg, on_checked, h);
     }

@@ -24,4 +24,7 @@ enum err delayed_check(struct msg *m, struct fault *why) MUST_CHECK;
 /* As broker_publish: to a delay queue if the job may not start yet, else through lane_router_send. */
 void publish_or_delay(struct gateway *gw, struct msg *m, enum broker_target to, broker_publish_fn *done, void *ctx);
 
+/* The same for a job that was accepted earlier, through placement_send. */
+void republish_or_delay(struct gateway *gw, struct msg *m, enum broker_target to, broker_publish_fn *done, void *ctx);
+
 #endif

@@ -97,7 +97,7 @@ static void send_item(struct relay *r, const struct store_item *item, int64_t ep
     FAULT_POINT("relay-publish", 0);
     job_copy_new(p->msg->copy);
     p->msg->epoch = epoch;
-    publish_or_delay(r->gw, p->msg, BROKER_FROM_OUTBOX, on_published, p);
+    republish_or_delay(r->gw, p->msg, BROKER_FROM_OUTBOX, on_published, p);
 }
 
 static void on_taken(void *ctx, const struct store_reply *reply)

@@ -21,6 +21,7 @@
 #include "api/auth/caller.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
+#include "api/queue/placement.h"
 #include "common/broker/browse.h"
 #include "common/job/bundle.h"
 #include "common/clock.h"
@@ -256,7 +257,10 @@ static void on_asked(void *ctx, const struct store_reply *reply)
     case STORE_GONE:
         p->is_kept = reply->answer == STORE_OK;
         m->epoch = reply->answer == STORE_GONE ? 0 : reply->epoch;
-        broker_publish(p->gw->broker, m, BROKER_TO_WORK, 0, p->gw->settings.confirm_ms, on_published, p);
+        if (p->gw->pools.count && strcmp(m->kind, POOL_KIND) == 0)
+            placement_send(p->gw, m, BROKER_TO_WORK, on_published, p);
+        else
+            broker_publish(p->gw->broker, m, BROKER_TO_WORK, 0, p->gw->settings.confirm_ms, on_published, p);
         return;
     case STORE_REFUSED:
         if (++p->at < p->count || is_any_sent(p)) {

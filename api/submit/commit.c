@@ -9,6 +9,7 @@
 #include "api/queue/bundler.h"
 #include "api/queue/delayed.h"
 #include "api/queue/lane_router.h"
+#include "api/queue/placement.h"
 #include "api/queue/relay.h"
 #include "api/reply/hold.h"
 #include "api/submit/identity.h"
@@ -198,6 +199,7 @@ void commit_record(struct submit *s)
     }
     if (!s->has_record) { /* the first time in this step */
         m->epoch = store_epoch(s->gw->store);
+        placement_mark(s->gw, m); /* after the digest, which must not depend on the key's pools */
         if (!identity_may_reuse(m->options) &&
             choose_bundle(s)) { /* the bundler makes records, if needed, in one call */
             if (!*m->idempotency)

@@ -17,12 +17,13 @@ bool identity_may_reuse(char *const options[JOB_OPTION_COUNT])
 }
 
 /* The options in the digest for reuse=1: the sender, unless results are shared, what the job waits for,
- * its process, its objects, and the Python of a build. */
+ * its process, its objects, the Python of a build, and the pool that it names. */
 static void put_reuse_options(const struct submit *s, struct buf *out)
 {
     static const int digested[] = {JOB_OPTION_result_of,      JOB_OPTION_after,         JOB_OPTION_after_any,
                                    JOB_OPTION_delay,          JOB_OPTION_not_before,    JOB_OPTION_process,
-                                   JOB_OPTION_input_versions, JOB_OPTION_output_object, JOB_OPTION_abi};
+                                   JOB_OPTION_input_versions, JOB_OPTION_output_object, JOB_OPTION_abi,
+                                   JOB_OPTION_pool};
     const char      *scope = s->kind_id == KIND_ID_run || !s->caller.is_plain ? s->sender : "";
 
     buf_append(out, scope, strlen(scope) + 1);

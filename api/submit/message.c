@@ -14,6 +14,7 @@
 #include "api/input/body.h"
 #include "api/queue/delayed.h"
 #include "api/queue/lane_router.h"
+#include "api/queue/placement.h"
 #include "api/submit/result_files.h"
 #include "common/checksum.h"
 #include "common/clock.h"
@@ -236,7 +237,9 @@ static enum err build(struct submit *s, struct taken *input, struct fault *why)
     }
     if (m->options[JOB_OPTION_replaces] && !*m->group)
         return fault_set(why, ERR_PARAM, "replaces needs group, the group of the job that is replaced");
-    return delayed_check(m, why) ? why->err : lane_router_check(s->gw->lane_router, m, why);
+    if (delayed_check(m, why) || placement_check(s->gw, m, why))
+        return why->err;
+    return lane_router_check(s->gw->lane_router, m, why);
 }
 
 enum err message_build(struct submit *s, struct fault *why)

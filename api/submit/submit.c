@@ -99,7 +99,9 @@ static void on_capacity(void *ctx)
 
 static void check_capacity(struct submit *s)
 {
-    if (s->msg->options[JOB_OPTION_cores] || s->msg->options[JOB_OPTION_memory])
+    char *const *options = s->msg->options;
+
+    if (options[JOB_OPTION_cores] || options[JOB_OPTION_memory] || options[JOB_OPTION_memory_max])
         capacity_ask(s->gw->capacity, on_capacity, s);
     else
         go(s, SEAL);

@@ -409,6 +409,7 @@ void topology_describe(const struct conn *c, int step, char out[QUEUE_NAME_BYTES
 void topology_work_queue(const char *kind, int lane, char out[QUEUE_NAME_BYTES]);
 void topology_queue_name(const struct broker *b, int queue, char out[QUEUE_NAME_BYTES]);
 void topology_declare(struct conn *c, int channel, int queue);
+void topology_declare_named(struct conn *c, int channel, const char *kind, int lane);
 /* Asks how many messages a queue has. A lane that is missing is made by this, as somebody may be about to use it. */
 void topology_ask(struct conn *c, int channel, int queue);
 int  topology_queue_count(const struct broker *b); /* all that there may be */

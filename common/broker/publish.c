@@ -393,6 +393,8 @@ static void send_request(struct conn *c, struct request *r)
     }
     if (r->outlet)
         declare_lane(c, r->outlet);
+    else if (*r->msg->pool && (r->to == BROKER_TO_WORK || r->to == BROKER_FROM_OUTBOX)) /* a pool unknown here */
+        topology_declare_named(c, PUBLISH_CHANNEL, queue_of(r->msg, key), r->msg->lane);
     address(r, exchange, key);
     if (!frames_publish(c, PUBLISH_CHANNEL, exchange, key, r->msg, r->head.len ? &r->head : NULL)) {
         log_event(EVENT_PUBLISH_REFUSED, LOG_JOB(r->msg->id, r->msg->kind, r->msg->attempt),

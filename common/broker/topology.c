@@ -69,14 +69,14 @@ static void declare_dead(struct conn *c, int channel)
     declare_queue(c, channel, DEAD_QUEUE, &t);
 }
 
-void topology_declare(struct conn *c, int channel, int queue)
+void topology_declare_named(struct conn *c, int channel, const char *kind, int lane)
 {
-    bool         is_lane = queue >= c->b->config.kind_count;
+    bool         is_lane = lane > 0;
     struct table t = {.count = 0};
     char         name[QUEUE_NAME_BYTES], first[QUEUE_NAME_BYTES];
 
-    topology_queue_name(c->b, queue, name);
-    topology_queue_name(c->b, queue % c->b->config.kind_count, first);
+    topology_work_queue(kind, lane, name);
+    topology_work_queue(kind, 0, first);
 
     add_type(&t, c->b->config.is_quorum);
     if (c->b->config.is_quorum || c->takes_timeouts)
@@ -93,6 +93,13 @@ void topology_declare(struct conn *c, int channel, int queue)
     if (is_lane)
         add_int(&t, "x-message-ttl", LANE_TTL_MS);
     declare_queue(c, channel, name, &t);
+}
+
+void topology_declare(struct conn *c, int channel, int queue)
+{
+    const struct broker_config *config = &c->b->config;
+
+    topology_declare_named(c, channel, config->kinds[queue % config->kind_count], queue / config->kind_count);
 }
 
 /* key: what messages get as their routing key when their time is over; NULL: they keep theirs. */

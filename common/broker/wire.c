@@ -285,6 +285,11 @@ struct msg *wire_decode(amqp_bytes_t payload, amqp_pool_t *pool, const char *kin
         complain(bad, "content-type", "is too long or more than printable ASCII");
     if (p->_flags & AMQP_BASIC_HEADERS_FLAG)
         read_headers(m, &p->headers, bad);
+    msg_restore_pool(m);
+    if (bad->err) { /* it must fail where it is: a copy for another pool would hide the fault */
+        free(m->options[JOB_OPTION_pool]);
+        m->options[JOB_OPTION_pool] = NULL;
+    }
     return m;
 }
 

@@ -9,6 +9,7 @@
 #include "common/clock.h"
 #include "common/job/job.h"
 #include "common/job/object.h"
+#include "common/job/pool.h"
 #include "common/text.h"
 #include "common/verbatim.h"
 
@@ -109,6 +110,8 @@ enum err job_option_check(enum job_option option, const char *value, struct faul
                          (int)(row->most + 1) / JOB_ID_BYTES);
     if (option == JOB_OPTION_process && value[strspn(value, TOKEN_CHARACTERS)])
         return fault_set(why, ERR_PARAM, "process may contain only letters, digits, _ and -");
+    if (option == JOB_OPTION_pool && !pool_name_is_valid(value))
+        return fault_set(why, ERR_PARAM, "there is no pool '%.*s'; a name is " POOL_NAME_WANTED, SHOWN_MAX, value);
     if (option == JOB_OPTION_replaces && !job_id_is_valid(value))
         return fault_set(why, ERR_PARAM, "replaces takes the id of a job, not '%.*s'", SHOWN_MAX, value);
     if ((option == JOB_OPTION_input_object || option == JOB_OPTION_output_object) &&

@@ -3,9 +3,11 @@
 #include "common/job/msg.h"
 
 #include <jansson.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/job/pool.h"
 #include "common/str.h"
 
 struct msg *msg_new(void)
@@ -105,10 +107,63 @@ static char *without_mark(const char *params)
     return xprintf("{%s", params + (*params == ','));
 }
 
+#define POOL_MARKED "\"" PARAMS_POOL_MARK "\":\""
+
+/* The mark comes first, or after that of the output. A job of the kind run has other parameters, too. */
+void msg_mark_pool(struct msg *m)
+{
+    const char *pool = m->options[JOB_OPTION_pool];
+    char       *old = m->params;
+    int         at = params_have_output_mark(old) ? (int)strlen(MARKED ",") : 1;
+
+    if (strstr(old, POOL_MARKED) || strlen(old) <= (size_t)at + 1)
+        return;
+    m->params = xprintf("%.*s" POOL_MARKED "%s\",%s", at, old, pool ? pool : "", old + at);
+    free(old);
+}
+
+static void set_option(struct msg *m, enum job_option option, const char *value)
+{
+    free(m->options[option]);
+    m->options[option] = *value ? xstrdup(value) : NULL;
+}
+
+void msg_restore_pool(struct msg *m)
+{
+    const char *mark = m->options[JOB_OPTION_pool] ? NULL : strstr(m->params, POOL_MARKED);
+    char        name[POOL_BYTES];
+
+    if (!mark)
+        return;
+    mark += strlen(POOL_MARKED);
+    snprintf(name, sizeof name, "%.*s", (int)strcspn(mark, "\""), mark);
+    if (pool_name_is_valid(name))
+        set_option(m, JOB_OPTION_pool, name);
+}
+
+void msg_apply_placing(struct msg *m, const struct placing *placing)
+{
+    if (strcmp(m->pool, placing->placed) != 0)
+        m->lane = 0; /* each pool has its own lanes */
+    memcpy(m->pool, placing->placed, sizeof m->pool);
+    set_option(m, JOB_OPTION_pool, placing->pool);
+    set_option(m, JOB_OPTION_memory, placing->memory);
+    set_option(m, JOB_OPTION_memory_max, placing->memory_max);
+}
+
+static char *cut_pool_mark(char *params)
+{
+    char *mark = strstr(params, POOL_MARKED), *comma = mark ? strchr(mark, ',') : NULL;
+
+    if (comma)
+        memmove(mark, comma + 1, strlen(comma));
+    return params;
+}
+
 /* args_to_json prints lists last, in the order of their names. No string can contain the text: it has bare quotes. */
 char *msg_shown_params(const struct msg *m)
 {
-    char *shown = without_mark(m->params), *variables = strstr(shown, ",\"set\":[");
+    char *shown = cut_pool_mark(without_mark(m->params)), *variables = strstr(shown, ",\"set\":[");
 
     if (variables)
         memcpy(variables, "}", sizeof "}");
@@ -195,7 +250,9 @@ static bool unpack_fields(json_t *line, struct msg *m, int64_t *body_len)
         m->refs = xstrdup(refs);
     }
     unpack_options(line, m);
+    msg_restore_pool(m);
     return unpack_text(line, "id", m->id, sizeof m->id) && unpack_text(line, "kind", m->kind, sizeof m->kind) &&
+           unpack_text(line, "placed", m->pool, sizeof m->pool) && /* only from outbox_take.lua */
            unpack_text(line, "content_type", m->content_type, sizeof m->content_type) &&
            unpack_text(line, "copy", m->copy, sizeof m->copy) && unpack_integer(line, "epoch", &m->epoch) &&
            unpack_integer(line, "attempt", &m->attempt) && unpack_integer(line, "created", &m->created_ms) &&

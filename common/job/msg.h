@@ -77,7 +77,20 @@ int64_t msg_starts_ms(const struct msg *m);
 char *params_mark_output(char *params);
 bool  params_have_output_mark(const char *params);
 
-/* Returns params as a record may show them (owned): without the mark, and without the variables of a program, which
+/* Likewise for a job that must not run in the default pool. The value is the pool that the job names, or "". */
+#define PARAMS_POOL_MARK "job.pool"
+void msg_mark_pool(struct msg *m);
+
+/* Restores the option pool from the mark, since release 0.3.0 forwards a message without it. */
+void msg_restore_pool(struct msg *m);
+
+/* The fields in which a job's record overrules its message; "" if absent. */
+struct placing {
+    char placed[POOL_BYTES], pool[POOL_BYTES], memory[20], memory_max[20];
+};
+void msg_apply_placing(struct msg *m, const struct placing *placing);
+
+/* Returns params as a record may show them (owned): without the marks, and without the variables of a program, which
  * may be secrets. The message must be one that this gateway has built. */
 char *msg_shown_params(const struct msg *m);
 

@@ -41,6 +41,8 @@ static void put_fields(struct buf *out, const struct msg *m)
         buf_printf(out, "%s\"estimate\":\"%lld\"", out->len > start ? "," : "{", (long long)m->estimate_us);
     if (*m->history)
         buf_printf(out, "%s\"history\":\"%s\"", out->len > start ? "," : "{", m->history);
+    if (*m->pool)
+        buf_printf(out, "%s\"placed\":\"%s\"", out->len > start ? "," : "{", m->pool);
     if (out->len > start)
         buf_text(out, "}");
 }
@@ -110,6 +112,21 @@ void store_due(struct store *s, const struct msg *m, store_fn *fn, void *ctx)
     call_born(c, m, NULL);
     if (m->options[JOB_OPTION_after])
         call_msg(c, m);
+    call_run(c);
+}
+
+void store_place(struct store *s, const struct msg *m, const char *pool, const char *refusal, store_fn *fn, void *ctx)
+{
+    struct call *c = call_about(s, SCRIPT_place, m->id, fn, ctx);
+
+    call_born(c, m, NULL);
+    call_text(c, pool);
+    if (refusal) {
+        call_text(c, refusal);
+        call_int(c, s->config.retention_ms);
+        call_int(c, s->config.kept_max);
+        call_msg(c, m);
+    }
     call_run(c);
 }
 

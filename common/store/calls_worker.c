@@ -79,6 +79,8 @@ void call_born(struct call *c, const struct msg *m, const struct lease *l)
         put_string(&b, ",\"refs\":", m->refs);
     if (*sender_of(m))
         put_string(&b, ",\"sender\":", sender_of(m));
+    if (*m->pool)
+        put_string(&b, ",\"placed\":", m->pool);
     put_options(&b, m);
     if (l) {
         put_number(&b, ",\"attempt\":", l->attempt);

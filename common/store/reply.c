@@ -420,6 +420,19 @@ static bool read_text(const redisReply *r, size_t i, struct store_reply *reply)
     return reply->data != NULL;
 }
 
+static bool copy_text(const redisReply *r, size_t i, char *out, size_t room)
+{
+    const char *text = text_at(r, i);
+
+    return text && (size_t)snprintf(out, room, "%s", text) < room;
+}
+
+static bool read_placing(const redisReply *r, struct placing *p)
+{
+    return copy_text(r, 1, p->placed, sizeof p->placed) && copy_text(r, 2, p->pool, sizeof p->pool) &&
+           copy_text(r, 3, p->memory, sizeof p->memory) && copy_text(r, 4, p->memory_max, sizeof p->memory_max);
+}
+
 /* What stands behind the word of an array answer. */
 static bool read_rest(const struct call *c, const redisReply *r, struct reply_parts *out)
 {
@@ -441,6 +454,7 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
         reply->is_paused = reply->answer == STORE_LATER && integer_at(r, 2) == 1;
         reply->is_limited = reply->answer == STORE_LATER && integer_at(r, 2) == 2;
         reply->was_passed_on = reply->answer == STORE_LATER && integer_at(r, 2) == 3;
+        reply->may_move = reply->answer == STORE_LATER && integer_at(r, 2) == 4;
         return reply->wait_ms >= 0;
     case STORE_EXISTS:
         reply->record = &out->record;
@@ -449,6 +463,11 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
         break;
     }
     switch (c->script) {
+    case SCRIPT_claim:
+    case SCRIPT_place:
+        return read_placing(r, &reply->placing);
+    case SCRIPT_due:
+        return copy_text(r, 1, reply->placing.placed, sizeof reply->placing.placed);
     case SCRIPT_pull:
     case SCRIPT_workers:
     case SCRIPT_environments:

@@ -4,7 +4,7 @@
  * Redis may forget its last writes (a crash before the fsync, a failover); who
  * made them says them again on the new epoch. Every script allows that. Kept:
  * the worker's finish (also of a bundle), fail, split, and claim or renew that ended its job; the
- * gateway's accept, outbox, cancel, retry, pull, acts on many jobs, pauses, and what it did to groups. A replayed
+ * gateway's accept, outbox, place, cancel, retry, pull, acts on many jobs, pauses, and what it did to groups. A replayed
  * finish or fail names the answer that it got: that stands, whatever the server knows by then. A drain is not kept: its
  * message is back in the broker and takes over the old claim at the price of one loss. An entry is forgotten once the
  * server has accepted a write in the same epoch 5 s after it, and 5 s after the last replay. Reads and errors prove
@@ -243,6 +243,7 @@ void ring_keep(struct store *s, const struct call *c, const struct reply_parts *
     case SCRIPT_writable:
         break;
     case SCRIPT_accept:
+    case SCRIPT_place:
     case SCRIPT_pause:
     case SCRIPT_drain_workers:
         if (reply->answer == STORE_OK)

@@ -30,7 +30,7 @@ struct store; /* one per process */
 enum store_answer {
     STORE_OK,
     STORE_EXISTS,    /* create: the idempotency key belongs to another job; record has its id, kind and state */
-    STORE_MISMATCH,  /* create: the same key with another digest */
+    STORE_MISMATCH,  /* create: the same key with another digest. claim, place: the message differs from placing */
     STORE_GONE,      /* no record in this epoch: it has expired, or never existed */
     STORE_TERMINAL,  /* claim: the job has ended; ack the message */
     STORE_RUN,       /* claim: granted */
@@ -115,7 +115,10 @@ struct store_reply {
     int64_t     paused_ms;       /* since when the kind is paused; 0: it is not */
     int64_t     workers, idle_slots;
     bool        was_passed_on; /* LATER for CLAIM_UNLESS_PASSED */
+    bool        may_move;      /* LATER for CLAIM_CANNOT_RUN: a gateway may find another pool for the job */
     int         advice;        /* enum advice */
+
+    struct placing placing; /* of the record */
 
     /* The cursor of a call that works in steps. */
     int64_t     position;

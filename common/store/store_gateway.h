@@ -33,8 +33,13 @@ void store_outbox_take(struct store *s, int count, store_fn *fn, void *ctx);
 /* Removes an entry whose message the broker has confirmed. */
 void store_outbox_done(struct store *s, const char *id, store_fn *fn, void *ctx);
 
-/* Checks a message that has left a delay queue. OK: its job is live. TERMINAL, GONE: the message is not needed. */
+/* Checks a message that has left a delay queue. OK with placing.placed: its job is live. TERMINAL, GONE: the message is
+ * not needed. */
 void store_due(struct store *s, const struct msg *m, store_fn *fn, void *ctx);
+
+/* Moves a waiting job of the kind run to pool, which was chosen for m's options; "": it stays. With a refusal, which
+ * may be NULL, the job fails instead. OK with placing; MISMATCH with placing: choose again. TERMINAL, GONE. */
+void store_place(struct store *s, const struct msg *m, const char *pool, const char *refusal, store_fn *fn, void *ctx);
 
 /* OK with data: the Idempotency-Key, starting with key, for a job that may reuse an earlier one. etag: of its
  * output object as it is now, or "". */

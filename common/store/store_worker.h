@@ -29,7 +29,7 @@ enum claim_mode {
 };
 
 /* Recreates a missing record if the message is of an older epoch.
- * Answers RUN, MINE, TERMINAL, GONE, LATER, HELD, ASK. */
+ * Answers RUN, MINE, TERMINAL, GONE, LATER, HELD, ASK, MISMATCH. */
 void store_claim(struct store *s, struct lease *l, enum claim_mode mode, store_fn *fn, void *ctx);
 
 /* Extends the lease and saves the checkpoint. detached (`away` in Redis): the message's AMQP channel is lost, but

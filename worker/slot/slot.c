@@ -66,6 +66,7 @@ static const struct move {
     {STEP_CLAIM, STORE_ASK, STEP_ASK, EVENT_COUNT},
     {STEP_CLAIM, STORE_LATER, STEP_COPY, EVENT_JOB_NOT_DUE},
     {STEP_CLAIM, STORE_HELD, STEP_COPY, EVENT_JOB_HELD},
+    {STEP_CLAIM, STORE_MISMATCH, STEP_COPY, EVENT_JOB_REROUTED},
     {STEP_CLAIM, STORE_TERMINAL, STEP_ACK, EVENT_JOB_ENDED_BEFORE},
     {STEP_CLAIM, STORE_GONE, STEP_ACK, EVENT_JOB_GONE},
     {STEP_SPLIT, STORE_RETRYING, STEP_COPY, EVENT_COUNT},
@@ -155,6 +156,7 @@ static void on_answer(void *ctx, const struct store_reply *reply)
     s->is_asked = false;
     if (s->worker->phase == PHASE_ENDED)
         return;
+    s->may_move = reply->may_move;
     if (reply->is_paused) {
         consumers_pause(s->worker, s->delivery->kind, true); /* before the message goes back, or it would come again */
         slot_go(s, STEP_RETURN);
@@ -197,6 +199,10 @@ static void on_answer(void *ctx, const struct store_reply *reply)
             s->copy_reason = reply->is_other_tiling ? COPY_DELAY : COPY_TILED;
         }
         break;
+    case STORE_MISMATCH:
+        s->placing = reply->placing;
+        s->copy_reason = COPY_CORRECT;
+        break;
     case STORE_STALE:
         s->claimed_ms = 0;
         s->copy_reason = COPY_DELAY;
@@ -225,7 +231,7 @@ static enum step enter_free(struct slot *s)
     account_slots(s);
     delivery_free(s->delivery);
     s->delivery = NULL;
-    s->is_detached = s->is_dead = s->is_completed = s->fit.may_try = false;
+    s->is_detached = s->is_dead = s->is_completed = s->may_move = s->fit.may_try = false;
     s->claim_mode = CLAIM_FIRST;
     s->copy_reason = COPY_DELAY;
     s->claimed_ms = 0;
@@ -395,6 +401,7 @@ static enum step enter_copy(struct slot *s)
     static const enum broker_target targets[] = {[COPY_DELAY] = BROKER_TO_DELAY,
                                                  [COPY_TILED] = BROKER_TO_DELAY,
                                                  [COPY_RESUME] = BROKER_TO_WORK,
+                                                 [COPY_CORRECT] = BROKER_TO_WORK,
                                                  [COPY_REROUTE] = BROKER_TO_DUE};
     struct msg                     *copy;
 
@@ -403,6 +410,10 @@ static enum step enter_copy(struct slot *s)
     copy = successor_new(s->delivery->msg, s->lease_epoch, s->claimed_ms ? s->lease.attempt : 0);
     if (s->copy_reason == COPY_TILED)
         put_tiling(s, copy);
+    if (s->copy_reason == COPY_CORRECT)
+        msg_apply_placing(copy, &s->placing);
+    if (s->copy_reason == COPY_DELAY && s->may_move)
+        s->copy_reason = COPY_REROUTE;
     s->is_asked = true;
     broker_publish(s->worker->broker, copy, targets[s->copy_reason], s->rung, CONFIRM_MS, on_copied, s);
     msg_free(copy);

@@ -12,9 +12,9 @@ local function flush(ids)
     ids.batch.flush()
 end
 
-local function accept_unconfirmed(key, id, kind, created, idem, ties, group)
-    if ARGV[2] == id then -- not merged; a batch of one would cost more
-        return transition.accept(id, kind, created, idem, ties)
+local function accept_unconfirmed(key, id, kind, created, idem, ties, group, placed)
+    if ARGV[2] == id or placed then -- the former is not merged; a batch of one would cost more
+        return transition.accept(id, kind, created, idem, ties, placed)
     elseif ties and ties ~= GROUP_ONLY then
         local r = call('HMGET', key, 'blobs', 'delay', 'not_before', 'waits', 'replaces')
         if r[2] or r[3] or r[4] or r[5] then
@@ -30,7 +30,7 @@ end
 
 local function accept(id, msg_epoch, born)
     local key = 'job:' .. id
-    local r = call('HMGET', key, 'state', 'kind', 'created', 'idem', 'ties', 'group')
+    local r = call('HMGET', key, 'state', 'kind', 'created', 'idem', 'ties', 'group', 'placed')
     if not r[1] then
         if msg_epoch == ARGV[1] then
             return 'gone'

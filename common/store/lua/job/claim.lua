@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: members rare slots_taken tiles transition
+-- uses: members rare reconcile slots_taken tiles transition
 -- claim(epoch, id, copy, owner, msg_epoch, jitter, lease_ms, second, born[, packed]): decides whether the worker that
 -- holds this copy of the message may run the job. jitter: 0 to 15, the fence's low bits; Redis seeds math.random alike
 -- in each script. `born` also has losses_max, retention, kept_max, and `slots` if the job needs several.
@@ -10,15 +10,21 @@
 --   run, mine   fence, attempt, errors, started, lost, is_tiled[, marked, mark]. lost: the job's losses if this claim
 --               found its owner lost, else -1; an owner that saved a new checkpoint does not count. is_tiled: 1 for a
 --               split parent, which gets a new fence but spends no attempt. marked, mark: the checkpoint to resume from
---   later       ms, then 1 if the kind is paused, 2 if the sender is at its slot limit, or 3 for `second` 3
+--   later       ms, then 1 if the kind is paused, 2 if the sender is at its slot limit, 3 for `second` 3, or
+--               4 for `second` 2 if a gateway may find another pool for the job
+--   mismatch    placed, pool, memory, memory_max: the message is in another pool's queue, or has other options
 local PAUSED_MS = 8000 -- for a worker that ignores the reason and delays the message
 local LIMITED_MS, CANNOT_RUN_MS = 1000, 1000
 local id, copy, owner = ARGV[2], ARGV[3], ARGV[4]
 local key = 'job:' .. id
-local r = call('HMGET', key, 'state', 'kind', 'fence', 'attempt', 'errors', 'deadline', 'input', 'ties', 'sender', 'unfit')
+local r = call('HMGET', key, 'state', 'kind', 'fence', 'attempt', 'errors', 'deadline', 'input', 'ties', 'sender',
+               'unfit', 'placed', 'memory_max')
 local state, kind, old, attempt, errors, deadline = r[1], r[2], tonumber(r[3]) or 0, r[4], r[5], r[6]
-local ties, sender = r[8], r[9]
+local ties, sender, placed = r[8], r[9], r[11]
 if is_end(state) then
+    if placed then
+        rare().reindex(id)
+    end
     return 'terminal'
 end
 local now, us = clock()
@@ -27,7 +33,7 @@ if not state then
         return 'gone'
     end
     local b = cjson.decode(ARGV[9])
-    ties = transition.recreate(id, b)
+    ties, placed = transition.recreate(id, b)
     state, kind, attempt, deadline = 'pending', b.kind, b.attempt, b.deadline > 0 and b.deadline
     sender = b.sender
 end
@@ -44,8 +50,17 @@ if ties then
         return {'terminal', old, tonumber(attempt) or 0, tonumber(errors) or 0, 0, 'cancelled', 'nobody waits for it'}
     end
 end
+if placed or r[12] or
+    kind == 'run' and (string.find(ARGV[9], '"placed":', 1, true) or string.find(ARGV[9], '"pool":', 1, true)) then
+    local b = cjson.decode(ARGV[9])
+    local found = {reconcile(id, b)}
+    if not found[1] or found[2] ~= (b.placed or '') then
+        return {'mismatch', unpack(found, 2)}
+    end
+    placed = b.placed
+end
 if ARGV[8] == '2' then
-    return {'later', CANNOT_RUN_MS}
+    return {'later', CANNOT_RUN_MS, kind == 'run' and (r[12] or call('EXISTS', 'work:pools') == 1) and 4 or nil}
 elseif r[10] and ARGV[8] == '3' and state ~= 'in-progress' then
     return {'later', CANNOT_RUN_MS, 3}
 end
@@ -141,8 +156,8 @@ if is_split then
 end
 attempt = (tonumber(attempt) or 0) + 1
 local format = string.format
-transition.claim(id, kind, state, ties, format('%d', now), 'fence', format('%d', fence), 'copy', copy, 'owner', owner,
-                 'lease', format('%d', now + ARGV[7]), 'attempt', format('%d', attempt))
+transition.claim(id, kind, state, ties, placed, format('%d', now), 'fence', format('%d', fence), 'copy', copy,
+                 'owner', owner, 'lease', format('%d', now + ARGV[7]), 'attempt', format('%d', attempt))
 if attempt > 1 then
     call('HSET', key, 'away', 0, 'progress', 0, 'input', 0)
 end

@@ -4,15 +4,19 @@
 -- due(epoch, id, msg_epoch, born[, packed]): a gateway has a message back from a delay queue. Returns ok if the job is
 -- live, and terminal or gone if the message can be dropped. A record that was lost with an older epoch is recreated.
 -- packed: the message of a job that waits for others; the job is checked again, in case a notification was lost.
+-- The record's `placed`, if any, follows ok.
 local id = ARGV[2]
-local r = call('HMGET', 'job:' .. id, 'state', 'waits')
-local state, waits = r[1], r[2]
+local r = call('HMGET', 'job:' .. id, 'state', 'waits', 'placed')
+local state, waits, placed = r[1], r[2], r[3]
+if placed then
+    rare().reindex(id)
+end
 if is_end(state) then
     return 'terminal'
 elseif not state and ARGV[3] == ARGV[1] then
     return 'gone'
 elseif not state then
-    transition.recreate(id, cjson.decode(ARGV[4]))
+    placed = select(2, transition.recreate(id, cjson.decode(ARGV[4])))
     waits = ARGV[5]
 end
 if ARGV[5] and waits and state ~= 'unconfirmed' then
@@ -20,4 +24,4 @@ if ARGV[5] and waits and state ~= 'unconfirmed' then
     call('HSET', 'job:' .. id, 'input', 1)
     rare().request_check(id)
 end
-return 'ok'
+return placed and {'ok', placed} or 'ok'

@@ -7,7 +7,7 @@
 -- job has had its 202. Refused when memory is full.
 local id, packed = ARGV[2], ARGV[6]
 local key = 'job:' .. id
-local r = call('HMGET', key, 'state', 'kind', 'created', 'idem', 'ties')
+local r = call('HMGET', key, 'state', 'kind', 'created', 'idem', 'ties', 'placed')
 local state = r[1]
 if not state and ARGV[3] == ARGV[1] and not ARGV[7] then
     return 'gone'
@@ -22,7 +22,7 @@ end
 if not state then
     transition.recreate(id, cjson.decode(ARGV[4]))
 else
-    transition.accept(id, r[2], r[3], r[4], r[5])
+    transition.accept(id, r[2], r[3], r[4], r[5], r[6])
 end
 call('SET', 'ob:' .. id, packed)
 rare().outbox_add(id, (clock()))

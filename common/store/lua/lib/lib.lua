@@ -13,6 +13,7 @@
 --     label, ..     the options of common/job/job_options.def; sender: name of the API key
 --     params0..9    the parameters as pieces of JSON, for display; only in records from create.lua
 --     idem, digest  the Idempotency-Key, and the SHA-256 of the request
+--     placed        the pool whose queue and index have the job, or had it last; absent: the default pool
 --     queued        when the job became pending again; absent: at `created`
 --     fence, copy, owner, started, lease (its end), attempt   of the last claim
 --     turn          which of its owner's bundles completed the job
@@ -57,6 +58,7 @@
 --   ix:KIND         zset of live jobs, so that a transition is one ZADD and a state is a range of scores.
 --                   pending: `queued`, or the earliest start. in-progress: RUNNING + started.
 --                   retrying: WAITING + next, or + the time when overdue.lua last put the job into the outbox
+--   ix:run-POOL     the same for the jobs of a pool other than the default; work:pools is the set of those pools
 --   jobs            zset of all counted jobs, by `created`. overdue.lua removes expired ones; jobs:round is its cursor
 --   listed:KIND     zset for lists by state. An ended job has LISTED[state] + its score in `jobs`. A job that is
 --                   pending again has that score alone, as its score in ix: is later; such an entry may be outdated
@@ -100,7 +102,7 @@
 local call = redis.call
 -- Each is set by its library.
 local fetched, find, groups, lengths, links, needs, offers, rare, repin, replace, rewrite, supply, tiles, transition
-local census, endings, members
+local census, endings, members, reconcile
 local RUNNING, WAITING = 1e13, 2e13
 local GROUP_ONLY = '2'
 local SOON_MS = 1000 -- a pending job whose score in ix: is further ahead than this may not start yet
@@ -119,6 +121,11 @@ end
 
 local function is_end(state)
     return state == 'completed' or state == 'failed' or state == 'cancelled'
+end
+
+-- Returns the name of a job's work queue, which is also that of its index.
+local function queue_of(kind, placed)
+    return placed and placed ~= 'default' and kind .. '-' .. placed or kind
 end
 
 -- Ignores errors: the right to a channel can be revoked at any time, which must not abort a script half way.

@@ -30,7 +30,7 @@ replace = function(job, change, is_dry, retention)
     local function describe(id, old, body, max)
         local b = {kind = old.kind, created = tonumber(call('ZSCORE', 'jobs', job.id) or old.created), max = max,
                    attempt = 0, deadline = 0, idem = '', sender = old.sender, group = old.group, options = {},
-                   refs = old.input}
+                   refs = old.input, placed = job.placed}
         local line = string.format('{"id":"%s","epoch":%s,"created":%.0f,"attempts_max":%d', id, ARGV[1], b.created,
                                    old.attempts_max)
         old.replaces = job.id
@@ -76,9 +76,10 @@ replace = function(job, change, is_dry, retention)
                                    params0 = #shown <= PARAMS_KEPT and shown or nil}) do
             call('HSET', key, field, value)
         end
-        local ties = transition.recreate(id, b)
+        local ties, placed = transition.recreate(id, b)
         inherit_checkpoint(id, message.input_versions)
-        transition.enter_outbox({id = id, kind = b.kind, ties = ties}, repin(id, packed), b.options.after, now)
+        transition.enter_outbox({id = id, kind = b.kind, ties = ties, placed = placed}, repin(id, packed),
+                                b.options.after, now)
         if change.has_quota then
             count_in_quota(id, tonumber(call('HGET', 'quota:bytes:' .. sender, job.id)) or #body, now)
         end

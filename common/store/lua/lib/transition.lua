@@ -11,6 +11,8 @@
 --
 -- `job` is a table from read() or hold(). `...` are more fields and values for the record. `retention` is in ms.
 -- `ties` is the record's field of that name: without it, links.lua and groups.lua are skipped.
+-- `placed` is the record's field, too. Release 0.3.0 ignores it and adds such a job to ix:KIND, so each transition
+-- also removes the job from there.
 --
 -- Each closure costs time in every call of a script. So a lookup of transition.NAME calls define(), which creates only
 -- that function if every job needs it, and all the remaining ones together otherwise.
@@ -18,9 +20,9 @@ local function define(t, name)
     if name == 'read' then
         return function(id)
             local r = call('HMGET', 'job:' .. id, 'state', 'fence', 'kind', 'idem', 'watch', 'pulled', 'ties',
-                           'history', 'parent', 'total')
+                           'history', 'parent', 'total', 'placed')
             return {id = id, state = r[1], fence = r[2], kind = r[3], idem = r[4], watch = r[5], pulled = r[6],
-                    ties = r[7], history = r[8], is_tiled = r[9] or r[10]}
+                    ties = r[7], history = r[8], is_tiled = r[9] or r[10], placed = r[11]}
         end
     end
 
@@ -58,14 +60,18 @@ local function define(t, name)
 
     -- Sets the score of a live job in ix: and in its group.
     if name == 'index' then
-        return function(id, kind, score, ties)
+        return function(id, kind, score, ties, placed)
             score = tonumber(score)
             if ties and ties ~= GROUP_ONLY and score < RUNNING then
                 local r = call('HMGET', 'job:' .. id, 'delay', 'not_before', 'waits')
                 score = (r[1] or r[2] or r[3]) and rare().wait_for_start(id, kind, score) or score
             end
             local text = score % 1 == 0 and score < 2 ^ 53 and string.format('%d', score) or score
-            call('ZADD', 'ix:' .. kind, text, id)
+            call('ZADD', 'ix:' .. queue_of(kind, placed), text, id)
+            if placed then
+                call('ZREM', 'ix:' .. kind, id)
+                call('SADD', 'work:pools', placed)
+            end
             if ties then
                 members().index_member(id, text)
             end
@@ -82,6 +88,9 @@ local function define(t, name)
                 call('ZADD', 'jobs', call('HGET', 'job:' .. id, 'created'), id)
             else
                 call('ZREM', 'ix:' .. kind, id)
+            end
+            if job.placed then
+                call('ZREM', 'ix:' .. queue_of(kind, job.placed), id)
             end
             call('HINCRBY', 'count', state .. ':' .. kind, '1')
             call('ZADD', 'listed:' .. kind, string.format('%d', LISTED[state] + (call('ZSCORE', 'jobs', id) or 0)), id)
@@ -126,22 +135,22 @@ local function define(t, name)
     end
 
     if name == 'accept' then
-        return function(id, kind, created, idem, ties)
+        return function(id, kind, created, idem, ties, placed)
             call('HSET', 'job:' .. id, 'state', 'pending')
             transition.count(id, kind, created, idem, ties)
-            transition.index(id, kind, created, ties)
+            transition.index(id, kind, created, ties, placed)
         end
     end
 
     -- from: the state before. A claim may arrive before the gateway's accept.
     if name == 'claim' then
-        return function(id, kind, from, ties, now, ...)
+        return function(id, kind, from, ties, placed, now, ...)
             call('HSET', 'job:' .. id, 'state', 'in-progress', 'started', now, ...)
             if from == 'unconfirmed' then
                 local r = call('HMGET', 'job:' .. id, 'created', 'idem')
                 transition.count(id, kind, r[1], r[2], ties)
             end
-            transition.index(id, kind, RUNNING + now, ties)
+            transition.index(id, kind, RUNNING + now, ties, placed)
         end
     end
 
@@ -179,8 +188,8 @@ local function define(t, name)
 
     -- ---- many jobs of one kind ----
 
-    -- Accepts or completes jobs that were never claimed and are linked to nothing but a group. Each job's own keys
-    -- are written at once; flush() writes the indexes, counters and groups with one command each.
+    -- Accepts or completes jobs that were never claimed and have no `placed` and no link but a group. Each job's own
+    -- keys are written at once; flush() writes the indexes, counters and groups with one command each.
     -- retention, started: only for completing.
     if name == 'batch' then
         return function(kind, retention, started, now)
@@ -312,7 +321,7 @@ local function define(t, name)
     function t.back_off(job, due, packed, ...)
         call('SET', 'in:' .. job.id, packed)
         call('HSET', 'job:' .. job.id, 'state', 'retrying', 'next', due, 'input', 1, ...)
-        t.index(job.id, job.kind, WAITING + due, job.ties)
+        t.index(job.id, job.kind, WAITING + due, job.ties, job.placed)
         call('HINCRBY', 'hist', 'retries:' .. job.kind .. '|count', 1)
     end
 
@@ -321,7 +330,7 @@ local function define(t, name)
         call('HSET', 'job:' .. id, 'state', 'pending', 'queued', now, ...)
         call('HDEL', 'job:' .. id, 'owner', 'lease', 'started')
         call('ZADD', 'listed:' .. job.kind, call('ZSCORE', 'jobs', id) or 0, id)
-        t.index(id, job.kind, now, job.ties)
+        t.index(id, job.kind, now, job.ties, job.placed)
     end
 
     -- The owner returns the job unfinished; the attempt is not counted.
@@ -395,7 +404,7 @@ local function define(t, name)
     -- ---- after Redis has lost data ----
 
     -- Rebuilds and counts a lost record from `b`, the decoded `born`. The job is pending, or in-progress if
-    -- a score in ix: is given. The mark `pulled` survives. Returns the record's `ties`.
+    -- a score in ix: is given. The mark `pulled` survives. Returns the record's `ties` and `placed`.
     function t.recreate(id, b, score)
         local key = 'job:' .. id
         call('HSET', key, 'state', score and 'in-progress' or 'pending', 'kind', b.kind, 'created', b.created,
@@ -416,8 +425,13 @@ local function define(t, name)
         if option_ties then
             links().need_predecessors(id, '+inf')
         end
-        t.index(id, b.kind, score or b.created, ties)
-        return ties
+        local placed = b.kind == 'run' and b.options and b.options.pool or b.placed
+        placed = placed ~= 'default' and placed
+        if placed then
+            call('HSET', key, 'placed', placed)
+        end
+        t.index(id, b.kind, score or b.created, ties, placed)
+        return ties, placed
     end
 
     -- Brings the record to where the lost claim had left it.
@@ -437,7 +451,10 @@ local function define(t, name)
                 end
             end
             rare().input_drop(id)
-            t.claim(id, job.kind, job.state, job.ties, b.started, 'attempt', b.attempt, 'input', 0)
+            t.claim(id, job.kind, job.state, job.ties, job.placed, b.started, 'attempt', b.attempt, 'input', 0)
+            if b.options and b.options.memory_max then -- the job's growth may be lost, too
+                rare().restore_growth(id, b)
+            end
         end
         call('HSET', key, 'fence', fence, 'owner', b.owner, 'copy', b.copy, 'started', b.started, 'lease', 0)
     end

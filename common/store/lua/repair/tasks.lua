@@ -436,7 +436,8 @@ local function release(id)
     call('HDEL', key, 'waits')
     call('HSET', key, 'queued', now)
     rare().outbox_add(id, now)
-    transition.index(id, call('HGET', key, 'kind'), now, '1')
+    local kind, placed = unpack(call('HMGET', key, 'kind', 'placed'))
+    transition.index(id, kind, now, '1', placed)
     publish('millrace:outbox', '')
 end
 
