@@ -40,6 +40,7 @@ struct task {
     int             threads;                  /* CPUs this task may use, >= 1 */
     int             cores;                    /* of a program: that its job has asked for; 0: it has not */
     uint64_t        memory;                   /* likewise, bytes of all its processes; 0: memory_max holds */
+    uint64_t        memory_ceiling;           /* likewise, the job's option memory_max; 0: it does not grow */
     struct crew    *crew;                     /* borrowed: threads for what no library shares out; NULL: none */
     _Atomic double *progress;                 /* 0 to 1, written now and then */
     /* Borrowed: from where run goes on, if there is anything, and where it writes now and then how far it has come.

@@ -96,6 +96,7 @@ enum step {
     STEP_BUNDLE,    /* the executor computes a bundle */
     STEP_RESERVED,  /* reserved by the job of another slot */
     STEP_CARRY,     /* its own job has ended, but its executor still has shared jobs */
+    STEP_GROW,      /* makes the job pending, with more memory */
     STEP_COUNT
 };
 
@@ -186,12 +187,20 @@ struct fit {
     int64_t   wait_ms;
 };
 
+/* growth.c: the attempt of a job with memory_max. */
+struct growth {
+    int64_t from, to;  /* bytes: of this attempt, or 0 if it has not run or has no memory_max; of the next one */
+    int64_t oom_kills; /* of the host, at its start */
+    bool    is_needed;
+};
+
 /* Why STEP_COPY publishes a successor. */
 enum copy_reason {
     COPY_DELAY,   /* retry or duplicate: through a delay queue */
     COPY_TILED,   /* the job was split: the same, and the copy carries the tile sizes */
     COPY_RESUME,  /* the job continues from its checkpoint, or is passed on: straight to the work queue */
     COPY_CORRECT, /* the message differs from its record: straight to the record's pool, with the slot's placing */
+    COPY_GROWN,   /* the copy has more memory: a gateway picks the pool again */
     COPY_REROUTE, /* the sender is at its slot limit: a gateway picks the lane again */
 };
 
@@ -241,6 +250,7 @@ struct slot {
     int                ended_by;   /* waitpid status of the process whose end failed the attempt, or 0 */
     struct kept        kept;
     struct fit         fit;
+    struct growth      growth;
     struct output      output;
     struct usage       usage;
     struct meter       meter;

@@ -144,6 +144,7 @@ static void set_fleet_metrics(struct gateway *gw, json_t *store)
     set_gauge(m, METRIC_OUTBOX_COUNT, "", (double)count_of(outbox, "count"));
     set_gauge(m, METRIC_OUTBOX_BYTES, "", (double)count_of(outbox, "bytes"));
     set_gauge(m, METRIC_DEAD, "", counter(histograms, "dead"));
+    set_gauge(m, METRIC_GROWN, "", counter(histograms, "grown"));
     set_gauge(m, METRIC_UNVERIFIED, "", counter(histograms, "unverified"));
     set_gauge(m, METRIC_EPOCH, "", (double)count_of(store, "epoch"));
 }

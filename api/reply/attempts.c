@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
 
@@ -17,6 +18,7 @@
 #include "common/sys/compat.h"
 
 #define TRIES_MAX 16 /* the store keeps fewer */
+#define SAMPLED_MS 1000
 
 struct attempt {
     int64_t     number, started_ms, finished_ms; /* finished_ms 0: still running */
@@ -105,15 +107,57 @@ static void put_end(struct buf *out, const struct attempt *a)
         buf_printf(out, ",\"exit_code\":%d", WEXITSTATUS(a->status));
 }
 
-static void put_attempt(struct buf *out, const struct attempt *a)
+/* Parses one entry of `grown`, and advances *at. Returns its bytes, or 0 at the end. */
+static int64_t read_growth(const char **at, int64_t *started_ms)
 {
+    char   *end;
+    int64_t bytes;
+
+    if (!*at)
+        return 0;
+    *started_ms = strtoll(*at, &end, 10);
+    bytes = strtoll(end, &end, 10);
+    *at = end;
+    return bytes;
+}
+
+/* Returns the size at which a job with memory_max ran; 0 for other jobs, and for the worker's default. */
+static int64_t memory_of(const struct record *r, const struct attempt *a)
+{
+    const char *current = r->options[JOB_OPTION_memory];
+    int64_t     started_ms, bytes;
+
+    for (const char *at = r->grown; (bytes = read_growth(&at, &started_ms));)
+        if (a->started_ms <= started_ms)
+            return bytes;
+    return current && r->options[JOB_OPTION_memory_max] ? strtoll(current, NULL, 10) : 0;
+}
+
+static void put_grown_from(struct buf *out, const struct record *r)
+{
+    int64_t started_ms, bytes;
+    int     count = 0;
+
+    for (const char *at = r->grown; (bytes = read_growth(&at, &started_ms));)
+        buf_printf(out, "%s%" PRId64, count++ ? "," : ",\"grown_from\":[", bytes);
+    buf_text(out, count ? "]" : "");
+}
+
+static void put_attempt(struct buf *out, const struct attempt *a, int64_t memory)
+{
+    bool is_short = a->finished_ms && a->finished_ms - a->started_ms < SAMPLED_MS; /* its CPU time was not measured */
+
     buf_printf(out, "{\"number\":%" PRId64 ",\"worker\":", a->number);
     buf_json(out, a->worker);
     put_time(out, "started", a->started_ms);
     if (a->finished_ms)
         put_end(out, a);
+    if (a->cpu_ms || (a->peak_bytes && !is_short))
+        buf_printf(out, ",\"cpu_seconds\":%.3f", (double)a->cpu_ms / 1000);
     if (a->cpu_ms || a->peak_bytes)
-        buf_printf(out, ",\"cpu_seconds\":%.3f,\"peak_memory\":%" PRId64, (double)a->cpu_ms / 1000, a->peak_bytes);
+        buf_printf(out, ",\"peak_memory\":%" PRId64, a->peak_bytes);
+    if (memory)
+        buf_printf(out, ",\"memory\":%" PRId64, memory);
     if (a->output_len) {
         buf_text(out, ",\"said\":");
         buf_json_bytes(out, a->output, a->output_len);
@@ -133,10 +177,11 @@ void attempts_put(const struct record *r, struct buf *out)
     first = has_last ? 0 : 1;
     if (count < first)
         return;
+    put_grown_from(out, r);
     buf_text(out, ",\"attempts\":[");
     for (int i = count; i >= first; i--) {
         buf_text(out, i < count ? "," : "");
-        put_attempt(out, &all[i]);
+        put_attempt(out, &all[i], memory_of(r, &all[i]));
     }
     buf_text(out, "]");
 }

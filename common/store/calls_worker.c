@@ -290,7 +290,8 @@ struct call *call_fail(struct store *s, const struct lease *l, const char *class
 void store_fail(struct store *s, const struct lease *l, const struct fault *why, int64_t wait_ms, store_fn *fn,
                 void *ctx)
 {
-    struct call *c = call_fail(s, l, class_names[err_class(why->err)], err_code(why->err), why->detail, wait_ms);
+    const char  *name = class_names[l->is_last ? ERR_CLASS_PERMANENT : err_class(why->err)];
+    struct call *c = call_fail(s, l, name, err_code(why->err), why->detail, wait_ms);
 
     c->fn = fn;
     c->ctx = ctx;
@@ -304,6 +305,18 @@ void store_drain(struct store *s, const struct lease *l, enum drain_reason reaso
 
     if (words[reason])
         call_text(c, words[reason]);
+    call_run(c);
+}
+
+void store_grow(struct store *s, const struct lease *l, int64_t from, int64_t to, const char *detail, store_fn *fn,
+                void *ctx)
+{
+    struct call *c = call_of_owner(s, SCRIPT_drain, l, fn, ctx);
+
+    call_text(c, "grown");
+    call_int(c, from);
+    call_int(c, to);
+    call_text(c, detail);
     call_run(c);
 }
 

@@ -34,6 +34,7 @@ struct record {
     const char    *raised_cause;
     const char    *blocked; /* why no live worker fits it, or "" */
     const char    *tries;        /* earlier runs, as lua/lib/lib.lua has them */
+    const char    *grown;        /* earlier sizes, likewise; NULL without */
     const char    *content_type; /* of the result */
     int64_t        result_bytes; /* -1: no result */
     const char    *result_blob;  /* name of the blob that is the result; "" when it is in the store, or in the tiles */

@@ -41,6 +41,7 @@ static const struct {
     {"bytes", INTEGER, AT(result_bytes)},
     {"cpu", INTEGER, AT(cpu_ms)},
     {"peak", INTEGER, AT(peak_bytes)},
+    {"grown", TEXT, AT(grown)},
     {"tries", TEXT, AT(tries)},
     {"owner", TEXT, AT(worker)},
     {"code", TEXT, AT(error_code)},

@@ -18,6 +18,7 @@ struct lease {
     struct checkpoint checkpoint;         /* where the job resumes; the caller then keeps it current */
     int64_t           cpu_ms, peak_bytes; /* used so far, set by the caller; 0: unknown */
     const char       *report;             /* JSON of how the attempt ended (`ended` in lib.lua), borrowed, or NULL */
+    bool              is_last;            /* set by the caller: store_fail treats the error as permanent */
 };
 
 /* The values are those of claim.lua's argument `second`. */
@@ -86,6 +87,10 @@ enum drain_reason {
 
 /* Makes the job pending again without counting the attempt. Answers OK. */
 void store_drain(struct store *s, const struct lease *l, enum drain_reason reason, store_fn *fn, void *ctx);
+
+/* The same for a job that ran out of memory at `from` bytes, as detail says; its size becomes `to`. */
+void store_grow(struct store *s, const struct lease *l, int64_t from, int64_t to, const char *detail, store_fn *fn,
+                void *ctx);
 
 /* Asks what to do with a job that this worker may not fit; it needs no claim. unfit.lua describes the question and
  * the advice. Answers OK with advice, wait_ms, and unless that is CONTINUE a sentence in detail. */

@@ -21,7 +21,7 @@ EXECUTOR = os.path.join(BUILD, "millrace-exec")
 PAGE = 4096
 INLINE_MAX = 262144
 MEMORY_MAX = 1 << 30
-HELLO, READY, JOB, DONE = 14, 2, 3, 4
+HELLO, READY, JOB, DONE = 15, 2, 3, 4
 HASH, MATRIX, SPIN = 0, 1, 2
 PARAMS_MAX = 16
 BLOBS_MAX = 16
@@ -49,7 +49,8 @@ class Job(ctypes.Structure):
                 ("real", ctypes.c_double * PARAMS_MAX), ("integer", ctypes.c_int64 * PARAMS_MAX),
                 ("text_len", ctypes.c_uint32), ("rest_len", ctypes.c_uint32),
                 ("text", ctypes.c_char * 1024), ("rest", ctypes.c_char * 4096),
-                ("refs", ctypes.c_char * 2048), ("attempt", ctypes.c_int64), ("process", ctypes.c_char * 231)]
+                ("refs", ctypes.c_char * 2048), ("attempt", ctypes.c_int64), ("process", ctypes.c_char * 231),
+                ("memory_ceiling", ctypes.c_uint64)]
 
 
 class Done(ctypes.Structure):
@@ -61,7 +62,8 @@ class Done(ctypes.Structure):
                 ("is_kept", ctypes.c_uint32), ("start_ms", ctypes.c_uint32),
                 ("raised", ctypes.c_int64), ("cause", ctypes.c_char * 400), ("last_lines", ctypes.c_char * 4096),
                 ("stderr_bytes", ctypes.c_int64), ("lost", ctypes.c_int64), ("collectable", ctypes.c_int64),
-                ("lost_names", ctypes.c_char * 128 * 3)]
+                ("lost_names", ctypes.c_char * 128 * 3), ("peak_bytes", ctypes.c_int64),
+                ("reached_bytes", ctypes.c_int64)]
 
 
 def round_up(size):

@@ -227,6 +227,7 @@ struct task serve_describe(const struct server *x, const struct frame_job *job, 
     task.cores = (int)job->cores;
     task.memory_max *= job->cores ? job->cores : 1; /* each is a slot, and brings its memory */
     task.memory = job->memory;
+    task.memory_ceiling = job->memory_ceiling;
     if (!job->has_output || is_open_ended)
         task.output = (char *)shared + frame_output_at(x->hello.inline_max);
     if (is_open_ended)

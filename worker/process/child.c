@@ -503,6 +503,7 @@ void child_run(struct child *c, const struct child_job *job)
                                   .cores = (uint32_t)job->cores,
                                   .position = (uint32_t)c->position,
                                   .memory = job->memory,
+                                  .memory_ceiling = job->memory_ceiling,
                                   .args = *job->args,
                                   .process = job->process};
 

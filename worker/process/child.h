@@ -73,6 +73,7 @@ struct child_job {
     const struct checkpoint *from;    /* where it goes on; done 0: at its beginning */
     int                      cores;   /* as of struct frame_job */
     uint64_t                 memory;  /* the same */
+    uint64_t                 memory_ceiling;
     struct process_order     process; /* the same */
 };
 

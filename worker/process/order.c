@@ -22,9 +22,11 @@ static int64_t limit_s_of(const struct settings *settings, const struct kind_spe
 static void read_needs(const struct msg *m, struct order *out)
 {
     const char *cores = m->options[JOB_OPTION_cores], *memory = m->options[JOB_OPTION_memory];
+    const char *ceiling = m->options[JOB_OPTION_memory_max];
 
     out->cores = cores ? (int)strtol(cores, NULL, 10) : 0;
     out->memory = memory ? strtoull(memory, NULL, 10) : 0;
+    out->memory_ceiling = ceiling ? strtoull(ceiling, NULL, 10) : 0;
 }
 
 static bool has_blobs(const struct settings *settings) { return settings->blob_dir[0] != '\0'; }

@@ -24,6 +24,7 @@ struct order {
     int64_t        limit_s;        /* the attempt's time limit */
     int            cores;          /* that its program may use; 0: the job does not say */
     uint64_t       memory;         /* bytes that it may take; 0: the same */
+    uint64_t       memory_ceiling; /* its option memory_max, or 0 */
     bool           is_kept;        /* a kept process serves it */
     bool           is_undecodable; /* refused as a message, not as a job: a copy belongs into the dead queue */
     int64_t        member_count;   /* > 1: the job falls into so many members, and is not computed itself */

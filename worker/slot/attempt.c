@@ -24,6 +24,7 @@
 #include "worker/slot/bundle.h"
 #include "worker/slot/checkpoint.h"
 #include "worker/slot/fit.h"
+#include "worker/slot/growth.h"
 #include "worker/slot/interrupt.h"
 #include "worker/slot/kept.h"
 #include "worker/slot/output.h"
@@ -59,7 +60,10 @@ enum step attempt_fail(struct slot *s, const struct fault *why)
     enum step              next;
 
     s->fault = *why;
+    next = growth_after_failure(s);
     usage_report(s, s->ended_by);
+    if (next == STEP_GROW)
+        return next;
     if (why->err == ERR_UNVERIFIED)
         s->worker->counters.unverified++;
     s->rung = outcome_rung(why->err, s->lease.errors, settings->backoff_base_s, settings->backoff_cap_s,
@@ -287,6 +291,7 @@ enum step attempt_begin(struct slot *s)
     s->ended_by = 0;
     s->renewed.epoch = 0;
     s->fit = (struct fit){0};
+    s->growth = (struct growth){0};
     s->others_ms = 0;
     s->held_ms = 0;
     s->space = SPACE_UNCHECKED;
@@ -381,6 +386,7 @@ enum step attempt_run(struct slot *s)
     if (!s->order.is_kept && create_result(s, &why)) /* a kept process asks for it when its result is large */
         return attempt_fail(s, &why);
     kept_begin(s);
+    growth_begin(s);
     usage_begin(s, c);
     checkpoints_begin(s);
     child_run(c, &(struct child_job){.kind = s->worker->kind_ids[s->delivery->kind],
@@ -401,6 +407,7 @@ enum step attempt_run(struct slot *s)
                                      .from = has_state ? &(struct checkpoint){0} : &s->lease.checkpoint,
                                      .cores = s->order.cores,
                                      .memory = s->order.memory,
+                                     .memory_ceiling = s->order.memory_ceiling,
                                      .process = describe_process(s)});
     output_begin(s, c);
     simd_schedule(s);
@@ -516,9 +523,14 @@ static void on_child_done(void *ctx, struct child *c, const struct frame_done *d
     if (s->step != STEP_RUN || !is_concerned(s, c))
         return;
     output_end(s);
-    usage_end(s);
+    if (done->err == ERR_MEMORY)
+        usage_out_of_memory(s, 0);
+    else
+        usage_end(s);
     if (s->lease.cpu_ms || s->lease.peak_bytes)
         attempt_renew(s, mono_ms()); /* the record has the last word on it before the job ends */
+    if (done->report.peak_bytes > s->lease.peak_bytes)
+        s->lease.peak_bytes = done->report.peak_bytes; /* goes with the outcome, so a short job needs no renewal */
     check_prepared(s);
     s->done = *done;
     s->done_ms = mono_ms();

@@ -17,7 +17,9 @@
 #include "common/sys/proctree.h"
 #include "worker/process/cgroup.h"
 #include "worker/slot/attempt.h"
+#include "worker/slot/growth.h"
 #include "worker/slot/kept.h"
+#include "worker/slot/usage.h"
 
 #define CGROUP "/sys/fs/cgroup" /* a container sees its own cgroup as the root */
 #define POLL_MS 50
@@ -96,6 +98,8 @@ static void on_poll(uv_timer_t *timer)
               "the job was ended at %" PRIu64 " MiB of memory: the container of its worker has %" PRId64
               " MiB, and they were nearly used up",
               bytes >> 20, w->memory_limit >> 20);
+    usage_out_of_memory(largest, (int64_t)bytes);
+    growth_on_full(largest, w->memory_limit);
     attempt_give_up(largest, &why);
     uv_timer_start(timer, on_poll, SETTLE_MS, POLL_MS);
 }

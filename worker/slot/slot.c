@@ -7,6 +7,7 @@
  *                        |      | \-> SPLIT ---+-> BURY ----+
  *                        |    HAND_BACK -> RETURN -> FREE      the message is requeued
  *                        |    PAUSE -> COPY                    the successor goes to the end of the queue
+ *                        |    GROW -> COPY                     the successor has more memory
  *                        +-> COPY, ACK
  *
  * A step starts something and waits, or returns the next step. The steps of the work itself are in attempt.c,
@@ -30,6 +31,7 @@
 #include "worker/slot/checkpoint.h"
 #include "worker/slot/data.h"
 #include "worker/slot/fit.h"
+#include "worker/slot/growth.h"
 #include "worker/slot/kept.h"
 #include "worker/slot/multislot.h"
 #include "worker/slot/simd.h"
@@ -87,6 +89,10 @@ static const struct move {
     {STEP_PAUSE, STORE_STALE, STEP_AWAIT, EVENT_JOB_TAKEN_OVER},
     {STEP_PAUSE, STORE_CANCELLED, STEP_ACK, EVENT_JOB_STOPPED},
     {STEP_PAUSE, STORE_GONE, STEP_ACK, EVENT_JOB_GONE},
+    {STEP_GROW, STORE_OK, STEP_COPY, EVENT_JOB_GROWN},
+    {STEP_GROW, STORE_STALE, STEP_AWAIT, EVENT_JOB_TAKEN_OVER},
+    {STEP_GROW, STORE_CANCELLED, STEP_ACK, EVENT_JOB_STOPPED},
+    {STEP_GROW, STORE_GONE, STEP_ACK, EVENT_JOB_GONE},
     {STEP_PASS, STORE_STALE, STEP_AWAIT, EVENT_JOB_TAKEN_OVER},
     {STEP_PASS, STORE_CANCELLED, STEP_ACK, EVENT_JOB_STOPPED},
     {STEP_PASS, STORE_GONE, STEP_ACK, EVENT_JOB_GONE},
@@ -101,7 +107,7 @@ static const struct move {
 /* The reply has an error if the claim itself ended the job. */
 static void log_move(const struct slot *s, enum log_event event, const struct store_reply *reply)
 {
-    bool        is_claimed = s->claimed_ms > 0, has_fault = s->step == STEP_FAIL;
+    bool        is_claimed = s->claimed_ms > 0, has_fault = s->step == STEP_FAIL || s->step == STEP_GROW;
     const char *error = has_fault ? err_code(s->fault.err) : reply->code;
 
     if (event == EVENT_COUNT)
@@ -111,8 +117,8 @@ static void log_move(const struct slot *s, enum log_event event, const struct st
         LOG_TEXT("worker", s->worker->id), LOG_INT("slot", s->index), LOG_INT_IF(is_claimed, "wait_ms", s->wait_ms),
         LOG_INT_IF(is_claimed, "run_ms", mono_ms() - s->claimed_ms),
         LOG_INT_IF(event == EVENT_JOB_RETRYING, "again_s", retry_rung_seconds(s->rung)),
-        LOG_TEXT("parent", s->delivery->msg->parent), LOG_TEXT("error", error),
-        LOG_TEXT("reason", has_fault ? s->fault.detail : reply->detail));
+        LOG_INT_IF(event == EVENT_JOB_GROWN, "memory", s->growth.to), LOG_TEXT("parent", s->delivery->msg->parent),
+        LOG_TEXT("error", error), LOG_TEXT("reason", has_fault ? s->fault.detail : reply->detail));
 }
 
 static enum log_event event_of(const struct slot *s, const struct move *move, const struct store_reply *reply)
@@ -402,6 +408,7 @@ static enum step enter_copy(struct slot *s)
                                                  [COPY_TILED] = BROKER_TO_DELAY,
                                                  [COPY_RESUME] = BROKER_TO_WORK,
                                                  [COPY_CORRECT] = BROKER_TO_WORK,
+                                                 [COPY_GROWN] = BROKER_TO_DUE,
                                                  [COPY_REROUTE] = BROKER_TO_DUE};
     struct msg                     *copy;
 
@@ -414,6 +421,8 @@ static enum step enter_copy(struct slot *s)
         msg_apply_placing(copy, &s->placing);
     if (s->copy_reason == COPY_DELAY && s->may_move)
         s->copy_reason = COPY_REROUTE;
+    if (s->copy_reason == COPY_GROWN)
+        growth_update(s, copy);
     s->is_asked = true;
     broker_publish(s->worker->broker, copy, targets[s->copy_reason], s->rung, CONFIRM_MS, on_copied, s);
     msg_free(copy);
@@ -463,6 +472,15 @@ static enum step enter_pause(struct slot *s)
     return STEP_PAUSE;
 }
 
+static enum step enter_grow(struct slot *s)
+{
+    s->is_asked = true;
+    s->copy_reason = COPY_GROWN;
+    s->rung = 0;
+    store_grow(s->worker->store, &s->lease, s->growth.from, s->growth.to, s->fault.detail, on_answer, s);
+    return STEP_GROW;
+}
+
 static enum step enter_pass(struct slot *s)
 {
     s->is_asked = true;
@@ -500,6 +518,7 @@ static const struct {
     [STEP_FAIL] = {enter_fail, STEP_FAIL, false},
     [STEP_PROBE] = {fit_probe, STEP_PROBE, true},
     [STEP_FIT] = {fit_ask, STEP_FIT, true},
+    [STEP_GROW] = {enter_grow, STEP_GROW, false},
     [STEP_PASS] = {enter_pass, STEP_PASS, false},
     [STEP_COPY] = {enter_copy, STEP_COPY, false},
     [STEP_BURY] = {enter_bury, STEP_BURY, false},

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* usage.c - measures the executor of a slot.
  *
- * An attempt shorter than a second costs one cheap system call, and adds nothing to its record. A longer one is sampled
- * at each renewal and before its end. The report of a failed attempt is a JSON object that the store keeps with it.
+ * An attempt shorter than a second costs one cheap system call, and its record gets only a program's peak, which the
+ * executor reports. A longer one is sampled at each renewal and before its end. The report of a failed attempt is a
+ * JSON object that the store keeps with it.
  */
 #include "worker/slot/usage.h"
 
@@ -142,7 +143,8 @@ void usage_end(struct slot *s)
 
 bool usage_has_run(const struct slot *s) { return s->usage.child || s->lease.report; }
 
-void usage_sample(struct slot *s)
+/* The lease is updated only if the attempt has taken least_ms. */
+static void sample(struct slot *s, int64_t least_ms)
 {
     struct usage *u = &s->usage;
     bool          charges = s->step == STEP_RUN && is_charged(&s->meter);
@@ -150,7 +152,7 @@ void usage_sample(struct slot *s)
 
     if (charges)
         account_cpu(s);
-    if (!u->child || now_ms - u->begun_ms < SHORT_MS)
+    if (!u->child || now_ms - u->begun_ms < least_ms)
         return;
     u->sampled_ms = now_ms;
     if (!charges || !u->child->config->lists) /* else account_cpu has just done it */
@@ -163,6 +165,14 @@ void usage_sample(struct slot *s)
     simd_share_time(s);
     s->lease.cpu_ms -= (int64_t)((double)s->lease.cpu_ms * s->others_ms / (double)(mono_ms() - u->begun_ms));
     s->lease.peak_bytes = bytes > s->lease.peak_bytes ? bytes : s->lease.peak_bytes;
+}
+
+void usage_sample(struct slot *s) { sample(s, SHORT_MS); }
+
+void usage_out_of_memory(struct slot *s, int64_t bytes)
+{
+    sample(s, 1);
+    s->lease.peak_bytes = MAX(s->lease.peak_bytes, bytes);
 }
 
 void usage_refresh(struct slot *s)
@@ -268,12 +278,14 @@ void usage_report_completed(struct slot *s, const struct program_report *report)
     bool        has_raised = report->raised > 0 && report->raised <= INT32_MAX;
 
     put_remarks(&remarks, report);
-    if (!has_raised && !remarks.len)
+    if (!has_raised && !remarks.len && report->peak_bytes <= 0)
         return;
     out->len = 0;
     buf_text(out, "{\"remarks\":");
     buf_json_bytes(out, remarks.len ? remarks.data : "", remarks.len);
     buf_free(&remarks);
+    if (report->peak_bytes > 0)
+        buf_printf(out, ",\"peak\":%lld", (long long)s->lease.peak_bytes);
     if (has_raised) {
         buf_printf(out, ",\"raised\":%lld", (long long)report->raised);
         put_text(out, "cause", report->cause, sizeof report->cause);

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/wait.h>
 
+#include "common/str.h"
 #include "common/sys/compat.h"
 #include "kinds/command/run/launch_impl.h"
 #include "kinds/command/run/output/cause.h"
@@ -16,7 +17,8 @@
 #include "kinds/command/spec/needs.h"
 #include "kinds/command/spec/variables.h"
 
-#define MEMORY_CAUSE "out of memory: the limit is %llu MiB (%s)"
+#define MEMORY_CAUSE "out of memory: the limit is %llu MiB (%s)%s"
+#define GROWTH_HINT "; memory_max= runs it again with more"
 
 static void PRINTF_LIKE(2, 3) set_cause(struct run *r, const char *format, ...)
 {
@@ -48,15 +50,43 @@ static void find_cause(const struct tail *tail, char out[CAUSE_LINE_BYTES])
     free(lines);
 }
 
+static bool is_at_ceiling(const struct run *r)
+{
+    return r->task->memory_ceiling && r->memory_max >= r->task->memory_ceiling;
+}
+
 /* Names the setting that a limit of this size comes from. */
 static void set_memory_cause(struct run *r, uint64_t limit)
 {
     const char *listed = r->launch->sandbox ? "memory_mib of the environment" : "memory_mib of the command";
+    const char *own = is_at_ceiling(r) ? "the job's memory_max=" : r->task->memory ? "the job's memory=" : NEEDS_MEMORY;
+    bool        is_listed = limit == r->command->memory_max;
 
-    set_cause(r, MEMORY_CAUSE, (unsigned long long)limit >> 20,
-              limit == r->command->memory_max ? listed
-              : r->task->memory               ? "the job's memory="
-                                              : NEEDS_MEMORY);
+    set_cause(r, MEMORY_CAUSE, (unsigned long long)limit >> 20, is_listed ? listed : own,
+              is_listed || r->task->memory_ceiling ? "" : GROWTH_HINT);
+}
+
+/* Whether the program says that an allocation was refused. A job must not grow for the memory of a GPU. */
+static bool is_refusal(const struct run *r, const char *line)
+{
+    return cause_is_memory(line) && !(r->task->memory_ceiling && strstr(line, "CUDA"));
+}
+
+/* Without RLIMIT_DATA, the allocation was too large for the machine or for a runtime's heap, so also for the job. */
+static uint64_t refused_at(const struct run *r)
+{
+    return memory_of_process(r) == UINT64_MAX ? r->memory_max : memory_of_process(r);
+}
+
+/* e: the error so far, which a job without memory_max keeps. */
+static enum err explain_refusal(struct run *r, enum err e)
+{
+    set_memory_cause(r, refused_at(r));
+    if (!r->task->memory_ceiling || refused_at(r) == r->command->memory_max)
+        return e;
+    r->task->report.reached_bytes = (int64_t)r->memory_max;
+    r->task->why.err = ERR_MEMORY;
+    return ERR_MEMORY;
 }
 
 enum err failure_explain(struct run *r, enum err e, const char *format, ...)
@@ -74,12 +104,16 @@ enum err failure_explain(struct run *r, enum err e, const char *format, ...)
 
 enum err failure_of_memory(struct run *r, uint64_t bytes)
 {
+    const char *source =
+        r->task->memory ? "as its job asked for" : "MILLRACE_MEMORY_MAX for each core, or memory_mib where that is more";
+
     set_memory_cause(r, r->memory_max);
+    if (r->task->memory_ceiling)
+        r->task->report.reached_bytes = (int64_t)r->memory_max;
     return fault_set(&r->task->why, ERR_MEMORY,
                      "%s was ended at %llu MiB of memory, all its processes together; it may take %llu MiB (%s)",
                      r->command->name, (unsigned long long)bytes >> 20, (unsigned long long)r->memory_max >> 20,
-                     r->task->memory ? "as its job asked for"
-                                     : "MILLRACE_MEMORY_MAX for each core, or memory_mib where that is more");
+                     is_at_ceiling(r) ? "its job's memory_max" : source);
 }
 
 /* A program that aborts has usually printed why. Before other signals, the last line is unrelated. */
@@ -92,8 +126,8 @@ static enum err explain_signal(struct run *r, enum err e, int number, const char
     if (number == SIGXFSZ)
         set_cause(r, "a file grew beyond the limit of %llu bytes for a result (SIGXFSZ)",
                   (unsigned long long)r->task->output_max);
-    else if (number == SIGABRT && cause_is_memory(line))
-        set_memory_cause(r, launch_process_memory(r));
+    else if (number == SIGABRT && is_refusal(r, line))
+        e = explain_refusal(r, e);
     else if (number == SIGABRT && *line)
         set_cause(r, "%s (SIGABRT)", line);
     return e;
@@ -119,8 +153,8 @@ static enum err explain_exit_code(struct run *r, enum err e, int code, const cha
     /* The hint comes first in the detail, so that the detail ends with the output. */
     e = failure_explain(r, e, "%.40s exited with status %d%s%s%s", r->command->name, code, hint ? " (" : "",
                         hint ? hint : "", hint ? ")" : "");
-    if (cause_is_memory(line))
-        set_memory_cause(r, launch_process_memory(r));
+    if (is_refusal(r, line))
+        e = explain_refusal(r, e);
     else if (hint)
         set_cause(r, "%s (%s)", line, hint);
     else if (*line)
@@ -147,7 +181,7 @@ enum err failure_of_status(struct run *r, const struct guard_report *report)
     return WIFSIGNALED(status) ? explain_signal(r, e, WTERMSIG(status), line) : explain_exit_code(r, e, code, line);
 }
 
-static void report_raised(struct run *r)
+static enum err report_raised(struct run *r)
 {
     struct tail text = {.len = 0};
     char        line[CAUSE_LINE_BYTES];
@@ -155,23 +189,25 @@ static void report_raised(struct run *r)
     tail_add(&text, r->progress.exception, strlen(r->progress.exception));
     failure_hide_variables(r, &text);
     find_cause(&text, line);
+    if (starts_with(line, "MemoryError") && r->memory_max < r->task->memory_ceiling && !r->command->memory_max)
+        return explain_refusal(r, fault_set(&r->task->why, ERR_MEMORY, "a call raised %s", line));
     r->task->report.raised = r->progress.raised;
-    if (cause_is_memory(line))
-        set_memory_cause(r, launch_process_memory(r));
+    if (is_refusal(r, line))
+        set_memory_cause(r, refused_at(r));
     else
         set_cause(r, "%s", line);
+    return ERR_OK;
 }
 
-void failure_end_report(struct run *r, enum err e)
+enum err failure_end_report(struct run *r, enum err e)
 {
-    if (e) {
-        char *lines;
+    char *lines;
 
-        failure_hide_variables(r, &r->tail);
-        lines = tail_lines(&r->tail, sizeof r->task->report.output - 1);
-        memcpy(r->task->report.output, lines, strlen(lines) + 1);
-        free(lines);
-    } else if (r->progress.raised) {
-        report_raised(r);
-    }
+    if (!e)
+        return r->progress.raised ? report_raised(r) : ERR_OK;
+    failure_hide_variables(r, &r->tail);
+    lines = tail_lines(&r->tail, sizeof r->task->report.output - 1);
+    memcpy(r->task->report.output, lines, strlen(lines) + 1);
+    free(lines);
+    return e;
 }

@@ -59,9 +59,10 @@ static struct buf identity_of(const struct kept_job *job)
     struct buf         text = {0};
     const char        *arg;
 
-    buf_printf(&text, "%s%c%s%c%s%c%s%c%s%c%d %llu", task->process->sender, 0, task->process->token, 0,
+    buf_printf(&text, "%s%c%s%c%s%c%s%c%s%c%d %llu %llu", task->process->sender, 0, task->process->token, 0,
                job->sent->program ? job->sent->program : "", 0, job->sent->packages ? job->sent->packages : "", 0,
-               job->environment->name, 0, task->cores, (unsigned long long)task->memory);
+               job->environment->name, 0, task->cores, (unsigned long long)task->memory,
+               (unsigned long long)task->memory_ceiling);
     for (size_t at = 0; (arg = args_next(task->args, "arg", &at));)
         buf_printf(&text, "%carg %s", 0, arg);
     for (size_t at = 0; (arg = args_next(task->args, "set", &at));)
@@ -93,7 +94,7 @@ static enum err watch(struct pollfd fds[ON_COUNT], int other)
         (void)launch_read_progress(r);
     if (fds[ON_PROXY].revents)
         syscall_proxy_serve(&r->proxy, fds[ON_PROXY].revents);
-    return launch_check_memory(r);
+    return memory_check(r);
 }
 
 /* Reads what the pipe holds now, and not what a background thread keeps adding. */
@@ -246,7 +247,7 @@ static enum err serve(const struct kept_job *job, int64_t begun_ms, bool *has_di
         e = await_answer(&answer, has_died);
     drain(r->guard.errors, launch_read_errors);
     drain(r->guard.progress, launch_read_progress);
-    failure_end_report(r, e);
+    e = failure_end_report(r, e);
     if (e)
         outlet_drop(&answer.outlet);
     else

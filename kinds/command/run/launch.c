@@ -25,9 +25,7 @@
 #include "kinds/command/spec/fill.h"
 
 #define READ_BYTES (64UL * 1024)
-#define MEMORY_MS 100     /* between two checks of memory use */
-#define MEMORY_BACKOFF 20 /* plus this multiple of a check's duration, which grows with the processes */
-#define LEFTOVERS_MS 50   /* between two checks of leftover processes; the first ones come faster */
+#define LEFTOVERS_MS 50 /* between two checks of leftover processes; the first ones come faster */
 #define PATH_DEFAULT "/usr/local/bin:/usr/bin:/bin"
 #define LANG_DEFAULT "C.UTF-8"
 #define LANDLOCK_VARIABLES 4
@@ -91,12 +89,14 @@ static char **make_environment(const struct run *r, const char *home)
     int          threads = r->task->cores ? r->task->cores : 1;
     char       **environment, **at;
 
-    at = environment = xcalloc(count + 8 + LANDLOCK_VARIABLES + THREAD_VARIABLES, sizeof *environment);
+    at = environment = xcalloc(count + 9 + LANDLOCK_VARIABLES + THREAD_VARIABLES, sizeof *environment);
     *at++ = xprintf("HOME=%s", home);
     *at++ = xprintf("TMPDIR=%s/" FOLDER_TMP, home);
     *at++ = xprintf("MILLRACE_STATE=%s/" FOLDER_STATE, home);
     if (r->task->process)
         *at++ = xprintf(LAUNCH_JOBS_VARIABLE "=%d", GUARD_JOBS_FD);
+    if (r->task->memory_ceiling)
+        *at++ = xprintf("MILLRACE_MEMORY_MIB=%llu", (unsigned long long)r->memory_max >> 20);
     *at++ = make_path(r);
     if (r->launch->venv)
         *at++ = xprintf("VIRTUAL_ENV=%s", r->launch->venv);
@@ -126,15 +126,6 @@ static char **make_argv(const struct run *r, const char *home)
     free(out);
     free(state);
     return argv;
-}
-
-uint64_t launch_process_memory(const struct run *r)
-{
-    uint64_t listed = r->command->memory_max, requested = r->task->memory;
-
-    if (listed && requested)
-        return listed < requested ? listed : requested;
-    return listed ? listed : r->memory_max;
 }
 
 static enum err make_folder(struct run *r, const char *path)
@@ -175,7 +166,7 @@ static enum err start(struct run *r, int jobs)
            .argv = argv,
            .envp = environment,
            .walls = {.has_network = c->has_network,
-                     .memory_max = launch_process_memory(r),
+                     .memory_max = memory_of_process(r),
                      .file_max = r->task->output_max,
                      .keepers = {getppid(), getpid()},
                      .listener_flags = has_landlock(r) ? syscall_proxy_flags() : 0},
@@ -184,7 +175,7 @@ static enum err start(struct run *r, int jobs)
 
     r->has_data = sandbox.data != NULL;
     sandbox.folder = &r->folder;
-    sandbox.memory_max = r->memory_max;
+    sandbox.memory_max = r->memory_max * (r->is_only_polled ? 2 : 1); /* a full /dev/shm must not come first */
     if (l->environment)
         order.warm = r->warm = warm_find(l->environment, argv);
     /* A warm fork has no right to join a cached root, and nothing would expire it while a process is kept. */
@@ -295,48 +286,6 @@ size_t launch_read_progress(struct run *r)
     return len;
 }
 
-/* The worker then skips its own readings. It cannot tell from the CPU clocks, because ours advances with each check. */
-static void publish_sleep(const struct run *r, bool is_asleep)
-{
-    _Atomic int64_t *asleep_ms = r->task->asleep_ms;
-
-    if (asleep_ms && is_asleep != (atomic_load(asleep_ms) > 0))
-        atomic_store(asleep_ms, is_asleep ? mono_ms() : 0);
-}
-
-/* In this order, an orphan that is just moving to the guard's tree does not count twice. */
-static uint64_t measure_memory(struct run *r)
-{
-    uint64_t estimate;
-
-    proctree_read(&r->guard_tree, r->guard.pid);
-    if (r->warm)
-        proctree_read(&r->warm_tree, r->warm->pid);
-    estimate = proctree_resident(&r->guard_tree) + proctree_resident(&r->warm_tree);
-    return estimate <= r->memory_max ? estimate : proctree_memory(&r->guard_tree) + proctree_memory(&r->warm_tree);
-}
-
-/* The kernel limits each process, and we limit their sum: the kernel would enforce it by killing the container. */
-enum err launch_check_memory(struct run *r)
-{
-    int64_t  now_ms = mono_ms();
-    uint64_t bytes = 0;
-    bool     has_changed;
-
-    if (now_ms < r->memory_check_ms)
-        return ERR_OK;
-    has_changed = proctree_has_changed(&r->guard_tree);
-    if (r->warm) /* the program is the interpreter's child */
-        has_changed |= proctree_has_changed(&r->warm_tree);
-    publish_sleep(r, !has_changed);
-    if (has_changed)
-        bytes = measure_memory(r);
-    r->memory_check_ms = mono_ms() + MEMORY_MS + MEMORY_BACKOFF * (mono_ms() - now_ms);
-    if (!has_changed) /* waking a CPU then costs more than the check, so the executors of a host wake together */
-        r->memory_check_ms -= r->memory_check_ms % MEMORY_MS;
-    return bytes <= r->memory_max ? ERR_OK : failure_of_memory(r, bytes);
-}
-
 /* Adds a line (taken) to the program's output. */
 static void note(struct run *r, char *line)
 {
@@ -414,7 +363,7 @@ static enum err supervise(struct run *r)
     if (r->leftovers.ancestor && mono_ms() >= r->leftovers_ms)
         check_leftovers(r);
     (void)root_cache_expire();
-    return launch_check_memory(r);
+    return memory_check(r);
 }
 
 static int poll_timeout_ms(const struct run *r)
@@ -427,9 +376,10 @@ static int poll_timeout_ms(const struct run *r)
 
 enum err launch_read_report(struct run *r, struct guard_report *report)
 {
-    publish_sleep(r, false);
+    memory_publish_sleep(r, false);
     if (!guard_read_report(&r->guard, report))
         return fault_set(&r->task->why, ERR_EXECUTOR, "the process that watches over the program was killed");
+    memory_add_resident(r, report->resident_kib);
     return ERR_OK;
 }
 
@@ -574,10 +524,7 @@ enum err launch_start(struct run *r, struct task *task, const struct launch *lau
         r->origin.data_count = launch->sandbox->data->entry_count;
         r->origin.has_mounts = sandbox_has_namespaces(launch->sandbox);
     }
-    r->memory_max = r->command->memory_max > task->memory_max ? r->command->memory_max : task->memory_max;
-    if (task->memory)
-        r->memory_max = task->memory;
-    r->memory_check_ms = mono_ms() + MEMORY_MS;
+    memory_begin(r);
     if (r->command->timeout_s)
         r->deadline_ms = mono_ms() + r->command->timeout_s * 1000;
     sandbox_find_system();
@@ -622,8 +569,7 @@ enum err launch_run(struct task *task, const struct launch *launch)
     if (e)
         return e;
     collect_open(&r.collect, task);
-    e = run_to_end(&r);
-    failure_end_report(&r, e);
+    e = failure_end_report(&r, run_to_end(&r));
     if (e || task->is_continued)
         collect_drop(&r.collect);
     else

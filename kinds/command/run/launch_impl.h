@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* launch_impl.h - the parts of launch.c with which kept.c supervises a program over several jobs, and failure.c,
- * collecting.c and remarks.c make the outcome of a run. */
+/* launch_impl.h - the parts of launch.c with which kept.c supervises a program over several jobs, memory.c limits
+ * it, and failure.c, collecting.c and remarks.c make the outcome of a run. */
 #ifndef MILLRACE_COMMAND_LAUNCH_IMPL_H
 #define MILLRACE_COMMAND_LAUNCH_IMPL_H
 
@@ -16,6 +16,7 @@
 #include "kinds/command/run/sandbox/syscall_proxy.h"
 
 #define LAUNCH_JOBS_VARIABLE "MILLRACE_JOBS_FD"
+#define MEMORY_MS 100 /* between two checks of memory use */
 
 /* Bytes that start in memory and continue in a file. */
 struct spool {
@@ -39,6 +40,8 @@ struct run {
     int64_t               deadline_ms;     /* monotonic; INT64_MAX: only the worker's limit applies */
     uint64_t              memory_max;      /* bytes of all its processes together */
     int64_t               memory_check_ms; /* monotonic time of the next check */
+    bool                  is_only_polled;  /* the kernel does not hold each process to memory_max */
+    uint64_t              mapped_bytes;    /* the most resident pages of files that a check has seen */
     struct proctree       guard_tree, warm_tree;
     struct syscall_proxy  proxy;
     struct leftovers      leftovers;    /* ancestor 0: we are not waiting for any */
@@ -58,16 +61,22 @@ struct run {
 enum err launch_start(struct run *r, struct task *task, const struct launch *launch, int jobs) MUST_CHECK;
 void     launch_end(struct run *r);
 
-/* The memory limit of each process, in bytes. A job cannot raise a limit that the operator has set. */
-uint64_t launch_process_memory(const struct run *r);
-
 /* Each reads once from a readable pipe, and returns the number of bytes. */
 size_t launch_read_errors(struct run *r);
 size_t launch_read_progress(struct run *r);
 
-/* These set the fault of r->task. */
-enum err launch_check_memory(struct run *r) MUST_CHECK; /* does nothing before memory_check_ms */
+/* Sets the fault of r->task. */
 enum err launch_read_report(struct run *r, struct guard_report *report) MUST_CHECK;
+
+/* ---- memory.c ---- */
+
+void     memory_begin(struct run *r);                     /* sets the limits */
+uint64_t memory_of_process(const struct run *r);          /* RLIMIT_DATA in bytes */
+void     memory_add_resident(struct run *r, int64_t kib); /* a ru_maxrss, for the peak */
+void     memory_publish_sleep(const struct run *r, bool is_asleep);
+
+/* Does nothing before memory_check_ms. ERR_MEMORY with the fault of r->task: it has killed the program. */
+enum err memory_check(struct run *r) MUST_CHECK;
 
 /* ---- failure.c: these set the fault of r->task and the cause in its report, and return the error ---- */
 
@@ -76,8 +85,9 @@ enum err failure_explain(struct run *r, enum err e, const char *format, ...) PRI
 enum err failure_of_memory(struct run *r, uint64_t bytes) MUST_CHECK;                    /* all processes had `bytes` */
 enum err failure_of_status(struct run *r, const struct guard_report *report) MUST_CHECK; /* ERR_OK for exit status 0 */
 
-/* Completes the report of a job that ended with e: adds the output if it failed, or else the calls that raised. */
-void failure_end_report(struct run *r, enum err e);
+/* Completes the report of a job that ended with e: adds the output if it failed, or else the calls that raised.
+ * Returns e, or ERR_MEMORY if a call ran out of memory and the job can grow. */
+enum err failure_end_report(struct run *r, enum err e) MUST_CHECK;
 
 /* Replaces the values of the job's variables, which may be secrets. */
 void failure_hide_variables(const struct run *r, struct tail *tail);

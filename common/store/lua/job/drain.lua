@@ -5,6 +5,7 @@
 -- asked to continue from its checkpoint; it started in time, so its deadline is dropped. The fence stays, so that late
 -- calls of this owner are recognised. Not replayed: the requeued message finds its old claim and takes it over.
 -- why `stopped`: the worker stops, and has interrupted the job. `unfit`: the worker does not fit the job.
+-- why `grown`, then from, to, detail: the job ran out of memory at `from` bytes, and gets `to`. It too started in time.
 local id = ARGV[2]
 local key = 'job:' .. id
 local job, refusal = transition.hold(id, ARGV[3], ARGV[4], ARGV[5])
@@ -19,6 +20,30 @@ if job.ties and call('HEXISTS', key, 'total') == 1 then
     return 'ok'
 end
 local now = clock()
+
+-- Within the line's strings, quotes are escaped, so the patterns match only its own members.
+local function with_memory(packed, bytes)
+    local line, body = string.match(packed, '^([^\n]*)(.*)$')
+    line = string.gsub(line, ',"memory":"%d+"', '')
+    return string.gsub(line, ',"memory_max":', ',"memory":"' .. bytes .. '"%0') .. body
+end
+
+local function grow(from, to, detail)
+    local r = call('HMGET', key, 'grown', 'started', 'message')
+    rare().record_try(id, now, 'out-of-memory', rare().with_cause(detail, ARGV[5]), ARGV[5])
+    call('HSET', key, 'memory', to, 'grown', (r[1] or '') .. r[2] .. ' ' .. from .. ' ')
+    if r[3] then
+        call('HSET', key, 'message', with_memory(r[3], to))
+    end
+    call('HDEL', key, 'deadline')
+    call('HINCRBY', 'hist', 'grown|count', 1)
+end
+
+if ARGV[6] == 'grown' then
+    grow(ARGV[7], ARGV[8], ARGV[9])
+    transition.hand_back(job, now)
+    return 'ok'
+end
 if ARGV[6] == 'unfit' then -- not an attempt at all: the job keeps its deadline and its place among the waiting jobs
     local times = call('HMGET', key, 'queued', 'not_before', 'created')
     call('HDEL', key, 'cpu', 'peak')

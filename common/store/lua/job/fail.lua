@@ -31,11 +31,7 @@ elseif class == 'loss' then
     is_final = is_final or not has_advanced and losses > tonumber(ARGV[11])
     code = is_final and 'lost' or code
 end
-local now, ended = clock(), cjson.decode(ARGV[5]).ended or {}
-local detail = string.gsub(ARGV[9], '\n', ' ')
-if ended.cause and ended.cause ~= detail then
-    detail = string.gsub(ended.cause, '\n', ' ') .. '\n' .. detail
-end
+local now, detail = clock(), rare().with_cause(ARGV[9], ARGV[5])
 rare().record_try(id, now, code, detail, ARGV[5])
 if not is_final then
     transition.back_off(job, now + ARGV[10], ARGV[13], 'errors', errors, 'losses', losses, 'code', code,

@@ -23,7 +23,9 @@
 --     marker, marked_at   the fence of the claim that saved the checkpoint, and when
 --     resumed       marked_at of the checkpoint from which the last claim started
 --     handed-back   attempts since the last checkpoint that a stopping worker interrupted
---     cpu, peak     CPU ms and peak bytes of an attempt that took a second or more; cpu-before: of earlier attempts
+--     cpu, peak     CPU ms and peak bytes of an attempt that took a second or more; cpu-before: of earlier attempts.
+--                   A program has its peak however short it was
+--     grown         `STARTED BYTES ` for each attempt after which the job got more memory, oldest first
 --     tries         the last 10 attempts without a result, newest first. Each is a line ATTEMPT OWNER STARTED FINISHED
 --                   CODE STATUS CPU PEAK DETAIL SAID, then DETAIL bytes of the error and SAID bytes of the last output
 --     errors, losses   counts so far; code, detail: of the last one; next: when a retrying job is due.
@@ -95,7 +97,7 @@
 --   listeners       since when a client follows events, 60 s; `events` is then a stream of the jobs' new states
 --
 -- An owner's `born` may have `ended`: status, cpu, peak, said, cause and tail of an attempt without a result, or raised
--- with cause, and remarks, of one with a result.
+-- with cause, remarks and peak, of one with a result.
 --
 -- job:, out:, in: and idem: expire after 60 s while the job is unconfirmed, never while it is live, and after the
 -- retention once it has ended.

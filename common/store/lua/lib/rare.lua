@@ -267,6 +267,13 @@ rare = function()
         return string.sub(tries, 1, at - 1)
     end
 
+    -- Returns an error as the field `detail` has it. born: the owner's.
+    function t.with_cause(detail, born)
+        local cause = (cjson.decode(born).ended or {}).cause
+        detail = string.gsub(detail, '\n', ' ')
+        return cause and cause ~= detail and string.gsub(cause, '\n', ' ') .. '\n' .. detail or detail
+    end
+
     -- Records that the current attempt has ended without a result. born: the owner's, whose `ended` has the status,
     -- usage and last output; nil if the owner was lost.
     function t.record_try(id, now, code, detail, born)
@@ -287,11 +294,14 @@ rare = function()
         end
     end
 
-    -- Records the remarks and the calls that raised an exception, before the job completes. born: the owner's.
+    -- Records the peak, the remarks and the calls that raised, before the job completes. born: the owner's.
     function t.record_report(id, born)
         local e = cjson.decode(born).ended
         if e and (e.remarks or '') ~= '' then
             call('HSET', 'job:' .. id, 'remarks', e.remarks)
+        end
+        if e and e.peak then
+            call('HSET', 'job:' .. id, 'peak', string.format('%d', e.peak))
         end
         if e and e.raised then
             call('HSET', 'job:' .. id, 'raised', e.raised, 'raised-cause', e.cause or '')

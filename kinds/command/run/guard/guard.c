@@ -20,6 +20,7 @@
 #include "common/buf.h"
 #include "common/sys/compat.h"
 #include "common/sys/io.h"
+#include "common/sys/proctree.h"
 #include "kinds/command/run/files/copy.h"
 #include "kinds/command/run/guard/exec.h"
 #include "kinds/command/run/guard/tree.h"
@@ -30,6 +31,7 @@
 
 #define CHUNK_BYTES (256 * 1024)
 #define KILL_AGAIN_MS 5
+#define KILL_ROUNDS 2000
 #define ORDER_FDS 7 /* that every order to a warm interpreter has */
 
 /* Ends of pipes that the guard has. */
@@ -557,6 +559,17 @@ static void follow_fork(const struct guard_order *o, const struct program *p, co
         end_group(p->pid);
 }
 
+/* Call it when all have been reaped. An interpreter sends its fork's figure together with the status. */
+static int64_t largest_resident_kib(const struct guard_order *o, const struct program *p)
+{
+    struct rusage children;
+    int64_t       kib;
+
+    if (o->warm)
+        return read(p->ended, &kib, sizeof kib) == (ssize_t)sizeof kib ? kib : 0;
+    return getrusage(RUSAGE_CHILDREN, &children) ? 0 : children.ru_maxrss;
+}
+
 static void await_end_of(int lifeline)
 {
     struct pollfd fd = {.fd = lifeline};
@@ -585,6 +598,8 @@ static _Noreturn void be_guard(const struct guard_order *o, struct ends *ends)
         follow_program(&program, ends, &report.status);
     close_end(&program.alive);
     tree_kill();
+    if (!report.fault.err && !is_cut(ends->lifeline))
+        report.resident_kib = largest_resident_kib(o, &program);
     if (!is_cut(ends->lifeline) && write(ends->report, &report, sizeof report) == (ssize_t)sizeof report)
         await_end_of(ends->lifeline); /* the executor takes what lies in the folder */
     if (o->sandbox && o->sandbox->data)
@@ -657,6 +672,39 @@ bool guard_read_report(struct guard *g, struct guard_report *report)
 void guard_finish(const struct guard *g)
 {
     (void)!write(g->lifeline, "", 1); /* if the guard is dead, the missing report shows it */
+}
+
+/* Returns 0 if it has none. */
+static pid_t first_child(pid_t parent)
+{
+    struct buf pids = {0};
+    int        pid = 0;
+
+    proctree_children(&pids, parent);
+    if (pids.len)
+        memcpy(&pid, pids.data, sizeof pid);
+    buf_free(&pids);
+    return pid;
+}
+
+/* Gives up on a parent that somebody has stopped. */
+static void kill_until_reaped(pid_t parent)
+{
+    for (int i = 0; i < KILL_ROUNDS && first_child(parent); i++) {
+        tree_kill_below(parent);
+        (void)poll(NULL, 0, KILL_AGAIN_MS);
+    }
+}
+
+/* The kernel adds the CPU time of processes that die with their namespace to no parent, so init must reap them. */
+void guard_kill_program(const struct guard *g, const struct sandbox *sandbox, const struct warm *warm)
+{
+    if (warm)
+        kill_until_reaped(warm->pid);
+    if (sandbox_has_namespaces(sandbox))
+        kill_until_reaped(first_child(g->pid));
+    else
+        tree_kill_below(g->pid);
 }
 
 void guard_end(struct guard *g, struct folder *folder)

@@ -59,6 +59,8 @@ struct guard_report {
     struct fault fault;  /* it did not start; err ERR_OK: it did */
     int          status; /* of the program, as waitpid gives it */
     pid_t        top;    /* in the earlier report: what is left descends from this process; 0 in the last */
+
+    int64_t resident_kib; /* in the last: the highest ru_maxrss of its processes */
 };
 
 /* Starts both. ERR_IO. */
@@ -69,6 +71,10 @@ bool guard_read_report(struct guard *g, struct guard_report *report);
 
 /* Answers the earlier report: has the guard kill what the program has left. */
 void guard_finish(const struct guard *g);
+
+/* Kills the program and all it started, so that their CPU time is counted. The folder stays until guard_end.
+ * sandbox, warm: as in its order. */
+void guard_kill_program(const struct guard *g, const struct sandbox *sandbox, const struct warm *warm);
 
 /* Ends whatever still runs, and waits for it; the folder is gone then. */
 void guard_end(struct guard *g, struct folder *folder);

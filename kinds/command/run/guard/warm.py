@@ -35,6 +35,7 @@ PDEATHSIG, DUMPABLE, SECUREBITS, SUBREAPER, NO_NEW_PRIVS = 1, 4, 28, 36, 38  # o
 BY_NAMESPACES, BY_LANDLOCK = 0, 1  # enum sandbox_mode
 LANDLOCK_RESTRICT_SELF = 446
 SET_FILTER, NO_ROOT = 1, 3
+UNLIMITED = 2**64 - 1  # RLIM_INFINITY in C
 RUNNER = "millrace_call.py"  # from the Python client; chooses between its own cloudpickle and a preloaded one
 LIBC = ctypes.CDLL(None, use_errno=True)
 # Libraries read these variables only when they are loaded, so a fork calls their setters instead.
@@ -133,12 +134,12 @@ def reap(program: int, fds: Descriptors) -> None:
     """Waits for the program and, without namespaces, for all its orphans."""
     with contextlib.suppress(ChildProcessError):
         while True:
-            pid, status = os.wait()
+            pid, status, usage = os.wait3(0)
             if pid != program:
                 continue
             program = 0  # an orphan may reuse the pid
             signal.signal(signal.SIGTERM, lambda *_: None)  # another job may reuse it too, so kill nothing
-            os.write(fds.ended, struct.pack("i", status))
+            os.write(fds.ended, struct.pack("=iq", status, usage.ru_maxrss))
     os.close(fds.ended)
 
 
@@ -195,7 +196,7 @@ def confine(request: dict[str, Any], fds: Descriptors, rules: bytes) -> None:
     os.chdir(os.path.join(request["home"], request["work"]))
     for number, value in request["limits"]:
         hard = resource.getrlimit(number)[1]
-        value = value if hard == resource.RLIM_INFINITY else min(value, hard)
+        value = hard if value == UNLIMITED else value if hard == resource.RLIM_INFINITY else min(value, hard)
         resource.setrlimit(number, (value, value))
     os.environ.clear()
     os.environ.update(variable.split("=", 1) for variable in request["environment"])

@@ -224,6 +224,26 @@ static bool join_owner(pid_t owner)
     return is_joined;
 }
 
+static void on_sigchld(int number)
+{
+    int saved = errno;
+
+    (void)number;
+    while (waitpid(-1, NULL, WNOHANG) > 0)
+        continue;
+    errno = saved;
+}
+
+/* With SIG_IGN the kernel would reap them, but drop their CPU time. */
+static void reap_orphans(void)
+{
+    struct sigaction action = {.sa_handler = on_sigchld};
+
+    sigaddset(&action.sa_mask, SIGCHLD);
+    sigaction(SIGCHLD, &action, NULL);
+    sigprocmask(SIG_UNBLOCK, &action.sa_mask, NULL);
+}
+
 pid_t sandbox_open(const struct sandbox *box, pid_t owner, int alive, int failed)
 {
     uid_t uid = geteuid();
@@ -234,7 +254,7 @@ pid_t sandbox_open(const struct sandbox *box, pid_t owner, int alive, int failed
     if (pid)
         return pid;
     set_up_init(box, uid, gid, guard, failed);
-    signal(SIGCHLD, SIG_IGN); /* reaps orphans automatically */
+    reap_orphans();
     alive = dup2(alive, STDIN_FILENO);
     compat_close_range(STDIN_FILENO + 1, ~0U);
     while (read(alive, &byte, 1) < 0 && errno == EINTR)

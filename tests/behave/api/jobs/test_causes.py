@@ -98,7 +98,8 @@ def test_a_limit_of_the_sandbox_is_named_with_the_exception(fleet):
      "100 MiB (the job's memory=)"),
 ])
 def test_the_memory_limit_is_named_with_its_value(fleet, code, more, cause):
-    assert error_of(fleet, "python3", "-c", code, **more)["cause"] == f"out of memory: the limit is {cause}"
+    hint = "" if "memory_mib" in cause else "; memory_max= runs it again with more"
+    assert error_of(fleet, "python3", "-c", code, **more)["cause"] == f"out of memory: the limit is {cause}{hint}"
 
 
 def test_the_time_limit_is_named_with_its_value(fleet):

@@ -1,0 +1,111 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* memory.c - limits a program's memory, and measures its peak.
+ *
+ * The kernel limits each process, and we poll their sum: the kernel would enforce that by killing the container.
+ *
+ * Nobody but the program learns that the kernel has refused an allocation. It may then crash, print anything, or go on
+ * without a child's output. So a job with memory_max is only polled, and more often the closer it is to its limit. */
+#include <sys/param.h>
+#include <time.h>
+
+#include "common/clock.h"
+#include "kinds/command/run/launch_impl.h"
+
+#define BACKOFF 20 /* a pause has this multiple of the check's duration, which grows with the processes */
+#define LEAST_MS 10
+#define BYTES_PER_MS (UINT64_C(4) << 20) /* about the most new memory that a core can touch */
+
+/* A job that is only polled counts CPU time, or a check that was preempted would leave it without a limit for long. */
+static int64_t cost_clock_ms(const struct run *r)
+{
+    struct timespec used;
+
+    if (!r->is_only_polled || clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used))
+        return mono_ms();
+    return (int64_t)used.tv_sec * 1000 + used.tv_nsec / 1000000;
+}
+
+static int64_t pause_ms(const struct run *r, uint64_t bytes)
+{
+    uint64_t reach_ms = (r->memory_max - bytes) / BYTES_PER_MS / (uint64_t)MAX(r->task->cores, 1);
+
+    return r->is_only_polled && reach_ms < MEMORY_MS ? MAX((int64_t)reach_ms, LEAST_MS) : MEMORY_MS;
+}
+
+static void raise_peak(struct run *r, int64_t bytes)
+{
+    r->task->report.peak_bytes = MAX(r->task->report.peak_bytes, bytes);
+}
+
+/* Returns an upper bound if that is within the limit. In this order, an orphan that is just moving to the guard's tree
+ * does not count twice. */
+static uint64_t measure(struct run *r)
+{
+    uint64_t resident, used;
+
+    proctree_read(&r->guard_tree, r->guard.pid);
+    if (r->warm)
+        proctree_read(&r->warm_tree, r->warm->pid);
+    resident = proctree_resident(&r->guard_tree) + proctree_resident(&r->warm_tree);
+    used = (uint64_t)(proctree_anonymous(&r->guard_tree) + proctree_anonymous(&r->warm_tree));
+    r->mapped_bytes = MAX(r->mapped_bytes, resident - used);
+    if (resident > r->memory_max)
+        resident = used = proctree_memory(&r->guard_tree) + proctree_memory(&r->warm_tree);
+    raise_peak(r, (int64_t)used);
+    return resident;
+}
+
+/* At its last size a kept process has the kernel's limit again, so that one of a job's calls can fail alone. */
+void memory_begin(struct run *r)
+{
+    const struct task *task = r->task;
+    uint64_t           usual = MAX(r->command->memory_max, task->memory_max), ceiling = task->memory_ceiling;
+
+    r->memory_max = task->memory ? task->memory : ceiling ? MIN(usual, ceiling) : usual;
+    r->is_only_polled = ceiling && (!task->process || r->memory_max < ceiling);
+    r->memory_check_ms = mono_ms() + pause_ms(r, 0);
+}
+
+/* A job cannot raise a limit that the operator has set. */
+uint64_t memory_of_process(const struct run *r)
+{
+    uint64_t own = r->is_only_polled ? UINT64_MAX : r->memory_max;
+
+    return r->command->memory_max ? MIN(r->command->memory_max, own) : own;
+}
+
+/* The kernel's figure misses no short peak, but includes mapped files. */
+void memory_add_resident(struct run *r, int64_t kib) { raise_peak(r, kib * 1024 - (int64_t)r->mapped_bytes); }
+
+/* The worker then skips its own readings. It cannot tell from the CPU clocks, because ours advances with each check. */
+void memory_publish_sleep(const struct run *r, bool is_asleep)
+{
+    _Atomic int64_t *asleep_ms = r->task->asleep_ms;
+
+    if (asleep_ms && is_asleep != (atomic_load(asleep_ms) > 0))
+        atomic_store(asleep_ms, is_asleep ? mono_ms() : 0);
+}
+
+enum err memory_check(struct run *r)
+{
+    int64_t  begun_ms;
+    uint64_t bytes;
+    bool     has_changed;
+
+    if (mono_ms() < r->memory_check_ms)
+        return ERR_OK;
+    begun_ms = cost_clock_ms(r);
+    has_changed = proctree_has_changed(&r->guard_tree);
+    if (r->warm) /* the program is the interpreter's child */
+        has_changed |= proctree_has_changed(&r->warm_tree);
+    memory_publish_sleep(r, !has_changed);
+    bytes = has_changed ? measure(r) : 0;
+    if (bytes > r->memory_max) {
+        guard_kill_program(&r->guard, r->launch->sandbox, r->warm); /* now: saving its state may take long */
+        return failure_of_memory(r, bytes);
+    }
+    r->memory_check_ms = mono_ms() + BACKOFF * (cost_clock_ms(r) - begun_ms);
+    /* While it sleeps, waking a CPU costs more than the check, so the executors of a host wake together. */
+    r->memory_check_ms += has_changed ? pause_ms(r, bytes) : MEMORY_MS - r->memory_check_ms % MEMORY_MS;
+    return ERR_OK;
+}

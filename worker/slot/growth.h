@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* growth.h - a job with the option memory_max that runs out of memory runs again with twice as much. */
+#ifndef MILLRACE_GROWTH_H
+#define MILLRACE_GROWTH_H
+
+#include "worker/worker.h"
+
+void growth_begin(struct slot *s); /* just before the executor gets the job */
+
+/* The container or the machine, which has `total` bytes, is full, and the job is killed for that. */
+void growth_on_full(struct slot *s, int64_t total);
+
+/* Returns GROW or FAIL for an attempt that has failed with s->fault. May change that fault. */
+enum step growth_after_failure(struct slot *s);
+
+/* Writes the new size into the job's successor. */
+void growth_update(const struct slot *s, struct msg *successor);
+
+#endif
