@@ -68,6 +68,7 @@
         PARAM("kind", "Kind", .help = "Only jobs of this kind."),                                                      \
         PARAM("group", "text", .help = "Only jobs of this group: its id or name."),                                                    \
         PARAM("job", "id", .help = "Only this job."),                                                                  \
+        PARAM("pool", "text", .help = "Only jobs that are in this pool, or ended there."),                             \
         PARAM("label", "text", .help = "Only jobs with this label."),                                                  \
         PARAM("sender", "text", .help = "Only jobs that the key of this name has sent."),                              \
         PARAM("code", "ErrorCode", .help = "Only jobs whose error has this code."),                                    \

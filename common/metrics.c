@@ -64,6 +64,12 @@ struct series *metrics_series(struct metrics *m, enum metric id, const char *lab
     return *at;
 }
 
+void metrics_zero(struct metrics *m, enum metric id)
+{
+    for (struct series *s = m->first[id]; s; s = s->next)
+        s->value = 0;
+}
+
 void series_add(struct series *s, double amount) { s->value += amount; }
 void series_set(struct series *s, double value) { s->value = value; }
 

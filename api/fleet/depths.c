@@ -18,9 +18,9 @@ struct waiter {
 
 struct depths {
     struct gateway *gw;
-    int64_t         ready[KIND_COUNT];       /* < 0: the broker did not say */
-    int64_t         last_ready[KIND_COUNT];  /* of its last answer, also a late one */
-    bool            has_bundles[KIND_COUNT]; /* among the ready messages */
+    int64_t         ready[WORK_QUEUES_MAX];       /* < 0: the broker did not say */
+    int64_t         last_ready[WORK_QUEUES_MAX];  /* of its last answer, also a late one */
+    bool            has_bundles[WORK_QUEUES_MAX]; /* among the ready messages */
     struct waiter  *waiters;
     struct ticker   ticker;
 };
@@ -42,7 +42,7 @@ static void on_no_answer(void *ctx)
 {
     struct depths *d = ctx;
 
-    for (int i = 0; i < KIND_COUNT; i++)
+    for (int i = 0; i < d->gw->work_queue_count; i++)
         d->ready[i] = -1;
     call_waiters(d);
 }
@@ -53,7 +53,7 @@ void depths_start(struct gateway *gw)
 
     d->gw = gw;
     ticker_init(&d->ticker, gw->loop, d);
-    for (int i = 0; i < KIND_COUNT; i++)
+    for (int i = 0; i < d->gw->work_queue_count; i++)
         d->ready[i] = -1;
 }
 
@@ -67,7 +67,7 @@ void depths_stop(struct gateway *gw)
 
 void depths_arrived(struct depths *d, const int64_t *ready)
 {
-    for (int i = 0; i < KIND_COUNT; i++) {
+    for (int i = 0; i < d->gw->work_queue_count; i++) {
         int64_t bundles = lanes_sum_bundles(d->gw, ready, i), single = lanes_sum(d->gw, ready, i);
 
         d->has_bundles[i] = bundles > 0;
@@ -89,14 +89,14 @@ void depths_then(struct depths *d, void (*then)(void *ctx), void *ctx)
     broker_ask_depths(d->gw->broker);
 }
 
-int64_t depths_messages(const struct depths *d, int kind)
+int64_t depths_messages(const struct depths *d, int queue)
 {
-    return broker_publisher_is_up(d->gw->broker) ? d->last_ready[kind] : -1;
+    return broker_publisher_is_up(d->gw->broker) ? d->last_ready[queue] : -1;
 }
 
-int64_t depths_jobs(const struct depths *d, int kind, int64_t pending)
+int64_t depths_jobs(const struct depths *d, int queue, int64_t pending)
 {
-    int64_t ready = d->ready[kind];
+    int64_t ready = queue < 0 ? -1 : d->ready[queue];
 
-    return ready < 0 || (d->has_bundles[kind] && ready < pending) ? pending : ready;
+    return ready < 0 || (d->has_bundles[queue] && ready < pending) ? pending : ready;
 }

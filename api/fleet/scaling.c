@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "api/fleet/depths.h"
+#include "api/fleet/pools.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
 #include "api/reply/errors.h"
@@ -22,10 +23,10 @@ struct ask {
     void           *ctx;
 };
 
-/* Of one kind, as `Demand` in api/openapi/schemas.c. */
+/* Of one kind or pool, as `Demand` in api/openapi/schemas.c. */
 struct demand {
     json_int_t slots, running, waiting, unknown, limited, too_large;
-    json_int_t workers; /* 0: no worker tells its size */
+    json_int_t workers; /* 0: the size of a worker is unknown */
     double     arriving, backlog_seconds, within_seconds;
     bool       is_paused, is_standby;
 };
@@ -101,12 +102,12 @@ static void put_reasons(struct buf *out, const struct demand *d)
         buf_text(out, " The kind is paused, so waiting jobs do not count.");
 }
 
-static json_t *explain(const char *kind, const struct demand *d)
+static json_t *explain(const char *noun, const char *name, const struct demand *d)
 {
     struct buf out = {0};
     json_t    *text;
 
-    buf_printf(&out, "The kind %s needs ", kind);
+    buf_printf(&out, "The %s %s needs ", noun, name);
     if (d->workers) {
         put_count(&out, d->workers, "worker");
         buf_text(&out, ", for ");
@@ -119,17 +120,33 @@ static json_t *explain(const char *kind, const struct demand *d)
     return text;
 }
 
-static json_t *demand_to_json(const char *kind, const struct demand *d)
+static json_t *demand_to_json(const char *noun, const char *name, const struct demand *d)
 {
-    json_t *doc = json_pack("{s:I, s:I, s:I, s:f, s:f, s:f, s:I, s:I, s:I, s:b, s:o}", "slots", d->slots, "running",
-                            d->running, "waiting", d->waiting, "arriving", d->arriving, "backlog_seconds",
-                            d->backlog_seconds, "within_seconds", d->within_seconds, "unknown", d->unknown, "limited",
-                            d->limited, "too_large", d->too_large, "paused", d->is_paused, "says", explain(kind, d));
+    json_t *doc =
+        json_pack("{s:I, s:I, s:I, s:f, s:f, s:f, s:I, s:I, s:I, s:b, s:o}", "slots", d->slots, "running", d->running,
+                  "waiting", d->waiting, "arriving", d->arriving, "backlog_seconds", d->backlog_seconds,
+                  "within_seconds", d->within_seconds, "unknown", d->unknown, "limited", d->limited, "too_large",
+                  d->too_large, "paused", d->is_paused, "says", explain(noun, name, d));
 
     json_object_set_new(doc, "standby", json_boolean(d->is_standby));
     if (d->workers)
         json_object_set_new(doc, "workers", json_integer(d->workers));
     return doc;
+}
+
+static json_t *pools_to_json(const struct pools *pools, const json_t *found)
+{
+    json_t *by_pool = json_object();
+
+    for (const struct pool *pool = pools->each; pool < pools->each + pools->count; pool++) {
+        char          queue[KIND_BYTES];
+        struct demand d;
+
+        pool_queue(POOL_KIND, pool->name, queue);
+        d = demand_read(json_object_get(found, queue));
+        json_object_set_new(by_pool, pool->name, demand_to_json("pool", pool->name, &d));
+    }
+    return by_pool;
 }
 
 /* ---- asking ---- */
@@ -145,8 +162,10 @@ static void on_demand(void *ctx, const struct store_reply *reply)
     for (int i = 0; i < KIND_COUNT; i++) {
         struct demand d = demand_read(json_object_get(found, kinds[i]->name));
 
-        json_object_set_new(by_kind, kinds[i]->name, demand_to_json(kinds[i]->name, &d));
+        json_object_set_new(by_kind, kinds[i]->name, demand_to_json("kind", kinds[i]->name, &d));
     }
+    if (ask->gw->pools.count)
+        json_object_set_new(scaling, "pools", pools_to_json(&ask->gw->pools, found));
     json_decref(ask->gw->scaling);
     ask->gw->scaling = found ? json_incref(scaling) : NULL;
     ask->gw->scaling_ms = mono_ms();
@@ -156,17 +175,29 @@ static void on_demand(void *ctx, const struct store_reply *reply)
     free(ask);
 }
 
+/* Returns what demand.lua needs to know of a work queue; owned. */
+static json_t *describe_queue(const struct gateway *gw, int queue)
+{
+    const char        *name = queue == KIND_ID_run ? POOL_DEFAULT : pool_of_queue(gw->queue_names[queue]);
+    const struct pool *pool = pools_find(&gw->pools, name);
+
+    return json_pack("{s:I, s:b, s:s*, s:o*}", "ready", (json_int_t)depths_messages(gw->depths, queue), "bundles",
+                     kinds[queues_kind(queue)]->work_us != NULL, "pool", pool ? name : NULL, "size",
+                     pools_size_to_json(pool));
+}
+
 static void on_depths(void *ctx)
 {
     struct ask *ask = ctx;
-    struct buf  list = {0};
+    json_t     *queues = json_object();
+    char       *text;
 
-    for (int i = 0; i < KIND_COUNT; i++)
-        buf_printf(&list, "%s\"%s\":{\"ready\":%lld,\"bundles\":%s}%s", i ? "," : "{", kinds[i]->name,
-                   (long long)depths_messages(ask->gw->depths, i), kinds[i]->work_us ? "true" : "false",
-                   i == KIND_COUNT - 1 ? "}" : "");
-    store_demand(ask->gw->store, ask->gw->settings.scale_horizon_s, list.data, on_demand, ask);
-    buf_free(&list);
+    for (int i = 0; i < ask->gw->work_queue_count; i++)
+        json_object_set_new(queues, ask->gw->queue_names[i], describe_queue(ask->gw, i));
+    text = json_dumps(queues, JSON_COMPACT);
+    store_demand(ask->gw->store, ask->gw->settings.scale_horizon_s, text, on_demand, ask);
+    free(text);
+    json_decref(queues);
 }
 
 void scaling_ask(struct gateway *gw, int max_age_ms, scaling_fn *fn, void *ctx)

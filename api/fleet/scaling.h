@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* scaling.h - how many slots the work of each kind needs, and why: GET /scaling, for autoscalers and for people. */
+/* scaling.h - how many slots each kind and pool needs, and why: GET /scaling, for autoscalers and for people. */
 #ifndef MILLRACE_FLEET_SCALING_H
 #define MILLRACE_FLEET_SCALING_H
 

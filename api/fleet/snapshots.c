@@ -7,6 +7,7 @@
 #include "api/fleet/depths.h"
 #include "api/fleet/history.h"
 #include "api/fleet/scaling.h"
+#include "api/fleet/pools.h"
 #include "api/fleet/stats.h"
 #include "api/fleet/workers.h"
 #include "api/gateway.h"
@@ -74,7 +75,7 @@ static void on_depths(void *ctx)
 {
     struct latest *l = ctx;
 
-    store_stats(l->all->gw->store, STATS_PROFILES, on_stats, l);
+    pools_ask_stats(l->all->gw, l->all->gw->store, STATS_PROFILES, on_stats, l);
 }
 
 static void on_workers(void *ctx, const struct store_reply *reply)

@@ -9,6 +9,7 @@
 #include "api/auth/access.h"
 #include "api/fleet/accounts.h"
 #include "api/fleet/depths.h"
+#include "api/fleet/pools.h"
 #include "api/gateway.h"
 #include "api/queue/capacity.h"
 #include "api/reply/errors.h"
@@ -20,11 +21,28 @@
 
 /* ---- the two documents --------------------------------------------------------- */
 
-/* {"ready","delayed","unacknowledged","oldest_seconds"} of one kind. */
-static json_t *queue_stats(const struct gateway *gw, int kind, json_t *counts)
+static int64_t ready_jobs(const struct gateway *gw, int queue, const json_t *counts)
+{
+    return depths_jobs(gw->depths, queue, count_of(counts, "pending") - count_of(counts, "delayed"));
+}
+
+static int64_t ready_in_pools(const struct gateway *gw, json_t *store)
+{
+    int64_t     sum = 0;
+    const char *name;
+    json_t     *counts;
+
+    json_object_foreach(json_object_get(store, "pools"), name, counts)
+    {
+        sum += ready_jobs(gw, queues_find(gw, POOL_KIND, name), counts);
+    }
+    return sum;
+}
+
+/* {"ready","delayed","unacknowledged","oldest_seconds"} of one kind or pool. */
+static json_t *queue_stats(int64_t ready, json_t *counts)
 {
     int64_t delayed = count_of(counts, "delayed");
-    int64_t ready = depths_jobs(gw->depths, kind, count_of(counts, "pending") - delayed);
     int64_t paused = count_of(counts, "paused");
     char    since[WALL_TEXT_BYTES];
     json_t *queue;
@@ -42,10 +60,30 @@ static json_t *all_queue_stats(const struct gateway *gw, json_t *store)
 {
     json_t *queues = json_object();
 
-    for (int i = 0; i < KIND_COUNT; i++)
-        json_object_set_new(queues, kinds[i]->name,
-                            queue_stats(gw, i, json_object_get(json_object_get(store, "kinds"), kinds[i]->name)));
+    for (int i = 0; i < KIND_COUNT; i++) {
+        json_t *counts = json_object_get(json_object_get(store, "kinds"), kinds[i]->name);
+        int64_t ready = i == KIND_ID_run ? ready_in_pools(gw, store) : ready_jobs(gw, i, counts);
+
+        json_object_set_new(queues, kinds[i]->name, queue_stats(ready, counts));
+    }
     return queues;
+}
+
+/* Returns NULL for a fleet without pools. */
+static json_t *all_pool_stats(const struct gateway *gw, json_t *store)
+{
+    json_t     *used = pools_in_use(gw, store), *pools = used ? json_object() : NULL, *counts;
+    const char *name;
+
+    json_object_foreach(used, name, counts)
+    {
+        json_t *pool = queue_stats(ready_jobs(gw, queues_find(gw, POOL_KIND, name), counts), counts);
+
+        pools_add_stats(gw, name, counts, pool);
+        json_object_set_new(pools, name, pool);
+    }
+    json_decref(used);
+    return pools;
 }
 
 /* A counter that the scripts keep beside the histograms. */
@@ -62,7 +100,7 @@ static json_t *raised_calls(json_t *store)
 static void answer_stats(struct request *r, json_t *store)
 {
     struct gateway *gw = request_gateway(r);
-    json_t         *queues = all_queue_stats(gw, store), *all;
+    json_t         *queues = all_queue_stats(gw, store), *pools = all_pool_stats(gw, store), *all;
     struct buf      body = {0};
     char           *text;
 
@@ -70,6 +108,8 @@ static void answer_stats(struct request *r, json_t *store)
                     json_object_get(store, "jobs"), "queues", queues, "outbox", json_object_get(store, "outbox"),
                     "workers", json_object_get(store, "workers"), "store", "durable", store_is_durable(gw->store));
     json_object_set_new(all, "raised", raised_calls(store));
+    if (pools)
+        json_object_set_new(all, "pools", pools);
     text = json_dumps(all, JSON_COMPACT | JSON_PRESERVE_ORDER);
     json_decref(all);
     buf_text(&body, text ? text : "{}");
@@ -140,6 +180,7 @@ static void set_fleet_metrics(struct gateway *gw, json_t *store)
 
     for (int i = 0; i < KIND_COUNT; i++)
         set_kind_metrics(m, kinds[i]->name, json_object_get(by_kind, kinds[i]->name), histograms);
+    pools_set_metrics(gw, store);
     set_gauge(m, METRIC_BOOKS, "", books_difference(json_object_get(store, "jobs")));
     set_gauge(m, METRIC_OUTBOX_COUNT, "", (double)count_of(outbox, "count"));
     set_gauge(m, METRIC_OUTBOX_BYTES, "", (double)count_of(outbox, "bytes"));
@@ -183,8 +224,12 @@ static void answer_metrics(struct request *r, json_t *store)
 /* Kinds whose new jobs go to the outbox though the broker is connected, as JSON texts with commas between. */
 static void put_unconfirmed(const struct gateway *gw, struct buf *out)
 {
+    bool is_unconfirmed[KIND_COUNT] = {0};
+
+    for (int queue = 0; queue < gw->work_queue_count; queue++)
+        is_unconfirmed[queues_kind(queue)] |= !broker_queue_confirms(gw->broker, queue);
     for (int i = 0; i < KIND_COUNT; i++)
-        if (!broker_queue_confirms(gw->broker, i))
+        if (is_unconfirmed[i])
             buf_printf(out, "%s\"%s\"", out->len ? "," : "", kinds[i]->name);
 }
 
@@ -284,12 +329,13 @@ static json_t *queues_with_pending(const struct gateway *gw, json_t *store)
     return queues;
 }
 
-/* value is taken. */
+/* value is taken. Appends nothing if it is NULL. */
 static void put_member(const char *name, json_t *value, struct buf *out)
 {
     char *text = json_dumps(value, JSON_COMPACT | JSON_PRESERVE_ORDER);
 
-    buf_printf(out, ",\"%s\":%s", name, text ? text : "{}");
+    if (value)
+        buf_printf(out, ",\"%s\":%s", name, text ? text : "{}");
     free(text);
     json_decref(value);
 }
@@ -313,6 +359,7 @@ void status_to_json(struct gateway *gw, const struct store_reply *reply, struct 
     put_member("jobs", json_incref(json_object_get(store, "jobs")), out);
     put_member("raised", raised_calls(store), out);
     put_member("queues", queues_with_pending(gw, store), out);
+    put_member("pools", all_pool_stats(gw, store), out);
     put_member("outbox", json_incref(json_object_get(store, "outbox")), out);
     put_member("workers", worker_totals(store), out);
     buf_text(out, "}");
@@ -340,9 +387,15 @@ static void on_stats(void *ctx, const struct store_reply *reply)
     json_decref(store);
 }
 
-static void stats_ask(struct request *r) { store_stats(request_gateway(r)->store, STATS_NO_WORKERS, on_stats, r); }
+static void stats_ask(struct request *r)
+{
+    pools_ask_stats(request_gateway(r), request_gateway(r)->store, STATS_NO_WORKERS, on_stats, r);
+}
 
-static void on_depths(void *ctx) { store_stats(store_held(request_gateway(ctx)->store), STATS_BEATS, on_stats, ctx); }
+static void on_depths(void *ctx)
+{
+    pools_ask_stats(request_gateway(ctx), store_held(request_gateway(ctx)->store), STATS_BEATS, on_stats, ctx);
+}
 
 static void stats_end(struct request *r) { depths_then(request_gateway(r)->depths, on_depths, r); }
 

@@ -27,6 +27,15 @@ static enum err put_kind(const char *name, struct buf *out, struct fault *why)
     return kind_find(name) < 0 ? fault_set(why, ERR_PARAM, "there is no kind '%.60s'", name) : ERR_OK;
 }
 
+/* Need not be declared, since a removed pool may still have jobs. */
+static enum err put_pool(const char *name, struct buf *out, struct fault *why)
+{
+    buf_json(out, name);
+    if (!pool_name_is_valid(name))
+        return fault_set(why, ERR_PARAM, "pool is '%.40s'; a name is " POOL_NAME_WANTED, name);
+    return ERR_OK;
+}
+
 /* The name of a group has become its id by now (api/auth/group_name.h). */
 static enum err put_group(const char *text, struct buf *out, struct fault *why)
 {
@@ -98,6 +107,7 @@ static const struct {
     {"before", put_time},  {"job", put_job},
     {"cause", put_text},   {"raised", put_raised},
     {"similar", put_text}, {"handed_back", put_handed_back},
+    {"pool", put_pool},
 };
 
 /* Adds the implicit condition for a key that sees only its own jobs. */

@@ -41,6 +41,7 @@ static void answer_record(struct request *r, int status, const struct record *re
 struct waiting_answer {
     struct request *request;
     int             kind;
+    char            pool[POOL_BYTES];
     char           *unfit; /* owned: the record's `blocked` */
     struct buf      body; /* owned */
 };
@@ -50,7 +51,7 @@ static void answer_waiting(void *ctx)
     struct waiting_answer *a = ctx;
 
     a->body.len -= sizeof RECORD_END - 1;
-    capacity_put_reason(request_gateway(a->request)->capacity, a->kind, a->unfit, &a->body);
+    capacity_put_reason(request_gateway(a->request)->capacity, a->kind, a->pool, a->unfit, &a->body);
     free(a->unfit);
     buf_text(&a->body, RECORD_END);
     request_answer(a->request, 200, "application/json", &a->body);
@@ -70,6 +71,7 @@ static void answer_reply(struct request *r, const struct store_reply *reply)
     a = xcalloc(1, sizeof *a);
     a->request = r;
     a->kind = kind_find(record->kind);
+    snprintf(a->pool, sizeof a->pool, "%s", record_pool(request_gateway(r), record));
     a->unfit = xstrdup(record->blocked);
     job_to_json(r, record, &a->body);
     capacity_ask(request_gateway(r)->capacity, answer_waiting, a);

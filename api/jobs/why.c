@@ -24,10 +24,21 @@
 
 struct question {
     const struct record *job;
+    const char          *pool;       /* as record_pool returns it */
+    bool                 is_removed; /* the gateway does not declare that pool */
     const json_t        *fleet;    /* from why.lua */
     struct buf          *sentence; /* without its full stop */
     struct buf          *more;     /* further JSON members, each with a leading comma */
 };
+
+/* Returns the numbers of a kind's work queue; for the kind run, that of the job's pool. */
+static const json_t *queue_of(const struct question *q, const char *kind)
+{
+    char name[KIND_BYTES];
+
+    pool_queue(kind, q->pool, name);
+    return json_object_get(json_object_get(q->fleet, "queues"), name);
+}
 
 static void put_failure(struct question *q)
 {
@@ -103,7 +114,7 @@ static bool is_delayed(struct question *q)
 
 static bool is_paused(struct question *q)
 {
-    int64_t since = count_of(json_object_get(json_object_get(q->fleet, "kinds"), q->job->kind), "paused");
+    int64_t since = count_of(queue_of(q, q->job->kind), "paused");
 
     if (!since)
         return false;
@@ -131,13 +142,23 @@ static bool is_in_outbox(struct question *q)
     return true;
 }
 
-/* Adds a worker's slots to the class with the same kinds. Returns whether the worker accepts this kind. */
-static bool add_slots(struct forecast *f, const json_t *worker, int kind)
+/* Returns the slots that the forecast assumes for each job on this worker. Jobs come to a further pool for their size,
+ * so those ahead are taken to be as large as this one. */
+static int64_t slots_per_job(const struct question *q, const json_t *worker)
 {
-    struct slots  found = {.count = (int)count_of(worker, "slots")};
+    if (pool_is_default(q->pool) || !capacity_is_in_pool(worker, q->pool))
+        return 1;
+    return job_options_slots(q->job->options[JOB_OPTION_cores], q->job->options[JOB_OPTION_memory],
+                             count_of(worker, "slot_memory"));
+}
+
+/* Adds a worker's slots to the class with the same kinds. Returns whether the worker consumes the job's queue. */
+static bool add_slots(const struct question *q, struct forecast *f, const json_t *worker)
+{
+    struct slots  found = {.count = (int)(count_of(worker, "slots") / slots_per_job(q, worker))};
     const json_t *name;
     size_t        i;
-    int           at = 0;
+    int           at = 0, kind = kind_find(q->job->kind);
 
     if (json_is_true(json_object_get(worker, "draining")))
         return false;
@@ -146,7 +167,7 @@ static bool add_slots(struct forecast *f, const json_t *worker, int kind)
         int k = kind_find(json_is_string(name) ? json_string_value(name) : "");
 
         if (k >= 0)
-            found.takes[k] = true;
+            found.takes[k] = k != KIND_ID_run || capacity_is_in_pool(worker, q->pool);
     }
     while (at < f->class_count && memcmp(f->classes[at].takes, found.takes, sizeof found.takes) != 0)
         at++;
@@ -157,9 +178,10 @@ static bool add_slots(struct forecast *f, const json_t *worker, int kind)
     return kind >= 0 && found.takes[kind];
 }
 
-/* The slots that accept the job's kind. */
+/* The slots that accept the job's kind and pool. */
 struct supply {
-    int64_t slots, idle;
+    int64_t slots;
+    int64_t idle;    /* jobs that could start now */
     int64_t overdue; /* their jobs have run far longer than a forecast assumes */
 };
 
@@ -173,30 +195,45 @@ static struct supply count_slots(const struct question *q, struct forecast *f)
     {
         const char *id = json_string_value(json_object_get(worker, "id"));
 
-        if (!add_slots(f, worker, kind_find(q->job->kind)))
+        if (!add_slots(q, f, worker))
             continue;
         sum.slots += count_of(worker, "slots");
-        sum.idle += count_of(worker, "slots") - count_of(worker, "busy");
+        sum.idle += (count_of(worker, "slots") - count_of(worker, "busy")) / slots_per_job(q, worker);
         sum.overdue += count_of(json_object_get(q->fleet, "overdue"), id);
     }
     return sum;
+}
+
+static bool is_in_removed_pool(struct question *q)
+{
+    if (!q->is_removed || count_slots(q, &(struct forecast){0}).slots)
+        return false;
+    buf_text(q->sentence, "The ");
+    capacity_put_removed(q->pool, q->sentence);
+    return true;
 }
 
 static bool has_no_worker(struct question *q)
 {
     if (count_slots(q, &(struct forecast){0}).slots)
         return false;
-    buf_printf(q->sentence, "No worker takes jobs of the kind %s now", q->job->kind);
+    if (*q->pool)
+        buf_printf(q->sentence,
+                   "The pool %s has no worker now. Unless an autoscaler starts one, use `millrace join --pool %s`",
+                   q->pool, q->pool);
+    else
+        buf_printf(q->sentence, "No worker takes jobs of the kind %s now", q->job->kind);
     return true;
 }
 
 static bool is_too_large(struct question *q)
 {
     const struct record *job = q->job;
+    const struct need    need = {kind_find(job->kind), q->pool, job->options[JOB_OPTION_cores],
+                                 job->options[JOB_OPTION_memory], false};
     struct fault         why;
 
-    if (!capacity_is_too_large(json_object_get(q->fleet, "workers"), kind_find(job->kind),
-                               job->options[JOB_OPTION_cores], job->options[JOB_OPTION_memory], &why))
+    if (!capacity_is_too_large(json_object_get(q->fleet, "workers"), &need, &why))
         return false;
     buf_printf(q->sentence, "No worker can run it now: %s", why.detail);
     return true;
@@ -226,7 +263,7 @@ static bool is_limited(struct question *q)
 static void read_queues(const struct question *q, int kind, struct forecast *f)
 {
     for (int k = 0; k < KIND_COUNT; k++) {
-        const json_t *queue = json_object_get(json_object_get(q->fleet, "kinds"), kinds[k]->name);
+        const json_t *queue = queue_of(q, kinds[k]->name);
         double        runs = json_number_value(json_object_get(queue, "jobs"));
 
         f->jobs[k] = count_of(queue, "paused") ? 0 : (double)count_of(queue, "pending");
@@ -264,8 +301,8 @@ static bool is_queued(struct question *q)
     if (taken > 1)
         buf_printf(q->sentence, "It takes %lld slots of one worker at the same time. ", (long long)taken);
     if (ahead)
-        buf_printf(q->sentence, "%lld %s job%s ahead of it. ", (long long)ahead, q->job->kind,
-                   ahead == 1 ? " is" : "s are");
+        buf_printf(q->sentence, "%lld %s job%s ahead of it%s%s. ", (long long)ahead, q->job->kind,
+                   ahead == 1 ? " is" : "s are", *q->pool ? " in the pool " : "", q->pool);
     buf_printf(q->more, ",\"ahead\":%lld,\"slots\":%lld", (long long)ahead, (long long)supply.slots);
     read_queues(q, kind, &f);
     seconds = supply.idle > ahead ? 0 : f.seconds[kind] > 0 ? forecast_start(&f, kind) : -1;
@@ -274,31 +311,43 @@ static bool is_queued(struct question *q)
     else if (seconds >= 0)
         put_range(q, seconds);
     else
-        buf_text(q->sentence, "The run time of this kind is not known yet");
+        buf_text(q->sentence, *q->pool ? "The run time in this pool is not known yet"
+                                       : "The run time of this kind is not known yet");
     return true;
 }
 
 static const struct {
     const char *name;
     bool (*applies)(struct question *q);
-    bool needs_workers; /* the answer includes the demand of the job's kind */
+    bool needs_workers; /* the answer includes the demand of the job's kind or pool */
 } reasons[] = {
-    {"ended", has_ended, false},         {"tiles", has_tiles, true},      {"running", is_running, false},
-    {"after", comes_after, false},       {"delayed", is_delayed, false},  {"paused", is_paused, false},
-    {"retrying", is_backing_off, false}, {"outbox", is_in_outbox, false}, {"no-worker", has_no_worker, true},
-    {"too-large", is_too_large, false},  {"limited", is_limited, false},  {"unfit", is_unfit, false},
+    {"ended", has_ended, false},
+    {"tiles", has_tiles, true},
+    {"running", is_running, false},
+    {"after", comes_after, false},
+    {"delayed", is_delayed, false},
+    {"paused", is_paused, false},
+    {"retrying", is_backing_off, false},
+    {"outbox", is_in_outbox, false},
+    {"pool-removed", is_in_removed_pool, false},
+    {"no-worker", has_no_worker, true},
+    {"too-large", is_too_large, false},
+    {"limited", is_limited, false},
+    {"unfit", is_unfit, false},
     {"queued", is_queued, true},
 };
 
 struct answer {
     struct request *request;
     struct buf      body; /* without its closing brace */
-    char            kind[KIND_BYTES];
+    char            kind[KIND_BYTES], pool[POOL_BYTES];
 };
 
-static const json_t *demand_of(const json_t *scaling, const char *kind)
+static const json_t *demand_of(const json_t *scaling, const struct answer *a)
 {
-    return json_object_get(json_object_get(scaling, "kinds"), kind);
+    if (*a->pool)
+        return json_object_get(json_object_get(scaling, "pools"), a->pool);
+    return json_object_get(json_object_get(scaling, "kinds"), a->kind);
 }
 
 static bool has_work(const json_t *demand)
@@ -309,7 +358,7 @@ static bool has_work(const json_t *demand)
 static void send_answer(void *ctx, const json_t *scaling)
 {
     struct answer *a = ctx;
-    const json_t  *demand = demand_of(scaling, a->kind);
+    const json_t  *demand = demand_of(scaling, a);
 
     if (demand) {
         buf_text(&a->body, ",\"scaling\":");
@@ -323,7 +372,8 @@ static void send_answer(void *ctx, const json_t *scaling)
 static void answer_reason(struct request *r, const struct record *job, const json_t *fleet)
 {
     struct buf      sentence = {0}, more = {0};
-    struct question q = {job, fleet, &sentence, &more};
+    const char     *pool = record_pool(request_gateway(r), job);
+    struct question q = {job, pool, queues_find(request_gateway(r), POOL_KIND, pool) < 0, fleet, &sentence, &more};
     struct answer  *a = xcalloc(1, sizeof *a);
     const json_t   *recent = scaling_recent(request_gateway(r));
     size_t          i = 0;
@@ -332,6 +382,7 @@ static void answer_reason(struct request *r, const struct record *job, const jso
         i++;
     a->request = r;
     snprintf(a->kind, sizeof a->kind, "%s", job->kind);
+    snprintf(a->pool, sizeof a->pool, "%s", pool);
     buf_printf(&a->body, "{\"id\":\"%s\",\"state\":\"%s\",\"reason\":\"%s\",\"says\":", job->id,
                job_state_name(job->state), reasons[i].name);
     if (!sentence.len || sentence.data[sentence.len - 1] != '.')
@@ -343,7 +394,7 @@ static void answer_reason(struct request *r, const struct record *job, const jso
     buf_free(&more);
     if (!reasons[i].needs_workers)
         send_answer(a, NULL);
-    else if (has_work(demand_of(recent, a->kind))) /* without any, it is from before this job */
+    else if (has_work(demand_of(recent, a))) /* without any, it is from before this job */
         send_answer(a, recent);
     else
         scaling_ask(request_gateway(r), 0, send_answer, a);

@@ -19,6 +19,13 @@ void json_put_time(struct buf *out, const char *name, int64_t wall)
     buf_printf(out, ",\"%s\":\"%s\"", name, text);
 }
 
+const char *record_pool(const struct gateway *gw, const struct record *r)
+{
+    if (!pool_is_default(r->placed))
+        return r->placed;
+    return gw->pools.count && strcmp(r->kind, POOL_KIND) == 0 ? POOL_DEFAULT : "";
+}
+
 static void put_text(struct buf *out, const char *name, const char *value)
 {
     if (!value || !*value)
@@ -91,6 +98,8 @@ static void put_record(const struct gateway *gw, const char *prefix, const struc
     put_text(out, "schedule", r->schedule);
     put_text(out, "schedule_name", r->schedule_name);
     put_options(out, r);
+    if (!r->options[JOB_OPTION_pool])
+        put_text(out, "pool", record_pool(gw, r));
     input_warning_put(out, r->options[JOB_OPTION_input_versions]);
     for (int i = 0; i < PARAMS_PIECES && r->params[i]; i++)
         buf_printf(out, "%s%s", i ? "" : ",\"params\":", r->params[i]);

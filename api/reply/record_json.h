@@ -14,6 +14,9 @@ struct request;
 /* Appends ,"NAME":"RFC 3339 time", or nothing if wall (ms since 1970) is 0. */
 void json_put_time(struct buf *out, const char *name, int64_t wall);
 
+/* Returns the pool in which a job is or ended, or "" if its kind or the fleet has no pools. */
+const char *record_pool(const struct gateway *gw, const struct record *record);
+
 /* Appends the record as clients see it. prefix: the path prefix of its links (request_prefix). */
 void record_to_json(const struct gateway *gw, const char *prefix, const struct record *record, struct buf *out);
 

@@ -417,11 +417,17 @@ void store_lost_end(struct store *s, const struct store_mark *marks, size_t coun
 
 void store_stats(struct store *s, enum stats_detail detail, store_fn *fn, void *ctx)
 {
+    store_pool_stats(s, detail, "{}", fn, ctx);
+}
+
+void store_pool_stats(struct store *s, enum stats_detail detail, const char *pools, store_fn *fn, void *ctx)
+{
     static const char *const words[] = {
         [STATS_NO_WORKERS] = "none", [STATS_PROFILES] = "profiles", [STATS_BEATS] = "beats"};
     struct call *c = call_new(s, SCRIPT_stats, fn, ctx);
 
     call_text(c, words[detail]);
+    call_text(c, pools);
     call_run(c);
 }
 

@@ -58,6 +58,7 @@ static const struct {
     {"called", TEXT, AT(called)},
     {"said", TEXT, AT(said)},
     {"waits", TEXT, AT(waits)},
+    {"placed", TEXT, AT(placed)},
     {"replaced-by", TEXT, AT(replaced_by)},
     {"schedule", TEXT, AT(schedule)},
     {"schedule-name", TEXT, AT(schedule_name)},
@@ -113,7 +114,7 @@ static void read_nothing(struct record *record)
     record->worker = record->error_code = record->error_detail = record->content_type = "";
     record->result_blob = record->verified = record->called = record->layout = record->said = record->tries = "";
     record->blocked = record->waits = record->replaced_by = record->error_output = record->raised_cause = "";
-    record->schedule = record->schedule_name = record->written = record->remarks = "";
+    record->schedule = record->schedule_name = record->written = record->remarks = record->placed = "";
     record->result_bytes = -1;
     record->state = JOB_STATE_COUNT;
 }

@@ -238,6 +238,9 @@ enum stats_detail {
 /* OK with data: JSON with epoch, jobs, kinds, outbox, workers and histograms (docs/reference/protocol.md). */
 void store_stats(struct store *s, enum stats_detail detail, store_fn *fn, void *ctx);
 
+/* The same, also for the declared pools that are not in use. pools: JSON; see stats.lua. */
+void store_pool_stats(struct store *s, enum stats_detail detail, const char *pools, store_fn *fn, void *ctx);
+
 /* OK with an item for each worker: the json of its store_beat as id, and the slots, or "", as data. */
 void store_workers(struct store *s, store_fn *fn, void *ctx);
 

@@ -1,16 +1,18 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: lengths supply
--- demand(epoch, horizon, kinds): how many slots the work of each kind needs. docs/operate/scaling.md explains the
+-- demand(epoch, horizon, queues): how many slots each work queue needs. docs/operate/scaling.md explains the
 -- rules; hpa/simulator/demand.py has the same ones, and a test compares the two.
--- horizon: seconds in which a backlog is to be worked off. kinds: JSON, KIND -> ready (messages in its queues; -1 while
--- the broker is away), bundles (whether it has any).
--- Returns ok and JSON, KIND -> the fields of `Demand` in api/openapi/schemas.c.
+-- horizon: seconds in which a backlog is to be worked off. queues: JSON, QUEUE -> ready (messages in its lanes; -1 while
+-- the broker is away), bundles (whether it has any); for a pool also pool (its name) and size (slots and slot_memory of
+-- a worker), if declared.
+-- Returns ok and JSON, QUEUE -> the fields of `Demand` in api/openapi/schemas.c.
 --
 -- Sums are extrapolated from samples of the records, so that no transition has to keep them.
 --
---   work:backlog:KIND   since when every call has found work waiting; expires a minute after the last call
+--   work:backlog:QUEUE  since when every call has found work waiting; expires a minute after the last call
 --   work:ended:KIND     "TIME COUNTS": the counters of ended attempts, and when a call found them changed; expires alike
+--   work:ended:pool:NAME   the same for a pool
 local NEWEST, SAMPLE, RUNNING_SAMPLE = 128, 64, 512
 local WINDOW_SHARE, BINS = 0.4, 9 -- arrivals are counted over this share of the horizon, in so many intervals
 local SMALL_S, SMALL_USUAL_S = 0.005, 0.0001 -- of a job in a bundle: WORK_US_MAX and TINY_US in bundler.c
@@ -64,13 +66,13 @@ local function expects_more(group)
     return open[group]
 end
 
--- Returns what the sums need of a job. k: its kind. `seconds` is nil if its length is unknown, or is not to be used.
+-- Returns what the sums need of a job. k: its queue. `seconds` is nil if its length is unknown or is not to be used.
 local function read_job(k, id)
     local r = call('HMGET', 'job:' .. id, 'estimate', 'history', 'cores', 'memory', 'sender', 'group', 'created',
-                   'owner', 'total', 'parent', 'params0', 'errors')
+                   'owner', 'total', 'parent', 'params0', 'errors', 'placed')
     local job = {seconds = lengths().expected(r[1], r[2]), class = r[2] or '', sender = r[5] or '', owner = r[8],
                  slots = supply().slots_on(k.worker, r[3], r[4]), created = tonumber(r[7]) or 0,
-                 total = tonumber(r[9]), is_tile = r[10]}
+                 total = tonumber(r[9]), is_tile = r[10], pool = r[13] or 'default'}
     if k.bundles and not (r[1] or r[2] or r[10] or r[11] or r[12]) then -- only bundled jobs have none of these
         job.seconds = k.small_seconds
     end
@@ -163,7 +165,7 @@ local function add_product(k, job)
     end
 end
 
--- ---- one kind ----
+-- ---- one queue ----
 
 -- Returns a sample of the running jobs, with id, weight, elapsed and share. The jobs of a SIMD pass share a slot, and
 -- its time.
@@ -263,19 +265,41 @@ local function time_for_backlog(since)
     return horizon * math.max(2 ^ (-3 * late / horizon), 1 / 256)
 end
 
+-- Returns a text that changes whenever an attempt ends. A pool has no counters, but each end changes its pace with the
+-- worker's next beat, and its running jobs at once.
+local function counts_of(queue, k)
+    if k.pool then
+        return (call('HGET', 'pace', queue .. '|seconds') or 0) .. ' ' .. call('ZCOUNT', k.index, RUNNING, '(' .. WAITING)
+    end
+    local ends = call('HMGET', 'count', 'completed:' .. queue, 'failed:' .. queue)
+    local retries = call('HMGET', 'hist', 'retries:' .. queue .. '|count', 'again:' .. queue .. '|count')
+    return table.concat({ends[1] or 0, ends[2] or 0, retries[1] or 0, retries[2] or 0}, ' ')
+end
+
+-- Calls visit(job, weight) for a sample of the queue's jobs that were submitted since `from` and ended in this state.
+local function sample_ended(k, state, from, visit)
+    sample('listed:' .. k.kind, LISTED[state] + from, LISTED[state] + 1e13, function(id, weight)
+        local job = read_job(k, id)
+        if job.pool == (k.pool or 'default') then
+            visit(job, weight)
+        end
+    end)
+end
+
 -- Returns whether an attempt has ended lately. Short jobs come and go between two calls, and only the counters show all
 -- of them: the indexes have a job under the time of its submit, which may be long before its start. They serve only
 -- if there are no earlier counts to compare with. A cancelled job may never have needed a worker.
-local function was_active(kind)
-    local key, from = 'work:ended:' .. kind, now - 1000 * math.min(STANDBY_S, horizon)
-    local ends = call('HMGET', 'count', 'completed:' .. kind, 'failed:' .. kind)
-    local retries = call('HMGET', 'hist', 'retries:' .. kind .. '|count', 'again:' .. kind .. '|count')
-    local counts = table.concat({ends[1] or 0, ends[2] or 0, retries[1] or 0, retries[2] or 0}, ' ')
+local function was_active(queue, k)
+    local key, counts = 'work:ended:' .. (k.pool and 'pool:' .. k.pool or queue), counts_of(queue, k)
+    local from = now - 1000 * math.min(STANDBY_S, horizon)
     local changed, before = string.match(call('GET', key) or '', '^(%d+) (.*)$')
     if not before then
-        local _, completed = ranks('listed:' .. kind, LISTED.completed + from, LISTED.failed)
-        local _, failed = ranks('listed:' .. kind, LISTED.failed + from, LISTED.cancelled)
-        changed = completed + failed > 0 and now or 0
+        changed = 0
+        for _, state in ipairs({'completed', 'failed'}) do
+            sample_ended(k, state, from, function()
+                changed = now
+            end)
+        end
     elseif before ~= counts then
         changed = now
     end
@@ -283,22 +307,23 @@ local function was_active(kind)
     return tonumber(changed) > from
 end
 
-local function demand_of(kind, k)
-    local backlog_key, pace = 'work:backlog:' .. kind, call('HMGET', 'pace', kind .. '|jobs', kind .. '|seconds')
+local function demand_of(queue, k)
+    local backlog_key, pace = 'work:backlog:' .. queue, call('HMGET', 'pace', queue .. '|jobs', queue .. '|seconds')
     local since = call('GET', backlog_key)
-    k.index, k.is_paused, k.within = 'ix:' .. kind, call('HEXISTS', 'paused', kind) == 1, time_for_backlog(since)
-    k.all, k.by_sender, k.worker, k.too_large = {}, {}, {}, 0
+    k.kind = k.pool and 'run' or queue
+    k.index, k.is_paused, k.within = 'ix:' .. queue, call('HEXISTS', 'paused', k.kind) == 1, time_for_backlog(since)
+    k.all, k.by_sender, k.worker, k.too_large = {}, {}, k.size or {}, 0
     k.pace = tonumber(pace[1] or 0) > 0 and tonumber(pace[2] or 0) > 0 and pace[2] / pace[1] or nil
     k.small_seconds = k.pace and k.pace <= SMALL_S and k.pace or SMALL_USUAL_S
     sums_of(k, '')
     if k.ready > 0 or call('EXISTS', k.index) == 1 then
-        k.worker = supply().worker_of(kind)
+        k.worker = k.size or supply().worker_of(queue)
         add_running_jobs(k)
         if not k.is_paused then
             add_waiting_jobs(k)
         end
-        sample('listed:' .. kind, LISTED.completed + recent, LISTED.failed, function(id, count)
-            add_arrival(k, read_job(k, id), count)
+        sample_ended(k, 'completed', recent, function(job, weight)
+            add_arrival(k, job, weight)
         end)
     end
     local d, has_backlog = add_up(k)
@@ -307,7 +332,7 @@ local function demand_of(kind, k)
     elseif since then
         call('DEL', backlog_key)
     end
-    d.standby = was_active(kind) and d.slots == 0 and not k.is_paused
+    d.standby = was_active(queue, k) and d.slots == 0 and not k.is_paused
     d.slots = d.standby and 1 or d.slots
     d.within_seconds, d.paused = k.within, k.is_paused
     d.workers = tonumber(k.worker.slots) and math.ceil(d.slots / math.max(k.worker.slots, 1))
@@ -315,7 +340,7 @@ local function demand_of(kind, k)
 end
 
 local all = {}
-for kind, k in pairs(cjson.decode(ARGV[3])) do
-    all[kind] = demand_of(kind, k)
+for queue, k in pairs(cjson.decode(ARGV[3])) do
+    all[queue] = demand_of(queue, k)
 end
 return {'ok', cjson.encode(all)}

@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: census
+-- uses: census rare
 -- history_append(epoch[, want]): records the fleet's state once per interval; all gateways call it, and the first one
 -- writes. Returns ok, the ms until the interval ends, and the current text if it was written or `want` is 1, else ''.
 --
@@ -27,11 +27,17 @@ end
 
 -- A retry removes a job from the counter `failed`, so retries are added back.
 local function kind_text(kind)
-    local index = 'ix:' .. kind
+    local function live(from, to)
+        local count = 0
+        for _, queue in ipairs(rare().queues(kind)) do
+            count = count + call('ZCOUNT', 'ix:' .. queue, from, to)
+        end
+        return count
+    end
     local c = call('HMGET', 'count', 'accepted:' .. kind, 'completed:' .. kind, 'failed:' .. kind)
     local again = tonumber(call('HGET', 'hist', 'again:' .. kind .. '|count')) or 0
-    return string.format(';%s %.0f %.0f %.0f %.0f %.0f %.0f', kind, call('ZCOUNT', index, 0, now + SOON_MS),
-                         call('ZCOUNT', index, RUNNING, '(' .. WAITING), call('ZCOUNT', index, WAITING, '+inf'),
+    return string.format(';%s %.0f %.0f %.0f %.0f %.0f %.0f', kind, live(0, now + SOON_MS),
+                         live(RUNNING, '(' .. WAITING), live(WAITING, '+inf'),
                          tonumber(c[1]) or 0, tonumber(c[2]) or 0, (tonumber(c[3]) or 0) + again)
 end
 

@@ -1,9 +1,25 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: census supply
--- stats(epoch[, detail]): returns ok and a consistent snapshot of the fleet as JSON. detail is what `workers` has:
+-- uses: census rare supply
+-- stats(epoch[, detail[, pools]]): returns ok and a consistent snapshot of the fleet as JSON. detail is what `workers` has:
 -- `beats` (the default), `none`, or `profiles`. The last adds `totals`, but means `beats` if the census is incomplete.
-local now = clock()
+-- pools: JSON, NAME -> slots and slot_memory of a worker, or false, for each declared pool.
+-- The answer's `pools` has the live jobs and the workers of `default`, and of each pool that is declared or in use.
+-- `kinds.run` is their sum, except for `slots`, which is that of `default`.
+local now, declared = clock(), cjson.decode(ARGV[3] or '{}')
+
+-- Adds the live jobs of a work queue to the counts k, and returns them.
+local function add_live(k, queue)
+    local index = 'ix:' .. queue
+    for name, range in pairs({pending = {0, RUNNING}, ['in-progress'] = {RUNNING, WAITING}, retrying = {WAITING, '+inf'},
+                              delayed = {now + SOON_MS, RUNNING}}) do -- pending jobs that may not start yet
+        k[name] = (k[name] or 0) + call('ZCOUNT', index, range[1], '(' .. range[2])
+    end
+    local oldest = tonumber(call('ZRANGE', index, 0, 0, 'WITHSCORES')[2])
+    k.oldest_ms = math.max(k.oldest_ms or 0, oldest and oldest < RUNNING and now - oldest or 0)
+    return k
+end
+
 local states = {'accepted', 'pending', 'in-progress', 'retrying', 'completed', 'failed', 'cancelled'}
 local kinds, jobs, hist, workers, beats = {}, {}, {}, {}, {} -- beats: worker -> time of its last beat
 local counts = call('HGETALL', 'count')
@@ -19,18 +35,14 @@ for _, state in ipairs(states) do
     jobs[state] = 0
 end
 for kind, k in pairs(kinds) do
-    local index = 'ix:' .. kind
-    k.pending = call('ZCOUNT', index, 0, '(' .. RUNNING)
-    k.delayed = call('ZCOUNT', index, now + SOON_MS, '(' .. RUNNING) -- pending jobs that may not start yet
-    k['in-progress'] = call('ZCOUNT', index, RUNNING, '(' .. WAITING)
-    k.retrying = call('ZCOUNT', index, WAITING, '+inf')
+    for _, queue in ipairs(rare().queues(kind)) do
+        add_live(k, queue)
+    end
     for _, state in ipairs(states) do
         k[state] = k[state] or 0
         jobs[state] = jobs[state] + k[state]
     end
-    local oldest = tonumber(call('ZRANGE', index, 0, 0, 'WITHSCORES')[2])
     k.paused = tonumber(call('HGET', 'paused', kind) or nil)
-    k.oldest_ms = oldest and oldest < RUNNING and math.max(0, now - oldest) or 0
 end
 local fields = call('HGETALL', 'hist')
 for i = 1, #fields, 2 do
@@ -54,22 +66,53 @@ end
 -- Estimates the slots that the jobs between two scores take, for the metric millrace_slots_wanted. It extrapolates from
 -- the first SAMPLE jobs, so that transitions need not keep a sum.
 local SAMPLE = 128
-local function slots_of(kind, from, to, worker)
-    local ids, sum = call('ZRANGEBYSCORE', 'ix:' .. kind, from, '(' .. to, 'LIMIT', 0, SAMPLE), 0
+local function slots_of(queue, from, to, worker)
+    local ids, sum = call('ZRANGEBYSCORE', 'ix:' .. queue, from, '(' .. to, 'LIMIT', 0, SAMPLE), 0
     for _, id in ipairs(ids) do
         sum = sum + supply().slots_on(worker, unpack(call('HMGET', 'job:' .. id, 'cores', 'memory')))
     end
-    return math.ceil(sum * call('ZCOUNT', 'ix:' .. kind, from, '(' .. to) / math.max(#ids, 1))
+    return math.ceil(sum * call('ZCOUNT', 'ix:' .. queue, from, '(' .. to) / math.max(#ids, 1))
 end
 
-for _, kind in ipairs({'command', 'run'}) do
-    local k = kinds[kind]
+local function add_slots_wanted(k, queue, size)
     if k and k.pending + k['in-progress'] > 0 then
-        local w = supply().worker_of(kind)
-        k.slots = slots_of(kind, RUNNING, WAITING, w) + (k.paused and 0 or slots_of(kind, 0, now + SOON_MS, w))
+        local w = size or supply().worker_of(queue)
+        k.slots = slots_of(queue, RUNNING, WAITING, w) + (k.paused and 0 or slots_of(queue, 0, now + SOON_MS, w))
     end
+end
+
+local pools = {}
+local function pool_named(name)
+    if not pools[name] then
+        local queue = queue_of('run', name)
+        pools[name] = add_live({workers = 0, worker_slots = 0, paused = kinds.run and kinds.run.paused}, queue)
+        add_slots_wanted(pools[name], queue, declared[name])
+    end
+    return pools[name]
+end
+
+local function add_workers(worker, count)
+    if supply().serves(worker, queue_of('run', worker.pool)) then
+        local pool = pool_named(worker.pool or 'default')
+        pool.workers, pool.worker_slots = pool.workers + count, pool.worker_slots + count * (tonumber(worker.slots) or 0)
+    end
+end
+
+local run_queues = rare().queues('run')
+for _, queue in ipairs(run_queues) do
+    pool_named(string.match(queue, '^run%-(.*)') or 'default')
+end
+for name in pairs(declared) do
+    pool_named(name)
+end
+if next(declared) or #run_queues > 1 or census().is_complete() then -- a fleet without pools reads no beats for this
+    census().each_worker(add_workers)
+end
+add_slots_wanted(kinds.command, 'command')
+if kinds.run then
+    kinds.run.slots = pools.default.slots
 end
 return {'ok', '{"epoch":' .. ARGV[1] .. ',"jobs":' .. cjson.encode(jobs) .. ',"kinds":' .. cjson.encode(kinds) ..
     ',"outbox":{"count":' .. call('ZCARD', 'outbox') .. ',"bytes":' .. (call('GET', 'outbox:bytes') or '0') ..
     '},"workers":[' .. table.concat(workers, ',') .. '],"beats":' .. cjson.encode(beats) .. totals ..
-    ',"histograms":' .. cjson.encode(hist) .. '}'}
+    ',"pools":' .. cjson.encode(pools) .. ',"histograms":' .. cjson.encode(hist) .. '}'}

@@ -41,7 +41,9 @@ end
 local function add_ranges(kind)
     for state, from in pairs({pending = 0, ['in-progress'] = RUNNING, retrying = WAITING, completed = LISTED.completed,
                               cancelled = LISTED.cancelled}) do
-        add(states, state, call('ZCOUNT', (is_end(state) and 'listed:' or 'ix:') .. kind, from, '(' .. from + 1e13))
+        for _, name in ipairs(is_end(state) and {kind} or rare().queues(kind)) do
+            add(states, state, call('ZCOUNT', (is_end(state) and 'listed:' or 'ix:') .. name, from, '(' .. from + 1e13))
+        end
     end
 end
 

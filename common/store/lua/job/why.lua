@@ -1,25 +1,25 @@
 #!lua flags=no-writes
 -- SPDX-License-Identifier: Apache-2.0
--- uses: slots_taken wants
+-- uses: rare slots_taken wants
 -- why(epoch, id): the data that explains a job's state. Returns ok, the record, and JSON:
 --   now       ms
---   ahead     jobs of its kind that start before it, if it is pending
+--   ahead     jobs of its work queue that start before it, if it is pending
 --   limit     its sender's slot limit, 0 for none; taken: the sender's slots in use
 --   is_held   1 if its message is in the outbox
---   kinds     KIND -> pending, running, paused (since when); jobs and seconds of recent runs, from beat.lua
+--   queues    QUEUE -> pending, running, paused (since when); jobs and seconds of recent runs, from beat.lua
 --   overdue   WORKER -> slots whose jobs have run far longer than the forecast assumes
 --   unfit     why a worker has just passed on a job of the same program, or ''
 --   workers   as in stats.lua
 local key, id, now = 'job:' .. ARGV[2], ARGV[2], (clock())
-local r = call('HMGET', key, 'state', 'kind', 'sender', 'priority')
+local r = call('HMGET', key, 'state', 'kind', 'sender', 'priority', 'placed')
 if not r[1] or r[1] == 'unconfirmed' then
     return 'gone'
 end
 
--- Returns the slots that run jobs of a kind, by name: jobs, seconds so far, cores. Parents of tiles use no slot.
+-- Returns the slots that run jobs of a queue, by name: jobs, seconds so far, cores. Parents of tiles use no slot.
 local SEEN_MAX = 200
-local function slots_at(kind)
-    local running = call('ZRANGEBYSCORE', 'ix:' .. kind, RUNNING, '(' .. WAITING, 'WITHSCORES', 'LIMIT', 0, SEEN_MAX)
+local function slots_at(queue)
+    local running = call('ZRANGEBYSCORE', 'ix:' .. queue, RUNNING, '(' .. WAITING, 'WITHSCORES', 'LIMIT', 0, SEEN_MAX)
     local slots = {}
     for i = 1, #running, 2 do
         local o = call('HMGET', 'job:' .. running[i], 'owner', 'total', 'cores')
@@ -40,8 +40,8 @@ end
 -- Counts each running job as half a run with its slot's time so far, so that a slowdown shows early. A slot that has
 -- run far longer than `expected` seconds is overdue: its end cannot be predicted.
 local OVERDUE_TIMES, OVERDUE_LEAST_S, overdue = 10, 1, {}
-local function add_running(k, kind, expected)
-    for name, slot in pairs(slots_at(kind)) do
+local function add_running(k, queue, expected)
+    for name, slot in pairs(slots_at(queue)) do
         if slot.seconds > math.max(OVERDUE_LEAST_S, OVERDUE_TIMES * expected * slot.jobs) then
             local worker = string.gsub(name, '%-%d+$', '')
             overdue[worker] = (overdue[worker] or 0) + slot.cores
@@ -52,34 +52,31 @@ local function add_running(k, kind, expected)
     end
 end
 
-local kinds, workers = {}, {}
-for _, field in ipairs(call('HKEYS', 'count')) do
-    local kind = string.match(field, '^accepted:(.*)$')
-    if kind then
-        local pace = call('HMGET', 'pace', kind .. '|jobs', kind .. '|seconds')
-        kinds[kind] = {
-            pending = call('ZCOUNT', 'ix:' .. kind, 0, now + SOON_MS),
-            running = call('ZCOUNT', 'ix:' .. kind, RUNNING, '(' .. WAITING),
-            paused = tonumber(call('HGET', 'paused', kind) or nil),
-            jobs = tonumber(pace[1] or 0),
-            seconds = tonumber(pace[2] or 0),
-        }
-    end
+local queues, workers, own_queue = {}, {}, queue_of(r[2], r[5])
+for _, queue in ipairs(rare().queues()) do
+    local pace = call('HMGET', 'pace', queue .. '|jobs', queue .. '|seconds')
+    queues[queue] = {
+        pending = call('ZCOUNT', 'ix:' .. queue, 0, now + SOON_MS),
+        running = call('ZCOUNT', 'ix:' .. queue, RUNNING, '(' .. WAITING),
+        paused = tonumber(call('HGET', 'paused', rare().kind_of(queue)) or nil),
+        jobs = tonumber(pace[1] or 0),
+        seconds = tonumber(pace[2] or 0),
+    }
 end
-local own_mean = mean_of(kinds[r[2]]) -- the forecast gives this kind the slots of kinds without waiting jobs
-for kind, k in pairs(kinds) do
-    add_running(k, kind, k.pending > 0 and not k.paused and mean_of(k) or own_mean)
+local own_mean = mean_of(queues[own_queue]) -- the forecast gives this queue the slots of queues without waiting jobs
+for queue, k in pairs(queues) do
+    add_running(k, queue, k.pending > 0 and not k.paused and mean_of(k) or own_mean)
 end
 
 -- Lanes take turns (lanes.lua): a job waits for the earlier jobs of its lane, and for as many of each other lane,
 -- scaled by priority. In a long queue, the lanes' sizes are estimated from the SEEN_MAX jobs before this one.
 local TURNS = {high = 100, normal = 10, low = 1}
-local function jobs_ahead(kind, lanes)
-    local rank, counts, turns = call('ZRANK', 'ix:' .. kind, id) or 0, {}, {}
+local function jobs_ahead(queue, lanes)
+    local rank, counts, turns = call('ZRANK', 'ix:' .. queue, id) or 0, {}, {}
     if lanes < 2 or rank == 0 then
         return rank
     end
-    local seen = call('ZRANGE', 'ix:' .. kind, math.max(0, rank - SEEN_MAX), rank - 1)
+    local seen = call('ZRANGE', 'ix:' .. queue, math.max(0, rank - SEEN_MAX), rank - 1)
     for _, other in ipairs(seen) do
         local o = call('HMGET', 'job:' .. other, 'sender', 'priority')
         local lane = o[1] == r[3] and (o[2] or 'normal') or ':' .. (o[1] or '')
@@ -93,8 +90,8 @@ local function jobs_ahead(kind, lanes)
     return math.floor(ahead + 0.5)
 end
 
-local function lanes_of(kind)
-    local count, fields = 0, call('HGETALL', 'lanes:' .. kind)
+local function lanes_of(queue)
+    local count, fields = 0, call('HGETALL', 'lanes:' .. queue)
     for i = 1, #fields, 2 do
         count = count + (string.find(fields[i], '^until:') and tonumber(fields[i + 1]) > now and 1 or 0)
     end
@@ -104,12 +101,12 @@ end
 for _, name in ipairs(call('ZRANGE', 'workers', 0, -1)) do
     workers[#workers + 1] = call('GET', 'worker:' .. name) or nil
 end
-local ahead = r[1] == 'pending' and jobs_ahead(r[2], lanes_of(r[2])) or 0
+local ahead = r[1] == 'pending' and jobs_ahead(own_queue, lanes_of(own_queue)) or 0
 local limit = r[3] and call('HGET', 'slot-limits', r[3])
 local form = '{"unfit":%s,' ..
-    '"now":%.0f,"ahead":%d,"limit":%d,"taken":%d,"is_held":%d,"kinds":%s,"overdue":%s,"workers":[%s]}'
+    '"now":%.0f,"ahead":%d,"limit":%d,"taken":%d,"is_held":%d,"queues":%s,"overdue":%s,"workers":[%s]}'
 return {'ok', call('HGETALL', key),
         string.format(form, cjson.encode(call('GET', wants(id).like) or ''),
                       now, ahead, limit or 0, limit and slots_taken(r[3], now).all or 0,
-                      call('EXISTS', 'ob:' .. id), next(kinds) and cjson.encode(kinds) or '{}', cjson.encode(overdue),
+                      call('EXISTS', 'ob:' .. id), cjson.encode(queues), cjson.encode(overdue),
                       table.concat(workers, ','))}

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: Apache-2.0
 -- census.lua - counts the live workers by profile, so that a summary of the fleet need not read every beat.
 --
--- A profile is JSON with these members of a beat: kinds, slots, slot_memory, drained. Workers before release
+-- A profile is JSON with these members of a beat: kinds, pool, slots, slot_memory, drained. Workers before release
 -- 0.4.0 send none. While one of them lives, the census is incomplete, and the beats are read instead.
 --
 --   work:census:seen      zset of the counted workers by their last beat
@@ -80,6 +80,19 @@ census = function()
                     return
                 end
             end
+        end
+    end
+
+    -- Calls visit(profile or beat, number of such workers) for all live workers.
+    function t.each_worker(visit)
+        if not t.is_complete() then
+            return t.each_beat('', function(worker)
+                visit(worker, 1)
+            end)
+        end
+        local found = call('HGETALL', PROFILES)
+        for i = 1, #found, 2 do
+            visit(cjson.decode(found[i]), tonumber(found[i + 1]))
         end
     end
 

@@ -13,6 +13,7 @@
 --   similar        the error has this cause, apart from numbers
 --   raised         calls of the job raised an exception, and no other job repeats them
 --   handed_back    the job is live, and its `handed-back` is at least this number
+--   pool           the job is in this pool, or ended there
 --   ended          the job has ended
 --   job            the job has this id
 --   since, before  the job was accepted at or after, or before, this time
@@ -59,8 +60,8 @@ find = function(filter, limit, chunk, score, last)
 
     -- Adds jobs that have been pending since their creation. Jobs that returned to pending are in `listed:KIND`,
     -- and are added there now if release 0.1.0 requeued them.
-    local function add_pending(name, count)
-        local jobs, ids = read_set('ix:' .. name, 0, count), {}
+    local function add_pending(queue, count)
+        local jobs, ids = read_set('ix:' .. queue, 0, count), {}
         for i, job in ipairs(jobs) do
             ids[i] = job[2]
         end
@@ -68,7 +69,7 @@ find = function(filter, limit, chunk, score, last)
             if tonumber(at) == jobs[i][1] then
                 found[#found + 1] = jobs[i]
             elseif at then
-                call('ZADD', 'listed:' .. name, at, ids[i])
+                call('ZADD', 'listed:' .. rare().kind_of(queue), at, ids[i])
             end
         end
     end
@@ -100,11 +101,11 @@ find = function(filter, limit, chunk, score, last)
 
     -- ---- indexes by state and kind ----
 
-    -- Returns the running and retrying jobs of these kinds; nil if there are many.
-    local function few_active(kinds)
+    -- Returns the running and retrying jobs of these work queues; nil if there are many.
+    local function few_active(queues)
         local ids = {}
         for active, range in pairs({['in-progress'] = {RUNNING, '(' .. WAITING}, retrying = {WAITING, '+inf'}}) do
-            for _, name in ipairs(is_wanted(active) and kinds or {}) do
+            for _, name in ipairs(is_wanted(active) and queues or {}) do
                 for _, id in ipairs(call('ZRANGEBYSCORE', 'ix:' .. name, range[1], range[2], 'LIMIT', 0, FEW)) do
                     ids[#ids + 1] = id
                 end
@@ -128,8 +129,10 @@ find = function(filter, limit, chunk, score, last)
 
     -- Adds the jobs of the filter's state and kind. Returns false if the indexes cannot answer that.
     local function add_by_index()
-        local kinds, parts = filter.kind and {filter.kind} or rare().kinds(), {}
-        local active = (filter.state or filter.kind) and call('EXISTS', 'work:list') == 0 and few_active(kinds)
+        local kind = filter.pool and 'run' or filter.kind
+        local kinds, parts = kind and {kind} or rare().kinds(), {}
+        local queues = filter.pool and {queue_of(kind, filter.pool)} or rare().queues(kind)
+        local active = (filter.state or kind) and call('EXISTS', 'work:list') == 0 and few_active(queues)
         if not active then
             return false
         end
@@ -143,14 +146,16 @@ find = function(filter, limit, chunk, score, last)
                 end
             end
         end
-        local share = math.max(1, math.floor(chunk / (#parts + 2 * #kinds)))
+        local share = math.max(1, math.floor(chunk / (#parts + #kinds + #queues)))
         local count = is_narrow() and share or math.min(limit, share)
         add_unsorted(active)
         for _, part in ipairs(parts) do
             add(read_set('listed:' .. part[1], part[2], count))
         end
+        for _, queue in ipairs(is_wanted('pending') and queues or {}) do
+            add_pending(queue, count)
+        end
         for _, name in ipairs(is_wanted('pending') and kinds or {}) do
-            add_pending(name, count)
             add(read_set('listed:' .. name, 0, count))
         end
         return true
@@ -160,7 +165,12 @@ find = function(filter, limit, chunk, score, last)
 
     -- Conditions that are not compared with a field of the record.
     local OTHERS = {error = true, cause = true, similar = true, raised = true, since = true, before = true, job = true,
-                    handed_back = true, ended = true}
+                    handed_back = true, ended = true, pool = true}
+
+    local function pool_of(id)
+        local r = call('HMGET', 'job:' .. id, 'kind', 'placed')
+        return r[1] == 'run' and (r[2] or 'default')
+    end
 
     -- The first line, as text_without_numbers gives it.
     local function without_numbers(detail)
@@ -189,7 +199,7 @@ find = function(filter, limit, chunk, score, last)
                 filter.cause and string.match(r[3] or '', '^[^\n]*') ~= filter.cause then
                 return false
             end
-            if not is_wanted(state) or filter.handed_back and
+            if not is_wanted(state) or filter.pool and pool_of(id) ~= filter.pool or filter.handed_back and
                 (is_end(state) or tonumber(call('HGET', 'job:' .. id, 'handed-back') or 0) < filter.handed_back) then
                 return false
             end

@@ -12,15 +12,23 @@ supply = function()
         return more > 0 or more == 0 and (tonumber(worker.slot_memory) or 0) > (tonumber(other.slot_memory) or 0)
     end
 
-    -- Returns the profile or beat of this kind's largest worker, decoded, or {}. Beats are only sampled.
-    function t.worker_of(kind)
+    -- Returns whether a worker with this profile or beat takes jobs from this work queue.
+    function t.serves(worker, queue)
+        for _, kind in ipairs(worker.kinds or {}) do
+            if queue_of(kind, kind == 'run' and worker.pool) == queue then
+                return not worker.drained
+            end
+        end
+        return false
+    end
+
+    -- Returns the profile or beat of this work queue's largest worker, decoded, or {}. Beats are only sampled.
+    function t.worker_of(queue)
         local largest, left = {}, 16
         local function consider(worker)
-            for _, served in ipairs(worker.kinds or {}) do
-                if served == kind and not worker.drained then
-                    largest = is_larger(worker, largest) and worker or largest
-                    left = left - 1
-                end
+            if t.serves(worker, queue) then
+                largest = is_larger(worker, largest) and worker or largest
+                left = left - 1
             end
             return left <= 0
         end
@@ -29,7 +37,7 @@ supply = function()
                 consider(cjson.decode(profile))
             end
         else
-            census().each_beat('"' .. kind .. '"', consider)
+            census().each_beat('"' .. (string.match(queue, '^run%-(.*)') or queue) .. '"', consider)
         end
         return largest
     end
