@@ -108,7 +108,9 @@ static void suggest_param(const struct verb *verb, const char *refusal)
 {
     static const char *const examples[][2] = {{"'--cores'", "cores=2"},      {"'--cpus'", "cores=2"},
                                               {"'--memory'", "memory=12G"},  {"'--mem'", "memory=12G"},
-                                              {"'--timeout'", "timeout=6h"}, {"'--time'", "timeout=6h"}};
+                                              {"'--timeout'", "timeout=6h"}, {"'--time'", "timeout=6h"},
+                                              {"'--pool'", "pool=NAME"},     {"'--partition'", "pool=NAME"},
+                                              {"'--queue'", "pool=NAME"},    {"'--memory-max'", "memory_max=64G"}};
 
     for (const struct option *o = verb ? verb->options : NULL; o && o->name; o++)
         for (size_t i = 0; !strcmp(o->name, "param") && i < sizeof examples / sizeof *examples; i++)

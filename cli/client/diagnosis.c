@@ -201,11 +201,13 @@ void diagnose_waiting(struct cli *cli, const json_t *group)
         json_t       *why;
 
         need.len = 0;
-        buf_printf(&need, "%s %s %lld %lld %s", text_of(job, "state"), text_of(job, "kind"),
+        buf_printf(&need, "%s %s %s %lld %lld %s", text_of(job, "state"), text_of(job, "kind"), text_of(job, "pool"),
                    (long long)count_of(job, "cores"), (long long)count_of(job, "memory"),
                    text_of(json_object_get(job, "params"), "env"));
         why = add_to_set(needs, need.data) ? ask(cli, "/jobs/%s/why", text_of(job, "id")) : NULL;
-        if (why && add_to_set(reasons, text_of(why, "reason")))
+        need.len = 0;
+        buf_printf(&need, "%s %s", text_of(why, "reason"), text_of(job, "pool"));
+        if (why && add_to_set(reasons, need.data))
             print_finding(job, why, stdout);
         json_decref(why);
     }

@@ -10,6 +10,7 @@
 enum {
     FILTER_STATE,
     FILTER_KIND,
+    FILTER_POOL,
     FILTER_GROUP,
     FILTER_LABEL,
     FILTER_SENDER,
@@ -27,6 +28,7 @@ enum {
     [FILTER_STATE] = {"state", 's', OPTION_TEXT, "STATE", "only jobs in this state", 0, 0, \
                       "pending in-progress retrying completed failed cancelled"}, \
     [FILTER_KIND] = {"kind", 'k', OPTION_TEXT, "KIND", "only jobs of this kind", 0, 0, NULL}, \
+    [FILTER_POOL] = {"pool", 0, OPTION_TEXT, "NAME", "only jobs that are in this pool, or ended there", 0, 0, NULL}, \
     [FILTER_GROUP] = {"group", 'g', OPTION_TEXT, "GROUP", "only members of this group: its name or id", 0, 0, NULL}, \
     [FILTER_LABEL] = {"label", 0, OPTION_TEXT, "TEXT", "only jobs with this label", 0, 0, NULL}, \
     [FILTER_SENDER] = {"sender", 0, OPTION_TEXT, "NAME", "only jobs sent with the key of this name", 0, 0, NULL}, \

@@ -10,6 +10,7 @@
 #include "cli/client/fetch.h"
 #include "cli/client/job_objects.h"
 #include "cli/query.h"
+#include "common/amount.h"
 #include "common/job/job.h"
 #include "common/text.h"
 
@@ -374,6 +375,8 @@ static void print_run(const json_t *run, bool shows_output)
 
     buf_printf(&text, "%s", *text_of(run, "ended_by") ? text_of(run, "ended_by") : "goes on");
     buf_printf(&text, " on %s", text_of(run, "worker"));
+    if (count_of(run, "memory"))
+        buf_printf(&text, " with memory=%s", amount_format(count_of(run, "memory"), UNIT_BYTES).text);
     if (*text_of(json_object_get(run, "error"), "code"))
         buf_printf(&text, ", %s", text_of(json_object_get(run, "error"), "code"));
     if (exit_code)
@@ -420,6 +423,18 @@ static void print_cause(const json_t *record)
     }
 }
 
+static void print_memory(const json_t *record)
+{
+    int64_t memory = count_of(record, "memory"), most = count_of(record, "memory_max");
+
+    if (most)
+        printf("%-10s %s, at most %s\n", "memory",
+               memory ? amount_format(memory, UNIT_BYTES).text : "that of its slots",
+               amount_format(most, UNIT_BYTES).text);
+    else if (memory && json_object_get(record, "pool"))
+        print_row("memory", amount_format(memory, UNIT_BYTES).text);
+}
+
 void print_record(const json_t *record)
 {
     const json_t *tiles = json_object_get(record, "tiles"), *result = json_object_get(record, "result");
@@ -436,6 +451,8 @@ void print_record(const json_t *record)
     print_row("goes on", text_of(record, "resumed_from"));
     print_row("finished", text_of(record, "finished"));
     print_row("deadline", text_of(record, "deadline"));
+    print_row("pool", text_of(record, "pool"));
+    print_memory(record);
     print_row("priority", text_of(record, "priority"));
     print_row("label", text_of(record, "label"));
     print_row("sender", text_of(record, "sender"));

@@ -3,6 +3,7 @@
 #include "cli/client/views.h"
 
 #include "cli/table.h"
+#include "common/amount.h"
 #include "common/job/job.h"
 
 enum outcome stats_show(struct cli *cli, const char *member, void (*view)(const json_t *stats, struct buf *out))
@@ -47,6 +48,41 @@ void view_jobs(const json_t *stats, struct buf *out)
     table_end(&t, out);
 }
 
+static void add_queue(struct table *t, const char *name, const json_t *queue)
+{
+    table_add(t, "%s", name);
+    table_add(t, "%lld", (long long)count_of(queue, "ready"));
+    table_add(t, "%lld", (long long)count_of(queue, "unacknowledged"));
+    table_add(t, "%.1f s", json_number_value(json_object_get(queue, "oldest_seconds")));
+}
+
+static void view_pools(json_t *pools, struct buf *out)
+{
+    static const char *const heads[] = {"POOL", "QUEUED", "RUNNING", "OLDEST", "WORKERS", "SLOTS", "SIZE"};
+    struct table             t;
+    const char              *name;
+    const json_t            *pool;
+
+    table_init(&t, 7, 0x3e);
+    for (int i = 0; i < t.columns; i++)
+        table_add(&t, "%s", heads[i]);
+    json_object_foreach(pools, name, pool)
+    {
+        const json_t *size = json_object_get(pool, "size");
+
+        add_queue(&t, name, pool);
+        table_add(&t, "%lld", (long long)count_of(pool, "workers"));
+        table_add(&t, "%lld", (long long)count_of(pool, "slots"));
+        if (size)
+            table_add(&t, "%lldx%s", (long long)count_of(size, "slots"),
+                      amount_format(count_of(size, "slot_memory"), UNIT_BYTES).text);
+        else
+            table_add(&t, "%s", json_object_get(pool, "removed") ? "not in MILLRACE_POOLS" : "-");
+    }
+    buf_text(out, "\n");
+    table_end(&t, out);
+}
+
 void view_queues(const json_t *stats, struct buf *out)
 {
     struct table  t;
@@ -58,14 +94,10 @@ void view_queues(const json_t *stats, struct buf *out)
     table_add(&t, "QUEUED");
     table_add(&t, "RUNNING");
     table_add(&t, "OLDEST");
-    json_object_foreach((json_t *)json_object_get(stats, "queues"), kind, queue)
-    {
-        table_add(&t, "%s", kind);
-        table_add(&t, "%lld", (long long)count_of(queue, "ready"));
-        table_add(&t, "%lld", (long long)count_of(queue, "unacknowledged"));
-        table_add(&t, "%.1f s", json_number_value(json_object_get(queue, "oldest_seconds")));
-    }
+    json_object_foreach((json_t *)json_object_get(stats, "queues"), kind, queue) add_queue(&t, kind, queue);
     table_end(&t, out);
+    if (json_object_get(stats, "pools"))
+        view_pools(json_object_get(stats, "pools"), out);
 }
 
 static void add_kinds(struct table *t, const json_t *worker)
@@ -84,14 +116,17 @@ static void add_kinds(struct table *t, const json_t *worker)
 
 void view_workers(const json_t *stats, struct buf *out)
 {
-    static const char *const heads[] = {"WORKER", "HOST", "PID", "BUSY", "SINCE", "KINDS"};
+    static const char *const heads[] = {"WORKER", "HOST", "PID", "BUSY", "SINCE", "POOL"};
     struct table             t;
     size_t                   i;
     const json_t            *w;
+    bool                     has_pools = json_object_get(stats, "pools");
 
-    table_init(&t, 6, 12);
-    for (i = 0; i < 6; i++)
-        table_add(&t, "%s", heads[i]);
+    json_array_foreach(json_object_get(stats, "workers"), i, w) has_pools |= json_object_get(w, "pool") != NULL;
+    table_init(&t, has_pools ? 7 : 6, 12);
+    for (int column = 0; column < t.columns - 1; column++)
+        table_add(&t, "%s", heads[column]);
+    table_add(&t, "KINDS");
     json_array_foreach(json_object_get(stats, "workers"), i, w)
     {
         table_add(&t, "%s", text_of(w, "id"));
@@ -99,6 +134,8 @@ void view_workers(const json_t *stats, struct buf *out)
         table_add(&t, "%lld", (long long)count_of(w, "pid"));
         table_add(&t, "%lld/%lld", (long long)count_of(w, "busy"), (long long)count_of(w, "slots"));
         table_add(&t, "%s", text_of(w, "started"));
+        if (has_pools)
+            table_add(&t, "%s", text_or(w, "pool", "default"));
         add_kinds(&t, w);
     }
     table_end(&t, out);

@@ -7,6 +7,7 @@ static const struct column fields[] = {
     {"accepts by", "accepts_by", cell_text},
     {"unconfirmed", "unconfirmed", cell_text},
     {"no worker for", "no_worker_for", cell_text},
+    {"no worker in", "no_worker_for_pools", cell_text},
     {"warnings", "warnings", cell_text},
     {"Redis needs", "store_needs", cell_text},
     {0},

@@ -6,6 +6,7 @@
 #include "cli/client/filter.h"
 #include "cli/client/listing.h"
 #include "cli/query.h"
+#include "common/job/pool.h"
 
 enum { LIMIT_OPTION = FILTER_COUNT };
 
@@ -23,16 +24,17 @@ static void put_cause(const json_t *job, struct buf *out)
         buf_text(out, text_of(error, *text_of(error, "cause") ? "cause" : "code"));
 }
 
+static void put_kind(const json_t *job, struct buf *out)
+{
+    buf_text(out, text_of(job, "kind"));
+    if (!pool_is_default(text_of(job, "pool")))
+        buf_printf(out, "/%s", text_of(job, "pool"));
+}
+
 static const struct column columns[] = {
-    {"ID", "id", cell_text},
-    {"KIND", "kind", cell_text},
-    {"STATE", "state", cell_text},
-    {"CREATED", "created", cell_time},
-    {"SENDER", "sender", cell_text},
-    {"GROUP", "group", cell_text},
-    {"COMMAND", NULL, cell_command},
-    {"CAUSE", NULL, put_cause},
-    {0},
+    {"ID", "id", cell_text},           {"KIND", NULL, put_kind},        {"STATE", "state", cell_text},
+    {"CREATED", "created", cell_time}, {"SENDER", "sender", cell_text}, {"GROUP", "group", cell_text},
+    {"COMMAND", NULL, cell_command},   {"CAUSE", NULL, put_cause},      {0},
 };
 
 /* Returns the group's name, or its id if it has none or cannot be read; owned. Reports nothing: the job is listed anyway. */
@@ -85,8 +87,10 @@ const struct verb verb_ls = {
     .name = "ls",
     .operands = "",
     .summary = "List jobs, the newest first",
-    .text = "COMMAND is the command line of a program, or the parameters of another kind; then the name of the input or\n"
-            "the label in parentheses. The middle of a long one is left out. --json prints whole records, one a line.\n",
+    .text =
+        "COMMAND is the command line of a program, or the parameters of another kind; then the name of the input or\n"
+        "the label in parentheses. The middle of a long one is left out. --json prints whole records, one a line.\n"
+        "KIND is run/NAME for a job in a pool other than the default.\n",
     .options = options,
     .run = run,
 };

@@ -48,7 +48,7 @@ const struct verb verb_why = {
     .operands = "ID...",
     .summary = "Explain what jobs wait for, or how they ended",
     .text = "For a queued job, shows how many jobs are ahead of it, when it should start, and how many workers\n"
-            "its kind needs. For a group, shows the same as `millrace status`, and why its jobs wait.\n",
+            "its kind or pool needs. For a group, shows the same as `millrace status`, and why its jobs wait.\n",
     .operands_min = 1,
     .operands_max = -1,
     .completes = OPERAND_JOB,
