@@ -15,6 +15,7 @@ const CHIPS = {
     cause: (text) => text,
     similar: (text) => `${text}, and the same with other numbers`,
     code: (name) => name,
+    pool: (name) => `Pool ${name}`,
     before: (time) => `Before ${timeOfDay(time)}`,
 };
 

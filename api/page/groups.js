@@ -9,7 +9,7 @@ import { pollOnActivity } from "./live.js";
 import { code, empty, h, head, icon, notice, panel, record, setChildren, state, table, setText } from "./dom.js";
 import { groupName, senderLink } from "./names.js";
 import { mayChange } from "./roles.js";
-import { ago, duration, plural, number, timeOfDay } from "./format.js";
+import { ago, bytes, duration, plural, number, timeOfDay } from "./format.js";
 
 const countLive = (jobs) => jobs.pending + jobs["in-progress"] + jobs.retrying;
 
@@ -58,6 +58,8 @@ const notices = (found) => [
         ),
 ];
 
+const peaks = ({ median, max }) => `median ${bytes(median)}, largest ${bytes(max)}`;
+
 const facts = (found) =>
     record([
         ["Id", h("span", { class: "mono" }, found.id)],
@@ -66,6 +68,8 @@ const facts = (found) =>
         ["Created", `${timeOfDay(found.created)}, ${ago(found.created)}`],
         ["Ended", found.state === "ended" && found.finished && `${timeOfDay(found.finished)}, ${ago(found.finished)}`],
         ["CPU time", found.cpu_seconds > 0 && duration(found.cpu_seconds)],
+        ["Peak memory", found.peak_memory && peaks(found.peak_memory)],
+        ["Grown", found.grown > 0 && `${plural(found.grown, "job")} ran again with more memory`],
         ["Kept", found.retain_seconds > 0 && `for ${duration(found.retain_seconds)} after its end`],
     ]);
 

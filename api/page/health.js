@@ -26,7 +26,8 @@ const WARNINGS = {
 };
 
 /** A notice about kinds that have waiting jobs but no worker, or null. */
-export function noWorkerNotice({ no_worker_for: kinds = [] }) {
+function kindNotice({ no_worker_for: all = [], no_worker_for_pools: pools = [] }) {
+    const kinds = all.filter((name) => name !== "run" || !pools.includes("default")); /* that has its own notice */
     const [these, them] = kinds.length === 1 ? ["this kind", "it"] : ["these kinds", "them"];
     if (!kinds.length) return null;
     return notice(
@@ -37,8 +38,25 @@ export function noWorkerNotice({ no_worker_for: kinds = [] }) {
     );
 }
 
-export const healthNotices = (ready) => [
-    noWorkerNotice(ready),
+/** A declared pool may be about to scale up from zero, so its notice is only a warning. */
+const poolNotice = (name, isRemoved) =>
+    notice(
+        isRemoved ? "bad" : "warn",
+        "warn",
+        `The pool ${name} has jobs and no worker.`,
+        isRemoved
+            ? "Add it to MILLRACE_POOLS again and start a worker, or cancel its jobs."
+            : `Unless an autoscaler starts one, run millrace join --pool ${name}.`,
+        h("a", { class: "button small", href: `#/jobs?state=pending&pool=${name}` }, "See the jobs"),
+    );
+
+export const noWorkerNotices = (ready, pools) => [
+    kindNotice(ready),
+    ...(ready.no_worker_for_pools ?? []).map((name) => poolNotice(name, pools?.[name]?.removed)),
+];
+
+export const healthNotices = (ready, pools) => [
+    ...noWorkerNotices(ready, pools),
     ...(ready.warnings ?? []).map((name) => notice("warn", "warn", ...(WARNINGS[name] ?? [name, ""]))),
 ];
 

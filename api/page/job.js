@@ -6,6 +6,7 @@ import { pollOnActivity } from "./live.js";
 import { commandLine, groupLink, loadGroupNames, scheduleLink, senderLink } from "./names.js";
 import { output, readable } from "./output.js";
 import { code, empty, h, head, kind, notice, panel, record, setChildren, state, setText } from "./dom.js";
+import { poolLink } from "./pools.js";
 import { result } from "./result.js";
 import {
     ago,
@@ -103,6 +104,9 @@ function facts(job) {
     return record([
         ["Id", h("span", { class: "mono" }, job.id)],
         ["Kind", kind(job.kind)],
+        ["Pool", poolLink(job.pool)],
+        ["Memory", job.memory && bytes(job.memory)],
+        ["May grow to", job.memory_max && bytes(job.memory_max)],
         ["Label", job.label && h("a", { href: `#/jobs?label=${encodeURIComponent(job.label)}` }, job.label)],
         ["Sent by", senderLink(job)],
         ["Group", groupLink(job)],
@@ -227,7 +231,10 @@ function attemptRow(attempt, isOutputShown) {
         host(attempt.worker),
         duration(seconds(attempt.started, attempt.finished)),
         attempt.cpu_seconds !== undefined && duration(attempt.cpu_seconds),
-        attempt.peak_memory !== undefined && bytes(attempt.peak_memory),
+        [
+            attempt.peak_memory !== undefined && bytes(attempt.peak_memory),
+            attempt.memory && h("div", { class: "soft" }, `limit ${bytes(attempt.memory)}`),
+        ],
     ];
     return h(
         "tr",

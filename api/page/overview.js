@@ -7,6 +7,7 @@ import { deadCount, failingHosts, failureNotices, healthNotices, hostNotices } f
 import { poll, on } from "./live.js";
 import { choice, code, colour, h, icon, kind, notice, panel, setChildren, setText } from "./dom.js";
 import { drawSparkline, drawHistory, prepareHistory, rate } from "./charts.js";
+import { poolTable } from "./pools.js";
 import { mayOperate, maySeeAll } from "./roles.js";
 import { fetchHistograms, quantile } from "./histograms.js";
 import { bytes, capitalize, timeOfDay, plural, number, duration } from "./format.js";
@@ -371,6 +372,7 @@ export function overview(main) {
         notices = h("div", { class: "notices" }),
         start = h("div", { class: "notices", hidden: true }, firstJobPanel());
     const table = kinds(),
+        showPools = poolTable(table.el),
         chart = new HistoryChart(table.setPeriod),
         speeds = rates(chart);
     main.append(
@@ -384,9 +386,10 @@ export function overview(main) {
         const ready = stats.health;
         setText(title, sentence(stats, ready));
         setText(summary, detail(stats, ready));
-        setChildren(notices, ...pauses(stats.queues), ...healthNotices(ready));
+        setChildren(notices, ...pauses(stats.queues), ...healthNotices(ready, stats.pools));
         start.hidden = stats.jobs.accepted > 0;
         table.set(stats.queues);
+        showPools(stats.pools);
         chart.set(stats);
     });
     poll(async () => {

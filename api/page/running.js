@@ -5,7 +5,7 @@
  * that it has seen, and asks once how each ended. */
 import { get } from "./api.js";
 import { autoDraw, prepareCanvas, themeValue, kindColour, drawText } from "./canvas.js";
-import { noWorkerNotice } from "./health.js";
+import { noWorkerNotices } from "./health.js";
 import { on, pollOnActivity } from "./live.js";
 import { h, icon, kind, ellipsize, panel, setChildren, state, table, setText, showTip, hideTip } from "./dom.js";
 import { groupLink, jobLink, loadGroupNames, senderLink } from "./names.js";
@@ -363,7 +363,7 @@ class Running {
         );
         autoDraw(this.axis, () => this.draw());
         on("workers", ({ workers }) => this.set(withNames(workers)));
-        on("status", ({ health }) => setChildren(this.notices, noWorkerNotice(health)));
+        on("status", ({ health, pools }) => setChildren(this.notices, noWorkerNotices(health, pools)));
         pollOnActivity(() => this.loadEnded(), 4500);
         this.animate();
     }

@@ -81,6 +81,7 @@ const row = (worker, all, kindCount, failing) =>
             "td",
             { class: "keep full soft" },
             worker.kinds.length === kindCount ? "every kind" : worker.kinds.join(", "),
+            worker.pool && h("div", null, `pool ${worker.pool}`),
             (worker.lacks ?? []).map((what) => h("div", { class: "is-retrying lacks" }, `lacks ${what}`)),
         ),
         h("td", { class: "keep full soft version" }, worker.version ?? "older"),
@@ -124,8 +125,8 @@ export function workers(main) {
     on("status", ({ queues }) => {
         kinds = Object.keys(queues);
     });
-    on("scaling", ({ kinds: demands }) => {
-        const needed = Object.values(demands).filter(({ slots }) => slots > 0);
+    on("scaling", ({ kinds: { run, ...others }, pools = { run } }) => {
+        const needed = [...Object.values(others), ...Object.values(pools)].filter(({ slots }) => slots > 0);
         setChildren(
             needs,
             needed.map(({ says }) => h("p", null, says)),
