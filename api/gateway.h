@@ -54,6 +54,7 @@ struct gateway {
     struct audits      *audits;      /* repair/audit_impl.h */
     struct joiner      *joiner;      /* repair/join.c */
     struct losses      *losses;      /* repair/lost.c */
+    struct pool_check  *pool_check;  /* repair/pool_check.c */
     struct requeue     *requeue;     /* repair/requeue.c */
     struct sweep       *sweep;       /* repair/sweep.c; NULL without blobs */
     struct tasks       *tasks;       /* repair/tasks.c */

@@ -33,6 +33,7 @@
 #include "api/repair/audit.h"
 #include "api/repair/join.h"
 #include "api/repair/lost.h"
+#include "api/repair/pool_check.h"
 #include "api/repair/requeue.h"
 #include "api/repair/sweep.h"
 #include "api/repair/tasks.h"
@@ -90,6 +91,7 @@ static const struct service {
     {.open = callbacks_start, .stop = callbacks_stop},
     {.start = tasks_start, .stop = tasks_stop},
     {.start = losses_start, .stop = losses_stop},
+    {.start = pool_check_start, .stop = pool_check_stop},
     {.start = audits_start, .stop = audits_stop},
     {.start = delayed_start, .stop = delayed_stop},
     {.start = quotas_start, .stop = quotas_stop},

@@ -304,7 +304,8 @@ const struct schema gateway_schemas[] = {
     {"EnvironmentList", "The environments for programs that clients send.",
      FIELDS({"environments", "Environment[]", "The first one is used if a job names none."},
             {"packages", "PackageSettings", ""}, {"program_max", "integer", "Bytes of a program's tar, at most."},
-            {"data_max", "integer", "Bytes of one tar of data, at most."})},
+            {"data_max", "integer", "Bytes of one tar of data, at most."},
+            {"pool?", "text", "In a fleet with pools: the one whose workers are described."})},
     {"Environment", "An interpreter and its settings.",
      FIELDS({"name", "text", ""}, {"interpreter", "text", "Its path on the workers."},
             {"versions", "text{}", "Of the language and of the preloaded modules."},
@@ -341,7 +342,7 @@ const struct schema gateway_schemas[] = {
             {"leases", "integer", "Jobs that a worker has claimed."})},
     {"AuditException", "A job that is not accounted for, or a sum that is wrong.",
      FIELDS({"id?", "text", ""}, {"kind?", "Kind", ""}, {"state?", "text", ""}, {"why", "text", ""},
-            {"suspected?", "flag", "Only counts show it."})},
+            {"suspected?", "flag", "Only counts show it."}, {"pool?", "text", "In a fleet with pools."})},
 
     /* the fleet */
     {"History", "The fleet's history. Each list has one number per interval; null: unknown.",

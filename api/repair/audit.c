@@ -27,7 +27,7 @@
 #define PART 250       /* jobs that one script looks at again */
 #define ROUNDS 3       /* looks at what was found, beyond the first */
 #define ROUND_MS 1000  /* between two */
-#define OLDEST_MAX 500 /* jobs of one kind that are candidates for having no message */
+#define OLDEST_MAX 500 /* jobs of one queue that are candidates for having no message */
 #define RESTARTS 3     /* by a store with a new epoch */
 #define RECOUNTS 3     /* while a queue does not say how many messages it has */
 
@@ -110,9 +110,14 @@ static bool go_on(struct audits *a, const struct store_reply *reply)
     return true;
 }
 
-static struct finding finding_of(const json_t *each)
+static int queue_named(const struct gateway *gw, const char *name)
 {
-    struct finding f = {.kind = kind_find(text_of(each, "kind")),
+    return *pool_of_queue(name) ? queues_find(gw, POOL_KIND, pool_of_queue(name)) : kind_find(name);
+}
+
+static struct finding finding_of(const struct audits *a, const json_t *each)
+{
+    struct finding f = {.queue = queue_named(a->gw, text_of(each, "kind")),
                         .since = (int64_t)json_number_value(json_object_get(each, "since"))};
 
     snprintf(f.id, sizeof f.id, "%s", text_of(each, "id"));
@@ -131,9 +136,10 @@ static void take_found(struct audits *a, const json_t *part)
 
     json_array_foreach(list, i, each)
     {
-        struct finding f = finding_of(each);
+        struct finding f = finding_of(a, each);
 
-        findings_add(&a->found, &f, text_of(each, "why"));
+        if (f.queue >= 0 || f.is_final) /* an undeclared pool is reported as a whole */
+            findings_add(&a->found, &f, text_of(each, "why"));
     }
 }
 
@@ -185,7 +191,7 @@ static void on_checked(void *ctx, const struct store_reply *reply)
     check_next(a);
 }
 
-/* Looks at the next findings, as many of one kind as one script may. */
+/* Looks at the next findings, as many of one queue as one script may. */
 static void check_next(struct audits *a)
 {
     const char *ids[PART];
@@ -198,10 +204,10 @@ static void check_next(struct audits *a)
         next_round(a);
         return;
     }
-    a->part = a->found.each[a->at].kind;
-    while (a->at < a->found.count && count < PART && a->found.each[a->at].kind == a->part)
+    a->part = a->found.each[a->at].queue;
+    while (a->at < a->found.count && count < PART && a->found.each[a->at].queue == a->part)
         ids[count++] = a->found.each[a->at++].id;
-    store_audit_check(store_held(a->gw->store), kinds[a->part]->name, ids, count, on_checked, a);
+    store_audit_check(store_held(a->gw->store), a->gw->queue_names[a->part], ids, count, on_checked, a);
 }
 
 static void check_again(struct audits *a)
@@ -215,7 +221,7 @@ static void check_again(struct audits *a)
 
 /* Jobs whose messages the broker does not count any more, and that have no lease yet. Only a word said since the
  * audit began counts: a worker that has died is listed for some seconds more. */
-static int64_t count_held(const struct audits *a, int kind)
+static int64_t count_held(const struct audits *a, int queue)
 {
     const json_t *worker;
     size_t        i;
@@ -226,19 +232,46 @@ static int64_t count_held(const struct audits *a, int kind)
         const char *id = json_string_value(json_object_get(worker, "id"));
 
         if (count_of(json_object_get(a->books, "beats"), id) > a->since_ms)
-            count += count_of(json_object_get(json_object_get(worker, "queues"), kinds[kind]->name), "held");
+            count += count_of(json_object_get(json_object_get(worker, "queues"), a->gw->queue_names[queue]), "held");
     }
     return count;
 }
 
 /* Of a bundle nobody but who reads it knows how many jobs it has: it may be the message of as many as one may hold. */
-static int64_t ready_with_bundles(const struct audits *a, int kind)
+static int64_t ready_with_bundles(const struct audits *a, int queue)
 {
-    int64_t ready = a->balance.ready[kind], most = ready + a->bundles[kind] * BUNDLE_JOBS_MAX + count_held(a, kind);
+    int64_t ready = a->balance.ready[queue], most = ready + a->bundles[queue] * BUNDLE_JOBS_MAX + count_held(a, queue);
 
-    if (ready < 0 || a->balance.bare[kind] <= ready)
+    if (ready < 0 || a->balance.bare[queue] <= ready)
         return ready;
-    return a->balance.bare[kind] < most ? a->balance.bare[kind] : most;
+    return a->balance.bare[queue] < most ? a->balance.bare[queue] : most;
+}
+
+static const json_t *live_counts(const struct audits *a, int queue)
+{
+    const char *pool = audit_pool(a, queue);
+
+    return pool ? json_object_get(json_object_get(a->books, "pools"), pool) : audit_kind(a->books, queue);
+}
+
+/* Pools share this counter. */
+static int64_t count_accepted(const json_t *books, int queue)
+{
+    return count_of(audit_kind(books, queues_kind(queue)), "accepted");
+}
+
+/* A gateway of release 0.3.0 sends a pool's job to millrace.run, so spare messages there count for the pools. */
+static void count_for_pools(struct balance *b)
+{
+    for (int i = KIND_COUNT; i < WORK_QUEUES_MAX; i++) {
+        int64_t spare = b->ready[KIND_ID_run] - b->bare[KIND_ID_run], missing = b->bare[i] - b->ready[i];
+        int64_t moved = spare < missing ? spare : missing;
+
+        if (moved > 0 && b->ready[i] >= 0) {
+            b->ready[KIND_ID_run] -= moved;
+            b->ready[i] += moved;
+        }
+    }
 }
 
 /* What came while the messages were counted may have its message behind the count: it is no bare job. Nor is one
@@ -248,9 +281,9 @@ static void set_bare(struct audits *a)
     int64_t sent = count_of(json_object_get(a->before, "outbox"), "count");
     bool    has_bare = false;
 
-    for (int i = 0; i < KIND_COUNT; i++) {
-        const json_t *now = audit_kind(a->books, i);
-        int64_t       came = count_of(now, "accepted") - count_of(audit_kind(a->before, i), "accepted");
+    for (int i = 0; i < a->gw->work_queue_count; i++) {
+        const json_t *now = live_counts(a, i);
+        int64_t       came = count_accepted(a->books, i) - count_accepted(a->before, i);
         int64_t       live = count_of(now, "pending") - count_of(now, "delayed") + count_of(now, "retrying");
         int64_t       bare = live + findings_lost(&a->found, i);
 
@@ -260,6 +293,7 @@ static void set_bare(struct audits *a)
         if (!a->balance.bare[i] && a->balance.ready[i] < 0)
             a->balance.ready[i] = 0; /* nobody waits for a message: as good as known */
     }
+    count_for_pools(&a->balance);
     if (!has_bare && a->balance.delayed < 0)
         a->balance.delayed = 0;
     a->balance.outbox = count_of(json_object_get(a->books, "outbox"), "count");
@@ -268,11 +302,11 @@ static void set_bare(struct audits *a)
 }
 
 /* What is being claimed this very moment stands in front, so a few more than are missing. */
-static int candidates(const struct audits *a, int kind)
+static int candidates(const struct audits *a, int queue)
 {
-    int64_t count = a->missing + a->consumers[kind];
+    int64_t count = a->missing + a->consumers[queue];
 
-    if (a->balance.ready[kind] < 0 || a->balance.bare[kind] <= a->balance.ready[kind])
+    if (a->balance.ready[queue] < 0 || a->balance.bare[queue] <= a->balance.ready[queue])
         return 0;
     return (int)(count < OLDEST_MAX ? count : OLDEST_MAX);
 }
@@ -295,10 +329,10 @@ static void on_oldest(void *ctx, const struct store_reply *reply)
 
 static void ask_oldest(struct audits *a)
 {
-    while (a->part < KIND_COUNT && !candidates(a, a->part))
+    while (a->part < a->gw->work_queue_count && !candidates(a, a->part))
         a->part++;
-    if (a->part < KIND_COUNT)
-        store_audit_oldest(store_held(a->gw->store), kinds[a->part]->name, candidates(a, a->part), on_oldest, a);
+    if (a->part < a->gw->work_queue_count)
+        store_audit_oldest(store_held(a->gw->store), a->gw->queue_names[a->part], candidates(a, a->part), on_oldest, a);
     else
         next_round(a);
 }
@@ -307,7 +341,7 @@ static void on_walked(struct audits *a)
 {
     set_bare(a);
     a->missing = balance_missing(&a->balance);
-    a->part = a->has_broker && a->missing > 0 ? 0 : KIND_COUNT;
+    a->part = a->has_broker && a->missing > 0 ? 0 : a->gw->work_queue_count;
     ask_oldest(a);
 }
 
@@ -367,11 +401,11 @@ static void on_books(void *ctx, const struct store_reply *reply)
     check_again(a);
 }
 
-static bool is_counted(const struct browsed *seen)
+static bool is_counted(const struct audits *a, const struct browsed *seen)
 {
     bool is_known = seen->delayed >= 0;
 
-    for (int i = 0; i < KIND_COUNT; i++)
+    for (int i = 0; i < a->gw->work_queue_count; i++)
         is_known = is_known && seen->ready[i] >= 0;
     return is_known;
 }
@@ -381,12 +415,12 @@ static void on_counted(void *ctx, const struct browsed *seen)
 {
     struct audits *a = ctx;
 
-    if (seen->outcome == BROWSE_OK && !is_counted(seen) && !a->ticker.is_closed && a->recounts++ < RECOUNTS) {
+    if (seen->outcome == BROWSE_OK && !is_counted(a, seen) && !a->ticker.is_closed && a->recounts++ < RECOUNTS) {
         count_messages(a);
         return;
     }
     a->has_broker = a->has_broker && seen->outcome == BROWSE_OK;
-    for (int i = 0; i < KIND_COUNT && a->has_broker; i++) {
+    for (int i = 0; i < a->gw->work_queue_count && a->has_broker; i++) {
         a->bundles[i] = lanes_sum_bundles(a->gw, seen->ready, i);
         a->balance.ready[i] = a->bundles[i] < 0 ? BROKER_NOT_KNOWN : lanes_sum(a->gw, seen->ready, i);
         a->consumers[i] = lanes_sum(a->gw, seen->consumers, i) + lanes_sum_bundles(a->gw, seen->consumers, i);

@@ -26,19 +26,22 @@ struct audits {
     json_t         *before;  /* owned: the counters of the last look, before the messages were counted .. */
     json_t         *books;   /* .. and behind that */
     bool            has_broker;
-    int64_t         consumers[KIND_COUNT];
-    int64_t         bundles[KIND_COUNT]; /* that are ready: each is the message of some jobs */
+    int64_t         consumers[WORK_QUEUES_MAX];
+    int64_t         bundles[WORK_QUEUES_MAX]; /* that are ready: each is the message of some jobs */
     json_t         *walk;                /* owned: what the walk through the books has told */
     int64_t         asked_ms;            /* mono: for its last step */
     int64_t         since_ms;            /* it is to begin then or later, by the store's clock */
     int64_t         epoch;
     int             round, restarts, recounts;
-    int             part; /* kind that is being looked at */
+    int             part; /* work queue that is being looked at */
     size_t          at;   /* finding to look at next */
 };
 
 /* The counters of a kind. */
 const json_t *audit_kind(const json_t *books, int kind);
+
+/* The pool of a work queue; NULL if it is not for the kind run. */
+const char *audit_pool(const struct audits *a, int queue);
 
 /* Appends what the audit found; false: something is wrong. */
 bool audit_to_json(const struct audits *a, struct buf *out);

@@ -2,6 +2,7 @@
 /* audit_json.c - what an audit says: docs/operate/audit.md has the form. */
 
 #include "api/repair/audit_impl.h"
+#include "api/repair/pool_check.h"
 #include "common/clock.h"
 #include "common/member.h"
 
@@ -11,6 +12,13 @@ static const char *const states[] = {"pending", "in-progress", "retrying", "comp
 const json_t *audit_kind(const json_t *books, int kind)
 {
     return json_object_get(json_object_get(books, "kinds"), kinds[kind]->name);
+}
+
+const char *audit_pool(const struct audits *a, int queue)
+{
+    if (queue >= KIND_COUNT)
+        return pool_of_queue(a->gw->queue_names[queue]);
+    return queue == KIND_ID_run ? POOL_DEFAULT : NULL;
 }
 
 static int64_t sum_of(const json_t *counts, const char *const *names, size_t count)
@@ -32,16 +40,24 @@ static void put_kinds(const struct audits *a, struct buf *out)
     const json_t *outbox = json_object_get(a->walk, "outbox"), *owned = json_object_get(a->walk, "owned");
 
     for (int i = 0; i < KIND_COUNT; i++) {
-        int64_t leases = count_of(owned, kinds[i]->name);
+        int64_t leases = 0, ready = 0, in_outbox = 0;
+        bool    is_known = a->has_broker;
 
+        for (int queue = 0; queue < a->gw->work_queue_count; queue++) {
+            if (queues_kind(queue) != i)
+                continue;
+            leases += count_of(owned, a->gw->queue_names[queue]);
+            in_outbox += count_of(outbox, a->gw->queue_names[queue]);
+            ready += a->balance.ready[queue];
+            is_known = is_known && a->balance.ready[queue] >= 0;
+        }
         buf_printf(out, "%s\"%s\":{\"live\":%lld,\"messages\":", i ? "," : "", kinds[i]->name,
                    (long long)sum_of(audit_kind(a->books, i), live_states, 3));
-        if (a->has_broker && a->balance.ready[i] >= 0)
-            buf_printf(out, "%lld", (long long)(a->balance.ready[i] + leases));
+        if (is_known)
+            buf_printf(out, "%lld", (long long)(ready + leases));
         else
             buf_text(out, "null");
-        buf_printf(out, ",\"outbox\":%lld,\"leases\":%lld}", (long long)count_of(outbox, kinds[i]->name),
-                   (long long)leases);
+        buf_printf(out, ",\"outbox\":%lld,\"leases\":%lld}", (long long)in_outbox, (long long)leases);
     }
 }
 
@@ -51,14 +67,16 @@ static void put_finding(const struct audits *a, const struct finding *f, struct 
 
     buf_text(out, "{\"id\":");
     buf_json(out, f->id);
-    if (f->kind >= 0)
-        buf_printf(out, ",\"kind\":\"%s\"", kinds[f->kind]->name);
+    if (f->queue >= 0)
+        buf_printf(out, ",\"kind\":\"%s\"", kinds[queues_kind(f->queue)]->name);
+    if (a->gw->pools.count && audit_pool(a, f->queue))
+        buf_printf(out, ",\"pool\":\"%s\"", audit_pool(a, f->queue));
     buf_text(out, ",\"state\":");
     buf_json(out, f->state);
     buf_text(&why, f->why);
     if (f->is_bare)
         buf_printf(&why, "%sthe queue has %lld messages for %lld jobs that wait for one", *f->why ? ", and " : "",
-                   (long long)a->balance.ready[f->kind], (long long)a->balance.bare[f->kind]);
+                   (long long)a->balance.ready[f->queue], (long long)a->balance.bare[f->queue]);
     buf_append(&why, "", 1);
     buf_text(out, ",\"why\":");
     buf_json(out, why.data);
@@ -79,6 +97,28 @@ static int put_sums(const struct audits *a, struct buf *out)
         buf_printf(out, "%s{\"kind\":\"%s\",\"why\":\"%lld jobs were accepted, and %lld are in all states together\"}",
                    count++ ? "," : "", kinds[i]->name, (long long)count_of(counts, "accepted"),
                    (long long)sum_of(counts, states, sizeof states / sizeof *states));
+    }
+    return count;
+}
+
+/* Returns how many pools have live jobs, but are unknown to this gateway. */
+static int put_undeclared(const struct audits *a, struct buf *out)
+{
+    const char *pool;
+    json_t     *counts;
+    int         count = 0;
+
+    json_object_foreach(json_object_get(a->books, "pools"), pool, counts)
+    {
+        int64_t live = sum_of(counts, live_states, 3);
+
+        if (!live || queues_find(a->gw, POOL_KIND, pool) >= 0)
+            continue;
+        buf_printf(out, "%s{\"kind\":\"" POOL_KIND "\",\"pool\":", out->len ? "," : "");
+        buf_json(out, pool);
+        buf_printf(out, ",\"why\":\"the pool has %lld live job%s, and this gateway does not declare it; %s\"}",
+                   (long long)live, live == 1 ? "" : "s", POOL_JOBS_REMEDY);
+        count++;
     }
     return count;
 }
@@ -109,10 +149,10 @@ static void put_unchecked(const struct audits *a, struct buf *out)
         buf_text(out, "\"messages: the broker does not answer\"");
         before = ",";
     }
-    for (int i = 0; i < KIND_COUNT && a->has_broker; i++) {
+    for (int i = 0; i < a->gw->work_queue_count && a->has_broker; i++) {
         if (a->balance.ready[i] >= 0)
             continue;
-        buf_printf(out, "%s\"messages of %s: their queue does not answer\"", before, kinds[i]->name);
+        buf_printf(out, "%s\"messages of %s: their queue does not answer\"", before, a->gw->queue_names[i]);
         before = ",";
     }
     if (a->has_broker && a->balance.delayed < 0) {
@@ -141,6 +181,7 @@ bool audit_to_json(const struct audits *a, struct buf *body)
     bool          sum_ok = adds_up(jobs) && !faults;
     char          now[WALL_TEXT_BYTES];
 
+    faults += put_undeclared(a, &exceptions);
     for (size_t i = 0; i < a->found.count; i++) {
         buf_text(&exceptions, faults++ ? "," : "");
         put_finding(a, &a->found.each[i], &exceptions);

@@ -13,17 +13,17 @@ void findings_clear(struct findings *f)
     *f = (struct findings){0};
 }
 
-static struct finding *find(struct findings *f, const char *id, int kind)
+static struct finding *find(struct findings *f, const char *id, int queue)
 {
     for (size_t i = 0; i < f->count; i++)
-        if (f->each[i].kind == kind && strcmp(f->each[i].id, id) == 0)
+        if (f->each[i].queue == queue && strcmp(f->each[i].id, id) == 0)
             return &f->each[i];
     return NULL;
 }
 
 void findings_add(struct findings *f, const struct finding *found, const char *why)
 {
-    if (find(f, found->id, found->kind))
+    if (find(f, found->id, found->queue))
         return;
     if (f->count == FINDINGS_MAX) {
         f->more++;
@@ -43,9 +43,9 @@ void findings_look(struct findings *f)
         f->each[i].is_seen = f->each[i].is_final;
 }
 
-void findings_see(struct findings *f, const char *id, int kind, const char *mark)
+void findings_see(struct findings *f, const char *id, int queue, const char *mark)
 {
-    struct finding *found = find(f, id, kind);
+    struct finding *found = find(f, id, queue);
 
     if (found && strcmp(found->mark, mark) == 0)
         found->is_seen = true;
@@ -67,18 +67,18 @@ static void drop_unseen(struct findings *f)
 
 void findings_keep(struct findings *f) { drop_unseen(f); }
 
-int64_t findings_lost(const struct findings *f, int kind)
+int64_t findings_lost(const struct findings *f, int queue)
 {
     int64_t count = 0;
 
     for (size_t i = 0; i < f->count; i++)
-        count += f->each[i].is_bare && f->each[i].kind == kind && strcmp(f->each[i].state, "in-progress") == 0;
+        count += f->each[i].is_bare && f->each[i].queue == queue && strcmp(f->each[i].state, "in-progress") == 0;
     return count;
 }
 
-static int64_t missing_of(const struct balance *b, int kind)
+static int64_t missing_of(const struct balance *b, int queue)
 {
-    return b->ready[kind] >= 0 && b->bare[kind] > b->ready[kind] ? b->bare[kind] - b->ready[kind] : 0;
+    return b->ready[queue] >= 0 && b->bare[queue] > b->ready[queue] ? b->bare[queue] - b->ready[queue] : 0;
 }
 
 int64_t balance_missing(const struct balance *b)
@@ -87,7 +87,7 @@ int64_t balance_missing(const struct balance *b)
 
     if (b->delayed < 0)
         return 0;
-    for (int i = 0; i < KIND_COUNT; i++)
+    for (int i = 0; i < WORK_QUEUES_MAX; i++)
         missing += missing_of(b, i);
     return missing - b->delayed - b->outbox;
 }
@@ -112,7 +112,7 @@ void findings_suspect(struct findings *f, const struct balance *b, int64_t missi
         struct finding *each = &f->each[i];
 
         each->is_seen =
-            !each->is_bare || (named < missing && each->kind >= 0 && missing_of(b, each->kind) > 0 && ++named);
+            !each->is_bare || (named < missing && each->queue >= 0 && missing_of(b, each->queue) > 0 && ++named);
     }
     drop_unseen(f);
     if (missing > named && named > 0)

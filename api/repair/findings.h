@@ -15,14 +15,14 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "api/queue/queues.h"
 #include "common/buf.h"
-#include "kinds/kind.h"
 
 #define FINDINGS_MAX 2000 /* that are kept; more are counted */
 
 struct finding {
     char    id[64];
-    int     kind; /* -1: of none */
+    int     queue; /* -1: of none */
     char    state[16];
     char    mark[96]; /* the same as long as nothing happens to it */
     char   *why;      /* owned */
@@ -40,8 +40,8 @@ struct findings {
 
 /* Messages and jobs at one moment. */
 struct balance {
-    int64_t bare[KIND_COUNT];  /* live jobs that nobody has a lease of */
-    int64_t ready[KIND_COUNT]; /* messages in the work queue; < 0: not known, so none can be missing */
+    int64_t bare[WORK_QUEUES_MAX];  /* live jobs that nobody has a lease of */
+    int64_t ready[WORK_QUEUES_MAX]; /* messages in the work queue; < 0: not known, so none can be missing */
     int64_t delayed;           /* messages in the delay queues, of any kind; < 0: not known */
     int64_t outbox;            /* entries of any kind */
 };
@@ -53,16 +53,16 @@ void findings_add(struct findings *f, const struct finding *found, const char *w
 
 /* Another look begins; this was found in it; it is over: what was not found again is dropped. */
 void findings_look(struct findings *f);
-void findings_see(struct findings *f, const char *id, int kind, const char *mark);
+void findings_see(struct findings *f, const char *id, int queue, const char *mark);
 void findings_keep(struct findings *f);
 
-/* Bare jobs of the kind that are in-progress: their leases are over. */
-int64_t findings_lost(const struct findings *f, int kind);
+/* Bare jobs of the work queue that are in-progress: their leases are over. */
+int64_t findings_lost(const struct findings *f, int queue);
 
 /* Jobs beyond the messages that could be theirs; <= 0: there may be one for each. */
 int64_t balance_missing(const struct balance *b);
 
-/* Leaves of the bare jobs the `missing` oldest of kinds that have more of them than messages, the oldest first;
+/* Leaves of the bare jobs the `missing` oldest of queues that have more of them than messages, the oldest first;
  * those beyond that were never found are counted in `more`. */
 void findings_suspect(struct findings *f, const struct balance *b, int64_t missing);
 

@@ -15,6 +15,10 @@ static void print_exception(const json_t *each)
             putchar(' ');
             print_text(text_of(each, names[i]));
         }
+    if (*text_of(each, "pool")) {
+        printf(" in the pool ");
+        print_text(text_of(each, "pool"));
+    }
     printf("%s: ", json_is_true(json_object_get(each, "suspected")) ? " (suspected)" : "");
     print_line(text_of(each, "why"));
 }

@@ -146,6 +146,9 @@ static const char *kind_of_queue(const struct broker *b, const char *queue)
         if (strcmp(name, queue) == 0)
             return b->config.kinds[i];
     }
+    topology_work_queue("", 0, name);
+    if (strncmp(queue, name, strlen(name)) == 0 && pool_name_is_valid(pool_of_queue(queue + strlen(name))))
+        return queue + strlen(name); /* a removed pool */
     return "";
 }
 
@@ -224,6 +227,8 @@ void burial_read(const struct broker *b, amqp_bytes_t payload, amqp_pool_t *pool
     if (!*l->reason)
         snprintf(l->reason, sizeof l->reason, "nothing says why it is here");
     l->msg = wire_decode(payload, pool, l->kind, &l->bad);
+    if (*pool_of_queue(l->kind))
+        snprintf(l->kind, sizeof l->kind, POOL_KIND);
     if (l->bad.err == ERR_OK && !*l->kind)
         (void)fault_set(&l->bad, ERR_UNDECODABLE, "neither a queue nor type says of which kind it is");
     snprintf(l->id, sizeof l->id, "%s", l->msg->id);

@@ -289,6 +289,15 @@ void store_overdue(struct store *s, const char *leader, store_fn *fn, void *ctx)
     call_run(c);
 }
 
+void store_check_pools(struct store *s, const char *const *queues, int count, store_fn *fn, void *ctx)
+{
+    struct call *c = call_new(s, SCRIPT_pools, fn, ctx);
+
+    for (int i = 0; i < count; i++)
+        call_text(c, queues[i]);
+    call_run(c);
+}
+
 void store_task_step(struct store *s, const char *id, store_fn *fn, void *ctx)
 {
     struct call *c = call_new(s, SCRIPT_tasks, fn, ctx);
@@ -391,14 +400,16 @@ void store_audit_check(struct store *s, const char *kind, const char *const *ids
     call_run(c);
 }
 
-void store_lost_find(struct store *s, const char *kind, int64_t since_ms, int64_t until_ms, store_fn *fn, void *ctx)
+void store_lost_find(struct store *s, const char *queues, bool has_pools, int64_t since_ms, int64_t until_ms,
+                     store_fn *fn, void *ctx)
 {
     struct call *c = call_new(s, SCRIPT_lost, fn, ctx);
 
     call_text(c, "look");
-    call_text(c, kind);
+    call_text(c, queues);
     call_int(c, since_ms);
     call_int(c, until_ms);
+    call_int(c, has_pools);
     call_run(c);
 }
 

@@ -495,6 +495,7 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
     case SCRIPT_bundle_create:
     case SCRIPT_audit:
     case SCRIPT_lost:
+    case SCRIPT_pools:
     case SCRIPT_offer:
     case SCRIPT_renew_all:
     case SCRIPT_stats:

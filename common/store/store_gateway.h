@@ -267,6 +267,9 @@ void store_job_events(struct store *s, const char *after, int count, store_fn *f
  * removes what has expired or can be spared in a nearly full store. Answers OK; has_more: call again at once. */
 void store_overdue(struct store *s, const char *leader, store_fn *fn, void *ctx);
 
+/* Finds pools in use besides those with these queues, and repairs some indexes. OK with data (JSON, pools.lua). */
+void store_check_pools(struct store *s, const char *const *queues, int count, store_fn *fn, void *ctx);
+
 /* Runs one step of a task of tasks.lua; id "": of any task that no gateway is running. Answers OK with last_id (the
  * task, or "" if there is none) and has_more. */
 void store_task_step(struct store *s, const char *id, store_fn *fn, void *ctx);
@@ -305,9 +308,10 @@ void store_audit_oldest(struct store *s, const char *kind, int count, store_fn *
 void store_audit_check(struct store *s, const char *kind, const char *const *ids, size_t count, store_fn *fn,
                        void *ctx);
 
-/* OK with data (JSON, lost.lua): live jobs that may have lost their message, and whether the kind's workers were quiet
- * from since_ms until after until_ms, by the store's clock. */
-void store_lost_find(struct store *s, const char *kind, int64_t since_ms, int64_t until_ms, store_fn *fn, void *ctx);
+/* OK with data (JSON, lost.lua): live jobs that may have lost their message, and whether the workers of these queues
+ * (names, space-separated) were quiet from since_ms until after until_ms, by the store's clock. */
+void store_lost_find(struct store *s, const char *queues, bool has_pools, int64_t since_ms, int64_t until_ms,
+                     store_fn *fn, void *ctx);
 
 /* Republishes through the outbox, or fails, jobs whose message no queue and no worker has. A job that has changed since
  * it had this mark is skipped. Answers OK with data (JSON). */

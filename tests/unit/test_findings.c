@@ -8,7 +8,7 @@
 
 static void add(struct findings *f, const char *id, const char *mark, int64_t since, bool is_bare)
 {
-    struct finding found = {.kind = 0, .since = since, .is_bare = is_bare};
+    struct finding found = {.queue = 0, .since = since, .is_bare = is_bare};
 
     snprintf(found.id, sizeof found.id, "%s", id);
     snprintf(found.mark, sizeof found.mark, "%s", mark);

@@ -80,8 +80,10 @@ static void write_queue(const struct worker *w, int kind, struct buf *out)
             held += delivery_is_bundle(w, c->held) ? BUNDLE_JOBS_MAX : 1;
     }
     for (const struct slot *s = w->slots; s; s = s->next)
-        if (s->delivery && s->delivery->kind == kind && !attempt_is_at_work(s))
+        if (s->delivery && s->delivery->kind == kind && !attempt_is_at_work(s)) {
             quiet_ms = 0;
+            held += s->step == STEP_AWAIT;
+        }
     /* An older gateway does not know of lanes, and must not take what waits there for lost. */
     if (held || lanes_in_use(w, kind))
         quiet_ms = 0;

@@ -23,8 +23,7 @@ if call('EXISTS', 'settling') == 0 then -- settled.lua waits for the workers of 
 end
 
 local function own_queue(kind)
-    local pool = kind == 'run' and string.match(ARGV[7] or '', '"pool":"(.-)"')
-    return pool and 'run-' .. pool or kind
+    return queue_of(kind, kind == 'run' and string.match(ARGV[7] or '', '"pool":"(.-)"'))
 end
 
 -- Tracks the run time of about the last PACE_MAX jobs of a queue, for why.lua: both sums are halved at that count.

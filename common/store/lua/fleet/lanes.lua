@@ -23,6 +23,7 @@
 -- lanes(epoch, 'limits', json): sets the slot limits of all senders, by name.
 --
 --   lane-readers:KIND   zset of the workers that serve lanes, by last report, 5 s
+--   work:declared:KIND  exists while a gateway declares this pool, 5 s
 --   lanes:KIND   top      the highest lane ever used; stands: the highest that the broker surely has on disk
 --                slots    of all workers that serve lanes
 --                owner:L  the lane's sender; priority:L, weight:L, admin:L: as picked; until:L: when it becomes free
@@ -62,6 +63,10 @@ end
 
 local function has_bit(sum, lane)
     return math.floor(sum / 2 ^ lane) % 2 == 1
+end
+
+local function is_pool(lanes)
+    return string.find(lanes.kind, '^run%-')
 end
 
 local function is_held(lanes, lane)
@@ -290,6 +295,15 @@ local function note(lanes, seen, lines)
     end
 end
 
+-- No gateway reports which lanes of a removed pool have messages, so its workers poll all of them.
+local function use_all_if_removed(lanes)
+    if is_pool(lanes) and call('EXISTS', 'work:declared:' .. lanes.kind) == 0 then
+        for lane = 1, lanes.highest do
+            use(lanes, lane)
+        end
+    end
+end
+
 if what == 'told' then
     local kinds, lines = {}, {}
     for i = 5, #ARGV, 4 do
@@ -302,6 +316,7 @@ if what == 'told' then
     for kind, seen in pairs(kinds) do
         local lanes = read(kind)
         count_worker(lanes)
+        use_all_if_removed(lanes)
         note(lanes, seen, lines)
     end
     return {'ok', table.concat(lines)}
@@ -324,6 +339,9 @@ end
 local answer = {}
 for i = 3, #ARGV, 3 do
     local lanes, durable = read(ARGV[i]), tonumber(ARGV[i + 1])
+    if is_pool(lanes) then
+        call('SET', 'work:declared:' .. lanes.kind, '1', 'PX', BEAT_MS)
+    end
     if durable > number(lanes, 'stands') then
         lanes.highest = math.max(lanes.highest, durable)
         write(lanes, 'top', lanes.highest)

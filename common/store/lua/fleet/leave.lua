@@ -7,8 +7,8 @@ census().remove(ARGV[2])
 call('ZREM', 'workers', ARGV[2])
 call('DEL', 'worker:' .. ARGV[2], 'slots:' .. ARGV[2], 'work:drain:' .. ARGV[2])
 if call('ZCARD', 'workers') == 0 then -- otherwise gateways would send bundles for some more seconds
-    for _, kind in ipairs(rare().kinds()) do
-        call('DEL', 'readers:' .. kind, 'lane-readers:' .. kind)
+    for _, queue in ipairs(rare().queues()) do
+        call('DEL', 'readers:' .. queue, 'lane-readers:' .. queue)
     end
     publish('millrace:outbox', '') -- makes the gateways check again
 end

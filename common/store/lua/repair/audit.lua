@@ -4,6 +4,7 @@
 -- audit(epoch, what, ..): checks a bounded part of the records, indexes and counters, and repairs nothing. Returns ok
 -- and JSON. Each entry of `found` has id, kind, state, why, since (ms), mark (unchanged while the job is), bare (no
 -- owner and not in the outbox, so the broker should have a message) and final (established atomically by this call).
+-- In arguments and answers, `kind` is the name of a work queue.
 --
 -- audit(epoch, 'oldest', kind, count): reports the bare jobs among the first `count` startable and retrying ones.
 -- audit(epoch, 'check', kind, id, ..): the same for these ids, in any state.
@@ -50,15 +51,15 @@ end
 -- Checks a job against its score in ix:. all: also report bare jobs that are pending or retrying.
 local function check_job(id, score, all)
     local key = 'job:' .. id
-    local r = call('HMGET', key, 'state', 'kind', 'lease', 'owner', 'fence', 'group')
-    local state, group = r[1], r[6]
+    local r = call('HMGET', key, 'state', 'kind', 'lease', 'owner', 'fence', 'group', 'placed')
+    local state, group, queue = r[1], r[6], r[2] and queue_of(r[2], r[7])
     local mark = string.format('%.0f %s %s %s', score, state or '', r[3] or '', r[5] or '')
     if not state then
         return report(id, state, mark, 0, 'the index names it, and it has no record')
     end
-    if state ~= state_of_score(score) or r[2] ~= kind then
+    if state ~= state_of_score(score) or queue ~= kind then
         return report(id, state, mark, 0, 'the index has it as ' .. state_of_score(score) .. ' of the kind ' .. kind ..
-            ', its record as ' .. state .. ' of ' .. (r[2] or 'none'))
+            ', its record as ' .. state .. ' of ' .. (queue or 'none'))
     end
     if call('PTTL', key) >= 0 then
         return report(id, state, mark, 0, 'it has not ended, and its record expires')
@@ -115,7 +116,9 @@ end
 
 -- ---- the walk ----
 
-local key = 'work:audit'
+-- A gateway of release 0.3.0 must not join a walk through the indexes of pools.
+local suffix = call('EXISTS', 'work:pools') == 1 and ':pools' or ''
+local key, found_key = 'work:audit' .. suffix, 'work:found' .. suffix
 
 -- Checks an outbox entry and returns its size.
 local function check_message(id)
@@ -139,7 +142,7 @@ end
 -- Returns the name of the next set to walk through, or 'end'.
 local function next_set(set)
     local names = {'kept', 'outbox'}
-    for _, name in ipairs(rare().kinds()) do
+    for _, name in ipairs(rare().queues()) do
         names[#names + 1] = 'ix:' .. name
     end
     table.sort(names)
@@ -187,10 +190,10 @@ end
 local function keep_found()
     for _, text in ipairs(found) do
         local id = string.match(text, '"id":"([^"]*)"') .. ' ' .. kind
-        if call('HEXISTS', 'work:found', id) == 0 and call('HLEN', 'work:found') == FOUND_MAX then
+        if call('HEXISTS', found_key, id) == 0 and call('HLEN', found_key) == FOUND_MAX then
             call('HINCRBY', key, 'more', 1)
         else
-            call('HSET', 'work:found', id, text)
+            call('HSET', found_key, id, text)
         end
     end
 end
@@ -216,11 +219,15 @@ local function step_index(set, rank)
     local jobs, pending = read_jobs(set, rank), call('ZCOUNT', set, '-inf', '(' .. RUNNING)
     local has_outbox = call('EXISTS', 'outbox') == 1
     for i = 1, #jobs, 4 do
+        local queue = jobs[i + 2]
+        if queue == 'run' and suffix ~= '' then
+            queue = queue_of(queue, call('HGET', 'job:' .. jobs[i], 'placed'))
+        end
         local id, is_pending, group = jobs[i], jobs[i + 1] == 'pending' and rank + (i - 1) / 4 < pending, jobs[i + 3]
         if group then
             check_group(group)
         end
-        if not is_pending or jobs[i + 2] ~= kind or call('PTTL', 'job:' .. id) ~= -1 or
+        if not is_pending or queue ~= kind or call('PTTL', 'job:' .. id) ~= -1 or
             group and not call('ZSCORE', 'set-live:' .. group, id) or has_outbox and call('ZSCORE', 'outbox', id) then
             check_job(id, tonumber(call('ZSCORE', set, id)))
         end
@@ -257,7 +264,7 @@ local function outcome(since)
             parts[part][name] = tonumber(kept[i + 1])
         end
     end
-    kept = call('HGETALL', 'work:found')
+    kept = call('HGETALL', found_key)
     for i = 2, #kept, 2 do
         texts[#texts + 1] = kept[i]
     end
@@ -270,14 +277,14 @@ end
 local since = kind == '0' and now or tonumber(kind)
 local begun = call('HMGET', key, 'begun', 'set')
 if not begun[1] or begun[2] == 'end' and tonumber(begun[1]) < since then
-    call('DEL', key, 'work:found')
+    call('DEL', key, found_key)
     call('HSET', key, 'begun', now, 'set', next_set(''))
 end
 if call('HGET', key, 'set') ~= 'end' then
     step()
 end
 call('PEXPIRE', key, KEPT_MS)
-call('PEXPIRE', 'work:found', KEPT_MS)
+call('PEXPIRE', found_key, KEPT_MS)
 begun = call('HMGET', key, 'begun', 'set')
 if begun[2] == 'end' and tonumber(begun[1]) >= since then
     return outcome(since)

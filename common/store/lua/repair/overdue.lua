@@ -5,21 +5,10 @@
 -- job that is over 60 s late has lost its delayed message, and is put into the outbox, again every 60 s. Expired jobs
 -- leave the indexes. is_short 1: Redis is short of memory, so fetched results and records without a result are dropped.
 -- fetched_max: byte limit of all fetched results. Returns ok, with 1 if another call is worthwhile at once.
-if not call('SET', 'leader', ARGV[2], 'NX', 'PX', 3000) then
-    if call('GET', 'leader') ~= ARGV[2] then
-        return 'ok'
-    end
-    call('PEXPIRE', 'leader', 3000)
-end
 local now = clock()
-call('ZREMRANGEBYSCORE', 'spent', '-inf', now - ARGV[3]) -- blobs that no gateway has deleted
-call('ZREMRANGEBYSCORE', 'fetched', '-inf', now - ARGV[3])
 
-local has_more = ARGV[5] and fetched().trim(tonumber(ARGV[5]))
-has_more = ARGV[4] == '1' and fetched().free_memory() or has_more
-rare().kept_trim(now, 1000)
-for _, kind in ipairs(rare().kinds()) do
-    local index = 'ix:' .. kind
+local function republish_late(kind, queue)
+    local index = 'ix:' .. queue
     local is_paused = call('HEXISTS', 'paused', kind) == 1 -- its messages then wait in the queue
     local late = is_paused and {} or call('ZRANGEBYSCORE', index, WAITING, WAITING + now - 60000, 'LIMIT', 0, 100)
     for _, id in ipairs(late) do
@@ -28,6 +17,27 @@ for _, kind in ipairs(rare().kinds()) do
         end
         call('ZADD', index, WAITING + now, id)
     end
+end
+
+for _, queue in ipairs(rare().queues('run')) do
+    if queue ~= 'run' then -- the leader may be of release 0.3.0, which knows no pools
+        republish_late('run', queue)
+    end
+end
+if not call('SET', 'leader', ARGV[2], 'NX', 'PX', 3000) then
+    if call('GET', 'leader') ~= ARGV[2] then
+        return 'ok'
+    end
+    call('PEXPIRE', 'leader', 3000)
+end
+call('ZREMRANGEBYSCORE', 'spent', '-inf', now - ARGV[3]) -- blobs that no gateway has deleted
+call('ZREMRANGEBYSCORE', 'fetched', '-inf', now - ARGV[3])
+
+local has_more = ARGV[5] and fetched().trim(tonumber(ARGV[5]))
+has_more = ARGV[4] == '1' and fetched().free_memory() or has_more
+rare().kept_trim(now, 1000)
+for _, kind in ipairs(rare().kinds()) do
+    republish_late(kind, kind)
     call('ZREMRANGEBYSCORE', 'done:' .. kind, '-inf', now - ARGV[3])
 end
 rare().unlist_old(100)

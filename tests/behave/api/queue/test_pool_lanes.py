@@ -1,0 +1,95 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Fair shares, priorities, slot limits and pauses in pools."""
+
+import pool_fleet
+import pytest
+from pool_fleet import completed_in, key_line
+from queue_tools import queue_length
+from senders import as_sender, completed
+
+from harness import eventually
+
+
+@pytest.fixture(scope="module")
+def gateways(standing_servers, make_standing_fleet, tmp_path_factory):
+    """As in senders.py, the second gateway requires keys."""
+    fleet = pool_fleet.create(standing_servers, make_standing_fleet, tmp_path_factory.mktemp("pool-lanes"),
+                              MILLRACE_PROGRAM_KEY_FILE="")
+    fleet.start_gateway(MILLRACE_POOLS=pool_fleet.POOLS, MILLRACE_PROGRAM_KEY_FILE=fleet.keys)
+    fleet.keys = fleet.keys.with_name("api-keys")
+    fleet.keys.write_text(key_line("ann", "ann") + key_line("bob", "bob") + key_line("dave", "dave", ":submit:slots=1"))
+    fleet.start_gateway(wait=False, MILLRACE_POOLS=pool_fleet.POOLS, MILLRACE_API_KEY_FILE=fleet.keys)
+    eventually(lambda: standing_servers.store().hget("lanes:run-large", "stands"), 120, every=0.5, what="declared lanes")
+    return fleet
+
+
+@pytest.fixture
+def fleet(gateways):
+    yield gateways
+    while gateways.workers:
+        gateways.workers.pop().stop()
+
+
+def start_worker(fleet, pool, **settings):
+    worker, store = pool_fleet.start_worker(fleet, pool, MILLRACE_SLOTS=1, **settings), fleet.servers.store()
+    eventually(lambda: any(f"-{worker.pid}-" in name for name in store.zrange(f"lane-readers:run-{pool}", 0, -1)))
+    return worker
+
+
+def sleep(fleet, sender, seconds, pool="large", **params):
+    answer = fleet.call("POST", "/jobs/run", params={"arg": ["sleep", seconds], "pool": pool, **params},
+                        **as_sender(fleet, sender))
+    assert answer.status_code == 202, answer.text
+    return answer.json()["id"]
+
+
+def occupy(fleet, sender="ann"):
+    job = sleep(fleet, sender, 600)
+    fleet.wait_state(job, "in-progress")
+    return job
+
+
+def cancel(fleet, *jobs):
+    for job in jobs:
+        fleet.call("DELETE", f"/jobs/{job}", **as_sender(fleet, "ann"))
+
+
+@pytest.mark.parametrize(("sender", "priority"), [("bob", "normal"), ("ann", "high")])
+def test_another_sender_or_a_higher_priority_does_not_wait_for_the_backlog(fleet, sender, priority):
+    start_worker(fleet, "large")
+    backlog = [sleep(fleet, "ann", 1) for _ in range(20)]
+    assert completed_in(fleet, sleep(fleet, sender, 0, priority=priority)) == "large"
+    assert fleet.job(backlog[-1])["state"] == "pending"
+    cancel(fleet, *backlog)
+    eventually(lambda: not queue_length(fleet.servers, "millrace.run-large"), 30, every=0.2)
+
+
+def test_a_slot_limit_counts_across_pools(fleet):
+    for pool in ("large", "arm"):
+        start_worker(fleet, pool)
+    jobs = completed(fleet, [sleep(fleet, "dave", 0.5, pool) for pool in ("large", "arm") * 2])
+    jobs.sort(key=lambda job: job["started"])
+    assert all(one["finished"] <= following["started"] for one, following in zip(jobs, jobs[1:]))
+
+
+def test_lanes_without_workers_are_moved_to_the_queue_of_their_pool(fleet):
+    start_worker(fleet, "arm")
+    worker = start_worker(fleet, "large")
+    running, waiting = occupy(fleet), sleep(fleet, "bob", 0, priority="low")
+    assert queue_length(fleet.servers, "millrace.run-large") == 0
+    worker.kill9()
+    eventually(lambda: queue_length(fleet.servers, "millrace.run-large") == 2, 60, every=0.5)
+    cancel(fleet, running)
+    start_worker(fleet, "large")
+    assert completed_in(fleet, waiting) == "large"
+
+
+def test_a_pause_of_run_holds_in_a_pool__whose_worker_still_runs_built_in_kinds(fleet):
+    start_worker(fleet, "large", MILLRACE_KINDS="run,hash")
+    assert fleet.call("POST", "/kinds/run/pause").ok
+    job = sleep(fleet, "ann", 0)
+    eventually(lambda: [one["queues"]["run-large"]["consumers"] for one in fleet.stats()["workers"]] == [0], 30)
+    completed(fleet, [fleet.submit_hash(b"x")])
+    assert fleet.job(job)["state"] == "pending"
+    assert fleet.call("POST", "/kinds/run/resume").ok
+    assert completed_in(fleet, job) == "large"
