@@ -445,8 +445,11 @@ const struct route gateway_routes[] = {
      .errors = ERRORS(ERR_NOT_FOUND)},
     {"GET", "/environments", &environments_handler, NULL, NULL, ACCESS_FLEET,
      .help = "Lists in what sent programs can run.",
+     .params = PARAMS({"pool", "text", .help = "Describe the workers of this pool."},
+                      {"cores", "text", .help = "Describe those of the pool for a job with this option."},
+                      {"memory", "text", .help = "Likewise."}),
      .answers = ANSWERS({200, "EnvironmentList"}),
-     .errors = ERRORS(ERR_PARAM, ERR_STORE_DOWN)},
+     .errors = ERRORS(ERR_PARAM, ERR_NOT_ALLOWED, ERR_STORE_DOWN)},
 
     {"GET", "/dead", &dead_list_handler, NULL, NULL, ACCESS_WATCH,
      .help = "Lists messages that no worker could run as a job.",

@@ -2,16 +2,23 @@
 /* environments.c - combines the operator's list of environments with what workers have reported about them. */
 #include "api/blobs/environments.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "api/auth/caller.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
+#include "api/queue/placement.h"
 #include "api/reply/errors.h"
 #include "common/member.h"
 #include "common/str.h"
 #include "kinds/command/spec/list.h"
+
+struct question {
+    struct request *request;
+    char            pool[POOL_BYTES]; /* "": default */
+};
 
 /* Returns the store's JSON under the environment's name and this suffix, or the fallback; owned. */
 static json_t *reported(const struct store_reply *reply, const char *name, const char *suffix, const char *fallback)
@@ -103,11 +110,13 @@ static void put_package_limits(const struct request *r, struct buf *out)
 
 static void on_versions(void *ctx, const struct store_reply *reply)
 {
-    struct request        *r = ctx;
+    struct question        q = *(struct question *)ctx;
+    struct request        *r = q.request;
     const struct commands *list = request_gateway(r)->limits.environments;
     const struct command  *c;
     struct buf             body = {0};
 
+    free(ctx);
     if (reply->answer != STORE_OK) {
         answer_store_error(r, reply->answer);
         return;
@@ -117,19 +126,53 @@ static void on_versions(void *ctx, const struct store_reply *reply)
         put_environment(r, c, reply, &body);
     buf_text(&body, "],\"packages\":");
     put_package_limits(r, &body);
+    if (request_gateway(r)->pools.count)
+        buf_printf(&body, ",\"pool\":\"%s\"", *q.pool ? q.pool : POOL_DEFAULT);
     buf_printf(&body, ",\"program_max\":%lld,\"data_max\":%lld}\n", (long long)request_gateway(r)->settings.program_max,
                (long long)request_gateway(r)->settings.upload_max);
     request_answer(r, 200, "application/json", &body);
 }
 
+/* Finds the pool for a job of the caller with the query's options. Without options, a key whose pools are all gone
+ * gets the default pool. */
+static enum err choose_pool(struct request *r, char pool[POOL_BYTES], struct fault *why)
+{
+    static const enum job_option options[] = {JOB_OPTION_pool, JOB_OPTION_cores, JOB_OPTION_memory};
+    struct msg                  *m = msg_new();
+    bool                         has_options = false;
+    enum err                     e = ERR_OK;
+
+    snprintf(m->kind, sizeof m->kind, POOL_KIND);
+    if (request_caller(r)->name)
+        m->options[JOB_OPTION_sender] = xstrdup(request_caller(r)->name);
+    for (size_t i = 0; i < sizeof options / sizeof *options && !e; i++) {
+        const char *value = request_query(r, job_options[options[i]].name);
+
+        if (!value)
+            continue;
+        has_options = true;
+        m->options[options[i]] = xstrdup(value);
+        e = job_option_read(options[i], &m->options[options[i]], why);
+    }
+    if (!e)
+        e = placement_check(request_gateway(r), m, why);
+    memcpy(pool, m->pool, POOL_BYTES);
+    msg_free(m);
+    return has_options ? e : ERR_OK;
+}
+
 static void environments_end(struct request *r)
 {
-    struct fault why;
+    struct question *q = xcalloc(1, sizeof *q);
+    struct fault     why;
 
-    if (query_only(r, &why))
+    q->request = r;
+    if (query_only(r, &why) || choose_pool(r, q->pool, &why)) {
+        free(q);
         request_fail_why(r, &why);
-    else
-        store_environments(store_held(request_gateway(r)->store), on_versions, r);
+        return;
+    }
+    store_environments(store_held(request_gateway(r)->store), q->pool, on_versions, q);
 }
 
 const struct handler environments_handler = {NULL, NULL, environments_end, NULL};

@@ -63,9 +63,12 @@ void store_callback_pause(struct store *s, const char *receiver, int64_t pause_m
     call_run(c);
 }
 
-void store_environments(struct store *s, store_fn *fn, void *ctx)
+void store_environments(struct store *s, const char *pool, store_fn *fn, void *ctx)
 {
-    call_run(call_new(s, SCRIPT_environments, fn, ctx));
+    struct call *c = call_new(s, SCRIPT_environments, fn, ctx);
+
+    call_text(c, pool);
+    call_run(c);
 }
 
 void store_reuse(struct store *s, const char *key, const char *etag, store_fn *fn, void *ctx)

@@ -241,7 +241,7 @@ void store_accept_all(struct store *s, const struct store_batch *batch, store_fn
  * blobs to delete. has_more: this call dropped them, and another may drop more; otherwise they were already spent. */
 void store_reclaim_disk(struct store *s, int64_t needed, int64_t wanted, store_fn *fn, void *ctx);
 
-/* OK with items (name, JSON) about all known environments, as environments.lua lists them. */
-void store_environments(struct store *s, store_fn *fn, void *ctx);
+/* OK with items (name, JSON) about the known environments of a pool ("": default), as environments.lua lists them. */
+void store_environments(struct store *s, const char *pool, store_fn *fn, void *ctx);
 
 #endif

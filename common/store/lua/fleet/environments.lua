@@ -1,14 +1,14 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: offers
--- environments(epoch): returns ok, then pairs of a name and JSON. For each known environment:
+-- environments(epoch[, pool]): returns ok, then pairs of a name and JSON. For each known environment of the pool:
 --   NAME, NAME/platform   the versions and the platform that most live workers have, else those of the last report
 --   NAME/variants         an array of all that live workers have
 --   NAME/settling         true if another Python may be about to report
 local RECONNECT_MS, RESTART_MS = 8000, 30000
-local now = clock()
-local all, since = offers().all(now), tonumber(call('GET', 'work:offered-since')) or now
-local found, fields = {}, call('HGETALL', 'environments')
+local now, pool = clock(), ARGV[2] ~= '' and ARGV[2] or nil
+local all, since = offers().of_pool(offers().all(now), pool), tonumber(call('GET', 'work:offered-since')) or now
+local found, fields = {}, call('HGETALL', offers().environments_key(pool))
 for i = 1, #fields, 2 do
     found[fields[i]] = fields[i + 1]
 end
@@ -40,7 +40,7 @@ end
 
 for name, variants in pairs(offers().variants(all)) do
     found[name .. '/settling'] = tostring(is_settling(name))
-    if found[name] and offers().has_older('run') then
+    if found[name] and not pool and offers().has_older('run') then
         add_older(name, variants)
     end
     found[name], found[name .. '/platform'] = variants[1].versions, variants[1].platform

@@ -2,7 +2,8 @@
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: offers
 -- offer(epoch, name, offer): a worker reports what it offers to programs (offers.lua); '' when it takes no more jobs.
--- Returns ok and a JSON array of phrases: what is broken there, and what only other live workers have.
+-- Returns ok and a JSON array of phrases: what is broken there, and what only other live workers have. Pools differ
+-- on purpose, so across pools only the commands are compared.
 local KEPT_MS = 3600000 -- unfit.lua asks when a fitting worker was last seen
 local SHARED_MS = 100 -- equal workers that report within this time get the same answer
 local name, text, now = ARGV[2], ARGV[3], (clock())
@@ -26,14 +27,17 @@ call('ZREMRANGEBYSCORE', 'work:offers', '-inf', now - KEPT_MS)
 call('PEXPIRE', 'work:offers', KEPT_MS)
 call('SET', 'work:offered-since', call('GET', 'work:offered-since') or now, 'PX', offers().LIVE_MS)
 
+local own, all = cjson.decode(text), offers().all(now)
+
 -- The hash is for older gateways, and for the time without workers. An older worker writes it only once.
-local all, write = offers().all(now), offers().has_older('run') and 'HSETNX' or 'HSET'
-for environment, variants in pairs(offers().variants(all)) do
-    call(write, 'environments', environment, variants[1].versions)
-    call(write, 'environments', environment .. '/platform', variants[1].platform)
+local hash = offers().environments_key(own.pool)
+local write = not own.pool and offers().has_older('run') and 'HSETNX' or 'HSET'
+for environment, variants in pairs(offers().variants(offers().of_pool(all, own.pool))) do
+    call(write, hash, environment, variants[1].versions)
+    call(write, hash, environment .. '/platform', variants[1].platform)
 end
 
-local own, phrases, is_said = cjson.decode(text), {}, {}
+local phrases, is_said = {}, {}
 local function say(...)
     local phrase = string.format(...)
     phrases[#phrases + 1] = not is_said[phrase] and phrase or nil
@@ -43,8 +47,8 @@ end
 -- Of two workers that differ, only the one with the rarer offer is said to lack something.
 local function compare(other, is_more_common)
     for title, entry in pairs(other.entries) do
-        local here = own.entries[title]
-        if not here and own.kinds[string.find(title, '^command ') and 'command' or 'run'] then
+        local here, kind = own.entries[title], string.find(title, '^command ') and 'command' or 'run'
+        if not here and own.kinds[kind] and (kind == 'command' or other.pool == own.pool) then
             say('the %s', title)
         elseif is_more_common and here and here.python and entry.python and here.python ~= entry.python then
             say('Python %s in the %s (it has %s)', entry.python, title, here.python)
@@ -60,12 +64,15 @@ for title, entry in pairs(own.entries) do
         say('a working %s (%s)', title, entry.error)
     end
 end
+if own.pool and call('EXISTS', 'work:declared:' .. queue_of('run', own.pool)) == 0 then
+    say('a gateway that has its pool %s in MILLRACE_POOLS', own.pool)
+end
 if own.sender then
     say('a sandbox (it runs only programs of %s)', own.sender)
 end
 for _, other in ipairs(all) do
     if other.count > 0 and other.key ~= key then
-        compare(other, other.count >= call('ZCARD', key))
+        compare(other, other.pool == own.pool and other.count >= call('ZCARD', key))
     end
 end
 table.sort(phrases)

@@ -20,14 +20,15 @@ local REST_FIRST_MS, REST_MS, SEEK_MS = 50, 1000, 20
 local DELAY_EACH_MS, DELAY_MAX_MS = 100, 32000
 local REQUEUES_MAX = 100 -- in a row: the broker limits the deliveries of one message
 local SCAN_JOBS, SCAN_NEWEST, SCAN_MS, SLOW_PASSES = 64, 16, 500, 60
-local NONE_FITS = 'no live worker fits the job: '
 local id, asker, host, q, now = ARGV[2], ARGV[4], ARGV[5], cjson.decode(ARGV[6]), (clock())
 local key, job = 'job:' .. id, wants(id, ARGV[3])
-if not job.state or is_end(job.state) then
+local pool = job.kind == 'run' and q.offer.pool or nil
+local none_fits = 'no live worker ' .. (pool and 'of the pool ' .. pool .. ' ' or '') .. 'fits the job: '
+if not job.state or is_end(job.state) or job.queue ~= queue_of(job.kind, pool) then -- the claim deals with these
     return {'ok', 0, CONTINUE}
 end
 job.learned = job.learned or {}
-local learned, index = job.learned, 'ix:' .. job.kind
+local learned, index = job.learned, 'ix:' .. job.queue
 -- An exact need is never replaced: otherwise two workers could pass a job back and forth for ever.
 for _, name in ipairs({'python', 'abi', 'machine'}) do
     learned[name] = learned[name] or q.learned[name]
@@ -78,6 +79,12 @@ local function lack_here(w)
     return lack(q.offer, w) or not has_slots(q, w) and 'enough slots'
 end
 
+-- Workers of other pools never get a job of the kind run.
+local function reachable_offers()
+    local all = offers().all(now)
+    return job.kind == 'run' and offers().of_pool(all, pool) or all
+end
+
 local function other_worker(offer)
     local is_large = job.cores or job.memory
     for _, name in ipairs(call('ZRANGEBYSCORE', offer.key, now - offers().LIVE_MS, '+inf', 'LIMIT', 0,
@@ -91,7 +98,7 @@ end
 -- Returns whether another live worker fits, and if not, when the last one was seen.
 local function find_fitting()
     local seen = 0
-    for _, offer in ipairs(offers().all(now)) do
+    for _, offer in ipairs(reachable_offers()) do
         if not lack(offer, job) then
             if other_worker(offer) then
                 return true
@@ -100,7 +107,7 @@ local function find_fitting()
         end
     end
     local may_have_older = q.learned.is_certain or offers().has_older(job.kind) -- no job fails because of a cache
-    return may_have_older and offers().find_older(job.kind, function(worker)
+    return not pool and may_have_older and offers().find_older(job.kind, function(worker)
         return not worker.draining and has_slots(worker, job) and (worker.slot_memory or 0) >= (learned.default_memory or 0)
     end), seen
 end
@@ -108,7 +115,7 @@ end
 -- For a job that no worker fits: returns the host of another that may try it, and its lack; if possible, no fatal one.
 local function find_permitted()
     local name, its_lack
-    for _, offer in ipairs(offers().all(now)) do
+    for _, offer in ipairs(reachable_offers()) do
         local other = offer.kinds[job.kind] and not is_foreign(offer, job) and other_worker(offer)
         if other and (not name or learned.fatal[its_lack]) then
             name, its_lack = other, lack(offer, job)
@@ -193,7 +200,7 @@ local may_try = not is_foreign(q.offer, job) and has_slots(q, job)
 if not may_try then -- advise as for a worker that may: a delayed message might never reach that one
     local other_host, its_lack = find_permitted()
     if not other_host then
-        return pass(delay_ms, DELAY, NONE_FITS .. sentence)
+        return pass(delay_ms, DELAY, none_fits .. sentence)
     end
     missing, sentence = its_lack, sentence .. ', and ' .. other_host .. ' lacks ' .. its_lack
 end
@@ -201,7 +208,7 @@ learned.since = math.max(learned.since or now, seen, tonumber(call('GET', 'work:
 local left_ms = learned.since + q.unfit_ms - now
 if left_ms > 0 and learned.fatal[missing] then
     return pass(math.min(delay_ms, left_ms), DELAY,
-                string.format('%s%s; it fails after %d s without one', NONE_FITS, sentence, q.unfit_ms / 1000))
+                string.format('%s%s; it fails after %d s without one', none_fits, sentence, q.unfit_ms / 1000))
 end
 if not may_try then
     return leave_to_others('can at least try it')

@@ -7,8 +7,10 @@
 --   work:offered-since  since when some worker has reported without a gap
 --   work:lacks:SHA      cache of offer.lua's answer to this offer
 --   work:older          cache of has_older, 1 s
+--   work:environments:POOL   like `environments`, which is for the default pool
 --
--- An offer is JSON: kinds (a set), machine, glibc, default_memory, sender (if it serves only one), and entries by title:
+-- An offer is JSON: kinds (a set), machine, glibc, default_memory, pool (but for the default), sender (if it serves only
+-- one), and entries by title:
 -- "environment NAME", "command NAME", "builder". An entry has `error` if it is broken, and is_down if its program does
 -- not even start. A Python has python (major.minor) and abi, and the JSON texts versions and platform.
 offers = function()
@@ -34,6 +36,19 @@ offers = function()
             return a.count > b.count or a.count == b.count and a.key < b.key
         end)
         return all
+    end
+
+    -- pool: nil for the default, also in the next function.
+    function t.of_pool(all, pool)
+        local found = {}
+        for _, offer in ipairs(all) do
+            found[#found + 1] = offer.pool == pool and offer or nil
+        end
+        return found
+    end
+
+    function t.environments_key(pool)
+        return pool and 'work:environments:' .. pool or 'environments'
     end
 
     function t.withdraw(name)

@@ -2,24 +2,26 @@
 -- Returns what a job of a program wants of its worker, from its record. params: its JSON, if the caller has the message.
 --   entry, is_build, has_modules, sender, abi, cores, memory   from the request
 --   learned      the record's field `unfit`, decoded, or nil (unfit.lua)
---   like         a key that is equal for the jobs of one program
+--   like         a key that is equal for the jobs of one program in one pool
+--   queue        the name of its work queue
 --   is_queued    its message should be in a work queue
 local function wants(id, params)
-    local r = call('HMGET', 'job:' .. id, 'state', 'kind', 'sender', 'abi', 'cores', 'memory', 'unfit', 'waits', 'params0',
-                   'params1', 'params2', 'params3', 'params4', 'params5', 'params6', 'params7', 'params8', 'params9')
+    local r = call('HMGET', 'job:' .. id, 'state', 'kind', 'sender', 'abi', 'cores', 'memory', 'unfit', 'waits', 'placed',
+                   'params0', 'params1', 'params2', 'params3', 'params4', 'params5', 'params6', 'params7', 'params8',
+                   'params9')
     local shown = '' -- may be cut short, so it is searched, not decoded
-    for i = 9, #r do
+    for i = 10, #r do
         shown = shown .. (r[i] or '')
     end
     local function param(name, text)
         return string.match(text or params or shown, '"' .. name .. '": ?"([^"]*)"')
     end
-    local is_run = r[2] == 'run'
+    local is_run, queue = r[2] == 'run', queue_of(r[2], r[9])
     local name = param(is_run and 'env' or 'command')
     local like = table.concat({name or '', param('program', shown) or '', param('packages', shown) or '',
-                               param('build', shown) or '', r[2] or '', r[3] or '', r[4] or '', r[5] or '', r[6] or ''}, ' ')
+                               param('build', shown) or '', queue or '', r[3] or '', r[4] or '', r[5] or '', r[6] or ''}, ' ')
     return {
-        state = r[1], kind = r[2], sender = r[3], abi = r[4], cores = r[5] or nil, memory = r[6],
+        state = r[1], kind = r[2], queue = queue, sender = r[3], abi = r[4], cores = r[5] or nil, memory = r[6],
         entry = name and (is_run and 'environment ' or 'command ') .. name,
         is_build = is_run and param('build'),
         has_modules = is_run and not param('build') and not param('packages'),
