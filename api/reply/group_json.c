@@ -23,6 +23,10 @@ static void put_summary(const struct store_group *group, struct buf *out)
     json_put_time(out, "started", group->began_ms);
     json_put_time(out, "finished", group->state == GROUP_ENDED ? group->finished_ms : 0);
     buf_printf(out, ",\"raised\":%lld", (long long)group->raised);
+    if (*group->peaks)
+        buf_printf(out, ",\"peak_memory\":%s", group->peaks);
+    if (group->grown)
+        buf_printf(out, ",\"grown\":%lld", (long long)group->grown);
     buf_printf(out, ",\"cpu_seconds\":%.3f,\"errors\":%s", (double)group->cpu_ms / 1000, group->errors);
 }
 

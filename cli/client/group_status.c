@@ -184,6 +184,40 @@ enum outcome group_show(struct cli *cli, const json_t *group)
     return group_print(cli, group, stdout);
 }
 
+/* Rounds up, to a value that memory= accepts. */
+static void put_size(struct buf *line, int64_t bytes)
+{
+    long long mib = (bytes + (1 << 20) - 1) >> 20, tenths = (mib * 10 + 1023) / 1024;
+
+    if (mib < 1024)
+        buf_printf(line, "%lldM", mib);
+    else
+        buf_printf(line, "%lld.%lldG", tenths / 10, tenths % 10);
+}
+
+void group_print_memory(const json_t *group, FILE *to)
+{
+    const json_t *peaks = json_object_get(group, "peak_memory");
+    struct buf    line = {0};
+
+    if (!peaks)
+        return;
+    buf_text(&line, "Peak memory of ");
+    put_thousands(&line, count_of(peaks, "jobs"));
+    buf_printf(&line, " completed job%s: median ", count_of(peaks, "jobs") == 1 ? "" : "s");
+    put_size(&line, count_of(peaks, "median"));
+    buf_text(&line, ", largest ");
+    put_size(&line, count_of(peaks, "max"));
+    if (count_of(group, "grown")) {
+        buf_text(&line, ". ");
+        put_thousands(&line, count_of(group, "grown"));
+        buf_text(&line, " ran again with more memory");
+    }
+    buf_text(&line, ".");
+    end_line(&line, to);
+    buf_free(&line);
+}
+
 bool group_has_succeeded(const json_t *group)
 {
     return count_of(json_object_get(group, "jobs"), "completed") == count_expected(group) &&

@@ -30,7 +30,10 @@ static enum outcome show_group(struct cli *cli, const json_t *group)
     struct remarks remarks = {.patience = &cli->patience, .remedy = REMEDY_FOR_SWEEP};
     enum outcome   o = group_show(cli, group);
 
-    return o || cli->is_json ? o : remarks_check_group(&remarks, cli, group);
+    if (o || cli->is_json)
+        return o;
+    group_print_memory(group, stderr); /* scripts compare the standard output */
+    return remarks_check_group(&remarks, cli, group);
 }
 
 static enum outcome run(struct cli *cli) { return for_each_id(cli, show, show_group); }
@@ -40,6 +43,7 @@ const struct verb verb_status = {
     .operands = "ID...",
     .summary = "Show the records of jobs, or how far groups are",
     .text = "An ID may also be the name or id of a group, such as a sweep. Its failed jobs are counted by cause.\n"
+            "The median and the largest peak of its jobs' memory go to the standard error.\n"
             "The exit status says whether the jobs could be asked for, not how they are.\n",
     .operands_min = 1,
     .operands_max = -1,

@@ -274,7 +274,7 @@ static bool read_view(const redisReply *r, struct store_group *group)
                                             JOB_COMPLETED, JOB_FAILED,      JOB_CANCELLED};
     const size_t                count = sizeof states / sizeof *states;
 
-    if (r->elements != 21 + count || !read_group_state(r, group) || !(group->name = text_at(r, 2)))
+    if (r->elements != 23 + count || !read_group_state(r, group) || !(group->name = text_at(r, 2)))
         return false;
     group->created_ms = count_at(r, 3);
     group->accepted = count_at(r, 4);
@@ -296,8 +296,10 @@ static bool read_view(const redisReply *r, struct store_group *group)
     group->size = count_at(r, 18 + count);
     group->retain_ms = count_at(r, 19 + count);
     group->raised = count_at(r, 20 + count);
+    group->grown = count_at(r, 21 + count);
+    group->peaks = text_at(r, 22 + count);
     return group->ends >= 0 && group->errors && group->callback && group->called && group->id && group->sender &&
-           group->description;
+           group->description && group->peaks;
 }
 
 static bool read_group(const redisReply *r, struct reply_parts *out)

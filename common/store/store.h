@@ -68,6 +68,8 @@ struct store_group {
     int64_t     retain_ms; /* for so long after its end it keeps its jobs; 0: each expires by itself. To create a
                             * group, -1: the default of group_make.lua */
     int64_t     raised;    /* calls that raised an exception, in completed jobs */
+    int64_t     grown;     /* completed jobs that needed more memory than they began with */
+    const char *peaks;     /* of memory in completed jobs, as JSON; "": none is known */
     int64_t     created_ms;
     int64_t     accepted;              /* the sum of jobs */
     int64_t     jobs[JOB_STATE_COUNT]; /* by state */

@@ -3,6 +3,7 @@
 -- endings.lua - records the ends of members in their group, and notifies those who wait. groups.lua describes the keys.
 endings = function()
     local NOTICE_RESULT_BYTES = 4096
+    local PEAK_STEPS = 16 -- sizes in the histogram of peaks for each doubling
     local t = {KEPT_MAX = '1000000'} -- entries in a stream of ends
     endings = function()
         return t
@@ -102,15 +103,31 @@ endings = function()
         return s.retain
     end
 
-    -- The same for one member, which is also added to the group's sums. from: its state before.
+    -- A histogram keeps the group's size, and the time to read it, independent of the number of members.
+    local function count_peak(key, bytes)
+        local size = 2 ^ (math.ceil(PEAK_STEPS * math.log(bytes) / math.log(2)) / PEAK_STEPS)
+        call('HINCRBY', key, string.format('peak:%.0f', size), '1')
+        if bytes > (tonumber(call('HGET', key, 'peak')) or 0) then
+            call('HSET', key, 'peak', string.format('%.0f', bytes))
+        end
+    end
+
+    -- Like end_all for one member, which is also added to the group's sums. from: its state before.
     function t.end_member(group, id, from, state, retention)
         if from == 'unconfirmed' then
             members().count_member(id)
         end
-        local j = call('HMGET', 'job:' .. id, 'started', 'finished', 'cpu', 'cpu-before', 'code', 'raised')
+        local j = call('HMGET', 'job:' .. id, 'started', 'finished', 'cpu', 'cpu-before', 'code', 'raised', 'peak',
+                       'grown')
         local key, cpu = 'set:' .. group, (tonumber(j[3]) or 0) + (tonumber(j[4]) or 0)
         if cpu > 0 then
             call('HINCRBY', key, 'cpu', cpu)
+        end
+        if state == 'completed' and j[7] and j[7] ~= '0' then
+            count_peak(key, tonumber(j[7]))
+        end
+        if state == 'completed' and j[8] then
+            call('HINCRBY', key, 'grown', 1)
         end
         if state == 'completed' and j[6] then
             call('HINCRBY', key, 'raised', j[6])

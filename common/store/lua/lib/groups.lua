@@ -23,6 +23,8 @@
 --                  on-fail: cancel the group after so many failed members; stopped: that has happened;
 --                  began, finished: when the first member started and the last one ended; cpu (ms);
 --                  oldest: `created` of the first member, if a gateway's clock put it before the group's own time;
+--                  of completed members: peak, the largest; peak:BYTES, how many had a peak that rounds up to BYTES;
+--                  grown, how many had their memory doubled;
 --                  error:CODE, example:CODE: how many members failed with this code, and one of them
 --   set-live:ID    zset of the live members, with their scores in ix:KIND
 --   set-coming:ID  zset of the members whose submit is in flight, by when it times out
@@ -262,6 +264,26 @@ groups = function()
         return #list > 0 and cjson.encode(list) or '[]'
     end
 
+    -- Returns the median and the largest of the members' peaks as JSON, or ''.
+    local function peaks_of(fields)
+        local sizes, counts, total = {}, {}, 0
+        for name, count in pairs(fields) do
+            local size = tonumber(string.match(name, '^peak:(%d+)') or '')
+            if size then
+                sizes[#sizes + 1], counts[size], total = size, count, total + count
+            end
+        end
+        table.sort(sizes)
+        local seen = 0
+        for _, size in ipairs(sizes) do
+            seen = seen + counts[size]
+            if 2 * seen > total then
+                return string.format('{"median":%.0f,"max":%s,"jobs":%d}', math.min(size, fields.peak), fields.peak, total)
+            end
+        end
+        return ''
+    end
+
     -- Uncounts a failed member that is live again. A group that expired in between counts it as newly accepted.
     function t.revive(id, is_by_client)
         local group = call('HGET', 'job:' .. id, 'group')
@@ -389,7 +411,7 @@ groups = function()
 
     -- Appends what clients see to `answer`: state, name, created, accepted, pending, in-progress, retrying, completed,
     -- failed, cancelled, ends, callback, called, on-fail, stopped, began, finished, cpu, errors (JSON), incomplete,
-    -- id, sender, description, size, retain, raised.
+    -- id, sender, description, size, retain, raised, grown, peaks (JSON).
     -- With `retention`, the call counts as a use of the group; lists pass nil.
     function t.view(group, answer, retention)
         local s, all, live = {}, call('HGETALL', 'set:' .. group), 'set-live:' .. group
@@ -406,7 +428,7 @@ groups = function()
             s.failed or '0', s['cancelled-jobs'] or '0', call('XLEN', 'set-ends:' .. group), s.callback or '',
             s.called or '', s['on-fail'] or '0', s.stopped or '0', s.began or '0', s.finished or '0', s.cpu or '0',
             errors_of(s), t.is_incomplete(group) or '0', group, s.sender or '', s.description or '', s.size or '0',
-            s.retain or '0', s.raised or '0',
+            s.retain or '0', s.raised or '0', s.grown or '0', peaks_of(s),
         }) do
             answer[#answer + 1] = value
         end
