@@ -83,29 +83,30 @@ def _divide(chosen: Selection, code: dict[str, bool], data: Data) -> bytes:
             return whole
     data_names = {file.name for file in data.files}
     least, _ = _tar(chosen, code, {}, without=data_names)
-    if len(least) > data.limits.program:  # bytecode is two thirds of it, and only saves time
-        code = {}
-        least, _ = _tar(chosen, code, {}, without=data_names)
+    with_bytecode = len(least) <= data.limits.program  # it is two thirds of the code, and only saves time
+    if not with_bytecode:
+        least, _ = _tar(chosen, code, {}, without=data_names, with_bytecode=False)
     room = min(data.limits.program - len(least) - tarfile.RECORDSIZE, split.BASE_MAX)
     while True:
         parts = split.split(data.files, data.limits, room)
         taken = {file.name for part in parts for file in part}
         mtimes = _ordered_times(chosen.entries, taken)
-        rest, entries = _tar(chosen, code, mtimes, without=taken)
+        rest, entries = _tar(chosen, code, mtimes, without=taken, with_bytecode=with_bytecode)
         if len(taken) == len(data.files) or len(rest) <= data.limits.program and entries <= split.ENTRIES_MAX:
             data.archives = [DataArchive(part, mtimes) for part in parts]
             return rest
         room //= 2  # the weights lack the PAX headers of names that are not ASCII
 
 
-def _tar(chosen: Selection, code: dict[str, bool], mtimes: dict[str, int],
-         without: Collection[str]) -> tuple[bytes, int]:
+def _tar(chosen: Selection, code: dict[str, bool], mtimes: dict[str, int], without: Collection[str],
+         with_bytecode: bool = True) -> tuple[bytes, int]:
     """Returns the tar and the number of its entries. Only code is compiled: a function may list a folder of data."""
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w", format=tarfile.PAX_FORMAT) as tar:
         for name, path in sorted(chosen.entries.items()):
             if name not in without:
-                _add_path(tar, name, path, mtimes.get(name, 0), is_code=name in code, is_runtime=code.get(name, False))
+                _add_path(tar, name, path, mtimes.get(name, 0), is_code=with_bytecode and name in code,
+                          is_runtime=code.get(name, False))
         for alias, name in sorted(chosen.aliases().items()):
             if name not in without:
                 _add_alias(tar, alias, name)
