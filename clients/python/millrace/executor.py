@@ -57,7 +57,9 @@ class Executor(concurrent.futures.Executor):
     variables            environment variables for the calls
     progress             shows tqdm progress bars
     patience             seconds to keep retrying a request while no gateway accepts it
-    parameters           for each job, such as timeout="6h" or memory="12G". Default: one hour and 4 GiB
+    parameters           for each job, such as timeout="6h" or memory="12G". Default: one hour and 4 GiB. With
+                         memory_max="64G", a call that runs out of memory runs again with twice as much, up to that
+                         size. pool="NAME" chooses the workers
     """
 
     def __init__(self, url: str | int | None = None, key: str | None = None,
@@ -87,7 +89,7 @@ class Executor(concurrent.futures.Executor):
     def _connect(self) -> None:
         check_tqdm(self._options.has_progress)
         self._delivery = Delivery(self._client, self._options)
-        self._slots = Slots(self._client, self._limit)
+        self._slots = Slots(self._client, self._limit, self._delivery.environment.pool)
         self._dispatcher = Dispatcher(self._delivery, self._slots, Progress(self._options.has_progress))
         self._awaited: list[NamedMap[Any]] = []  # those that are not detached
 

@@ -49,6 +49,7 @@ class Batch:
         self.tasks, self.budget = tasks, budget
         self.job = ""  # its id, once a gateway has accepted it
         self.checked = time.monotonic()  # when the fleet was last known to have the job
+        self.pool: str | None = None  # where the job was then, in a fleet with pools
         self.input_blob: str | None = None
         self.load = 0.0  # the fraction of a job's size limits that its input uses
 

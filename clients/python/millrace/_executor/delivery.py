@@ -48,6 +48,10 @@ class Options(NamedTuple):
     has_progress: bool
     collect: Path | None  # absolute, without links
 
+    def of_job(self, name: str) -> Any:
+        """Returns a parameter that every kind of job has, or None."""
+        return self.parameters.get(name, self.parameters.get(f"job.{name}"))
+
 
 class JobLost(Exception):
     """The fleet has lost a job, its result or something that it needs. Sending its calls again helps."""
@@ -59,7 +63,10 @@ class JobLost(Exception):
 class Delivery:
     def __init__(self, client: Client, options: Options) -> None:
         self._client, self.options = client, options
-        self.environment = Environment(client, options.env, options.packages, options.variables, options.has_progress)
+        self.can_grow = options.of_job("memory_max") is not None
+        needs = {name: value for name in ("pool", "memory", "cores") if (value := options.of_job(name)) is not None}
+        self.environment = Environment(client, options.env, options.packages, options.variables, options.has_progress,
+                                       needs)
         self.environment.check_parameters(options.parameters)
         self.environment.check_variables()
         self.sources = Sources(options.files, self.environment.editable, self.environment.data)
@@ -90,6 +97,8 @@ class Delivery:
                                     files=own.files or files_for_rerun(earlier, self.sources.current()),
                                     is_fresh=own.is_fresh or earlier.is_fresh,
                                     calls_per_process=own.calls_per_process or earlier.calls_per_process)
+        if earlier.pool and not own.of_job("pool"):
+            same.options = same.options._replace(parameters=own.parameters | {"pool": earlier.pool})
         same.is_collecting |= earlier.is_collecting
         same.snapshots = type(self.snapshots)(same.options.initializer)
         if same.options.files != own.files:
@@ -184,12 +193,13 @@ class Delivery:
     def ends(self, on_end: Callable[[End], None]) -> Ends:
         return Ends(self._client, self.cursor, on_end)
 
-    def look_up(self, job: str) -> End | None:
-        """Returns None while the job is live."""
+    def look_up(self, batch: Batch) -> End | None:
+        """Returns None while the job is live. Updates batch.pool."""
         try:
-            record = self._client.job(job).record
+            record = self._client.job(batch.job).record
         except Refused as refused:
-            return End(job, "expired", {}) if refused.status in (404, 410) else None
+            return End(batch.job, "expired", {}) if refused.status in (404, 410) else None
+        batch.pool = record.get("pool")
         return end_of_record(record)._replace(has_output=True) if record["state"] in ENDS else None
 
     def collect(self, batch: Batch, end: End) -> tuple[list[Outcome], Cost]:

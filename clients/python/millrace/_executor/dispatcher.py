@@ -43,6 +43,8 @@ WAITING_SECONDS = 60  # limit for that: the threads may be in callbacks that nee
 ABORT_SECONDS = 3  # how long the cleanup after Ctrl-C may take
 CHECK_SECONDS = 10  # a job without an end is looked up this often: the fleet may have lost it, or its end
 CHECKS_MAX = 20  # jobs per round of look-ups
+CHECK_GROWTH_SECONDS = 1  # instead of CHECK_SECONDS, while calls may be waiting for jobs that have left the pool
+MOVED_MAX = 100  # so many jobs in other pools do not hold up further calls
 LOSSES_MAX = 3  # how often a call is sent again after a loss
 
 
@@ -60,6 +62,7 @@ class Dispatcher:
         self._unfinished: set[Task] = set()
         self._jobs = 0  # from the backlog to their outcomes
         self._sent: dict[str, Batch] = {}  # by job id, until their ends are known
+        self._moved: set[Batch] = set()  # those among the jobs that have grown into another pool
         self._early: dict[str, End] | None = None  # while a submit runs: the ends that arrive before its answer
         self._ends: Ends | None = None  # of the current follower
         self._has_sender = False
@@ -163,6 +166,8 @@ class Dispatcher:
     def _window(self) -> int:
         """Returns how many jobs may be in the fleet. With max_workers each must be able to run at once."""
         wanted = max(AHEAD * self._slots.count + 1, JOBS_MIN)
+        if self._delivery.can_grow:
+            wanted += AHEAD * self._slots.larger + min(len(self._moved), MOVED_MAX)
         return min(wanted, self._slots.limit or wanted)
 
     def _send_all(self) -> None:
@@ -204,7 +209,7 @@ class Dispatcher:
         with self._lock:
             slots = max(self._slots.count, 1)
             while self._jobs < self._window():
-                if not (batch := self._backlog.take(slots, self._jobs < slots, len(batches))):
+                if not (batch := self._backlog.take(slots, self._jobs - len(self._moved) < slots, len(batches))):
                     break
                 taken, batch.tasks = batch.tasks, []
                 for task in taken:
@@ -270,16 +275,22 @@ class Dispatcher:
     def _check_jobs(self) -> None:
         with self._lock:
             now = time.monotonic()
-            due = [batch for batch in self._sent.values() if now - batch.checked > CHECK_SECONDS]
+            is_held_up = self._delivery.can_grow and self._slots.pool and len(self._backlog) > 0
+            seconds = CHECK_GROWTH_SECONDS if is_held_up else CHECK_SECONDS
+            due = [batch for batch in self._sent.values()
+                   if now - batch.checked > (CHECK_SECONDS if batch in self._moved else seconds)]
             due = sorted(due, key=lambda batch: batch.checked)[:CHECKS_MAX]
             for batch in due:
                 batch.checked = now
+            pools = {batch.pool for batch in self._sent.values()}
         with suppress(Exception):  # the sender and the follower report a fleet that does not answer
-            self._slots.check_while_waiting()
+            self._slots.check_while_waiting(pools)
             self._delivery.delete_unneeded()
             for batch in due:
-                if end := self._delivery.look_up(batch.job):
+                if end := self._delivery.look_up(batch):
                     self._on_end(end)
+        with self._lock:
+            self._moved = {batch for batch in self._sent.values() if batch.pool not in (None, self._slots.pool)}
         self._next_check = time.monotonic() + threads.IDLE_SECONDS
         self._wake_sender_if(len(self._backlog) > 0)  # the fleet may have more slots by now
 
@@ -331,6 +342,7 @@ class Dispatcher:
         self._delivery.release(batch)
         with self._lock:
             self._jobs -= 1
+            self._moved.discard(batch)
             for task in again:
                 self._backlog.add(task)
             self._wake_sender_if(len(self._backlog) > 0)

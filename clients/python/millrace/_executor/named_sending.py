@@ -150,7 +150,7 @@ class Sender:
                       os.getcwd(), version.main_file, tuple(os.fspath(path) for path in options.files),
                       tuple(map(str, version.imported)), tuple(islice(version.packed().aliases.items(), ALIASES_MAX)),
                       bool(options.initializer), options.is_fresh, options.calls_per_process, account(),
-                      delivery.is_collecting)
+                      delivery.is_collecting, options.of_job("pool"))
         self._versions[setup.submit] = version
         parameters["process"] = None if options.is_fresh else setup.submit
         packs = Packs(self, jobs, setup, group.id)

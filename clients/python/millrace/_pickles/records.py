@@ -185,3 +185,4 @@ class Setup(NamedTuple):
     calls_per_process: int | None = None
     account: str = ""  # sources.account() of the sender
     is_collecting: bool = False
+    pool: str | None = None  # if the user has named one

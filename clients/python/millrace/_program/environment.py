@@ -9,13 +9,14 @@ import re
 import sys
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from .. import rebuild
 from .._pickles import hazards
 from .._pickles.records import Report, Setup, State
+from .._worker.raised import is_lack_of_memory
 from ..errors import MillraceError, Refused, WrongPython, add_note
 from ..unpacking import RemoteTraceback
 from . import lookups, program
@@ -40,18 +41,23 @@ Listed = dict[str, Any]  # an entry of GET /environments
 
 class Environment:
     def __init__(self, client: Client, name: str | None, packages: Path | Requirements | None = None,
-                 variables: Variables | None = None, has_progress: bool = False) -> None:
+                 variables: Variables | None = None, has_progress: bool = False,
+                 needs: Mapping[str, Any] | None = None) -> None:
         """name None chooses the best match for this process. Raises WrongPython if none has this Python version, and
-        MillraceError if the fleet cannot take the packages or the variables. Sends nothing."""
+        MillraceError if the fleet cannot take the packages or the variables. Sends nothing.
+
+        needs: the parameters that decide the pool of the jobs. Only its workers count.
+        """
         self._client = client
         self._variables = variables or Variables({})
-        document = _await_reports(client, name)
+        document = _await_reports(client, name, needs or {})
+        self.pool: str | None = document.get("pool")  # None: the fleet has no pools
         listed, self._takes_packages = document["environments"], "packages" in document
         if not self._takes_packages and (packages or self._variables.parameter()):
             raise MillraceError(f"this gateway is too old for {'packages' if packages else 'variables'}=: upgrade the "
                                 "fleet")
         self._packages = _packages_for(client, packages, document, name, has_progress) if packages else None
-        self.name = self._packages.env if self._packages else ranked(listed, name)[0]
+        self.name = self._packages.env if self._packages else ranked(listed, name, pool=self.pool)[0]
         self.editable = self._packages.editable if self._packages else set()
         self._others = [one["name"] for one in _usable(listed) if _python(one) == HERE and one["name"] != self.name]
         self._is_named = name is not None
@@ -141,6 +147,9 @@ class Environment:
     def _advice(self, error: BaseException, report: Report, version: Sent) -> str | None:
         if isinstance(error, ModuleNotFoundError):
             return self._module_advice()
+        if is_lack_of_memory(error):
+            return ("The call ran out of memory on its worker. Set or raise Executor(memory_max=SIZE): such a call "
+                    "then runs again with twice as much, up to SIZE.")
         if isinstance(error, OSError) and (text := lookups.advice_on_data(error, report.files, version)):
             return text
         if path := lookups.path_of(error):
@@ -188,19 +197,32 @@ class Environment:
             raise
 
 
-def _fetch(client: Client) -> dict[str, Any]:
+def _fetch(client: Client, needs: Mapping[str, Any]) -> dict[str, Any]:
     """Returns GET /environments. Where workers differ, an entry describes those that have this Python version."""
     document: dict[str, Any] = client.call("GET", "/environments").json()
+    if needs and "pool" in document:
+        document = _for_pool(client, document, needs)
     for one in document["environments"]:
         one.update(next(iter(_own_variants(one)), {}))
     return document
 
 
-def _await_reports(client: Client, name: str | None) -> dict[str, Any]:
+def _for_pool(client: Client, usual: dict[str, Any], needs: Mapping[str, Any]) -> dict[str, Any]:
+    """usual: the answer for jobs without needs. Adds "build_pool" if a build, which has none, would run elsewhere."""
+    try:
+        document: dict[str, Any] = client.call("GET", "/environments", **needs).json()
+    except Refused as refused:
+        if refused.code != "bad-parameter":
+            raise
+        return usual  # from a gateway before 0.4.0; else check_parameters() reports it
+    return document if document.get("pool") == usual["pool"] else document | {"build_pool": document.get("pool")}
+
+
+def _await_reports(client: Client, name: str | None, needs: Mapping[str, Any]) -> dict[str, Any]:
     """Repeats _fetch while a worker that suits this process may be about to report."""
     start = time.monotonic()
     while True:
-        document = _fetch(client)
+        document = _fetch(client, needs)
         listed = [one for one in document["environments"] if name in (None, one["name"])]
         if HERE not in map(_python, _usable(listed)) and any(one.get("settling") for one in listed):
             seconds = RESTART_SECONDS
@@ -219,17 +241,19 @@ def _packages_for(client: Client, wanted: Path | Requirements, document: dict[st
                   has_progress: bool) -> Packages:
     from .packages import Built, Packed  # most programs need neither subprocess nor tempfile
 
-    names = ranked(document["environments"], name, has_packages=True)
+    names = ranked(document["environments"], name, has_packages=True, pool=document.get("pool"))
     by_name = {one["name"]: one for one in document["environments"]}
     if isinstance(wanted, Requirements):
         if name is None:
             check_pin(wanted)
         variants = sorted(_own_variants(by_name[names[0]]), key=lambda variant: not variant["has_builder"])
-        return Built(client, wanted, names[0], variants[0]["platform"].get("abi") if variants else None)
+        return Built(client, wanted, names[0], variants[0]["platform"].get("abi") if variants else None,
+                     document.get("build_pool"))
     return Packed(client, wanted, {**document, "environments": [by_name[one] for one in names]}, name, has_progress)
 
 
-def ranked(environments: list[Listed], name: str | None, *, has_packages: bool = False) -> list[str]:
+def ranked(environments: list[Listed], name: str | None, *, has_packages: bool = False,
+           pool: str | None = None) -> list[str]:
     """Returns the names of the environments that can run the calls, the best first, or raises. Versions are unknown
     until a worker starts, so calling.py checks too. has_packages: they hide the environment's NumPy."""
     names = [one["name"] for one in environments]
@@ -240,7 +264,8 @@ def ranked(environments: list[Listed], name: str | None, *, has_packages: bool =
     if not fitting and (known := [one for one in candidates if _python(one)]):
         versions = ", ".join(dict.fromkeys(f"{variant['versions']['python']} ({one['name']})"
                                            for one in known for variant in one.get("variants") or [one]))
-        raise WrongPython(f"this is Python {HERE}, and the fleet has {versions}: functions need the same version on "
+        place = f"the pool {pool!r}" if pool else "the fleet"
+        raise WrongPython(f"this is Python {HERE}, and {place} has {versions}: functions need the same version on "
                           "both sides. Start this program with that Python, or list one of this version in "
                           "MILLRACE_ENVIRONMENTS_FILE")
     fitting = fitting or [one for one in candidates if name is not None or "python" in one["interpreter"]]

@@ -134,15 +134,15 @@ class Packed(Packages):
 class Built(Packages):
     """Requirements that the fleet builds. It reuses a build of the same text, also one that still runs."""
 
-    def __init__(self, client: Client, requirements: Requirements, env: str, abi: str | None) -> None:
-        """abi: of the Python to build for; None leaves it to the worker."""
+    def __init__(self, client: Client, requirements: Requirements, env: str, abi: str | None, pool: str | None) -> None:
+        """abi: of the Python to build for; None leaves it to the worker. pool: where to build."""
         super().__init__(client, env, requirements.origin, f"Add its package to {requirements.origin}")
-        self._requirements, self._abi = requirements, abi
+        self._requirements, self._abi, self._pool = requirements, abi, pool
 
     def _submit(self, abi: str | None) -> Job:
         _, form, text = self._requirements
         answer = self._client.call("POST", "/jobs/run", text.encode(), is_repeatable=True, build=form, env=self.env,
-                                   abi=abi, reuse=True)
+                                   abi=abi, pool=self._pool, reuse=True)
         return Job(self._client, answer.json())
 
     def _send(self) -> str:

@@ -77,6 +77,7 @@ class Runner:
         self._loaded: Packed | None = None
         self._calls = 0
         self._is_out_of_memory = False
+        self._has_memory_max = "MILLRACE_MEMORY_MIB" in os.environ
         self._progress = raised.open_progress()
         self._gatherer: Gatherer | None = None
         self._runs: Sequence[Run] = ()  # of this job's calls, if their files are collected
@@ -140,10 +141,17 @@ class Runner:
             if seconds > budget or size + gathered > bytes_max or self._is_out_of_memory:
                 break
             self._run_next(call, outcomes)
+            if self._is_out_of_memory and self._has_memory_max and len(outcomes) == 1:
+                self._exit_if_reused()  # in a new job, the call would begin with the first size again
             if self._is_out_of_memory and self._calls + len(outcomes) > 1:
                 return outcomes[:-1], False  # earlier calls may have leaked, so this one is tried in a new process
             seconds, size = seconds + (outcomes[-1].seconds or 0), size + sum(map(len, outcomes[-1].parts))
         return outcomes, seconds > budget and len(outcomes) < len(calls)
+
+    def _exit_if_reused(self) -> None:
+        """Earlier jobs may have leaked memory. After this exit, the worker gives the same job to a new process."""
+        if self._calls:
+            os._exit(1)
 
     def _run_next(self, call: Call, outcomes: list[Outcome]) -> None:
         if outcomes and len(outcomes[-1].parts) > 1:  # this call may change the arrays that the last returned
@@ -196,7 +204,7 @@ class Runner:
                                  lambda index, its_definitions: self._open(its_definitions, *values[index]).load())
 
     def _failure(self, error: BaseException, seconds: float | None) -> Outcome:
-        self._is_out_of_memory = isinstance(error, MemoryError)
+        self._is_out_of_memory = raised.is_lack_of_memory(error)
         frames = error.__traceback__
         while frames and str(frames.tb_frame.f_globals.get("__name__")).startswith("millrace_worker."):
             frames = frames.tb_next

@@ -20,7 +20,6 @@ Other releases read both formats. 0.3.0 wrote no origin, no states, and no value
 from __future__ import annotations
 
 import functools
-import os
 import pickle
 import re
 from collections.abc import Callable, Iterable, Mapping
@@ -50,8 +49,8 @@ class NamedRunner(Runner):
         for number, key, (definitions, call, (arguments, *values), argv), table in entries[own]:
             self._main.places.used.clear()
             self._run_next((definitions, call, [*values, arguments], argv), outcomes)
-            if self._is_out_of_memory and self._calls:  # earlier jobs may have leaked; the worker tries a new process
-                os._exit(1)
+            if self._is_out_of_memory:
+                self._exit_if_reused()
             has_run_out |= self._is_out_of_memory
             used = copies.table(key, self._main.definitions, self._main.places.used)
             notes.append((number, used, None if outcomes[-1].has_returned else (_kept(read, *arguments), table)))

@@ -1,7 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tells the worker how many calls of a job raised an exception: `raised N CAUSE` on the progress descriptor."""
+"""Tells the worker how many calls of a job raised an exception: `raised N CAUSE` on the progress descriptor.
+
+If CAUSE begins with MemoryError and the job is below its memory_max, the worker drops the result, and the job runs
+again with more memory.
+"""
 from __future__ import annotations
 
+import errno
 import os
 import stat
 from collections.abc import Sequence
@@ -9,6 +14,7 @@ from contextlib import suppress
 
 PROGRESS_FD = 3
 CAUSE_BYTES = 200
+MEMORY_CAUSE = "MemoryError"
 
 
 def open_progress() -> int | None:
@@ -19,13 +25,20 @@ def open_progress() -> int | None:
     return None
 
 
+def is_lack_of_memory(error: BaseException) -> bool:
+    """mmap() and PyTorch raise other exceptions than MemoryError."""
+    if type(error) is RuntimeError:
+        return any(isinstance(text, str) and "DefaultCPUAllocator: " in text for text in error.args)
+    return isinstance(error, MemoryError) or isinstance(error, OSError) and error.errno == errno.ENOMEM
+
+
 def cause_of(error: BaseException) -> str:
     """Returns the exception's type and the first line of its message."""
     message = ""
     with suppress(Exception):  # __str__ may be the user's
         message = str(error).strip().partition("\n")[0]
-    text = f"{type(error).__qualname__}: {message}" if message else type(error).__qualname__
-    return one_line(text, CAUSE_BYTES)
+    name = MEMORY_CAUSE if is_lack_of_memory(error) else type(error).__qualname__
+    return one_line(f"{name}: {message}" if message else name, CAUSE_BYTES)
 
 
 def one_line(text: str, bytes_max: int) -> str:
@@ -37,5 +50,6 @@ def one_line(text: str, bytes_max: int) -> str:
 def report(progress: int | None, causes: Sequence[str]) -> None:
     """causes: one for each call that raised. An older worker ignores the line."""
     if causes and progress is not None:
+        cause = next((one for one in causes if one.startswith(MEMORY_CAUSE)), causes[0])
         with suppress(OSError):  # the first line end completes what a call may have written
-            os.write(progress, f"\nraised {len(causes)} {causes[0]}\n".encode())
+            os.write(progress, f"\nraised {len(causes)} {cause}\n".encode())
