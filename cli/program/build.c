@@ -13,14 +13,16 @@
 #define SILENT_WAIT "?wait=1" /* a build that takes longer is announced */
 #define WARNING_PREFIX "build warning: "
 
-static void post(struct cli *cli, const struct package_list *list, const char *environment, const char *abi,
+static void post(struct cli *cli, const struct package_list *list, const struct packages *packages, const char *abi,
                  struct transfer *t)
 {
     char key[JOB_ID_BYTES];
 
     transfer_init(t, "POST", "/jobs/run?build=%s&reuse=1", list->format);
-    if (environment)
-        query_put(&t->path, "env", environment);
+    if (packages->environment)
+        query_put(&t->path, "env", packages->environment);
+    if (packages->pool)
+        query_put(&t->path, "pool", packages->pool);
     if (*abi)
         query_put(&t->path, "abi", abi);
     query_text(&t->path);
@@ -33,15 +35,15 @@ static void post(struct cli *cli, const struct package_list *list, const char *e
     t->idempotency = NULL;
 }
 
-static enum outcome submit(struct cli *cli, const struct package_list *list, const char *environment, const char *abi,
-                           json_t **job)
+static enum outcome submit(struct cli *cli, const struct package_list *list, const struct packages *packages,
+                           const char *abi, json_t **job)
 {
     struct transfer t;
 
-    post(cli, list, environment, abi, &t);
+    post(cli, list, packages, abi, &t);
     if (strstr(t.reason, "no parameter 'abi'")) { /* a gateway before 0.4.0, beside the one that listed the variants */
         transfer_free(&t);
-        post(cli, list, environment, "", &t);
+        post(cli, list, packages, "", &t);
     }
     return call_read(cli, &t, job);
 }
@@ -115,7 +117,7 @@ static enum outcome build(struct cli *cli, const json_t *fleet, const struct pac
                           struct packages *packages, json_t **record)
 {
     json_t      *job;
-    enum outcome o = submit(cli, list, packages->environment, package_python_abi(fleet, packages->environment), &job);
+    enum outcome o = submit(cli, list, packages, package_python_abi(fleet, packages->environment), &job);
 
     *record = NULL;
     if (!o)

@@ -15,9 +15,11 @@
 #include "cli/client/jobs.h"
 #include "cli/program/build.h"
 #include "cli/program/venv.h"
+#include "cli/query.h"
 #include "common/str.h"
 
 #define CACHE_FOLDER "editable"
+#define OPTION_PREFIX "job."
 
 /* The name in the cache for this archive and working directory. False without a working directory. */
 static bool cache_name(const char *id, char name[SHA256_HEX_BYTES])
@@ -64,13 +66,54 @@ void packages_recall(const char *id, struct packages *packages)
     packages->local = cache_name(id, name) ? cache_load(CACHE_FOLDER, name) : NULL;
 }
 
-static enum outcome get_environments(struct cli *cli, json_t **document)
+const char *const packages_needs[] = {"pool", "memory", "cores", NULL};
+
+void packages_note_need(struct packages *packages, const char *name, const char *value)
+{
+    if (!value || !*value)
+        return;
+    if (!packages->needs)
+        packages->needs = json_object();
+    json_object_set_new(packages->needs, name, json_string(value));
+}
+
+void packages_note_param(struct packages *packages, const char *pair)
+{
+    if (starts_with(pair, OPTION_PREFIX))
+        pair += strlen(OPTION_PREFIX);
+    for (const char *const *name = packages_needs; *name; name++)
+        if (starts_with(pair, *name) && pair[strlen(*name)] == '=')
+            packages_note_need(packages, *name, pair + strlen(*name) + 1);
+}
+
+/* Replaces *document with that of the jobs' pool, if that is another one. */
+static enum outcome ask_for_pool(struct cli *cli, struct packages *packages, json_t **document)
+{
+    struct transfer t;
+    const char     *name;
+    json_t         *value, *own;
+    enum outcome    o;
+
+    transfer_init(&t, "GET", "/environments");
+    json_object_foreach(packages->needs, name, value) query_put(&t.path, name, json_string_value(value));
+    query_text(&t.path);
+    o = call_json(cli, &t, &own);
+    if (*text_of(own, "pool") && strcmp(text_of(own, "pool"), text_of(*document, "pool")) != 0) {
+        packages->pool = xstrdup(text_of(own, "pool"));
+        json_decref(*document);
+        *document = json_incref(own);
+    }
+    json_decref(own);
+    return o;
+}
+
+static enum outcome get_environments(struct cli *cli, struct packages *packages, json_t **document)
 {
     enum outcome o = call_get(cli, document, "/environments");
 
     if (!o && !json_object_get(*document, "packages"))
         return give_up(EXIT_REFUSED, "the gateway is too old for --packages; upgrade the fleet");
-    return o;
+    return !o && packages->needs && json_object_get(*document, "pool") ? ask_for_pool(cli, packages, document) : o;
 }
 
 enum outcome packages_send(struct cli *cli, const char *environment, bool is_dry, struct packages *packages)
@@ -84,7 +127,7 @@ enum outcome packages_send(struct cli *cli, const char *environment, bool is_dry
     packages->local = json_object();
     packages->environment = environment ? xstrdup(environment) : NULL;
     if (!o)
-        o = get_environments(cli, &fleet);
+        o = get_environments(cli, packages, &fleet);
     if (!o)
         o = is_folder ? venv_send(cli, fleet, is_dry, packages) : build_packages(cli, fleet, &list, is_dry, packages);
     if (!o && !is_dry)
@@ -99,5 +142,7 @@ enum outcome packages_send(struct cli *cli, const char *environment, bool is_dry
 void packages_fini(struct packages *packages)
 {
     free(packages->environment);
+    free(packages->pool);
     json_decref(packages->local);
+    json_decref(packages->needs);
 }

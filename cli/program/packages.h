@@ -14,7 +14,18 @@ struct packages {
     char        id[SHA256_HEX_BYTES]; /* of the archive; "": none */
     char       *environment;          /* owned: the one that they are for; NULL: the gateway's default */
     json_t     *local; /* owned: {"venv":its absolute path,"editable":[paths]}; {} for a list; NULL: unknown */
+    json_t     *needs; /* owned, or NULL: the values of packages_needs, by name */
+    char       *pool;  /* owned: where to build; NULL: where a job without needs runs */
 };
+
+/* The parameters that decide a job's pool, and NULL after them. */
+extern const char *const packages_needs[];
+
+/* Takes note of one of them, so that the packages suit the workers of that pool. value may be NULL or empty. */
+void packages_note_need(struct packages *packages, const char *name, const char *value);
+
+/* The same for any "NAME=VALUE". */
+void packages_note_param(struct packages *packages, const char *pair);
 
 /* Sets the other members from path. environment: NULL chooses the first that fits. With is_dry nothing is uploaded or
  * built, and an id that is not known yet stays as it is or becomes "ID". Prints any error. */

@@ -24,7 +24,8 @@ enum { PROGRAM_WITH, PROGRAM_PACKAGES, PROGRAM_SET, PROGRAM_ENVIRONMENT, PROGRAM
     [(first) + PROGRAM_ENVIRONMENT] = {"env", 'e', OPTION_TEXT, "NAME", \
         "the environment to run in (the first one, or the first that fits --packages)", 0, 0, NULL}, \
     [(first) + PROGRAM_PARAM] = {"param", 'p', OPTION_TEXT, "NAME=VALUE", \
-        "a parameter of each job, as timeout=6h or memory=12G (one hour, 4 GiB); may be repeated", 0, 0, NULL}
+        "a parameter of each job, as timeout=6h, memory=12G (one hour, 4 GiB), memory_max=64G or pool=NAME; " \
+        "may be repeated", 0, 0, NULL}
 /* clang-format on */
 
 struct sent_program {
@@ -57,7 +58,7 @@ void program_use_venv(struct line *line, const char *prefix);
  */
 enum outcome program_read(struct line *line, int first, struct sent_program *program);
 
-/* Takes note of a further parameter, "NAME=VALUE", that may name the environment. pair is borrowed until the end. */
+/* Takes note of a further "NAME=VALUE", which may decide the environment or pool. pair is borrowed until the end. */
 void program_note_param(struct sent_program *program, const char *pair);
 
 /* True if --packages names the standard input. */

@@ -196,6 +196,24 @@ static void keep_name_if_unusable(struct sweep *s, const char *name)
     json_object_del(s->varying, "name");
 }
 
+/* Returns the bytes of this parameter of a run; 0 if it is absent or malformed. */
+static int64_t size_in(const struct sweep *s, const json_t *filled, const char *name)
+{
+    int64_t bytes;
+
+    return amount_read(text_of(json_object_get(filled, name) ? filled : s->params, name), UNIT_BYTES, &bytes) ? bytes : 0;
+}
+
+static enum err check_sizes(const struct sweep *s, const json_t *filled, struct fault *why)
+{
+    int64_t first = size_in(s, filled, "memory"), most = size_in(s, filled, "memory_max");
+
+    if (!most || first <= most)
+        return ERR_OK;
+    return fault_set(why, ERR_PARAM, "memory_max (%s) must be at least memory (%s)", amount_format(most, UNIT_BYTES).text,
+                     amount_format(first, UNIT_BYTES).text);
+}
+
 static enum outcome check_filled(struct sweep *s, int64_t number, json_t *params)
 {
     const char  *address = job_find_object(params, OUTPUT_OBJECT), *name;
@@ -217,8 +235,31 @@ static enum outcome check_filled(struct sweep *s, int64_t number, json_t *params
             return EXIT_REFUSED; /* as if the gateway had found it */
         }
     }
+    if (check_sizes(s, params, &why)) {
+        sweep_refuse_run(s, number, &why);
+        return EXIT_REFUSED;
+    }
     keep_name_if_unusable(s, text_at(json_object_get(params, "name"), 0));
     return EXIT_OK;
+}
+
+/* All runs get the same packages: those for the pool of the first. */
+static void note_for_packages(struct sweep *s, json_t *first)
+{
+    const char *name;
+    json_t     *value;
+
+    json_object_foreach(first, name, value)
+    {
+        char *pair = xprintf("%s=%s", name, text_at(value, 0));
+
+        packages_note_param(&s->program.packages, pair);
+        if (!strcmp(without_prefix(name), "pool"))
+            complain("all runs get the packages for %s; if the pools differ in Python or processor, start a sweep for "
+                     "each",
+                     pair);
+        free(pair);
+    }
 }
 
 enum outcome sweep_check_params(struct sweep *s, int64_t number, const struct command_line *line)
@@ -227,6 +268,8 @@ enum outcome sweep_check_params(struct sweep *s, int64_t number, const struct co
     enum outcome o = params ? check_filled(s, number, params) : EXIT_USAGE;
 
     (void)line;
+    if (!o && number == 1 && s->program.packages.path)
+        note_for_packages(s, params);
     json_decref(params);
     return o;
 }

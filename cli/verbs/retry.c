@@ -85,6 +85,17 @@ static void recall_packages(const json_t *job, struct packages *packages)
                  "installs, name their modules with --with too");
 }
 
+/* New packages are for the pool that --param names, else for the job's. */
+static void note_pool(const struct line *line, const json_t *job, struct packages *packages)
+{
+    const char *pair;
+
+    packages_note_need(packages, "pool", text_of(job, "pool"));
+    for (int at = 0; (pair = line_next(line, PARAM, &at));)
+        if (starts_with(pair, "pool=") && !strchr(pair, '{'))
+            packages_note_param(packages, pair);
+}
+
 /* Editable installs alone would replace the jobs' files. */
 static enum outcome send_only_packages(struct cli *cli, struct sent_program *program)
 {
@@ -106,6 +117,7 @@ static enum outcome send_code(struct cli *cli, const char *conditions, json_t *f
     if (!o && !job && change_given(&cli->line, PACKAGES))
         o = job_find(cli, conditions, &job);
     program.environment = param_of(job, "env");
+    note_pool(&cli->line, job, &program.packages);
     if (!o && program.packages.path && !*program.environment)
         o = give_up(EXIT_REFUSED, "--packages is for jobs of the kind run; select some, for example with --kind run");
     if (!o && *program.with && !program.packages.path)

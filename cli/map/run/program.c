@@ -187,6 +187,16 @@ static void find_earlier_packages(const char *path, const char *id, struct packa
     packages_recall(id, packages);
 }
 
+static void note_earlier_needs(const char *target, struct packages *packages)
+{
+    for (const char *const *name = packages_needs; *name; name++) {
+        char *value = target_value(target, *name, 0);
+
+        packages_note_need(packages, *name, value);
+        free(value);
+    }
+}
+
 static enum outcome send_earlier(struct cli *cli, struct map_options *o, const struct state *st, const char *packages)
 {
     struct sent_program *program = &o->program;
@@ -195,6 +205,7 @@ static enum outcome send_earlier(struct cli *cli, struct map_options *o, const s
     enum outcome         outcome = EXIT_OK;
 
     program->environment = environment;
+    note_earlier_needs(st->target, &program->packages);
     find_earlier_packages(st->sources.packages, packages, &program->packages);
     if (!*program->with && target_has_program(st->target)) {
         free((void *)program->with);
