@@ -111,6 +111,27 @@ RULES = {
     'look_is_repeated': 'a job is given up when two looks have found it without a message',
     'bundles_have_own_queue': 'bundles are in a queue that older workers do not read',
     'scaler_counts_bundles': 'a ScaledObject counts that queue, too; that of an older release does not',
+    # pools.py
+    'growth_is_no_attempt': 'a job that grows is handed back',
+    'grown_before_ack': 'the successor with the new size is confirmed before the ack',
+    'claim_checks_pool': 'a worker sends the job of another pool to that pool',
+    'claim_checks_options': 'a worker republishes a message whose sizes differ from those of the record',
+    'too_large_is_placed_again': 'a job that is too large for the worker returns to a gateway',
+    'place_checks_options': 'the choice of a pool counts only if it was made for the options of the record',
+    'abandoned_job_moves': 'a job in progress may change its pool once its lease has ended',
+    'place_in_ring': 'a gateway replays its placements',
+    'key_limits_growth': 'the pools of the key also count when a job is placed again',
+    'no_pool_no_move': 'a job that fits no declared pool stays where it is',
+    'born_has_pool': 'a lost record is recreated in the pool of its message',
+    'larger_size_wins': 'a message with more memory than its record restores a lost growth',
+    'record_regains_options': 'a record takes the options that it lacks from a message',
+    'mark_stops_old_worker': 'a job that must not run in the default pool has a parameter that older workers refuse',
+    'mark_stops_default_worker': 'a newer worker of the default pool returns such a job to a gateway',
+    'mark_names_pool': 'that parameter restores the option that an older release has dropped',
+    'pool_has_own_index': 'the jobs of a pool are not in the index that older gateways search',
+    'strays_are_placed': 'a gateway places the messages of a default pool that has neither workers nor jobs',
+    'indexes_are_swept': 'a gateway corrects the index entries that an older release has left',
+    'search_asks_all_pools': 'a job is given up only if the queues of all pools are empty',
 }
 
 ATTEMPTS_MAX = 2   # transient errors: the second one fails the job

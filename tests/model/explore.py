@@ -18,7 +18,7 @@ The search is breadth first, so the first violation has a shortest history.
   T  from every state, with no more faults, the end of each accepted job can be reached
 
 N, 1 and T excuse a job whose writer and Redis were both lost, as the contract does.
-prefetch.py and counts.py are small models with states and properties of their own.
+prefetch.py, counts.py and pools.py are small models with states and properties of their own.
 """
 
 import argparse
@@ -29,6 +29,7 @@ from types import SimpleNamespace
 from typing import NamedTuple
 
 import counts
+import pools
 import prefetch
 from contract import COLUMNS, LIVE, RULES, TERMINAL, column
 from scenarios import LARGE, LIMITS, STANDARD
@@ -138,6 +139,7 @@ MODELS = {
                               judge=lambda world, scenario, _: judge(world, scenario), describe=describe),
     prefetch.Prefetch: prefetch,
     counts.Counts: counts,
+    pools.Pools: pools,
 }
 
 

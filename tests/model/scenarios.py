@@ -28,6 +28,7 @@ Not shown by this model, and so not claimed by it:
 """
 
 from counts import Counts
+from pools import Pools
 from prefetch import Prefetch
 from world import Bundle, Scenario
 
@@ -40,6 +41,9 @@ UNREAD = Bundle(read=False)
 SINGLES = ((0,), (1,))
 TWO_IN_ONE = ((0, 1),)
 MIXED = ((0,), (1, 2), (3,))
+OLD_GATEWAY = {'old gateway': 1}
+RETRY = {'permanent error': 1, 'retry': 1}
+NAMED_AND_LOST = Pools({**FLUSH, **OLD_GATEWAY}, needs=2, only_large='option', is_delayed=True)
 
 STANDARD = {
     'nothing goes wrong': Scenario({}, 0, requests=(0, 1)),
@@ -125,6 +129,21 @@ STANDARD = {
     'look, an old worker and a stranger': Counts('look', MIXED, {'stall': 2}, is_old=True, has_stranger=True),
     'keda, from zero': Counts('keda', MIXED, {'lose worker': 1, 'give back': 1}),
     'keda, from zero, an old worker': Counts('keda', MIXED, {'lose worker': 1}, is_old=True),
+    'pools, crashes': Pools({'crash': 2, 'lose channel': 1}, memory=1),
+    'pools, memory_max is too little': Pools({'crash': 1, 'retry': 1, 'cancel': 1}, needs=8),
+    'pools, no large worker': Pools({**OLD_GATEWAY, 'crash': 1, 'cancel': 1}, workers='no large'),
+    'pools, from zero': Pools({**OLD_GATEWAY, **RETRY}, 3, is_delayed=True, workers='scaled'),
+    'pools, from zero, rollback': Pools({**ROLLBACK, **OLD_GATEWAY}, workers='scaled'),
+    'pools, rollback': Pools({**ROLLBACK, 'crash': 1}),
+    'pools, total loss': Pools({**FLUSH, 'crash': 1}),
+    'pools, a message is lost': Pools({**OLD_GATEWAY, 'lose message': 1, 'crash': 1}),
+    'pools, a message is republished': Pools({**OLD_GATEWAY, 'lose message': 1, 'search early': 1}, only_large='option',
+                                             is_kept=True),
+    'pools, old programs': Pools({**RETRY, 'old gateway': 2, 'old worker': 2, 'cancel': 1}, 4, is_delayed=True),
+    'pools, old programs, a limited key': Pools({**RETRY, 'old gateway': 2, 'old worker': 2}, 4, only_large='key',
+                                                is_delayed=True),
+    'pools, one is removed': Pools({**OLD_GATEWAY, 'remove pool': 1, 'crash': 1, 'cancel': 1}),
+    'pools, one is removed, total loss': Pools({**FLUSH, 'remove pool': 1}, only_large='key', is_delayed=True),
 }
 
 NEEDED = {
@@ -210,6 +229,26 @@ NEEDED = {
     'look_compares_consumers': ('M', Counts('look', SINGLES, {'stall': 2}, has_stranger=True)),
     'look_is_repeated': ('M', Counts('look', TWO_IN_ONE, {'lose worker': 1, 'stall': 1})),
     'bundles_have_own_queue': ('N', Counts('keda', TWO_IN_ONE, is_old=True)),
+    'growth_is_no_attempt': ('X', Pools({})),
+    'grown_before_ack': ('N', Pools({})),
+    'claim_checks_pool': ('P', Pools({**ROLLBACK, 'crash': 1})),
+    'claim_checks_options': ('S', Pools({'crash': 1})),
+    'too_large_is_placed_again': ('T', Pools({'crash': 1})),
+    'place_checks_options': ('P', Pools({'crash': 1}, is_delayed=True)),
+    'abandoned_job_moves': ('T', Pools({**ROLLBACK, **OLD_GATEWAY})),
+    'place_in_ring': ('T', Pools(ROLLBACK, workers='scaled')),
+    'key_limits_growth': ('P', Pools({}, memory=1, only_large='key')),
+    'no_pool_no_move': ('P', Pools({'remove pool': 1}, only_large='key', is_delayed=True)),
+    'born_has_pool': ('M', Pools({**FLUSH, **OLD_GATEWAY})),
+    'larger_size_wins': ('T', Pools(ROLLBACK, workers='scaled')),
+    'record_regains_options': ('T', NAMED_AND_LOST),
+    'mark_stops_old_worker': ('P', Pools({**OLD_GATEWAY, 'old worker': 1}, only_large='option', is_delayed=True)),
+    'mark_stops_default_worker': ('P', NAMED_AND_LOST._replace(only_large='key')),
+    'mark_names_pool': ('P', NAMED_AND_LOST),
+    'pool_has_own_index': ('M', Pools(OLD_GATEWAY)),
+    'strays_are_placed': ('T', Pools(OLD_GATEWAY, memory=4, is_delayed=True, workers='scaled')),
+    'indexes_are_swept': ('T', Pools({**OLD_GATEWAY, 'cancel': 1}, memory=4, is_delayed=True)),
+    'search_asks_all_pools': ('M', Pools(OLD_GATEWAY, memory=4, is_delayed=True)),
 }
 
 TOGETHER = {
@@ -250,4 +289,8 @@ LIMITS = {
         'M', Counts('look', SINGLES, {'cancel consumer': 1, 'stall': 2}, 3, has_stranger=True)),
     'a gateway keeps a stranded bundle through two looks, and a worker starts with as many consumers': (
         'M', Counts('look', TWO_IN_ONE, {'lose worker': 1, 'stall': 2}, 3)),
+    'pools: a move to a pool without workers is lost with its gateway': (
+        'T', Pools({**ROLLBACK, 'crash': 1}, workers='no large')),
+    'pools: an old gateway drops memory_max, and Redis loses the record': (
+        'F', Pools({**FLUSH, **OLD_GATEWAY}, is_delayed=True)),
 }
