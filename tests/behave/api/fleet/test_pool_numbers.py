@@ -29,10 +29,10 @@ def listed(fleet, **conditions):
     return {job["id"] for job in get(fleet, "/jobs", **conditions)["jobs"]}
 
 
-@pytest.fixture(scope="module")
-def backlog(standing_servers, make_standing_fleet, tmp_path_factory):
+@pytest.fixture
+def backlog(servers, make_fleet, tmp_path):
     """Jobs wait in `default` and `large`. The only worker serves `arm`."""
-    fleet = pool_fleet.start(standing_servers, make_standing_fleet, tmp_path_factory.mktemp("pools"), ["arm"])
+    fleet = pool_fleet.start(servers, make_fleet, tmp_path, ["arm"])
     fleet.small = [accepted(fleet, "true") for _ in range(3)]
     fleet.large = [accepted(fleet, "true", memory=size) for size in ("1G", "2G")]
     eventually(lambda: by_pool(fleet, "/stats", "workers") == {"arm": 1})
@@ -58,7 +58,7 @@ def test_the_numbers_of_the_kind_are_the_sum_of_its_pools(backlog):
     assert stats["jobs"]["pending"] == stats["queues"]["run"]["ready"] == 5
     assert stats["pools"]["large"]["size"] == {"slots": 2, "slot_memory": GIB}
     assert get(backlog, "/jobs/counts")["states"]["pending"] == 5
-    eventually(lambda: 5 in get(backlog, "/history")["kinds"]["run"]["pending"], deadline=40)
+    eventually(lambda: 5 in get(backlog, "/history")["series"]["kinds"]["run"]["pending"], deadline=40)
     assert set(backlog.call("GET", "/metrics").text.splitlines()) >= {
         'millrace_jobs{kind="run",state="pending"} 5', 'millrace_pool_jobs{pool="large",state="pending"} 2',
         'millrace_slots_wanted{kind="run"} 3', 'millrace_pool_slots_wanted{pool="large"} 3',
