@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Pools in the chart, in the component `pool` and in deploy/up: each has its own pods and scaler, of the declared size."""
+"""Pools in the chart, the component `pool` and deploy/up: each has a scaler, and pods of the declared size."""
 import itertools
 import re
 
