@@ -378,7 +378,7 @@ def clear_broker(servers):
     time: deleting it at once is one of the ways to break it, and nothing would notice."""
     connection = servers.amqp()
     channel = connection.channel()
-    for queue in queues() + ["millrace.sample", TRIAL] + lanes():
+    for queue in queues() + ["millrace.sample", TRIAL] + POOL_QUEUES + lanes():
         channel.queue_delete(queue)  # deleting what does not exist is no error
     for exchange in ["millrace.dead"] + DELAYS:
         channel.exchange_delete(exchange)
@@ -392,6 +392,7 @@ TRIAL = "trial"
 DELAYS = [f"millrace.delay.{2 ** k}" for k in range(10)]
 DUE_QUEUES = [f"millrace.due.{2 ** k}" for k in range(10)] + ["millrace.due"]
 BUNDLES = ["millrace.hash.bundles", "millrace.matrix.bundles"]
+POOL_QUEUES = ["millrace.run-large", "millrace.run-arm", "millrace.run-lagre"]  # if they stayed, each reset() would clear
 
 
 def queues():
@@ -401,7 +402,8 @@ def queues():
 
 def lanes():
     """The queues that there are only when several owners have had jobs."""
-    return [f"{queue}.lane.{lane}" for queue in [f"millrace.{kind}" for kind in kinds()] + BUNDLES for lane in range(1, 32)]
+    return [f"{queue}.lane.{lane}" for queue in [f"millrace.{kind}" for kind in kinds()] + BUNDLES + POOL_QUEUES
+            for lane in range(1, 32)]
 
 
 def kinds():

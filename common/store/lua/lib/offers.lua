@@ -9,10 +9,10 @@
 --   work:older          cache of has_older, 1 s
 --   work:environments:POOL   like `environments`, which is for the default pool
 --
--- An offer is JSON: kinds (a set), machine, glibc, default_memory, pool (but for the default), sender (if it serves only
--- one), and entries by title:
--- "environment NAME", "command NAME", "builder". An entry has `error` if it is broken, and is_down if its program does
--- not even start. A Python has python (major.minor) and abi, and the JSON texts versions and platform.
+-- An offer is JSON: kinds (a set), machine, glibc, default_memory, pool (unless default), sender (if it serves only
+-- one), and entries by title: "environment NAME", "command NAME", "builder". An entry has `error` if it is broken, and
+-- is_down if its program does not even start.
+-- A Python has python (major.minor) and abi, and the JSON texts versions and platform.
 offers = function()
     local t = {LIVE_MS = 6000}
     offers = function()

@@ -83,8 +83,7 @@ def test_lost__a_job_fails_only_if_no_pool_can_have_its_message(fleet):
     store = fleet.servers.store()
     moved, lost = (accepted(fleet, "cat", data=b"input", pool="arm") for _ in range(2))
     kept = accepted(fleet, "true", pool="arm")
-    for job in (moved, lost):
-        store.hdel(f"job:{job}", "message")
+    accepted(fleet, "true")  # or the gateway would take the moved message out of millrace.run
     move_to_default(fleet.servers, "millrace.run-arm")
     purge(fleet.servers, "run-arm")
     store.zadd("ix:run-arm", dict.fromkeys((moved, lost, kept), long_ago()))
