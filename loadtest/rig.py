@@ -13,6 +13,7 @@ import os
 import re
 import shutil
 import socket
+import subprocess
 import sys
 import tempfile
 import time
@@ -161,14 +162,18 @@ class Rig:
 
     def start_for_programs(self, python, slots):
         """A gateway and a worker that run the programs of PROGRAM_KEY with this interpreter, as ./run up does."""
+        self.start_worker(slots, **self.start_gateway_for_programs(python))
+
+    def start_gateway_for_programs(self, python, **settings):
+        """Returns the settings for its workers."""
         environments, keys = os.path.join(self.path, "environments.json"), os.path.join(self.path, "keys")
         with open(environments, "w", encoding="utf-8") as file:
             json.dump({"python3": {"interpreter": python, "modules": MODULES}}, file)
         with open(keys, "w", encoding="utf-8") as file:
             file.write(f"bench:{hashlib.sha256(PROGRAM_KEY.encode()).hexdigest()}\n")
-        self.start_gateway(environments_file=environments, program_key_file=keys)
+        self.start_gateway(environments_file=environments, program_key_file=keys, **settings)
         # spin is included because start_worker waits for an executor, and those of `run` start only with the first job.
-        self.start_worker(slots, environments_file=environments, kinds="run,spin")
+        return {"environments_file": environments, "kinds": "run,spin"}
 
     def _wait_daemon(self, process, is_ready):
         try:
@@ -208,6 +213,15 @@ class Rig:
             connection.sendall(b"CONFIG SET hash-max-listpack-value 64\r\n")
             if (answer := connection.recv(1024)) != b"+OK\r\n":
                 raise Failed(f"Redis refused CONFIG SET: {answer}")
+
+    def rabbitmqctl(self, *words):
+        """Returns its output."""
+        broker = self.broker.program
+        done = subprocess.run([os.path.join(os.path.dirname(broker.argv[0]), "rabbitmqctl"), *words], env=broker.env,
+                              stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+        if done.returncode:
+            raise Failed(f"rabbitmqctl {' '.join(words)}: {done.stderr.strip()}")
+        return done.stdout
 
     def redis_info(self, field):
         """A number of INFO; for a command, as in "cmdstat_get:calls"."""

@@ -205,12 +205,6 @@ def _processes(rig: Rig) -> dict[str, int]:
 
 def _connections(rig: Rig) -> dict[str, int]:
     """As the servers count them, the gateway's included."""
-    broker = rig.broker.program
-    done = subprocess.run([os.path.join(os.path.dirname(broker.argv[0]), "rabbitmqctl"), "--silent", "list_connections",
-                           "channels"], env=broker.env, stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                          check=False)
-    if done.returncode:
-        raise Failed(f"rabbitmqctl list_connections: {done.stderr.strip()}")
-    channels = [int(word) for word in done.stdout.split()]
+    channels = [int(word) for word in rig.rabbitmqctl("--silent", "list_connections", "channels").split()]
     return {"broker_connections": len(channels), "broker_channels": sum(channels),
             "redis_connections": int(rig.redis_info("connected_clients")) - 1}
