@@ -29,6 +29,7 @@ from leftovers import Leftovers  # noqa: E402
 from loads import LOADS  # noqa: E402
 from object_loads import OBJECT_LOADS  # noqa: E402
 from plan import Seed  # noqa: E402
+from pool_loads import POOL_LOADS  # noqa: E402
 from report import Report  # noqa: E402
 from testbed import Testbed  # noqa: E402
 
@@ -87,7 +88,7 @@ def read_options():
 
 
 def all_loads(options):
-    return LOADS + OBJECT_LOADS if options.buckets else LOADS
+    return LOADS + POOL_LOADS + (OBJECT_LOADS if options.buckets else ())
 
 
 def loads_of(options):

@@ -16,6 +16,7 @@ from crashes import DRAINED
 from harness import Program, patience
 from program_faults import Unexpected, exclusive
 from suite import conda
+from testbed import environments
 
 LEAVE_SECONDS = 120  # a job may take 60 s, and other faults may delay its end
 
@@ -32,12 +33,13 @@ def other_python():
 def differences():
     """Rows of settings. A dictionary is the content of the file that its setting names."""
     return (
-        {"MILLRACE_ENVIRONMENTS_FILE": {"python3": {"interpreter": other_python()}}},
-        {"MILLRACE_ENVIRONMENTS_FILE": {"python3": {"interpreter": sys.executable, "modules": ["no_such"]}}},
+        {"MILLRACE_ENVIRONMENTS_FILE": environments(interpreter=other_python(), modules=[])},
+        {"MILLRACE_ENVIRONMENTS_FILE": environments(modules=["no_such"])},
         {"MILLRACE_ENVIRONMENTS_FILE": {"another": {"interpreter": sys.executable}}},
         {"MILLRACE_COMMANDS_FILE": {"another": {"argv": ["/bin/true"]}}},
         {"MILLRACE_SLOTS": "4", "MILLRACE_KINDS": "run,command"},
         {"MILLRACE_KINDS": "run", "MILLRACE_LEAVE_IDLE_SECONDS": "1"},
+        {"MILLRACE_POOL": "large", "MILLRACE_ENVIRONMENTS_FILE": environments("large")},  # too small for its pool
     )
 
 

@@ -22,6 +22,10 @@ class Job:
     output: str = ""  # the key of its output object, whose bytes `value` checks
     accepted: float = field(default_factory=time.time)
     in_outbox: bool = False  # according to its 202
+    pool: str = ""  # where it must end; only for the jobs of pool_loads.py
+    changes_pool: bool = False  # it begins in another
+    judge: object = None  # a function that checks its record
+    has_grown: bool = False  # according to its completed record
 
 
 class Ledger:

@@ -54,6 +54,8 @@ class User:
             return None
         if params.keys() & {"program", "packages"} and b'"no-blob"' in answer.body and self.testbed.lost:
             return None
+        if answer.status == 400 and "memory" in params and any(sent < loss.at for loss in self.testbed.older):
+            return None  # the previous release knows no pools
         if answer.status != 202:
             self.ledger.unexpected.append(f"POST {path}: {answer.status} {answer.body[:300]}")
             return None
@@ -305,17 +307,17 @@ def content(folder, name):
         return None
 
 
-def python_calls(user):
+def python_calls(user, *sizes, pool=""):
     """Every future of python_user.py ends, with the right value."""
     seed, began = user.name(), time.time()
     log = os.path.join(user.testbed.folder, f"python-{seed}.log")
     with tempfile.TemporaryFile(dir=user.testbed.folder) as verdicts, open(log, "wb") as errors:
-        status = run_client(user, [sys.executable, "-B", "-u", PYTHON_USER, seed], verdicts, errors,
+        status = run_client(user, [sys.executable, "-B", "-u", PYTHON_USER, seed, *map(str, sizes)], verdicts, errors,
                             MILLRACE_API_KEY=user.rng.choice(SENDERS),
                             PYTHONPATH=os.path.join(REPOSITORY, "clients", "python"))
         verdicts.seek(0)
         for what, detail in map(json.loads, verdicts):
-            user.ledger.calls.append((Job(detail, "python", sent=began, done=time.time()), what))
+            user.ledger.calls.append((Job(detail, "python", sent=began, done=time.time(), pool=pool), what))
     if status:
         what = "a future or a shutdown never ended" if user.client.is_over() else f"the program ended with {status}"
         user.ledger.calls.append((Job(log, "python"), what))

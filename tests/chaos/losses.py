@@ -21,7 +21,7 @@ class Loss:
     jobs: set = field(default_factory=set)
     # The roles ("gateway", "worker") of programs that died before they could replay.
     dead: set = field(default_factory=set)
-    kind: str = ""
+    queue: str = ""
     blob: str = ""
     replay_seconds: float = 0.0  # how long programs may take to replay what was lost
 

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A user's program that makes calls through two Executors: python_user.py SEED
+"""A user's program that makes calls through two Executors: python_user.py SEED [FIRST_MIB LARGE_MIB]
 
 It waits for every future, and prints a line of JSON, [verdict, detail], for each that has no value or a wrong one.
+With the sizes, its calls must run in the pool `large`: some grow into it, and the others name it.
 """
 
 import ctypes
@@ -42,6 +43,12 @@ def total(array):
     return int(array.sum())
 
 
+def needing(mib, number):
+    if int(os.environ.get("MILLRACE_MEMORY_MIB", 0)) < mib:
+        raise MemoryError
+    return os.environ["POOL"], number
+
+
 def submit_round(executor, owner, rng):
     """Returns pairs of a future and its expected value."""
     array = numpy.arange(NUMBERS) + rng.randrange(10**6)
@@ -73,7 +80,17 @@ def check(future, expected):
         print(json.dumps(["wrong result", f"job {future.job}: {value!r} instead of {expected!r}"]))
 
 
-def main(seed):
+def call_in_pool(seed, first_mib, large_mib):
+    common = {"initializer": initialize, "initargs": (seed,), "memory": f"{first_mib}M"}
+    with millrace.Executor(memory_max=f"{large_mib}M", **common) as growing, \
+            millrace.Executor(pool="large", **common) as named:
+        calls = [(growing, large_mib), (named, 0)] * 3
+        futures = [executor.submit(needing, mib, number) for number, (executor, mib) in enumerate(calls)]
+        for number, future in enumerate(futures):
+            check(future, ("large", number))
+
+
+def call_in_rounds(seed):
     rng, owners = random.Random(seed), (f"{seed} first", f"{seed} second")
     with millrace.Executor(initializer=initialize, initargs=owners[:1]) as first, \
             millrace.Executor(initializer=initialize, initargs=owners[1:]) as second:
@@ -84,6 +101,9 @@ def main(seed):
 
 if __name__ == "__main__":
     try:
-        main(sys.argv[1])
-    except millrace.MillraceError as failure:  # of put()
+        if sys.argv[2:]:
+            call_in_pool(sys.argv[1], *map(int, sys.argv[2:]))
+        else:
+            call_in_rounds(sys.argv[1])
+    except millrace.MillraceError as failure:  # of put() or Executor()
         report(failure)

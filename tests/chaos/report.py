@@ -25,12 +25,14 @@ class Finding:
 class Report:
     def __init__(self):
         self.jobs = 0
+        self._grown = []  # for each job that grew and completed: whether it changed its pool
         self._path = None  # the file of findings, created on first use
         self._times = {}  # fault -> seconds from its end until the next job had completed
         self._excused = Counter()  # (verdict, fault) -> jobs
 
     def add(self, burst, problems, excused, seconds):
         self.jobs += len(burst.ledger.jobs)
+        self._grown += [job.changes_pool for job in burst.ledger.jobs.values() if job.has_grown]
         for injected in burst.injected:
             times = self._times.setdefault(injected.fault, [])
             times.append(burst.ledger.recovery(injected.ended))
@@ -69,5 +71,6 @@ class Report:
             row = (f"{statistics.median(known):.1f} s", f"{max(known):.1f} s") if known else ("", "")
             print(f"| {fault} | {len(times)} | {' | '.join(row)} |")
         print(f"\n{self.jobs} jobs, {sum(map(len, self._times.values()))} faults of {len(self._times)} kinds")
+        print(f"{len(self._grown)} jobs grew and completed, {sum(self._grown)} of them after a change of pool")
         for (verdict, fault), count in sorted(self._excused.items()):
             print(f"excused: {count} jobs {verdict}, by {fault}")

@@ -10,7 +10,7 @@ import time
 from program_faults import Busy
 from replica import REPLAY_BEGINS
 
-QUEUES = ("hash", "matrix", "spin")
+QUEUES = ("hash", "matrix", "spin", "run-large")
 REPLAYED_SECONDS = 5  # programs replay only this many seconds of writes; older ones are lost as if they had died
 
 
@@ -81,9 +81,9 @@ def broker_in_the_minority(testbed, rng):
 
 @on("broker")
 def queue_deleted(testbed, rng):
-    kind = rng.choice(QUEUES)
-    with testbed.losing("queue-deleted", kind=kind):
-        testbed.broker.delete(f"millrace.{kind}")
+    queue = rng.choice(QUEUES)
+    with testbed.losing("queue-deleted", queue=queue):
+        testbed.broker.delete(f"millrace.{queue}")
     yield
 
 

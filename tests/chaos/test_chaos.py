@@ -87,6 +87,7 @@ def findings(ended):
 def assert_no_problem(ended):
     assert ended.returncode == 0, ended.stdout[-20000:]
     assert re.search(r"^[1-9]\d* jobs, [1-9]\d* faults of \d+ kinds$", ended.stdout, re.MULTILINE), ended.stdout
+    assert re.search(r"^\d+ jobs grew and completed, [1-9]", ended.stdout, re.MULTILINE), ended.stdout
     excused = re.findall(r"^excused: (\d+) jobs", ended.stdout, re.MULTILINE)
     assert sum(map(int, excused)) == len(findings(ended).splitlines())
     assert not re.search(r"[0-9a-f]{8}-[0-9a-f]{4}-", ended.stdout), "ids belong into the file"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The fleet of a run: two gateways, three workers, their servers, and a link for each connection between them.
+"""The fleet of a run: two gateways, two pools of two workers, their servers, and a link for each connection.
 
     client - link - gateway - link - broker, store     worker - link - broker, store
 
@@ -40,14 +40,15 @@ from stores import PairedStores, SentinelStores
 
 BLOB_BYTES = 96 << 20  # the size of the tmpfs for blobs
 COMMANDS = {"upper": {"argv": ["/usr/bin/tr", "a-z", "A-Z"]}, "fail": {"argv": ["/bin/false"]}}
-ENVIRONMENTS = {"python3": {"interpreter": sys.executable, "modules": ["numpy", "cloudpickle"]}}
+DEFAULT_POOL_MIB, LARGE_POOL_MIB = 8 << 10, 64 << 10  # of a worker
+POOLS = f"default:2x{DEFAULT_POOL_MIB // 2}M,large:2x{LARGE_POOL_MIB // 2}M"
 SETTINGS = {
     "MILLRACE_LEASE_SECONDS": 5, "MILLRACE_HEARTBEAT_SECONDS": 3, "MILLRACE_CONFIRM_DEADLINE_MS": 1000,
     "MILLRACE_LOSSES_MAX": 100, "MILLRACE_ATTEMPTS_MAX": 12, "MILLRACE_BACKOFF_BASE_SECONDS": 1,
     "MILLRACE_BACKOFF_CAP_SECONDS": 2, "MILLRACE_RETENTION_SECONDS": 900, "MILLRACE_BLOB_TTL_SECONDS": 60,
     "MILLRACE_TIMEOUT_SECONDS": 60}
 WORKER_KEY = "worker"
-GRACES = (0, 5, 30)  # each worker's grace period, in seconds
+WORKERS = (("default", 0), ("default", 30), ("large", 0), ("large", 5))  # pool, and grace period in seconds
 WITH_HOST_NAME = ("unshare", "--uts", "sh", "-c", 'hostname "$0" && exec "$@"')
 REPLAY_WINDOW_SECONDS = 7  # programs can replay their last 5 s of writes; this adds a margin
 WARNING = re.compile(r'"time":"([^"]+)","level":"(?:warn|error)".*?"event":(.*)}')
@@ -103,12 +104,13 @@ class Testbed:
         self.buckets = Buckets(Garage()) if has_buckets else None
         self.busy = {name: threading.Lock() for name in ("store", "broker", "disk", "s3")}
         self._losses, self.failovers = [], []  # of this burst
+        self.older = []  # a Loss for each run of the previous release in this burst: it drops the options of pools
         self._read = {}  # log path -> offset read so far
         self.scratch = os.path.join(folder, "scratch")  # the commands' TMPDIR
         os.makedirs(self.scratch)
         self.amqp_url = self.redis_url = ""  # each program has its own
         self.fleet = Fleet(self, folder, MILLRACE_COMMANDS_FILE=self.write("commands.json", COMMANDS),
-                           MILLRACE_ENVIRONMENTS_FILE=self.write("environments.json", ENVIRONMENTS),
+                           MILLRACE_ENVIRONMENTS_FILE=self.write("environments.json", environments()),
                            TMPDIR=self.scratch, **SETTINGS, **executors())
         self.fleet.build = os.path.join(BUILD, "chaos")
         keys = os.path.join(folder, "keys")
@@ -116,10 +118,13 @@ class Testbed:
             file.writelines(f"{sender}:{hashlib.sha256(sender.encode()).hexdigest()}{rights}\n"
                             for sender, rights in zip((*SENDERS, WORKER_KEY),
                                                       ("", ":admin:weight=2", ":admin:slots=3", ":worker")))
-        self.gateways = [self._member("gateway", number, MILLRACE_API_KEY_FILE=keys) for number in range(2)]
+        self.gateways = [self._member("gateway", number, MILLRACE_API_KEY_FILE=keys, MILLRACE_POOLS=POOLS)
+                         for number in range(2)]
+        large = {"MILLRACE_POOL": "large", "MILLRACE_MEMORY_TOTAL": LARGE_POOL_MIB << 20,
+                 "MILLRACE_ENVIRONMENTS_FILE": self.write("environments-large.json", environments("large"))}
         self.workers = [self._member("worker", number, MILLRACE_GRACE_SECONDS=grace, MILLRACE_SLOTS=2,
-                                     MILLRACE_PASS_JOBS=8)
-                        for number, grace in enumerate(GRACES)]
+                                     MILLRACE_PASS_JOBS=8, **(large if pool == "large" else {}))
+                        for number, (pool, grace) in enumerate(WORKERS)]
         self.joiners = [self._member("joiner", number) for number in range(2)]
         for member in self.members + self.joiners:
             member.running.wait_ready(60)
@@ -212,7 +217,7 @@ class Testbed:
         return self._losses + [failover for failover in self.failovers if failover.dead]
 
     def forget_losses(self):
-        self._losses, self.failovers = [], []
+        self._losses, self.failovers, self.older = [], [], []
 
     def record_deaths(self):
         """Records in each loss of this burst which roles had a program die around the same time."""
@@ -274,6 +279,12 @@ class Testbed:
             self.buckets.server.close()
         if self.is_root:
             subprocess.run(["umount", "--lazy", self.blobs], check=False)
+
+
+def environments(pool="default", **changes):
+    """The variable POOL tells a job where it runs."""
+    return {"python3": {"interpreter": sys.executable, "modules": ["numpy", "cloudpickle"],
+                        "environment": {"POOL": pool}, **changes}}
 
 
 def has_store(url):
