@@ -236,7 +236,7 @@ class Supervisor:
     def _connection(self):
         if not self._is_secure:
             return http.client.HTTPConnection(self._host, self._options.port, timeout=0.5)
-        context = ssl.create_default_context()
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # the default one would load all authorities at each poll
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # our own child, whatever name it shows
         return http.client.HTTPSConnection(self._host, self._options.port, timeout=0.5, context=context)
 
