@@ -26,9 +26,9 @@ def get(desk, path):
 
 def test_a_job_of_another_pool_starts_no_local_worker_and_runs_on_a_joined_one(desk):
     job = desk.start("millrace run --param memory=1G -- echo large")
-    eventually(lambda: get(desk, "/scaling")["pools"]["large"]["slots"] == 1, 60)
-    joined = desk.start("millrace join --pool large --slots 1 --memory 1G --idle 5")
-    assert (job.exit_status(), joined.exit_status()) == (0, 0)
+    eventually(lambda: get(desk, "/stats")["pools"]["large"]["ready"] == 1, 60)  # and not in the outbox
+    joined = desk.start("millrace join --pool large --slots 1 --memory 1G --idle 10")
+    assert (joined.exit_status(), job.exit_status(10)) == (0, 0)
     assert "as desk in the pool large, with 1 slot" in joined.output()
     assert "left: the worker was idle" in joined.output()
     assert "is declared with" not in joined.output()
