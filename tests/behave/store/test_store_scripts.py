@@ -839,7 +839,7 @@ def test_why_counts_the_time_of_a_shared_slot_once(store, pending):
         job = make_pending(store)
         store.leased(job, owner="w-0")
         store.r.zincrby("ix:hash", -1_000_000, job.id)
-    known = json.loads(store.call("why", pending.id)[2])["kinds"]["hash"]
+    known = json.loads(store.call("why", pending.id)[2])["queues"]["hash"]
     assert (known["jobs"], known["seconds"] // 1000) == (3, 2)
 
 

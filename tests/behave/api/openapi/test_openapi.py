@@ -26,7 +26,8 @@ LARGE = bytes(300_000)  # too large for an AMQP message
 # Fields that appear only after failures which a test of a whole fleet cannot cause in reasonable time.
 RARE = {"Verified.unchecked", "Ready.unconfirmed", "Ready.warnings", "Job.next_attempt_at", "Job.resumed_from",
         "AuditException.kind", "AuditException.suspected", "Why.until", "Why.tiles", "JobResult.output",
-        "Job.process", "Ready.store_needs", "Job.warning", "JobResult.warning", "JobAnswer.warning"}
+        "Job.process", "Ready.store_needs", "Job.warning", "JobResult.warning", "JobAnswer.warning",
+        "AuditException.pool"}
 # These need an S3 server, and have a test of their own.
 OBJECT_PATHS = ("/objects", "/jobs/{id}/objects", "/blobs/{id}/urls")
 OBJECT_FIELDS = re.compile(r"(Written|Blob(Step|Url)|Object(Page|Entry|Operand))\."
@@ -112,7 +113,7 @@ def contract(fleet, document):
     client = Client(fleet, contract)
     for part in (submit_calls, batch_calls, job_calls, bulk_calls, output_calls, group_calls, schedule_calls,
                  callback_calls, blob_calls, program_calls, dead_queue_calls, fleet_calls, page_calls, out_of_range,
-                 foreign_origin, no_key, over_limit, no_blob_dir, no_blob_space, no_servers):
+                 foreign_origin, no_key, over_limit, no_blob_dir, no_blob_space, pool_calls, no_servers):
         part(client)
     return contract
 
@@ -643,6 +644,25 @@ def diagnosis_calls(client):
     client("GET", "/jobs/{id}", 200, job)
     client("GET", "/jobs/{id}/why", 200, job)
     client("DELETE", "/jobs/{id}", 202, job)
+
+
+def pool_calls(client):
+    gateway = client.fleet.start_gateway(MILLRACE_POOLS="default:1x128M,large:1x1G,arm")
+    worker = client.fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_POOL="large", MILLRACE_SLOTS=1,
+                                       MILLRACE_MEMORY_MAX=1 << 30)
+    group = client("POST", "/groups", 201).json()["id"]
+    grows = "[ $MILLRACE_MEMORY_MIB -ge 512 ] || { echo out of memory; exit 1; } >%262; sleep 1.1"
+    client.end(client.submit("/jobs/run", f"pool=large&memory=256M&memory_max=1G&group={group}&arg=sh&arg=-c&arg={grows}",
+                             gateway=gateway))
+    client("GET", "/groups/{id}", 200, group)
+    client.submit("/jobs/run", "pool=arm&arg=true", gateway=gateway)
+    eventually(lambda: "no_worker_for_pools" in client("GET", "/readyz", 200, gateway=gateway).json())
+    client("POST", "/kinds/{id}/pause", 200, "run")
+    for path in "/stats", "/scaling", "/environments":
+        client("GET", path, 200, gateway=gateway)
+    assert client("GET", "/stats", 200).json()["pools"]["arm"]["removed"]
+    worker.stop()
+    gateway.stop()
 
 
 def no_servers(client):
