@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "common/sys/proctree.h"
+#include "kinds/command/spec/needs.h"
 #include "worker/process/cgroup.h"
 #include "worker/slot/attempt.h"
 #include "worker/slot/growth.h"
@@ -96,8 +97,9 @@ static void on_poll(uv_timer_t *timer)
         return; /* the jobs are not the cause */
     fault_set(&why, ERR_MEMORY,
               "the job was ended at %" PRIu64 " MiB of memory: the container of its worker has %" PRId64
-              " MiB, and they were nearly used up",
-              bytes >> 20, w->memory_limit >> 20);
+              " MiB, and they were nearly used up%s",
+              bytes >> 20, w->memory_limit >> 20,
+              attempt_kind(largest)->runs_programs && !largest->order.memory_ceiling ? GROWTH_HINT : "");
     usage_out_of_memory(largest, (int64_t)bytes);
     growth_on_full(largest, w->memory_limit);
     attempt_give_up(largest, &why);

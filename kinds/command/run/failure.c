@@ -18,7 +18,6 @@
 #include "kinds/command/spec/variables.h"
 
 #define MEMORY_CAUSE "out of memory: the limit is %llu MiB (%s)%s"
-#define GROWTH_HINT "; memory_max= runs it again with more"
 
 static void PRINTF_LIKE(2, 3) set_cause(struct run *r, const char *format, ...)
 {
