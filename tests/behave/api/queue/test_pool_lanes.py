@@ -19,7 +19,7 @@ def gateways(standing_servers, make_standing_fleet, tmp_path_factory):
     fleet.keys = fleet.keys.with_name("api-keys")
     fleet.keys.write_text(key_line("ann", "ann") + key_line("bob", "bob") + key_line("dave", "dave", ":submit:slots=1"))
     fleet.start_gateway(wait=False, MILLRACE_POOLS=pool_fleet.POOLS, MILLRACE_API_KEY_FILE=fleet.keys)
-    eventually(lambda: standing_servers.store().hget("lanes:run-large", "stands"), 120, every=0.5, what="declared lanes")
+    eventually(lambda: fleet.servers.store().hget("lanes:run-large", "stands"), 120, every=0.5, what="declared lanes")
     return fleet
 
 

@@ -57,7 +57,8 @@ def test_audit__counts_the_messages_of_each_pool(fleet):
     move_to_default(fleet.servers, "millrace.run-arm")
     assert audit(fleet)["exceptions"] == []
     purge(fleet.servers, "run-arm")
-    assert [(one["kind"], one["pool"], one["suspected"]) for one in audit(fleet)["exceptions"]] == [("run", "arm", True)]
+    [only] = audit(fleet)["exceptions"]
+    assert (only["kind"], only["pool"], only["suspected"]) == ("run", "arm", True)
     fleet.servers.store().expire(f"job:{waiting}", 600)
     first = audit(fleet)["exceptions"][0]
     assert (first["id"], first["pool"]) == (waiting, "arm")
