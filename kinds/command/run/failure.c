@@ -103,8 +103,8 @@ enum err failure_explain(struct run *r, enum err e, const char *format, ...)
 
 enum err failure_of_memory(struct run *r, uint64_t bytes)
 {
-    const char *source =
-        r->task->memory ? "as its job asked for" : "MILLRACE_MEMORY_MAX for each core, or memory_mib where that is more";
+    const char *source = r->task->memory ? "as its job asked for"
+                                         : "MILLRACE_MEMORY_MAX for each core, or memory_mib where that is more";
 
     set_memory_cause(r, r->memory_max);
     if (r->task->memory_ceiling)

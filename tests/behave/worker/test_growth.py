@@ -97,7 +97,8 @@ def test_a_job_keeps_its_checkpoint_and_collected_files(fleet):
     script = 'echo $MILLRACE_MEMORY_MIB | tee -a sizes >>$MILLRACE_STATE/a; python3 -c "$0"; cp $MILLRACE_STATE/a state'
     record = run(fleet, "sh", "-c", script, TAKE, collect=1, **GROWS)
     with tarfile.open(fileobj=io.BytesIO(fleet.result(record["id"]).content)) as tar:
-        assert [tar.extractfile(one).read() for one in tar if one.name.endswith(("sizes", "state"))] == [b"64\n128\n"] * 2
+        texts = [tar.extractfile(one).read() for one in tar if one.name.endswith(("sizes", "state"))]
+    assert texts == [b"64\n128\n"] * 2
 
 
 @pytest.mark.parametrize(("code", "expected"), [

@@ -56,7 +56,8 @@ def end_with(folder, code):
 
 def assert_outcome(record, has_grown=True):
     assert record["attempts"][0]["ended_by"] == "memory" and not record["losses"], record
-    assert (record["state"], record.get("grown_from")) == (("completed", [100 * MIB]) if has_grown else ("failed", None))
+    expected = ("completed", [100 * MIB]) if has_grown else ("failed", None)
+    assert (record["state"], record.get("grown_from")) == expected
 
 
 def test_a_grown_job_waits_for_a_worker_that_is_large_enough(fleet, start_worker, tmp_path):
