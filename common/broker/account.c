@@ -8,6 +8,7 @@
 
 #include "common/broker/broker_impl.h"
 #include "common/net/url.h"
+#include "common/str.h"
 
 #define NAME "MILLRACE_AMQP_URL"
 
@@ -41,7 +42,7 @@ static const struct option {
 static const struct option *find_option(const char *p, size_t len)
 {
     for (size_t i = 0; i < sizeof options / sizeof *options; i++)
-        if (strlen(options[i].name) == len && memcmp(options[i].name, p, len) == 0)
+        if (span_is(p, len, options[i].name))
             return &options[i];
     return NULL;
 }
@@ -100,7 +101,7 @@ static enum err read_option(const char *p, const char *end, struct account *out,
     case TEXT:
         return read_text(option, value, end, out, why);
     case VERIFY:
-        if (end - value == 11 && memcmp(value, "verify_peer", 11) == 0)
+        if (span_is(value, (size_t)(end - value), "verify_peer"))
             return ERR_OK;
         return fault_set(why, ERR_CONFIG,
                          NAME ": verify takes verify_peer alone; cacertfile names the authority "

@@ -20,6 +20,7 @@
 #include <string.h>
 
 #include "common/log.h"
+#include "common/str.h"
 
 #define REOPEN_MS 1000 /* pause when a channel was closed twice within this time */
 #define STARVED_MS 3000
@@ -46,7 +47,7 @@ static bool is_current(const struct broker *b, const struct chan *ch, amqp_bytes
 {
     char text[TAG_BYTES];
 
-    return consumer_tag(b, ch, ch->consumers, text).len == tag.len && memcmp(text, tag.bytes, tag.len) == 0;
+    return span_is(tag.bytes, tag.len, consumer_tag(b, ch, ch->consumers, text).bytes);
 }
 
 static void say(struct broker *b, enum note_type type, const struct chan *ch, bool flag)

@@ -10,6 +10,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/str.h"
+
 #define HEARTBEAT_MIN_S 2 /* as the setting has them */
 #define HEARTBEAT_MAX_S 60
 
@@ -28,7 +30,7 @@ static int version_of(const amqp_table_t *properties)
         amqp_bytes_t              value = e->value.value.bytes;
         char                      text[16];
 
-        if (e->key.len != 7 || memcmp(e->key.bytes, "version", 7) != 0 || e->value.kind != AMQP_FIELD_KIND_UTF8)
+        if (!span_is(e->key.bytes, e->key.len, "version") || e->value.kind != AMQP_FIELD_KIND_UTF8)
             continue;
         snprintf(text, sizeof text, "%.*s", value.len < sizeof text ? (int)value.len : 15, (const char *)value.bytes);
         if (sscanf(text, "%3d.%2d", &major, &minor) == 2)

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "common/clock.h"
+#include "common/str.h"
 
 #define HEADER_FIXED_BYTES 12 /* class, weight, body size; the properties follow */
 
@@ -228,8 +229,7 @@ static void read_headers(struct msg *m, const amqp_table_t *table, struct fault 
         const amqp_table_entry_t *entry = &table->entries[i];
 
         for (size_t k = 0; k < HEADER_COUNT; k++)
-            if (entry->key.len == strlen(headers[k].name) &&
-                memcmp(entry->key.bytes, headers[k].name, entry->key.len) == 0)
+            if (span_is(entry->key.bytes, entry->key.len, headers[k].name))
                 read_header(m, &headers[k], &entry->value, bad);
         wire_read_option(m, entry);
     }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/broker/broker_impl.h"
+#include "common/str.h"
 
 int wire_put_options(const struct msg *m, amqp_table_entry_t *entries)
 {
@@ -50,8 +51,7 @@ void wire_read_option(struct msg *m, const amqp_table_entry_t *entry)
     for (int i = 0; i < JOB_OPTION_COUNT; i++) {
         char *value;
 
-        if (m->options[i] || entry->key.len != strlen(job_options[i].name) ||
-            memcmp(entry->key.bytes, job_options[i].name, entry->key.len) != 0)
+        if (m->options[i] || !span_is(entry->key.bytes, entry->key.len, job_options[i].name))
             continue;
         value = text_of(&entry->value);
         if (value && !job_option_check((enum job_option)i, value, &why))
