@@ -17,6 +17,7 @@
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/job/job_options.h"
+#include "common/job/pool_names.h"
 #include "common/str.h"
 #include "common/text.h"
 #include "common/textfile.h"
@@ -82,16 +83,8 @@ static bool read_slots(struct key *key, const char *value) { return read_whole(v
 
 static bool read_pools(struct key *key, const char *value)
 {
-    for (size_t len; key->pool_count < POOLS_MAX; value += len + 1) {
-        char *name = key->pools[key->pool_count++];
-
-        len = strcspn(value, ",");
-        if (len >= POOL_BYTES || !pool_name_is_valid(memcpy(name, value, len)))
-            return false;
-        if (!value[len])
-            return true;
-    }
-    return false;
+    key->pool_count = pool_names_read(value, key->pools);
+    return key->pool_count > 0;
 }
 
 static const struct {
@@ -105,7 +98,7 @@ static const struct {
     {"bytes", read_bytes, "a size, such as 500M or 20G"},
     {"weight", read_weight, "a whole number from 1 to 1000"},
     {"slots", read_slots, "a whole number from 1 to 10000"},
-    {"pools", read_pools, "the names of up to 8 pools, such as default,large"},
+    {"pools", read_pools, POOL_NAMES_WANTED},
 };
 #define OPTION_COUNT (sizeof options / sizeof *options)
 
@@ -227,7 +220,8 @@ static bool has_rights(const char *comment)
                 strchr(BLANKS ":", at[1 + strlen(roles[role])]))
                 return true;
         for (size_t i = 0; strchr(BLANKS ":#", *at) && i < OPTION_COUNT; i++)
-            if (starts_with(at + 1, options[i].name) && at[1 + strlen(options[i].name)] == '=')
+            if (starts_with(at + 1, options[i].name) && at[1 + strlen(options[i].name)] == '=' &&
+                (*at == ':' || options[i].read != read_pools)) /* up to release 0.3.0, "# pools=" was any comment */
                 return true;
     }
     return false;

@@ -3,10 +3,11 @@
  *
  *   read the query -> find each archive -> pin the objects -> ask for the workers' capacity -> done
  *
- * The jobs are not known here. A check that depends on a job's kind or environment is made for each of those, and the
- * store looks up its verdict: true, or the reason for a refusal. */
+ * The jobs are not known here. A check that depends on a job's kind, environment or pool is made for each of those, and
+ * the store looks up its verdict: true, or the reason for a refusal. */
 #include "api/jobs/replace.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -18,6 +19,7 @@
 #include "api/objects/lookup.h"
 #include "api/queue/capacity.h"
 #include "api/queue/lane_router.h"
+#include "api/queue/placement.h"
 #include "common/job/blobname.h"
 #include "common/member.h"
 #include "kinds/command/spec/data.h"
@@ -132,6 +134,12 @@ static enum err read_option(void *ctx, const char *name, const char *value, stru
     return ERR_OK;
 }
 
+/* Without its prefix, the name is a condition of the filter. */
+static enum err read_pool(void *ctx, const char *name, const char *value, struct fault *why)
+{
+    return read_option(ctx, name + strlen("job."), value, why);
+}
+
 static const struct row {
     const char     *name;
     query_param_fn *read;
@@ -139,7 +147,8 @@ static const struct row {
 } rows[] = {
     {"program", read_archive, true}, {"packages", read_archive, true}, {"data", read_data, true},
     {"set", read_variables, true},   {"timeout", read_number, false},  {"attempts", read_number, false},
-    {"memory", read_option, false},  {"cores", read_option, false},    {0},
+    {"memory", read_option, false},  {"cores", read_option, false},    {"memory_max", read_option, false},
+    {"job.pool", read_pool, false},  {0},
 };
 
 static enum err read_param(void *ctx, const char *name, const char *value, struct fault *why)
@@ -177,15 +186,48 @@ static enum err judge_environments(struct replacement *p, struct fault *why)
     return is_possible || !json_object_size(verdicts) ? ERR_OK : why->err;
 }
 
+/* Checks the new options as a submit would. pool: the one that the job names, or "". */
+static json_t *judge_options(const struct replacement *p, int kind, const char *pool)
+{
+    struct msg  *m = msg_dup(p->msg);
+    struct fault why;
+    bool         is_refused;
+
+    snprintf(m->kind, sizeof m->kind, "%s", kinds[kind]->name);
+    if (*pool && !m->options[JOB_OPTION_pool])
+        m->options[JOB_OPTION_pool] = xstrdup(pool);
+    is_refused = placement_check(p->gw, m, &why) || capacity_check(p->gw->capacity, kind, m, &why);
+    msg_free(m);
+    return is_refused ? json_string(why.detail) : json_true();
+}
+
+/* A job keeps some of its options, so the store also gets the sizes of the pools that pass. */
+static void judge_pools(struct replacement *p)
+{
+    const struct pools *pools = &p->gw->pools;
+    json_t             *verdicts = member(p, "pools", json_object), *sizes = member(p, "sizes", json_object);
+
+    json_object_set_new(verdicts, "", judge_options(p, KIND_ID_run, ""));
+    if (!pools->count)
+        json_object_set_new(verdicts, POOL_DEFAULT, judge_options(p, KIND_ID_run, POOL_DEFAULT));
+    for (const struct pool *pool = pools->each; pool < pools->each + pools->count; pool++) {
+        json_t *verdict = judge_options(p, KIND_ID_run, pool->name);
+
+        if (pool->slots && json_is_true(verdict))
+            json_object_set_new(sizes, pool->name,
+                                json_pack("{s:I, s:I}", "cores", (json_int_t)pool->slots, "memory",
+                                          (json_int_t)pool->slots * pool->slot_bytes));
+        json_object_set_new(verdicts, pool->name, verdict);
+    }
+}
+
 static json_t *judge_kind(const struct replacement *p, int kind)
 {
-    struct fault why;
-
-    if (!json_object_get(p->change, "options"))
+    if (!json_object_get(p->change, "options") || kind == KIND_ID_run) /* that has a verdict for each pool */
         return json_true();
-    if (!kinds[kind]->runs_programs)
+    if (!kinds[kind]->runs_programs && !p->msg->options[JOB_OPTION_pool])
         return json_sprintf("memory and cores are for jobs that run a program, not for the kind %s", kinds[kind]->name);
-    return capacity_check(p->gw->capacity, kind, p->msg, &why) ? json_string(why.detail) : json_true();
+    return judge_options(p, kind, "");
 }
 
 /* ---- the steps, the last one first ---- */
@@ -211,6 +253,7 @@ static void on_capacity(void *ctx)
 
     for (int kind = 0; kind < KIND_COUNT; kind++)
         json_object_set_new(member(p, "kinds", json_object), kinds[kind]->name, judge_kind(p, kind));
+    judge_pools(p);
     end(p, NULL);
 }
 
@@ -293,6 +336,7 @@ void replace_prepare(struct request *r, replace_fn *done)
     p->gw = request_gateway(r);
     p->done = done;
     p->msg = msg_new();
+    memcpy(p->msg->kind, POOL_KIND, sizeof POOL_KIND);
     p->sender = p->msg->options[JOB_OPTION_sender] = xstrdup(caller->name ? caller->name : "");
     p->change = json_pack("{s:s, s:b, s:b}", "owner", p->sender, "has_quota",
                           caller->quota.waiting || caller->quota.bytes, "has_state", request_query(r, "state") != NULL);
@@ -301,6 +345,7 @@ void replace_prepare(struct request *r, replace_fn *done)
     args_init(&p->args);
     p->gw->submits++;
     if (request_each_query(r, read_param, p, &why) || lane_router_check(p->gw->lane_router, p->msg, &why) ||
+        (p->msg->options[JOB_OPTION_pool] && placement_check(p->gw, p->msg, &why)) ||
         data_parse_all(&p->args, &(struct data_sources){0}, &why) || judge_environments(p, &why))
         end(p, &why);
     else

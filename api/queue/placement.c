@@ -170,7 +170,11 @@ enum err placement_check(const struct gateway *gw, struct msg *m, struct fault *
 
 void placement_mark(const struct gateway *gw, struct msg *m)
 {
-    if (*m->pool && (m->options[JOB_OPTION_pool] || !permits(key_of(gw, m), POOL_DEFAULT)))
+    const char       *name = m->options[JOB_OPTION_pool];
+    const struct key *key = has_pools(m) ? key_of(gw, m) : NULL;
+    bool              may_use_default = name ? pool_is_default(name) : permits(key, POOL_DEFAULT);
+
+    if (*m->pool ? !may_use_default : key && may_use_default)
         msg_mark_pool(m);
 }
 
@@ -247,6 +251,7 @@ void placement_send(struct gateway *gw, struct msg *m, enum broker_target to, br
     struct sending *s;
 
     if (!has_pools(m) || (!gw->pools.count && !*m->pool)) {
+        placement_mark(gw, m);
         lane_router_send(gw->lane_router, m, to, done, ctx);
         return;
     }

@@ -4,14 +4,19 @@
  * A bundle queue or a lane above 0 is orphaned when no live worker consumes it. Older workers do not know these queues,
  * and an older ScaledObject would start no worker for them. While a kind has no worker at all, only as many bundles
  * of lane 0 are split as keep its queue long (bundles_may_wait). One message is in flight at a time.
+ *
+ * A gateway of release 0.3.0 forwards the jobs of all pools to millrace.run. Workers send such stray messages on, but
+ * none starts for them. So they are placed from here while the default pool has neither a worker nor a job.
  */
 #include "api/repair/requeue.h"
 
 #include "api/gateway.h"
 #include "api/queue/bundler.h"
 #include "api/queue/lanes.h"
+#include "api/queue/placement.h"
 #include "common/job/bundle.h"
 #include "common/log.h"
+#include "common/member.h"
 #include "common/ticker.h"
 #include "common/unbundle/unbundle.h"
 
@@ -28,6 +33,7 @@ struct requeue {
     bool             is_lost; /* the channel closed after that delivery */
     struct msg     **jobs;    /* owned: the jobs of a bundle */
     size_t           count;
+    int64_t          strays; /* to take from millrace.run; bounded, since a foreign job returns there */
 };
 
 /* Returns the work queue of lane 0 that takes this queue's jobs. For bundles, that is the number of their kind. */
@@ -53,6 +59,8 @@ static bool is_orphaned(const struct gateway *gw, int queue)
 
 static bool must_move(const struct gateway *gw, int queue)
 {
+    if (queue == KIND_ID_run)
+        return gw->requeue->strays > 0 && lanes_are_orphaned(gw->lanes, queue);
     return is_orphaned(gw, queue) && (queue >= gw->queue_count || !bundles_may_wait(gw->bundler, target_of(gw, queue)));
 }
 
@@ -109,13 +117,18 @@ static void on_buried(void *ctx, enum broker_outcome outcome)
 
 static void on_moved(void *ctx, enum broker_outcome outcome) { settle(ctx, outcome == BROKER_CONFIRMED); }
 
-/* Republishes m to lane 0 with a new copy id. */
+/* Republishes m to lane 0, or a stray one to its pool, with a new copy id. */
 static void send_single(struct requeue *r, const struct msg *m)
 {
     struct msg *copy = msg_dup(m);
 
     job_copy_new(copy->copy);
-    broker_publish(r->gw->broker, copy, BROKER_TO_WORK, 0, r->gw->settings.confirm_ms, on_moved, r);
+    if (r->queue == KIND_ID_run) {
+        r->strays--;
+        placement_send(r->gw, copy, BROKER_TO_WORK, on_moved, r);
+    } else {
+        broker_publish(r->gw->broker, copy, BROKER_TO_WORK, 0, r->gw->settings.confirm_ms, on_moved, r);
+    }
     msg_free(copy);
 }
 
@@ -156,11 +169,31 @@ static void on_poll(void *ctx)
         broker_ask_depths(gw->broker);
 }
 
+static int64_t count_due(const json_t *counts)
+{
+    return count_of(counts, "pending") - count_of(counts, "delayed") + count_of(counts, "retrying");
+}
+
+static void on_stats(void *ctx, const struct store_reply *reply)
+{
+    struct requeue *r = ctx;
+    json_t         *stats = reply->answer == STORE_OK ? json_loadb(reply->data, reply->data_len, 0, NULL) : NULL;
+    const json_t   *own = json_object_get(json_object_get(stats, "pools"), POOL_DEFAULT);
+    const json_t   *all = json_object_get(json_object_get(stats, "kinds"), POOL_KIND);
+
+    r->strays = count_due(own) || count_of(own, "in-progress") ? 0 : count_due(all);
+    json_decref(stats);
+}
+
 void requeue_on_depths(struct gateway *gw, const int64_t *ready)
 {
     struct requeue *r = gw->requeue;
 
-    for (int queue = gw->work_queue_count; queue < gw->queue_count * BROKER_LANES; queue++) {
+    if (gw->pools.count && ready[KIND_ID_run] > 0 && lanes_are_orphaned(gw->lanes, KIND_ID_run))
+        store_stats(gw->store, STATS_NO_WORKERS, on_stats, r);
+    else
+        r->strays = 0;
+    for (int queue = 0; queue < gw->queue_count * BROKER_LANES; queue++) {
         if (r->channel != CHANNEL_IDLE || r->taken || ready[queue] <= 0 || !must_move(gw, queue))
             continue;
         r->queue = queue;

@@ -13,6 +13,7 @@
 #include "common/clock.h"
 #include "common/hex.h"
 #include "common/job/job_options.h"
+#include "common/job/pool_names.h"
 #include "common/sha256.h"
 #include "common/textfile.h"
 
@@ -21,12 +22,13 @@
 #define DAY_MS INT64_C(86400000)
 #define FILE_BYTES_MAX (16u << 20) /* what the gateway reads */
 
-enum { ROLE, EXPIRES, APPEND };
+enum { ROLE, EXPIRES, POOLS, APPEND };
 
 static const struct option options[] = {
     [ROLE] = {"role", 0, OPTION_TEXT, "ROLE", "submit, read, admin or worker (submit)", 0, 0,
               "submit read admin worker"},
     [EXPIRES] = {"expires", 0, OPTION_TEXT, "DAY", "the key's last day in UTC, as 2027-12-31 (never)", 0, 0, NULL},
+    [POOLS] = {"pools", 0, OPTION_TEXT, "NAMES", "the pools that its jobs may use, as default,large (all)", 0, 0, NULL},
     [APPEND] = {"append", 0, OPTION_FILE, "FILE", "add the line to this key file, and print only the key", 0, 0, NULL},
     {0},
 };
@@ -56,7 +58,7 @@ static bool is_coming_day(const char *day)
 }
 
 /* One wrong line makes the gateway refuse the whole file. */
-static enum outcome check_fields(const char *name, const char *role, const char *expires)
+static enum outcome check_fields(const char *name, const char *role, const char *expires, const char *pools)
 {
     if (!is_name(name))
         return give_up(EXIT_USAGE,
@@ -67,6 +69,8 @@ static enum outcome check_fields(const char *name, const char *role, const char 
         return give_up(EXIT_USAGE, "--role is '%.40s'; it takes submit, read, admin or worker", role);
     if (expires && !is_coming_day(expires))
         return give_up(EXIT_USAGE, "--expires is '%.40s'; it takes today or a later day, as YYYY-MM-DD", expires);
+    if (pools && !pool_names_read(pools, (char[POOLS_MAX][POOL_BYTES]){{0}}))
+        return give_up(EXIT_USAGE, "--pools is '%.40s'; it takes " POOL_NAMES_WANTED, pools);
     return EXIT_OK;
 }
 
@@ -160,13 +164,16 @@ static enum outcome run_new(struct cli *cli)
 {
     const char  *name = cli->line.operands[0], *role = line_text(&cli->line, ROLE, "submit");
     const char  *expires = line_text(&cli->line, EXPIRES, NULL), *file = line_text(&cli->line, APPEND, NULL);
+    const char  *pools = line_text(&cli->line, POOLS, NULL);
     struct buf   key = {0}, line = {0};
     char         hash[SHA256_HEX_BYTES] = "";
-    enum outcome o = check_fields(name, role, expires);
+    enum outcome o = check_fields(name, role, expires, pools);
 
     if (!o)
         o = make_key(&key, hash);
     buf_printf(&line, "%s:%s:%s%s%s", name, hash, role, expires ? ":expires=" : "", expires ? expires : "");
+    if (pools)
+        buf_printf(&line, ":pools=%s", pools);
     if (!o && file)
         o = append_line(file, line.data);
     if (!o)

@@ -17,7 +17,9 @@ static const struct option options[] = {
     [PACKAGES] = {"packages", 0, OPTION_FILE, "PATH", "other Python packages, as for run", 0, 0, NULL},
     [SET] = {"set", 0, OPTION_TEXT, "NAME[=VALUE]", "a variable to add or change; may be repeated", 0, 0, NULL},
     [PARAM] = {"param", 'p', OPTION_TEXT, "NAME=VALUE",
-               "a new memory, cores, timeout or attempts, as memory=12G or memory={mem}; may be repeated", 0, 0, NULL},
+               "a new memory, memory_max, cores, pool, timeout or attempts, as memory=12G or memory={mem}; may be "
+               "repeated",
+               0, 0, NULL},
     {0},
 };
 
@@ -30,10 +32,10 @@ static const char *change_given(const struct line *line, int last)
     return NULL;
 }
 
-/* *limits is owned, also after an error; its texts are borrowed. Any other name could be a condition of the filter. */
-static enum outcome read_limits(const struct line *line, const char ***limits)
+/* *limits is owned, also after an error. Any other name could be a condition of the filter. */
+static enum outcome read_limits(const struct line *line, char ***limits)
 {
-    static const char *const starts[] = {"memory=", "cores=", "timeout=", "attempts=", NULL};
+    static const char *const starts[] = {"memory=", "memory_max=", "cores=", "pool=", "timeout=", "attempts=", NULL};
     const char              *pair;
 
     *limits = xcalloc((size_t)line->given_count + 1, sizeof **limits);
@@ -45,10 +47,10 @@ static enum outcome read_limits(const struct line *line, const char ***limits)
             start++;
         if (!*start)
             return give_up(EXIT_USAGE,
-                           "--param of a retry takes memory=, cores=, timeout= or attempts=, not '%.*s'; to change "
-                           "anything else, submit the jobs again",
+                           "--param of a retry takes memory=, memory_max=, cores=, pool=, timeout= or attempts=, not "
+                           "'%.*s'; to change anything else, submit the jobs again",
                            (int)strcspn(pair, "="), pair);
-        (*limits)[count++] = pair;
+        (*limits)[count++] = xprintf("%s%s", starts_with(pair, "pool=") ? "job." : "", pair); /* pool= is one, too */
     }
     return EXIT_OK;
 }
@@ -227,8 +229,7 @@ static enum outcome call_and_report(struct cli *cli, const struct retry_call *ca
 static enum outcome retry_all(struct cli *cli, const char *name, const char *value)
 {
     struct buf   conditions = {0};
-    const char **limits;
-    char       **code = NULL;
+    char       **limits, **code = NULL;
     json_t      *failed = NULL;
     enum outcome o = read_limits(&cli->line, &limits);
 
@@ -240,11 +241,12 @@ static enum outcome retry_all(struct cli *cli, const char *name, const char *val
     if (!o)
         o = send_code(cli, conditions.data, failed, &code);
     if (!o)
-        o = call_and_report(cli, &(struct retry_call){conditions.data, name && !strcmp(name, "job"), code, limits},
-                            failed);
+        o = call_and_report(
+            cli, &(struct retry_call){conditions.data, name && !strcmp(name, "job"), code, (const char **)limits},
+            failed);
     json_decref(failed);
     strings_free(code);
-    free(limits);
+    strings_free(limits);
     buf_free(&conditions);
     return o;
 }

@@ -109,14 +109,25 @@ static char *without_mark(const char *params)
 
 #define POOL_MARKED "\"" PARAMS_POOL_MARK "\":\""
 
-/* The mark comes first, or after that of the output. A job of the kind run has other parameters, too. */
+static char *cut_pool_mark(char *params)
+{
+    char *mark = strstr(params, POOL_MARKED), *comma = mark ? strchr(mark, ',') : NULL;
+
+    if (comma)
+        memmove(mark, comma + 1, strlen(comma));
+    return params;
+}
+
+/* The mark comes first, or after that of the output. A message for the default pool loses it. */
 void msg_mark_pool(struct msg *m)
 {
     const char *pool = m->options[JOB_OPTION_pool];
     char       *old = m->params;
     int         at = params_have_output_mark(old) ? (int)strlen(MARKED ",") : 1;
 
-    if (strstr(old, POOL_MARKED) || strlen(old) <= (size_t)at + 1)
+    if (!*m->pool)
+        cut_pool_mark(old);
+    if (!*m->pool || strstr(old, POOL_MARKED) || strlen(old) <= (size_t)at + 1)
         return;
     m->params = xprintf("%.*s" POOL_MARKED "%s\",%s", at, old, pool ? pool : "", old + at);
     free(old);
@@ -149,15 +160,6 @@ void msg_apply_placing(struct msg *m, const struct placing *placing)
     set_option(m, JOB_OPTION_pool, placing->pool);
     set_option(m, JOB_OPTION_memory, placing->memory);
     set_option(m, JOB_OPTION_memory_max, placing->memory_max);
-}
-
-static char *cut_pool_mark(char *params)
-{
-    char *mark = strstr(params, POOL_MARKED), *comma = mark ? strchr(mark, ',') : NULL;
-
-    if (comma)
-        memmove(mark, comma + 1, strlen(comma));
-    return params;
 }
 
 /* args_to_json prints lists last, in the order of their names. No string can contain the text: it has bare quotes. */

@@ -12,6 +12,8 @@ from harness import eventually
 
 POOLS = "default:2x128M,large:2x1G,arm"
 SLOT_MIB = {"default": 128, "large": 1024, "arm": 128}
+NEEDS_512M = ("sh", "-c", "[ ${MILLRACE_MEMORY_MIB:-$(($(ulimit -d) / 1024))} -ge 512 ] || "
+                          "{ echo out of memory >&2; exit 1; }")
 
 
 def key_line(name, key, rights=""):
@@ -52,6 +54,13 @@ def start_worker(fleet, pool="default", **settings):
     worker = fleet.start_worker(**own | ({} if pool == "default" else {"MILLRACE_POOL": pool}) | settings)
     worker.pool = pool
     return worker
+
+
+def limit_key(fleet, pools, name="ann"):
+    """Rewrites the key file, and waits until the last gateway has read it. pools: None for all."""
+    before = len(fleet.gateways[-1].events("keys-read"))
+    fleet.keys.write_text(key_line(name, "one", f":submit:pools={pools}" if pools else ""))
+    eventually(lambda: len(fleet.gateways[-1].events("keys-read")) > before, 30)
 
 
 def accepted(fleet, *arguments, **params):

@@ -242,6 +242,26 @@ static void keys__of_one_name_have_the_lowest_weight_and_slots(void **state)
     keys_free(keys, count);
 }
 
+static void keys__of_one_name_have_the_same_pools(void **state)
+{
+#define LIMITED "ann:" OTHER ":submit:pools=default,large\n"
+    struct fault why;
+    struct key  *keys;
+    int          count;
+
+    (void)state;
+    assert_int_equal(read_text("ann:" HASH " # pools=2\n" LIMITED, &keys, &count, &why), ERR_OK);
+    assert_int_equal(keys[0].pool_count, 2);
+    assert_string_equal(keys[0].pools[1], "large");
+    keys_free(keys, count);
+    REFUSED(LIMITED "ann:" HASH ":submit:pools=arm", 0, "other pools=");
+    REFUSED(LIMITED "bob:" HASH ":submit:pools=", 0, "pools= takes");
+    REFUSED(LIMITED "bob:" HASH ":submit:pools=a,", 0, "pools= takes");
+    REFUSED(LIMITED "bob:" HASH ":submit:pools=a+b", 0, "pools= takes");
+    REFUSED(LIMITED "bob:" HASH ":submit:pools=a,b,c,d,e,f,g,h,i", 0, "pools= takes");
+    REFUSED(LIMITED "bob:" HASH ":submit # lab:pools=a", 0, "the comment has");
+}
+
 static void program_keys__have_no_rights_that_nothing_enforces(void **state)
 {
 #define GOOD "bob:" OTHER ":submit:expires=2027-01-01\n"
@@ -294,6 +314,7 @@ int main(void)
         cmocka_unit_test(rights__are_read_at_the_end_of_a_very_long_line),
         cmocka_unit_test(a_comment__stays_one_after_an_invisible_character),
         cmocka_unit_test(keys__of_one_name_have_the_lowest_weight_and_slots),
+        cmocka_unit_test(keys__of_one_name_have_the_same_pools),
         cmocka_unit_test(program_keys__have_no_rights_that_nothing_enforces),
         cmocka_unit_test(a_file__is_read_again_when_it_has_stopped_changing),
     };

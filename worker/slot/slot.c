@@ -42,6 +42,7 @@
 
 #define ASK_MS 400   /* between the two claims of a job whose owner may have lost its message */
 #define STARTS_MS 250 /* of one turn of the loop, for starting executors */
+#define BARRED_MS 4000 /* until a gateway places a job that must not run in this pool */
 #define STALL_MS 250 /* a stalled step is repeated after this long, or when a server is back */
 
 /* ---- waiting ---------------------------------------------------------------- */
@@ -153,6 +154,13 @@ static enum step after_limit(struct slot *s, int64_t epoch)
     return STEP_COPY;
 }
 
+/* The job's key excludes the default pool. Only a record that was recreated without its pool does not say so. */
+static bool is_barred(const struct delivery *d)
+{
+    return !*d->msg->pool && !d->bad.err && !strcmp(d->msg->kind, POOL_KIND) &&
+           strstr(d->msg->params, "\"" PARAMS_POOL_MARK "\":\"\",");
+}
+
 /* Every answer about the attempt but that of renew comes through here. */
 static void on_answer(void *ctx, const struct store_reply *reply)
 {
@@ -170,6 +178,11 @@ static void on_answer(void *ctx, const struct store_reply *reply)
     }
     if (reply->is_limited) {
         slot_go(s, after_limit(s, reply->epoch));
+        return;
+    }
+    if (reply->answer == STORE_LATER && is_barred(s->delivery)) {
+        s->copy_reason = COPY_REROUTE;
+        slot_go(s, slot_defer(s, BARRED_MS));
         return;
     }
     if (reply->was_passed_on || (reply->answer == STORE_LATER && s->claim_mode == CLAIM_CANNOT_RUN)) {
@@ -300,7 +313,7 @@ static enum step enter_claim(struct slot *s)
 {
     s->lease = (struct lease){.msg = s->delivery->msg, .owner = s->owner};
     s->is_asked = true;
-    store_claim(s->worker->store, &s->lease, s->claim_mode, on_answer, s);
+    store_claim(s->worker->store, &s->lease, is_barred(s->delivery) ? CLAIM_CANNOT_RUN : s->claim_mode, on_answer, s);
     return STEP_CLAIM;
 }
 

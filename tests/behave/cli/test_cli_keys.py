@@ -42,6 +42,7 @@ def test_a_running_gateway_accepts_appended_keys_with_their_names_and_roles(flee
 def test_without_a_file_the_key_and_its_line_are_printed():
     key, line = OFFLINE.out("key", "new", "ann", "--role", "admin", "--expires", "2999-12-31").splitlines()
     assert line == f"ann:{hashlib.sha256(key.encode()).hexdigest()}:admin:expires=2999-12-31"
+    assert OFFLINE.out("key", "new", "ann", "--pools", "default,arm").endswith(":submit:pools=default,arm")
     other = OFFLINE.json("key", "new", "ann")
     assert other["key"] != key and other["line"] == f"ann:{hashlib.sha256(other['key'].encode()).hexdigest()}:submit"
 
@@ -54,7 +55,8 @@ def test_a_new_key_file_is_private(tmp_path):
 
 @pytest.mark.parametrize("words", [
     [""], ["a:b"], ["a b"], ["#a"], ["a\nb"], ["a" * 129], ["ann", "--role", "root"], ["ann", "--role", "submit read"],
-    ["ann", "--expires", "2020-01-01"], ["ann", "--expires", "2999-02-30"], ["ann", "--expires", "2999-01-01:x"]])
+    ["ann", "--expires", "2020-01-01"], ["ann", "--expires", "2999-02-30"], ["ann", "--expires", "2999-01-01:x"],
+    ["ann", "--pools", "a b"]])
 def test_a_line_that_would_be_wrong_is_not_written(tmp_path, words):
     assert OFFLINE.out("key", "new", *words, "--append", tmp_path / "keys", status=USAGE) == ""
     assert not (tmp_path / "keys").exists()

@@ -8,6 +8,7 @@
 --   owner                 the sender whose jobs may be replaced. Release 0.3.0 calls it `sender`, and so refuses all
 --                         jobs if it takes over an operation, of whose change it would apply only a part
 --   kinds, environments   by name: true if the change is valid there, or the reason why not
+--   pools                 likewise by the pool that a job names, or ''; sizes: cores and memory of the valid ones
 --   has_quota             quota.lua counts this sender's jobs
 --   has_state             the filter names a state. Only then do new limits stop a running job, which may yet succeed
 --
@@ -105,15 +106,42 @@ replace = function(job, change, is_dry, retention)
         return false
     end
 
+    -- The kept message may be from before the job grew, or have lost options (reconcile.lua).
+    local function take_options_from_record(message)
+        local r = call('HMGET', 'job:' .. job.id, 'pool', 'memory', 'memory_max')
+        for i, name in ipairs({'pool', 'memory', 'memory_max'}) do
+            message[name] = r[i] or message[name]
+        end
+    end
+
+    local function judge_pool(message)
+        local cores, memory = tonumber(message.cores or 1), tonumber(message.memory_max or message.memory or 0)
+        local verdict = change.pools[message.pool or '']
+        if verdict ~= true then
+            return verdict or 'the pool ' .. message.pool .. ' is no longer declared; name another pool'
+        end
+        for name, size in pairs(change.sizes) do
+            if (message.pool or name) == name then
+                if cores <= size.cores and memory <= size.memory then
+                    return true
+                end
+                verdict = string.format('%s is too small for a job with cores=%d and up to %.0fM of memory; ask for less',
+                                        message.pool and 'the pool ' .. name or 'every pool', cores, memory / 2 ^ 20)
+            end
+        end
+        return verdict
+    end
+
     -- Returns true, or a reason, or nil. params: decoded.
-    local function judge(params)
+    local function judge(message, params)
         local verdict = not change.kinds or change.kinds[job.kind]
         if verdict ~= true or job.kind ~= 'run' then
             return verdict
         elseif params.build or type(params.arg) == 'table' and params.arg[2] == PYTHON_RUNNER then
             return nil
         end
-        return change.environments[params.env or '']
+        verdict = change.environments[params.env or '']
+        return verdict == true and change.pools and judge_pool(message) or verdict
     end
 
     local id = string.sub(job.id, 1, 24) .. string.sub(redis.sha1hex(change.act .. job.id), 1, 12)
@@ -130,6 +158,7 @@ replace = function(job, change, is_dry, retention)
     local is_json, params = pcall(cjson.decode, message.params) -- a foreign producer may have written anything
     local is_readable, shown, is_new, excess = pcall(function()
         keep_versions_if_in_place(message)
+        take_options_from_record(message)
         local text, has_changed, limit = rewrite(message, change)
         return text, has_changed or has_older_data(), limit
     end)
@@ -141,8 +170,8 @@ replace = function(job, change, is_dry, retention)
         return nil
     elseif (r[4] or '') ~= sender or is_live and r[5] then
         return false
-    elseif judge(params) ~= true then
-        return false, judge(params)
+    elseif judge(message, params) ~= true then
+        return false, judge(message, params)
     elseif is_dry then
         return true
     end

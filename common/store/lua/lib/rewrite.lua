@@ -11,7 +11,7 @@
 --   numbers, options          integer parameters and job options, as texts by name
 rewrite = function(message, change)
     local BLOBS_MAX, LISTS_BYTES, VERSIONS_BYTES = 16, 4096, 8192 -- INPUT_BLOBS_MAX, PARAMS_REST_BYTES, input_versions
-    local MARK = 'job.output' -- PARAMS_OUTPUT_MARK
+    local MARK, POOL_MARK = 'job.output', 'job.pool' -- PARAMS_OUTPUT_MARK, PARAMS_POOL_MARK
     local has_files = change.program or change.data
 
     -- ---- JSON objects as lists of names, with each value's text by its name: cjson loses order and digits ----
@@ -98,6 +98,9 @@ rewrite = function(message, change)
             is_new = is_new or message[name] ~= value
             message[name] = value
         end
+        if message.pool then
+            put(params, POOL_MARK, message.pool ~= 'default' and encode(message.pool))
+        end
     end
 
     local function bytes_of_lists()
@@ -161,6 +164,13 @@ rewrite = function(message, change)
     end
 
     set_values()
+    if message.memory_max and tonumber(message.memory_max) < tonumber(message.memory or 0) then
+        if change.options and change.options.memory_max then
+            return nil, true, string.format('memory_max is less than memory=%.0fM; raise it, or give a smaller memory',
+                                            message.memory / 2 ^ 20)
+        end
+        message.memory_max = nil -- the new memory is beyond it
+    end
     if (has_files or change.packages) and replace_refs() > BLOBS_MAX then
         return nil, true, 'a job has at most ' .. BLOBS_MAX .. ' blobs, its program, packages, data and input among them'
     elseif bytes_of_lists() > LISTS_BYTES then
@@ -169,6 +179,6 @@ rewrite = function(message, change)
         return nil, true, "the addresses and versions of a job's objects may total " .. VERSIONS_BYTES .. ' bytes'
     end
     message.params = join(params)
-    params[MARK], params.set = false, message.kind ~= 'run' and params.set
+    params[MARK], params[POOL_MARK], params.set = false, false, message.kind ~= 'run' and params.set
     return join(params), is_new
 end
