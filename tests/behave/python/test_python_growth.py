@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""memory_max= and pool= for Python calls. The pool `default` holds jobs of up to 256 MiB; `arm` begins without workers."""
+"""memory_max= and pool= for Python calls. `default` holds jobs of up to 256 MiB; `arm` begins without workers."""
 import pickle
 import subprocess
 import sys
@@ -141,6 +141,12 @@ def test_a_rerun_stays_in_the_named_pool(client):
 def test_wrong_options_are_refused_at_once(options, text):
     with pytest.raises(ValueError, match=text):
         millrace.Executor(**options)
+
+
+def test_the_check_of_the_options_creates_no_job(client):
+    before = client.call("GET", "/stats").json()["jobs"]["accepted"]
+    millrace.Executor(pool="large", **SIZES).shutdown()
+    assert client.call("GET", "/stats").json()["jobs"]["accepted"] == before
 
 
 def test_calls_wait_for_the_first_worker_of_their_pool(fleet, client, monkeypatch, recwarn):

@@ -34,6 +34,7 @@ ARGUMENTS = ["python3", program.RUNNER, "{in}", "{out}"]
 REPORT_SECONDS = 10  # time that new workers may need to report an interpreter's versions
 RESTART_SECONDS = 30  # the same for a worker that restarts
 RESERVED_VARIABLE = "MILLRACE_TRIAL"
+NO_JOB = "00000000-0000-7000-8000-000000000000"
 MISSING_NAME = re.compile(r"(?:name|local variable) '(\w+)' is not defined")
 
 Listed = dict[str, Any]  # an entry of GET /environments
@@ -118,10 +119,12 @@ class Environment:
 
     def check_parameters(self, parameters: dict[str, Any]) -> None:
         """Raises ValueError if the gateway would refuse jobs with these parameters. The trial job cannot be accepted:
-        its program does not exist."""
+        its program does not exist, or the job that it comes after."""
         if not parameters:
             return
         trial: dict[str, Any] = {"env": self.name, "arg": ARGUMENTS, **parameters, "program": "0" * 64}
+        if any(name.removeprefix("job.") in ("pool", "memory_max") for name in parameters):
+            trial |= {"program": None, "job.after": None, "after": NO_JOB}  # it looks for the program before the pool
         try:
             self._client.submit("run", b"-", **trial)
         except Refused as refused:
@@ -214,7 +217,7 @@ def _for_pool(client: Client, usual: dict[str, Any], needs: Mapping[str, Any]) -
     except Refused as refused:
         if refused.code != "bad-parameter":
             raise
-        return usual  # from a gateway before 0.4.0; else check_parameters() reports it
+        return usual  # from a gateway before 0.4.0; else the refusal of a job reports it
     return document if document.get("pool") == usual["pool"] else document | {"build_pool": document.get("pool")}
 
 
