@@ -201,7 +201,8 @@ static int64_t size_in(const struct sweep *s, const json_t *filled, const char *
 {
     int64_t bytes;
 
-    return amount_read(text_of(json_object_get(filled, name) ? filled : s->params, name), UNIT_BYTES, &bytes) ? bytes : 0;
+    return amount_read(text_of(json_object_get(filled, name) ? filled : s->params, name), UNIT_BYTES, &bytes) ? bytes
+                                                                                                              : 0;
 }
 
 static enum err check_sizes(const struct sweep *s, const json_t *filled, struct fault *why)
@@ -210,8 +211,8 @@ static enum err check_sizes(const struct sweep *s, const json_t *filled, struct 
 
     if (!most || first <= most)
         return ERR_OK;
-    return fault_set(why, ERR_PARAM, "memory_max (%s) must be at least memory (%s)", amount_format(most, UNIT_BYTES).text,
-                     amount_format(first, UNIT_BYTES).text);
+    return fault_set(why, ERR_PARAM, "memory_max (%s) must be at least memory (%s)",
+                     amount_format(most, UNIT_BYTES).text, amount_format(first, UNIT_BYTES).text);
 }
 
 static enum outcome check_filled(struct sweep *s, int64_t number, json_t *params)
