@@ -8,7 +8,7 @@
 #include <uv.h>
 
 #include "api/http/http.h"
-#include "api/queue/queues.h"
+#include "api/queues.h"
 #include "common/broker/broker.h"
 #include "common/config.h"
 #include "common/metrics.h"
@@ -65,7 +65,7 @@ struct gateway {
     struct backup      *backup;      /* schedules/backup.c */
     struct scheduler   *scheduler;   /* schedules/scheduler.c */
 
-    /* The broker's numbers for the queues of lane 0 (queue/queues.h). Each further lane adds queue_count. */
+    /* The broker's numbers for the queues of lane 0 (queues.h). Each further lane adds queue_count. */
     const char *queue_names[QUEUES_MAX];
     int         queue_count, work_queue_count;
     int         bundle_queues[KIND_COUNT]; /* only for kinds that have bundles */

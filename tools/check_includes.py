@@ -27,7 +27,7 @@ LAYERS = {
         "objects/",
         "auth/",
         "reply/",
-        "gateway",
+        "gateway queues",
         "http/",
         "*",
     ],

@@ -15,7 +15,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "api/queue/queues.h"
+#include "api/queues.h"
 #include "common/buf.h"
 
 #define FINDINGS_MAX 2000 /* that are kept; more are counted */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* queues.c - numbers the queues, once at the start. */
-#include "api/queue/queues.h"
+#include "api/queues.h"
 
 #include <string.h>
 

@@ -3,8 +3,8 @@
  *
  * First come the work queues: one for each kind, with the kind's number, then one for each pool but the default. The
  * bundle queues follow, and last the queue of due messages. */
-#ifndef MILLRACE_QUEUE_QUEUES_H
-#define MILLRACE_QUEUE_QUEUES_H
+#ifndef MILLRACE_QUEUES_H
+#define MILLRACE_QUEUES_H
 
 #include "common/job/pool.h"
 #include "kinds/kind.h"
