@@ -321,7 +321,10 @@ static int by_hash(const void *left, const void *right)
 
 static int by_name(const void *left, const void *right)
 {
-    return strcmp(((const struct key *)left)->name, ((const struct key *)right)->name);
+    const struct key *a = left, *b = right;
+    int               order = strcmp(a->name, b->name);
+
+    return order ? order : a->line - b->line;
 }
 
 static int by_line(const void *left, const void *right)
