@@ -145,10 +145,17 @@ static const struct row {
     query_param_fn *read;
     bool            is_code; /* it changes what runs, so the key must be one that may send programs */
 } rows[] = {
-    {"program", read_archive, true}, {"packages", read_archive, true}, {"data", read_data, true},
-    {"set", read_variables, true},   {"timeout", read_number, false},  {"attempts", read_number, false},
-    {"memory", read_option, false},  {"cores", read_option, false},    {"memory_max", read_option, false},
-    {"job.pool", read_pool, false},  {0},
+    {"program", read_archive, true},
+    {"packages", read_archive, true},
+    {"data", read_data, true},
+    {"set", read_variables, true},
+    {"timeout", read_number, false},
+    {"attempts", read_number, false},
+    {"memory", read_option, false},
+    {"cores", read_option, false},
+    {"memory_max", read_option, false},
+    {"job.pool", read_pool, false},
+    {0},
 };
 
 static enum err read_param(void *ctx, const char *name, const char *value, struct fault *why)

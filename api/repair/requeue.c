@@ -135,8 +135,9 @@ static void send_single(struct requeue *r, const struct msg *m)
 void requeue_on_delivery(struct gateway *gw, struct delivery *taken)
 {
     struct requeue    *r = gw->requeue;
-    struct store_batch batch = {
-        .epoch = taken->msg->epoch, .sent_ms = taken->msg->created_ms, .kind = gw->queue_names[target_of(gw, r->queue)]};
+    struct store_batch batch = {.epoch = taken->msg->epoch,
+                                .sent_ms = taken->msg->created_ms,
+                                .kind = gw->queue_names[target_of(gw, r->queue)]};
 
     r->taken = taken;
     r->is_lost = false;
@@ -161,7 +162,8 @@ static void on_poll(void *ctx)
     struct gateway *gw = r->gw;
     bool            is_any = false;
 
-    for (int queue = gw->work_queue_count; queue < 2 * gw->queue_count; queue++) /* lane 1 stands for all lanes above 0 */
+    for (int queue = gw->work_queue_count; queue < 2 * gw->queue_count;
+         queue++) /* lane 1 stands for all lanes above 0 */
         is_any = is_any || is_orphaned(gw, queue);
     if (r->channel == CHANNEL_CONSUMING && (!r->taken || !must_move(gw, r->queue)))
         stop_consuming(r);

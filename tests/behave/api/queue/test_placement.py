@@ -16,13 +16,14 @@ from harness import eventually, refused
 
 @pytest.fixture(scope="module")
 def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
-    return pool_fleet.start(standing_servers, make_standing_fleet, tmp_path_factory.mktemp("pools"), pool_fleet.SLOT_MIB)
+    folder = tmp_path_factory.mktemp("pools")
+    return pool_fleet.start(standing_servers, make_standing_fleet, folder, pool_fleet.SLOT_MIB)
 
 
 def test_a_job_takes_the_first_pool_that_fits_or_the_one_that_it_names(fleet):
-    cases = [({}, "default"), ({"memory": "256M"}, "default"), ({"memory": "257M"}, "large"), ({"pool": "large"}, "large"),
+    cases = [({}, "default"), ({"memory": "256M"}, "default"), ({"memory": "257M"}, "large"),
              ({"pool": "arm"}, "arm"), ({"pool": "default"}, "default"), ({"memory_max": "2G"}, "default"),
-             ({"memory": "1G", "delay": 1}, "large")]
+             ({"pool": "large"}, "large"), ({"memory": "1G", "delay": 1}, "large")]
     for params, pool in cases:
         job = accepted(fleet, "true", **params)
         assert completed_in(fleet, job) == pool, params
@@ -63,7 +64,8 @@ def test_batches_and_dependencies_are_placed(fleet):
 
 
 def test_a_named_pool_is_part_of_a_jobs_identity(fleet):
-    plain, arm, again = (accepted(fleet, "echo", "same", reuse=1, **more) for more in ({}, {"pool": "arm"}, {"pool": "arm"}))
+    plain, arm, again = (accepted(fleet, "echo", "same", reuse=1, **more)
+                         for more in ({}, {"pool": "arm"}, {"pool": "arm"}))
     assert plain != arm == again
     answers = [fleet.call("POST", f"/jobs/run?arg=true&pool={pool}", headers=KEY | {"Idempotency-Key": "k"})
                for pool in ("arm", "arm", "large")]
