@@ -4,6 +4,7 @@
 The tests of a class share a release. Each also runs alone, since it first rolls out the values that it needs.
 """
 
+import concurrent.futures
 import contextlib
 import io
 import itertools
@@ -33,6 +34,9 @@ RELEASED = "3"  # in tests/compat/versions.txt: 0.3.0, the first version with a 
 # The longest hold, so that a slow machine refuses nothing either. under_load prints how much of it was needed.
 HOLD = {"settings": {"MILLRACE_HOLD_SECONDS": "45"}}
 TRIAL = HOLD | {"python": {"enabled": True}, "scaling": {"horizonSeconds": 30}}
+POOLS = TRIAL | {"workers": {
+    "kinds": {"run": {"memoryMax": "256M"}},
+    "pools": {"large": {"slots": 2, "memoryMax": "256M", "resources": {"requests": {"cpu": "50m"}}}}}}
 FIXED = {"scaling": {"keda": False},
          "workers": {"fixedReplicas": 0, "kinds": {"hash": {"fixedReplicas": 1}, "command": {"fixedReplicas": 1}}}}
 ONE_REDIS = FIXED | HOLD
@@ -48,6 +52,18 @@ def inspect(n):
 
 with millrace.Executor() as fleet:
     print(*fleet.submit(inspect, 10).result())
+"""
+GROWING_FUNCTION = """
+import time
+import millrace
+
+def hold(size):
+    data = b"x" * size
+    time.sleep(5)  # the worker polls a job's memory
+    return len(data)
+
+with millrace.Executor(memory="128M", memory_max="512M") as fleet:
+    print(fleet.submit(hold, 300_000_000).result())
 """
 
 
@@ -99,6 +115,26 @@ def keeping_results(client):
     assert is_same
 
 
+def run_python(fleet, script):
+    env = {"PYTHONPATH": str(ROOT / "clients/python"), "MILLRACE_URL": fleet.client.url,
+           "MILLRACE_API_KEY": fleet.client.key}
+    return fleet.server.run(sys.executable, "-c", script, env=env).stdout
+
+
+@contextlib.contextmanager
+def autoscaled(fleet, component):
+    """Yields a function that runs the stand-in for KEDA until these workers have a number of ready pods."""
+    def wait_for_pods(count):
+        def is_reached():
+            keda.step()
+            return list(map(is_ready, fleet.pods(component).values())) == [True] * count
+        eventually(is_reached, deadline=240, every=2, what=f"{count} pods")
+
+    scaled = fleet.get("scaledobject", f"millrace-worker-{component}")
+    with contextlib.closing(Keda(fleet.server, scaled, fleet.url_of("millrace-api-scaling"))) as keda:
+        yield wait_for_pods
+
+
 def run_backup_page(fleet, heading, folder):
     script, = backup_page.scripts(heading)
     fleet.server.run("env", f"--chdir={folder}", "bash", "-ec", script, env={"IMAGE": node_images.PAUSE})
@@ -130,7 +166,7 @@ def check_three_nodes(fleet):
 
 
 class TestNewInstallation:
-    """Each kind keeps its first pod, since only one test runs the stand-in for KEDA."""
+    """Each kind keeps its first pod, unless a test runs the stand-in for KEDA for it."""
 
     @pytest.fixture(scope="class")
     def fleet(self, server):
@@ -150,19 +186,11 @@ class TestNewInstallation:
         assert Image.open(io.BytesIO(fleet.client.result(job).content)).size == (2, 4)
 
     def test_a_python_function(self, fleet):
-        env = {"PYTHONPATH": str(ROOT / "clients/python"), "MILLRACE_URL": fleet.client.url,
-               "MILLRACE_API_KEY": fleet.client.key}
-        assert fleet.server.run(sys.executable, "-c", FUNCTION, env=env).stdout == "millrace 55\n"
+        assert run_python(fleet, FUNCTION) == "millrace 55\n"
 
     def test_the_hpa_adds_pods_for_a_backlog_and_removes_them(self, fleet):
         scaled = fleet.get("scaledobject", "millrace-worker-spin")
-        with contextlib.closing(Keda(fleet.server, scaled, fleet.url_of("millrace-api-scaling"))) as keda:
-            def wait_for_pods(count):
-                def is_reached():
-                    keda.step()
-                    return list(map(is_ready, fleet.pods("spin").values())) == [True] * count
-                eventually(is_reached, deadline=240, every=2, what=f"{count} pods")
-
+        with autoscaled(fleet, "spin") as wait_for_pods:
             wait_for_pods(0)
             most = scaled["spec"]["maxReplicaCount"]
             jobs = [fleet.client.submit("spin", seconds=1500) for _ in range(most + 1)]
@@ -182,6 +210,17 @@ class TestNewInstallation:
 
     def test_backup_and_restore(self, fleet, tmp_path):
         check_backup_and_restore(fleet, tmp_path)
+
+    def test_a_pool_gets_a_pod_for_a_job_that_grows_and_returns_to_none(self, fleet):
+        fleet.roll_out(POOLS)
+        with autoscaled(fleet, "run-large") as wait_for_pods, concurrent.futures.ThreadPoolExecutor() as thread:
+            wait_for_pods(0)
+            client = thread.submit(run_python, fleet, GROWING_FUNCTION)
+            wait_for_pods(1)
+            assert client.result() == "300000000\n"
+            listed, = fleet.client.call("GET", "/jobs?pool=large&state=completed").json()["jobs"]
+            assert fleet.client.job(listed["id"])["memory"] == 512 << 20
+            wait_for_pods(0)
 
 
 class TestOlderInstallation:
