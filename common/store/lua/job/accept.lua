@@ -8,22 +8,22 @@ local function need_blobs(ids, names)
     needs().set_all(ids, names, '+inf')
 end
 
-local function flush(ids)
-    ids.batch.flush()
+local function flush(ids, placed)
+    ids.batch.flush(placed)
 end
 
 local function accept_unconfirmed(key, id, kind, created, idem, ties, group, placed)
-    if ARGV[2] == id or placed then -- the former is not merged; a batch of one would cost more
+    if ARGV[2] == id then -- not merged; a batch of one would cost more
         return transition.accept(id, kind, created, idem, ties, placed)
     elseif ties and ties ~= GROUP_ONLY then
         local r = call('HMGET', key, 'blobs', 'delay', 'not_before', 'waits', 'replaces')
         if r[2] or r[3] or r[4] or r[5] then
-            return transition.accept(id, kind, created, idem, ties)
+            return transition.accept(id, kind, created, idem, ties, placed)
         elseif r[1] then
             share('blobs ' .. r[1], id, need_blobs, r[1])
         end
     end
-    local ids = share('jobs ' .. kind .. ' ' .. (group or ''), id, flush)
+    local ids = share('jobs ' .. queue_of(kind, placed) .. ' ' .. (group or ''), id, flush, placed)
     ids.batch = ids.batch or transition.batch(kind)
     ids.batch.accept(key, id, created, idem, group)
 end

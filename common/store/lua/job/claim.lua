@@ -20,7 +20,7 @@ local key = 'job:' .. id
 local r = call('HMGET', key, 'state', 'kind', 'fence', 'attempt', 'errors', 'deadline', 'input', 'ties', 'sender',
                'unfit', 'placed', 'memory_max')
 local state, kind, old, attempt, errors, deadline = r[1], r[2], tonumber(r[3]) or 0, r[4], r[5], r[6]
-local ties, sender, placed = r[8], r[9], r[11]
+local ties, sender, placed, may_grow = r[8], r[9], r[11], r[12]
 if is_end(state) then
     if placed then
         rare().reindex(id)
@@ -50,17 +50,20 @@ if ties then
         return {'terminal', old, tonumber(attempt) or 0, tonumber(errors) or 0, 0, 'cancelled', 'nobody waits for it'}
     end
 end
-if placed or r[12] or
-    kind == 'run' and (string.find(ARGV[9], '"placed":', 1, true) or string.find(ARGV[9], '"pool":', 1, true)) then
+-- A search costs less than decoding `born`. It finds only members, because the quotes in a string are escaped.
+local message_may_differ = (kind == 'run' or kind == 'command') and
+    (string.find(ARGV[9], '"placed":', 1, true) or string.find(ARGV[9], '"pool":', 1, true) or
+     string.find(ARGV[9], '"memory_max":', 1, true))
+if placed or may_grow or message_may_differ then
     local b = cjson.decode(ARGV[9])
-    local found = {reconcile(id, b)}
-    if not found[1] or found[2] ~= (b.placed or '') then
-        return {'mismatch', unpack(found, 2)}
+    local agrees, belongs_in, pool, memory, memory_max = reconcile(id, b)
+    if not agrees or belongs_in ~= (b.placed or '') then
+        return {'mismatch', belongs_in, pool, memory, memory_max}
     end
     placed = b.placed
 end
 if ARGV[8] == '2' then
-    return {'later', CANNOT_RUN_MS, kind == 'run' and (r[12] or call('EXISTS', 'work:pools') == 1) and 4 or nil}
+    return {'later', CANNOT_RUN_MS, kind == 'run' and (may_grow or call('EXISTS', 'work:pools') == 1) and 4 or nil}
 elseif r[10] and ARGV[8] == '3' and state ~= 'in-progress' then
     return {'later', CANNOT_RUN_MS, 3}
 end

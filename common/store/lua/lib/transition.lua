@@ -188,8 +188,8 @@ local function define(t, name)
 
     -- ---- many jobs of one kind ----
 
-    -- Accepts or completes jobs that were never claimed and have no `placed` and no link but a group. Each job's own
-    -- keys are written at once; flush() writes the indexes, counters and groups with one command each.
+    -- Accepts or completes jobs that were never claimed and are linked to nothing but a group. Each job's own keys
+    -- are written at once; flush() writes the indexes, counters and groups with one command each.
     -- retention, started: only for completing.
     if name == 'batch' then
         return function(kind, retention, started, now)
@@ -203,7 +203,7 @@ local function define(t, name)
             end
 
             local function lists_of(group)
-                by_group[group] = by_group[group] or {counted = {}, placed = {}, ended = {}}
+                by_group[group] = by_group[group] or {counted = {}, indexed = {}, ended = {}}
                 return by_group[group]
             end
 
@@ -224,7 +224,7 @@ local function define(t, name)
                 add(counted, created, id)
                 if group then
                     table.insert(lists_of(group).counted, id)
-                    add(by_group[group].placed, created, id)
+                    add(by_group[group].indexed, created, id)
                 end
                 moved[#moved + 1] = id
             end
@@ -253,8 +253,8 @@ local function define(t, name)
                 moved[#moved + 1] = id
             end
 
-            -- A batch holds jobs of one transition: accept or complete.
-            function batch.flush()
+            -- A batch holds jobs of one transition: accept or complete. placed: that of all accepted jobs.
+            function batch.flush(placed)
                 local state = listed[1] and 'completed' or 'pending'
                 if counted[1] then
                     call('ZADD', 'jobs', unpack(counted))
@@ -264,7 +264,10 @@ local function define(t, name)
                     call('ZADD', 'listed:' .. kind, unpack(listed))
                     call('HINCRBY', 'count', 'completed:' .. kind, #listed / 2)
                 elseif counted[1] then
-                    call('ZADD', 'ix:' .. kind, unpack(counted))
+                    call('ZADD', 'ix:' .. queue_of(kind, placed), unpack(counted))
+                    if placed then
+                        call('SADD', 'work:pools', placed)
+                    end
                 end
                 if unindexed[1] then
                     call('ZREM', 'ix:' .. kind, unpack(unindexed))
@@ -273,8 +276,8 @@ local function define(t, name)
                     if lists.counted[1] then
                         members().count_all(group, lists.counted)
                     end
-                    if lists.placed[1] then
-                        members().index_all(group, lists.placed)
+                    if lists.indexed[1] then
+                        members().index_all(group, lists.indexed)
                     end
                     if lists.ended[1] then
                         endings().end_all(group, lists.ended, state, retention, started, now)
