@@ -14,7 +14,7 @@ from harness import eventually
 @pytest.fixture
 def fleet(servers, make_fleet, tmp_path):
     fleet = pool_fleet.start(servers, make_fleet, tmp_path)
-    with released(fleet):  # builds it before any delay begins
+    with released(fleet):  # builds it before any job waits
         pass
     return fleet
 
@@ -27,8 +27,10 @@ def leave_only_an_old_gateway(fleet):
 
 def forward_through_an_old_gateway(fleet, *options):
     """Returns jobs whose only messages it has published to millrace.run. Their records lack the input."""
-    jobs = [accepted(fleet, "cat", data=b"input", delay=8, **one) for one in options]
-    leave_only_an_old_gateway(fleet)
+    with fleet.servers.amqp() as connection:  # keeps the due messages from the new gateway, however late it stops
+        connection.channel().basic_consume("millrace.due", lambda *_: None, arguments={"x-priority": 1})
+        jobs = [accepted(fleet, "cat", data=b"input", delay=3, **one) for one in options]
+        leave_only_an_old_gateway(fleet)
     eventually(lambda: queue_length(fleet.servers, "millrace.run") >= len(jobs), 60)
     return jobs
 

@@ -3,11 +3,11 @@
 
 import pool_fleet
 import pytest
-from pool_fleet import completed_in, key_line
+from pool_fleet import NEEDS_512M, completed_in, key_line
 from queue_tools import queue_length
 from senders import as_sender, completed
 
-from harness import eventually
+from harness import eventually, refused
 
 
 @pytest.fixture(scope="module")
@@ -15,9 +15,11 @@ def gateways(standing_servers, make_standing_fleet, tmp_path_factory):
     """As in senders.py, the second gateway requires keys."""
     fleet = pool_fleet.create(standing_servers, make_standing_fleet, tmp_path_factory.mktemp("pool-lanes"),
                               MILLRACE_PROGRAM_KEY_FILE="")
+    fleet.keys.write_text(key_line("eve", "eve", ":submit:pools=default,large"))
     fleet.start_gateway(MILLRACE_POOLS=pool_fleet.POOLS, MILLRACE_PROGRAM_KEY_FILE=fleet.keys)
     fleet.keys = fleet.keys.with_name("api-keys")
-    fleet.keys.write_text(key_line("ann", "ann") + key_line("bob", "bob") + key_line("dave", "dave", ":submit:slots=1"))
+    fleet.keys.write_text(key_line("ann", "ann") + key_line("bob", "bob") + key_line("dave", "dave", ":submit:slots=1")
+                          + key_line("eve", "eve", ":submit:slots=1:pools=default,large"))
     fleet.start_gateway(wait=False, MILLRACE_POOLS=pool_fleet.POOLS, MILLRACE_API_KEY_FILE=fleet.keys)
     eventually(lambda: fleet.servers.store().hget("lanes:run-large", "stands"), 120, every=0.5, what="declared lanes")
     return fleet
@@ -70,6 +72,19 @@ def test_a_slot_limit_counts_across_pools(fleet):
     jobs = completed(fleet, [sleep(fleet, "dave", 0.5, pool) for pool in ("large", "arm") * 2])
     jobs.sort(key=lambda job: job["started"])
     assert all(one["finished"] <= following["started"] for one, following in zip(jobs, jobs[1:]))
+
+
+def test_the_pools_and_slots_of_a_key_hold_while_its_jobs_grow(fleet):
+    for pool in ("default", "large"):
+        pool_fleet.start_worker(fleet, pool)
+    params = {"arg": ["sh", "-c", NEEDS_512M[2] + "; sleep 2"], "memory": "128M", "memory_max": "1G"}
+    *answers, other = (fleet.call("POST", "/jobs/run", params=params | more, **as_sender(fleet, "eve"))
+                       for more in ({}, {}, {"pool": "arm"}))
+    refused(other, 403, "not-allowed", "pools=default,large")
+    jobs = [answer.json()["id"] for answer in answers]
+    assert [completed_in(fleet, job) for job in jobs] == ["large"] * 2, "at 256M, each needs more slots than the limit"
+    first, second = sorted(map(fleet.job, jobs), key=lambda job: job["started"])
+    assert first["finished"] <= second["started"]
 
 
 def test_lanes_without_workers_are_moved_to_the_queue_of_their_pool(fleet):
