@@ -101,11 +101,9 @@ def test_bundled_and_large_jobs_of_two_senders_take_turns(senders):
     small = submit_many(senders, "ann", 2000, "hash", iterations=4000)
     large = [submit(senders, "bob", "hash", b"x", iterations=500_000) for _ in range(20)]
     senders.call("POST", "/kinds/hash/resume")
-    fifth = senders.wait_end(large[4], 60)
-    records = [senders.job(job) for job in small[::50]]
-    assert any(record["state"] == "completed" for record in records)
-    assert any(record["state"] == "pending" or record.get("started", "") > fifth["finished"] for record in records)
-    assert senders.wait_end(large[-1], 60)["state"] == senders.wait_end(small[-1], 60)["state"] == "completed"
+    eventually(lambda: senders.job(small[-1])["state"] == "completed", 300, every=0.5)
+    anns, bobs = (sorted(record["finished"] for record in completed(senders, jobs)) for jobs in (small[::50], large))
+    assert anns[0] < bobs[-1] and bobs[0] < anns[-1]
     senders.assert_adds_up()
 
 

@@ -155,7 +155,13 @@ def test_a_broker_that_stood_still_in_the_middle_of_a_look_is_looked_at_again(ma
     connection = private_servers.amqp()
     channel = connection.channel()
     sent = [send(channel, QUEUE, b"x" * 262144) for _ in range(800)]
-    eventually(lambda: dead(fleet)["count"] == len(sent))
+
+    def lists_all():
+        """On a slow machine, a look at 200 MiB may run out of time."""
+        letters = fleet.call("GET", "/dead?limit=1000").json().get("dead", [])
+        return sorted(letter["id"] for letter in letters) == sorted(sent)
+
+    eventually(lists_all, deadline=120)
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
         looks = 0
         while not looks or answer.result().status_code == 200:  # it may be over before it can be stopped
@@ -172,7 +178,7 @@ def test_a_broker_that_stood_still_in_the_middle_of_a_look_is_looked_at_again(ma
             refused(answer.result(), 503, "broker-away")  # 12 s
             eventually(lambda: time.monotonic() > frozen + 16, deadline=20)
             private_servers.rabbitmq.sigcont()
-    eventually(lambda: sorted(ids(fleet, limit=1000)) == sorted(sent), deadline=30)
+    eventually(lists_all, deadline=120)
     assert len(fleet.gateways[0].events("broker-connected", connection="publish")) == 1  # not thanks to another one
     connection.close()
 
