@@ -5,10 +5,13 @@
  * and an older ScaledObject would start no worker for them. While a kind has no worker at all, only as many bundles
  * of lane 0 are split as keep its queue long (bundles_may_wait). One message is in flight at a time.
  *
- * A gateway of release 0.3.0 forwards the jobs of all pools to millrace.run. Workers send such stray messages on, but
- * none starts for them. So they are placed from here while the default pool has neither a worker nor a job.
+ * Every worker of a pool other than the default knows lanes, so its jobs stay in them. But a pool with neither a worker
+ * nor a job may have stray messages: of jobs that have ended, which would start a node for nothing, and of other pools'
+ * jobs, which a gateway of release 0.3.0 forwards to millrace.run. These are dropped or placed from here.
  */
 #include "api/repair/requeue.h"
+
+#include <string.h>
 
 #include "api/gateway.h"
 #include "api/queue/bundler.h"
@@ -33,7 +36,8 @@ struct requeue {
     bool             is_lost; /* the channel closed after that delivery */
     struct msg     **jobs;    /* owned: the jobs of a bundle */
     size_t           count;
-    int64_t          strays; /* to take from millrace.run; bounded, since a foreign job returns there */
+    bool             is_unserved[WORK_QUEUES_MAX]; /* a pool has messages, but no worker */
+    bool             has_strays[WORK_QUEUES_MAX];  /* nor a job */
 };
 
 /* Returns the work queue of lane 0 that takes this queue's jobs. For bundles, that is the number of their kind. */
@@ -57,10 +61,23 @@ static bool is_orphaned(const struct gateway *gw, int queue)
     return queue >= gw->work_queue_count && bundles_are_orphaned(gw->bundler, target_of(gw, queue));
 }
 
+/* Whether only stray messages are taken from this queue. */
+static bool keeps_jobs(const struct gateway *gw, int queue)
+{
+    int in_lane = queue % gw->queue_count;
+
+    return queue == KIND_ID_run || (in_lane >= KIND_COUNT && in_lane < gw->work_queue_count);
+}
+
+static const char *pool_of(const struct gateway *gw, int work_queue)
+{
+    return work_queue == KIND_ID_run ? POOL_DEFAULT : pool_of_queue(gw->queue_names[work_queue]);
+}
+
 static bool must_move(const struct gateway *gw, int queue)
 {
-    if (queue == KIND_ID_run)
-        return gw->requeue->strays > 0 && lanes_are_orphaned(gw->lanes, queue);
+    if (keeps_jobs(gw, queue))
+        return gw->requeue->has_strays[target_of(gw, queue)] && lanes_are_orphaned(gw->lanes, target_of(gw, queue));
     return is_orphaned(gw, queue) && (queue >= gw->queue_count || !bundles_may_wait(gw->bundler, target_of(gw, queue)));
 }
 
@@ -123,13 +140,30 @@ static void send_single(struct requeue *r, const struct msg *m)
     struct msg *copy = msg_dup(m);
 
     job_copy_new(copy->copy);
-    if (r->queue == KIND_ID_run) {
-        r->strays--;
+    if (keeps_jobs(r->gw, r->queue))
         placement_send(r->gw, copy, BROKER_TO_WORK, on_moved, r);
-    } else {
+    else
         broker_publish(r->gw->broker, copy, BROKER_TO_WORK, 0, r->gw->settings.confirm_ms, on_moved, r);
-    }
     msg_free(copy);
+}
+
+static void on_stray_checked(void *ctx, const struct store_reply *reply)
+{
+    struct requeue *r = ctx;
+    struct msg     *m = r->taken->msg;
+    int             queue = target_of(r->gw, r->queue);
+
+    if (reply->answer == STORE_TERMINAL || reply->answer == STORE_GONE) {
+        settle(r, true);
+    } else if (reply->answer == STORE_OK) {
+        memcpy(m->pool, reply->placing.placed, POOL_BYTES);
+        if (queues_find(r->gw, POOL_KIND, m->pool) == queue)
+            r->has_strays[queue] = false; /* the pool has a job now, whose message returns here */
+        send_single(r, m);
+    } else {
+        r->has_strays[queue] = false;
+        settle(r, false);
+    }
 }
 
 void requeue_on_delivery(struct gateway *gw, struct delivery *taken)
@@ -142,6 +176,11 @@ void requeue_on_delivery(struct gateway *gw, struct delivery *taken)
     r->taken = taken;
     r->is_lost = false;
     taken->msg->lane = 0; /* copies and unbundled jobs inherit it */
+    if (keeps_jobs(gw, r->queue) && !taken->bad.err) {
+        placement_guess(gw, taken->msg);
+        store_due(gw->store, taken->msg, on_stray_checked, r);
+        return;
+    }
     if (taken->kind < gw->work_queue_count && !taken->bad.err) {
         send_single(r, taken->msg);
         return;
@@ -162,8 +201,8 @@ static void on_poll(void *ctx)
     struct gateway *gw = r->gw;
     bool            is_any = false;
 
-    for (int queue = gw->work_queue_count; queue < 2 * gw->queue_count;
-         queue++) /* lane 1 stands for all lanes above 0 */
+    /* Lane 1 stands for all lanes above 0. */
+    for (int queue = gw->work_queue_count; queue < 2 * gw->queue_count; queue++)
         is_any = is_any || is_orphaned(gw, queue);
     if (r->channel == CHANNEL_CONSUMING && (!r->taken || !must_move(gw, r->queue)))
         stop_consuming(r);
@@ -171,30 +210,48 @@ static void on_poll(void *ctx)
         broker_ask_depths(gw->broker);
 }
 
-static int64_t count_due(const json_t *counts)
+static bool has_jobs(const json_t *counts)
 {
-    return count_of(counts, "pending") - count_of(counts, "delayed") + count_of(counts, "retrying");
+    return count_of(counts, "pending") > count_of(counts, "delayed") || count_of(counts, "retrying") ||
+           count_of(counts, "in-progress");
 }
 
 static void on_stats(void *ctx, const struct store_reply *reply)
 {
     struct requeue *r = ctx;
     json_t         *stats = reply->answer == STORE_OK ? json_loadb(reply->data, reply->data_len, 0, NULL) : NULL;
-    const json_t   *own = json_object_get(json_object_get(stats, "pools"), POOL_DEFAULT);
-    const json_t   *all = json_object_get(json_object_get(stats, "kinds"), POOL_KIND);
+    const json_t   *pools = json_object_get(stats, "pools");
 
-    r->strays = count_due(own) || count_of(own, "in-progress") ? 0 : count_due(all);
+    for (int queue = 0; queue < r->gw->work_queue_count; queue++)
+        r->has_strays[queue] =
+            pools && r->is_unserved[queue] && !has_jobs(json_object_get(pools, pool_of(r->gw, queue)));
     json_decref(stats);
+}
+
+static void find_strays(struct requeue *r, const int64_t *ready)
+{
+    const struct gateway *gw = r->gw;
+    bool                  is_any = false;
+
+    for (int queue = 0; queue < gw->work_queue_count; queue++) {
+        bool has_messages = false;
+
+        for (int lane = 0; lane < BROKER_LANES; lane++)
+            has_messages |= ready[lane * gw->queue_count + queue] > 0;
+        r->is_unserved[queue] = has_messages && keeps_jobs(gw, queue) && lanes_are_orphaned(gw->lanes, queue);
+        r->has_strays[queue] &= r->is_unserved[queue];
+        is_any |= r->is_unserved[queue];
+    }
+    if (is_any)
+        store_stats(gw->store, STATS_NO_WORKERS, on_stats, r);
 }
 
 void requeue_on_depths(struct gateway *gw, const int64_t *ready)
 {
     struct requeue *r = gw->requeue;
 
-    if (gw->pools.count && ready[KIND_ID_run] > 0 && lanes_are_orphaned(gw->lanes, KIND_ID_run))
-        store_stats(gw->store, STATS_NO_WORKERS, on_stats, r);
-    else
-        r->strays = 0;
+    if (gw->pools.count)
+        find_strays(r, ready);
     for (int queue = 0; queue < gw->queue_count * BROKER_LANES; queue++) {
         if (r->channel != CHANNEL_IDLE || r->taken || ready[queue] <= 0 || !must_move(gw, queue))
             continue;

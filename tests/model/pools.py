@@ -180,7 +180,7 @@ def search(state, rules, is_old=False):
 
 
 def has_strays(state):
-    """api/repair/requeue.c: the default pool has neither a worker nor a job, and another has a waiting job."""
+    """api/repair/requeue.c: the default pool has neither a worker nor a job. Only a waiting job is modelled."""
     return not is_consumed(state, DEFAULT) and state.record.indexes == {LARGE} and state.record.state == "pending"
 
 

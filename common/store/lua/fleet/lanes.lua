@@ -217,8 +217,14 @@ end
 local function pick(lanes, request)
     local is_plain = request.priority == 'normal' and not request.is_limited
     if call('EXISTS', 'lane-readers:' .. lanes.kind) == 0 then
-        local is_alone = is_plain and (is_own(lanes, 0, request) or count_pending(lanes.kind) == 0)
-        return is_alone and take(lanes, 0, request) or disown_first(lanes)
+        if not is_pool(lanes) then -- the next worker may be too old for lanes, unlike any that knows pools
+            local is_alone = is_plain and (is_own(lanes, 0, request) or count_pending(lanes.kind) == 0)
+            return is_alone and take(lanes, 0, request) or disown_first(lanes)
+        end
+        lanes.slots = 0 -- the stored number is that of workers that have left
+        if lanes.highest == 0 and count_pending(lanes.kind) > 1 then -- nobody reports this backlog
+            use(lanes, 0)
+        end
     end
     if is_plain and is_own(lanes, 0, request) then
         return take(lanes, 0, request)
@@ -353,7 +359,7 @@ for i = 3, #ARGV, 3 do
         end
     end
     local readers = call('EXISTS', 'lane-readers:' .. ARGV[i])
-    if readers == 0 and tonumber(ARGV[i + 2]) > 1 then -- gateways move these messages to lane 0
+    if readers == 0 and not is_pool(lanes) and tonumber(ARGV[i + 2]) > 1 then -- gateways move these messages to lane 0
         disown_first(lanes)
     end
     answer[#answer + 1] = lanes.highest .. ' ' .. number(lanes, 'stands') .. ' ' .. readers

@@ -45,10 +45,13 @@ def sleep(fleet, sender, seconds, pool="large", **params):
     return answer.json()["id"]
 
 
-def occupy(fleet, sender="ann"):
-    job = sleep(fleet, sender, 600)
-    fleet.wait_state(job, "in-progress")
-    return job
+def lengths(fleet, pool):
+    """Returns the sorted lengths of the pool's lanes that have messages."""
+    with fleet.servers.amqp() as connection:
+        channel = connection.channel()
+        found = [channel.queue_declare(f"millrace.run-{pool}{lane}", passive=True).method.message_count
+                 for lane in ["", *(f".lane.{number}" for number in range(1, 9))]]
+    return sorted(filter(None, found))
 
 
 def cancel(fleet, *jobs):
@@ -63,7 +66,7 @@ def test_another_sender_or_a_higher_priority_does_not_wait_for_the_backlog(fleet
     assert completed_in(fleet, sleep(fleet, sender, 0, priority=priority)) == "large"
     assert fleet.job(backlog[-1])["state"] == "pending"
     cancel(fleet, *backlog)
-    eventually(lambda: not queue_length(fleet.servers, "millrace.run-large"), 30, every=0.2)
+    eventually(lambda: not lengths(fleet, "large"), 60, every=0.5)
 
 
 def test_a_slot_limit_counts_across_pools(fleet):
@@ -87,16 +90,32 @@ def test_the_pools_and_slots_of_a_key_hold_while_its_jobs_grow(fleet):
     assert first["finished"] <= second["started"]
 
 
-def test_lanes_without_workers_are_moved_to_the_queue_of_their_pool(fleet):
-    start_worker(fleet, "arm")
-    worker = start_worker(fleet, "large")
-    running, waiting = occupy(fleet), sleep(fleet, "bob", 0, priority="low")
-    assert queue_length(fleet.servers, "millrace.run-large") == 0
-    worker.kill9()
-    eventually(lambda: queue_length(fleet.servers, "millrace.run-large") == 2, 60, every=0.5)
-    cancel(fleet, running)
+@pytest.mark.parametrize(("sender", "priority"), [("bob", "normal"), ("ann", "high")])
+def test_lanes_are_used_while_the_pool_has_no_worker(fleet, sender, priority):
+    store = fleet.servers.store()
+    eventually(lambda: not store.exists("lane-readers:run-large"), 30)
+    store.hset("lanes:run-large", "slots", 100)  # as many workers would have left it
+    backlog = [sleep(fleet, "ann", 1) for _ in range(30)]
+    job = sleep(fleet, sender, 0, priority=priority)
+    stray = sleep(fleet, "ann", 0, "arm")
+    cancel(fleet, stray)
+    eventually(lambda: not lengths(fleet, "arm"), 60, every=0.5, what="gateways that have looked for messages to move")
+    assert lengths(fleet, "large") == [1, 30]
     start_worker(fleet, "large")
-    assert completed_in(fleet, waiting) == "large"
+    assert completed_in(fleet, job) == "large"
+    assert fleet.job(backlog[-1])["state"] == "pending"
+    cancel(fleet, *backlog)
+    eventually(lambda: not lengths(fleet, "large"), 60, every=0.5)
+
+
+def test_a_job_in_a_lane_asks_for_a_worker__and_leaves_no_message_when_it_is_cancelled(fleet):
+    jobs = [sleep(fleet, "bob", 0, priority="low") for _ in range(3)]
+    assert queue_length(fleet.servers, "millrace.run-large") == 0
+    eventually(lambda: fleet.call("GET", "/scaling").json()["pools"]["large"]["slots"], 30, every=0.2)
+    cancel(fleet, jobs[0])
+    fleet.servers.store().delete(f"job:{jobs[0]}")  # as after the retention
+    cancel(fleet, *jobs[1:])
+    eventually(lambda: not lengths(fleet, "large"), 60, every=0.5)
 
 
 def test_a_pause_of_run_holds_in_a_pool__whose_worker_still_runs_built_in_kinds(fleet):

@@ -97,6 +97,24 @@ def test_lost__a_job_fails_only_if_no_pool_can_have_its_message(fleet):
     assert audit(fleet)["ok"]
 
 
+def test_a_message_whose_record_redis_lost_is_no_stray__and_asks_for_a_worker(fleet):
+    job = accepted(fleet, "true", pool="large", priority="low")
+    fleet.servers.store().flushall()
+    eventually(lambda: indexed_in(fleet, job) == ["large"], 60, every=0.5)
+    start_worker(fleet, "large")
+    assert completed_in(fleet, job) == "large"
+
+
+def test_a_backlog_without_workers_keeps_lane_0__before_other_lanes_exist(fleet):
+    store = fleet.servers.store()
+    for _ in range(3):
+        accepted(fleet, "true", pool="large")
+    pool_fleet.limit_key(fleet, None, name="bob")
+    eventually(lambda: int(store.hget("lanes:run-large", "until:0")) < time.time() * 1000, 30)
+    accepted(fleet, "true", pool="large")
+    assert store.hmget("lanes:run-large", "owner:0", "owner:1") == ["ann", "bob"]
+
+
 def test_a_deleted_queue_is_declared_again_and_its_running_job_keeps_a_message(fleet):
     worker = start_worker(fleet, "arm", MILLRACE_SLOTS=1)
     running = accepted(fleet, "sleep", "600", pool="arm")
