@@ -5,8 +5,8 @@
 -- `beats` (the default), `none`, or `profiles`. The last adds `totals`, but means `beats` if the census is incomplete.
 -- pools: JSON, NAME -> slots and slot_memory of a worker, or false, for each declared pool.
 -- The answer's `pools` has the live jobs and the workers of `default`, and of each pool that is declared or in use.
--- `kinds.run` is their sum, except for `slots`, which is that of `default`.
-local now, declared = clock(), cjson.decode(ARGV[3] or '{}')
+-- `kinds.run` is their sum, except for `slots`, which is that of `default`. Without pools, no workers are counted.
+local now, declared, run_queues = clock(), cjson.decode(ARGV[3] or '{}'), rare().queues('run')
 
 -- Adds the live jobs of a work queue to the counts k, and returns them.
 local function add_live(k, queue)
@@ -35,7 +35,7 @@ for _, state in ipairs(states) do
     jobs[state] = 0
 end
 for kind, k in pairs(kinds) do
-    for _, queue in ipairs(rare().queues(kind)) do
+    for _, queue in ipairs(kind == 'run' and run_queues or {kind}) do
         add_live(k, queue)
     end
     for _, state in ipairs(states) do
@@ -98,15 +98,18 @@ local function add_workers(worker, count)
     end
 end
 
-local run_queues = rare().queues('run')
-for _, queue in ipairs(run_queues) do
-    pool_named(string.match(queue, '^run%-(.*)') or 'default')
-end
-for name in pairs(declared) do
-    pool_named(name)
-end
-if next(declared) or #run_queues > 1 or census().is_complete() then -- a fleet without pools reads no beats for this
+local workers_json = table.concat(workers, ',')
+if next(declared) or #run_queues > 1 or string.find(workers_json, '"pool":', 1, true) then
+    for _, queue in ipairs(run_queues) do
+        pool_named(string.match(queue, '^run%-(.*)') or 'default')
+    end
+    for name in pairs(declared) do
+        pool_named(name)
+    end
     census().each_worker(add_workers)
+else
+    pools.default = kinds.run or {}
+    add_slots_wanted(kinds.run, 'run')
 end
 add_slots_wanted(kinds.command, 'command')
 if kinds.run then
@@ -114,5 +117,5 @@ if kinds.run then
 end
 return {'ok', '{"epoch":' .. ARGV[1] .. ',"jobs":' .. cjson.encode(jobs) .. ',"kinds":' .. cjson.encode(kinds) ..
     ',"outbox":{"count":' .. call('ZCARD', 'outbox') .. ',"bytes":' .. (call('GET', 'outbox:bytes') or '0') ..
-    '},"workers":[' .. table.concat(workers, ',') .. '],"beats":' .. cjson.encode(beats) .. totals ..
+    '},"workers":[' .. workers_json .. '],"beats":' .. cjson.encode(beats) .. totals ..
     ',"pools":' .. cjson.encode(pools) .. ',"histograms":' .. cjson.encode(hist) .. '}'}
