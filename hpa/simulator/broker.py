@@ -13,10 +13,11 @@ from collections import deque
 
 
 class Job:
-    __slots__ = ("arrived", "seconds", "kind", "program", "is_in_open_group", "submitted", "begun", "slots")
+    __slots__ = ("arrived", "seconds", "kind", "program", "is_in_open_group", "submitted", "begun", "slots", "pod")
 
     def __init__(self, arrived, seconds, kind, program="", is_in_open_group=False, slots=1):
         self.slots = slots
+        self.pod = ""             # the name of the one that runs it
         self.arrived = arrived
         self.submitted = arrived  # later if its client holds it back
         self.program = program    # jobs of one program share their history

@@ -48,7 +48,9 @@ class Lengths:
 
 
 class Demand:
-    """Of one kind."""
+    """Of one kind or pool."""
+
+    declared_slots = 0  # of a worker, in a pool with a size
 
     def __init__(self, horizon: float, standby: float) -> None:
         self.lengths = Lengths()
@@ -89,17 +91,18 @@ class Demand:
 
     def slots(self, now: float, running: Running, waiting: Sequence[Job], is_paused: bool) -> int:
         within, lengths = self._time_for_backlog(now), self._corrected_lengths(now, running)
-        unknown, work, new_work, held = 0, 0.0, 0.0, 0.0
-        for job in waiting:
+        unknown, work, new_work, held = 0.0, 0.0, 0.0, 0.0
+        taken, wanted = self._padded_running(running), [self._padded(job) for job in waiting]
+        for job, slots in zip(waiting, wanted, strict=True):
             if job.is_in_open_group or job.program not in lengths:
-                unknown += job.slots
+                unknown += slots
             else:
-                work += job.slots * min(lengths[job.program], within)
+                work += slots * min(lengths[job.program], within)
         for job, began in running.items():
             if job.is_in_open_group or job.program not in lengths:
-                unknown, held = unknown + job.slots, held + job.slots
+                unknown, held = unknown + taken[job], held + taken[job]
                 continue
-            rest = job.slots * min(abs(lengths[job.program] - (now - began)), within)
+            rest = taken[job] * min(abs(lengths[job.program] - (now - began)), within)
             held += rest / within
             if job.submitted > now - self._window:
                 new_work += rest
@@ -108,11 +111,27 @@ class Demand:
         self.note_backlog(now, waiting)
         by_work = unknown + max(self._arriving(now, lengths), new_work / within) + work / within
         needs_one = (self.was_active(now) and not is_paused) or bool(waiting)
-        if (largest := max((job.slots for job in waiting), default=0)) > 1:
+        if (largest := max(wanted, default=0)) > 1:
             by_work = max(by_work, held + largest)
-        busy: int = sum(job.slots for job in running)
-        most: int = busy + sum(job.slots for job in waiting)
-        return math.ceil(max(min(most, by_work), busy, needs_one) - 1e-6)
+        busy = sum(taken.values())
+        return math.ceil(max(min(busy + sum(wanted), by_work), busy, needs_one) - 1e-6)
+
+    def _padded(self, job: Job) -> float:
+        """The job's share of a worker that is full of such jobs, in slots."""
+        slots: int = job.slots
+        return self.declared_slots / (self.declared_slots // slots) if slots < self.declared_slots else slots
+
+    def _padded_running(self, running: Running) -> dict[Job, float]:
+        """The padding is limited to the slots that are in fact free on the worker."""
+        by_pod, padded = defaultdict(list), {}
+        for job in running:
+            by_pod[job.pod].append(job)
+        for jobs in by_pod.values():
+            used = sum(job.slots for job in jobs)
+            free, padding = max(0, self.declared_slots - used), sum(map(self._padded, jobs)) - used
+            share = free / padding if padding > free else 1
+            padded.update({job: job.slots + share * (self._padded(job) - job.slots) for job in jobs})
+        return padded
 
     def _time_for_backlog(self, now: float) -> float:
         late = 0 if self._backlog_since is None else max(0, now - self._backlog_since - 2 * self._horizon)
@@ -133,6 +152,6 @@ class Demand:
         for job in self._recent:
             if job.submitted > start and job.program in lengths and not job.is_in_open_group:
                 number = min(BINS, math.ceil((job.submitted - start) / self._window * BINS))
-                bins[number - 1] += job.slots * min(lengths[job.program], self._horizon)
+                bins[number - 1] += self._padded(job) * min(lengths[job.program], self._horizon)
         bins.sort()
         return (sum(bins[:-1]) + bins[-2]) / self._window

@@ -119,6 +119,7 @@ class Crew:
     def _start(self, pod, job):
         clock = self._clock
         for one in job.jobs:
+            one.pod = pod.name
             if one.begun is None:
                 one.begun = clock.now
                 self._tally.waited(one)

@@ -119,8 +119,9 @@ class GrowingCluster(Cluster):
     def __init__(self, settings: Settings, attempts: Attempts, seed: int) -> None:
         super().__init__(settings, list(settings.scales), seed)
         self._successors = attempts.successors
-        for gateway in self.gateways.values():  # a program has one history
-            gateway.demand.lengths = self.gateways["large"].demand.lengths
+        for name, gateway in self.gateways.items():
+            gateway.demand.lengths = self.gateways["large"].demand.lengths  # a program has one history
+            gateway.demand.declared_slots = settings.workloads[name].slots
 
     def _ended(self, job: Job) -> None:
         if successor := self._successors.get(job):

@@ -30,12 +30,12 @@ def write_state(records, estimator, now, running, waiting):
     ended = set(estimator._recent) - set(running) - set(waiting)
     for jobs, add in (waiting, records.waiting), (ended, records.completed), (running, records.running):
         for job in jobs:
-            more = {"elapsed": now - running[job]} if job in running else {}
+            more = {"elapsed": now - running[job], "owner": f"{job.pod}-{id(job)}"} if job in running else {}
             add(1, age=now - job.submitted, history="p", cores=job.slots, **more,
                 **({"group": "open"} if job.is_in_open_group else {}))
 
 
-@pytest.mark.parametrize("most_slots", [1, 4])
+@pytest.mark.parametrize("most_slots, declared_slots", [(1, 0), (3, 4)])
 @pytest.mark.parametrize("shape, rate, seconds, changes", [
     ("minute", 100, 20, {}),
     ("minute", 100, 20, {"demand.length": "unknown", "scale.max": "3"}),
@@ -45,7 +45,7 @@ def write_state(records, estimator, now, running, waiting):
     ("loop", 12, 10, {"scale.max": "1", "demand.horizon": "60"}),
 ])
 def test_the_script_agrees_with_each_decision(server, monkeypatch, shape, rate, seconds, changes,  # noqa: F811
-                                              most_slots):
+                                              most_slots, declared_slots):
     """The loads are so small that the script samples every job."""
     server.flushall()
     records, pairs = Records(server), []
@@ -56,10 +56,11 @@ def test_the_script_agrees_with_each_decision(server, monkeypatch, shape, rate, 
     def both(estimator, now, running, waiting, is_paused):
         records.now = NOW + round(1000 * now)
         write_state(records, estimator, now, running, waiting)
-        pairs.append((records.slots(horizon=settings.demand.horizon),
+        pairs.append((records.slots(horizon=settings.demand.horizon, declared_slots=declared_slots),
                       simulated(estimator, now, running, waiting, is_paused)))
         return pairs[-1][1]
     monkeypatch.setattr(demand.Demand, "slots", both)
+    monkeypatch.setattr(demand.Demand, "declared_slots", declared_slots)
     monkeypatch.setattr("simulator.cluster.REST_MAX_SECONDS", 900)  # the minimum keeps a node for ever
     trace = traces.Trace(shape, [KIND], rate, seconds)
     jobs = list(trace.jobs())

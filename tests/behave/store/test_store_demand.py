@@ -317,3 +317,35 @@ def test_a_completed_job_adds_to_its_history(store):  # noqa: F811
     sums = [float(word) for word in store.r.get("work:length:p").split()]
     assert sums == pytest.approx([1.99, 7960, 3990], rel=0.01)
     assert store.ttl("work:length:p") > 31 * 86_400_000
+
+
+# ---- workers of a declared size ----
+
+@pytest.mark.parametrize("seconds", [None, 9000])
+@pytest.mark.parametrize("running, waiting, slots", [
+    ([], [9, 9, 9], 48), ([[9], [9]], [9], 48), ([[9], [9], [9]], [], 48), ([], [6] * 5, 40), ([], [5] * 3, 16),
+    ([], [8, 4, 1], 13), ([[9, 7]], [], 16), ([[9, 1, 1]], [9], 32), ([[20]], [], 20)])
+def test_a_job_also_counts_for_the_slots_that_it_leaves_free(records, seconds, running, waiting, slots):
+    for worker, jobs in enumerate(running):
+        for slot, cores in enumerate(jobs):
+            records.running(1, seconds, cores=cores, params0="x", owner=f"host-{worker}-{slot}")
+    for cores in waiting:
+        records.waiting(1, seconds, cores=cores)
+    found = records.demand(declared_slots=16)
+    assert (found["slots"], found["running"], found["waiting"]) == (slots, sum(map(sum, running)), sum(waiting))
+    records.worker(slots=16)
+    assert records.slots() == found["running"] + found["waiting"]
+
+
+@pytest.mark.parametrize("limit, workers", [(4, 1), (17, 1), (18, 2), (27, 3)])
+def test_a_slot_limit_gets_the_workers_for_the_jobs_that_it_allows(records, limit, workers):
+    records.r.hset("slot-limits", "ann", limit)
+    records.waiting(10, cores=9, sender="ann")
+    assert records.demand(declared_slots=16)["workers"] == workers
+
+
+def test_the_first_call_for_an_idle_kind_reads_no_records(records):
+    records.completed(500, age=1)
+    records.r.config_resetstat()
+    assert records.demand()["standby"]
+    assert records.r.info("stats")["total_commands_processed"] < 30

@@ -66,13 +66,20 @@ local function expects_more(group)
     return open[group]
 end
 
+-- Returns a job's share of the slots that stay free on a worker which is full of such jobs: 7 for 9 slots of 16.
+-- It is 0 unless the workers' size is declared.
+local function padding_of(k, slots)
+    return k.size and slots < k.size.slots and k.size.slots / math.floor(k.size.slots / slots) - slots or 0
+end
+
 -- Returns what the sums need of a job. k: its queue. `seconds` is nil if its length is unknown or is not to be used.
 local function read_job(k, id)
     local r = call('HMGET', 'job:' .. id, 'estimate', 'history', 'cores', 'memory', 'sender', 'group', 'created',
-                   'owner', 'total', 'parent', 'params0', 'errors', 'placed')
+                   'owner', 'total', 'parent', 'params0', 'errors')
     local job = {seconds = lengths().expected(r[1], r[2]), class = r[2] or '', sender = r[5] or '', owner = r[8],
                  slots = supply().slots_on(k.worker, r[3], r[4]), created = tonumber(r[7]) or 0,
-                 total = tonumber(r[9]), is_tile = r[10], pool = r[13] or 'default'}
+                 total = tonumber(r[9]), is_tile = r[10]}
+    job.padding = padding_of(k, job.slots)
     if k.bundles and not (r[1] or r[2] or r[10] or r[11] or r[12]) then -- only bundled jobs have none of these
         job.seconds = k.small_seconds
     end
@@ -86,6 +93,7 @@ end
 -- ---- sums; each sender with a slot limit has its own ----
 -- Slots: running, waiting; unknown (of jobs without `seconds`); held (that running jobs do not free in time);
 -- largest (of one waiting job). Slot seconds: work, new_work (due in time); backlog (of all waiting jobs); bins.
+-- All but running, waiting and backlog include padding. step: the slots of each job if they are alike, else 1.
 
 local function sums_of(k, sender)
     if not k.by_sender[sender] then
@@ -93,12 +101,20 @@ local function sums_of(k, sender)
         local sums = not limit and k.all[1]
         if not sums then
             sums = {limit = limit, running = 0, waiting = 0, unknown = 0, work = 0, new_work = 0, backlog = 0,
-                    held = 0, largest = 0, bins = {}}
+                    held = 0, largest = 0, running_padded = 0, waiting_padded = 0, bins = {}}
             table.insert(k.all, sums)
         end
         k.by_sender[sender] = sums
     end
     return k.by_sender[sender]
+end
+
+-- Adds a job to `running` or `waiting`. Returns its sender's sums, and its weighted slots with padding.
+local function add_slots(k, job, weight, state, padded_state)
+    local sums, slots = sums_of(k, job.sender), weight * (job.slots + job.padding)
+    sums[state], sums[padded_state] = sums[state] + weight * job.slots, sums[padded_state] + slots
+    sums.step = (sums.step or job.slots) == job.slots and job.slots or 1
+    return sums, slots
 end
 
 -- Returns the job's length, corrected by the running jobs of its class.
@@ -119,7 +135,8 @@ local function add_arrival(k, job, weight)
     if job.seconds and has_just_arrived(job) and fits(k, job) then
         local bins = sums_of(k, job.sender).bins
         local bin = math.max(1, math.min(BINS, math.ceil((job.created - recent) / window_ms * BINS)))
-        bins[bin] = (bins[bin] or 0) + weight * job.slots * math.min(length_of(k, job), horizon)
+        local slots = weight * (job.slots + padding_of(k, job.slots))
+        bins[bin] = (bins[bin] or 0) + slots * math.min(length_of(k, job), horizon)
     end
 end
 
@@ -128,10 +145,10 @@ local function add_waiting(k, job, weight)
         k.too_large = k.too_large + weight
         return
     end
-    local sums, slots = sums_of(k, job.sender), weight * job.slots
-    sums.waiting, sums.largest = sums.waiting + slots, math.max(sums.largest, job.slots)
+    local sums, slots = add_slots(k, job, weight, 'waiting', 'waiting_padded')
+    sums.largest = math.max(sums.largest, job.slots + job.padding)
     if job.seconds then
-        sums.backlog = sums.backlog + slots * length_of(k, job)
+        sums.backlog = sums.backlog + weight * job.slots * length_of(k, job)
         sums.work = sums.work + slots * math.min(length_of(k, job), k.within)
     else
         sums.unknown = sums.unknown + slots
@@ -141,8 +158,7 @@ end
 -- A job keeps its slots for the rest of its length; beyond that length, for as long again as it is overdue. The rest of
 -- a job that has just arrived is kept apart, because the arrivals include it.
 local function add_running(k, job, weight)
-    local sums, slots = sums_of(k, job.sender), weight * job.slots
-    sums.running = sums.running + slots
+    local sums, slots = add_slots(k, job, weight, 'running', 'running_padded')
     if not job.seconds then
         sums.unknown, sums.held = sums.unknown + slots, sums.held + slots
         return
@@ -161,7 +177,7 @@ local function add_product(k, job)
         add_waiting(k, job, unreleased * job.weight)
     end
     if job.owner then
-        add_running(k, {slots = 1, sender = job.sender}, job.weight)
+        add_running(k, {slots = 1, padding = 0, sender = job.sender}, job.weight)
     end
 end
 
@@ -201,8 +217,27 @@ local function find_factors(running)
     return factors
 end
 
+-- Limits the padding of running jobs to the slots that are in fact free on their worker.
+local function trim_padding(k, running)
+    local workers = {}
+    for _, job in ipairs(running) do
+        local name = job.owner and string.gsub(job.owner, '%-%d+$', '') or job.id
+        local worker = workers[name] or {free = k.size.slots, padding = 0}
+        worker.free, worker.padding = math.max(0, worker.free - job.slots), worker.padding + job.padding
+        workers[name], job.worker = worker, worker
+    end
+    for _, job in ipairs(running) do
+        if job.worker.padding > job.worker.free then
+            job.padding = job.padding * job.worker.free / job.worker.padding
+        end
+    end
+end
+
 local function add_running_jobs(k)
     local running = read_running(k)
+    if k.size then
+        trim_padding(k, running)
+    end
     k.factors = find_factors(running)
     for _, job in ipairs(running) do
         if job.total then
@@ -224,7 +259,7 @@ local function add_waiting_jobs(k)
     local count = sample(k.index, 0, recent, visit) + sample(k.index, recent, now + SOON_MS, visit) +
         sample(k.index, WAITING, WAITING + now + SOON_MS, visit)
     if k.ready > 2 * count then
-        add_waiting(k, {seconds = k.pace, class = '', slots = 1, sender = ''}, k.ready - count)
+        add_waiting(k, {seconds = k.pace, class = '', slots = 1, padding = 0, sender = ''}, k.ready - count)
     end
 end
 
@@ -238,16 +273,22 @@ local function arriving(bins)
     return (sum - first + second) / (window_ms / 1000)
 end
 
+-- Returns a sender's slot limit, plus the padding of the jobs that it allows.
+local function padded_limit(s)
+    local slots, padded = s.running + s.waiting, s.running_padded + s.waiting_padded
+    return padded > slots and (s.limit - s.limit % s.step) * padded / slots or s.limit
+end
+
 local function add_up(k)
     local d = {slots = 0, running = 0, waiting = 0, arriving = 0, backlog_seconds = 0, unknown = 0, limited = 0}
     local has_backlog = false
     for _, s in ipairs(k.all) do
         local by_work = s.unknown + math.max(arriving(s.bins), s.new_work / k.within) + s.work / k.within
         local least = s.largest > 1 and s.held + s.largest or s.largest -- a job needs all its slots at once
-        local slots = math.min(s.running + s.waiting, math.max(by_work, least))
-        local allowed = s.limit and math.min(slots, math.max(s.limit, s.largest)) or slots
+        local slots = math.min(s.running_padded + s.waiting_padded, math.max(by_work, least))
+        local allowed = s.limit and math.min(slots, math.max(padded_limit(s), s.largest)) or slots
         has_backlog = has_backlog or s.backlog > 0 and allowed == slots
-        for name, value in pairs({slots = math.max(allowed, s.running), running = s.running,
+        for name, value in pairs({slots = math.max(allowed, s.running_padded), running = s.running,
                                   waiting = s.waiting, arriving = arriving(s.bins), backlog_seconds = s.backlog,
                                   unknown = s.unknown, limited = slots - allowed}) do
             d[name] = d[name] + value
@@ -276,14 +317,24 @@ local function counts_of(queue, k)
     return table.concat({ends[1] or 0, ends[2] or 0, retries[1] or 0, retries[2] or 0}, ' ')
 end
 
--- Calls visit(job, weight) for a sample of the queue's jobs that were submitted since `from` and ended in this state.
+-- Calls visit(id, weight) for a sample of the queue's jobs that were submitted since `from` and ended in this state.
 local function sample_ended(k, state, from, visit)
     sample('listed:' .. k.kind, LISTED[state] + from, LISTED[state] + 1e13, function(id, weight)
-        local job = read_job(k, id)
-        if job.pool == (k.pool or 'default') then
-            visit(job, weight)
+        if not k.pool or (call('HGET', 'job:' .. id, 'placed') or 'default') == k.pool then
+            visit(id, weight)
         end
     end)
+end
+
+local function has_ended(k, state, from)
+    if not k.pool then
+        return select(2, ranks('listed:' .. k.kind, LISTED[state] + from, LISTED[state] + 1e13)) > 0
+    end
+    local is_found = false
+    sample_ended(k, state, from, function()
+        is_found = true
+    end)
+    return is_found
 end
 
 -- Returns whether an attempt has ended lately. Short jobs come and go between two calls, and only the counters show all
@@ -294,12 +345,7 @@ local function was_active(queue, k)
     local from = now - 1000 * math.min(STANDBY_S, horizon)
     local changed, before = string.match(call('GET', key) or '', '^(%d+) (.*)$')
     if not before then
-        changed = 0
-        for _, state in ipairs({'completed', 'failed'}) do
-            sample_ended(k, state, from, function()
-                changed = now
-            end)
-        end
+        changed = (has_ended(k, 'completed', from) or has_ended(k, 'failed', from)) and now or 0
     elseif before ~= counts then
         changed = now
     end
@@ -322,8 +368,8 @@ local function demand_of(queue, k)
         if not k.is_paused then
             add_waiting_jobs(k)
         end
-        sample_ended(k, 'completed', recent, function(job, weight)
-            add_arrival(k, job, weight)
+        sample_ended(k, 'completed', recent, function(id, weight)
+            add_arrival(k, read_job(k, id), weight)
         end)
     end
     local d, has_backlog = add_up(k)
