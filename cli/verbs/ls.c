@@ -70,15 +70,37 @@ static void name_groups(struct cli *cli, json_t *jobs)
     json_decref(titles);
 }
 
+/* The gateway accepts any name, since a removed pool may still have ended jobs. */
+static void warn_of_unknown_pool(struct cli *cli, const char *pool)
+{
+    struct transfer t;
+    struct buf      names = {0};
+    json_t         *stats, *pools;
+
+    transfer_init(&t, "GET", "/stats");
+    stats = http_do(cli->http, &t) ? NULL : json_loadb(t.answer.data, t.answer.len, 0, NULL);
+    pools = json_object_get(stats, "pools");
+    for (void *at = json_object_iter(pools); at; at = json_object_iter_next(pools, at))
+        buf_printf(&names, "%s%s", names.len ? ", " : "", json_object_iter_key(at));
+    if (stats && !json_object_get(pools, pool))
+        complain("the fleet has no pool '%s' now, only %s", pool, names.len ? names.data : POOL_DEFAULT);
+    buf_free(&names);
+    json_decref(stats);
+    transfer_free(&t);
+}
+
 static enum outcome run(struct cli *cli)
 {
     struct listing list = {"jobs", columns, line_count(&cli->line, LIMIT_OPTION, LISTING_LIMIT), name_groups};
+    const char    *pool = line_text(&cli->line, FILTER_POOL, POOL_DEFAULT);
     struct buf     path = {0};
     enum outcome   o;
 
     buf_text(&path, "/jobs");
     filter_put(&cli->line, &path);
     o = listing_print(cli, &list, query_text(&path));
+    if (!o && !pool_is_default(pool))
+        warn_of_unknown_pool(cli, pool);
     buf_free(&path);
     return o;
 }

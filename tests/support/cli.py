@@ -2,9 +2,13 @@
 """The client `millrace`, called as people and scripts call it."""
 import json
 import os
+import pty
+import select
 import subprocess
+import termios
+import time
 
-from harness import BUILD
+from harness import BUILD, patience
 
 PROGRAM = os.path.join(BUILD, "millrace")
 OK, JOB, USAGE, REFUSED, AWAY, LOCAL, NOWHERE, KUBECTL, INTERRUPTED = 0, 1, 2, 3, 4, 5, 6, 7, 130
@@ -45,3 +49,29 @@ class Client:
     def start(self, *words, **more):
         return subprocess.Popen([PROGRAM, *map(str, words)], env=self.env, stdout=subprocess.PIPE,
                                 stderr=subprocess.PIPE, text=True, **more)
+
+
+class Terminal:
+    """A pty with the client on it."""
+
+    def __init__(self, client, *words):
+        self.master, self.slave = pty.openpty()
+        self.before = termios.tcgetattr(self.slave)
+        self.process = subprocess.Popen([PROGRAM, *words], env=client.env, stdin=self.slave, stdout=self.slave,
+                                        stderr=self.slave, start_new_session=True)
+        self.seen = ""
+
+    def expect(self, text, seconds=15):
+        end = time.monotonic() + seconds * patience()
+        while text not in self.seen:
+            assert select.select([self.master], [], [], max(0, end - time.monotonic()))[0], self.seen[-2000:]
+            self.seen += os.read(self.master, 65536).decode()
+
+    def ended(self):
+        """The exit status; the terminal is as it was."""
+        self.expect("\033[?1049l")
+        status = self.process.wait(20)
+        assert termios.tcgetattr(self.slave) == self.before
+        os.close(self.master)
+        os.close(self.slave)
+        return status

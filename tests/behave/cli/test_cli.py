@@ -6,9 +6,7 @@ import hashlib
 import http.server
 import json
 import os
-import pty
 import re
-import select
 import shutil
 import signal
 import socket
@@ -19,9 +17,9 @@ import time
 
 import numpy
 import pytest
-from cli import AWAY, INTERRUPTED, JOB, KUBECTL, LOCAL, NOWHERE, PROGRAM, REFUSED, USAGE, Client, environment
+from cli import AWAY, INTERRUPTED, JOB, KUBECTL, LOCAL, NOWHERE, PROGRAM, REFUSED, USAGE, Client, Terminal, environment
 from fleet.folder import free_port
-from harness import REPOSITORY, Fleet, eventually, patience
+from harness import REPOSITORY, Fleet, eventually
 
 UNKNOWN = "01934f00-0000-7000-8000-000000000000"
 KEY = "correct-horse-battery"
@@ -254,32 +252,6 @@ def test_top_is_a_listing_where_there_is_no_terminal(client):
     shown = client.out("top")
     assert "accepted" in shown and "WORKER" in shown and "\033" not in shown
     assert client.json("top")["jobs"]
-
-
-class Terminal:
-    """A pty with the client on it."""
-
-    def __init__(self, client, *words):
-        self.master, self.slave = pty.openpty()
-        self.before = termios.tcgetattr(self.slave)
-        self.process = subprocess.Popen([PROGRAM, *words], env=client.env, stdin=self.slave, stdout=self.slave,
-                                        stderr=self.slave, start_new_session=True)
-        self.seen = ""
-
-    def expect(self, text, seconds=15):
-        end = time.monotonic() + seconds * patience()
-        while text not in self.seen:
-            assert select.select([self.master], [], [], max(0, end - time.monotonic()))[0], self.seen[-2000:]
-            self.seen += os.read(self.master, 65536).decode()
-
-    def ended(self):
-        """The exit status; the terminal is as it was."""
-        self.expect("\033[?1049l")
-        status = self.process.wait(20)
-        assert termios.tcgetattr(self.slave) == self.before
-        os.close(self.master)
-        os.close(self.slave)
-        return status
 
 
 def test_top_draws_until_q_and_gives_the_terminal_back(client):

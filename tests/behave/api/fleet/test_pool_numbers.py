@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Whatever reports on the fleet counts each pool's jobs and workers, and only there."""
 
+import os
 import re
+import termios
 
 import pool_fleet
 import pytest
@@ -9,7 +11,7 @@ from pool_fleet import accepted, start_worker
 from run_jobs import submit
 
 from browser import CHROMIUM, Browser
-from cli import Client
+from cli import Client, Terminal
 from harness import eventually
 
 GIB = 1 << 30
@@ -95,6 +97,14 @@ def test_the_client_shows_the_pools(backlog):
     assert re.search(r"no worker in .*large", client.out("health"))
     assert "pool       large\nmemory     1G\n" in client.out("status", backlog.large[0])
     assert re.findall(r" run\S*", client.out("ls", "--pool", "large")) == [" run/large"] * 2
+    assert "no pool 'larg' now, only default, large, arm" in client.run("ls", "--pool", "larg").stderr
+    assert not client.run("ls", "--pool", "arm").stderr
+    terminal = Terminal(client, "top", "--every", "0.1")
+    termios.tcsetwinsize(terminal.master, (50, 200))
+    terminal.expect("2x1G")
+    terminal.expect("POOL  KINDS")
+    os.write(terminal.master, b"q")
+    assert terminal.ended() == 0
 
 
 @pytest.mark.skipif(not CHROMIUM, reason="chromium is not installed")
@@ -110,6 +120,15 @@ def test_the_page_shows_the_pools(backlog, tmp_path):
         browser.sees("The pool large needs 2 workers")
         browser.open(f"{url}/#/jobs/{backlog.large[0]}")
         browser.sees("large", "a[href$='pool=large']")
+
+
+def test_jobs_that_cannot_share_a_worker_get_one_each(servers, make_fleet, tmp_path):
+    fleet = pool_fleet.create(servers, make_fleet, tmp_path)
+    fleet.start_gateway(MILLRACE_POOLS="default:2x128M,large:16x1G")
+    for _ in range(3):
+        accepted(fleet, "true", memory="9G")
+    eventually(lambda: by_pool(fleet, "/scaling", "waiting") == {"large": 27})
+    assert by_pool(fleet, "/scaling", "workers") == {"large": 3}
 
 
 def test_only_jobs_of_the_same_pool_are_ahead(pooled):

@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""memory_max= and pool= in sweep, run and map, and the peaks of memory that status shows."""
+"""memory_max= and pool= in sweep, run and map, and the peaks of memory that status and the page show."""
 import json
 import re
 
 import pool_fleet
 import pytest
+from browser import CHROMIUM, Browser
 from cli import REFUSED, Client
 
 NEEDS = "[ $MILLRACE_MEMORY_MIB -ge $0 ] || (echo out of memory >&2; exit 1) && echo $MILLRACE_MEMORY_MIB"
@@ -37,6 +38,39 @@ def test_a_sweep_grows_and_status_counts_those_runs(client):
     sizes = client.out("sweep", "--name", "grows", *SIZES, "--", "sh", "-c", NEEDS, ":::", "1", "1000", "200")
     assert sizes.split() == ["128", "1024", "256"]
     assert client.run("status", "grows").stderr.endswith(". 2 ran again with more memory.\n")
+
+
+@pytest.fixture(scope="module")
+def grown(fleet):
+    """The record of a sweep's only job."""
+    client = Client(fleet.gateways[0].url, MILLRACE_API_KEY="one")
+    client.run("sweep", "--name", "grown", *SIZES, "--", "sh", "-c", NEEDS, ":::", "300", cwd=fleet.keys.parent)
+    return client.json("ls", "--group", "grown")
+
+
+def test_status_shows_the_size_of_each_attempt(client, grown):
+    shown = client.out("status", grown["id"])
+    assert re.findall(r"with memory=(\w+)", shown) == ["128M", "256M", "512M"]
+    assert "pool       large\nmemory     512M, at most 1G\n" in shown
+
+
+@pytest.mark.skipif(not CHROMIUM, reason="chromium is not installed")
+def test_the_page_shows_the_sizes_and_the_peaks(fleet, grown, tmp_path):
+    with Browser(tmp_path) as browser:
+        browser.open(f"{fleet.gateways[0].url}/#/jobs/{grown['id']}")
+        browser.sees("limit", ".attempts")
+        assert re.findall(r"limit (\d+)", browser.text(".attempts")) == ["128", "256", "512"]
+        browser.open(f"{fleet.gateways[0].url}/#/groups/{grown['group']}")
+        browser.sees("1 job ran again with more memory")
+        assert re.search(r"Peak memory\s+median \d.*, largest \d", browser.text())
+
+
+def test_retry_selects_by_pool_and_moves_by_param(fleet, client):
+    jobs = [pool_fleet.accepted(fleet, "false", pool=pool, attempts=1) for pool in ("default", "large")]
+    assert [fleet.wait_end(job)["state"] for job in jobs] == ["failed"] * 2
+    client.run("retry", "--pool", "large", "--param", "pool=arm")
+    kept, moved = map(fleet.job, jobs)
+    assert "replaced_by" not in kept and fleet.job(moved["replaced_by"])["pool"] == "arm"
 
 
 def test_run_and_map_grow(client, tmp_path):
