@@ -172,9 +172,12 @@ void placement_mark(const struct gateway *gw, struct msg *m)
 {
     const char       *name = m->options[JOB_OPTION_pool];
     const struct key *key = has_pools(m) ? key_of(gw, m) : NULL;
-    bool              may_use_default = name ? pool_is_default(name) : permits(key, POOL_DEFAULT);
 
-    if (*m->pool ? !may_use_default : key && may_use_default)
+    if (!name && !key) /* if the key is gone, the mark is all that is known of its limits */
+        return;
+    if (name ? pool_is_default(name) : permits(key, POOL_DEFAULT))
+        msg_unmark_pool(m);
+    else if (*m->pool) /* a job for which no other pool was found could not run at all */
         msg_mark_pool(m);
 }
 
@@ -231,7 +234,7 @@ static void on_placed(void *ctx, const struct store_reply *reply)
 
     if (reply->answer == STORE_OK || reply->answer == STORE_MISMATCH)
         msg_apply_placing(s->msg, &reply->placing);
-    if (reply->answer == STORE_MISMATCH) {
+    if (reply->answer == STORE_MISMATCH) { /* this repeats only if the job has grown again meanwhile */
         ask_store(s);
         return;
     }

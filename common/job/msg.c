@@ -107,30 +107,43 @@ static char *without_mark(const char *params)
     return xprintf("{%s", params + (*params == ','));
 }
 
+/* No argument or variable can contain this text, because JSON escapes their quotes. */
 #define POOL_MARKED "\"" PARAMS_POOL_MARK "\":\""
 
+/* Removes the member and one comma. It can be the last member, since rewrite.lua appends it. */
 static char *cut_pool_mark(char *params)
 {
-    char *mark = strstr(params, POOL_MARKED), *comma = mark ? strchr(mark, ',') : NULL;
+    char *from = strstr(params, POOL_MARKED), *to = from ? strpbrk(from, ",}") : NULL;
 
-    if (comma)
-        memmove(mark, comma + 1, strlen(comma));
+    if (!to)
+        return params;
+    if (*to == ',')
+        to++;
+    else if (from > params && from[-1] == ',')
+        from--;
+    memmove(from, to, strlen(to) + 1);
     return params;
 }
 
-/* The mark comes first, or after that of the output. A message for the default pool loses it. */
+/* The mark comes first, or after that of the output. */
 void msg_mark_pool(struct msg *m)
 {
     const char *pool = m->options[JOB_OPTION_pool];
     char       *old = m->params;
     int         at = params_have_output_mark(old) ? (int)strlen(MARKED ",") : 1;
+    bool        is_empty = strlen(old) <= (size_t)at + 1; /* then no worker can run the job */
 
-    if (!*m->pool)
-        cut_pool_mark(old);
-    if (!*m->pool || strstr(old, POOL_MARKED) || strlen(old) <= (size_t)at + 1)
+    if (is_empty || strstr(old, POOL_MARKED))
         return;
     m->params = xprintf("%.*s" POOL_MARKED "%s\",%s", at, old, pool ? pool : "", old + at);
     free(old);
+}
+
+void msg_unmark_pool(struct msg *m) { cut_pool_mark(m->params); }
+
+bool msg_key_excludes_default(const struct msg *m)
+{
+    return strcmp(m->kind, POOL_KIND) == 0 && strstr(m->params, POOL_MARKED "\"");
 }
 
 static void set_option(struct msg *m, enum job_option option, const char *value)

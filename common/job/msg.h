@@ -80,6 +80,8 @@ bool  params_have_output_mark(const char *params);
 /* Likewise for a job that must not run in the default pool. The value is the pool that the job names, or "". */
 #define PARAMS_POOL_MARK "job.pool"
 void msg_mark_pool(struct msg *m);
+void msg_unmark_pool(struct msg *m);
+bool msg_key_excludes_default(const struct msg *m); /* it has the mark "" */
 
 /* Restores the option pool from the mark, since release 0.3.0 forwards a message without it. */
 void msg_restore_pool(struct msg *m);

@@ -154,11 +154,11 @@ static enum step after_limit(struct slot *s, int64_t epoch)
     return STEP_COPY;
 }
 
-/* The job's key excludes the default pool. Only a record that was recreated without its pool does not say so. */
+/* Whether the job has reached the default pool against its key. The claim would miss that if Redis has lost the record,
+ * so such a job is never run here, but returned to a gateway. */
 static bool is_barred(const struct delivery *d)
 {
-    return !*d->msg->pool && !d->bad.err && !strcmp(d->msg->kind, POOL_KIND) &&
-           strstr(d->msg->params, "\"" PARAMS_POOL_MARK "\":\"\",");
+    return pool_is_default(d->msg->pool) && !d->bad.err && msg_key_excludes_default(d->msg);
 }
 
 /* Every answer about the attempt but that of renew comes through here. */

@@ -44,6 +44,13 @@ def test_a_job_without_a_pool_is_refused(fleet, params, words):
     eventually(lambda: refused(submit(fleet, "true", **params), 400, "bad-parameter", *words))
 
 
+def test_a_users_text_is_not_taken_for_the_mark(fleet):
+    texts = ['"job.pool":"arm",', '{"job.pool":"",', '"job.pool', ":", '\\"job.pool":"",']
+    job = accepted(fleet, "echo", *texts, set=f"A={texts[0]}", label='"placed":"arm"', delay=1)
+    assert completed_in(fleet, job) == "default"
+    assert fleet.result(job).text.split() == texts == fleet.job(job)["params"]["arg"][1:]
+
+
 def test_other_kinds_have_no_pools(fleet):
     refused(fleet.call("POST", "/jobs/spin?seconds=0&pool=large"), 400, "bad-parameter", "pool is for the kind run")
 
@@ -113,6 +120,17 @@ def test_a_retry_with_other_options_is_placed_anew(fleet, before, change, pool):
     assert "job.pool" not in fleet.job(new)["params"] and not indexed_in(fleet, new)
 
 
+@pytest.mark.parametrize(("change", "pool", "mib"), [
+    ([], "large", 512), (["timeout=900"], "large", 512), (["memory=64M", "memory_max=64M"], "default", 64)])
+def test_a_retry_starts_at_the_size_that_the_job_has_reached(fleet, change, pool, mib):
+    job = accepted(fleet, "sh", "-c", NEEDS_512M[2] + "; exit 3", memory="256M", memory_max="1G")
+    assert fleet.wait_end(job)["state"] == "failed"
+    retry(fleet, job, *change)
+    record = fleet.wait_end(fleet.job(job)["replaced_by"] if change else job)
+    assert (record["pool"], record["memory"]) == (pool, mib << 20)
+    assert record.get("grown_from", []) == ([] if change else [256 << 20])
+
+
 def test_a_retry_is_checked_together_with_the_options_that_the_job_keeps(fleet):
     job = accepted(fleet, "true", pool="large", memory="1G", delay=3000)
     for change, words in (("pool=default", "the pool default is too small"), ("pool=gpu", "no pool gpu"),
@@ -147,8 +165,10 @@ def test_a_key_cannot_use_other_pools(limited):
     assert fleet.wait_end(failed)["error"]["code"] == "not-allowed"
 
 
-def test_a_key_without_default_keeps_its_jobs_out_of_it(limited):
-    marked = '{"job.pool":"","env":"python3","arg":["true"]}'  # as after Redis has lost the record
+@pytest.mark.parametrize("marked", ['{"job.pool":"","env":"python3","arg":["true"]}',
+                                    '{"env":"python3","arg":["true"],"job.pool":""}'])
+def test_a_key_without_default_keeps_its_jobs_out_of_it(limited, marked):
+    """A marked message without a record is what remains when Redis loses its data."""
     limit_key(limited, "arm")
     assert completed_in(limited, accepted(limited, "true")) == "arm"
     assert completed_in(limited, foreign(limited, "run", params=marked)) == "arm"
