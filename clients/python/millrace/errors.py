@@ -4,8 +4,7 @@
     MillraceError
         GatewayAway    no gateway is reachable, or all kept failing; also a ConnectionError
         Refused        a gateway refused the request; docs/reference/errors.md has .status, .code, .subject, .detail
-        JobFailed      the job ended without a result; .cause, .code, .detail and .output give the reason;
-                       also a MemoryError if the job ran out of memory
+        JobFailed      the job ended without a result; .cause, .code, .detail and .output give the reason
         JobCancelled   the job was cancelled
         ResultInBucket the job wrote its result to an object, which .written describes
         WrongPython    the workers have a different Python version than this program
@@ -36,7 +35,6 @@ OLD_TEXTS = (  # (code, subject, detail): gateways up to 0.3.0 give no subject, 
     ("over-limit", "bytes", "this key keeps "),
     ("bad-parameter", "length", ".*( is too long: |: the texts of one job )"),
 )
-MEMORY_CAUSE = "out of memory: "  # of a program that exits after a failed allocation, whose code is command-failed
 IPYTHON_WITH_NOTES = 8, 15
 
 
@@ -85,18 +83,11 @@ class JobFailed(MillraceError):
     @classmethod
     def from_error(cls, job: str, error: Mapping[str, str]) -> JobFailed:
         """Builds the exception from a job's `error` object. An older gateway gives no cause."""
-        code = error.get("code", "unknown")
-        detail, cause, output = (error.get(name, "") for name in ("detail", "cause", "output"))
-        is_memory = code == "out-of-memory" or cause.startswith(MEMORY_CAUSE)
-        return (JobOutOfMemory if is_memory else cls)(job, code, detail, cause, output)
+        return cls(job, error.get("code", "unknown"), *(error.get(name, "") for name in ("detail", "cause", "output")))
 
     def __str__(self) -> str:
         lines = "" if self.output in ("", self.cause) else "\n" + textwrap.indent(self.output, "    ")
         return f"{self.cause} (job {self.job} failed, {self.code}){lines}"
-
-
-class JobOutOfMemory(JobFailed, MemoryError):
-    """Programs may catch either base class."""
 
 
 class JobCancelled(MillraceError):

@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 """memory_max= and pool= for Python calls. `default` holds jobs of up to 256 MiB; `arm` begins without workers."""
-import pickle
 import subprocess
 import sys
 import time
@@ -33,6 +32,11 @@ def raises(mib):
 
 def maps(mib):
     return mmap.mmap(-1, 1 << 60) if mib > size() else mib
+
+def maps_if_reused():
+    if hasattr(mmap, "is_reused"):
+        mmap.mmap(-1, 1 << 60)
+    mmap.is_reused = True
 
 def shares(mib):
     pages = mmap.mmap(-1, mib << 20)  # RLIMIT_DATA does not count them
@@ -91,10 +95,15 @@ def test_without_the_option_the_error_names_it(client):
         assert client.job(future.job).state == "completed" and history(client, future.job) == ("default", [128])
 
 
-def test_a_call_that_is_killed_at_the_largest_size_raises_memory_error():
+def test_a_call_that_is_killed_at_the_largest_size_fails_its_job():
     with millrace.Executor(memory="64M", memory_max="128M") as executor:
-        error = pickle.loads(pickle.dumps(executor.submit(functions["shares"], 200).exception(60)))
-    assert isinstance(error, MemoryError) and isinstance(error, millrace.JobFailed) and "memory_max=" in str(error)
+        error = executor.submit(functions["shares"], 200).exception(60)
+    assert (type(error), error.code) == (millrace.JobFailed, "out-of-memory") and "memory_max=" in str(error)
+
+
+def test_without_the_option_a_refused_mapping_does_not_run_again():
+    with millrace.Executor() as executor:
+        assert OSError in (type(executor.submit(functions["maps_if_reused"]).exception()) for _ in range(10))
 
 
 def test_an_initializer_grows():

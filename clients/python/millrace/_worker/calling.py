@@ -204,13 +204,14 @@ class Runner:
                                  lambda index, its_definitions: self._open(its_definitions, *values[index]).load())
 
     def _failure(self, error: BaseException, seconds: float | None) -> Outcome:
-        self._is_out_of_memory = raised.is_lack_of_memory(error)
+        self._is_out_of_memory = (raised.is_lack_of_memory(error) if self._has_memory_max
+                                  else isinstance(error, MemoryError))
         frames = error.__traceback__
         while frames and str(frames.tb_frame.f_globals.get("__name__")).startswith("millrace_worker."):
             frames = frames.tb_next
         text = "".join(traceback.format_exception(type(error), error, frames))
         data = pickle.dumps((self._main.dump_exception(error), text))
-        return Outcome(False, seconds, [data], cause=raised.cause_of(error))
+        return Outcome(False, seconds, [data], cause=raised.cause_of(error, self._is_out_of_memory))
 
 
 class Mappings:

@@ -32,12 +32,12 @@ def is_lack_of_memory(error: BaseException) -> bool:
     return isinstance(error, MemoryError) or isinstance(error, OSError) and error.errno == errno.ENOMEM
 
 
-def cause_of(error: BaseException) -> str:
+def cause_of(error: BaseException, is_out_of_memory: bool) -> str:
     """Returns the exception's type and the first line of its message."""
     message = ""
     with suppress(Exception):  # __str__ may be the user's
         message = str(error).strip().partition("\n")[0]
-    name = MEMORY_CAUSE if is_lack_of_memory(error) else type(error).__qualname__
+    name = MEMORY_CAUSE if is_out_of_memory else type(error).__qualname__
     return one_line(f"{name}: {message}" if message else name, CAUSE_BYTES)
 
 
