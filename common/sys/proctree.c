@@ -391,6 +391,17 @@ int64_t proctree_anonymous(struct proctree *t)
     return (int64_t)sum;
 }
 
+uint64_t proctree_most_mapped(struct proctree *t)
+{
+    uint64_t most = 0;
+
+    for (size_t i = 0; i < t->count; i++) {
+        read_memory(&t->processes[i]);
+        most = MAX(most, t->processes[i].resident - t->processes[i].anonymous);
+    }
+    return most;
+}
+
 int64_t proctree_cpu_ms(const struct proctree *t)
 {
     int64_t sum = 0;

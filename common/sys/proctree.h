@@ -38,6 +38,9 @@ uint64_t proctree_resident(struct proctree *t);
 /* Returns the sum of the processes' anonymous resident memory, in bytes. */
 int64_t proctree_anonymous(struct proctree *t);
 
+/* Returns the most bytes of files and shared memory that one process has resident. */
+uint64_t proctree_most_mapped(struct proctree *t);
+
 /* Returns the CPU time, including that of reaped processes; -1 if top is gone. */
 int64_t proctree_cpu_ms(const struct proctree *t);
 

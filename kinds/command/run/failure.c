@@ -71,10 +71,10 @@ static bool is_refusal(const struct run *r, const char *line)
     return cause_is_memory(line) && !(r->task->memory_ceiling && strstr(line, "CUDA"));
 }
 
-/* Without RLIMIT_DATA, the allocation was too large for the machine or for a runtime's heap, so also for the job. */
+/* The operator's limit, or the job's size: what the machine or a runtime's heap refuses is too large for that too. */
 static uint64_t refused_at(const struct run *r)
 {
-    return memory_of_process(r) == UINT64_MAX ? r->memory_max : memory_of_process(r);
+    return memory_of_process(r) == r->command->memory_max ? r->command->memory_max : r->memory_max;
 }
 
 /* e: the error so far, which a job without memory_max keeps. */
@@ -188,7 +188,8 @@ static enum err report_raised(struct run *r)
     tail_add(&text, r->progress.exception, strlen(r->progress.exception));
     failure_hide_variables(r, &text);
     find_cause(&text, line);
-    if (starts_with(line, "MemoryError") && r->memory_max < r->task->memory_ceiling && !r->command->memory_max)
+    if (starts_with(line, "MemoryError") && r->memory_max < r->task->memory_ceiling &&
+        refused_at(r) != r->command->memory_max)
         return explain_refusal(r, fault_set(&r->task->why, ERR_MEMORY, "a call raised %s", line));
     r->task->report.raised = r->progress.raised;
     if (is_refusal(r, line))

@@ -175,7 +175,7 @@ static enum err start(struct run *r, int jobs)
 
     r->has_data = sandbox.data != NULL;
     sandbox.folder = &r->folder;
-    sandbox.memory_max = r->memory_max * (r->is_only_polled ? 2 : 1); /* a full /dev/shm must not come first */
+    sandbox.memory_max = r->memory_max * (r->is_only_polled ? MEMORY_HARD_FACTOR : 1); /* of /dev/shm */
     if (l->environment)
         order.warm = r->warm = warm_find(l->environment, argv);
     /* A warm fork has no right to join a cached root, and nothing would expire it while a process is kept. */
@@ -366,6 +366,31 @@ static enum err supervise(struct run *r)
     return memory_check(r);
 }
 
+struct saving {
+    struct run *run;
+    bool        is_running;
+    enum err    err;
+};
+
+static void on_state_write(void *ctx)
+{
+    struct saving *s = ctx;
+
+    if (s->is_running && !s->err)
+        s->err = memory_check(s->run);
+}
+
+/* Checks a running program's memory meanwhile. ERR_MEMORY; a failure to save is retried at the next request. */
+static enum err save_checkpoint(struct run *r, bool is_running)
+{
+    struct saving saving = {r, is_running, ERR_OK};
+
+    r->state.observer = (struct state_observer){on_state_write, &saving};
+    (void)state_save(&r->state, &(struct fault){0});
+    r->state.observer = (struct state_observer){0};
+    return saving.err;
+}
+
 static int poll_timeout_ms(const struct run *r)
 {
     int64_t due_ms = r->leftovers.ancestor && r->leftovers_ms < r->deadline_ms ? r->leftovers_ms : r->deadline_ms;
@@ -415,10 +440,10 @@ static enum err follow(struct run *r, struct guard_report *report)
         int           ready;
 
         e = is_reported ? ERR_OK : supervise(r);
+        if (!e && state_is_due(&r->state))
+            e = save_checkpoint(r, !is_reported);
         if (e)
             return e;
-        if (state_is_due(&r->state))
-            (void)state_save(&r->state, &(struct fault){0}); /* a failure is retried at the next request */
         ready = poll(fds, sizeof fds / sizeof *fds, is_reported ? 0 : poll_timeout_ms(r));
         if (ready < 0)
             continue; /* interrupted */

@@ -18,6 +18,9 @@
 #define LAUNCH_JOBS_VARIABLE "MILLRACE_JOBS_FD"
 #define MEMORY_MS 100 /* between two checks of memory use */
 
+/* The kernel's limits for a job that is only polled are so much higher, so that a check comes first. */
+#define MEMORY_HARD_FACTOR 2
+
 /* Bytes that start in memory and continue in a file. */
 struct spool {
     struct buf head;
@@ -41,7 +44,7 @@ struct run {
     uint64_t              memory_max;      /* bytes of all its processes together */
     int64_t               memory_check_ms; /* monotonic time of the next check */
     bool                  is_only_polled;  /* the kernel does not hold each process to memory_max */
-    uint64_t              mapped_bytes;    /* the most resident pages of files that a check has seen */
+    uint64_t              mapped_bytes;    /* the most resident pages of files seen in one process */
     struct proctree       guard_tree, warm_tree;
     struct syscall_proxy  proxy;
     struct leftovers      leftovers;    /* ancestor 0: we are not waiting for any */

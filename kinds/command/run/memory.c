@@ -4,7 +4,8 @@
  * The kernel limits each process, and we poll their sum: the kernel would enforce that by killing the container.
  *
  * Nobody but the program learns that the kernel has refused an allocation. It may then crash, print anything, or go on
- * without a child's output. So a job with memory_max is only polled, and more often the closer it is to its limit. */
+ * without a child's output. So the current size of a job with memory_max is only polled, and more often the closer the
+ * job is to it. The kernel refuses only what no growth could provide. */
 #include <sys/param.h>
 #include <time.h>
 
@@ -41,14 +42,15 @@ static void raise_peak(struct run *r, int64_t bytes)
  * does not count twice. */
 static uint64_t measure(struct run *r)
 {
-    uint64_t resident, used;
+    uint64_t resident, used, mapped;
 
     proctree_read(&r->guard_tree, r->guard.pid);
     if (r->warm)
         proctree_read(&r->warm_tree, r->warm->pid);
     resident = proctree_resident(&r->guard_tree) + proctree_resident(&r->warm_tree);
     used = (uint64_t)(proctree_anonymous(&r->guard_tree) + proctree_anonymous(&r->warm_tree));
-    r->mapped_bytes = MAX(r->mapped_bytes, resident - used);
+    mapped = proctree_most_mapped(r->warm ? &r->warm_tree : &r->guard_tree);
+    r->mapped_bytes = MAX(r->mapped_bytes, mapped);
     if (resident > r->memory_max)
         resident = used = proctree_memory(&r->guard_tree) + proctree_memory(&r->warm_tree);
     raise_peak(r, (int64_t)used);
@@ -69,12 +71,12 @@ void memory_begin(struct run *r)
 /* A job cannot raise a limit that the operator has set. */
 uint64_t memory_of_process(const struct run *r)
 {
-    uint64_t own = r->is_only_polled ? UINT64_MAX : r->memory_max;
+    uint64_t own = r->is_only_polled ? MEMORY_HARD_FACTOR * r->task->memory_ceiling : r->memory_max;
 
     return r->command->memory_max ? MIN(r->command->memory_max, own) : own;
 }
 
-/* The kernel's figure misses no short peak, but includes mapped files. */
+/* The kernel's figure for the largest process misses no short peak, but includes mapped files. */
 void memory_add_resident(struct run *r, int64_t kib) { raise_peak(r, kib * 1024 - (int64_t)r->mapped_bytes); }
 
 /* The worker then skips its own readings. It cannot tell from the CPU clocks, because ours advances with each check. */

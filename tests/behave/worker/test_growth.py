@@ -81,6 +81,17 @@ def test_at_memory_max_the_job_fails_at_once(fleet, code):
     assert record["error"]["cause"] == "out of memory: the limit is 50 MiB (the job's memory_max=)"
 
 
+@pytest.mark.parametrize("option", ["-c", "-Bc"], ids=["warm", "new"])
+def test_the_kernel_limits_each_process_to_twice_memory_max(fleet, option):
+    record = run(fleet, "python3", option, "import resource as r; print(*r.getrlimit(r.RLIMIT_DATA))", **GROWS)
+    assert fleet.result(record["id"]).text.split() == [str(1024 * MIB)] * 2
+
+
+def test_the_libraries_of_other_processes_do_not_lower_the_peak(fleet):
+    script = "for i in $(seq 30); do sleep 0.4 & done; wait; dd if=/dev/zero of=/dev/null bs=30M count=1"
+    assert run(fleet, "sh", "-c", script)["attempts"][0]["peak_memory"] > 25 * MIB
+
+
 def test_without_memory_it_starts_at_the_workers_default(fleet):
     assert sizes(run(fleet, "sh", "-c", NEEDS.format(500), memory_max="1G", cores=2)) == [400, 800]
     error = run(fleet, "sh", "-c", NEEDS.format(150), memory_max="100M")["error"]

@@ -100,7 +100,19 @@ enum err state_restore(struct state *s, struct checkpoint_files *io, const struc
 
 bool state_is_due(const struct state *s) { return s->io && atomic_load(s->io->is_requested); }
 
-static enum err put(void *ctx, const void *bytes, size_t len) { return outlet_write(ctx, bytes, len); }
+struct sink {
+    struct outlet        *outlet;
+    struct state_observer observer;
+};
+
+static enum err put(void *ctx, const void *bytes, size_t len)
+{
+    const struct sink *sink = ctx;
+
+    if (sink->observer.on_write)
+        sink->observer.on_write(sink->observer.ctx);
+    return outlet_write(sink->outlet, bytes, len);
+}
 
 /* An outlet enforces the size limit and computes the checksum, as for a result. */
 static enum err write_tar(const struct state *s, const struct filelist *f, int folder, struct fault *why)
@@ -108,6 +120,7 @@ static enum err write_tar(const struct state *s, const struct filelist *f, int f
     const struct checkpoint_files *io = s->io;
     struct task                    file = {.output_fd = io->create(io->ctx), .output_max = io->bytes_max};
     struct outlet                  outlet;
+    struct sink                    sink = {&outlet, s->observer};
     enum err                       e;
 
     if (file.output_fd < 0) {
@@ -115,11 +128,11 @@ static enum err write_tar(const struct state *s, const struct filelist *f, int f
         return fault_set(why, ERR_DISK_FULL, "there is no space to save the program's state");
     }
     outlet_open(&outlet, &file);
-    e = filelist_archive(f, folder, put, &outlet);
+    e = filelist_archive(f, folder, put, &sink);
     if (!e && s->extra.save) /* after the state, so that they have all that the state counts as done */
-        e = s->extra.save(s->extra.ctx, put, &outlet, why);
+        e = s->extra.save(s->extra.ctx, put, &sink, why);
     if (!e)
-        e = tar_end(put, &outlet);
+        e = tar_end(put, &sink);
     if (e == ERR_RESULT_LARGE)
         fault_set(why, e, "the state folder%s exceeds the limit of %llu bytes",
                   s->extra.save ? " with the files to collect" : "", (unsigned long long)io->bytes_max);

@@ -19,7 +19,14 @@ struct state_extra {
     void *ctx;
 };
 
+/* Is called for each chunk of a checkpoint, unless on_write is NULL. */
+struct state_observer {
+    void (*on_write)(void *ctx);
+    void *ctx;
+};
+
 struct state {
+    struct state_observer    observer;
     struct state_extra       extra;
     struct checkpoint_files *io;                          /* borrowed; NULL: the state is not saved */
     const struct folder     *home;                        /* borrowed: the private folder */

@@ -35,7 +35,6 @@ PDEATHSIG, DUMPABLE, SECUREBITS, SUBREAPER, NO_NEW_PRIVS = 1, 4, 28, 36, 38  # o
 BY_NAMESPACES, BY_LANDLOCK = 0, 1  # enum sandbox_mode
 LANDLOCK_RESTRICT_SELF = 446
 SET_FILTER, NO_ROOT = 1, 3
-UNLIMITED = 2**64 - 1  # RLIM_INFINITY in C
 RUNNER = "millrace_call.py"  # from the Python client; chooses between its own cloudpickle and a preloaded one
 LIBC = ctypes.CDLL(None, use_errno=True)
 # Libraries read these variables only when they are loaded, so a fork calls their setters instead.
@@ -196,7 +195,7 @@ def confine(request: dict[str, Any], fds: Descriptors, rules: bytes) -> None:
     os.chdir(os.path.join(request["home"], request["work"]))
     for number, value in request["limits"]:
         hard = resource.getrlimit(number)[1]
-        value = hard if value == UNLIMITED else value if hard == resource.RLIM_INFINITY else min(value, hard)
+        value = value if hard == resource.RLIM_INFINITY else min(value, hard)
         resource.setrlimit(number, (value, value))
     os.environ.clear()
     os.environ.update(variable.split("=", 1) for variable in request["environment"])
