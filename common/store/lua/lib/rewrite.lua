@@ -169,7 +169,7 @@ rewrite = function(message, change)
             return nil, true, string.format('memory_max is less than memory=%.0fM; raise it, or give a smaller memory',
                                             message.memory / 2 ^ 20)
         end
-        message.memory_max = nil -- the new memory is beyond it
+        message.memory_max = message.memory -- without it, the program would lose MILLRACE_MEMORY_MIB
     end
     if (has_files or change.packages) and replace_refs() > BLOBS_MAX then
         return nil, true, 'a job has at most ' .. BLOBS_MAX .. ' blobs, its program, packages, data and input among them'

@@ -120,6 +120,14 @@ def test_a_retry_with_other_options_is_placed_anew(fleet, before, change, pool):
     assert "job.pool" not in fleet.job(new)["params"] and not indexed_in(fleet, new)
 
 
+def test_a_retry_with_more_memory_than_memory_max_raises_that_too(fleet):
+    job = accepted(fleet, "sh", "-c", 'test "$MILLRACE_MEMORY_MIB" = 200', memory="64M", memory_max="128M")
+    assert fleet.wait_end(job)["state"] == "failed"
+    retry(fleet, job, "memory=200M")
+    record = fleet.wait_end(fleet.job(job)["replaced_by"])
+    assert (record["state"], record["memory_max"]) == ("completed", 200 << 20)
+
+
 @pytest.mark.parametrize(("change", "pool", "mib"), [
     ([], "large", 512), (["timeout=900"], "large", 512), (["memory=64M", "memory_max=64M"], "default", 64)])
 def test_a_retry_starts_at_the_size_that_the_job_has_reached(fleet, change, pool, mib):
