@@ -236,8 +236,7 @@ static void print_advice(const struct collection *c)
     else if (count_jobs(c, "failed"))
         fprintf(stderr,
                 "`millrace logs %s` shows the output of a failed job; `millrace retry %s --with PATH` runs them with "
-                "a changed program, and also takes --packages, --set and --param memory=SIZE, memory_max=SIZE or "
-                "timeout=DURATION.\n",
+                "a changed program, and also takes --packages, --set and --param memory=SIZE or timeout=DURATION.\n",
                 title, title);
     if (count_jobs(c, "failed") && *c->option)
         fprintf(stderr, "Failed runs return no files. After a retry, use `millrace results %s --wait%s`.\n", title,

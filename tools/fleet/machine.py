@@ -56,8 +56,8 @@ def describe(settings: dict[str, str]) -> str:
 def _memory_of_worker(wanted: int | None, workers: int) -> int:
     available = memory()
     if wanted and wanted * workers > available:
-        print(f"warning: jobs are offered {wanted * workers // MIB} MiB, but only {available // MIB} MiB can be used "
-              "here, so the kernel may kill them; lower --memory, or the size in --pools", file=sys.stderr, flush=True)
+        print(f"warning: --memory offers jobs {wanted * workers // MIB} MiB, but only {available // MIB} MiB can be "
+              "used here, so the kernel may kill them", file=sys.stderr, flush=True)
     return wanted or max(1, int(available * JOBS_SHARE) // workers // MIB) * MIB
 
 
