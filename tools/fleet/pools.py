@@ -9,7 +9,7 @@ import argparse
 import os
 import re
 from collections.abc import Callable
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from fleet import flags, machine
 from fleet.access.token_file import COPY_AGAIN
@@ -66,6 +66,14 @@ def declare(options: argparse.Namespace) -> None:
     options.slots, options.memory = size
     fitting = min(machine.cpus() // size.slots, int(machine.memory() * machine.JOBS_SHARE) // size.memory)
     options.workers = options.workers or (1, min(max(1, fitting), flags.WORKERS_MAX))
+
+
+def warn_of_removed(stats: dict[str, Any], say: Callable[[str], None]) -> None:
+    """For `up`, which does not remember --pools. stats: the answer of GET /stats."""
+    for name, pool in stats.get("pools", {}).items():
+        if pool.get("removed"):
+            say(f"warning: the pool {name} still has jobs or workers, but is not in --pools. Start the fleet with it "
+                f"again, or cancel its jobs with `millrace cancel --pool {name}`")
 
 
 def worker_settings(pool: str, declared: str, env: dict[str, str], warn: Callable[[str], None]) -> dict[str, str]:

@@ -18,7 +18,7 @@ import socket
 import ssl
 import time
 
-from fleet import layout, logs, process, relocation, settings
+from fleet import layout, logs, pools, process, relocation, settings
 from fleet.access import share
 from fleet.daemons import Daemons
 from fleet.folder import Refused, free_port
@@ -134,6 +134,7 @@ class Supervisor:
         self._wait_until(self._are_workers_listed, SETTLE_SECONDS, None)
         self._wait_until(self._is_ready, READY_SECONDS, "the gateway and the workers")
         self._wait_until(self._is_settled, SETTLE_SECONDS, None)
+        pools.warn_of_removed(self._get("/stats") or {}, self._say)
 
     def _is_ready(self):
         return self._are_workers_ready() and self._get("/readyz") is not None

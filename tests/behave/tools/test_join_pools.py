@@ -48,3 +48,11 @@ def test_an_unknown_pool_is_refused_with_the_list(desk):
 def test_a_small_machine_is_told_so(desk):
     said = desk.sh("millrace join --slots 1 --memory 512M --idle 1 2>&1", MILLRACE_POOL="large")
     assert "has 1 slot and 512 MiB, but the pool large is declared with 1 slot and 1024 MiB" in said
+
+
+def test_a_start_without_a_pool_that_has_jobs_warns(tmp_path):
+    with open_lab(["desk"], tmp_path) as lab:
+        host, = lab.machines
+        assert "not in --pools" not in host.sh("millrace up --share --detach --workers 0 --pools licensed 2>&1")
+        host.sh("millrace sweep --name solve --detach --param pool=licensed -- true ::: 1; millrace down")
+        assert "the pool licensed still has jobs" in host.sh("millrace up --share --detach --workers 0 2>&1")
