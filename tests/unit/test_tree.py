@@ -17,6 +17,13 @@ import check_includes  # noqa: E402
 import release  # noqa: E402
 
 
+def files_ending_in(*suffixes):
+    """Does not enter build folders, which hold whole systems and change during a run."""
+    for folder, inner, names in os.walk(ROOT):
+        inner[:] = [name for name in inner if name not in ("build", ".git")]
+        yield from (pathlib.Path(folder, name) for name in names if name.endswith(suffixes))
+
+
 def test_every_include_follows_the_rules():
     assert list(check_includes.faults()) == []
 
@@ -71,9 +78,7 @@ def test_a_page_that_is_a_table_is_what_the_table_says(page):
 
 
 def test_every_source_says_its_licence_and_its_purpose():
-    for path in [*ROOT.glob("*/**/*.[ch]"), *ROOT.glob("*/**/*.py"), *ROOT.glob("common/store/lua/*/*.lua")]:
-        if "build" in path.relative_to(ROOT).parts:
-            continue
+    for path in [*files_ending_in(".c", ".h", ".py"), *ROOT.glob("common/store/lua/*/*.lua")]:
         head = path.read_text().splitlines()[:6]
         assert any("SPDX-License-Identifier: Apache-2.0" in line for line in head), path
 
@@ -106,9 +111,8 @@ def test_the_manual_of_a_daemon_has_all_that_its_help_lists(program, tmp_path):
 
 def test_nothing_is_left_of_a_merge():
     marks = re.compile("^(<{7} |={7}$|>{7} )", re.MULTILINE)
-    for path in (path for path in ROOT.rglob("*") if path.suffix in (".c", ".h", ".py", ".md", ".lua", ".txt")):
-        if "build" not in path.relative_to(ROOT).parts:
-            assert not marks.search(path.read_text()), path
+    for path in files_ending_in(".c", ".h", ".py", ".md", ".lua", ".txt"):
+        assert not marks.search(path.read_text()), path
 
 
 def test_no_test_file_imports_another():
