@@ -134,7 +134,7 @@ class Supervisor:
         self._wait_until(self._are_workers_listed, SETTLE_SECONDS, None)
         self._wait_until(self._is_ready, READY_SECONDS, "the gateway and the workers")
         self._wait_until(self._is_settled, SETTLE_SECONDS, None)
-        pools.warn_of_removed(self._get("/stats") or {}, self._say)
+        pools.warn_of_removed(self._get("/stats", SETTLE_SECONDS) or {}, self._say)
 
     def _is_ready(self):
         return self._are_workers_ready() and self._get("/readyz") is not None
@@ -218,9 +218,9 @@ class Supervisor:
                 self._say(f"who runs cannot be noted in {self._folder.path}: {error}")
             self._is_recorded = False
 
-    def _get(self, path):
+    def _get(self, path, seconds=0.5):
         """The document at path, or None. No proxy, no patience: supervision must go on."""
-        connection = self._connection()
+        connection = self._connection(seconds)
         try:
             headers = {"Authorization": f"Bearer {self._daemons.keys.scaler_key}"} if self._daemons.keys else {}
             connection.request("GET", path, headers=headers)
@@ -234,12 +234,12 @@ class Supervisor:
         finally:
             connection.close()
 
-    def _connection(self):
+    def _connection(self, seconds):
         if not self._is_secure:
-            return http.client.HTTPConnection(self._host, self._options.port, timeout=0.5)
+            return http.client.HTTPConnection(self._host, self._options.port, timeout=seconds)
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # the default one would load all authorities at each poll
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE  # our own child, whatever name it shows
-        return http.client.HTTPSConnection(self._host, self._options.port, timeout=0.5, context=context)
+        return http.client.HTTPSConnection(self._host, self._options.port, timeout=seconds, context=context)
 
     def _listen_to_signals(self):
         self._waker.setblocking(False)
