@@ -27,12 +27,15 @@ def test_a_lost_record_gets_its_pool_back(fleet):
         fleet.call("DELETE", f"/jobs/{job}", headers=KEY)
 
 
-def test_a_lost_growth_is_restored_from_the_message(fleet):
+@pytest.mark.parametrize("is_autoscaled", [False, True])
+def test_a_lost_growth_is_restored_from_the_message(fleet, is_autoscaled):
     start_worker(fleet)
     job, store = accepted(fleet, *NEEDS_512M, memory="256M", memory_max="1G"), fleet.servers.store()
     eventually(lambda: queue_length(fleet.servers, "millrace.run-large"), 60)
     undo = store.pipeline().hset(f"job:{job}", "memory", 256 << 20).hdel(f"job:{job}", "placed")
     undo.rename("ix:run-large", "ix:run").execute()
+    if is_autoscaled:  # /scaling reads the index, so no worker starts before a gateway has corrected it
+        eventually(lambda: indexed_in(fleet, job) == ["large"], 60)
     start_worker(fleet, "large")
     assert completed_in(fleet, job) == "large"
     assert not fleet.events("job-rerouted") and not indexed_in(fleet, job)
