@@ -2,6 +2,9 @@
 k8s/base/redis.yaml and k8s/components/redis-sentinel give the reasons for these fields. */ -}}
 {{- if .Values.redis.embedded }}
 {{- $hasSentinel := include "millrace.hasSentinel" . }}
+{{- /* A new option would restart a single Redis while gateways of 0.3.0 still run, which then refuse jobs. */}}
+{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace "millrace-redis" }}
+{{- $isCompact := or $hasSentinel (not $installed) (contains "--hash-max-listpack-value" (toJson $installed.spec)) }}
 {{- $role := list "redis" "store" -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -53,8 +56,10 @@ spec:
             - ""
             - --auto-aof-rewrite-min-size
             - 256mb
+            {{- if $isCompact }}
             - --hash-max-listpack-value # keeps the records of runs compact
             - "2048"
+            {{- end }}
             - --maxmemory-policy
             - noeviction
             - --maxmemory
