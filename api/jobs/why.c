@@ -26,9 +26,9 @@ struct question {
     const struct record *job;
     const char          *pool;       /* as record_pool returns it */
     bool                 is_removed; /* the gateway does not declare that pool */
-    const json_t        *fleet;    /* from why.lua */
-    struct buf          *sentence; /* without its full stop */
-    struct buf          *more;     /* further JSON members, each with a leading comma */
+    const json_t        *fleet;      /* from why.lua */
+    struct buf          *sentence;   /* without its full stop */
+    struct buf          *more;       /* further JSON members, each with a leading comma */
 };
 
 /* Returns the numbers of a kind's work queue; for the kind run, that of the job's pool. */

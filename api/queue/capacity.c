@@ -23,12 +23,12 @@ struct waiter {
 
 struct capacity {
     struct gateway *gw;
-    json_t         *workers; /* owned: an array of their profiles or beats */
-    json_t         *pools;   /* owned: their counts, by name */
+    json_t         *workers;                /* owned: an array of their profiles or beats */
+    json_t         *pools;                  /* owned: their counts, by name */
     bool            has_worker[KIND_COUNT]; /* this and `waiting`: for the kind run, of the default pool */
-    int64_t         waiting[KIND_COUNT];   /* jobs */
-    int64_t         paused_ms[KIND_COUNT]; /* wall: when the kind was paused; 0: it is not paused */
-    int64_t         known_ms;              /* mono: when the cache was filled; 0: never, or the last poll failed */
+    int64_t         waiting[KIND_COUNT];    /* jobs */
+    int64_t         paused_ms[KIND_COUNT];  /* wall: when the kind was paused; 0: it is not paused */
+    int64_t         known_ms;               /* mono: when the cache was filled; 0: never, or the last poll failed */
     struct waiter  *waiters;
 };
 

@@ -15,7 +15,7 @@ bool pool_name_is_valid(const char *name)
 {
     size_t len = strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-");
 
-    return *name >= 'a' && len && !name[len] && len < POOL_BYTES && name[len - 1] != '-';
+    return *name >= 'a' && len && !name[len] && name[len - 1] != '-' && len < POOL_BYTES;
 }
 
 bool pool_is_default(const char *name) { return !*name || strcmp(name, POOL_DEFAULT) == 0; }

@@ -652,8 +652,8 @@ def pool_calls(client):
                                        MILLRACE_MEMORY_MAX=1 << 30)
     group = client("POST", "/groups", 201).json()["id"]
     grows = "[ $MILLRACE_MEMORY_MIB -ge 512 ] || { echo out of memory; exit 1; } >%262; sleep 1.1"
-    client.end(client.submit("/jobs/run", f"pool=large&memory=256M&memory_max=1G&group={group}&arg=sh&arg=-c&arg={grows}",
-                             gateway=gateway))
+    query = f"pool=large&memory=256M&memory_max=1G&group={group}&arg=sh&arg=-c&arg={grows}"
+    client.end(client.submit("/jobs/run", query, gateway=gateway))
     client("GET", "/groups/{id}", 200, group)
     client.submit("/jobs/run", "pool=arm&arg=true", gateway=gateway)
     eventually(lambda: "no_worker_for_pools" in client("GET", "/readyz", 200, gateway=gateway).json())
