@@ -145,7 +145,7 @@ const struct schema gateway_schemas[] = {
             {"error?", "JobError", ""}, {"exit_code?", "integer", "Of a program that failed."},
             {"signal?", "text", "The signal that killed it, such as `SIGSEGV`."},
             {"cpu_seconds?", "number", "Only if it ran for at least a second, or out of memory."},
-            {"peak_memory?", "integer", "Bytes. Of a program, and of any attempt that has `cpu_seconds`."},
+            {"peak_memory?", "integer", "Bytes. If the attempt has `cpu_seconds`, or its job has `memory_max`."},
             {"memory?", "integer", "Its limit in bytes, if the job has `memory_max`."},
             {"said?", "text", "The last lines that the program printed."})},
     {"Tiles", "The tiles of a large product.", FIELDS({"total", "integer", ""}, {"done", "integer", ""})},

@@ -143,21 +143,29 @@ static void put_grown_from(struct buf *out, const struct record *r)
     buf_text(out, count ? "]" : "");
 }
 
-static void put_attempt(struct buf *out, const struct attempt *a, int64_t memory)
+/* A short program has a peak but no CPU time. Clients that know no memory_max expect both or neither. */
+static void put_usage(struct buf *out, const struct record *r, const struct attempt *a)
 {
-    bool is_short = a->finished_ms && a->finished_ms - a->started_ms < SAMPLED_MS; /* its CPU time was not measured */
+    bool    is_short = a->finished_ms && a->finished_ms - a->started_ms < SAMPLED_MS;
+    bool    has_cpu = a->cpu_ms || (a->peak_bytes && !is_short);
+    int64_t memory = memory_of(r, a);
 
+    if (has_cpu)
+        buf_printf(out, ",\"cpu_seconds\":%.3f", (double)a->cpu_ms / 1000);
+    if (has_cpu || (a->peak_bytes && r->options[JOB_OPTION_memory_max]))
+        buf_printf(out, ",\"peak_memory\":%" PRId64, a->peak_bytes);
+    if (memory)
+        buf_printf(out, ",\"memory\":%" PRId64, memory);
+}
+
+static void put_attempt(struct buf *out, const struct record *r, const struct attempt *a)
+{
     buf_printf(out, "{\"number\":%" PRId64 ",\"worker\":", a->number);
     buf_json(out, a->worker);
     put_time(out, "started", a->started_ms);
     if (a->finished_ms)
         put_end(out, a);
-    if (a->cpu_ms || (a->peak_bytes && !is_short))
-        buf_printf(out, ",\"cpu_seconds\":%.3f", (double)a->cpu_ms / 1000);
-    if (a->cpu_ms || a->peak_bytes)
-        buf_printf(out, ",\"peak_memory\":%" PRId64, a->peak_bytes);
-    if (memory)
-        buf_printf(out, ",\"memory\":%" PRId64, memory);
+    put_usage(out, r, a);
     if (a->output_len) {
         buf_text(out, ",\"said\":");
         buf_json_bytes(out, a->output, a->output_len);
@@ -181,7 +189,7 @@ void attempts_put(const struct record *r, struct buf *out)
     buf_text(out, ",\"attempts\":[");
     for (int i = count; i >= first; i--) {
         buf_text(out, i < count ? "," : "");
-        put_attempt(out, &all[i], memory_of(r, &all[i]));
+        put_attempt(out, r, &all[i]);
     }
     buf_text(out, "]");
 }

@@ -22,7 +22,8 @@ def test_collecting_beside_release_0_3_0(servers, make_fleet, tmp_path):
 
     fleet.build = BUILD
     fleet.start_worker(MILLRACE_KINDS="run")
-    record = run(fleet, "sh", "-c", "touch x ../y; echo oh >&2", collect=1)
+    # For a shorter attempt, only the old gateway shows the peak that the record has for a group's sake.
+    record = run(fleet, "sh", "-c", "touch x ../y; echo oh >&2; sleep 1.1", collect=1)
     result = fleet.result(record["id"]).content
     del record["lost"], record["stderr"]
     fleet.gateways.pop().stop()

@@ -89,7 +89,7 @@ def test_the_kernel_limits_each_process_to_twice_memory_max(fleet, option):
 
 def test_the_libraries_of_other_processes_do_not_lower_the_peak(fleet):
     script = "for i in $(seq 30); do sleep 0.4 & done; wait; dd if=/dev/zero of=/dev/null bs=30M count=1"
-    assert run(fleet, "sh", "-c", script)["attempts"][0]["peak_memory"] > 25 * MIB
+    assert run(fleet, "sh", "-c", script, memory_max="200M")["attempts"][0]["peak_memory"] > 25 * MIB
 
 
 def test_without_memory_it_starts_at_the_workers_default(fleet):
@@ -133,5 +133,10 @@ def test_a_killed_job_has_its_peak_and_cpu_time(fleet, option):
 @pytest.mark.parametrize("arguments", [("python3", "-c", "b'x' * (60 << 20)"),
                                        ("sh", "-c", "dd if=/dev/zero of=/dev/null bs=60M count=1; true")])
 def test_a_short_program_has_its_peak(fleet, arguments):
-    assert 50 * MIB < run(fleet, *arguments)["attempts"][0]["peak_memory"] < 110 * MIB
-    assert 0 < run(fleet, "true")["attempts"][0]["peak_memory"] < 30 * MIB
+    assert 50 * MIB < run(fleet, *arguments, memory_max="200M")["attempts"][0]["peak_memory"] < 110 * MIB
+    assert 0 < run(fleet, "true", memory_max="200M")["attempts"][0]["peak_memory"] < 30 * MIB
+
+
+def test_without_the_option_an_attempt_has_both_cpu_time_and_peak_or_neither(fleet):
+    only, = run(fleet, "true")["attempts"]
+    assert ("peak_memory" in only) == ("cpu_seconds" in only)
