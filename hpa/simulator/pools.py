@@ -29,7 +29,7 @@ LEGEND = f"""\
 Means of {SEEDS} seeds. {LARGE_SHARE:.0%} of the jobs are large: they need {FACTOR} times the memory of a small slot. \
 cost: of all nodes, from
 the order of each to its end. wasted: the share of the busy slots' time in attempts that ran out of memory. p95: seconds
-from a job's arrival to the start of its last attempt. saving: of the first line against this one."""
+between a job's arrival and the start of its last attempt. saving: of the first line against this one."""
 
 
 class Pool(NamedTuple):

@@ -23,7 +23,8 @@ CHANGES = {
     "local": ("python egress egress-programs buckets monitoring pause cores calendar tolerance",
               "python cpu-hpa-programs", "redis-sentinel scaledjob no-formula"),
     "eks": ("programs egress egress-programs buckets spot https pause cores calendar tolerance",
-            "blob-bucket-switch disk-request cpu-hpa", "blob-bucket https-blobs redis-zones scaledjob no-formula"),
+            "blob-bucket-switch disk-request cpu-hpa", "blob-bucket https-blobs redis-zones scaledjob no-formula",
+            "blob-bucket programs egress egress-programs pool redis-zones"),
     "ec2": ("programs egress egress-programs buckets monitoring https-blobs calendar tolerance",
             "cpu-hpa", "scaledjob no-formula"),
 }
