@@ -22,9 +22,8 @@ OVERLAYS = {
 CHANGES = {
     "local": ("python egress egress-programs buckets monitoring pause cores calendar tolerance",
               "python cpu-hpa-programs", "redis-sentinel scaledjob no-formula"),
-    "eks": ("programs egress egress-programs buckets spot https pause cores calendar tolerance",
-            "blob-bucket-switch disk-request cpu-hpa", "blob-bucket https-blobs redis-zones scaledjob no-formula",
-            "blob-bucket programs egress egress-programs pool redis-zones"),
+    "eks": ("programs egress egress-programs pool buckets spot https pause cores calendar tolerance",
+            "blob-bucket-switch disk-request cpu-hpa", "blob-bucket https-blobs redis-zones scaledjob no-formula"),
     "ec2": ("programs egress egress-programs buckets monitoring https-blobs calendar tolerance",
             "cpu-hpa", "scaledjob no-formula"),
 }
@@ -118,6 +117,7 @@ def test_components_are_admitted_and_leave_one_scaler_per_kind(api_server, overl
         assert sorted(name for name in scalers if name in WORKERS) == sorted(WORKERS), names
         if "cpu-hpa" in names:  # deploy/apply does not remove the workers of an earlier step's component programs
             left = set() if "cpu-hpa-programs" in names else {"millrace-worker-run"}
+            left |= {"millrace-worker-run-large"} if "pool" in CHANGES[overlay][0] else set()
             assert fleet.names("scaledobjects") == left, names
         assert not fleet.names("scaledjobs") & fleet.names("deployments"), names
 
