@@ -51,3 +51,10 @@ int queues_find(const struct gateway *gw, const char *kind, const char *pool)
 }
 
 int queues_kind(int queue) { return queue < KIND_COUNT ? queue : KIND_ID_run; }
+
+const char *queues_pool(const struct gateway *gw, int queue)
+{
+    if (queue >= KIND_COUNT)
+        return pool_of_queue(gw->queue_names[queue]);
+    return queue == KIND_ID_run ? POOL_DEFAULT : NULL;
+}

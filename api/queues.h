@@ -23,4 +23,7 @@ int queues_find(const struct gateway *gw, const char *kind, const char *pool);
 /* Returns the kind of the jobs in a work queue. */
 int queues_kind(int queue);
 
+/* Returns the pool of a work queue, or NULL if it is not for the kind run. */
+const char *queues_pool(const struct gateway *gw, int queue);
+
 #endif

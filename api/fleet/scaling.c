@@ -178,8 +178,8 @@ static void on_demand(void *ctx, const struct store_reply *reply)
 /* Returns what demand.lua needs to know of a work queue; owned. */
 static json_t *describe_queue(const struct gateway *gw, int queue)
 {
-    const char        *name = queue == KIND_ID_run ? POOL_DEFAULT : pool_of_queue(gw->queue_names[queue]);
-    const struct pool *pool = pools_find(&gw->pools, name);
+    const char        *name = queues_pool(gw, queue);
+    const struct pool *pool = name ? pools_find(&gw->pools, name) : NULL;
 
     return json_pack("{s:I, s:b, s:s*, s:o*}", "ready", (json_int_t)depths_messages(gw->depths, queue), "bundles",
                      kinds[queues_kind(queue)]->work_us != NULL, "pool", pool ? name : NULL, "size",

@@ -249,7 +249,7 @@ static int64_t ready_with_bundles(const struct audits *a, int queue)
 
 static const json_t *live_counts(const struct audits *a, int queue)
 {
-    const char *pool = audit_pool(a, queue);
+    const char *pool = queues_pool(a->gw, queue);
 
     return pool ? json_object_get(json_object_get(a->books, "pools"), pool) : audit_kind(a->books, queue);
 }

@@ -40,9 +40,6 @@ struct audits {
 /* The counters of a kind. */
 const json_t *audit_kind(const json_t *books, int kind);
 
-/* The pool of a work queue; NULL if it is not for the kind run. */
-const char *audit_pool(const struct audits *a, int queue);
-
 /* Appends what the audit found; false: something is wrong. */
 bool audit_to_json(const struct audits *a, struct buf *out);
 

@@ -14,13 +14,6 @@ const json_t *audit_kind(const json_t *books, int kind)
     return json_object_get(json_object_get(books, "kinds"), kinds[kind]->name);
 }
 
-const char *audit_pool(const struct audits *a, int queue)
-{
-    if (queue >= KIND_COUNT)
-        return pool_of_queue(a->gw->queue_names[queue]);
-    return queue == KIND_ID_run ? POOL_DEFAULT : NULL;
-}
-
 static int64_t sum_of(const json_t *counts, const char *const *names, size_t count)
 {
     int64_t sum = 0;
@@ -69,8 +62,8 @@ static void put_finding(const struct audits *a, const struct finding *f, struct 
     buf_json(out, f->id);
     if (f->queue >= 0)
         buf_printf(out, ",\"kind\":\"%s\"", kinds[queues_kind(f->queue)]->name);
-    if (a->gw->pools.count && audit_pool(a, f->queue))
-        buf_printf(out, ",\"pool\":\"%s\"", audit_pool(a, f->queue));
+    if (a->gw->pools.count && queues_pool(a->gw, f->queue))
+        buf_printf(out, ",\"pool\":\"%s\"", queues_pool(a->gw, f->queue));
     buf_text(out, ",\"state\":");
     buf_json(out, f->state);
     buf_text(&why, f->why);

@@ -69,11 +69,6 @@ static bool keeps_jobs(const struct gateway *gw, int queue)
     return queue == KIND_ID_run || (in_lane >= KIND_COUNT && in_lane < gw->work_queue_count);
 }
 
-static const char *pool_of(const struct gateway *gw, int work_queue)
-{
-    return work_queue == KIND_ID_run ? POOL_DEFAULT : pool_of_queue(gw->queue_names[work_queue]);
-}
-
 static bool must_move(const struct gateway *gw, int queue)
 {
     if (keeps_jobs(gw, queue))
@@ -210,7 +205,7 @@ static void on_poll(void *ctx)
         broker_ask_depths(gw->broker);
 }
 
-static bool has_jobs(const json_t *counts)
+static bool has_due_jobs(const json_t *counts)
 {
     return count_of(counts, "pending") > count_of(counts, "delayed") || count_of(counts, "retrying") ||
            count_of(counts, "in-progress");
@@ -224,7 +219,7 @@ static void on_stats(void *ctx, const struct store_reply *reply)
 
     for (int queue = 0; queue < r->gw->work_queue_count; queue++)
         r->has_strays[queue] =
-            pools && r->is_unserved[queue] && !has_jobs(json_object_get(pools, pool_of(r->gw, queue)));
+            pools && r->is_unserved[queue] && !has_due_jobs(json_object_get(pools, queues_pool(r->gw, queue)));
     json_decref(stats);
 }
 
