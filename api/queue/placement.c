@@ -137,7 +137,7 @@ static enum err refuse(const struct pools *pools, const struct key *key, const s
         buf_text(&text, name ? "; ask for less, or name another pool" : "; ask for less");
     }
     put_pools(&text, pools);
-    (void)fault_set(why, forbidden ? ERR_NOT_ALLOWED : ERR_PARAM, "%s", text.data);
+    (void)fault_set(why, forbidden ? ERR_NOT_ALLOWED : ERR_PARAM, "%.*s", (int)text.len, text.data);
     buf_free(&text);
     return why->err;
 }
