@@ -26,6 +26,11 @@ def ended_before(fleet, job, others):
                for record in records)
 
 
+def has_backlog(fleet, batch):
+    """A batch starts only roughly in order, so its last job may be among the first."""
+    return any(fleet.job(job)["state"] == "pending" for job in reversed(batch))
+
+
 def lane_messages(servers, queue):
     """Returns the message count of each existing lane of the queue, starting at lane 1."""
     with servers.amqp() as connection:
@@ -47,8 +52,7 @@ def test_a_short_job_does_not_wait_for_another_senders_backlog(senders):
     assert why.get("ahead", 0) == 0, why
     # The running jobs, and those that start before workers know bob's lane.
     assert ended_before(senders, one, many) <= 8
-    last = senders.job(many[-1])
-    assert last["state"] == "pending" or last["started"] > senders.job(one)["started"]
+    assert has_backlog(senders, many) or max(senders.job(job)["started"] for job in many) > senders.job(one)["started"]
 
 
 def test_a_worker_of_a_large_fleet_reports_once_a_second_and_still_serves_a_new_sender(senders, servers):
@@ -65,7 +69,7 @@ def test_a_worker_of_a_large_fleet_reports_once_a_second_and_still_serves_a_new_
     eventually(has_six_reports, deadline=60, what="six reports")
     assert max(reports) - min(reports) >= 4 * 900  # the first may have reached Redis late
     completed(senders, [submit(senders, "bob", "spin", seconds=0)])
-    assert senders.job(many[-1])["state"] == "pending"
+    assert has_backlog(senders, many)
 
 
 def test_a_full_worker_of_a_large_fleet_reports_less_on_other_kinds_and_still_serves_their_lanes(senders, servers):
@@ -81,7 +85,7 @@ def test_a_full_worker_of_a_large_fleet_reports_less_on_other_kinds_and_still_se
     many = submit_many(senders, "ann", 300, seconds=1)
     eventually(has_left_hash_out, deadline=60, what="a report without the kind hash")
     completed(senders, [submit(senders, "dave", "hash", b"x", iterations=1)])  # a key with a limit does not use lane 0
-    assert senders.job(many[-1])["state"] == "pending"
+    assert has_backlog(senders, many)
 
 
 def test_a_single_sender_uses_only_the_kinds_queue(senders, servers):
@@ -113,7 +117,7 @@ def test_a_backlog_from_before_the_first_worker_does_not_block_later_senders(sen
     many = submit_many(senders, "ann", 300, seconds=0.3)
     start_lane_worker(senders)
     completed(senders, [submit(senders, sender, "spin", seconds=0) for sender in ("bob", "eve")])
-    assert senders.job(many[-1])["state"] == "pending"
+    assert has_backlog(senders, many)
 
 
 def test_the_backlog_of_a_nameless_key_does_not_block_other_senders(senders):
@@ -125,7 +129,7 @@ def test_the_backlog_of_a_nameless_key_does_not_block_other_senders(senders):
     submit(senders, "bob", "spin", seconds=0)
     many = submit_many(senders, "nameless", 300, seconds=0.3)
     completed(senders, [submit(senders, "bob", "spin", seconds=0)])
-    assert senders.job(many[-1])["state"] == "pending"
+    assert has_backlog(senders, many)
 
 
 def test_a_flood_of_small_jobs_moves_out_of_another_senders_lane(senders, servers):
