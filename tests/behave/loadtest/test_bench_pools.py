@@ -4,10 +4,13 @@ import json
 import subprocess
 import sys
 
-from harness import REPOSITORY
+import pytest
+
+from harness import IS_SANITIZED, REPOSITORY
 from local import environment
 
 
+@pytest.mark.skipif(IS_SANITIZED, reason="a sanitized guard takes so much of 64 MiB that small runs grow too")
 def test_only_the_runs_that_need_it_reach_the_large_pool_and_no_message_circles():
     done = subprocess.run([sys.executable, f"{REPOSITORY}/loadtest/bench.py", "pools", "--quick"], env=environment(),
                           capture_output=True, text=True, check=False)

@@ -9,7 +9,7 @@ import pytest
 import run_jobs
 from run_jobs import run
 
-from harness import eventually
+from harness import IS_SANITIZED, eventually
 
 MIB = 1 << 20
 GROWS = {"memory": "64M", "memory_max": "512M", "attempts": 1}
@@ -130,6 +130,7 @@ def test_a_killed_job_has_its_peak_and_cpu_time(fleet, option):
     assert only["peak_memory"] > 100 * MIB and only["cpu_seconds"] > 0.35 and "memory" not in only, only
 
 
+@pytest.mark.skipif(IS_SANITIZED, reason="the peak includes the guard, and sanitizers take memory of their own")
 @pytest.mark.parametrize("arguments", [("python3", "-c", "b'x' * (60 << 20)"),
                                        ("sh", "-c", "dd if=/dev/zero of=/dev/null bs=60M count=1; true")])
 def test_a_short_program_has_its_peak(fleet, arguments):
