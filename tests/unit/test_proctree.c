@@ -12,6 +12,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <time.h>
 
@@ -69,12 +70,6 @@ static void proctree__counts_shared_pages_once_on_old_kernels_too(void **state)
 
 #define GROWTH (32 << 20)
 #define TRIES 30000 /* a millisecond apart */
-
-#if defined(__SANITIZE_THREAD__) /* it adds a thread to each process, and each thread has a file of children */
-#define FILES_PER_PROCESS 4
-#else
-#define FILES_PER_PROCESS 3
-#endif
 
 enum order { ALLOCATE, HAND_TO_THREAD, HAND_TO_CHILD, HAND_TO_ORPHAN };
 
@@ -179,10 +174,23 @@ static void proctree__sees_whoever_wakes_and_allocates(void **state)
     assert_growth_is_seen(1);
     give(HAND_TO_CHILD);
     assert_growth_is_seen(2);
-    give(HAND_TO_ORPHAN);
-    assert_growth_is_seen(2);
+    if (prctl(PR_GET_CHILD_SUBREAPER, &(int){0}) == 0) { /* qemu-user has no subreapers */
+        give(HAND_TO_ORPHAN);
+        assert_growth_is_seen(2);
+    }
     give(HAND_TO_THREAD);
     assert_growth_is_seen(2);
+}
+
+/* Each thread has a file of children. ThreadSanitizer and qemu-user add a thread to each process. */
+static int files_per_process(void)
+{
+    char        path[32];
+    struct stat tasks;
+
+    snprintf(path, sizeof path, "/proc/%d/task", (int)sleeper);
+    assert_int_equal(stat(path, &tasks), 0);
+    return (int)tasks.st_nlink; /* two, and one for each thread */
 }
 
 static int count_opens(int updates)
@@ -199,7 +207,7 @@ static void proctree__reads_a_sleeping_process_only_when_its_reading_expires(voi
 {
     (void)state;
     wait_until_skipped(1, 0);
-    for (int i = 0; count_opens(IDLE_MAX) != FILES_PER_PROCESS; i++) {
+    for (int i = 0; count_opens(IDLE_MAX) != files_per_process(); i++) {
         assert_true(i < TRIES);
         usleep(1000);
     }
@@ -223,7 +231,7 @@ static void proctree__reads_all_processes_of_a_job_if_one_has_run(void **state)
     give(HAND_TO_CHILD);
     wait_until_skipped(2, 0);
     tree.processes[0].clock_ns--;
-    assert_int_equal(count_opens(1), 2 * FILES_PER_PROCESS);
+    assert_int_equal(count_opens(1), 2 * files_per_process());
 }
 
 static void proctree__a_worker_skips_only_jobs_that_sleep_entirely(void **state)

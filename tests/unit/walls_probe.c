@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* walls_probe.c - enters the seccomp filter of a job's program, and exits. Arguments: [landlock] [network]. */
+/* walls_probe.c - writes the seccomp filter of a job's program to standard error. Arguments: [landlock] [network]. */
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "kinds/command/run/sandbox/walls.h"
 
@@ -14,7 +15,7 @@ int main(int argc, char **argv)
         walls.has_landlock |= strcmp(argv[i], "landlock") == 0;
         walls.has_network |= strcmp(argv[i], "network") == 0;
     }
-    if (walls_enter(&walls, &why)) {
+    if (walls_export(&walls, STDERR_FILENO, &why)) {
         fprintf(stderr, "%s\n", why.detail);
         return 1;
     }
