@@ -54,7 +54,7 @@ int queues_kind(int queue) { return queue < KIND_COUNT ? queue : KIND_ID_run; }
 
 const char *queues_pool(const struct gateway *gw, int queue)
 {
-    if (queue >= KIND_COUNT)
-        return pool_of_queue(gw->queue_names[queue]);
-    return queue == KIND_ID_run ? POOL_DEFAULT : NULL;
+    if (queues_kind(queue) != KIND_ID_run)
+        return NULL;
+    return queue == KIND_ID_run ? POOL_DEFAULT : pool_of_queue(gw->queue_names[queue]);
 }
