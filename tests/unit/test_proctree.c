@@ -85,10 +85,12 @@ static void *obey(void *unused)
 
     (void)unused;
     while (write(answers[1], "", 1) == 1 && read(orders[0], &order, sizeof order) > 0) {
-        if (order == ALLOCATE)
-            grown = mmap(NULL, GROWTH, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_POPULATE, -1, 0);
-        if (grown == MAP_FAILED)
-            break;
+        if (order == ALLOCATE) {
+            grown = mmap(NULL, GROWTH, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+            if (grown == MAP_FAILED)
+                break;
+            memset(grown, 1, GROWTH); /* qemu-user ignores MAP_POPULATE */
+        }
         if (order == HAND_TO_THREAD && pthread_create(&thread, NULL, obey, NULL) == 0)
             pthread_join(thread, NULL);
         if (order == HAND_TO_CHILD && fork())
