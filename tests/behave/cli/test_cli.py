@@ -213,7 +213,8 @@ def test_matmul_says_what_is_wrong_with_its_operands(client, tmp_path):
     assert "400 bad-shape" in client.run("matmul", tmp_path / "A.npy", tmp_path / "B.npy", *output, status=REFUSED).stderr
     for _ in range(5):  # refused at its first bytes, while 48 MB are still to come
         refused = client.run("matmul", tmp_path / "no.npy", tmp_path / "A.npy", *output, status=REFUSED)
-        last = refused.stderr.splitlines()[-1]  # a slow gateway causes a note before it
+        *notes, last = refused.stderr.splitlines()
+        assert all(note.endswith(" does not answer") for note in notes), refused.stderr  # only from a slow gateway
         assert last.startswith("millrace: 400 bad-body: "), refused.stderr
     assert "none.npy" in client.run("matmul", tmp_path / "none.npy", tmp_path / "A.npy", *output, status=LOCAL).stderr
     client.run("matmul", tmp_path / "A.npy", tmp_path / "B.npy", status=USAGE)
