@@ -9,7 +9,7 @@ if(NOT CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
         "or let ExternalProject_Add do these steps as part of your build; docs/start/install.md has an example.")
 endif()
 # The version of all programs, packages and images: docs/internals/releasing.md.
-project(millrace VERSION 0.4.0 LANGUAGES C CXX)
+project(millrace VERSION 0.5.0 LANGUAGES C CXX)
 
 set(CMAKE_C_STANDARD 17)
 set(CMAKE_C_STANDARD_REQUIRED ON)

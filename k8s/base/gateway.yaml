@@ -31,7 +31,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: api
-          image: millrace-api:0.4.0
+          image: millrace-api:0.5.0
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
