@@ -40,7 +40,7 @@ static int open_shut(int at, const char *name)
     if (fstatat(at, name, &s, AT_SYMLINK_NOFOLLOW) || !S_ISDIR(s.st_mode))
         return -1;
     if ((s.st_mode & S_IRWXU) != S_IRWXU)
-        (void)fchmodat(at, name, S_IRWXU, 0);
+        (void)!fchmodat(at, name, S_IRWXU, 0); /* if that fails, the folder may still be readable */
     return openat(at, name, OPEN_FOLDER);
 }
 
