@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Gateways and servers fail while jobs wait in the delay queues for their start time. Each job runs exactly once."""
 
+import pytest
+
 from harness import DUE_QUEUES, eventually
 from queue_tools import HURRY
 
@@ -21,6 +23,7 @@ def assert_each_ran_once(fleet, jobs):
     assert counts["accepted"] == counts["completed"] == len(jobs)
 
 
+@pytest.mark.not_core
 def test_due_messages_held_by_a_killed_gateway_go_to_another_one(fleet):
     """A frozen gateway keeps its share of the due messages unacked. Once it is killed, the other gateway gets them."""
     frozen, other = fleet.start_gateway(), fleet.start_gateway()
@@ -55,6 +58,7 @@ def test_delayed_jobs_start_on_time_if_only_the_broker_kept_its_data(servers, fl
     assert delayed_count(servers) == 1
 
 
+@pytest.mark.not_core
 def test_an_expired_message_without_a_target_queue_is_dead_lettered_again(fleet, bare_servers):
     """This can happen while the broker boots. With RabbitMQ's default retry after three minutes, the test times out."""
     gateway = fleet.start_gateway()
@@ -71,6 +75,7 @@ def test_an_expired_message_without_a_target_queue_is_dead_lettered_again(fleet,
                    what="the message is in its queue")
 
 
+@pytest.mark.not_core
 def test_a_job_still_runs_after_its_dependency_if_redis_has_lost_both(servers, fleet):
     fleet.start_gateway()
     fleet.start_worker()
@@ -83,6 +88,7 @@ def test_a_job_still_runs_after_its_dependency_if_redis_has_lost_both(servers, f
     assert fleet.job(first)["finished"] <= record["started"]
 
 
+@pytest.mark.not_core
 def test_delayed_jobs_run_once_if_redis_is_down_when_they_are_due(servers, fleet):
     fleet.start_gateway()
     fleet.start_worker()
@@ -94,6 +100,7 @@ def test_delayed_jobs_run_once_if_redis_is_down_when_they_are_due(servers, fleet
     assert_each_ran_once(fleet, jobs)
 
 
+@pytest.mark.not_core
 def test_a_delayed_job_moves_from_the_outbox_to_a_delay_queue(servers, make_fleet):
     fleet = make_fleet(servers, **HURRY)
     fleet.start_gateway()

@@ -40,6 +40,7 @@ def kill_store(fleet):
     fleet.servers.redis.restart()
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("kill", [kill_gateway, kill_worker, kill_broker, kill_store])
 @pytest.mark.long_form
 def test_each_job_completes_once(fleet, kill):
@@ -123,6 +124,7 @@ def test_a_job_completes_if_the_gateway_is_killed_before_the_confirm(fleet, serv
     assert_completed_once(fleet, [job], first)
 
 
+@pytest.mark.not_core
 def test_jobs_complete_once_if_the_confirm_of_their_bundle_is_lost(fleet, servers, to_broker):
     """The jobs also go to the outbox, and so have two messages each."""
     fleet.start_gateway(MILLRACE_AMQP_URL=to_broker.url(servers.amqp_url), MILLRACE_CONFIRM_DEADLINE_MS=500)
@@ -225,6 +227,7 @@ def test_a_bundle_that_killed_two_workers_is_unbundled(fleet, servers):
     assert_completed_once(fleet, [job], first)
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("kill", [kill_broker, kill_store])
 def test_a_bundle_completes_if_a_server_is_killed_while_it_runs(fleet, kill):
     fleet.start_gateway()
@@ -236,6 +239,7 @@ def test_a_bundle_completes_if_a_server_is_killed_while_it_runs(fleet, kill):
     assert_completed_once(fleet, jobs, first)
 
 
+@pytest.mark.not_core
 def test_a_bundle_completes_if_its_executor_hangs(fleet):
     fleet.start_gateway()
     worker = fleet.start_worker()

@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """A pytest plugin that names, selects and orders the tests of a run, and decides which of them share a process.
 
-    @pytest.mark.part(NAME)   the test belongs to this part of the suite (tools/suite/parts.py)
-    @pytest.mark.long_form    the test also runs in the part `long`, where harness.LONG is true
+    @pytest.mark.part(NAME)          the test belongs to this part of the suite (tools/suite/parts.py)
+    @pytest.mark.long_form           the test also runs in the part `long`, where harness.LONG is true
+    @pytest.mark.not_core            the test is left out of `core`
+    @pytest.mark.not_core(but=IDS)   likewise, except for the sets of parameters with these ids
 
-A test without a mark belongs to `product`, or to `packages` if it is in tests/deploy. The tests of `product`
-that tests/core.txt lists also belong to `core`.
+A test without the mark `part` belongs to `product`, or to `packages` if it is in tests/deploy. The tests of `product`
+in the files that tests/core.txt lists also belong to `core`.
 """
 
 import functools
@@ -37,6 +39,7 @@ def pytest_addoption(parser):
 def pytest_configure(config):
     config.addinivalue_line("markers", "part(name): the part of the suite that the test belongs to")
     config.addinivalue_line("markers", "long_form: the test also runs in the part long")
+    config.addinivalue_line("markers", "not_core(but): the test is left out of the part core, but for these ids")
 
 
 def pytest_make_parametrize_id(val):
@@ -69,6 +72,24 @@ def check_core_list(items):
             report_error(tests[0], f"{path.name} has no {', '.join(unknown)}: correct tests/core.txt")
 
 
+def parameters_id(item):
+    return item.callspec.id if hasattr(item, "callspec") else None
+
+
+def check_core_marks(items):
+    """Otherwise a changed parameter would leave `core` unnoticed."""
+    known = {(item.parent, item.originalname, parameters_id(item)) for item in items}
+    for (parent, name), item in {(item.parent, item.originalname): item for item in items}.items():
+        ids = [one for mark in item.iter_markers("not_core") for one in mark.kwargs.get("but", ())]
+        if unknown := [one for one in ids if (parent, name, one) not in known]:
+            report_error(item, f"{name} has no parameters with the ids {unknown}: correct its mark not_core")
+
+
+def is_core(item):
+    return CORE.has_test(relative(item.path), item.name) and all(
+        parameters_id(item) in mark.kwargs.get("but", ()) for mark in item.iter_markers("not_core"))
+
+
 def parts_of(item):
     mark = item.get_closest_marker("part")
     part = mark.args[0] if mark else "packages" if DEPLOY in item.path.parents else "product"
@@ -77,7 +98,7 @@ def parts_of(item):
     if part == "cluster" and TESTS / part not in item.path.parents:
         report_error(item, f"{item.nodeid} would never run: move it to tests/cluster")
     parts = {part, "long"} if item.get_closest_marker("long_form") else {part}
-    return parts | {"core"} if part == "product" and CORE.has_test(relative(item.path), item.name) else parts
+    return parts | {"core"} if part == "product" and is_core(item) else parts
 
 
 @functools.cache
@@ -92,6 +113,7 @@ def pytest_collection_modifyitems(config, items):
     parts, pattern = set(config.getoption("part") or PARTS), config.getoption("only")
     if "core" in parts:
         check_core_list(items)
+        check_core_marks(items)
     chosen = {item: None for item in items if parts & parts_of(item) and pattern in item.nodeid}
     config.hook.pytest_deselected(items=[item for item in items if item not in chosen])
     items[:] = sorted(chosen, key=lambda item: rank(item.path))

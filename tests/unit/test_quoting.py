@@ -86,12 +86,14 @@ def check(folder, line):
         assert (ended.stdout, ended.stderr) == (f"{path}\n", ""), line
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("line", SHELL_LINES)
 def test_a_shell_sees_one_path(tmp_path, line):
     for shell in "dash", "bash", "zsh":
         check(tmp_path, [shell, "-c", line])
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("line", OTHER_LINES, ids=" ".join)
 def test_other_programs_see_one_path(tmp_path, line):
     check(tmp_path, line)

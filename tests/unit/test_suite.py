@@ -96,16 +96,44 @@ def test_parts__cover_every_mark_and_name_only_existing_paths():
 def test_core__has_tests_of_every_area_of_the_product():
     files = [path.relative_to(TESTS) for path in TESTS.glob("behave/**/test_*.py")]
     left_out = {path.parent for path in files} - {path.parent for path in files if selection.CORE.has_file(path)}
-    assert [place for place, names in selection.CORE.places.items() if names and place.suffix != ".py"] == []
     assert left_out == {Path("behave/loadtest"), Path("behave/hosts")}  # benchmarks and deployment
 
 
-LISTED = CoreList("# note\n\nunit\nunit/a.py\n    not test_x\n    not test_y[1]\nb.py\n    test_x\n    test_y[a b]\n")
+def test_core__leaves_out_no_file_silently():
+    files = [path.relative_to(TESTS) for path in TESTS.glob("**/test_*.py")]
+    assert [path for path in files if not selection.CORE.mentions(path)] == [], "add these to tests/core.txt"
+
+
+def test_core__names_single_tests_only_of_old_files():
+    old = Path(REPOSITORY, "tools/lint_old.txt").read_text().split()
+    assert [place for place, names in selection.CORE.places.items() if names and f"tests/{place}" not in old] == []
+
+
+MARKED = """
+import pytest
+def test_new(): pass
+@pytest.mark.not_core
+def test_variant(): pass
+@pytest.mark.not_core(but=["2"])
+@pytest.mark.parametrize("number", [1, 2])
+def test_some(number): pass
+"""
+
+
+def test_core__takes_what_no_mark_leaves_out_and_reports_a_stale_id(tmp_path):
+    (tmp_path / "conftest.py").write_text("import selection\nselection.CORE = selection.CoreList('.')")
+    assert set(run_pytest(tmp_path, MARKED, "core")[1]) == {"new", "some[2]"}
+    ended, _ = run_pytest(tmp_path, MARKED.replace("[1, 2]", "[1, 3]"), "core")
+    assert ended.returncode and "test_some has no parameters with the ids ['2']" in ended.stdout
+
+
+LISTED = CoreList("# note\n\nunit\nnot unit/c.py\n"
+                  "unit/a.py\n    not test_x\n    not test_y[1]\nb.py\n    test_x\n    test_y[a b]\n")
 
 
 @pytest.mark.parametrize(("path", "expected"), [
     ("unit/other.py", ["test_x[0]", "test_xx", "test_y[1]", "test_y[a b]"]), ("unit/a.py", ["test_xx", "test_y[a b]"]),
-    ("b.py", ["test_x[0]", "test_y[a b]"]), ("units.py", [])])
+    ("b.py", ["test_x[0]", "test_y[a b]"]), ("units.py", []), ("unit/c.py", [])])
 def test_core__takes_the_tests_that_its_list_names(path, expected):
     tests = ["test_x[0]", "test_xx", "test_y[1]", "test_y[a b]"]
     assert [test for test in tests if LISTED.has_test(Path(path), test)] == expected

@@ -56,7 +56,7 @@ def cost(part: str, used: Stopwatch, cpu_budget: int | None) -> None:
     print(f"{part} took {used.seconds:.0f} s, and {used.cpu_seconds:.0f} CPU seconds{budget}")
     if cpu_budget and used.cpu_seconds > cpu_budget:
         print("warning: that is over budget. Unless this machine is slow, make the files above cheaper, "
-              "or take variants out of tests/core.txt")
+              "or give variants the mark not_core")
     print(flush=True)
 
 

@@ -80,6 +80,7 @@ def received(fleet, blob):
     return len(answer.content) if answer.ok else 0
 
 
+@pytest.mark.not_core(but=["garage"])
 def test_uploads_are_the_same_at_every_gateway(make_site, s3):
     site = make_site(s3)
     fleet, other = site.fleet, site.fleet.gateways[1]
@@ -102,6 +103,7 @@ def test_uploads_are_the_same_at_every_gateway(make_site, s3):
     assert [files_of(gateway) for gateway in fleet.gateways] == [[], []]
 
 
+@pytest.mark.not_core
 def test_tiles_windows_and_ranges(make_site, s3):
     site = make_site(s3)
     fleet, other = site.fleet, site.fleet.gateways[1]
@@ -128,6 +130,7 @@ def test_tiles_windows_and_ranges(make_site, s3):
     refused(fleet.call("GET", f"/jobs/{tiled}/result"), 410, "result-gone")
 
 
+@pytest.mark.not_core(but=["garage"])
 def test_workers_move_the_bytes_themselves_and_nobody_logs_a_url(make_site, s3):
     site = make_site(s3, MILLRACE_LOG="debug")
     fleet, proxy, seen = site.fleet, Proxy(int(site.fleet.gateways[0].url.rpartition(":")[2])), []
@@ -142,6 +145,7 @@ def test_workers_move_the_bytes_themselves_and_nobody_logs_a_url(make_site, s3):
     assert not any("X-Amz" in log or s3.key_id in log for _, _, log in fleet.logs())
 
 
+@pytest.mark.not_core
 def test_a_worker_that_gets_no_urls_goes_through_the_gateway(make_site, garage):
     site = make_site(garage)
     fleet, proxy, sent = site.fleet, Proxy(int(site.fleet.gateways[0].url.rpartition(":")[2])), bytearray()
@@ -153,6 +157,7 @@ def test_a_worker_that_gets_no_urls_goes_through_the_gateway(make_site, garage):
     proxy.close()
 
 
+@pytest.mark.not_core
 def test_programs_checkpoints_and_output(make_site, s3):
     site = make_site(s3)
     fleet, other = site.fleet, site.fleet.gateways[1]
@@ -181,6 +186,7 @@ def test_programs_checkpoints_and_output(make_site, s3):
     refused(fleet.call("POST", f"/jobs/run?program={program}&arg=./count", other, headers=key()), 422, "no-blob")
 
 
+@pytest.mark.not_core
 def test_results_as_inputs_as_packages_and_in_a_group(make_site, s3):
     site = make_site(s3)
     fleet, other = site.fleet, site.fleet.gateways[1]
@@ -215,6 +221,7 @@ def test_results_as_inputs_as_packages_and_in_a_group(make_site, s3):
     eventually(lambda: not site.names(jobs[1]), deadline=30, what="the sweep deletes the result")
 
 
+@pytest.mark.not_core
 def test_keys_reach_only_their_own_programs_and_only_workers_get_urls(make_site, garage, tmp_path):
     keys = KeyFile(tmp_path / "all-keys")
     keys.write(keys.line("ann", "submit"), keys.line("bob", "submit"), keys.line("hosts", "worker"))
@@ -248,6 +255,7 @@ def step(fleet, name, **body):
     return fleet.call("POST", f"/blobs/{name}/urls", json=body)
 
 
+@pytest.mark.not_core
 def test_a_worker_can_neither_replace_nor_delete_a_result(make_site, garage):
     site = make_site(garage, gateways=1)
     fleet, operand = site.fleet, integers(300, 300).tolist()
@@ -268,6 +276,7 @@ def test_a_worker_can_neither_replace_nor_delete_a_result(make_site, garage):
     assert site.stored(name) == stored and site.stored(tile) and garage.uploads(site.bucket) == []
 
 
+@pytest.mark.not_core
 def test_a_worker_repeats_an_upload_that_broke_off(make_site, garage):
     site = make_site(garage, gateways=1)
     site.start_worker()
@@ -289,6 +298,7 @@ def test_a_blob_that_is_swept_during_a_submit_is_refused(make_site, garage):
         refused(answer.result(), 422, "no-blob")
 
 
+@pytest.mark.not_core
 def test_a_frozen_bucket_is_503_and_stalls_no_other_job(make_site, garage):
     site = make_site(garage, gateways=1)
     fleet = site.fleet
@@ -315,6 +325,7 @@ def test_a_frozen_bucket_is_503_and_stalls_no_other_job(make_site, garage):
     assert result(fleet, waiting) == result(fleet, job) and fleet.job(waiting)["attempt"] == 1
 
 
+@pytest.mark.not_core
 def test_a_gateway_stops_while_requests_wait_for_the_bucket(make_site, garage):
     fleet = make_site(garage, gateways=1).fleet
     blob = made(fleet, "PUT", "/blobs", data=bytes(MIB))
@@ -330,6 +341,7 @@ def test_a_gateway_stops_while_requests_wait_for_the_bucket(make_site, garage):
         refused(upload.result(), 503, "bucket-down")
 
 
+@pytest.mark.not_core
 def test_a_missing_bucket_or_a_refused_key_is_not_a_missing_blob(make_site, s3):
     site = make_site(s3, gateways=0)
     for wrong in {"MILLRACE_BLOB_BUCKET": "s3://no-such-bucket"}, {"AWS_SECRET_ACCESS_KEY": "0" * 64}:
@@ -338,6 +350,7 @@ def test_a_missing_bucket_or_a_refused_key_is_not_a_missing_blob(make_site, s3):
     assert "403" in eventually(lambda: gateway.events("blobs-away"))[0]["reason"]
 
 
+@pytest.mark.not_core
 def test_damaged_bytes_reach_neither_a_job_nor_a_client(make_site, garage):
     site = make_site(garage, gateways=1)
     fleet = site.fleet
@@ -350,6 +363,7 @@ def test_damaged_bytes_reach_neither_a_job_nor_a_client(make_site, garage):
         assert received(fleet, blob) < size
 
 
+@pytest.mark.not_core
 def test_the_quota_counts_the_bucket_and_fetched_results_make_room(make_site, garage):
     site = make_site(garage, gateways=1, MILLRACE_BLOB_QUOTA=8 * MIB)
     fleet = site.fleet
@@ -365,6 +379,7 @@ def test_the_quota_counts_the_bucket_and_fetched_results_make_room(make_site, ga
     assert site.names(first) == []
 
 
+@pytest.mark.not_core
 def test_the_sweep_deletes_old_blobs_and_abandoned_uploads_and_nothing_else(make_site, s3):
     site = make_site(s3, gateways=1)
     fleet, bucket = site.fleet, site.bucket
@@ -398,6 +413,7 @@ def test_the_sweep_deletes_old_blobs_and_abandoned_uploads_and_nothing_else(make
     assert sorted(s3.uploads(bucket)) == sorted(uploads[:2])
 
 
+@pytest.mark.not_core
 def test_a_fleet_that_switches_keeps_reading_its_directory(make_site, garage, tmp_path):
     site = make_site(garage, gateways=0)
     fleet, data = site.fleet, os.urandom(MIB)
@@ -424,6 +440,7 @@ def test_a_fleet_that_switches_keeps_reading_its_directory(make_site, garage, tm
     eventually(lambda: not any(name.startswith(job) for name in files_of(gateway)), deadline=30)
 
 
+@pytest.mark.not_core
 def test_a_client_moves_its_program_to_the_bucket_where_it_outlasts_the_older_copy(make_site, garage, tmp_path):
     site = make_site(garage, gateways=0)
     fleet, script = site.fleet, b"#!/bin/sh\necho moved"
@@ -447,6 +464,7 @@ def test_a_client_moves_its_program_to_the_bucket_where_it_outlasts_the_older_co
     assert result(fleet, made(fleet, "POST", f"/jobs/run?program={program}&arg=./a")) == b"moved\n"
 
 
+@pytest.mark.not_core(but=["BLOB_BUCKET-blobs"])
 @pytest.mark.parametrize("name, value", [("BLOB_BUCKET", "blobs"), ("BLOB_BUCKET_REGION", ""), ("BLOB_DIR", ""),
                                          ("BLOB_BUCKET_CREDENTIALS", ""), ("BLOB_BUCKET_CREDENTIALS", "any")])
 def test_a_wrong_setting_is_named_at_the_start(make_site, garage, name, value):
@@ -454,6 +472,7 @@ def test_a_wrong_setting_is_named_at_the_start(make_site, garage, name, value):
     assert gateway.wait() != 0 and f"MILLRACE_{name}" in gateway.log()
 
 
+@pytest.mark.not_core
 def test_a_worker_keeps_its_cache_within_the_limit(make_site, garage):
     site = make_site(garage, gateways=1)
     worker = site.start_worker(MILLRACE_BLOB_CACHE_MAX="2500K", MILLRACE_SLOTS=1)

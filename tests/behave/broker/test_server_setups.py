@@ -50,6 +50,7 @@ def test_redis_user_without_channels_gets_an_error_that_names_the_missing_permis
     assert fleet.call("GET", f"/jobs/{job}?wait=30").json()["state"] == "completed"
 
 
+@pytest.mark.not_core
 def test_redis_without_persistence_causes_a_warning(fleet, standing_servers):
     store = standing_servers.store()
     store.config_set("appendonly", "no")
@@ -64,6 +65,7 @@ def test_redis_without_persistence_causes_a_warning(fleet, standing_servers):
     assert not other.events("store-not-durable") and fleet.stats(gateway=other)["store"] == {"durable": True}
 
 
+@pytest.mark.not_core
 def test_nearly_full_redis_causes_a_warning_before_submits_fail(fleet, standing_servers):
     store = standing_servers.store()
     used = store.info("memory")["used_memory"]
@@ -102,6 +104,7 @@ def slow_confirms(fleet):
     return int(buckets["+Inf"]) - int(buckets["1"])
 
 
+@pytest.mark.not_core
 def test_only_one_submit_waits_for_a_queue_that_does_not_confirm(fleet, standing_servers):
     fleet.start_gateway(MILLRACE_CONFIRM_DEADLINE_MS=5000)
     jobs = [fleet.submit_hash(b"%d" % i) for i in range(3)]
@@ -128,6 +131,7 @@ def test_only_one_submit_waits_for_a_queue_that_does_not_confirm(fleet, standing
         ["queue-unconfirmed", "queue-confirmed"]
 
 
+@pytest.mark.not_core
 def test_unconfirmed_mark_expires_without_further_submits(fleet, standing_servers):
     fleet.start_gateway(MILLRACE_CONFIRM_DEADLINE_MS=500)
     with suspended_leader(standing_servers, "millrace.hash"):
@@ -136,6 +140,7 @@ def test_unconfirmed_mark_expires_without_further_submits(fleet, standing_server
     eventually(lambda: readyz(fleet)["accepts_by"] == "broker", deadline=60)
 
 
+@pytest.mark.not_core
 def test_unresponsive_dead_queue_is_not_reported_as_empty(fleet, standing_servers):
     fleet.start_gateway()
     with standing_servers.amqp() as connection:
@@ -146,6 +151,7 @@ def test_unresponsive_dead_queue_is_not_reported_as_empty(fleet, standing_server
     assert [letter["id"] for letter in found["dead"]] == [id] and found["count"] == 1
 
 
+@pytest.mark.not_core
 def test_amqp_url_accepts_what_other_clients_accept(fleet, standing_servers):
     """The URL has a non-ASCII user name, a password as long as a token, and options."""
     name, password = "jürgen@mill", "p/ä:" + "t0ken." * 500
@@ -159,6 +165,7 @@ def test_amqp_url_accepts_what_other_clients_accept(fleet, standing_servers):
 # ---- addresses --------------------------------------------------------------------------
 
 
+@pytest.mark.not_core
 def test_next_address_of_a_name_is_tried_when_one_does_not_respond(fleet, standing_servers, tmp_path):
     if subprocess.run(["unshare", "--mount", "true"], check=False, capture_output=True).returncode:
         pytest.skip("no mount namespace can be made here")

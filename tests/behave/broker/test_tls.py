@@ -76,6 +76,7 @@ def untrusted_cert(authority, tmp_path):
 # ---- RabbitMQ ---------------------------------------------------------------------------
 
 
+@pytest.mark.not_core
 def test_jobs_run_over_amqps(fleet, standing_servers, server_cert):
     url = amqps(standing_servers, server_cert)
     fleet.start_gateway(MILLRACE_AMQP_URL=url)
@@ -85,18 +86,21 @@ def test_jobs_run_over_amqps(fleet, standing_servers, server_cert):
     assert connections == ["true\ttlsv1.3"] * 4, connections
 
 
+@pytest.mark.not_core(but=["authority-options0-words0"])
 @pytest.mark.parametrize("issuer_name,options,words", UNTRUSTED)
 def test_untrusted_broker_is_rejected(fleet, standing_servers, untrusted_cert, issuer_name, options, words):
     assert_cannot_connect(fleet, *words,
                           MILLRACE_AMQP_URL=amqps(standing_servers, untrusted_cert(issuer_name, options)))
 
 
+@pytest.mark.not_core
 def test_system_authorities_apply_without_a_ca_file(fleet, standing_servers, server_cert):
     url = amqps(standing_servers, server_cert)
     assert_cannot_connect(fleet, "its authority is not trusted here", MILLRACE_AMQP_URL=url, MILLRACE_TLS_CA_FILE="")
     fleet.start_gateway(MILLRACE_AMQP_URL=url, MILLRACE_TLS_CA_FILE="", SSL_CERT_FILE=server_cert.authority)
 
 
+@pytest.mark.not_core
 def test_client_certificate_is_sent_to_the_broker(fleet, standing_servers, authority, server_cert):
     url = amqps(standing_servers, server_cert, verify_client=True)
     client = authority.issue("client")
@@ -105,6 +109,7 @@ def test_client_certificate_is_sent_to_the_broker(fleet, standing_servers, autho
                         MILLRACE_TLS_CLIENT_KEY_FILE=client.key)
 
 
+@pytest.mark.not_core
 def test_amqps_url_accepts_the_standard_tls_options(fleet, standing_servers, authority):
     """The broker is reached at an address that is not in its certificate, as through a tunnel."""
     tunnelled = authority.issue("tunnelled", names="DNS:broker.example")
@@ -124,6 +129,7 @@ def test_amqps_on_the_plain_port_is_diagnosed(fleet, standing_servers):
 # ---- Redis ------------------------------------------------------------------------------
 
 
+@pytest.mark.not_core
 def test_jobs_run_over_rediss(fleet, standing_servers, server_cert):
     """The gateway's subscription and its replica connection use TLS too."""
     with rediss(standing_servers, server_cert) as url:
@@ -136,6 +142,7 @@ def test_jobs_run_over_rediss(fleet, standing_servers, server_cert):
         assert sorted(client["sub"] for client in clients) == ["0", "0", "0", "3"]  # 3 of the gateway, 1 of the worker
 
 
+@pytest.mark.not_core
 def test_large_result_arrives_intact_over_a_slow_connection(fleet, standing_servers, server_cert):
     sides = {"A": {"random": {"rows": 700, "cols": 9, "seed": 1}}, "B": {"random": {"rows": 9, "cols": 700, "seed": 2}}}
     keep = {"MILLRACE_INLINE_MAX": "4M", "MILLRACE_BLOB_DIR": ""}  # in Redis: 3.9 MB
@@ -153,12 +160,14 @@ def test_large_result_arrives_intact_over_a_slow_connection(fleet, standing_serv
         assert both[0].shape == (700, 700) and (both[0] == both[1]).all()
 
 
+@pytest.mark.not_core(but=["authority-options0-words0"])
 @pytest.mark.parametrize("issuer_name,options,words", UNTRUSTED)
 def test_untrusted_store_is_rejected(fleet, standing_servers, untrusted_cert, issuer_name, options, words):
     with rediss(standing_servers, untrusted_cert(issuer_name, options)) as url:
         assert_cannot_connect(fleet, *words, event="store-down", MILLRACE_REDIS_URL=url)
 
 
+@pytest.mark.not_core
 def test_client_certificate_is_sent_to_the_store(fleet, standing_servers, authority, server_cert):
     client = authority.issue("client")
     with rediss(standing_servers, server_cert, verify_client="yes") as url:

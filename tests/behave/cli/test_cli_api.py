@@ -76,6 +76,7 @@ def test_group_new_is_repeatable_and_refuses_bad_settings(ann):
     assert "callback" in ann.run("group", "new", "--callback", "no url", status=REFUSED).stderr
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("first", [0, 1, 7])
 def test_a_named_array_is_a_closed_group_with_its_results_in_order(ann, first):
     numbers = range(first, first + 12)
@@ -181,6 +182,7 @@ def test_a_list_of_values_outside_a_sweep_gets_a_hint_and_stays_one_job(ann):
     assert "millrace sweep" in ann.run("run", "--", "echo", ":::", "1", input="").stderr
 
 
+@pytest.mark.not_core(but=["--out"])
 @pytest.mark.parametrize("spelling", ["--out", "--output", "-o"])
 def test_every_verb_takes_each_spelling_of_out(ann, tmp_path, spelling):
     ann.run("run", spelling, tmp_path / "run", "--", "echo", "1", input="")
@@ -212,6 +214,7 @@ def test_discard_deletes_the_result_and_keeps_the_record(ann):
 # ---- schedules ----
 
 
+@pytest.mark.not_core
 def test_a_schedule_runs_a_local_program_and_is_paused_resumed_and_deleted_by_name(ann, tmp_path):
     (tmp_path / "report.sh").write_text("tr a-z A-Z")
     schedule = ann.out("schedule", "new", "--name", "report", "--cron", NEVER_SOON, "--zone", "Europe/Berlin",
@@ -305,6 +308,7 @@ def test_environments_are_listed(ann):
     assert ann.json("environments")["name"] == "python"
 
 
+@pytest.mark.not_core
 def test_history_shows_the_worker_and_its_jobs(ann):
     def has_recorded_a_job():
         ann.run("hash", "-", input="x")

@@ -107,6 +107,7 @@ def npy(rows):
 # ---- map ----
 
 
+@pytest.mark.not_core(but=["garage"])
 def test_map_goes_from_folder_to_bucket_to_bucket_to_folder(user_of_each):
     user = user_of_each
     names = ["a b+c.txt", "100%25.txt", "déjà/vu ☘.txt", "a..b/c?d&e#f.txt", "empty.txt"]
@@ -131,6 +132,7 @@ def test_map_goes_from_folder_to_bucket_to_bucket_to_folder(user_of_each):
     assert int((user.folder / "out/empty.txt").stat().st_mtime) == modified.timestamp()
 
 
+@pytest.mark.not_core
 def test_keys_that_are_no_paths_stay_inside_the_output(user):
     """SeaweedFS cannot store these keys."""
     names = {"../up": "%../up", "a//b": "a/%/b", "/root": "%/root", "a/./b": "a/%./b", "a/b": "a/b"}
@@ -143,6 +145,7 @@ def test_keys_that_are_no_paths_stay_inside_the_output(user):
     assert {name: (user.folder / "out" / name).read_bytes() for name in outputs(user.folder / "out")} == wanted
 
 
+@pytest.mark.not_core
 def test_map_follows_the_pages_of_a_listing(user_of_each):
     user = user_of_each
     names = [f"{number:04} +%é" for number in range(1010)]
@@ -152,6 +155,7 @@ def test_map_follows_the_pages_of_a_listing(user_of_each):
     assert not (user.folder / "state").exists()
 
 
+@pytest.mark.not_core
 def test_images_are_named_by_their_format_and_shown_in_the_report(user):
     user.put("in/", {"a.jpg": picture("JPEG"), "a.png": picture("PNG"), "b.gif": picture("GIF"), "bad.png": b"none"})
     summary = user.map("--ops", "fit:10", f"{user.url}/in", f"{user.url}/out", status=JOB)
@@ -163,6 +167,7 @@ def test_images_are_named_by_their_format_and_shown_in_the_report(user):
         assert report.read().count("<img") == 6
 
 
+@pytest.mark.not_core
 def test_a_tar_under_another_name_is_reported(user):
     user.put("in/", {"a.txt": b"a"})
     program = "--", "sh", "-c", "mkdir -p {out}; cd {out}; touch x y"
@@ -174,6 +179,7 @@ def test_a_tar_under_another_name_is_reported(user):
     assert f"remove {user.folder}/state/" in refused.stderr
 
 
+@pytest.mark.not_core
 def test_resume_does_what_is_new_changed_or_lost_and_reads_no_outputs(user_of_each):
     user = user_of_each
     user.put("", {"same": b"1", "changed": b"2", "lost": b"3", "cut": b"4"})
@@ -193,6 +199,7 @@ def is_upload(request):
     return request.is_presigned and request.method == "PUT"
 
 
+@pytest.mark.not_core
 def test_resume_after_kill_9_submits_no_file_twice(user):
     files = {f"{number}.txt": b"leaf %d" % number for number in range(12)}
     user.put("in/", files)
@@ -219,6 +226,7 @@ def test_the_job_of_an_older_input_does_not_overwrite_the_output(user):
     assert user.objects("out/") == {"a.txt": b"NEW"}
 
 
+@pytest.mark.not_core
 def test_the_new_group_of_a_resumed_run_does_not_count_deleted_inputs(user):
     user.put("in/", dict.fromkeys("abcd", b"old"))
     words = "-j", 1, f"{user.url}/in", f"{user.url}/out"
@@ -234,6 +242,7 @@ def test_the_new_group_of_a_resumed_run_does_not_count_deleted_inputs(user):
     assert user.run("results", user.bucket).stdout == f"{user.url}/out/a\n{user.url}/out/d\n"
 
 
+@pytest.mark.not_core
 def test_an_object_that_changes_or_goes_during_the_run_fails_alone(user_of_each):
     user = user_of_each
     user.put("in/", {"a": b"a", "b": b"b", "c": b"c"})
@@ -282,6 +291,7 @@ def test_starting_anew_begins_with_cancelling_the_earlier_jobs(user):
 # ---- the other verbs ----
 
 
+@pytest.mark.not_core(but=["garage"])
 def test_hash_and_run_take_objects(user_of_each):
     user = user_of_each
     user.put("", {"a b+%.txt": b"oak"})
@@ -328,6 +338,7 @@ def test_matmul_takes_objects_and_files_in_any_mix(user):
     assert ".npy" in user.run("matmul", "b.npy", "b.npy", "-o", f"{user.url}/c.csv", status=USAGE).stderr
 
 
+@pytest.mark.not_core(but=["array0"])
 @pytest.mark.parametrize("array", [(), ("--array", "1-1")])
 def test_a_command_keeps_its_own_parameter_input(user, array):
     user.put("", {"a": b"oak"})
@@ -393,12 +404,14 @@ def test_jobs_that_would_write_the_same_object_are_refused(user):
     user.run("wait", user.run(*array, "2-2").stdout.strip())
 
 
+@pytest.mark.not_core
 def test_an_object_in_place_of_a_local_file_is_explained(user):
     address = f"{user.url}/a"
     for words in ("sweep", "--params", address, *UPPER), ("blob", "put", address):
         assert "only local files" in user.run(*words, status=LOCAL).stderr
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("s3", ["seaweedfs"], indirect=True)  # Garage takes no anonymous requests
 def test_public_bucket__is_listed_and_read_without_credentials(fleet, settings, s3, tmp_path):
     user, public = User(fleet, settings, s3, tmp_path), f"s3://{s3.PUBLIC}"

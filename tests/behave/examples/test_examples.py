@@ -50,12 +50,14 @@ def start(request):
     return run
 
 
+@pytest.mark.not_core(but=["hash.sh"])
 def test_the_result_is_printed(fleet, start):
     with start(fleet.gateway_with_keys, "secret") as client:
         output, errors = client.communicate(timeout=120)
     assert client.returncode == 0 and digest_of(LICENSE) in output, errors
 
 
+@pytest.mark.not_core(but=["hash.sh"])
 def test_a_refused_request_is_reported(fleet, start):
     with start(fleet.gateway_with_keys) as client:
         output, errors = client.communicate(timeout=120)
@@ -67,6 +69,7 @@ def cancel_pending(fleet):
     return jobs and fleet.call("DELETE", f"/jobs/{jobs[0]['id']}").status_code == 202
 
 
+@pytest.mark.not_core(but=["hash.sh"])
 def test_a_cancelled_job_is_reported(fleet, start):
     fleet.workers[0].sigstop()
     try:

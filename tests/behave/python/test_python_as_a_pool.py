@@ -55,6 +55,7 @@ def in_a_pool(no_workers, tmp_path_factory):
     return outcomes
 
 
+@pytest.mark.not_core(but=["submit-namespaces"])
 @pytest.mark.parametrize("way, sandbox", [
     *((way, "namespaces") for way in ("submit", "map", "named", "attach", "rerun", "Pool")),
     pytest.param("submit", "landlock", marks=pytest.mark.skipif(LANDLOCK < 1, reason="this kernel has no Landlock"))])
@@ -109,6 +110,7 @@ with millrace.Executor() as fleet:
         assert list(fleet.map(numpy.max, blocks(), buffersize=size, timeout="15m")) == list(range(6))
 """)
 
+    @pytest.mark.not_core
     def test_any_edit_of_a_function_resets_the_globals(self, run):
         run("""
 import functools, sys, millrace
@@ -124,6 +126,7 @@ with millrace.Executor() as fleet:
     assert fleet.submit(lambda: compute and known).result() == {0: -2}
 """)
 
+    @pytest.mark.not_core
     def test_a_function_that_was_not_edited_resets_nothing(self, run):
         run("""
 import contextlib, dataclasses, functools, os, random, re, sys, numpy, millrace
@@ -146,6 +149,7 @@ with millrace.Executor() as fleet:
 assert counts == [1, 2, 3], counts
 """)
 
+    @pytest.mark.not_core
     def test_a_cache_that_the_client_fills_is_no_edit(self, run):
         run("""
 import millrace
@@ -170,6 +174,7 @@ with millrace.Executor() as fleet:
 assert counts == [1, 2, 3], counts
 """)
 
+    @pytest.mark.not_core
     def test_a_scratch_file_that_is_read_back_gets_no_warning(self, run):
         run("""
 import pathlib, tempfile, warnings, millrace
@@ -182,6 +187,7 @@ with millrace.Executor() as fleet:
     assert fleet.submit(through_a_file, "a").result() == "a"
 """)
 
+    @pytest.mark.not_core
     def test_a_lazy_map_keeps_the_globals_of_its_start(self, run):
         run("""
 import multiprocessing, threading, warnings, millrace
@@ -206,6 +212,7 @@ with millrace.Executor() as fleet, warnings.catch_warnings(record=True, action="
     assert list(results) == [7, 14, 114] and "changed OPTIONS in place" in str(told[0].message)
 """)
 
+    @pytest.mark.not_core
     def test_a_file_in_the_home_folder_gets_advice_that_an_old_ipython_shows_too(self, run):
         run("""
 import os, pathlib, sys, types, millrace
@@ -242,6 +249,7 @@ with millrace.Executor(files=["data"]) as fleet:
         assert fleet.submit(pathlib.Path(name).read_text).result() == text
 """)
 
+    @pytest.mark.not_core
     def test_initializer_runs_before_the_calls_and_a_forked_child_can_submit(self, run, tmp_path):
         shutil.copy(FOLDER / "helpers.py", tmp_path)
         run("""
@@ -270,6 +278,7 @@ with millrace.Executor() as fleet:
     assert {future.result() for future in futures} == {10_000}
 """)
 
+    @pytest.mark.not_core
     def test_ctrl_c_in_joblib_cancels_running_jobs(self, fleet):
         def jobs(state):
             return fleet.call("GET", f"/jobs?state={state}").json()["jobs"]

@@ -56,6 +56,7 @@ def test_a_list_a_file_and_a_script_are_built():
     assert [*map(version_with, (["greet"], "requirements.txt", "fit.py"))] == ["2.0", "1.0", "3.0rc1"]
 
 
+@pytest.mark.not_core
 def test_a_lock_file_is_built(fleet):
     pathlib.Path("pyproject.toml").write_text('[project]\nname = "mine"\nversion = "1"\ndependencies = ["words<2"]\n')
     subprocess.run([builds.UV, "lock", "-q", "--no-config", "--no-cache", "--python", builds.PYTHON, "--default-index",
@@ -63,6 +64,7 @@ def test_a_lock_file_is_built(fleet):
     assert version_with("uv.lock") == "1.0"
 
 
+@pytest.mark.not_core
 def test_executors_that_start_together_share_one_build(fleet):
     publish(fleet, "shared")
     before = accepted(fleet)
@@ -71,6 +73,7 @@ def test_executors_that_start_together_share_one_build(fleet):
     assert accepted(fleet) - before == 1 + 5
 
 
+@pytest.mark.not_core
 def test_a_failed_build_raises_once_with_the_lines_of_uv_and_no_call_is_sent(fleet):
     before = accepted(fleet)
     with pytest.raises(millrace.JobFailed, match="late") as raised:
@@ -99,6 +102,7 @@ def lose_packages(fleet, text):
             path.unlink()
 
 
+@pytest.mark.not_core
 def test_lost_packages_are_built_again_and_a_failure_of_that_only_once(fleet):
     wheel = publish(fleet, "brief")
     with millrace.Executor(packages=["brief"]) as executor:

@@ -70,6 +70,7 @@ KINDS = {  # kind: how it is submitted, and whether the result is right
 }
 
 
+@pytest.mark.not_core(but=["hash"])
 @pytest.mark.parametrize("kind", kinds())
 def test_a_job_of_each_kind_gives_its_result(client, kind):
     submit, is_right = KINDS[kind]
@@ -162,6 +163,7 @@ def test_a_group_is_cancelled_as_a_whole(client):
     assert {job.refresh().state for job in jobs} == {"cancelled"}
 
 
+@pytest.mark.not_core
 def test_a_blob_is_uploaded_used_read_and_deleted(client, tmp_path):
     blob = client.upload(npy(numpy.eye(3)))
     product = client.submit("matrix", {"A": {"blob": blob}, "B": {"blob": blob}}).array()

@@ -74,6 +74,7 @@ def run_all(way, function, items):
                 executor.map(function, items, chunksize=3, name="unread" if way == "named" else None)
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("name", collecting.CASES)
 def test_rules_of_both_clients(name, here, told):
     def collect(lines, names):
@@ -83,6 +84,7 @@ def test_rules_of_both_clients(name, here, told):
     collecting.check(collecting.CASES[name], here, collect)
 
 
+@pytest.mark.not_core(but=["submit"])
 @pytest.mark.parametrize("way", WAYS)
 def test_calls_leave_the_files_of_a_local_pool(way, here, told, tmp_path):
     scripts = [f"""
@@ -102,6 +104,7 @@ os.system("echo {n} > é{n}.sh; chmod +x é{n}.sh")
     assert os.access("é3.sh", os.X_OK) and os.path.isdir("results/empty")
 
 
+@pytest.mark.not_core(but=["a-map"])
 @pytest.mark.parametrize("way", WAYS[1:])
 @pytest.mark.parametrize("mode", "wa")
 def test_no_line_of_a_shared_file_is_lost(mode, way, here, told):
@@ -114,6 +117,7 @@ def test_no_line_of_a_shared_file_is_lost(mode, way, here, told):
     assert told().count("log.txt was collected as log.run-") == (len(tree(here)) > 1)
 
 
+@pytest.mark.not_core
 def test_a_later_call_replaces_a_file_unless_it_may_have_appended(here, told):
     with millrace.Executor(collect=".", fresh=True) as executor:
         for text in "1", "2":
@@ -126,6 +130,7 @@ def test_a_later_call_replaces_a_file_unless_it_may_have_appended(here, told):
     assert tree(here) == {"a": "2", "b": "2", "b.run-1": "3"} and "appended" in told()
 
 
+@pytest.mark.not_core
 def test_an_older_map_replaces_a_file_with_a_warning(here, told):
     for name in "older", "newer":
         with millrace.Executor(collect=".") as executor:
@@ -136,6 +141,7 @@ def test_an_older_map_replaces_a_file_with_a_warning(here, told):
     assert tree(here) == {"a": "older"} and "a came from a newer job" in told()
 
 
+@pytest.mark.not_core
 def test_later_calls_read_collected_files_and_a_sent_file_has_one_name(here, told):
     os.system("mkdir data; echo 0 > data/a")
     with millrace.Executor(collect=".", files=["data/a"]) as executor:
@@ -145,6 +151,7 @@ def test_later_calls_read_collected_files_and_a_sent_file_has_one_name(here, tol
     assert tree(here) == {"data/a": "0\n1\n2"} and not told()
 
 
+@pytest.mark.not_core
 def test_kept_processes_do_not_hide_that_a_file_was_removed_here(here):
     with millrace.Executor(collect=".") as executor:
         for text in "1234":  # more than the fleet has slots
@@ -153,6 +160,7 @@ def test_kept_processes_do_not_hide_that_a_file_was_removed_here(here):
             os.remove("a")
 
 
+@pytest.mark.not_core
 def test_each_client_replaces_what_the_other_has_collected(here, told):
     for text in "12":
         subprocess.run([f"{BUILD}/millrace", "run", "--collect", ".", "--", "python3", "-c",
@@ -162,6 +170,7 @@ def test_each_client_replaces_what_the_other_has_collected(here, told):
     assert tree(here) == {"a": "2"} and not told()
 
 
+@pytest.mark.not_core
 def test_large_data_is_neither_scanned_nor_collected(here, told):
     def scanned():
         Path("data/size").write_text(str(os.path.getsize("data/large")))
@@ -172,6 +181,7 @@ def test_large_data_is_neither_scanned_nor_collected(here, told):
     assert tree(here / "out") == {"data/size": "70000000"} and not told()
 
 
+@pytest.mark.not_core
 def test_a_call_that_raises_has_its_files_and_what_is_left_out_is_named(here, told):
     Path("old").touch()
     with millrace.Executor(collect="out", files=["old"]) as executor:
@@ -195,6 +205,7 @@ def test_another_program_collects_a_named_map_and_its_rerun(here, told):
             assert tree(here) == {"0.txt": "1", "1.txt": "6", "2.txt": "3", "3.txt": "2"} and not told()
 
 
+@pytest.mark.not_core
 def test_a_large_file_needs_little_memory():
     def peak():
         return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * 1024
@@ -209,6 +220,7 @@ def test_a_large_file_needs_little_memory():
         assert os.path.getsize("large") == 64 << 20 and executor.submit(peak).result() - before < 32 << 20
 
 
+@pytest.mark.not_core
 def test_a_folder_that_cannot_be_written_fails_the_constructor_or_the_call():
     with millrace.Executor(collect="out") as executor:
         os.system("rmdir out; touch out")
@@ -218,6 +230,7 @@ def test_a_folder_that_cannot_be_written_fails_the_constructor_or_the_call():
             millrace.Executor(collect=wrong)
 
 
+@pytest.mark.not_core
 def test_no_name_leads_outside_and_a_late_part_does_not_shorten_a_file(here):
     def place(name, data):
         file = Written(name, 0, "id", 1, 7, "a", None, hashlib.sha256(data).hexdigest(), len(data))

@@ -64,6 +64,7 @@ def run(start):
     return run
 
 
+@pytest.mark.not_core
 def test_map_returns_results_in_order(run):
     assert run("""
 from millrace import Executor
@@ -78,6 +79,7 @@ with Executor() as fleet:
 """) == "True\n(3, 1) [32, 9]\n"
 
 
+@pytest.mark.not_core(but=["map"])
 @pytest.mark.parametrize("calls", [
     "fleet.map(draw, range(2_000))",
     "future.result() for future in [fleet.submit(draw, i) for i in range(2_000)]",
@@ -94,6 +96,7 @@ with millrace.Executor() as fleet:
     assert fleet.stats()["jobs"]["accepted"] - before < 200
 
 
+@pytest.mark.not_core
 def test_own_modules_are_sent_in_their_current_version(run, tmp_path):
     text = """
 from millrace import Executor
@@ -126,6 +129,7 @@ with Executor() as fleet:
     assert errors.rstrip().endswith("ZeroDivisionError: division by zero")
 
 
+@pytest.mark.not_core
 def test_call_that_crashes_or_cannot_be_pickled_fails_alone(run):
     assert run("""
 import os, signal, threading
@@ -157,6 +161,7 @@ with Executor() as fleet:
 """
 
 
+@pytest.mark.not_core
 def test_calls_of_a_killed_worker_run_again(start, fleet):
     worker = fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=1)
     with start(MAP) as script:
@@ -166,6 +171,7 @@ def test_calls_of_a_killed_worker_run_again(start, fleet):
     assert output == "True\n", errors
 
 
+@pytest.mark.not_core
 def test_map_survives_a_gateway_restart(start, fleet):
     before = fleet.stats()["jobs"]["completed"]
     with start(MAP) as script:
@@ -177,6 +183,7 @@ def test_map_survives_a_gateway_restart(start, fleet):
     assert output == "True\n", errors
 
 
+@pytest.mark.not_core
 def test_an_array_is_uploaded_once_for_all_calls(run):
     assert run("""
 import functools, numpy, millrace
@@ -196,6 +203,7 @@ print(set(sums), sum(isinstance(file, bytes) for file in uploads), table.sum())
 """) == "{200.0} 1 100000.0\n"
 
 
+@pytest.mark.not_core
 def test_calls_in_one_job_get_separate_copies_of_their_arguments(run, fleet):
     before = fleet.stats()["jobs"]["accepted"]
     assert run("""
@@ -218,6 +226,7 @@ with millrace.Executor() as fleet:
     assert fleet.stats()["jobs"]["accepted"] - before < 300
 
 
+@pytest.mark.not_core
 def test_joblib_in_a_loop_leaks_no_threads_or_connections(run):
     run("""
 import os, threading, time, joblib, millrace.joblib
@@ -236,6 +245,7 @@ while held() != before:
 """)
 
 
+@pytest.mark.not_core
 def test_a_grid_search_runs_on_the_fleet(run, fleet):
     before = fleet.stats()["jobs"]["accepted"]
     assert run("""
@@ -258,6 +268,7 @@ print((there.cv_results_["mean_test_score"] == here.cv_results_["mean_test_score
     assert fleet.stats()["jobs"]["accepted"] > before
 
 
+@pytest.mark.not_core
 def test_a_progress_bar_is_shown_when_asked_for(start):
     with start("""
 from millrace import Executor
@@ -303,6 +314,7 @@ with Executor() as fleet:
     eventually(lambda: not jobs_in(fleet, "in-progress", "pending"), what="no live job")
 
 
+@pytest.mark.not_core(but=["for a result"])
 @pytest.mark.parametrize("wait", ["future.result()", "pass"], ids=["for a result", "for the shutdown"])
 def test_ctrl_c_that_interrupts_no_system_call_ends_a_wait(run, fleet, wait):
     """Another thread takes the signal here. The effect is the same if it arrives just before the wait begins."""
@@ -326,6 +338,7 @@ except KeyboardInterrupt:
     eventually(lambda: not jobs_in(fleet, "in-progress", "pending"), what="no live job")
 
 
+@pytest.mark.not_core
 def test_ctrl_c_inside_threading_cancels_and_returns(run, fleet):
     """The module `threading` is not safe against KeyboardInterrupt: it leaves locks held, or raises another error. The
     script raises one at each place there where the interpreter checks for signals, one place per executor."""
@@ -379,6 +392,7 @@ def environments(*rows):
 HERE = "{}.{}.1".format(*sys.version_info[:2])
 
 
+@pytest.mark.not_core
 def test_programs_and_blobs_that_the_fleet_lost_are_sent_again(fleet):
     """The fleet removes unused programs and blobs after a day."""
     with millrace.Executor(fleet.gateways[0].url, KEY) as executor:
@@ -410,6 +424,7 @@ def test_choice_of_environment_waits_for_the_workers_version_report(gateway):  #
         assert Environment(client, None).name == "own"
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("env", [None, "py"])
 def test_another_python_is_no_error_while_the_environment_settles(gateway, env):  # noqa: F811
     entry = {"name": "py", "interpreter": PYTHON, "settling": True}
@@ -419,6 +434,7 @@ def test_another_python_is_no_error_while_the_environment_settles(gateway, env):
         assert Environment(client, env).name == "py"
 
 
+@pytest.mark.not_core
 def test_another_major_version_of_numpy_is_a_warning(fleet, monkeypatch):
     monkeypatch.setattr("numpy.__version__", "99.0.0")
     with millrace.Executor(fleet.gateways[0].url, KEY) as executor:
@@ -436,6 +452,7 @@ def test_a_lost_fleet_fails_all_calls(gateway):  # noqa: F811
     assert {type(error) for error in errors} == {millrace.GatewayAway}
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("wait", ["fleet.submit(abs, 1).result()", "list(fleet.map(abs, [1], name='a'))",
                                   "fleet.map(abs, [1], name='b'); fleet.shutdown()"], ids=["call", "map", "shutdown"])
 def test_calls_that_wait_without_a_worker_warn(fleet, start, wait):
@@ -462,6 +479,7 @@ def test_missing_cloudpickle_is_reported_with_install_commands(fleet, monkeypatc
         millrace.Executor(fleet.gateways[0].url, KEY)
 
 
+@pytest.mark.not_core
 def test_a_missing_after_is_not_taken_for_a_lost_group(run):
     assert run("""
 import millrace, uuid

@@ -70,6 +70,7 @@ def history(client, job):
     return record["pool"], [size >> 20 for size in (*record.get("grown_from", ()), record["memory"])]
 
 
+@pytest.mark.not_core(but=["raises"])
 @pytest.mark.parametrize("name", ["uses", "raises", "maps"])
 def test_a_call_grows_into_the_large_pool_without_attempts(client, name):
     with millrace.Executor(attempts=1, **SIZES) as executor:
@@ -78,6 +79,7 @@ def test_a_call_grows_into_the_large_pool_without_attempts(client, name):
             assert (future.result(), history(client, future.job)) == (mib, expected)
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("name", ["uses", "raises"])
 def test_calls_that_share_jobs_keep_their_own_outcomes(name):
     needs = [{150: 300, 250: 600}.get(number, number % 3) for number in range(400)]
@@ -88,6 +90,7 @@ def test_calls_that_share_jobs_keep_their_own_outcomes(name):
     assert [future.result() for future in futures] == needs[:250] + needs[251:]
 
 
+@pytest.mark.not_core
 def test_without_the_option_the_error_names_it(client):
     with millrace.Executor(memory="128M") as executor:
         future = executor.submit(bytearray, 200 << 20)
@@ -95,22 +98,26 @@ def test_without_the_option_the_error_names_it(client):
         assert client.job(future.job).state == "completed" and history(client, future.job) == ("default", [128])
 
 
+@pytest.mark.not_core
 def test_a_call_that_is_killed_at_the_largest_size_fails_its_job():
     with millrace.Executor(memory="64M", memory_max="128M") as executor:
         error = executor.submit(functions["shares"], 200).exception(60)
     assert (type(error), error.code) == (millrace.JobFailed, "out-of-memory") and "memory_max=" in str(error)
 
 
+@pytest.mark.not_core
 def test_without_the_option_a_refused_mapping_does_not_run_again():
     with millrace.Executor() as executor:
         assert OSError in (type(executor.submit(functions["maps_if_reused"]).exception()) for _ in range(10))
 
 
+@pytest.mark.not_core
 def test_an_initializer_grows():
     with millrace.Executor(initializer=raises, initargs=[200], **SIZES) as executor:
         assert executor.submit(functions["size"]).result() == 256
 
 
+@pytest.mark.not_core
 def test_pool_joblib_and_dask_grow():
     joblib, dask = pytest.importorskip("joblib"), pytest.importorskip("dask")
     pytest.importorskip("millrace.joblib")
@@ -123,6 +130,7 @@ def test_pool_joblib_and_dask_grow():
         assert list(dask.compute(*map(dask.delayed(raises), needs), scheduler=executor)) == needs
 
 
+@pytest.mark.not_core
 def test_a_named_map_grows_without_its_client_and_a_rerun_goes_further(fleet, client):
     script = (f"{FUNCTIONS}\nimport millrace\nmillrace.Executor(**{SIZES})"
               ".map(raises, [1, 2, -1, 300, 600, 3], name='grows', chunksize=2, detach=True)")
@@ -138,6 +146,7 @@ def test_a_named_map_grows_without_its_client_and_a_rerun_goes_further(fleet, cl
         assert [call.index for call in named.rerun(raises).failures()] == [2]
 
 
+@pytest.mark.not_core
 def test_a_rerun_stays_in_the_named_pool(client):
     with millrace.Executor(pool="large") as first, millrace.Executor() as second:
         first.map(int, ["x"], name="stays", detach=True)
@@ -145,6 +154,7 @@ def test_a_rerun_stays_in_the_named_pool(client):
         assert (call.result(), client.job(call.job).record["pool"]) == ("x", "large")
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize(("options", "text"), [({"pool": "lrage"}, "large"), ({"memory_max": "64G"}, "large"),
                                                ({"memory": "1G", "memory_max": "128M"}, "memory_max")])
 def test_wrong_options_are_refused_at_once(options, text):
@@ -152,12 +162,14 @@ def test_wrong_options_are_refused_at_once(options, text):
         millrace.Executor(**options)
 
 
+@pytest.mark.not_core
 def test_the_check_of_the_options_creates_no_job(client):
     before = client.call("GET", "/stats").json()["jobs"]["accepted"]
     millrace.Executor(pool="large", **SIZES).shutdown()
     assert client.call("GET", "/stats").json()["jobs"]["accepted"] == before
 
 
+@pytest.mark.not_core
 def test_calls_wait_for_the_first_worker_of_their_pool(fleet, client, monkeypatch, recwarn):
     monkeypatch.setattr("millrace._executor.slots.START_SECONDS", 0)
     with millrace.Executor(pool="arm") as executor, millrace.Executor() as plain:
@@ -173,6 +185,7 @@ def test_calls_wait_for_the_first_worker_of_their_pool(fleet, client, monkeypatc
         eventually(lambda: executor.slots() == 3)
 
 
+@pytest.mark.not_core
 def test_calls_that_wait_in_the_large_pool_do_not_hold_up_the_others(client):
     with millrace.Executor(memory="2G") as hog, millrace.Executor(memory="256M", memory_max="512M") as executor:
         blocker = hog.submit(time.sleep, 600)

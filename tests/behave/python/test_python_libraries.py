@@ -89,6 +89,7 @@ with POOL(1) as pool:
     assert run(text.replace("POOL", "millrace.Pool")) == run(text.replace("POOL", "multiprocessing.Pool"))
 
 
+@pytest.mark.not_core(but=["exit"])
 @pytest.mark.parametrize("end", ["pass", "pool.apply_async(abs, [1], callback=lambda _: pool.terminate()).wait()"],
                          ids=["exit", "callback"])
 def test_pool_cancels_its_running_calls_when_it_ends(run, fleet, end):
@@ -101,6 +102,7 @@ until_jobs(1, "in-progress")
     eventually(lambda: not fleet.call("GET", "/jobs?state=in-progress").json()["jobs"], what="no running job")
 
 
+@pytest.mark.not_core
 def test_joblib_cancels_running_calls_and_keeps_its_processes(run):
     run("""
 import sys, uuid, joblib, millrace.joblib
@@ -196,5 +198,6 @@ with millrace.Executor() as fleet:
 """
 
 
+@pytest.mark.not_core
 def test_dask_gives_its_local_results_and_warns_of_tasks_that_stay_in_the_client(run):
     run(DASK)

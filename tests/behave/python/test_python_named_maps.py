@@ -144,6 +144,7 @@ assert len({type(call.result()) for call in fits.as_completed() if not call.exce
     assert attached.stdout.count("\n") == 30
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("chunksize", [None, 4])
 def test_a_rerun_repeats_only_the_failed_calls_and_later_readers_see_it(run, client, chunksize):
     run(FIT + f'Executor().map(fit, configs, name="my fits", detach=True, chunksize={chunksize})')
@@ -176,6 +177,7 @@ for reader in fits, Executor().attach("my fits"):
     assert (record["state"], record["jobs"]["accepted"], record["raised"]) == ("ended", record["size"] + 5, 0)
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("chunksize, failed", [(1, [3]), (2, [2, 3])])
 def test_the_calls_of_a_failed_job_have_their_arguments_and_run_again(run, client, chunksize, failed):
     run(FIT + f"""
@@ -194,6 +196,7 @@ assert list(crash.rerun(lambda config: -config.seed)) == [-n if n - 1 in {failed
     assert jobs["accepted"] == jobs["completed"] == 6 // chunksize
 
 
+@pytest.mark.not_core
 def test_the_command_line_shows_raised_calls_and_names_the_remedy(fleet, executor):
     cli = Client(fleet.gateways[0].url, MILLRACE_API_KEY=KEY)
     named = executor.map(divmod, [1] * 4, [0, 1, 0, 2], name="shown", detach=True)
@@ -235,6 +238,7 @@ def test_a_cancelled_map_is_started_again_by_a_rerun(fleet, executor):
     assert list(named) == ["0", "1", "2"]
 
 
+@pytest.mark.not_core
 def test_a_reader_goes_on_when_the_gateway_and_the_worker_are_killed(fleet, executor):
     def slow(number):
         import time
@@ -251,6 +255,7 @@ def test_a_reader_goes_on_when_the_gateway_and_the_worker_are_killed(fleet, exec
         assert rest.result() == list(range(1, 60))
 
 
+@pytest.mark.not_core
 def test_without_detach_a_named_map_is_an_iterator_and_the_block_waits(run, client):
     ended = run("""
 import os, time
@@ -278,6 +283,7 @@ main()
     assert "environment variable MILLRACE_API_KEY" in ended.stderr
 
 
+@pytest.mark.not_core
 def test_large_arguments_and_results(executor, client):
     def scaled(table, own, factor):
         own += 1
@@ -295,6 +301,7 @@ def test_large_arguments_and_results(executor, client):
     assert [one[10] for one in named.rerun(lambda table, own, _: table + own[0])] == [11, 11, 8, 13]
 
 
+@pytest.mark.not_core
 def test_a_rerun_warns_of_calls_whose_shared_array_has_expired(executor, client):
     table = numpy.ones(100_000)
     named = executor.map(math.sqrt, [table, table, -1], name="expired", detach=True)
@@ -323,6 +330,7 @@ def test_futures_give_the_values_that_ordinary_calls_get(executor, client):
     assert not list(client.groups("unsent"))
 
 
+@pytest.mark.not_core
 def test_a_large_value_of_put_is_uploaded_once_and_kept_with_failed_calls(executor, client):
     named = executor.map(abs, [executor.put("a" * 300_000)] * 2, name="text", detach=True)
     named.group.wait()
@@ -331,6 +339,7 @@ def test_a_large_value_of_put_is_uploaded_once_and_kept_with_failed_calls(execut
     assert list(named.rerun(len)) == [300_000] * 2
 
 
+@pytest.mark.not_core
 def test_the_function_and_the_arguments_are_uploaded_once(executor, client):
     def uploaded(function, arguments):
         job = next(executor.map(function, arguments, name="size", chunksize=20, detach=True).calls()).job
@@ -340,6 +349,7 @@ def test_the_function_and_the_arguments_are_uploaded_once(executor, client):
     assert uploaded(functools.partial(max, key=len), tables) < 1_200_000
 
 
+@pytest.mark.not_core
 def test_a_closure_in_the_arguments_is_copied_with_them(run):
     run("""
 import operator, millrace
@@ -365,6 +375,7 @@ for function, make, right in [(Model.grow, lambda: [Model(1), Model(fleet.submit
 """)
 
 
+@pytest.mark.not_core
 def test_a_closure_in_the_arguments_gets_its_imports_and_the_initializers_globals(run):
     ended = run("""
 import millrace
@@ -387,6 +398,7 @@ assert list(fleet.map(lambda pair: pair[0].append(0) or pair[1](), [pair], name=
     assert ended.stderr.count("misses what the initializer sets") == 1
 
 
+@pytest.mark.not_core
 def test_the_function_is_not_pickled_for_each_argument_of_a_generator(executor):
     pickled = []
 
@@ -399,6 +411,7 @@ def test_the_function_is_not_pickled_for_each_argument_of_a_generator(executor):
     assert list(named) == [[1, 0]] * 3
 
 
+@pytest.mark.not_core
 def test_a_rerun_sends_no_other_file_with_the_same_path(run):
     sent = """
 import millrace, os, pathlib
@@ -417,6 +430,7 @@ assert not any(millrace.Executor().attach("account").rerun(os.path.exists))
     assert "without 'data/key', which" in ended.stderr and "without 'data/key', 'key', which" in ended.stderr
 
 
+@pytest.mark.not_core
 def test_inherited_initargs_keep_the_senders_state_of_a_modules_object(run):
     run("""
 import millrace, units
@@ -430,6 +444,7 @@ assert list(millrace.Executor().attach("options").rerun(lambda _: SCALE)) == [5]
 """, units="class Options: pass\nOPTIONS = Options()")
 
 
+@pytest.mark.not_core
 def test_another_program_gets_the_warnings_of_the_sender(run):
     folder = run("""
 import glob, os, pathlib, millrace, units
@@ -467,6 +482,7 @@ print(os.getcwd(), end="")
 """
 
 
+@pytest.mark.not_core(but=["1 / 0"])
 @pytest.mark.parametrize("how", ["1 / 0", "__import__('os')._exit(9)"])
 def test_another_program_reruns_with_the_initializer_and_the_files(run, client, how):
     run(SCALED.format(how))
@@ -485,6 +501,7 @@ print(list(millrace.Executor().attach("scaled").rerun(mended)), SCALE, OFFSET)
     assert not any("process" in job.record["params"] for job in client.jobs(group="scaled"))
 
 
+@pytest.mark.not_core
 def test_an_inherited_initializer_changes_the_global_that_is_its_object(run):
     ended = run("""
 import millrace
@@ -499,6 +516,7 @@ rerun(len, initializer=lambda: TABLE.update(a=1))
     assert "with a copy of their initializer, and may miss" in ended.stderr
 
 
+@pytest.mark.not_core
 def test_a_rerun_warns_if_the_initializer_or_a_file_is_gone(run, executor, client):
     os.remove(run(SCALED.format("1 / 0")).stdout + "/gain.txt")
     named = executor.attach("scaled")
@@ -508,6 +526,7 @@ def test_a_rerun_warns_if_the_initializer_or_a_file_is_gone(run, executor, clien
     assert re.search("initializer=.*gain.txt.*files=", " ".join(str(one.message) for one in warned))
 
 
+@pytest.mark.not_core
 def test_a_rerun_uses_mended_definitions_and_changes_none(run):
     run("""
 import millrace
@@ -552,6 +571,7 @@ assert list(fleet.attach("prepared").rerun(lambda _: FIT)) == [2]
 """)
 
 
+@pytest.mark.not_core
 def test_a_rerun_uses_mended_classmethods_and_decorated_functions(run):
     script = """
 import millrace, numpy
@@ -576,6 +596,7 @@ millrace.Executor(initializer=Model.prepare).map(object, [Model.fit, each, doubl
 assert list(millrace.Executor().attach("inner").rerun(lambda function: BASE + function(0))) == [22, 22, 24]""")
 
 
+@pytest.mark.not_core
 def test_a_rerun_warns_that_a_mended_lambda_keeps_its_old_code(run):
     run("""
 import operator, warnings, millrace
@@ -615,6 +636,7 @@ def test_a_job_that_was_retried_has_one_outcome(executor, client):
     assert [call.arguments for call in named.as_completed()] == [(1,)]
 
 
+@pytest.mark.not_core
 def test_a_large_map_has_several_calls_per_job(executor, client, monkeypatch):
     monkeypatch.setattr(named_sending, "JOBS_MAX", 40)
     monkeypatch.setattr(named_sending, "LINES_AT_ONCE", 16)
@@ -632,6 +654,7 @@ def test_a_call_that_runs_out_of_memory_fails_alone(executor):
     assert [type(call.exception() or call.result()) for call in calls] == [bytearray, bytearray, MemoryError, bytearray]
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("options", [{"fresh": True}, {"max_tasks_per_child": 1}])
 def test_the_options_of_the_executor_apply(run, options):
     run(f"""
@@ -647,6 +670,7 @@ with Executor(initializer=start, attempts=1, **{options}) as fleet:
 """)
 
 
+@pytest.mark.not_core(but=["raise KeyboardInterrupt--2-ended"])
 @pytest.mark.parametrize("stop, status, state", [
     ("os.kill(os.getpid(), signal.SIGKILL)", -signal.SIGKILL, "open"),
     ("raise KeyboardInterrupt", -signal.SIGINT, "ended")])

@@ -121,6 +121,7 @@ def each_sandbox(fleet, request):
     fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=2)
 
 
+@pytest.mark.not_core
 @pytest.mark.usefixtures("each_sandbox")
 def test_an_editable_install_is_sent_with_the_program_even_if_nothing_imports_it_here(venv, tmp_path, requests):
     (tmp_path / "project" / "mine").mkdir(parents=True)
@@ -141,6 +142,7 @@ def write(folder, files):
         (folder / name).write_text(text)
 
 
+@pytest.mark.not_core
 def test_files_that_stay_out_of_the_archive_are_named(venv, tmp_path):
     write(tmp_path / "project", {"lib/__init__.py": "", "lib/.env": "secret"})
     install_editable(venv, "mine", tmp_path / "nowhere")
@@ -153,6 +155,7 @@ def test_files_that_stay_out_of_the_archive_are_named(venv, tmp_path):
         millrace.Executor(packages=venv).shutdown()
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("first", ["import pk", ""])
 def test_an_editable_install_does_not_replace_the_module_that_the_program_imports(venv, tmp_path, first):
     names = "pk", "greet", "colorsys"  # beside the script, installed, and of the standard library
@@ -169,6 +172,7 @@ with millrace.Executor(packages="local") as fleet:
     assert (done.stdout, done.stderr) == ("[False, False, False] [False, False, False]\n", "")
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("files, remedy", [([], "send it with Executor(files="), (["."], "relative path conf/scale.")])
 def test_a_file_outside_an_editable_package_is_named_with_the_cause(venv, tmp_path, files, remedy):
     write(tmp_path / "project", {"conf/scale": "3", "src/pk/__init__.py": """
@@ -192,6 +196,7 @@ with millrace.Executor(packages="local", files={files}) as fleet:
     assert re.search("other values than this process in pk.SCALE.*__file__ that leaves the package", done.stderr)
 
 
+@pytest.mark.not_core
 def test_an_ignored_module_of_an_editable_install_is_sent_only_if_something_imports_it(venv, tmp_path):
     write(tmp_path / "repository", {
         ".git/HEAD": "", ".gitignore": "*_local.py\n", "project/pyproject.toml": "", "project/secrets_local.py": "",
@@ -207,6 +212,7 @@ def test_an_ignored_module_of_an_editable_install_is_sent_only_if_something_impo
         assert executor.submit(look).result() == ["late_local.py", "needed_local.py", "pk/settings_local.py"]
 
 
+@pytest.mark.not_core
 def test_the_notice_of_omitted_files_names_none_that_was_sent(venv, tmp_path, monkeypatch):
     write(tmp_path / "project", {
         ".gitignore": "local_settings.py\ngenerated/\n*.log\n", "run.log": "", "src/pk/__init__.py": "",
@@ -219,6 +225,7 @@ def test_the_notice_of_omitted_files_names_none_that_was_sent(venv, tmp_path, mo
             assert all(executor.map(os.path.exists, sent))
 
 
+@pytest.mark.not_core
 def test_packages_are_packed_and_uploaded_only_when_needed(venv, tmp_path, requests, monkeypatch):
     def version():
         with millrace.Executor(packages=str(venv)) as executor:
@@ -234,6 +241,7 @@ def test_packages_are_packed_and_uploaded_only_when_needed(venv, tmp_path, reque
     assert version() == ("2", 2)
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("name", [None, "lost"])
 def test_packages_that_the_fleet_lost_are_sent_again(fleet, venv, requests, name):
     with millrace.Executor(packages=venv) as executor:
@@ -245,12 +253,14 @@ def test_packages_that_the_fleet_lost_are_sent_again(fleet, venv, requests, name
     assert requests.count("PUT /packages") == 2
 
 
+@pytest.mark.not_core
 def test_two_executors_have_different_versions_at_the_same_time(venv, tmp_path):
     other = make_venv(tmp_path / "other", [greet(tmp_path, "2")])
     with millrace.Executor(packages=venv) as one, millrace.Executor(packages=other) as two:
         assert [call(executor, GREET) for executor in (one, two, one, two)] == ["1", "2", "1", "2"]
 
 
+@pytest.mark.not_core(but=["None"])
 @pytest.mark.parametrize("name", [None, "blobs"])
 def test_a_job_with_packages_has_room_for_the_most_blobs_that_the_client_names(venv, name):
     pieces = [pickle.PickleBuffer(bytearray([number]) * 300_000) for number in range(20)]
@@ -259,6 +269,7 @@ def test_a_job_with_packages_has_room_for_the_most_blobs_that_the_client_names(v
         assert list(executor.map(eval, texts, [{"pieces": pieces}, {"pieces": pieces}], name=name)) == [190, 190]
 
 
+@pytest.mark.not_core
 def test_a_missing_module_gets_the_advice_that_applies(venv):
     def advice(**options):
         with millrace.Executor(**options) as executor:
@@ -267,6 +278,7 @@ def test_a_missing_module_gets_the_advice_that_applies(venv):
     assert f"Install its package in {venv}." in advice(packages=venv) and "env=" not in advice(packages=venv)
 
 
+@pytest.mark.not_core
 @pytest.mark.filterwarnings("error::RuntimeWarning")
 @pytest.mark.parametrize("name, here", [("as_object", "1.0"), ("as_module", "2.1"), ("as_result", "3"), ("same", "2")])
 def test_another_version_of_a_package_in_a_call_gets_a_warning(venv, tmp_path, monkeypatch, name, here):
@@ -336,6 +348,7 @@ def test_variables_reach_the_calls_and_no_url_record_log_or_repr(fleet, requests
         assert executor.submit(os.getenv, "TOKEN").result() is None
 
 
+@pytest.mark.not_core(but=["variables4-ValueError-without NUL"])
 @pytest.mark.parametrize("variables, error, words", [
     ({"HOME": SECRET}, ValueError, "refuses variables=.*HOME"), ({"A B": SECRET}, ValueError, "refuses variables="),
     ({f"A={SECRET}": ""}, ValueError, "without `=`"), ({"A": SECRET.encode()}, TypeError, "A must be a str, not bytes"),
@@ -350,6 +363,7 @@ def test_a_wrong_variable_is_refused_at_once_without_its_value(variables, error,
 
 # ---- the other interfaces ---------------------------------------------------------------------
 
+@pytest.mark.not_core
 def test_a_named_map_and_its_rerun_have_the_options_of_their_executors(venv, tmp_path):
     with millrace.Executor(packages=venv) as executor:
         named = executor.map(eval, [GREET, BOTH], [{}, {}], name="options", detach=True)
@@ -369,6 +383,7 @@ def fail_one(how, name, **options):
 RAISES, EXITS = "1 / 0", "__import__('os')._exit(9)"
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("how", [RAISES, EXITS])
 def test_a_rerun_keeps_the_packages_and_asks_for_the_variables(venv, how):
     parameters = fail_one(how, "kept", packages=venv, variables={"MODE": "a", "TOKEN": SECRET})
@@ -387,6 +402,7 @@ def test_a_rerun_keeps_the_packages_and_asks_for_the_variables(venv, how):
         assert executor.submit(importlib.util.find_spec, "greet").result() is None
 
 
+@pytest.mark.not_core
 def test_a_rerun_names_the_remedy_if_the_fleet_has_lost_the_packages(fleet, venv):
     packages = fail_one(RAISES, "gone", packages=venv)["packages"]
     size = millrace.Client().call("GET", f"/packages/{packages}").json()["size"]
@@ -400,6 +416,7 @@ def test_a_rerun_names_the_remedy_if_the_fleet_has_lost_the_packages(fleet, venv
         assert list(executor.attach("gone").rerun(lambda *_: eval(GREET))) == [0, "1"]
 
 
+@pytest.mark.not_core
 def test_a_rerun_keeps_the_environment_unless_the_executor_names_one():
     def rerun(**options):
         with millrace.Executor(**options) as executor:
@@ -409,6 +426,7 @@ def test_a_rerun_keeps_the_environment_unless_the_executor_names_one():
     assert [rerun(), rerun(env="python3"), rerun()] == ["second", "python3", "python3"]
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("how", [RAISES, EXITS])
 def test_a_map_that_was_stored_without_its_setup_is_rerun_with_the_packages_of_its_records(venv, monkeypatch, how):
     with monkeypatch.context() as patch:
@@ -424,6 +442,7 @@ def test_a_pool_has_both_options(venv):
         assert pool.starmap(eval, [(BOTH, {})] * 3) == [("1", SECRET)] * 3
 
 
+@pytest.mark.not_core
 def test_joblib_has_both_options(venv, tmp_path):
     install(venv, make_wheel_of(tmp_path, "joblib"))
     assert run_in(venv, tmp_path, f"""
@@ -434,6 +453,7 @@ with joblib.parallel_backend("millrace", packages="local", variables={{"TOKEN": 
 """).stdout == "{('1', 't')}\n" * 2
 
 
+@pytest.mark.not_core
 def test_dask_has_both_options(venv, tmp_path):
     import dask
     for name in "dask", "toolz", "tlz", "yaml", "packaging":

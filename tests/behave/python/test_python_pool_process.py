@@ -94,6 +94,7 @@ def test_the_initializer_runs_once_and_globals_outlive_a_job_as_in_a_pool(run):
     assert run(STATE.replace("EXECUTOR", "millrace.Executor")).stdout == in_a_pool != ""
 
 
+@pytest.mark.not_core
 def test_a_variable_that_changes_in_the_client_replaces_the_workers(run):
     run("""
 TOTAL, SCALE, SCALED = 0, 2, None
@@ -113,6 +114,7 @@ with millrace.Executor(initializer=prepare) as fleet:
 """)
 
 
+@pytest.mark.not_core
 def test_state_of_the_initializer_is_neither_lost_nor_applied_twice(run, tmp_path):
     (tmp_path / "conf.py").write_text("class Settings:\n    def __init__(self): self.scale = 1\nsettings = Settings()")
     run("""
@@ -137,6 +139,7 @@ main()
 """)
 
 
+@pytest.mark.not_core
 def test_redefined_code_and_changed_inputs_drop_what_the_worker_has_cached(run):
     run("""
 CACHE, FACTOR = {}, 2
@@ -152,6 +155,7 @@ with millrace.Executor() as fleet:
 """)
 
 
+@pytest.mark.not_core
 def test_which_calls_share_a_process(run):
     run("""
 def process(_=None):
@@ -166,6 +170,7 @@ with millrace.Executor(max_tasks_per_child=3) as fleet:
 """)
 
 
+@pytest.mark.not_core
 def test_a_call_that_changes_a_sent_file_does_not_change_it_for_later_jobs(run, tmp_path):
     (tmp_path / "data.txt").write_text("sent")
     assert "changed or removed sent files" in run("""
@@ -175,6 +180,7 @@ with millrace.Executor(files=["data.txt"]) as fleet:
 """).stderr
 
 
+@pytest.mark.not_core
 def test_a_leak_costs_no_call_its_result(run):
     run("""
 LEAKED = []
@@ -187,6 +193,7 @@ with millrace.Executor(memory="250M", attempts=1) as fleet:
 """)
 
 
+@pytest.mark.not_core
 def test_a_mapped_file_does_not_count_while_it_grows_beyond_the_limit(run):
     """The cheap estimate includes the file. Small steps find where it passes the limit only with the guard."""
     run("""
@@ -289,6 +296,7 @@ def test_ctrl_c_without_a_with_block_cancels_the_calls(fleet):
     eventually(lambda: not live_jobs(fleet), what="no live job")
 
 
+@pytest.mark.not_core
 def test_thousands_of_slots_are_filled_with_a_few_threads(run, fleet):
     run("""
 import millrace._executor.slots
@@ -316,6 +324,7 @@ millrace.Client.upload = lambda client, file: uploads.append(getattr(file, "leng
 """
 
 
+@pytest.mark.not_core
 def test_put_uploads_once_and_each_call_gets_its_own_copy(run):
     run(COUNTING + """
 class Box:
@@ -333,6 +342,7 @@ assert len(uploads) == 2  # the array and the pickle, but nothing for each job
 """)
 
 
+@pytest.mark.not_core
 def test_the_parameter_name_does_not_hide_the_calls_from_the_worker(run):
     run("""
 with millrace.Executor(name="sums") as fleet:
@@ -340,6 +350,7 @@ with millrace.Executor(name="sums") as fleet:
 """)
 
 
+@pytest.mark.not_core
 def test_the_parameter_blob_reaches_the_job_of_a_small_call(run, fleet):
     ended = run("""
 with millrace.Executor(blob=millrace.Client().upload(b"pear") + "/extra") as fleet:
@@ -350,6 +361,7 @@ print(future.job)
     assert "extra" in str(fleet.job(ended.stdout.strip())["params"])
 
 
+@pytest.mark.not_core
 def test_large_values_in_mapped_memory_behave_like_small_ones(run):
     ended = run("""
 with millrace.Executor() as fleet:
@@ -386,6 +398,7 @@ print(blocks[0].job)
     assert fleet.call("GET", f"/jobs/{ended.stdout.strip()}/result").status_code == 410
 
 
+@pytest.mark.not_core
 def test_futures_as_arguments_pass_on_values_and_errors(run):
     run("""
 with millrace.Executor() as fleet:
@@ -405,6 +418,7 @@ with millrace.Executor() as fleet:
 
 # ---- futures that must end --------------------------------------------------------------------
 
+@pytest.mark.not_core
 def test_calls_end_although_redis_loses_their_jobs_and_the_group(fleet, monkeypatch):
     monkeypatch.setattr("millrace._executor.dispatcher.CHECK_SECONDS", 0.1)
     with millrace.Executor(fleet.gateways[0].url, KEY, delay=2) as executor:  # a delayed job is only in Redis
@@ -416,6 +430,7 @@ def test_calls_end_although_redis_loses_their_jobs_and_the_group(fleet, monkeypa
 
 # ---- an interrupted map -----------------------------------------------------------------------
 
+@pytest.mark.not_core
 def test_ctrl_c_that_is_caught_stops_the_calls_of_the_awaited_map(run):
     run("""
 def interrupt():
@@ -432,6 +447,7 @@ for kind in millrace.Executor, millrace.Pool:
 """)
 
 
+@pytest.mark.not_core
 def test_the_timeout_of_a_map_leaves_its_running_call(run):
     run("""
 with millrace.Executor() as fleet:

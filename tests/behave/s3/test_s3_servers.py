@@ -23,6 +23,7 @@ def client(s3, bucket):
         yield opened
 
 
+@pytest.mark.not_core(but=["garage-0"])
 @pytest.mark.parametrize("size", [0, 200_000, 2 * PART + 1])
 def test_an_object_goes_up_and_comes_down(s3, bucket, client, tmp_path, size):
     data = os.urandom(size)
@@ -36,6 +37,7 @@ def test_an_object_goes_up_and_comes_down(s3, bucket, client, tmp_path, size):
     assert (tmp_path / "down").read_bytes() == data
 
 
+@pytest.mark.not_core
 def test_keys_are_sent_and_listed_as_they_are(s3, bucket, client, tmp_path):
     for key in KEYS:
         (tmp_path / "up").write_text(key, encoding="utf-8")
@@ -56,6 +58,7 @@ def test_keys_are_sent_and_listed_as_they_are(s3, bucket, client, tmp_path):
     assert abs(entries[0]["modified_ms"] / 1000 - time.time()) < 3600
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("key", ["open/../secret", "open/..\\secret"])
 def test_dots_in_a_key_never_reach_another_object(s3, bucket, client, tmp_path, key):
     """Garage keeps such a key. SeaweedFS would resolve it, so the client refuses it."""
@@ -71,10 +74,12 @@ def test_dots_in_a_key_never_reach_another_object(s3, bucket, client, tmp_path, 
     assert s3.keys(bucket) == ([key, "secret"] if s3.PROGRAM == "garage" else ["secret"])
 
 
+@pytest.mark.not_core(but=["garage"])
 def test_dots_are_refused_also_in_an_empty_bucket(s3, client):
     assert ("error" in client("begin", key="a/../../b")) == (s3.PROGRAM != "garage")
 
 
+@pytest.mark.not_core(but=["garage"])
 def test_the_start_of_an_object(s3, bucket, client):
     s3.put(bucket, "k", b"0123456789")
     s3.put(bucket, "empty", b"")
@@ -83,6 +88,7 @@ def test_the_start_of_an_object(s3, bucket, client):
         assert (answer["bytes"], answer["size"], answer["etag"]) == (start, size, s3.etag(bucket, key))
 
 
+@pytest.mark.not_core(but=["garage"])
 def test_a_compressed_object_arrives_as_stored(s3, bucket, client, tmp_path):
     data = gzip.compress(b"text " * 10_000)
     s3.call("put_object", Bucket=bucket, Key="k", Body=data, ContentEncoding="gzip", ContentType="text/plain")
@@ -90,6 +96,7 @@ def test_a_compressed_object_arrives_as_stored(s3, bucket, client, tmp_path):
     assert (tmp_path / "down").read_bytes() == data
 
 
+@pytest.mark.not_core
 def test_a_replaced_or_deleted_object_is_not_downloaded(s3, bucket, client, tmp_path):
     s3.put(bucket, "k", b"old")
     version = {**client("head", key="k"), "id": ""}
@@ -101,6 +108,7 @@ def test_a_replaced_or_deleted_object_is_not_downloaded(s3, bucket, client, tmp_
     assert client("head", key="k")["error"] == "no-object"
 
 
+@pytest.mark.not_core(but=["garage-0", "garage-3145728"])
 @pytest.mark.parametrize("size", [0, 3 << 20])
 def test_an_aborted_upload_writes_nothing(s3, bucket, client, tmp_path, size):
     (tmp_path / "up").write_bytes(os.urandom(size))
@@ -111,6 +119,7 @@ def test_an_aborted_upload_writes_nothing(s3, bucket, client, tmp_path, size):
     assert s3.get(bucket, "k") is None and not s3.uploads(bucket)
 
 
+@pytest.mark.not_core(but=["garage-AWS_ACCESS_KEY_ID", "garage-AWS_SECRET_ACCESS_KEY"])
 @pytest.mark.parametrize("variable", ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"])
 def test_wrong_credentials_are_denied_and_not_quoted(s3, bucket, variable):
     wrong = {**s3.environment, variable: s3.environment[variable][:-4] + "0000"}
@@ -120,6 +129,7 @@ def test_wrong_credentials_are_denied_and_not_quoted(s3, bucket, variable):
             assert not any(value in answer["detail"] for value in wrong.values())
 
 
+@pytest.mark.not_core(but=["garage"])
 def test_a_missing_bucket_is_named(s3):
     with Client("nowhere", s3.endpoint, s3.environment) as client:
         answer = client("list", key="", limit=1)

@@ -134,6 +134,7 @@ def test_a_primary_that_accepts_writes_again_is_used_again(servers, linked, flee
     assert not gateway.events("store-epoch")
 
 
+@pytest.mark.not_core
 def test_a_primary_with_replicas_and_without_the_guard_gets_a_warning(servers, fleet, tmp_path):
     store, gateway = servers.store(), fleet.start_gateway()
 
@@ -178,6 +179,7 @@ REFUSALS = ("NOREPLICAS x", "MISCONF x", "BUSY x", "READONLY x", "MASTERDOWN x",
             "ERR Can not run script with write flag on readonly replica")
 
 
+@pytest.mark.not_core
 def test_a_replay_that_redis_refuses_is_repeated(servers, link, linked, fleet):
     gateway, store = fleet.start_gateway(**linked), servers.store()
     for error in REFUSALS:
@@ -190,6 +192,7 @@ def test_a_replay_that_redis_refuses_is_repeated(servers, link, linked, fleet):
         assert gateway.events("store-down", reason=error)
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("error", ["ERR user_script:1: x", "WRONGTYPE x"])
 def test_a_script_that_fails_does_not_stop_the_replay(servers, link, linked, fleet, error):
     gateway, store = fleet.start_gateway(**linked), servers.store()
@@ -230,6 +233,7 @@ def test_a_second_loss_during_the_replay_loses_no_job(servers, link, linked, fle
     await_state(fleet, jobs, "pending")
 
 
+@pytest.mark.not_core
 def test_the_ring_is_kept_after_a_slow_replay(servers, link, linked, fleet):
     gateway, store = fleet.start_gateway(**linked), servers.store()
     jobs = []

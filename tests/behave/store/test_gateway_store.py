@@ -21,12 +21,14 @@ def test_without_the_store_a_submit_returns_503_and_leaves_no_blob(fleet, server
     assert files(fleet) == []
 
 
+@pytest.mark.not_core
 def test_without_the_store_the_audit_returns_503(fleet, servers):
     fleet.start_gateway(MILLRACE_HOLD_SECONDS=0)
     servers.redis.kill9()
     refused(fleet.call("GET", "/audit"), 503, "store-down")
 
 
+@pytest.mark.not_core
 def test_without_the_store_a_blob_cannot_be_deleted(fleet, servers):
     fleet.start_gateway(MILLRACE_HOLD_SECONDS=0)
     blob = put(fleet)["id"]
@@ -41,6 +43,7 @@ def backdate(fleet, blob, seconds=90000):
     os.utime(path, (time.time() - seconds,) * 2)
 
 
+@pytest.mark.not_core
 def test_a_sweep_removes_old_blobs_that_no_job_needs(fleet, servers):
     gateway = fleet.start_gateway(MILLRACE_RETENTION_SECONDS=120)
     unused, young = put(fleet)["id"], put(fleet, b"young")["id"]
@@ -63,6 +66,7 @@ def test_a_sweep_removes_old_blobs_that_no_job_needs(fleet, servers):
     assert last.events("blobs-swept", removed=2, bytes=1024000, left=2)
 
 
+@pytest.mark.not_core
 @pytest.mark.skipif(IS_SANITIZED, reason="a sanitizer must be the first library")
 def test_a_gateway_whose_clock_is_ahead_removes_only_stale_uploads(fleet):
     fleet.start_gateway().stop()
@@ -76,6 +80,7 @@ def test_a_gateway_whose_clock_is_ahead_removes_only_stale_uploads(fleet):
     assert young.exists()
 
 
+@pytest.mark.not_core
 def test_a_client_continues_from_its_position_in_a_group_after_redis_is_emptied(fleet, servers):
     fleet.start_gateway()
     worker = fleet.start_worker()

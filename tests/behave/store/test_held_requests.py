@@ -168,6 +168,7 @@ def test_beyond_the_time_all_get_503(fleet, outage, seconds):
         refused(answer, 503, "store-down")
 
 
+@pytest.mark.not_core
 def test_a_request_is_not_held_for_ever_if_redis_never_settles(servers, fleet, outage):
     outage.start_gateway(MILLRACE_HOLD_SECONDS=1)
     outage.begin()
@@ -198,6 +199,7 @@ def test_at_most_half_of_the_connections_are_held(fleet, outage):
     assert all(map(ids_of, held)) and fleet.stats()["jobs"]["accepted"] == 4
 
 
+@pytest.mark.not_core
 def test_more_large_bodies_are_held_than_can_be_written_at_once(outage):
     outage.start_gateway()
     outage.begin()
@@ -252,6 +254,7 @@ def test_after_a_failover_requests_wait_for_the_replays_of_other_programs(server
         fleet.stop()
 
 
+@pytest.mark.not_core
 def test_requests_stop_waiting_for_a_worker_that_died_with_redis(servers, fleet, outage):
     outage.start_gateway()
     worker = fleet.start_worker()
@@ -284,6 +287,7 @@ def test_a_cancel_that_redis_has_refused_is_sent_again(servers, fleet, outage):
     assert cancel.result().json().get("state") == "cancelled"
 
 
+@pytest.mark.not_core
 def test_a_held_job_is_not_too_large_because_the_large_worker_has_not_reported_yet(servers, fleet, outage, tmp_path):
     commands = {"MILLRACE_COMMANDS_FILE": write_commands(tmp_path)}
     outage.start_gateway(**commands)
@@ -366,6 +370,7 @@ def test_a_key_may_hold_what_its_rate_allows_and_loses_its_requests_when_removed
     assert all(map(ids_of, held)) and removed.result().status_code == 401
 
 
+@pytest.mark.not_core(but=["True"])
 @pytest.mark.parametrize("is_back", [True, False])
 def test_a_stopping_gateway_answers_its_held_requests(outage, is_back):
     outage.start_gateway()

@@ -92,6 +92,7 @@ def test_a_copy_has_all_jobs_and_changes_no_file_of_the_original(make_local, tmp
     assert change_times(original.data) == before
 
 
+@pytest.mark.not_core
 def test_the_manual_restores_a_backup_beside_the_running_original(make_local, tmp_path):
     original, restored = make_local(tmp_path / ".millrace").up(), make_local(tmp_path / "restored")
     # The real ./run would build, and has its default folder in the checkout.
@@ -110,6 +111,7 @@ def test_the_manual_restores_a_backup_beside_the_running_original(make_local, tm
     jobs.assert_all_in(original)
 
 
+@pytest.mark.not_core
 def test_up_and_down_on_a_copy_of_a_running_fleet_end_none_of_its_processes(make_local, tmp_path):
     original, copy = make_local(tmp_path / "original").up(), make_local(tmp_path / "copy")
     jobs, before, everyone = Jobs(original), original.state(), original.everyone()
@@ -125,6 +127,7 @@ def test_up_and_down_on_a_copy_of_a_running_fleet_end_none_of_its_processes(make
     assert original.state() == before
 
 
+@pytest.mark.not_core
 def test_a_copy_does_not_take_ports_on_which_the_original_is_about_to_listen(tmp_path, cleanup):
     original, copy = Folder(tmp_path / "original"), Folder(tmp_path / "copy")
     for folder in original, copy:
@@ -135,6 +138,7 @@ def test_a_copy_does_not_take_ports_on_which_the_original_is_about_to_listen(tmp
     assert not set(original.state["ports"].values()) & set(copy.state["ports"].values())
 
 
+@pytest.mark.not_core
 def test_a_folder_moves_between_locales_and_paths_beyond_ascii_but_not_to_a_wildcard(make_local, tmp_path):
     old, new = make_local(tmp_path / "日本 [1]", LC_ALL="C.UTF-8").up(), make_local(tmp_path / "für später", LC_ALL="C")
     assert "warning: move the data folder" in old.output()

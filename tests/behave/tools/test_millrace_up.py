@@ -56,6 +56,7 @@ def shell(home, prefix):
     assert down.stdout == f"stopped the fleet on {home}/.millrace/fleet\n"
 
 
+@pytest.mark.not_core
 def test_a_job_that_needs_more_than_the_machine_is_refused_with_a_size_that_fits(shell):
     def refusal_of(size):
         return eventually(lambda: re.search("400 .*", shell(f"millrace submit run arg=true delay=1h {size}").stderr))[0]
@@ -65,20 +66,24 @@ def test_a_job_that_needs_more_than_the_machine_is_refused_with_a_size_that_fits
     assert 0.8 < int(shell(f"millrace run -p {cores} -p {memory} -- {LIMIT}").stdout) / machine.memory() < 1
 
 
+@pytest.mark.not_core
 def test_a_job_without_a_size_has_4_gib(shell):
     assert int(shell(f"millrace run -- {LIMIT}").stdout) == 4 << 30
 
 
+@pytest.mark.not_core
 def test_python_imports_the_client_of_the_prefix_and_calls_a_function(shell, prefix):
     done = shell("python3 -c 'import millrace as m; print(m.__file__, m.Executor().submit(pow, 2, 10).result())'")
     assert done.stdout == f"{prefix}/share/millrace/python/millrace/__init__.py 1024\n", done.stderr
 
 
+@pytest.mark.not_core
 def test_it_takes_the_server_of_the_prefix_and_writes_no_byte_code_there(shell, home, prefix):
     assert (home / ".millrace/fleet/log/redis.log").read_text().startswith("mine\n")
     assert not list(prefix.rglob("*.pyc"))
 
 
+@pytest.mark.not_core
 def test_a_second_start_names_the_installed_command(shell):
     done = shell("millrace up --port 0")
     assert done.returncode == 1 and "stop it by millrace down" in done.stderr
@@ -105,6 +110,7 @@ def test_the_client_and_the_launcher_have_the_same_flags(verb):
     assert flags(call(CLIENT, "help", verb)) - flags(call(CLIENT, "help")) == flags(run(verb, "--help")) != set()
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize(("line", "advice"), [("join token", "--token @token"), ("join --for 4:00:00", "as 4h\n"),
                                               ("run --cores 2", "--param cores="),
                                               ("run --timeout=2", "--param timeout=")])
@@ -114,6 +120,7 @@ def test_a_habit_from_other_tools_gets_the_right_form(tmp_path, line, advice):
     assert done.returncode and advice in done.stderr
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize(("word", "message"), [("--memory=24", "millrace up: error: argument --memory"),
                                                ("--json", "not for 'up'"), ("--tls=1", "takes no value")])
 def test_a_wrong_flag_starts_nothing(tmp_path, word, message):
@@ -121,6 +128,7 @@ def test_a_wrong_flag_starts_nothing(tmp_path, word, message):
     assert done.returncode == 2 and message in done.stderr and not (tmp_path / "data").exists()
 
 
+@pytest.mark.not_core
 def test_a_copy_of_the_client_alone_names_what_it_lacks(tmp_path):
     done = call(shutil.copy(CLIENT, tmp_path), "down", "--data", tmp_path)
     assert done.returncode == 5 and "install all of Millrace" in done.stderr

@@ -79,6 +79,7 @@ def wait_for_limit(_fleet, _worker):
     """Does nothing: the time limit ends the attempt."""
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("end, limit, errors", [(kill_worker, 3600, 0), (stop_worker, 3600, 0),
                                                 (kill_executor, 3600, 0), (wait_for_limit, 5, 1)])
 def test_the_next_attempt_resumes_from_the_last_checkpoint(make_fleet, servers, end, limit, errors):
@@ -100,6 +101,7 @@ def test_the_next_attempt_resumes_from_the_last_checkpoint(make_fleet, servers, 
     fleet.call("DELETE", f"/jobs/{job}")
 
 
+@pytest.mark.not_core
 def test_a_short_job_writes_no_checkpoint(fleet):
     fleet.start_gateway()
     fleet.start_worker()
@@ -112,6 +114,7 @@ def test_a_short_job_writes_no_checkpoint(fleet):
     assert not {"mark", "marked", "marker"} & set(fleet.servers.store().hkeys(f"job:{job}"))
 
 
+@pytest.mark.not_core
 def test_an_invalid_checkpoint_is_ignored(fleet):
     fleet.start_gateway()
     jobs = [fleet.submit_hash(b"x", 1000) for _ in range(4)]

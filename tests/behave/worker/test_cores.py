@@ -64,6 +64,7 @@ def test_a_job_takes_one_slot_per_core(fleet, gate):
     fleet.assert_adds_up()
 
 
+@pytest.mark.not_core
 def test_the_scaling_metric_counts_slots_rather_than_jobs(fleet):
     def wanted():
         return int(fleet.call("GET", "/metrics").text.split('millrace_slots_wanted{kind="command"} ')[1].split()[0])
@@ -84,6 +85,7 @@ def test_the_scaling_metric_counts_slots_rather_than_jobs(fleet):
     assert wanted() == 8 + 300
 
 
+@pytest.mark.not_core
 def test_small_jobs_do_not_starve_a_large_one(fleet):
     start_worker(fleet, 2)
     before = [submit(fleet, "short") for _ in range(4)]
@@ -94,6 +96,7 @@ def test_small_jobs_do_not_starve_a_large_one(fleet):
     assert ended[large]["started"] < ended[after[10]]["started"]
 
 
+@pytest.mark.not_core
 def test_large_jobs_wait_for_running_jobs_and_then_all_complete(fleet, gate):
     start_worker(fleet, 2)
     first = submit(fleet, "wait")
@@ -105,6 +108,7 @@ def test_large_jobs_wait_for_running_jobs_and_then_all_complete(fleet, gate):
     assert {fleet.wait_end(job)["state"] for job in large} == {"completed"}
 
 
+@pytest.mark.not_core
 def test_a_draining_worker_requeues_a_job_that_waits_for_slots(fleet, gate):
     worker = start_worker(fleet, 2)
     first = submit(fleet, "wait")
@@ -118,6 +122,7 @@ def test_a_draining_worker_requeues_a_job_that_waits_for_slots(fleet, gate):
     assert worker.wait(20) == 0 and fleet.wait_end(first)["state"] == "completed"
 
 
+@pytest.mark.not_core
 def test_a_job_that_waits_for_slots_moves_to_a_worker_with_free_ones(fleet, gate):
     start_worker(fleet, 2)
     first = submit(fleet, "wait")
@@ -130,6 +135,7 @@ def test_a_job_that_waits_for_slots_moves_to_a_worker_with_free_ones(fleet, gate
     assert fleet.wait_end(first)["state"] == "completed"
 
 
+@pytest.mark.not_core
 def test_cancelling_a_job_frees_the_slots_reserved_for_it(fleet, gate):
     """The older a job is, the longer its reservation lasts. This job is a day old, so only the cancel ends it."""
     large = submit(fleet, "short", cores=3)
@@ -151,6 +157,7 @@ def test_cancelling_a_job_frees_the_slots_reserved_for_it(fleet, gate):
     assert fleet.wait_end(first)["state"] == "completed"
 
 
+@pytest.mark.not_core
 def test_a_job_too_large_for_every_worker_is_refused_or_waits_for_a_larger_one(fleet):
     early = submit(fleet, "short", cores=4)  # accepted, because no worker is known yet
     start_worker(fleet, 2, MILLRACE_MEMORY_MAX="256M")
@@ -166,6 +173,7 @@ def test_a_job_too_large_for_every_worker_is_refused_or_waits_for_a_larger_one(f
     assert fleet.wait_end(early)["state"] == "completed"
 
 
+@pytest.mark.not_core
 def test_the_message_of_an_ended_job_that_fits_no_worker_is_dropped(fleet):
     fleet.servers.age_epoch()
     cancelled, gone, waiting = (submit(fleet, "short", cores=4) for _ in range(3))
@@ -185,6 +193,7 @@ def test_the_message_of_an_ended_job_that_fits_no_worker_is_dropped(fleet):
     assert visits(gone) <= 1
 
 
+@pytest.mark.not_core
 def test_cores_and_memory_set_the_programs_memory_limit(fleet):
     start_worker(fleet, 2, MILLRACE_MEMORY_MAX="200M")
     assert fleet.wait_end(submit(fleet, "eat", mib=250, attempts=1))["state"] == "failed"
@@ -206,6 +215,7 @@ def test_a_total_divides_among_the_slots_and_leaves_the_default_limit(fleet, gat
     assert fleet.wait_end(submit(fleet, "short", memory="200M"))["state"] == "completed"
 
 
+@pytest.mark.not_core
 def test_a_worker_larger_than_its_machine_warns_and_runs_a_job_of_its_whole_size(fleet):
     small = start_worker(fleet, 1, MILLRACE_MEMORY_MAX="64M")
     large = start_worker(fleet, 1024, MILLRACE_MEMORY_MAX="1T", within=["prlimit", "--nofile=1024:"])
@@ -215,6 +225,7 @@ def test_a_worker_larger_than_its_machine_warns_and_runs_a_job_of_its_whole_size
     assert fleet.wait_end(submit(fleet, "short", cores=1024, memory="256T"))["state"] == "completed"
 
 
+@pytest.mark.not_core
 def test_cores_and_memory_are_validated_and_a_commands_own_parameter_wins(fleet):
     refused(fleet.call("PUT", "/enqueue?iterations=1&cores=2", data=b"x"), 400, "bad-parameter", "cores")
     refused(fleet.call("POST", "/jobs/command?command=short&cores=0"), 400, "bad-parameter", "cores")
@@ -224,6 +235,7 @@ def test_cores_and_memory_are_validated_and_a_commands_own_parameter_wins(fleet)
     assert fleet.wait_end(job)["cores"] == 2 and fleet.result(job).text == "many\n"
 
 
+@pytest.mark.not_core
 def test_large_jobs_run_alongside_bundled_jobs(fleet):
     for _ in range(2):
         fleet.start_worker(MILLRACE_KINDS="command,hash", MILLRACE_SLOTS=2)

@@ -131,6 +131,7 @@ def test_a_backlog_waits_for_the_busy_worker_that_fits(fleet):
     assert_completes(fleet, *jobs)
 
 
+@pytest.mark.not_core
 def test_a_draining_worker_does_not_fit(fleet):
     start_busy(fleet, MILLRACE_GRACE_SECONDS=3000)
     start(fleet, {"sh": SHELL})
@@ -152,6 +153,7 @@ def test_with_only_unfit_workers_a_job_fails_after_the_wait_and_a_retry_waits_ag
         assert fleet.call("POST", f"/jobs/{job}/retry", headers=KEY).ok
 
 
+@pytest.mark.not_core
 def test_a_command_and_a_build_wait_for_a_worker_that_lists_them(fleet):
     start(fleet, {"py": PLAIN}, MILLRACE_KINDS="run,command",
           MILLRACE_COMMANDS_FILE=listed(fleet.folder, {"usual": COMMANDS["usual"]}))
@@ -181,6 +183,7 @@ def test_an_environment_that_breaks_and_is_repaired(fleet, tmp_path):
     eventually(lambda: beat(fleet, worker).get("lacks") == [])
 
 
+@pytest.mark.not_core
 def test_a_broken_environment_runs_nothing_while_an_intact_one_lives(fleet, tmp_path):
     blocker = start_busy(fleet)
     odd = start(fleet, with_module(tmp_path))
@@ -192,6 +195,7 @@ def test_a_broken_environment_runs_nothing_while_an_intact_one_lives(fleet, tmp_
     assert_completes(fleet, job)
 
 
+@pytest.mark.not_core
 def test_a_large_job_goes_to_the_only_large_worker_although_that_lacks_a_module(fleet, tmp_path):
     large = start(fleet, with_module(tmp_path), MILLRACE_SLOTS=2, MILLRACE_UNFIT_SECONDS=1)
     eventually(lambda: "pear" in str(beat(fleet, large).get("lacks")), 60)
@@ -206,6 +210,7 @@ def test_a_large_job_goes_to_the_only_large_worker_although_that_lacks_a_module(
     assert "pear" in str(fleet.wait_end(submit(fleet, "python3", "-c", "import pear", cores=2), 120)["error"])
 
 
+@pytest.mark.not_core
 def test_a_sweep_names_differing_pythons_and_the_host_of_its_standard_error(fleet, tmp_path):
     def sweep(*command):
         return subprocess.run([f"{BUILD}/millrace", "sweep", "--", *command, ":::", "1", "2"], check=True, text=True,
@@ -220,6 +225,7 @@ def test_a_sweep_names_differing_pythons_and_the_host_of_its_standard_error(flee
     assert f"From the host {os.uname().nodename}:" in said and "may differ" not in said
 
 
+@pytest.mark.not_core
 def test_an_interpreter_that_disappears(fleet, tmp_path):
     link = tmp_path / "ownsh"
     link.symlink_to("/bin/sh")
@@ -231,6 +237,7 @@ def test_an_interpreter_that_disappears(fleet, tmp_path):
     assert_completes(fleet, job)
 
 
+@pytest.mark.not_core
 def test_a_job_moves_to_a_worker_with_a_larger_default_of_memory(fleet):
     blocker = start_busy(fleet, MILLRACE_MEMORY_MAX="400M")
     start(fleet, MILLRACE_MEMORY_MAX="100M")
@@ -241,6 +248,7 @@ def test_a_job_moves_to_a_worker_with_a_larger_default_of_memory(fleet):
     assert "the limit is 400 MiB" in fleet.wait_end(huge)["error"]["cause"]
 
 
+@pytest.mark.not_core
 def test_a_job_that_waited_for_its_environment_does_not_wait_for_more_memory(fleet):
     start(fleet, {"sh": SHELL})
     job = submit(fleet, "python3", "-c", "bytearray(900 << 20)")
@@ -249,6 +257,7 @@ def test_a_job_that_waited_for_its_environment_does_not_wait_for_more_memory(fle
     assert "the limit is 100 MiB" in fleet.wait_end(job)["error"]["cause"]
 
 
+@pytest.mark.not_core
 def test_packages_binaries_and_builds_wait_for_their_platform(fleet):
     start(fleet)
     for manifest, lack in ({"abi": "cpython-27-sparc"}, "ABI cpython-27-sparc"), ({"glibc": "2.999"}, "glibc 2.999"):
@@ -262,6 +271,7 @@ def test_packages_binaries_and_builds_wait_for_their_platform(fleet):
     await_why(fleet, submit(fleet, "foreign", packages=packages), f"machine type {machine}")
 
 
+@pytest.mark.not_core
 def test_a_worker_does_not_reserve_slots_for_a_job_that_it_does_not_fit(fleet):
     start(fleet, MILLRACE_SLOTS=2)
     fleet.wait_state(submit(fleet, "sleep", "3000", cores=2), "in-progress")
@@ -270,6 +280,7 @@ def test_a_worker_does_not_reserve_slots_for_a_job_that_it_does_not_fit(fleet):
     await_why(fleet, submit(fleet, "true", cores=2), "lacks the environment py")
 
 
+@pytest.mark.not_core
 def test_a_worker_of_an_older_release_counts_as_fitting(fleet):
     store = fleet.servers.store()
     store.set("worker:old", json.dumps({"id": "old", "pid": 0, "slots": 1, "kinds": ["run"]}))
@@ -283,6 +294,7 @@ def test_a_worker_of_an_older_release_counts_as_fitting(fleet):
     assert fleet.wait_end(job)["state"] == "failed"
 
 
+@pytest.mark.not_core
 def test_a_job_that_always_asks_for_the_other_python_fails(fleet, tmp_path):
     start(fleet)
     start(fleet, with_python_3_99(tmp_path))
@@ -293,6 +305,7 @@ def test_a_job_that_always_asks_for_the_other_python_fails(fleet, tmp_path):
     assert fleet.wait_end(job, 120)["state"] == "failed" and passes(fleet, job)
 
 
+@pytest.mark.not_core
 def test_an_environment_settles_while_the_only_worker_of_a_python_restarts(fleet, tmp_path):
     def is_settling():
         return fleet.call("GET", "/environments").json()["environments"][0]["settling"]
@@ -348,6 +361,7 @@ def test_functions_run_on_the_workers_with_their_python(fleet, capfd):
     assert (entry["versions"], entry["variants"]) == (left["versions"], [])
 
 
+@pytest.mark.not_core
 def test_a_lane_of_jobs_for_others_does_not_hide_the_next_lane(fleet):
     start_busy(fleet)
 

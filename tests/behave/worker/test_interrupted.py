@@ -84,6 +84,7 @@ def assert_handed_back(fleet, worker, jobs):
         assert (record["state"], record["errors"], record["losses"]) == ("pending", 0, 0), record
 
 
+@pytest.mark.not_core(but=["namespaces-parents_first"])
 @pytest.mark.parametrize("terminate", [parents_first, children_first])
 @pytest.mark.parametrize("sandbox", SANDBOXES)
 def test_programs_are_handed_back_however_they_end(fleet, sandbox, terminate):
@@ -114,6 +115,7 @@ with millrace.Executor(sys.argv[1], key="one", env="python3") as fleet:
 """
 
 
+@pytest.mark.not_core
 def test_python_call_that_raises_because_its_child_died_runs_again(fleet, tmp_path):
     worker = fleet.start_worker(MILLRACE_KINDS="run")
     env = {"PYTHONPATH": f"{REPOSITORY}/clients/python", "HOME": str(tmp_path)}
@@ -129,6 +131,7 @@ def test_python_call_that_raises_because_its_child_died_runs_again(fleet, tmp_pa
             client.kill()
 
 
+@pytest.mark.not_core
 def test_program_may_die_before_its_worker_has_any_signal(fleet):
     worker, job = fleet.start_worker(MILLRACE_KINDS="run"), submit(fleet, "sleep", "600")
     await_sleeps(worker, 1)
@@ -136,6 +139,7 @@ def test_program_may_die_before_its_worker_has_any_signal(fleet):
     assert_handed_back(fleet, worker, [job])
 
 
+@pytest.mark.not_core
 def test_program_saves_its_state_although_a_supervisor_repeats_the_signal(fleet):
     script = 'cd "$MILLRACE_STATE"; [ -e n ] && exec cat n; trap "sleep 1; echo saved > n; exit 85" TERM; sleep 600'
     worker, job = fleet.start_worker(MILLRACE_KINDS="run"), submit(fleet, "sh", "-c", script)
@@ -148,6 +152,7 @@ def test_program_saves_its_state_although_a_supervisor_repeats_the_signal(fleet)
     assert fleet.result(job).text == "saved\n"
 
 
+@pytest.mark.not_core
 def test_after_sigterm_to_the_worker_alone_results_and_errors_count(fleet):
     worker = fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=2, MILLRACE_GRACE_SECONDS=600)
     good, bad = (submit(fleet, "sh", "-c", f"sleep 600; {end}") for end in ("echo whole", "kill $$"))
@@ -159,6 +164,7 @@ def test_after_sigterm_to_the_worker_alone_results_and_errors_count(fleet):
     assert fleet.job(bad)["state"] == "failed" and "SIGTERM" in fleet.job(bad)["error"]["detail"]
 
 
+@pytest.mark.not_core
 def test_built_in_kinds_and_bundles_are_not_disturbed(fleet):
     worker = fleet.start_worker(MILLRACE_KINDS="spin,hash", MILLRACE_SLOTS=2, MILLRACE_GRACE_SECONDS=600)
     job = fleet.submit("spin", seconds=1)
@@ -184,6 +190,7 @@ def test_jobs_that_keep_running_are_handed_back_before_sigkill(fleet):
     assert_handed_back(fleet, worker, jobs)
 
 
+@pytest.mark.not_core
 def test_jobs_that_are_only_passed_on_do_not_keep_an_idle_worker(fleet):
     eventually(lambda: fleet.call("POST", "/jobs/run?arg=true&cores=2", headers=run_jobs.KEY).status_code == 202)
     jobs = [submit(fleet, "true", cores=2, delay=second) for second in range(60)]

@@ -35,6 +35,7 @@ def client_of(fleet):
     return Client(fleet.gateways[0].url)
 
 
+@pytest.mark.not_core
 def test_idle_worker_exits_but_not_during_a_job(fleet):
     idle = min(seconds_to_start() + 2, 15)  # the test waits for it twice
     job = fleet.submit("spin", seconds=600)
@@ -69,6 +70,7 @@ def test_drained_worker_keeps_its_job_beyond_the_grace_period_and_takes_no_other
     eventually(lambda: [one["drained"] for one in fleet.stats()["workers"]] == [False])
 
 
+@pytest.mark.not_core
 def test_drain_loses_no_prefetched_job_or_bundle(fleet):
     worker, job = start_busy(fleet)
     small = [fleet.submit_hash(b"%d" % number) for number in range(50)]
@@ -79,6 +81,7 @@ def test_drain_loses_no_prefetched_job_or_bundle(fleet):
     fleet.call("DELETE", f"/jobs/{job}")
 
 
+@pytest.mark.not_core
 def test_sigterm_gives_a_draining_worker_its_grace_period(fleet):
     worker, job = start_busy(fleet, MILLRACE_GRACE_SECONDS=1, MILLRACE_STAY_DRAINED=1)
     client_of(fleet).run("drain", HOST)
@@ -87,6 +90,7 @@ def test_sigterm_gives_a_draining_worker_its_grace_period(fleet):
     assert fleet.job(job)["state"] == "pending"
 
 
+@pytest.mark.not_core
 def test_worker_that_stays_drained_exits_only_at_sigterm(fleet):
     worker = start_listed(fleet, MILLRACE_STAY_DRAINED=1, KUBERNETES_SERVICE_HOST="127.0.0.1")
     assert "kubectl drain" in client_of(fleet).run("drain", "-w", HOST).stderr
@@ -110,6 +114,7 @@ def test_unknown_host_and_old_worker_are_explained(fleet):
     assert worker.wait() == DRAINED
 
 
+@pytest.mark.not_core
 def test_drain_survives_a_redis_that_loses_it_before_the_worker_has_heard(fleet):
     store = fleet.servers.store()
     worker = start_listed(fleet)

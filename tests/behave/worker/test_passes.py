@@ -46,6 +46,7 @@ def statuses(fleet, jobs):
     return {(record["state"], record["attempt"], record["losses"]) for record in map(fleet.job, jobs)}
 
 
+@pytest.mark.not_core
 def test_shared_jobs_give_correct_digests(fleet):
     _, [endless] = start_pass(fleet, 1, MILLRACE_PASS_JOBS=16)
     inputs = [(os.urandom(400_000 if i % 5 == 0 else i), 40_000 + 1111 * i) for i in range(40)]  # some are blobs
@@ -58,6 +59,7 @@ def test_shared_jobs_give_correct_digests(fleet):
         assert fleet.result(job).json() == {"value": chain(data, rounds)}
 
 
+@pytest.mark.not_core(but=["first"])
 @pytest.mark.parametrize("which", [0, 2], ids=["first", "joined"])
 def test_cancel_frees_a_position_and_leaves_the_other_jobs_running(fleet, which):
     worker, jobs = start_pass(fleet)
@@ -74,6 +76,7 @@ def test_cancel_frees_a_position_and_leaves_the_other_jobs_running(fleet, which)
     assert fleet.call("GET", "/audit").json()["ok"]
 
 
+@pytest.mark.not_core
 def test_timeout_counts_the_jobs_share_of_the_slot_and_ends_only_that_job(fleet):
     _, jobs = start_pass(fleet, 2)
     limited = fleet.submit("hash", b"y", iterations=ENDLESS, timeout=1)
@@ -82,6 +85,7 @@ def test_timeout_counts_the_jobs_share_of_the_slot_and_ends_only_that_job(fleet)
     assert statuses(fleet, jobs) == {("in-progress", 1, 0)}
 
 
+@pytest.mark.not_core
 def test_pass_does_not_starve_other_kinds(fleet):
     hashes = [fleet.submit_hash(b"x", 300_000 + 7000 * (i % 9)) for i in range(300)]
     fleet.start_worker(MILLRACE_SLOTS=1)
@@ -90,6 +94,7 @@ def test_pass_does_not_starve_other_kinds(fleet):
     assert fleet.job(hashes[-1])["state"] == "pending"
 
 
+@pytest.mark.not_core
 def test_shared_jobs_move_to_idle_slots(fleet):
     _, jobs = start_pass(fleet, 3)
     fleet.start_worker(MILLRACE_SLOTS=2)
@@ -100,6 +105,7 @@ def test_shared_jobs_move_to_idle_slots(fleet):
     assert all("resumed_from" in fleet.job(job) for job in jobs[1:])
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("victim", ["worker", "executor"])
 def test_all_shared_jobs_run_again_after_a_kill(fleet, victim):
     worker, jobs = start_pass(fleet)
@@ -112,6 +118,7 @@ def test_all_shared_jobs_run_again_after_a_kill(fleet, victim):
                every=0.2)
 
 
+@pytest.mark.not_core
 def test_stopping_worker_requeues_all_shared_jobs(fleet):
     worker, jobs = start_pass(fleet, MILLRACE_GRACE_SECONDS=1)
     worker.sigterm()
@@ -119,6 +126,7 @@ def test_stopping_worker_requeues_all_shared_jobs(fleet):
     assert statuses(fleet, jobs) == {("pending", 0, 0)}
 
 
+@pytest.mark.not_core
 def test_lost_broker_connection_restarts_no_shared_job(fleet, servers):
     proxy = Proxy(servers.amqp_port)
     try:
@@ -130,6 +138,7 @@ def test_lost_broker_connection_restarts_no_shared_job(fleet, servers):
         proxy.close()
 
 
+@pytest.mark.not_core
 def test_deleted_queue_loses_no_shared_job(fleet, servers):
     worker, jobs = start_pass(fleet, 3, MILLRACE_LEASE_SECONDS=3)
     with servers.amqp() as connection:

@@ -21,6 +21,7 @@ def short_jobs(fleet, count):
     return submit_many(fleet, None, count, seconds=0, deadline=3600)
 
 
+@pytest.mark.not_core
 def test_a_killed_worker_costs_no_loss_for_prefetched_jobs(fleet):
     fleet.start_gateway()
     jobs = short_jobs(fleet, 300)
@@ -50,6 +51,7 @@ def test_jobs_held_during_a_long_job_are_requeued_once(fleet, servers):
     assert {fleet.wait_end(job)["losses"] for job in after} == {0}
 
 
+@pytest.mark.not_core
 def test_a_bundle_runs_between_long_jobs(fleet):
     fleet.start_gateway()
     long = submit_many(fleet, None, 150, seconds=0.2)
@@ -65,6 +67,7 @@ def test_a_bundle_runs_between_long_jobs(fleet):
     assert max(sum(small["created"] < start < small["finished"] for start in starts) for small in smalls) < 8
 
 
+@pytest.mark.not_core
 def test_a_slot_keeps_working_when_another_takes_a_message_of_its_channel(fleet):
     """Among short jobs a slot takes messages of the other slot's channel; here one of them is a long job."""
     fleet.start_gateway()
@@ -81,6 +84,7 @@ def test_a_slot_keeps_working_when_another_takes_a_message_of_its_channel(fleet)
             fleet.call("DELETE", f"/jobs/{job}")
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize(("seconds", "count"), [(0.001, 3000), (0.005, 1200)],
                          ids=["prefetch stays on", "few prefetch channels"])
 def test_short_jobs_do_not_starve_another_kind(fleet, seconds, count):
@@ -96,6 +100,7 @@ def test_short_jobs_do_not_starve_another_kind(fleet, seconds, count):
     assert not worker.events("broker-connection-lost")
 
 
+@pytest.mark.not_core
 def test_short_jobs_between_long_ones_cause_few_requeues(fleet, servers):
     fleet.start_gateway()
     for _ in range(10):
@@ -112,6 +117,7 @@ def test_short_jobs_between_long_ones_cause_few_requeues(fleet, servers):
     assert sum(counts) <= 10  # one for each short job
 
 
+@pytest.mark.not_core
 def test_held_jobs_are_requeued_if_their_queue_is_wrongly_reported_missing(fleet, servers):
     """The worker publishes copies of its jobs. It must settle the originals too, or the broker keeps them unacked."""
     passive_declare = b"\0\x32\0\x0a\0\0\x0dmillrace.spin\x01"  # class, method, ticket, queue, flags
@@ -137,6 +143,7 @@ def test_held_jobs_are_requeued_if_their_queue_is_wrongly_reported_missing(fleet
                    deadline=5, what="the second message of each copied job is acked")
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("is_stopped", [False, True], ids=["idle", "stopped"])
 def test_delayed_acks_are_sent(fleet, servers, is_stopped):
     sent = []
@@ -153,6 +160,7 @@ def test_delayed_acks_are_sent(fleet, servers, is_stopped):
         eventually(lambda: b"".join(sent).count(BASIC_ACK) > len(jobs))
 
 
+@pytest.mark.not_core
 def test_a_slow_broker_gets_more_prefetch_channels(fleet, servers):
     """With a fast one, jobs of 4 ms use at most five channels."""
     channels = set()

@@ -33,6 +33,7 @@ CAUSES = {
 }
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("cause", CAUSES)
 def test_the_cause_is_named(cause):
     done = subprocess.run([*CAUSES[cause], *lacking("linux-4.18"), WORKER, "--sandbox"], stdout=subprocess.PIPE,

@@ -76,6 +76,7 @@ def test_the_role_submit_sees_only_its_own_account(fleet):
     refused(bob("GET", "/accounts?sender=ann"), 403, "not-allowed")
 
 
+@pytest.mark.not_core
 def test_a_running_job_is_counted_and_workers_and_gateways_report_usage_at_shutdown(fleet):
     cleo, worker, gateway = Caller(fleet, "cleo"), fleet.start_worker(MILLRACE_KINDS="spin"), fleet.start_gateway()
     job = cleo.made("POST", "/jobs/spin?seconds=60")
@@ -88,6 +89,7 @@ def test_a_running_job_is_counted_and_workers_and_gateways_report_usage_at_shutd
     assert (total(fleet, "cleo", "jobs"), total(fleet, "cleo", "input_bytes")) == (1, 1)
 
 
+@pytest.mark.not_core
 @pytest.mark.skipif(not CHROMIUM, reason="chromium is not installed")
 def test_the_page_shows_usage_by_sender_and_day(fleet, tmp_path):
     with Browser(tmp_path) as browser:
@@ -106,6 +108,7 @@ def test_the_page_shows_usage_by_sender_and_day(fleet, tmp_path):
         assert "Your account" in browser.text("h1") and browser.console == []
 
 
+@pytest.mark.not_core
 def test_jobs_that_share_an_executor_are_charged_its_cpu_time_in_total(fleet):
     def used():
         stats = (pathlib.Path(f"/proc/{pid}/stat").read_text().split() for pid in fleet.workers[0].executors())
@@ -119,6 +122,7 @@ def test_jobs_that_share_an_executor_are_charged_its_cpu_time_in_total(fleet):
     assert 0 < total(fleet, "eve", "slot_seconds") <= time.monotonic() - began, "they had one slot"
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("end", ["completed", "failed", "cancelled", "handed back"])
 def test_slot_time_counts_all_slots_of_an_attempt_however_it_ends(fleet, end):
     fay, worker = Caller(fleet, "fay"), fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=3)

@@ -68,6 +68,7 @@ def test_foreign_page_cannot_read_but_can_link(fleet):
     assert fleet.call("GET", "/stats", headers=NAVIGATION).status_code == 200
 
 
+@pytest.mark.not_core
 def test_same_origin_and_non_browser_requests_are_accepted(fleet):
     own = fleet.gateways[0].url
     assert post(fleet).status_code == 201
@@ -83,6 +84,7 @@ def test_localhost_and_ip_addresses_are_accepted_as_host(fleet, host):
     assert post(fleet, Host=host).status_code == 201
 
 
+@pytest.mark.not_core
 def test_unknown_host_is_rejected_except_for_health_probes(fleet, allowlisting, locked):
     for host in "evil.example", "evil.example:8080", "localhost.evil.example", "127.0.0.1.evil.example":
         refused(post(fleet, Host=host), 403, "foreign-host", "MILLRACE_HOST_NAMES")
@@ -232,6 +234,7 @@ def visits(gateway):
                if line.startswith("millrace_http_requests_total") and 'route="/dead"' in line and 'code="200"' in line)
 
 
+@pytest.mark.not_core
 @pytest.mark.skipif(not BROWSER, reason="chromium is not installed")
 @pytest.mark.parametrize("is_listed", [False, True], ids=["stranger", "listed"])
 def test_foreign_page_in_a_browser_can_submit_only_if_its_origin_is_allowed(fleet, allowlisting, tmp_path, is_listed):

@@ -83,6 +83,7 @@ def test_the_waiting_limit_holds_for_concurrent_submits(fleet):
     assert ann("DELETE", f"/jobs/{running}").status_code == 202
 
 
+@pytest.mark.not_core
 def test_a_repeat_is_answered_at_the_limit_and_a_refused_job_uses_no_quota(fleet):
     ann, key = Caller(fleet, "again"), {"Idempotency-Key": "monday"}
     reused, group = ann.job(query="reuse=1"), ann.made("POST", "/groups")
@@ -95,6 +96,7 @@ def test_a_repeat_is_answered_at_the_limit_and_a_refused_job_uses_no_quota(fleet
         ann.job(query="reuse=1") == reused
 
 
+@pytest.mark.not_core
 def test_an_array_is_accepted_up_to_the_limit(fleet):
     ann, array, key = Caller(fleet, "many"), {**SMALL, "array": "1-2000"}, {"Idempotency-Key": "array"}
     fleet.workers[0].sigstop()  # gateways keep publishing bundles
@@ -109,6 +111,7 @@ def test_an_array_is_accepted_up_to_the_limit(fleet):
     eventually(lambda: not fleet.servers.store().keys("quota:*:many"), what="the quota keys are gone")
 
 
+@pytest.mark.not_core
 def test_a_finished_job_frees_its_quota_among_many_waiting_jobs(fleet):
     ann = Caller(fleet, "deep")
     assert all("id" in line for line in submit_batch(ann, {**DELAYED_JOB, "array": "1-1200"}))
@@ -170,6 +173,7 @@ def test_results_count_until_they_are_deleted(fleet):
 # ---- clients wait for a limit, even with patience 0 -------------------------------------------------
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("way", ["array", "file", "python"])
 def test_every_job_of_a_batch_is_accepted_once_and_in_order(fleet, way):
     before, refusals = accepted(fleet), len(fleet.events("refused", by="bulk"))
@@ -188,6 +192,7 @@ def test_every_job_of_a_batch_is_accepted_once_and_in_order(fleet, way):
         assert result.json()["value"] == hashlib.sha512(str(n).encode()).hexdigest()
 
 
+@pytest.mark.not_core
 def test_map_completes_under_all_three_limits(fleet, tmp_path):
     (tmp_path / "in").mkdir()
     for n in range(12):
@@ -198,6 +203,7 @@ def test_map_completes_under_all_three_limits(fleet, tmp_path):
     eventually(lambda: not fleet.servers.store().keys("quota:*:map"), what="map has deleted its results")
 
 
+@pytest.mark.not_core
 def test_input_from_a_pipe_is_sent_again_after_a_429(fleet):
     data = os.urandom(200_000)
 
@@ -210,6 +216,7 @@ def test_input_from_a_pipe_is_sent_again_after_a_429(fleet):
         assert hashlib.sha512(data).hexdigest() in str(python.job(waited.stdout.decode().strip()).result())
 
 
+@pytest.mark.not_core
 def test_a_waiting_client_prints_the_reason_and_can_be_interrupted(fleet):
     with client(fleet, "stuck").start("submit", "spin", "seconds=0", "delay=3000", "--array", "1-3") as process:
         eventually(lambda: len(fleet.events("refused", by="stuck")) > 1)
@@ -218,6 +225,7 @@ def test_a_waiting_client_prints_the_reason_and_can_be_interrupted(fleet):
     assert "jobs of this key wait" in stderr and len(ids.split()) == 1 and process.returncode == cli.INTERRUPTED
 
 
+@pytest.mark.not_core
 def test_the_python_executor_deletes_old_arrays_to_free_quota(fleet, tmp_path):
     """The script has its own process. From this one, the executor would also upload all test modules, and they would
     count against the quota."""
@@ -231,6 +239,7 @@ def test_the_python_executor_deletes_old_arrays_to_free_quota(fleet, tmp_path):
     assert fleet.events("refused", by="arrays")
 
 
+@pytest.mark.not_core
 @pytest.mark.skipif(not CHROMIUM, reason="chromium is not installed")
 def test_the_page_recovers_from_the_rate_limit(fleet, tmp_path):
     ann = Caller(fleet, "page")
@@ -248,6 +257,7 @@ def test_the_page_recovers_from_the_rate_limit(fleet, tmp_path):
         assert browser.console and all("429" in line for line in browser.console)
 
 
+@pytest.mark.not_core
 def test_after_redis_is_emptied_bundled_jobs_keep_their_sender_and_limits_hold(fleet):
     ann = Caller(fleet, "lost")
     fleet.workers[0].sigstop()

@@ -44,6 +44,7 @@ def test_a_changed_file_takes_effect_without_a_restart(fleet, keys):
     refused(call(fleet, "adam", path="/workers"), 403, "not-allowed", "submit")
 
 
+@pytest.mark.not_core
 def test_streams_and_batches_end_when_their_key_is_revoked(fleet, keys):
     group = call(fleet, "ann", "POST", "/groups").json()["id"]
     job = call(fleet, "ann", "POST", f"/jobs/spin?seconds=0&group={group}").json()["id"]
@@ -128,6 +129,7 @@ def test_the_log_names_the_key_of_each_action_but_never_its_secret(fleet):
         assert "key-of" not in text and hashlib.sha256(b"key-of-ann").hexdigest() not in text
 
 
+@pytest.mark.not_core
 def test_the_log_records_schedule_changes_and_access_to_other_senders_schedules(fleet):
     body = {"cron": "0 0 1 1 *", "job": {"kind": "spin", "params": {"seconds": 0}}}
     path = call(fleet, "adam", "POST", "/schedules", json=body).headers["Location"]

@@ -151,6 +151,7 @@ def test_every_route_has_a_row(ann):
     assert {(method.upper(), path) for path, methods in paths.items() for method in methods} == set(CALLS)
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("call", CALLS, ids=" ".join)
 def test_each_role_gets_the_access_in_the_table(people, call):
     (method, path), (letters, thing, *rest) = call, CALLS[call]

@@ -46,6 +46,7 @@ def test_the_record_the_lists_and_the_log_name_the_sender(fleet):
     assert jobs["bob"] in client.out("ls", "--sender", "bob") and "bob" in client.out("status", jobs["bob"])
 
 
+@pytest.mark.not_core
 @pytest.mark.long_form
 def test_jobs_in_a_bundle_have_the_same_sender(fleet):
     fleet.await_bundles()

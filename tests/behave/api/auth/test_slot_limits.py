@@ -36,6 +36,7 @@ def test_limit_holds_across_workers_kinds_and_priorities(senders):
     senders.assert_adds_up()
 
 
+@pytest.mark.not_core
 def test_tiny_jobs_of_a_limited_sender_do_not_wait_in_bundles_for_a_first_worker(senders):
     """Bundled jobs run without the claim that enforces the limit. Only their records have no params."""
     def is_bundled(sender):
@@ -50,6 +51,7 @@ def test_tiny_jobs_of_a_limited_sender_do_not_wait_in_bundles_for_a_first_worker
     eventually(lambda: senders.assert_adds_up()["completed"] == len(jobs), deadline=120)
 
 
+@pytest.mark.not_core
 def test_jobs_over_the_limit_stay_queued_and_other_senders_get_the_slots(senders, servers):
     write_keys(senders, dave=":submit:slots=1")
     eventually(lambda: servers.store().hget("slot-limits", "dave") == "1", what="the new limit")
@@ -71,6 +73,7 @@ def test_jobs_over_the_limit_stay_queued_and_other_senders_get_the_slots(senders
     senders.call("DELETE", "/jobs?kind=spin")
 
 
+@pytest.mark.not_core
 def test_killed_worker_releases_the_senders_slots(make_fleet, servers, tmp_path):
     fleet = with_senders(make_fleet(servers, MILLRACE_LEASE_SECONDS=3), tmp_path)
     worker = start_lane_worker(fleet, 2, MILLRACE_LOG="debug")
@@ -82,6 +85,7 @@ def test_killed_worker_releases_the_senders_slots(make_fleet, servers, tmp_path)
     assert most_at_once(completed(fleet, jobs)) <= 2
 
 
+@pytest.mark.not_core
 def test_each_core_of_a_job_counts_as_a_slot(make_fleet, servers, tmp_path):
     (tmp_path / "commands").write_text('{"nap": {"argv": ["/bin/sh", "-c", "sleep 0.3; echo"], "input": "none"}}')
     fleet = with_senders(make_fleet(servers, MILLRACE_COMMANDS_FILE=tmp_path / "commands"), tmp_path)

@@ -61,6 +61,7 @@ def blobs_with(fleet, data):
             if path.stat().st_size == len(data) and path.read_bytes() == data]
 
 
+@pytest.mark.not_core(but=["in Redis"])
 @small_and_large
 def test_a_result_is_stored_under_its_digest_for_its_sender(fleet, size):
     data = noise(size)
@@ -90,6 +91,7 @@ def test_the_request_is_checked(fleet):
     refused(store(fleet, waiting), 409, "wrong-state", "wait for it")
 
 
+@pytest.mark.not_core
 @inspects_processes
 def test_a_repeat_does_not_read_the_archive(fleet):
     data = noise(16 * MIB)
@@ -125,6 +127,7 @@ def test_a_job_whose_result_was_lost_is_not_reused(fleet):
     assert submit() != job
 
 
+@pytest.mark.not_core
 def test_the_copy_counts_once_for_the_quota(fleet):
     first = echo(fleet, noise(3 * MIB // 2), "carl")
     assert [store(fleet, first, "carl").status_code for _ in range(4)] == [201, 200, 200, 200]

@@ -49,6 +49,7 @@ def seconds(text):
     return datetime.fromisoformat(text).timestamp()
 
 
+@pytest.mark.not_core(but=["429-seconds"])
 @pytest.mark.parametrize("status, form", [(429, "seconds"), (429, "date"), (503, "seconds"), (500, "date")])
 def test_the_next_try_respects_retry_after(fleet, status, form):
     earliest = int(time.time()) + HOUR
@@ -67,6 +68,7 @@ def test_an_invalid_retry_after_is_ignored_and_a_huge_one_is_capped(fleet, heade
     assert least <= seconds(called["next"]) - seconds(called["at"]) + 0.01 <= max(wait, least) + 60
 
 
+@pytest.mark.not_core
 def test_the_pause_applies_to_the_senders_other_callbacks_at_every_gateway(fleet):
     with Receiver(429, headers={"Retry-After": str(HOUR)}) as receiver, Receiver() as other:
         earliest = time.time() + HOUR
@@ -80,6 +82,7 @@ def test_the_pause_applies_to_the_senders_other_callbacks_at_every_gateway(fleet
         assert len(receiver.requests) == 2
 
 
+@pytest.mark.not_core
 def test_a_burst_stops_at_the_first_refusal(fleet):
     with Receiver(*[429] * 20, headers={"Retry-After": str(HOUR)}) as receiver:
         for path in [end_group(fleet, receiver.url) for _ in range(20)]:
@@ -87,6 +90,7 @@ def test_a_burst_stops_at_the_first_refusal(fleet):
         assert len(receiver.requests) < 20  # four are sent at a time, and a few may start before the 429 arrives
 
 
+@pytest.mark.not_core
 def test_all_callbacks_are_delivered_after_the_pause(fleet):
     with Receiver(429, headers={"Retry-After": "1"}) as receiver:
         paths = [end_group(fleet, receiver.url) for _ in range(8)]

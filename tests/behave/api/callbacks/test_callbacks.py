@@ -41,6 +41,7 @@ def test_a_completed_job_is_posted_to_its_callback(fleet: Any) -> None:
         assert "Millrace-Signature" not in headers, "a gateway without keys has no secret"
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("end", ["failed", "cancelled"])
 def test_failed_and_cancelled_jobs_are_posted_too(fleet: Any, end: str) -> None:
     with Receiver() as receiver:
@@ -52,6 +53,7 @@ def test_failed_and_cancelled_jobs_are_posted_too(fleet: Any, end: str) -> None:
         assert [(body["id"], body["state"]) for body in receiver.bodies()] == [(job, end)]
 
 
+@pytest.mark.not_core
 def test_a_group_is_posted_when_it_is_closed_and_all_jobs_have_ended(fleet: Any) -> None:
     with Receiver() as receiver:
         group = fleet.call("POST", "/groups", json={"name": "n", "callback": receiver.url}).json()["id"]
@@ -80,6 +82,7 @@ def test_an_empty_group_is_posted_once(fleet: Any) -> None:
         assert len(receiver.requests) == 2, "a repeated close causes no callback"
 
 
+@pytest.mark.not_core
 def test_a_failed_callback_is_retried_with_backoff(fleet: Any) -> None:
     with Receiver(500, 503) as receiver:
         job = fleet.submit("hash", b"x", iterations=1, callback=receiver.url)
@@ -93,6 +96,7 @@ def test_a_failed_callback_is_retried_with_backoff(fleet: Any) -> None:
         assert [event["again_s"] for event in failed] == [2, 4]
 
 
+@pytest.mark.not_core
 def test_a_receiver_that_fails_half_of_the_time_gets_every_callback(fleet: Any) -> None:
     with Receiver(*[500, 204] * 15) as receiver:
         jobs = [fleet.submit("hash", b"x", iterations=1, callback=receiver.url) for _ in range(20)]
@@ -100,6 +104,7 @@ def test_a_receiver_that_fails_half_of_the_time_gets_every_callback(fleet: Any) 
         assert sorted(body["id"] for body in receiver.bodies()) == sorted(jobs) and len(receiver.requests) == 20 + 15
 
 
+@pytest.mark.not_core
 def test_a_slow_receiver_gets_each_callback_once(fleet: Any) -> None:
     """Five jobs end together. The fifth callback waits for its turn, and then has its full 15 seconds."""
     with Receiver(seconds=8) as receiver:
@@ -111,6 +116,7 @@ def test_a_slow_receiver_gets_each_callback_once(fleet: Any) -> None:
         assert len(receiver.requests) == 5
 
 
+@pytest.mark.not_core
 def test_an_unresponsive_host_does_not_delay_other_hosts(fleet: Any) -> None:
     """The host accepts connections and never answers."""
     with socket.create_server(("127.0.0.1", 0)) as listener, Receiver() as receiver:
@@ -123,6 +129,7 @@ def test_an_unresponsive_host_does_not_delay_other_hosts(fleet: Any) -> None:
         assert "error" not in called(fleet, fleet.submit("hash", b"x", iterations=1, callback=receiver.url))["called"]
 
 
+@pytest.mark.not_core
 def test_a_retried_job_is_posted_again(fleet: Any) -> None:
     with Receiver() as receiver:
         job = fleet.submit("spin", seconds=60, timeout=1, attempts=1, callback=receiver.url)
@@ -180,6 +187,7 @@ def test_a_url_outside_the_allowlist_is_refused(fleet: Any, url: str, word: str)
     refused(fleet.call("POST", "/groups", json={"callback": url}), 400, "bad-parameter", word)
 
 
+@pytest.mark.not_core
 @pytest.mark.skipif(IS_SANITIZED, reason="a sanitizer must be the first library")
 def test_a_hanging_dns_lookup_times_out_and_is_retried(private_servers: Any, make_fleet: Any) -> None:
     fleet = make_fleet(private_servers, MILLRACE_CALLBACK_HOSTS="hooks.example.com")
@@ -209,6 +217,7 @@ def test_an_invalid_allowlist_is_refused_at_startup(fleet: Any) -> None:
     assert "http://a/b" in event["reason"]
 
 
+@pytest.mark.not_core
 def test_the_receiver_can_verify_the_signature(private_servers: Any, make_fleet: Any, tmp_path: Any) -> None:
     """The check follows docs/guide/callbacks.md."""
     keys = tmp_path / "keys"

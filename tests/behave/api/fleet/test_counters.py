@@ -42,6 +42,7 @@ def test_counters_that_do_not_add_up_show_in_the_metrics_and_the_audit(fleet, se
     assert metric(fleet, 'millrace_audits_total{result="ok"}') == 1
 
 
+@pytest.mark.not_core
 def test_retries_and_losses_are_counted(fleet):
     """A killed worker and a killed executor each count as a loss. Only the executor's also counts as a retry; the
     killed worker's job is redelivered at once."""
@@ -59,6 +60,7 @@ def test_retries_and_losses_are_counted(fleet):
     fleet.call("DELETE", f"/jobs/{job}")
 
 
+@pytest.mark.not_core
 def test_stats_and_metrics_count_what_happened(fleet):
     for _ in range(3):
         fleet.wait_end(fleet.submit_hash(b"x", 1))
@@ -83,6 +85,7 @@ def test_stats_and_metrics_count_what_happened(fleet):
     eventually(lambda: 'millrace_job_run_seconds_count{kind="hash"} 3\n' in fleet.call("GET", "/metrics").text)
 
 
+@pytest.mark.not_core
 def test_stats_report_queued_and_running_jobs(fleet):
     fleet.workers[0].stop()
     before = time.time()

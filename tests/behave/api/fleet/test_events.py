@@ -99,6 +99,7 @@ def test_reader__sees_each_job_state_and_the_fleet_counters(renewed_fleet, follo
     assert reader.event_types() == {"job", "fleet"}
 
 
+@pytest.mark.not_core
 def test_snapshots__match_the_stats_and_do_not_enable_the_event_log(renewed_fleet, follow):
     fleet = renewed_fleet
     fleet.start_worker(MILLRACE_SLOTS=2, MILLRACE_KINDS="spin")
@@ -122,6 +123,7 @@ def test_snapshots__match_the_stats_and_do_not_enable_the_event_log(renewed_flee
     assert not fleet.servers.store().exists("listeners", "events")
 
 
+@pytest.mark.not_core
 def test_stream__is_limited_to_the_role_of_its_key_and_ends_when_the_key_is_revoked(renewed_fleet, follow, tmp_path):
     keys = tmp_path / "keys"
     ann, bob = (f"{name}:{hashlib.sha256(name.encode()).hexdigest()}:submit\n" for name in ("ann", "bob"))
@@ -144,6 +146,7 @@ def test_reader_of_one_job__gets_missed_when_events_were_skipped(renewed_fleet, 
     eventually(lambda: reader.event_types() == {"missed"})
 
 
+@pytest.mark.not_core
 def test_watch__exits_with_the_outcome_of_its_job(renewed_fleet):
     fleet, client = renewed_fleet, Client(renewed_fleet.gateways[0].url)
     job, cancelled = fleet.submit("spin", seconds=0.3), fleet.submit("spin", seconds=0)
@@ -157,6 +160,7 @@ def test_watch__exits_with_the_outcome_of_its_job(renewed_fleet):
     client.run("watch", job, "--kind", "spin", status=USAGE)
 
 
+@pytest.mark.not_core
 def test_watch__misses_nothing_while_its_gateway_restarts(renewed_fleet):
     fleet = renewed_fleet
     other = fleet.start_gateway()
@@ -182,6 +186,7 @@ def test_watch__misses_nothing_while_its_gateway_restarts(renewed_fleet):
     assert watch.wait(20) == INTERRUPTED
 
 
+@pytest.mark.not_core
 def test_filters__select_events_by_job_group_and_kind(renewed_fleet, follow):
     fleet = renewed_fleet
     worker = start_holding_worker(fleet)
@@ -215,6 +220,7 @@ def test_tiles__are_reported_to_readers_of_their_product(renewed_fleet, follow):
     assert len(tiles) == 4
 
 
+@pytest.mark.not_core
 def test_last_event_id__resumes_without_a_gap_at_another_gateway(renewed_fleet, follow):
     fleet = renewed_fleet
     other = fleet.start_gateway()
@@ -239,6 +245,7 @@ def test_last_event_id__that_is_too_old_gets_missed(renewed_fleet, follow):
     assert reader.event_types() == {"missed"}
 
 
+@pytest.mark.not_core
 def test_state_changes__are_logged_only_while_there_is_a_reader(store):
     make_pending(store)
     assert not store.r.exists("events")
@@ -281,6 +288,7 @@ def test_first_event__gets_a_later_id_than_the_one_a_listener_starts_from(store)
         assert store.call("events", start, 10)[3].endswith(" first\n")
 
 
+@pytest.mark.not_core
 def test_stalled_readers__delay_no_others_and_use_bounded_memory(renewed_fleet, follow):
     """The stalled readers' sockets soon fill up. Other readers and jobs continue."""
     fleet, gateway = renewed_fleet, renewed_fleet.gateways[0]
@@ -322,6 +330,7 @@ def test_stopping_gateway__ends_its_streams_cleanly(renewed_fleet, follow):
     eventually(lambda: all(reader.has_ended for reader in readers))  # a stream cut by a timeout has no last chunk
 
 
+@pytest.mark.not_core
 def test_stream__continues_after_a_restart_of_redis(private_servers, make_fleet):
     fleet = make_fleet(private_servers)
     fleet.start_gateway()
@@ -343,6 +352,7 @@ def test_invalid_filter_or_last_event_id__returns_400(standing_fleet, query, hea
     refused(standing_fleet.call("GET", f"/events?{query}", headers=headers), 400, "bad-parameter", word)
 
 
+@pytest.mark.not_core
 def test_idle_stream__gets_keepalive_comments(renewed_fleet):
     """Otherwise proxies would close the stream, and the gateway would not notice a reader that has left."""
     answer = renewed_fleet.call("GET", f"/events?job={uuid.uuid4()}", stream=True)

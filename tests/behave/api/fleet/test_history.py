@@ -136,6 +136,7 @@ def test_counters_that_went_backwards__give_no_negative_count(renewed_fleet):
     assert past["series"]["kinds"]["hash"]["accepted"][round((end / 1000 - seconds(past["from"])) / 60) - 1] == 0
 
 
+@pytest.mark.not_core
 def test_history__is_the_same_at_every_gateway_and_survives_their_restart(renewed_fleet):
     fleet = renewed_fleet
     fleet.start_worker(MILLRACE_SLOTS=2)

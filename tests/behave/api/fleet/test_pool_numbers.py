@@ -55,6 +55,7 @@ def test_a_pool_without_workers_is_scaled_by_its_declared_size(backlog):
     assert (scaling["kinds"]["run"]["slots"], scaling["pools"]["arm"]["slots"]) == (3, 0)
 
 
+@pytest.mark.not_core
 def test_the_numbers_of_the_kind_are_the_sum_of_its_pools(backlog):
     stats = get(backlog, "/stats")
     assert stats["jobs"]["pending"] == stats["queues"]["run"]["ready"] == 5
@@ -83,6 +84,7 @@ def test_the_worker_of_another_pool_does_not_count(backlog):
         assert why["reason"] == "no-worker" and why["scaling"]["says"].startswith(f"The pool {pool} needs")
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("option", ["memory", "memory_max"])
 def test_a_pool_without_a_size_is_checked_against_its_workers(backlog, option):
     answer = submit(backlog, "true", pool="arm", **{option: "1G"})
@@ -90,6 +92,7 @@ def test_a_pool_without_a_size_is_checked_against_its_workers(backlog, option):
     assert "worker of the pool arm has 2" in answer.text and f"has {option}=1G" in answer.text
 
 
+@pytest.mark.not_core
 def test_the_client_shows_the_pools(backlog):
     client = Client(backlog.gateways[0].url)
     assert re.search(r"\nlarge +2 +0 +\S+ s +0 +0 +2x1G\n", client.out("stats"))
@@ -107,6 +110,7 @@ def test_the_client_shows_the_pools(backlog):
     assert terminal.ended() == 0
 
 
+@pytest.mark.not_core
 @pytest.mark.skipif(not CHROMIUM, reason="chromium is not installed")
 def test_the_page_shows_the_pools(backlog, tmp_path):
     url = backlog.gateways[0].url
@@ -122,6 +126,7 @@ def test_the_page_shows_the_pools(backlog, tmp_path):
         browser.sees("large", "a[href$='pool=large']")
 
 
+@pytest.mark.not_core
 def test_jobs_that_cannot_share_a_worker_get_one_each(servers, make_fleet, tmp_path):
     fleet = pool_fleet.create(servers, make_fleet, tmp_path)
     fleet.start_gateway(MILLRACE_POOLS="default:2x128M,large:16x1G")
@@ -131,6 +136,7 @@ def test_jobs_that_cannot_share_a_worker_get_one_each(servers, make_fleet, tmp_p
     assert by_pool(fleet, "/scaling", "workers") == {"large": 3}
 
 
+@pytest.mark.not_core
 def test_only_jobs_of_the_same_pool_are_ahead(pooled):
     start_worker(pooled, "large")
     running = accepted(pooled, "sleep", "600", memory="2G")
@@ -143,6 +149,7 @@ def test_only_jobs_of_the_same_pool_are_ahead(pooled):
     assert by_pool(pooled, "/stats", "pending") == {"default": 2}
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("pool", ["default", "large"])
 def test_a_job_keeps_a_slot_ready_only_in_its_own_pool(pooled, pool):
     assert not by_pool(pooled, "/scaling", "slots")
@@ -151,6 +158,7 @@ def test_a_job_keeps_a_slot_ready_only_in_its_own_pool(pooled, pool):
     assert eventually(lambda: by_pool(pooled, "/scaling", "standby")) == {pool: True}
 
 
+@pytest.mark.not_core
 def test_a_removed_pool_is_reported_until_its_jobs_have_ended(pooled):
     job = accepted(pooled, "true", memory="1G")
     pooled.gateways.pop().stop()

@@ -51,6 +51,7 @@ def test_a_job_between_two_polls_keeps_a_slot_however_it_passed(fleet):
         assert (found["slots"], found["standby"]) == (1, True) and "Jobs have just run" in found["says"]
 
 
+@pytest.mark.not_core
 def test_a_waiting_job_is_not_explained_with_an_earlier_standby(servers, fleet):
     fleet.start_gateway()
     eventually(lambda: servers.store().hincrby("count", "completed:spin") and demand(fleet, "spin")["standby"])
@@ -59,6 +60,7 @@ def test_a_waiting_job_is_not_explained_with_an_earlier_standby(servers, fleet):
     assert (found["waiting"], found["standby"]) == (1, False)
 
 
+@pytest.mark.not_core
 def test_ten_thousand_tiny_jobs_need_one_slot_and_long_ones_their_work(fleet):
     fleet.start_gateway()
     submit_array(fleet, "hash", 10_000, params={"iterations": 140}, input="x")
@@ -70,6 +72,7 @@ def test_ten_thousand_tiny_jobs_need_one_slot_and_long_ones_their_work(fleet):
     assert "estimated at 10 hours on one slot; the aim is to clear it in 60 minutes." in spin["says"]
 
 
+@pytest.mark.not_core
 def test_a_command_is_known_when_it_has_run_and_until_redis_loses_its_data(servers, fleet):
     fleet.start_gateway()
     worker = fleet.start_worker(MILLRACE_KINDS="command")
@@ -84,6 +87,7 @@ def test_a_command_is_known_when_it_has_run_and_until_redis_loses_its_data(serve
     eventually(lambda: demand(fleet, "command")["unknown"] >= 70, what="a slot for each message")
 
 
+@pytest.mark.not_core
 def test_products_correct_their_formula(servers, fleet):
     fleet.start_gateway()
     fleet.start_worker(MILLRACE_KINDS="matrix")
@@ -119,6 +123,7 @@ def test_the_number_stays_while_the_broker_is_away(servers, fleet):
     assert not servers.store().exists("work:backlog:spin")
 
 
+@pytest.mark.not_core
 def test_the_metrics_port_runs_the_script_once_a_second(servers, fleet):
     port = free_port()
     fleet.start_gateway(MILLRACE_METRICS_PORT=port)

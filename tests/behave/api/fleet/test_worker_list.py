@@ -3,6 +3,8 @@
 import hashlib
 import time
 
+import pytest
+
 from harness import eventually, refused
 
 
@@ -30,6 +32,7 @@ def test_workers__lists_the_job_in_each_slot(renewed_fleet):
     eventually(lambda: workers(fleet)[0]["jobs"] == [])
 
 
+@pytest.mark.not_core
 def test_worker__reports_its_version_and_what_it_and_its_jobs_use(renewed_fleet, tmp_path):
     fleet, keys = renewed_fleet, tmp_path / "keys"
     keys.write_text(f"ann:{hashlib.sha256(b'secret').hexdigest()}\n")
@@ -54,6 +57,7 @@ def test_worker__reports_its_version_and_what_it_and_its_jobs_use(renewed_fleet,
     eventually(lambda: workers(fleet)[0]["cpus_used"] < 0.05, deadline=60)
 
 
+@pytest.mark.not_core
 def test_stopping_worker__is_listed_as_draining_and_then_removed(renewed_fleet):
     fleet = renewed_fleet
     worker = fleet.start_worker(MILLRACE_GRACE_SECONDS=60)

@@ -151,6 +151,7 @@ def test_job_of_another_group_or_sender__cannot_be_replaced(ann, bob):
     assert "replaced_by" not in ann("GET", f"/jobs/{old}").json()
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("size", [5, 3_000_000])
 def test_new_program__gets_the_input_and_options_of_the_failed_job(ann, size):
     group = ann.made("POST", "/groups")
@@ -181,6 +182,7 @@ def test_new_program__is_not_run_in_the_name_of_another_sender(fleet, ann):
     refused(ann("POST", f"/jobs/retry?job={old}&program={'0' * 64}"), 422, "no-blob", "PUT /programs")
 
 
+@pytest.mark.not_core
 def test_new_program__is_refused_while_redis_is_full(fleet, ann):
     path = f"/jobs/retry?label=none&program={program(ann, 'true')}"
     redis = fleet.servers.store()

@@ -63,6 +63,7 @@ def test_on_fail_stop_cancels_the_other_jobs_at_the_first_failure(renewed_fleet)
     refused(fleet.call("POST", "/jobs/spin", params={"seconds": 0, "group": group}), 409, "wrong-state")
 
 
+@pytest.mark.not_core
 def test_on_fail_with_a_number_stops_the_group_at_that_many_failures(renewed_fleet):
     fleet = renewed_fleet
     fleet.start_worker(MILLRACE_KINDS="image,hash")
@@ -82,6 +83,7 @@ def test_on_fail_is_validated(renewed_fleet):
     assert fleet.call("POST", "/groups").json()["on_fail"] == "continue"
 
 
+@pytest.mark.not_core
 def test_the_failed_jobs_of_a_group_can_be_retried_together(working_fleet):
     """The group's `errors` count the jobs that are failed now, not earlier failures."""
     fleet = working_fleet
@@ -97,6 +99,7 @@ def test_the_failed_jobs_of_a_group_can_be_retried_together(working_fleet):
     assert len(results(fleet, group)) == 5
 
 
+@pytest.mark.not_core
 def test_results_are_returned_as_json_lines(working_fleet):
     fleet = working_fleet
     group = create_group(fleet)
@@ -264,6 +267,7 @@ def test_a_deleted_result_has_a_json_line_but_no_file_in_the_tar(working_fleet):
     assert fleet.call("GET", f"/groups/{group}/results?accept=application/x-tar").content == answer.content
 
 
+@pytest.mark.not_core
 def test_order_submitted_returns_results_in_the_order_of_submission(working_fleet):
     fleet = working_fleet
     group = create_group(fleet)
@@ -281,6 +285,7 @@ def test_order_submitted_returns_results_in_the_order_of_submission(working_flee
     refused(fleet.call("GET", f"{path}?order=submitted&after={group}"), 404, "not-found", "no job of this group")
 
 
+@pytest.mark.not_core
 def test_a_download_whose_gateway_dies_is_an_error_and_can_be_continued(working_fleet):
     fleet = working_fleet
     group, dying = create_group(fleet), fleet.start_gateway()
@@ -311,6 +316,7 @@ def test_a_tar_whose_gateway_dies_between_two_files_is_an_error(working_fleet):
             list(pieces)
 
 
+@pytest.mark.not_core
 def test_results_are_returned_as_a_tar(working_fleet):
     """The small results come from the records, the product from a blob."""
     fleet = working_fleet

@@ -41,6 +41,7 @@ def test_groups__are_listed_in_pages_newest_first_with_their_full_records(renewe
     assert next(group for group in listed if group["id"] == created[3]) == read(fleet, f"/groups/{created[3]}")
 
 
+@pytest.mark.not_core
 def test_states__have_one_letter_per_job_in_the_order_of_submission(renewed_fleet):
     fleet = renewed_fleet
     group = create_group(fleet, "letters")
@@ -58,6 +59,7 @@ def test_states__have_one_letter_per_job_in_the_order_of_submission(renewed_flee
     assert read(fleet, f"/groups/{group}/states", ids="4:90")["ids"] == []
 
 
+@pytest.mark.not_core
 def test_states__of_a_large_group_fit_in_one_response(renewed_fleet):
     """The test writes the group's jobs directly into the store, in the form in which workers leave them."""
     fleet, store = renewed_fleet, renewed_fleet.servers.store()

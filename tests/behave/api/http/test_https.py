@@ -117,6 +117,7 @@ def test_a_refusal_arrives_before_the_body_is_complete(secure_fleet, authority):
     assert answer.startswith(b"HTTP/1.1 413 ") and str(LIMIT).encode() in answer
 
 
+@pytest.mark.not_core(but=["30000000"])
 @pytest.mark.parametrize("size", [30_000_000, 100_000_000])  # the second is more than the gateway reads and discards
 def test_a_refusal_reaches_clients_that_send_the_whole_body_before_reading(secure_fleet, authority, tmp_path, size):
     url, file = secure_fleet.gateways[0].url, tmp_path / "large"
@@ -149,6 +150,7 @@ def keys(tmp_path):
     return path
 
 
+@pytest.mark.not_core
 def test_the_session_cookie_is_secure(authority, standing_servers, make_fleet, keys):
     fleet = make_fleet(standing_servers, MILLRACE_API_KEY_FILE=keys, **tls_settings(authority.issue("gateway")))
     fleet.start_gateway()
@@ -214,6 +216,7 @@ def test_plain_http_on_the_tls_port_gets_an_error_that_suggests_https(secure_fle
     assert secure_fleet.call("GET", "/healthz").ok
 
 
+@pytest.mark.not_core
 def test_stalled_handshakes_use_no_cpu_and_can_continue(secure_fleet, authority):
     """Left to itself, the gateway's HTTP library would poll such connections in a busy loop."""
     gateway = secure_fleet.gateways[0]
@@ -270,6 +273,7 @@ def test_an_unusable_certificate_is_refused_at_startup(standing_servers, make_fl
         assert word in gateway.events("cannot-start")[0]["reason"]
 
 
+@pytest.mark.not_core
 def test_a_renewed_certificate_is_loaded_without_closing_connections(standing_servers, make_fleet, authority, tmp_path):
     """Certificate and key share one file, which is replaced by a rename, as renewal tools do."""
     file = tmp_path / "gateway.pem"
@@ -356,6 +360,7 @@ def test_clients_trust_the_configured_ca_file(secure_fleet, authority, monkeypat
         assert client.job(job).state == "completed"
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("setting", ["MILLRACE_TLS_CA_FILE", "MILLRACE_TLS_GATEWAY_CA_FILE"])
 def test_workers_fetch_blobs_over_https(secure_fleet, authority, make_fleet, standing_servers, tmp_path, setting):
     """A worker that does not trust the gateway's authority refuses to fetch them."""

@@ -54,6 +54,7 @@ def test_a_compressed_body_is_decompressed(fleet, coding, pack):
     assert hash_of(fleet, iter([pack(DATA)[:9], pack(DATA)[9:]]), coding) == expected  # chunked
 
 
+@pytest.mark.not_core
 def test_uploads_and_json_documents_may_be_compressed(fleet):
     large = os.urandom(1000) * 3000
     blob = fleet.call("PUT", "/blobs", data=gzip.compress(large), headers={"Content-Encoding": "gzip"}).json()
@@ -68,6 +69,7 @@ def test_uploads_and_json_documents_may_be_compressed(fleet):
     assert fleet.result(answer.json()["id"]).json()["C"] == a.tolist()
 
 
+@pytest.mark.not_core
 def test_size_limits_apply_to_the_decompressed_body(fleet):
     packed = gzip.compress(bytes(40_000_001))
     assert len(packed) < 50_000
@@ -104,6 +106,7 @@ def test_the_gateway_survives_a_disconnect_during_decompression(fleet):
 # ---- forms ----------------------------------------------------------------------------------
 
 
+@pytest.mark.not_core
 def test_a_blob_can_be_uploaded_as_a_multipart_form(fleet):
     large = os.urandom(700_000)
     for data in b"\r\n--x\r\n", large:

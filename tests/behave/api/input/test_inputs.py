@@ -389,6 +389,7 @@ def test_the_table_has_every_kind():
     assert {row.kind for row in KINDS.values()} == set(kinds())
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize(("source", "size"), cases(DIRECT))
 def test_every_kind_with_input_from_the_client(fleet, uploads, source, size):
     data, jobs = data_of(size), {}
@@ -399,6 +400,7 @@ def test_every_kind_with_input_from_the_client(fleet, uploads, source, size):
     assert_outcomes(fleet, jobs, source, data)
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize(("source", "size"), cases(RESULTS))
 def test_every_kind_with_results_as_input(fleet, uploads, source, size):
     """First with jobs that must wait for the results, then with jobs that are submitted when the results exist."""

@@ -63,6 +63,7 @@ def test_a_failed_attempt_has_the_exit_status_and_the_last_output_lines(fleet):
     assert "run 1" in shown and "exit code 3" in shown and "line 4" in shown
 
 
+@pytest.mark.not_core
 def test_a_longer_attempt_has_cpu_seconds_and_peak_memory(fleet):
     job = fleet.submit("command", command="busy")
     fleet.wait_end(job)
@@ -70,6 +71,7 @@ def test_a_longer_attempt_has_cpu_seconds_and_peak_memory(fleet):
     assert 1.4 < only["cpu_seconds"] < 20 and 1 << 20 < only["peak_memory"] < 1 << 30
 
 
+@pytest.mark.not_core
 def test_the_record_follows_a_program_that_wakes_between_two_sleeps(fleet):
     job = fleet.submit("command", command="wakes")
     eventually(lambda: attempts(fleet, job, None)[0].get("peak_memory", 0) >= 2**26, deadline=60)
@@ -77,6 +79,7 @@ def test_the_record_follows_a_program_that_wakes_between_two_sleeps(fleet):
     fleet.wait_end(job)
 
 
+@pytest.mark.not_core
 def test_ended_by_distinguishes_time_limit_crash_and_cancel(fleet):
     slow = fleet.submit("spin", seconds=60, timeout=1, attempts=1)
     assert attempts(fleet, slow, "time-limit")[0]["error"]["code"] == "timeout"
@@ -98,6 +101,7 @@ def busiest_executor(worker):
     return max(worker.executors(), key=cpu)
 
 
+@pytest.mark.not_core
 def test_ended_by_distinguishes_a_drain_from_a_lost_worker(fleet):
     job = fleet.submit("spin", seconds=60)
     fleet.wait_state(job, "in-progress")
@@ -116,6 +120,7 @@ def test_ended_by_distinguishes_a_drain_from_a_lost_worker(fleet):
     fleet.call("DELETE", f"/jobs/{job}")
 
 
+@pytest.mark.not_core
 def test_ten_earlier_attempts_are_listed_and_malformed_entries_are_skipped(fleet):
     job = fleet.submit_hash(b"x")
     fleet.wait_end(job)

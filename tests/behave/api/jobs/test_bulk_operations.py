@@ -52,6 +52,7 @@ def test_a_missing_or_invalid_filter_is_refused_and_changes_nothing(gateway):
     assert listed(gateway, state="pending") == jobs[::-1]
 
 
+@pytest.mark.not_core
 def test_cancel_affects_only_live_jobs_that_match(gateway):
     """250 jobs are more than one step of the operation handles."""
     worker = gateway.start_worker()
@@ -71,6 +72,7 @@ def test_cancel_affects_only_live_jobs_that_match(gateway):
     gateway.assert_adds_up()
 
 
+@pytest.mark.not_core
 def test_retry_affects_only_failed_jobs_that_match(gateway):
     gateway.start_worker(MILLRACE_BACKOFF_BASE_SECONDS=1)
     slow = [gateway.submit("spin", seconds=60, timeout=1, attempts=1, label="slow") for _ in range(2)]
@@ -87,6 +89,7 @@ def test_retry_affects_only_failed_jobs_that_match(gateway):
     assert answer["jobs"] == 2 and gateway.job(slow[0])["attempt"] == 1
 
 
+@pytest.mark.not_core
 def test_forget_deletes_records_results_and_blobs(gateway):
     gateway.start_worker(MILLRACE_RESULT_MAX=10_000_000)
     random = {"random": {"rows": 100, "cols": 100, "seed": 1}}
@@ -112,6 +115,7 @@ def test_forget_deletes_records_results_and_blobs(gateway):
     gateway.assert_adds_up()
 
 
+@pytest.mark.not_core
 def test_another_gateway_finishes_an_interrupted_operation(gateway):
     jobs = [submit_unbundled(gateway) for _ in range(5)]
     store = gateway.servers.store()
@@ -142,6 +146,7 @@ def test_the_cli_has_bulk_operations_pause_and_resume(gateway):
 # ---- pausing a kind --------------------------------------------------------------------------------
 
 
+@pytest.mark.not_core
 def test_a_paused_kind_finishes_running_jobs_and_starts_no_new_ones(gateway):
     worker = start_holding_worker(gateway, MILLRACE_SLOTS=2, MILLRACE_KINDS="spin,hash")
     running = gateway.submit("spin", seconds=2)

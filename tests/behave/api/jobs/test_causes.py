@@ -102,6 +102,7 @@ def test_the_memory_limit_is_named_with_its_value(fleet, code, more, cause):
     assert error_of(fleet, "python3", "-c", code, **more)["cause"] == f"out of memory: the limit is {cause}{hint}"
 
 
+@pytest.mark.not_core
 def test_the_time_limit_is_named_with_its_value(fleet):
     limit = seconds_to_start()
     error = error_of(fleet, "sh", "-c", "echo step 1; sleep 600", timeout=limit)
@@ -125,6 +126,7 @@ def test_failures_are_counted_and_filtered_by_cause(fleet):
     assert fleet.call("POST", "/jobs/retry?cause=not&dry_run=1", headers=KEY).json()["jobs"] == 1
 
 
+@pytest.mark.not_core
 def test_causes_add_up_over_many_jobs_and_records_without_a_cause_line(fleet):
     """The records are stored as older versions did, and one is cut in the middle of a character."""
     store, group = fleet.servers.store(), new_group(fleet)
@@ -144,6 +146,7 @@ def test_causes_add_up_over_many_jobs_and_records_without_a_cause_line(fleet):
     store.delete(*[f"job:{job}" for job in ids])
 
 
+@pytest.mark.not_core
 def test_calls_that_raised_are_counted_and_their_job_completes(fleet, client):
     group = new_group(fleet)
     before = get(fleet, "/stats")["raised"], get(fleet, "/jobs/counts")["raised"]

@@ -81,6 +81,7 @@ def test_a_failing_host_is_named_until_its_jobs_are_retried(fleet, client):
     assert failing_hosts(fleet, group="odd") == {"hosts": [], "complete": True}
 
 
+@pytest.mark.not_core
 @needs_root
 @pytest.mark.skipif(not CHROMIUM, reason="chromium is not installed")
 def test_the_page_names_a_host_on_which_calls_raise(fleet, client, tmp_path):

@@ -50,6 +50,7 @@ def test_wait_prints_the_reason_once(standing_fleet, client):
     client.run("cancel", job)
 
 
+@pytest.mark.not_core
 def test_map_prints_the_reason_and_exits_in_time_after_one_sigterm(standing_fleet, client, tmp_path):
     """`timeout`, cron and CI send one signal to the program and to its process group, and later kill it."""
     (tmp_path / "in").mkdir()

@@ -47,6 +47,7 @@ def test_kind_of_a_newer_version(fleet):
     why(fleet, job, "no-worker", "newer")
 
 
+@pytest.mark.not_core
 def test_running_queued_and_ended_jobs(fleet):
     fleet.start_worker(MILLRACE_KINDS="spin")
     for _ in range(3):
@@ -69,6 +70,7 @@ def test_running_queued_and_ended_jobs(fleet):
     assert Client(fleet.gateways[0].url).out("why", second) == "It has completed."
 
 
+@pytest.mark.not_core
 def test_no_forecast_while_a_running_job_takes_longer_than_expected(fleet):
     fleet.start_worker(MILLRACE_KINDS="spin,hash")
     for job in fleet.submit("spin", seconds=0), fleet.submit_hash(b"x"):
@@ -90,6 +92,7 @@ def test_paused_kind(fleet):
     why(fleet, job, "no-worker")
 
 
+@pytest.mark.not_core
 def test_retrying_and_failed_jobs(fleet):
     fleet.start_worker(MILLRACE_BACKOFF_BASE_SECONDS=256, MILLRACE_KINDS="spin,image")
     job = fleet.submit("spin", seconds=60, timeout=1)
@@ -100,6 +103,7 @@ def test_retrying_and_failed_jobs(fleet):
     why(fleet, broken, "ended", "It failed: ", fleet.job(broken)["error"]["detail"])
 
 
+@pytest.mark.not_core
 def test_product_with_unfinished_tiles(fleet):
     worker = start_holding_worker(fleet, MILLRACE_KINDS="matrix")
     random = {"random": {"rows": 3000, "cols": 3000, "seed": 1}}
@@ -112,6 +116,7 @@ def test_product_with_unfinished_tiles(fleet):
     worker.stop()
 
 
+@pytest.mark.not_core
 def test_job_in_the_outbox_while_the_broker_is_down(fleet):
     broker = fleet.servers.rabbitmq
     broker.sigstop()

@@ -42,6 +42,7 @@ def product(b, first, second, **params):
                   headers={"Content-Type": "application/json"}, **params)
 
 
+@pytest.mark.not_core
 def test_each_kind_reads_and_writes_objects_without_a_blob_directory(make_fleet, servers, s3, tmp_path):
     b = BucketFleet(make_fleet(servers, MILLRACE_BLOB_DIR=""), s3, tmp_path)
     worker = b.start_worker()
@@ -89,6 +90,7 @@ def test_each_kind_reads_and_writes_objects_without_a_blob_directory(make_fleet,
         assert "X-Amz" not in log and s3.secret not in log
 
 
+@pytest.mark.not_core(but=["garage"])
 def test_keys_are_sent_as_they_are(b):
     b.start_worker()
     names = ["a b", "a+b", "100%", "a%2Fb", "café ☕", "q?x=1&y#z", "<&'\">", "=;,@$", "x" * 200]
@@ -100,6 +102,7 @@ def test_keys_are_sent_as_they_are(b):
     assert sorted(b.s3.keys(b.bucket, "out/")) == sorted(f"out/{name}" for name in names)
 
 
+@pytest.mark.not_core
 def test_dot_segments_are_not_collapsed(g):
     g.start_worker()
     g.put("in/a/../b", b"literal")
@@ -108,6 +111,7 @@ def test_dot_segments_are_not_collapsed(g):
     assert g.s3.keys(g.bucket, "out/") == ["out/a/../b"] and g.get("out/a/../b") == b"literal"
 
 
+@pytest.mark.not_core
 def test_a_product_in_tiles_downloads_each_operand_once_and_becomes_one_object(b):
     b.start_worker(MILLRACE_SLOTS=2)
     square = numpy.random.default_rng(1).integers(-9, 9, (700, 700))
@@ -124,6 +128,7 @@ def test_a_product_in_tiles_downloads_each_operand_once_and_becomes_one_object(b
     b.fleet.assert_adds_up()
 
 
+@pytest.mark.not_core
 def test_a_job_reads_the_version_of_its_submit_or_fails(b):
     for key in "in/changed", "in/deleted", "in/same":
         b.put(key, b"one")
@@ -139,6 +144,7 @@ def test_a_job_reads_the_version_of_its_submit_or_fails(b):
     assert b.s3.keys(b.bucket, "out/") == ["out/same"]
 
 
+@pytest.mark.not_core
 def test_in_a_bucket_with_versions_a_job_reads_its_version_after_an_overwrite(fleet, _shared_seaweedfs, tmp_path):
     b = BucketFleet(fleet, _shared_seaweedfs.reset(), tmp_path)
     b.s3.call("put_bucket_versioning", Bucket=b.bucket, VersioningConfiguration={"Status": "Enabled"})
@@ -157,6 +163,7 @@ def test_in_a_bucket_with_versions_a_job_reads_its_version_after_an_overwrite(fl
     assert b.fleet.result(b.completed(delayed)["id"]).content == b"three"
 
 
+@pytest.mark.not_core
 def test_a_job_that_waits_reads_what_exists_at_its_first_start(g):
     g.put("out/text", b"stale")
     first = g.shell("echo fresh text", output="out/text")
@@ -176,6 +183,7 @@ def test_a_job_that_waits_reads_what_exists_at_its_first_start(g):
     g.failed(misshapen, "bad-shape", "2 x 2", "is 3")
 
 
+@pytest.mark.not_core
 def test_the_first_start_pins_the_version_for_later_attempts(g):
     g.put("in/a", b"one")
     job = g.shell('cat "$1"', input="in/a", delay=1)
@@ -188,6 +196,7 @@ def test_the_first_start_pins_the_version_for_later_attempts(g):
     g.failed(job, "object-changed")
 
 
+@pytest.mark.not_core
 def test_reuse_follows_the_versions_of_input_and_output(g):
     g.start_worker()
 
@@ -208,6 +217,7 @@ def test_reuse_follows_the_versions_of_input_and_output(g):
     refused(g.post("hash", iterations=1, input="in/a", reuse=1, delay=5), 400, "bad-parameter", "reuse")
 
 
+@pytest.mark.not_core
 def test_a_repeated_request_is_the_same_job_although_that_has_overwritten_its_input(g):
     g.start_worker()
     g.put("out/a", b"one")
@@ -226,6 +236,7 @@ def test_a_repeated_request_is_the_same_job_although_that_has_overwritten_its_in
     refused(g.post("hash", **once | {"headers": {"Idempotency-Key": "new"}}), 422, "no-object")
 
 
+@pytest.mark.not_core
 def test_a_product_that_has_overwritten_its_operand_can_be_repeated(g):
     g.start_worker()
     g.put("out/a.npy", npy(numpy.ones((2, 3))))
@@ -235,6 +246,7 @@ def test_a_product_that_has_overwritten_its_operand_can_be_repeated(g):
     assert g.submit("matrix", body, **once) == job
 
 
+@pytest.mark.not_core
 def test_a_kept_process_gets_each_jobs_own_object(g):
     g.start_worker()
     serve = ("import os, socket\n"
@@ -249,6 +261,7 @@ def test_a_kept_process_gets_each_jobs_own_object(g):
         assert g.get(f"out/{name}") == name.encode()
 
 
+@pytest.mark.not_core
 def test_a_schedule_reads_the_object_of_each_run(g):
     g.start_worker()
     params = {"iterations": 1, "input_object": g.address("in/later"), "output_object": g.address("out/a")}
@@ -259,6 +272,7 @@ def test_a_schedule_reads_the_object_of_each_run(g):
         assert g.get("out/a") == hashlib.sha512(data).digest()
 
 
+@pytest.mark.not_core
 def test_a_batch_names_objects_by_the_long_names_and_its_group_lists_them(g):
     g.start_worker()
     for number in 1, 2:
@@ -282,6 +296,7 @@ def test_a_batch_names_objects_by_the_long_names_and_its_group_lists_them(g):
     assert g.fleet.result(writer).json() == jobs[0]["written"] and g.get("out/1")
 
 
+@pytest.mark.not_core
 def test_the_longest_options_fit_a_message(g):
     g.start_worker()
     key = '"' * 400  # doubled by JSON; Garage refuses much longer ones
@@ -291,6 +306,7 @@ def test_the_longest_options_fit_a_message(g):
     assert g.get(f"out/{key}") == hashlib.sha512(b"one").digest()
 
 
+@pytest.mark.not_core
 def test_mistakes_are_refused_at_the_submit(b):
     b.put("in/a", b"not NumPy")
     b.put("in/empty", b"")
@@ -312,6 +328,7 @@ def test_mistakes_are_refused_at_the_submit(b):
     assert b.fleet.stats()["jobs"]["accepted"] == 0
 
 
+@pytest.mark.not_core
 def test_a_listing_comes_in_pages(b):
     keys = sorted(["in/a b", "in/a+b", "in/100%", "in/café", "in/sub/x", "in/<&>"], key=str.encode)
     etags = {key: b.put(key, key.encode()) for key in [*keys, "out/other"]}
@@ -329,11 +346,13 @@ def test_a_listing_comes_in_pages(b):
             "MILLRACE_BUCKETS_FILE")
 
 
+@pytest.mark.not_core
 def test_a_worker_without_a_gateway_says_what_to_set(g):
     g.start_worker(MILLRACE_GATEWAY_URL="")
     g.failed(g.submit("hash", b"x", iterations=1, output="out/a", attempts=1), "io", "MILLRACE_GATEWAY_URL")
 
 
+@pytest.mark.not_core
 def test_an_object_beyond_the_disk_of_tmpdir_fails_with_the_remedy(g, small_disk):
     g.start_worker(TMPDIR=small_disk)
     g.put("in/large", bytes(8 * MIB))
@@ -341,6 +360,7 @@ def test_an_object_beyond_the_disk_of_tmpdir_fails_with_the_remedy(g, small_disk
     eventually(lambda: os.statvfs(small_disk).f_bavail * os.statvfs(small_disk).f_frsize > 3 * MIB)
 
 
+@pytest.mark.not_core
 def test_answers_about_objects_fit_the_openapi_document(g):
     contract = Contract(g.fleet.call("GET", "/openapi.json").json())
 

@@ -43,6 +43,7 @@ def test_a_gateway_without_the_file_names_the_setting(fleet):
     is_refused(fleet.call("GET", "/objects?prefix=s3://b/"))
 
 
+@pytest.mark.not_core
 def test_an_entry_with_keys_is_for_those_keys_alone(b, tmp_path):
     keys = tmp_path / "api-keys"
     keys.write_text("".join(f"{name}:{hashlib.sha256(name.encode()).hexdigest()}:{role}\n"
@@ -60,6 +61,7 @@ def test_an_entry_with_keys_is_for_those_keys_alone(b, tmp_path):
     assert b.get("ann/a") == hashlib.sha512(b"x").digest()
 
 
+@pytest.mark.not_core
 def test_an_output_object_does_not_count_against_the_bytes_of_a_key(b, tmp_path):
     keys = tmp_path / "api-keys"
     keys.write_text(f"ann:{hashlib.sha256(b'ann').hexdigest()}:submit:bytes=1M\n")
@@ -71,6 +73,7 @@ def test_an_output_object_does_not_count_against_the_bytes_of_a_key(b, tmp_path)
         eventually(lambda job=job: not b.fleet.servers.store().hexists("quota:bytes:ann", job))
 
 
+@pytest.mark.not_core
 def test_access_is_checked_again_when_a_url_is_signed(b):
     b.put("in/a", b"a")
     reader = b.submit("hash", iterations=1, input="in/a")
@@ -85,6 +88,7 @@ def test_access_is_checked_again_when_a_url_is_signed(b):
     assert b.get("out/a") is None
 
 
+@pytest.mark.not_core
 def test_only_the_claim_gets_urls_and_only_for_its_own_objects(b):
     b.put("in/a", b"a")
     b.start_worker()
@@ -107,6 +111,7 @@ def test_only_the_claim_gets_urls_and_only_for_its_own_objects(b):
     refused(ask(), 409, "wrong-state")
 
 
+@pytest.mark.not_core
 def test_credentials_that_the_server_refuses_fail_at_once(fleet, s3, tmp_path):
     b = BucketFleet(fleet, s3, tmp_path, AWS_SECRET_ACCESS_KEY="0" * 64)
     b.put("in/a", b"a")
@@ -115,6 +120,7 @@ def test_credentials_that_the_server_refuses_fail_at_once(fleet, s3, tmp_path):
     assert b.failed(b.submit("hash", b"x", iterations=1, output="out/a"), "bucket-denied")["attempt"] == 1
 
 
+@pytest.mark.not_core
 def test_an_output_is_created_with_the_encryption_of_its_entry(b):
     header = "x-amz-server-side-encryption"
     members = {"plain": {}, "aes": {"encryption": "AES256"}, "kms": {"encryption": "aws:kms", "kms_key": "alias/a"}}
@@ -138,6 +144,7 @@ ENTRY = {"prefix": "s3://data/", "access": "read", "credentials": "environment",
          "endpoint": "http://127.0.0.1:9"}
 
 
+@pytest.mark.not_core(but=["document7-end with a slash"])
 @pytest.mark.parametrize("document, words", [
     (ENTRY, "JSON list"),
     ([ENTRY, ENTRY | {"key": ["ann"]}], "entry 2: unknown member 'key'"),

@@ -49,6 +49,7 @@ def test_each_form_of_retry__reads_the_repaired_object_unless_it_is_the_output(g
     assert g.shell(CHECK, input=key, reuse=1) != reused
 
 
+@pytest.mark.not_core
 def test_job_in_place_that_pinned_at_its_start__keeps_that_version(g):
     g.start_worker()
     g.put("out/a", b"bad")
@@ -58,6 +59,7 @@ def test_job_in_place_that_pinned_at_its_start__keeps_that_version(g):
     g.failed(retry(g, job, state="in-progress", timeout=900), "object-changed")
 
 
+@pytest.mark.not_core
 def test_waiting_job__is_replaced_once_if_its_data_has_changed_at_the_same_address(g):
     g.put("in/ref", b"bad")
     job = g.fleet.call("POST", f"/jobs/run?arg=cat&arg=ref&data={g.address('in/ref')}", headers=ANN).json()["id"]
@@ -68,6 +70,7 @@ def test_waiting_job__is_replaced_once_if_its_data_has_changed_at_the_same_addre
     assert result(g, job) == "good"
 
 
+@pytest.mark.not_core
 def test_product__takes_a_new_timeout_and_keeps_its_versions(g):
     def put(key, rows):
         file = io.BytesIO()
@@ -86,6 +89,7 @@ def test_product__takes_a_new_timeout_and_keeps_its_versions(g):
     assert result(g, retry(g, changed, timeout=600)) == result(g, same)
 
 
+@pytest.mark.not_core
 def test_checkpoint__is_never_used_with_another_version(g):
     g.start_worker()
     g.put("in/a", b"bad")
@@ -96,6 +100,7 @@ def test_checkpoint__is_never_used_with_another_version(g):
     assert result(g, retry(g, job)) == "good\n"
 
 
+@pytest.mark.not_core
 def test_objects_of_data__are_repaired_or_replaced(g):
     g.start_worker()
     for key, data in ("in/z", b"input "), ("in/ref", b"bad"), ("in/other", b"good other"):
@@ -114,6 +119,7 @@ def test_objects_of_data__are_repaired_or_replaced(g):
     assert result(g, replaced) == "input good other\n"
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("s3", ["seaweedfs"], indirect=True)  # Garage keeps no versions
 def test_pinned_version__is_read_as_long_as_the_bucket_keeps_it(fleet, s3, tmp_path):
     b = BucketFleet(fleet, s3, tmp_path)

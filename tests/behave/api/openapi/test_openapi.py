@@ -696,6 +696,7 @@ def test_every_reference_resolves(document):
         assert name in document[components][part], path
 
 
+@pytest.mark.not_core
 def test_every_documented_status_occurs(contract):
     def route(method, path):
         return (method, "/jobs/KIND" if (method, path) in JOBS and path.startswith("/jobs/") else path)

@@ -43,6 +43,7 @@ def lane_messages(servers, queue):
                 return found
 
 
+@pytest.mark.not_core
 def test_a_short_job_does_not_wait_for_another_senders_backlog(senders):
     start_lane_worker(senders, 2)
     wait_for_lanes(senders)
@@ -55,6 +56,7 @@ def test_a_short_job_does_not_wait_for_another_senders_backlog(senders):
     assert has_backlog(senders, many) or max(senders.job(job)["started"] for job in many) > senders.job(one)["started"]
 
 
+@pytest.mark.not_core
 def test_a_worker_of_a_large_fleet_reports_once_a_second_and_still_serves_a_new_sender(senders, servers):
     store, reports = servers.store(), set()
     store.zadd("workers", {f"other-{number}": 2**52 for number in range(127)})
@@ -72,6 +74,7 @@ def test_a_worker_of_a_large_fleet_reports_once_a_second_and_still_serves_a_new_
     assert has_backlog(senders, many)
 
 
+@pytest.mark.not_core
 def test_a_full_worker_of_a_large_fleet_reports_less_on_other_kinds_and_still_serves_their_lanes(senders, servers):
     def has_left_hash_out():
         spin, other = (store.zscore(f"lane-readers:{kind}", name) for kind in ("spin", "hash"))
@@ -97,6 +100,7 @@ def test_a_single_sender_uses_only_the_kinds_queue(senders, servers):
     assert used["owner:0"] == "ann" and "owner:1" not in used
 
 
+@pytest.mark.not_core
 def test_bundled_and_large_jobs_of_two_senders_take_turns(senders):
     """There are several seconds of work, and neither sender waits for all jobs of the other."""
     start_lane_worker(senders, 1, MILLRACE_PASS_JOBS=1)
@@ -111,6 +115,7 @@ def test_bundled_and_large_jobs_of_two_senders_take_turns(senders):
     senders.assert_adds_up()
 
 
+@pytest.mark.not_core
 def test_a_backlog_from_before_the_first_worker_does_not_block_later_senders(senders):
     """This holds even for bob, whose job was the first in the backlog's queue."""
     submit(senders, "bob", "spin", seconds=0)
@@ -120,6 +125,7 @@ def test_a_backlog_from_before_the_first_worker_does_not_block_later_senders(sen
     assert has_backlog(senders, many)
 
 
+@pytest.mark.not_core
 def test_the_backlog_of_a_nameless_key_does_not_block_other_senders(senders):
     with senders.keys.open("a") as keys:
         keys.write(f"{hashlib.sha256(b'nameless').hexdigest()}  -\n")
@@ -132,6 +138,7 @@ def test_the_backlog_of_a_nameless_key_does_not_block_other_senders(senders):
     assert has_backlog(senders, many)
 
 
+@pytest.mark.not_core
 def test_a_flood_of_small_jobs_moves_out_of_another_senders_lane(senders, servers):
     """The hash `pace` claims that jobs take no time, and the stopped worker cannot correct it."""
     worker = start_lane_worker(senders)
@@ -150,6 +157,7 @@ def test_a_flood_of_small_jobs_moves_out_of_another_senders_lane(senders, server
         worker.sigcont()
 
 
+@pytest.mark.not_core
 def test_lanes_are_added_when_there_are_more_senders(senders, servers):
     names = [f"owner-{number}" for number in range(11)]
     write_keys(senders, **dict.fromkeys(names, ":submit"))
@@ -160,6 +168,7 @@ def test_lanes_are_added_when_there_are_more_senders(senders, servers):
     assert [count for count in lane_messages(servers, "millrace.spin") if count] == [1] * 10
 
 
+@pytest.mark.not_core
 def test_a_worker_of_one_kind_returns_from_a_released_lane(senders, servers):
     start_lane_worker(senders, MILLRACE_KINDS="spin")
     completed(senders, [submit(senders, "bob", "spin", seconds=0.5, priority="low")])
@@ -167,6 +176,7 @@ def test_a_worker_of_one_kind_returns_from_a_released_lane(senders, servers):
     completed(senders, [submit(senders, "ann", "spin", seconds=0)])
 
 
+@pytest.mark.not_core
 def test_jobs_in_lanes_without_a_consumer_move_to_the_kinds_queue(senders, servers):
     """Older workers after a rollback, and an older ScaledObject, see only the kind's queue."""
     worker = start_lane_worker(senders, 1)
@@ -192,6 +202,7 @@ def test_jobs_in_lanes_without_a_consumer_move_to_the_kinds_queue(senders, serve
     assert not sum(lane_messages(servers, "millrace.spin"))
 
 
+@pytest.mark.not_core
 def test_a_job_that_arrives_in_a_released_lane_still_runs(senders, servers):
     """A retried job can arrive there after its delay."""
     start_lane_worker(senders, 1)
@@ -214,6 +225,7 @@ def lanes_in_use(servers):
     return sum(float(until) > now for field, until in fields if field.startswith("until:") and field != "until:0")
 
 
+@pytest.mark.not_core
 def test_lanes_get_their_weights_from_the_key_file(senders, servers):
     start_lane_worker(senders, 1)
     wait_for_lanes(senders)
@@ -224,6 +236,7 @@ def test_lanes_get_their_weights_from_the_key_file(senders, servers):
     assert weights["ann"] == "1" and weights["carl"] == "3"
 
 
+@pytest.mark.not_core
 def test_stats_and_audit_count_all_lanes(senders):
     start_lane_worker(senders, 1, MILLRACE_GRACE_SECONDS=0)
     wait_for_lanes(senders)
@@ -235,6 +248,7 @@ def test_stats_and_audit_count_all_lanes(senders):
     assert audit["ok"] and audit["kinds"]["spin"]["messages"] == 12, audit
 
 
+@pytest.mark.not_core
 def test_a_full_simd_pass_admits_another_senders_job(senders):
     start_lane_worker(senders, MILLRACE_PASS_JOBS=3)
     wait_for_lanes(senders)
@@ -244,6 +258,7 @@ def test_a_full_simd_pass_admits_another_senders_job(senders):
     assert senders.job(endless[3])["state"] == "pending"
 
 
+@pytest.mark.not_core
 def test_a_deleted_lane_is_declared_again(senders, servers):
     start_lane_worker(senders)
     completed(senders, [submit(senders, "bob", "spin", seconds=0, priority="low")])

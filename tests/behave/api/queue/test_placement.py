@@ -31,6 +31,7 @@ def test_a_job_takes_the_first_pool_that_fits_or_the_one_that_it_names(fleet):
         assert "job.pool" not in fleet.job(job)["params"]
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize(("params", "words"), [
     ({"pool": "gpu"}, ["no pool gpu", "default (cores=2, memory=256M), large (cores=2, memory=2G), arm"]),
     ({"pool": "Large"}, ["no pool 'Large'"]),
@@ -44,6 +45,7 @@ def test_a_job_without_a_pool_is_refused(fleet, params, words):
     eventually(lambda: refused(submit(fleet, "true", **params), 400, "bad-parameter", *words))
 
 
+@pytest.mark.not_core
 def test_a_users_text_is_not_taken_for_the_mark(fleet):
     texts = ['"job.pool":"arm",', '{"job.pool":"",', '"job.pool', ":", '\\"job.pool":"",']
     job = accepted(fleet, "echo", *texts, set=f"A={texts[0]}", label='"placed":"arm"', delay=1)
@@ -51,6 +53,7 @@ def test_a_users_text_is_not_taken_for_the_mark(fleet):
     assert fleet.result(job).text.split() == texts == fleet.job(job)["params"]["arg"][1:]
 
 
+@pytest.mark.not_core
 def test_other_kinds_have_no_pools(fleet):
     refused(fleet.call("POST", "/jobs/spin?seconds=0&pool=large"), 400, "bad-parameter", "pool is for the kind run")
 
@@ -59,6 +62,7 @@ def spec(**params):
     return {"kind": "run", "params": {"arg": ["true"], **params}}
 
 
+@pytest.mark.not_core
 def test_batches_and_dependencies_are_placed(fleet):
     first = accepted(fleet, "echo", "a", delay=1)
     lines = [spec(pool="arm"), spec(), spec(memory="1G"), spec(pool="arm", after=first),
@@ -70,6 +74,7 @@ def test_batches_and_dependencies_are_placed(fleet):
     assert not any(indexed_in(fleet, job["id"]) or fleet.events("job-rerouted", job_id=job["id"]) for job in jobs)
 
 
+@pytest.mark.not_core
 def test_a_named_pool_is_part_of_a_jobs_identity(fleet):
     plain, arm, again = (accepted(fleet, "echo", "same", reuse=1, **more)
                          for more in ({}, {"pool": "arm"}, {"pool": "arm"}))
@@ -79,6 +84,7 @@ def test_a_named_pool_is_part_of_a_jobs_identity(fleet):
     assert answers[0].json()["id"] == answers[1].json()["id"] and answers[2].status_code == 422
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize(("queue", "headers", "pool"), [
     ("run-arm", {}, "arm"), ("run", {"pool": "arm"}, "arm"), ("run-arm", {"pool": "default"}, "default"),
     ("run", {"memory": 1 << 30}, "large"), ("due", {"memory": 1 << 30}, "large"),
@@ -99,6 +105,7 @@ def retry(fleet, job, *params, **more):
     return client.run("retry", job, *(f"--param={one}" for one in params), **more).stderr
 
 
+@pytest.mark.not_core
 def test_a_job_of_an_undeclared_pool_waits_in_its_queue(fleet):
     job = foreign(fleet, "run", pool="typo")
     with fleet.servers.amqp() as connection:
@@ -108,6 +115,7 @@ def test_a_job_of_an_undeclared_pool_waits_in_its_queue(fleet):
     assert fleet.call("DELETE", f"/jobs/{job}", headers=KEY).ok
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize(("before", "change", "pool"), [
     ({}, ["memory=1G"], "large"), ({}, ["memory_max=1G"], "large"), ({"memory_max": "128M"}, ["memory=512M"], "large"),
     ({"pool": "arm"}, ["pool=large", "memory=512M"], "large")])
@@ -120,6 +128,7 @@ def test_a_retry_with_other_options_is_placed_anew(fleet, before, change, pool):
     assert "job.pool" not in fleet.job(new)["params"] and not indexed_in(fleet, new)
 
 
+@pytest.mark.not_core
 def test_a_retry_with_more_memory_than_memory_max_raises_that_too(fleet):
     job = accepted(fleet, "sh", "-c", 'test "$MILLRACE_MEMORY_MIB" = 200', memory="64M", memory_max="128M")
     assert fleet.wait_end(job)["state"] == "failed"
@@ -128,6 +137,7 @@ def test_a_retry_with_more_memory_than_memory_max_raises_that_too(fleet):
     assert (record["state"], record["memory_max"]) == ("completed", 200 << 20)
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize(("change", "pool", "mib"), [
     ([], "large", 512), (["timeout=900"], "large", 512), (["memory=64M", "memory_max=64M"], "default", 64)])
 def test_a_retry_starts_at_the_size_that_the_job_has_reached(fleet, change, pool, mib):
@@ -139,6 +149,7 @@ def test_a_retry_starts_at_the_size_that_the_job_has_reached(fleet, change, pool
     assert record.get("grown_from", []) == ([] if change else [256 << 20])
 
 
+@pytest.mark.not_core
 def test_a_retry_is_checked_together_with_the_options_that_the_job_keeps(fleet):
     job = accepted(fleet, "true", pool="large", memory="1G", delay=3000)
     for change, words in (("pool=default", "the pool default is too small"), ("pool=gpu", "no pool gpu"),
@@ -157,6 +168,7 @@ def limited(fleet):
     limit_key(fleet, None)
 
 
+@pytest.mark.not_core
 def test_a_key_cannot_use_other_pools(limited):
     fleet = limited
     failed = accepted(fleet, "false", pool="arm", attempts=1)
@@ -173,6 +185,7 @@ def test_a_key_cannot_use_other_pools(limited):
     assert fleet.wait_end(failed)["error"]["code"] == "not-allowed"
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("marked", ['{"job.pool":"","env":"python3","arg":["true"]}',
                                     '{"env":"python3","arg":["true"],"job.pool":""}'])
 def test_a_key_without_default_keeps_its_jobs_out_of_it(limited, marked):
@@ -192,6 +205,7 @@ def grow_after_a_change_of_the_key(fleet, *key):
     return job
 
 
+@pytest.mark.not_core
 def test_a_job_does_not_grow_into_a_pool_that_its_key_has_lost(limited):
     job = grow_after_a_change_of_the_key(limited, "default")
     error = limited.wait_end(job)["error"]
@@ -201,6 +215,7 @@ def test_a_job_does_not_grow_into_a_pool_that_its_key_has_lost(limited):
     assert completed_in(limited, job) == "large"
 
 
+@pytest.mark.not_core
 def test_a_job_whose_key_is_gone_stays_in_its_pool(limited):
     job = grow_after_a_change_of_the_key(limited, None, "bob")
     eventually(lambda: len(limited.events("job-too-large-here", job_id=job)) > 1, 60)

@@ -3,6 +3,8 @@
 
 import contextlib
 
+import pytest
+
 from cli import Client
 from harness import refused
 from job_lists import start_times
@@ -41,6 +43,7 @@ def test_every_client_sets_priority_and_the_record_shows_it(fleet):
         refused(fleet.call("POST", f"/jobs/spin?seconds=0&priority={wrong}"), 400, "bad-parameter", "high|normal|low")
 
 
+@pytest.mark.not_core
 def test_without_keys_high_goes_first_and_low_does_not_starve(fleet):
     fleet.start_gateway()
     with slot_blocked(fleet):
@@ -56,6 +59,7 @@ def test_without_keys_high_goes_first_and_low_does_not_starve(fleet):
     assert last["state"] == "pending" or last["started"] >= lows_done
 
 
+@pytest.mark.not_core
 def test_high_priority_overtakes_own_jobs_and_an_admins_overtakes_all(fleet, tmp_path):
     with slot_blocked(with_senders(fleet, tmp_path)):
         bobs = submit_many(fleet, "bob", 100, seconds=0.1)
@@ -66,6 +70,7 @@ def test_high_priority_overtakes_own_jobs_and_an_admins_overtakes_all(fleet, tmp
     assert started_during(fleet, submit_many(fleet, "ann", 10, seconds=0.1, priority="high"), bobs + eves) <= 1
 
 
+@pytest.mark.not_core
 def test_small_and_delayed_jobs_keep_their_priority(fleet):
     fleet.start_gateway()
     start_lane_worker(fleet)

@@ -146,6 +146,7 @@ def test_lost__cancels_a_tile_of_a_cancelled_product(store, group):
 # ---- a fleet -------------------------------------------------------------------------
 
 
+@pytest.mark.not_core
 def test_lost__a_fleet_ends_purged_jobs_and_leaves_others_alone(standing_servers, renewed_fleet):
     """The queues are purged: small inputs are lost with their messages, a large one survives as a blob. The worker
     serves only one of the two purged kinds. Two jobs must be left alone: one is running, and the other's message is

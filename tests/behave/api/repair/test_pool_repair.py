@@ -44,6 +44,7 @@ def move_to_default(servers, queue):
         channel.basic_ack(method.delivery_tag)
 
 
+@pytest.mark.not_core
 def test_audit__counts_the_messages_of_each_pool(fleet):
     start_worker(fleet, "large")
     fleet.wait_state(accepted(fleet, "sleep", "600", pool="large"), "in-progress")
@@ -65,6 +66,7 @@ def test_audit__counts_the_messages_of_each_pool(fleet):
     assert "its record expires" in first["why"]
 
 
+@pytest.mark.not_core
 def test_a_dead_message_returns_to_its_pool__also_to_a_removed_one(fleet):
     jobs = [accepted(fleet, "true", pool="arm"), accepted(fleet, "true", memory="1G")]
     with fleet.servers.amqp() as connection:
@@ -80,6 +82,7 @@ def test_a_dead_message_returns_to_its_pool__also_to_a_removed_one(fleet):
         assert completed_in(fleet, job) == pool
 
 
+@pytest.mark.not_core
 def test_lost__a_job_fails_only_if_no_pool_can_have_its_message(fleet):
     store = fleet.servers.store()
     moved, lost = (accepted(fleet, "cat", data=b"input", pool="arm") for _ in range(2))
@@ -97,6 +100,7 @@ def test_lost__a_job_fails_only_if_no_pool_can_have_its_message(fleet):
     assert audit(fleet)["ok"]
 
 
+@pytest.mark.not_core
 def test_a_message_whose_record_redis_lost_is_no_stray__and_asks_for_a_worker(fleet):
     job = accepted(fleet, "true", pool="large", priority="low")
     fleet.servers.store().flushall()
@@ -105,6 +109,7 @@ def test_a_message_whose_record_redis_lost_is_no_stray__and_asks_for_a_worker(fl
     assert completed_in(fleet, job) == "large"
 
 
+@pytest.mark.not_core
 def test_a_backlog_without_workers_keeps_lane_0__before_other_lanes_exist(fleet):
     store = fleet.servers.store()
     for _ in range(3):
@@ -115,6 +120,7 @@ def test_a_backlog_without_workers_keeps_lane_0__before_other_lanes_exist(fleet)
     assert store.hmget("lanes:run-large", "owner:0", "owner:1") == ["ann", "bob"]
 
 
+@pytest.mark.not_core
 def test_a_deleted_queue_is_declared_again_and_its_running_job_keeps_a_message(fleet):
     worker = start_worker(fleet, "arm", MILLRACE_SLOTS=1)
     running = accepted(fleet, "sleep", "600", pool="arm")
@@ -128,6 +134,7 @@ def test_a_deleted_queue_is_declared_again_and_its_running_job_keeps_a_message(f
     assert queue_length(fleet.servers, "millrace.run") == 0
 
 
+@pytest.mark.not_core
 def test_deadlines_and_dependencies_in_a_pool_without_workers(fleet):
     fleet.servers.age_epoch()
     expiring = accepted(fleet, "true", pool="arm", deadline=1)
@@ -137,6 +144,7 @@ def test_deadlines_and_dependencies_in_a_pool_without_workers(fleet):
     assert [indexed_in(fleet, job) for job in (expiring, following)] == [[], ["large"]]
 
 
+@pytest.mark.not_core
 def test_an_overdue_retry_is_published_although_another_gateway_leads(fleet):
     store = fleet.servers.store()
     store.set("leader", "an older gateway", ex=600)
@@ -149,6 +157,7 @@ def test_an_overdue_retry_is_published_although_another_gateway_leads(fleet):
     assert completed_in(fleet, job) == "arm"
 
 
+@pytest.mark.not_core
 def test_wrong_index_entries_are_repaired__also_far_back(fleet):
     store = fleet.servers.store()
     ended, misplaced, twice = (accepted(fleet, "true", pool="arm") for _ in range(3))
@@ -160,6 +169,7 @@ def test_wrong_index_entries_are_repaired__also_far_back(fleet):
     assert audit(fleet)["ok"]
 
 
+@pytest.mark.not_core(but=["worker"])
 @pytest.mark.parametrize("remedy", ["worker", "setting"])
 def test_a_removed_pool_keeps_its_jobs_and_is_reported(fleet, remedy):
     store, worker = fleet.servers.store(), start_worker(fleet, "large", MILLRACE_SLOTS=1)
@@ -185,6 +195,7 @@ def test_a_removed_pool_keeps_its_jobs_and_is_reported(fleet, remedy):
     assert audit(fleet)["ok"]
 
 
+@pytest.mark.not_core
 def test_a_worker_of_an_undeclared_pool_is_reported(fleet):
     start_worker(fleet, "large")
     start_worker(fleet, MILLRACE_POOL="lagre")

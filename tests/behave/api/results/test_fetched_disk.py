@@ -74,6 +74,7 @@ UPLOADS = {
 }
 
 
+@pytest.mark.not_core(but=["with its length"])
 @pytest.mark.parametrize("way", UPLOADS)
 def test_an_upload_evicts_as_many_results_as_it_needs(fleet, way):
     jobs = five_products(fleet)
@@ -88,6 +89,7 @@ def test_an_upload_evicts_as_many_results_as_it_needs(fleet, way):
     assert 1 <= count_evicted(fleet, jobs) <= most and fleet.events("fetched-dropped")
 
 
+@pytest.mark.not_core
 def test_concurrent_inputs_each_get_space(fleet):
     jobs, body = mark(fleet, five_products(fleet, tile_m=125, tile_n=125)), BODY[:900_000]
     with ThreadPoolExecutor(4) as pool:
@@ -99,6 +101,7 @@ def test_concurrent_inputs_each_get_space(fleet):
     assert count_evicted(fleet, jobs) >= 4
 
 
+@pytest.mark.not_core
 def test_json_operands_get_space_for_their_binary_size(fleet):
     jobs = mark(fleet, five_products(fleet))
     text = json.dumps({"A": [[1] * 100_000], "B": [[1]] * 100_000}, separators=(",", ":"))  # 1.6 MB as float64
@@ -107,6 +110,7 @@ def test_json_operands_get_space_for_their_binary_size(fleet):
     assert fleet.result(job).json()["C"] == [[100_000]] and count_evicted(fleet, jobs) >= 1
 
 
+@pytest.mark.not_core
 def test_nothing_is_evicted_for_data_that_would_not_fit_anyway(fleet):
     jobs = mark(fleet, five_products(fleet))
     refused(fleet.call("PUT", "/blobs", data=BODY * 3), 507, "disk-full")
@@ -114,6 +118,7 @@ def test_nothing_is_evicted_for_data_that_would_not_fit_anyway(fleet):
     assert count_evicted(fleet, jobs) == 0
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("tiling", [{}, {"tile_m": 250, "tile_n": 250}], ids=["whole", "in tiles"])
 def test_a_product_gets_its_space_before_it_runs(fleet, tiling):
     jobs = mark(fleet, five_products(fleet))
@@ -121,6 +126,7 @@ def test_a_product_gets_its_space_before_it_runs(fleet, tiling):
     assert 1 <= count_evicted(fleet, jobs) <= 4 and not fleet.events("job-handed-back")
 
 
+@pytest.mark.not_core
 def test_a_result_of_unknown_size_is_recomputed_without_using_up_an_attempt(fleet):
     jobs = mark(fleet, five_products(fleet))
     record = completed(fleet, fleet.submit("command", command="zeros", n=3_000_000))
@@ -128,12 +134,14 @@ def test_a_result_of_unknown_size_is_recomputed_without_using_up_an_attempt(flee
     assert count_evicted(fleet, jobs) >= 3
 
 
+@pytest.mark.not_core
 def test_a_result_of_unknown_size_that_never_fits_fails(fleet):
     jobs = mark(fleet, five_products(fleet))
     assert fleet.wait_end(fleet.submit("command", command="zeros", n=6_000_000))["error"]["code"] == "disk-full"
     assert count_evicted(fleet, jobs) == 5
 
 
+@pytest.mark.not_core
 def test_a_result_uploaded_by_a_remote_worker_gets_space(start, small_disk, tmp_path):
     fleet = start(small_disk)
     fleet.start_worker(MILLRACE_KINDS="matrix", MILLRACE_BLOB_DIR=tmp_path / "cache",
@@ -143,6 +151,7 @@ def test_a_result_uploaded_by_a_remote_worker_gets_space(start, small_disk, tmp_
     assert 1 <= count_evicted(fleet, jobs) <= 4
 
 
+@pytest.mark.not_core
 def test_an_input_joined_from_results_gets_space(fleet):
     jobs = five_products(fleet)
     mark(fleet, jobs[:3])
@@ -150,6 +159,7 @@ def test_an_input_joined_from_results_gets_space(fleet):
     assert 1 <= count_evicted(fleet, jobs) <= 3
 
 
+@pytest.mark.not_core
 def test_a_result_that_a_pending_job_needs_is_not_evicted(fleet):
     jobs = mark(fleet, five_products(fleet))
     blob, = fleet.call("GET", f"/blobs?prefix={jobs[0]}").json()["blobs"]
@@ -161,6 +171,7 @@ def test_a_result_that_a_pending_job_needs_is_not_evicted(fleet):
     completed(fleet, reader)
 
 
+@pytest.mark.not_core
 def test_eviction_restores_the_reserve_when_another_program_fills_the_disk(fleet, small_disk):
     jobs = mark(fleet, five_products(fleet))
     with open(os.path.join(small_disk, "ballast"), "wb") as file:
@@ -168,6 +179,7 @@ def test_eviction_restores_the_reserve_when_another_program_fills_the_disk(fleet
     eventually(lambda: count_evicted(fleet, jobs) == 2, deadline=20, every=0.2)
 
 
+@pytest.mark.not_core
 def test_an_upload_that_waits_for_a_frozen_redis_is_answered(fleet):
     jobs = mark(fleet, five_products(fleet))
     fleet.servers.redis.sigstop()
@@ -180,6 +192,7 @@ def test_an_upload_that_waits_for_a_frozen_redis_is_answered(fleet):
     assert 1 <= count_evicted(fleet, jobs) <= 4
 
 
+@pytest.mark.not_core
 def test_a_gateway_stops_cleanly_while_an_upload_waits_for_space(fleet):
     mark(fleet, five_products(fleet))
     gateway = fleet.gateways[0]
@@ -194,6 +207,7 @@ def test_a_gateway_stops_cleanly_while_an_upload_waits_for_space(fleet):
         fleet.servers.redis.sigcont()
 
 
+@pytest.mark.not_core
 def test_the_blob_quota_evicts_like_a_full_disk(start, tmp_path):
     """The worker uploads its results through the gateway, so the gateway counts them at once."""
     fleet = start(tmp_path, MILLRACE_BLOB_QUOTA="4M")

@@ -115,6 +115,7 @@ def test_a_schedule_is_refused_exactly_as_its_job_would_be(fleet: Any, ann: Call
     assert ann("GET", "/schedules").json()["schedules"] == []
 
 
+@pytest.mark.not_core
 def test_validating_a_schedule_creates_no_job(ann: Caller) -> None:
     group = ann.made("POST", "/groups")
     path = make(ann, {**HASH, "params": {"iterations": 1, "group": group}, "input": "x" * 900_000})
@@ -204,6 +205,7 @@ def test_rejected_job_does_not_block_the_next_run(ann: Caller) -> None:
 # ---- limits -------------------------------------------------------------------------------------
 
 
+@pytest.mark.not_core
 def test_full_pool_leaves_each_other_key_its_reserve(ann: Caller, bob: Caller) -> None:
     job = {**HASH, "input": "x" * 250_000}
     for caller, count in (ann, 33), (bob, 4):

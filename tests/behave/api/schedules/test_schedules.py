@@ -66,6 +66,7 @@ def test_schedule_lists_its_last_ten_jobs_and_they_name_it(fleet: Any) -> None:
     assert fetch(fleet, schedule)["recent"] == [{"id": job, "state": "completed"} for job in jobs[:1:-1]]
 
 
+@pytest.mark.not_core
 def test_schedule_remembers_a_failure_that_nobody_asked_for_before_the_record_expired(fleet: Any) -> None:
     schedule = create(fleet, job={"kind": "image", "params": {"ops": "gray", "delay": 1}, "input": "no picture"})
     job, redis = run_now(fleet, schedule), fleet.servers.store()
@@ -76,6 +77,7 @@ def test_schedule_remembers_a_failure_that_nobody_asked_for_before_the_record_ex
     assert redis.zscore("schedule:watched", schedule["id"]) is None
 
 
+@pytest.mark.not_core
 def test_schedule_follows_the_retry_of_its_failed_job(fleet: Any) -> None:
     schedule = create(fleet, job={"kind": "spin", "params": {"seconds": 60, "timeout": 1, "attempts": 1}})
     job = run_now(fleet, schedule)
@@ -144,6 +146,7 @@ def test_missed_runs_follow_the_missed_policy(fleet: Any, missed: str, runs: int
     assert seen["runs"] == runs and ("note" in seen) == (missed == "skip")
 
 
+@pytest.mark.not_core
 def test_overlap_skip_creates_no_job_while_the_last_one_is_live(fleet: Any) -> None:
     schedule = create(fleet, overlap="skip", job={"kind": "spin", "params": {"seconds": 60}})
     make_due(fleet, schedule, 0)
@@ -170,6 +173,7 @@ def test_paused_schedule_is_never_due(fleet: Any) -> None:
     refused(fleet.call("GET", path), 404, "not-found")
 
 
+@pytest.mark.not_core
 def test_due_time_taken_by_a_dead_gateway_is_not_missed(store: Any) -> None:
     """Another gateway takes over in less than the minute after which a due time counts as missed."""
     schedule = str(uuid.uuid4())
@@ -178,6 +182,7 @@ def test_due_time_taken_by_a_dead_gateway_is_not_missed(store: Any) -> None:
     assert 10_000 < store.r.zscore("schedules", schedule) - store.now() < 30_000
 
 
+@pytest.mark.not_core
 def test_total_size_of_schedules_is_limited_to_fit_one_response(fleet: Any) -> None:
     job = {**HASH, "input": "x" * 250_000}
     document = {"cron": NEVER_SOON, "job": job}
@@ -191,6 +196,7 @@ def test_total_size_of_schedules_is_limited_to_fit_one_response(fleet: Any) -> N
         fleet.call("DELETE", f"/schedules/{each}")
 
 
+@pytest.mark.not_core
 def test_beyond_the_pool_each_sender_has_a_reserve_up_to_a_ceiling(store: Any) -> None:  # noqa: F811
     def fill(sender: str, count: int) -> None:
         change = store.r.pipeline()
@@ -281,6 +287,7 @@ def test_repeated_request_creates_one_schedule(fleet: Any) -> None:
     assert post(0).json()["id"] != first.json()["id"]
 
 
+@pytest.mark.not_core
 def test_latest_backup_is_restored_and_a_deletion_is_final(store: Any) -> None:  # noqa: F811
     old = store.call("schedule", "make", "a", "{}", "", 1, "")[2]
     since = store.call("schedule", "changes", 0)[1]
@@ -308,6 +315,7 @@ def test_schedules_are_restored_after_redis_loses_its_data(fleet: Any) -> None:
     assert fleet.servers.store().zscore("schedules", active["id"]) < float("inf")
 
 
+@pytest.mark.not_core
 def test_changes_by_an_older_gateway_survive_a_loss_of_redis_data(fleet: Any) -> None:
     """An older gateway does not write to schedule:changes."""
     redis, deleted, new = fleet.servers.store(), create(fleet)["id"], str(uuid.uuid4())

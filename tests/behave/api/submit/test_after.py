@@ -123,6 +123,7 @@ def test_result_of_joins_the_results_of_jobs_and_groups(fleet, first):
     refused(fleet.call("PUT", f"/enqueue?iterations=1&result_of={other}", data=b"x"), 400, "bad-body", "result_of")
 
 
+@pytest.mark.not_core
 def test_result_of_gets_every_result_of_a_group_with_many_retries(fleet):
     """Each retry adds an entry to the group's stream of ends. The test writes 1001 such entries."""
     group, store = fleet.call("POST", "/groups").json()["id"], fleet.servers.store()
@@ -154,6 +155,7 @@ def test_a_large_result_is_passed_on_as_its_blob(fleet):
     assert late["error"]["code"] == "after-failed" and "no result any more: it was deleted" in late["error"]["detail"]
 
 
+@pytest.mark.not_core
 def test_results_of_any_number_and_size_are_joined(fleet):
     picture = io.BytesIO()
     Image.effect_noise((1200, 1200), 90).save(picture, "PNG")
@@ -196,6 +198,7 @@ def test_an_empty_group_adds_nothing_to_an_input(fleet):
         assert fleet.result(job).json()["value"] == hashlib.sha512(joined).hexdigest()
 
 
+@pytest.mark.not_core
 def test_the_deadline_applies_while_a_job_waits_for_a_predecessor(fleet, first):
     job = fleet.submit("hash", b"x", iterations=1, after=first, deadline=1)
     assert fleet.wait_end(job, 60)["error"]["code"] == "expired"

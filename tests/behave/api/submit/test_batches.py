@@ -79,6 +79,7 @@ def test_an_input_is_text_base64_json_or_a_blob(working_fleet):
     assert answers[5]["error"]["code"] == "no-blob"
 
 
+@pytest.mark.not_core
 def test_an_array_creates_one_job_per_index(working_fleet):
     fleet = working_fleet
     answers = send(fleet, [hash_job("{index}"), hash_job("no. {index} of {index}", array="8-1007"),
@@ -102,6 +103,7 @@ def test_resending_with_the_same_idempotency_key_returns_the_same_jobs(renewed_f
     assert fleet.stats()["jobs"]["accepted"] == 101
 
 
+@pytest.mark.not_core
 def test_completed_jobs_do_not_run_again_when_they_are_resent(working_fleet):
     fleet = working_fleet
     lines = [hash_job("{index}", array="1-500"), {"kind": "spin", "params": {"seconds": 0}}]  # bundled and unbundled
@@ -134,12 +136,14 @@ def test_the_requests_parameters_and_headers_are_validated(renewed_fleet):
     assert send(fleet, []) == []
 
 
+@pytest.mark.not_core
 def test_a_batch_of_one_line_is_answered_in_one_piece(renewed_fleet):
     answer = renewed_fleet.call("POST", "/jobs", data='{"kind": "spin", "params": {"seconds": 0}}\n')
     assert answer.headers["Content-Length"] == str(len(answer.content))
     assert renewed_fleet.job(answer.json()["id"])
 
 
+@pytest.mark.not_core
 def test_the_response_streams_while_lines_are_still_being_sent(renewed_fleet):
     """The lines exceed the buffers between client and gateway. A client that never reads would eventually block."""
     fleet = renewed_fleet
@@ -169,6 +173,7 @@ def unchunked(data):
         text, data = text + data[:int(size, 16)], data[int(size, 16) + 2:]
 
 
+@pytest.mark.not_core
 def test_the_cli_splits_a_large_array_into_several_requests(working_fleet):
     fleet = working_fleet
     client = Client(fleet.gateways[0].url)
@@ -181,6 +186,7 @@ def test_the_cli_splits_a_large_array_into_several_requests(working_fleet):
     assert fleet.call("GET", f"/groups/{group}").json()["jobs"]["accepted"] == 10001
 
 
+@pytest.mark.not_core
 def test_the_cli_submits_the_lines_of_a_file(renewed_fleet, tmp_path):
     fleet = renewed_fleet
     (tmp_path / "jobs").write_text("\n".join(json.dumps(line) for line in (
@@ -198,6 +204,7 @@ def test_the_cli_submits_the_lines_of_a_file(renewed_fleet, tmp_path):
     client.run("submit", status=USAGE)
 
 
+@pytest.mark.not_core
 def test_jobs_keep_their_order(working_fleet):
     """The order holds in the group's list of ids and in its joined results, also with idempotency keys."""
     fleet = working_fleet
@@ -213,6 +220,7 @@ def test_jobs_keep_their_order(working_fleet):
     assert value(fleet, {"id": total}) == digest(joined)
 
 
+@pytest.mark.not_core
 def test_the_python_client_submits_a_batch(working_fleet):
     fleet = working_fleet
     with millrace.Client(fleet.gateways[0].url) as client, client.group() as group:
@@ -223,6 +231,7 @@ def test_the_python_client_submits_a_batch(working_fleet):
         assert group.refresh().record["jobs"]["accepted"] == 201
 
 
+@pytest.mark.not_core
 def test_the_cli_continues_a_batch_at_another_gateway(working_fleet):
     """The first gateway is killed during the batch. Each job is accepted once and completes."""
     fleet = working_fleet
@@ -239,6 +248,7 @@ def test_the_cli_continues_a_batch_at_another_gateway(working_fleet):
     fleet.gateways[0].wait_ready()
 
 
+@pytest.mark.not_core
 def test_resending_jobs_that_wait_for_a_predecessor_creates_no_duplicates(working_fleet):
     """Such a job already has a record, and must keep a single message."""
     fleet = working_fleet
@@ -271,6 +281,7 @@ def test_the_jobs_of_a_batch_share_script_calls_and_a_repeat_publishes_nothing(r
     assert send(fleet, [large_jobs(1000)], **request) == answers and published() == before
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("loss", ["script_flush", "flushall"])
 def test_all_jobs_of_a_shared_call_are_sent_again_if_redis_has_lost_its_scripts_or_its_epoch(renewed_fleet, loss):
     getattr(renewed_fleet.servers.store(), loss)()
@@ -278,6 +289,7 @@ def test_all_jobs_of_a_shared_call_are_sent_again_if_redis_has_lost_its_scripts_
         assert renewed_fleet.job(answer["id"])["state"] == "pending"
 
 
+@pytest.mark.not_core
 def test_a_batch_of_large_records_does_not_overflow_the_redo_ring(renewed_fleet):
     line = large_jobs(8000)  # 34 MiB in the ring
     line["params"]["values"] = json.dumps({"text": "x" * 4080})

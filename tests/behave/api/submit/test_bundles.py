@@ -80,6 +80,7 @@ def test_concurrent_small_jobs_share_bundles(fleet):
     fleet.assert_adds_up()
 
 
+@pytest.mark.not_core
 def test_bundled_hashes_with_different_iteration_counts_are_correct(fleet):
     """There are more jobs than one SIMD pass holds, and neighbouring pairs have equal parameters."""
     start_worker(fleet, MILLRACE_SLOTS=1)
@@ -95,6 +96,7 @@ def test_bundled_hashes_with_different_iteration_counts_are_correct(fleet):
     assert len({event["bundle"] for event in logged}) < len(inputs) / 4
 
 
+@pytest.mark.not_core
 def test_an_invalid_job_fails_alone_among_jobs_with_the_same_parameters(fleet, servers):
     start_worker(fleet, MILLRACE_SLOTS=1)
     inputs = {str(uuid.uuid4()): struct.pack(f"{count}d", *range(2, 2 + count)) for count in (2, 1, 2)}
@@ -110,6 +112,7 @@ def test_an_invalid_job_fails_alone_among_jobs_with_the_same_parameters(fleet, s
     assert states == ["completed", "failed", "completed"]
 
 
+@pytest.mark.not_core
 def test_bundled_jobs_keep_their_idempotency_keys_and_groups(fleet):
     start_worker(fleet, MILLRACE_SLOTS=2)
     group = fleet.call("POST", "/groups").json()["id"]
@@ -122,6 +125,7 @@ def test_bundled_jobs_keep_their_idempotency_keys_and_groups(fleet):
     fleet.assert_adds_up()
 
 
+@pytest.mark.not_core
 def test_without_a_bundle_consumer_each_job_has_its_own_message(fleet, servers):
     jobs = submit_many(fleet, 20)
     with servers.amqp() as connection:
@@ -177,6 +181,7 @@ def test_without_a_worker_tiny_jobs_wait_in_bundles_behind_a_long_queue(fleet):
     assert fleet.job(cancelled)["state"] == "cancelled"
 
 
+@pytest.mark.not_core
 def test_only_enough_bundles_are_split_to_keep_the_queue_long(fleet, servers):
     backlog_without_a_worker(fleet, 3 * SINGLES_MIN)
     with servers.amqp() as connection:
@@ -187,6 +192,7 @@ def test_only_enough_bundles_are_split_to_keep_the_queue_long(fleet, servers):
     assert depth(fleet, QUEUE) > 0
 
 
+@pytest.mark.not_core
 def test_waiting_bundles_are_split_for_a_worker_that_reads_none(fleet):
     """Its job keeps the queue long, as a steady backlog would."""
     first = fleet.submit("hash", b"long", iterations=1_000_000_000)
@@ -197,6 +203,7 @@ def test_waiting_bundles_are_split_for_a_worker_that_reads_none(fleet):
     worker.kill9()
 
 
+@pytest.mark.not_core
 def test_waiting_bundles_outlast_the_gateway_and_the_data_of_redis(fleet, servers):
     jobs, count = backlog_without_a_worker(fleet)
     fleet.gateways.pop().kill9()
@@ -208,6 +215,7 @@ def test_waiting_bundles_outlast_the_gateway_and_the_data_of_redis(fleet, server
     check_results(fleet, jobs)
 
 
+@pytest.mark.not_core
 def test_a_new_worker_runs_no_bundle_of_a_paused_kind(fleet):
     jobs = queue_bundles(fleet, 20)
     assert fleet.call("POST", "/kinds/hash/pause").ok
@@ -218,6 +226,7 @@ def test_a_new_worker_runs_no_bundle_of_a_paused_kind(fleet):
     check_results(fleet, jobs)
 
 
+@pytest.mark.not_core
 @pytest.mark.long_form
 def test_no_job_is_lost_when_a_worker_is_killed(fleet):
     worker = start_worker(fleet, MILLRACE_SLOTS=2)
@@ -228,6 +237,7 @@ def test_no_job_is_lost_when_a_worker_is_killed(fleet):
     fleet.assert_adds_up()
 
 
+@pytest.mark.not_core
 def test_no_job_is_lost_when_an_executor_is_killed(fleet):
     worker = start_worker(fleet, MILLRACE_SLOTS=1)
     executor = worker.executors()[0]
@@ -243,6 +253,7 @@ def test_no_job_is_lost_when_an_executor_is_killed(fleet):
     fleet.assert_adds_up()
 
 
+@pytest.mark.not_core
 def test_the_audit_counts_a_job_that_a_worker_holds_without_a_claim(fleet):
     worker = start_worker(fleet, MILLRACE_SLOTS=1)
     jobs = {}
@@ -287,6 +298,7 @@ def queue_bundles(fleet, count):
     return jobs
 
 
+@pytest.mark.not_core
 def test_the_last_heartbeat_of_a_killed_worker_does_not_hide_a_loss_from_the_audit(fleet, servers):
     worker = start_worker(fleet, MILLRACE_SLOTS=1)
     os.kill(worker.executors()[0], signal.SIGSTOP)
@@ -300,6 +312,7 @@ def test_the_last_heartbeat_of_a_killed_worker_does_not_hide_a_loss_from_the_aud
     assert [each["id"] for each in fleet.call("GET", "/audit").json()["exceptions"]] == [job]
 
 
+@pytest.mark.not_core
 def test_a_single_job_after_a_burst_does_not_linger_forever(fleet):
     start_worker(fleet)
     jobs = submit_many(fleet, 330, clients=32)
@@ -307,6 +320,7 @@ def test_a_single_job_after_a_burst_does_not_linger_forever(fleet):
     check_results(fleet, jobs)
 
 
+@pytest.mark.not_core
 def test_stats_and_audit_count_the_jobs_in_queued_bundles(fleet, servers):
     jobs = queue_bundles(fleet, 50)
     eventually(lambda: fleet.stats()["queues"]["hash"]["ready"] == len(jobs), what="all jobs are ready")
@@ -320,6 +334,7 @@ def test_stats_and_audit_count_the_jobs_in_queued_bundles(fleet, servers):
     assert {each["id"] for each in report["exceptions"]} == set(jobs) and not report["ok"]
 
 
+@pytest.mark.not_core
 def test_bundles_without_a_consumer_are_split_into_single_messages(fleet, servers):
     """This happens after a rollback to older workers, which consume only the kind's queue."""
     worker = start_worker(fleet, MILLRACE_SLOTS=1)
@@ -338,6 +353,7 @@ def test_bundles_without_a_consumer_are_split_into_single_messages(fleet, server
     fleet.assert_adds_up()
 
 
+@pytest.mark.not_core
 def test_cancelling_a_bundled_job_does_not_affect_the_others(fleet):
     worker = frozen_worker(fleet)
     jobs = submit_many(fleet, 50)
@@ -350,6 +366,7 @@ def test_cancelling_a_bundled_job_does_not_affect_the_others(fleet):
     fleet.assert_adds_up()
 
 
+@pytest.mark.not_core
 def test_a_worker_dead_letters_a_malformed_bundle(fleet, servers):
     worker = start_worker(fleet, MILLRACE_SLOTS=1)
     with servers.amqp() as connection:
@@ -377,6 +394,7 @@ def test_a_gateway_dead_letters_and_counts_a_malformed_bundle(fleet, servers):
     refused(fleet.call("POST", f"/dead/{letter['id']}/replay"), 409, "wrong-state", "still no job")
 
 
+@pytest.mark.not_core
 def test_the_jobs_of_a_dead_bundle_are_listed_and_run_when_it_is_replayed(fleet, servers):
     """A foreign consumer rejects the bundles. A job that is cancelled before the replay does not run."""
     jobs = queue_bundles(fleet, 60)

@@ -56,6 +56,7 @@ def test_submit_of_a_reset_connection_completes_and_does_not_block_shutdown(serv
     assert fleet.gateways[0].wait() == 0
 
 
+@pytest.mark.not_core
 def test_half_closed_connection_gets_its_response(servers, fleet):
     with send(fleet, SUBMIT) as client:
         client.shutdown(socket.SHUT_WR)
@@ -71,6 +72,7 @@ def test_waiting_submit_keeps_pipeline_order_and_blocks_no_other_connection(serv
         assert statuses(waiting, 3) == [202, 200, 202]
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("other", [b"", SUBMIT[:-1]], ids=["alone", "beside half a request"])
 def test_gateway_does_not_spin_while_a_submit_waits(fleet, other):
     with send(fleet, other), send(fleet, SUBMIT) as waiting:

@@ -84,6 +84,7 @@ def test_results_are_input_files_even_if_they_are_deleted_meanwhile(fleet, ann):
     assert result(ann, total) == joined
 
 
+@pytest.mark.not_core
 def test_a_batch_can_name_more_small_results_than_the_gateway_writes_at_once(ann):
     source = printing(ann, "echo small")
     result(ann, source)
@@ -256,6 +257,7 @@ def test_sender_marker_is_swept_after_its_program_is_deleted(fleet, ann):
     assert [marker.exists() for marker in markers] == [True, False]
 
 
+@pytest.mark.not_core
 def test_delayed_job_with_a_program_wakes_before_a_sweep_could_remove_the_program(fleet, ann):
     """After Redis loses its data, nothing is swept for one retention period (900 s here). The job's message must come
     back within that time, so it waits for 256 s where other jobs wait for 512 s."""

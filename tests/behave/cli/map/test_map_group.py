@@ -147,6 +147,7 @@ def test_a_label_of_the_user_stays(study):
     assert {(job["label"], job["values"]["file"]) for job in study.jobs()} == {("mine", name) for name in MIXED}
 
 
+@pytest.mark.not_core(but=["words0"])
 @pytest.mark.parametrize("words", [("--resume-failed", *LINE), ("--resume", *LINE), ("--resume-failed", "in", "out"),
                                    ("--resume", "--with", "fit.sh", "in", "out")])
 def test_a_fixed_script_runs_for_the_failed_files_and_replaces_their_jobs(study, words):
@@ -161,6 +162,7 @@ def test_a_fixed_script_runs_for_the_failed_files_and_replaces_their_jobs(study,
     assert [job["params"]["program"] == before[0]["params"]["program"] for job in after] == [True, False, True, False]
 
 
+@pytest.mark.not_core
 def test_several_attempts_at_a_fix_and_a_repaired_input_leave_one_job_for_each_file(study):
     study.map(*LINE, status=JOB)
     assert "have not changed" in study.map("--resume-failed", "in", "out", status=JOB).stderr
@@ -181,6 +183,7 @@ def test_results_of_a_retry_in_between_are_taken(study):
     study.assert_one_result_for_each_file(MIXED)
 
 
+@pytest.mark.not_core
 def test_after_kill_9_finished_jobs_stay_and_running_ones_get_the_new_program(study):
     study.write("fit.sh", HANGING)
     study.client.run("pause", "run")
@@ -205,6 +208,7 @@ def test_another_time_limit_after_kill_9_runs_no_file_twice(study):
     study.assert_one_result_for_each_file(dict.fromkeys(MIXED, "new\n"))
 
 
+@pytest.mark.not_core(but=["signals0"])
 @pytest.mark.parametrize("signals", [[signal.SIGKILL], [signal.SIGINT, signal.SIGTERM]])
 def test_a_rerun_that_was_stopped_continues_in_the_same_group(study, signals):
     study.map(*LINE, status=JOB)
@@ -219,6 +223,7 @@ def test_a_rerun_that_was_stopped_continues_in_the_same_group(study, signals):
     study.assert_one_result_for_each_file(MIXED)
 
 
+@pytest.mark.not_core(but=["False"])
 @pytest.mark.parametrize("is_rerun", [False, True])
 def test_cancel_by_name_ends_the_run(study, is_rerun):
     if is_rerun:
@@ -232,6 +237,7 @@ def test_cancel_by_name_ends_the_run(study, is_rerun):
     assert process.returncode == REFUSED and "by somebody else" in errors and "to go on" in errors
 
 
+@pytest.mark.not_core
 def test_the_old_program_is_used_with_a_notice_where_its_files_are_not_found(study):
     study.map("--with", "fit.sh", "in", "out", *COMMAND, status=JOB)
     (study.folder / "elsewhere").mkdir()
@@ -256,6 +262,7 @@ def test_a_journal_without_the_newer_fields_continues_with_a_changed_program(stu
     assert study.outputs() == MIXED and study.client.out("status", "out") == "2 of 2 done."
 
 
+@pytest.mark.not_core
 def test_refusals_name_the_remedy_and_change_nothing(study):
     assert "add the command" in study.map("--resume", "--with", ".", "in", "out", status=USAGE).stderr
     assert "use a word" in study.map("--name", "a/b", *LINE, status=USAGE).stderr

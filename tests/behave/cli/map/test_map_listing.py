@@ -167,6 +167,7 @@ def peak_kib(gateway, count, output):
     return max(peaks)
 
 
+@pytest.mark.not_core
 @pytest.mark.skipif(IS_SANITIZED, reason="the sanitizer keeps freed memory")
 def test_memory_does_not_grow_with_the_listing(gateway, tmp_path):
     assert peak_kib(gateway, 100_000, tmp_path / "large") < 1.1 * peak_kib(gateway, 10_000, tmp_path / "small")

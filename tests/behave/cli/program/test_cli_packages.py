@@ -176,19 +176,23 @@ class TestVirtualEnvironment:
         assert ann.out("run", "--packages", venv, "--", *VERSION, input="") == "2.0"
         assert os.listdir(here.parent / "tmp") == []
 
+    @pytest.mark.not_core
     def test_it_is_sent_again_if_the_fleet_lacks_it(self, fleet, ann, venv):
         subprocess.run([venv / "bin" / "python", "-I", "-S", os.path.join(os.path.dirname(PROGRAM), "cli/packer.zip"),
                         "pack", venv, "/dev/null"], env=ann.env, check=True, stdout=subprocess.DEVNULL)
         assert ann.out("run", "--packages", venv, "--", *VERSION, input="") == "1.0"
 
+    @pytest.mark.not_core
     def test_it_is_not_among_the_files(self, ann, venv):
         assert ann.out("run", "--packages", ".venv", "--with", ".", "--", "ls", "-A", input="") == "in"
 
+    @pytest.mark.not_core
     @pytest.mark.parametrize("words", [("--env", "other"), ("--param", "env=other"), ("env=other",)])
     def test_the_environment_can_be_named(self, ann, venv, words):
         job = ann.out("submit", "--packages", venv, *words, "--", "true")
         assert ann.json("status", job)["params"]["env"] == "other"
 
+    @pytest.mark.not_core
     def test_the_packers_refusal_is_printed_and_nothing_is_sent(self, fleet, ann, venv):
         before = stored(fleet)
         line = "sweep", "--packages", venv, "--with", "in"
@@ -198,6 +202,7 @@ class TestVirtualEnvironment:
         assert "signal 9" in ann.run(*line, "--", "ls", ":::", "1", status=LOCAL).stderr
         assert stored(fleet) == before
 
+    @pytest.mark.not_core
     def test_a_terminal_shows_bars(self, ann, venv):
         (site_packages(venv) / "noise.bin").write_bytes(random.randbytes(9 << 20))
         master, slave = pty.openpty()
@@ -211,6 +216,7 @@ class TestVirtualEnvironment:
         assert process.wait() == 0
         assert b"\rpacked " in seen and b"\rsent 100 % [####" in seen and seen.endswith(b"\033[K1.0\r\n"), seen
 
+    @pytest.mark.not_core
     @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
     def test_an_interrupt_ends_the_packer_and_leaves_no_file(self, fleet, ann, venv, here, number):
         wrap_python(venv, f'[ $4 = pack ] && echo part > $6 && echo $$ > {here}/pid && exec sleep 600')
@@ -222,6 +228,7 @@ class TestVirtualEnvironment:
         assert (client.communicate(timeout=60)[1], client.returncode) == ("millrace: interrupted\n", INTERRUPTED)
         assert not psutil.pid_exists(pid) and os.listdir(here.parent / "tmp") == [] and stored(fleet) == before
 
+    @pytest.mark.not_core
     @pytest.mark.parametrize("files, folder, words", [
         (["x/conda-meta/history", "x/bin/python"], "x", "conda environment"),
         ([], "/usr", "python3 -m venv"),
@@ -238,11 +245,13 @@ class TestVirtualEnvironment:
             (here / name).touch()
         assert words in ann.run("run", "--packages", folder, "--", "true", status=LOCAL, input="").stderr
 
+    @pytest.mark.not_core
     def test_an_old_gateway_is_named(self, venv, here):
         with serve({("GET", "/environments"): (200, {"environments": []})}) as (url, _):
             ended = client_of(url, here).run("submit", "--packages", venv, "--", "true", status=REFUSED)
         assert "upgrade the fleet" in ended.stderr
 
+    @pytest.mark.not_core
     def test_the_real_size_is_checked_before_the_upload(self, fleet, venv, here):
         document = fleet.call("GET", "/environments").json()
         document["packages"]["size_max"] = 100
@@ -255,6 +264,7 @@ class TestVirtualEnvironment:
             ended = client_of(url, here).run("submit", "--packages", venv, "--", "true", status=LOCAL)
         assert "bytes when packed, and the fleet accepts 100" in ended.stderr
 
+    @pytest.mark.not_core
     def test_a_command_in_it_runs_from_the_jobs_own(self, ann, venv, here):
         install(venv, make_wheel(here.parent, "tool", "1", {"tool.py": "def main(): print('tool')"},
                                  scripts={"tool": "tool:main"}))
@@ -268,6 +278,7 @@ class TestVirtualEnvironment:
         ann.run("map", "--resume", "in", "out", "--", ".venv/bin/tool")
         assert outputs(here) == dict.fromkeys("abc", "tool\n")
 
+    @pytest.mark.not_core
     def test_a_dry_run_sends_and_builds_nothing(self, fleet, ann, venv, here):
         (here / "list.txt").write_text("extra")
         before = stored(fleet)
@@ -278,16 +289,19 @@ class TestVirtualEnvironment:
 
 
 class TestVariables:
+    @pytest.mark.not_core
     def test_a_name_alone_takes_the_clients_value_and_the_last_value_counts(self, ann):
         ann.env["TOKEN"] = "a b&c=%41\né"
         line = "--set", "B=1", "--set", "TOKEN", "--set", "B=", "--set=BB=2", "--", "sh", "-c", 'echo "$TOKEN|$B|$BB"'
         assert ann.out("run", *line, input="") == ann.out("sweep", *line, ":::", "x") == "a b&c=%41\né||2"
 
+    @pytest.mark.not_core
     def test_their_order_does_not_matter_for_reuse(self, ann):
         def submit(*pairs):
             return ann.out("submit", "reuse=1", *[f"--set={pair}" for pair in pairs], "--", "true")
         assert submit("A=1", "B=2") == submit("B=2", "A=1") != submit("A=1", "B=3")
 
+    @pytest.mark.not_core
     @pytest.mark.parametrize("word, status, words", [
         (f"--set={SECRET}", USAGE, "NAME=VALUE"), (f"--set=1A={SECRET}", USAGE, "digit"),
         (f"--set=={SECRET}", USAGE, "NAME=VALUE"), ("--set=NOT_EXPORTED", USAGE, "export it"),
@@ -301,16 +315,19 @@ class TestVariables:
             error = client.communicate(timeout=120)[1]
             assert client.returncode == status and words in error and SECRET not in error
 
+    @pytest.mark.not_core
     @pytest.mark.parametrize("value, placeholder", [("{1}", "{1}"), (SECRET + "{index}", "{index}"), ("{}", "{}")])
     def test_sweep_refuses_a_placeholder_in_a_value(self, ann, value, placeholder):
         error = ann.run("sweep", f"--set=SEED={value}", "--", "true", ":::", "1", status=USAGE).stderr
         assert f"-- env SEED={placeholder} " in error and SECRET not in error
 
+    @pytest.mark.not_core
     def test_sweep_passes_other_braces_and_the_remedies_work(self, ann):
         ann.env["KEPT"] = "{1}"
         assert ann.out("sweep", '--set=A={"a":{}} ${1}', "--set=KEPT", "--", "env", "SEED={1}", "printenv", "A", "KEPT",
                        "SEED", ":::", "7") == '{"a":{}} ${1}\n{1}\n7'
 
+    @pytest.mark.not_core
     @pytest.mark.parametrize("option", ["--set=A=1", "--packages=.venv"])
     def test_the_options_need_a_program(self, ann, option):
         for line in ("submit", "hash"), ("map", "-k", "hash", "in", "out"), ("map", "--resume", "in", "out"):
@@ -346,6 +363,7 @@ class TestEditableInstalls:
     def run(self, ann, paths, *command):
         return ann.run("run", "--packages", ".venv", *[f"--with={path}" for path in paths], "--", *command, input="")
 
+    @pytest.mark.not_core
     @pytest.mark.parametrize("project, paths, script", [
         (".", ["."], "main.py"), (".", ["conf", "main.py"], "main.py"), ("../far", ["../far"], "far/main.py")])
     def test_a_module_keeps_its_place_and_is_sent_once(self, ann, venv, here, project, paths, script):
@@ -354,6 +372,7 @@ class TestEditableInstalls:
         found = self.run(ann, paths, "sh", "-c", f"find . -name __init__.py | wc -l; cd /; python3 ~/work/{script}")
         assert (found.stdout, found.stderr) == ("1\n3\n", "")
 
+    @pytest.mark.not_core
     @pytest.mark.parametrize("source, scripts", [("../far", "."), ("src", "."), (".", "../far")])
     def test_a_module_beside_the_script_comes_first(self, ann, venv, here, source, scripts):
         write(here / source, {"pk/__init__.py": "print('editable')"})
@@ -362,17 +381,20 @@ class TestEditableInstalls:
         (site_packages(venv) / "pk-1.0.dist-info/top_level.txt").write_text("pk")
         assert self.run(ann, [f"{scripts}/main.py", f"{scripts}/pk.py"], "python3", "main.py").stdout == "beside\n"
 
+    @pytest.mark.not_core
     def test_a_module_in_the_working_directory_does_not_come_first(self, ann, editable, here):
         editable.write_text("FACTOR = 2")
         (here / "own.py").write_text("FACTOR = 6")
         assert self.run(ann, ["."], "python3", "scripts/fit.py").stdout == "3 1.0 None\n"
 
+    @pytest.mark.not_core
     def test_two_projects_share_a_namespace(self, ann, venv, here):
         for name in "ab":
             write(here.parent / name, {f"corp/{name}.py": "", "corp/data": name})
             install_editable(venv, f"corp-{name}", here.parent / name)
         self.run(ann, [], "python3", "-c", "import corp.a, corp.b")
 
+    @pytest.mark.not_core
     @pytest.mark.parametrize("project", [".", "../far"])
     def test_ignored_and_hidden_files_stay_here_unless_built_or_named(self, ann, venv, here, project):
         write(here / project, self.PRIVATE)
@@ -389,6 +411,7 @@ class TestEditableInstalls:
             ended = self.run(ann, paths, *self.LIST[:2], "import local_top; " + self.LIST[2])
             assert (ended.stdout, ended.stderr) == (".env __init__.py _version.py fast.abi3.so local_settings.py\n", "")
 
+    @pytest.mark.not_core
     @pytest.mark.parametrize("git", [{".git/HEAD": ""}, {}])
     def test_the_notice_for_the_working_directory_is_true(self, ann, venv, here, git):
         write(here, {**git, ".gitignore": ".env\n*.so", "src/pk/.env": "", "src/pk/__init__.py": "", "src/pk/a.so": ""})
@@ -396,6 +419,7 @@ class TestEditableInstalls:
         ended = self.run(ann, ["."], *self.LIST)
         assert ended.stdout == "__init__.py a.so\n" and ": 1 by .gitignore (src/pk/.env); " in ended.stderr
 
+    @pytest.mark.not_core
     def test_a_module_in_an_ignored_folder_is_sent_if_named_or_made_by_setuptools(self, ann, venv, here):
         links = "build/__editable__.strict-1-py3-none-any"
         write(here, {".git/HEAD": "", ".gitignore": "vendor/\nbuild/", "vendor/src/pk/a.py": "",
@@ -407,6 +431,7 @@ class TestEditableInstalls:
             ended = self.run(ann, [path], *self.LIST)
             assert (ended.stdout, ended.stderr) == ("a.py\n", "")
 
+    @pytest.mark.not_core
     def test_a_renamed_package_follows_the_same_rules(self, ann, venv, here):
         write(here.parent / "far", {name.replace("pk/", "lib/"): text for name, text in self.PRIVATE.items()})
         install(venv, make_wheel(here.parent, "pk", "1", {
@@ -418,6 +443,7 @@ class TestEditableInstalls:
 
 
 class TestRetry:
+    @pytest.mark.not_core
     def test_it_keeps_packages_and_variables_and_sends_editable_installs_again(self, ann, editable):
         group = ann.out("sweep", "--detach", "--packages", ".venv", "--set", "TOKEN=t", "--with", ".", "--",
                         "python3", "scripts/fit.py", ":::", "1", "2")
@@ -436,6 +462,7 @@ class TestRetry:
         fresh = ann.json("status", ann.out("submit", "--packages", ".venv", "-w", "scripts", "--", "true"))
         assert ann.json("status", replacement)["params"]["program"] == fresh["params"]["program"]
 
+    @pytest.mark.not_core
     def test_on_another_machine_it_says_how_to_send_editable_installs(self, ann, editable, here):
         job = ann.out("submit", "--packages", ".venv", "--with", "scripts", "--", "python3", "scripts/fit.py")
         ann.run("wait", job, status=JOB)
@@ -460,6 +487,7 @@ class TestMap:
         assert outputs(here) == {"a": "1.0\n", "b": "2.0\n"}
         assert ann.out("status", "out") == "2 of 2 done."
 
+    @pytest.mark.not_core
     def test_variables_must_be_given_again_and_may_change(self, ann, venv, here):
         first = ann.run("map", "--packages", venv, "--set=TOKEN=old", "in", "out", "--", *self.FAILS_FOR_B, status=JOB)
         assert "add your --set options to: millrace map --resume-failed" in first.stderr
@@ -470,6 +498,7 @@ class TestMap:
         assert outputs(here) == {"a": "1.0old\n", "b": "1.0new\n"}
         assert ann.out("status", "out") == "2 of 2 done."
 
+    @pytest.mark.not_core
     @pytest.mark.parametrize("is_gone", [False, True])
     def test_a_repeated_command_keeps_the_packages_and_needs_the_variables(self, ann, venv, here, is_gone):
         line = "in", "out", "--", *SHOW
@@ -482,6 +511,7 @@ class TestMap:
             assert "has changed" not in ann.run("map", "--resume", "--set=TOKEN=t", *line).stderr
         assert outputs(here) == dict.fromkeys("abcd", "1.0 t\n")
 
+    @pytest.mark.not_core
     def test_a_repeated_command_reads_the_packages_again_for_the_same_environment(self, ann, venv, here):
         line = "in", "out", "--", *self.FAILS_FOR_B
         ann.run("map", "--packages", venv, "--env", "other", *line, status=JOB)
@@ -491,6 +521,7 @@ class TestMap:
         assert outputs(here) == {"a": "1.0\n", "b": "2.0\n"}
         assert {job["params"]["env"] for job in jobs_of(ann, "--group", "out")} == {"other"}
 
+    @pytest.mark.not_core
     @pytest.mark.parametrize("value, jobs", [("t", 2), ("changed", 4)])
     def test_after_a_kill_only_jobs_with_the_same_values_are_used(self, fleet, ann, here, value, jobs):
         name = uuid.uuid4().hex[:9]
@@ -502,11 +533,13 @@ class TestMap:
         ann.run("map", "--resume", f"--set=TOKEN={value}", "in", "out")
         assert outputs(here) == dict.fromkeys("ab", f"{value}\n") and len(jobs_of(ann, "--group", name)) == jobs
 
+    @pytest.mark.not_core
     def test_packages_can_be_added_to_a_run(self, ann, venv, here):
         ann.run("map", "in", "out", "--", *VERSION, status=JOB)
         ann.run("map", "--resume", "--packages", venv, "in", "out", "--", *VERSION)
         assert outputs(here) == {"a": "1.0\n", "b": "1.0\n"}
 
+    @pytest.mark.not_core
     @pytest.mark.parametrize("files", [(), ("--with", "scripts")])
     def test_a_changed_editable_install_is_sent(self, ann, editable, here, files):
         ann.run("map", "--packages", ".venv", *files, "in", "out", "--", "python3", "-c",
@@ -515,6 +548,7 @@ class TestMap:
         assert "has changed" in ann.run("map", "--resume", "in", "out").stderr
         assert outputs(here) == {"a": "3\n", "b": "3\n"}
 
+    @pytest.mark.not_core
     def test_packages_that_are_gone_here_are_kept(self, ann, editable, venv, here):
         ann.run("map", "--packages", venv, "-w", "scripts", "in", "out", "--", "python3", "scripts/fit.py", status=JOB)
         shutil.rmtree(venv)
@@ -522,6 +556,7 @@ class TestMap:
         assert "packages are used as they were sent" in ann.run("map", "--resume", "in", "out").stderr
         assert outputs(here) == {"a": "3 1.0 None\n", "b": "3 1.0 None\n"}
 
+    @pytest.mark.not_core
     def test_a_journal_without_the_new_fields_still_matches(self, ann, here):
         (here / "fit.sh").write_text("exit 1")
         line = "--with", "fit.sh", "--env", "sh", "--param", "timeout=100", "in", "out", "--", "sh", "fit.sh"
@@ -598,17 +633,20 @@ class TestLists:
                 return seen[-1][1:] if status == REFUSED else ended.stderr
             yield send
 
+    @pytest.mark.not_core
     @pytest.mark.parametrize("files, form, text", LISTS, ids=range(len(LISTS)))
     def test_both_clients_send_the_same_text(self, send, here, files, form, text):
         assert send(files) == (f"/jobs/run?build={form}&reuse=1&env=py", text)
         assert requirements.read(here / next(iter(files)))[1:] == (form, text)
 
+    @pytest.mark.not_core
     @pytest.mark.parametrize("name", ["r.txt", "R.TXT"])
     def test_a_header_in_a_txt_file_keeps_its_meaning_in_each_client(self, send, here, name):
         assert send({name: f"{HEADER}b"})[1] == "b\n"
         with pytest.warns(RuntimeWarning, match="Remove the block"):
             assert requirements.read(here / name).text == HEADER
 
+    @pytest.mark.not_core
     @pytest.mark.parametrize("specifiers, chosen", [
         (">=3.9", "3.9.18"), (">3.9", "3.9.18"), (">= 3.10", "3.11.2"), ("==3.12.*", "3.12.0"), ("==3.12", "3.12.0"),
         ("~=3.10", "3.11.2"), ("~=3.10.1", "3.10.4"), (">=3.10, !=3.11.*", "3.12.0"), (">=3.10,<3.11", "3.10.4"),
@@ -625,11 +663,13 @@ class TestLists:
                 client_of(url, here).run("submit", "--packages", name, "--", "true", status=REFUSED)
                 assert seen[-1][1].endswith(f"&env={chosen}")
 
+    @pytest.mark.not_core
     def test_pip_reads_the_same_requirements(self, tmp_path):
         paths = [write_list(tmp_path / str(number), files) for number, (files, _) in enumerate(AS_IN_PIP)]
         read = subprocess.check_output([PYTHON, "-c", PIP_READS, *paths], env={"PYTHONPATH": pip_wheels()["pip"]})
         assert read.decode() == "".join(text for _, text in AS_IN_PIP)
 
+    @pytest.mark.not_core
     @pytest.mark.parametrize("files, status, words", [
         ({"r.txt": f"--index-url https://ann:{SECRET}@localhost/simple"}, LOCAL, "password"),
         ({"r.txt": "-c c.txt", "c.txt": f"a @ git+https://{SECRET}@localhost/a"}, LOCAL, "c.txt has a URL"),
@@ -654,6 +694,7 @@ class TestLists:
             requirements.read(here / next(iter(files)))
         assert words in error and SECRET not in error + str(raised.value)
 
+    @pytest.mark.not_core
     def test_the_standard_input_is_read_only_once(self, ann):
         for line in ("sweep", "--", "echo"), ("run", "-f", "-", "--", "cat"), ("submit", "-f", "-", "--", "cat"):
             assert "both" in ann.run(line[0], "--packages=/dev/stdin", *line[1:], status=USAGE, input="a").stderr
@@ -669,16 +710,19 @@ class TestBuilds:
         ended = ann.run("run", "--packages", "requirements.txt", "--", *VERSION, input="")
         assert (ended.stdout, ended.stderr, fleet.index.requests) == ("1.0\n", "", [])
 
+    @pytest.mark.not_core
     def test_a_script_names_its_packages(self, ann, here):
         (here / "fit.py").write_text(f'# /// script\n# dependencies = ["words"]\n# ///\n{VERSION[2]}')
         assert ann.out("run", "--packages", "fit.py", "--with", "fit.py", "--", "python3", "fit.py", input="") == "2.0"
 
+    @pytest.mark.not_core
     def test_a_lock_is_built(self, fleet, ann, here):
         (here / "pyproject.toml").write_text('[project]\nname = "a"\nversion = "1"\ndependencies = ["words<2"]\n')
         subprocess.run([UV, "lock", "--no-config", "--no-cache", "--python", PYTHON, "--default-index",
                         fleet.index.url], env={"HOME": str(here)}, check=True)
         assert ann.out("run", "--packages", "uv.lock", "--", *VERSION, input="") == "1.0"
 
+    @pytest.mark.not_core
     def test_a_list_may_come_from_a_pipe(self, ann, here):
         (here / "list.txt").write_text("words==1.0")
         with open(here / "list.txt") as file:
@@ -689,6 +733,7 @@ class TestBuilds:
         assert ann.run("map", "--resume", "in", "out").stderr.count("millrace:") == 0
         assert outputs(here) == dict.fromkeys("abc", "1.0\n")
 
+    @pytest.mark.not_core
     def test_a_failed_build_is_reported_once_and_nothing_is_submitted(self, fleet, ann, here):
         (here / "list.txt").write_text("words==7")
         for verb, *rest in (("sweep", "--", "true", ":::", "1", "2"), ("map", "in", "out", "--", "true"),
@@ -699,12 +744,14 @@ class TestBuilds:
             assert stored(fleet) == (blobs, jobs + 1, groups)
         assert not (here / "out/.millrace/journal").exists()
 
+    @pytest.mark.not_core
     def test_a_line_that_the_builder_refuses_is_reported(self, ann, here):
         (here / "list.txt").write_text("-e .")
         printed = ann.run("submit", "--packages", "list.txt", "--", "true", status=JOB).stderr
         error, = (line for line in printed.splitlines() if "the fleet is building" not in line)  # if it takes a second
         assert "-e" in error.partition("): ")[2], error
 
+    @pytest.mark.not_core
     def test_a_slow_build_is_announced_and_outlives_the_client(self, fleet, ann, here):
         (here / "list.txt").write_text("extra\nwords==2.0")
         with stopped(fleet.workers[0]):
@@ -717,6 +764,7 @@ class TestBuilds:
         assert ann.out("run", "--packages", "list.txt", "--", *VERSION, input="") == "2.0"
         assert stored(fleet)[1] == accepted + 1
 
+    @pytest.mark.not_core
     def test_environments_shows_the_platform_and_who_may_build(self, ann, here):
         heads, sh, python, _ = [line.split() for line in ann.out("environments").splitlines()]
         assert heads[-2:] == ["PLATFORM", "BUILDS"] and (sh[-1], python[-1]) == ("no", "yes")

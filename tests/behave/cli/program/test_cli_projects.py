@@ -93,6 +93,7 @@ def script(text):
     return "".join(f"# {line}\n" for line in ("/// script", *text.splitlines(), "///")) + SHOW
 
 
+@pytest.mark.not_core(but=["explicit"])
 @pytest.mark.parametrize("dependencies, settings, expected", [
     (["Tensor", "twin"], f'index = [{CPU}]\nsources.tensor.index = "cpu"', "base-2.0 tensor-1.5+cpu twin-1.0"),
     (["tensor", "twin"], 'index = [{ name = "a", url = "MAIN" }, { name = "cpu", url = "CPU" }]\n'
@@ -119,18 +120,21 @@ def test_each_form_installs_what_uv_installs(user, dependencies, settings, expec
     assert found == dict.fromkeys(found, (expected, ""))
 
 
+@pytest.mark.not_core
 def test_the_default_index_is_searched_last(user):
     user.write({"fit.py": script('dependencies = ["base"]\n[tool.uv]\n'
                                  'index = [{ url = "MAIN", default = true }, { name = "cpu", url = "CPU" }]')})
     assert user.run("fit.py")[0] == user.uv("run", "fit.py") == "base-1.0"
 
 
+@pytest.mark.not_core
 def test_a_script_may_name_an_index_that_it_does_not_define(user):
     user.write({"fit.py": script('dependencies = ["base"]\n[tool.uv]\nsources.base.index = "ours"')})
     output, said = user.run("fit.py")
     assert output == "base-1.0" and said.count("[[tool.uv.index]]") == 1
 
 
+@pytest.mark.not_core
 def test_only_a_stale_lock_gets_a_warning(user):
     text = PROJECT + """dependencies = [  # why
     "Base (<3.0, >=01.5)",
@@ -158,6 +162,7 @@ def locked(fleet, name, version, more="", host=None):
             f'hashes.sha256 = "{hashlib.sha256(file.read_bytes()).hexdigest()}"\n')
 
 
+@pytest.mark.not_core
 def test_a_pylock_gives_its_default_groups_and_its_hashes_are_checked(fleet, user):
     text = ('lock-version = "1.0"\ndefault-groups = ["default"]\n'
             + locked(fleet, "twin", "1.0", """marker = '"default" in dependency_groups'""")
@@ -168,6 +173,7 @@ def test_a_pylock_gives_its_default_groups_and_its_hashes_are_checked(fleet, use
     assert "Hash mismatch" in user.run("pylock.bad.toml", status=JOB)[1]
 
 
+@pytest.mark.not_core
 def test_the_hosts_of_a_pylock_are_not_asked(fleet, user):
     with Index(fleet.main.wheels) as other:
         text = 'lock-version = "1.0"\n' + locked(fleet, "base", "1.5", f'index = "{other.url}"', other)
@@ -197,6 +203,7 @@ REFUSED = [
     ("pylock.toml", PACKAGE + 'directory.path = "a/../../base"', "local package")]
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("name, text, words", REFUSED, ids=range(len(REFUSED)))
 def test_what_the_builder_cannot_follow_is_refused(fleet, user, name, text, words):
     user.write({name: text})
@@ -205,6 +212,7 @@ def test_what_the_builder_cannot_follow_is_refused(fleet, user, name, text, word
     assert fleet.main.requests == []
 
 
+@pytest.mark.not_core(but=[".-src"])
 @pytest.mark.parametrize("folder, source", [(".", "src"), ("code/study", "")])
 def test_a_project_has_its_own_package_version_and_scripts(user, folder, source):
     user.write({f"{folder}/pyproject.toml": f'{PROJECT}[project.scripts]\nfit = "my_study:main"\n{BACK_END}'
@@ -218,6 +226,7 @@ def test_a_project_has_its_own_package_version_and_scripts(user, folder, source)
     user.run(f"{folder}/pylock.toml", "--with", folder, "--", "python3", "-c", "from my_study import main")
 
 
+@pytest.mark.not_core
 def test_calls_import_the_package_of_a_locked_project(user):
     user.write({"pyproject.toml": f'{PROJECT}dependencies = ["cloudpickle"]\n{BACK_END}', "main.py": """import millrace
 def version():
@@ -229,6 +238,7 @@ with millrace.Executor(packages="uv.lock") as fleet:
     assert user.uv("run", "python", "-Werror::RuntimeWarning", "main.py") == "1.2"
 
 
+@pytest.mark.not_core
 def test_a_project_imports_the_members_of_its_workspace(user):
     user.write({"pyproject.toml": PROJECT + 'dependencies = ["lib"]\n[tool.uv]\nworkspace.members = ["parts/*"]\n'
                                             "sources.lib.workspace = true",
@@ -238,6 +248,7 @@ def test_a_project_imports_the_members_of_its_workspace(user):
     assert user.uv("run", *line) == user.run("uv.lock", "--with", ".", "--", *line)[0] == "lib-3 twin-1.0"
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("named, other, text, count", [
     ("a/fit.py", "a/fit.py.lock", "", 1), ("a/fit.py", "a/uv.toml", "", 1), ("a/fit.py", "a/uv.lock", "", 0),
     ("pyproject.toml", "uv.lock", "", 1), ("pyproject.toml", "poetry.lock", "", 1),
@@ -250,6 +261,7 @@ def test_a_file_that_decides_versions_here_gets_one_warning(user, named, other, 
         assert said.count("\n") == said.count(other) == count, said
 
 
+@pytest.mark.not_core
 def test_a_named_environment_ends_the_warning_about_the_version_of_python(user):
     user.write({"fit.py": script(""), ".python-version": "3.99"})
     assert user.run("fit.py", "--env", "python3", "--", "echo")[1] == ""
@@ -271,6 +283,7 @@ def test_a_list_is_built_for_the_python_that_it_requires_or_has_wheels_for(fleet
     assert user.run("bad.txt", status=JOB)[1].count("the build of bad.txt failed") == 1
 
 
+@pytest.mark.not_core
 def test_calls_get_all_layers_of_uv_run_and_no_warning(user):
     user.write({"pyproject.toml": PROJECT + 'dependencies = ["base<2", "twin", "cloudpickle"]', "main.py": """
 import importlib.metadata, millrace
@@ -279,6 +292,7 @@ with millrace.Executor(packages="local") as fleet:
     assert user.uv("run", "--with", "model", "python", "-Werror::RuntimeWarning", "main.py") == "2.0 1.0 1.0"
 
 
+@pytest.mark.not_core
 def test_both_clients_name_the_files_of_a_virtual_environment_that_stay_here(user):
     user.uv("venv")
     assert user.run(".venv") == ("", "")

@@ -114,6 +114,7 @@ def test_a_sweep_reads_large_data_once_and_again_after_it_changed(ann):
     assert ann.out(*sweep).split() == ["twoa", "twob"]
 
 
+@pytest.mark.not_core
 def test_data_alone_is_read_only_unless_it_fits_into_a_program(ann):
     words = "--with", "data/ref.bin", "--", "sh", "-c", "head -c 3 data/ref.bin; echo >> data/ref.bin || echo ' no'"
     assert run(ann, *words).stdout == "one no\n"
@@ -121,11 +122,13 @@ def test_data_alone_is_read_only_unless_it_fits_into_a_program(ann):
     assert run(ann, *words).stdout == "two"
 
 
+@pytest.mark.not_core
 def test_an_index_is_newer_than_its_data_also_in_the_first_job(ann):
     Path("data/ref.idx").touch()
     assert run(ann, "--with", ".", "--", "find", "data/ref.idx", "-newer", "data/ref.bin").stdout == "data/ref.idx\n"
 
 
+@pytest.mark.not_core
 def test_a_sweep_that_would_overwrite_its_large_results_names_the_remedy(ann):
     sweep = "sweep", "--with", ".", "--collect", ".", "--", "sh", "sim.sh", ":::", "a", "b"
     os.mkdir("results")
@@ -138,6 +141,7 @@ def test_a_sweep_that_would_overwrite_its_large_results_names_the_remedy(ann):
     assert [path.read_text() for path in Path("results").iterdir()] == ["new\n"] * 2
 
 
+@pytest.mark.not_core
 def test_a_retry_replaces_the_data(ann):
     name = f"fit-{uuid.uuid4().hex[:8]}"
     Path("sim.sh").write_text("head -c 3 data/ref.bin | grep two")
@@ -147,6 +151,7 @@ def test_a_retry_replaces_the_data(ann):
     assert ann.out("results", name, "--wait") == "two"
 
 
+@pytest.mark.not_core
 def test_submit_and_schedule_name_the_data(ann):
     words = "--with", ".", "--", "sh", "sim.sh"
     assert ann.out("result", "-w", ann.out("submit", *words)) == "one"
@@ -154,6 +159,7 @@ def test_submit_and_schedule_name_the_data(ann):
     assert ann.out("result", "-w", ann.out("schedule", "run", schedule)) == "one"
 
 
+@pytest.mark.not_core
 def test_a_map_resumes_with_the_same_data_or_with_changed_data(ann, tmp_path):
     (tmp_path / "in").mkdir()
     (tmp_path / "in/a").write_text("a")
@@ -167,6 +173,7 @@ def test_a_map_resumes_with_the_same_data_or_with_changed_data(ann, tmp_path):
     assert [Path("../out", name).read_text() for name in sorted(outputs("../out"))] == ["one", "two"]
 
 
+@pytest.mark.not_core
 def test_a_terminal_shows_what_is_sent_and_the_progress(ann):
     write_data("one", 9 * MIB)
     ours, theirs = pty.openpty()
@@ -180,6 +187,7 @@ def test_a_terminal_shows_what_is_sent_and_the_progress(ann):
     assert b"sent 100 %" in shown
 
 
+@pytest.mark.not_core
 def test_data_beyond_the_limit_is_refused_with_its_name(fleet, ann):
     write_data("one", 41 * MIB)
     said = run(ann, "--with", ".", "--", "true", status=REFUSED).stderr
@@ -204,6 +212,7 @@ def test_functions_read_large_data_once_and_again_after_it_changed(fleet):
         assert pool.map(start_of(), ["ref.bin", "sim.sh"]) == ["two", "new"]
 
 
+@pytest.mark.not_core
 def test_an_executor_sends_expired_data_again(fleet, tmp_path):
     with executor(fleet, "data") as pool:
         pool.submit(int).result()
@@ -214,6 +223,7 @@ def test_an_executor_sends_expired_data_again(fleet, tmp_path):
         assert blob.exists()
 
 
+@pytest.mark.not_core
 def test_data_leaves_room_for_many_large_arguments(fleet):
     for name in "abc":
         Path("data", name).write_bytes(bytes(2 * MIB))
@@ -226,6 +236,7 @@ def test_data_leaves_room_for_many_large_arguments(fleet):
 # ---- addresses ----
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("slash", ["", "/"])
 def test_objects_and_prefixes_are_named_like_paths(fleet, ann, bucket, slash):
     table, prefix = f"{bucket}/in/table", f"{bucket}/in/set{slash}"
@@ -236,6 +247,7 @@ def test_objects_and_prefixes_are_named_like_paths(fleet, ann, bucket, slash):
         assert pool.submit(subprocess.getoutput, script).result() == expected
 
 
+@pytest.mark.not_core
 def test_a_rerun_keeps_data_and_objects(fleet, bucket):
     name, read = f"m{uuid.uuid4().hex}", start_of()
     with executor(fleet, "data", f"{bucket}/in/table") as pool, pytest.raises(ValueError, match="invalid literal"):
@@ -246,6 +258,7 @@ def test_a_rerun_keeps_data_and_objects(fleet, bucket):
         assert list(attached) == ["Tone"]
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize(("key", "status", "words"), [
     ("none", REFUSED, "/none"), ("none/", REFUSED, "no object below"), ("many", USAGE, "more than the 13 objects"),
     ("sim.sh", USAGE, "would have the same name")])
@@ -296,6 +309,7 @@ def test_an_upload_that_breaks_off_starts_again(send):
     assert send(LIMITS, MISSING, dies, dies, problem(503, "store-down"), stores, MISSING, stores) == ""
 
 
+@pytest.mark.not_core
 def test_data_that_changes_after_its_checksum_is_not_sent(send):
     def changes(call):
         write_data("two")
@@ -304,6 +318,7 @@ def test_data_that_changes_after_its_checksum_is_not_sent(send):
     assert "ref.bin changed while it was read" in send(LIMITS, changes, stores, status=LOCAL)
 
 
+@pytest.mark.not_core
 def test_a_checksum_that_the_gateway_contradicts_is_forgotten(send, tmp_path):
     assert "try again" in send(LIMITS, MISSING, says(201, {"id": "0" * 64}), status=LOCAL)
     assert not os.listdir(tmp_path / "cache/millrace/data")

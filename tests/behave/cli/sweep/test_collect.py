@@ -68,6 +68,7 @@ def parallel(folder, *words):
 # ---- files
 
 
+@pytest.mark.not_core(but=["edited", "two_runs", "link_to_a_folder_outside"])
 @pytest.mark.parametrize("case", CASES)
 def test_rules(client, here, case):
     def collect(lines, names):
@@ -75,6 +76,7 @@ def test_rules(client, here, case):
     check(CASES[case], here, collect)
 
 
+@pytest.mark.not_core
 @needs_parallel
 def test_folder_and_output__are_those_of_gnu_parallel(client, here):
     (here / "sim.sh").write_text(SIM + "; echo : > tool_$1; chmod +x tool_$1")
@@ -100,6 +102,7 @@ def test_detached_sweep__keeps_its_files_for_results(client, here, name):
         assert tree(here) == {"runs/7-a/x": "7", "runs/8-a/x": "8"}
 
 
+@pytest.mark.not_core
 def test_retry__adds_its_files_and_replaces_none_of_another_run(client, here, name):
     (here / "s").write_text("echo $1 > x; test $1 = b")
     ended = sweep(client, f"--name {name} --with s --collect got", ". ./s", "a", "b", status=JOB)
@@ -110,6 +113,7 @@ def test_retry__adds_its_files_and_replaces_none_of_another_run(client, here, na
         assert tree(here / "got") == {"x": "b", "x.run-1": "a"}
 
 
+@pytest.mark.not_core
 def test_files_of_another_command_line__are_replaced_with_one_warning(client, here):
     script = "od -N8 /dev/urandom | tee -a x y"
     for value, count in ("a", 0), ("a", 0), ("b", 1):
@@ -118,6 +122,7 @@ def test_files_of_another_command_line__are_replaced_with_one_warning(client, he
             assert ended.stderr.count("now replaced") == ended.stderr.count("another command line") == count
 
 
+@pytest.mark.not_core
 def test_file_of_a_newer_job__is_replaced_with_a_warning(client, here, name):
     old, _ = (sweep(client, f"--name {name}{n} --collect .", "od -N8 /dev/urandom | tee x", 1) for n in "12")
     for count in 1, 0:
@@ -125,6 +130,7 @@ def test_file_of_a_newer_job__is_replaced_with_a_warning(client, here, name):
         assert (here / "x").read_text() == old.stdout
 
 
+@pytest.mark.not_core
 def test_file_edited_after_it_was_sent__is_kept(client, here):
     (here / "x").write_text("sent")
     started = sweep(client, "-d --with x --collect .", "echo $1 > x", "run")
@@ -133,6 +139,7 @@ def test_file_edited_after_it_was_sent__is_kept(client, here):
     assert tree(here) == {"x": "edited", "x.run-1": "run"}
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("state", ["state", "/dev/null"])
 def test_clients_at_once__leave_each_file_once(client, here, name, state):
     client.env["XDG_STATE_HOME"] = str(here.parent / state)
@@ -143,18 +150,21 @@ def test_clients_at_once__leave_each_file_once(client, here, name, state):
     assert tree(here) == {f"{i}{end}": text for i in range(1, 51) for end, text in (("", "a"), (".run-2", "b"))}
 
 
+@pytest.mark.not_core
 def test_folder_out__has_one_form_for_any_number_of_files(client, here):
     sweep(client, "--collect {1}", "echo t > {out}/t; test $1 = one || { echo p > {out}/p; echo own > p; }",
           "one", "two")
     assert tree(here) == {"one/t": "t", "two/t": "t", "two/p": "own", "two/p.run-2": "p"}
 
 
+@pytest.mark.not_core
 def test_values__do_not_lead_out(client, here):
     ended = sweep(client, "--collect {1}", "echo 1 > x", "..", "a/../../b", here.parent / "abs", "")
     assert set(tree(here)) == {"__/x", "a/__/__/b/x", f"{here.parent}/abs/x"[1:], "x"}
     assert ended.stderr.count("must not lead out") == 1
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("size", [0, 3, 400_000])
 def test_forms_of_results__have_the_output_and_not_the_archive(client, here, name, size):
     text = "y" * size
@@ -165,6 +175,7 @@ def test_forms_of_results__have_the_output_and_not_the_archive(client, here, nam
     assert tree(here) == dict.fromkeys(["a/x", "b/x", "c/1", "d/x"], text)
 
 
+@pytest.mark.not_core
 def test_run__collects_beside_its_result_and_keeps_modes(client, here):
     (here / "x").touch(0o600)
     ended = client.run("run", "-w", "x", "--collect", ".", "-o", "said", "--", "sh", "-c", "cat > x; echo hi",
@@ -173,6 +184,7 @@ def test_run__collects_beside_its_result_and_keeps_modes(client, here):
     assert (here / "x").stat().st_mode & 0o777 == 0o600
 
 
+@pytest.mark.not_core
 def test_file_that_cannot_be_written__leaves_the_old_one_and_the_others_come(client, here):
     def limit():
         signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
@@ -185,6 +197,7 @@ def test_file_that_cannot_be_written__leaves_the_old_one_and_the_others_come(cli
     assert tree(here)["big"].endswith("99999")
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize(("options", "status", "told"), [
     ("--collect r/{sed}", USAGE, "{sed} stands for nothing"), ("--collect s3://a/b", USAGE, "local folder"),
     ("--collect --csv", USAGE, "--collect"), ("--collect /dev/null/a", LOCAL, "Not a directory"),
@@ -211,6 +224,7 @@ def test_lost_files__are_reported_once_by_each_verb(client, here, name):
     assert ended.stdout == "1\n1\n" and "ran without --collect" in ended.stderr
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize(("words", "printed"), [(["results", "--wait"], "first\n"), (["wait"], "2 of 2 done.\n")])
 def test_lost_file__is_reported_before_its_result_is_due(client, fleet, name, words, printed):
     ann = Caller(fleet, "ann")
@@ -222,6 +236,7 @@ def test_lost_file__is_reported_before_its_result_is_due(client, fleet, name, wo
         assert process.communicate(timeout=120)[0] == printed
 
 
+@pytest.mark.not_core
 def test_failed_run__says_how_to_get_its_files(client, here):
     words, script = ("run", "--collect", ".", "--", "sh", "-c"), "echo why > log; false"
     remedy = re.search("returns no files.*'(.*)'", client.run(*words, script, input="", status=JOB).stderr)[1]
@@ -229,6 +244,7 @@ def test_failed_run__says_how_to_get_its_files(client, here):
     assert tree(here) == {"log": "why"}
 
 
+@pytest.mark.not_core
 def test_sweep_that_collects_and_prints_nothing__says_so(client):
     assert "no run left a file" in sweep(client, "--collect .", "touch .RData $TMPDIR/x", 1).stderr
     assert "no run left a file" in client.run("run", "--collect", ".", "--", "touch", ".RData", input="").stderr
@@ -250,6 +266,7 @@ def test_standard_error__is_reported_once_by_each_verb(client, here, name):
 # ---- forms
 
 
+@pytest.mark.not_core
 @needs_parallel
 @pytest.mark.parametrize("script", [r"printf 'a\n\nb\rc\r\nd'", "true", "seq 60000"])
 def test_tag__is_that_of_gnu_parallel(client, here, name, script):
@@ -259,6 +276,7 @@ def test_tag__is_that_of_gnu_parallel(client, here, name, script):
     assert client.run("results", name, "--tag", text=False).stdout == expected
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize(("guard", "texts"), [
     ("", ["-inf", "-Infinity", "-nan", "+Inf", "-1.5 2e3 ", "-1,5", "-1\n-2", "-1.5D+03", "-1+2j", "-5%"]),
     ("'", ["-1+2", "-info()", "-nan(A1)", "-1 +A1", "-1,=A1"])])
@@ -268,6 +286,7 @@ def test_csv__keeps_numbers_and_reports_what_it_changes(client, guard, texts):
     assert ended.stderr.count("apostrophe") == len(guard)
 
 
+@pytest.mark.not_core
 def test_numbered_files__warn_if_they_are_not_named_by_index(client, here):
     def told(numbers, *options):
         return warnings(client.run("sweep", "--array", numbers, *options, "--", "echo", "{index}"))

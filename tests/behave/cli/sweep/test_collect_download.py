@@ -74,6 +74,7 @@ def test_truncated_archive__leaves_only_whole_files(client, answers, tmp_path):
     assert tree(tmp_path) == {"got/a": "1"}
 
 
+@pytest.mark.not_core
 def test_large_file__is_not_held_in_memory_and_an_interrupt_removes_it(client, answers, tmp_path):
     size = 128 << 20
     info = tarfile.TarInfo("x")

@@ -65,6 +65,7 @@ def test_out_of_memory__is_cured_by_more_memory_and_the_others_keep_their_result
     assert (ann.results(), ann.jobs("memory"), ann.jobs("id")[0]) == (["1", "150"], [64 << 20, 400 << 20], first)
 
 
+@pytest.mark.not_core
 def test_time_limit__is_cured_by_a_longer_one(ann):
     told = ann.sweep("-p", "timeout=1", *ONCE, "--", "sh", "-c", "sleep 3; echo {1}", ":::", "a")
     assert "time limit" in told and "timeout=" in told
@@ -72,6 +73,7 @@ def test_time_limit__is_cured_by_a_longer_one(ann):
     assert (ann.results(), ann.jobs("max_attempts"), ann.jobs("params")[0]["timeout"]) == (["a"], [2], 14400)
 
 
+@pytest.mark.not_core
 def test_missing_module__is_cured_by_packages_and_the_files_stay(ann, tmp_path):
     Path("fit.py").write_text("import words; print(words.WORD)")
     told = ann.sweep("--with", "fit.py", "--", "python3", "fit.py", ":::", 1)
@@ -82,6 +84,7 @@ def test_missing_module__is_cured_by_packages_and_the_files_stay(ann, tmp_path):
     assert ann.results() == ["found"]
 
 
+@pytest.mark.not_core
 def test_missing_program__is_cured_by_sending_it(ann):
     assert "with --with and write ./fit" in ann.run("run", *ONCE, "--", "fit", status=JOB).stderr
     assert "Add it with --with" in ann.sweep(*ONCE, "--", "./fit", ":::", "a")
@@ -91,6 +94,7 @@ def test_missing_program__is_cured_by_sending_it(ann):
     assert (ann.results(), ann.jobs("memory")) == (["ab"], [100 << 20])
 
 
+@pytest.mark.not_core
 def test_files_of_a_failed_run__are_collected_after_its_retry(ann):
     Path("fit.sh").write_text("exit 1")
     told = ann.sweep("--with", "fit.sh", "--collect", "out", "--", "sh", "fit.sh", ":::", "a")
@@ -122,6 +126,7 @@ def test_placeholders__give_each_job_its_value_or_change_no_job(ann):
     assert ann.jobs("memory") == [100 << 20, None, 200 << 20, 300 << 20]
 
 
+@pytest.mark.not_core
 def test_values_that_a_submit_refuses__stop_no_job(ann, fleet, tmp_path):
     bob = User(fleet, "bob", tmp_path)
     bob.sweep("--detach", "-p", "delay=1h", "--", "echo", "x" * 3000, ":::", 1, status=0)
@@ -140,6 +145,7 @@ def test_values_that_a_submit_refuses__stop_no_job(ann, fleet, tmp_path):
     assert (bob.jobs("id"), bob.jobs("state")) == (before, ["pending"])
 
 
+@pytest.mark.not_core
 def test_new_limits__stop_a_running_job_only_on_request(ann):
     ann.sweep("--detach", "--", "sleep", ":::", 3600, status=0)
     eventually(lambda: ann.jobs("state") == ["in-progress"], 60)
@@ -150,6 +156,7 @@ def test_new_limits__stop_a_running_job_only_on_request(ann):
     ann.run("cancel", ann.name)
 
 
+@pytest.mark.not_core
 def test_waiting_and_cancelled_jobs__get_new_limits(ann):
     assert ann.call("POST", "/kinds/run/pause").ok
     try:
@@ -164,6 +171,7 @@ def test_waiting_and_cancelled_jobs__get_new_limits(ann):
     assert ann.follow(told, "results") == "a\n"
 
 
+@pytest.mark.not_core
 def test_checkpoint__outlives_new_limits_but_not_new_variables(ann):
     script = 'cd "$MILLRACE_STATE"; test -e m && cat m >&2 && exit 1; od -N8 -An /dev/urandom >m; exit 85 # {1}'
 
@@ -177,6 +185,7 @@ def test_checkpoint__outlives_new_limits_but_not_new_variables(ann):
     assert first == mark_after("-p", "timeout=1h") == mark_after("-p", "timeout=2h") != mark_after("--set", "A=1")
 
 
+@pytest.mark.not_core
 def test_single_job_of_another_kind__takes_a_timeout_and_names_its_new_id(ann):
     job = ann.call.made("POST", "/jobs/spin?seconds=3&timeout=1&attempts=1")
     ann.run("wait", job, status=JOB)
@@ -185,6 +194,7 @@ def test_single_job_of_another_kind__takes_a_timeout_and_names_its_new_id(ann):
     ann.follow(ann.run("retry", job, "-p", "timeout=1h").stderr, "result")
 
 
+@pytest.mark.not_core
 def test_job_that_was_replaced__names_the_one_to_retry(ann):
     ann.sweep("--", "printenv", ":::", "B")
     old, = ann.jobs("id")
@@ -194,6 +204,7 @@ def test_job_that_was_replaced__names_the_one_to_retry(ann):
     assert ann.results() == ["2"]
 
 
+@pytest.mark.not_core
 def test_refusals_of_result_and_results__name_what_works(ann):
     ann.sweep("--out", "first", "--", "sh", "-c", r"printf '\377' # {1}", ":::", 1, status=0)
     job, = ann.jobs("id")

@@ -68,6 +68,7 @@ def table(text):
 # ---- outputs
 
 
+@pytest.mark.not_core
 def test_outputs__come_in_the_order_of_the_arguments_not_of_the_ends(client):
     ended = client.run("sweep", "--", "sh", "-c", "sleep {1}; echo {1}{2}", ":::", "0.4", "0", ":::", "a", "b")
     assert ended.stdout == "0.4a\n0.4b\n0a\n0b\n"
@@ -79,6 +80,7 @@ def test_values__reach_the_program_unchanged_beside_a_placeholder_of_the_worker(
         assert client.run("sweep", "--", *line, ":::", *HOSTILE).stdout == "".join(f"[{value}]" for value in HOSTILE)
 
 
+@pytest.mark.not_core
 def test_large_and_binary_results__are_written_whole_and_in_order(client, name, tmp_path):
     sizes = [700_000, 0, 3, 300_000]
     code = "import random, sys; sys.stdout.buffer.write(b'\\xff' * min(1, {1}) + random.Random({1}).randbytes({1}))"
@@ -280,6 +282,7 @@ def test_single_job__is_replaced_once_and_names_the_new_one(client, ann, name, t
 # ---- the client goes away
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("sent", [signal.SIGINT, signal.SIGHUP, signal.SIGKILL])
 def test_client_that_is_stopped_after_the_submit__leaves_the_whole_sweep(client, ann, name, paused, sent):
     with client.start("sweep", "--name", name, "--array", "1-30", "--", "echo") as process:
@@ -296,6 +299,7 @@ def test_client_that_is_stopped_after_the_submit__leaves_the_whole_sweep(client,
     assert client.run("results", name, "--wait").stdout.split() == [str(number) for number in range(1, 31)]
 
 
+@pytest.mark.not_core(but=["True"])
 @pytest.mark.parametrize("is_closed", [True, False])
 def test_submit_that_broke_off__is_reported(client, ann, name, is_closed):
     ann.made("POST", f"/groups?name={name}&size=3")
@@ -315,6 +319,7 @@ def test_sweep_that_the_gateway_refuses__hides_no_earlier_one(client, name):
     assert client.out("results", name) == "first"
 
 
+@pytest.mark.not_core
 def test_progress_bar__is_drawn_on_a_terminal_with_the_time_left(client):
     main, terminal = os.openpty()
     argv = [PROGRAM, "sweep", "--array", "1-12", "--", "sh", "-c", "sleep 0.5", "{index}"]

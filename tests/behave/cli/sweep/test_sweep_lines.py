@@ -166,6 +166,7 @@ def test_table_as_people_save_it__is_read(client, tmp_path, content):
     assert table_values(client, tmp_path, content, "{a}") == [{"a": "1", "b": "2"}]
 
 
+@pytest.mark.not_core
 def test_table_of_pandas__keeps_its_unnamed_first_column(client, tmp_path):
     assert table_values(client, tmp_path, b",a\n0,x\n", "{a}") == [{"column1": "0", "a": "x"}]
 

@@ -34,6 +34,7 @@ def test_status_shows_the_peaks_of_short_runs(client):
     assert peaks == pytest.approx({"jobs": 5, "median": int(line[1]) << 20, "max": int(line[2]) << 20}, rel=0.05)
 
 
+@pytest.mark.not_core
 def test_a_sweep_grows_and_status_counts_those_runs(client):
     sizes = client.out("sweep", "--name", "grows", *SIZES, "--", "sh", "-c", NEEDS, ":::", "1", "1000", "200")
     assert sizes.split() == ["128", "1024", "256"]
@@ -48,12 +49,14 @@ def grown(fleet):
     return client.json("ls", "--group", "grown")
 
 
+@pytest.mark.not_core
 def test_status_shows_the_size_of_each_attempt(client, grown):
     shown = client.out("status", grown["id"])
     assert re.findall(r"with memory=(\w+)", shown) == ["128M", "256M", "512M"]
     assert "pool       large\nmemory     512M, at most 1G\n" in shown
 
 
+@pytest.mark.not_core
 @pytest.mark.skipif(not CHROMIUM, reason="chromium is not installed")
 def test_the_page_shows_the_sizes_and_the_peaks(fleet, grown, tmp_path):
     with Browser(tmp_path) as browser:
@@ -65,6 +68,7 @@ def test_the_page_shows_the_sizes_and_the_peaks(fleet, grown, tmp_path):
         assert re.search(r"Peak memory\s+median \d.*, largest \d", browser.text())
 
 
+@pytest.mark.not_core
 def test_retry_selects_by_pool_and_moves_by_param(fleet, client):
     jobs = [pool_fleet.accepted(fleet, "false", pool=pool, attempts=1) for pool in ("default", "large")]
     assert [fleet.wait_end(job)["state"] for job in jobs] == ["failed"] * 2
@@ -73,6 +77,7 @@ def test_retry_selects_by_pool_and_moves_by_param(fleet, client):
     assert "replaced_by" not in kept and fleet.job(moved["replaced_by"])["pool"] == "arm"
 
 
+@pytest.mark.not_core
 def test_run_and_map_grow(client, tmp_path):
     assert client.out("run", *SIZES, "--", "sh", "-c", NEEDS, "300") == "512"
     (tmp_path / "in").mkdir()
@@ -81,6 +86,7 @@ def test_run_and_map_grow(client, tmp_path):
     assert [path.read_text() for path in tmp_path.glob("out/a*")] == ["512\n"]
 
 
+@pytest.mark.not_core
 def test_pool_and_memory_max_take_placeholders(fleet, client):
     client.run("sweep", "--name", "each", "--param", "pool={1}", "--param", "memory=64M", "--param", "memory_max={2}",
                "--", "true", ":::", "default", "large", ":::", "200M")
@@ -89,6 +95,7 @@ def test_pool_and_memory_max_take_placeholders(fleet, client):
     assert sorted((job["pool"], job["memory_max"] >> 20) for job in jobs) == [("default", 200), ("large", 200)]
 
 
+@pytest.mark.not_core
 def test_a_run_above_its_memory_max_stops_the_sweep_before_it_starts(fleet, client):
     before = fleet.call("GET", "/stats").json()["jobs"]["accepted"]
     ended = client.run("sweep", "--param", "memory={1}", "--param", "memory_max=1G", "--", "true", ":::", "1G", "2G",

@@ -111,6 +111,7 @@ class TestRefusedAtTheGateway:
 
 @pytest.mark.parametrize("fleet", ["", *["namespaces", "namespaces,scopes,listener"] * (LANDLOCK > 0)], indirect=True)
 class TestInEachSandbox:
+    @pytest.mark.not_core
     def test_a_job_uses_what_was_built(self, fleet):
         record = run(fleet, "greet\ninhouse\n")
         files = archive_of(fleet, record)
@@ -122,6 +123,7 @@ class TestInEachSandbox:
         assert fleet.wait_end(job, 60)["state"] == "completed"
         assert fleet.result(job).text == "hi\n"
 
+    @pytest.mark.not_core
     def test_no_code_of_a_package_runs(self, fleet):
         code = f"import urllib.request; urllib.request.urlopen('{fleet.public.url}ran/')\n"
         names = "eager.pth", "sitecustomize.py", "usercustomize.py", "marshal.py", "eager-1.0.data/data/json.py"
@@ -132,6 +134,7 @@ class TestInEachSandbox:
 
 
 class TestBuilds:
+    @pytest.mark.not_core
     def test_a_source_distribution_is_not_built(self, fleet):
         code = f"import urllib.request; urllib.request.urlopen('{fleet.public.url}ran/')\n".encode()
         with tarfile.open(fleet.files / "source-1.0.tar.gz", "w:gz") as tar:
@@ -142,6 +145,7 @@ class TestBuilds:
         fails(fleet, "source", "no usable wheels")
         assert not {"/simple/ran/", "/files/source-1.0.tar.gz"} & set(fleet.public.requests)
 
+    @pytest.mark.not_core
     def test_no_other_host_is_asked(self, fleet, tmp_path):
         with Index([wheel(tmp_path, "far")]) as other:
             url = f"http://127.0.0.1:{other.port}/files/far-1.0-py3-none-any.whl"
@@ -152,6 +156,7 @@ class TestBuilds:
             fleet.public.wheels.pop()
             assert other.requests == []
 
+    @pytest.mark.not_core
     def test_a_wheel_cannot_take_files_of_the_builder_into_the_archive(self, fleet):
         (fleet.files / "shown" / "client.pem").write_text("private key")
         fleet.public.wheels.append(make_wheel(fleet.files, "poser", "1.0", {
@@ -159,6 +164,7 @@ class TestBuilds:
             "poser-1.0.dist-info/direct_url.json": '{"url": "file:///a", "dir_info": {"editable": true}}'}))
         assert b"private key" not in archive_of(fleet, run(fleet, "poser")).values()
 
+    @pytest.mark.not_core
     def test_a_wheel_cannot_name_a_folder_of_the_builder_as_a_layer(self, fleet):
         site = fleet.files / "shown" / "venv" / SITE
         site.mkdir(parents=True)
@@ -168,12 +174,14 @@ class TestBuilds:
             "_uv_ephemeral_overlay.pth": f"import site; site.addsitedir(str('{site}'))"}))
         assert b"private key" not in archive_of(fleet, run(fleet, "layered")).values()
 
+    @pytest.mark.not_core
     def test_a_failed_build_has_the_words_of_uv_and_is_not_reused(self, fleet):
         record = fails(fleet, "late", "No solution found", "late was not found in the package registry", reuse=1)
         assert "Using CPython" in record["error"]["output"]
         fleet.public.wheels.append(wheel(fleet.files, "late"))
         assert built(fleet, "late", reuse=1) == {"late": "1.0"}
 
+    @pytest.mark.not_core
     def test_credentials_appear_nowhere(self, fleet):
         broken = fleet.files / "broken-1.0-py3-none-any.whl"
         broken.write_text("not a zip file")
@@ -185,6 +193,7 @@ class TestBuilds:
         assert "inhouse==1.0" in seen and "/simple/***.zip" in seen
         assert PASSWORD not in seen and ENCODED_PASSWORD not in seen
 
+    @pytest.mark.not_core
     def test_twenty_submits_at_once_cause_one_build_for_each_key(self, fleet):
         fleet.public.requests.clear()
         with ThreadPoolExecutor(20) as pool:
@@ -195,6 +204,7 @@ class TestBuilds:
         assert run(fleet, "colour", reuse=1, sender="bob")["id"] not in jobs
         assert fleet.public.requests.count("/simple/colour/") == 2
 
+    @pytest.mark.not_core
     @pytest.mark.parametrize("method, path", [("POST", "/jobs/forget?label=kept"), ("DELETE", "/jobs/{}/result")])
     def test_a_deleted_build_is_made_again(self, fleet, method, path):
         first = run(fleet, "words", reuse=1, label="kept")["id"]
@@ -204,12 +214,14 @@ class TestBuilds:
         again = run(fleet, "words", reuse=1, label="kept")
         assert again["id"] != first and again["state"] == "completed"
 
+    @pytest.mark.not_core
     def test_an_expired_build_is_made_again(self, fleet):
         first = run(fleet, "words==1.0", reuse=1)["id"]
         assert fleet.servers.store().pexpire(f"job:{first}", 1)
         eventually(lambda: not fleet.job(first))
         assert built(fleet, "words==1.0", reuse=1) == {"words": "1.0"}
 
+    @pytest.mark.not_core
     def test_a_retry_cannot_give_a_build_a_program(self, fleet):
         record = fails(fleet, "missing", label="retried")
         program = fleet.call("PUT", "/programs?name=a.py", data="1", headers=key("ann")).json()["id"]
@@ -220,6 +232,7 @@ class TestBuilds:
         assert (operation["jobs"], operation["refused"]) == (0, 1), operation
         assert "replaced_by" not in fleet.job(record["id"])
 
+    @pytest.mark.not_core
     def test_a_message_from_the_broker_is_checked_too(self, fleet):
         def publish(headers, **params):
             job, params = str(uuid.uuid4()), json.dumps({"build": "requirements", "env": "python3", **params})
@@ -239,6 +252,7 @@ class TestOtherWorkers:
         yield lambda **settings: no_workers.start_worker(MILLRACE_KINDS="run", **settings)
         no_workers.workers[-1].stop()
 
+    @pytest.mark.not_core
     def test_an_index_that_is_down_gets_more_attempts(self, no_workers, start_worker, tmp_path):
         with Index([wheel(tmp_path, "words")]) as index:
             start_worker(**other_list(no_workers, tmp_path, indexes=[index.url]))
@@ -249,12 +263,14 @@ class TestOtherWorkers:
             del index._answer
             assert no_workers.wait_end(job, 120)["state"] == "completed"
 
+    @pytest.mark.not_core
     def test_wrong_credentials_fail_once(self, no_workers, start_worker, tmp_path):
         index = no_workers.private.url.replace("//", "//builder:outdated@")
         start_worker(**other_list(no_workers, tmp_path, indexes=[index]))
         record = fails(no_workers, "inhouse", "401")
         assert "outdated" not in repr(record)
 
+    @pytest.mark.not_core
     def test_a_full_disk_does_not_fail_the_build(self, no_workers, start_worker, small_disk):
         no_workers.public.wheels.append(make_wheel(no_workers.files, "large", "1.0", {"large.bin": bytes(5 << 20)}))
         worker = start_worker(TMPDIR=small_disk)
@@ -263,6 +279,7 @@ class TestOtherWorkers:
         subprocess.run(["mount", "-o", "remount,size=64m", small_disk], check=True)
         assert no_workers.wait_end(job, 120)["state"] == "completed"
 
+    @pytest.mark.not_core
     def test_uv_may_be_installed_in_the_environment(self, no_workers, start_worker, tmp_path):
         venv = make_venv(tmp_path / "venv", python=builds.PYTHON)
         (venv / "bin" / "uv").write_text(f'#!/bin/sh\nexec {builds.UV} "$@"\n')
@@ -278,6 +295,7 @@ class TestOtherWorkers:
         start_worker(**other_list(no_workers, tmp_path), MILLRACE_UNFIT_SECONDS=0)
         assert "has no builder" in run(no_workers, "words")["error"]["detail"]
 
+    @pytest.mark.not_core
     @pytest.mark.parametrize("setting, value", [
         ("MILLRACE_PACKAGES_MAX", "1M"), ("MILLRACE_PACKAGES_UNPACKED_MAX", "1M"),
         ("MILLRACE_PACKAGES_FILES_MAX", 100)])
@@ -288,6 +306,7 @@ class TestOtherWorkers:
         fails(no_workers, "bulky", setting)
         no_workers.public.wheels.pop()
 
+    @pytest.mark.not_core
     def test_a_download_ends_as_soon_as_it_exceeds_a_limit(self, no_workers, start_worker, tmp_path):
         (tmp_path / "uv").write_text('#!/bin/sh\nhead -c 2M /dev/zero >"$TMPDIR/wheel"\nexec sleep 3600\n')
         (tmp_path / "uv").chmod(0o755)
@@ -295,6 +314,7 @@ class TestOtherWorkers:
         fails(no_workers, "endless", "MILLRACE_PACKAGES_UNPACKED_MAX")
 
 
+@pytest.mark.not_core
 def test_run_up_lists_a_builder_with_the_users_index(tmp_path):
     (tmp_path / "uv").write_text(f'#!/bin/sh\nexec {builds.UV} "$@"\n')  # as a version manager has it
     (tmp_path / "uv").chmod(0o755)

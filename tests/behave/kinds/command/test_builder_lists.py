@@ -20,6 +20,7 @@ def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
         yield fleet
 
 
+@pytest.mark.not_core(but=["-expected0"])
 @pytest.mark.parametrize("text, expected", [
     ("", {}),
     ("# nothing yet\n\n", {}),
@@ -36,6 +37,7 @@ def test_requirements_as_real_files_have_them(fleet, text, expected):
     assert built(fleet, text) == expected
 
 
+@pytest.mark.not_core
 def test_hashes_are_checked(fleet):
     right = hashlib.sha256((fleet.files / "words-1.0-py3-none-any.whl").read_bytes()).hexdigest()
     wrong = f"words==1.0 \\\n    --hash=sha256:{'0' * 64}"
@@ -44,12 +46,14 @@ def test_hashes_are_checked(fleet):
     fails(fleet, "--require-hashes\nwords==1.0", "must have a hash")
 
 
+@pytest.mark.not_core
 def test_a_listed_index_that_the_list_names_is_searched_first(fleet):
     assert built(fleet, "inhouse") == {"inhouse": "1.0"}
     assert built(fleet, f"--index-url {fleet.public.url.rstrip('/')}\ninhouse") == {"inhouse": "9.0"}
     assert built(fleet, f"-i {fleet.public.url}\n--extra-index-url={fleet.private.url}\ninhouse") == {"inhouse": "1.0"}
 
 
+@pytest.mark.not_core(but=[".-is a URL or a path"])
 @pytest.mark.parametrize("line, words", [
     ("a @ git+ssh://git@HOST/a", "is a URL or a path"),
     ("a @ file:///build/a/work", "--packages .venv"),
@@ -71,6 +75,7 @@ def test_a_refused_line_gets_a_remedy(fleet, line, words):
     assert fleet.public.requests == []
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("line", ["-i https://me:hunter2@HOST", "a @ https://me:hun/ter2@HOST/a.whl",
                                   "https://HOST/a.whl?token=hunter2"])
 def test_a_refusal_quotes_no_password(fleet, line):
@@ -89,6 +94,7 @@ def lock(fleet, folder, dependencies, more="", python=">=3.9"):
     return (folder / "uv.lock").read_text()
 
 
+@pytest.mark.not_core
 def test_a_lock_gives_the_projects_dependencies_for_the_worker(fleet, tmp_path):
     fleet.public.wheels += [wheel(fleet.files, "forked", version) for version in ("1.0", "2.0")]
     text = lock(fleet, tmp_path, ["greet", "forked==1.0; sys_platform == 'linux'", "forked==2.0; os_name == 'nt' and "
@@ -102,6 +108,7 @@ def test_a_lock_gives_the_projects_dependencies_for_the_worker(fleet, tmp_path):
     assert versions == {**GREET, "forked": "1.0", "inhouse": "9.0", "mine": "1"}
 
 
+@pytest.mark.not_core
 def test_a_lock_is_checked(fleet, tmp_path):
     text = lock(fleet, tmp_path, ["colour"])
     digest = hashlib.sha256((fleet.files / "colour-1.0-py3-none-any.whl").read_bytes()).hexdigest()
@@ -113,6 +120,7 @@ def test_a_lock_is_checked(fleet, tmp_path):
           "only for", "darwin", build="lock")
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("source", ['editable = "../lib"', 'directory = "../lib"',
                                     f'git = "https://HOST/lib#{"1" * 40}"'])
 def test_a_lock_with_another_source_is_refused(fleet, source):
@@ -127,6 +135,7 @@ def header(*lines):
     return "".join(f"# {line}".rstrip() + "\n" for line in ("/// script", *lines, "///"))
 
 
+@pytest.mark.not_core
 def test_a_scripts_header_gives_its_dependencies(fleet):
     text = header('requires-python = ">=3.9, !=3.10.*"', "", "dependencies = [", '  "greet",  # why', "]")
     assert built(fleet, text.replace("\n", "\r\n").rstrip(), "script") == GREET
@@ -135,6 +144,7 @@ def test_a_scripts_header_gives_its_dependencies(fleet):
                  "script") == {"inhouse": "9.0"}
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("text, words", [
     ("import pandas\n", "has no header"),
     (header('requires-python = "<3.9"'), "requires Python <3.9"),

@@ -59,6 +59,7 @@ def test_a_job_is_retried_if_its_program_cannot_be_started(commands, tmp_path):
     assert fleet.wait_end(job)["state"] == "completed"
 
 
+@pytest.mark.not_core
 def test_a_job_is_retried_if_the_disk_of_its_private_folder_is_full(commands, small_disk, monkeypatch):
     monkeypatch.setenv("TMPDIR", small_disk)
     fleet = commands({"c": {"argv": ["/bin/cat"]}}, MILLRACE_ATTEMPTS_MAX=10)
@@ -88,6 +89,7 @@ def guard_of(worker):
     return pid
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("victim", ["worker", "executor", "guard"])
 def test_killing_worker_executor_or_guard_ends_the_process_tree_and_removes_the_folder(commands, tmp_path, victim):
     fleet = commands({"c": family(tmp_path)})
@@ -112,6 +114,7 @@ def test_killing_worker_executor_or_guard_ends_the_process_tree_and_removes_the_
     expect_nothing_left(fleet, pids)
 
 
+@pytest.mark.not_core
 def test_timeout_and_cancel_work_while_the_guard_is_stopped(commands, tmp_path):
     one, other = tmp_path / "one", tmp_path / "other"
     one.mkdir(), other.mkdir()
@@ -130,6 +133,7 @@ def test_timeout_and_cancel_work_while_the_guard_is_stopped(commands, tmp_path):
     expect_nothing_left(fleet, pids)
 
 
+@pytest.mark.not_core
 def test_a_worker_that_is_pid_1_leaves_no_zombies(commands):
     fleet = commands({"c": {"argv": ["/bin/sleep", "1000"], "input": "none"}}, worker=False)
     as_pid_1 = ("unshare", "--pid", "--fork", "--kill-child", "--mount-proc")
@@ -145,6 +149,7 @@ def test_a_worker_that_is_pid_1_leaves_no_zombies(commands):
         eventually(lambda: not os.path.exists(f"/proc/{guard}"), what="the guard is reaped")
 
 
+@pytest.mark.not_core
 def test_a_starting_worker_removes_folders_left_by_a_crash(commands, tmp_path):
     fleet = commands({"c": family(tmp_path), "quick": {"argv": ["/bin/true"]}})
     worker, = fleet.workers
@@ -171,6 +176,7 @@ def test_a_starting_worker_removes_folders_left_by_a_crash(commands, tmp_path):
         os.close(other)
 
 
+@pytest.mark.not_core
 def test_the_successor_of_a_killed_executor_removes_leftover_folders(commands):
     fleet = commands({"quick": {"argv": ["/bin/true"]}})
     assert run(fleet, "quick")["state"] == "completed"
@@ -180,6 +186,7 @@ def test_the_successor_of_a_killed_executor_removes_leftover_folders(commands):
     eventually(lambda: not left.exists())
 
 
+@pytest.mark.not_core
 def test_output_is_limited_and_a_flood_on_stderr_is_harmless(commands, tmp_path):
     flood = "import sys\nwhile True: sys.{}.buffer.write(b'x' * 65536)"
     fleet = commands({"out": script(flood.replace("{}", "stdout")),
@@ -216,6 +223,7 @@ def nobody(commands, tmp_path):
         yield start
 
 
+@pytest.mark.not_core
 def test_an_unprivileged_worker_removes_folders_with_mode_0(nobody):
     text = """
 import os
@@ -228,6 +236,7 @@ print(os.getuid())
     eventually(lambda: fleet.runs() == [])
 
 
+@pytest.mark.not_core
 def test_an_unprivileged_worker_ends_the_whole_process_tree(nobody):
     pid_folder = tempfile.mkdtemp(prefix="millrace-family-", dir="/tmp")
     os.chmod(pid_folder, 0o777)
@@ -255,6 +264,7 @@ print("done")
 """
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("how", ["group", "sessions"])
 def test_a_fork_bomb_ends_with_its_job(nobody, how):
     fleet = nobody({"c": script(BOMB, more=[how], memory_mib=256)})
@@ -262,6 +272,7 @@ def test_a_fork_bomb_ends_with_its_job(nobody, how):
     eventually(lambda: fleet.runs() == [])
 
 
+@pytest.mark.not_core
 def test_a_program_cannot_read_the_environment_of_guard_executor_or_worker(nobody):
     text = """
 import os
@@ -304,6 +315,7 @@ def test_gateway_and_worker_refuse_an_invalid_commands_file_at_startup(servers, 
         assert "list.json" in program.log() and words in program.log()
 
 
+@pytest.mark.not_core
 def test_a_changed_commands_file_has_no_effect_on_a_running_worker(commands, tmp_path):
     program = tmp_path / "program"
     program.write_text("#!/bin/sh\necho first\n")
@@ -324,6 +336,7 @@ def test_a_changed_commands_file_has_no_effect_on_a_running_worker(commands, tmp
     assert not worker.events("executor-broken")
 
 
+@pytest.mark.not_core
 def test_only_the_worker_refuses_a_missing_or_non_executable_program(commands, tmp_path):
     plain = tmp_path / "plain"
     plain.write_text("")

@@ -97,6 +97,7 @@ class TestEachSandbox:
         yield from with_worker(no_workers, within=hosts[request.param.partition("-")[0]])
         no_workers.python = ["python3"]
 
+    @pytest.mark.not_core(but=["namespaces-warm", "old-warm"])
     def test_one_process_serves_the_jobs_and_each_has_its_own_output(self, fleet):
         first = call(fleet, "print('first', flush=True)")
         job = submit(fleet, "print('x' * 30000, 'second', flush=True); result = me + message[0]")
@@ -108,12 +109,14 @@ class TestEachSandbox:
         assert call(fleet, "result = me * 200_000") == first * 200_000
         assert call(fleet, "last = b' last'") == first != call(fleet)
 
+    @pytest.mark.not_core(but=["namespaces-warm", "old-warm", "namespaces-new"])
     def test_another_key_finds_nothing_of_the_process(self, fleet):
         call(fleet, "open('secret', 'w')")
         sleeper = start_sleeper(fleet)
         assert call(fleet, "result = repr((served, os.listdir())).encode()", key=BOB) == b"(0, [])"
         assert not sleeper.is_running()
 
+    @pytest.mark.not_core(but=["namespaces-warm", "old-warm", "namespaces-new"])
     def test_a_blob_is_copied_once_and_cannot_be_changed(self, fleet):
         blob = upload(fleet, b"data" * 250_000)
         path, = pathlib.Path(fleet.blob_dir).rglob(blob)
@@ -125,6 +128,7 @@ class TestEachSandbox:
         assert (path.stat().st_mode, path.read_bytes()) == (mode, b"data" * 250_000)
         assert path.stat().st_mtime > 1 and "user.x" not in os.listxattr(path)
 
+    @pytest.mark.not_core(but=["namespaces-warm", "old-warm"])
     def test_only_a_new_process_that_dies_fails_the_job(self, fleet):
         first = call(fleet)
         assert call(fleet, "if served: jobs.sendall(b'900000\\n' + bytes(800000)); os._exit(3)") not in (first, b"")
@@ -137,6 +141,7 @@ class TestOneSlot:
     def fleet(self, no_workers):
         yield from with_worker(no_workers)
 
+    @pytest.mark.not_core
     def test_jobs_that_differ_get_a_new_process(self, fleet):
         program = run_jobs.send(fleet, a_py="")
         for more, params in [([], {"process": "u"}), ([], {"env": "other"}), ([], {"memory": "200M"}), (["x"], {}),
@@ -166,6 +171,7 @@ class TestOneSlot:
         eventually(lambda: not sleeper.is_running() and not fleet.runs(), deadline=180, every=1)
         assert call(fleet)
 
+    @pytest.mark.not_core
     def test_memory_is_limited_during_and_between_jobs(self, fleet):
         grow = "for _ in range(3): subprocess.Popen(['python3', '-c', 'import time; x = b\"x\" * 150_000_000; " \
                "time.sleep(600)'])\n"
@@ -176,6 +182,7 @@ class TestOneSlot:
         assert call(fleet, f"if served:\n {grow} time.sleep(600)")
         assert "all its processes together" in error(fleet, grow + "time.sleep(600)")
 
+    @pytest.mark.not_core
     def test_its_sender_pays_for_the_time_between_jobs(self, fleet):
         def seconds():
             lines = fleet.call("GET", "/metrics").text.splitlines()
@@ -203,6 +210,7 @@ class TestOneSlot:
         refused(post(fleet, "", "{out}", output="tar"), 400, "bad-parameter", "leave out output")
         refused(fleet.call("POST", "/jobs/spin?seconds=0&process=t"), 400, "bad-parameter", "kind run")
 
+    @pytest.mark.not_core
     def test_two_keys_do_not_spend_their_time_starting_processes(self, fleet):
         def lanes_in_use():
             for key in KEY, BOB:

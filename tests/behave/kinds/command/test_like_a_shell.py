@@ -37,17 +37,20 @@ def local_results():
     return {}
 
 
+@pytest.mark.not_core(but=["namespaces-a relative PYTHONPATH"])
 @pytest.mark.parametrize("name", ROWS)
 def test_the_result_is_that_of_a_local_shell(fleet, local_results, tmp_path, name):
     compare_with_local_shell(fleet, local_results, tmp_path, name)
 
 
+@pytest.mark.not_core(but=["namespaces"])
 def test_a_job_does_not_see_what_an_earlier_one_did_to_its_files(fleet):
     program = send(fleet, {"data/count": "1\n"})
     for _ in range(2):
         assert output(fleet, "sh", "-c", "echo 2 >> data/count; cat data/count", **program).text == "1\n2\n"
 
 
+@pytest.mark.not_core(but=["namespaces"])
 def test_hard_links_are_copied_once(fleet):
     """Otherwise a small archive could make the guard write terabytes."""
     archive = io.BytesIO(pack({"a": "one\n", "other": "two\n"}))
@@ -62,11 +65,13 @@ def test_hard_links_are_copied_once(fleet):
         assert output(fleet, "sh", "-c", line, program=program).text == "one\nmore\n3\n1\n"
 
 
+@pytest.mark.not_core(but=["namespaces"])
 def test_files_without_a_modification_time_all_get_the_same_one(fleet):
     program = send(fleet, {f"{number}.c": "x" * 100_000 for number in range(100)})
     assert output(fleet, "sh", "-c", r"find . -type f -printf '%T@\n' | sort -u | wc -l", **program).text == "1\n"
 
 
+@pytest.mark.not_core(but=["namespaces"])
 def test_make_rebuilds_the_same_targets_as_on_the_clients_machine(fleet, tmp_path):
     files = {"Makefile": "all: fresh stale\n%: %.in\n\tcp $< $@\n", "fresh.in": "rebuilt\n", "fresh": "kept\n",
              "stale": "old\n", "stale.in": "new\n"}
@@ -80,6 +85,7 @@ def test_make_rebuilds_the_same_targets_as_on_the_clients_machine(fleet, tmp_pat
     assert output(fleet, *line, program=program).text == local == "kept\nnew\n"
 
 
+@pytest.mark.not_core(but=["namespaces"])
 def test_a_file_that_shadows_no_module_keeps_the_interpreter_warm(fleet):
     files = {"job.py": "import sys; print('ctypes' in sys.modules)", "own/__init__.py": "", "own/json.py": ""}
     assert output(fleet, "python3", "job.py", **send(fleet, files)).text == "True\n"
@@ -92,6 +98,8 @@ def job_output(fleet, job):
     return fleet.call("GET", f"/jobs/{job}/output").text
 
 
+@pytest.mark.not_core(but=[
+    "namespaces-sleep 600 &", "namespaces-tail -f /dev/null > /dev/null &", "namespaces-yes > /dev/null &"])
 @pytest.mark.parametrize("line", ["sleep 600 &", "tail -f /dev/null > /dev/null &", "yes > /dev/null &"])
 def test_a_background_process_that_cannot_add_to_the_result_is_not_waited_for(fleet, line):
     job = submit(fleet, "sh", "-c", f"{line} echo done").json()["id"]
@@ -99,12 +107,14 @@ def test_a_background_process_that_cannot_add_to_the_result_is_not_waited_for(fl
     assert "idle" not in job_output(fleet, job)
 
 
+@pytest.mark.not_core
 def test_an_idle_background_process_is_killed_and_named_in_the_output(fleet):
     job = submit(fleet, "sh", "-c", "tail -f /dev/null & echo done > {out}").json()["id"]
     assert fleet.wait_end(job)["state"] == "completed" and fleet.result(job).text == "done\n"
     eventually(lambda: "killed 'tail', which was idle" in job_output(fleet, job))
 
 
+@pytest.mark.not_core(but=["namespaces"])
 def test_a_program_that_fails_does_not_wait_for_its_writers(fleet):
     failed(fleet, "command-failed", "status 3", arguments=["sh", "-c", "exec > {out}; tail -f /dev/null & exit 3"])
 
@@ -116,6 +126,7 @@ def test_a_writer_that_never_ends_causes_a_timeout(fleet):
     eventually(lambda: "'tail' is still running" in job_output(fleet, record["id"]))
 
 
+@pytest.mark.not_core(but=["namespaces"])
 def test_background_writes_to_the_state_folder_finish_before_the_job_resumes(fleet):
     line = 'cd $MILLRACE_STATE; if [ -e a ]; then cat a; else : > a; echo whole > >(sleep 1; cat >> a); exit 85; fi'
     assert output(fleet, "bash", "-c", line).text == "whole\n"
@@ -139,6 +150,10 @@ UNSTARTABLE = {
 }
 
 
+@pytest.mark.not_core(but=[
+    "namespaces-./venv.py", "namespaces-./windows.sh", "namespaces-./text.sh", "namespaces-./alpine",
+    "namespaces-./vax", "namespaces-sent.sh", "namespaces-./unsent.sh", "namespaces-/home/ann/tool",
+    "namespaces-no-such-tool", "namespaces-ls -l", "namespaces-/usr/bin"])
 @pytest.mark.parametrize("name", UNSTARTABLE)
 def test_the_cause_is_named_when_a_program_cannot_start(fleet, name):
     content, cause = UNSTARTABLE[name]
@@ -146,6 +161,8 @@ def test_the_cause_is_named_when_a_program_cannot_start(fleet, name):
     failed(fleet, "command-failed", "cannot be started", cause, arguments=[name], **send(fleet, files))
 
 
+@pytest.mark.not_core(but=[
+    "namespaces-forkserver", "namespaces-manager", "namespaces-socket", "namespaces-terminal", "namespaces-etc"])
 @pytest.mark.parametrize("code, remedy", [
     (POOLS.replace("'spawn'", "'forkserver'"), 'get_context("fork")'),
     ("import multiprocessing; multiprocessing.Manager()", "Pool, Queue, Value and Array work"),
@@ -156,6 +173,7 @@ def test_the_remedy_is_named_when_the_sandbox_blocks_a_program(fleet, code, reme
     failed(fleet, "command-failed", remedy, arguments=["python3", "-c", code])
 
 
+@pytest.mark.not_core(but=["namespaces"])
 def test_no_remedy_is_named_for_an_error_of_the_program_itself(fleet):
     detail = failed(fleet, "command-failed", arguments=["cat", "data/etc/missing"])["error"]["detail"]
     assert detail.startswith("cat exited with status 1: cat:")

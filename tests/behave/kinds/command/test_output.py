@@ -106,6 +106,7 @@ def test_output_marks_the_start_of_each_attempt(fleet):
     assert Client(fleet.gateways[0].url).run("logs", "-n", 2, job).stdout == "/x\n"
 
 
+@pytest.mark.not_core
 def test_output_survives_cancel_and_timeout(fleet):
     jobs = [submit(fleet, "forever"),
             fleet.submit("command", command="forever", timeout=seconds_to_start(), attempts=1)]

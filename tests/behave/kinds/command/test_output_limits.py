@@ -33,6 +33,7 @@ def test_output_of_a_killed_worker_is_kept(start):
     assert output(fleet, job) == b"here\n--- attempt 2 ---\nhere\n"
 
 
+@pytest.mark.not_core
 def test_reader_is_notified_when_the_worker_reports_no_output(start):
     """Workers of older releases report no output either."""
     fleet = start(MILLRACE_OUTPUT_MAX=0)
@@ -45,6 +46,7 @@ def test_reader_is_notified_when_the_worker_reports_no_output(start):
     assert output(fleet, job) == b""
 
 
+@pytest.mark.not_core
 def test_output_of_completed_jobs_is_evicted_first(start):
     fleet = start({"MILLRACE_OUTPUT_KEPT_MAX": 120})
     jobs = []
@@ -58,6 +60,7 @@ def test_output_of_completed_jobs_is_evicted_first(start):
     assert int(fleet.servers.store().hget("said:bytes", "kept")) <= 120
 
 
+@pytest.mark.not_core
 def test_full_disk_delays_archiving_but_fails_no_job(start, small_disk):
     fleet = start({"MILLRACE_BLOB_DIR": small_disk}, MILLRACE_BLOB_DIR="")
     with open(os.path.join(small_disk, "ballast"), "wb", buffering=0) as ballast, pytest.raises(OSError):
@@ -72,6 +75,7 @@ def test_full_disk_delays_archiving_but_fails_no_job(start, small_disk):
     assert output(fleet, job) == b"good"
 
 
+@pytest.mark.not_core
 def test_output_beyond_the_redis_limit_is_dropped(start):
     fleet = start(MILLRACE_OUTPUT_LIVE_MAX=3)
     job = submit(fleet, "say", "good")

@@ -97,6 +97,7 @@ def test_exit_code_85_continues_the_program(fleet):
     fleet.assert_adds_up()
 
 
+@pytest.mark.not_core
 def test_waiting_job_runs_before_the_program_continues(fleet):
     first = fleet.submit("command", command="count", end=2)
     second = fleet.submit("command", command="count", end=1)
@@ -105,6 +106,7 @@ def test_waiting_job_runs_before_the_program_continues(fleet):
     assert fleet.job(first)["attempts"][1]["started"] >= fleet.job(second)["finished"]
 
 
+@pytest.mark.not_core
 def test_message_is_delayed_if_the_job_was_taken_over_before_its_pause(fleet, servers):
     with contextlib.closing(Proxy(servers.redis_port)) as proxy, servers.amqp() as connection:
         worker = fleet.start_worker(MILLRACE_REDIS_URL=proxy.url(servers.redis_url))
@@ -127,12 +129,14 @@ def test_exit_code_85_without_new_state_is_an_ordinary_failure(fleet):
     assert record["error"]["code"] == "command-failed" and "status 85" in record["error"]["detail"]
 
 
+@pytest.mark.not_core
 def test_a_parameter_may_be_called_state(fleet):
     fleet.start_worker()
     job = fleet.submit("command", command="own", state="solid")
     assert fleet.wait_end(job)["state"] == "completed" and fleet.result(job).text == "solid\n"
 
 
+@pytest.mark.not_core
 def test_state_survives_an_error(fleet):
     fleet.start_worker()
     job = fleet.submit("command", command="broken")
@@ -140,6 +144,7 @@ def test_state_survives_an_error(fleet):
     assert attempt_ends(fleet, job) == ["error", "completed"]
 
 
+@pytest.mark.not_core
 def test_state_survives_the_loss_of_the_worker(fleet):
     worker = fleet.start_worker()
     job = fleet.submit("command", command="stuck")
@@ -151,6 +156,7 @@ def test_state_survives_the_loss_of_the_worker(fleet):
     assert record["losses"] == 0 and attempt_ends(fleet, job) == ["worker-lost", "completed"]
 
 
+@pytest.mark.not_core
 def test_draining_worker_saves_the_state(fleet):
     worker = fleet.start_worker(MILLRACE_GRACE_SECONDS=4)
     job = fleet.submit("command", command="stuck")
@@ -162,6 +168,7 @@ def test_draining_worker_saves_the_state(fleet):
     assert attempt_ends(fleet, job) == ["drain", "completed"]
 
 
+@pytest.mark.not_core
 def test_full_disk_keeps_the_previous_state(fleet, small_disk):
     ballast = pathlib.Path(small_disk, "ballast")
     ballast.write_bytes(bytes(2_000_000))
@@ -176,6 +183,7 @@ def test_full_disk_keeps_the_previous_state(fleet, small_disk):
     assert attempt_ends(fleet, job) == ["pause", "error", "pause", "completed"]
 
 
+@pytest.mark.not_core
 def test_failed_save_is_logged_and_repeated_when_space_is_free(fleet, small_disk):
     ballast = pathlib.Path(small_disk, "ballast")
     ballast.write_bytes(bytes(2_000_000))
@@ -188,6 +196,7 @@ def test_failed_save_is_logged_and_repeated_when_space_is_free(fleet, small_disk
     fleet.call("DELETE", f"/jobs/{job}")
 
 
+@pytest.mark.not_core
 def test_state_survives_a_full_disk_during_unpacking(fleet, small_disk):
     worker = fleet.start_worker()
     job = fleet.submit("command", command="large", attempts=1)
@@ -202,6 +211,7 @@ def test_state_survives_a_full_disk_during_unpacking(fleet, small_disk):
     assert fleet.wait_end(job)["state"] == "completed" and fleet.result(job).text == "3000000 n\n"
 
 
+@pytest.mark.not_core
 def test_state_survives_a_timeout(fleet):
     fleet.start_worker()
     job = fleet.submit("command", command="stuck", timeout=seconds_to_start())
@@ -209,6 +219,7 @@ def test_state_survives_a_timeout(fleet):
     assert attempt_ends(fleet, job) == ["time-limit", "completed"]
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("harm", ["gone", "changed"])
 def test_damaged_state_is_ignored(fleet, harm):
     """The job starts from the beginning."""
@@ -234,6 +245,7 @@ def test_damaged_state_is_ignored(fleet, harm):
     eventually(lambda: not state_blobs(fleet, job))
 
 
+@pytest.mark.not_core
 def test_without_a_sandbox_the_files_to_collect_survive_a_killed_worker(servers, make_fleet, tmp_path):
     own, listed = start_gateway(servers, make_fleet, tmp_path), tmp_path / "ann.json"
     listed.write_text(json.dumps({"python3": {"interpreter": PYTHON, "keys": ["ann"]}}))

@@ -173,6 +173,7 @@ threading.Thread(target=print, args=['thread']).start()
         assert forked == started, call
 
 
+@pytest.mark.not_core
 def test_files_that_a_script_leaves_open_are_complete(fleet):
     def made(text):
         return output(fleet, "python3", "-c", f"import gzip, sys, zipfile; out = sys.argv[1]; {text}", "{out}").content
@@ -184,6 +185,7 @@ def test_files_that_a_script_leaves_open_are_complete(fleet):
     assert python(fleet, "import ctypes; ctypes.CDLL(None).printf(b'pear')") == "pear"
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("text", [
     "sys.stdout = io.TextIOWrapper(sys.stdout.buffer, encoding='utf-8'); print('pear')",
     "sys.stdout.reconfigure(encoding='latin-1'); sys.stderr.reconfigure(encoding='ascii'); print('pear')",
@@ -211,6 +213,7 @@ def test_fork_has_the_preloaded_modules_and_nothing_from_earlier_jobs(fleet):
         assert python(fleet, code) == "True False 0\n"  # parent 0: outside the PID namespace
 
 
+@pytest.mark.not_core
 def test_forks_draw_different_random_numbers(fleet):
     """Each fork also uses its own job's temporary directory."""
     code = "import numpy, random, tempfile; print(numpy.random.random(), random.random(), tempfile.gettempdir())"
@@ -226,10 +229,12 @@ def test_a_fork_has_a_thread_for_each_core(fleet):
         assert python(fleet, code, env="numpy", cores=cores) == f"500.0 {cores}\n"
 
 
+@pytest.mark.not_core
 def test_killed_fork_fails_only_its_job(fleet):
     check_killed_fork_fails_only_its_job(fleet)
 
 
+@pytest.mark.not_core(but=["interpreter"])
 @pytest.mark.parametrize("victim", ["interpreter", "executor"])
 def test_job_runs_again_when_a_parent_of_its_fork_is_killed(fleet, victim):
     """The kernel may kill these processes when memory is short."""
@@ -268,6 +273,7 @@ os.read(done, 1)
     failed(fleet, "out-of-memory", "together", arguments=["python3", "-c", code], attempts=1)
 
 
+@pytest.mark.not_core
 def test_dev_shm_is_limited_to_the_jobs_memory(fleet):
     fill = "head -c 40M /dev/zero > /dev/shm/a; echo one; head -c 40M /dev/zero > /dev/shm/b"
     failed(fleet, "command-failed", "No space left", arguments=["sh", "-c", fill], memory="64M")
@@ -280,6 +286,7 @@ def test_dev_shm_is_limited_to_the_jobs_memory(fleet):
 SECRET = "a password of the worker's user"
 
 
+@pytest.mark.not_core
 def test_program_cannot_read_files_of_the_workers_user(fleet):
     secret = fleet.folder / "secret"
     secret.write_text(SECRET)
@@ -291,6 +298,7 @@ def test_program_cannot_read_files_of_the_workers_user(fleet):
     assert output(fleet, "cat", str(fleet.folder / "shown" / "model"), env="sh").text == "weights"
 
 
+@pytest.mark.not_core
 def test_program_can_write_only_to_its_own_folder(fleet):
     program = send(fleet, fit_py="x = 1")
     for path in "/usr/x", "/etc/x", "/x":
@@ -338,6 +346,7 @@ if __name__ == '__main__':
     assert output(fleet, "python3", "fit.py", program=send(fleet, fit_py=code)).text == "10\n"
 
 
+@pytest.mark.not_core
 def test_unprivileged_worker_builds_the_same_sandbox(fleet, tmp_path):
     """The worker also shares no directory with the gateways, so it fetches the program over HTTP."""
     environments = tmp_path / "environments.json"

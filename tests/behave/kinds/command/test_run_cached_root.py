@@ -81,6 +81,7 @@ class TestSuccessiveJobs:
     def test_a_job_sees_the_same_as_in_a_new_root_and_nothing_of_the_job_before(self, fleet):
         check_view(fleet)
 
+    @pytest.mark.not_core
     @inspects_processes
     def test_a_job_is_not_in_the_namespaces_of_the_cache(self, fleet):
         def both():
@@ -91,11 +92,13 @@ class TestSuccessiveJobs:
 
         eventually(both, 60)
 
+    @pytest.mark.not_core
     def test_a_job_cannot_leave_a_write_hint(self, fleet):
         """1036 is F_SET_RW_HINT, and 1035 F_GET_RW_HINT."""
         code = "from fcntl import *; fcntl(0, 1036, bytes([2]) + bytes(7)); print(fcntl(0, 1035, bytes(8))[0])"
         assert run_line(fleet, f"python3 -c 'import os; os.dup2(os.open(\"/\", 0), 0); {code}'")[1] == "0\n"
 
+    @pytest.mark.not_core
     def test_a_job_sees_only_its_own_packages(self, fleet):
         line, first, second = "grep -rh '^version *=' --include=*.py /packages", pear(fleet, 1), pear(fleet, 2)
         assert "1" in in_cached_root(fleet, line, packages=first)
@@ -103,11 +106,13 @@ class TestSuccessiveJobs:
         in_cached_root(fleet, packages=second)
         assert run_line(fleet, "ls -d /packages")[1] == ""
 
+    @pytest.mark.not_core
     @inspects_processes
     def test_an_idle_executor_has_no_folder_of_a_job_open(self, fleet):
         run_line(fleet, ":")
         eventually(lambda: not any("millrace-run-" in link for link in executor_files(fleet.worker)))
 
+    @pytest.mark.not_core
     @inspects_processes
     def test_the_cache_is_dropped_while_idle_and_during_a_long_job(self, fleet):
         in_cached_root(fleet)
@@ -119,6 +124,7 @@ class TestSuccessiveJobs:
         waits.unlink()
         assert fleet.wait_end(job)["state"] == "completed"
 
+    @pytest.mark.not_core
     def test_data_is_read_only_and_gone_in_the_next_job(self, fleet):
         data = data_jobs.upload(fleet, {"ref": b"pear"})
 
@@ -131,6 +137,7 @@ class TestSuccessiveJobs:
 
         eventually(between_two_jobs, 60)
 
+    @pytest.mark.not_core
     def test_the_program_dies_with_its_guard(self, fleet):
         """Init changes its user namespace after it has asked for that. The executor is stopped, and cannot help."""
         in_cached_root(fleet)
@@ -182,18 +189,21 @@ class TestChangingHost:
         self.on_host(fleet, change)
         assert run_line(fleet, line, env="large")[1] == "new\n"
 
+    @pytest.mark.not_core
     def test_a_job_does_not_see_the_folders_of_another_environment(self, fleet):
         self.on_host(fleet, "rm -rf current; mkdir current")
         assert in_cached_root(fleet, f"ls {fleet.listed}", env="large") == "current\n"
         assert run_line(fleet, f"ls {fleet.listed}")[1] == ""
 
 
+@pytest.mark.not_core
 def test_an_ordinary_user_has_the_cache_on_an_old_kernel(no_workers):
     with as_nobody() as user:
         user.start_run_worker(no_workers, no_workers.folder / "environments.json", lacking("linux-4.18"))
         check_view(no_workers)
 
 
+@pytest.mark.not_core
 def test_each_job_builds_its_root_if_the_host_refuses_unshare(no_workers):
     worker = no_workers.start_worker(within=lacking("unshare"), MILLRACE_KINDS="run")
     assert [run_line(no_workers, "pwd")[1] for _ in range(6)] == ["/job/work\n"] * 6

@@ -51,6 +51,7 @@ class TestGateway:
         assert no_workers.call("GET", answer.headers["Location"], headers=KEY).json() == expected
         refused(no_workers.call("PUT", "/data", data=tar_of({"../x": b""}), headers=KEY), 400, "bad-body")
 
+    @pytest.mark.not_core
     def test_limit_is_that_of_an_upload(self, no_workers):
         gateway = no_workers.start_gateway(MILLRACE_PROGRAM_MAX="1K", MILLRACE_UPLOAD_MAX="1M")
         limits = no_workers.call("GET", "/environments", gateway).json()
@@ -59,6 +60,7 @@ class TestGateway:
         refused(no_workers.call("PUT", "/data?name=a", gateway, data=bytes(MIB + 1), headers=KEY), 413, "too-large",
                 "MILLRACE_UPLOAD_MAX")
 
+    @pytest.mark.not_core
     @pytest.mark.parametrize("data, word", [
         ("ref.fa", "PUT /data"), ("s3://b/..", "relative path"), ("/a=s3://b/c", "relative path"),
         ("a/../../b=s3://b/c", "relative path"), ("=s3://b/c", "relative path"), ("s3://b/" + "x" * 256, "255"),
@@ -78,6 +80,7 @@ class TestInBothSandboxes:
         yield no_workers
         worker.stop()
 
+    @pytest.mark.not_core(but=["namespaces"])
     def test_data_is_ordinary_files_among_those_of_the_program(self, fleet):
         program = upload(fleet, {"in/small": b"1", "both": b"2"}, "/programs")
         data = [upload(fleet, {"in/ref": bytes(2 * MIB), "both": b"-", "tool.sh": b"#!/bin/sh\necho 3",
@@ -91,6 +94,7 @@ class TestInBothSandboxes:
         assert list(map(int, found[9:])) == [2 * MIB, MTIME, inode]
         eventually(lambda: fleet.runs() == [])
 
+    @pytest.mark.not_core
     def test_folder_with_many_files_is_not_made_again_for_each_job(self, fleet):
         data = upload(fleet, IMAGES)
         script = "touch set/index && find . -type f | wc -l; stat -c '%i %z' set/images/0"
@@ -99,11 +103,13 @@ class TestInBothSandboxes:
         printed(fleet, "mv set old && mkdir -p set/images", data)
         assert printed(fleet, script, data).startswith("1003\n")
 
+    @pytest.mark.not_core
     def test_folder_with_many_files_merges_with_others(self, fleet):
         many, one = upload(fleet, IMAGES), upload(fleet, {"set/images/0/more": b""})
         for data in [many, one], [one, many], [many, one, one]:
             assert printed(fleet, "find . -type f | wc -l", data) == "1003\n"
 
+    @pytest.mark.not_core(but=["landlock-warm"])
     @pytest.mark.parametrize("options", [[], ["-B"]], ids=["warm", "new"])
     def test_job_cannot_change_data(self, fleet, options):
         data, files = [upload(fleet, {"ref": b"x"}), upload(fleet, IMAGES)], ["ref", "set/images/0/0"]
@@ -111,12 +117,14 @@ class TestInBothSandboxes:
         assert printed(fleet, ["stat", "-c", "%s %a %Y", *files], data) == f"1 444 {MTIME}\n" * 2
         assert printed(fleet, ["cat", *files], data) == "xx"
 
+    @pytest.mark.not_core
     def test_job_cannot_read_other_data(self, fleet):
         other = upload(fleet, {"secret": b"x"})
         printed(fleet, "cat secret", other)
         path = cached(fleet.scratch, other)[0] / "files/secret"
         assert printed(fleet, f"cat {path}; ln {path} a; cat a; cat ref", upload(fleet, {"ref": b"mine"})) == "mine"
 
+    @pytest.mark.not_core
     def test_job_that_writes_to_data_is_told_the_remedy(self, fleet):
         data = [upload(fleet, {"ref": b"x"}), upload(fleet, IMAGES)]
         for script in "echo >> ref", "touch set/images/new":
@@ -124,6 +132,7 @@ class TestInBothSandboxes:
         script = "cat ref > a; cp -p ref b; chmod u+w b; echo y | tee -a a >> b; cat a b"
         assert printed(fleet, script, data) == "xy\nxy\n"
 
+    @pytest.mark.not_core
     def test_only_files_beside_the_data_are_collected(self, fleet):
         files = {"in/ref": b"x", "soft": (tarfile.SYMTYPE, "in/ref"), "empty": (tarfile.DIRTYPE, ""),
                  "filled": (tarfile.DIRTYPE, "")}
@@ -133,6 +142,7 @@ class TestInBothSandboxes:
         with tarfile.open(fileobj=io.BytesIO(fleet.result(job).content)) as tar:
             assert {name for name in tar.getnames() if not name.startswith(".")} == {"in/ref.fai", "filled/copy"}
 
+    @pytest.mark.not_core
     def test_renamed_data_is_collected_or_reported(self, fleet):
         data = upload(fleet, {"in/ref": b"x", "a": b"a", "b": b"b"})
         job = submit(fleet, "mv in moved; ln a link && mv -f a b; true", data, collect=1)
@@ -142,12 +152,14 @@ class TestInBothSandboxes:
         lost = fleet.call("GET", f"/jobs/{job}", headers=KEY).json().get("lost", {}).get("count")
         assert (files, lost) in [({"moved/ref": b"x", "link": b"a", "b": b"a"}, None), ({}, 1)]
 
+    @pytest.mark.not_core
     def test_kept_process_serves_only_jobs_with_its_data(self, fleet):
         serve = ["python3", "-c", SERVE.replace("os.environ.get('A')", "open('ref').read()")]
         found = [printed(fleet, serve, upload(fleet, {"ref": text}), process="p") for text in (b"a", b"a", b"b")]
         assert found == ["a 1", "a 2", "b 1"]
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("within", [(), lacking("namespaces")], ids=["namespaces", "landlock"])
 def test_worker_that_is_not_root_protects_and_reuses_data(no_workers, within):
     if within and LANDLOCK < 1:
@@ -161,6 +173,7 @@ def test_worker_that_is_not_root_protects_and_reuses_data(no_workers, within):
         assert first.startswith("xx 444") and printed(no_workers, script, data) == first
 
 
+@pytest.mark.not_core
 def test_batches_reuse_and_results_as_input_keep_the_data(no_workers, start_worker):
     start_worker()
     one, two = (upload(no_workers, {"ref": text}) for text in (b"1", b"2"))
@@ -189,6 +202,7 @@ def test_workers_of_a_host_fetch_once_and_keep_no_second_copy(no_workers, start_
     eventually(lambda: [files_of(worker) for worker in workers] == [[], []])
 
 
+@pytest.mark.not_core
 def test_cache_evicts_the_least_recently_used_but_not_data_in_use(no_workers, start_worker, tmp_path):
     start_worker(TMPDIR=tmp_path, MILLRACE_DATA_CACHE_MAX="5M")
     used, old, new = (upload(no_workers, {name: bytes(2 * MIB)}) for name in "abc")
@@ -202,6 +216,7 @@ def test_cache_evicts_the_least_recently_used_but_not_data_in_use(no_workers, st
     assert "MILLRACE_DATA_CACHE_MAX" in error_of(no_workers, "true", [used, new, old])["detail"]
 
 
+@pytest.mark.not_core
 def test_full_disk_costs_no_job_and_no_attempt(no_workers, small_disk, start_worker):
     worker = start_worker(TMPDIR=small_disk, MILLRACE_SLOTS=1)
     for name in "ab":  # the second evicts the first
@@ -214,6 +229,7 @@ def test_full_disk_costs_no_job_and_no_attempt(no_workers, small_disk, start_wor
     assert text_of(no_workers, job) == "d\n"
 
 
+@pytest.mark.not_core
 def test_unused_data_gives_way_to_a_download(no_workers, small_disk, start_worker):
     start_worker(TMPDIR=small_disk, MILLRACE_BLOB_DIR=small_disk / "blobs",
                  MILLRACE_BLOB_URL=no_workers.gateways[0].url)
@@ -221,6 +237,7 @@ def test_unused_data_gives_way_to_a_download(no_workers, small_disk, start_worke
         assert printed(no_workers, "ls", upload(no_workers, {name: bytes(size * MIB)}), attempts=1) == f"{name}\n"
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("disk", ["tmp_path", "small_disk"])
 def test_mapped_data_is_not_the_memory_of_the_job(no_workers, start_worker, request, disk):
     start_worker(TMPDIR=request.getfixturevalue(disk))

@@ -57,6 +57,7 @@ class TestLandlock:
         yield no_workers
         worker.stop()
 
+    @pytest.mark.not_core
     @pytest.mark.parametrize("test", [
         run_jobs.check_a_script_runs_on_a_file,
         run_jobs.check_without_placeholders_the_program_uses_stdin_and_stdout,
@@ -67,6 +68,7 @@ class TestLandlock:
     def test_behaves_as_with_namespaces(self, fleet, test):
         test(fleet)
 
+    @pytest.mark.not_core(but=["namespaces"])
     def test_common_file_operations_succeed(self, fleet):
         assert python(fleet, "import numpy, os, pathlib, shutil, tempfile\n"
                              "pathlib.Path('a').touch(); shutil.copy2('a', 'b')\n"
@@ -92,6 +94,7 @@ class TestLandlock:
             program=program, env="large")
         assert before == [path.stat().st_ctime_ns for path in (secret, model)]
 
+    @pytest.mark.not_core(but=["namespaces-warm"])
     @warm_and_new
     def test_other_jobs_are_out_of_reach(self, fleet, options):
         job = submit(fleet, "sleep", "60").json()["id"]
@@ -116,6 +119,7 @@ class TestLandlock:
         assert output(fleet, "sh", "-c", script).text == "700\n"
         assert secret.stat().st_ctime_ns == before
 
+    @pytest.mark.not_core(but=["namespaces-warm"])
     @warm_and_new
     def test_shared_memory_is_private_or_the_error_names_an_alternative(self, fleet, options):
         name = f"millrace-test-{fleet.worker.pid}"
@@ -170,6 +174,7 @@ class TestLandlock:
         else:
             failed(fleet, "command-failed", "chmod has no effect", arguments=["sh", "-c", "echo > a; chmod +x a; ./a"])
 
+    @pytest.mark.not_core
     def test_a_job_runs_again_if_its_interpreter_is_killed_while_a_leftover_writes(self, fleet):
         code = "import subprocess, sys; subprocess.Popen(['tail', '-f', '/dev/null'], stdout=open(sys.argv[1], 'w'))"
         job = submit(fleet, "python3", "-c", code, "{out}").json()["id"]
@@ -187,6 +192,7 @@ class TestLandlock:
         with socket.create_server(path, family=socket.AF_UNIX):
             assert not allowed(fleet, [], f"socket.socket(socket.AF_UNIX).connect('{path}')", env="open")
 
+    @pytest.mark.not_core(but=["namespaces-program"])
     @pytest.mark.parametrize("victim", ["program", "interpreter", "executor", "guard"])
     def test_daemon_of_a_fork_ends_whichever_process_is_killed(self, fleet, victim):
         code = "import os; os.system('setsid sleep 60 &'); os.execlp('tail', 'tail', '-f', '/dev/null')"
@@ -210,6 +216,7 @@ def descendants(fleet, name):
         return []
 
 
+@pytest.mark.not_core
 @pytest.mark.skipif(LANDLOCK < 1, reason="this kernel has no Landlock")
 def test_namespaces_without_read_only_mounts_are_not_chosen(no_workers):
     worker = no_workers.start_worker(within=lacking("mount_setattr,remount"), MILLRACE_KINDS="run")
@@ -221,6 +228,7 @@ def test_namespaces_without_read_only_mounts_are_not_chosen(no_workers):
 NEITHER = lacking("namespaces,landlock")
 
 
+@pytest.mark.not_core
 def test_without_landlock_a_worker_refuses_to_serve_several_senders(no_workers):
     worker = no_workers.start_worker(within=NEITHER, MILLRACE_KINDS="")
     assert '"keys"' in worker.events("no-rooms")[0]["reason"]
@@ -230,6 +238,7 @@ def test_without_landlock_a_worker_refuses_to_serve_several_senders(no_workers):
     assert "MILLRACE_KINDS names 'run'" in named.log() and "of every environment" in named.log()
 
 
+@pytest.mark.not_core
 def test_without_landlock_a_worker_serves_one_sender_and_logs_it(no_workers):
     def start(sender):
         path = fleet.folder / f"{sender}.json"
@@ -251,6 +260,7 @@ def test_without_landlock_a_worker_serves_one_sender_and_logs_it(no_workers):
     anns_worker.stop()
 
 
+@pytest.mark.not_core
 def test_a_worker_that_may_not_serve_one_owner_runs_only_built_in_kinds(no_workers, tmp_path):
     (tmp_path / "list").write_text(json.dumps({"python3": {"interpreter": PYTHON, "keys": ["ann"]}}))
     worker = no_workers.start_worker(within=NEITHER, MILLRACE_ONE_OWNER=0, MILLRACE_ENVIRONMENTS_FILE=tmp_path / "list")

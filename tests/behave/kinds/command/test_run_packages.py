@@ -72,10 +72,12 @@ class TestInBothSandboxes:
         yield no_workers
         worker.stop()
 
+    @pytest.mark.not_core
     def test_fleet__reports_its_platform(self, fleet):
         found = eventually(lambda: fleet.call("GET", "/environments").json()["environments"][0]["platform"], 60)
         assert found == {"abi": ABI, "machine": platform.machine(), "glibc": platform.libc_ver()[1]}
 
+    @pytest.mark.not_core(but=["namespaces-0"])
     @pytest.mark.parametrize("command", [
         ["python3", "-c", SHOW], ["python", "-c", SHOW], [PYTHON, "-c", SHOW], ["show"], ["sh", "-c", "show"],
         [os.path.realpath(PYTHON), "-c", SHOW],
@@ -85,6 +87,7 @@ class TestInBothSandboxes:
                  "bin/show": f"#!/usr/bin/env python3\n{SHOW}"}
         assert output(fleet, *command, packages=upload(fleet, archive(files))).text == "7\n"
 
+    @pytest.mark.not_core
     def test_links_and_scripts_of_the_packer__work_without_a_search_path(self, fleet, tmp_path):
         venv, long = make_venv(tmp_path / "venv", python=PYTHON), "x" * 120
         (venv / SITE / long).write_text("version = 7")
@@ -94,6 +97,7 @@ class TestInBothSandboxes:
         line = f'cd "$VIRTUAL_ENV"; test bin/data -ef {SITE}pear.py && env -i "$PWD/bin/show"'
         assert output(fleet, "sh", "-c", line, packages=upload(fleet, pack(venv, tmp_path / "packed"))).text == "7\n"
 
+    @pytest.mark.not_core
     def test_packages_of_the_system__are_hidden_even_if_they_are_preloaded(self, fleet):
         code = "import numpy; print(numpy.__version__)"
         assert python(fleet, code, env="numpy") != "mine\n"
@@ -102,12 +106,14 @@ class TestInBothSandboxes:
         failed(fleet, "command-failed", "No module named 'pytest'", arguments=["python3", "-c", "import pytest"],
                packages=mine)
 
+    @pytest.mark.not_core(but=["namespaces"])
     def test_pth_file__runs_only_inside_the_sandbox(self, fleet):
         mark = fleet.folder / "escaped"
         files = {SITE + "a.pth": f"import os; print('ran'); os.system('echo > {mark}')\n"}
         assert "ran\n" in python(fleet, "", packages=upload(fleet, archive(files)))
         assert python(fleet, "") == "" and not mark.exists()
 
+    @pytest.mark.not_core(but=["namespaces"])
     def test_program__cannot_change_its_packages_or_read_others(self, fleet):
         other, packages = pear(fleet, "other"), pear(fleet, "fixed")
         python(fleet, SHOW, packages=other)
@@ -125,17 +131,20 @@ for change in ["os.chmod(file, 0o666)", "os.fchmod(os.open(file, os.O_RDONLY), 0
         files = cached(fleet.scratch, packages)[0] / "files"
         assert (files / SITE / "pear.py").stat().st_mode & 0o777 == 0o444 and not (files / "new").exists()
 
+    @pytest.mark.not_core(but=["namespaces"])
     def test_kept_process__serves_only_jobs_with_its_packages(self, fleet):
         code = "import os, pear; os.environ['A'] = str(pear.version)\n" + SERVE
         assert [python(fleet, code, process="t", packages=pear(fleet, version)) for version in (1, 1, 2)] == [
             "1 1", "1 2", "2 1"]
 
+    @pytest.mark.not_core(but=["namespaces"])
     def test_archive_with_its_own_interpreter_files__cannot_replace_those_of_the_host(self, fleet):
         files = {SITE + "pear.py": "version = 3", "bin/python3": "",
                  "pyvenv.cfg": "include-system-site-packages = true"}
         code = SHOW + "; import importlib.util; print(importlib.util.find_spec('pytest'))"
         assert python(fleet, code, packages=upload(fleet, archive(files))) == "3\nNone\n"
 
+    @pytest.mark.not_core(but=["namespaces-0"])
     @pytest.mark.parametrize("data, code, word", [
         (archive({}, abi="cpython-27-sparc"), "bad-parameter", "requirements.txt"),
         (archive({}, glibc="2.999"), "bad-parameter", "glibc 2.999"),
@@ -164,6 +173,7 @@ def test_wrapper_script_and_search_path_of_the_operator__do_not_hide_packages(no
 
 
 class TestCache:
+    @pytest.mark.not_core
     def test_waiting_for_another_slot_to_unpack__is_not_within_the_time_limit(self, no_workers, start_worker, tmp_path):
         """The test plays the slot that unpacks, and then dies with half of the files written."""
         start_worker(TMPDIR=tmp_path)
@@ -183,6 +193,7 @@ class TestCache:
         assert no_workers.result(job.json()["id"]).text == "version = 'whole'" and cached(tmp_path) == [entry]
         failed(no_workers, "timeout", arguments=["sleep", "600"], packages=packages, timeout=1, attempts=1)
 
+    @pytest.mark.not_core
     def test_worker_killed_while_it_unpacks__leaves_nothing_in_use(self, no_workers, start_worker, tmp_path):
         worker = start_worker(TMPDIR=tmp_path, MILLRACE_LEASE_SECONDS=3)
         packages = upload(no_workers, archive({f"share/{number // 99}/{number}": "x" for number in range(30_000)}))
@@ -193,6 +204,7 @@ class TestCache:
         assert no_workers.wait_end(job, 120)["state"] == "completed" and no_workers.result(job).text == "30000\n"
         assert [path.name[:64] for path in cached(tmp_path)] == [packages]
 
+    @pytest.mark.not_core
     def test_least_recently_used_packages__are_evicted_unless_in_use(self, no_workers, start_worker, tmp_path):
         start_worker(TMPDIR=tmp_path, MILLRACE_PACKAGES_CACHE_MAX="7M")
         kept, *others = [pear(no_workers, version, 2 * MIB) for version in range(5)]
@@ -203,10 +215,12 @@ class TestCache:
         failed(no_workers, "bad-parameter", "MILLRACE_PACKAGES_CACHE_MAX", arguments=["true"],
                packages=pear(no_workers, 1, 7 * MIB))
 
+    @pytest.mark.not_core
     def test_file_larger_than_a_result_may_be__is_unpacked(self, no_workers, start_worker, tmp_path):
         start_worker(TMPDIR=tmp_path, MILLRACE_RESULT_MAX="1M")
         assert python(no_workers, SHOW, packages=pear(no_workers, 1, 2 * MIB)) == "1\n"
 
+    @pytest.mark.not_core
     def test_full_disk_for_downloads__costs_no_job_unless_the_archive_is_too_large(self, no_workers, small_disk,
                                                                                    start_worker):
         worker = start_worker(MILLRACE_BLOB_DIR=small_disk / "blobs", MILLRACE_BLOB_URL=no_workers.gateways[0].url)
@@ -218,6 +232,7 @@ class TestCache:
         (small_disk / "filler").unlink()
         assert no_workers.wait_end(job, 60)["state"] == "completed"
 
+    @pytest.mark.not_core
     def test_full_disk__costs_no_job_and_no_attempt(self, no_workers, small_disk, start_worker):
         worker = start_worker(TMPDIR=small_disk, MILLRACE_SLOTS=1)
         for version in range(3):  # each evicts the one before

@@ -25,6 +25,7 @@ def start(fleet, within):
     return fleet.start_worker(within=within, MILLRACE_KINDS="run", MILLRACE_SLOTS=1)
 
 
+@pytest.mark.not_core(but=["namespaces"])
 @pytest.mark.parametrize("sandbox", SANDBOXES)
 def test_pids_and_random_numbers_differ_between_jobs(no_workers, sandbox):
     if sandbox == "landlock" and LANDLOCK < 1:
@@ -37,6 +38,7 @@ def test_pids_and_random_numbers_differ_between_jobs(no_workers, sandbox):
     worker.stop()
 
 
+@pytest.mark.not_core
 @needs_root
 def test_pids_vary_if_proc_sys_is_read_only(no_workers):
     worker = start(no_workers, READ_ONLY_SYSCTL)
@@ -45,6 +47,7 @@ def test_pids_vary_if_proc_sys_is_read_only(no_workers):
     worker.stop()
 
 
+@pytest.mark.not_core
 @needs_root
 @pytest.mark.skipif(LANDLOCK < 1, reason="this kernel has no Landlock")
 def test_the_first_jobs_of_equal_containers_have_different_pids(no_workers):

@@ -71,6 +71,7 @@ def test_kept_process__serves_only_jobs_with_its_variables(fleet):
         "1 1", "1 2", "2 1", "None 1"]
 
 
+@pytest.mark.not_core
 @inspects_processes
 def test_variables__are_in_no_process_outside_the_sandbox(fleet):
     job = submit(fleet, "sleep", "600", set=f"TOKEN={SECRET}").json()["id"]

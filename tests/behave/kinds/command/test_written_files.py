@@ -82,6 +82,7 @@ COLLECTED = {
 }
 
 
+@pytest.mark.not_core(but=["namespaces-new", "namespaces-out-folder"])
 @pytest.mark.parametrize("name", COLLECTED)
 def test_the_result_has_what_the_program_wrote(fleet, name):
     line, expected = COLLECTED[name]
@@ -90,12 +91,14 @@ def test_the_result_has_what_the_program_wrote(fleet, name):
     assert not record.keys() & {"lost", "stderr"}
 
 
+@pytest.mark.not_core
 def test_a_warm_interpreter_returns_files_that_it_never_closed(fleet):
     record = run(fleet, "python3", "-c", "import helper; file = open('x', 'w'); file.write('kept'); print(1)",
                  collect=1, **send(fleet, {"helper.py": ""}))
     assert entries(fleet, record) == {RESULT: "1\n", "x": "kept"}
 
 
+@pytest.mark.not_core(but=["namespaces"])
 def test_what_cannot_be_collected_is_named(fleet):
     line = "ln -s /usr abs; ln -s ../in up; ln -s old/../.. via; touch ~/x; mkdir -p $(printf 'z/%.0s' $(seq 70))"
     record = shell(fleet, line, collect=1)
@@ -103,11 +106,13 @@ def test_what_cannot_be_collected_is_named(fleet):
     assert record["lost"] == {"count": 5, "collectable": 0, "names": ["abs", "up", "via"]}
 
 
+@pytest.mark.not_core
 def test_a_link_in_place_of_the_working_directory_is_not_followed(fleet):
     record = shell(fleet, "touch x; cd ..; mv work moved; ln -s moved work", collect=1)
     assert entries(fleet, record) == {RESULT: ""} and record["lost"]
 
 
+@pytest.mark.not_core(but=["namespaces"])
 def test_a_resumed_program_has_its_earlier_files(fleet):
     line = ('n=$(ls -A "$MILLRACE_STATE" | wc -l); printf $n >> old/n; touch x$n {out}/y$n "$MILLRACE_STATE/$n";'
             "[ $n = 2 ] || exit 85; cat a")
@@ -116,21 +121,25 @@ def test_a_resumed_program_has_its_earlier_files(fleet):
         **{f"{name}{n}": "" for name in ("x", OUT + "y") for n in "012"}}
 
 
+@pytest.mark.not_core
 def test_a_pause_saves_the_files_written_since_the_last_checkpoint(fleet):
     line = '[ -e "$MILLRACE_STATE/n" ] || { touch "$MILLRACE_STATE/n"; sleep 7; touch x; exit 85; }'  # one every 5 s
     assert entries(fleet, shell(fleet, line, collect=1)) == {RESULT: "", "x": ""}
 
 
+@pytest.mark.not_core
 def test_without_collect_a_pause_names_the_lost_files_in_the_output(fleet):
     record = shell(fleet, '[ -e "$MILLRACE_STATE/n" ] || { touch "$MILLRACE_STATE/n" part1; exit 85; }')
     assert "such as part1" in fleet.call("GET", f"/jobs/{record['id']}/output").text
 
 
+@pytest.mark.not_core
 def test_an_idle_server_with_an_open_log_is_killed_and_reported(fleet):
     record = shell(fleet, "python3 -c 'import signal; signal.pause()' > log 2>&1 &", collect=1)
     assert entries(fleet, record) == {RESULT: "", "log": ""} and "killed 'python3'" in record["stderr"]["tail"]
 
 
+@pytest.mark.not_core
 def test_large_data_is_neither_collected_nor_lost(fleet):
     files = {"in/big": "data", **{f"many/{n}": "" for n in range(1001)}}
     data = fleet.call("PUT", "/data", data=pack(files), headers=KEY).json()["id"]
@@ -144,25 +153,30 @@ def test_large_data_is_neither_collected_nor_lost(fleet):
     assert entries(fleet, with_data(line, collect=1)) == {RESULT: "data", "in/copy": "data"}
 
 
+@pytest.mark.not_core
 def test_reuse_tells_a_collecting_job_from_another(fleet):
     ids = [submit(fleet, "touch", "x", reuse=1, **more).json()["id"] for more in ({}, {"collect": 1}, {"collect": 1})]
     assert ids[0] != ids[1] == ids[2]
 
 
+@pytest.mark.not_core
 def test_new_files_alone_do_not_continue_a_program(fleet):
     failed(fleet, "command-failed", "status 85", collect=1,
            arguments=["sh", "-c", 'echo >> x; cd "$MILLRACE_STATE"; [ -e n ] || touch n; exit 85'])
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("line", ["truncate -s 5M x y", "head -c 9M /dev/zero", "head -c 9M /dev/zero; mkdir {out}"])
 def test_too_large_a_result_names_the_remedies(fleet, line):
     failed(fleet, "result-too-large", "$TMPDIR", "MILLRACE_RESULT_MAX", arguments=["sh", "-c", line], collect=1)
 
 
+@pytest.mark.not_core
 def test_a_missing_out_still_fails(fleet):
     failed(fleet, "command-failed", "left no file", arguments=["sh", "-c", "touch x; : {out}"], collect=1)
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("params", [{"output": "tar"}, {"output": "s3://lab/x"}, {"process": "p"}, {"collect": 2}])
 def test_parameters_that_contradict_collect_are_refused(no_workers, params):  # noqa: F811 (fixture)
     answer = submit(no_workers, "touch", "{out}", **{"collect": 1, **params})
@@ -177,6 +191,7 @@ LOST = {
 }
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("name", LOST)
 def test_the_record_names_lost_files(fleet, name):
     line, count, collectable, names = LOST[name]
@@ -184,11 +199,13 @@ def test_the_record_names_lost_files(fleet, name):
     assert record["lost"] == {"count": count, "collectable": collectable, "names": names}
 
 
+@pytest.mark.not_core
 def test_an_ordinary_job_has_no_remarks(fleet):
     line = "mkdir ~/.cache empty; touch ~/.cache/x $TMPDIR/x x; rm x b; chmod +x a; ln -s {in} data; tee {out} < a"
     assert not shell(fleet, line).keys() & {"lost", "stderr"}
 
 
+@pytest.mark.not_core
 def test_the_record_has_the_end_of_standard_error(fleet):
     assert shell(fleet, "echo 1; echo bad $TOKEN >&2", set="TOKEN=very-secret-text")["stderr"] == {
         "bytes": 21, "tail": "bad ${TOKEN}"}
@@ -196,27 +213,32 @@ def test_the_record_has_the_end_of_standard_error(fleet):
     assert shell(fleet, "yes '\"\"é' | head -n 9000 >&2")["stderr"] == {"bytes": 45000, "tail": "\n".join(['""é'] * 80)}
 
 
+@pytest.mark.not_core
 def test_with_out_a_failure_still_quotes_standard_output(fleet):
     record = failed(fleet, "command-failed", arguments=["sh", "-c", ": {out}; echo no mesh; exit 1"])
     assert record["error"]["cause"] == "no mesh"
 
 
+@pytest.mark.not_core
 def test_the_notice_of_java_about_our_own_variable_is_not_reported(fleet):
     notice = "echo Picked up JAVA_TOOL_OPTIONS: -Djava.io.tmpdir=$TMPDIR >&2"
     assert "stderr" not in shell(fleet, notice) and "stderr" in shell(fleet, notice + "; echo oh >&2")
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("params", [{}, {"collect": 1}])
 def test_a_failure_with_out_is_explained_by_both_streams(fleet, params):
     error = run(fleet, "sh", "-c", "seq 99999; echo bad >&2; : {out}; exit 1", **params)["error"]
     assert error["cause"] == "bad" and error["output"].endswith("99999\nbad")
 
 
+@pytest.mark.not_core
 def test_what_a_kept_process_prints_is_not_in_the_record(fleet):
     record = run(fleet, "python3", "-c", SERVE.replace("served += 1", "served += 1; os.write(1, b'hi')"), process="p")
     assert record["state"] == "completed" and "stderr" not in record
 
 
+@pytest.mark.not_core(but=["namespaces"])
 def test_a_groups_results_and_ends_have_the_remarks(fleet):
     group = fleet.call("POST", "/groups", headers=KEY).json()["id"]
     records = [shell(fleet, r"touch x ~/$(printf '\377'); echo oh >&2", group=group, **more)

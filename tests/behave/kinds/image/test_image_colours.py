@@ -121,6 +121,7 @@ def test_premultiplied_alpha_is_converted(image, type):
     assert numpy.abs(numpy.subtract(out.getpixel((3, 3)), (255, 0, 127, 127))).max() <= 1
 
 
+@pytest.mark.not_core(but=["PNG-PNG"])
 @pytest.mark.parametrize("source", ["PNG", "TIFF"])
 @pytest.mark.parametrize("target", ["PNG", "TIFF"])
 def test_a_1_bit_image_stays_1_bit_unless_an_operation_produces_gray(image, source, target):
@@ -156,6 +157,7 @@ def cmyk_profile():
     return head + bytes(28) + white + bytes(48) + struct.pack(">I", len(values)) + tags + data
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("format", ["TIFF", "JPEG"])
 def test_cmyk_is_converted_to_rgb_with_the_embedded_profile(image, format):
     before = Image.new("CMYK", (64, 64), (0, 0, 0, 0))
@@ -171,6 +173,7 @@ def test_cmyk_is_converted_to_rgb_with_the_embedded_profile(image, format):
             assert numpy.abs(numpy.subtract(out.getpixel((x, 32)), want.getpixel((x, 32)))).max() <= 4, (ops, x)
 
 
+@pytest.mark.not_core(but=["JPEG"])
 @pytest.mark.parametrize("format", FORMATS)
 def test_the_profile_is_kept_in_every_format(image, format):
     body = save(Image.new("RGB", (64, 64), (200, 40, 90)), format, icc_profile=swapped())
@@ -205,6 +208,7 @@ def png(gamma, colour_type, sample, *chunks):
         chunk(b"IDAT", zlib.compress(rows)) + chunk(b"IEND", b"")
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("colour_type, gamma, sample, want",
                          [(0, 100000, 128, 188), (2, 55000, 128, 146), (6, 250000, 200, 244)])
 def test_the_gamma_of_a_png_is_applied(image, colour_type, gamma, sample, want):

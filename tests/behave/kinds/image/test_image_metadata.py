@@ -112,6 +112,7 @@ def has_preview(file):
                                          *(base64.b64encode(SECRET[start:start + 30]) for start in range(60))))
 
 
+@pytest.mark.not_core(but=["thumbnail"])
 @pytest.mark.parametrize("place", WITH_PREVIEW)
 def test_an_embedded_preview_is_removed_wherever_it_is(tmp_path, place):
     assert has_preview(WITH_PREVIEW[place])
@@ -150,6 +151,7 @@ def test_reencoding_keeps_exif_unchanged(tmp_path):
         assert before in run(tmp_path, jpeg_with((0xe1, b"Exif\0\0" + before)), **params)
 
 
+@pytest.mark.not_core(but=["JPEG"])
 @pytest.mark.parametrize("format", FORMATS)
 def test_xmp_is_kept_and_its_sizes_and_orientation_are_updated(tmp_path, format):
     body = jpeg_with((0xe1, b"http://ns.adobe.com/xap/1.0/\0" + xmp())) if format == "JPEG" else \
@@ -238,6 +240,7 @@ def files_with_huge_metadata():
         "strips": save(draw(), "WEBP", exif=strips)}
 
 
+@pytest.mark.not_core
 @pytest.mark.skipif(IS_SANITIZED, reason="a sanitizer's memmem checks the whole buffer on each call")
 def test_cpu_time_is_linear_in_the_size_of_the_metadata(tmp_path):
     for name, body in files_with_huge_metadata().items():

@@ -95,6 +95,7 @@ def grayed(colour):
 
 # ---- samples that a TIFF keeps ----------------------------------------------
 
+@pytest.mark.not_core(but=["gray-u1-250"])
 @pytest.mark.long_form
 @pytest.mark.parametrize("dtype, value", [
     ("u1", 250), ("i1", -120), ("<u2", 65000), ("<i2", -32000), ("<u4", 0xC0000001), ("<u4", 0xFFFFFFFF),
@@ -185,6 +186,7 @@ INPUTS = {
 OPERATIONS = ["flip:h", "scale:0.5", "scale:1.7", "blur:2", "rotate:30", "sharpen", "gray"]
 
 
+@pytest.mark.not_core
 @pytest.mark.long_form
 @pytest.mark.parametrize("name", INPUTS)
 def test_a_solid_colour_is_preserved(tmp_path, name):
@@ -234,6 +236,7 @@ def altered(at, value):
     return swapped()[:at] + value + swapped()[at + len(value):]
 
 
+@pytest.mark.not_core(but=["PNG-illuminant"])
 @pytest.mark.parametrize("profile", [
     altered(76, struct.pack(">I", 54060)), altered(64, b"\0\1\0\0"),
     altered(0, struct.pack(">I", len(swapped()) + 1)) + b"\0"], ids=["illuminant", "intent", "odd length"])
@@ -254,6 +257,7 @@ def gama(gamma):
 
 
 # The colours are those that the formulas of CSS Color 4 give for a98-rgb, prophoto-rgb and display-p3.
+@pytest.mark.not_core(but=["Adobe RGB"])
 @pytest.mark.parametrize("chunks, colour", [
     ([gama(256 / 563), chrm(0.3127, 0.329, 0.64, 0.33, 0.21, 0.71, 0.15, 0.06)], (145, 90, 56)),
     ([gama(1 / 1.8), chrm(0.3457, 0.3585, 0.7347, 0.2653, 0.1596, 0.8404, 0.0366, 0.0001)], (184, 97, 69)),
@@ -304,6 +308,7 @@ def blank(kind, **options):
     return save(Image.new("RGB", (32, 32)), kind, **options)
 
 
+@pytest.mark.not_core(but=["JPEG without"])
 @pytest.mark.parametrize("body, want", [
     *(pytest.param(blank(kind), None, id=f"{kind} without") for kind in ("PNG", "JPEG", "TIFF", "WEBP", "GIF")),
     pytest.param(blank("JPEG", dpi=(72, 72)), (72, 72, True), id="72"),

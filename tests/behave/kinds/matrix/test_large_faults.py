@@ -41,6 +41,7 @@ def test_a_product_with_one_wrong_element_fails_verification_and_is_retried(make
                what="the worker's next heartbeat")
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("tiling", [{}, {"tile_m": 250, "tile_n": 250}], ids=["whole", "in tiles"])
 def test_a_product_is_retried_if_the_disk_is_full(make_fleet, servers, small_disk, tiling):
     """Meanwhile the worker still runs jobs that need no disk."""

@@ -59,6 +59,7 @@ def test_every_format_gives_the_same_numbers(probe, content):
     assert array.tolist() == EXPECTED
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("content, detail", [
     ("0.5,,2.5\n3.5,4.5,5.5\n", "row 1, column 2 is empty; every field must have a number"),
     ("x,y,z\n0.5,1.5,2.5\n3.5,4.5\n", "row 3, column 3 is empty; every field must have a number"),
@@ -137,6 +138,7 @@ def test_first_row_of_unsupported_numbers_is_not_skipped_as_a_header(probe, numb
             assert detail.startswith(f"part A: row {1 + bool(above)}, column 1: '{number[:40]}' is not")
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("content, words", [
     ("5%\n3\n4\n", "'5%' is not a number; write it as a plain one, or begin the row with '# ' if it has names"),
     ("1.0D+00 2.0D+00 3.0D+00\n" + PLAIN, "row 1, column 1"),
@@ -183,6 +185,7 @@ def random_table(rng, array):
     return (text.getvalue() + end * rng.randrange(3)).encode(rng.choice(["utf-8", "utf-8-sig", "cp1252", "utf-16"]))
 
 
+@pytest.mark.not_core
 @pytest.mark.long_form
 def test_random_tables_round_trip_in_memory_and_in_blobs(probe):
     rng = random.Random(20261222)
@@ -198,6 +201,7 @@ def test_random_tables_round_trip_in_memory_and_in_blobs(probe):
         assert accepted.places() == (("blob", "blob") if 8 * (m * k + k * n) > limit else ("body", "body"))
 
 
+@pytest.mark.not_core
 @pytest.mark.long_form
 def test_mutated_input_parses_the_same_however_it_is_chunked(probe):
     """The probe exits if two ways of chunking the input give different outcomes."""
@@ -227,6 +231,7 @@ def test_rows_may_be_longer_than_the_format_detection_window(probe):
     assert accepted.operands()[0].tolist() == array.tolist()
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("start, name, command", [
     (b"PAR1\x15\x04", "a Parquet file", "pandas.read_parquet("),
     (b"\xd0\xcf\x11\xe0\xa1\xb1", "an Excel workbook", "pandas.read_excel("),
