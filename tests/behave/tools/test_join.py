@@ -155,6 +155,7 @@ def assert_refused(desk, password):
         redis.Redis(desk.address, 8082, password=password, ssl=True, ssl_ca_certs=authority).ping()
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize("prefix", ["", f"python3 {CHECKOUT}/tests/support/lacking.py namespaces"],
                          ids=["namespaces", "landlock"])
 def test_no_job_argument_or_log_has_a_secret(lab, desk, prefix):
@@ -174,6 +175,7 @@ def test_no_job_argument_or_log_has_a_secret(lab, desk, prefix):
     assert not [secret for secret in secrets_of(desk) if secret in seen]
 
 
+@pytest.mark.not_core
 def test_without_a_sandbox_programs_run_only_with_one_owner(desk, node):
     line = f"python3 {CHECKOUT}/tests/support/lacking.py namespaces,landlock {JOIN}"
     careful = node.start(line).wait_for("joined").wait_for("no-rooms")
@@ -184,6 +186,7 @@ def test_without_a_sandbox_programs_run_only_with_one_owner(desk, node):
     assert desk.sh("millrace wait unconfined >&2; millrace results unconfined") == f"{HOME}/token\n"
 
 
+@pytest.mark.not_core
 def test_a_client_sends_no_secret_of_the_real_data_folder(desk, node):
     node.start(JOIN).wait_for("joined")
     done = desk.try_sh(f"""set -e; mkdir project; cp -r .config project; cp {DATA}/token project/lab.token
@@ -194,6 +197,7 @@ def test_a_client_sends_no_secret_of_the_real_data_folder(desk, node):
     assert not [secret for secret in secrets_of(desk) if secret in done.stdout]
 
 
+@pytest.mark.not_core
 def test_secrets_in_a_folder_that_jobs_can_read_are_refused(desk, node):
     node.sh("python3 -m venv --without-pip env; cp token env; ln -s env/token link")
     node.write("own.json", json.dumps({"python3": {"interpreter": f"{HOME}/env/bin/python3"}}))
@@ -205,6 +209,7 @@ def test_secrets_in_a_folder_that_jobs_can_read_are_refused(desk, node):
         assert remedy in refusal(node, line, MILLRACE_ENVIRONMENTS_FILE="own.json")
 
 
+@pytest.mark.not_core
 @pytest.mark.parametrize(("line", "cause"), [
     (f"{JOIN} desk:9000", "9002 (Redis): connection refused"),
     (f"{JOIN} nowhere.invalid", "the name is unknown"),
@@ -228,6 +233,7 @@ def test_a_refusal_gives_its_cause(node, line, cause):
     assert not list(node.tmp.iterdir())
 
 
+@pytest.mark.not_core
 def test_a_filtered_port_is_named(desk, node):
     rule = "ipproto", "tcp", "sport", "8081", "to", node.address, "blackhole"
     desk.run("ip", "rule", "add", *rule)
@@ -237,6 +243,7 @@ def test_a_filtered_port_is_named(desk, node):
         desk.run("ip", "rule", "del", *rule)
 
 
+@pytest.mark.not_core
 def test_joins_share_a_host_restart_a_crashed_worker_and_clean_up_after_a_killed_one(desk, node):
     staying, killed = (node.start(JOIN).wait_for("joined") for _ in range(2))
     killed.signal(signal.SIGKILL)
@@ -249,6 +256,7 @@ def test_joins_share_a_host_restart_a_crashed_worker_and_clean_up_after_a_killed
     desk.sh(HASH)
 
 
+@pytest.mark.not_core
 def test_a_missing_module_gets_a_warning_and_a_stopped_worker_is_not_called_idle(node):
     node.write("broken.json", json.dumps({"py": {"interpreter": "/usr/bin/python3", "modules": ["pear"]}}))
     joined = node.start(f"env MILLRACE_ENVIRONMENTS_FILE=broken.json {JOIN} --idle 1h").wait_for("joined")
@@ -258,6 +266,7 @@ def test_a_missing_module_gets_a_warning_and_a_stopped_worker_is_not_called_idle
     assert joined.exit_status() == 0 and "left: the worker was stopped" in joined.output()
 
 
+@pytest.mark.not_core
 def test_a_worker_leaves_when_idle_or_drained(desk, node):
     assert "left: the worker was idle" in node.sh(f"{JOIN} --idle 1s")
     joined = node.start(JOIN).wait_for("joined")
@@ -266,6 +275,7 @@ def test_a_worker_leaves_when_idle_or_drained(desk, node):
     assert "left: this host was drained" in joined.output()
 
 
+@pytest.mark.not_core
 def test_a_worker_and_the_sweeps_outlast_restarts_with_and_without_share(desk, node):
     joined = node.start(JOIN).wait_for("joined")
     desk.sh("millrace sweep --name first -- echo ::: 1 2")
@@ -279,6 +289,7 @@ def test_a_worker_and_the_sweeps_outlast_restarts_with_and_without_share(desk, n
     joined.wait_for("connected again")
 
 
+@pytest.mark.not_core
 def test_a_new_token_locks_out_the_old_one_and_brings_the_owners_lists(desk, node):
     joined = node.start(JOIN).wait_for("joined")
     old, password = secrets_of(desk), token_of(desk).password
