@@ -8,7 +8,7 @@ from collections.abc import Sequence
 
 from fleet import layout, scaler, settings
 from fleet.access import buckets, lists, program_access, share
-from fleet.access.authority import certify_fleet
+from fleet.access.authority import FleetCertificates
 from fleet.access.keys import KeyMirror
 from fleet.folder import Folder
 from fleet.process import Program
@@ -19,6 +19,7 @@ class Daemons:
     def __init__(self, folder: Folder, options: argparse.Namespace, host: str) -> None:
         """host: the gateway's address for clients on this machine."""
         self.keys: KeyMirror | None = None  # if the gateway requires keys
+        self.certificates: FleetCertificates | None = None  # with --tls or --share
         self._folder = folder
         self._options = options
         self._host = host
@@ -48,11 +49,12 @@ class Daemons:
         env.update(self._options.worker_settings)
         if shared:
             self._offered = shared.publish()
+            self.certificates = shared.certificates
             own_keys = [shared.worker_key, shared.owner_key]
         else:
             if self._options.tls:
-                certificate = certify_fleet(self._folder, [f"IP:{self._host}"])
-                env["MILLRACE_TLS_CERT_FILE"], env["MILLRACE_TLS_KEY_FILE"] = certificate[:2]
+                self.certificates = FleetCertificates(self._folder, [f"IP:{self._host}"])
+                env["MILLRACE_TLS_CERT_FILE"], env["MILLRACE_TLS_KEY_FILE"] = self.certificates.gateway[:2]
             program_access.forget_shared(self._options.port, os.environ)
             self._offered = program_access.settings(self._folder, self._options.port, os.environ)
             own_keys = [secrets.token_hex(32)] if buckets.is_blob_store(env) else []

@@ -278,6 +278,9 @@ def _ask(address, port, question, tls=None):
               tls.wrap_socket(plain, server_hostname=address) if tls else plain as connection):
             connection.sendall(question)
             return connection.recv(64)
+    except ssl.SSLCertVerificationError as error:  # waiting does not help
+        raise Refused(f"the fleet's own certificate on port {port} is refused: {error.verify_message}. Check this "
+                      "machine's clock. If it is right, --new-token makes a new authority and token") from None
     except OSError:
         return b""
 

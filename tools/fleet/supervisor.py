@@ -116,7 +116,8 @@ class Supervisor:
             redis = Redis(self._folder, password=password, listener=listeners.get("Redis"))
             self._servers.append(redis)
             self._keepers.append(Keeper(redis.node))
-        self._wait_until(lambda: all(server.is_ready() for server in self._servers),
+        # Redis is asked first: it starts sooner, and shows whether the certificate is refused.
+        self._wait_until(lambda: all(server.is_ready() for server in reversed(self._servers)),
                          SERVER_START_SECONDS, "the servers")
         for server in self._servers:
             if isinstance(server, RabbitMQ) and self._folder.has_old_password:
@@ -181,6 +182,8 @@ class Supervisor:
             if time.monotonic() >= logs_at:
                 logs_at = time.monotonic() + LOGS_SECONDS
                 logs.bound(self._folder.file("log"))
+                if self._daemons.certificates:
+                    self._daemons.certificates.renew_if_due(self._say)
             if self._own.least < self._own.most and time.monotonic() >= scale_at:
                 scale_at = time.monotonic() + SCALE_SECONDS
                 # Without Redis, which this loop must restart, /scaling fails at once, but the gateway holds /stats.

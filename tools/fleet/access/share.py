@@ -138,20 +138,21 @@ class Share:
                 or port in self._folder.state["ports"].values() or not process.port_is_free(port, self._address)]
 
     def listeners(self, password: str) -> dict[str, Listener]:
-        """Makes the token and the certificate. Returns the listener of each server of `ports_of`."""
+        """Makes the token and the certificates. Returns the listener of each server of `ports_of`."""
         self.worker_key = hmac.new(password.encode(), b"worker", "sha256").hexdigest()
         token = Token(self._hosts, self.port, "", password, self.worker_key,
                       {name: os.environ[name] for name in FLEET_WIDE if name in os.environ},
                       self._environments, self._commands,
                       {name: lists.python_of(entry) for name, entry in self._environments.items()})
         names = [f"{'IP' if _is_address(host) else 'DNS'}:{host}" for host in self._hosts + self._own]
-        self._certificate = authority.certify_fleet(self._folder, [*names, f"URI:{token.settings_uri()}"])
-        self._token = token_file.encode(token._replace(authority=Path(self._certificate.authority).read_text("ascii")))
-        return {name: Listener(self._address, port, self._certificate) for name, port in ports_of(self.port).items()}
+        self.certificates = authority.FleetCertificates(self._folder, [*names, f"URI:{token.settings_uri()}"])
+        certificate = self.certificates.issue_for_servers()
+        self._token = token_file.encode(token._replace(authority=Path(certificate.authority).read_text("ascii")))
+        return {name: Listener(self._address, port, certificate) for name, port in ports_of(self.port).items()}
 
     def publish(self) -> dict[str, str]:
         """Writes the token and the owner's files. Returns the daemons' settings."""
-        file, certificate = self._folder.file, self._certificate
+        file, certificate = self._folder.file, self.certificates.gateway
         kept = Path(file("owner-key"))
         self.owner_key = kept.exists() and kept.read_text("ascii").strip() or OWNER_PREFIX + secrets.token_hex(32)
         write_private(str(kept), self.owner_key + "\n")
@@ -175,8 +176,8 @@ def _listen_address() -> str:
 def describe(folder: Folder, url: str) -> tuple[str, list[str]]:
     """Returns what the owner should know, and the variables without which the clients would not find the key."""
     token = token_file.decode(Path(folder.file("token")).read_bytes(), folder.file("token"))
-    path, key, curlrc, ca = (shlex.quote(folder.file(name))
-                             for name in ("token", "owner-key", "curlrc", "tls/authority.pem"))
+    path, key, curlrc, ca, browser_ca = (shlex.quote(folder.file(name)) for name in (
+        "token", "owner-key", "curlrc", "tls/authority.pem", f"tls/{authority.FOR_BROWSERS}"))
     is_found = (_listen_address() in ("", ALL_IPV4, ALL) and not os.environ.get("MILLRACE_PROXY")
                 and os.path.exists(program_access.key_path(token.port, os.environ) or ""))
     is_overridden = os.environ.get("MILLRACE_API_KEY") and not os.environ.get("MILLRACE_API_KEY_FILE")
@@ -187,5 +188,5 @@ def describe(folder: Folder, url: str) -> tuple[str, list[str]]:
             "On another machine, with this file or a copy of it:\n"
             f"    {layout.COMMAND} join --token @{path}\n"
             "The token gives full control of the fleet: keep it private. --new-token replaces it.\n"
-            f"the page: {url}; trust {ca}, and sign in with the key in {key}\n"
+            f"the page: {url}; trust {browser_ca}, and sign in with the key in {key}\n"
             f"by HTTP: curl -K {curlrc} {url}/stats"), variables
