@@ -72,12 +72,38 @@ def stand_in(tmp_path, monkeypatch):
         server.shutdown()
 
 
-@pytest.mark.parametrize(("change", "cause"), [({}, "the fleet has Millrace 9.9.9"), ({"days": -1}, "clock"),
+@pytest.mark.parametrize(("change", "cause"), [({"days": -1}, "clock"),
                                                ({"names": "DNS:desk"}, "--share=127.0.0.1"),
                                                ({"password": "old"}, "the token is old")])
 def test_a_fleet_that_does_not_match_is_refused(stand_in, change, cause):
     with pytest.raises(Refused, match=cause):
         join._connect(stand_in(**change), f"{BUILD}/millrace-worker")
+
+
+def test_a_fleet_of_another_version_is_joined_with_a_warning(stand_in, capfd):
+    token = stand_in()
+    assert join._connect(token, f"{BUILD}/millrace-worker") == token
+    assert "the fleet has Millrace 9.9.9" in capfd.readouterr().err
+
+
+def test_a_setting_of_a_newer_fleet_is_left_out_with_a_warning(capfd):
+    token = TOKEN._replace(settings={"MILLRACE_SIDE_MAX": "9", "MILLRACE_NEWER": "1"})
+    env = join._settings(token, types.SimpleNamespace(slots=1, memory=1 << 30, idle=None))
+    assert env["MILLRACE_SIDE_MAX"] == "9" and "MILLRACE_NEWER" not in env
+    assert "MILLRACE_NEWER has no effect" in capfd.readouterr().err
+
+
+def test_a_certificate_that_a_strict_python_refuses_is_not_blamed_on_the_token(stand_in, monkeypatch):
+    def strict(cadata):
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.load_verify_locations(cadata=cadata)
+        context.verify_flags |= ssl.VERIFY_X509_STRICT
+        return context
+
+    monkeypatch.setattr(ssl, "create_default_context", strict)
+    monkeypatch.setattr("fleet.access.authority.OF_ISSUED", "authorityKeyIdentifier=none\n")
+    with pytest.raises(Refused, match="Missing Authority Key Identifier.*restart the fleet"):
+        reach.Search(stand_in()).wait()
 
 
 def test_an_old_token_gets_no_advice_about_its_other_hosts(stand_in):

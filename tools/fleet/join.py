@@ -118,8 +118,8 @@ def _connect(token: Token, program: str) -> Token:
         raise Refused(f"{program} does not run here: {asked.stderr.strip()}")
     gateway, version = search.wait(), asked.stdout.split()[-1]
     if gateway.version != version:
-        raise Refused(f"the fleet has Millrace {gateway.version}, and this machine has {version}; install the same "
-                      "version on both")
+        warn(f"the fleet has Millrace {gateway.version}, and this machine has {version}. An older worker fails jobs "
+             "that need a newer feature, so upgrade joined machines first, and then the fleet")
     for text in gateway.warnings:
         warn(text)
     return token._replace(hosts=[gateway.host])
@@ -152,7 +152,7 @@ def _settings(token: Token, options: argparse.Namespace) -> dict[str, str]:
     gateway, broker, store = (f"{in_url(token.hosts[0])}:{port}"
                               for port in token_file.ports_of(token.port).values())
     return {"MILLRACE_LOG": "warn",
-            **token.settings,
+            **adapt.settings_here(token, warn),
             **{name: value for name, value in settings.inherited().items() if name not in IGNORED},
             **machine.worker_settings(options.slots, options.memory),
             **({"MILLRACE_LEAVE_IDLE_SECONDS": str(math.ceil(options.idle))} if options.idle else {}),

@@ -1,15 +1,24 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Adapts the token's lists of environments and commands to the machine that joins."""
+"""Adapts the token's settings and its lists of environments and commands to the machine that joins."""
 
 import os
 import shutil
 from collections.abc import Callable
 
+from fleet import settings
 from fleet.access import builder, program_access
 from fleet.access.lists import python_of
 from fleet.access.token_file import Entries, Token
 
 Warn = Callable[[str], None]
+
+
+def settings_here(token: Token, warn: Warn) -> dict[str, str]:
+    """Leaves out the settings of a newer version, with which the worker would not start."""
+    known = settings.readers()
+    for name in sorted(token.settings.keys() - known.keys()):
+        warn(f"the fleet's setting {name} has no effect here, since this version lacks it; upgrade this machine")
+    return {name: value for name, value in token.settings.items() if name in known}
 
 
 def environments_here(token: Token, warn: Warn) -> Entries:

@@ -23,6 +23,7 @@ PREFERENCE_SECONDS = 1  # how long a host that answers waits for those before it
 CLOCK_SECONDS = 60  # a larger difference gets a warning
 CLOCK_ERRORS = (9, 10)  # of OpenSSL: not yet valid, expired
 NAME_ERRORS = (62, 64)  # host name mismatch, IP address mismatch
+FORM_ERRORS = range(78, 95)  # of the strict verification of Python 3.13 and later, such as a missing key identifier
 UNKNOWN_NAME = "the name is unknown on this machine"
 OLD_TOKEN = f"the token is old (after --new-token), or from another fleet; {COPY_AGAIN}"
 
@@ -95,6 +96,9 @@ class Probe(threading.Thread):
                 return f"its {error.verify_message}, so the clock of one machine is wrong; here it is {now}"
             if error.verify_code in NAME_ERRORS:
                 return f"the fleet's certificate lacks this name; restart the fleet with --share={self.host}"
+            if error.verify_code in FORM_ERRORS:
+                return (f"this Python refuses the fleet's certificate ({error.verify_message}); restart the fleet "
+                        f"with Millrace 0.5.0 or later, and {COPY_AGAIN}")
             return OLD_TOKEN
         by_address = f"name the fleet's address: join https://ADDRESS:{self._token.port}"
         if isinstance(error, socket.gaierror):
