@@ -10,7 +10,7 @@ sys.path.append(os.path.join(REPOSITORY, "tests", "compat"))
 
 import versions  # noqa: E402
 
-VERSION = next(version for version in versions.versions() if version.name == "3")
+VERSION = versions.numbered(3)  # not the last release: the benchmarks show what 0.4.0 improved, and that it stays so
 OPTIONS = ()  # CMake's defaults have the flags of build/release; the tests' build is not optimised
 
 

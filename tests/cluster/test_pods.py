@@ -30,7 +30,6 @@ from rootfs import BUILD_SECONDS
 from traffic import has_result, under_load
 
 pytestmark = [pytest.mark.part("cluster"), pytest.mark.timeout(BUILD_SECONDS)]
-RELEASED = "3"  # in tests/compat/versions.txt: 0.3.0, the first version with a chart
 # The longest hold, so that a slow machine refuses nothing either. under_load prints how much of it was needed.
 HOLD = {"settings": {"MILLRACE_HOLD_SECONDS": "45"}}
 TRIAL = HOLD | {"python": {"enabled": True}, "scaling": {"horizonSeconds": 30}}
@@ -67,26 +66,36 @@ with millrace.Executor(memory="128M", memory_max="512M") as fleet:
 """
 
 
-@pytest.fixture(scope="module")
-def released_tree(tmp_path_factory):
+def tree_of(version, tmp_path_factory):
     folder = tmp_path_factory.mktemp("released")
-    commit, = (version.commit for version in versions.versions() if version.name == RELEASED)
     try:
-        versions.extract(commit, folder, left_out=("tests",))
+        versions.extract(version.commit, folder, left_out=("tests",))
     except versions.NoHistory as reason:
         pytest.skip(str(reason))
     return folder
 
 
 @pytest.fixture(scope="module")
-def server(released_tree, tmp_path_factory):
+def oldest_tree(tmp_path_factory):
+    """Of 0.3.0, the first version with a chart. Its Redis lacks an option, which an upgrade must not add."""
+    return tree_of(versions.numbered(3), tmp_path_factory)
+
+
+@pytest.fixture(scope="module")
+def last_tree(tmp_path_factory):
+    return tree_of(versions.versions()[-1], tmp_path_factory)
+
+
+@pytest.fixture(scope="module")
+def server(oldest_tree, last_tree, tmp_path_factory):
     if os.geteuid():
         pytest.skip("a Kubernetes node needs root")
     if reason := network.why_not_here():
         pytest.skip(f"network namespaces cannot be made: {reason}")
     need("micromamba", "kubelet", "kubectl", "helm", "etcd", "uv", "buildah", "mmdebstrap", "dnsmasq", "iptables")
-    archives = itertools.chain(node_images.servers(ROOT), node_images.ours(ROOT), node_images.servers(released_tree),
-                               node_images.ours(released_tree, ("millrace-api", "millrace-worker")))
+    archives = itertools.chain(
+        *map(node_images.servers, (ROOT, oldest_tree, last_tree)), node_images.ours(ROOT),
+        *(node_images.ours(tree, ("millrace-api", "millrace-worker")) for tree in (oldest_tree, last_tree)))
     with node.running(tmp_path_factory.mktemp("kubernetes"), archives) as running:
         yield running.server
 
@@ -223,10 +232,33 @@ class TestNewInstallation:
             wait_for_pods(0)
 
 
+def check_upgrade(fleet):
+    def program_versions():
+        return {fleet.kubectl("exec", pod, "--", program, "--version").stdout
+                for component, program in (("gateway", "millrace-api"), ("hash", "millrace-worker"))
+                for pod in fleet.pods(component)}
+
+    before, redis = program_versions(), fleet.get("pod", "millrace-redis-0")["metadata"]["uid"]
+    with keeping_results(fleet.client), under_load(fleet.client):
+        fleet.roll_out(ONE_REDIS)
+    assert not program_versions() & before
+    assert fleet.get("pod", "millrace-redis-0")["metadata"]["uid"] == redis
+
+
+class TestLastRelease:
+    @pytest.fixture(scope="class")
+    def fleet(self, server, last_tree):
+        with installed(server, "last", FIXED, last_tree / "deploy/helm/millrace") as fleet:
+            yield fleet
+
+    def test_an_upgrade_under_load_replaces_the_programs_and_not_redis(self, fleet):
+        check_upgrade(fleet)
+
+
 class TestOlderInstallation:
     @pytest.fixture(scope="class")
-    def fleet(self, server, released_tree):
-        with installed(server, "old", FIXED, released_tree / "deploy/helm/millrace") as fleet:
+    def fleet(self, server, oldest_tree):
+        with installed(server, "old", FIXED, oldest_tree / "deploy/helm/millrace") as fleet:
             yield fleet
 
     @pytest.fixture
@@ -236,16 +268,7 @@ class TestOlderInstallation:
             fleet.roll_out(THREE_REDIS)
 
     def test_an_upgrade_under_load_replaces_the_programs_and_not_redis(self, fleet):
-        def program_versions():
-            return {fleet.kubectl("exec", pod, "--", program, "--version").stdout
-                    for component, program in (("gateway", "millrace-api"), ("hash", "millrace-worker"))
-                    for pod in fleet.pods(component)}
-
-        before, redis = program_versions(), fleet.get("pod", "millrace-redis-0")["metadata"]["uid"]
-        with keeping_results(fleet.client), under_load(fleet.client):
-            fleet.roll_out(ONE_REDIS)
-        assert not program_versions() & before
-        assert fleet.get("pod", "millrace-redis-0")["metadata"]["uid"] == redis
+        check_upgrade(fleet)
 
     def test_one_redis_becomes_three_under_load(self, fleet):
         fleet.roll_out(ONE_REDIS)

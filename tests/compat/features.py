@@ -29,7 +29,7 @@ KEYS = {
     "root": "root:{}:admin", "plain": "plain:{}", "piped": "piped:{}  -", "summed": "{}  summed",
     "ann": "ann:{}:submit:weight=3:rate=10000/s:bytes=1M", "bob": "bob:{}:submit:expires=9999-12-30",
     "carl": "carl:{}:submit:slots=1:waiting=2", "dora": "dora:{}:submit", "reader": "reader:{}:read",
-    "host": "host:{}:worker", "expired": "expired:{}:admin:expires=2020-01-01"}
+    "host": "host:{}:worker", "expired": "expired:{}:admin:expires=2020-01-01", "erik": "erik:{}:submit:pools=default"}
 ENVIRONMENTS = {"sh": {"interpreter": "/bin/sh"}, "python3": {"interpreter": "/usr/bin/python3"}}
 # The first run of this script saves a checkpoint and waits to be killed. Only a run that resumes has a result.
 RESUMING = ('cd "$MILLRACE_STATE"; if [ -e half ]; then cat half -; else '

@@ -12,7 +12,7 @@ from harness import BUILD
 @contextlib.contextmanager
 def released(fleet):
     try:
-        fleet.build = versions.programs(next(one for one in versions.versions() if one.name == "3"))
+        fleet.build = versions.programs(versions.numbered(3))
     except versions.NoHistory as error:
         pytest.skip(str(error))
     yield

@@ -9,7 +9,7 @@ so an older version cannot be recorded again.
 
 For each unfinished job, this version completes an identical one. Later versions must compute the same result.
 features.py has the steps for keys, bundles, lanes, delayed jobs, schedules, programs and checkpoints. user_steps.py has
-those for sweeps, Python and buckets; they need `garage` in PATH, and network namespaces.
+those for sweeps, Python, buckets, pools, data and collected files; they need `garage` in PATH, and network namespaces.
 """
 
 import contextlib
@@ -291,12 +291,16 @@ def record_scenarios(recorder: Recorder, sources: str) -> None:
     """Each gets empty servers and a new fleet."""
     with contextlib.closing(Garage()) as s3:
         record_bucket = functools.partial(user_steps.record_bucket, s3=s3)
-        for step in user_steps.record_sweep, user_steps.record_python, record_bucket:
+        for step in (user_steps.record_sweep, user_steps.record_python, record_bucket, user_steps.record_data,
+                     user_steps.record_files, user_steps.record_pools):
             recorder.kill_all()
             recorder.servers.clear()
-            folder = tempfile.mkdtemp(dir=recorder.folder)
-            recorder.fleet = recorder.new_fleet(folder)
-            step(user_steps.User(recorder.fleet, Path(folder), sources), recorder.draft)
+            recorder.fleet = recorder.new_fleet(tempfile.mkdtemp(dir=recorder.folder))
+            # A named map stores the paths of the user's folder and of the package. These say nothing about the machine.
+            with tempfile.TemporaryDirectory(prefix="dora-", dir="/tmp") as top:
+                shutil.copytree(Path(sources, "clients/python"), Path(top, "clients/python"))
+                Path(top, "home").mkdir()
+                step(user_steps.User(recorder.fleet, Path(top, "home"), top), recorder.draft)
         check_nothing_local(recorder.draft, s3.key_id, s3.secret, s3.endpoint)
 
 

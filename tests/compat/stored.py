@@ -24,12 +24,12 @@ def settings(folder: str) -> Dict[str, str]:
     return {name: path for name, path in paths.items() if os.path.exists(path)}
 
 
-def start_gateways(fleet: Any, folder: str) -> None:
-    """The first gateway needs no key. If the recording has a key file, a second one uses it."""
+def start_gateways(fleet: Any, folder: str, **more: Any) -> None:
+    """The first gateway needs no key. If the recording has a key file, a second one uses it. `more`: their settings."""
     keys = os.path.join(folder, "keys.txt")
-    fleet.start_gateway(wait=False)
+    fleet.start_gateway(wait=False, **more)
     if os.path.exists(keys):
-        fleet.start_gateway(wait=False, MILLRACE_API_KEY_FILE=keys)
+        fleet.start_gateway(wait=False, MILLRACE_API_KEY_FILE=keys, **more)
     for gateway in fleet.gateways:
         gateway.wait_ready(60)
 

@@ -2,6 +2,7 @@
 """Programs written for a released version keep working: requests, messages, verbs, settings and names."""
 
 import os
+import re
 import subprocess
 import sys
 
@@ -118,7 +119,8 @@ def test_a_released_client_and_this_one_rerun_each_others_named_maps(fleet, vers
     run(SEND_MAP, tmp_path)
     assert run(RERUN_MAP, REPOSITORY) == run(RERUN_MAP, tmp_path) == "Seed(value=3) 0kg -1kg\n"
     run(SEND_MAP, REPOSITORY)
-    assert run(RERUN_MAP, tmp_path).replace("kg", "") == "Seed(value=3) 0 -1\n"  # 0.3.0 inherits no initializer
+    unit = "kg" if version.is_since(4) else "(kg)?"  # 0.3.0 inherits no initializer, but may get a process that ran it
+    assert re.fullmatch(rf"Seed\(value=3\) 0{unit} -1{unit}\n", run(RERUN_MAP, tmp_path))
 
 
 NEW_CLIENT = """
@@ -140,7 +142,7 @@ with millrace.Executor(env="python3") as fleet:
 @pytest.mark.part("packages")
 @pytest.mark.parametrize("old", ["gateway and worker", "worker"])
 def test_the_new_executor_works_with_a_fleet_of_version_2(make_fleet, standing_servers, old):
-    version, = (version for version in versions.versions() if version.name == "2")
+    version = versions.numbered(2)
     standing_servers.empty()
     fleet = make_fleet(standing_servers, **stored.settings(version.folder))
     fleet.build = versions.programs(version) if "gateway" in old else BUILD
@@ -154,7 +156,7 @@ def test_the_new_executor_works_with_a_fleet_of_version_2(make_fleet, standing_s
 
 @pytest.mark.part("packages")
 def test_a_worker_of_version_2_does_not_run_a_job_without_its_variables(make_fleet, standing_servers):
-    version, = (version for version in versions.versions() if version.name == "2")
+    version = versions.numbered(2)
     standing_servers.empty()
     fleet = make_fleet(standing_servers, **stored.settings(version.folder))
     fleet.start_gateway(MILLRACE_API_KEY_FILE=os.path.join(version.folder, "client.keys"))

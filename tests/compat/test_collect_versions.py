@@ -10,7 +10,7 @@ from harness import BUILD
 
 def test_collecting_beside_release_0_3_0(servers, make_fleet, tmp_path):
     try:
-        old = versions.programs([one for one in versions.versions() if one.is_since(3)][0])
+        old = versions.programs(versions.numbered(3))
     except versions.NoHistory as error:
         pytest.skip(str(error))
     fleet = start_gateway(servers, make_fleet, tmp_path)

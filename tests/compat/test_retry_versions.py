@@ -13,7 +13,7 @@ from store_scripts import DAY, KEPT_MAX, Job, server, store  # noqa: F401  (fixt
 
 def test_its_script__refuses_the_jobs_of_an_operation_that_it_takes_over(monkeypatch, store, tmp_path):  # noqa: F811
     try:
-        versions.extract(next(one.commit for one in versions.versions() if one.name == "3"), str(tmp_path))
+        versions.extract(versions.numbered(3).commit, str(tmp_path))
     except versions.NoHistory as error:
         pytest.skip(str(error))
     monkeypatch.setattr(store_scripts, "KIND", "run")

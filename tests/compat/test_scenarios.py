@@ -1,18 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The current programs continue a released version's sweep, named map and jobs in a bucket (user_steps.py)."""
+"""The current programs continue a released version's scenarios (user_steps.py)."""
 
+import hashlib
 import os
 
 import pytest
 
+import collected
+import pool_fleet
 import recording
 import user_steps
 import stored
 import versions
 from harness import REPOSITORY, eventually
-
-pytestmark = pytest.mark.parametrize("version", [one for one in versions.versions() if one.is_since(3)],
-                                     ids=lambda version: f"v{version.name}")
 
 RERUN = """
 import os, millrace
@@ -25,6 +25,19 @@ fits = millrace.Executor(variables={"UNIT": "t"}).attach("fits")
 print([(*call.arguments, type(call.exception()).__name__) for call in fits.failures()])
 print([getattr(result, "text", result) for result in fits.rerun(fit)])
 """
+ATTACH = """
+import millrace
+
+with millrace.Executor(collect="out") as fleet:
+    print(*fleet.attach("calls"))
+"""
+
+
+def since(number):
+    """For each version that has the scenario. Only the last release is in `core`."""
+    *earlier, last = (one for one in versions.versions() if one.is_since(number))
+    return pytest.mark.parametrize("version", [*(pytest.param(one, marks=pytest.mark.not_core) for one in earlier),
+                                               last], ids=lambda version: f"v{version.name}")
 
 
 def read(version, *names):
@@ -44,10 +57,16 @@ def assert_same_answers(fleet, version, scenario):
     assert not list(stored.differences(read(version, scenario, "answers.json"), new))
 
 
+def need_recorded_python(about):
+    if about["abi"] != user_steps.ABI:
+        pytest.skip(f"the recorded pickles and packages need {about['abi']}, and this Python is {user_steps.ABI}")
+
+
 def load(fleet, version, scenario):
     recording.load(fleet.servers, fleet.blob_dir, os.path.join(version.folder, scenario))
 
 
+@since(3)
 def test_an_unfinished_sweep_continues_and_is_retried_with_a_new_program(user, version):
     fleet = user.fleet
     load(fleet, version, "sweep")
@@ -63,16 +82,17 @@ def test_an_unfinished_sweep_continues_and_is_retried_with_a_new_program(user, v
     fleet.assert_adds_up()
 
 
+@since(3)
 def test_the_gateway_answers_as_the_version_did_about_a_named_map_and_packages(user, version):
     load(user.fleet, version, "python")
     stored.start_gateways(user.fleet, version.folder)
     assert_same_answers(user.fleet, version, "python")
 
 
+@since(3)
 def test_a_pending_job_and_the_rerun_of_a_named_map_get_the_stored_packages(user, version):
     about = read(version, "python", "about.json")
-    if about["abi"] != user_steps.ABI:
-        pytest.skip(f"the recorded pickles and packages need {about['abi']}, and this Python is {user_steps.ABI}")
+    need_recorded_python(about)
     load(user.fleet, version, "python")
     stored.start_gateways(user.fleet, version.folder)
     user.fleet.start_worker(MILLRACE_KINDS="run")
@@ -83,6 +103,7 @@ def test_a_pending_job_and_the_rerun_of_a_named_map_get_the_stored_packages(user
     user.fleet.assert_adds_up()
 
 
+@since(3)
 def test_jobs_with_objects_and_blobs_in_a_bucket_complete(garage, user, version):
     fleet, pending = user.fleet, read(version, "bucket", "about.json")["pending"]
     load(fleet, version, "bucket")
@@ -94,3 +115,59 @@ def test_jobs_with_objects_and_blobs_in_a_bucket_complete(garage, user, version)
     assert garage.get(user_steps.BUCKET, "data/late") == b"AN OBJECT\n"
     assert fleet.result(pending["blobs"]).content == user_steps.LARGE.upper()
     fleet.assert_adds_up()
+
+
+@since(4)
+def test_jobs_stay_in_their_pools_and_grow_from_the_size_that_they_had_reached(user, version):
+    fleet, about = user.fleet, read(version, "pools", "about.json")
+    pool_fleet.purge_pools(fleet.servers)
+    load(fleet, version, "pools")
+    stored.start_gateways(fleet, version.folder, MILLRACE_POOLS=about["pools"])
+    assert_same_answers(fleet, version, "pools")
+    for pool in "large", "arm":
+        pool_fleet.start_worker(fleet, pool)
+    for name, pool, mib in ("growing", "large", 1024), ("by size", "large", 600), ("by name", "arm", 64):
+        job = about["named"][name]
+        assert (pool_fleet.completed_in(fleet, job), fleet.result(job).text) == (pool, f"{mib}\n")
+    assert fleet.job(about["named"]["growing"])["grown_from"] == [128 << 20, 256 << 20, 512 << 20]
+    assert fleet.call("GET", "/audit").json()["ok"]
+    fleet.assert_adds_up()
+
+
+@since(4)
+def test_a_pending_run_gets_all_stored_data(user, version):
+    load(user.fleet, version, "data")
+    stored.start_gateways(user.fleet, version.folder)
+    assert_same_answers(user.fleet, version, "data")
+    user.fleet.start_worker(MILLRACE_KINDS="run")
+    for name in "early", "late":
+        user.millrace("results", name, "--wait", "--collect", "out")
+    line = hashlib.sha256("".join(user_steps.DATA.values()).encode()).hexdigest() + "  -\n"
+    assert collected.texts(user.folder) == {"early": line, "late": line}
+    user.fleet.assert_adds_up()
+
+
+def load_files(user, version, edited):
+    """Returns the local files, of which the user has edited one."""
+    load(user.fleet, version, "files")
+    stored.start_gateways(user.fleet, version.folder)
+    collected.load(user.folder, read(version, "files", "about.json")["collected"])
+    (user.folder / "out" / edited).write_text("edited")
+    return collected.texts(user.folder)
+
+
+@since(4)
+def test_the_files_of_a_sweep_replace_what_either_client_had_collected_but_no_edit(user, version):
+    before = load_files(user, version, edited="c-3")
+    assert_same_answers(user.fleet, version, "files")
+    assert user.millrace("results", "runs", "--collect", "out") == "wrote c-3\nwrote c-1\nwrote python-1\nwrote new"
+    assert collected.texts(user.folder) == before | dict.fromkeys(["c-3.run-1", "c-1", "python-1", "new"], "second")
+
+
+@since(4)
+def test_the_files_of_a_named_map_replace_what_either_client_had_collected_but_no_edit(user, version):
+    need_recorded_python(read(version, "files", "about.json"))
+    before = load_files(user, version, edited="python-3")
+    assert user.python("-c", ATTACH) == "6 6 6 6"
+    written = dict.fromkeys(["python-3.run-1", "python-2", "c-2", "new"], "second")
+    assert collected.texts(user.folder) == before | written

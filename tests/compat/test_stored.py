@@ -24,8 +24,12 @@ WHAT_TO_DO = """
 Today's programs must read what released versions stored. Read the old form too, or convert it.
 docs/reference/compatibility.md has the rules."""
 
+# From version 2 on, the same steps have made this recording, so `core` takes only the first and the last of those.
+VERSIONS = [pytest.param(one, marks=pytest.mark.not_core) if one in versions.versions()[2:-1] else one
+            for one in versions.versions()]
 
-@pytest.fixture(scope="module", params=versions.versions(), ids=lambda version: f"v{version.name}")
+
+@pytest.fixture(scope="module", params=VERSIONS, ids=lambda version: f"v{version.name}")
 def version(request, standing_servers):
     """The queues are kept between the tests of one version, because declaring them is most of the cost."""
     standing_servers.clear()

@@ -1,10 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Steps of record.py for what version 3 added. Each scenario is a recording of its own, in a folder of the version's,
-so that a machine without an S3 server or with another Python can load the others. test_scenarios.py continues them.
+"""Steps of record.py for what versions 3 and 4 added. Each scenario is a recording of its own, in a folder of the
+version's, so that a machine without an S3 server or with another Python can load the others. test_scenarios.py
+continues them.
 
     sweep    an unfinished sweep with a variable
     python   a named map with failed calls, and a pending job; both have packages and a variable
     bucket   jobs that read and write objects, in a fleet whose blobs are in the bucket too
+    pools    since 4: jobs that have grown, and jobs that wait in the queues of pools
+    data     since 4: a completed and a pending sweep with large data
+    files    since 4: files that each client has collected, their ledger, and newer ones that wait in the fleet
 
 All jobs are dora's. In about.json, `jobs` lists them, and `abi` names the Python that made the pickles and packages.
 """
@@ -18,6 +22,8 @@ import time
 from pathlib import Path
 from typing import Any, Dict
 
+import collected
+import pool_fleet  # type: ignore
 import recording
 import stored
 from blob_bucket_fleet import BlobBucketFleet  # type: ignore
@@ -44,6 +50,21 @@ def fit(seed):
 with millrace.Executor(env="python3", packages="venv", variables={"UNIT": "kg"}, attempts=1) as fleet:
     fits = fleet.map(fit, range(6), name="fits", detach=True, chunksize=2, retain="7d")
 assert [call.index for call in fits.failures()] == [3, 4, 5]
+"""
+NEEDS_MIB = '[ "$MILLRACE_MEMORY_MIB" -ge "$1" ] || { echo out of memory >&2; exit 1; }; echo "$MILLRACE_MEMORY_MIB"\n'
+PROGRAM_MAX = 8192  # small, so that DATA counts as large
+DATA = {"table.txt": "a row of the table\n" * 500,
+        **{f"frames/{number}.txt": f"frame {number}\n" * 400 for number in range(3)}}
+WRITING_CALLS = """
+import millrace, pathlib
+
+def write(name, text):
+    return pathlib.Path(name).write_text(text)
+
+with millrace.Executor(env="python3", collect="out") as fleet:
+    list(fleet.map(write, ["python-1", "python-2", "python-3"], ["first"] * 3))
+with millrace.Executor(env="python3", collect="out") as fleet:
+    fleet.map(write, ["python-3", "python-2", "c-2", "new"], ["second"] * 4, name="calls", detach=True, retain="7d")
 """
 
 
@@ -113,6 +134,12 @@ def record_sweep(user: User, draft: str) -> None:
     _save(fleet, os.path.join(draft, "sweep"), questions=[["dora", "GET", "/jobs/counts?group=fits"]])
 
 
+def _drop_program(fleet: Any, program: str) -> None:
+    """An Executor's program has 1.5 MB, with a copy of cloudpickle. A rerun sends its own."""
+    for file in Path(fleet.blob_dir).rglob(program[:8] + "-*"):
+        file.unlink()
+
+
 def record_python(user: User, draft: str) -> None:
     """Of the map's three jobs, one has returned, one has a call that raised, and one has lost its process."""
     fleet = user.fleet
@@ -125,9 +152,7 @@ def record_python(user: User, draft: str) -> None:
     worker.stop()
     pending = user.millrace("submit", "--env", "python3", "--packages", "venv", "--set", "UNIT=g", "--",
                             "python3", "-c", "import os, pear; print(pear.NAME, os.environ['UNIT'])")
-    # The map's program has 1.5 MB, with a copy of cloudpickle. A rerun sends its own.
-    for file in Path(fleet.blob_dir).rglob(params["program"][:8] + "-*"):
-        file.unlink()
+    _drop_program(fleet, params["program"])
     _save(fleet, os.path.join(draft, "python"), abi=ABI, pending=pending,
           questions=[["dora", "GET", "/jobs/counts?group=fits"],
                      *([sender, "GET", f"/packages/{params['packages']}"] for sender in ("dora", "bob"))])
@@ -155,3 +180,74 @@ def record_bucket(user: User, draft: str, s3: Any) -> None:
     _save(fleet, folder, pending=pending,
           questions=[[sender, "GET", f"/programs/{program}"] for sender in ("dora", "bob")])
     recording.write_json(os.path.join(folder, "bucket.json"), recording.dump_bucket(s3, BUCKET))
+
+
+def record_pools(user: User, draft: str) -> None:
+    """Only `default` has had a worker. One job has grown and completed there. Another has outgrown that pool, and must
+    grow once more. Two have not started."""
+    def submit(mib: int, *params: str) -> str:
+        return user.millrace("submit", "--env", "sh", "--with", "needs.sh", *(f"--param={one}" for one in params),
+                             "--", "sh", "needs.sh", str(mib))
+
+    fleet = user.fleet
+    stored.start_gateways(fleet, draft, MILLRACE_POOLS=pool_fleet.POOLS)
+    worker = pool_fleet.start_worker(fleet)
+    (user.folder / "needs.sh").write_text(NEEDS_MIB)
+    jobs = {"grown": submit(128, "memory=64M", "memory_max=2G"),
+            "growing": submit(1024, "memory=128M", "memory_max=2G"),
+            "by size": submit(0, "memory=600M", "memory_max=2G", "priority=low"),
+            "by name": submit(0, "memory=64M", "memory_max=128M", "pool=arm")}
+    user.millrace("wait", jobs["grown"])
+    eventually(lambda: fleet.job(jobs["growing"])["pool"] == "large", 60)
+    eventually(lambda: fleet.stats()["pools"]["large"]["ready"] == 2, 60, what="the grown job's new message")
+    worker.stop()
+    _save(fleet, os.path.join(draft, "pools"), named=jobs, pools=pool_fleet.POOLS,
+          questions=[["dora", "GET", "/jobs?pool=large&state=pending"], ["dora", "GET", "/jobs/counts?pool=arm"],
+                     ["erik", "POST", "/jobs/run?env=sh&arg=true&pool=large"]])
+
+
+def record_data(user: User, draft: str) -> None:
+    """Each run writes the checksum of all data into a file. None has been collected."""
+    def sweep(name: str) -> None:
+        user.millrace("sweep", "--name", name, "--detach", "--retain", "7d", "--env", "sh", "--with", "table.txt",
+                      "--with", "frames", "--with", "sum.sh", "--collect", "out", "--", "sh", "sum.sh", "{1}",
+                      ":::", name)
+
+    fleet = user.fleet
+    stored.start_gateways(fleet, draft, MILLRACE_PROGRAM_MAX=PROGRAM_MAX)
+    worker = fleet.start_worker(MILLRACE_KINDS="run")
+    (user.folder / "frames").mkdir()
+    for name, text in {**DATA, "sum.sh": 'cat table.txt frames/* | sha256sum > "$1"\n'}.items():
+        (user.folder / name).write_text(text)
+    sweep("early")
+    user.millrace("wait", "early")
+    worker.stop()
+    sweep("late")
+    parts = stored.listed(fleet)["jobs"][0]["params"]["data"]
+    assert len(parts) == 2, parts
+    _save(fleet, os.path.join(draft, "data"),
+          questions=[[sender, "GET", f"/data/{part}"] for part in parts for sender in ("dora", "bob")])
+
+
+def record_files(user: User, draft: str) -> None:
+    """Each client has collected three files. The sweep `runs` and the map `calls` have then written some of the same
+    names, of either client."""
+    def sweep(text: str, names: str, *options: str) -> None:
+        user.millrace("sweep", *options, "--env", "sh", "--with", "write.sh", "--collect", "out", "--",
+                      "sh", "write.sh", text, "{1}", ":::", *names.split())
+
+    fleet = user.fleet
+    stored.start_gateways(fleet, draft)
+    worker = fleet.start_worker(MILLRACE_KINDS="run")
+    (user.folder / "write.sh").write_text('printf "$1" > "$2"; echo "wrote $2"\n')
+    sweep("first", "c-1 c-2 c-3")
+    user.python("-c", WRITING_CALLS)
+    sweep("second", "c-3 c-1 python-1 new", "--name", "runs", "--detach", "--retain", "7d")
+    for name in "runs", "calls":
+        user.millrace("wait", name)
+    worker.stop()
+    for job in stored.listed(fleet)["jobs"]:
+        if job["params"]["env"] == "python3":
+            _drop_program(fleet, job["params"]["program"])
+    assert list(collected.texts(user.folder).values()) == ["first"] * 6
+    _save(fleet, os.path.join(draft, "files"), abi=ABI, collected=collected.dump(user.folder))

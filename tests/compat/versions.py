@@ -48,6 +48,11 @@ def versions() -> List[Version]:
         return [Version(*line.split()) for line in file if not line.startswith("#")]
 
 
+def numbered(number: int) -> Version:
+    """For a test of what only this version does. The last release is versions()[-1]."""
+    return next(version for version in versions() if version.name == str(number))
+
+
 def git(*words: str) -> "subprocess.CompletedProcess[bytes]":
     """Runs git on this repository. In a container, the checkout may belong to another user; git refuses that without
     safe.directory."""

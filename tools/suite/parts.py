@@ -2,6 +2,7 @@
 """The parts of the test suite. A part is a list of runs, and a run is one call of pytest, of ctest or of both."""
 
 from dataclasses import dataclass
+from pathlib import Path
 
 
 @dataclass(frozen=True)
@@ -36,11 +37,14 @@ KUBERNETES = ("kube-apiserver", "etcd", "helm")  # the first one's package also 
 MOCKED_AWS = ("tofu", "terraform-provider-aws", "moto_server")
 S3_SERVERS = ("garage", "weed")
 FOR_PACKAGES = ("product", "lint", "packages")
+LAST_VERSION = (Path(__file__).parents[2] / "tests/compat/versions.txt").read_text("utf-8").splitlines()[-1].split()[0]
 
 # What .ci/run adds to core: the package, the manifests, an upgrade, the manual, the page, and jobs through a bucket.
 CI = ("deploy/test_package.py", "deploy/test_python_package.py", "deploy/test_manifests.py", "deploy/test_network.py",
       "deploy/test_schemas.py", "deploy/test_scaling.py", "deploy/test_helm.py", "deploy/test_helm_drift.py",
-      "compat/test_upgrade.py::test_upgrade_and_rollback_under_load_lose_no_job[v3]", "docs", "behave/page",
+      f"compat/test_upgrade.py::test_upgrade_and_rollback_under_load_lose_no_job[v{LAST_VERSION}]",
+      f"compat/test_shared_versions.py::test_folder_and_token_outlast_an_upgrade_and_a_rollback[v{LAST_VERSION}]",
+      "docs", "behave/page",
       "behave/api/objects/test_objects.py::test_each_kind_reads_and_writes_objects_without_a_blob_directory[garage]")
 
 QUICK = [Run(marks=("core",), places=("unit", "model", *EACH_KIND), has_c_tests=True, packages=())]

@@ -155,7 +155,7 @@ def test_a_folder_moves_between_locales_and_paths_beyond_ascii_but_not_to_a_wild
 def test_a_folder_of_0_3_0_with_tls_moves_to_another_user_host_and_ports(make_local, tmp_path, cleanup):
     if reason := why_not_here():
         pytest.skip(f"no network namespaces here: {reason}")
-    release = versions.versions()[2]
+    release = versions.numbered(3)
     old = make_local(tmp_path / "old", "--tls", MILLRACE_BUILD=versions.programs(release))
     old.command[-1] = os.path.join(versions.tree(release), "tools", "fleet")
     jobs = Jobs(old.up())

@@ -1,0 +1,72 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A shared fleet of a released version is upgraded, and keeps its folder, its token and its joined machines.
+
+The folder has keys, so it is not recorded: the version's own `up --share` makes it here.
+"""
+
+import json
+import os
+
+import pytest
+
+import versions
+from lab import open_lab
+
+DATA = ".millrace/fleet"
+UP = "millrace up --workers 0 --detach --pools default,spare"
+JOIN = "millrace join --token @token --slots 1"
+SWEEP = "millrace sweep --with table --with count.sh --collect out {} -- sh count.sh {{1}} ::: {}"
+SMALL_PROGRAMS = {"MILLRACE_PROGRAM_MAX": "8192"}  # so that the table is sent as data
+
+
+@pytest.fixture(params=[one for one in versions.versions() if one.is_since(4)], ids=lambda one: f"v{one.name}")
+def lab(request, tmp_path):
+    with open_lab(["desk", "node"], tmp_path, opt={"old": os.path.dirname(versions.programs(request.param))}) as lab:
+        yield lab
+
+
+def old(line):
+    """The same line for the released programs. They are built outside their sources, and find no launcher."""
+    is_launcher = line.split()[1] in ("up", "join")
+    program = "python3 -X millrace=/opt/old/bin /opt/old/source/tools/fleet"
+    return line.replace("millrace", program if is_launcher else "/opt/old/bin/millrace", 1)
+
+
+@pytest.mark.part("packages")
+def test_folder_and_token_outlast_an_upgrade_and_a_rollback(lab):
+    desk, node = lab.machines
+    desk.sh(old(f"{UP} --share={desk.address}"), **SMALL_PROGRAMS)
+    kept = {name: (desk.home / DATA / name).read_text() for name in ("token", "owner-key", "tls/authority.pem")}
+    node.write("token", kept["token"])
+    desk.write("table", "row\n" * 5000)
+    desk.write("count.sh", 'echo "$1" $(wc -l < table) > count')
+    before, now = (desk.sh(line).split()[-1] for line in (old("millrace version"), "millrace version"))
+
+    def fleet_version():
+        return json.loads(desk.sh(f"curl -sSK {DATA}/curlrc https://localhost:8080/healthz"))["version"]
+
+    def collected(line):
+        return desk.sh(f"{line} && cat out/*").strip()
+
+    not_upgraded = node.start(old(f"{JOIN} --pool spare")).wait_for("joined https")
+    upgraded = node.start(JOIN).wait_for("joined https")
+    assert (f"the fleet has Millrace {before}, and this machine has {now}" in upgraded.output()) == (before != now)
+    assert fleet_version() == before
+    assert collected(old(SWEEP.format("", "first"))) == "first 5000"
+    upgraded.terminate()
+    assert upgraded.exit_status() == 0
+    desk.sh(old(SWEEP.format("--name waiting --detach", "second")))
+
+    desk.sh(f"millrace down && {UP} --share={desk.address}", **SMALL_PROGRAMS)
+    assert fleet_version() == now
+    assert {name: (desk.home / DATA / name).read_text() for name in kept} == kept
+    said = node.start(JOIN).wait_for("joined https").output()
+    assert "the fleet has" not in said and "token" not in said
+    assert collected("millrace results waiting --wait --collect out") == "second 5000"
+    assert collected(SWEEP.format("--param pool=spare", "third")) == "third 5000"
+    assert not_upgraded.is_alive()
+
+    desk.sh("millrace down")
+    desk.sh(old(f"{UP} --share={desk.address}"), **SMALL_PROGRAMS)
+    assert collected(old(SWEEP.format("", "fourth"))) == "fourth 5000"
+    desk.sh("millrace audit")
