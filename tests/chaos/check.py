@@ -23,7 +23,6 @@ ENDED = re.compile(r'"event":"job-(?:ended-before|stopped)","job_id":"([0-9a-f-]
 
 STORE_ERRORS = ("not-found", "wrong-state", "no-blob", "message-lost")
 BLOB_ERRORS = ("no-blob", "io", "result-gone")
-NOT_GROWN = ("failed: command-failed", "failed: out-of-memory", "wrong pool", "wrong size")  # the last two: pool_retry
 CALL_ERRORS = {  # fault -> the codes of the errors that it may cause in a Python call
     "store-emptied": STORE_ERRORS, "store-failed-over": STORE_ERRORS, "blob-truncated": BLOB_ERRORS,
     "kept-process-killed": ("command-failed",)}  # a process that dies in its first job: the call may be the cause
@@ -61,14 +60,6 @@ EXCUSES = (
     ("result: 410", "blob-truncated", lambda loss, job, lost: loss.blob.startswith(job.id)),
     ("result: 500", "blob-truncated", lambda loss, job, lost: loss.blob.startswith(job.id)),
     ("call failed: message-lost", "queue-deleted", lambda loss, job, lost: was_in_queue(loss, job)),
-    # The previous release refuses the options of pools. Its worker lets no job grow, and fails one that names a pool.
-    *((verdict, "worker-of-release-before", lambda loss, job, lost: job.pool and job.id in loss.jobs)
-      for verdict in (*NOT_GROWN, "failed: bad-parameter")),
-    *((verdict, "gateway-of-release-before",  # it drops memory_max, which is then only in Redis
-       lambda loss, job, lost: job.pool and was_live(loss, job) and was_store_emptied(lost))
-      for verdict in (*NOT_GROWN, "call raised MemoryError")),
-    *((verdict, f"{role}-of-release-before", lambda loss, job, lost: job.pool and was_live(loss, job))
-      for verdict, role in (("call failed: bad-parameter", "gateway"), ("call raised MemoryError", "worker"))),
     # An Executor's jobs and blobs are not in the ledger, so any loss while its program ran counts.
     *((f"call failed: {code}", fault, lambda loss, job, lost: job.sent < loss.at and loss.began < job.done)
       for fault, codes in CALL_ERRORS.items() for code in codes),
@@ -222,7 +213,7 @@ class Check:
 
     def _excuse(self, job, what):
         """The fault that explains this verdict, or an empty string."""
-        all_losses = self.testbed.lost + self.testbed.failovers + self.testbed.older
+        all_losses = self.testbed.lost + self.testbed.failovers
         for excusable, fault, explains in EXCUSES:
             losses = [loss for loss in all_losses if loss.fault == fault]
             if what == excusable and any(explains(loss, job, self.testbed.lost) for loss in losses):

@@ -54,8 +54,6 @@ class User:
             return None
         if params.keys() & {"program", "packages"} and b'"no-blob"' in answer.body and self.testbed.lost:
             return None
-        if answer.status == 400 and "memory" in params and any(sent < loss.at for loss in self.testbed.older):
-            return None  # the previous release knows no pools
         if answer.status != 202:
             self.ledger.unexpected.append(f"POST {path}: {answer.status} {answer.body[:300]}")
             return None

@@ -105,11 +105,9 @@ def pool_calls(user):
 
 
 def pool_indexes(user):
-    """At any moment, an index has only the live jobs of its pool, unless the previous release has written to it."""
+    """At any moment, an index has only the live jobs of its pool."""
     with contextlib.suppress(redis.RedisError):
-        misplaced = user.testbed.store.client().eval(MISPLACED, 0)
-        if not user.testbed.older:
-            user.ledger.unexpected += misplaced
+        user.ledger.unexpected.extend(user.testbed.store.client().eval(MISPLACED, 0))
 
 
 POOL_LOADS = (  # as LOADS

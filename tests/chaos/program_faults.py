@@ -14,7 +14,6 @@ import psutil
 
 from harness import REPOSITORY, Program
 from fleet.process import children_of
-from losses import Loss
 
 sys.path.insert(0, os.path.join(REPOSITORY, "tests", "compat"))
 
@@ -22,7 +21,6 @@ import versions  # noqa: E402
 
 POINT = re.compile(r'FAULT_POINT\("([a-z-]+)", 0\)')
 STEP = re.compile(r"^    STEP_([A-Z_]+),", re.MULTILINE)
-JOB_ID = re.compile(r'"job_id":"([0-9a-f-]+)"')
 FAKETIME = "/usr/$LIB/faketime/libfaketime.so.1"  # the dynamic linker expands $LIB for this architecture
 ARRIVAL_SECONDS = 5  # how long to wait for a program to reach the chosen step, or for a kept process
 KEPT_NAME = "chaos-calls"  # the initializer of python_user.py gives its process this name
@@ -197,24 +195,16 @@ def previous_release():
 
 
 def previous_release_runs(role):
-    """Runs the previous release in place of one program, as during a rolling upgrade. It knows no pools, so it
-    replaces no worker of the pool `large`."""
+    """Runs the previous release in place of one program, as during a rolling upgrade."""
     def older(usual):
         folder = previous_release()
-        env = {name: text for name, text in usual.env.items()
-               if not name.startswith(("MILLRACE_EXEC", "MILLRACE_POOL"))}
+        env = {name: text for name, text in usual.env.items() if not name.startswith("MILLRACE_EXEC")}
         return Program(usual.name, [os.path.join(folder, os.path.basename(usual.argv[0]))], env, usual.log)
 
     @contextlib.contextmanager
     def fault(testbed, rng):
-        candidates = [member for member in members(testbed, role) if "MILLRACE_POOL" not in member.usual.env]
-        with exclusive(rng, candidates) as member, open(member.usual.log, encoding="utf-8", errors="replace") as log:
-            loss = Loss(f"{role}-of-release-before", time.time())
-            testbed.older.append(loss)
-            log.seek(0, os.SEEK_END)
-            with replaced(member, older):
-                yield
-            loss.at, loss.jobs = time.time(), set(JOB_ID.findall(log.read()))
+        with exclusive(rng, members(testbed, role)) as member, replaced(member, older):
+            yield
     return fault
 
 

@@ -104,7 +104,6 @@ class Testbed:
         self.buckets = Buckets(Garage()) if has_buckets else None
         self.busy = {name: threading.Lock() for name in ("store", "broker", "disk", "s3")}
         self._losses, self.failovers = [], []  # of this burst
-        self.older = []  # a Loss for each run of the previous release in this burst: it drops the options of pools
         self._read = {}  # log path -> offset read so far
         self.scratch = os.path.join(folder, "scratch")  # the commands' TMPDIR
         os.makedirs(self.scratch)
@@ -217,7 +216,7 @@ class Testbed:
         return self._losses + [failover for failover in self.failovers if failover.dead]
 
     def forget_losses(self):
-        self._losses, self.failovers, self.older = [], [], []
+        self._losses, self.failovers = [], []
 
     def record_deaths(self):
         """Records in each loss of this burst which roles had a program die around the same time."""
