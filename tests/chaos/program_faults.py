@@ -197,9 +197,9 @@ def previous_release():
 def previous_release_runs(role):
     """Runs the previous release in place of one program, as during a rolling upgrade."""
     def older(usual):
-        folder = previous_release()
+        *within, path = usual.argv
         env = {name: text for name, text in usual.env.items() if not name.startswith("MILLRACE_EXEC")}
-        return Program(usual.name, [os.path.join(folder, os.path.basename(usual.argv[0]))], env, usual.log)
+        return Program(usual.name, [*within, os.path.join(previous_release(), os.path.basename(path))], env, usual.log)
 
     @contextlib.contextmanager
     def fault(testbed, rng):
