@@ -53,6 +53,17 @@ def wait_for_lanes(fleet):
     eventually(lambda: fleet.servers.store().hget("lanes:spin", "stands"), deadline=20, what="declared lanes")
 
 
+def await_lane_reports(fleet, kind):
+    """Waits for five more reports of the only worker, whose answers tell it the lanes that are in use."""
+    store, reports = fleet.servers.store(), set()
+
+    def has_enough():
+        reports.update(ms for _, ms in store.zrange(f"lane-readers:{kind}", -1, -1, withscores=True))
+        return len(reports) > 5
+
+    eventually(has_enough, deadline=60, what="five reports")
+
+
 def completed(fleet, jobs):
     """Waits until the jobs have completed and returns their records."""
     records = [fleet.wait_end(job, 60) for job in jobs]

@@ -573,6 +573,8 @@ static void on_child_released(void *ctx, struct child *c)
         account_cpu(s);
     if (s->step == STEP_AWAIT && !is_concerned(s, c))
         slot_go(s, STEP_AWAIT);
+    else if (s->step == STEP_BUNDLE)
+        bundle_on_released(s);
 }
 
 static void on_child_ended(void *ctx, struct child *c, const struct fault *why, int64_t restart_ms)

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* bundle.c - the life of a bundle.
  *
- *   [BEGIN, if redelivered] -> RUN -> .. -> RUN -> FINISH -> [ALONE] -> ack
+ *   [BEGIN, if redelivered] -> [AWAIT, while a kept process ends] -> RUN -> .. -> RUN -> FINISH -> [ALONE] -> ack
  *   BURY, if undecodable -> ack
  *
- * Only BEGIN and RUN occupy a slot. A job that fails, crashes the executor, takes too long or is not small continues
+ * The steps up to RUN occupy a slot. A job that fails, crashes the executor, takes too long or is not small continues
  * alone: in a message of its own, which is claimed, counted and retried like any other. A bundle is acked when the
  * store has its results and the broker has confirmed these messages. If it is redelivered, ended jobs stay as they are.
  */
@@ -129,11 +129,9 @@ void bundle_run(struct slot *s, int kind, struct delivery *taken)
 
 static void repeat_step(struct bundle *b)
 {
-    static void (*const steps[])(struct bundle *) = {[BUNDLE_BEGIN] = step_begin,
-                                                     [BUNDLE_RUN] = bundle_round,
-                                                     [BUNDLE_FINISH] = bundle_finish,
-                                                     [BUNDLE_ALONE] = bundle_send_alone,
-                                                     [BUNDLE_BURY] = bundle_bury};
+    static void (*const steps[])(struct bundle *) = {
+        [BUNDLE_BEGIN] = step_begin,     [BUNDLE_AWAIT] = bundle_round,      [BUNDLE_RUN] = bundle_round,
+        [BUNDLE_FINISH] = bundle_finish, [BUNDLE_ALONE] = bundle_send_alone, [BUNDLE_BURY] = bundle_bury};
 
     steps[b->step](b);
 }

@@ -5,7 +5,7 @@
 
 #include "worker/slot/bundle.h"
 
-enum bundle_step { BUNDLE_BEGIN, BUNDLE_RUN, BUNDLE_FINISH, BUNDLE_ALONE, BUNDLE_BURY };
+enum bundle_step { BUNDLE_BEGIN, BUNDLE_AWAIT, BUNDLE_RUN, BUNDLE_FINISH, BUNDLE_ALONE, BUNDLE_BURY };
 
 struct bundle {
     struct bundle     *next;
@@ -13,7 +13,7 @@ struct bundle {
     struct delivery   *delivery; /* owned */
     int                kind;
     enum bundle_step   step;
-    struct slot       *slot;  /* in BEGIN and RUN */
+    struct slot       *slot;  /* in BEGIN, AWAIT and RUN */
     const char        *owner; /* borrowed: that slot's name, after RUN */
     int                slot_index;
     struct msg       **jobs;    /* owned; the next three arrays are owned, and borrow their jobs from it */
@@ -30,7 +30,7 @@ struct bundle {
 
 void bundle_ack(struct bundle *b);       /* also frees b */
 void bundle_skip_rest(struct bundle *b); /* the jobs from next_job on continue alone */
-void bundle_stall(struct bundle *b);     /* a server did not answer: repeats the step later, or requeues b */
+void bundle_stall(struct bundle *b);     /* the step cannot go on now: repeats it later, or requeues b */
 void bundle_round(struct bundle *b);     /* runs the next jobs; after the last, leaves the slot and settles */
 void bundle_leave_slot(struct bundle *b);
 void bundle_finish(struct bundle *b);

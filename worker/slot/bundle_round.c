@@ -91,7 +91,6 @@ static void send_round(struct bundle *b)
     struct decoded_job last = {0};
     uint64_t           in = 0, out = 0;
 
-    (void)kept_make_room(b->slot, c); /* a round is too short to wait for that */
     account_begin(b->slot, c, b->jobs[0]);
     while (b->next_job < b->count && put_job(b, c, &last, &in, &out))
         b->next_job++;
@@ -102,6 +101,11 @@ static void send_round(struct bundle *b)
 
 void bundle_round(struct bundle *b)
 {
+    if (!kept_make_room(b->slot, slot_child(b->slot, b->kind))) {
+        b->step = BUNDLE_AWAIT;
+        bundle_stall(b); /* bundle_on_released comes sooner, unless the executor of that process dies */
+        return;
+    }
     b->step = BUNDLE_RUN;
     b->again_ms = 0;
     b->round_count = 0;
@@ -113,6 +117,12 @@ void bundle_round(struct bundle *b)
         return;
     bundle_leave_slot(b);
     bundle_finish(b);
+}
+
+void bundle_on_released(struct slot *s)
+{
+    if (s->bundle->step == BUNDLE_AWAIT)
+        bundle_round(s->bundle);
 }
 
 /* Copies a job's result. Returns false if it has no valid one. */

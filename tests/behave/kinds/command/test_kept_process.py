@@ -15,6 +15,7 @@ from descendants import descendants_called
 from harness import eventually, refused
 from lacking import LANDLOCK, lacking
 from kept_jobs import post, submit
+from senders import await_lane_reports
 
 CHANGE_THE_BLOB = """
 fd = files["data"]
@@ -148,14 +149,30 @@ class TestOneSlot:
                              ([], {"cores": 1}), ([], {"program": program})]:
             assert call(fleet) != call(fleet, "", *more, **params) == call(fleet, "", *more, **params), (more, params)
 
-    # The hash is too long for a bundle, whose jobs do not wait until the process has ended.
-    @pytest.mark.parametrize("other", [lambda fleet: fleet.submit("hash", b"x", iterations=200_000),
-                                       lambda fleet: run_jobs.submit(fleet, "true").json()["id"]], ids=["hash", "run"])
+    @pytest.mark.parametrize("other", [lambda fleet: fleet.submit("hash", b"x", iterations=1),
+                                       lambda fleet: fleet.submit("hash", b"x", iterations=200_000),
+                                       lambda fleet: run_jobs.submit(fleet, "true").json()["id"]],
+                             ids=["tiny", "hash", "run"])
     def test_any_other_job_ends_it_first(self, fleet, other):
         sleeper = start_sleeper(fleet)
         result(fleet, other(fleet))
         assert not sleeper.is_running()
         assert call(fleet, program=run_jobs.send(fleet, a_py=f"# {sleeper.pid}"))
+
+    def test_a_bundle_waits_until_it_has_ended(self, fleet):
+        fleet.await_bundles()
+        sleeper = start_sleeper(fleet)
+        executor, = set(sleeper.parents()) & set(fleet.worker.children())
+        executor.suspend()  # so it cannot end the process
+        try:
+            job = fleet.submit_hash(b"x")
+            await_lane_reports(fleet, "hash")  # the worker has had time for the job
+            assert fleet.job(job)["state"] == "pending"
+        finally:
+            executor.resume()
+        result(fleet, job)
+        assert not sleeper.is_running()
+        assert "bundle" in eventually(lambda: fleet.events("job-completed", job_id=job))[0]
 
     def test_a_cancel_and_the_time_limit_end_it(self, fleet):
         sleeper = start_sleeper(fleet)
