@@ -2,6 +2,7 @@
 """Lanes: in a fleet with several senders, no sender's job waits for another sender's whole backlog."""
 
 import hashlib
+import itertools
 import time
 import uuid
 
@@ -9,8 +10,8 @@ import pika
 import pytest
 
 from harness import eventually
-from senders import (as_sender, completed, start_lane_worker, submit, submit_many, wait_for_lanes, with_senders,
-                     write_keys)
+from senders import (as_sender, await_lane_reports, completed, start_lane_worker, submit, submit_many, wait_for_lanes,
+                     with_senders, write_keys)
 
 
 @pytest.fixture
@@ -29,6 +30,31 @@ def ended_before(fleet, job, others):
 def has_backlog(fleet, batch):
     """A batch starts only roughly in order, so its last job may be among the first."""
     return any(fleet.job(job)["state"] == "pending" for job in reversed(batch))
+
+
+def slot_times(fleet, jobs):
+    """Returns the set of (start, end) in ms, which has a bundle once, or None unless all jobs have completed."""
+    reads = fleet.servers.store().pipeline(transaction=False)
+    for job in jobs:
+        reads.hmget(f"job:{job}", "state", "started", "finished")
+    records = reads.execute()
+    if any(state != "completed" for state, _, _ in records):
+        return None
+    return {(int(start), int(end)) for _, start, end in records}
+
+
+def largest_lead(own, others):
+    """Returns the most ms of one slot that a sender was ahead when it got the slot while the other waited. The other's
+    turn counts with the pauses around its jobs, since a worker also charges the time to claim and to finish them."""
+    own, largest = sorted(own), 0
+    lead = min(0, min(others)[0] - own[0][0])
+    for (start, end), (next_start, _) in itertools.pairwise(own):
+        lead += end - start
+        if between := [last - first for first, last in others if start <= first < next_start]:
+            lead -= max(next_start - end, sum(between))
+        if next_start < max(others)[0]:
+            largest = max(largest, lead)
+    return largest
 
 
 def lane_messages(servers, queue):
@@ -102,16 +128,19 @@ def test_a_single_sender_uses_only_the_kinds_queue(senders, servers):
 
 @pytest.mark.not_core
 def test_bundled_and_large_jobs_of_two_senders_take_turns(senders):
-    """There are several seconds of work, and neither sender waits for all jobs of the other."""
+    """While both wait, neither gets ahead in slot time by more than a turn, a tick and the job that is running."""
     start_lane_worker(senders, 1, MILLRACE_PASS_JOBS=1)
     wait_for_lanes(senders)
     senders.call("POST", "/kinds/hash/pause")
-    small = submit_many(senders, "ann", 2000, "hash", iterations=4000)
-    large = [submit(senders, "bob", "hash", b"x", iterations=500_000) for _ in range(20)]
+    small = submit_many(senders, "ann", 6000, "hash", iterations=4000)
+    large = [submit(senders, "bob", "hash", b"x", iterations=100_000) for _ in range(40)]
+    await_lane_reports(senders, "hash")
     senders.call("POST", "/kinds/hash/resume")
-    eventually(lambda: senders.job(small[-1])["state"] == "completed", 300, every=0.5)
-    anns, bobs = (sorted(record["finished"] for record in completed(senders, jobs)) for jobs in (small[::50], large))
-    assert anns[0] < bobs[-1] and bobs[0] < anns[-1]
+    eventually(lambda: all(senders.job(jobs[-1])["state"] == "completed" for jobs in (small, large)), 600, every=0.5)
+    anns, bobs = (eventually(lambda jobs=jobs: slot_times(senders, jobs), 600, every=1) for jobs in (small, large))
+    assert any("bundle" in line for line in senders.events("job-completed"))
+    allowed_ms = 100 + 250 + max(end - start for start, end in anns | bobs)
+    assert largest_lead(anns, bobs) <= allowed_ms and largest_lead(bobs, anns) <= allowed_ms
     senders.assert_adds_up()
 
 
