@@ -4,7 +4,8 @@ target_link_libraries(broker_driver broker)
 add_executable(blob_driver blob/blob_driver.c)
 target_link_libraries(blob_driver blob)
 add_library(hanging_dns SHARED broker/hanging_dns.c)
-set_target_properties(hanging_dns PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+add_library(stopped_clock SHARED store/stopped_clock.c)
+set_target_properties(hanging_dns stopped_clock PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 
 # An executor that corrupts its first product, which verification must detect.
 set(executor ${CMAKE_SOURCE_DIR}/worker/executor)

@@ -12,7 +12,6 @@ ACCEPTED = {
     "alloy is not installed": "neither Debian nor conda-forge has it",
     "terraform finds no provider": "it takes 1 GB, so only the part systems installs it",
     "no schemas:": "the schemas belong to other projects and are not in the repository",
-    "this machine needs longer": "the ring keeps writes for a fixed time, and a slow machine must not fail a test",
 }
 # Tests of memory use and of the sandbox cannot run under a sanitizer. The same tests must run in the release build.
 SANITIZED = ("asan", "tsan")

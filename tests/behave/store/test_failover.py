@@ -4,13 +4,14 @@
 The tests check these ids, because the counters of /stats and the audit roll back together with the records."""
 
 import contextlib
+import os
 import re
 import time
 
 import pytest
 import redis
 
-from harness import eventually
+from harness import BUILD, eventually
 from proxy import Proxy
 from replica import REPLAY_BEGINS, Replica
 from store_scripts import script_text
@@ -30,9 +31,11 @@ def link(servers):
 
 
 @pytest.fixture
-def linked(servers, link):
-    """The setting for a program that reaches Redis through `link`."""
-    return {"MILLRACE_REDIS_URL": link.url(servers.redis_url)}
+def linked(servers, link, tmp_path):
+    """The settings for a program that reaches Redis through `link`, and obeys `stopped_clock`."""
+    return {"MILLRACE_REDIS_URL": link.url(servers.redis_url), "STOPPED_CLOCK": tmp_path / "clock",
+            "LD_PRELOAD": f"{BUILD}/libstopped_clock.so",
+            "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
 
 
 @contextlib.contextmanager
@@ -51,19 +54,19 @@ def outlast_ring(store):
     eventually(lambda: store.time()[0] > end, deadline=30, every=0.2)
 
 
-def within_ring(action, prepare=lambda: None):
-    """Repeats both until the action is so fast that its last write leaves its first in the ring. Returns its result."""
-    for _ in range(10):
-        prepare()
-        start = time.monotonic()
-        result = action()
-        if time.monotonic() - start < RING_SECONDS - 1:
-            return result
-    return pytest.skip("this machine needs longer for a few jobs than the ring keeps them")
+@contextlib.contextmanager
+def stopped_clock(linked):
+    """For the rings, all writes of the block happen at its start, so a late one does not drop an early one."""
+    linked["STOPPED_CLOCK"].symlink_to(str(int(time.monotonic() * 1000)))
+    try:
+        yield
+    finally:
+        linked["STOPPED_CLOCK"].unlink()
 
 
-def submit_together(fleet, count):
-    return within_ring(lambda: [fleet.submit_hash(b"%d" % i) for i in range(count)])
+def submit_together(fleet, linked, count):
+    with stopped_clock(linked):
+        return [fleet.submit_hash(b"%d" % i) for i in range(count)]
 
 
 def await_state(fleet, jobs, state):
@@ -109,7 +112,8 @@ def test_a_planned_failover_loses_no_accepted_job(servers, link, linked, fleet, 
         with configured(old, "min-replicas-to-write", 1):
             fleet.wait_end(fleet.submit_hash(b"replicated"))
             replica.hold_up()
-            jobs = within_ring(lambda: await_state(fleet, submit_together(fleet, 3), "completed"))
+            with stopped_clock(linked):
+                jobs = await_state(fleet, [fleet.submit_hash(b"%d" % i) for i in range(3)], "completed")
             results = [fleet.result(job).content for job in jobs]
             replica.promote()
             old.client_kill_filter(_type="slave")
@@ -196,7 +200,7 @@ def test_a_replay_that_redis_refuses_is_repeated(servers, link, linked, fleet):
 @pytest.mark.parametrize("error", ["ERR user_script:1: x", "WRONGTYPE x"])
 def test_a_script_that_fails_does_not_stop_the_replay(servers, link, linked, fleet, error):
     gateway, store = fleet.start_gateway(**linked), servers.store()
-    first, second = submit_together(fleet, 2)
+    first, second = submit_together(fleet, linked, 2)
     intercept(link, first, answer_with(store, error))
     store.flushall()
     await_state(fleet, [second], "pending")
@@ -205,7 +209,7 @@ def test_a_script_that_fails_does_not_stop_the_replay(servers, link, linked, fle
 
 def test_a_gateway_repeats_a_replay_whose_connection_was_cut(servers, link, linked, fleet):
     fleet.start_gateway(**linked)
-    jobs = submit_together(fleet, 3)
+    jobs = submit_together(fleet, linked, 3)
     link.cut_at = call_about(jobs[1])
     servers.store().flushall()
     eventually(lambda: not link.cut_at)
@@ -226,7 +230,7 @@ def test_a_worker_repeats_a_replay_whose_connection_was_cut(servers, link, linke
 def test_a_second_loss_during_the_replay_loses_no_job(servers, link, linked, fleet):
     fleet.start_gateway(**linked)
     store = servers.store()
-    jobs = submit_together(fleet, 3)
+    jobs = submit_together(fleet, linked, 3)
     seen = intercept(link, jobs[1], store.flushall)
     store.flushall()
     eventually(lambda: seen)
@@ -236,21 +240,15 @@ def test_a_second_loss_during_the_replay_loses_no_job(servers, link, linked, fle
 @pytest.mark.not_core
 def test_the_ring_is_kept_after_a_slow_replay(servers, link, linked, fleet):
     gateway, store = fleet.start_gateway(**linked), servers.store()
-    jobs = []
-
-    def stall_a_replay():
-        jobs[:] = [fleet.submit_hash(b"waits")]
-        seen = intercept(link, jobs[0], gateway.sigstop)
-        store.flushall()
-        eventually(lambda: seen)
-        outlast_ring(store)
-
-    def end_it_and_write():
+    jobs = [fleet.submit_hash(b"waits")]
+    seen = intercept(link, jobs[0], gateway.sigstop)
+    store.flushall()
+    eventually(lambda: seen)
+    outlast_ring(store)
+    with stopped_clock(linked):
         gateway.sigcont()
         await_state(fleet, jobs, "pending")
         fleet.submit_hash(b"trims the ring")
-
-    within_ring(end_it_and_write, prepare=stall_a_replay)
     store.flushall()
     await_state(fleet, jobs, "pending")
 
