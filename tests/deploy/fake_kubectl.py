@@ -74,6 +74,9 @@ def get(objects, words, options):
         workers = {key: one for key, one in found.items() if "millrace-worker" in key}
         return print("".join(f"{one['metadata']['name']} {one['spec']['replicas']}\n" for one in workers.values()),
                      end="")
+    if kinds == ["scaledobject"]:
+        triggers = found.get("/".join(words), {}).get("spec", {}).get("triggers", [])
+        return print(*(one["authenticationRef"]["name"] for one in triggers if "authenticationRef" in one), end="")
     if kinds == ["pod"]:
         return print("".join(f"{one['metadata']['name']} {one['spec']['containers'][0]['image']}\n"
                              for key, one in found.items() if "rabbitmq" in key), end="")

@@ -115,10 +115,7 @@ def test_components_are_admitted_and_leave_one_scaler_per_kind(api_server, overl
         fleet.assert_pods_are_admitted()
         scalers = [one["metadata"]["name"] for one in fleet.get("scaledobjects,scaledjobs,hpa")]
         assert sorted(name for name in scalers if name in WORKERS) == sorted(WORKERS), names
-        if "cpu-hpa" in names:  # deploy/apply does not remove the workers of an earlier step's component programs
-            left = set() if "cpu-hpa-programs" in names else {"millrace-worker-run"}
-            left |= {"millrace-worker-run-large"} if "pool" in CHANGES[overlay][0] else set()
-            assert fleet.names("scaledobjects") == left, names
+        assert "cpu-hpa" not in names or not fleet.names("scaledobjects"), names
         assert not fleet.names("scaledjobs") & fleet.names("deployments"), names
 
 

@@ -312,3 +312,13 @@ def test_a_pool_is_applied_without_repairs_and_is_reported_when_the_manifests_lo
     assert cluster.objects["deployment/millrace-worker-run-large"]["spec"]["replicas"] == 0
     assert "lack the pool large" in cluster.apply_overlay("eks", programs).stderr
     assert "millrace-worker-run-large" in cluster.named("scaledobject")
+
+
+def test_no_scaled_object_outlives_its_credentials(cluster):
+    cluster.apply_overlay("eks", *(ROOT / "k8s/components" / name for name in ("programs", "pool")))
+    cluster.add("deployment/millrace-worker-own", replicas=1)
+    cluster.add("scaledobject/millrace-worker-own", triggers=[{"authenticationRef": {"name": "millrace-broker-own"}}])
+    switched = cluster.apply_overlay("eks", ROOT / "hpa/components/cpu-hpa")
+    assert (switched.returncode, cluster.named("scaledobject")) == (0, {"millrace-worker-own"})
+    for name in "millrace-worker-run", "millrace-worker-run-large":
+        assert name in cluster.named("deployment") and f"lack {name} and KEDA's credentials" in switched.stderr
