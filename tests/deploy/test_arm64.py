@@ -65,7 +65,7 @@ def build(sysroot):
     output_of("cmake", "--preset", "release", "-B", folder, *rootfs.NO_DEBUG_INFO,
               *(f"-DCMAKE_{name}={value}" for name, value in settings.items()), cwd=REPOSITORY,
               env={**os.environ, "PKG_CONFIG_SYSROOT_DIR": str(sysroot), "PKG_CONFIG_LIBDIR": pkg_config_path})
-    assert "warning:" not in output_of("cmake", "--build", folder)  # -Werror does not cover the linker
+    assert "warning:" not in output_of("cmake", "--build", folder)
     return folder
 
 

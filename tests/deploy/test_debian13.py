@@ -22,7 +22,8 @@ def test_everything_compiles_without_warnings(tmp_path):
     root = tmp_path / "root"
     try:
         rootfs.make_with_checkout(RELEASE, root, *rootfs.listed("build"))
-        rootfs.run(root, f"cmake --preset release {' '.join(rootfs.NO_DEBUG_INFO)}; cmake --build --preset release")
+        options = " ".join(("-DMILLRACE_WERROR=ON", *rootfs.NO_DEBUG_INFO))
+        rootfs.run(root, f"cmake --preset release {options}; cmake --build --preset release")
     finally:
         shutil.rmtree(root, ignore_errors=True)
 

@@ -3,7 +3,9 @@
 
 import os
 import pty
+import re
 import shutil
+import socket
 import subprocess
 import sys
 from pathlib import Path
@@ -11,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from harness import REPOSITORY
+from suite import conda
 
 FILES = {
     "CMakeLists.txt": """\
@@ -30,9 +33,9 @@ endforeach()
     "worker/CMakeLists.txt": "program(millrace-worker)\n",
     "tools/fleet/__main__.py": "",
     "tools/packages.txt": "servers: server\nextra: present\nextra: absent\nsuite: libpython3.X-testsuite\n",
-    "bin/compile": '#!/bin/sh\necho "compiler output"; [ -z "$FAIL" ] && touch "$1"\n',
+    "bin/compile": '#!/bin/sh\necho "compiler output$WARNING"; [ -z "$FAIL" ] && touch "$1"\n',
     "bin/apt-get": '#!/bin/sh\necho "apt-get $*"; [ -z "$FAIL" ]\n',
-    "bin/dpkg-query": '#!/bin/sh\n[ "$4" = present ] && echo "install ok installed"\n',
+    "bin/dpkg-query": '#!/bin/sh\necho "installed present 1,"\n',
     "bin/sudo": '#!/bin/sh\ncase $1 in -n) exit 1 ;; -v) exit 0 ;; esac\nexec "$@"\n',  # with a password
     "bin/id": "#!/bin/sh\necho 1000\n",
     "conda-client": """\
@@ -45,7 +48,7 @@ chmod +x "$4/bin/python3"
 """,
 }
 # PATH has only these programs of this machine, so that its apt and conda are not found.
-TOOLS = "cat chmod cmake cut dirname env grep mkdir ninja rm sed tee touch tr uname".split()
+TOOLS = "cat chmod cmake cut dirname env grep mkdir ninja rm sed sort tee touch tr uname".split()
 on_x86_64 = pytest.mark.skipif(os.uname().machine != "x86_64", reason="the build with conda needs x86-64")
 
 
@@ -62,11 +65,11 @@ def run(tmp_path):
     for name in TOOLS:
         (tmp_path / "bin" / name).symlink_to(shutil.which(name))
 
-    def call(*words, stderr=subprocess.PIPE, fails=False, **variables):
+    def call(*words, stderr=subprocess.PIPE, fails=False, status=0, script="run", **variables):
         env = {"PATH": f"{tmp_path}/bin", "FAIL": "yes" if fails else "", **variables}
-        done = subprocess.run([tmp_path / "run", *words], env=env, stdout=subprocess.PIPE, stderr=stderr, text=True,
+        done = subprocess.run([tmp_path / script, *words], env=env, stdout=subprocess.PIPE, stderr=stderr, text=True,
                               check=False)
-        assert done.returncode == (1 if fails else 0), done.stderr
+        assert done.returncode == (1 if fails else status), done.stderr
         return done
     return call
 
@@ -158,3 +161,106 @@ def test_a_checkout_with_data_of_debians_servers_does_not_switch_to_conda(run, t
     (tmp_path / ".millrace").mkdir()
     assert "move that folder away" in run("demo", fails=True, CONDA_EXE=tmp_path / "conda-client").stderr
     assert not (tmp_path / "conda-calls").exists()
+
+
+# ---- warnings and CMake
+
+
+def test_a_warning_fails_only_the_strict_build_even_if_nothing_is_left_to_compile(run):
+    def strict(**more):
+        return run("--strict", "release", script="tools/build.sh", **more).stderr
+
+    warning = {"WARNING": ": warning: unused"}
+    assert "has warnings" in run("up", **warning).stderr
+    run("build")
+    for _ in range(2):
+        assert "warning: unused" in strict(status=1, **warning)
+    strict()
+    assert run("build").stderr == strict() == ""  # neither compiles again
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize("version, has_werror", [("0.4.0", False), ("0.5.0", True)])
+def test_a_build_folder_keeps_werror_only_if_no_earlier_preset_has_set_it(tmp_path, version, has_werror):
+    assert "WERROR" not in Path(REPOSITORY, "CMakePresets.json").read_text().upper()
+    (tmp_path / "CMakeCache.txt").write_text(f"CMAKE_PROJECT_VERSION:STATIC={version}\nMILLRACE_WERROR:BOOL=ON\n")
+    subprocess.run(["cmake", "--preset", "release", "-B", tmp_path], cwd=REPOSITORY, check=True)
+    assert ("-Werror" in (tmp_path / "compile_commands.json").read_text()) == has_werror
+
+
+@pytest.mark.not_core
+@pytest.mark.skipif(not conda.is_available(), reason="micromamba is not installed")
+def test_an_old_cmake_first_on_path_is_passed_over(run, tmp_path):
+    path = f"{conda.install('cmake=3.22')}/bin:{tmp_path}/bin"
+    assert run("build", PATH=path).stdout == "built build/release\n"
+    (tmp_path / "bin/cmake").unlink()
+    errors = run("build", PATH=path, status=1).stderr
+    assert "needs CMake 3.25 or newer" in errors and "cmake is 3.22" in errors
+
+
+# ---- versions and names of packages
+
+NEW_ENOUGH = {"cmake": "3.28.3-1build7", "python3": "3.12.3-0ubuntu2", "redis-server": "5:7.0.15-1build2",
+              "rabbitmq-server": "3.12.1-1ubuntu1", "libx-dev": "1"}
+
+
+def records(versions, more):
+    return "".join(f"Package: {name}\nArchitecture: all\nMaintainer: x\nDescription: x\nVersion: {version}\n{more}\n\n"
+                   for name, version in versions.items() if version)
+
+
+@pytest.fixture
+def system(run, tmp_path):
+    """Makes a system for the real apt and dpkg, with empty lists and a mirror in a folder, and returns the variables
+    for it. An installation only creates the file `installed`."""
+    root = tmp_path / "root"
+    for folder in "etc/apt/apt.conf.d", "var/lib/apt/lists", "var/cache/apt", "mirror":
+        (root / folder).mkdir(parents=True)
+    (root / "apt.conf").write_text(f'Dir "{root}"; Dir::State::status "{root}/status"; Acquire::Retries 0;\n')
+    (tmp_path / "bin/apt-get").write_text(
+        f'#!/bin/sh\ncase $* in *" -y "*) touch installed ;; *) exec {shutil.which("apt-get")} "$@" ;; esac\n')
+    for name in "dpkg", "dpkg-query":
+        (tmp_path / "bin" / name).unlink(missing_ok=True)
+        (tmp_path / "bin" / name).symlink_to(shutil.which(name))
+    oldest = re.findall(r"^oldest: .*\n", Path(REPOSITORY, "tools/packages.txt").read_text(), re.MULTILINE)
+    (tmp_path / "tools/packages.txt").write_text("".join([*oldest, *(f"build: {name}\n" for name in NEW_ENOUGH)]))
+
+    def make(offered, installed, mirror=f"file:{root}/mirror"):
+        (root / "etc/apt/sources.list").write_text(f"deb [trusted=yes] {mirror} ./\n")
+        (root / "mirror/Packages").write_text(records(NEW_ENOUGH | offered, "Filename: x.deb\nSize: 1"))
+        (root / "status").write_text(records(installed, "Status: install ok installed"))
+        return {"APT_CONFIG": root / "apt.conf", "DPKG_ADMINDIR": root}
+    return make
+
+
+@on_x86_64
+@pytest.mark.parametrize("offered, installed, message", [
+    ({"cmake": "3.22.1-1ubuntu1"}, {}, "cmake is 3.22.1-1ubuntu1, and Millrace needs 3.25 or newer"),
+    ({"redis-server": "5:6.0.16-1"}, {}, "redis-server is 6.0.16-1, and Millrace needs 7 or newer"),
+    ({"libx-dev": None}, {}, "libx-dev is unknown"),
+    ({"libx-dev": None, "other": "1\nSuggests: libx-dev"}, {}, "libx-dev is unknown"),
+    ({}, {"python3": "3.10.6-1~22.04"}, "python3 is 3.10.6"),
+    ({}, NEW_ENOUGH | {"rabbitmq-server": "3.9.27-0"}, "rabbitmq-server is 3.9.27"),
+], ids=["candidate", "epoch", "unknown", "only-mentioned", "installed", "all-installed"])
+def test_conda_replaces_packages_that_do_not_fit_before_any_is_installed(run, system, tmp_path, offered, installed,
+                                                                         message):
+    variables = system(offered, installed)
+    errors = run("up", status=1, **variables).stderr
+    assert message in errors and "micromamba is a single program" in errors
+    assert "'test' needs the packages of Debian 12" in run("test", status=3, **variables).stderr
+    assert run("up", CONDA_EXE=tmp_path / "conda-client", **variables).stdout.endswith("python of conda: up\n")
+    assert not (tmp_path / "installed").exists()
+
+
+def test_a_package_with_another_name_is_installed_once(run, system, tmp_path):
+    renamed = {"libx-dev": None, "libx2-dev": "2\nProvides: liby-dev, libx-dev (= 2)"}
+    run("install", "build", **system(renamed, {}))
+    assert (tmp_path / "installed").exists()
+    assert run("install", "build", **system(renamed, NEW_ENOUGH | renamed)).stderr == ""
+
+
+def test_a_mirror_that_is_down_is_no_reason_for_conda(run, system):
+    with socket.socket() as refusing:
+        refusing.bind(("127.0.0.1", 0))
+        errors = run("up", status=1, **system({}, {}, f"http://127.0.0.1:{refusing.getsockname()[1]}")).stderr
+    assert "Failed to fetch" in errors and "conda-forge" not in errors
