@@ -46,6 +46,7 @@ too_old() {
 refuse_if_any() { # TITLE LINES
     [ -n "$2" ] || return 0
     printf 'run: %s:\n%s\n' "$1" "$2" >&2
+    echo "up, demo, join and build can use conda instead; the other commands need the packages of Debian 12 or newer" >&2
     exit 3
 }
 

@@ -247,7 +247,7 @@ def test_conda_replaces_packages_that_do_not_fit_before_any_is_installed(run, sy
     variables = system(offered, installed)
     errors = run("up", status=1, **variables).stderr
     assert message in errors and "micromamba is a single program" in errors
-    assert "'test' needs the packages of Debian 12" in run("test", status=3, **variables).stderr
+    assert "other commands need the packages of Debian 12" in run("test", status=3, **variables).stderr
     assert run("up", CONDA_EXE=tmp_path / "conda-client", **variables).stdout.endswith("python of conda: up\n")
     assert not (tmp_path / "installed").exists()
 
