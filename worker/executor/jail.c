@@ -64,10 +64,14 @@ enum err jail_tie_to_parent(int fd, struct fault *why)
     return ERR_OK;
 }
 
+/* A lower hard limit of the host stays, because only root could raise it. */
 static enum err limit(struct fault *why, const char *name, __rlimit_resource_t resource, uint64_t value)
 {
-    struct rlimit r = {.rlim_cur = value, .rlim_max = value};
+    struct rlimit r;
 
+    if (getrlimit(resource, &r))
+        return refuse(why, name);
+    r.rlim_cur = r.rlim_max = value < r.rlim_max ? value : r.rlim_max;
     return setrlimit(resource, &r) ? refuse(why, name) : ERR_OK;
 }
 
