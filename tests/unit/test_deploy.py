@@ -91,7 +91,8 @@ def test_systemd_understands_the_unit(installed, unit):
     found = subprocess.run(["systemd-analyze", "verify", "--recursive-errors=no", "--man=no", there], capture_output=True,
                            text=True, check=False)
     assert not found.returncode and unit.stem not in found.stderr, found.stderr
-    graded = subprocess.run(["systemd-analyze", "security", "--offline=true", "--threshold=20", there],
+    most = 24 if "worker" in unit.name else 20  # the worker needs all of /proc; see tests/deploy/test_units.py
+    graded = subprocess.run(["systemd-analyze", "security", "--offline=true", f"--threshold={most}", there],
                             capture_output=True, text=True, check=False)
     assert not graded.returncode, graded.stdout
 
