@@ -10,6 +10,7 @@
 #include "cli/client/job_objects.h"
 #include "cli/results/writer.h"
 #include "common/base64.h"
+#include "common/sys/paths.h"
 #include "common/text.h"
 
 #define CELL_MAX (8 << 20) /* bytes; a result is held in memory to make a cell of it */
@@ -31,9 +32,9 @@ enum outcome output_read_options(struct cli *cli, struct output_options *out)
         return give_up(EXIT_USAGE, "--out takes a local folder; jobs write into a bucket with `millrace map`, or with "
                                    "`millrace submit --out s3://BUCKET/{index}`");
     o = unpack_check(out->collect, NULL);
-    if (o || !out->folder || mkdir(out->folder, 0777) == 0)
+    if (o || !out->folder)
         return o;
-    if (errno != EEXIST || stat(out->folder, &st))
+    if (paths_ensure_folder(out->folder, 0777) || stat(out->folder, &st))
         return give_up(EXIT_LOCAL, "%s: %s", out->folder, strerror(errno));
     if (!S_ISDIR(st.st_mode))
         return give_up(EXIT_LOCAL, "%s is not a folder; to get one file, redirect the output with >", out->folder);

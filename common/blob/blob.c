@@ -70,14 +70,13 @@ void blob_serve(struct blob_store *b)
         (void)mkdirat(b->dir.fd, SERVED, 0770);
 }
 
-bool dir_was_served(const struct dir *d) { return !faccessat(d->fd, SERVED, F_OK, AT_EACCESS) || errno != ENOENT; }
+bool dir_was_served(const struct dir *d) { return !dir_stat(d, SERVED, &(struct stat){0}) || errno != ENOENT; }
 
 bool blob_is_served(const struct blob_store *b)
 {
     struct stat st;
 
-    return b->remote || (!fstatat(b->dir.fd, SERVED, &st, AT_SYMLINK_NOFOLLOW) &&
-                         wall_ms() - (int64_t)st.st_mtim.tv_sec * 1000 < SERVED_MS);
+    return b->remote || (!dir_stat(&b->dir, SERVED, &st) && wall_ms() - (int64_t)st.st_mtim.tv_sec * 1000 < SERVED_MS);
 }
 
 /* ---- open and close ------------------------------------------------------------------ */

@@ -41,6 +41,7 @@
 
 struct dir {
     int  fd;       /* of DIR */
+    bool is_fuse;
     char boot[40]; /* of this run of the kernel; "" when it cannot be had */
 
     struct cache_limit *limit; /* owned; NULL unless this is a cache with a limit */
@@ -65,7 +66,11 @@ void     dir_close(struct dir *d);
 /* "ab/NAME" with a suffix ("" or ".sum"). */
 void dir_path(char out[PATH_BYTES], const char *name, const char *suffix);
 
-/* Opens a sealed blob. ERR_NO_BLOB, ERR_IO. */
+/* Like lstat for a path below DIR, but a network file system cannot answer ENOENT from its cache. */
+struct stat;
+int dir_stat(const struct dir *d, const char *path, struct stat *out);
+
+/* Opens a sealed blob, also one that another host has just sealed. ERR_NO_BLOB, ERR_IO. */
 enum err dir_find(const struct dir *d, const char *name, int *fd, struct blob_info *info, struct fault *why) MUST_CHECK;
 
 /* Whether the sender is recorded, or none is. The blob need not exist. */

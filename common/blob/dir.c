@@ -8,13 +8,16 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "common/blob/blob_impl.h"
 #include "common/sys/io.h"
+#include "common/sys/paths.h"
 
 #define SUM_BYTES_MAX 512              /* of NAME.sum; it has some 150 */
 #define SMALL_BYTES (16 * 1024 * 1024) /* removed within a few milliseconds */
+#define FUSE_TYPE 0x65735546           /* FUSE_SUPER_MAGIC, which older kernel headers lack */
 
 enum err io_fault(struct fault *why, int code, const char *what, const char *name)
 {
@@ -69,9 +72,10 @@ static enum err fill(const struct dir *d, struct fault *why)
 enum err dir_open(const char *path, struct dir *out, struct fault *why)
 {
     struct dir d = {.fd = -1};
+    struct statfs disk;
     enum err   e;
 
-    if (mkdir(path, 0770) && errno != EEXIST)
+    if (paths_ensure_folder(path, 0770))
         return fault_set(why, ERR_CONFIG, "the directory for blobs, %s, cannot be made: %s", path, strerror(errno));
     d.fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (d.fd < 0)
@@ -82,6 +86,7 @@ enum err dir_open(const char *path, struct dir *out, struct fault *why)
         return e;
     }
     read_boot(d.boot);
+    d.is_fuse = fstatfs(d.fd, &disk) == 0 && disk.f_type == FUSE_TYPE;
     e = fill(&d, why);
     if (e)
         dir_close(&d);
@@ -107,6 +112,43 @@ void dir_path(char out[PATH_BYTES], const char *name, const char *suffix)
     (void)len;
 }
 
+/* ---- files that another host has made --------------------------------------------- */
+
+/* A network file system remembers that a name was missing, NFS for up to a minute. NFS forgets it when it sees that the
+ * folder has changed. FUSE looks a name up again before it creates it, and a link to a folder creates nothing. */
+static void forget_absence(const struct dir *d, const char *path)
+{
+    const char  *slash = strrchr(path, '/');
+    char         folder[PATH_BYTES] = ".";
+    struct statx st;
+
+    if (slash)
+        snprintf(folder, sizeof folder, "%.*s", (int)(slash - path), path);
+    (void)statx(d->fd, folder, AT_STATX_FORCE_SYNC, STATX_MTIME | STATX_CTIME, &st);
+    if (d->is_fuse)
+        (void)!linkat(d->fd, folder, d->fd, path, 0);
+}
+
+int dir_stat(const struct dir *d, const char *path, struct stat *out)
+{
+    int rc = fstatat(d->fd, path, out, AT_SYMLINK_NOFOLLOW);
+
+    if (rc == 0 || errno != ENOENT)
+        return rc;
+    forget_absence(d, path);
+    return fstatat(d->fd, path, out, AT_SYMLINK_NOFOLLOW);
+}
+
+static int open_file(const struct dir *d, const char *path, int flags)
+{
+    int fd = openat(d->fd, path, flags);
+
+    if (fd >= 0 || errno != ENOENT)
+        return fd;
+    forget_absence(d, path);
+    return openat(d->fd, path, flags);
+}
+
 /* ---- one blob -------------------------------------------------------------------- */
 
 static enum err read_sum(const struct dir *d, const char *name, struct sum *out, struct fault *why)
@@ -116,7 +158,7 @@ static enum err read_sum(const struct dir *d, const char *name, struct sum *out,
     int     fd, code;
 
     dir_path(path, name, ".sum");
-    fd = openat(d->fd, path, O_RDONLY | O_CLOEXEC);
+    fd = open_file(d, path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return io_fault(why, errno, "the checksum", name);
     got = read(fd, text, sizeof text);
@@ -161,7 +203,7 @@ enum err dir_find(const struct dir *d, const char *name, int *fd, struct blob_in
     if (!blob_name_is_valid(name))
         return fault_set(why, ERR_NO_BLOB, "there is no blob of such a name");
     dir_path(path, name, "");
-    opened = openat(d->fd, path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    opened = open_file(d, path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     if (opened < 0 && errno == ENOENT)
         return fault_set(why, ERR_NO_BLOB, "there is no blob %s", name);
     if (opened < 0)
@@ -185,7 +227,7 @@ static enum err take(const struct dir *d, const char *name, int64_t *size, char 
     bool        is_gone;
 
     dir_path(path, name, "");
-    if (fstatat(d->fd, path, &st, AT_SYMLINK_NOFOLLOW))
+    if (dir_stat(d, path, &st))
         return errno == ENOENT ? fault_set(why, ERR_NO_BLOB, "there is no blob %s", name)
                                : io_fault(why, errno, "removing", name);
     is_gone = to[0] && st.st_size > SMALL_BYTES && !renameat(d->fd, path, d->fd, to);

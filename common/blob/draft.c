@@ -166,7 +166,7 @@ static bool remove_orphan(const struct dir *d, const char *name, const char *sum
     struct stat st;
 
     dir_path(path, name, "");
-    if (!fstatat(d->fd, path, &st, AT_SYMLINK_NOFOLLOW) || errno != ENOENT)
+    if (!dir_stat(d, path, &st) || errno != ENOENT)
         return false;
     if (fstatat(d->fd, sum_path, &st, AT_SYMLINK_NOFOLLOW) || wall_ms() - (int64_t)st.st_mtim.tv_sec * 1000 < ORPHAN_MS)
         return false;

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/blob/bucket.h"
@@ -52,11 +53,12 @@ static bool create(const struct blob_store *b, const char *path)
 
 bool dir_may_be_of(const struct dir *d, const char *name, const char *sender)
 {
-    char one[PATH_BYTES], any[PATH_BYTES];
+    char        one[PATH_BYTES], any[PATH_BYTES];
+    struct stat st;
 
     sender_path(one, name, sender);
     dir_path(any, name, SENDER_SUFFIX);
-    return !faccessat(d->fd, one, F_OK, AT_EACCESS) || (faccessat(d->fd, any, F_OK, AT_EACCESS) && errno == ENOENT);
+    return !dir_stat(d, one, &st) || (dir_stat(d, any, &st) && errno == ENOENT);
 }
 
 static enum err note_in_dir(struct noting *n, struct fault *why)

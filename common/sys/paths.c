@@ -25,3 +25,8 @@ int paths_rename_new(int from_dir, const char *from, int to_dir, const char *to)
     errno = EEXIST;
     return -1;
 }
+
+int paths_ensure_folder(const char *path, mode_t mode)
+{
+    return stat(path, &(struct stat){0}) == 0 || mkdir(path, mode) == 0 || errno == EEXIST ? 0 : -1;
+}

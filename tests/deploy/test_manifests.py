@@ -411,3 +411,8 @@ def test_gateways_with_https_show_the_certificate_that_is_issued_for_them(overla
     assert not any("MILLRACE_TLS_CA_FILE" in pod.env(cluster) for pod in workers)  # managed servers stay trusted
     urls = {urllib.parse.urlsplit(pod.env(cluster).get("MILLRACE_BLOB_URL", "")) for pod in workers}
     assert all(not url.netloc or (url.scheme == "https" and url.hostname in certificate["dnsNames"]) for url in urls)
+
+
+def test_nfs_does_not_remember_missing_blobs():
+    assert "lookupcache=positive" in rendered("eks").get("StorageClass", "millrace-files")["mountOptions"]
+    assert "lookupcache=positive" in rendered("ec2").get("PersistentVolume", "millrace-blobs")["spec"]["mountOptions"]

@@ -23,6 +23,7 @@ FEATURES = {
     "mount": (b"mount", errno.EACCES),  # AppArmor
     "unshare": (b"unshare", errno.EPERM),
     "rename_flags": (b"renameat2", errno.EINVAL, (4, GREATER, 0, 0)),  # NFS, Lustre
+    "mkdir": (b"mkdir", errno.EACCES),  # NFS, even for an existing folder, if its parent is not writable
     "fallocate": (b"fallocate", errno.EOPNOTSUPP),  # NFS before 4.2
     "flock": (b"flock", errno.ENOLCK),
 }

@@ -14,6 +14,7 @@
 #include "cli/map/core/outputs.h"
 #include "cli/replace.h"
 #include "common/clock.h"
+#include "common/sys/paths.h"
 
 #define SECOND_NS INT64_C(1000000000)
 
@@ -52,7 +53,7 @@ static int make_parents(char *path, size_t from)
 
     for (char *slash = strchr(path + from, '/'); slash && !fault; slash = strchr(slash + 1, '/')) {
         *slash = '\0';
-        fault = mkdir(path, 0777) && errno != EEXIST ? errno : 0;
+        fault = paths_ensure_folder(path, 0777) ? errno : 0;
         *slash = '/';
     }
     return fault;

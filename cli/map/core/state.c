@@ -35,6 +35,7 @@
 #include "cli/map/core/journal.h"
 #include "common/job/job.h"
 #include "common/str.h"
+#include "common/sys/paths.h"
 
 #define MAGIC "millrace-map"
 #define VERSION "1"
@@ -66,7 +67,7 @@ static enum err make_folders(const char *path, mode_t mode, struct fault *why)
         slash = strchr(slash + 1, '/');
         if (slash)
             *slash = '\0';
-        if (mkdir(copy, mode) && errno != EEXIST)
+        if (paths_ensure_folder(copy, mode))
             e = fault_set(why, ERR_IO, "the folder %.160s cannot be made: %s", copy, strerror(errno));
         if (slash)
             *slash = '/';

@@ -82,6 +82,7 @@ tls:
   caSecret: "" # a secret whose ca.crt verifies your own RabbitMQ and Redis; empty: the system's CAs
 
 blobs: # large inputs and results
+  # On NFS or EFS, give the storage class mountOptions: [lookupcache=positive].
   volume: {size: 10Gi, storageClass: "", accessMode: ReadWriteOnce} # several nodes need ReadWriteMany, or the bucket
   bucket:
     url: "" # s3://BUCKET/PREFIX/ replaces the volume

@@ -17,5 +17,5 @@ spec:
   accessModes: [ReadWriteMany]
   persistentVolumeReclaimPolicy: Retain
   storageClassName: ""
-  mountOptions: [nfsvers=4.2, hard, noatime]
+  mountOptions: [nfsvers=4.2, hard, noatime, lookupcache=positive] # else NFS remembers that a blob was missing
   nfs: {server: overlays/ec2/ec2.env, path: /var/lib/rancher/millrace/blobs}

@@ -13,6 +13,7 @@ kind: StorageClass
 metadata:
   name: millrace-files
 provisioner: efs.csi.aws.com
+mountOptions: [lookupcache=positive] # else NFS remembers that a blob was missing
 parameters: # whoever mounts it is user 10001 in there, which is the user of gateways and workers
   provisioningMode: efs-ap
   fileSystemId: overlays/eks/eks.env

@@ -23,7 +23,8 @@ environments_file: "{{ repository }}/deploy/python/environments.json"
 # Debian's packages that these environments need on the workers.
 environment_packages: [python3, python3-cloudpickle, python3-numpy]
 # false: workers reach large inputs and results through the gateway. true: one directory is mounted as
-# /var/lib/millrace/blobs on all gateways and workers; the playbook does not mount it.
+# /var/lib/millrace/blobs on all gateways and workers; the playbook does not mount it. List it in /etc/fstab, so that
+# the units wait for it; for NFS with the options hard,lookupcache=positive.
 shares_directory: false
 
 repository: "{{ playbook_dir | dirname | dirname }}"
