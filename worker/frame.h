@@ -43,6 +43,7 @@
 #include "common/job/report.h"
 #include "common/checksum.h"
 #include "common/err.h"
+#include "common/sys/proctree.h"
 #include "common/sys/ringbuf.h"
 #include "kinds/command/spec/list.h"
 #include "kinds/kind.h"
@@ -141,6 +142,7 @@ struct frame_shared {
     _Atomic int64_t        sigterm_ms; /* monotonic, at position 0: when the executor last got SIGTERM; 0: never */
     _Atomic int64_t        asleep_ms;  /* as in struct task */
     _Atomic uint32_t       is_synced;  /* as in struct task */
+    struct proctree_totals own_usage;  /* from an executor of programs, if /proc hides it */
 };
 
 /* Sizes of the layout, for both sides. */

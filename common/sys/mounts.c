@@ -95,3 +95,17 @@ int mounts_protect_tree(const char *path)
     errno = error;
     return error ? -1 : 0;
 }
+
+/* A user namespace must repeat the host's options for access times. */
+int mounts_add_proc(const char *path)
+{
+    unsigned long  flags = MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC;
+    struct statvfs host;
+
+    if (statvfs("/proc", &host) == 0) {
+        flags |= (host.f_flag & ST_NODIRATIME) ? MS_NODIRATIME : 0;
+        if (!(host.f_flag & ST_RELATIME))
+            flags |= (host.f_flag & ST_NOATIME) ? MS_NOATIME : MS_STRICTATIME;
+    }
+    return mount("proc", path, "proc", flags, NULL);
+}

@@ -19,6 +19,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <linux/magic.h>
+#include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -37,6 +38,7 @@
 #define IDLE_TRUSTED 2 /* from this value of idle_count on, a process is not read again */
 #define IDLE_MAX 100   /* after this one it is read once more */
 #define CLOCK_PROBES 8
+#define STAT_BYTES 1024
 
 struct proctree_process {
     pid_t     pid;
@@ -60,7 +62,46 @@ static void read_text(const char *path, char *text, size_t size)
         close(fd);
 }
 
+/* Returns the fields of /proc/PID/stat after the command name, which may contain any character; "" on failure. */
+static const char *read_stat(pid_t pid, char text[STAT_BYTES])
+{
+    char        path[64];
+    const char *name_end;
+
+    snprintf(path, sizeof path, "/proc/%d/stat", (int)pid);
+    read_text(path, text, STAT_BYTES);
+    name_end = strrchr(text, ')');
+    return name_end ? name_end + 1 : "";
+}
+
 /* ---- children ---- */
+
+static bool searches_below_hidden;
+
+bool proctree_is_hidden(pid_t pid)
+{
+    char text[STAT_BYTES];
+
+    return pid > 0 && !*read_stat(pid, text) && kill(pid, 0) == 0;
+}
+
+void proctree_search_below_hidden(void) { searches_below_hidden = true; }
+
+static void search_children(struct buf *pids, pid_t parent)
+{
+    DIR                 *all = opendir("/proc");
+    const struct dirent *entry;
+
+    while (all && (entry = readdir(all))) {
+        char text[STAT_BYTES];
+        int  pid = (int)strtol(entry->d_name, NULL, 10), its_parent;
+
+        if (pid > 0 && sscanf(read_stat(pid, text), " %*c %d", &its_parent) == 1 && its_parent == parent)
+            buf_append(pids, &pid, sizeof pid);
+    }
+    if (all)
+        closedir(all);
+}
 
 /* The children of one thread. */
 static void append_children_of(struct buf *pids, pid_t pid, pid_t thread)
@@ -98,6 +139,8 @@ void proctree_children(struct buf *pids, pid_t pid)
             append_children_of(pids, pid, (pid_t)strtol(thread->d_name, NULL, 10));
     if (threads)
         closedir(threads);
+    else if (searches_below_hidden && proctree_is_hidden(pid))
+        search_children(pids, pid);
 }
 
 /* ---- memory ---- */
@@ -261,23 +304,19 @@ static struct proctree_process unread(pid_t pid) { return (struct proctree_proce
 /* Reads the CPU time, and appends the children to pids. */
 static void read_process(struct proctree_process *p, bool has_exact_clock, struct buf *pids)
 {
-    char        path[64], text[1024];
-    const char *fields;
-    int64_t     user, system, child_user, child_system;
-    int         threads = 0;
+    char    text[STAT_BYTES];
+    int64_t user, system, child_user, child_system;
+    int     threads = 0;
 
     if (has_exact_clock && p->clock_ns == UNKNOWN && clock_getcpuclockid(p->pid, &p->clock) == 0)
         p->clock_ns = read_clock(p->clock);
     p->resident = UNKNOWN;
     p->is_stale = false;
     p->idle_count = MIN(p->idle_count, IDLE_TRUSTED); /* what is read together expires together */
-    snprintf(path, sizeof path, "/proc/%d/stat", (int)p->pid);
-    read_text(path, text, sizeof text);
-    fields = strrchr(text, ')'); /* the command name may contain any character */
-    if (fields && sscanf(fields + 1,
-                         " %*c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %" SCNd64 " %" SCNd64 " %" SCNd64 " %" SCNd64
-                         " %*d %*d %d",
-                         &user, &system, &child_user, &child_system, &threads) == 5) {
+    if (sscanf(read_stat(p->pid, text),
+               " %*c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %" SCNd64 " %" SCNd64 " %" SCNd64 " %" SCNd64
+               " %*d %*d %d",
+               &user, &system, &child_user, &child_system, &threads) == 5) {
         p->cpu_ms = (user + system + child_user + child_system) * 1000 / sysconf(_SC_CLK_TCK);
     } else {
         p->cpu_ms = -1;

@@ -16,6 +16,18 @@ struct proctree {
     bool                     has_exact_clocks; /* false: every update reads all processes */
 };
 
+/* What a hidden process has read of its own tree, in memory that it shares with its parent. */
+struct proctree_totals {
+    _Atomic int64_t cpu_ms, bytes; /* proctree_cpu_ms, proctree_anonymous */
+};
+
+/* Whether the process exists, but /proc does not show it. The option hidepid does so if it is not dumpable. */
+bool proctree_is_hidden(pid_t pid);
+
+/* From now on, this process and its forks also find the visible children of a hidden process. That reads all of /proc
+ * each time, which is too slow for an event loop. */
+void proctree_search_below_hidden(void);
+
 /* Appends the children of pid, each as an int; none if pid has exited. */
 void proctree_children(struct buf *pids, pid_t pid);
 

@@ -20,6 +20,16 @@ OBEYING_MODES = ["setpriv", "--bounding-set=-dac_override,-dac_read_search", "--
 inspects_processes = pytest.mark.skipif(not IS_ROOT, reason="only root can inspect a process that is not dumpable")
 
 
+def after_mount(line):
+    """The prefix for a command that runs after this shell line, in a mount namespace of its own. Needs root."""
+    return ["unshare", "--mount", "sh", "-ec", f'{line}; exec "$@"', "-"]
+
+
+# The prefix for a command to which hidepid applies, although root runs it.
+HIDDEN_PROC = [*after_mount(f"mount -t proc -o hidepid=2,gid={NOBODY} proc /proc"),
+               "setpriv", "--bounding-set=-sys_ptrace", "--inh-caps=-all"]
+
+
 class Nobody:
     """Starts workers as the user nobody, who may be unable to reach the checkout and pytest's folders. They get copies
     of what they read in `home`, and have `scratch` as their TMPDIR."""

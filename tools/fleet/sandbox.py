@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tells the user of `up` and `join` if this machine cannot sandbox sent programs, and why."""
+"""Tells the user of `up` and `join` if this machine cannot sandbox sent programs or restricts /proc, and why."""
 
 import argparse
 import os
@@ -19,19 +19,23 @@ def add_argument(parser: argparse.ArgumentParser) -> None:
                         help="if this machine allows no sandbox, run sent programs without one")
 
 
-def obstacle(worker: str | os.PathLike[str]) -> str | None:
-    """Why the program `worker` finds no sandbox here; None if it finds one."""
+def _probe(worker: str | os.PathLike[str]) -> tuple[str, list[str]]:
+    """Why the program `worker` finds no sandbox here, or "" if it finds one; and its warnings."""
     try:
         answer = subprocess.run([worker, "--sandbox"], capture_output=True, text=True, timeout=PROBE_SECONDS,
-                                check=False, stdin=subprocess.DEVNULL).stdout
+                                check=False, stdin=subprocess.DEVNULL)
     except (OSError, subprocess.TimeoutExpired):
-        return None  # the caller reports a worker that does not start
-    return answer.removeprefix(NO_SANDBOX).strip() if answer.startswith(NO_SANDBOX) else None
+        return "", []  # the caller reports a worker that does not start
+    cause = answer.stdout.removeprefix(NO_SANDBOX).strip() if answer.stdout.startswith(NO_SANDBOX) else ""
+    return cause, [line for line in answer.stderr.splitlines() if line.startswith("warning: ")]
 
 
 def worker_settings(worker: str | os.PathLike[str], one_owner: bool) -> dict[str, str]:
-    """Warns on stderr if there is no sandbox. The settings also hold if the host loses its sandbox later."""
-    if cause := obstacle(worker):
+    """Warns on stderr of what this host lacks. The settings also hold if the host loses its sandbox later."""
+    cause, warnings = _probe(worker)
+    for warning in warnings:
+        print(warning, file=sys.stderr, flush=True)
+    if cause:
         print(f"warning: this machine cannot sandbox programs: {cause}.\n{WITH_FLAG if one_owner else WITHOUT_FLAG}",
               file=sys.stderr, flush=True)
     return {} if one_owner else {"MILLRACE_ONE_OWNER": "0"}

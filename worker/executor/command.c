@@ -16,6 +16,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "common/sys/proctree.h"
 #include "kinds/command/run/files/folder.h"
 #include "kinds/command/spec/list.h"
 #include "kinds/command/run/guard/tree.h"
@@ -75,6 +76,8 @@ int main(int argc, char **argv)
         close(x.lists[i]);
         x.listed[i] = list;
     }
+    if (proctree_is_hidden(getppid())) /* then we are hidden from it too: neither is dumpable */
+        memory_publish_usage_to(&x.shared->own_usage);
     x.keeper = &kept_keeper;
     x.expire = launch_expire;
     if (x.hello.sweeps)

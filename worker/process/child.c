@@ -26,6 +26,7 @@
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/log.h"
+#include "common/sys/proctree.h"
 
 #define READY_DEADLINE_MS 10000
 #define SWEEP_MS 10000
@@ -581,6 +582,13 @@ bool child_has_slept_since(const struct child *c, int64_t ms)
     int64_t                    asleep_ms = c->state == CHILD_BUSY ? atomic_load(&shared->asleep_ms) : 0;
 
     return asleep_ms > 0 && asleep_ms < ms;
+}
+
+const struct proctree_totals *child_own_usage(const struct child *c)
+{
+    const struct frame_shared *shared = c->shared;
+
+    return c->config->lists && shared && proctree_is_hidden(c->pid) ? &shared->own_usage : NULL;
 }
 
 int64_t child_sigterm_ms(const struct child *c)

@@ -11,6 +11,7 @@
 #include "common/buf.h"
 #include "common/log.h"
 #include "common/sys/executable.h"
+#include "common/sys/proc_probe.h"
 #include "common/textfile.h"
 #include "kinds/command/spec/list.h"
 
@@ -90,12 +91,26 @@ static bool find_sender(const char *path, char out[KEY_NAME_BYTES])
     return *out != '\0';
 }
 
+static void log_warning(enum log_event event, const char *reason)
+{
+    if (reason)
+        log_event(event, LOG_TEXT("reason", reason));
+}
+
+static void print_warning(const char *reason)
+{
+    if (reason)
+        fprintf(stderr, "warning: %s.\n", reason);
+}
+
 /* Decides how sent programs are kept apart. False: none can run here, and refusal says why. */
 static bool choose_rooms(const struct settings *settings, struct programs *programs, struct fault *refusal)
 {
     struct fault why;
 
     programs->sandbox = sandbox_mode_find(&why);
+    if (programs->sandbox == SANDBOX_NAMESPACES)
+        log_warning(EVENT_NO_PROC, proc_probe_covered());
     if (programs->sandbox == SANDBOX_LANDLOCK)
         log_event(EVENT_LANDLOCK, LOG_TEXT("reason", why.detail));
     if (programs->sandbox != SANDBOX_NONE)
@@ -114,6 +129,8 @@ int programs_print_sandbox(void)
     struct fault      why;
     enum sandbox_mode mode = sandbox_mode_find(&why);
 
+    print_warning(proc_probe_hidden());
+    print_warning(mode == SANDBOX_NAMESPACES ? proc_probe_covered() : NULL);
     if (mode == SANDBOX_NAMESPACES)
         puts("namespaces");
     else
@@ -127,6 +144,7 @@ enum err programs_choose_kinds(const struct settings *settings, struct programs 
     bool     is_all = settings->kinds[0] == '\0', is_any = false;
     enum err e = read_names(settings->kinds, is_wanted, why);
 
+    log_warning(EVENT_PROC_HIDDEN, proc_probe_hidden());
     for (int i = 0; i < KIND_COUNT && !e; i++) {
         const char  *path = programs->path[kind_programs[i]];
         struct fault cause;

@@ -26,7 +26,8 @@ void programs_find(const struct settings *settings, struct programs *out);
 enum err programs_choose_kinds(const struct settings *settings, struct programs *programs, bool is_wanted[KIND_COUNT],
                                struct fault *why) MUST_CHECK;
 
-/* For --sandbox: prints the mode that this host allows, and why no stronger one. Returns the exit status. */
+/* For --sandbox: prints the mode that this host allows, and why no stronger one. Warnings about /proc go to
+ * standard error. Returns the exit status. */
 int programs_print_sandbox(void);
 
 #endif

@@ -59,6 +59,17 @@ static int64_t bytes_used(const struct worker *w)
     return used;
 }
 
+static uint64_t bytes_of(struct slot *s)
+{
+    const struct child           *executor = slot_child(s, s->delivery->kind);
+    const struct proctree_totals *own = child_own_usage(executor);
+
+    if (own)
+        return (uint64_t)atomic_load(&own->bytes);
+    proctree_read(&s->processes, executor->pid);
+    return proctree_memory(&s->processes);
+}
+
 static struct slot *find_largest(struct worker *w, uint64_t *most)
 {
     struct slot *largest = NULL;
@@ -69,8 +80,7 @@ static struct slot *find_largest(struct worker *w, uint64_t *most)
 
         if (s->step != STEP_RUN)
             continue;
-        proctree_read(&s->processes, slot_child(s, s->delivery->kind)->pid);
-        bytes = proctree_memory(&s->processes);
+        bytes = bytes_of(s);
         if (bytes > *most) {
             *most = bytes;
             largest = s;

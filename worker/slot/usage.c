@@ -25,6 +25,15 @@
 #define TAIL_BYTES 256 /* of a program's output, in the report */
 #define TAIL_LINES 3
 
+/* Returns the CPU time in the last reading of c's processes, or else as c reports it; -1 if there is neither. */
+static int64_t tree_cpu_ms(const struct slot *s, const struct child *c)
+{
+    int64_t                       cpu_ms = proctree_cpu_ms(&s->processes);
+    const struct proctree_totals *own = cpu_ms < 0 ? child_own_usage(c) : NULL;
+
+    return own ? atomic_load(&own->cpu_ms) : cpu_ms;
+}
+
 /* CPU time of an executor and of the programs that it has run; 0 if it is gone. */
 static int64_t cpu_us_of(struct slot *s, const struct child *c)
 {
@@ -33,7 +42,7 @@ static int64_t cpu_us_of(struct slot *s, const struct child *c)
 
     if (c->config->lists) { /* it runs programs as child processes; ended ones count too */
         proctree_read(&s->processes, c->pid);
-        return MAX(proctree_cpu_ms(&s->processes), 0) * 1000;
+        return MAX(tree_cpu_ms(s, c), 0) * 1000;
     }
     if (clock_getcpuclockid(child_pid(c), &clock) != 0 || clock_gettime(clock, &used) != 0)
         return 0;
@@ -146,9 +155,10 @@ bool usage_has_run(const struct slot *s) { return s->usage.child || s->lease.rep
 /* The lease is updated only if the attempt has taken least_ms. */
 static void sample(struct slot *s, int64_t least_ms)
 {
-    struct usage *u = &s->usage;
-    bool          charges = s->step == STEP_RUN && is_charged(&s->meter);
-    int64_t       cpu_ms, bytes, now_ms = mono_ms();
+    struct usage                 *u = &s->usage;
+    bool                          charges = s->step == STEP_RUN && is_charged(&s->meter);
+    int64_t                       cpu_ms, bytes, now_ms = mono_ms();
+    const struct proctree_totals *own;
 
     if (charges)
         account_cpu(s);
@@ -157,10 +167,13 @@ static void sample(struct slot *s, int64_t least_ms)
     u->sampled_ms = now_ms;
     if (!charges || !u->child->config->lists) /* else account_cpu has just done it */
         proctree_read(&s->processes, child_pid(u->child));
-    cpu_ms = proctree_cpu_ms(&s->processes);
+    cpu_ms = tree_cpu_ms(s, u->child);
+    if (cpu_ms < 0 && proctree_is_hidden(child_pid(u->child))) /* a built-in kind, whose clock can still be read */
+        cpu_ms = cpu_us_of(s, u->child) / 1000;
     if (cpu_ms < 0)
         return;
-    bytes = proctree_anonymous(&s->processes);
+    own = child_own_usage(u->child);
+    bytes = own ? atomic_load(&own->bytes) : proctree_anonymous(&s->processes);
     s->lease.cpu_ms = cpu_ms > u->cpu_before_ms ? cpu_ms - u->cpu_before_ms : 0;
     simd_share_time(s);
     s->lease.cpu_ms -= (int64_t)((double)s->lease.cpu_ms * s->others_ms / (double)(mono_ms() - u->begun_ms));

@@ -567,6 +567,7 @@ enum err launch_start(struct run *r, struct task *task, const struct launch *lau
 void launch_end(struct run *r)
 {
     guard_end(&r->guard, &r->folder);
+    memory_publish_usage();
     syscall_proxy_close(&r->proxy);
     if (r->leftovers.folder >= 0)
         close(r->leftovers.folder);

@@ -36,4 +36,8 @@ enum err launch_run(struct task *task, const struct launch *launch) MUST_CHECK;
 /* Frees what earlier runs have left open. Call it after each answer. Returns the ms until the next call, or -1. */
 int launch_expire(void);
 
+/* Writes the usage of this process and its programs to totals: now, at each memory check, and after each program. */
+struct proctree_totals;
+void memory_publish_usage_to(struct proctree_totals *totals);
+
 #endif

@@ -77,6 +77,7 @@ void     memory_begin(struct run *r);                     /* sets the limits */
 uint64_t memory_of_process(const struct run *r);          /* RLIMIT_DATA in bytes */
 void     memory_add_resident(struct run *r, int64_t kib); /* a ru_maxrss, for the peak */
 void     memory_publish_sleep(const struct run *r, bool is_asleep);
+void     memory_publish_usage(void);
 
 /* Does nothing before memory_check_ms. ERR_MEMORY with the fault of r->task: it has killed the program. */
 enum err memory_check(struct run *r) MUST_CHECK;

@@ -8,6 +8,7 @@
  * job is to it. The kernel refuses only what no growth could provide. */
 #include <sys/param.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "common/clock.h"
 #include "kinds/command/run/launch_impl.h"
@@ -15,6 +16,8 @@
 #define BACKOFF 20 /* a pause has this multiple of the check's duration, which grows with the processes */
 #define LEAST_MS 10
 #define BYTES_PER_MS (UINT64_C(4) << 20) /* about the most new memory that a core can touch */
+
+static struct proctree_totals *published; /* NULL: the worker reads /proc itself */
 
 /* A job that is only polled counts CPU time, or a check that was preempted would leave it without a limit for long. */
 static int64_t cost_clock_ms(const struct run *r)
@@ -88,6 +91,24 @@ void memory_publish_sleep(const struct run *r, bool is_asleep)
         atomic_store(asleep_ms, is_asleep ? mono_ms() : 0);
 }
 
+void memory_publish_usage(void)
+{
+    struct proctree all = {0};
+
+    if (!published)
+        return;
+    proctree_read(&all, getpid());
+    atomic_store(&published->cpu_ms, proctree_cpu_ms(&all));
+    atomic_store(&published->bytes, proctree_anonymous(&all));
+    proctree_free(&all);
+}
+
+void memory_publish_usage_to(struct proctree_totals *totals)
+{
+    published = totals;
+    memory_publish_usage();
+}
+
 enum err memory_check(struct run *r)
 {
     int64_t  begun_ms;
@@ -106,6 +127,7 @@ enum err memory_check(struct run *r)
         guard_kill_program(&r->guard, r->launch->sandbox, r->warm); /* now: saving its state may take long */
         return failure_of_memory(r, bytes);
     }
+    memory_publish_usage();
     r->memory_check_ms = mono_ms() + BACKOFF * (cost_clock_ms(r) - begun_ms);
     /* While it sleeps, waking a CPU costs more than the check, so the executors of a host wake together. */
     r->memory_check_ms += has_changed ? pause_ms(r, bytes) : MEMORY_MS - r->memory_check_ms % MEMORY_MS;

@@ -6,6 +6,7 @@ import subprocess
 
 import pytest
 from harness import eventually
+from users import HIDDEN_PROC
 
 MIB = 1 << 20
 ALLOCATE = """
@@ -60,6 +61,11 @@ def test_memory__with_a_total_a_nested_cgroup_is_the_container(fleet, tmp_path):
     (tmp_path / "own").write_text("0::/job/step\n")
     within = (*WITH_CGROUP, tmp_path, "sh", "-c", 'mount --bind "$0" /proc/$$/cgroup && exec "$@"', tmp_path / "own")
     assert_the_largest_job_is_killed(fleet, tmp_path / "job", within, MILLRACE_MEMORY_TOTAL="720M")
+
+
+@pytest.mark.not_core
+def test_memory__the_largest_job_is_found_with_hidepid(fleet, tmp_path):
+    assert_the_largest_job_is_killed(fleet, tmp_path, (*WITH_CGROUP, tmp_path, *HIDDEN_PROC))
 
 
 def assert_the_largest_job_is_killed(fleet, cgroup, within, **settings):

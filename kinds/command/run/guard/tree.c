@@ -16,7 +16,11 @@
 #include "common/buf.h"
 #include "common/sys/proctree.h"
 
-void tree_adopt(void) { prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); }
+void tree_adopt(void)
+{
+    prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0);
+    proctree_search_below_hidden(); /* with hidepid, an executor does not see its own guard */
+}
 
 void tree_kill_below(pid_t parent)
 {
