@@ -12,7 +12,7 @@ files_of(matrix_spec matrix/spec
     origin gather stored notation
     npy operand plan mosaic render)
 files_of(image_spec image/spec spec ops)
-files_of(command_spec command/spec spec list entry fill sent data multipart language manifest variables build)
+files_of(command_spec command/spec spec list entry fill sent data multipart language installed manifest variables build)
 # The program of a warm interpreter, as a text.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS command/run/guard/warm.py)
 file(READ command/run/guard/warm.py warm_python HEX)

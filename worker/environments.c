@@ -2,8 +2,8 @@
 /* environments.c - watches the programs in the operator's lists, and probes interpreters for their versions and
  * modules.
  *
- * An interpreter is probed at the start, when its file changes, when a job's error points to it, and repeatedly while
- * it is broken. */
+ * An interpreter is probed at the start, when its file or its modules change, when a job's error points to it, and
+ * repeatedly while it is broken. */
 #include "worker/environments.h"
 
 #include <gnu/libc-version.h>
@@ -20,9 +20,8 @@
 #include "common/sys/executable.h"
 #include "kinds/command/spec/language.h"
 
-#define ANSWER_MAX (64 << 10) /* bytes of what an interpreter prints */
-#define ERROR_MAX 200         /* bytes of an error in the offer */
-#define NICE 10               /* jobs have priority */
+#define ERROR_MAX 200 /* bytes of an error in the offer */
+#define NICE 10       /* jobs have priority */
 #define CHECK_MS 5000
 #define PAUSE_PROBES 20 /* the pause between the probes of a broken environment, in their own durations */
 
@@ -34,6 +33,7 @@ struct query {
     const struct language *language;  /* NULL: only its file is checked */
     struct condition       condition; /* its entry is borrowed from the offer */
     struct stat            file;      /* at the last probe */
+    struct installed       installed;
     struct buf             answer, error_text;
     int64_t                begun_ms, again_ms; /* mono: the last probe; the next one, or 0 */
     int                    open;               /* handles: two pipes and the process */
@@ -85,18 +85,9 @@ static void set_dumped(json_t *entry, const char *name, const json_t *value)
 
 /* ---- one interpreter ---- */
 
-/* Modules may print something while they are imported. Returns the probe's own line, owned, or NULL. */
-static json_t *read_answer(const struct buf *answer)
-{
-    const char *start = "\n{\"error\"",
-               *at = answer->len ? memmem(answer->data, answer->len, start, strlen(start)) : NULL;
-
-    return at ? json_loadb(at, answer->len - (size_t)(at - answer->data), JSON_DISABLE_EOF_CHECK, NULL) : NULL;
-}
-
 static void conclude(struct query *q)
 {
-    json_t     *doc = read_answer(&q->answer), *entry = q->condition.entry;
+    json_t     *doc = language_probe_read(&q->answer, &q->installed), *entry = q->condition.entry;
     json_t     *versions = json_object_get(doc, "versions"), *platform = json_object_get(doc, "platform");
     const char *python = text_of(versions, "python"), *patch = strrchr(python, '.');
     int64_t     pause_ms = PAUSE_PROBES * (mono_ms() - q->begun_ms);
@@ -136,7 +127,7 @@ static void on_read(uv_stream_t *stream, ssize_t got, const uv_buf_t *bytes)
     struct query *q = stream->data;
     struct buf   *out = stream == (uv_stream_t *)&q->out ? &q->answer : &q->error_text;
 
-    if (got > 0 && out->len < ANSWER_MAX)
+    if (got > 0 && out->len < PROBE_OUTPUT_MAX)
         buf_append(out, bytes->base, (size_t)got);
     free(bytes->base);
     if (got < 0)
@@ -150,42 +141,19 @@ static void on_exited(uv_process_t *process, int64_t status, int signal)
     uv_close((uv_handle_t *)process, on_closed);
 }
 
-/* Returns an owned array of borrowed strings: the interpreter, its script and the modules. */
-static char **make_arguments(const struct command *e, const struct language *language)
-{
-    char **all = xcalloc(strings_count(e->modules) + 4, sizeof *all);
-
-    all[0] = e->argv[0];
-    all[1] = (char *)language->option;
-    all[2] = (char *)language->probe;
-    for (size_t i = 0; i < strings_count(e->modules); i++)
-        all[3 + i] = e->modules[i];
-    return all;
-}
-
-/* Likewise, the variables that the environment's programs get. */
-static char **make_variables(const struct command *e)
-{
-    char **all = xcalloc(strings_count(e->environment) + 3, sizeof *all);
-
-    all[0] = "PATH=/usr/local/bin:/usr/bin:/bin";
-    all[1] = "OPENBLAS_NUM_THREADS=1";
-    for (size_t i = 0; i < strings_count(e->environment); i++)
-        all[2 + i] = e->environment[i];
-    return all;
-}
-
 static void start_query(struct query *q)
 {
     const struct command *e = q->environment;
     uv_loop_t            *loop = q->all->worker->loop;
+    struct probe_call     call = language_probe_call(e, e->modules);
     uv_stdio_container_t  stdio[3] = {
          {.flags = UV_IGNORE},
          {.flags = UV_CREATE_PIPE | UV_WRITABLE_PIPE, .data.stream = (uv_stream_t *)&q->out},
          {.flags = UV_CREATE_PIPE | UV_WRITABLE_PIPE, .data.stream = (uv_stream_t *)&q->errors}};
     uv_process_options_t options = {.file = e->argv[0],
-                                    .args = make_arguments(e, q->language),
-                                    .env = make_variables(e),
+                                    .args = call.argv,
+                                    .env = call.envp,
+                                    .cwd = call.folder,
                                     .stdio = stdio,
                                     .stdio_count = 3,
                                     .exit_cb = on_exited};
@@ -198,9 +166,9 @@ static void start_query(struct query *q)
     q->answer.len = q->error_text.len = 0;
     q->begun_ms = mono_ms();
     q->condition.is_probing = true;
+    installed_begin(&q->installed);
     rc = uv_spawn(loop, &q->process, &options);
-    free(options.args);
-    free(options.env);
+    language_probe_fini(&call);
     if (rc) {
         buf_text(&q->error_text, uv_strerror(rc));
         uv_close((uv_handle_t *)&q->process, on_closed);
@@ -224,7 +192,8 @@ static void check(struct query *q, bool is_forced)
         set_condition(q, why.detail, true);
     } else if (q->language) {
         (void)stat(q->environment->argv[0], &file);
-        if (is_forced || file.st_ino != q->file.st_ino || file.st_ctime != q->file.st_ctime)
+        if (is_forced || file.st_ino != q->file.st_ino || file.st_ctime != q->file.st_ctime ||
+            installed_has_changed(&q->installed))
             start_query(q);
     } else if (q->condition.is_broken) {
         set_condition(q, "", false);
@@ -323,6 +292,7 @@ void environments_free(struct worker *w)
     struct environments *all = w->environments;
 
     for (size_t i = 0; all && i < all->count; i++) {
+        installed_fini(&all->queries[i].installed);
         buf_free(&all->queries[i].answer);
         buf_free(&all->queries[i].error_text);
     }

@@ -47,7 +47,7 @@ def run():
     fleet = None
     try:
         print("Starting a private RabbitMQ, Redis, a gateway and two workers ...", flush=True)
-        fleet = subprocess.Popen([sys.executable, os.path.dirname(__file__), "up", "--port", "0", "--data", data,
+        fleet = subprocess.Popen([sys.executable, "-I", os.path.dirname(__file__), "up", "--port", "0", "--data", data,
                                   "--workers", "2"], stdout=subprocess.PIPE, text=True, start_new_session=True,
                                  preexec_fn=lambda: die_with(parent, signal.SIGTERM),
                                  env={**os.environ, "MILLRACE_COMMANDS_FILE": _list_commands()})

@@ -28,6 +28,7 @@ class Program:
     argv: list
     env: dict
     log: str
+    cwd: str | None = None
 
 
 class Process:
@@ -40,7 +41,7 @@ class Process:
         with open(program.log, "ab") as log:
             self._popen = subprocess.Popen(
                 program.argv, env=program.env, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                start_new_session=True, preexec_fn=lambda: die_with(parent))
+                cwd=program.cwd, start_new_session=True, preexec_fn=lambda: die_with(parent))
         self.pid = self._popen.pid
         self.start_time = start_time_of(self.pid)
         self.started = time.monotonic()

@@ -45,7 +45,7 @@ def erlang_term(path: str, env: Mapping[str, str]) -> bytes:
     if path.isascii():
         return f'"{path}"'.encode()  # servers.py refuses quotes and backslashes
     return subprocess.run(["erl", "-noinput", "-eval", 'io:write(os:getenv("QUEUES")), halt().'],
-                          env={**env, "QUEUES": path}, stdout=subprocess.PIPE, check=True).stdout
+                          env={**env, "QUEUES": path}, cwd="/", stdout=subprocess.PIPE, check=True).stdout
 
 
 def _path_of(term: bytes) -> str:

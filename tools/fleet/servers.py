@@ -103,7 +103,8 @@ class RabbitMQ:
         if not metrics_port:
             env.update(_needed_plugins(server, folder.file("rabbitmq", "plugins")))
         self.epmd = Program("epmd", [_find("epmd")], env, folder.file("log", "epmd.log"))
-        self.node = Program("rabbitmq", [server], env, folder.file("log", "rabbitmq.log"))
+        # Erlang loads code from its working directory, and ours may hold files that jobs have sent back.
+        self.node = Program("rabbitmq", [server], env, folder.file("log", "rabbitmq.log"), cwd="/")
         self._shared = "" if not listener else RABBITMQ_SHARED.format(
             address=listener.address, port=listener.port,
             certificate=relocation.erlang_term(listener.certificate.path, env).decode(),
@@ -157,7 +158,7 @@ class RabbitMQ:
         """Of a broker whose data are older than the password. Takes some seconds."""
         tool = os.path.join(os.path.dirname(self.node.argv[0]), "rabbitmqctl")
         code = f"{CHANGE_PASSWORD}{ALLOW_REMOTE_LOGIN if self._shared else ''}."
-        done = subprocess.run([tool, "-q", "eval", code], env=self.node.env, check=False,
+        done = subprocess.run([tool, "-q", "eval", code], env=self.node.env, cwd=self.node.cwd, check=False,
                               capture_output=True, text=True, stdin=subprocess.DEVNULL)
         if done.returncode:
             raise Refused(f"RabbitMQ does not take a new password: {done.stderr.strip() or done.stdout.strip()}")

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "common/clock.h"
+#include "kinds/command/run/files/platform.h"
 #include "kinds/command/run/guard/handover.h"
 #include "kinds/command/run/launch_impl.h"
 #include "kinds/command/run/output/answer.h"
@@ -20,6 +21,7 @@
 
 #define IDLE_MS 60000
 #define CLOSED_MS 5000 /* a process that has closed its socket may take this long to exit */
+#define MODULES_MS 50  /* between checks of the modules, which would slow down a stream of short jobs */
 #define CHUNK_BYTES (256 * 1024)
 #define COPIES_SHARE 2 /* copies of inputs may take 1/2 of the job's memory limit */
 
@@ -36,6 +38,9 @@ static struct kept {
     int64_t         closed_ms; /* monotonic: when it closed its end; 0: it has not */
     int64_t         idle_ms;   /* monotonic: the end of its last job */
     int64_t         first_ms;  /* the duration of its first job, with the start */
+
+    struct installed installed;  /* unless it is a fork of the warm interpreter, which has its own */
+    int64_t          modules_ms; /* monotonic: their next check */
 } kept;
 
 static void end(void)
@@ -47,6 +52,7 @@ static void end(void)
     for (int i = 0; i < JOB_CACHED; i++)
         cache_close(&kept.cached[i]);
     handover_close(&kept.inputs);
+    installed_fini(&kept.installed);
     buf_free(&kept.identity);
     free(kept.command.name);
     kept = (struct kept){0};
@@ -276,6 +282,15 @@ static void allow_writing(void)
     (void)setrlimit(RLIMIT_FSIZE, &files);
 }
 
+/* After an upgrade, new processes in other slots would compute with another version than this one. */
+static bool has_old_modules(void)
+{
+    if (mono_ms() < kept.modules_ms)
+        return false;
+    kept.modules_ms = mono_ms() + MODULES_MS;
+    return installed_has_changed(kept.run.warm ? &kept.run.warm->installed : &kept.installed);
+}
+
 enum err kept_reuse(const struct kept_job *job, bool *needs_new)
 {
     struct task *task = job->task;
@@ -284,8 +299,8 @@ enum err kept_reuse(const struct kept_job *job, bool *needs_new)
     enum err e;
 
     buf_free(&identity);
-    *needs_new = !fits;
-    if (!fits) {
+    *needs_new = !fits || has_old_modules();
+    if (*needs_new) {
         end();
         allow_writing();
         return ERR_OK;
@@ -312,12 +327,15 @@ enum err kept_start(const struct kept_job *job, const struct launch *launch, str
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair))
         return fault_set(&job->task->why, ERR_IO, "a socket for the program: %s", strerror(errno));
     (void)fcntl(pair[0], F_SETFL, O_NONBLOCK);
+    installed_begin(&kept.installed);
     e = launch_start(&kept.run, job->task, launch, pair[1]);
     close(pair[1]);
     if (e) {
         close(pair[0]);
         return e;
     }
+    if (!kept.run.warm && !job->sent->packages)
+        platform_add_installed(job->environment, &kept.installed);
     kept.is_alive = true;
     kept.socket = pair[0];
     kept.identity = identity_of(job);

@@ -29,6 +29,10 @@ JOIN = "millrace join --token @~/token"
 PROXIES = dict.fromkeys(("http_proxy", "https_proxy", "HTTPS_PROXY", "ALL_PROXY"), "http://127.0.0.1:9")
 HASH = "millrace wait $(millrace submit hash iterations=1 -f /etc/hosts)"
 
+# Files that Python and Erlang would load from their working directory. Each would break the program that loads it.
+STRAY = {**dict.fromkeys(("json.py", "random.py", "os.py", "linecache.py"), "open('loaded', 'w'); raise SystemExit(2)"),
+         **dict.fromkeys(("start_sasl.boot", "no_dot_erlang.boot", "mnesia.beam"), "not Erlang")}
+
 
 @pytest.fixture(scope="module")
 def lab(tmp_path_factory):
@@ -36,7 +40,10 @@ def lab(tmp_path_factory):
         desk, node = lab.machines
         for host in lab.machines:
             host.env.update(PROXIES)
-        lab.told = desk.sh(f"{UP} --share 2>&1")
+            host.sh("mkdir study")
+            for name, text in STRAY.items():
+                host.write(f"study/{name}", text)
+        lab.told = desk.sh(f"cd study && {UP} --share 2>&1")
         copy_token(desk, node)
         yield lab
 
@@ -108,6 +115,30 @@ with millrace.Executor() as fleet:
     joined.terminate()
     assert joined.exit_status() == 0
     assert not list(node.tmp.iterdir())
+
+
+def assert_probed_without_stray_files(client, *hosts):
+    def has_loaded():
+        return [host.name for host in hosts if (host.home / "study/loaded").exists()]
+
+    eventually(lambda: has_loaded() or "numpy" in client.sh("millrace environments"), 120)
+    assert not has_loaded()
+    assert "status 127" in client.try_sh("millrace run -- sh -c 'exit 127'").stderr  # the worker probes again
+    assert not has_loaded()
+
+
+def test_join_and_the_servers_load_no_code_from_their_folder(desk, node):
+    node.start(f"env --chdir=study {JOIN}", PYTHONPATH=":").wait_for("joined")
+    assert_probed_without_stray_files(desk, desk, node)
+
+
+@pytest.mark.not_core
+def test_the_worker_of_up_loads_no_code_from_its_folder(node):
+    node.sh("cd study && millrace up --detach --data ../own", PYTHONPATH=":")
+    try:
+        assert_probed_without_stray_files(node, node)
+    finally:
+        node.sh("millrace down --data own")
 
 
 def test_each_port_beyond_loopback_needs_tls_and_a_password(desk, node):

@@ -41,6 +41,7 @@ def python_of(entry: Mapping[str, Any]) -> str:
         return ""
     try:
         return subprocess.run([entry["interpreter"], "-ESc", VERSION], capture_output=True, text=True, check=True,
+                              cwd="/",  # before 3.11, Python would import an os.py from ours
                               timeout=program_access.PROBE_SECONDS, stdin=subprocess.DEVNULL).stdout.strip()
     except (OSError, subprocess.SubprocessError):
         return ""

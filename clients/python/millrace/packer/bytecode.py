@@ -33,8 +33,9 @@ def compile_all(sources: dict[str, bytes]) -> dict[str, bytes]:
         return {}
     variables = {name: value for name, value in os.environ.items() if not name.startswith("PYTHON")}
     variables["PYTHONHASHSEED"] = "0"  # before Python 3.11 it decides the order of a constant set
+    # With -c, Python 3.13 imports linecache from the working directory. -I would ignore the seed.
     done = subprocess.run([sys.executable, "-S", "-B", "-c", COMPILER], input=marshal.dumps(list(sources.items())),
-                          capture_output=True, env=variables, check=False)
+                          capture_output=True, env=variables, cwd="/", check=False)
     if done.returncode:
         cause = done.stderr.decode(errors="replace").strip().rpartition("\n")[2] or f"status {done.returncode}"
         raise Refusal(f"{sys.executable} failed to compile {next(iter(sources))} or a file after it: {cause}")

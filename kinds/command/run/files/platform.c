@@ -11,39 +11,43 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/textfile.h"
 #include "kinds/command/spec/language.h"
 
-/* Returns what the probe has printed (owned), or NULL. */
-static json_t *run_probe(const char *interpreter, char *const *envp)
+/* Returns the probe's answer (owned), or NULL. */
+static json_t *run_probe(const struct command *environment, struct installed *installed)
 {
-    const struct language *language = language_of(interpreter);
-    char *const            argv[] = {(char *)interpreter, (char *)language->option, (char *)language->probe, NULL};
-    json_t                *doc = NULL;
-    int                    ends[2];
-    pid_t                  pid;
+    struct probe_call call;
+    struct buf        output = {0};
+    json_t           *doc;
+    int               ends[2];
+    pid_t             pid;
 
     if (pipe2(ends, O_CLOEXEC))
         return NULL;
+    call = language_probe_call(environment, NULL);
     pid = fork(); /* posix_spawn can change the folder only since glibc 2.29 */
     if (pid == 0) {
-        if (dup2(ends[1], STDOUT_FILENO) >= 0 && chdir("/") == 0)
-            execve(interpreter, argv, envp);
+        if (dup2(ends[1], STDOUT_FILENO) >= 0 && chdir(call.folder) == 0)
+            execve(call.argv[0], call.argv, call.envp);
         _exit(EXIT_FAILURE);
     }
+    language_probe_fini(&call);
     close(ends[1]);
-    if (pid > 0)
-        doc = json_loadfd(ends[0], 0, NULL);
+    (void)read_to_end(ends[0], PROBE_OUTPUT_MAX, &output);
     close(ends[0]);
     while (pid > 0 && waitpid(pid, NULL, 0) < 0 && errno == EINTR)
         continue;
+    doc = language_probe_read(&output, installed);
+    buf_free(&output);
     return doc;
 }
 
 enum err platform_probe(const struct command *environment, struct platform *out, struct fault *why)
 {
     const char *interpreter = environment->argv[0], *executable, *abi, *glibc;
-    json_t *doc = run_probe(interpreter, environment->environment ? environment->environment : (char *const[]){NULL});
-    bool    is_read = doc &&
+    json_t     *doc = run_probe(environment, NULL);
+    bool        is_read = doc &&
                    json_unpack(doc, "{s:s, s:{s:s, s:s}}", "executable", &executable, "platform", "abi", &abi, "glibc",
                                &glibc) == 0 &&
                    realpath(executable, out->executable);
@@ -55,4 +59,10 @@ enum err platform_probe(const struct command *environment, struct platform *out,
     json_decref(doc);
     return is_read ? ERR_OK
                    : fault_set(why, ERR_IO, "the interpreter %.200s does not start on this worker", interpreter);
+}
+
+void platform_add_installed(const struct command *environment, struct installed *installed)
+{
+    if (language_of(environment->argv[0]))
+        json_decref(run_probe(environment, installed));
 }

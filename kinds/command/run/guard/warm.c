@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -27,7 +28,7 @@
 static struct {
     struct warm           warm;
     const struct command *environment;
-} current = {{0, -1}, NULL};
+} current;
 
 /* Returns the language if argv calls the environment's interpreter in a way that the warm one supports: with a file, or
  * with one of language->options and its value. Otherwise returns NULL. */
@@ -97,16 +98,23 @@ static _Noreturn void become_interpreter(const struct command *e, const struct l
     _exit(EXIT_FAILURE);
 }
 
-static bool is_ready(int socket)
+/* The interpreter sends each path that it depends on, and then a word. */
+static bool await_ready(struct warm *w)
 {
-    struct pollfd fd = {.fd = socket, .events = POLLIN};
-    char          word[16];
-    int           rc;
+    struct pollfd fd = {.fd = w->socket, .events = POLLIN};
+    char          text[PATH_MAX];
 
-    do
-        rc = poll(&fd, 1, READY_MS);
-    while (rc < 0 && errno == EINTR);
-    return rc > 0 && recv(socket, word, sizeof word, 0) > 0;
+    for (;;) {
+        int     rc = poll(&fd, 1, READY_MS);
+        ssize_t len = rc > 0 ? recv(w->socket, text, sizeof text - 1, 0) : rc;
+
+        if (len < 0 && errno == EINTR)
+            continue;
+        if (len <= 0 || *text != '/')
+            return len > 0;
+        text[len] = '\0';
+        installed_add(&w->installed, text);
+    }
 }
 
 static bool start(const struct command *environment, const struct language *language)
@@ -116,7 +124,9 @@ static bool start(const struct command *environment, const struct language *lang
 
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
         return false;
-    current.warm = (struct warm){sandbox_mode_chosen() == SANDBOX_NAMESPACES ? sandbox_fork_owner() : fork(), pair[0]};
+    installed_begin(&current.warm.installed);
+    current.warm.socket = pair[0];
+    current.warm.pid = sandbox_mode_chosen() == SANDBOX_NAMESPACES ? sandbox_fork_owner() : fork();
     if (current.warm.pid == 0)
         become_interpreter(environment, language, pair[1], executor);
     close(pair[1]);
@@ -125,7 +135,7 @@ static bool start(const struct command *environment, const struct language *lang
         return false;
     }
     current.environment = environment;
-    if (is_ready(pair[0]))
+    if (await_ready(&current.warm))
         return true;
     stop();
     return false;
@@ -144,7 +154,7 @@ const struct warm *warm_find(const struct command *environment, char *const *arg
         close(current.warm.socket);
         current.environment = NULL;
     }
-    if (current.environment != environment) {
+    if (current.environment != environment || installed_has_changed(&current.warm.installed)) {
         stop();
         if (!start(environment, language))
             return NULL;

@@ -4,6 +4,8 @@
  *
  * Each executor, and so each slot, has at most one, for the environment used last. It starts on demand as a child of
  * the executor and dies with it. It never sees an input or a result: each job runs in a fork, in its own sandbox.
+ * A new one replaces it when the modules have changed on disk.
+ *
  * Supporting a language takes a server program like warm.py and a row in language.c. */
 #ifndef MILLRACE_COMMAND_WARM_H
 #define MILLRACE_COMMAND_WARM_H
@@ -11,14 +13,16 @@
 #include <sys/types.h>
 
 #include "common/err.h"
+#include "kinds/command/spec/installed.h"
 #include "kinds/command/spec/list.h"
 
 /* Under Landlock, joblib's processes die when psutil looks them up in /proc. The value 0 makes joblib start none. */
 #define WARM_JOBLIB_PROCESSES "JOBLIB_MULTIPROCESSING"
 
 struct warm {
-    pid_t pid;
-    int   socket; /* for warm_request */
+    pid_t            pid;
+    int              socket; /* for warm_request */
+    struct installed installed;
 };
 
 /* Returns the warm interpreter (borrowed) that can run argv, starting it and waiting until it is ready if needed.

@@ -20,6 +20,7 @@ import os
 import resource
 import runpy
 import signal
+import site
 import socket
 import struct
 import sys
@@ -80,6 +81,8 @@ def serve() -> None:
     gc.collect()
     gc.freeze()  # keeps the existing objects' pages shared with the forks
     requests = socket.socket(fileno=REQUEST_FD)
+    for path in installed_paths():
+        requests.send(os.fsencode(os.path.abspath(path)))
     requests.send(b"ready")
     while True:
         request, fds, _, _ = socket.recv_fds(requests, 1 << 10, 16)
@@ -90,10 +93,27 @@ def serve() -> None:
         serve_one(order, requests, Descriptors(*fds)._replace(jobs=jobs))
 
 
-def find_thread_setters() -> None:
+def mapped_files() -> set[str]:
     with open("/proc/self/maps", "rb") as maps:
-        paths = {os.fsdecode(line.split(maxsplit=5)[-1].strip()) for line in maps}
-    for path in paths:
+        return {os.fsdecode(line.split(maxsplit=5)[-1].strip()) for line in maps}
+
+
+def installed_paths() -> set[str]:
+    """If one of these changes, a new interpreter would load other code. The standard library changes only together with
+    the executable. Other folders of sys.path are left out, because results may be written there all the time."""
+    standard = getattr(sys, "stdlib_module_names", ())
+    # getattr would make a lazy module load itself.
+    files = [object.__getattribute__(module, "__dict__").get("__file__") for name, module in list(sys.modules.items())
+             if issubclass(type(module), types.ModuleType) and name.partition(".")[0] not in standard]
+    shadowing = [os.path.join(folder, name.partition(".")[0] + ending)
+                 for folder in sys.path for name in sys.argv[1:] for ending in (".py", "/__init__.py")]
+    libraries = [path for path in mapped_files() if ".so" in os.path.basename(path)]
+    return {sys.executable, *site.getsitepackages(), *shadowing, *libraries,
+            *(path for path in files if isinstance(path, str))}
+
+
+def find_thread_setters() -> None:
+    for path in mapped_files():
         if any(part in os.path.basename(path) for part in ("openblas", "omp", "blis", "mkl_rt")):
             with contextlib.suppress(OSError):  # not a library
                 library = ctypes.CDLL(path, os.RTLD_NOLOAD)
