@@ -42,14 +42,14 @@ jobs:
           name: test-times
           path: build/results
 
-  # The parts that .ci/run leaves out: product on each push, and the others every night.
+  # The parts that .ci/run leaves out: product on each push, and the others every night, with random fuzzing.
   part:
     strategy:
       fail-fast: false
       matrix:
         part: >-
           ${{ fromJSON(github.event_name == 'schedule'
-          && '["packages", "servers", "sanitizers", "systems", "cluster", "long"]' || '["product"]') }}
+          && '["packages", "servers", "sanitizers", "fuzz", "systems", "cluster", "long"]' || '["product"]') }}
     runs-on: ubuntu-24.04
     container:
       image: debian:12

@@ -111,7 +111,7 @@ def test_ci_runs_product_on_each_push_and_the_other_parts_every_night():
     lists = re.search(r"== 'schedule' && '(.*)' \|\| '(.*)'", job["strategy"]["matrix"]["part"]).groups()
     nightly, on_push = map(json.loads, lists)
     assert "if" not in job and on_push == ["product"]
-    assert set(nightly) == set(PARTS) - {"product", "core", "ci", "fuzz"}  # .ci/run has the last three
+    assert set(nightly) == set(PARTS) - {"product", "core", "ci"}  # .ci/run has the last two
 
 
 @pytest.mark.skipif(not shutil.which("shellcheck"), reason="shellcheck is not installed")

@@ -11,11 +11,10 @@ function(add_fuzz_target name corpus)
         target_link_libraries(fuzz-${name} PRIVATE ${ARGN})
         target_link_options(fuzz-${name} PRIVATE -fsanitize=fuzzer)
         add_dependencies(fuzzers fuzz-${name})
-        # libFuzzer adds new inputs to the first folder that it is given.
         set(found ${CMAKE_BINARY_DIR}/found/${name})
         file(MAKE_DIRECTORY ${found})
         add_test(NAME fuzz_${name} WORKING_DIRECTORY ${CMAKE_BINARY_DIR}
-            COMMAND fuzz-${name} -max_total_time=3 -timeout=60 ${found} ${folder})
+            COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/search $<TARGET_FILE:fuzz-${name}> ${found} ${folder})
     endif()
 endfunction()
 
