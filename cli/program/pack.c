@@ -15,6 +15,7 @@
 #include "cli/program/omitted.h"
 #include "cli/program/secrets.h"
 #include "cli/program/split.h"
+#include "common/job/collected.h"
 #include "common/job/object.h"
 #include "common/str.h"
 
@@ -122,7 +123,7 @@ static enum err add_entry(struct packing *p, const char *folder, const char *fil
         p->skipped_count++;
     else if (is_ignored(p, seen, S_ISDIR(s.st_mode)))
         omit(p, path, inner, leads_to_folder, OMITTED_IGNORED);
-    else if (p->is_in_module && *file == '.')
+    else if (p->is_in_module && collected_is_hidden(file, has_target && S_ISREG(target.st_mode)))
         omit(p, path, inner, leads_to_folder, OMITTED_HIDDEN);
     else if (has_target && is_fleet_secret(path, &target, !S_ISLNK(s.st_mode)))
         omit(p, path, inner, leads_to_folder, OMITTED_SECRET);

@@ -7,6 +7,7 @@
 #include "cli/client/groups.h"
 #include "cli/client/jobs.h"
 #include "cli/progress.h"
+#include "common/job/collected.h"
 #include "common/member.h"
 #include "common/str.h"
 
@@ -18,6 +19,14 @@ static void put_job(struct buf *out, const json_t *job)
         buf_printf(out, "the run with %s", text_of(job, "label"));
     else
         buf_printf(out, "job %s", text_of(job, "id"));
+}
+
+/* Hidden names come last, so if the first is hidden, all are. */
+static bool is_hidden_name(const json_t *lost, size_t i)
+{
+    const char *name = json_string_value(json_array_get(json_object_get(lost, "names"), i));
+
+    return name && collected_is_hidden(name, true);
 }
 
 static void report_lost(const struct remarks *r, const json_t *job, const json_t *lost)
@@ -34,7 +43,9 @@ static void report_lost(const struct remarks *r, const json_t *job, const json_t
         buf_printf(&text, " and others");
     if (collectable)
         buf_printf(&text, "; %s", r->remedy);
-    if (collectable < count)
+    if (is_hidden_name(lost, json_array_size(names) - 1))
+        buf_text(&text, "; " REMEDY_FOR_HIDDEN);
+    if (collectable < count && !is_hidden_name(lost, 0))
         buf_printf(&text, "; only files in {out}, or with --collect those below the working directory, can come back, "
                           "and no link that is absolute or leads out");
     remark(r->patience, "%s", text.data);
@@ -44,10 +55,12 @@ static void report_lost(const struct remarks *r, const json_t *job, const json_t
 void remarks_add_lost(struct remarks *r, const json_t *job)
 {
     const json_t *lost = json_object_get(job, "lost");
+    bool         *is_told = is_hidden_name(lost, 0) ? &r->has_hidden : &r->has_lost;
 
-    if (lost && !r->has_lost) {
+    if (lost && !*is_told) {
         report_lost(r, job, lost);
-        r->has_lost = true;
+        *is_told = true;
+        r->has_hidden |= is_hidden_name(lost, json_array_size(json_object_get(lost, "names")) - 1);
     }
 }
 

@@ -9,17 +9,19 @@
 
 #define REMEDY_FOR_SWEEP "to get such files, start the sweep with `--collect .`"
 #define REMEDY_FOR_JOB "to get such files, use `millrace run --collect .`"
+#define REMEDY_FOR_HIDDEN "hidden files are not collected, apart from Zarr's: use names without a leading dot"
 
 /* Set the first two members and zero the others. */
 struct remarks {
-    const struct patience *patience; /* knows the progress bar */
-    const char            *remedy;   /* static: how to keep the files of the working directory */
-    bool                   has_lost; /* and the user was told */
-    int64_t                noisy;    /* jobs that wrote to standard error */
-    json_t                *example;  /* owned: the first of them */
-    char                  *host;     /* owned: where that ran, or NULL */
-    int64_t                checked;  /* ends that remarks_check_group has read */
-    int64_t                position; /* of the last of them */
+    const struct patience *patience;   /* knows the progress bar */
+    const char            *remedy;     /* static: how to keep the files of the working directory */
+    bool                   has_lost;   /* and the user was told */
+    bool                   has_hidden; /* likewise for hidden files, which must not use up that warning */
+    int64_t                noisy;      /* jobs that wrote to standard error */
+    json_t                *example;    /* owned: the first of them */
+    char                  *host;       /* owned: where that ran, or NULL */
+    int64_t                checked;    /* ends that remarks_check_group has read */
+    int64_t                position;   /* of the last of them */
 };
 
 /* job: a record, or an item of a group's results or ends. Reports the first job that lost a file. */

@@ -2,8 +2,10 @@
 """The rules for placing collected files, as cases that both clients must pass.
 
 A step is a shell line that runs in the local folder, or a list of shell lines that run as the jobs of one sweep.
-A sweep sends the folder except for the names that start with "own", and collects into it."""
+A sweep sends the folder except for the names that start with "own", and collects into it.
+A tuple has sweeps that overlap: all are sent before the first is collected."""
 
+import hashlib
 import os
 import subprocess
 from typing import NamedTuple
@@ -16,11 +18,13 @@ class Case(NamedTuple):
 
 
 LONG = "n" * 251
+ZARR = ".zgroup", "s/.zmetadata", "s/a/.zarray", "s/a/.zattrs"
 
 CASES = {
     "new": Case([["mkdir -p a/b; echo 1 > a/b/x", "mkdir a; : > 'a/y z'"]], {"a/b/x": "1", "a/y z": ""}),
     "sent": Case(["echo 0 > x", ["echo 1 >> x"]], {"x": "0\n1"}),
-    "collected": Case(["echo 1 > x", ["cat x > own"], "echo 2 > x", ["cat x > own"]], {"own": "2", "x": "2"}),
+    "collected": Case(["echo 1 > x", ["cat x > own"], "echo 2 > x", ["cat x > own"]], {"own": "2", "x": "2"},
+                      "is now replaced"),
     "collected_and_sent": Case([["echo 1 >> x"], ["echo 2 >> x"]], {"x": "1\n2"}),
     "equal_appends": Case(["echo 0 > x", ["echo 1 >> x"] * 3], {"x": "0\n1"}, "x, which has it only once"),
     "equal_rewrites": Case(["echo 0 > x", ["echo 123 > x"] * 2], {"x": "123"}),
@@ -54,8 +58,48 @@ CASES = {
                                     {"own": "-> .git", "own.run-1/x": "1"}, "own.run-1"),
     "link_to_a_folder_inside": Case(["mkdir own2; ln -s own2 own", ["mkdir own; echo 1 > own/x"]],
                                     {"own": "-> own2", "own2/x": "1"}),
-    "hidden": Case([["mkdir .a __pycache__; touch .b .a/c __pycache__/d x"]], {"x": ""}),
+    "new_link": Case([["mkdir d; echo 1 > x; ln -s ../x d/l"]], {"x": "1", "d/l": "-> ../x"}),
+    "links_of_two_runs": Case([["ln -s a l", "ln -s a l", "ln -s b l"]], {"l": "-> a", "l.run-3": "-> b"}, "l.run-3"),
+    "link_replaces_a_sent_file": Case(["touch x y; chmod +x x", ["ln -sf y x"], "test ! -x y"], {"x": "-> y", "y": ""}),
+    "new_link_leads_out": Case([["ln -s ../outside away"]], {}, "is absolute or leads out"),
+    "removed": Case(["mkdir d; touch d/x d/y", ["rm d/x"] * 2], {"d/x": "", "d/y": ""}, "such as d/x."),
+    "hidden": Case([["mkdir -p .a/d; touch .b .a/c .a/d/.zarray x"] * 2], {"x": ""}, ".a, .b"),
+    "hidden_and_sent": Case(["mkdir -p d/.a; touch d/.a/b d/.c", ["touch x"]], {"d/.a/b": "", "d/.c": "", "x": ""}),
+    "hidden_and_changed": Case(["mkdir d; touch d/.c", ["cd d; echo 1 > .c"]], {"d/.c": ""}, "d/.c"),
+    "caches": Case([["mkdir .cache __pycache__ .empty; touch .cache/c __pycache__/d x"]], {"x": ""}),
+    "zarr": Case([["mkdir -p s/a; touch " + " ".join(ZARR)] * 2], dict.fromkeys(ZARR, "")),
+    "zarr_rewritten": Case(["mkdir s; echo i8 > s/.zarray; echo 1 > s/0", ["echo f8 > s/.zarray; echo 1.0 > s/0"]],
+                           {"s/.zarray": "f8", "s/0": "1.0"}),
+    "zarr_of_two_runs": Case([["echo 1 > .zattrs", "echo 2 > .zattrs"]],
+                             {".zattrs": "1", ".zattrs.run-2": "2"}, ".zattrs.run-2"),
+    "zarr_names_of_no_file": Case([["mkdir .zgroup; touch .zgroup/x; ln -s x .zarray"]], {}, ".zarray, .zgroup"),
+    "same_line_same_file": Case([["echo 1 > own"]] * 2, {"own": "1"}),
+    "overlapping_appends": Case(["echo 0 > x", (["echo 1 >> x"], ["echo 2 >> x"], ["echo 3 >> x"])],
+                                {"x": "0\n1", "x.run-1": "0\n2", "x.run-1-2": "0\n3"}, "changed by another job"),
+    "overlapping_equal_appends": Case(["echo 0 > x", (["echo 1 >> x"],) * 2], {"x": "0\n1"}, "has it only once"),
+    "overlapping_inserts": Case(["echo 0 > x", (["sed -i 1i1 x"], ["sed -i 1i2 x"])],
+                                {"x": "1\n0", "x.run-1": "2\n0"}, "changed by another job"),
+    "overlapping_on_a_new_file": Case([(["echo 1 >> x"], ["echo 2 >> x"])], {"x": "2"}, "is now replaced"),
+    "overlapping_on_two_files": Case(["touch x y", (["echo 1 >> x"], ["echo 2 >> y"])], {"x": "1", "y": "2"}),
 }
+
+# What no client writes, whatever a worker sends. Bytes are the contents of a file, a text is the target of a link.
+REFUSED_ENTRIES = {".bashrc": b"1", ".git/.zarray": b"1", "s/.zarray/x": b"1", "s/.zarray2": b"1", "s/.zattrs": "x"}
+
+# The field `writer` of a ledger's entry for x, and the folder after another job has written "new" to x.
+LEDGER_WRITERS = {"c_run_4096": (4096 << 20 | 1, {"x": "new"}),
+                  "python_rewrote": (0x12345678_00000001, {"x": "new"}),
+                  "python_appended": (0x12345679_00000001, {"x": "old", "x.run-1": "new"})}
+
+
+def write_ledger(state, path, writer):
+    """Writes "old" to the path, and its entry in the format of 0.4.0."""
+    path.write_text("old")
+    key = hashlib.sha256(bytes(path)).digest()[:16]
+    (state / "millrace").mkdir(exist_ok=True)
+    with open(state / "millrace/collected-1", "wb") as ledger:
+        ledger.seek(int.from_bytes(key[:2]) % 32768 * 1024)
+        ledger.write(key + hashlib.sha256(b"old").digest()[:16] + bytes(16) + b"a source" + writer.to_bytes(8))
 
 
 def tree(folder):
@@ -65,16 +109,21 @@ def tree(folder):
             for path in folder.rglob("*") if path.is_symlink() or path.is_file()}
 
 
-def check(case, folder, collect):
+def check(case, folder, collect, detach):
     """folder is the empty working directory, and its parent is the test's own. collect(lines, names) sends the files of
-    these names, runs the lines, and returns the text of the warnings."""
+    these names, runs the lines, and returns the text of the warnings. detach(lines, names) only starts them, and
+    returns a function that does the rest."""
     outside = folder.parent / "outside"
     outside.mkdir()
     for step in case.steps:
+        names = [name for name in os.listdir(folder) if not name.startswith(("own", "."))]
         if isinstance(step, str):
             subprocess.run(["sh", "-ec", step], cwd=folder, check=True)
+        elif isinstance(step, tuple):
+            for finish in [detach(lines, names) for lines in step]:
+                told = finish()
         else:
-            told = collect(step, [name for name in os.listdir(folder) if not name.startswith(("own", "."))])
+            told = collect(step, names)
     assert tree(folder) == case.files
     assert not os.listdir(outside)
     assert told.count(case.told) == 1 if case.told else not told, told

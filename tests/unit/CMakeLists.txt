@@ -44,6 +44,10 @@ target_link_libraries(quote-probe PRIVATE kind_specs)
 add_executable(unpack-probe unpack_probe.c)
 target_link_libraries(unpack-probe PRIVATE kind_command)
 
+# Helper of test_collect_rules.py.
+add_executable(collect-probe collect_probe.c ${CMAKE_SOURCE_DIR}/cli/results/files/verdict.c)
+target_link_libraries(collect-probe PRIVATE ground)
+
 # Helpers of tests/deploy/test_arm64.py, which compares the seccomp filters of two architectures.
 add_executable(walls-probe walls_probe.c)
 target_link_libraries(walls-probe PRIVATE kind_command)

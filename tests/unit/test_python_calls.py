@@ -311,7 +311,7 @@ def test_of_the_packer_only_what_the_client_imports_is_sent_with_the_program():
     names = tarfile.open(fileobj=io.BytesIO(program.archive([], program.own_modules()))).getnames()
     assert "millrace/_worker/serving.py" in names
     assert [name for name in names if name.startswith("millrace/packer/") and name.endswith(".py")] == [
-        f"millrace/packer/{module}.py" for module in ("__init__", "encoding", "fleet_secrets", "ignore")]
+        f"millrace/packer/{module}.py" for module in ("__init__", "encoding", "fleet_secrets", "hidden", "ignore")]
 
 
 def names(extra=()):

@@ -76,6 +76,13 @@ bool ledger_is_other_command(const struct ledger_job *one, const struct ledger_j
            memcmp(one->command, other->command, sizeof unknown) != 0;
 }
 
+bool ledger_has_appends(const struct ledger_entry *entry)
+{
+    bool is_from_python = entry->writer[0] || entry->writer[1];
+
+    return is_from_python && entry->writer[3] & 1;
+}
+
 bool ledger_has_digest(const struct ledger_entry *entry, const char *digest)
 {
     char hex[SHA256_HEX_BYTES];

@@ -19,10 +19,13 @@ struct ledger_job {
     unsigned char created[8], command[7];
 };
 
+/* Whether a file took the place of the one that its job was sent, and if so, whether it starts with that. Stored. */
+enum ledger_origin { ORIGIN_UNSENT, ORIGIN_EXTENDED, ORIGIN_REWRITTEN };
+
 struct ledger_entry {
     unsigned char     key[16], digest[16];
     struct ledger_job job;
-    unsigned char     extends_sent;
+    unsigned char     origin;
     unsigned char     source[8], writer[8];
 };
 
@@ -44,6 +47,9 @@ struct ledger_job ledger_job(const char *id, const char *command);
 /* Both are false if that is unknown of either job. */
 bool ledger_is_newer(const struct ledger_job *one, const struct ledger_job *other);
 bool ledger_is_other_command(const struct ledger_job *one, const struct ledger_job *other);
+
+/* Whether Python calls appended to the file. */
+bool ledger_has_appends(const struct ledger_entry *entry);
 
 bool ledger_has_digest(const struct ledger_entry *entry, const char *digest);
 bool ledger_is_same_source(const struct ledger_entry *one, const struct ledger_entry *other);

@@ -12,7 +12,9 @@
 #include "cli/interrupt.h"
 #include "cli/replace.h"
 #include "cli/results/files/folders.h"
+#include "cli/results/files/verdict.h"
 #include "cli/results/remarks.h"
+#include "common/job/collected.h"
 #include "common/job/job.h"
 #include "common/str.h"
 #include "common/sys/io.h"
@@ -22,33 +24,33 @@
 #define FILE_BITS 20      /* of place.writer; an archive has fewer entries */
 #define EXTENSION_MAX 100 /* bytes; a longer end of a name is no extension */
 
-enum trouble {
-    NO_TROUBLE,
-    TWO_RUNS,
-    LOCAL_FILE,
-    READ_ONLY,
-    NO_FOLDER,
-    KEPT_COPY,
-    BAD_VALUE,
-    BAD_LINK,
-    NOT_WRITTEN,
-    EQUAL_APPENDS,
-    REPLACED
-};
+/* A trouble is a verdict, or one of these. */
+enum { NO_FOLDER = VERDICT_COUNT, BAD_VALUE, BAD_LINK, NOT_WRITTEN };
 
 static const struct {
     const char *cause, *remedy;
 } conflicts[] = {
-    [TWO_RUNS] = {"was written more than once, with different contents",
-                  "Give each run its own file names, or its own folder: --collect 'runs/{index}'"},
-    [LOCAL_FILE] = {"differs from what was sent or last collected", "Move it away to get the run's file in its place"},
-    [READ_ONLY] = {"is read-only", "Make it writable to have it replaced"},
+    [RENAME_TWO_RUNS] = {"was written more than once, with different contents",
+                         "Give each run its own file names, or its own folder: --collect 'runs/{index}'"},
+    [RENAME_LOCAL_FILE] = {"differs from what was sent or last collected",
+                           "Move it away to get the run's file in its place"},
+    [RENAME_READ_ONLY] = {"is read-only", "Make it writable to have it replaced"},
     [NO_FOLDER] = {"is a file, or a link that --collect does not follow",
                    "Move it away, or collect into another folder"},
-    [KEPT_COPY] = {"is from an earlier conflict", "Delete the copies that you do not need"},
+    [RENAME_KEPT_COPY] = {"is from an earlier conflict", "Delete the copies that you do not need"},
+    [RENAME_PARTIAL] = {"has text that earlier calls appended, which this run did not get",
+                        "Join the parts, or send the file with --with"},
+    [RENAME_CHANGED] = {"was changed by another job after it was sent to this one",
+                        "Merge them; jobs that overlap need their own file names"},
 };
 
-static bool is_first(struct place *p, enum trouble trouble)
+static const char *const replaced_writers[] = {
+    [REPLACE_EARLIER_JOB] = "an earlier job",
+    [REPLACE_OTHER_COMMAND] = "another command line",
+    [REPLACE_NEWER_JOB] = "a newer job",
+};
+
+static bool is_first(struct place *p, unsigned trouble)
 {
     unsigned before = p->told;
 
@@ -63,7 +65,7 @@ static const char *below_root(const struct place *p, const char *path) { return 
 /* Returns the path of a.csv, a.run-3.csv, a.run-3-2.csv and so on, for attempts from 0. Owned. */
 static char *candidate(const struct place *p, const char *name, int attempt)
 {
-    const char *dot = strrchr(name, '.'), *extension = dot && strlen(dot) <= EXTENSION_MAX ? dot : "";
+    const char *dot = strrchr(name, '.'), *extension = dot && dot != name && strlen(dot) <= EXTENSION_MAX ? dot : "";
     size_t      stem = strlen(name) - strlen(extension);
     char        end[NAME_MAX];
 
@@ -80,9 +82,9 @@ static char *candidate(const struct place *p, const char *name, int attempt)
     return xprintf("%s%.*s%s", p->parent.data, (int)stem, name, end);
 }
 
-static void report_conflict(struct place *p, enum trouble trouble, const char *name, const char *path)
+static void report_conflict(struct place *p, unsigned trouble, const char *name, const char *path)
 {
-    if (trouble && is_first(p, trouble))
+    if (is_first(p, trouble))
         remark(&p->cli->patience,
                "%s%s%s %s, so both are kept: that of run %lld is %s, and likewise for any others. %s", p->folder,
                below_root(p, p->parent.data), name, conflicts[trouble].cause, (long long)p->run, strrchr(path, '/') + 1,
@@ -280,121 +282,130 @@ static int compare_writers(const struct attempt *a)
                : 0;
 }
 
-static enum trouble check_replace(const struct attempt *a, const char *local, mode_t mode)
+static enum file_writer writer_of(const struct attempt *a)
 {
-    bool is_collected = ledger_has_digest(&a->stored, local);
+    if (ledger_is_same_source(&a->stored, &a->wanted))
+        return compare_writers(a) ? BY_OTHER_RUN : BY_SAME_RUN;
+    if (ledger_is_newer(&a->stored.job, &a->wanted.job))
+        return BY_NEWER_JOB;
+    return ledger_is_other_command(&a->stored.job, &a->wanted.job) ? BY_OTHER_COMMAND : BY_EARLIER_JOB;
+}
 
-    if (is_collected && compare_writers(a))
-        return TWO_RUNS;
-    if (!is_collected && (!*local || strcmp(local, a->sent) != 0))
-        return LOCAL_FILE;
-    return mode & S_IWUSR ? NO_TROUBLE : READ_ONLY;
+/* local and st: the digest and status of what has the name. */
+static struct file_facts facts_of(const struct place *p, const struct attempt *a, const char *local,
+                                  const struct stat *st)
+{
+    struct file_facts f = {.contents = CONTENTS_OTHER,
+                           .opened = p->is_link ? OPENED_TO_REWRITE : OPENED_UNKNOWN,
+                           .is_writable = st->st_mode & S_IWUSR,
+                           .is_renamed = p->is_renamed};
+    struct stat       ours;
+
+    if (!strcmp(local, a->digest))
+        f.contents = st->st_size ? CONTENTS_EQUAL : CONTENTS_BOTH_EMPTY;
+    else if (!lstat(p->temporary, &ours) && ours.st_size > st->st_size)
+        f.contents = CONTENTS_LONGER;
+    if (*a->sent)
+        f.sent = !strcmp(local, a->sent) ? SENT_LOCAL : SENT_OTHER;
+    if (ledger_has_digest(&a->stored, local)) {
+        f.writer = writer_of(a);
+        f.origin = a->stored.origin;
+        f.had_appends = ledger_has_appends(&a->stored);
+    }
+    return f;
 }
 
 static int replace(const struct place *p, const char *path)
 {
-    struct stat st;
-
-    if (!lstat(p->temporary, &st) && S_ISLNK(st.st_mode)) /* replace_file would change the mode of its target */
+    if (p->is_link) /* replace_file would change the mode of its target */
         return rename(p->temporary, path) ? errno : 0;
     return replace_file(p->temporary, path);
 }
 
-/* Whether the current file starts with the local one, and that is the sent one. */
-static bool extends_sent(const struct place *p, const struct attempt *a, const char *local, off_t size)
+/* Whether the first bytes of the current file have this digest. */
+static bool has_start(const struct place *p, const char *digest, off_t size)
 {
-    char        start[SHA256_HEX_BYTES];
-    struct stat st;
+    char start[SHA256_HEX_BYTES];
 
-    if (strcmp(local, a->sent) != 0 || lstat(p->temporary, &st) || st.st_size <= size)
-        return false;
     ledger_digest_start(p->temporary, (uint64_t)size, start);
-    return !strcmp(start, local);
+    return !strcmp(start, digest);
 }
 
-/* For a file that the run did not get. Running a command line again is meant to replace its files. */
-static void report_replaced(struct place *p, const struct attempt *a)
+/* Says what may be lost although the file has its own name. */
+static void report_loss(struct place *p, enum verdict v)
 {
-    bool is_newer = ledger_is_newer(&a->stored.job, &p->job);
-
-    if ((is_newer || ledger_is_other_command(&a->stored.job, &p->job)) && is_first(p, REPLACED))
-        remark(&p->cli->patience,
-               "%s%s came from %s and is now replaced, as further files may be. To keep both, collect each into its "
-               "own folder%s",
-               p->folder, p->path, is_newer ? "a newer job" : "another command line",
-               is_newer ? "" : "; to append to a file, send it with --with");
-}
-
-static enum trouble take_different(struct place *p, struct attempt *a, const char *local, const struct stat *st)
-{
-    enum trouble trouble = p->is_renamed ? KEPT_COPY : check_replace(a, local, st->st_mode);
-
-    if (trouble)
-        return trouble;
-    a->wanted.extends_sent = extends_sent(p, a, local, st->st_size);
-    p->error = replace(p, a->path);
-    if (!p->error && strcmp(local, a->sent) != 0 && !ledger_is_same_source(&a->stored, &a->wanted))
-        report_replaced(p, a);
-    return NO_TROUBLE;
-}
-
-static void take_equal(struct place *p, struct attempt *a)
-{
-    a->wanted.extends_sent = a->stored.extends_sent && ledger_has_digest(&a->stored, a->digest) &&
-                             ledger_is_same_source(&a->stored, &a->wanted);
-    if (a->wanted.extends_sent && compare_writers(a) && is_first(p, EQUAL_APPENDS))
+    if (v == KEEP_EQUAL_APPENDS && is_first(p, v))
         remark(&p->cli->patience,
                "several runs added the same text to their copies of %s%s, which has it only once. Let them print it, "
                "or give each run its own file",
                p->folder, p->path);
+    if (verdict_replaces(v) && v != REPLACE && is_first(p, REPLACE))
+        remark(&p->cli->patience,
+               "%s%s came from %s and is now replaced, as further files may be. To keep both, collect each into its "
+               "own folder%s",
+               p->folder, p->path, replaced_writers[v],
+               v == REPLACE_NEWER_JOB || p->is_from_out
+                   ? ""
+                   : "; to append to a file, send it with --with, one job at a time");
 }
 
-static enum trouble take_existing(struct place *p, struct attempt *a)
+static enum verdict take_existing(struct place *p, struct attempt *a)
 {
-    char         local[SHA256_HEX_BYTES];
-    struct stat  st = {0};
-    enum trouble trouble = NO_TROUBLE;
+    char              local[SHA256_HEX_BYTES];
+    struct stat       st = {0};
+    struct file_facts f;
+    enum verdict      v;
+    bool              is_extension;
 
     ledger_digest(a->path, local);
     p->error = interrupt_count() ? EINTR : lstat(a->path, &st) ? errno : 0;
-    if (!p->error && strcmp(local, a->digest) != 0)
-        trouble = take_different(p, a, local, &st);
-    else if (!p->error)
-        take_equal(p, a);
-    if (!trouble && !p->error && p->is_executable && S_ISREG(st.st_mode) && !(st.st_mode & S_IXUSR))
+    if (p->error)
+        return KEEP;
+    f = facts_of(p, a, local, &st);
+    is_extension = f.sent == SENT_LOCAL && f.contents == CONTENTS_LONGER && has_start(p, local, st.st_size);
+    if (p->is_from_out && f.sent == SENT_LOCAL && f.writer != BY_USER && !is_extension)
+        f.sent = SENT_NONE;
+    v = verdict_of(&f);
+    a->wanted.origin = (unsigned char)verdict_origin(&f, is_extension);
+    if (verdict_replaces(v))
+        p->error = replace(p, a->path);
+    if (verdict_renames(v) || p->error)
+        return v;
+    report_loss(p, v);
+    if (p->is_executable && S_ISREG(st.st_mode) && !(st.st_mode & S_IXUSR))
         (void)chmod(a->path, st.st_mode | (st.st_mode & 0444) >> 2); /* not every file system has modes */
-    return trouble;
+    return v;
 }
 
-static enum trouble try_name(struct place *p, const char *path, const char *digest, const char *sent)
+static enum verdict try_name(struct place *p, const char *path, const char *digest, const char *sent)
 {
     struct attempt a = {
         .path = path, .digest = digest, .sent = sent, .wanted = ledger_entry(path, digest, p->source, p->writer)};
-    enum trouble trouble;
+    enum verdict v;
 
     a.wanted.job = p->job;
     a.stored = ledger_lock(&p->ledger, &a.wanted);
     p->error = paths_rename_new(AT_FDCWD, p->temporary, AT_FDCWD, path) ? errno : 0;
-    trouble = p->error == EEXIST ? take_existing(p, &a) : NO_TROUBLE;
+    v = p->error == EEXIST ? take_existing(p, &a) : REPLACE;
     /* Of runs with equal files the first stays the writer, so that the successor of a later one cannot replace it. */
-    if (!trouble && !p->error && !(ledger_has_digest(&a.stored, digest) && compare_writers(&a) < 0))
+    if (!verdict_renames(v) && !p->error && !(ledger_has_digest(&a.stored, digest) && compare_writers(&a) < 0))
         ledger_write(&p->ledger, &a.wanted);
     ledger_unlock(&p->ledger);
-    return trouble;
+    return v;
 }
 
 static void choose_name(struct place *p, const char *digest, const char *sent)
 {
     char        *path = candidate(p, base_name(p), 0);
-    enum trouble cause = try_name(p, path, digest, sent), trouble = cause;
+    enum verdict cause = try_name(p, path, digest, sent), v = cause;
 
-    for (int attempt = 1; trouble; attempt++) {
+    for (int attempt = 1; verdict_renames(v); attempt++) {
         free(path);
         path = candidate(p, base_name(p), attempt);
         p->is_renamed = true;
-        trouble = try_name(p, path, digest, "");
+        v = try_name(p, path, digest, "");
     }
-    if (!p->error)
+    if (!p->error && verdict_renames(cause))
         report_conflict(p, cause, base_name(p), path);
     free(path);
 }
@@ -412,6 +423,8 @@ void place_begin(struct place *p, const char *path, const struct untar_entry *en
 {
     p->writer++;
     p->is_executable = entry->type == UNTAR_FILE && entry->is_executable;
+    p->is_link = entry->type == UNTAR_LINK;
+    p->is_from_out = starts_with(entry->path, COLLECTED_OUT);
     set_path(p, path);
     enter_parents(p);
     if (p->error)

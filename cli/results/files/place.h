@@ -33,8 +33,9 @@ struct place {
     char          *temporary; /* owned, or NULL */
     struct sha256 *sum;       /* owned; not NULL while fd is open */
     int            fd, error;
-    bool           is_executable;
-    bool           is_renamed; /* a conflict gave it, or a folder above it, another name */
+    bool           is_executable, is_link;
+    bool           is_from_out; /* it was written in {out}, where the run had no sent file to append to */
+    bool           is_renamed;  /* a conflict gave it, or a folder above it, another name */
 };
 
 void place_start_run(struct place *p, int64_t run, struct ledger_job job);

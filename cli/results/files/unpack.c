@@ -2,23 +2,26 @@
 /* unpack.c - reads the archive that common/job/collected.h describes. */
 #include "cli/results/files/unpack.h"
 
+#include <limits.h>
 #include <stdlib.h>
 
 #include "cli/client/job_objects.h"
 #include "cli/interrupt.h"
 #include "cli/results/files/folders.h"
+#include "cli/results/remarks.h"
 #include "common/job/collected.h"
 #include "common/str.h"
 #include "common/sys/quote.h"
 
-enum content { IGNORED, PRINTED, SENT_DIGEST, RUN_FILE };
+enum content { IGNORED, PRINTED, SENT_DIGEST, REMOVED_PATH, RUN_FILE };
 
 struct reading {
     struct unpack     *unpack;
     const struct sink *printed;
     struct untar      *untar;
     struct buf         subfolder; /* the filled placeholders */
-    enum content       content;   /* of the current entry */
+    struct buf         removed;
+    enum content       content; /* of the current entry */
     char               sent[SHA256_HEX_BYTES];
     bool               has_files;
     bool               is_stopped; /* the rest is not wanted */
@@ -81,13 +84,24 @@ enum outcome unpack_check(const char *pattern, const struct job_values *job)
 
 /* ---- entries ---- */
 
-static bool is_left_out(const char *path)
+static void report_removed(struct unpack *u, const struct buf *path)
 {
-    char *parts = xprintf("/%s/", path);
-    bool  is = strstr(parts, "/.") || strstr(parts, "/__pycache__/");
+    if (u->pattern && path->len && !u->has_told_removed) {
+        remark(&u->place.cli->patience,
+               "runs have removed files that were sent, such as %.*s. The local files stay: delete them here, or they "
+               "mix with the new ones",
+               (int)path->len, path->data);
+        u->has_told_removed = true;
+    }
+}
 
-    free(parts);
-    return is;
+/* Our workers name hidden files in the record and do not send them, but the client does not rely on that. */
+static void report_hidden(struct unpack *u, const char *path)
+{
+    if (u->pattern && !starts_with(path, COLLECTED_OWN) && !u->has_told_hidden) {
+        remark(&u->place.cli->patience, "%s is left out; " REMEDY_FOR_HIDDEN, path);
+        u->has_told_hidden = true;
+    }
 }
 
 static enum err on_end(void *ctx, struct fault *why)
@@ -97,6 +111,8 @@ static enum err on_end(void *ctx, struct fault *why)
     (void)why;
     if (r->content == RUN_FILE)
         place_end(&r->unpack->place, r->sent);
+    if (r->content == REMOVED_PATH)
+        report_removed(r->unpack, &r->removed);
     if (r->content != SENT_DIGEST)
         *r->sent = '\0';
     r->content = IGNORED;
@@ -130,8 +146,14 @@ static enum err on_begin(void *ctx, const struct untar_entry *entry, struct faul
     } else if (!strcmp(entry->path, COLLECTED_SENT) && entry->size < sizeof r->sent) {
         r->content = SENT_DIGEST;
         memset(r->sent, 0, sizeof r->sent);
-    } else if (*name && !is_left_out(name)) {
-        begin_file(r, name, entry);
+    } else if (!strcmp(entry->path, COLLECTED_REMOVED) && entry->size < PATH_MAX) {
+        r->content = REMOVED_PATH;
+        r->removed.len = 0;
+    } else if (*name && !collected_is_in_cache(name)) {
+        if (collected_is_hidden(name, entry->type == UNTAR_FILE))
+            report_hidden(r->unpack, name);
+        else
+            begin_file(r, name, entry);
     }
     return entry->type == UNTAR_FILE ? ERR_OK : on_end(r, why);
 }
@@ -145,6 +167,8 @@ static enum err on_bytes(void *ctx, const char *bytes, size_t len, struct fault 
         r->is_stopped |= !r->printed->take(r->printed->ctx, bytes, len);
     else if (r->content == SENT_DIGEST)
         memcpy(r->sent + strlen(r->sent), bytes, len);
+    else if (r->content == REMOVED_PATH)
+        buf_append(&r->removed, bytes, len);
     else if (r->content == RUN_FILE)
         place_write(&r->unpack->place, bytes, len);
     return ERR_OK;
@@ -210,6 +234,7 @@ enum outcome unpack_job(struct unpack *u, const json_t *job, int64_t number, con
     u->with_files += r.has_files;
     untar_free(r.untar);
     buf_free(&r.subfolder);
+    buf_free(&r.removed);
     return o;
 }
 

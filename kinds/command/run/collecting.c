@@ -94,13 +94,24 @@ static enum err put_out_file(struct run *r, int out, bool *has_several)
     return e;
 }
 
+static enum err put_removed(struct run *r, const char *path)
+{
+    enum err e = tar_begin_file(COLLECTED_REMOVED, strlen(path), false, 0, put, &r->collect);
+
+    if (!e)
+        e = collect_write(&r->collect, path, strlen(path));
+    return e ? e : tar_end_file(strlen(path), put, &r->collect);
+}
+
 enum err collecting_finish(struct run *r, int out)
 {
-    struct written_tar tar = {put, &r->collect, &r->task->why, "", true, &r->lost, "", 0};
+    struct lost        removed = {0};
+    struct written_tar tar = {put, &r->collect, &r->task->why, "", true, &r->lost, "", 0, &removed};
     bool               has_out_files = r->is_out_folder;
     enum err e = out < 0 || r->is_out_folder ? put_result(r, &r->spool) : put_out_file(r, out, &has_out_files);
 
     r->collect.type = COLLECTED_TYPE;
+    lost_free(&r->lost); /* of the last checkpoint */
     if (!e)
         e = written_tar_add(&tar, r->folder.fd, SANDBOX_WORK, &r->origin);
     tar.prefix = COLLECTED_OUT;
@@ -108,6 +119,9 @@ enum err collecting_finish(struct run *r, int out)
     if (!e && has_out_files)
         e = written_tar_add(&tar, out, ".",
                             &(struct written_origin){.sent = r->origin.sent, .has_mounts = r->origin.has_mounts});
+    if (!e && removed.count)
+        e = put_removed(r, removed.names[0]);
+    lost_free(&removed);
     if (!e)
         e = tar_end(put, &r->collect);
     return e == ERR_RESULT_LARGE ? refuse_size(r->task) : e;
@@ -117,16 +131,49 @@ enum err collecting_finish(struct run *r, int out)
 
 #define SAVED ".millrace-" /* in a checkpoint, before the name of the folder */
 
+#define ENTRY_BYTES 1024 /* in a tar, for the header and the padding */
+
+struct extent {
+    uint64_t entries, bytes;
+};
+
+static enum err measure(void *ctx, const struct written_entry *entry)
+{
+    struct extent *sum = ctx;
+    struct stat    s;
+
+    sum->entries++;
+    if (!fstatat(entry->folder, entry->name, &s, AT_SYMLINK_NOFOLLOW))
+        sum->bytes += (uint64_t)s.st_size + ENTRY_BYTES;
+    return ERR_OK;
+}
+
+/* Hidden files are no part of the result, so they must not make a checkpoint too large. Half is left for the state. */
+static bool has_room_for_hidden(const struct run *r, const struct written_origin *work,
+                                const struct written_origin *out)
+{
+    struct extent sum = {0};
+
+    (void)written_walk(r->folder.fd, SANDBOX_WORK, work, false, measure, &sum);
+    (void)written_walk(r->folder.fd, FOLDER_OUT, out, false, measure, &sum);
+    return sum.entries <= FILELIST_FILES_MAX / 2 && sum.bytes <= r->state.io->bytes_max / 2;
+}
+
 enum err collecting_save(void *ctx, tar_put_fn *put_bytes, void *put_ctx, struct fault *why)
 {
-    const struct run  *r = ctx;
-    struct written_tar tar = {.put = put_bytes, .ctx = put_ctx, .why = why, .prefix = SAVED SANDBOX_WORK "/"};
-    enum err           e = written_tar_add(&tar, r->folder.fd, SANDBOX_WORK, &r->origin);
+    struct run           *r = ctx;
+    struct written_tar    tar = {put_bytes, put_ctx, why, SAVED SANDBOX_WORK "/", false, &r->lost, "", 0, NULL};
+    struct written_origin work = r->origin, out = {.has_mounts = r->origin.has_mounts};
+    enum err              e;
 
+    work.hidden = out.hidden = HIDDEN_INCLUDED;
+    if (!has_room_for_hidden(r, &work, &out))
+        work.hidden = out.hidden = HIDDEN_NAMED;
+    lost_free(&r->lost); /* a pause names what the last checkpoint lacks */
+    e = written_tar_add(&tar, r->folder.fd, SANDBOX_WORK, &work);
     tar.prefix = SAVED FOLDER_OUT "/";
-    return e ? e
-             : written_tar_add(&tar, r->folder.fd, FOLDER_OUT,
-                               &(struct written_origin){.has_mounts = r->origin.has_mounts});
+    tar.lost_prefix = "{out}/";
+    return e ? e : written_tar_add(&tar, r->folder.fd, FOLDER_OUT, &out);
 }
 
 enum err collecting_restore(void *ctx, int state, struct fault *why)

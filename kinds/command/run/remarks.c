@@ -18,7 +18,7 @@ static void find_beside_inputs(struct run *r)
     for (size_t i = 0; i < r->launch->file_count; i++)
         inputs[i] = r->launch->files[i].name;
     lost_add_folder(&r->lost, "../" FOLDER_IN "/", r->folder.fd, FOLDER_IN,
-                    &(struct written_origin){.ignored = inputs});
+                    &(struct written_origin){.ignored = inputs, .hidden = HIDDEN_SKIPPED});
     free(inputs);
 }
 
@@ -29,7 +29,8 @@ static void find_outside(struct run *r)
     const char *ignored[] = {SANDBOX_WORK, FOLDER_TMP, FOLDER_IN, r->command->output == OUTPUT_STDOUT ? NULL : result,
                              NULL};
 
-    lost_add_folder(&r->lost, "../", r->folder.fd, ".", &(struct written_origin){.ignored = ignored});
+    lost_add_folder(&r->lost, "../", r->folder.fd, ".",
+                    &(struct written_origin){.ignored = ignored, .hidden = HIDDEN_SKIPPED});
     find_beside_inputs(r);
 }
 
@@ -52,7 +53,7 @@ void remarks_report_lost(struct run *r)
 
     if (!r->launch->collects) {
         lost_add_folder(&r->lost, "", r->folder.fd, SANDBOX_WORK, &r->origin);
-        report->collectable = r->lost.count;
+        report->collectable = r->lost.count - r->lost.hidden;
     }
     find_outside(r);
     report->lost = r->lost.count;

@@ -8,6 +8,7 @@ import resource
 import subprocess
 import sys
 import tracemalloc
+import uuid
 import warnings
 from pathlib import Path
 
@@ -74,14 +75,24 @@ def run_all(way, function, items):
                 executor.map(function, items, chunksize=3, name="unread" if way == "named" else None)
 
 
-@pytest.mark.not_core
+@pytest.mark.not_core(but=["zarr_rewritten"])
 @pytest.mark.parametrize("name", collecting.CASES)
 def test_rules_of_both_clients(name, here, told):
     def collect(lines, names):
         with millrace.Executor(collect=".", files=names, max_workers=1, max_tasks_per_child=1) as executor:
             assert not any(executor.map(os.system, lines))
         return told()
-    collecting.check(collecting.CASES[name], here, collect)
+
+    def detach(lines, names):
+        def finish():
+            with millrace.Executor(collect=".") as reader:
+                assert not any(reader.attach(title))
+            return told()
+        title = f"m{uuid.uuid4().hex[:8]}"
+        with millrace.Executor(collect=".", files=names) as sender:
+            sender.map(os.system, lines, name=title, detach=True)
+        return finish
+    collecting.check(collecting.CASES[name], here, collect, detach)
 
 
 @pytest.mark.not_core(but=["submit"])

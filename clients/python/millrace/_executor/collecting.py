@@ -35,6 +35,8 @@ from .placing import REPLACE, Folder
 NOTICES = {  # by the member of "collected" that has the names
     "left_out": "calls made links, special or unreadable files, such as {}, which are not collected. Write a copy "
                 "instead.",
+    "hidden": "calls wrote hidden files, such as {}. Those are not collected, apart from Zarr's: use names without a "
+              "leading dot.",
     "removed": "calls have removed files that were sent or collected, such as {}. The local files stay: remove them in "
                "this process.",
 }
@@ -86,9 +88,16 @@ class KeptCopies:
 
 def _stamp(path: Path) -> object:
     with suppress(OSError):
-        status = path.stat()
+        status = path.lstat()
         return stat.S_ISDIR(status.st_mode) or (status.st_ino, status.st_size, status.st_mtime_ns)
     return None
+
+
+def _notices(result: Result) -> dict[tuple[str, str], str]:
+    names = {kind: result.head["collected"].get(kind, []) for kind in NOTICES}
+    for_older_readers = {*names["hidden"], *(file.name for file in result.files)}
+    names["left_out"] = [name for name in names["left_out"] if name not in for_older_readers]
+    return {("", kind): text.format(", ".join(names[kind])) for kind, text in NOTICES.items() if names[kind]}
 
 
 class Collector:
@@ -142,7 +151,8 @@ class Collector:
                 self._client.receive(f"/jobs/{end.job}/result", Download(file))
             file.seek(0)
             head = {"collected": {}} | json.loads(file.readline())
-            files = [Written(*row[:len(Written._fields)]) for row in head["collected"].get("files", ())]
+            rows = head["collected"].get("more_files", []) + head["collected"].get("files", [])
+            files = [Written(*row[:len(Written._fields)]) for row in rows]
             data = bytearray(file.seek(0, os.SEEK_END) - sum(one.size for one in files))
             file.seek(0)
             file.readinto(data)
@@ -150,8 +160,7 @@ class Collector:
 
     def place(self, result: Result, repeated: Collection[int] = (), is_rerun: bool = False) -> Collected:
         """repeated: the places of the calls that a rerun has replaced."""
-        done, notices = Collected({}, set()), {("", kind): text.format(names[0]) for kind, text in NOTICES.items()
-                                               if (names := result.head["collected"].get(kind))}
+        done, notices = Collected({}, set()), _notices(result)
         offsets = itertools.accumulate((file.size for file in result.files), initial=len(result.data))
         for file, offset in zip(result.files, offsets):
             if file.call in repeated and not file.has_grown and file.mode != APPENDED:

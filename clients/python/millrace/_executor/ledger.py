@@ -12,21 +12,35 @@ import sys
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from enum import IntEnum
 from typing import IO, NamedTuple
 
 BUCKETS, BUCKET_BYTES = 32768, 1024
 DIGEST_BYTES = 16
-ENTRY = struct.Struct(">16s16s8s7s?8sII")  # the key, then an Entry
+ENTRY = struct.Struct(">16s16s8s7sB8sII")  # the key, then an Entry
+MARK_MIN = 1 << 16  # a lower mark is part of the C client's number of a run
+
+
+class Origin(IntEnum):
+    """Whether a file took the place of the one that its job was sent, and if so, whether it starts with that."""
+
+    UNSENT = 0
+    EXTENDED = 1
+    REWRITTEN = 2
 
 
 class Entry(NamedTuple):
     digest: bytes  # its first DIGEST_BYTES
     created: bytes  # the time in the source's id, or zeros
     command: bytes  # only the C client knows one
-    extends_sent: bool
+    origin: int
     source: bytes  # the start of its SHA-256
-    mark: int  # 0 from the C client
+    mark: int  # the file's version, and in the lowest bit whether calls have appended
     run: int
+
+    @property
+    def has_appends(self) -> bool:
+        return self.mark >= MARK_MIN and bool(self.mark & 1)
 
 
 class Slot:
@@ -41,6 +55,7 @@ class Ledger:
 
     def __init__(self) -> None:
         self._file = _open()
+        self._is_stale = False  # after a failed write, an old entry would let one call replace the file of another
 
     def close(self) -> None:
         self._file.close()
@@ -48,6 +63,9 @@ class Ledger:
     @contextmanager
     def slot(self, path: str) -> Iterator[Slot]:
         """Locks out other processes. The folder of the path must have no links."""
+        if self._is_stale:
+            yield Slot(None)
+            return
         key = hashlib.sha256(os.fsencode(path)).digest()[:16]
         offset = int.from_bytes(key[:2]) % BUCKETS * BUCKET_BYTES
         self._lock(offset, is_on=True)
@@ -58,9 +76,10 @@ class Ledger:
             yield (slot := Slot(old))
             if slot.entry and slot.entry != old:
                 rows = [(key, *slot.entry), *(row for row in rows if row[0] != key)]
+                bucket, self._is_stale = b"".join(ENTRY.pack(*row) for row in rows)[:BUCKET_BYTES], True
                 with suppress(OSError):  # such as a full home folder
                     self._file.seek(offset)
-                    self._file.write(b"".join(ENTRY.pack(*row) for row in rows)[:BUCKET_BYTES])
+                    self._is_stale = self._file.write(bucket) != BUCKET_BYTES
         finally:
             self._lock(offset, is_on=False)
 

@@ -19,28 +19,46 @@ from pathlib import Path
 from typing import NamedTuple
 
 from .._pickles.records import Written
-from .._worker.gathering import blocks_of
-from .._worker.watching import APPENDED, REWRITTEN
-from .ledger import DIGEST_BYTES, Entry, Ledger, Slot
+from .._worker.gathering import blocks_of, link_digest
+from .._worker.watching import APPENDED
+from ..packer.hidden import CACHES, hidden_part
+from .ledger import DIGEST_BYTES, MARK_MIN, Entry, Ledger, Origin, Slot
+from .verdict import By, Contents, Facts, Sent, Verdict, origin_of, verdict_of
 
 NAME_BYTES = 255
 NOT_ON_WINDOWS = re.compile(r"[\\:]|[. ]$|^(con|prn|aux|nul|com\d|lpt\d) *(\.|$)", re.IGNORECASE)
 
 CREATE, KEEP, REPLACE = "create", "keep", "replace"
 # Why a file gets another name, and the remedy.
-TWO_CALLS = "several calls wrote different files of that name. Give each call a name of its own"
 LOCAL_FILE = ("what has that name here is read-only, or is not what was sent or last collected. Remove it first, or "
               "collect into another folder")
-PARTIAL = ("calls may have appended to it, and each process on the workers has only its own part. Join the parts, or "
-           "give each call a name of its own")
-KEPT_COPY = "the file of that name is from an earlier conflict. Delete the copies that you do not need"
+CAUSES = {
+    Verdict.RENAME_TWO_RUNS: "several calls wrote different files of that name. Give each call a name of its own",
+    Verdict.RENAME_LOCAL_FILE: LOCAL_FILE,
+    Verdict.RENAME_READ_ONLY: LOCAL_FILE,
+    Verdict.RENAME_KEPT_COPY:
+        "the file of that name is from an earlier conflict. Delete the copies that you do not need",
+    Verdict.RENAME_PARTIAL:
+        "calls may have appended to it, and each process on the workers has only its own part. Join the parts, or "
+        "give each call a name of its own",
+    Verdict.RENAME_CHANGED:
+        "it was changed by another job after it was sent to this one. Merge them; jobs that overlap need their own "
+        "file names",
+}
 # What may be lost although a file has its own name.
-EQUAL_APPENDS = ("several calls added the same text to their copies of {}, which has it only once. Return the text, or "
-                 "give each call a file of its own.")
-NEWER_JOB = ("{} came from a newer job and is now replaced, as further files may be. To keep both, collect each into "
-             "its own folder.")
-EARLIER_MAP = ("{} came from earlier calls and is now replaced, as further files may be. If C code or a child process "
-               "appends to it, send it with files=, or give each map a file of its own.")
+LOSSES = {
+    Verdict.KEEP_EQUAL_APPENDS:
+        "several calls added the same text to their copies of {}, which has it only once. Return the text, or give "
+        "each call a file of its own.",
+    Verdict.REPLACE_NEWER_JOB:
+        "{} came from a newer job and is now replaced, as further files may be. To keep both, collect each into its "
+        "own folder.",
+    Verdict.REPLACE_EARLIER_JOB:
+        "{} came from earlier calls and is now replaced, as further files may be. If C code or a child process "
+        "appends to it, send it with files=, or give each map a file of its own.",
+}
+BAD_LINK = ("the link {} is not collected, because it is absolute or leads out, or the folder cannot have links. Write "
+            "a copy instead.")
 
 
 class Placed(NamedTuple):
@@ -56,13 +74,12 @@ class Folder:
     def __init__(self, path: Path) -> None:
         self.path, self._ledger = path, Ledger()
         self.recent: set[Path] = set()
-        self._sources: set[bytes] = set()  # of the files that were placed
         weakref.finalize(self, self._ledger.close).atexit = False  # calls may still end at exit
 
     def place(self, file: Written, blocks: Iterable[bytes], is_rerun: bool = False) -> Placed:
         """is_rerun: it replaces the file of the same call. Raises OSError."""
-        *above, name = parts = file.name.split("/")
-        if not all(map(_is_allowed, parts if name else above)):
+        *above, name = file.name.split("/")
+        if not all(map(_is_allowed, above)) or name and not _is_allowed(name, is_file=not file.target):
             raise OSError(f"{file.name!r} is no name for a collected file")
         folder, cause = self.path, ""
         folder.mkdir(parents=True, exist_ok=True)
@@ -72,27 +89,21 @@ class Folder:
         if not name:
             return Placed(folder.relative_to(self.path).as_posix(), CREATE, cause)
         new, mode = folder / f".millrace-{uuid.uuid4().hex}", 0o777 if file.is_executable else 0o666
-        entry = _entry(file)
         try:
-            with open(new, "xb", opener=lambda path, flags: os.open(path, flags, mode)) as target:
-                target.writelines(blocks)
+            if not file.target:
+                with open(new, "xb", opener=lambda path, flags: os.open(path, flags, mode)) as target:
+                    target.writelines(blocks)
+            elif not self._make_link(new, file.target):
+                return Placed(file.name, KEEP, "", BAD_LINK)
             for path in (folder / one for one in _candidates(name, file.run)):
-                with self._ledger.slot(str(path)) as slot:
-                    action = self._decide(file, path, slot.entry, entry, is_rerun)
-                    # What was kept in a conflict may only grow.
-                    if action in (CREATE, KEEP) or action == REPLACE and (not cause or _is_version(slot.entry, entry)):
-                        entry = entry._replace(extends_sent=_extends_sent(file, new, path) if action == REPLACE else
-                                               action == KEEP and _repeats_append(slot.entry, entry))
-                        loss = self._loss(action, file, path, slot.entry, entry)
-                        _carry_out(action, file, new, path, slot, entry)
-                        break
-                file = file._replace(sent=None)
-                cause = KEPT_COPY if action == REPLACE and path.name == name else cause or action
+                action, verdict = self._try_name(file, new, path, bool(cause), is_rerun)
+                if not verdict.renames:
+                    break
+                file, cause = file._replace(sent=None), CAUSES[verdict] if path.name == name else cause
         finally:
             new.unlink(missing_ok=True)
         self.recent.add(path)
-        self._sources.add(entry.source)
-        return Placed(path.relative_to(self.path).as_posix(), action, cause, loss)
+        return Placed(path.relative_to(self.path).as_posix(), action, cause, LOSSES.get(verdict, ""))
 
     def _make_folder(self, path: Path) -> bool:
         """Returns False if something else has its name, such as a link that leads outside."""
@@ -101,54 +112,59 @@ class Folder:
         return (os.path.isdir(path) and (real := path.resolve()).is_relative_to(self.path)
                 and all(map(_is_allowed, real.relative_to(self.path).parts)))
 
-    def _decide(self, file: Written, path: Path, old: Entry | None, new: Entry, is_rerun: bool) -> str:
-        """Returns an action, or why the file cannot have this path."""
-        if not os.path.lexists(path):
-            return CREATE
-        if not stat.S_ISREG((status := path.lstat()).st_mode) or not os.access(path, os.R_OK):
-            return LOCAL_FILE
-        with open(path, "rb") as local:
-            digest = hashlib.file_digest(local, "sha256").digest()[:DIGEST_BYTES]
-        replace = REPLACE if status.st_mode & stat.S_IWUSR else LOCAL_FILE
-        is_sent = _is_sent(file, digest)
-        if not old or old.digest != digest:
-            return KEEP if digest == new.digest else replace if is_sent else LOCAL_FILE
-        if _is_version(old, new):
-            return KEEP if status.st_size >= file.size else replace
-        if digest == new.digest and not (new.mark & 1 and file.size and not is_sent):
-            return KEEP
-        if old.source == new.source and (old.mark | new.mark) & 1:
-            return replace if is_sent and file.mode == APPENDED else PARTIAL
-        if old.source == new.source:
-            return replace if is_rerun and old.run == new.run else TWO_CALLS
-        return replace if is_sent or not self._may_be_partial(file, path, old) else PARTIAL
+    def _make_link(self, path: Path, target: str) -> bool:
+        """Allows ".." only at the start, since a name before it could become a link. Each step must stay inside."""
+        parts = Path(target).parts
+        if Path(target).anchor or "\0" in target or ".." in parts[parts.count(".."):]:
+            return False
+        steps = itertools.accumulate(parts, Path.joinpath, initial=path.parent)
+        if all(Path(os.path.realpath(step)).is_relative_to(self.path) for step in steps):
+            with suppress(OSError):  # Windows and some file systems refuse
+                path.symlink_to(target)
+        return path.is_symlink()
 
-    def _may_be_partial(self, file: Written, path: Path, old: Entry) -> bool:
-        """Whether a local call might have kept what earlier calls wrote there."""
-        if file.mode == REWRITTEN:
-            return file.has_grown and path in self.recent
-        return file.mode == APPENDED or file.has_grown or bool(old.mark & 1) or path in self.recent
+    def _try_name(self, file: Written, new: Path, path: Path, is_renamed: bool, is_rerun: bool) -> tuple[str, Verdict]:
+        """Returns the action, which is carried out unless the verdict asks for another name."""
+        entry, action, verdict = _entry(file), CREATE, Verdict.REPLACE
+        with self._ledger.slot(str(path)) as slot:
+            if os.path.lexists(path):
+                facts = self._facts(file, path, slot.entry, is_renamed, is_rerun)
+                verdict = verdict_of(facts)
+                action = REPLACE if verdict.replaces else KEEP
+                is_extension = ((facts.sent, facts.contents) == (Sent.LOCAL, Contents.LONGER) and not file.target
+                                and _starts_with_sent(file, new, path.lstat().st_size))
+                entry = entry._replace(origin=origin_of(facts, is_extension))
+            if not verdict.renames:
+                _carry_out(action, file, new, path, slot, entry)
+        return action, verdict
 
-    def _loss(self, action: str, file: Written, path: Path, old: Entry | None, new: Entry) -> str:
-        if not old or _is_sent(file, old.digest):
-            return ""
-        if action == KEEP and new.extends_sent and old.run != new.run:
-            return EQUAL_APPENDS
-        if action != REPLACE or old.source == new.source or _starts_with_sent(file, path, path.stat().st_size):
-            return ""
-        if any(new.created) and old.created > new.created:
-            return NEWER_JOB
-        return EARLIER_MAP if file.mode != REWRITTEN and old.source in self._sources else ""
+    def _facts(self, file: Written, path: Path, stored: Entry | None, is_renamed: bool, is_rerun: bool) -> Facts:
+        status = path.lstat()
+        local = _digest(path, status.st_mode)
+        old = stored if stored and local.startswith(stored.digest.hex()) else None
+        if local == file.digest:
+            contents = Contents.EQUAL if status.st_size else Contents.BOTH_EMPTY
+        else:
+            contents = Contents.LONGER if file.size > status.st_size else Contents.OTHER
+        return Facts(writer=_writer(old, _entry(file), is_rerun) if old else By.USER, contents=contents,
+                     sent=Sent.NONE if not file.sent else Sent.LOCAL if file.sent == local else Sent.OTHER,
+                     opened=file.mode, origin=old.origin if old else Origin.UNSENT,
+                     had_appends=bool(old and old.has_appends), is_writable=bool(status.st_mode & stat.S_IWUSR),
+                     is_renamed=is_renamed, has_grown=file.has_grown, is_recent=path in self.recent)
 
 
-def _is_sent(file: Written, digest: bytes) -> bool:
-    return (file.sent or "").startswith(digest.hex())
+def _digest(path: Path, mode: int) -> str:
+    """Returns "" unless it is a link or a readable file."""
+    if stat.S_ISLNK(mode):
+        return link_digest(os.readlink(path))
+    if not stat.S_ISREG(mode) or not os.access(path, os.R_OK):
+        return ""
+    with open(path, "rb") as local:
+        return hashlib.file_digest(local, "sha256").hexdigest()
 
 
 def _starts_with_sent(file: Written, path: Path, size: int) -> bool:
     """Whether so many bytes of the path are the sent file."""
-    if not file.sent:
-        return False
     digest = hashlib.sha256()
     with open(path, "rb") as source:
         for block in blocks_of(source, size):
@@ -156,17 +172,12 @@ def _starts_with_sent(file: Written, path: Path, size: int) -> bool:
     return digest.hexdigest() == file.sent
 
 
-def _extends_sent(file: Written, new: Path, path: Path) -> bool:
-    return file.size > (size := path.stat().st_size) and _starts_with_sent(file, new, size)
-
-
-def _repeats_append(old: Entry | None, new: Entry) -> bool:
-    return old is not None and old.extends_sent and (old.digest, old.source) == (new.digest, new.source)
-
-
-def _is_version(old: Entry | None, new: Entry) -> bool:
-    """Whether both are one file of one process, to which calls have at most appended."""
-    return old is not None and (old.source, old.run, old.mark | 1) == (new.source, new.run, new.mark | 1)
+def _writer(old: Entry, new: Entry, is_rerun: bool) -> By:
+    if old.source != new.source:
+        return By.NEWER_JOB if any(new.created) and old.created > new.created else By.EARLIER_JOB
+    if (old.run, old.mark | 1) == (new.run, new.mark | 1):
+        return By.SAME_PROCESS
+    return By.SAME_RUN if is_rerun and old.run == new.run else By.OTHER_RUN
 
 
 def _created(source: str) -> bytes:
@@ -175,29 +186,30 @@ def _created(source: str) -> bytes:
 
 
 def _entry(file: Written) -> Entry:
-    """The mark has the version, and in its lowest bit whether calls have appended."""
     mark = file.version % 2 ** 31 * 2 + (file.has_grown or file.mode == APPENDED)
-    return Entry(bytes.fromhex(file.digest)[:DIGEST_BYTES], _created(file.source), b"", False,
-                 hashlib.sha256(file.source.encode()).digest()[:8], mark, file.run)
+    return Entry(bytes.fromhex(file.digest)[:DIGEST_BYTES], _created(file.source), b"", Origin.UNSENT,
+                 hashlib.sha256(file.source.encode()).digest()[:8], mark if mark >= MARK_MIN else mark + MARK_MIN,
+                 file.run)
 
 
 def _carry_out(action: str, file: Written, new: Path, path: Path, slot: Slot, entry: Entry) -> None:
     old = slot.entry
+    has_modes = action != CREATE and not file.target and not path.is_symlink()  # chmod would follow a link
     with suppress(OSError):  # the file system may have no modes
-        if action != CREATE and file.is_executable and not (mode := path.stat().st_mode) & stat.S_IXUSR:
+        if has_modes and file.is_executable and not (mode := path.stat().st_mode) & stat.S_IXUSR:
             path.chmod(mode | (mode & 0o444) >> 2)
-        if action == REPLACE:
+        if has_modes and action == REPLACE:
             new.chmod(path.stat().st_mode & 0o777)
     if action != KEEP:
         new.replace(path)
-    elif old and (path.stat().st_size > file.size
+    elif old and (not file.target and path.lstat().st_size > file.size
                   or (old.digest, old.source) == (entry.digest, entry.source) and old.run < entry.run):
         return
     slot.entry = entry
 
 
-def _is_allowed(part: str) -> bool:
-    return (part not in ("", "__pycache__") and not part.startswith(".") and "\0" not in part
+def _is_allowed(part: str, is_file: bool = False) -> bool:
+    return (part not in ("", *CACHES) and not hidden_part(part, is_file) and "\0" not in part
             and not (os.name == "nt" and NOT_ON_WINDOWS.search(part)))
 
 

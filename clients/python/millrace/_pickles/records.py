@@ -158,6 +158,7 @@ class Written(NamedTuple):
     size: int = 0
     is_executable: bool = False
     has_grown: bool = False  # later calls have appended
+    target: str = ""  # of a link, which has no contents
 
 
 class Limits(NamedTuple):

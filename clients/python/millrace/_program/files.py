@@ -15,6 +15,7 @@ from pathlib import Path, PurePath
 
 from ..packer import ignore
 from ..packer.fleet_secrets import NEVER_SENT, is_fleet_secret
+from ..packer.hidden import hidden_part
 from .split import ENTRIES_MAX, PARTS_MAX
 
 FILES_MAX = (PARTS_MAX + 1) * ENTRIES_MAX
@@ -165,7 +166,7 @@ class Selection:
             is_folder = name.endswith("/") and not path.is_symlink()
             if path.name in (ignore.LITTER if rules is None else [".git"]) or is_folder and path.name == "__pycache__":
                 continue
-            if rules is None and path.name.startswith("."):
+            if rules is None and hidden_part(path.name, path.is_file()):
                 omitted[name] = HIDDEN, path
             elif rules and ignore.is_ignored(rules, path, is_folder):
                 omitted[name] = IGNORED, path

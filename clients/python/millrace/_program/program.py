@@ -32,8 +32,8 @@ from .files import Selection
 
 PACKAGE = Path(__file__).parents[1]  # it counts as an own module if it is on PYTHONPATH
 RUNNER = "millrace_call.py"
-# Every job would have to copy these files. `import millrace` needs the four exceptions.
-CLIENT_ONLY = re.compile(r"millrace/(README\.md|packer/(?!(__init__|encoding|fleet_secrets|ignore)\.py))")
+# Every job would have to copy these files. `import millrace` needs the five exceptions.
+CLIENT_ONLY = re.compile(r"millrace/(README\.md|packer/(?!(__init__|encoding|fleet_secrets|hidden|ignore)\.py))")
 # Later marshal versions depend on reference counts, so the same source could give different bytes in another process.
 # Python 3.14 needs them anyway, for its new constants.
 MARSHAL_VERSION = 2 if sys.version_info < (3, 14) else marshal.version

@@ -20,7 +20,7 @@ pickled exception, the traceback as text). The JSON has
         outside    files that the calls wrote outside the working directory
 With collect=, the first pickle has "runs", a records.Run for each call. The result then ends with the contents of the
 files that the calls wrote, and the JSON has
-        collected  {"files": [records.Written, ..], "left_out": [..], "removed": [..]}, as in gathering.Gathered
+        collected  the listing of gathering.Gathered
 """
 from __future__ import annotations
 
@@ -127,10 +127,8 @@ class Runner:
         head: dict[str, Any] = {"cost": self._cost(outcomes, start), **observed}
         if not self._gatherer:
             return Answer(_result(outcomes, head), is_last)
-        files, left_out, removed, blocks = self._gatherer.end_job(len(outcomes))
-        head["collected"] = {"files": files, "left_out": left_out, "removed": removed}
-        return Answer(_result(outcomes, head), is_last or self._gatherer.needs_new_process(), blocks,
-                      sum(file.size for file in files))
+        head["collected"], blocks, size = self._gatherer.end_job(len(outcomes))
+        return Answer(_result(outcomes, head), is_last or self._gatherer.needs_new_process(), blocks, size)
 
     def _run_calls(self, calls: Sequence[Call], budget: float, bytes_max: int) -> tuple[list[Outcome], bool]:
         """Also returns whether the budget ran out."""

@@ -13,9 +13,10 @@ import stat
 import tempfile
 import time
 from collections.abc import Iterator
-from typing import IO, NamedTuple
+from typing import IO, Any, NamedTuple
 
 from .._pickles.records import Run, Written
+from ..packer.hidden import hidden_part
 from .watching import EXAMPLES_MAX, REWRITTEN, Stamp, Watcher
 
 BLOCK_BYTES = 1024 ** 2
@@ -32,19 +33,27 @@ class Copy(NamedTuple):
 
 
 class Gathered(NamedTuple):
-    """The files of one job."""
+    """The files of one job. The listing has these members:
 
-    files: list[Written]
-    left_out: list[str]  # examples of links, and of special or unreadable files
-    removed: list[str]  # examples of those that were sent or collected
-    blocks: Iterator[bytes]  # the contents of the files
+    files       a Written for each file and folder
+    more_files  the same for links and the hidden files of Zarr, which a reader of 0.4.0 would misread or refuse
+    hidden      examples of other hidden files and folders that were written
+    removed     examples of files that were sent or collected, and are gone
+    left_out    examples of special or unreadable files; for a reader of 0.4.0, also of more_files and hidden
+    """
+
+    listing: dict[str, Any]
+    blocks: Iterator[bytes]  # the contents of more_files, then of files
+    size: int
 
 
 class Gatherer:
     def __init__(self, watcher: Watcher) -> None:
         self._watcher, self._start = watcher, time.monotonic()
-        self._stamps = watcher.stamps(has_hidden=False)
-        self._sent = {name: self._digest(name) for name, stamp in self._stamps.items() if stat.S_ISREG(stamp.mode)}
+        self._stamps = watcher.stamps(has_caches=False)
+        files = {name: stamp for name, stamp in self._stamps.items() if stat.S_ISREG(stamp.mode)}
+        self._sent_hidden = {name: stamp for name, stamp in files.items() if hidden_part(name, is_file=True)}
+        self._sent = {name: self._digest(name) for name in files if name not in self._sent_hidden}
         longest = {self._stamps[name].inode: name for name in sorted(self._sent, key=len)}
         self._aliases = {name: self._stamps[name].inode for name in self._sent  # see Selection.aliases()
                          if longest[self._stamps[name].inode] != name}
@@ -58,6 +67,7 @@ class Gatherer:
         self._spool: IO[bytes] = tempfile.TemporaryFile()
         self._copies: dict[tuple[str, int], Copy] = {}  # by name and version
         self._left_out: list[str] = []
+        self._hidden: set[str] = set()
         self._removed: list[str] = []
 
     def size(self) -> int:
@@ -67,16 +77,22 @@ class Gatherer:
     def after_call(self, call: int, run: Run) -> None:
         """call: its place in the job."""
         start, recent, self._scanned_ns = time.monotonic(), self._scanned_ns - TICK_NS, time.time_ns()
-        before, self._stamps = self._stamps, self._watcher.stamps(has_hidden=False)
+        before, self._stamps = self._stamps, self._watcher.stamps(has_caches=False)
         self._scan_seconds += time.monotonic() - start
         modes = self._watcher.take_modes()
-        self._removed += sorted(name for name in before.keys() - self._stamps.keys() if before[name].inode)
+        self._removed += sorted(name for name in before.keys() - self._stamps.keys()
+                                if name in self._sent or name in self._sent_hidden or name in self._latest)
         for name, stamp in self._stamps.items():
             is_changed = before.get(name) != stamp
             if not is_changed and stamp.changed_ns < recent and name not in modes:
                 continue
             new = Written(name, call, *run, next(self._versions), modes.get(name, ""), self._sent.get(name))
-            if stat.S_ISDIR(stamp.mode):
+            if hidden := hidden_part(name, stat.S_ISREG(stamp.mode)):
+                if not stat.S_ISDIR(stamp.mode) and not stamp.has_contents_of(before.get(name)):
+                    self._hidden.add(hidden)
+            elif stat.S_ISLNK(stamp.mode) and is_changed:
+                self._add_link(new)
+            elif stat.S_ISDIR(stamp.mode):
                 self._copies[name, 0] = Copy(new._replace(name=name + "/"), [])
             elif not stat.S_ISREG(stamp.mode) or not os.access(self._path(name), os.R_OK):
                 self._left_out += [name] * is_changed
@@ -86,8 +102,13 @@ class Gatherer:
     def end_job(self, calls: int) -> Gathered:
         """calls: how many have an outcome. A later one will run again."""
         copies = [copy for copy in self._copies.values() if copy.file.call < calls]
-        gathered = Gathered([copy.file for copy in copies], self._left_out[:EXAMPLES_MAX],
-                            self._removed[:EXAMPLES_MAX], _contents(self._spool, copies))
+        more = [copy for copy in copies if _is_for_more_files(copy.file)]
+        plain = [copy for copy in copies if not _is_for_more_files(copy.file)]
+        hidden = sorted(self._hidden)[:EXAMPLES_MAX]
+        listing = {"files": [copy.file for copy in plain], "more_files": [copy.file for copy in more], "hidden": hidden,
+                   "removed": self._removed[:EXAMPLES_MAX],
+                   "left_out": self._left_out[:EXAMPLES_MAX] + [copy.file.name for copy in more[:1]] + hidden[:1]}
+        gathered = Gathered(listing, _contents(self._spool, more + plain), sum(copy.file.size for copy in copies))
         self._begin_job()
         return gathered
 
@@ -96,6 +117,7 @@ class Gatherer:
         is_slow = len(self._latest) > FILES_MAX and SCAN_SHARE * self._scan_seconds > time.monotonic() - self._start
         return (is_slow or sum(file.size for file in self._latest.values()) > BYTES_MAX
                 or any(file.sent not in (None, file.digest) for file in self._latest.values())
+                or not all(stamp.has_contents_of(self._stamps.get(name)) for name, stamp in self._sent_hidden.items())
                 or not self._sent.keys() <= self._stamps.keys())
 
     def _path(self, name: str) -> str:
@@ -107,6 +129,12 @@ class Gatherer:
     def _digest(self, name: str) -> str:
         with open(self._path(name), "rb") as source:
             return hashlib.file_digest(source, "sha256").hexdigest()
+
+    def _add_link(self, new: Written) -> None:
+        """The client checks where it leads."""
+        target = os.readlink(self._path(new.name))
+        new = new._replace(mode=REWRITTEN, digest=link_digest(target), target=target)
+        self._latest[new.name], self._copies[new.name, new.version] = new, Copy(new, [])
 
     def _add(self, new: Written, stamp: Stamp) -> None:
         """A file that has only grown keeps its version, and within a job only its new end is copied."""
@@ -131,6 +159,15 @@ class Gatherer:
         self._spool.flush()  # else the child of a later fork could write the buffer again
         spans.append((offset, self.size() - offset))
         self._latest[new.name], self._copies[new.name, new.version] = new, Copy(new, spans)
+
+
+def _is_for_more_files(file: Written) -> bool:
+    return bool(file.target or hidden_part(file.name, is_file=False))
+
+
+def link_digest(target: str) -> str:
+    """As in the C client, with which the ledger is shared."""
+    return hashlib.sha256(b"link\0" + os.fsencode(target)).hexdigest()
 
 
 def blocks_of(file: IO[bytes], length: int) -> Iterator[bytes]:

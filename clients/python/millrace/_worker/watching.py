@@ -18,6 +18,7 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from .._pickles.state import is_library
+from ..packer.hidden import CACHES
 
 NOTES_MAX = 1000  # per type of record
 EXAMPLES_MAX = 5
@@ -57,6 +58,10 @@ class Stamp(NamedTuple):
     modified_ns: int = 0
     changed_ns: int = 0
 
+    def has_contents_of(self, other: Stamp | None) -> bool:
+        """Ignores a chmod, which loses nothing."""
+        return other is not None and self[1:4] == other[1:4]
+
 
 class Watcher:
     """Observes this process from now on. Python has no audit event for stat() and access(), so they are wrapped."""
@@ -64,7 +69,7 @@ class Watcher:
     def __init__(self) -> None:
         self.folder, self._home = os.getcwd(), os.environ.get("HOME", "")
         self._read_only: dict[str, int] = {}  # large data, with its inode
-        self._before = dict(self._scan("", has_hidden=True, is_first=True))
+        self._before = dict(self._scan("", has_caches=True, is_first=True))
         self._modes: dict[str, str] | None = None  # recorded once take_modes() was called
         self._missing: dict[str, bool] = {}
         self._patterns: set[str] = set()
@@ -79,30 +84,28 @@ class Watcher:
             setattr(os, name, self._wrapped(getattr(os, name)))
 
     def report(self, is_collecting: bool) -> FileUse:
-        """Returns the use since the last report. is_collecting: new and changed files are not lost."""
+        """Returns the use since the last report. is_collecting: the Gatherer reports new and changed files."""
         missing, patterns, self._missing, self._patterns = self._missing, self._patterns, {}, set()
-        created, changed = self._find_writes() if time.monotonic() >= self._next_scan else ([], [])
-        if is_collecting:
-            created, changed = [], [name for name in changed if "/." in f"/{name}"]
+        created, changed = ([], []) if is_collecting or time.monotonic() < self._next_scan else self._find_writes()
         return FileUse(self.folder, self._home, created[:EXAMPLES_MAX], changed[:EXAMPLES_MAX], list(missing.items()),
                        sorted(patterns))
 
-    def stamps(self, *, has_hidden: bool) -> dict[str, Stamp]:
+    def stamps(self, *, has_caches: bool) -> dict[str, Stamp]:
         """Returns all names below the working directory, except large data."""
-        return dict(self._scan("", has_hidden))
+        return dict(self._scan("", has_caches))
 
-    def _scan(self, prefix: str, has_hidden: bool, is_first: bool = False) -> Iterator[tuple[str, Stamp]]:
+    def _scan(self, prefix: str, has_caches: bool, is_first: bool = False) -> Iterator[tuple[str, Stamp]]:
         with suppress(OSError), os.scandir(f"{self.folder}/{prefix}") as entries:
             for entry in entries:
                 name = prefix + entry.name
                 if is_first and not os.access(entry.path, os.W_OK):
                     self._read_only[name] = entry.inode()
                 if (self._read_only.get(name) == entry.inode() or entry.name == "__pycache__" or name in RUNTIME
-                        or not has_hidden and entry.name.startswith(".")):
+                        or not has_caches and entry.name in CACHES):
                     continue
                 if entry.is_dir(follow_symlinks=False):
                     yield name, Stamp(stat.S_IFDIR)
-                    yield from self._scan(name + "/", has_hidden, is_first)
+                    yield from self._scan(name + "/", has_caches, is_first)
                     continue
                 try:
                     now = entry.stat(follow_symlinks=False)
@@ -133,13 +136,13 @@ class Watcher:
 
     def _find_writes(self) -> tuple[list[str], list[str]]:
         """Returns the new files and the changed sent files. After a long scan, short jobs skip the next ones."""
-        start, stamps = time.monotonic(), self.stamps(has_hidden=True)
+        start, stamps = time.monotonic(), self.stamps(has_caches=True)
         if len(stamps) > SCAN_FILES:
             self._next_scan = start + SCAN_SHARE * (time.monotonic() - start)
         created = stamps.keys() - self._before.keys() - self._created
         self._created |= created
         return sorted(created), sorted(name for name, stamp in self._before.items()
-                                       if stamps.get(name, ())[1:4] != stamp[1:4])  # a chmod loses nothing
+                                       if not stamp.has_contents_of(stamps.get(name)))
 
     def _wrapped(self, function: Callable[..., Any]) -> Callable[..., Any]:
         @functools.wraps(function)

@@ -14,6 +14,7 @@ environment, 3.9 or later, from the zip file that bundle.py writes. So it import
     omitted.py      the files of editable installs that stay out of the archive
     ignore.py       matches .gitignore rules, also for the Python client
     encoding.py     decodes text files, likewise
+    hidden.py       the hidden files that are sent and collected, likewise
     fleet_secrets.py recognises tokens and the secrets of a data folder, likewise
     glibc.py        the oldest glibc that the binaries run with
     fleet.py        chooses the fleet's environment, and refuses what cannot run there

@@ -11,6 +11,7 @@ import re
 from pathlib import Path
 
 from . import Refusal, ignore
+from .hidden import hidden_part
 
 BUILT = re.compile(r".*\.so(\.\d.*)?|_?version\.py|__version__\.py")  # an import needs them, so they are sent
 EXAMPLES_MAX = 3
@@ -29,7 +30,7 @@ class Omitted:
         if file in ignore.LITTER:
             return True
         is_built = BUILT.fullmatch(file) and os.path.isfile(path)
-        is_left_out = file.startswith(".") or not is_built and self._is_ignored(path, module)
+        is_left_out = bool(hidden_part(file, os.path.isfile(path))) or not is_built and self._is_ignored(path, module)
         if is_left_out:
             self._paths.add(path)
         return is_left_out

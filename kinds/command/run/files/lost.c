@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/buf.h"
+#include "common/job/collected.h"
 #include "common/str.h"
 
 struct counting {
@@ -13,11 +14,11 @@ struct counting {
     const char  *prefix;
 };
 
+static int rank(const char *name) { return collected_is_hidden(name, true) ? 2 : starts_with(name, "../"); }
+
 static bool is_before(const char *name, const char *other)
 {
-    bool is_outside = starts_with(name, "../");
-
-    return is_outside == starts_with(other, "../") ? strcmp(name, other) < 0 : !is_outside;
+    return rank(name) == rank(other) ? strcmp(name, other) < 0 : rank(name) < rank(other);
 }
 
 void lost_add(struct lost *l, const char *prefix, const char *path)
@@ -39,7 +40,8 @@ static enum err count_entry(void *ctx, const struct written_entry *entry)
 {
     const struct counting *c = ctx;
 
-    if (entry->type == WRITTEN_FILE || entry->type == WRITTEN_CLOSED_FOLDER)
+    c->lost->hidden += entry->type == WRITTEN_HIDDEN;
+    if (entry->type == WRITTEN_FILE || entry->type == WRITTEN_HIDDEN || entry->type == WRITTEN_CLOSED_FOLDER)
         lost_add(c->lost, c->prefix, entry->path);
     return ERR_OK;
 }

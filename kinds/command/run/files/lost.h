@@ -9,7 +9,8 @@
 /* Starts as zeros. */
 struct lost {
     int64_t count;
-    char   *names[REPORT_LOST_NAMES]; /* owned, or NULL: the first by name, those in the working directory first */
+    int64_t hidden;                 /* those of them that lost_add_folder found to be hidden */
+    char *names[REPORT_LOST_NAMES]; /* owned, or NULL: the first by name; those outside come later, hidden ones last */
 };
 
 /* Adds one file. prefix: what precedes the path in its name. */

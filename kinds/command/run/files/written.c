@@ -12,6 +12,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "common/job/collected.h"
 #include "common/sys/io.h"
 #include "kinds/command/run/files/copy.h"
 #include "kinds/command/run/files/folder.h"
@@ -25,6 +26,7 @@
 struct walk {
     const struct written_origin *origin;
     bool                         compares_bytes;
+    enum written_hidden          hidden;
     written_fn                  *fn;
     void                        *ctx;
     int                          depth;
@@ -131,8 +133,55 @@ static enum err visit(struct walk *w, int folder, int sent, const char *name)
     return !S_ISREG(s.st_mode) || is_untouched_file(w, &entry, &s) ? ERR_OK : w->fn(w->ctx, &entry);
 }
 
+static enum err stop_at_change(void *ctx, const struct written_entry *entry)
+{
+    (void)ctx;
+    return entry->type == WRITTEN_EMPTY_FOLDER ? ERR_OK : ERR_COMMAND;
+}
+
+/* A hidden folder is reported once, however many files it has. */
+static enum err visit_hidden(struct walk *w, int folder, int sent, const char *name)
+{
+    written_fn *fn = w->fn;
+    bool        has_changed;
+
+    w->fn = stop_at_change;
+    w->hidden = HIDDEN_INCLUDED;
+    has_changed = visit(w, folder, sent, name) != ERR_OK;
+    w->hidden = HIDDEN_NAMED;
+    w->fn = fn;
+    return has_changed ? fn(w->ctx, &(struct written_entry){WRITTEN_HIDDEN, w->path, name, NULL, folder, sent})
+                       : ERR_OK;
+}
+
+static bool is_hidden(const struct walk *w, int folder, const char *name)
+{
+    struct stat s;
+
+    if (*name != '.' || w->hidden == HIDDEN_INCLUDED)
+        return false;
+    return !collected_is_zarr(name) || fstatat(folder, name, &s, AT_SYMLINK_NOFOLLOW) || !S_ISREG(s.st_mode);
+}
+
+static enum err visit_present(struct walk *w, int folder, int sent, const char *name)
+{
+    if (!is_hidden(w, folder, name))
+        return visit(w, folder, sent, name);
+    return w->hidden == HIDDEN_NAMED ? visit_hidden(w, folder, sent, name) : ERR_OK;
+}
+
+static enum err visit_sent(struct walk *w, int sent, int folder, const char *name)
+{
+    if (!fstatat(folder, name, &(struct stat){0}, AT_SYMLINK_NOFOLLOW) || errno != ENOENT)
+        return ERR_OK;
+    return w->fn(w->ctx, &(struct written_entry){WRITTEN_REMOVED, w->path, name, NULL, folder, sent});
+}
+
+/* listed: the folder that has the name. other: its counterpart, among the program's files or the sent ones. */
+typedef enum err visit_fn(struct walk *w, int listed, int other, const char *name);
+
 /* Returns the number of entries that are not hidden, or -1 if the folder cannot be read. */
-static long visit_entries(struct walk *w, int folder, int sent, enum err *e)
+static long visit_entries(struct walk *w, int listed, int other, visit_fn *visit_one, enum err *e)
 {
     _Alignas(struct dirent64) char listing[LISTING_BYTES + sizeof(struct dirent64)];
     const struct dirent64         *found;
@@ -141,14 +190,14 @@ static long visit_entries(struct walk *w, int folder, int sent, enum err *e)
     long                           count = 0;
 
     w->depth++;
-    while (!*e && (got = syscall(SYS_getdents64, folder, listing, LISTING_BYTES)) > 0)
+    while (!*e && (got = syscall(SYS_getdents64, listed, listing, LISTING_BYTES)) > 0)
         for (ssize_t at = 0; !*e && at < got; at += found->d_reclen) {
             found = (const void *)(listing + at);
-            if (*found->d_name == '.' || strcmp(found->d_name, "__pycache__") == 0)
+            if (!strcmp(found->d_name, ".") || !strcmp(found->d_name, "..") || collected_is_cache(found->d_name))
                 continue;
-            count++;
+            count += !is_hidden(w, listed, found->d_name);
             snprintf(w->path + len, sizeof w->path - len, "%s%s", len ? "/" : "", found->d_name);
-            *e = visit(w, folder, sent, found->d_name);
+            *e = visit_one(w, listed, other, found->d_name);
         }
     w->depth--;
     w->path[len] = '\0';
@@ -162,8 +211,10 @@ static enum err visit_folder(struct walk *w, struct written_entry entry, int sen
     bool     is_gone = folder < 0 && errno == ENOENT, was_copied = sent >= 0 && w->origin->copy_time;
     bool     may_enter = folder >= 0 && w->depth < DEPTH_MAX && strlen(w->path) < FOLDER_PATH_MAX;
     enum err e = ERR_OK;
-    long     count = may_enter ? visit_entries(w, folder, sent, &e) : -1;
+    long     count = may_enter ? visit_entries(w, folder, sent, visit_present, &e) : -1;
 
+    if (count >= 0 && was_copied && w->compares_bytes)
+        (void)visit_entries(w, sent, folder, visit_sent, &e);
     if (folder >= 0)
         close(folder);
     if (sent >= 0)
@@ -177,7 +228,8 @@ static enum err visit_folder(struct walk *w, struct written_entry entry, int sen
 enum err written_walk(int at, const char *name, const struct written_origin *origin, bool compares_bytes,
                       written_fn *fn, void *ctx)
 {
-    struct walk w = {.origin = origin, .compares_bytes = compares_bytes, .fn = fn, .ctx = ctx};
+    struct walk w = {
+        .origin = origin, .compares_bytes = compares_bytes, .hidden = origin->hidden, .fn = fn, .ctx = ctx};
 
     return visit_folder(&w, (struct written_entry){.path = ".", .name = name, .folder = at, .sent = -1},
                         origin->sent ? open(origin->sent, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1);

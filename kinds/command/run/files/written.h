@@ -2,7 +2,7 @@
 /* written.h - finds what a program has written below a folder, by comparing it with the files that were sent.
  *
  * A copy of a sent file starts with an mtime in the past (copy.h), so a write changes it however coarse the clock is.
- * Hidden names, __pycache__, pipes, sockets and data at its own path are ignored. No symlink is followed, and no list
+ * Known caches, pipes, sockets and data at its own path are ignored. No symlink is followed, and no list
  * is kept in memory. */
 #ifndef MILLRACE_COMMAND_WRITTEN_H
 #define MILLRACE_COMMAND_WRITTEN_H
@@ -17,7 +17,16 @@ enum written_type {
     WRITTEN_FILE,
     WRITTEN_LINK,
     WRITTEN_EMPTY_FOLDER,
+    WRITTEN_HIDDEN,       /* a hidden file or link, or a hidden folder with any change below it */
+    WRITTEN_REMOVED,      /* a sent file or folder that is gone */
     WRITTEN_CLOSED_FOLDER /* unreadable, or nested too deeply; also a mount point of data that was moved */
+};
+
+/* What a walk does with hidden names, other than the files of Zarr (common/job/collected.h). */
+enum written_hidden {
+    HIDDEN_NAMED, /* as WRITTEN_HIDDEN */
+    HIDDEN_SKIPPED,
+    HIDDEN_INCLUDED /* like any other name */
 };
 
 /* Borrowed during the callback. */
@@ -31,9 +40,10 @@ struct written_entry {
 
 /* What a folder had when the program started. Zeroed: nothing. */
 struct written_origin {
-    const char        *sent;      /* the folder of the sent files; NULL: none */
-    time_t             copy_time; /* as given to copy_folder; 0: they were not copied here, so every file is new */
-    const char *const *ignored;   /* paths that are neither entered nor reported; NULL-terminated, or NULL */
+    const char         *sent;      /* the folder of the sent files; NULL: none */
+    time_t              copy_time; /* as given to copy_folder; 0: they were not copied here, so every file is new */
+    const char *const  *ignored;   /* paths that are neither entered nor reported; NULL-terminated, or NULL */
+    enum written_hidden hidden;
 
     const struct cached *data; /* borrowed: the large data in the folder (data.h) */
     int                  data_count;
@@ -43,7 +53,8 @@ struct written_origin {
 typedef enum err written_fn(void *ctx, const struct written_entry *entry);
 
 /* Calls fn for each new or changed entry below the folder `name` of `at`, in no order, and returns its first error.
- * compares_bytes: also finds a file that was replaced by one of the same size and mtime, or has another x bit. */
+ * compares_bytes: also finds a file that was replaced by one of the same size and mtime, or has another x bit,
+ * and what was removed. */
 enum err written_walk(int at, const char *name, const struct written_origin *origin, bool compares_bytes,
                       written_fn *fn, void *ctx);
 

@@ -111,6 +111,13 @@ static enum err put_entry(void *ctx, const struct written_entry *entry)
     char               *path;
     enum err            e;
 
+    if (entry->type == WRITTEN_HIDDEN)
+        return skip(t, entry);
+    if (entry->type == WRITTEN_REMOVED) {
+        if (t->removed)
+            lost_add(t->removed, "", entry->path);
+        return ERR_OK;
+    }
     if (++t->count > FILELIST_FILES_MAX)
         return fault_set(t->why, ERR_COMMAND,
                          "there are more than %d files to collect; put them into an archive, or temporary ones into "

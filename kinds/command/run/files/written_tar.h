@@ -13,9 +13,10 @@ struct written_tar {
     struct fault *why;
     const char   *prefix;      /* of the paths in the tar */
     bool          has_digests; /* COLLECTED_SENT precedes each entry that has the path of a sent file */
-    struct lost  *lost;        /* receives what cannot be read, and links that lead out; NULL: nothing does */
+    struct lost  *lost;        /* receives what is hidden or unreadable, and links that lead out; or NULL */
     const char   *lost_prefix;
-    size_t        count; /* of the entries so far */
+    size_t        count;   /* of the entries so far */
+    struct lost  *removed; /* receives the sent files that are gone; or NULL */
 };
 
 /* Adds the entries below the folder `name` of `at`. ERR_COMMAND: there are too many. ERR_IO, and the errors of put. */

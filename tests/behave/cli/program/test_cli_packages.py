@@ -395,6 +395,12 @@ class TestEditableInstalls:
         self.run(ann, [], "python3", "-c", "import corp.a, corp.b")
 
     @pytest.mark.not_core
+    def test_a_zarr_store_in_a_package_is_sent_whole(self, ann, venv, here):
+        write(here, {"pk/__init__.py": "", "pk/s/.zarray": "shape"})
+        install_editable(venv, "pk", here)
+        assert self.run(ann, [], "cat", "pk/s/.zarray").stdout == "shape"
+
+    @pytest.mark.not_core
     @pytest.mark.parametrize("project", [".", "../far"])
     def test_ignored_and_hidden_files_stay_here_unless_built_or_named(self, ann, venv, here, project):
         write(here / project, self.PRIVATE)

@@ -68,12 +68,43 @@ def parallel(folder, *words):
 # ---- files
 
 
-@pytest.mark.not_core(but=["edited", "two_runs", "link_to_a_folder_outside"])
+@pytest.mark.not_core(but=["edited", "two_runs", "link_to_a_folder_outside", "hidden", "zarr_rewritten",
+                           "overlapping_appends"])
 @pytest.mark.parametrize("case", CASES)
 def test_rules(client, here, case):
-    def collect(lines, names):
-        return warnings(sweep(client, "--collect . " + " ".join(f"--with {one}" for one in names), 'eval "$1"', *lines))
-    check(CASES[case], here, collect)
+    def start(lines, names, options=""):
+        options += "".join(f" --with {one}" for one in names)
+        return sweep(client, f"{options} --collect .", 'eval "$1"', *lines)
+
+    def detach(lines, names):
+        started = start(lines, names, "-d")
+        return lambda: warnings(follow(client, started, "results"))
+    check(CASES[case], here, lambda lines, names: warnings(start(lines, names)), detach)
+
+
+@pytest.mark.parametrize(("options", "path"), [([], "x"), (["--with", "."], "{out}/x")])
+def test_row_of_the_same_command_line__is_not_replaced_silently(client, here, options, path):
+    (here / "other").touch()
+    for seed, text, count in (1, "a", 0), (1, "a", 0), (2, "a", 1), (2, "b", 1):
+        ended = client.run("run", *options, "--collect", ".", "--set", f"SEED={seed}", "--",
+                           "sh", "-c", f"echo $SEED $(cat) >> {path}", input=text)
+        assert ended.stderr.count("x came from an earlier job") == count
+        assert tree(here) == {"other": "", "x": f"{seed} {text}"}
+
+
+@pytest.mark.not_core
+def test_sent_file_collected_into_another_folder__is_replaced_by_the_next_job(client, here):
+    (here / "x").write_text("0")
+    for value in 1, 2:
+        ended = sweep(client, "--with x --collect got", "echo $1 >> x", value)
+    assert tree(here) == {"x": "0", "got/x": "02"} and "now replaced" in ended.stderr
+
+
+@pytest.mark.not_core
+def test_hidden_file__does_not_use_up_the_warning_of_lost_files(client, name):
+    sweep(client, f"--name {name}", "touch $1", ".one", ".one", "two")
+    told = client.run("results", name).stderr
+    assert told.count("not kept: .one; hidden") == told.count("not kept: two; to get") == 1
 
 
 @pytest.mark.not_core
@@ -116,10 +147,10 @@ def test_retry__adds_its_files_and_replaces_none_of_another_run(client, here, na
 @pytest.mark.not_core
 def test_files_of_another_command_line__are_replaced_with_one_warning(client, here):
     script = "od -N8 /dev/urandom | tee -a x y"
-    for value, count in ("a", 0), ("a", 0), ("b", 1):
+    for value, writers in ("a", []), ("a", ["an earlier job"]), ("b", ["another command line"]):
         for ended in (client.run("run", "--collect", "r", "--", "sh", "-c", script, value, input=""),
                       sweep(client, "--collect s", script, value)):
-            assert ended.stderr.count("now replaced") == ended.stderr.count("another command line") == count
+            assert re.findall("came from (.*) and is now replaced", ended.stderr) == writers
 
 
 @pytest.mark.not_core
@@ -246,8 +277,8 @@ def test_failed_run__says_how_to_get_its_files(client, here):
 
 @pytest.mark.not_core
 def test_sweep_that_collects_and_prints_nothing__says_so(client):
-    assert "no run left a file" in sweep(client, "--collect .", "touch .RData $TMPDIR/x", 1).stderr
-    assert "no run left a file" in client.run("run", "--collect", ".", "--", "touch", ".RData", input="").stderr
+    assert "no run left a file" in sweep(client, "--collect .", "touch $TMPDIR/x", 1).stderr
+    assert "not kept: .RData" in client.run("run", "--collect", ".", "--", "touch", ".RData", input="").stderr
 
 
 def test_standard_error__is_reported_once_by_each_verb(client, here, name):

@@ -16,6 +16,7 @@ from local_shell import SANDBOXES, no_workers, pack, send  # noqa: F401 (fixture
 from shell_lines import Link
 
 RESULT, OUT, FOLDER = ".millrace/result", ".millrace/out/", None
+REMOVED = ".millrace/removed"
 SENT = {"a": "one", "b": "two", "old/n": "1", "new/n": "2", "link": Link("a")}
 LONG = "n" * 200
 
@@ -59,16 +60,19 @@ def entries(fleet, record):
 
 
 COLLECTED = {
-    "nothing": ("cat a link; ln a .same; rm b", {RESULT: "oneone"}),
+    "nothing": ("cat a link; ln a .cache", {RESULT: "oneone"}),
+    "removed": ("rm old/n link", {REMOVED: "link"}),
     "new": ("mkdir -p r/empty; printf x > r/x; printf y >> a; printf ok",
             {RESULT: "ok", "r/x": "x", "r/empty": FOLDER, "a": changed("a", "oney")}),
     "equal-bytes": ("printf one > a", {"a": changed("a", "one")}),
     "same-size-and-time": ("printf eno > a; touch -r b a", {"a": changed("a", "eno")}),
-    "renamed": ("mv a b; rm -r old; mv new old", {"b": changed("b", "one"), "old/n": changed("old/n", "2")}),
+    "renamed": ("mv a b; rm -r old; mv new old",
+                {REMOVED: "a", "b": changed("b", "one"), "old/n": changed("old/n", "2")}),
     "old-time": ("printf x > x; touch -d 1960-01-01 x", {"x": "x"}),
     "executable": ("chmod +x a", {"a*": changed("a", "one")}),
     "other-type": ("rm -r a old; mkdir a; touch a/x old", {"a/x": "", "old": ""}),
-    "hidden": ("mkdir .git __pycache__ .millrace; touch .x .git/x __pycache__/x old/.x .millrace/result; mkfifo p", {}),
+    "caches": ("mkdir .cache __pycache__; touch .cache/x __pycache__/x; mkfifo p", {}),
+    "zarr": ("mkdir s; touch s/.zarray {out}/.zgroup", {"s/.zarray": "", OUT + ".zgroup": ""}),
     "names": (rf"touch {LONG} $(printf '\377') 'x" + "\ny'", {LONG: "", "\udcff": "", "x\ny": ""}),
     "links": (f"ln -s ../a old/up; ln -sf b link; ln -s {LONG} {LONG}2",
               {"old/up": "-> ../a", "link": "-> b", LONG + "2": "-> " + LONG}),
@@ -104,6 +108,31 @@ def test_what_cannot_be_collected_is_named(fleet):
     record = shell(fleet, line, collect=1)
     assert entries(fleet, record) == {RESULT: ""}
     assert record["lost"] == {"count": 5, "collectable": 0, "names": ["abs", "up", "via"]}
+
+
+@pytest.mark.not_core
+def test_hidden_files_are_named_and_a_folder_counts_once(fleet):
+    line = "mkdir .millrace; touch .millrace/result .millrace/x old/.x {out}/.y ~/.history"
+    record = shell(fleet, line, collect=1)
+    assert entries(fleet, record) == {RESULT: ""}
+    assert record["lost"] == {"count": 3, "collectable": 0, "names": [".millrace", "old/.x", "{out}/.y"]}
+
+
+@pytest.mark.not_core(but=["namespaces"])
+def test_a_resumed_program_has_its_hidden_files(fleet):
+    line = ('[ -e "$MILLRACE_STATE/n" ] || { mkdir .d; printf 1 | tee .d/x old/.zarray {out}/.zattrs;'
+            'touch "$MILLRACE_STATE/n"; exit 85; }; cat .d/x')
+    record = shell(fleet, line, collect=1)
+    assert entries(fleet, record) == {RESULT: "1", "old/.zarray": "1", OUT + ".zattrs": "1"}
+    assert record["lost"]["names"] == [".d"]
+
+
+@pytest.mark.not_core
+def test_a_hidden_file_too_large_for_a_checkpoint_is_named_at_the_pause(fleet):
+    line = '[ -e "$MILLRACE_STATE/n" ] || { truncate -s 5M .a .b; touch .zarray "$MILLRACE_STATE/n"; exit 85; }'
+    record = shell(fleet, line, collect=1)
+    assert entries(fleet, record) == {RESULT: "", ".zarray": ""}
+    assert "such as .a" in fleet.call("GET", f"/jobs/{record['id']}/output").text
 
 
 @pytest.mark.not_core
@@ -185,6 +214,7 @@ def test_parameters_that_contradict_collect_are_refused(no_workers, params):  # 
 
 LOST = {
     "work": ("mkdir r; touch r/4 r/2 r/3 ../up; printf one > a", 5, 4, ["a", "r/2", "r/3"]),
+    "hidden": ("touch .RData old/.zarray ../up", 3, 1, ["old/.zarray", "../up", ".RData"]),
     "outside": ("mkdir ../results; touch ../results/x ~/y ../out/z", 3, 0, ["../out/z", "../results/x", "../y"]),
     "beside": ("touch {in}.idx {out}/x {out}.log", 2, 0, ["../in/input.idx", "../out/result.log"]),
     "names": (rf"touch {LONG} $(printf 'c\033') $TOKEN", 3, 3, ["c?", "n" * 124 + "...", "${TOKEN}"]),

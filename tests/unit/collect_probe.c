@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* collect-probe - reads the members of struct file_facts from standard input, one byte each. For each set it writes
+ * three bytes: the verdict, and the origin without and with an extension. */
+#include <stdio.h>
+
+#include "cli/results/files/verdict.h"
+
+int main(void)
+{
+    for (unsigned char in[10]; fread(in, sizeof in, 1, stdin) == 1;) {
+        struct file_facts f = {in[0], in[1], in[2], in[3], in[4], in[5], in[6], in[7], in[8], in[9]};
+
+        printf("%c%c%c", (int)verdict_of(&f), (int)verdict_origin(&f, false), (int)verdict_origin(&f, true));
+    }
+    return 0;
+}
