@@ -163,6 +163,18 @@ def test_later_calls_read_collected_files_and_a_sent_file_has_one_name(here, tol
 
 
 @pytest.mark.not_core
+def test_a_sent_file_that_a_call_removes_and_writes_again_was_not_missing(here, told):
+    def overwrite():  # as Zarr does
+        os.remove("a")
+        if not os.path.exists(os.path.abspath("a")):
+            Path("a").write_text("new")
+    Path("a").touch()
+    with millrace.Executor(collect=".", files=["a"]) as executor:
+        executor.submit(overwrite).result()
+    assert tree(here) == {"a": "new"} and not told()
+
+
+@pytest.mark.not_core
 def test_kept_processes_do_not_hide_that_a_file_was_removed_here(here):
     with millrace.Executor(collect=".") as executor:
         for text in "1234":  # more than the fleet has slots

@@ -53,7 +53,7 @@ class Result(NamedTuple):
 
 class Collected(NamedTuple):
     errors: dict[int, OSError]  # by the place of the call in its job
-    new: set[str]  # the names that did not have other contents here before
+    new: set[str]  # the names that were sent, or did not have other contents here before
 
     def without_own_files(self, report: Report) -> Report:
         """A call that looks for a file and then writes it has not missed a local one."""
@@ -179,7 +179,7 @@ class Collector:
             if placed.cause:
                 notices.setdefault((file.source, placed.cause), f"{file.name} was collected as {placed.name} in "
                                    f"{self._folder.path}: {placed.cause}. Further such files are named likewise.")
-            elif placed.action != REPLACE:
+            elif placed.action != REPLACE or file.sent:
                 done.new.add(file.name.rstrip("/"))
         with self._lock:
             untold = [text for key, text in notices.items() if key not in self._told]
