@@ -100,7 +100,7 @@ wanted=$(for section; do sed -n "s/^$section: //p" tools/packages.txt; done)
 case $wanted in
 *python3.X*)
     install_missing python3
-    minor=$(/usr/bin/python3 -c 'import sys; print(sys.version_info.minor)')
+    minor=$(/usr/bin/python3 -I -c 'import sys; print(sys.version_info.minor)')
     wanted=$(echo "$wanted" | sed "s/python3\.X/python3.$minor/")
     ;;
 esac

@@ -47,7 +47,7 @@ def run():
     fleet = None
     try:
         print("Starting a private RabbitMQ, Redis, a gateway and two workers ...", flush=True)
-        fleet = subprocess.Popen([sys.executable, "-I", os.path.dirname(__file__), "up", "--port", "0", "--data", data,
+        fleet = subprocess.Popen([sys.executable, "-E", os.path.dirname(__file__), "up", "--port", "0", "--data", data,
                                   "--workers", "2"], stdout=subprocess.PIPE, text=True, start_new_session=True,
                                  preexec_fn=lambda: die_with(parent, signal.SIGTERM),
                                  env={**os.environ, "MILLRACE_COMMANDS_FILE": _list_commands()})
@@ -175,7 +175,7 @@ def _hash(client, path):
 def _map(url):
     """A folder through the fleet by the command line; what is broken in it fails by name, the rest does not."""
     dataset = os.path.join(PICTURES, "plants")
-    subprocess.run([sys.executable, os.path.join(ROOT, "tools", "make_dataset.py"), dataset], check=True)
+    subprocess.run([sys.executable, "-E", os.path.join(ROOT, "tools", "make_dataset.py"), dataset], check=True)
     return (_map_by(url, dataset, "turned", "--ops", "rotate:30,scale:0.5") &
             _map_by(url, os.path.join(dataset, "herbs"), "processed", "--command", "process"))
 

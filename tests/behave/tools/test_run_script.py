@@ -43,7 +43,7 @@ endforeach()
 echo "$*" >> conda-calls
 mkdir -p "$4/bin"
 [ -z "$FAIL" ] || { echo "no network"; exit 1; }
-printf '#!/bin/sh\\necho "python of conda: $2"' > "$4/bin/python3"
+printf '#!/bin/sh\\necho "python of conda: $3"' > "$4/bin/python3"
 chmod +x "$4/bin/python3"
 """,
 }
@@ -264,3 +264,10 @@ def test_a_mirror_that_is_down_is_no_reason_for_conda(run, system):
         refusing.bind(("127.0.0.1", 0))
         errors = run("up", status=1, **system({}, {}, f"http://127.0.0.1:{refusing.getsockname()[1]}")).stderr
     assert "Failed to fetch" in errors and "conda-forge" not in errors
+
+
+@pytest.mark.parametrize("verb", ["up", "down"])
+def test_the_launcher_imports_nothing_from_the_users_search_path(run, tmp_path, verb):
+    (tmp_path / "sitecustomize.py").write_text("print('imported')")
+    done = run(verb, PYTHONPATH=tmp_path)
+    assert done.returncode == 0 and "imported" not in done.stdout, done
