@@ -165,13 +165,13 @@ def test_later_calls_read_collected_files_and_a_sent_file_has_one_name(here, tol
 @pytest.mark.not_core
 def test_a_sent_file_that_a_call_removes_and_writes_again_was_not_missing(here, told):
     def overwrite():  # as Zarr does
-        os.remove("a")
-        if not os.path.exists(os.path.abspath("a")):
-            Path("a").write_text("new")
-    Path("a").touch()
-    with millrace.Executor(collect=".", files=["a"]) as executor:
+        os.system("rm -r s")
+        if not any(os.path.exists(os.path.abspath(name)) for name in ("s", "s/a")):
+            os.system("mkdir s; echo new > s/a")
+    os.system("mkdir s; touch s/a")
+    with millrace.Executor(collect=".", files=["s"]) as executor:
         executor.submit(overwrite).result()
-    assert tree(here) == {"a": "new"} and not told()
+    assert tree(here) == {"s/a": "new"} and not told()
 
 
 @pytest.mark.not_core

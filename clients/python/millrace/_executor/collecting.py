@@ -179,7 +179,9 @@ class Collector:
             if placed.cause:
                 notices.setdefault((file.source, placed.cause), f"{file.name} was collected as {placed.name} in "
                                    f"{self._folder.path}: {placed.cause}. Further such files are named likewise.")
-            elif placed.action != REPLACE or file.sent:
+            elif file.sent:  # the call itself may have removed it, or a folder above it
+                done.new.update(itertools.accumulate(file.name.split("/"), "{}/{}".format))
+            elif placed.action != REPLACE:
                 done.new.add(file.name.rstrip("/"))
         with self._lock:
             untold = [text for key, text in notices.items() if key not in self._told]
