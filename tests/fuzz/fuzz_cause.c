@@ -14,15 +14,17 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct tail tail = {.len = 0};
-    char       *all, *few, cause[CAUSE_LINE_BYTES];
+    struct tail       tail = {.len = 0};
+    char             *all, *few;
+    struct cause_line cause;
 
     if (size)
         tail_add(&tail, (const char *)data, size);
     all = tail_lines(&tail, TAIL_KEPT_BYTES);
     few = tail_lines(&tail, FEW_BYTES);
-    cause_find(all, cause);
-    if (text_check("cause", cause, CAUSE_LINE_BYTES - 1, "", NULL) || text_check("lines", few, FEW_BYTES, "\n", NULL))
+    cause_find(all, &cause);
+    if (text_check("cause", cause.text, CAUSE_LINE_BYTES - 1, "", NULL) ||
+        text_check("lines", few, FEW_BYTES, "\n", NULL))
         abort();
     free(all);
     free(few);

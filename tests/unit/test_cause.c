@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_cause.c - the cause of a failed program, its last lines, and its `raised` lines. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -20,11 +21,12 @@ static char *lines_of(const char *output, size_t most)
 
 static void expect_cause(const char *output, const char *cause)
 {
-    char *lines = lines_of(output, TAIL_KEPT_BYTES), found[CAUSE_LINE_BYTES];
+    char             *lines = lines_of(output, TAIL_KEPT_BYTES);
+    struct cause_line found;
 
-    cause_find(lines, found);
+    cause_find(lines, &found);
     free(lines);
-    assert_string_equal(found, cause);
+    assert_string_equal(found.text, cause);
 }
 
 static void expect_lines(const char *output, size_t most, const char *expected)
@@ -102,14 +104,100 @@ static void cause__is_otherwise_the_last_line_that_is_not_indented(void **state)
 
 static void cause__is_cut_between_characters(void **state)
 {
-    char line[CAUSE_LINE_BYTES * 2 + 1] = "", found[CAUSE_LINE_BYTES];
+    char              line[CAUSE_LINE_BYTES * 2 + 1] = "";
+    struct cause_line found;
 
     (void)state;
     for (size_t at = 0; at + 3 < sizeof line; at += 3)
         memcpy(line + at, "\xe2\x82\xac", 4);
-    cause_find(line, found);
-    assert_int_equal(strlen(found), 198);
-    assert_string_equal(found + 192, "\xe2\x82\xac...");
+    cause_find(line, &found);
+    assert_int_equal(strlen(found.text), 198);
+    assert_string_equal(found.text + 192, "\xe2\x82\xac...");
+}
+
+static void expect_judged(const char *output, bool is_memory)
+{
+    struct cause_line found;
+
+    cause_find(output, &found);
+    if (found.is_memory != is_memory)
+        fail_msg("misjudged: %s", output);
+}
+
+static void cause__is_memory_after_a_failed_allocation(void **state)
+{
+    static const char *const outputs[] = {
+        "MemoryError",
+        "MemoryError: the answer of the server is too large",
+        "numpy.core._exceptions._ArrayMemoryError: Unable to allocate 745. GiB for an array with shape (100000000000,)",
+        "fit failed: Unable to allocate 745. GiB for an array",
+        "OSError: [Errno 12] Cannot allocate memory",
+        "RuntimeError: DefaultCPUAllocator: can't allocate memory: you tried to allocate 400 bytes.",
+        "pyarrow.lib.ArrowMemoryError: malloc of size 64 failed",
+        "pandas.errors.ParserError: Error tokenizing data. C error: out of memory",
+        "Error: cannot allocate vector of size 74.5 Gb\nExecution halted",
+        "Error in f() : \n  cannot allocate memory block of size 2 Gb\nExecution halted",
+        "terminate called after throwing an instance of 'std::bad_alloc'\n  what():  std::bad_alloc",
+        "Exception in thread \"main\" java.lang.OutOfMemoryError: Java heap space\n    at A.main(A.java:1)",
+        "fatal error: runtime: out of memory\n\ngoroutine 1 [running]:\nmain.main()",
+        "FATAL ERROR: Reached heap limit Allocation failed - JavaScript heap out of memory\n 9: 0xb8 [node]\n10: 0xb9",
+        "memory allocation of 1024 bytes failed",
+        "ERROR: LoadError: OutOfMemoryError()\nStacktrace:\n [1] f()",
+        "a.rb:1:in `*': failed to allocate memory (NoMemoryError)",
+        "Out of memory!",
+        "Out of memory in perl:util:safesysmalloc",
+        "bash: xrealloc: cannot allocate 900000064 bytes",
+        "gpu.sh: fork: Cannot allocate memory",
+        "xz: /opt/cuda/server: Cannot allocate memory",
+        "awk: run time error: out of memory",
+        "dd: memory exhausted by input buffer of size 1073741824 bytes (1.0 GiB)",
+        "Unable to allocate enough memory.",
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof outputs / sizeof *outputs; i++)
+        expect_judged(outputs[i], true);
+}
+
+static void cause__is_not_memory_for_similar_words(void **state)
+{
+    static const char *const outputs[] = {
+        "Unable to allocate a license",
+        "Unable to allocate 4 licenses",
+        "srun: error: Unable to allocate resources: Memory specification can not be satisfied",
+        "Unable to allocate 20 GB of disk space",
+        "ImportError: libgomp.so.1: cannot allocate memory in static TLS block",
+        "torch.OutOfMemoryError: CUDA out of memory. Tried to allocate 2.00 GiB",
+        "RuntimeError: HIP out of memory",
+        "CUDA_ERROR_OUT_OF_MEMORY: out of memory",
+        "MemoryError: std::bad_alloc: out_of_memory: CUDA error",
+        "MemoryError: Out of memory allocating 8,000 bytes (allocated so far: 0 bytes).",
+        "java.lang.OutOfMemoryError: Requested array size exceeds VM limit",
+        "RuntimeError: the server is out of memory",
+        "psycopg2.errors.OutOfMemory: out of memory",
+        "KeyError: 'out of memory'",
+        "cat: bad_alloc.log: No such file or directory",
+        "SharedMemoryError: the name is in use",
+        "MemoryErrorRate: too high",
+        "wrong layout of memory",
+        "read out of memory bounds",
+        "the memory allocation of this account is unknown",
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof outputs / sizeof *outputs; i++)
+        expect_judged(outputs[i], false);
+}
+
+static void cause__is_judged_before_it_is_cut(void **state)
+{
+    char line[CAUSE_LINE_BYTES * 2];
+
+    (void)state;
+    snprintf(line, sizeof line, "%0*d: cannot allocate memory in static TLS block", CAUSE_LINE_BYTES - 30, 0);
+    expect_judged(line, false);
+    snprintf(line, sizeof line, "%0*d: Cannot allocate memory", CAUSE_LINE_BYTES, 0);
+    expect_judged(line, true);
 }
 
 static void tail__lines_read_as_on_a_terminal(void **state)
@@ -157,6 +245,9 @@ int main(void)
         cmocka_unit_test(cause__of_other_runtimes_precedes_their_stack),
         cmocka_unit_test(cause__is_otherwise_the_last_line_that_is_not_indented),
         cmocka_unit_test(cause__is_cut_between_characters),
+        cmocka_unit_test(cause__is_memory_after_a_failed_allocation),
+        cmocka_unit_test(cause__is_not_memory_for_similar_words),
+        cmocka_unit_test(cause__is_judged_before_it_is_cut),
         cmocka_unit_test(tail__lines_read_as_on_a_terminal),
         cmocka_unit_test(progress__keeps_the_latest_raised_line),
     };

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* failure.c - describes a run that failed: the fault's detail, and the cause and output in the task's report.
  *
- * Jobs are counted by cause, so a cause has no number that differs between runs that hit the same limit. */
+ * Jobs are counted by cause, so our part of a cause has no number that differs between runs with the same limit. */
 #include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -17,7 +17,7 @@
 #include "kinds/command/spec/needs.h"
 #include "kinds/command/spec/variables.h"
 
-#define MEMORY_CAUSE "out of memory: the limit is %llu MiB (%s)%s"
+#define MEMORY_CAUSE "out of memory: the limit is %llu MiB (%s)%s%s%s"
 
 static void PRINTF_LIKE(2, 3) set_cause(struct run *r, const char *format, ...)
 {
@@ -41,7 +41,7 @@ void failure_hide_variables(const struct run *r, struct tail *tail)
     buf_free(&text);
 }
 
-static void find_cause(const struct tail *tail, char out[CAUSE_LINE_BYTES])
+static void find_cause(const struct tail *tail, struct cause_line *out)
 {
     char *lines = tail_lines(tail, TAIL_KEPT_BYTES);
 
@@ -54,21 +54,15 @@ static bool is_at_ceiling(const struct run *r)
     return r->task->memory_ceiling && r->memory_max >= r->task->memory_ceiling;
 }
 
-/* Names the setting that a limit of this size comes from. */
-static void set_memory_cause(struct run *r, uint64_t limit)
+/* Names the setting that a limit of this size comes from. line: the program's own message, or "". */
+static void set_memory_cause(struct run *r, uint64_t limit, const char *line)
 {
     const char *listed = r->launch->sandbox ? "memory_mib of the environment" : "memory_mib of the command";
     const char *own = is_at_ceiling(r) ? "the job's memory_max=" : r->task->memory ? "the job's memory=" : NEEDS_MEMORY;
     bool        is_listed = limit == r->command->memory_max;
 
     set_cause(r, MEMORY_CAUSE, (unsigned long long)limit >> 20, is_listed ? listed : own,
-              is_listed || r->task->memory_ceiling ? "" : GROWTH_HINT);
-}
-
-/* Whether the program says that an allocation was refused. A job must not grow for the memory of a GPU. */
-static bool is_refusal(const struct run *r, const char *line)
-{
-    return cause_is_memory(line) && !(r->task->memory_ceiling && strstr(line, "CUDA"));
+              is_listed || r->task->memory_ceiling ? "" : GROWTH_HINT, *line ? ". It said: " : "", line);
 }
 
 /* The operator's limit, or the job's size: what the machine or a runtime's heap refuses is too large for that too. */
@@ -78,9 +72,9 @@ static uint64_t refused_at(const struct run *r)
 }
 
 /* e: the error so far, which a job without memory_max keeps. */
-static enum err explain_refusal(struct run *r, enum err e)
+static enum err explain_refusal(struct run *r, enum err e, const char *line)
 {
-    set_memory_cause(r, refused_at(r));
+    set_memory_cause(r, refused_at(r), line);
     if (!r->task->memory_ceiling || refused_at(r) == r->command->memory_max)
         return e;
     r->task->report.reached_bytes = (int64_t)r->memory_max;
@@ -106,7 +100,7 @@ enum err failure_of_memory(struct run *r, uint64_t bytes)
     const char *source = r->task->memory ? "as its job asked for"
                                          : "MILLRACE_MEMORY_MAX for each core, or memory_mib where that is more";
 
-    set_memory_cause(r, r->memory_max);
+    set_memory_cause(r, r->memory_max, "");
     if (r->task->memory_ceiling)
         r->task->report.reached_bytes = (int64_t)r->memory_max;
     return fault_set(&r->task->why, ERR_MEMORY,
@@ -116,7 +110,7 @@ enum err failure_of_memory(struct run *r, uint64_t bytes)
 }
 
 /* A program that aborts has usually printed why. Before other signals, the last line is unrelated. */
-static enum err explain_signal(struct run *r, enum err e, int number, const char *line)
+static enum err explain_signal(struct run *r, enum err e, int number, const struct cause_line *line)
 {
     const char *name = compat_signal_name(number);
 
@@ -125,10 +119,10 @@ static enum err explain_signal(struct run *r, enum err e, int number, const char
     if (number == SIGXFSZ)
         set_cause(r, "a file grew beyond the limit of %llu bytes for a result (SIGXFSZ)",
                   (unsigned long long)r->task->output_max);
-    else if (number == SIGABRT && is_refusal(r, line))
-        e = explain_refusal(r, e);
-    else if (number == SIGABRT && *line)
-        set_cause(r, "%s (SIGABRT)", line);
+    else if (number == SIGABRT && line->is_memory)
+        e = explain_refusal(r, e, line->text);
+    else if (number == SIGABRT && *line->text)
+        set_cause(r, "%s (SIGABRT)", line->text);
     return e;
 }
 
@@ -145,28 +139,28 @@ static const char *find_hint(const struct run *r)
                                                 .has_proxy = r->proxy.home != NULL});
 }
 
-static enum err explain_exit_code(struct run *r, enum err e, int code, const char *line)
+static enum err explain_exit_code(struct run *r, enum err e, int code, const struct cause_line *line)
 {
     const char *hint = find_hint(r);
 
     /* The hint comes first in the detail, so that the detail ends with the output. */
     e = failure_explain(r, e, "%.40s exited with status %d%s%s%s", r->command->name, code, hint ? " (" : "",
                         hint ? hint : "", hint ? ")" : "");
-    if (is_refusal(r, line))
-        e = explain_refusal(r, e);
+    if (line->is_memory)
+        e = explain_refusal(r, e, line->text);
     else if (hint)
-        set_cause(r, "%s (%s)", line, hint);
-    else if (*line)
-        set_cause(r, "%s", line);
+        set_cause(r, "%s (%s)", line->text, hint);
+    else if (*line->text)
+        set_cause(r, "%s", line->text);
     return e;
 }
 
 enum err failure_of_status(struct run *r, const struct guard_report *report)
 {
-    int      status = report->status;
-    int      code = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
-    enum err e = r->command->is_retry[code % EXIT_CODES] ? ERR_COMMAND_AGAIN : ERR_COMMAND;
-    char     line[CAUSE_LINE_BYTES];
+    int               status = report->status;
+    int               code = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+    enum err          e = r->command->is_retry[code % EXIT_CODES] ? ERR_COMMAND_AGAIN : ERR_COMMAND;
+    struct cause_line line;
 
     if (report->fault.err) {
         r->task->why = report->fault;
@@ -176,26 +170,26 @@ enum err failure_of_status(struct run *r, const struct guard_report *report)
         return ERR_OK;
     r->task->status = status;
     failure_hide_variables(r, &r->tail);
-    find_cause(&r->tail, line);
-    return WIFSIGNALED(status) ? explain_signal(r, e, WTERMSIG(status), line) : explain_exit_code(r, e, code, line);
+    find_cause(&r->tail, &line);
+    return WIFSIGNALED(status) ? explain_signal(r, e, WTERMSIG(status), &line) : explain_exit_code(r, e, code, &line);
 }
 
 static enum err report_raised(struct run *r)
 {
-    struct tail text = {.len = 0};
-    char        line[CAUSE_LINE_BYTES];
+    struct tail       text = {.len = 0};
+    struct cause_line line;
 
     tail_add(&text, r->progress.exception, strlen(r->progress.exception));
     failure_hide_variables(r, &text);
-    find_cause(&text, line);
-    if (starts_with(line, "MemoryError") && r->memory_max < r->task->memory_ceiling &&
+    find_cause(&text, &line);
+    if (line.is_memory && starts_with(line.text, "MemoryError") && r->memory_max < r->task->memory_ceiling &&
         refused_at(r) != r->command->memory_max)
-        return explain_refusal(r, fault_set(&r->task->why, ERR_MEMORY, "a call raised %s", line));
+        return explain_refusal(r, fault_set(&r->task->why, ERR_MEMORY, "a call raised %s", line.text), line.text);
     r->task->report.raised = r->progress.raised;
-    if (is_refusal(r, line))
-        set_memory_cause(r, refused_at(r));
+    if (line.is_memory)
+        set_memory_cause(r, refused_at(r), line.text);
     else
-        set_cause(r, "%s", line);
+        set_cause(r, "%s", line.text);
     return ERR_OK;
 }
 

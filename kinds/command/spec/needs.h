@@ -11,6 +11,6 @@
 #define OTHER_PYTHON "this worker has Python " /* the start of that line */
 
 #define NEEDS_MEMORY "the worker's default; ask for more with memory="
-#define GROWTH_HINT "; memory_max= runs it again with more" /* ends the error of a job without that option */
+#define GROWTH_HINT "; memory_max= runs it again with more" /* in the error of a job without that option */
 
 #endif

@@ -196,3 +196,14 @@ def test_calls_that_wait_in_the_large_pool_do_not_hold_up_the_others(client):
         finally:
             hog.cancel([blocker])
         assert [future.result() for future in large] == [300] * 10
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize("error", ["MemoryError('std::bad_alloc: out_of_memory: CUDA error')",
+                                   "type('OutOfMemoryError', (MemoryError,), {'__module__': 'cupy.cuda.memory'})()",
+                                   "type('MemoryErrorRate', (Exception,), {})()"], ids=["rapids", "cupy", "name"])
+def test_an_exception_that_only_resembles_a_lack_of_memory_does_not_grow(client, error):
+    with millrace.Executor(**SIZES) as executor:
+        future = executor.submit(exec, f"raise {error}", {})
+        assert "memory_max=" not in str(getattr(future.exception(), "__notes__", ""))
+        assert history(client, future.job) == ("default", [128])

@@ -82,7 +82,8 @@ def test_the_operators_limit_does_not_grow(fleet):
 def test_at_memory_max_the_job_fails_at_once(fleet, code):
     record = run(fleet, "python3", "-c", code, memory="32M", memory_max="50M", attempts=3)
     assert (record["error"]["code"], sizes(record)) == ("out-of-memory", [32, 50])
-    assert record["error"]["cause"] == "out of memory: the limit is 50 MiB (the job's memory_max=)"
+    said = "" if code == TAKE else ". It said: MemoryError"
+    assert record["error"]["cause"] == "out of memory: the limit is 50 MiB (the job's memory_max=)" + said
 
 
 @pytest.mark.not_core

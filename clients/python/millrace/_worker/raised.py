@@ -25,11 +25,17 @@ def open_progress() -> int | None:
     return None
 
 
+def _mentions(error: BaseException, words: str) -> bool:
+    return any(isinstance(text, str) and words in text for text in error.args)
+
+
 def is_lack_of_memory(error: BaseException) -> bool:
-    """mmap() and PyTorch raise other exceptions than MemoryError."""
+    """mmap() and PyTorch raise other exceptions than MemoryError. CuPy and RAPIDS raise it for a full GPU."""
     if type(error) is RuntimeError:
-        return any(isinstance(text, str) and "DefaultCPUAllocator: " in text for text in error.args)
-    return isinstance(error, MemoryError) or isinstance(error, OSError) and error.errno == errno.ENOMEM
+        return _mentions(error, "DefaultCPUAllocator: ")
+    if isinstance(error, MemoryError):
+        return not type(error).__module__.startswith("cupy.") and not _mentions(error, "CUDA ")
+    return isinstance(error, OSError) and error.errno == errno.ENOMEM
 
 
 def cause_of(error: BaseException, is_out_of_memory: bool) -> str:
@@ -50,6 +56,6 @@ def one_line(text: str, bytes_max: int) -> str:
 def report(progress: int | None, causes: Sequence[str]) -> None:
     """causes: one for each call that raised. An older worker ignores the line."""
     if causes and progress is not None:
-        cause = next((one for one in causes if one.startswith(MEMORY_CAUSE)), causes[0])
+        cause = next((one for one in reversed(causes) if one.partition(":")[0] == MEMORY_CAUSE), causes[0])
         with suppress(OSError):  # the first line end completes what a call may have written
             os.write(progress, f"\nraised {len(causes)} {cause}\n".encode())

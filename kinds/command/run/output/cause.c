@@ -37,11 +37,37 @@ static const struct {
 } runtimes[] = {
     {"^Error( in |:)", "^Execution halted$"},                                                 /* R */
     {"^" JAVA_PREFIX, "^ +at "},                                                              /* Java */
+    {"^FATAL ERROR: ", "^ *[0-9]+: 0x"},                                                      /* V8 */
     {"^([[:alnum:]_.$]*(Error|Exception))( \\[[[:alnum:]_]+])?(:|$)", "^ +at |^Node\\.js v"}, /* node */
     {"^" RUST_PREFIX ".*" RUST_PANIC, "."},                                                   /* Rust */
     {"^(panic|fatal error): ", "^goroutine [0-9]+ "},                                         /* Go */
     {"^ERROR: ", "^Stacktrace:$"},                                                            /* Julia */
     {"^ +what\\(\\): |^terminate called ", NULL},                                             /* C++ */
+};
+
+#define NOT_ALLOCATED "(unable to|cannot|can't|could not|couldn't|failed to) allocate "
+
+/* Whether a cause is a lack of the job's own memory. The first row that matches decides; case is ignored. */
+static const struct {
+    const char *pattern;
+    bool        is_memory;
+} memory_signs[] = {
+    /* The memory of a GPU. A file name such as gpu.sh or /opt/cuda/ does not match. */
+    {"(^|[ ([])(CUDA|cuDNN|cuBLAS|GPU|HIP|MPS|XPU|OpenCL|Vulkan|VRAM)([] :,)]|\\.?$)", false},
+    {"CUDA_?(Runtime)?ERROR|(cuda|hip)Malloc|GPUassert|\\.cuda\\.|device memory|on (the )?device", false},
+    {"bytes \\(allocated so far", false}, /* CuPy */
+    {"^MemoryError(:|$)", true},
+    /* Another machine's memory, or a limit that more memory does not raise. */
+    {"(^| )(server|remote|HTTP)[ :]|HTTPError|^psycopg", false},
+    {"static TLS|exceeds VM limit| (on|of) disk| disk (space|quota)", false},
+    /* The words are only quoted, or part of another statement. */
+    {"^(Key|Name|Attribute|Syntax|Assertion)Error|No such file|not found$|not (an )?out of memory", false},
+    {"out of memory (bounds|range)", false},
+    {"(^|[ .(]|OutOf(Direct)?|No|Array|Arrow)MemoryError([ :()]|$)", true}, /* Python, Java, Julia, Ruby */
+    {NOT_ALLOCATED "([^ :;,]+ ){0,3}(memory|vector|array|matrix|buffer|heap|workspace)s?([^-_[:alnum:]]|$)", true},
+    {NOT_ALLOCATED "[^:;]*[0-9]\\.? ?(bytes|[KMGTPE]i?B)\\b", true},    /* NumPy, bash */
+    {"bad_alloc\\b|memory allocation of [0-9]|memory exhausted", true}, /* C++, Rust, GNU tools */
+    {"\\bout of memory([^-_[:alnum:]]|$)", true},                       /* Go, Perl, node, awk */
 };
 
 static const char *unindented(const char *line) { return line + strspn(line, " "); }
@@ -147,23 +173,40 @@ static const char *message_of(const char *line)
     return unindented(without_margin(line));
 }
 
-static void print_cause(const struct lines *lines, int at, char out[CAUSE_LINE_BYTES])
+static bool is_lack_of_memory(const char *line)
+{
+    for (size_t i = 0; i < sizeof memory_signs / sizeof *memory_signs; i++) {
+        regex_t compiled;
+        bool    is_match;
+
+        if (regcomp(&compiled, memory_signs[i].pattern, REG_EXTENDED | REG_NOSUB | REG_ICASE))
+            return false;
+        is_match = regexec(&compiled, line, 0, NULL, 0) == 0;
+        regfree(&compiled);
+        if (is_match)
+            return memory_signs[i].is_memory;
+    }
+    return false;
+}
+
+static void read_cause(const struct lines *lines, int at, struct cause_line *out)
 {
     struct buf text = {0};
 
     buf_printf(&text, "%s", message_of(lines->at[at]));
     if (text.len && text.data[text.len - 1] == ':' && at + 1 < lines->count)
         buf_printf(&text, " %s", message_of(lines->at[at + 1]));
+    out->is_memory = is_lack_of_memory(text.data); /* before the cut, which may remove the deciding words */
     if (text.len >= CAUSE_LINE_BYTES) {
         text.len = CAUSE_LINE_BYTES - sizeof ELLIPSIS;
         text.len -= text_unfinished(text.data, text.len);
         buf_printf(&text, ELLIPSIS);
     }
-    memcpy(out, text.data, text.len + 1);
+    memcpy(out->text, text.data, text.len + 1);
     buf_free(&text);
 }
 
-void cause_find(const char *output, char out[CAUSE_LINE_BYTES])
+void cause_find(const char *output, struct cause_line *out)
 {
     char        *copy = xstrdup(output);
     struct lines lines = split_lines(copy);
@@ -173,22 +216,9 @@ void cause_find(const char *output, char out[CAUSE_LINE_BYTES])
         at = find_runtime(&lines);
     if (at < 0)
         at = find_last(&lines);
-    *out = '\0';
+    *out = (struct cause_line){0};
     if (at >= 0)
-        print_cause(&lines, at, out);
+        read_cause(&lines, at, out);
     free((void *)lines.at);
     free(copy);
-}
-
-bool cause_is_memory(const char *line)
-{
-    static const char *const signs[] = {
-        "MemoryError",           "Unable to allocate", "Cannot allocate memory", "cannot allocate vector",
-        "can't allocate memory", "bad_alloc",          "memory allocation of ",  "memory exhausted",
-        "out of memory"};
-
-    for (size_t i = 0; i < sizeof signs / sizeof *signs; i++)
-        if (strcasestr(line, signs[i]))
-            return true;
-    return false;
 }

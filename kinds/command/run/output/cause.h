@@ -7,10 +7,12 @@
 
 #define CAUSE_LINE_BYTES 200 /* with the NUL; a longer line is cut and ends with "..." */
 
-/* output: printable UTF-8 lines, as from tail_lines. Writes "" if they are all blank. */
-void cause_find(const char *output, char out[CAUSE_LINE_BYTES]);
+struct cause_line {
+    char text[CAUSE_LINE_BYTES];
+    bool is_memory; /* it is how a language or library reports a failed allocation of the job's own memory */
+};
 
-/* True if the line is how a language or library reports a failed allocation. */
-bool cause_is_memory(const char *line);
+/* output: printable UTF-8 lines, as from tail_lines. The text is "" if they are all blank. */
+void cause_find(const char *output, struct cause_line *out);
 
 #endif

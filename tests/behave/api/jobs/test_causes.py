@@ -99,7 +99,30 @@ def test_a_limit_of_the_sandbox_is_named_with_the_exception(fleet):
 ])
 def test_the_memory_limit_is_named_with_its_value(fleet, code, more, cause):
     hint = "" if "memory_mib" in cause else "; memory_max= runs it again with more"
-    assert error_of(fleet, "python3", "-c", code, **more)["cause"] == f"out of memory: the limit is {cause}{hint}"
+    error = error_of(fleet, "python3", "-c", code, **more)
+    said = "" if "fork" in code else ". It said: " + error["output"].splitlines()[-1]
+    assert error["cause"] == f"out of memory: the limit is {cause}{hint}{said}"
+
+
+@pytest.mark.parametrize("line", ["Unable to allocate a license", "CUDA out of memory",
+                                  "a.so: cannot allocate memory in static TLS block"])
+def test_a_lack_of_something_else_keeps_its_line_and_does_not_grow(fleet, line):
+    for more in {}, {"memory": "64M", "memory_max": "256M"}:
+        record = run(fleet, "sh", "-c", f"echo {line} >&2; exit 1", **more)
+        assert (record["error"]["code"], record["error"]["cause"]) == ("command-failed", line)
+        assert len(record["attempts"]) == 1
+        assert raising(fleet, f"raised 1 OSError: {line}", **more)["raised"]["cause"] == f"OSError: {line}"
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize(("arguments", "said"), [
+    (("bash", "-c", "printf -v x %900000000s a"), "cannot allocate 9"),
+    (("perl", "-e", "$n = 1e9; $x = 'a' x $n"), "Out of memory"),
+    (("dd", "if=/dev/zero", "bs=1G", "count=1"), "memory exhausted"),
+], ids=["bash", "perl", "dd"])
+def test_the_failed_allocation_of_another_program_is_recognized(fleet, arguments, said):
+    ours, _, theirs = error_of(fleet, *arguments, memory="64M")["cause"].partition(". It said: ")
+    assert ours.startswith("out of memory: the limit is 64 MiB") and said in theirs
 
 
 @pytest.mark.not_core
