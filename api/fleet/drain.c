@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* drain.c - finds the live workers of a host, and marks each in the store. The host itself gets no mark, so a worker
- * that starts there later serves as usual. */
+/* drain.c - finds the workers of a host, and marks each in the store. The host itself gets no mark, so a worker
+ * that starts there later serves as usual. A worker removes its mark when it exits. */
 #include "api/fleet/drain.h"
 
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <strings.h>
 
 #include "api/auth/caller.h"
@@ -20,7 +22,7 @@
 struct drain {
     struct request *request;
     json_t         *draining, *unsupported; /* arrays of worker ids */
-    json_t         *other_hosts;            /* an object, used as a set */
+    json_t         *listed, *other_hosts;   /* objects, used as sets */
     bool            is_in_pod;
 };
 
@@ -28,6 +30,7 @@ static void drain_free(struct drain *d)
 {
     json_decref(d->draining);
     json_decref(d->unsupported);
+    json_decref(d->listed);
     json_decref(d->other_hosts);
     free(d);
 }
@@ -40,6 +43,7 @@ static void add_worker(struct drain *d, const char *beat)
     if (*host && strcasecmp(host, request_segment(d->request)) == 0) {
         json_array_append(json_object_get(worker, "drained") ? d->draining : d->unsupported,
                           json_object_get(worker, "id"));
+        json_object_set_new(d->listed, text_of(worker, "id"), json_true());
         d->is_in_pod |= json_is_true(json_object_get(worker, "in_pod"));
     } else if (*host) {
         json_object_set_new(d->other_hosts, host, json_true());
@@ -112,14 +116,35 @@ static bool is_refused(const struct drain *d, enum store_answer answer)
     return true;
 }
 
-static void on_workers(void *ctx, const struct store_reply *reply)
+/* The id of a worker is HOST-PID-STARTED. */
+static bool is_on_host(const char *id, const char *host)
 {
-    struct drain *d = xmalloc(sizeof *d);
+    size_t len = strlen(host);
+    int    end = 0;
+
+    return strncasecmp(id, host, len) == 0 && sscanf(id + len, "-%*[0-9]-%*[0-9]%n", &end) == 0 && end &&
+           !id[len + (size_t)end];
+}
+
+static json_t *read_owners(const struct store_reply *reply)
+{
+    return reply->answer == STORE_OK ? json_loads(reply->data, 0, NULL) : NULL;
+}
+
+/* Adds the host's workers that have a job but no beat: they may only be paused or cut off. */
+static void on_owners(void *ctx, const struct store_reply *reply)
+{
+    struct drain *d = ctx;
+    json_t       *known = read_owners(reply), *owners = json_object_get(known, "owners");
     char         *ids;
 
-    *d = (struct drain){ctx, json_array(), json_array(), json_object(), false};
-    for (size_t i = 0; i < reply->item_count; i++)
-        add_worker(d, reply->items[i].id);
+    for (void *at = json_object_iter(owners); at; at = json_object_iter_next(owners, at)) {
+        const char *id = json_object_iter_key(at);
+
+        if (!json_object_get(d->listed, id) && is_on_host(id, request_segment(d->request)))
+            json_array_append_new(d->draining, json_string(id));
+    }
+    json_decref(known);
     if (is_refused(d, reply->answer)) {
         drain_free(d);
         return;
@@ -127,6 +152,22 @@ static void on_workers(void *ctx, const struct store_reply *reply)
     ids = json_dumps(d->draining, JSON_COMPACT);
     store_drain_workers(store_held(request_gateway(d->request)->store), ids, on_marked, d);
     free(ids);
+}
+
+static void on_workers(void *ctx, const struct store_reply *reply)
+{
+    struct request *r = ctx;
+    struct drain   *d;
+
+    if (reply->answer != STORE_OK) {
+        answer_store_error(r, reply->answer);
+        return;
+    }
+    d = xmalloc(sizeof *d);
+    *d = (struct drain){r, json_array(), json_array(), json_object(), json_object(), false};
+    for (size_t i = 0; i < reply->item_count; i++)
+        add_worker(d, reply->items[i].id);
+    store_job_owners(store_held(request_gateway(r)->store), "", on_owners, d);
 }
 
 static void drain_end(struct request *r)
@@ -140,3 +181,34 @@ static void drain_end(struct request *r)
 }
 
 const struct handler drain_handler = {NULL, NULL, drain_end, NULL};
+
+static void on_state(void *ctx, const struct store_reply *reply)
+{
+    struct request *r = ctx;
+    json_t         *known = read_owners(reply);
+    const json_t   *lease = json_object_get(json_object_get(known, "owners"), request_segment(r));
+    bool            is_present =
+        lease || json_is_true(json_object_get(known, "is_marked")) || json_is_true(json_object_get(known, "has_beat"));
+    struct buf body = {0};
+
+    if (reply->answer != STORE_OK) {
+        answer_store_error(r, reply->answer);
+        return;
+    }
+    buf_printf(&body, "{\"exited\":%s,\"has_lease\":%s}\n", is_present ? "false" : "true",
+               json_is_true(lease) ? "true" : "false");
+    json_decref(known);
+    request_answer(r, 200, "application/json", &body);
+}
+
+static void state_end(struct request *r)
+{
+    struct fault why;
+
+    if (query_only(r, &why))
+        request_fail_why(r, &why);
+    else
+        store_job_owners(store_held(request_gateway(r)->store), request_segment(r), on_state, r);
+}
+
+const struct handler drain_state_handler = {NULL, NULL, state_end, NULL};

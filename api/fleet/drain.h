@@ -4,5 +4,6 @@
 #define MILLRACE_FLEET_DRAIN_H
 
 extern const struct handler drain_handler;
+extern const struct handler drain_state_handler; /* GET /workers/ID/drain: whether one of them has exited */
 
 #endif

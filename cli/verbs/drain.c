@@ -4,11 +4,14 @@
 
 #include "cli/client/calls.h"
 #include "cli/interrupt.h"
+#include "cli/query.h"
 #include "common/clock.h"
+#include "common/str.h"
 
 #define POLL_MS 500
-#define OUTAGE_MS 3000 /* an answer this late may follow an outage, in which the workers' beats expired */
-#define REPORT_MS 8000 /* after an outage of Redis, each live worker is listed again within this time */
+#define OUTAGE_MS 3000   /* an answer this late may follow an outage, in which the workers' beats expired */
+#define REPORT_MS 8000   /* after an outage of Redis, each live worker is listed again within this time */
+#define SILENCE_MS 10000 /* with the 5 s for which a beat is listed, the default lease */
 
 enum { WAIT };
 
@@ -17,24 +20,107 @@ static const struct option options[] = {
     {0},
 };
 
-static bool lists_any(const json_t *stats, const json_t *ids, bool with_drained)
+/* What is known of a worker that is not listed. Its beat also expires while it is paused or cut off. */
+enum absence { EXITED, SILENT, SILENT_WITH_LEASE };
+
+struct awaited {
+    json_t *ids;            /* owned; a worker is removed when it is done */
+    int64_t listed_ms;      /* when one of them was last listed */
+    bool    until_exit;     /* otherwise until they take no more jobs */
+    bool    is_unconfirmed; /* a gateway was too old to confirm an exit */
+};
+
+/* Removes the workers whose beat shows that they are done. Returns whether another one is listed. */
+static bool read_beats(struct awaited *a, const json_t *stats)
 {
     const json_t *worker;
     size_t        i;
+    bool          is_listed = false;
 
     json_array_foreach(json_object_get(stats, "workers"), i, worker)
     {
-        if (!with_drained && json_is_true(json_object_get(worker, "drained")))
-            continue;
-        for (size_t k = 0; k < json_array_size(ids); k++)
-            if (json_equal(json_array_get(ids, k), json_object_get(worker, "id")))
-                return true;
+        for (size_t k = 0; k < json_array_size(a->ids); k++) {
+            if (!json_equal(json_array_get(a->ids, k), json_object_get(worker, "id")))
+                continue;
+            if (!a->until_exit && json_is_true(json_object_get(worker, "drained")))
+                json_array_remove(a->ids, k);
+            else
+                is_listed = true;
+        }
     }
-    return false;
+    return is_listed;
 }
 
-/* Polls until these workers take no more jobs or, with until_exit, are no longer listed. */
-static enum outcome await_workers(struct cli *cli, const json_t *ids, bool until_exit)
+/* For a gateway of 0.4.0, which can only tell whether the worker has a job in progress. */
+static enum outcome search_jobs(struct cli *cli, const char *id, enum absence *out)
+{
+    json_t      *page = NULL;
+    enum outcome o;
+
+    *out = EXITED;
+    do {
+        struct transfer t;
+        const json_t   *job;
+        size_t          i;
+
+        transfer_init(&t, "GET", "/jobs?state=in-progress&limit=1000%s", page ? "&after=" : "");
+        query_escape(&t.path, text_of(page, "next"));
+        json_decref(page);
+        o = call_json(cli, &t, &page);
+        json_array_foreach(json_object_get(page, "jobs"), i, job)
+        {
+            if (starts_with(text_of(job, "worker"), id))
+                *out = SILENT;
+        }
+    } while (*out == EXITED && *text_of(page, "next"));
+    json_decref(page);
+    return o;
+}
+
+static enum outcome ask_absence(struct cli *cli, struct awaited *a, const char *id, enum absence *out)
+{
+    struct transfer t;
+    json_t         *state;
+    enum outcome    o;
+
+    transfer_init_object(&t, "GET", "workers", id, "/drain");
+    if (http_do(cli->http, &t) == EXIT_REFUSED && t.status == 404) {
+        transfer_free(&t);
+        a->is_unconfirmed = true;
+        return search_jobs(cli, id, out);
+    }
+    o = call_read(cli, &t, &state);
+    if (json_is_true(json_object_get(state, "exited")))
+        *out = EXITED;
+    else
+        *out = json_is_true(json_object_get(state, "has_lease")) ? SILENT_WITH_LEASE : SILENT;
+    json_decref(state);
+    return o;
+}
+
+/* For when none of the workers is listed. Removes those that have exited, up to the first that has not. */
+static enum outcome confirm_exits(struct cli *cli, struct awaited *a)
+{
+    while (json_array_size(a->ids)) {
+        const char  *id = json_string_value(json_array_get(a->ids, 0));
+        enum absence absence;
+        enum outcome o = ask_absence(cli, a, id ? id : "", &absence);
+
+        if (o)
+            return o;
+        if (absence == SILENT && mono_ms() - a->listed_ms > SILENCE_MS)
+            return give_up(EXIT_JOB,
+                           "the worker %s no longer reports, and has not confirmed its exit. It may be paused, cut off "
+                           "or killed; check on its host whether it still runs",
+                           id);
+        if (absence != EXITED)
+            break;
+        json_array_remove(a->ids, 0);
+    }
+    return EXIT_OK;
+}
+
+static enum outcome await_workers(struct cli *cli, struct awaited *a)
 {
     int64_t epoch = 0, complete_ms = 0;
 
@@ -42,17 +128,19 @@ static enum outcome await_workers(struct cli *cli, const json_t *ids, bool until
         json_t      *stats;
         int64_t      asked_ms = mono_ms();
         enum outcome o = call_get(cli, &stats, "/stats");
-        bool         is_listed;
 
         if (o)
             return o;
         if (mono_ms() - asked_ms > OUTAGE_MS || (epoch && epoch != count_of(stats, "epoch")))
             complete_ms = mono_ms() + REPORT_MS;
         epoch = count_of(stats, "epoch");
-        is_listed = lists_any(stats, ids, until_exit);
+        if (read_beats(a, stats) || mono_ms() < complete_ms)
+            a->listed_ms = mono_ms();
+        else
+            o = confirm_exits(cli, a);
         json_decref(stats);
-        if (!is_listed && mono_ms() >= complete_ms)
-            return EXIT_OK;
+        if (o || !json_array_size(a->ids))
+            return o;
         (void)poll(&(struct pollfd){.fd = interrupt_fd(), .events = POLLIN}, 1, POLL_MS);
     }
     return EXIT_INTERRUPTED;
@@ -60,18 +148,24 @@ static enum outcome await_workers(struct cli *cli, const json_t *ids, bool until
 
 static enum outcome follow(struct cli *cli, const json_t *drain)
 {
-    const json_t *ids = json_object_get(drain, "draining");
-    const char   *host = text_of(drain, "host");
-    bool          waits = line_has(&cli->line, WAIT), is_one = json_array_size(ids) == 1;
-    enum outcome  o;
+    const json_t  *ids = json_object_get(drain, "draining");
+    const char    *host = text_of(drain, "host");
+    bool           waits = line_has(&cli->line, WAIT), is_one = json_array_size(ids) == 1;
+    struct awaited awaited = {.ids = json_deep_copy(ids), .listed_ms = mono_ms(), .until_exit = waits};
+    enum outcome   o;
 
     if (*text_of(drain, "warning"))
         complain("%s: %s", host, text_of(drain, "warning"));
     if (waits)
         patience_await(&cli->patience, "the workers of %s", host);
-    o = await_workers(cli, ids, waits);
+    o = await_workers(cli, &awaited);
+    json_decref(awaited.ids);
     if (o)
         return o;
+    if (waits && awaited.is_unconfirmed)
+        complain("%s: its workers are no longer listed and show no job, but a gateway older than 0.5.0 cannot confirm "
+                 "an exit; check on the host",
+                 host);
     if (cli->is_json)
         print_json(drain);
     else
@@ -102,7 +196,8 @@ const struct verb verb_drain = {
     .summary = "Let the workers of a host finish their jobs and exit",
     .text = "HOST is a name that `millrace workers` shows. The command returns when its workers take no new jobs.\n"
             "Running jobs continue up to their own time limits. A drain cannot be undone, but a worker that starts\n"
-            "there later serves as usual. The exit status is 3 if a worker is too old to drain.\n",
+            "there later serves as usual. The exit status is 3 if a worker is too old to drain, and 1 if one\n"
+            "no longer reports and has not confirmed its exit.\n",
     .options = options,
     .operands_min = 1,
     .operands_max = 1,

@@ -461,6 +461,14 @@ void store_drain_workers(struct store *s, const char *ids, store_fn *fn, void *c
     call_run(c);
 }
 
+void store_job_owners(struct store *s, const char *worker, store_fn *fn, void *ctx)
+{
+    struct call *c = call_new(s, SCRIPT_job_owners, fn, ctx);
+
+    call_text(c, worker);
+    call_run(c);
+}
+
 void store_history_append(struct store *s, bool wants_text, store_fn *fn, void *ctx)
 {
     struct call *c = call_new(s, SCRIPT_history_append, fn, ctx);

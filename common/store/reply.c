@@ -499,6 +499,7 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
     case SCRIPT_lost:
     case SCRIPT_pools:
     case SCRIPT_offer:
+    case SCRIPT_job_owners:
     case SCRIPT_renew_all:
     case SCRIPT_stats:
     case SCRIPT_demand:

@@ -244,6 +244,9 @@ void store_pool_stats(struct store *s, enum stats_detail detail, const char *poo
 /* OK with an item for each worker: the json of its store_beat as id, and the slots, or "", as data. */
 void store_workers(struct store *s, store_fn *fn, void *ctx);
 
+/* OK with data: the JSON of job_owners.lua. worker: an id, or "". Reads every job in progress. */
+void store_job_owners(struct store *s, const char *worker, store_fn *fn, void *ctx);
+
 /* Has the next store_beat of these workers answer is_drained. ids: a JSON array. Answers OK. */
 void store_drain_workers(struct store *s, const char *ids, store_fn *fn, void *ctx);
 

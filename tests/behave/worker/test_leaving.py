@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A worker leaves when it is idle or its host is drained."""
 
+import contextlib
 import json
 import socket
 import time
@@ -10,6 +11,7 @@ import pytest
 from cli import REFUSED, Client
 from crashes import DRAINED
 from harness import eventually, free_port, refused, seconds_to_start
+from silent_workers import drain_while_it_falls_silent, silent
 
 HOST = socket.gethostname()
 
@@ -68,6 +70,32 @@ def test_drained_worker_keeps_its_job_beyond_the_grace_period_and_takes_no_other
         assert waiting.communicate(timeout=60)[0].endswith(": 1 worker exited\n")
     assert worker.wait() == DRAINED and len(worker.events("job-started")) == 1
     eventually(lambda: [one["drained"] for one in fleet.stats()["workers"]] == [False])
+
+
+def test_drain_waits_for_a_paused_worker_that_has_a_job(fleet):
+    paused, job = start_busy(fleet, MILLRACE_LEASE_SECONDS=600)
+    other = start_listed(fleet)
+    with contextlib.ExitStack() as stack:
+        with silent(fleet, paused):
+            waiting = stack.enter_context(client_of(fleet).start("drain", HOST, "--wait"))
+            stack.callback(waiting.kill)
+            assert other.wait(60) == DRAINED
+            name = fleet.job(job)["worker"].rpartition("-")[0]
+            assert fleet.call("GET", f"/workers/{name}/drain").json() == {"exited": False, "has_lease": True}
+            refused(fleet.call("POST", f"/hosts/{HOST}-{paused.pid}/drain"), 404, "not-found")  # its id begins so
+        eventually(lambda: [one["drained"] for one in fleet.stats()["workers"]] == [True])
+        assert waiting.poll() is None
+        fleet.call("DELETE", f"/jobs/{job}")
+        assert waiting.communicate(timeout=60) == (f"{HOST}: 2 workers exited\n", "")
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize("flags", [["--wait"], []], ids=["wait", "plain"])
+def test_drain_fails_if_a_worker_stays_silent(fleet, flags):
+    worker = start_listed(fleet)
+    status, out, err = drain_while_it_falls_silent(fleet, worker, client_of(fleet), HOST, *flags)
+    assert (status, out) == (1, "") and f"{HOST}-{worker.pid}-" in err and "no longer reports" in err
+    assert worker.wait(60) == DRAINED
 
 
 @pytest.mark.not_core

@@ -39,6 +39,7 @@ CALLS = {  # (method, path): access letters, the type of "{id}", query, body
     ("POST", "/kinds/{id}/pause"): (OPERATE, "kind"),
     ("POST", "/kinds/{id}/resume"): (OPERATE, "kind"),
     ("POST", "/hosts/{id}/drain"): (OPERATE, "host"),
+    ("GET", "/workers/{id}/drain"): (WATCH, "worker"),
     ("GET", "/jobs/{id}/result"): (SEE, "job"),
     ("GET", "/jobs/{id}/output"): (SEE, "job"),
     ("GET", "/jobs/{id}/why"): (SEE, "job"),
@@ -141,6 +142,7 @@ MAKE_OBJECT = {
     "result": lambda _: f"{uuid.uuid4()}-1",
     "kind": lambda _: "image",
     "host": lambda _: "no-such-host",
+    "worker": lambda _: "no-such-worker",
     "dead": lambda _: str(uuid.uuid4()),
     "file": lambda _: "app.js",
 }

@@ -263,6 +263,8 @@ def drain_calls(client):
         store.delete(f"worker:{name}")
     client("POST", path, 400, "none", "no_such=1")
     client("POST", path, 404, "none")
+    assert client("GET", "/workers/{id}/drain", 200, "pod").json() == {"exited": False, "has_lease": False}
+    client("GET", "/workers/{id}/drain", 400, "pod", "no_such=1")
 
 
 def output_calls(client):

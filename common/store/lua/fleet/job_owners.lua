@@ -1,0 +1,18 @@
+#!lua flags=no-writes
+-- SPDX-License-Identifier: Apache-2.0
+-- uses: rare
+-- job_owners(epoch, name): what is known of workers apart from their beats, which expire while a worker is paused or
+-- cut off. Returns ok and JSON. `owners` maps each worker with a job in progress to whether one of its leases is valid.
+-- `is_marked`: the worker `name` was asked to drain, and has not called leave.lua. `has_beat`: it is listed.
+local now, owners = clock(), {}
+for _, queue in ipairs(rare().queues()) do
+    for _, id in ipairs(call('ZRANGEBYSCORE', 'ix:' .. queue, RUNNING, '(' .. WAITING)) do
+        local slot, lease = unpack(call('HMGET', 'job:' .. id, 'owner', 'lease'))
+        local worker = slot and string.match(slot, '^(.+)%-%d+$')
+        if worker then
+            owners[worker] = owners[worker] or (tonumber(lease) or 0) > now
+        end
+    end
+end
+return {'ok', cjson.encode({owners = owners, is_marked = call('EXISTS', 'work:drain:' .. ARGV[2]) == 1,
+                            has_beat = call('EXISTS', 'worker:' .. ARGV[2]) == 1})}
