@@ -21,6 +21,8 @@ PACKAGE = "clients/python/millrace/__init__.py"
 PACKAGE_LINE = re.compile(r'^(__version__ = ")([0-9.]+)', re.MULTILINE)
 CHART = "deploy/helm/millrace/Chart.yaml"
 CHART_LINE = re.compile(r"^((?:version|appVersion): )([0-9.]+)", re.MULTILINE)
+OPENAPI = "api/openapi/openapi.json"
+OPENAPI_LINE = re.compile(r'^(  "version": ")([0-9.]+)', re.MULTILINE)
 IMAGE = re.compile(r"(\bmillrace-[a-z-]+(?::|, newTag: ))([0-9]+\.[0-9]+\.[0-9]+)")
 UNWRITTEN = "- Nothing yet."
 # Release notes describe the release. Dates, issues and commits belong in the git history.
@@ -96,6 +98,7 @@ def begin(root: Path, version: str) -> None:
         raise SystemExit(f"release.py: {version} is no version above {old}")
     replace(root / "CMakeLists.txt", VERSION_LINE, rf"\g<1>{version}")
     replace(root / PACKAGE, PACKAGE_LINE, rf"\g<1>{version}")
+    replace(root / OPENAPI, OPENAPI_LINE, rf"\g<1>{version}")
     replace(root / CHART, CHART_LINE, rf"\g<1>{version}")
     for file in manifests(root):
         replace(file, IMAGE, rf"\g<1>{version}")

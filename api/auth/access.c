@@ -48,9 +48,19 @@ static enum scope scope_of(const struct request *r)
 
 enum err access_check(const struct request *r, struct fault *why)
 {
+    const struct route *route = request_route(r);
+    struct buf          roles = {0};
+
     if (scope_of(r) != NONE)
         return ERR_OK;
-    return fault_set(why, ERR_NOT_ALLOWED, "the role of this key is '%s'", role_name(request_caller(r)->role));
+    for (enum role role = 0; role < ROLE_COUNT; role++)
+        if (rules[route->access].scopes[role] != NONE)
+            buf_printf(&roles, "%s'%s'", roles.len ? " or " : "", role_name(role));
+    fault_set(why, ERR_NOT_ALLOWED, "the role of this key is '%s'; ask the operator for a key with the role %s%s%s",
+              role_name(request_caller(r)->role), roles.data, route->instead ? ", or " : "",
+              route->instead ? route->instead : "");
+    buf_free(&roles);
+    return ERR_NOT_ALLOWED;
 }
 
 const char *access_sole_sender(const struct caller *c) { return c->role == ROLE_SUBMIT ? c->name : NULL; }

@@ -94,6 +94,7 @@ struct route {
     int hold;                    /* enum hold_rule of reply/hold.h: whether it waits during an outage of Redis */
 
     const char               *help;    /* one sentence */
+    const char               *instead; /* what a key whose role is refused can do; may be NULL */
     const char               *segment; /* what "*" stands for; NULL: there is none, or it is a kind */
     const struct call_param  *params;  /* of the query, beside those of a kind; ends with name NULL. NULL: none */
     const struct call_param  *headers; /* the same */

@@ -11,8 +11,10 @@
 #include "api/gateway.h"
 #include "api/http/query.h"
 #include "api/submit/submit.h"
+#include "common/str.h"
 
 #define PATH_BYTES 64
+#define BYTES "application/octet-stream"
 
 /* One operation of the document. A submitting route has one for each kind. */
 struct call {
@@ -163,9 +165,19 @@ static void add_content(json_t *content, const char *media, json_t *schema)
         json_object_set_new(form, "schema", json_pack("{s:[O, o]}", "anyOf", first, schema));
 }
 
+/* The schema of a body that has no table of fields. Generated clients encode a file as JSON unless it is `binary`. */
+static json_t *describe_media(const char *media)
+{
+    if (!strcmp(media, "application/json"))
+        return openapi_type("any");
+    if (!strcmp(media, "multipart/form-data"))
+        return openapi_type("file{}");
+    return openapi_type(starts_with(media, "text/") ? "text" : "file");
+}
+
 static void add_typed(json_t *content, const char *media, const struct schema *schemas)
 {
-    add_content(content, media, schemas ? openapi_ref("schemas", schemas->name) : json_object());
+    add_content(content, media, schemas ? openapi_ref("schemas", schemas->name) : describe_media(media));
 }
 
 static json_t *describe_results(void)
@@ -182,6 +194,7 @@ static json_t *describe_results(void)
         if (kinds[i]->picture)
             add_typed(content, kinds[i]->picture->content_type, kinds[i]->picture->schemas);
     }
+    add_typed(content, "application/json", NULL); /* a program's result can be any JSON */
     return content;
 }
 
@@ -205,32 +218,41 @@ static json_t *describe_content(const char *type)
     if (!strncmp(type, CALL_LINES, strlen(CALL_LINES)))
         add_content(content, "application/x-ndjson", describe_line(type + strlen(CALL_LINES)));
     else if (strchr(type, '/'))
-        add_content(content, type, json_object());
+        add_typed(content, type, NULL);
     else
         add_content(content, "application/json", openapi_type(type));
     return content;
 }
 
-/* The media types that a kind parses, and raw bytes unless the route has a default type. */
+/* Many generators use only the first media type, so the order is: the kind's documents, raw bytes unless the route has
+ * a default type, and a form of any files. For a wildcard in place of BYTES, they would send JSON. */
 static json_t *describe_input(const struct call *call)
 {
     json_t              *content = json_object();
     const struct intake *in = call->kind->intakes;
 
-    for (; in->begin; in++)
+    for (; in->begin && in->schemas; in++)
         add_typed(content, in->content_type, in->schemas);
     if (!call->route->media)
-        add_typed(content, in == call->kind->intakes ? "*/*" : "application/octet-stream", NULL);
-    return json_pack("{s:b, s:o}", "required", !call->kind->takes_empty, "content", content);
+        add_typed(content, BYTES, NULL);
+    for (; in->begin; in++)
+        add_typed(content, in->content_type, in->schemas);
+    return json_pack("{s:b, s:o}", "required", !call->kind->takes_empty && !call->kind->runs_programs, "content",
+                     content);
+}
+
+static bool has_param(const struct route *route, const char *name)
+{
+    for (const struct call_param *p = route->params; p && p->name; p++)
+        if (strcmp(p->name, name) == 0)
+            return true;
+    return false;
 }
 
 /* A body of a media type is required, unless the parameter `result` can take its place. */
 static bool is_body_required(const struct route *route)
 {
-    for (const struct call_param *p = route->params; p && p->name; p++)
-        if (strcmp(p->name, "result") == 0)
-            return false;
-    return strchr(route->body, '/') != NULL;
+    return strchr(route->body, '/') && !has_param(route, "result");
 }
 
 static json_t *describe_body(const struct call *call)
@@ -332,6 +354,32 @@ static json_t *operation_id(const char *method, const char *path)
     return json_stringn(name, kept);
 }
 
+/* The request of api/callbacks/callbacks.c. record: the schema of its body. */
+static json_t *describe_callback(const char *record)
+{
+    static const struct call_param headers[] = {
+        {"Millrace-Delivery", "text", .help = "The same for each try of one callback.", .is_required = true},
+        {"Millrace-Signature", "text",
+         .help = "`t=SECONDS,v1=HEX`, if the gateway has keys: the HMAC-SHA256 of SECONDS, a full stop and the body."},
+        {0}};
+    json_t *params = json_array();
+    json_t *body = json_pack("{s:b, s:o}", "required", true, "content", describe_content(record));
+    json_t *answers = json_pack("{s:{s:s}, s:{s:s}}", "2XX", "description", "Received.", "default", "description",
+                                "The gateway tries again later, and heeds `Retry-After`.");
+
+    add_call_params(params, "header", headers);
+    return json_pack("{s:{s:{s:s, s:[], s:o, s:o, s:o}}}", "{$request.query.callback}", "post", "summary",
+                     "Reports the end, at least once.", "security", "parameters", params, "requestBody", body,
+                     "responses", answers);
+}
+
+static void add_callback(json_t *operation, const struct call *call)
+{
+    if (call->kind || has_param(call->route, "callback"))
+        json_object_set_new(operation, "callbacks",
+                            json_pack("{s:o}", "ended", describe_callback(call->kind ? "Job" : "Group")));
+}
+
 static void add_call(json_t *paths, const struct call *call, const char *path)
 {
     json_t *operation = json_pack("{s:o, s:s, s:o, s:o}", "operationId", operation_id(call->route->method, path),
@@ -347,6 +395,7 @@ static void add_call(json_t *paths, const struct call *call, const char *path)
                             json_sprintf("Kind `%s`: %s.", call->kind->name, call->kind->help));
     if (body)
         json_object_set_new(operation, "requestBody", body);
+    add_callback(operation, call);
     if (call->route->access == ACCESS_OPEN)
         json_object_set_new(operation, "security", json_array());
     if (!json_object_get(paths, path))
@@ -396,14 +445,14 @@ static json_t *describe_gateway(const struct gateway *gw)
 
     for (const struct route *route = gw->routes; route->method; route++)
         add_route(paths, route);
-    return json_pack("{s:s, s:{s:s, s:s, s:s, s:{s:s, s:s}}, s:o, s:o, s:{s:o, s:o, s:{s:{s:s, s:s}}}}", "openapi",
-                     "3.1.0", "info", "title", "Millrace", "version", MILLRACE_VERSION, "description",
-                     "A fleet for CPU-bound jobs. A later version may add fields, parameters and codes, and removes "
-                     "none. HEAD works where GET does.",
-                     "license", "name", "Apache License 2.0", "identifier", "Apache-2.0", "security",
-                     gw->auth ? json_pack("[{s:[]}]", "key") : json_array(), "paths", paths, "components", "schemas",
-                     openapi_schemas(), "examples", describe_errors(), "securitySchemes", "key", "type", "http",
-                     "scheme", "bearer");
+    return json_pack(
+        "{s:s, s:{s:s, s:s, s:s, s:{s:s, s:s}}, s:o, s:o, s:{s:o, s:o, s:{s:{s:s, s:s}}}}", "openapi", "3.1.0", "info",
+        "title", "Millrace", "version", MILLRACE_VERSION, "description",
+        "A fleet for CPU-bound jobs. A later version may add fields, parameters and codes, and removes "
+        "none. HEAD works where GET does. A file that is described as " BYTES " may be sent with its own media type.",
+        "license", "name", "Apache License 2.0", "identifier", "Apache-2.0", "security",
+        gw->auth ? json_pack("[{s:[]}]", "key") : json_array(), "paths", paths, "components", "schemas",
+        openapi_schemas(), "examples", describe_errors(), "securitySchemes", "key", "type", "http", "scheme", "bearer");
 }
 
 /* Building the document takes milliseconds, so it is cached. Only `servers` depends on the request. */

@@ -18,7 +18,7 @@ static const struct {
     {"integer", "{\"type\":\"integer\"}"},
     {"number", "{\"type\":\"number\"}"},
     {"flag", "{\"type\":\"boolean\"}"},
-    {"file", "{\"contentMediaType\":\"application/octet-stream\"}"},
+    {"file", "{\"type\":\"string\",\"format\":\"binary\"}"},
     /* only for parameters */
     {"count", "{\"type\":\"integer\",\"minimum\":1}"},
     {"seconds", "{\"type\":\"number\",\"minimum\":0}"},

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Installs the web page's checkers, which tests/page/package.json lists, from the npm registry.
+"""Installs pinned packages from the npm registry: the web page's checkers, and the generators of clients.
 
 Only tests use them. Without npm or a reachable registry, those tests are skipped and the reason is reported."""
 
@@ -18,10 +18,15 @@ NETWORK_ERRORS = ("ENOTFOUND", "ECONNREFUSED", "ETIMEDOUT", "EAI_AGAIN", "ECONNR
 
 def install(folder):
     """Copies tests/page and the web page into the folder, and installs node_modules there."""
+    shutil.copytree(PAGE, os.path.join(folder, "page"))
+    return install_project(HERE, folder)
+
+
+def install_project(source, folder):
+    """Copies a folder with a package-lock.json, and installs node_modules in the copy."""
     if not shutil.which("npm"):
         pytest.skip("npm is not installed")
-    shutil.copytree(HERE, folder, dirs_exist_ok=True)
-    shutil.copytree(PAGE, os.path.join(folder, "page"))
+    shutil.copytree(source, folder, dirs_exist_ok=True)
     done = subprocess.run(["npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund"], cwd=folder, check=False,
                           capture_output=True, text=True)
     if done.returncode and any(word in done.stderr for word in NETWORK_ERRORS):

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """tools/release.py checks that all files name the same version, and that the release notes have the required form."""
 
+import json
 import shutil
 import subprocess
 import sys
@@ -19,7 +20,7 @@ OTHER_LISTS = "### Changed\n\n- B\n\n### Fixed\n\n- C\n\n### Upgrade\n\n- D"
 @pytest.fixture
 def copy(tmp_path):
     """A scratch copy of the files that the script reads and writes."""
-    for name in ("CMakeLists.txt", "CHANGELOG.md", release.PACKAGE, release.CHART):
+    for name in ("CMakeLists.txt", "CHANGELOG.md", release.PACKAGE, release.CHART, release.OPENAPI):
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(ROOT / name, tmp_path / name)
     shutil.copytree(ROOT / "k8s", tmp_path / "k8s")
@@ -73,3 +74,10 @@ def test_begin_sets_the_version_everywhere_and_check_then_requires_notes(copy):
     assert checked.returncode == 1 and checked.stdout == "CHANGELOG.md: the notes of 99.0.0 are not written\n"
     with pytest.raises(SystemExit, match="no version above"):
         release.begin(copy, old)
+
+
+def test_a_new_version_changes_only_the_version_of_the_openapi_file(copy):
+    expected = json.loads((copy / release.OPENAPI).read_text())
+    expected["info"]["version"] = "99.0.0"
+    release.begin(copy, "99.0.0")
+    assert json.loads((copy / release.OPENAPI).read_text()) == expected

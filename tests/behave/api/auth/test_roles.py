@@ -163,7 +163,7 @@ def test_each_role_gets_the_access_in_the_table(people, call):
         answer = people[name](method, f"{path.replace('{id}', id)}?{query}", data=body, stream=letter == "y")
         answer.close()
         if letter == "n":
-            refused(answer, 403, "not-allowed", ROLES[name])
+            refused(answer, 403, "not-allowed", f"this key is '{ROLES[name]}'")
         elif letter == "-":
             refused(answer, 404, "not-found")
         else:
@@ -260,3 +260,8 @@ def test_fleet_statistics_contain_no_job_ids(ann, bob):
     for path in "/stats", "/history", "/metrics":
         assert job not in ann("GET", path).text
     assert bob("DELETE", f"/jobs/{job}").status_code == 202
+
+
+def test_a_refusal_names_the_roles_that_may_make_the_call(ann):
+    refused(ann("POST", "/pullCompleted?top=1"), 403, "not-allowed", "with the role 'admin', or", "GET /jobs/ID/result")
+    refused(ann("GET", "/workers"), 403, "not-allowed", "with the role 'read' or 'admin'")

@@ -17,6 +17,7 @@ from package_uploads import archive
 
 from openapi_contract import Contract
 from harness import eventually
+from receiver import Receiver
 
 NO_ID = "019b0000-0000-7000-8000-000000000000"
 BLOB = f"{NO_ID}-1"  # a blob that exists
@@ -85,6 +86,7 @@ def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
     commands.write_text(json.dumps({
         "upper": {"argv": ["/usr/bin/tr", "a-z", "A-Z"]},
         "fail": {"argv": ["/bin/sh", "-c", "echo why; sleep 1.1; exit 3"], "input": "none"},
+        "json": {"argv": ["/bin/echo", "[1]"], "input": "none", "type": "application/json"},
         "crash": {"argv": ["/bin/sh", "-c", "kill -SEGV $$"], "input": "none"}}))
     keys.write_text(f"ann:{hashlib.sha256(b'secret').hexdigest()}\n")
     environments = folder / "environments.json"
@@ -112,8 +114,9 @@ def contract(fleet, document):
     contract = Contract(document)
     client = Client(fleet, contract)
     for part in (submit_calls, batch_calls, job_calls, bulk_calls, output_calls, group_calls, schedule_calls,
-                 callback_calls, blob_calls, program_calls, dead_queue_calls, fleet_calls, page_calls, out_of_range,
-                 foreign_origin, no_key, over_limit, no_blob_dir, no_blob_space, pool_calls, no_servers):
+                 callback_calls, received_callbacks, blob_calls, program_calls, dead_queue_calls, fleet_calls,
+                 page_calls, out_of_range, foreign_origin, no_key, over_limit, no_blob_dir, no_blob_space, pool_calls,
+                 no_servers):
         part(client)
     return contract
 
@@ -137,7 +140,7 @@ def submit_calls(client):
         submit(415, data=body or b"x", Content_Encoding="br")
     form = {"A": ("A.csv", "1,2\n"), "B": ("B.csv", "3\n4\n")}
     client("POST", "/jobs/matrix", 202, files=form)
-    client.contract.check_body("POST", "/jobs/matrix", "multipart/form-data", form)
+    client.contract.check_body("POST", "/jobs/matrix", "multipart/form-data", {name: form[name][1] for name in form})
 
 
 def batch_calls(client):
@@ -177,10 +180,10 @@ def job_calls(client):
         client("GET", "/jobs/{id}/why", 200, job)
         client("DELETE", "/jobs/{id}", 202, job)
 
-    for job in digest, spun, rounded:
-        client("GET", "/jobs/{id}/result", 200, job)
-    client("GET", "/jobs/{id}/result", 200, product, "rows=0:2&cols=1:")
-    client("GET", "/jobs/{id}/result", 200, product, "reduce=3")
+    results = client.contract.document["paths"]["/jobs/{id}/result"]["get"]["responses"]["200"]["content"]
+    built_in = {"anyOf": [one for one in results["application/json"]["schema"]["anyOf"] if one]}  # without "any JSON"
+    for job, query in (digest, ""), (spun, ""), (rounded, ""), (product, "rows=0:2&cols=1:"), (product, "reduce=3"):
+        client.contract.validate(built_in, client("GET", "/jobs/{id}/result", 200, job, query).json())
     etag = client("GET", "/jobs/{id}/result", 200, product, headers={"Accept": "application/x-npy"}).headers["ETag"]
     for status, headers in ((206, {"Range": "bytes=0-7"}), (416, {"Range": "bytes=999999-"}),
                             (304, {"If-None-Match": etag}), (412, {"If-Match": '"x"'}), (406, {"Accept": "text/html"})):
@@ -272,6 +275,8 @@ def output_calls(client):
     worker = client.fleet.start_worker(MILLRACE_KINDS="command")
     for name in "fail", "crash":
         client("GET", "/jobs/{id}", 200, client.end(client.submit("/jobs/command", f"command={name}")))
+    any_json = client.end(client.submit("/jobs/command", "command=json"))
+    assert client("GET", "/jobs/{id}/result", 200, any_json).json() == [1]
     job = client.end(client.submit("/jobs/command", "command=upper&cores=1&memory=64M", b"x"))
     assert client("GET", path, 200, job).text == "X"
     assert client("GET", path, 200, job, **as_json).json()["pieces"]
@@ -353,6 +358,21 @@ def callback_calls(client):
     for path, id in ("/jobs/{id}", job), ("/groups/{id}", group):
         eventually(lambda path=path, id=id: "next" in client("GET", path, 200, id).json().get("called", {}),
                    deadline=30)
+
+
+def received_callbacks(client):
+    for path, query, status in ("/jobs/spin", "seconds=0", 202), ("/groups", "name=heard", 201):
+        with Receiver() as receiver:
+            made = client("POST", path, status, query=f"{query}&callback={receiver.url}").json()["id"]
+            if path == "/groups":
+                client("POST", "/groups/{id}/close", 200, made)
+            headers, body = eventually(lambda: receiver.requests, deadline=30)[0]
+        callbacks = client.contract.document["paths"][path]["post"]["callbacks"]
+        described = callbacks["ended"]["{$request.query.callback}"]["post"]
+        client.contract.validate(described["requestBody"]["content"][headers["Content-Type"]]["schema"],
+                                 json.loads(body))
+        assert {name for name in headers if name.startswith("Millrace-")} == {
+            one["name"] for one in described["parameters"] if one["required"]}
 
 
 def schedule_calls(client):
