@@ -145,6 +145,8 @@ enum err blob_store_open(uv_loop_t *loop, const struct blob_config *config, stru
         b->calls = s3_threads_new(loop, CALLS_MAX);
     if (b->remote && config->cache_bytes)
         b->dir.limit = cache_limit_new(config->cache_bytes, w.bytes + w.draft_bytes);
+    if (b->remote)
+        b->cache_path = xstrdup(config->dir);
     b->tender = tender_new(b);
     *out = b;
     return ERR_OK;
@@ -177,6 +179,7 @@ void blob_store_close(struct blob_store *b)
     s3_threads_free(b->transfers);
     bucket_close(b->bucket);
     remote_close(b->remote);
+    free(b->cache_path);
     dir_close(&b->dir);
     free(b);
 }
@@ -216,6 +219,7 @@ struct fetch {
     struct fetch_waiter *waiters;
     size_t               waiter_count;
     bool                 is_new;  /* it was not in the cache */
+    bool                 was_damaged;
     bool                 is_away; /* the gateway is: it is worth another try */
     int                  fd;
     struct blob_info     info;
@@ -228,6 +232,7 @@ static enum err download(struct fetch *f)
     struct blob_store *b = f->job.store;
     enum err           e = ERR_NO_BLOBS;
 
+    f->was_damaged |= cache_repair(b, f->name);
     if (remote_has_bucket(b->remote) && blob_name_is_valid(f->name))
         e = direct_get(b->remote, &b->dir, f->name, &b->is_closing, &f->is_away, &f->why);
     if (e == ERR_NO_BLOBS)
@@ -244,6 +249,18 @@ static enum err open_fetched(struct blob_store *b, struct fetch *f, int *fd)
     return e;
 }
 
+/* A damaged copy is removed, and counts as missing. */
+static enum err open_copy(struct fetch *f)
+{
+    struct blob_store *b = f->job.store;
+    enum err           e = open_fetched(b, f, &f->fd);
+
+    if (!e || e == ERR_NO_BLOB || dir_remove(&b->dir, f->name, &(int64_t){0}, NULL) == ERR_IO)
+        return e;
+    f->was_damaged = true;
+    return ERR_NO_BLOB;
+}
+
 /* Another download may evict the new copy before it is open. ERR_NO_BLOB would then fail the job for good. */
 static enum err download_and_open(struct fetch *f)
 {
@@ -252,7 +269,7 @@ static enum err download_and_open(struct fetch *f)
 
         if (e)
             return e;
-        e = open_fetched(f->job.store, f, &f->fd);
+        e = open_copy(f);
         if (e != ERR_NO_BLOB)
             return e;
     }
@@ -265,11 +282,9 @@ static void fetch_run(struct pool_job *job)
     struct blob_store *b = job->store;
 
     f->is_away = false;
-    f->e = open_fetched(b, f, &f->fd);
+    f->e = b->remote ? open_copy(f) : open_fetched(b, f, &f->fd);
     if (!b->remote)
         return;
-    if (f->e && f->e != ERR_NO_BLOB && dir_remove(&b->dir, f->name, &(int64_t){0}, NULL) == ERR_OK)
-        f->e = ERR_NO_BLOB; /* a copy that is damaged */
     if (f->e == ERR_NO_BLOB) {
         f->e = download_and_open(f);
         f->is_new = !f->e;
@@ -295,6 +310,9 @@ static void fetch_end(struct pool_job *job, bool is_closing, bool has_begun)
     if (!is_closing && f->is_away && pool_repeat(job, &f->why))
         return;
     forget_fetch(b, f);
+    if (f->was_damaged)
+        log_event(EVENT_CACHE_DAMAGED, LOG_TEXT("blob", f->name),
+                  LOG_TEXT("reason", "its copy or its folder in MILLRACE_BLOB_DIR was incomplete"));
     if (has_begun && f->is_new)
         usage_add(b, f->info.size);
     if (is_closing) {
@@ -473,6 +491,8 @@ static void sweep_run(struct pool_job *job)
     if (job->store->remote)
         cache_leave_room(&job->store->dir, &job->store->is_closing);
     l->e = dir_walk(&job->store->dir, &l->walk, &job->store->is_closing);
+    if (l->e && job->store->remote)
+        (void)cache_restore_folders(job->store);
     if (!l->e && job->store->bucket)
         l->e = bucket_walk(job->store->bucket, &l->walk, job->store->walk_after, &l->why);
 }

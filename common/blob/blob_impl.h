@@ -125,6 +125,11 @@ bool cache_give_up(const struct dir *d, int64_t *idle_ms, const atomic_bool *is_
 /* The same, until the disk has room for others than the cache. */
 void cache_leave_room(const struct dir *d, const atomic_bool *is_closing);
 
+/* Prepares a cache for a new file of this blob. Returns true if it has repaired something. */
+bool cache_repair(const struct blob_store *b, const char *name);
+bool cache_lacks_folder(const struct dir *d, const char *name); /* one that this blob needs */
+bool cache_restore_folders(const struct blob_store *b);         /* all of them; false if it cannot */
+
 struct cache_limit *cache_limit_new(int64_t max_bytes, int64_t used_bytes);
 void                cache_limit_free(struct cache_limit *limit); /* accepts NULL */
 
@@ -309,6 +314,7 @@ struct renewal {
 struct blob_store {
     uv_loop_t          *loop;       /* borrowed */
     struct dir          dir;        /* never changes */
+    char               *cache_path; /* owned, never changes: of dir, if there is a remote */
     struct remote      *remote;     /* never changes; NULL: the directory is shared */
     struct bucket      *bucket;     /* never changes; NULL: none, or this is a worker */
     struct s3_threads  *calls;      /* for blob_run; NULL without a bucket */

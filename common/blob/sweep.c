@@ -196,6 +196,8 @@ enum err cache_seal_copy(const struct dir *d, const struct draft *f, const char 
     do
         e = draft_seal(d, f, name, &copy, &info, why);
     while (e == ERR_DISK_FULL && cache_give_up(d, idle_ms, is_closing));
+    if (e == ERR_IO && (faccessat(d->fd, f->path, F_OK, 0) || cache_lacks_folder(d, name)))
+        return ERR_OK; /* a cleaner has removed it; the caller finds no copy, as after an eviction */
     return e == ERR_WRONG_STATE ? ERR_OK : e; /* another process that shares the cache was faster */
 }
 

@@ -166,6 +166,7 @@ enum err blob_create(struct blob_store *b, const char *name, int64_t size, size_
     e = quota_check(b, wanted, why);
     if (e)
         return e;
+    (void)cache_repair(b, name);
     e = draft_open(&b->dir, name, &draft, why);
     if (e)
         return e;
