@@ -146,8 +146,22 @@ def test_the_private_folder_needs_no_file_system_with_locks(tmp_path, monkeypatc
     monkeypatch.setattr("fcntl.flock", unsupported)
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
     with private_folder() as first, private_folder() as second:
-        assert set(tmp_path.iterdir()) == {first, second}
+        assert set(tmp_path.iterdir()) == {first.path, second.path}
     assert not list(tmp_path.iterdir())
+
+
+def test_the_private_folder_is_restored_unless_its_name_is_taken(tmp_path, monkeypatch):
+    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
+    with private_folder() as folder:
+        folder.write("key", "secret")
+        assert not folder.restore()
+        folder.path.rename(tmp_path / "first")
+        assert folder.restore() and (folder.path / "key").read_text() == "secret"
+        assert folder.path.stat().st_mode & 0o777 == 0o700
+        folder.path.symlink_to(folder.path.rename(tmp_path / "second"))
+        with pytest.raises(Refused, match="something else has its name"):
+            folder.restore()
+    assert (tmp_path / "second/key").exists()
 
 
 @pytest.mark.parametrize("path", ["/usr/local/fleet/token", "/etc/ssl/certs/token", "shown/token", "uv/lib/token"])

@@ -15,15 +15,13 @@ import sys
 import tempfile
 import time
 import urllib.parse
-from pathlib import Path
 
 from fleet import flags, layout, machine, pools, sandbox, settings
 from fleet.access import exposure, lists, share, token_file
-from fleet.access.program_access import write_private
 from fleet.access.token_file import Entries, Token
 from fleet.folder import Folder, Refused
 from fleet.joining import adapt, time_limit, reach
-from fleet.joining.private_folder import SCRATCH, private_folder
+from fleet.joining.private_folder import SCRATCH, PrivateFolder, private_folder
 from fleet.joining.worker import JoinedWorker, warn
 from fleet.servers import in_url
 
@@ -161,11 +159,9 @@ def _settings(token: Token, options: argparse.Namespace) -> dict[str, str]:
             "MILLRACE_REDIS_URL": f"rediss://:{token.password}@{store}/0"}
 
 
-def _write_files(folder: Path, token: Token, listed: dict[str, Entries]) -> dict[str, str]:
+def _write_files(folder: PrivateFolder, token: Token, listed: dict[str, Entries]) -> dict[str, str]:
     """Returns the settings that name them."""
     texts = {"MILLRACE_TLS_CA_FILE": token.authority, "MILLRACE_BLOB_KEY_FILE": token.key,
              **{name: json.dumps(entries) for name, entries in listed.items() if entries}}
-    paths = {name: str(folder / name.lower()) for name in texts}
-    for name, text in texts.items():
-        write_private(paths[name], text)
-    return paths | {"TMPDIR": str(folder / SCRATCH), "MILLRACE_BLOB_DIR": str(folder / "blobs")}
+    paths = {name: folder.write(name.lower(), text) for name, text in texts.items()}
+    return paths | {"TMPDIR": str(folder.path / SCRATCH), "MILLRACE_BLOB_DIR": str(folder.path / "blobs")}

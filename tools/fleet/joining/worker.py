@@ -12,13 +12,13 @@ import signal
 import socket
 import sys
 import time
-from pathlib import Path
 from typing import TextIO
 
 from fleet import lines, machine, process
 from fleet.access.token_file import Token
 from fleet.folder import Refused
 from fleet.joining import reach
+from fleet.joining.private_folder import PrivateFolder
 from fleet.joining.time_limit import MARGIN_SECONDS, Plan
 from fleet.keepers import Keeper
 from fleet.process import Program
@@ -58,15 +58,19 @@ class JoinedWorker:
             if number != signal.SIGHUP or signal.getsignal(number) != signal.SIG_IGN:  # nohup
                 signal.signal(number, lambda caught, _: self._signals.append(caught))
 
-    def run(self, program: str, env: dict[str, str], folder: Path) -> None:
+    def run(self, program: str, env: dict[str, str], folder: PrivateFolder) -> None:
         """Raises Refused if the worker cannot start, or the token is no longer valid."""
-        pipe, ready = str(folder / "log"), str(folder / "ready")
+        pipe, ready = str(folder.path / "log"), str(folder.path / "ready")
         os.mkfifo(pipe, 0o600)
         log = os.open(pipe, os.O_RDWR)
+        pipe = f"/proc/self/fd/{log}"  # a cleaner may remove its name
         keeper = Keeper(Program("the worker", [program], {**env, "MILLRACE_READY_FILE": ready}, pipe), ready)
         process.adopt_orphans()
         try:
             while not keeper.is_gone():
+                if folder.restore():
+                    warn(f"files in {folder.path} were removed, and are restored; set TMPDIR to a folder that nothing "
+                         "cleans")
                 self._stop_if_due(keeper)
                 self._step(keeper)
                 self._watch_connection(keeper)
