@@ -185,6 +185,9 @@ static void find_earlier_packages(const char *path, const char *id, struct packa
     if (*path)
         complain("the packages are used as they were sent before, because %s is %s now", path, unusable_as(errno));
     packages_recall(id, packages);
+    if (*path && !packages->local)
+        complain("the client's cache no longer tells whether these packages have editable installs; if so, name their "
+                 "modules with --with");
 }
 
 static void note_earlier_needs(const char *target, struct packages *packages)
