@@ -83,6 +83,7 @@ nav:
       - reference/kernels.md
       - reference/protocol.md
       - reference/kept-process.md
+      - reference/caches.md
       - reference/licences.md
   - Internals:
       - internals/design.md

@@ -53,6 +53,7 @@ struct task {
     size_t       ringbuf_bytes;
     struct fault why;    /* set by run when it fails */
     int          status; /* set by run: of a program that ended badly, as of waitpid */
+    bool         is_damaged; /* set by run when it fails: files in the worker's TMPDIR were removed or changed */
     struct program_report report; /* set by run of a program */
     /* For a job with packages. run sets *ready_ms (monotonic) when it has them unpacked: the time limit starts then. */
     const struct package_limits *package_limits;

@@ -54,7 +54,7 @@
 /* An upgrade replaces the programs of a host while a worker runs, so an executor may be of another version than its
  * worker. Give FRAME_HELLO a new number when a frame changes, or a number in it (the rows of kinds.def and err.def):
  * the executor then ends before the worker claims a job for it. tests/compat/test_upgrade.py checks this. */
-enum frame_type { FRAME_HELLO = 15, FRAME_READY = 2, FRAME_JOB, FRAME_DONE, FRAME_ROOM, FRAME_KEPT, FRAME_RELEASE };
+enum frame_type { FRAME_HELLO = 16, FRAME_READY = 2, FRAME_JOB, FRAME_DONE, FRAME_ROOM, FRAME_KEPT, FRAME_RELEASE };
 
 #define HELLO_FDS_MAX (1 + LISTS)
 
@@ -128,7 +128,7 @@ struct frame_done {
     char         sum[CHECKSUM_BYTES];
     char         verified[VERIFIED_BYTES];
     struct fault why;
-    uint32_t     is_kept, start_ms; /* as in struct task */
+    uint32_t     is_kept, start_ms, is_damaged; /* as in struct task */
 
     struct program_report report;
 };

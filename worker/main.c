@@ -115,6 +115,7 @@ static void on_tick(uv_timer_t *timer)
     lanes_tick(w, now_ms);
     watch_tick(w, now_ms);
     sweep_cache(w, now_ms);
+    worker_restore_ready_file(w);
     leave_tick(w, now_ms);
 }
 

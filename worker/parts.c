@@ -24,6 +24,7 @@
 #include "worker/slot/attempt.h"
 #include "worker/slot/bundle.h"
 #include "worker/slot/checkpoint.h"
+#include "worker/slot/damage.h"
 #include "worker/slot/data.h"
 #include "worker/slot/simd.h"
 #include "worker/slot/staging.h"
@@ -150,6 +151,7 @@ enum err parts_open_slots(struct worker *w, struct fault *why)
             .packages = {(uint64_t)settings->packages_max, (uint64_t)settings->packages_unpacked_max,
                          (uint64_t)settings->packages_files_max, (uint64_t)settings->packages_cache_max},
         };
+    damage_init(&w->damage);
     w->slots = xcalloc((size_t)w->slot_count, sizeof *w->slots);
     consumers_open(w);
     channels_open(w, simd_open(w));

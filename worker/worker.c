@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/clock.h"
@@ -45,6 +46,12 @@ void worker_set_served(struct worker *w, int count)
 {
     w->served_count = count;
     set_file(w->settings->ready_file, count > 0);
+}
+
+void worker_restore_ready_file(const struct worker *w)
+{
+    if (w->served_count > 0 && w->settings->ready_file[0])
+        (void)!mknod(w->settings->ready_file, S_IFREG | 0644, 0);
 }
 
 void worker_tell_supervisor(const struct worker *w, const char *reason)

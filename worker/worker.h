@@ -269,6 +269,15 @@ enum phase {
     PHASE_ENDED
 };
 
+#define DAMAGE_REMEMBERED 512
+
+/* The state of slot/damage.c. */
+struct damage {
+    mode_t tempdir_mode;                          /* at the start; 0: TMPDIR was missing, or another user's */
+    char   jobs[DAMAGE_REMEMBERED][JOB_ID_BYTES]; /* a ring of those that were requeued last */
+    size_t count;
+};
+
 struct worker {
     uv_loop_t             *loop;
     const struct settings *settings;
@@ -300,6 +309,7 @@ struct worker {
     int                  list_copies[LISTS]; /* owned descriptors for the executors, or -1 */
     struct child_config  child_configs[PROGRAM_COUNT];
     int64_t              folder_sweep_ms; /* for child_config.sweep_ms */
+    struct damage        damage;
     bool                 has_seen_kernel;
     struct kernel_choice kernel;
 
@@ -370,6 +380,7 @@ void worker_touch(struct worker *w, int kind);
 
 /* Sets served_count. The ready file exists while it is positive. */
 void worker_set_served(struct worker *w, int count);
+void worker_restore_ready_file(const struct worker *w); /* a cleaner of /tmp may have removed it */
 
 /* Checks the BLAS kernel that the first executor reports. True: all executors are restarted with a better one. */
 bool worker_see_kernel(struct worker *w, const char *name);

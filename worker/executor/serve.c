@@ -249,7 +249,8 @@ void serve_answer(const struct server *x, const struct frame_job *job, const str
 
     if (e) {
         done.why = task->why;
-        done.status = task->status;
+        done.is_damaged = task->is_damaged;
+        done.status = task->is_damaged ? 0 : task->status;
     } else if (task->is_continued) {
         done.is_continued = 1;
     } else {

@@ -19,19 +19,24 @@ struct filling {
 };
 
 /* Also makes its folders. Returns -1 with errno. */
-static int create_file(int root, char *path)
+static int create_file(int root, char *path, int64_t *made)
 {
+    int fd;
+
     for (char *slash = path; (slash = strchr(slash, '/')); *slash++ = '/') {
         *slash = '\0';
         if (mkdirat(root, path, S_IRWXU))
             return -1;
+        ++*made;
     }
-    return openat(root, path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
+    fd = openat(root, path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
+    *made += fd >= 0;
+    return fd;
 }
 
-static enum err download_into(struct filling *f, int root, struct fault *why)
+static enum err download_into(struct filling *f, int root, int64_t *made, struct fault *why)
 {
-    int      fd = create_file(root, f->text);
+    int      fd = create_file(root, f->text, made);
     off_t    size = (off_t)f->order.bytes;
     enum err e;
 
@@ -44,13 +49,13 @@ static enum err download_into(struct filling *f, int root, struct fault *why)
     return e;
 }
 
-static enum err write_files(const void *ctx, int root, struct fault *why)
+static enum err write_files(const void *ctx, int root, int64_t *made, struct fault *why)
 {
     struct filling           *f = (struct filling *)ctx;
     const struct archive      tar = {f->text, f->order.tar, f->order.bytes};
-    const struct unpack_order order = {.root = root, .is_cancelled = f->download.work.call.is_cancelled};
+    const struct unpack_order order = {.root = root, .is_cancelled = f->download.work.call.is_cancelled, .made = made};
     char                     *path = xprintf("%s/" CACHE_FILES, f->order.draft.path);
-    enum err                  e = tar.fd < 0 ? download_into(f, root, why) : unpack_archive(&tar, &order, why);
+    enum err                  e = tar.fd < 0 ? download_into(f, root, made, why) : unpack_archive(&tar, &order, why);
 
     if (!e)
         e = shared_mark_all(path, why);

@@ -4,7 +4,7 @@
  *   FETCH -+---------------> RUN -> CONCLUDE -+---------> FINISH
  *          | blobs fetched                    +-> SEAL ---/  the result is a blob
  *          |                                  +-> PAUSE      the program has left a state
- *          |                                  +-> HAND_BACK  it got the worker's SIGTERM
+ *          |                                  +-> HAND_BACK  it got the worker's SIGTERM, or its cached files were damaged
  *          +-> LIST -> SPLIT                     it falls into members
  *
  * All the while the lease is renewed, and the time limit, a cancel and a
@@ -23,6 +23,7 @@
 #include "worker/process/outcome.h"
 #include "worker/slot/bundle.h"
 #include "worker/slot/checkpoint.h"
+#include "worker/slot/damage.h"
 #include "worker/slot/fit.h"
 #include "worker/slot/growth.h"
 #include "worker/slot/interrupt.h"
@@ -323,6 +324,8 @@ enum step attempt_fetch(struct slot *s)
     next = fit_before_run(s);
     if (next != STEP_FETCH)
         return next;
+    if (attempt_kind(s)->runs_programs || s->order.object_count || s->order.has_output)
+        damage_restore_tempdir(&w->damage);
     s->is_preparing = s->order.has_packages || s->order.data.count;
     s->limit_ms = now_ms + s->order.limit_s * 1000 + (s->is_preparing ? PREPARE_MS : 0);
     if (s->is_detached)
@@ -425,9 +428,12 @@ enum step attempt_conclude(struct slot *s)
         return STEP_CONCLUDE;
     if (s->done.is_continued && checkpoints_is_sealed(s))
         return STEP_PAUSE;
-    if (!is_interrupted)
+    if (is_interrupted)
+        log_event(EVENT_JOB_INTERRUPTED, SLOT_JOB(s), LOG_TEXT("worker", s->worker->id));
+    else if (!s->done.is_damaged)
         return interrupt_wait(s) ? STEP_CONCLUDE : take_answer(s);
-    log_event(EVENT_JOB_INTERRUPTED, SLOT_JOB(s), LOG_TEXT("worker", s->worker->id));
+    else if (!damage_excuses(s))
+        return take_answer(s);
     s->usage.failure = NULL;
     usage_report(s, 0);
     return STEP_HAND_BACK;

@@ -74,8 +74,8 @@ static enum err describe_next(struct slot *s, struct fault *why)
         d->needs_check = true;
         name_object(source, &d->inputs.versions[d->order.index], id);
     }
-    snprintf(d->order.name, sizeof d->order.name, "%.64s-%s-%.13s", source->address ? id : source->id,
-             source->address ? "object" : "tar", cache_boot_id());
+    snprintf(d->order.name, sizeof d->order.name, "%.64s-%s", source->address ? id : source->id,
+             source->address ? "object" : "tar");
     return source->address ? objects_check(staging_objects(s->worker), why) : ERR_OK;
 }
 

@@ -20,6 +20,7 @@
 #include "kinds/command/run/sandbox/descriptors.h"
 
 #define IDLE_MS 60000
+#define PAUSE_MS 1000  /* after so long without a job, its cache entries are checked as for a new process */
 #define CLOSED_MS 5000 /* a process that has closed its socket may take this long to exit */
 #define MODULES_MS 50  /* between checks of the modules, which would slow down a stream of short jobs */
 #define CHUNK_BYTES (256 * 1024)
@@ -222,7 +223,7 @@ static enum err await_answer(struct answer *answer, bool *has_died)
     enum err      e = ERR_OK;
 
     while (!e && !answer_is_complete(answer)) {
-        e = watch(fds, -1);
+        e = integrity_during(&kept.run) ? ERR_IO : watch(fds, -1);
         if (!e && fds[ON_SOCKET].revents) { /* first, because it may exit right after its answer */
             e = read_answer(answer);
             continue;
@@ -253,7 +254,7 @@ static enum err serve(const struct kept_job *job, int64_t begun_ms, bool *has_di
         e = await_answer(&answer, has_died);
     drain(r->guard.errors, launch_read_errors);
     drain(r->guard.progress, launch_read_progress);
-    e = failure_end_report(r, e);
+    e = failure_end_report(r, integrity_after(r, e));
     if (e)
         outlet_drop(&answer.outlet);
     else
@@ -305,9 +306,11 @@ enum err kept_reuse(const struct kept_job *job, bool *needs_new)
         allow_writing();
         return ERR_OK;
     }
+    if (mono_ms() - kept.idle_ms >= PAUSE_MS && integrity_before(task, kept.cached))
+        return ERR_IO;
     atomic_store_explicit(task->ready_ms, mono_ms(), memory_order_relaxed);
     e = serve(job, mono_ms(), needs_new);
-    if (!*needs_new)
+    if (!*needs_new || task->is_damaged)
         return e;
     task->status = 0;
     task->report = (struct program_report){0};
@@ -348,7 +351,7 @@ enum err kept_start(const struct kept_job *job, const struct launch *launch, str
     kept.command.name = xstrdup(kept.command.name);
     kept.command.environment = NULL; /* borrowed, and needed only for the start */
     kept.sandbox = (struct sandbox){.mode = launch->sandbox->mode};
-    kept.launch = (struct launch){.command = &kept.command, .sandbox = &kept.sandbox};
+    kept.launch = (struct launch){.command = &kept.command, .sandbox = &kept.sandbox, .cached = kept.cached};
     kept.run.launch = &kept.launch;
     kept.run.command = &kept.command;
     return serve(job, begun_ms, &has_died);

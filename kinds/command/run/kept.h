@@ -8,11 +8,9 @@
 #ifndef MILLRACE_COMMAND_KEPT_H
 #define MILLRACE_COMMAND_KEPT_H
 
-#include "kinds/command/run/files/cache.h"
+#include "kinds/command/run/integrity.h"
 #include "kinds/command/run/launch.h"
 #include "kinds/command/spec/sent.h"
-
-#define JOB_CACHED (CACHE_DATA + INPUT_BLOBS_MAX) /* entries of a job: its program, its packages, then its data */
 
 /* All pointers are borrowed. */
 struct kept_job {

@@ -135,6 +135,8 @@ static enum err make_folder(struct run *r, const char *path)
     return ERR_OK;
 }
 
+static enum err approve_state(void *ctx) { return integrity_after(ctx, ERR_OK); }
+
 static enum err prepare_folder(struct run *r)
 {
     const struct launch *l = r->launch;
@@ -144,6 +146,7 @@ static enum err prepare_folder(struct run *r)
     if (!e)
         e = state_restore(&r->state, r->task->checkpoint_files, &r->folder,
                           l->collects ? written : (struct state_extra){0}, &r->task->why);
+    r->state.approval = (struct state_approval){approve_state, r};
     return !e && l->makes_result_folder ? make_folder(r, FOLDER_OUT "/" LAUNCH_RESULT) : e;
 }
 
@@ -363,7 +366,7 @@ static enum err supervise(struct run *r)
     if (r->leftovers.ancestor && mono_ms() >= r->leftovers_ms)
         check_leftovers(r);
     (void)root_cache_expire();
-    return memory_check(r);
+    return integrity_during(r) ? ERR_IO : memory_check(r);
 }
 
 struct saving {
@@ -388,7 +391,7 @@ static enum err save_checkpoint(struct run *r, bool is_running)
     r->state.observer = (struct state_observer){on_state_write, &saving};
     (void)state_save(&r->state, &(struct fault){0});
     r->state.observer = (struct state_observer){0};
-    return saving.err;
+    return r->task->is_damaged ? ERR_IO : saving.err;
 }
 
 static int poll_timeout_ms(const struct run *r)
@@ -526,7 +529,7 @@ static enum err run_to_end(struct run *r)
         remarks_report_lost(r);
     if (!e && r->launch->sandbox) /* also of a build */
         remarks_report_stderr(r);
-    if (err_class(e) == ERR_CLASS_TRANSIENT)
+    if (err_class(e) == ERR_CLASS_TRANSIENT && !r->task->is_damaged)
         (void)state_save(&r->state, &(struct fault){0}); /* the next attempt resumes from this state */
     return e;
 }
@@ -539,6 +542,7 @@ enum err launch_start(struct run *r, struct task *task, const struct launch *lau
                       .launch = launch,
                       .command = launch->command,
                       .deadline_ms = INT64_MAX,
+                      .checked_ms = mono_ms(),
                       .proxy = SYSCALL_PROXY_NONE,
                       .leftovers = {.folder = -1, .work = -1},
                       .spool = {.rest = -1}};
@@ -558,6 +562,7 @@ enum err launch_start(struct run *r, struct task *task, const struct launch *lau
         return e;
     e = start(r, jobs);
     if (e) {
+        e = integrity_after(r, e);
         syscall_proxy_close(&r->proxy);
         folder_remove(&r->folder);
     }
@@ -595,7 +600,7 @@ enum err launch_run(struct task *task, const struct launch *launch)
     if (e)
         return e;
     collect_open(&r.collect, task);
-    e = failure_end_report(&r, run_to_end(&r));
+    e = failure_end_report(&r, integrity_after(&r, run_to_end(&r)));
     if (e || task->is_continued)
         collect_drop(&r.collect);
     else

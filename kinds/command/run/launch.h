@@ -5,6 +5,7 @@
 #define MILLRACE_COMMAND_LAUNCH_H
 
 #include "kinds/command/run/guard/guard.h"
+#include "kinds/command/run/integrity.h"
 #include "kinds/command/spec/fill.h"
 #include "kinds/command/spec/list.h"
 #include "kinds/task.h"
@@ -17,6 +18,7 @@ struct launch {
     const struct guard_file *files;   /* the input files */
     size_t                   file_count;
     const struct sandbox    *sandbox;       /* launch_run adds the folder; NULL: the program sees the host's files */
+    const struct cached     *cached;        /* the JOB_CACHED entries of a sent program, or NULL */
     const char              *path;          /* PATH of the program, unless the command sets one; NULL: ours */
     const char              *venv;          /* the virtual environment, as the program sees it; NULL: none */
     const struct command    *environment;   /* its warm interpreter may run the program; NULL: none */

@@ -57,6 +57,8 @@ struct run {
     int64_t               stderr_bytes;
     bool                  is_out_folder; /* the program has left a folder at {out} */
     bool                  has_data;
+    int64_t               checked_ms;    /* monotonic: the last check of its cache entries */
+    int64_t               code_check_ms; /* monotonic: the next one of a kept process's program and packages */
 };
 
 /* Makes the folder, and starts guard and program. jobs: the program's end of the socket of a kept process, borrowed;

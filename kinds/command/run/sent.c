@@ -99,6 +99,7 @@ static enum err launch(struct task *task, struct job *j, const struct command *e
          .files = j->files,
          .file_count = task->process ? 0 : j->sent.count,
          .sandbox = &sandbox,
+         .cached = j->cached,
          .venv = sandbox.packages && sandbox_has_namespaces(&sandbox) ? SANDBOX_PACKAGES : sandbox.packages,
          .environment = may_use_warm(task, j, environment) ? environment : NULL,
          .may_be_folder = true,
@@ -124,9 +125,9 @@ static enum err launch(struct task *task, struct job *j, const struct command *e
     return e;
 }
 
-static enum err unpack_program(const void *ctx, int root, struct fault *why)
+static enum err unpack_program(const void *ctx, int root, int64_t *made, struct fault *why)
 {
-    return unpack_archive(ctx, &(struct unpack_order){.root = root}, why);
+    return unpack_archive(ctx, &(struct unpack_order){.root = root, .made = made}, why);
 }
 
 static enum err open_program(struct task *task, struct job *j)
@@ -160,6 +161,8 @@ static enum err start(struct task *task, struct job *j, const struct command *en
 
     if (!e && j->sent.program)
         e = open_program(task, j);
+    if (!e)
+        e = integrity_before(task, j->cached);
     if (e)
         return e;
     atomic_store_explicit(task->ready_ms, mono_ms(), memory_order_relaxed);

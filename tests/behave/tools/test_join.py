@@ -117,6 +117,22 @@ with millrace.Executor() as fleet:
     assert not list(node.tmp.iterdir())
 
 
+@pytest.mark.not_core
+def test_a_joined_worker_outlasts_a_cleaner_that_heeds_no_lock(desk, node):
+    joined = node.start(JOIN).wait_for("joined")
+    desk.write("seven.sh", "echo 7")
+    line = "millrace run --param attempts=1 --with seven.sh -- sh seven.sh"
+    assert desk.sh(line).strip() == "7"
+    [folder] = node.tmp.glob("millrace-join-*")
+    for selection in "-type f", "":
+        node.try_sh(f"find /tmp/{folder.name} {selection} -delete")  # fails if `join` is faster
+        eventually(lambda: (folder / "ready").exists() and (folder / "millrace_tls_ca_file").exists())
+        assert desk.sh(line).strip() == "7"
+    joined.wait_for("are restored").terminate()
+    assert joined.exit_status() == 0
+    assert not list(node.tmp.iterdir())
+
+
 def assert_probed_without_stray_files(client, *hosts):
     def has_loaded():
         return [host.name for host in hosts if (host.home / "study/loaded").exists()]

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "common/str.h"
 #include "common/sys/paths.h"
 #include "common/tempdir.h"
 
@@ -24,6 +25,9 @@
 #define JOBS_SHARE 16 /* the jobs' own folders need a share of the disk too */
 #define JOBS_MAX (UINT64_C(256) << 20)
 #define BYTES "bytes"
+#define INVENTORY "inventory"
+#define DAMAGED ".damaged-"
+#define NO_BOOT "synced" /* in place of a boot id that cannot be read */
 
 static const char *const kind_names[CACHE_KINDS] = {
     [CACHE_PROGRAMS] = "programs", [CACHE_PACKAGES] = "packages", [CACHE_DATA] = "data"};
@@ -121,7 +125,7 @@ static int latest_first(const void *a, const void *b)
     return (x->used_ns < y->used_ns) - (x->used_ns > y->used_ns);
 }
 
-/* Adds an entry, or deletes an abandoned temporary folder. */
+/* Adds an entry, or deletes a damaged one or an abandoned temporary folder. */
 static void listing_add(struct listing *l, const char *name)
 {
     int         cache = dirfd(l->cache);
@@ -130,11 +134,15 @@ static void listing_add(struct listing *l, const char *name)
 
     if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || fstatat(cache, name, &folder, 0))
         return;
-    if (*name == '.' && time(NULL) - folder.st_mtim.tv_sec > ORPHAN_S)
+    if (starts_with(name, DAMAGED) || (*name == '.' && time(NULL) - folder.st_mtim.tv_sec > ORPHAN_S))
         (void)remove_entry(cache, l->path, name);
     snprintf(file, sizeof file, "%s/" BYTES, name);
-    if (*name == '.' || fstatat(cache, file, &sum, 0))
+    if (*name == '.')
         return;
+    if (fstatat(cache, file, &sum, 0)) { /* a cleaner was here; the rest would take space that nothing counts */
+        (void)remove_entry(cache, l->path, name);
+        return;
+    }
     l->entries = xrealloc(l->entries, (l->count + 1) * sizeof *l->entries);
     l->entries[l->count].bytes = (uint64_t)sum.st_size;
     l->entries[l->count].used_ns = folder.st_mtim.tv_sec * INT64_C(1000000000) + folder.st_mtim.tv_nsec;
@@ -243,7 +251,8 @@ uint64_t cache_capacity(void)
     return disk - (disk / JOBS_SHARE < JOBS_MAX ? disk / JOBS_SHARE : JOBS_MAX);
 }
 
-const char *cache_boot_id(void)
+/* Not for threads. */
+static const char *boot_id(void)
 {
     static char id[64];
     int         fd = *id ? -1 : open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
@@ -252,17 +261,39 @@ const char *cache_boot_id(void)
         (void)!read(fd, id, sizeof id - 1);
         close(fd);
     }
-    return id;
+    return *id ? id : NO_BOOT;
 }
 
 /* ---- adding an entry ---- */
 
-/* f: the entry's temporary folder, locked. Returns ERR_OK without filling it if a killed process has left files there.
- */
+/* *is_complete is false, without an error, if a cleaner has removed something meanwhile. */
+static enum err write_contents(const struct cache_entry *entry, const struct folder *f, int root, bool *is_complete,
+                               struct fault *why)
+{
+    char     path[FOLDER_PATH_BYTES + sizeof CACHE_FILES];
+    int64_t  made = 0, found;
+    enum err e = entry->fill(entry->ctx, root, &made, why);
+
+    snprintf(path, sizeof path, "%s/" CACHE_FILES, f->path);
+    found = inventory_write(f->fd, INVENTORY, path, false);
+    if (found < 0 ? errno == ENOENT : found < made)
+        return ERR_OK;
+    if (!e && found < 0)
+        e = refuse(why, "listing the folder", f->path);
+    if (!e && strcmp(strrchr(f->path, '.') + 1, NO_BOOT) == 0 && syncfs(root))
+        e = refuse(why, "syncing the folder", f->path);
+    *is_complete = !e;
+    return e;
+}
+
+/* f: the entry's temporary folder, locked. Returns ERR_OK without making the entry if a killed process has left files
+ * there, or a cleaner has removed some. */
 static enum err fill(int cache, const struct cache_entry *entry, struct folder *f, struct fault *why)
 {
-    int      root = -1, sum = -1;
-    enum err e = ERR_OK;
+    const char *draft = strrchr(f->path, '/') + 1;
+    int         root = -1, sum = -1;
+    bool        is_complete = false;
+    enum err    e;
 
     if (mkdirat(f->fd, CACHE_FILES, S_IRWXU))
         return errno == EEXIST ? ERR_OK : refuse(why, "making the folder", f->path);
@@ -270,11 +301,11 @@ static enum err fill(int cache, const struct cache_entry *entry, struct folder *
         (sum = openat(f->fd, BYTES, O_WRONLY | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR)) < 0 ||
         ftruncate(sum, (off_t)entry->bytes))
         e = refuse(why, "making the folder", f->path);
-    if (!e)
-        e = entry->fill(entry->ctx, root, why);
-    if (!e && paths_rename_new(cache, strrchr(f->path, '/') + 1, cache, entry->name) == 0)
+    else
+        e = write_contents(entry, f, root, &is_complete, why);
+    if (is_complete && paths_rename_new(cache, draft, cache, draft + 1) == 0)
         folder_leave(f);
-    else if (!e && errno != EEXIST) /* EEXIST: an executor of an older version was faster */
+    else if (is_complete && errno != EEXIST)
         e = refuse(why, "renaming the folder", f->path);
     if (root >= 0)
         close(root);
@@ -326,14 +357,15 @@ static enum err lock_draft(int cache, const char *path, const char *entry, int w
     return e;
 }
 
-static enum err lock_either(enum cache_kind kind, const char *name, int wait, struct cached *out, struct folder *draft,
+static enum err lock_either(enum cache_kind kind, const char *key, int wait, struct cached *out, struct folder *draft,
                             struct fault *why)
 {
-    char     path[FOLDER_PATH_BYTES];
+    char     path[FOLDER_PATH_BYTES], name[CACHE_NAME_BYTES];
     int      cache = -1;
     enum err e;
 
     out->lock = draft->fd = -1;
+    snprintf(name, sizeof name, "%.81s.%.13s", key, boot_id());
     name_cache(kind, path);
     if (mkdir(path, S_IRWXU) && errno != EEXIST)
         return refuse(why, "making the folder", path);
@@ -363,6 +395,10 @@ enum err cache_make(const struct cache_entry *entry, struct folder *draft, struc
         e = make_entry(cache, path, entry, draft, why);
         close(cache);
     }
+    if (draft->fd >= 0 && !is_still_called(AT_FDCWD, draft->path, draft->fd)) { /* a cleaner has removed it */
+        folder_leave(draft);
+        return ERR_OK;
+    }
     folder_remove(draft);
     return e;
 }
@@ -389,6 +425,49 @@ enum err cache_adopt(int lock, struct cached *out, struct fault *why)
         return refuse(why, "opening the entry", link);
     snprintf(out->path, sizeof out->path, "%s/" CACHE_FILES, path);
     return ERR_OK;
+}
+
+/* ---- an entry in use ---- */
+
+/* Other jobs may hold its lock, so it is only renamed; they fail their next check. Of two processes that do this at
+ * once, the second finds the new name taken, and so cannot rename a fresh entry. */
+static void discard(const struct cached *c, const char *folder)
+{
+    char        aside[FOLDER_PATH_BYTES + 32];
+    struct stat s;
+
+    (void)unlinkat(c->lock, INVENTORY, 0);
+    if (fstat(c->lock, &s) || !is_still_called(AT_FDCWD, folder, c->lock))
+        return;
+    snprintf(aside, sizeof aside, "%.*s/" DAMAGED "%ju", (int)(strrchr(folder, '/') - folder), folder,
+             (uintmax_t)s.st_ino);
+    (void)paths_rename_new(AT_FDCWD, folder, AT_FDCWD, aside);
+}
+
+int64_t cache_check(const struct cached *c, enum inventory_depth depth, struct fault *why)
+{
+    char         folder[FOLDER_PATH_BYTES];
+    struct fault cause = {ERR_IO, "its folder was removed"};
+    int          root = open(c->path, OPEN_FOLDER);
+    int64_t      folders = root < 0 ? -1 : inventory_check(c->lock, INVENTORY, root, depth, &cause);
+
+    if (root >= 0)
+        close(root);
+    if (folders >= 0)
+        return folders;
+    snprintf(folder, sizeof folder, "%.*s", (int)(strrchr(c->path, '/') - c->path), c->path);
+    discard(c, folder);
+    fault_set(why, ERR_IO, "the worker's cache was damaged (%.140s); " CACHE_REMEDY ". The entry is %.250s",
+              cause.detail, folder);
+    return -1;
+}
+
+void cache_invalidate(const struct cached *c)
+{
+    char path[FOLDER_PATH_BYTES + 16];
+
+    snprintf(path, sizeof path, "%s/../" INVENTORY, c->path);
+    (void)unlink(path);
 }
 
 uint64_t cache_entry_bytes(const struct cached *c)

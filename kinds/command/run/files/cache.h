@@ -1,9 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* cache.h - sent programs, packages and data on this host: unpacked once, read-only, shared by all slots and workers.
  *
- *   TMPDIR/millrace-KIND-UID/NAME/files   the contents
- *                            NAME/bytes   a sparse file of the entry's size, to add up the cache's size
- *                            .NAME        the entry while it is made or deleted, with an exclusive flock
+ *   TMPDIR/millrace-KIND-UID/NAME.BOOT/files       the contents
+ *                            NAME.BOOT/inventory   their list, for cache_check
+ *                            NAME.BOOT/bytes       a sparse file of the entry's size, to add up the cache's size
+ *                            .NAME.BOOT            the entry while it is made or deleted, with an exclusive flock
+ *                            .damaged-INODE        a discarded entry, until no job uses it
+ *
+ * Files are not synced, so a crash of the host may truncate them. BOOT, from the kernel's boot id, keeps those from
+ * being used. Workers up to 0.4.0 have other names: the versions evict each other's entries, but share none.
  *
  * An entry in use holds a shared flock. Its folder's mtime is the time of its last use. The least recently used entries
  * are evicted when their cache is beyond its limit or the disk is full. */
@@ -14,21 +19,23 @@
 #include <stdint.h>
 
 #include "kinds/command/run/files/folder.h"
+#include "kinds/command/run/files/inventory.h"
 
 #define CACHE_NAME_BYTES 96
 #define CACHE_FILES "files"
+#define CACHE_REMEDY "give the worker a TMPDIR that nothing cleans"
 
 enum cache_kind { CACHE_PROGRAMS, CACHE_PACKAGES, CACHE_DATA, CACHE_KINDS };
 
 struct cache_entry {
     enum cache_kind kind;
-    const char     *name;
+    const char     *name;       /* up to 81 characters */
     uint64_t        bytes;      /* that it needs on the disk */
     uint64_t        others_max; /* bytes that the other entries may keep; those in use always stay */
     /* Optional: refuses the entry before others are evicted for it. */
     enum err (*check)(void *ctx, struct fault *why);
-    /* Writes the contents into the folder root (borrowed). */
-    enum err (*fill)(const void *ctx, int root, struct fault *why);
+    /* Writes the contents into the folder root (borrowed). Counts its files, links and folders in *made. */
+    enum err (*fill)(const void *ctx, int root, int64_t *made, struct fault *why);
     void *ctx;
 };
 
@@ -52,6 +59,13 @@ enum err cache_make(const struct cache_entry *entry, struct folder *draft, struc
 /* Shares the lock (borrowed) of an entry that another process has found. ERR_IO. */
 enum err cache_adopt(int lock, struct cached *out, struct fault *why) MUST_CHECK;
 
+/* A cleaner may damage an entry at any time, also a locked one. Returns the number of its folders; or -1 and why if it
+ * is damaged, and then takes it out of the cache, so that the next lookup misses. */
+int64_t cache_check(const struct cached *c, enum inventory_depth depth, struct fault *why) MUST_CHECK;
+
+/* Makes the next cache_check fail. Needs only c->path. */
+void cache_invalidate(const struct cached *c);
+
 uint64_t cache_entry_bytes(const struct cached *c);
 
 void cache_close(struct cached *c);
@@ -65,9 +79,5 @@ bool cache_free_space(uint64_t bytes);
 
 /* The most that the entries of one job can take: the size of the disk, less some room for the jobs' folders. */
 uint64_t cache_capacity(void);
-
-/* For the names of entries. Files are not synced, so a crash of the host may truncate them; this keeps those from being
- * used. Static, and not for threads. */
-const char *cache_boot_id(void);
 
 #endif

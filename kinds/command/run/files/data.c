@@ -2,7 +2,8 @@
 /* data.c - makes the mount points or hard links for a job's data.
  *
  * Spare trees are in the cache entry, as spares-INODE/INODE: the inodes of the original folder and of the tree. Their
- * top folder is writable there, because only such a folder can be moved. */
+ * top folder is writable there, because only such a folder can be moved. Beside each is its inventory, .INODE,
+ * whose ctime is renewed when the tree returns; so a later ctime of the top folder reveals a cleaner. */
 #include "kinds/command/run/files/data.h"
 
 #include <dirent.h>
@@ -16,6 +17,8 @@
 #include "common/buf.h"
 #include "kinds/command/run/files/copy.h"
 #include "kinds/command/run/files/shared.h"
+
+#define SPARE_PATH_BYTES (FOLDER_PATH_BYTES + 64)
 
 struct showing {
     struct data_view    *view;
@@ -66,7 +69,13 @@ static bool link_entry(void *ctx, FTS *walk, FTSENT *entry)
     return file_is_shared(entry->fts_statp) && !linkat(AT_FDCWD, entry->fts_path, work, path, 0);
 }
 
-static bool take_spare(const char *spares, int work, const char *path)
+static void name_inventory(char out[SPARE_PATH_BYTES], const char *spares, ino_t tree)
+{
+    snprintf(out, SPARE_PATH_BYTES, "%s/.%ju", spares, (uintmax_t)tree);
+}
+
+/* *top: the tree's folder before it was moved. */
+static bool take_spare(const char *spares, int work, const char *path, struct stat *top)
 {
     DIR *list = opendir(spares);
     bool is_taken = false;
@@ -74,9 +83,51 @@ static bool take_spare(const char *spares, int work, const char *path)
     if (!list)
         return false;
     for (const struct dirent *tree; !is_taken && (tree = readdir(list));)
-        is_taken = *tree->d_name != '.' && !renameat(dirfd(list), tree->d_name, work, path);
+        is_taken = *tree->d_name != '.' && !fstatat(dirfd(list), tree->d_name, top, 0) &&
+                   !renameat(dirfd(list), tree->d_name, work, path);
     closedir(list);
     return is_taken;
+}
+
+static bool has_changed_since(const struct stat *s, struct timespec time)
+{
+    return s->st_ctim.tv_sec == time.tv_sec ? s->st_ctim.tv_nsec > time.tv_nsec : s->st_ctim.tv_sec > time.tv_sec;
+}
+
+/* A damaged spare counts as damage to its entry. */
+static bool check_spare(const struct showing *s, const char *spares, const char *path, const struct stat *top)
+{
+    char        name[SPARE_PATH_BYTES];
+    struct stat inventory;
+    int         root = openat(s->view->work, path, OPEN_FOLDER);
+    bool        is_intact, is_suspect;
+
+    if (root < 0)
+        return false;
+    name_inventory(name, spares, top->st_ino);
+    is_suspect = stat(name, &inventory) || has_changed_since(top, inventory.st_ctim);
+    is_intact =
+        inventory_check(AT_FDCWD, name, root, is_suspect ? INVENTORY_FULL : INVENTORY_QUICK, &(struct fault){0}) >= 0;
+    close(root);
+    if (!is_intact)
+        cache_invalidate(s->entry);
+    errno = ENOENT;
+    return is_intact;
+}
+
+/* *top: the new tree's folder. */
+static bool make_tree(struct showing *s, const FTSENT *entry, const char *spares, struct stat *top)
+{
+    char name[SPARE_PATH_BYTES], root[PATH_MAX];
+
+    if (!folder_walk(entry->fts_path, link_entry, s) || fstatat(s->view->work, path_in(s, entry), top, 0))
+        return false;
+    if (s->view->mode != SANDBOX_LANDLOCK)
+        return true;
+    (void)mkdir(spares, S_IRWXU);
+    name_inventory(name, spares, top->st_ino);
+    snprintf(root, sizeof root, "/proc/self/fd/%d/%s", s->view->work, path_in(s, entry));
+    return inventory_write(AT_FDCWD, name, root, true) >= 0;
 }
 
 static bool add_tree(struct showing *s, const FTSENT *entry)
@@ -84,30 +135,39 @@ static bool add_tree(struct showing *s, const FTSENT *entry)
     const char *path = path_in(s, entry);
     int         work = s->view->work;
     char        spares[FOLDER_PATH_BYTES + 32];
-    struct stat tree;
+    struct stat top;
     bool        is_made;
 
     snprintf(spares, sizeof spares, "%s/../spares-%ju", s->entry->path, (uintmax_t)entry->fts_statp->st_ino);
-    is_made = take_spare(spares, work, path) ? shared_mark(work, path) : folder_walk(entry->fts_path, link_entry, s);
-    if (!is_made || fstatat(work, path, &tree, 0))
-        return false;
-    add_place(s->view, path, xstrdup(spares), tree.st_ino);
-    return true;
+    if (take_spare(spares, work, path, &top))
+        is_made = check_spare(s, spares, path, &top) && shared_mark(work, path);
+    else
+        is_made = make_tree(s, entry, spares, &top);
+    if (is_made)
+        add_place(s->view, path, xstrdup(spares), top.st_ino);
+    return is_made;
 }
 
 /* The job cannot change the tree, but it may have renamed it and put another folder in its place. */
-static void return_tree(int work, const struct data_place *place)
+static bool is_in_place(int work, const struct data_place *place)
 {
-    char        spare[PATH_MAX];
     struct stat tree, home;
 
-    if (fstatat(work, place->path, &tree, AT_SYMLINK_NOFOLLOW) || fstat(work, &home) || tree.st_ino != place->inode ||
-        tree.st_dev != home.st_dev || !file_is_shared(&tree))
-        return;
+    return !fstatat(work, place->path, &tree, AT_SYMLINK_NOFOLLOW) && !fstat(work, &home) &&
+           tree.st_ino == place->inode && tree.st_dev == home.st_dev && file_is_shared(&tree);
+}
+
+static void return_tree(int work, const struct data_place *place)
+{
+    char spare[SPARE_PATH_BYTES], inventory[SPARE_PATH_BYTES];
+
     snprintf(spare, sizeof spare, "%s/%ju", place->source, (uintmax_t)place->inode);
-    (void)mkdir(place->source, S_IRWXU);
-    if (!fchmodat(work, place->path, S_IRWXU, 0))
-        (void)renameat(work, place->path, AT_FDCWD, spare); /* otherwise it is deleted with the job's folder */
+    name_inventory(inventory, place->source, place->inode);
+    if (is_in_place(work, place) && !access(inventory, F_OK) && !fchmodat(work, place->path, S_IRWXU, 0) &&
+        !renameat(work, place->path, AT_FDCWD, spare))
+        (void)!chmod(inventory, S_IRUSR | S_IWUSR); /* renews its ctime */
+    else
+        (void)unlink(inventory); /* the tree is deleted with the job's folder */
 }
 
 /* ---- the walk ---- */

@@ -133,6 +133,8 @@ static enum err write_tar(const struct state *s, const struct filelist *f, int f
         e = s->extra.save(s->extra.ctx, put, &sink, why);
     if (!e)
         e = tar_end(put, &sink);
+    if (!e && s->approval.check)
+        e = s->approval.check(s->approval.ctx);
     if (e == ERR_RESULT_LARGE)
         fault_set(why, e, "the state folder%s exceeds the limit of %llu bytes",
                   s->extra.save ? " with the files to collect" : "", (unsigned long long)io->bytes_max);

@@ -25,7 +25,14 @@ struct state_observer {
     void *ctx;
 };
 
+/* Has the last word on a checkpoint that has been written, unless check is NULL. */
+struct state_approval {
+    enum err (*check)(void *ctx);
+    void *ctx;
+};
+
 struct state {
+    struct state_approval    approval;
     struct state_observer    observer;
     struct state_extra       extra;
     struct checkpoint_files *io;                          /* borrowed; NULL: the state is not saved */

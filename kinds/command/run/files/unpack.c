@@ -32,6 +32,7 @@ struct unpacking {
     int                        file;                             /* currently being written; -1: none */
     time_t                     mtime;                            /* of that file */
     uint64_t                   files, folders, bytes, tar_bytes; /* so far */
+    int64_t                    made;                             /* less what was replaced */
 };
 
 static enum err refuse_excess(struct fault *why)
@@ -50,6 +51,7 @@ static int open_parent(struct unpacking *u, const char *path, const char **name)
         int   next = is_new || (part && errno == EEXIST) ? openat(at, part, OPEN_FOLDER) : -1;
 
         u->folders += is_new;
+        u->made += is_new;
         free(part);
         close(at);
         at = next;
@@ -66,10 +68,11 @@ static int create_entry(struct unpacking *u, int parent, const char *name, const
     int         other, rc;
 
     /* A later entry replaces an earlier one of the same name. A folder is replaced only by a non-folder, if empty. */
-    if (unlinkat(parent, name, 0) && errno == EISDIR && entry->type != UNTAR_FOLDER)
-        (void)unlinkat(parent, name, AT_REMOVEDIR);
+    if (!unlinkat(parent, name, 0) ||
+        (errno == EISDIR && entry->type != UNTAR_FOLDER && !unlinkat(parent, name, AT_REMOVEDIR)))
+        u->made--;
     if (entry->type == UNTAR_FOLDER)
-        return mkdirat(parent, name, S_IRWXU) && errno != EEXIST ? -1 : 0;
+        return mkdirat(parent, name, S_IRWXU);
     if (entry->type == UNTAR_LINK)
         return symlinkat(entry->target, parent, name);
     if (entry->type == UNTAR_FILE) {
@@ -89,14 +92,17 @@ static enum err begin_entry(void *ctx, const struct untar_entry *entry, struct f
     struct unpacking *u = ctx;
     const char       *name;
     int               parent;
-    enum err          e;
+    enum err          e = ERR_OK;
 
     if (u->gzip && (++u->files > u->order->files_max || u->folders > u->order->files_max + FOLDERS_FREE ||
                     entry->size > u->order->bytes_max - u->bytes))
         return refuse_excess(why);
     u->bytes += entry->size;
     parent = open_parent(u, entry->path, &name);
-    e = parent < 0 || create_entry(u, parent, name, entry) ? refuse(why, "unpacking", entry->path) : ERR_OK;
+    if (parent >= 0 && !create_entry(u, parent, name, entry))
+        u->made++;
+    else if (parent < 0 || entry->type != UNTAR_FOLDER || errno != EEXIST)
+        e = refuse(why, "unpacking", entry->path);
     if (parent >= 0)
         close(parent);
     return e;
@@ -186,6 +192,8 @@ enum err unpack(int fd, uint64_t bytes, const struct unpack_order *order, const 
         e = untar_end(u.tar, why);
     if (u.file >= 0)
         close(u.file);
+    if (order->made)
+        *order->made = u.made;
     untar_free(u.tar);
     unpacker_free(u.gzip);
     return e;

@@ -24,6 +24,7 @@ struct unpack_order {
     uint64_t files_max, bytes_max; /* then it may have this many entries, of this total size */
 
     const atomic_bool *is_cancelled; /* optional: another thread ends the work with ERR_IO */
+    int64_t           *made;         /* optional: gets the number of files, links and folders, also after an error */
 };
 
 /* Extracts the first `bytes` bytes of fd. ERR_DIGEST: the check failed. ERR_BODY: not an acceptable tar. ERR_DISK_FULL,

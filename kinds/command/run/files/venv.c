@@ -41,36 +41,45 @@ static enum err check_platform(void *ctx, struct fault *why)
     return e;
 }
 
-/* Replaces what the archive has under that name. */
-static bool put_link(int folder, const char *name, const char *target)
+/* Returns whether the call that gave this result has made something. */
+static bool count_made(int result, int64_t *made)
 {
-    (void)unlinkat(folder, name, 0);
-    return symlinkat(target, folder, name) == 0;
+    *made += result >= 0;
+    return result >= 0;
 }
 
-static bool put_configuration(int root, const char *interpreter)
+/* Replaces what the archive has under that name. */
+static bool put_link(int folder, const char *name, const char *target, int64_t *made)
+{
+    *made -= !unlinkat(folder, name, 0);
+    return count_made(symlinkat(target, folder, name), made);
+}
+
+static bool put_configuration(int root, const char *interpreter, int64_t *made)
 {
     int  fd;
     bool is_written;
 
-    (void)unlinkat(root, "pyvenv.cfg", 0);
+    *made -= !unlinkat(root, "pyvenv.cfg", 0);
     fd = openat(root, "pyvenv.cfg", O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IRGRP | S_IROTH);
-    is_written = fd >= 0 && dprintf(fd, "home = %.*s\ninclude-system-site-packages = false\n",
-                                    (int)(strrchr(interpreter, '/') - interpreter), interpreter) > 0;
+    is_written = count_made(fd, made) && dprintf(fd, "home = %.*s\ninclude-system-site-packages = false\n",
+                                                 (int)(strrchr(interpreter, '/') - interpreter), interpreter) > 0;
     return fd >= 0 && close(fd) == 0 && is_written;
 }
 
-static enum err add_interpreter(const struct order *o, int root, struct fault *why)
+static enum err add_interpreter(const struct order *o, int root, int64_t *made, struct fault *why)
 {
     const char       *executable = o->platform.executable;
     const char *const names[] = {"python", "python3", strrchr(o->listed, '/') + 1, strrchr(executable, '/') + 1};
-    int      bin = mkdirat(root, "bin", S_IRWXU) == 0 || errno == EEXIST ? openat(root, "bin", OPEN_FOLDER) : -1;
-    bool     is_done = bin >= 0 && put_configuration(root, executable);
+    int               bin =
+        count_made(mkdirat(root, "bin", S_IRWXU), made) || errno == EEXIST ? openat(root, "bin", OPEN_FOLDER) : -1;
+    bool     is_done = bin >= 0 && put_configuration(root, executable, made);
     enum err e = ERR_OK;
 
     for (size_t i = 0; i < sizeof names / sizeof *names && is_done; i++)
-        is_done = put_link(bin, names[i], executable);
-    is_done = is_done && (symlinkat("lib", root, "lib64") == 0 || errno == EEXIST); /* Fedora's Python looks there */
+        is_done = put_link(bin, names[i], executable, made);
+    /* Fedora's Python looks in lib64. */
+    is_done = is_done && (count_made(symlinkat("lib", root, "lib64"), made) || errno == EEXIST);
     if (!is_done)
         e = fault_set(why, disk_err() == ERR_DISK_FULL ? ERR_DISK_FULL : ERR_BODY,
                       "adding bin/python3 and pyvenv.cfg to the packages: %s", strerror(errno));
@@ -79,16 +88,17 @@ static enum err add_interpreter(const struct order *o, int root, struct fault *w
     return e;
 }
 
-static enum err fill(const void *ctx, int root, struct fault *why)
+static enum err fill(const void *ctx, int root, int64_t *made, struct fault *why)
 {
     const struct order *o = ctx;
     struct unpack_order order = {.root = root,
                                  .is_gzip = true,
                                  .files_max = o->manifest.files + 1,
-                                 .bytes_max = o->manifest.bytes + MANIFEST_MAX};
+                                 .bytes_max = o->manifest.bytes + MANIFEST_MAX,
+                                 .made = made};
     enum err            e = unpack_archive(o->packages, &order, why);
 
-    return e ? e : add_interpreter(o, root, why);
+    return e ? e : add_interpreter(o, root, made, why);
 }
 
 static void name_entry(const struct order *o, char name[CACHE_NAME_BYTES])
@@ -97,7 +107,6 @@ static void name_entry(const struct order *o, char name[CACHE_NAME_BYTES])
     struct sha256 *sum = sha256_new();
     char          *real = realpath(o->listed, NULL); /* changes when /usr/bin/python3 gets another version */
 
-    sha256_add(sum, cache_boot_id(), strlen(cache_boot_id()));
     if (real)
         sha256_add(sum, real, strlen(real) + 1);
     free(real);

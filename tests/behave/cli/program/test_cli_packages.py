@@ -555,6 +555,13 @@ class TestMap:
         assert outputs(here) == {"a": "3\n", "b": "3\n"}
 
     @pytest.mark.not_core
+    def test_a_lost_list_of_editable_installs_is_reported(self, ann, editable, venv, here):
+        ann.run("map", "--packages", venv, "-w", "scripts", "in", "out", "--", "python3", "scripts/fit.py", status=JOB)
+        shutil.rmtree(venv)
+        shutil.rmtree(here.parent / "cache")
+        assert "name their modules with --with" in ann.run("map", "--resume", "in", "out", status=JOB).stderr
+
+    @pytest.mark.not_core
     def test_packages_that_are_gone_here_are_kept(self, ann, editable, venv, here):
         ann.run("map", "--packages", venv, "-w", "scripts", "in", "out", "--", "python3", "scripts/fit.py", status=JOB)
         shutil.rmtree(venv)

@@ -81,7 +81,8 @@ class TestLandlock:
     def test_files_of_the_workers_user_are_inaccessible(self, fleet, options):
         secret, model = fleet.folder / "keys", fleet.folder / "shown" / "model"
         program = send(fleet, fit_py="x = 1")
-        shared = f"{fleet.scratch}/millrace-programs-{os.geteuid()}/{program}/files/fit.py"
+        output(fleet, "true", program=program)
+        [shared] = map(str, fleet.scratch.glob(f"millrace-programs-*/{program}*/files/fit.py"))
         before = [path.stat().st_ctime_ns for path in (secret, model)]
         ignored = [f"os.chmod('{secret}', 0o777)", f"os.utime('{secret}', (1, 1))",
                    f"os.fchmod(os.open('{model}', 0), 0o777)", f"os.utime(os.open('{model}', 0))"]
