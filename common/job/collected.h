@@ -13,6 +13,7 @@
 #define COLLECTED_SENT COLLECTED_OWN "sent"       /* hex SHA-256 of the sent file that has the next entry's path */
 #define COLLECTED_OUT COLLECTED_OWN "out/"        /* precedes the paths of a folder {out} */
 #define COLLECTED_REMOVED COLLECTED_OWN "removed" /* the path of one sent file or folder that the program removed */
+#define COLLECTED_UNSAVED COLLECTED_OWN "unsaved" /* one path whose change was lost when the program resumed */
 
 /* Whether a regular file of this name is collected although it is hidden. A Zarr store is wrong without these. */
 bool collected_is_zarr(const char *name);

@@ -62,6 +62,11 @@ CASES = {
     "links_of_two_runs": Case([["ln -s a l", "ln -s a l", "ln -s b l"]], {"l": "-> a", "l.run-3": "-> b"}, "l.run-3"),
     "link_replaces_a_sent_file": Case(["touch x y; chmod +x x", ["ln -sf y x"], "test ! -x y"], {"x": "-> y", "y": ""}),
     "new_link_leads_out": Case([["ln -s ../outside away"]], {}, "is absolute or leads out"),
+    "new_link_to_a_hidden_name": Case(
+        ["mkdir .git; ln -s .git own", ["ln -s .git/hooks a; ln -s .bashrc b; ln -s own/x c; ln -s __pycache__ d"]],
+        {"own": "-> .git"}, "hidden"),
+    "link_to_a_cache": Case(["mkdir -p own2/__pycache__; ln -s own2/__pycache__ own", ["mkdir own; echo 1 > own/x"]],
+                            {"own": "-> own2/__pycache__", "own.run-1/x": "1"}, "own.run-1"),
     "removed": Case(["mkdir d; touch d/x d/y", ["rm d/x"] * 2], {"d/x": "", "d/y": ""}, "such as d/x."),
     "hidden": Case([["mkdir -p .a/d; touch .b .a/c .a/d/.zarray x"] * 2], {"x": ""}, ".a, .b"),
     "hidden_and_sent": Case(["mkdir -p d/.a; touch d/.a/b d/.c", ["touch x"]], {"d/.a/b": "", "d/.c": "", "x": ""}),

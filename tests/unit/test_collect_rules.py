@@ -3,15 +3,18 @@
 a fleet; test_collect_download.py has those of the C client."""
 import hashlib
 import itertools
+import os
 import re
 import resource
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 
 from collecting import LEDGER_WRITERS, REFUSED_ENTRIES, tree, write_ledger
 from harness import BUILD
+from lacking import lacking
 from python_client import millrace  # noqa: F401 (puts the package on the path)
 from millrace._executor.ledger import Origin
 from millrace._executor.placing import Folder
@@ -83,6 +86,14 @@ def test_a_link_that_may_lead_out_is_left_out(folder, target):
     (folder.path / "up").symlink_to("..")
     assert "is not collected" in place(folder, "x", target.format(top=folder.path)).loss
     assert tree(folder.path) == {"up": "-> .."}
+
+
+def test_an_existing_folder_is_entered_if_mkdir_refuses_it_as_on_nfs(folder):
+    (folder.path / "d").mkdir()
+    script = "import test_collect_rules as t; t.place(t.Folder(t.Path.cwd()), 'd/x', b'1')"
+    subprocess.run([*lacking("mkdir"), sys.executable, "-c", script], cwd=folder.path, check=True,
+                   env={**os.environ, "PYTHONPATH": os.pathsep.join([str(Path(__file__).parent), *sys.path])})
+    assert tree(folder.path) == {"d/x": "1"}
 
 
 @pytest.mark.parametrize("name", LEDGER_WRITERS)

@@ -4,10 +4,10 @@
 
 #include <errno.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/str.h"
+#include "common/sys/paths.h"
 
 int folders_make(const char *path, mode_t mode)
 {
@@ -16,7 +16,7 @@ int folders_make(const char *path, mode_t mode)
 
     for (char *slash = copy; !error && (slash = strchr(slash + 1, '/'));) {
         *slash = '\0';
-        error = access(copy, F_OK) && mkdir(copy, mode) && errno != EEXIST ? errno : 0;
+        error = paths_ensure_folder(copy, mode) ? errno : 0;
         *slash = '/';
     }
     free(copy);

@@ -101,10 +101,15 @@ static char *resolve(const char *path)
     return realpath(path, real) ? xprintf("%s%s", real, real[1] ? "/" : "") : NULL;
 }
 
-/* Hidden folders count as outside: a run must not reach .git/hooks through a link. */
+static bool is_hidden_or_cache(const char *path)
+{
+    return collected_is_hidden(path, false) || collected_is_in_cache(path);
+}
+
+/* Hidden names and caches count as outside: a run must not reach .git/hooks through a link. */
 static bool is_inside(const struct place *p, const char *real)
 {
-    return starts_with(real, p->root) && !strstr(below_root(p, real) - 1, "/.");
+    return starts_with(real, p->root) && !is_hidden_or_cache(below_root(p, real));
 }
 
 /* Creates the folder if need be. Returns it as resolve does, or NULL if the name is taken, or after p->error is set. */
@@ -225,14 +230,14 @@ static void open_file(struct place *p)
 static bool leads_out(const struct place *p, const char *target)
 {
     char *path = xprintf("%s%s/", p->parent.data, target);
-    bool  is_out = false;
+    bool  is_out = is_hidden_or_cache(target);
 
     for (char *slash; !is_out && (slash = strrchr(path + p->parent.len, '/'));) {
         char *real;
 
         *slash = '\0';
         real = resolve(path);
-        is_out = real && !starts_with(real, p->root);
+        is_out = real && !is_inside(p, real);
         free(real);
     }
     free(path);
@@ -246,8 +251,8 @@ static void make_link(struct place *p, const char *target)
         p->error = symlink(target, p->temporary) ? errno : 0;
     } else if (is_first(p, BAD_LINK)) {
         remark(&p->cli->patience,
-               "the link %s%s is left out, because %s is outside the folder; let the program copy the file", p->folder,
-               p->path, target);
+               "the link %s%s is left out, because %s is hidden or outside the folder; let the program copy the file",
+               p->folder, p->path, target);
     }
 }
 

@@ -13,15 +13,15 @@
 #include "common/str.h"
 #include "common/sys/quote.h"
 
-enum content { IGNORED, PRINTED, SENT_DIGEST, REMOVED_PATH, RUN_FILE };
+enum content { IGNORED, PRINTED, SENT_DIGEST, REMOVED_PATH, UNSAVED_PATH, RUN_FILE };
 
 struct reading {
     struct unpack     *unpack;
     const struct sink *printed;
     struct untar      *untar;
     struct buf         subfolder; /* the filled placeholders */
-    struct buf         removed;
-    enum content       content; /* of the current entry */
+    struct buf         named;     /* the contents of a REMOVED_PATH or UNSAVED_PATH */
+    enum content       content;   /* of the current entry */
     char               sent[SHA256_HEX_BYTES];
     bool               has_files;
     bool               is_stopped; /* the rest is not wanted */
@@ -95,6 +95,17 @@ static void report_removed(struct unpack *u, const struct buf *path)
     }
 }
 
+static void report_unsaved(struct unpack *u, const struct buf *path)
+{
+    if (path->len && !u->has_told_unsaved) {
+        remark(&u->place.cli->patience,
+               "run %lld resumed from a checkpoint that lacked its change to %.*s, so check the results. Each attempt "
+               "gets removed sent files again, and may miss hidden files and links: record progress in {state}",
+               (long long)u->place.run, (int)path->len, path->data);
+        u->has_told_unsaved = true;
+    }
+}
+
 /* Our workers name hidden files in the record and do not send them, but the client does not rely on that. */
 static void report_hidden(struct unpack *u, const char *path)
 {
@@ -112,7 +123,10 @@ static enum err on_end(void *ctx, struct fault *why)
     if (r->content == RUN_FILE)
         place_end(&r->unpack->place, r->sent);
     if (r->content == REMOVED_PATH)
-        report_removed(r->unpack, &r->removed);
+        report_removed(r->unpack, &r->named);
+    if (r->content == UNSAVED_PATH)
+        report_unsaved(r->unpack, &r->named);
+    r->named.len = 0;
     if (r->content != SENT_DIGEST)
         *r->sent = '\0';
     r->content = IGNORED;
@@ -148,7 +162,8 @@ static enum err on_begin(void *ctx, const struct untar_entry *entry, struct faul
         memset(r->sent, 0, sizeof r->sent);
     } else if (!strcmp(entry->path, COLLECTED_REMOVED) && entry->size < PATH_MAX) {
         r->content = REMOVED_PATH;
-        r->removed.len = 0;
+    } else if (!strcmp(entry->path, COLLECTED_UNSAVED) && entry->size < PATH_MAX) {
+        r->content = UNSAVED_PATH;
     } else if (*name && !collected_is_in_cache(name)) {
         if (collected_is_hidden(name, entry->type == UNTAR_FILE))
             report_hidden(r->unpack, name);
@@ -167,8 +182,8 @@ static enum err on_bytes(void *ctx, const char *bytes, size_t len, struct fault 
         r->is_stopped |= !r->printed->take(r->printed->ctx, bytes, len);
     else if (r->content == SENT_DIGEST)
         memcpy(r->sent + strlen(r->sent), bytes, len);
-    else if (r->content == REMOVED_PATH)
-        buf_append(&r->removed, bytes, len);
+    else if (r->content == REMOVED_PATH || r->content == UNSAVED_PATH)
+        buf_append(&r->named, bytes, len);
     else if (r->content == RUN_FILE)
         place_write(&r->unpack->place, bytes, len);
     return ERR_OK;
@@ -234,7 +249,7 @@ enum outcome unpack_job(struct unpack *u, const json_t *job, int64_t number, con
     u->with_files += r.has_files;
     untar_free(r.untar);
     buf_free(&r.subfolder);
-    buf_free(&r.removed);
+    buf_free(&r.named);
     return o;
 }
 

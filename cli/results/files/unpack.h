@@ -19,7 +19,7 @@ struct unpack {
     int64_t      archives;   /* jobs that were read */
     int64_t      with_files; /* those of them that have any */
     bool         has_output; /* one of them has a result, or has lost a file, which is reported anyway */
-    bool         has_told_hidden, has_told_removed;
+    bool         has_told_hidden, has_told_removed, has_told_unsaved;
 };
 
 /* Checks the value of --collect, which may be NULL, before any job is sent. job: for its placeholders; NULL: check the

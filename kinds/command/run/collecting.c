@@ -94,15 +94,6 @@ static enum err put_out_file(struct run *r, int out, bool *has_several)
     return e;
 }
 
-static enum err put_removed(struct run *r, const char *path)
-{
-    enum err e = tar_begin_file(COLLECTED_REMOVED, strlen(path), false, 0, put, &r->collect);
-
-    if (!e)
-        e = collect_write(&r->collect, path, strlen(path));
-    return e ? e : tar_end_file(strlen(path), put, &r->collect);
-}
-
 enum err collecting_finish(struct run *r, int out)
 {
     struct lost        removed = {0};
@@ -119,8 +110,10 @@ enum err collecting_finish(struct run *r, int out)
     if (!e && has_out_files)
         e = written_tar_add(&tar, out, ".",
                             &(struct written_origin){.sent = r->origin.sent, .has_mounts = r->origin.has_mounts});
-    if (!e && removed.count)
-        e = put_removed(r, removed.names[0]);
+    if (!e)
+        e = written_tar_add_text(&tar, COLLECTED_REMOVED, removed.names[0]);
+    if (!e)
+        e = written_tar_add_text(&tar, COLLECTED_UNSAVED, r->unsaved);
     lost_free(&removed);
     if (!e)
         e = tar_end(put, &r->collect);
@@ -131,6 +124,11 @@ enum err collecting_finish(struct run *r, int out)
 
 #define SAVED ".millrace-" /* in a checkpoint, before the name of the folder */
 
+/* Names one change that this checkpoint or an earlier one lacks. It is in the working directory, because a worker of
+ * 0.4.0 would take it for state or a result anywhere else. */
+#define UNSAVED_FILE SANDBOX_WORK "/.millrace-unsaved"
+
+#define ROOM_PERCENT 90  /* of a checkpoint's limits; files may grow while they are saved */
 #define ENTRY_BYTES 1024 /* in a tar, for the header and the padding */
 
 struct extent {
@@ -148,7 +146,7 @@ static enum err measure(void *ctx, const struct written_entry *entry)
     return ERR_OK;
 }
 
-/* Hidden files are no part of the result, so they must not make a checkpoint too large. Half is left for the state. */
+/* Hidden files are no part of the result, so they must not make a checkpoint too large. */
 static bool has_room_for_hidden(const struct run *r, const struct written_origin *work,
                                 const struct written_origin *out)
 {
@@ -156,13 +154,17 @@ static bool has_room_for_hidden(const struct run *r, const struct written_origin
 
     (void)written_walk(r->folder.fd, SANDBOX_WORK, work, false, measure, &sum);
     (void)written_walk(r->folder.fd, FOLDER_OUT, out, false, measure, &sum);
-    return sum.entries <= FILELIST_FILES_MAX / 2 && sum.bytes <= r->state.io->bytes_max / 2;
+    (void)written_walk(r->folder.fd, FOLDER_STATE, out, false, measure, &sum);
+    return sum.entries <= (uint64_t)FILELIST_FILES_MAX / 100 * ROOM_PERCENT &&
+           sum.bytes <= r->state.io->bytes_max / 100 * ROOM_PERCENT;
 }
 
+/* A removal is only named: a script may rely on getting its sent files at each start, as in `tar xf a && rm a`. */
 enum err collecting_save(void *ctx, tar_put_fn *put_bytes, void *put_ctx, struct fault *why)
 {
     struct run           *r = ctx;
-    struct written_tar    tar = {put_bytes, put_ctx, why, SAVED SANDBOX_WORK "/", false, &r->lost, "", 0, NULL};
+    struct lost           removed = {0};
+    struct written_tar    tar = {put_bytes, put_ctx, why, SAVED SANDBOX_WORK "/", false, &r->lost, "", 0, &removed};
     struct written_origin work = r->origin, out = {.has_mounts = r->origin.has_mounts};
     enum err              e;
 
@@ -173,16 +175,36 @@ enum err collecting_save(void *ctx, tar_put_fn *put_bytes, void *put_ctx, struct
     e = written_tar_add(&tar, r->folder.fd, SANDBOX_WORK, &work);
     tar.prefix = SAVED FOLDER_OUT "/";
     tar.lost_prefix = "{out}/";
-    return e ? e : written_tar_add(&tar, r->folder.fd, FOLDER_OUT, &out);
+    if (!e)
+        e = written_tar_add(&tar, r->folder.fd, FOLDER_OUT, &out);
+    if (!e)
+        e = written_tar_add_text(&tar, SAVED UNSAVED_FILE,
+                                 *r->unsaved     ? r->unsaved
+                                 : removed.count ? removed.names[0]
+                                                 : r->lost.names[0]);
+    lost_free(&removed);
+    return e;
+}
+
+static void take_unsaved(struct run *r)
+{
+    int fd = openat(r->folder.fd, UNSAVED_FILE, OPEN_FILE);
+
+    if (fd < 0)
+        return;
+    r->unsaved[io_read_at(fd, r->unsaved, sizeof r->unsaved - 1, 0)] = '\0';
+    close(fd);
+    (void)unlinkat(r->folder.fd, UNSAVED_FILE, 0);
 }
 
 enum err collecting_restore(void *ctx, int state, struct fault *why)
 {
     static const char *const saved[] = {SAVED SANDBOX_WORK, SAVED FOLDER_OUT};
-    const struct run        *r = ctx;
+    struct run              *r = ctx;
 
     for (size_t i = 0; i < sizeof saved / sizeof *saved; i++)
         if (renameat(state, saved[i], r->folder.fd, saved[i] + strlen(SAVED)) && errno != ENOENT)
             return fault_set(why, disk_err(), "restoring the files of an earlier attempt: %s", strerror(errno));
+    take_unsaved(r);
     return ERR_OK;
 }

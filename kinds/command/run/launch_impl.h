@@ -4,6 +4,8 @@
 #ifndef MILLRACE_COMMAND_LAUNCH_IMPL_H
 #define MILLRACE_COMMAND_LAUNCH_IMPL_H
 
+#include <limits.h>
+
 #include "common/buf.h"
 #include "common/sys/proctree.h"
 #include "kinds/command/run/files/collect.h"
@@ -53,7 +55,8 @@ struct run {
     struct written_origin origin; /* of the working directory */
     struct spool          spool;  /* standard output, if files are collected */
     struct lost           lost;
-    struct tail           stderr_tail; /* `tail` also has our notes, and standard output if the job has {out} */
+    char                  unsaved[PATH_MAX]; /* for COLLECTED_UNSAVED; "": none */
+    struct tail           stderr_tail;       /* `tail` also has our notes, and standard output if the job has {out} */
     int64_t               stderr_bytes;
     bool                  is_out_folder; /* the program has left a folder at {out} */
     bool                  has_data;

@@ -57,8 +57,8 @@ LOSSES = {
         "{} came from earlier calls and is now replaced, as further files may be. If C code or a child process "
         "appends to it, send it with files=, or give each map a file of its own.",
 }
-BAD_LINK = ("the link {} is not collected, because it is absolute or leads out, or the folder cannot have links. Write "
-            "a copy instead.")
+BAD_LINK = ("the link {} is not collected, because it is absolute or leads out, its target is hidden, or the "
+            "folder cannot have links. Write a copy instead.")
 
 
 class Placed(NamedTuple):
@@ -107,18 +107,23 @@ class Folder:
 
     def _make_folder(self, path: Path) -> bool:
         """Returns False if something else has its name, such as a link that leads outside."""
-        with suppress(FileExistsError):
-            path.mkdir()
-        return (os.path.isdir(path) and (real := path.resolve()).is_relative_to(self.path)
-                and all(map(_is_allowed, real.relative_to(self.path).parts)))
+        if not os.path.lexists(path):  # NFS may answer mkdir of an existing name with EACCES
+            with suppress(FileExistsError):
+                path.mkdir()
+        return os.path.isdir(path) and self._is_inside(path)
+
+    def _is_inside(self, path: Path) -> bool:
+        """Hidden names and caches count as outside: a call must not reach .git/hooks through a link."""
+        real = Path(os.path.realpath(path))
+        return real.is_relative_to(self.path) and all(map(_is_allowed, real.relative_to(self.path).parts))
 
     def _make_link(self, path: Path, target: str) -> bool:
         """Allows ".." only at the start, since a name before it could become a link. Each step must stay inside."""
         parts = Path(target).parts
-        if Path(target).anchor or "\0" in target or ".." in parts[parts.count(".."):]:
+        if Path(target).anchor or not all(map(_is_allowed, parts[parts.count(".."):])):
             return False
         steps = itertools.accumulate(parts, Path.joinpath, initial=path.parent)
-        if all(Path(os.path.realpath(step)).is_relative_to(self.path) for step in steps):
+        if all(map(self._is_inside, steps)):
             with suppress(OSError):  # Windows and some file systems refuse
                 path.symlink_to(target)
         return path.is_symlink()

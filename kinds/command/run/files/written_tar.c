@@ -25,6 +25,18 @@ static int open_regular(int folder, const char *name, struct stat *s)
     return -1;
 }
 
+enum err written_tar_add_text(const struct written_tar *t, const char *name, const char *text)
+{
+    enum err e;
+
+    if (!text || !*text)
+        return ERR_OK;
+    e = tar_begin_file(name, strlen(text), false, 0, t->put, t->ctx);
+    if (!e)
+        e = t->put(t->ctx, text, strlen(text));
+    return e ? e : tar_end_file(strlen(text), t->put, t->ctx);
+}
+
 static enum err add_to_digest(void *ctx, const void *bytes, size_t len)
 {
     sha256_add(ctx, bytes, len);
@@ -47,11 +59,7 @@ static enum err put_digest(const struct written_tar *t, const struct written_ent
     sha256_hex(digest, hex);
     sha256_free(digest);
     close(fd);
-    if (!e)
-        e = tar_begin_file(COLLECTED_SENT, sizeof hex - 1, false, 0, t->put, t->ctx);
-    if (!e)
-        e = t->put(t->ctx, hex, sizeof hex - 1);
-    return e ? e : tar_end_file(sizeof hex - 1, t->put, t->ctx);
+    return e ? e : written_tar_add_text(t, COLLECTED_SENT, hex);
 }
 
 static enum err skip(const struct written_tar *t, const struct written_entry *entry)

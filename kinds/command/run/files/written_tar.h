@@ -23,4 +23,7 @@ struct written_tar {
 enum err written_tar_add(struct written_tar *t, int at, const char *name,
                          const struct written_origin *origin) MUST_CHECK;
 
+/* Adds a file with this text, unless that is NULL or empty. The name gets no prefix. */
+enum err written_tar_add_text(const struct written_tar *t, const char *name, const char *text) MUST_CHECK;
+
 #endif

@@ -69,7 +69,7 @@ def parallel(folder, *words):
 
 
 @pytest.mark.not_core(but=["edited", "two_runs", "link_to_a_folder_outside", "hidden", "zarr_rewritten",
-                           "overlapping_appends"])
+                           "overlapping_appends", "new_link_to_a_hidden_name"])
 @pytest.mark.parametrize("case", CASES)
 def test_rules(client, here, case):
     def start(lines, names, options=""):
@@ -98,6 +98,14 @@ def test_sent_file_collected_into_another_folder__is_replaced_by_the_next_job(cl
     for value in 1, 2:
         ended = sweep(client, "--with x --collect got", "echo $1 >> x", value)
     assert tree(here) == {"x": "0", "got/x": "02"} and "now replaced" in ended.stderr
+
+
+def test_sent_file_removed_before_a_checkpoint__is_there_again_with_one_warning(client, here):
+    (here / "x").touch()
+    script = 'n=$MILLRACE_STATE/n; [ -e $n ] || rm x; printf i >> $n; grep -q iii $n || exit 85; ls -A'
+    ended = sweep(client, "--with x --collect .", script, 1, 2)
+    assert ended.stdout == "x\nx\n"
+    assert ended.stderr.count("resumed from a checkpoint that lacked its change to x,") == 1
 
 
 @pytest.mark.not_core

@@ -16,7 +16,7 @@ from local_shell import SANDBOXES, no_workers, pack, send  # noqa: F401 (fixture
 from shell_lines import Link
 
 RESULT, OUT, FOLDER = ".millrace/result", ".millrace/out/", None
-REMOVED = ".millrace/removed"
+REMOVED, UNSAVED = ".millrace/removed", ".millrace/unsaved"
 SENT = {"a": "one", "b": "two", "old/n": "1", "new/n": "2", "link": Link("a")}
 LONG = "n" * 200
 
@@ -128,10 +128,12 @@ def test_a_resumed_program_has_its_hidden_files(fleet):
 
 
 @pytest.mark.not_core
-def test_a_hidden_file_too_large_for_a_checkpoint_is_named_at_the_pause(fleet):
-    line = '[ -e "$MILLRACE_STATE/n" ] || { truncate -s 5M .a .b; touch .zarray "$MILLRACE_STATE/n"; exit 85; }'
+@pytest.mark.parametrize(("hidden", "state"), [("8M", 0), ("3M", "6M")])
+def test_a_hidden_file_too_large_for_a_checkpoint_is_named(fleet, hidden, state):
+    line = (f'[ -e "$MILLRACE_STATE/n" ] && exit; truncate -s {hidden} .a; truncate -s {state} "$MILLRACE_STATE/n";'
+            "touch .zarray; exit 85")
     record = shell(fleet, line, collect=1)
-    assert entries(fleet, record) == {RESULT: "", ".zarray": ""}
+    assert entries(fleet, record) == {RESULT: "", ".zarray": "", UNSAVED: ".a"}
     assert "such as .a" in fleet.call("GET", f"/jobs/{record['id']}/output").text
 
 
