@@ -46,14 +46,16 @@ static const struct {
 };
 
 #define NOT_ALLOCATED "(unable to|cannot|can't|could not|couldn't|failed to) allocate "
+#define WORD_END "([^-_[:alnum:]]|$)"
 
 /* Whether a cause is a lack of the job's own memory. The first row that matches decides; case is ignored. */
 static const struct {
     const char *pattern;
     bool        is_memory;
 } memory_signs[] = {
+    {"Server VM .*Cannot allocate memory|out of memory.* on device:? cpu", true}, /* neither a server nor a GPU */
     /* The memory of a GPU. A file name such as gpu.sh or /opt/cuda/ does not match. */
-    {"(^|[ ([])(CUDA|cuDNN|cuBLAS|GPU|HIP|MPS|XPU|OpenCL|Vulkan|VRAM)([] :,)]|\\.?$)", false},
+    {"(^|[ ([])(CUDA|cuDNN|cuBLAS|GPU|HIP|MPS backend|XPU|OpenCL|Vulkan|VRAM)([] :,)]|\\.?$)", false},
     {"CUDA_?(Runtime)?ERROR|(cuda|hip)Malloc|GPUassert|\\.cuda\\.|device memory|on (the )?device", false},
     {"bytes \\(allocated so far", false}, /* CuPy */
     {"^MemoryError(:|$)", true},
@@ -63,11 +65,14 @@ static const struct {
     /* The words are only quoted, or part of another statement. */
     {"^(Key|Name|Attribute|Syntax|Assertion)Error|No such file|not found$|not (an )?out of memory", false},
     {"out of memory (bounds|range)", false},
-    {"(^|[ .(]|OutOf(Direct)?|No|Array|Arrow)MemoryError([ :()]|$)", true}, /* Python, Java, Julia, Ruby */
-    {NOT_ALLOCATED "([^ :;,]+ ){0,3}(memory|vector|array|matrix|buffer|heap|workspace)s?([^-_[:alnum:]]|$)", true},
-    {NOT_ALLOCATED "[^:;]*[0-9]\\.? ?(bytes|[KMGTPE]i?B)\\b", true},    /* NumPy, bash */
-    {"bad_alloc\\b|memory allocation of [0-9]|memory exhausted", true}, /* C++, Rust, GNU tools */
-    {"\\bout of memory([^-_[:alnum:]]|$)", true},                       /* Go, Perl, node, awk */
+    /* Python, Java, Julia, Ruby */
+    {"(\\b|OutOf[a-z]*|No|NotEnough|Insufficient|Array|Arrow)MemoryError\\b", true},
+    {NOT_ALLOCATED "([^ :;,]+ ){0,3}(mem|vector|array|matrix|buffer|heap|stack|workspace|hash table)s?" WORD_END, true},
+    {NOT_ALLOCATED "([^ :;,]+ ){0,6}memory" WORD_END, true},
+    {NOT_ALLOCATED "((enough )?(space|storage) for|[0-9.,]+([KMGT]| elements| words| doubles| floats))" WORD_END, true},
+    {NOT_ALLOCATED "[^:;]*[0-9]\\.? ?(bytes|[KMGTPE]i?B)\\b", true},                /* NumPy, bash */
+    {"bad_alloc\\b|memory allocation of ([0-9]|.* failed)|memory exhausted", true}, /* C++, Rust, GNU tools */
+    {"\\bout of memory" WORD_END, true},                                            /* Go, Perl, node, awk */
 };
 
 static const char *unindented(const char *line) { return line + strspn(line, " "); }
