@@ -40,6 +40,7 @@ FAULTS = (
     Fault("executor-frozen", 1, 1, 5, program_faults.executor(SIGSTOP)),
     Fault("kept-process-killed", 3, 0, 0, program_faults.kept_process_killed),
     Fault("kept-process-frozen", 2, 1, 8, program_faults.kept_process_frozen),
+    Fault("cache-cleaned", 2, 0, 0, program_faults.cache_cleaned),
     Fault("gateway-killed", 4, 0, 2, program_faults.killed("gateway")),
     Fault("gateway-killed-at-step", 6, 0, 0.5, program_faults.signalled_at_step("gateway", SIGKILL)),
     Fault("gateway-frozen", 2, 0.5, 5, program_faults.frozen("gateway")),

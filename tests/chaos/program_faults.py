@@ -171,6 +171,18 @@ def kept_processes(testbed):
     return kept
 
 
+@contextlib.contextmanager
+def cache_cleaned(testbed, rng):
+    """Removes a third of the files that this run's workers have cached. It excuses nothing. Release 0.4.0 checks no
+    entry, so its entries, whose names lack the suffix of the boot, are left alone."""
+    for entry in Path(testbed.scratch).glob(f"millrace-*-{os.geteuid()}/?*.*"):
+        for folder, _, names in os.walk(entry):
+            for name in names:
+                if rng.random() < 1 / 3:
+                    Path(folder, name).unlink(missing_ok=True)
+    yield
+
+
 def send_signal(pid, number):
     """Ignores a process that has already exited."""
     with contextlib.suppress(ProcessLookupError):

@@ -25,7 +25,7 @@ from losses import Failover
 from plan import Seed, plan
 
 CHAOS = os.path.join(REPOSITORY, "tests", "chaos")
-FIXED_SEED = "467"
+FIXED_SEED = "1425"
 PLANTED_SEED = "8"
 UNCHANGED = ("millrace", "millrace-exec", "millrace-exec-image", "millrace-exec-command")  # no bug is planted in these
 LOST = r"(stuck: \S+|failed: message-lost)"  # before and after a gateway has noticed that the job has no message
@@ -98,7 +98,7 @@ def test_the_fixed_seed_plans_the_main_faults():
     faults = choose_faults(without="release-before")
     first, second = ({each.fault for each in plan(Seed.read(FIXED_SEED), burst, faults)} for burst in (0, 1))
     assert first >= {"broker-killed", "kept-process-killed", "store-emptied", "store-replaced", "joiner-drained",
-                     "joiner-cancelled"}
+                     "joiner-cancelled", "cache-cleaned"}
     assert "queue-deleted" not in first | second
 
 
