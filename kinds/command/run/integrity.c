@@ -38,8 +38,8 @@ static void check_private_folder(const struct run *r)
     r->task->is_damaged = true;
 }
 
-/* A job has its own copy of the program. That entry counts all the same: the copies have its mtimes, so a cleaner that
- * goes by those removes both, and --collect compares with it. */
+/* A job has its own copy of the program. That entry counts all the same: it is at least as old, so a cleaner that
+ * removes the copy removes both, and --collect compares with it. */
 static enum err check_run(struct run *r, bool has_code)
 {
     int64_t folders = 0;

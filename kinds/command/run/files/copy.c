@@ -16,6 +16,7 @@
 
 #include "common/buf.h"
 #include "kinds/command/run/files/folder.h"
+#include "kinds/command/run/files/unpack.h"
 
 struct copying {
     int    folder;
@@ -46,11 +47,14 @@ static bool copy_bytes(int from, int to, off_t size)
     return true;
 }
 
-time_t copy_mtime(time_t original, time_t time) { return original < YEAR_1981 ? time : original; }
+time_t copy_mtime(const struct stat *original, time_t time)
+{
+    return unpack_had_time(original) ? original->st_mtime : time;
+}
 
 static bool copy_file(const FTSENT *entry, int folder, const char *name, time_t now)
 {
-    struct timespec time = {.tv_sec = copy_mtime(entry->fts_statp->st_mtime, now)};
+    struct timespec time = {.tv_sec = copy_mtime(entry->fts_statp, now)};
     mode_t          mode = (entry->fts_statp->st_mode & ACCESSPERMS) | S_IWUSR;
     int             from = open(entry->fts_path, O_RDONLY | O_CLOEXEC);
     int             to = from < 0 ? -1 : openat(folder, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);

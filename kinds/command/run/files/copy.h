@@ -5,19 +5,17 @@
 #define MILLRACE_COMMAND_COPY_H
 
 #include <stdbool.h>
+#include <sys/stat.h>
 #include <time.h>
 
 #include "common/err.h"
-
-/* An earlier mtime means "no time", as in reproducible archives; zip could not store it. */
-#define YEAR_1981 347155200
 
 /* Copies the contents of the folder `from` into the folder `to` (borrowed), preserving links. The copies are writable.
  * What `to` already has from a checkpoint stays. time: see copy_mtime. ERR_DISK_FULL, ERR_IO. */
 enum err copy_folder(const char *from, int to, time_t time, struct fault *why) MUST_CHECK;
 
-/* The mtime of a copy, in whole seconds: that of the original, or `time` if that is before 1981. */
-time_t copy_mtime(time_t original, time_t time);
+/* The mtime of a copy, in whole seconds: that of the original, or `time` if its tar gave it none. */
+time_t copy_mtime(const struct stat *original, time_t time);
 
 /* Copies the symlink `path` to `name` in the folder. False: see errno. */
 bool copy_link(const char *path, int folder, const char *name);

@@ -117,6 +117,8 @@ static enum err check_record(struct checking *c, const char *record, struct faul
     memcpy(&listed, record, sizeof listed);
     found = stamp_of(&s);
     is_same = memcmp(&listed, &found, sizeof found) == 0;
+    if (found.size > 0 && strstr(path, "__pycache__/"))
+        return ERR_OK; /* without a sandbox, Python replaces outdated bytecode */
     if (listed.size >= 0 || found.size >= 0)
         return is_same ? ERR_OK : fault_set(why, ERR_IO, "%.100s has changed", path);
     /* A removal within the same tick of the file system's clock keeps the ctime. */

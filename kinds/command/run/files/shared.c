@@ -7,8 +7,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "kinds/command/run/files/copy.h"
 #include "kinds/command/run/files/folder.h"
+#include "kinds/command/run/files/unpack.h"
 
 #define READABLE (S_IRUSR | S_IRGRP | S_IROTH)
 #define EXECUTABLE (S_IXUSR | S_IXGRP | S_IXOTH)
@@ -20,7 +20,7 @@ static bool set_time(int folder, const char *path, struct stat *s)
 
     if (fstatat(folder, path, s, AT_SYMLINK_NOFOLLOW))
         return false;
-    times[1] = (struct timespec){s->st_mtime < YEAR_1981 ? time(NULL) - AGE_S : s->st_mtime, shared_mark_ns(s)};
+    times[1] = (struct timespec){unpack_had_time(s) ? s->st_mtime : time(NULL) - AGE_S, shared_mark_ns(s)};
     return !utimensat(folder, path, times, AT_SYMLINK_NOFOLLOW);
 }
 

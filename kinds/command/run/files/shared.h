@@ -14,7 +14,7 @@
 
 #define SHARED_ENTRIES_MAX 1000 /* a folder with more is shared as a whole, since each entry costs each job time */
 
-/* Never 0, which the files from a tar have. */
+/* Never 0, which a job's copies have. */
 static inline long shared_mark_ns(const struct stat *s) { return 1 + (long)(s->st_ino % 999999999); }
 
 static inline bool has_shared_time(const struct stat *s) { return s->st_mtim.tv_nsec == shared_mark_ns(s); }

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "common/buf.h"
@@ -19,6 +20,8 @@
 #define CHUNK_BYTES (256UL * 1024)
 #define HEADERS_MAX (16UL * 1024) /* bytes of a tar for one entry, besides its contents */
 #define FOLDERS_FREE 1024         /* a compressed tar may imply these folders, and one more for each entry */
+#define YEAR_1981 347155200       /* an earlier mtime means "no time", as in reproducible archives; zip refuses it */
+#define NO_TIME_NS 999999999      /* marks the mtime of such a file */
 
 static enum err refuse(struct fault *why, const char *what, const char *path)
 {
@@ -31,6 +34,7 @@ struct unpacking {
     struct unpacker           *gzip;                             /* NULL: the tar is not compressed */
     int                        file;                             /* currently being written; -1: none */
     time_t                     mtime;                            /* of that file */
+    time_t                     begun;                            /* the mtime of files without a time */
     uint64_t                   files, folders, bytes, tar_bytes; /* so far */
     int64_t                    made;                             /* less what was replaced */
 };
@@ -115,12 +119,33 @@ static enum err put_bytes(void *ctx, const char *bytes, size_t len, struct fault
     return io_write(u->file, bytes, len) < len ? refuse(why, "writing", "a file") : ERR_OK;
 }
 
+bool unpack_had_time(const struct stat *file)
+{
+    return file->st_mtime >= YEAR_1981 && file->st_mtim.tv_nsec != NO_TIME_NS;
+}
+
+static bool set_mtime(int file, time_t seconds, long nanoseconds)
+{
+    return !futimens(file, (struct timespec[]){{.tv_nsec = UTIME_OMIT}, {seconds, nanoseconds}});
+}
+
+/* A cleaner that goes by age would remove a file of 1970 each time that it runs, and so restart every job. Such a file
+ * gets the present time, if the file system can store the mark. */
+static bool set_file_time(const struct unpacking *u)
+{
+    struct stat s;
+
+    if (u->mtime < YEAR_1981 && set_mtime(u->file, u->begun, NO_TIME_NS) && !fstat(u->file, &s) && !unpack_had_time(&s))
+        return true;
+    return set_mtime(u->file, u->mtime, 0);
+}
+
 static enum err end_entry(void *ctx, struct fault *why)
 {
     struct unpacking *u = ctx;
     enum err          e = ERR_OK;
 
-    if (!u->order->is_writable && futimens(u->file, (struct timespec[]){{.tv_nsec = UTIME_OMIT}, {.tv_sec = u->mtime}}))
+    if (!u->order->is_writable && !set_file_time(u))
         e = refuse(why, "setting the time of", "a file");
     close(u->file);
     u->file = -1;
@@ -178,7 +203,7 @@ enum err unpack(int fd, uint64_t bytes, const struct unpack_order *order, const 
                 struct fault *why)
 {
     static const struct untar_callbacks face = {begin_entry, put_bytes, end_entry};
-    struct unpacking                    u = {.order = order, .file = -1};
+    struct unpacking                    u = {.order = order, .file = -1, .begun = time(NULL) - 1};
     enum err                            e = order->is_gzip ? unpacker_new("gzip", &u.gzip, why) : ERR_OK;
 
     u.tar = untar_new(&face, &u);

@@ -7,6 +7,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/stat.h>
 
 #include "common/err.h"
 
@@ -31,6 +32,9 @@ struct unpack_order {
  * ERR_IO. */
 enum err unpack(int fd, uint64_t bytes, const struct unpack_order *order, const struct unpack_check *check,
                 struct fault *why) MUST_CHECK;
+
+/* Whether the tar had a time for this read-only file. If not, its mtime means nothing. */
+bool unpack_had_time(const struct stat *file);
 
 /* A program, packages or data, in a blob. */
 struct archive {

@@ -67,7 +67,7 @@ static bool is_untouched_file(const struct walk *w, const struct written_entry *
     if (!may_be_copy(w, entry) || now->st_mtim.tv_nsec ||
         fstatat(entry->sent, entry->name, &sent, AT_SYMLINK_NOFOLLOW) || !S_ISREG(sent.st_mode))
         return false;
-    if (now->st_size != sent.st_size || now->st_mtime != copy_mtime(sent.st_mtime, w->origin->copy_time))
+    if (now->st_size != sent.st_size || now->st_mtime != copy_mtime(&sent, w->origin->copy_time))
         return false;
     return !w->compares_bytes || (!((now->st_mode ^ sent.st_mode) & S_IXUSR) && has_sent_bytes(entry, now->st_size));
 }

@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Jobs get all their files, and spend no attempt, whatever a cleaner or a power cut has done to a worker's caches."""
 
+import json
 import os
 import shutil
 import subprocess
+import sys
 import uuid
 
 import pytest
@@ -115,6 +117,32 @@ def test_nothing_counts_of_a_run_that_lost_data(no_workers, start_worker, tmp_pa
     eventually(lambda: worker.events("cache-damaged"), 60)
     started(scratch(tmp_path)).unlink()
     assert text_of(no_workers, job) == "1200\n"
+
+
+@pytest.mark.not_core
+def test_cleaner_of_old_files_spares_new_entries_without_times(no_workers, worker, tmp_path, monkeypatch):
+    monkeypatch.setattr("data_jobs.MTIME", 0)  # as from our clients
+    sent = {"program": upload(no_workers, {"a": b"1"}, "/programs"), "data": upload(no_workers, {"b": b"2"}),
+            "packages": package_uploads.upload(no_workers, package_uploads.archive({"c": "3"}))}
+    script = "cat a b $VIRTUAL_ENV/c; stat -c ' %Y' a"
+    first = printed(no_workers, script, **sent)
+    for cache in tmp_path.glob("tmp/millrace-[dp]*"):
+        clean(cache, "-type f -mtime +10 -delete")
+    assert printed(no_workers, script, **sent).startswith("123 ") and not worker.events("cache-damaged")
+    eventually(lambda: printed(no_workers, script, **sent) != first, what="a copy has the time of its own job")
+
+
+@pytest.mark.not_core
+def test_bytecode_that_python_renews_without_a_sandbox_is_no_damage(no_workers, start_worker, tmp_path):
+    listed = tmp_path / "environments.json"
+    listed.write_text(json.dumps({"python3": {"interpreter": sys.executable, "keys": ["ann"]}}))
+    worker = start_worker(within=lacking("namespaces,landlock"), TMPDIR=scratch(tmp_path),
+                          MILLRACE_ENVIRONMENTS_FILE=listed)
+    files = {package_uploads.SITE + "pear.py": "print(1)",
+             package_uploads.SITE + f"__pycache__/pear.{sys.implementation.cache_tag}.pyc": "outdated"}
+    packages = package_uploads.upload(no_workers, package_uploads.archive(files))
+    assert printed(no_workers, ["python3", "-c", "import pear"], [], packages=packages, attempts=1) == "1\n"
+    assert not worker.events("cache-damaged")
 
 
 @pytest.mark.not_core
