@@ -19,6 +19,10 @@ class Case(NamedTuple):
 
 LONG = "n" * 251
 ZARR = ".zgroup", "s/.zmetadata", "s/a/.zarray", "s/a/.zattrs"
+ARRAY = "mkdir -p own/c; cd own; touch .zarray; "
+NODE = """mkdir -p own/c; cd own; echo '{"node_type": "%s"}' > zarr.json; """
+CHUNKS = {"own/c/0": "", "own/c/1": ""}
+MIXED = "/own/ mixes new files with older ones"
 
 CASES = {
     "new": Case([["mkdir -p a/b; echo 1 > a/b/x", "mkdir a; : > 'a/y z'"]], {"a/b/x": "1", "a/y z": ""}),
@@ -75,6 +79,17 @@ CASES = {
     "zarr": Case([["mkdir -p s/a; touch " + " ".join(ZARR)] * 2], dict.fromkeys(ZARR, "")),
     "zarr_rewritten": Case(["mkdir s; echo i8 > s/.zarray; echo 1 > s/0", ["echo f8 > s/.zarray; echo 1.0 > s/0"]],
                            {"s/.zarray": "f8", "s/0": "1.0"}),
+    "zarr_old_chunk": Case([[ARRAY + "touch c/0 c/1"], [ARRAY + "touch c/0"] * 2], CHUNKS | {"own/.zarray": ""}, MIXED),
+    "zarr_of_the_user": Case([ARRAY + "echo i8 > .zarray", ([ARRAY + "touch c/0 c/1"],)],
+                             CHUNKS | {"own/.zarray": "i8", "own/.zarray.run-1": ""}, MIXED),
+    "zarr_filled_twice": Case([ARRAY + "touch .DS_Store", *[[ARRAY + "touch c/0", ARRAY + "touch c/1"]] * 2],
+                              CHUNKS | {"own/.zarray": "", "own/.DS_Store": ""}),
+    "zarr_sent_and_resized": Case(["mkdir s; touch s/.zarray s/0", ["echo 2 > s/.zarray"]],
+                                  {"s/.zarray": "2", "s/0": ""}),
+    "zarr_3_old_chunk": Case([[NODE % "array" + f"touch c/{n}"] for n in (0, 1)],
+                             CHUNKS | {"own/zarr.json": '{"node_type": "array"}'}, MIXED),
+    "zarr_3_group": Case([[NODE % "group" + f"touch c/{n}"] for n in (0, 1)],
+                         CHUNKS | {"own/zarr.json": '{"node_type": "group"}'}),
     "zarr_of_two_runs": Case([["echo 1 > .zattrs", "echo 2 > .zattrs"]],
                              {".zattrs": "1", ".zattrs.run-2": "2"}, ".zattrs.run-2"),
     "zarr_names_of_no_file": Case([["mkdir .zgroup; touch .zgroup/x; ln -s x .zarray"]], {}, ".zarray, .zgroup"),

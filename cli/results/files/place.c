@@ -463,6 +463,8 @@ void place_end(struct place *p, const char *sent)
     } else if (p->temporary) {
         ledger_digest(p->temporary, digest);
     }
+    if (p->temporary && !p->error && !p->is_link && (!*sent || p->is_from_out))
+        zarr_add_file(&p->arrays, p->parent.data, base_name(p), p->temporary);
     if (p->temporary && !p->error)
         choose_name(p, digest, sent);
     p->failures += p->error != 0;
@@ -471,9 +473,21 @@ void place_end(struct place *p, const char *sent)
     forget_file(p);
 }
 
+void place_report_mixed_array(struct place *p)
+{
+    const char *array = zarr_find_mixed(&p->arrays, &p->ledger, p->source);
+
+    if (array)
+        remark(&p->cli->patience,
+               "the Zarr array %s%s mixes new files with older ones, so it may read as wrong numbers, as further "
+               "arrays may. Move the store away and collect again, or collect into another folder",
+               p->folder, below_root(p, array));
+}
+
 void place_fini(struct place *p)
 {
     forget_file(p);
+    zarr_fini(&p->arrays);
     ledger_close(&p->ledger);
     buf_free(&p->parent);
     free(p->root);

@@ -9,6 +9,7 @@
 
 #include "cli/cli.h"
 #include "cli/results/files/ledger.h"
+#include "cli/results/files/zarr.h"
 #include "common/buf.h"
 #include "common/sys/untar.h"
 
@@ -21,6 +22,8 @@ struct place {
     struct ledger ledger;
     unsigned      told;     /* a bit for each kind of trouble */
     int64_t       failures; /* files that could not be written */
+
+    struct zarr_arrays arrays;
 
     /* ---- the current run */
     struct ledger_job job;
@@ -46,6 +49,9 @@ void place_write(struct place *p, const char *bytes, size_t len);
 
 /* sent: the digest of the file of this name that the run got, or "". Call it for folders and links too. */
 void place_end(struct place *p, const char *sent);
+
+/* Call after the last run: any run may still replace an old chunk. */
+void place_report_mixed_array(struct place *p);
 
 /* Removes an unfinished file. */
 void place_fini(struct place *p);

@@ -253,11 +253,12 @@ enum outcome unpack_job(struct unpack *u, const json_t *job, int64_t number, con
     return o;
 }
 
-enum outcome unpack_conclude(const struct unpack *u, int64_t results, const char *verb, const char *title)
+enum outcome unpack_conclude(struct unpack *u, int64_t results, const char *verb, const char *title)
 {
     char        *option = unpack_option(u->pattern);
     enum outcome o = EXIT_OK;
 
+    place_report_mixed_array(&u->place);
     if (!u->pattern && u->with_files)
         complain("the files of %lld run%s wait in the fleet; `millrace %s %s --collect .` fetches them",
                  (long long)u->with_files, u->with_files == 1 ? "" : "s", verb, title);

@@ -39,8 +39,8 @@ enum outcome unpack_job(struct unpack *u, const json_t *job, int64_t number, con
                         const struct sink *printed);
 
 /* Reports files that wait in the fleet, could not be written (EXIT_LOCAL), or were not kept (EXIT_JOB). results: how
- * many jobs gave one. `millrace VERB TITLE` fetches them again. */
-enum outcome unpack_conclude(const struct unpack *u, int64_t results, const char *verb, const char *title);
+ * many jobs gave one. `millrace VERB TITLE` fetches them again. Also warns of old files in new Zarr arrays. */
+enum outcome unpack_conclude(struct unpack *u, int64_t results, const char *verb, const char *title);
 
 /* Returns " --collect PATTERN", quoted for a shell, or "" for NULL. Owned. */
 char *unpack_option(const char *pattern);

@@ -171,9 +171,12 @@ class Executor(concurrent.futures.Executor):
 
     def _add_each(self, fn: Callable[..., T], arguments: Iterable[tuple[Any, ...]],
                   series: Series) -> Iterator[Future[T]]:
-        for args in arguments:
-            self._dispatcher.wait_for_memory()
-            yield self.add(Call(fn, args, {}), series)
+        try:
+            for args in arguments:
+                self._dispatcher.wait_for_memory()
+                yield self.add(Call(fn, args, {}), series)
+        finally:
+            self._delivery.end_calls(series)
 
     def add(self, call: Call, series: Series | None = None) -> Future[Any]:
         """Queues a call without blocking. A pickling error goes to its future, as in a process pool."""

@@ -58,7 +58,8 @@ class Batches:
 
     def end(self) -> list[Future[Any]]:
         """Stops the callbacks and frees the snapshots. Returns the unfinished batches."""
-        self._series = None
+        series, self._series = self._series, None
+        self.executor._delivery.end_calls(series)
         return list(self._unfinished)
 
 

@@ -94,6 +94,8 @@ class NamedMap(Generic[T]):
     def _read(self, chains: Iterable[Chain], only_failed: bool = False) -> Iterator[CallResult[T]]:
         reader, progress = Reader(self._sender, self._layout, only_failed), Progress(self._has_progress)
         progress.add(len(self))
+        if self._sender.delivery.collector:
+            self._sender.delivery.collector.begin_calls(reader)
         try:
             for chain in chains:
                 progress.done(len(self._layout.numbers(chain.index_in_map)))
@@ -101,6 +103,7 @@ class NamedMap(Generic[T]):
             self._was_read = True
         finally:
             progress.close()
+            self._sender.delivery.end_calls(reader)
 
 
 def _with_arguments(failed: Iterable[CallResult[T]]) -> Iterator[CallResult[T]]:

@@ -99,6 +99,8 @@ class Pool:
         except BaseException as error:
             self._cancel_if_ctrl_c(error, result)
             raise
+        finally:
+            self._executor._delivery.end_calls(series)
         return result
 
     def _get(self, result: AsyncResult[T]) -> T:
@@ -148,6 +150,7 @@ class Pool:
             results._set(place, failed)
             place += 1
         self._forget(results)
+        self._executor._delivery.end_calls(series)
         results._set_length(place)
 
     def _many_tasks(self) -> int:

@@ -95,6 +95,34 @@ def test_rules_of_both_clients(name, here, told):
     collecting.check(collecting.CASES[name], here, collect, detach)
 
 
+@pytest.mark.not_core(but=["Pool"])
+@pytest.mark.parametrize("way", ["Pool", "joblib", "named", "submit"])
+def test_an_old_chunk_in_a_new_zarr_array_is_reported(way, told):
+    os.system(collecting.ARRAY + "touch c/1")
+    run_all(way, os.system, [collecting.ARRAY + "touch c/0"])
+    assert told().count(collecting.MIXED) == 1
+
+
+@pytest.mark.not_core
+def test_a_map_that_pauses_may_refill_a_zarr_array(told):
+    def lines():
+        yield collecting.ARRAY + "touch c/0"
+        executor.submit(int).result()
+        yield collecting.ARRAY + "touch c/1"
+    os.system(collecting.ARRAY + "touch c/0 c/1")
+    with millrace.Executor(collect=".", max_workers=1) as executor:
+        for _ in range(2):
+            assert not any(executor.map(os.system, lines()))
+    assert not told()
+
+
+@pytest.mark.not_core
+def test_a_warning_from_a_thread_of_the_executor_names_no_source_file():
+    with pytest.warns(RuntimeWarning, match="hidden files") as caught:
+        run_all("submit", os.system, ["touch .a"])
+    assert {one.filename for one in caught if one.category is RuntimeWarning} == {"<millrace>"}
+
+
 @pytest.mark.not_core(but=["submit"])
 @pytest.mark.parametrize("way", WAYS)
 def test_calls_leave_the_files_of_a_local_pool(way, here, told, tmp_path):

@@ -15,6 +15,7 @@ import tempfile
 import threading
 import time
 import uuid
+import weakref
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -31,15 +32,18 @@ from ..errors import add_note
 from ..futures import Future
 from .ends import End
 from .placing import REPLACE, Folder
+from .zarr_arrays import ZarrArrays
 
 NOTICES = {  # by the member of "collected" that has the names
     "left_out": "calls made links, special or unreadable files, such as {}, which are not collected. Write a copy "
                 "instead.",
     "hidden": "calls wrote hidden files, such as {}. Those are not collected, apart from Zarr's: use names without a "
               "leading dot.",
-    "removed": "calls have removed files that were sent or collected, such as {}. The local files stay: remove them in "
-               "this process.",
+    "removed": "calls have removed files that were sent or collected, such as {}. The local files stay: delete them "
+               "here, or they mix with the new ones.",
 }
+MIXED_ARRAY = ("the Zarr array {}/ mixes new files with older ones, so it may read as wrong numbers, as further arrays "
+               "may. Move the store away and repeat the calls, or collect into another folder.")
 
 
 class Result(NamedTuple):
@@ -112,9 +116,13 @@ class Collector:
         self._unfinished: set[Future[Any]] = set()
         self._runs: Iterator[Run] = iter(())
         self._told: set[tuple[str, str]] = set()
+        self._arrays = ZarrArrays()
+        self._mixed: set[Path] = set()  # the arrays that a warning has named
+        self._feeders: weakref.WeakSet[object] = weakref.WeakSet()  # maps and readers that may bring more calls
 
     def add(self, future: Future[Any], series: Series | None) -> Run:
         """Call for each call that is submitted."""
+        self._check_arrays()  # the callback of the last future may not have run yet
         with self._lock:
             if not (series and series.runs) and all(one.done() for one in self._unfinished):
                 self._runs = zip(itertools.repeat(uuid.uuid4().hex), itertools.count(1))
@@ -122,8 +130,9 @@ class Collector:
                 if series:
                     self.begin_map()
             runs = series and series.runs or self._runs
-            if series:
+            if series and not series.runs:
                 series.runs = runs
+                self.begin_calls(series)
             self._unfinished.add(future)
             future.add_done_callback(self._forget)
             return next(runs)
@@ -132,9 +141,33 @@ class Collector:
         """Like a second sweep, a new map also replaces the files that C code or child processes write."""
         self._folder.recent.clear()
 
+    def begin_calls(self, feeder: object) -> None:
+        """Until end_calls(), the sweep goes on even while no call is unfinished."""
+        self._feeders.add(feeder)
+
+    def end_calls(self, feeder: object) -> None:
+        self._feeders.discard(feeder)
+        self._check_arrays()
+
     def _forget(self, future: Any) -> None:
         with self._lock:
             self._unfinished.discard(future)
+        if not self._unfinished:
+            self._check_arrays()
+
+    def _check_arrays(self) -> None:
+        """Does nothing before the end of the sweep: any call may still replace an old chunk."""
+        with self._lock:
+            if self._feeders or not all(one.done() for one in self._unfinished):
+                return
+            arrays, self._arrays = self._arrays, ZarrArrays()
+        if array := arrays.find_mixed(self._is_from, self._mixed):
+            self._mixed.add(array)
+            hazards.warn(MIXED_ARRAY.format(array))
+
+    def _is_from(self, path: Path, source: str) -> bool:
+        with sources.files_lock:
+            return self._folder.is_from(path, source)
 
     def _temporary_file(self) -> IO[bytes]:
         """The system's temporary folder may be small, or in memory."""
@@ -174,6 +207,8 @@ class Collector:
                 add_note(error, f"The call has run, but its file {file.name} cannot be written to {self._folder.path}.")
                 done.errors.setdefault(file.call, error)
                 continue
+            with self._lock:
+                self._arrays.add_file(file, self._folder.path / placed.name)
             if placed.loss:
                 notices.setdefault(("", placed.loss), placed.loss.format(self._folder.path / placed.name))
             if placed.cause:

@@ -83,6 +83,11 @@ class Delivery:
         self._is_old_fleet = self._is_cancelled = False
         self._new_group()
 
+    def end_calls(self, feeder: object) -> None:
+        """Call when a Series has all its calls, or a reader of a named map stops."""
+        if self.collector and feeder:
+            self.collector.end_calls(feeder)
+
     def _new_group(self) -> None:
         name = os.path.basename(sys.argv[0]) or "python"  # shown to users
         self.cursor = Cursor(self._client.group(name, retain=0))  # it may stay open for months

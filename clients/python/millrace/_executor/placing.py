@@ -105,6 +105,10 @@ class Folder:
         self.recent.add(path)
         return Placed(path.relative_to(self.path).as_posix(), action, cause, LOSSES.get(verdict, ""))
 
+    def is_from(self, path: Path, source: str) -> bool:
+        with self._ledger.slot(str(path)) as slot:
+            return bool(slot.entry and slot.entry.source == _source_key(source))
+
     def _make_folder(self, path: Path) -> bool:
         """Returns False if something else has its name, such as a link that leads outside."""
         if not os.path.lexists(path):  # NFS may answer mkdir of an existing name with EACCES
@@ -190,11 +194,14 @@ def _created(source: str) -> bytes:
     return uuid.UUID(source).bytes[:8] if source[13:15] == "-7" else bytes(8)
 
 
+def _source_key(source: str) -> bytes:
+    return hashlib.sha256(source.encode()).digest()[:8]
+
+
 def _entry(file: Written) -> Entry:
     mark = file.version % 2 ** 31 * 2 + (file.has_grown or file.mode == APPENDED)
     return Entry(bytes.fromhex(file.digest)[:DIGEST_BYTES], _created(file.source), b"", Origin.UNSENT,
-                 hashlib.sha256(file.source.encode()).digest()[:8], mark if mark >= MARK_MIN else mark + MARK_MIN,
-                 file.run)
+                 _source_key(file.source), mark if mark >= MARK_MIN else mark + MARK_MIN, file.run)
 
 
 def _carry_out(action: str, file: Written, new: Path, path: Path, slot: Slot, entry: Entry) -> None:

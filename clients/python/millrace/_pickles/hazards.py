@@ -23,6 +23,8 @@ OWN_GENERATOR = ("Make the generator inside the function, from a seed that is an
                  "numpy.random.random() there.")
 RETURN_INSTEAD = "Return the values instead."
 
+_shown: dict[Any, Any] = {}  # the registry of the warnings that have no line
+
 
 def warn(text: str) -> None:
     """Attributes the warning to the user's code, so that Python shows it once per calling line."""
@@ -30,7 +32,10 @@ def warn(text: str) -> None:
     while frame.f_back and (frame.f_code.co_filename.startswith(PACKAGE)
                             or frame.f_globals.get("__name__", "").startswith(("cloudpickle", "joblib"))):
         level, frame = level + 1, frame.f_back
-    warnings.warn(text, RuntimeWarning, stacklevel=level)
+    if frame.f_globals.get("__name__") in ("threading", "concurrent.futures._base"):  # no line of the user's is running
+        warnings.warn_explicit(text, RuntimeWarning, "<millrace>", 0, "millrace", _shown)
+    else:
+        warnings.warn(text, RuntimeWarning, stacklevel=level)
 
 
 def check_argument(thing: Any) -> None:

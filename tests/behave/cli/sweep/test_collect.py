@@ -69,7 +69,7 @@ def parallel(folder, *words):
 
 
 @pytest.mark.not_core(but=["edited", "two_runs", "link_to_a_folder_outside", "hidden", "zarr_rewritten",
-                           "overlapping_appends", "new_link_to_a_hidden_name"])
+                           "overlapping_appends", "new_link_to_a_hidden_name", "zarr_old_chunk"])
 @pytest.mark.parametrize("case", CASES)
 def test_rules(client, here, case):
     def start(lines, names, options=""):
@@ -80,6 +80,13 @@ def test_rules(client, here, case):
         started = start(lines, names, "-d")
         return lambda: warnings(follow(client, started, "results"))
     check(CASES[case], here, lambda lines, names: warnings(start(lines, names)), detach)
+
+
+@pytest.mark.not_core
+def test_new_zarr_array_without_a_ledger__is_not_called_mixed(client, here):
+    client.env["XDG_STATE_HOME"] = "/dev/null"
+    ended = sweep(client, "--collect .", "mkdir s; touch s/.zarray s/$1", 0, 1)
+    assert len(tree(here)) == 3 and not warnings(ended)
 
 
 @pytest.mark.parametrize(("options", "path"), [([], "x"), (["--with", "."], "{out}/x")])
