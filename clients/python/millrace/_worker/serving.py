@@ -13,6 +13,7 @@ from contextlib import suppress
 from itertools import chain
 
 from .calling import Answer, Runner
+from .upgrades import Upgrades
 
 DESCRIPTORS_MAX = 32
 LINE_BYTES = 65536
@@ -39,13 +40,13 @@ def run_once(source: str, target: str, start: float) -> None:
 
 def serve(descriptor: int, start: float) -> None:
     import socket  # a process for one job does not need it
-    runner, is_first = None, True
+    runner, is_first, upgrades = None, True, Upgrades()
     with socket.socket(fileno=descriptor) as jobs:
         jobs.set_inheritable(False)
         jobs.settimeout(None)
         while True:
             line, descriptors, _, _ = socket.recv_fds(jobs, LINE_BYTES, DESCRIPTORS_MAX)
-            if not line:
+            if not line or not is_first and upgrades.is_outdated():  # the worker gives the job to a new process
                 return
             while not line.endswith(b"\n"):
                 line += jobs.recv(LINE_BYTES) or sys.exit("the worker closed its socket within a job")

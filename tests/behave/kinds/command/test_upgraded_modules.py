@@ -11,9 +11,15 @@ import pytest
 
 import kept_jobs
 import run_jobs
-from harness import eventually
+from harness import REPOSITORY, eventually
 
 PEAR = "import os\nfrom .version import __version__\nloading = os.urandom(8).hex()"
+CALLS = """
+import millrace, sys
+with millrace.Executor() as fleet:
+    for _ in sys.stdin:
+        print(fleet.submit(lambda: __import__("plum").__version__).result(), flush=True)
+"""
 
 
 def install(folder, name, version):
@@ -83,6 +89,23 @@ def test_a_kept_process_ends_also_for_a_module_that_is_not_preloaded(fleet, opti
     assert call() == "1"
     install(fleet.site, "plum", "2")
     eventually(lambda: call() == "2", 30)
+
+
+@pytest.mark.not_core
+def test_an_open_executor_notices_a_file_that_is_overwritten(fleet, tmp_path):
+    def call():
+        print(file=client.stdin, flush=True)
+        return client.stdout.readline().strip()
+
+    install(fleet.site, "plum", "1")
+    env = {"PYTHONPATH": f"{REPOSITORY}/clients/python", "MILLRACE_URL": fleet.gateways[0].url,
+           "MILLRACE_API_KEY": "one"}
+    with subprocess.Popen([run_jobs.PYTHON, "-c", CALLS], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+                          cwd=tmp_path, env=env) as client:
+        assert call() == "1"
+        edit(fleet.site, "plum", "2")
+        eventually(lambda: call() == "2", 30)
+    assert client.returncode == 0 and not fleet.events("job-retrying")
 
 
 def test_the_list_of_environments_follows(fleet):
