@@ -144,7 +144,7 @@ static bool are_files_due(const struct checking *c, enum inventory_depth depth)
     uint32_t count = c->header.count[FILES];
 
     return c->needs_files || count <= always_checked_files[depth] ||
-           (depth == INVENTORY_REGULAR && llabs(wall_ms() - c->checked_ms) >= count / FILES_PER_MS);
+           llabs(wall_ms() - c->checked_ms) >= count / FILES_PER_MS;
 }
 
 int64_t inventory_check(int at, const char *name, int root, enum inventory_depth depth, struct fault *why)

@@ -12,10 +12,11 @@
 
 #include "common/err.h"
 
-/* Each finds every removal. They differ in when they also find a file that was overwritten or truncated. */
+/* Each finds every removal. A file that was overwritten or truncated is found at intervals that grow with the size of
+ * the tree, and also: */
 enum inventory_depth {
     INVENTORY_QUICK,   /* in a tree of up to 64 files */
-    INVENTORY_REGULAR, /* up to 1,024 files; in a larger tree, at intervals that grow with its size */
+    INVENTORY_REGULAR, /* up to 1,024 files */
     INVENTORY_FULL,    /* always */
 };
 

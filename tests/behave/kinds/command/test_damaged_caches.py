@@ -179,6 +179,17 @@ def test_kept_process_ends_with_its_entry(no_workers, start_worker, tmp_path):
 
 
 @pytest.mark.not_core
+def test_busy_kept_process_ends_when_a_file_of_large_data_is_truncated(no_workers, start_worker, tmp_path):
+    worker = start_worker(TMPDIR=scratch(tmp_path))
+    serve = ["python3", "-c", SERVE.replace("os.environ.get('A')", "os.path.getsize('set/7')")]
+    data = upload(no_workers, MANY)
+    assert [printed(no_workers, serve, data, process="p") for _ in range(2)] == ["1 1", "1 2"]
+    clean(cached(scratch(tmp_path))[0] / "files/set/7", "-exec chmod u+w {} ; -exec truncate -s 0 {} ;")
+    eventually(lambda: printed(no_workers, serve, data, process="p", attempts=1) == "1 1")
+    assert worker.events("cache-damaged")
+
+
+@pytest.mark.not_core
 def test_removal_during_the_unpacking_is_noticed(no_workers, start_worker, tmp_path):
     start_worker(TMPDIR=scratch(tmp_path))
     data = upload(no_workers, {"first": b"1"} | {f"set/{number}": b"" for number in range(10_000)})
