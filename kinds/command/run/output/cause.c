@@ -64,7 +64,7 @@ static const struct {
     {"static TLS|exceeds VM limit| (on|of) disk| disk (space|quota)", false},
     /* The words are only quoted, or part of another statement. */
     {"^(Key|Name|Attribute|Syntax|Assertion)Error|No such file|not found$|not (an )?out of memory", false},
-    {"out of memory (bounds|range)", false},
+    {"out of memory (bounds|range)|(if|when) (you|it) runs? out of memory", false},
     /* Python, Java, Julia, Ruby */
     {"(\\b|OutOf[a-z]*|No|NotEnough|Insufficient|Array|Arrow)MemoryError\\b", true},
     {NOT_ALLOCATED "([^ :;,]+ ){0,3}(mem|vector|array|matrix|buffer|heap|stack|workspace|hash table)s?" WORD_END, true},
@@ -72,6 +72,7 @@ static const struct {
     {NOT_ALLOCATED "((enough )?(space|storage) for|[0-9.,]+([KMGT]| elements| words| doubles| floats))" WORD_END, true},
     {NOT_ALLOCATED "[^:;]*[0-9]\\.? ?(bytes|[KMGTPE]i?B)\\b", true},                /* NumPy, bash */
     {"bad_alloc\\b|memory allocation of ([0-9]|.* failed)|memory exhausted", true}, /* C++, Rust, GNU tools */
+    {"Array buffer allocation failed|insufficient virtual memory", true},           /* node, Intel Fortran */
     {"\\bout of memory" WORD_END, true},                                            /* Go, Perl, node, awk */
 };
 
