@@ -427,7 +427,8 @@ def test_broker__classic_queues_have_no_argument_that_rabbitmq_4_3_refuses(serve
     proxy.edit = lambda data: version.sub(lambda found: b"4.3.000000"[:len(found[0])], data)
     try:
         assert make_driver(proxy.url(servers.amqp_url), queue_type="classic").up().outcome() == "confirmed"
-        queues = servers.rabbitmq.ctl("list_queues", "name", "arguments")
+        listed = servers.rabbitmq.ctl("list_queues", "name", "type", "arguments").splitlines()
+        queues = "".join(line for line in listed if "\tclassic\t" in line)  # earlier tests may have left quorum queues
         assert "millrace.hash" in queues and "x-consumer-timeout" not in queues
     finally:
         proxy.close()
