@@ -21,7 +21,7 @@ EXECUTOR = os.path.join(BUILD, "millrace-exec")
 PAGE = 4096
 INLINE_MAX = 262144
 MEMORY_MAX = 1 << 30
-HELLO, READY, JOB, DONE = 15, 2, 3, 4
+HELLO, READY, JOB, DONE = 16, 2, 3, 4
 HASH, MATRIX, SPIN = 0, 1, 2
 PARAMS_MAX = 16
 BLOBS_MAX = 16
@@ -59,7 +59,7 @@ class Done(ctypes.Structure):
                 ("position", ctypes.c_uint32),
                 ("media", ctypes.c_char * 128), ("sum", ctypes.c_char * 33), ("verified", ctypes.c_char * 128),
                 ("why_err", ctypes.c_uint32), ("detail", ctypes.c_char * 1280),
-                ("is_kept", ctypes.c_uint32), ("start_ms", ctypes.c_uint32),
+                ("is_kept", ctypes.c_uint32), ("start_ms", ctypes.c_uint32), ("is_damaged", ctypes.c_uint32),
                 ("raised", ctypes.c_int64), ("cause", ctypes.c_char * 400), ("last_lines", ctypes.c_char * 4096),
                 ("stderr_bytes", ctypes.c_int64), ("lost", ctypes.c_int64), ("collectable", ctypes.c_int64),
                 ("lost_names", ctypes.c_char * 128 * 3), ("peak_bytes", ctypes.c_int64),
