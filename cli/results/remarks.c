@@ -44,7 +44,7 @@ static void report_lost(const struct remarks *r, const json_t *job, const json_t
     if (collectable)
         buf_printf(&text, "; %s", r->remedy);
     if (is_hidden_name(lost, json_array_size(names) - 1))
-        buf_text(&text, "; " REMEDY_FOR_HIDDEN);
+        buf_printf(&text, "; " REMEDY_FOR_HIDDEN);
     if (collectable < count && !is_hidden_name(lost, 0))
         buf_printf(&text, "; only files in {out}, or with --collect those below the working directory, can come back, "
                           "and no link that is absolute or leads out");
