@@ -59,17 +59,23 @@ static char **probe_variables(const struct command *environment)
     return all;
 }
 
-struct probe_call language_probe_call(const struct command *environment, char *const *modules)
+char **language_arguments(const struct command *environment, const char *text, char *const *modules)
 {
-    const struct language *language = language_of(environment->argv[0]);
-    size_t                 count = strings_count(modules);
-    char                 **argv = xcalloc(count + 4, sizeof *argv);
+    size_t count = strings_count(modules);
+    char **argv = xcalloc(count + 4, sizeof *argv);
 
     argv[0] = environment->argv[0];
-    argv[1] = (char *)language->option;
-    argv[2] = (char *)language->probe;
+    argv[1] = (char *)language_of(argv[0])->option;
+    argv[2] = (char *)text;
     for (size_t i = 0; i < count; i++)
         argv[3 + i] = modules[i];
+    return argv;
+}
+
+struct probe_call language_probe_call(const struct command *environment, char *const *modules)
+{
+    char **argv = language_arguments(environment, language_of(environment->argv[0])->probe, modules);
+
     /* Python imports from its working directory, and the worker's may hold files that jobs have sent back. The option
      * -I would also ignore the operator's PYTHONPATH, and -P needs Python 3.11. */
     return (struct probe_call){argv, probe_variables(environment), "/"};

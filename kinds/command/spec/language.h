@@ -27,6 +27,10 @@ struct language {
 /* Finds the language by the interpreter's path; NULL if it is unknown. */
 const struct language *language_of(const char *interpreter);
 
+/* Returns the argv that runs the program text with these modules, which may be NULL: an owned array of borrowed
+ * strings. The environment must be of a known language. */
+char **language_arguments(const struct command *environment, const char *text, char *const *modules);
+
 /* How to start a probe. It runs outside any sandbox. The strings are borrowed. */
 struct probe_call {
     char      **argv, **envp; /* owned */

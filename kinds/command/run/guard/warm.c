@@ -62,16 +62,11 @@ static void stop(void)
 static _Noreturn void become_interpreter(const struct command *e, const struct language *language, int socket,
                                          pid_t executor)
 {
-    size_t   modules = strings_count(e->modules), variables = strings_count(e->environment);
-    char   **argv = xcalloc(modules + 4, sizeof *argv), **envp = xcalloc(variables + 8, sizeof *envp);
+    size_t   variables = strings_count(e->environment);
+    char   **argv = language_arguments(e, language->warm, e->modules), **envp = xcalloc(variables + 8, sizeof *envp);
     sigset_t none;
     int      null = open("/dev/null", O_RDWR | O_CLOEXEC);
 
-    argv[0] = e->argv[0];
-    argv[1] = (char *)language->option;
-    argv[2] = (char *)language->warm;
-    for (size_t i = 0; i < modules; i++)
-        argv[3 + i] = e->modules[i];
     envp[0] = "PATH=/usr/local/bin:/usr/bin:/bin";
     envp[1] = "LANG=C.UTF-8";
     envp[2] = "OPENBLAS_NUM_THREADS=1"; /* threads do not survive a fork */
