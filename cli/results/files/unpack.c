@@ -100,7 +100,7 @@ static void report_unsaved(struct unpack *u, const struct buf *path)
     if (path->len && !u->has_told_unsaved) {
         remark(&u->place.cli->patience,
                "run %lld resumed from a checkpoint that lacked its change to %.*s, so check the results. Each attempt "
-               "gets removed sent files again, and may miss hidden files and links: record progress in {state}",
+               "gets removed sent files again, and lacks hidden files and some links: record progress in {state}",
                (long long)u->place.run, (int)path->len, path->data);
         u->has_told_unsaved = true;
     }

@@ -128,51 +128,18 @@ enum err collecting_finish(struct run *r, int out)
  * 0.4.0 would take it for state or a result anywhere else. */
 #define UNSAVED_FILE SANDBOX_WORK "/.millrace-unsaved"
 
-#define ROOM_PERCENT 90  /* of a checkpoint's limits; files may grow while they are saved */
-#define ENTRY_BYTES 1024 /* in a tar, for the header and the padding */
-
-struct extent {
-    uint64_t entries, bytes;
-};
-
-static enum err measure(void *ctx, const struct written_entry *entry)
-{
-    struct extent *sum = ctx;
-    struct stat    s;
-
-    sum->entries++;
-    if (!fstatat(entry->folder, entry->name, &s, AT_SYMLINK_NOFOLLOW))
-        sum->bytes += (uint64_t)s.st_size + ENTRY_BYTES;
-    return ERR_OK;
-}
-
-/* Hidden files are no part of the result, so they must not make a checkpoint too large. */
-static bool has_room_for_hidden(const struct run *r, const struct written_origin *work,
-                                const struct written_origin *out)
-{
-    struct extent sum = {0};
-
-    (void)written_walk(r->folder.fd, SANDBOX_WORK, work, false, measure, &sum);
-    (void)written_walk(r->folder.fd, FOLDER_OUT, out, false, measure, &sum);
-    (void)written_walk(r->folder.fd, FOLDER_STATE, out, false, measure, &sum);
-    return sum.entries <= (uint64_t)FILELIST_FILES_MAX / 100 * ROOM_PERCENT &&
-           sum.bytes <= r->state.io->bytes_max / 100 * ROOM_PERCENT;
-}
-
-/* A removal is only named: a script may rely on getting its sent files at each start, as in `tar xf a && rm a`. */
+/* Removals and hidden files are only named. A script may rely on getting its sent files at each start, as in
+ * `tar xf a && rm a`, and on not finding the .lock of an earlier attempt. */
 enum err collecting_save(void *ctx, tar_put_fn *put_bytes, void *put_ctx, struct fault *why)
 {
     struct run           *r = ctx;
     struct lost           removed = {0};
     struct written_tar    tar = {put_bytes, put_ctx, why, SAVED SANDBOX_WORK "/", false, &r->lost, "", 0, &removed};
-    struct written_origin work = r->origin, out = {.has_mounts = r->origin.has_mounts};
+    struct written_origin out = {.has_mounts = r->origin.has_mounts};
     enum err              e;
 
-    work.hidden = out.hidden = HIDDEN_INCLUDED;
-    if (!has_room_for_hidden(r, &work, &out))
-        work.hidden = out.hidden = HIDDEN_NAMED;
     lost_free(&r->lost); /* a pause names what the last checkpoint lacks */
-    e = written_tar_add(&tar, r->folder.fd, SANDBOX_WORK, &work);
+    e = written_tar_add(&tar, r->folder.fd, SANDBOX_WORK, &r->origin);
     tar.prefix = SAVED FOLDER_OUT "/";
     tar.lost_prefix = "{out}/";
     if (!e)

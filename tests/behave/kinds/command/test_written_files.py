@@ -119,22 +119,12 @@ def test_hidden_files_are_named_and_a_folder_counts_once(fleet):
 
 
 @pytest.mark.not_core(but=["namespaces"])
-def test_a_resumed_program_has_its_hidden_files(fleet):
-    line = ('[ -e "$MILLRACE_STATE/n" ] || { mkdir .d; printf 1 | tee .d/x old/.zarray {out}/.zattrs;'
-            'touch "$MILLRACE_STATE/n"; exit 85; }; cat .d/x')
+def test_a_resumed_program_has_the_files_of_zarr_and_no_other_hidden_ones(fleet):
+    line = ('mkdir .lock || exit 3; [ -e "$MILLRACE_STATE/n" ] && exit;'
+            'printf 1 | tee .lock/pid old/.zarray {out}/.zattrs; touch "$MILLRACE_STATE/n"; exit 85')
     record = shell(fleet, line, collect=1)
-    assert entries(fleet, record) == {RESULT: "1", "old/.zarray": "1", OUT + ".zattrs": "1"}
-    assert record["lost"]["names"] == [".d"]
-
-
-@pytest.mark.not_core
-@pytest.mark.parametrize(("hidden", "state"), [("8M", 0), ("3M", "6M")])
-def test_a_hidden_file_too_large_for_a_checkpoint_is_named(fleet, hidden, state):
-    line = (f'[ -e "$MILLRACE_STATE/n" ] && exit; truncate -s {hidden} .a; truncate -s {state} "$MILLRACE_STATE/n";'
-            "touch .zarray; exit 85")
-    record = shell(fleet, line, collect=1)
-    assert entries(fleet, record) == {RESULT: "", ".zarray": "", UNSAVED: ".a"}
-    assert "such as .a" in fleet.call("GET", f"/jobs/{record['id']}/output").text
+    assert entries(fleet, record) == {RESULT: "", "old/.zarray": "1", OUT + ".zattrs": "1", UNSAVED: ".lock"}
+    assert "such as .lock" in fleet.call("GET", f"/jobs/{record['id']}/output").text
 
 
 @pytest.mark.not_core
