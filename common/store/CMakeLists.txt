@@ -6,7 +6,7 @@ add_custom_command(
     COMMAND ${CMAKE_COMMAND} -E make_directory ${made}
     COMMAND ${CMAKE_COMMAND} -DOUT=${made}/store_scripts -DLUA=${CMAKE_CURRENT_SOURCE_DIR}/lua
             -P ${CMAKE_CURRENT_SOURCE_DIR}/embed.cmake
-    DEPENDS ${texts} embed.cmake
+    DEPENDS ${texts} embed.cmake scripts.def
     VERBATIM)
 
 add_library(store STATIC store.c boot.c adapter.c secure.c call.c ring.c reply.c subscribe.c notice.c url.c calls_gateway.c

@@ -188,6 +188,7 @@ void guard_check(struct store *s, const char *info);
 /* Room for the parts of a store_reply. */
 struct reply_parts {
     struct store_reply  reply;
+    const char         *subject; /* of the call */
     struct record       record;
     struct store_group  group;
     struct store_bulk   bulk;

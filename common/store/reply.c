@@ -431,11 +431,160 @@ static bool copy_text(const redisReply *r, size_t i, char *out, size_t room)
     return text && (size_t)snprintf(out, room, "%s", text) < room;
 }
 
-static bool read_placing(const redisReply *r, struct placing *p)
+static bool read_placing(const redisReply *r, struct reply_parts *out)
 {
+    struct placing *p = &out->reply.placing;
+
     return copy_text(r, 1, p->placed, sizeof p->placed) && copy_text(r, 2, p->pool, sizeof p->pool) &&
            copy_text(r, 3, p->memory, sizeof p->memory) && copy_text(r, 4, p->memory_max, sizeof p->memory_max);
 }
+
+/* For a script that answers with a word alone. */
+static bool read_no_array(const redisReply *r, struct reply_parts *out)
+{
+    (void)r;
+    (void)out;
+    return false;
+}
+
+static bool read_subject(const redisReply *r, struct reply_parts *out) { return read_job(out->subject, r, out); }
+
+static bool read_placed(const redisReply *r, struct reply_parts *out)
+{
+    return copy_text(r, 1, out->reply.placing.placed, sizeof out->reply.placing.placed);
+}
+
+static bool read_pairs(const redisReply *r, struct reply_parts *out) { return read_items(r, 1, out); }
+
+static bool read_replayed(const redisReply *r, struct reply_parts *out)
+{
+    if (out->reply.answer != STORE_OK)
+        return read_subject(r, out);
+    out->until_ms = integer_at(r, 1);
+    out->reply.fence = integer_at(r, 2);
+    return out->until_ms >= 0 && out->reply.fence >= 0;
+}
+
+static bool read_reserved(const redisReply *r, struct reply_parts *out)
+{
+    out->until_ms = integer_at(r, 1);
+    return read_items(r, 2, out);
+}
+
+static bool read_data(const redisReply *r, struct reply_parts *out) { return read_text(r, 1, &out->reply); }
+
+static bool read_interval(const redisReply *r, struct reply_parts *out)
+{
+    out->reply.wait_ms = integer_at(r, 1);
+    return out->reply.wait_ms > 0 && read_text(r, 2, &out->reply);
+}
+
+static bool read_history(const redisReply *r, struct reply_parts *out)
+{
+    out->reply.now_ms = integer_at(r, 1);
+    return read_text(r, 2, &out->reply);
+}
+
+static bool read_events(const redisReply *r, struct reply_parts *out)
+{
+    out->reply.last_id = text_at(r, 1);
+    out->reply.has_more = integer_at(r, 2) == 1;
+    return out->reply.last_id && read_text(r, 3, &out->reply);
+}
+
+static bool read_bundle(const redisReply *r, struct reply_parts *out)
+{
+    out->reply.fence = integer_at(r, 2);
+    return out->reply.fence > 0 && read_text(r, 1, &out->reply);
+}
+
+static bool read_readers(const redisReply *r, struct reply_parts *out)
+{
+    out->reply.now_ms = integer_at(r, 2);
+    return out->reply.now_ms > 0 && read_text(r, 1, &out->reply);
+}
+
+static bool read_beat(const redisReply *r, struct reply_parts *out)
+{
+    out->reply.workers = integer_at(r, 1);
+    out->reply.is_drained = integer_at(r, 3) == 1;
+    return out->reply.workers >= 0 && read_text(r, 2, &out->reply);
+}
+
+static bool read_bulk(const redisReply *r, struct reply_parts *out)
+{
+    out->reply.bulk = &out->bulk;
+    out->bulk = (struct store_bulk){text_at(r, 4),    integer_at(r, 5) == 1, integer_at(r, 1) == 1,
+                                    integer_at(r, 2), integer_at(r, 3),      integer_at(r, 6),
+                                    text_at(r, 7)};
+    return out->bulk.verb != NULL;
+}
+
+static bool read_advice(const redisReply *r, struct reply_parts *out)
+{
+    out->reply.wait_ms = integer_at(r, 1);
+    out->reply.advice = (int)integer_at(r, 2);
+    out->reply.detail = text_at(r, 3);
+    return out->reply.wait_ms >= 0 && out->reply.advice >= 0;
+}
+
+static bool read_idle_slots(const redisReply *r, struct reply_parts *out)
+{
+    out->reply.idle_slots = integer_at(r, 1);
+    return out->reply.idle_slots >= 0;
+}
+
+static bool read_paused(const redisReply *r, struct reply_parts *out)
+{
+    out->reply.paused_ms = integer_at(r, 1);
+    return out->reply.paused_ms >= 0;
+}
+
+static bool read_output(const redisReply *r, struct reply_parts *out)
+{
+    out->reply.has_no_output = integer_at(r, 3) == 1;
+    return read_subject(r, out);
+}
+
+static bool read_name_list(const redisReply *r, struct reply_parts *out) { return read_names(r, 1, out); }
+
+static bool read_tile_states(const redisReply *r, struct reply_parts *out)
+{
+    return read_subject(r, out) && read_names(r, 3, out);
+}
+
+static bool read_data_page(const redisReply *r, struct reply_parts *out)
+{
+    out->reply.has_more = integer_at(r, 1) == 1;
+    out->reply.position = count_at(r, 2);
+    out->reply.last_id = text_at(r, 3);
+    return out->reply.last_id && read_text(r, 4, &out->reply);
+}
+
+static bool read_task(const redisReply *r, struct reply_parts *out)
+{
+    out->reply.last_id = text_at(r, 2);
+    out->reply.has_more = integer_at(r, 1) == 1;
+    return out->reply.last_id != NULL;
+}
+
+static bool read_reclaimed(const redisReply *r, struct reply_parts *out)
+{
+    out->reply.has_more = integer_at(r, 1) == 1;
+    return r->elements > 1 && read_names(r, 2, out);
+}
+
+static bool read_has_more(const redisReply *r, struct reply_parts *out)
+{
+    out->reply.has_more = integer_at(r, 1) == 1;
+    return true;
+}
+
+static bool (*const readers[SCRIPT_COUNT])(const redisReply *r, struct reply_parts *out) = {
+#define SCRIPT(name, reader, ...) [SCRIPT_##name] = reader,
+#include "common/store/scripts.def"
+#undef SCRIPT
+};
 
 /* What stands behind the word of an array answer. */
 static bool read_rest(const struct call *c, const redisReply *r, struct reply_parts *out)
@@ -464,125 +613,7 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
         reply->record = &out->record;
         return read_exists(r, &out->record);
     default:
-        break;
-    }
-    switch (c->script) {
-    case SCRIPT_claim:
-    case SCRIPT_place:
-        return read_placing(r, &reply->placing);
-    case SCRIPT_due:
-        return copy_text(r, 1, reply->placing.placed, sizeof reply->placing.placed);
-    case SCRIPT_pull:
-    case SCRIPT_workers:
-    case SCRIPT_environments:
-    case SCRIPT_callback_take:
-    case SCRIPT_schedule:
-    case SCRIPT_group_order:
-    case SCRIPT_join:
-    case SCRIPT_objects:
-        return read_items(r, 1, out);
-    case SCRIPT_replay:
-        if (reply->answer != STORE_OK)
-            return read_job(c->subject, r, out);
-        out->until_ms = integer_at(r, 1);
-        reply->fence = integer_at(r, 2);
-        return out->until_ms >= 0 && reply->fence >= 0;
-    case SCRIPT_outbox_take:
-        out->until_ms = integer_at(r, 1);
-        return read_items(r, 2, out);
-    case SCRIPT_quota:
-    case SCRIPT_accounts:
-    case SCRIPT_reuse:
-    case SCRIPT_lanes:
-    case SCRIPT_bundle_create:
-    case SCRIPT_audit:
-    case SCRIPT_lost:
-    case SCRIPT_pools:
-    case SCRIPT_offer:
-    case SCRIPT_job_owners:
-    case SCRIPT_renew_all:
-    case SCRIPT_stats:
-    case SCRIPT_demand:
-        return read_text(r, 1, reply);
-    case SCRIPT_history_append:
-        reply->wait_ms = integer_at(r, 1);
-        return reply->wait_ms > 0 && read_text(r, 2, reply);
-    case SCRIPT_history:
-    case SCRIPT_history_times:
-        reply->now_ms = integer_at(r, 1);
-        return read_text(r, 2, reply);
-    case SCRIPT_events:
-        reply->last_id = text_at(r, 1);
-        reply->has_more = integer_at(r, 2) == 1;
-        return reply->last_id && read_text(r, 3, reply);
-    case SCRIPT_bundle:
-        reply->fence = integer_at(r, 2);
-        return reply->fence > 0 && read_text(r, 1, reply);
-    case SCRIPT_readers:
-        reply->now_ms = integer_at(r, 2);
-        return reply->now_ms > 0 && read_text(r, 1, reply);
-    case SCRIPT_beat:
-        reply->workers = integer_at(r, 1);
-        reply->is_drained = integer_at(r, 3) == 1;
-        return reply->workers >= 0 && read_text(r, 2, reply);
-    case SCRIPT_bulk:
-        reply->bulk = &out->bulk;
-        out->bulk = (struct store_bulk){text_at(r, 4),    integer_at(r, 5) == 1, integer_at(r, 1) == 1,
-                                      integer_at(r, 2), integer_at(r, 3),      integer_at(r, 6),
-                                      text_at(r, 7)};
-        return out->bulk.verb != NULL;
-    case SCRIPT_unfit:
-        reply->wait_ms = integer_at(r, 1);
-        reply->advice = (int)integer_at(r, 2);
-        reply->detail = text_at(r, 3);
-        return reply->wait_ms >= 0 && reply->advice >= 0;
-    case SCRIPT_idle_slots:
-        reply->idle_slots = integer_at(r, 1);
-        return reply->idle_slots >= 0;
-    case SCRIPT_pause:
-        reply->paused_ms = integer_at(r, 1);
-        return reply->paused_ms >= 0;
-    case SCRIPT_output_read:
-        reply->has_no_output = integer_at(r, 3) == 1;
-        return read_job(c->subject, r, out);
-    case SCRIPT_blobs_needed:
-    case SCRIPT_spent:
-    case SCRIPT_output_archive:
-        return read_names(r, 1, out);
-    case SCRIPT_group_make:
-    case SCRIPT_group_get:
-    case SCRIPT_group_close:
-        return read_group(r, out);
-    case SCRIPT_group_ends:
-        return read_ends(r, out);
-    case SCRIPT_group_results:
-        return read_group_results(r, out);
-    case SCRIPT_group_list:
-        return read_group_list(r, out);
-    case SCRIPT_group_states:
-        return read_group_states(r, out);
-    case SCRIPT_tile_states:
-        return read_job(c->subject, r, out) && read_names(r, 3, out);
-    case SCRIPT_list:
-        return read_list(r, out);
-    case SCRIPT_counts:
-    case SCRIPT_outcomes:
-        reply->has_more = integer_at(r, 1) == 1;
-        reply->position = count_at(r, 2);
-        reply->last_id = text_at(r, 3);
-        return reply->last_id && read_text(r, 4, reply);
-    case SCRIPT_tasks:
-        reply->last_id = text_at(r, 2);
-        reply->has_more = integer_at(r, 1) == 1;
-        return reply->last_id != NULL;
-    case SCRIPT_reclaim:
-        reply->has_more = integer_at(r, 1) == 1;
-        return r->elements > 1 && read_names(r, 2, out);
-    case SCRIPT_overdue:
-        reply->has_more = integer_at(r, 1) == 1;
-        return true;
-    default:
-        return read_job(c->subject, r, out);
+        return readers[c->script](r, out);
     }
 }
 
@@ -598,6 +629,7 @@ bool reply_read(const struct call *c, const redisReply *r, struct reply_parts *o
     if (answer == count)
         return false;
     out->reply.answer = (enum store_answer)answer;
+    out->subject = c->subject;
     return word == r || read_rest(c, r, out);
 }
 

@@ -144,79 +144,14 @@ static void add_cancel(struct store *s, const struct call *c, const char *kind)
     call_free(replay);
 }
 
-static void add_retry(struct store *s, const struct call *c, const struct record *record)
+/* A copy of c, to which more arguments can be added. */
+static struct call *call_again(struct store *s, const struct call *c)
 {
-    struct call *replay = call_new(s, SCRIPT_retry, NULL, NULL);
-
-    call_text(replay, c->subject);
-    call_int(replay, record->fence);
-    add(s, replay, KNOWN_NONE);
-    call_free(replay);
-}
-
-/* A call of this script with the arguments of c, for more behind them. */
-static struct call *call_again(struct store *s, enum script script, const struct call *c)
-{
-    struct call *replay = call_new(s, script, NULL, NULL);
+    struct call *replay = call_new(s, c->script, NULL, NULL);
 
     buf_append(&replay->bytes, c->bytes.data + CALL_HEAD, c->bytes.len - CALL_HEAD);
     replay->argc = c->argc;
     return replay;
-}
-
-static void add_replay(struct store *s, const struct call *c, int64_t fence)
-{
-    struct call *replay = call_again(s, SCRIPT_replay, c);
-
-    call_int(replay, fence);
-    add(s, replay, KNOWN_NONE);
-    call_free(replay);
-}
-
-/* Of each job it says whether it was refused: that stands. */
-static void add_bundle(struct store *s, const struct call *c, const struct store_reply *reply)
-{
-    struct call *replay = call_again(s, SCRIPT_bundle, c);
-
-    call_bytes(replay, reply->data, reply->data_len);
-    call_int(replay, reply->fence);
-    add(s, replay, KNOWN_NONE);
-    call_free(replay);
-}
-
-static void add_pull(struct store *s, const struct call *c, const struct store_reply *reply)
-{
-    struct call *replay;
-
-    if (!reply->item_count)
-        return;
-    replay = call_new(s, SCRIPT_pulled, NULL, NULL);
-    call_text(replay, c->subject);
-    call_int(replay, s->config.retention_ms);
-    for (size_t i = 0; i < reply->item_count; i++)
-        call_text(replay, reply->items[i].id);
-    add(s, replay, KNOWN_NONE);
-    call_free(replay);
-}
-
-/* Where the group was lost, too, it is made again. */
-static void add_group_close(struct store *s, const struct call *c)
-{
-    struct call *replay = call_again(s, c->script, c);
-
-    call_text(replay, s->epoch_text);
-    add(s, replay, KNOWN_NONE);
-    call_free(replay);
-}
-
-/* It must not touch what was accepted since. */
-static void add_act(struct store *s, const struct call *c, int64_t begun_ms)
-{
-    struct call *replay = call_again(s, SCRIPT_bulk, c);
-
-    call_int(replay, begun_ms);
-    add(s, replay, KNOWN_NONE);
-    call_free(replay);
 }
 
 /* Its message will be acked: the job must not come back without it. */
@@ -235,79 +170,162 @@ static void add_ended(struct store *s, const struct call *c, const struct reply_
     call_free(replay);
 }
 
+/* ---- the replay rules of scripts.def ---- */
+
+/* Unlike with NULL, the answer still trims the ring. */
+static void keep_nothing(struct store *s, const struct call *c, const struct reply_parts *parts)
+{
+    (void)s;
+    (void)c;
+    (void)parts;
+}
+
+static void keep_if_ok(struct store *s, const struct call *c, const struct reply_parts *parts)
+{
+    if (parts->reply.answer == STORE_OK)
+        add(s, c, KNOWN_NONE);
+}
+
+static void keep_with_ok(struct store *s, const struct call *c, const struct reply_parts *parts)
+{
+    if (parts->reply.answer == STORE_OK)
+        add(s, c, KNOWN_OK);
+}
+
+/* Not if its Idempotency-Key named an earlier group. */
+static void keep_group_make(struct store *s, const struct call *c, const struct reply_parts *parts)
+{
+    if (parts->reply.answer == STORE_OK && strcmp(parts->reply.group->id, c->subject) == 0)
+        add(s, c, KNOWN_NONE);
+}
+
+/* Where the group was lost, too, it is made again. */
+static void keep_group_close(struct store *s, const struct call *c, const struct reply_parts *parts)
+{
+    struct call *replay;
+
+    if (parts->reply.answer != STORE_OK)
+        return;
+    replay = call_again(s, c);
+    call_text(replay, s->epoch_text);
+    add(s, replay, KNOWN_NONE);
+    call_free(replay);
+}
+
+static void keep_claim(struct store *s, const struct call *c, const struct reply_parts *parts)
+{
+    if (parts->reply.code && strcmp(parts->reply.code, "cancelled") == 0)
+        add_cancel(s, c, c->kind);
+    else if (parts->reply.code)
+        add_ended(s, c, parts);
+}
+
+/* Only of a member whose group has ended. */
+static void keep_renew(struct store *s, const struct call *c, const struct reply_parts *parts)
+{
+    if (parts->reply.answer == STORE_CANCELLED && *c->kind)
+        add_cancel(s, c, c->kind);
+}
+
+/* The parent's message comes back, but may be acked before this is safe. */
+static void keep_split(struct store *s, const struct call *c, const struct reply_parts *parts)
+{
+    if (parts->reply.answer == STORE_OK || (parts->reply.answer == STORE_RETRYING && !parts->reply.is_other_tiling))
+        add(s, c, KNOWN_NONE); /* another cut must not be the first that an emptied server hears of */
+}
+
+/* Of each job it says whether it was refused: that stands. `begin` has no status codes. */
+static void keep_bundle(struct store *s, const struct call *c, const struct reply_parts *parts)
+{
+    struct call *replay;
+
+    if (parts->reply.answer != STORE_OK || !parts->reply.data)
+        return;
+    replay = call_again(s, c);
+    call_bytes(replay, parts->reply.data, parts->reply.data_len);
+    call_int(replay, parts->reply.fence);
+    add(s, replay, KNOWN_NONE);
+    call_free(replay);
+}
+
+static void keep_fail(struct store *s, const struct call *c, const struct reply_parts *parts)
+{
+    if (parts->reply.answer == STORE_FAILED)
+        add(s, c, KNOWN_FAILED);
+    else if (parts->reply.answer == STORE_RETRYING)
+        add(s, c, KNOWN_RETRYING);
+}
+
+static void keep_cancel(struct store *s, const struct call *c, const struct reply_parts *parts)
+{
+    if (parts->reply.answer == STORE_OK)
+        add_cancel(s, c, parts->reply.record->kind);
+}
+
+static void keep_retry(struct store *s, const struct call *c, const struct reply_parts *parts)
+{
+    struct call *replay;
+
+    if (parts->reply.answer != STORE_OK)
+        return;
+    replay = call_new(s, SCRIPT_retry, NULL, NULL);
+    call_text(replay, c->subject);
+    call_int(replay, parts->reply.record->fence);
+    add(s, replay, KNOWN_NONE);
+    call_free(replay);
+}
+
+static void keep_with_fence(struct store *s, const struct call *c, const struct reply_parts *parts)
+{
+    struct call *replay;
+
+    if (parts->reply.answer != STORE_OK)
+        return;
+    replay = call_again(s, c);
+    call_int(replay, parts->reply.fence);
+    add(s, replay, KNOWN_NONE);
+    call_free(replay);
+}
+
+/* It must not touch what was accepted since. */
+static void keep_bulk(struct store *s, const struct call *c, const struct reply_parts *parts)
+{
+    struct call *replay;
+
+    if (parts->reply.answer != STORE_OK || parts->reply.bulk->begun_ms <= 0 || parts->reply.bulk->is_dry)
+        return;
+    replay = call_again(s, c);
+    call_int(replay, parts->reply.bulk->begun_ms);
+    add(s, replay, KNOWN_NONE);
+    call_free(replay);
+}
+
+static void keep_pull(struct store *s, const struct call *c, const struct reply_parts *parts)
+{
+    struct call *replay;
+
+    if (!parts->reply.item_count)
+        return;
+    replay = call_new(s, SCRIPT_pulled, NULL, NULL);
+    call_text(replay, c->subject);
+    call_int(replay, s->config.retention_ms);
+    for (size_t i = 0; i < parts->reply.item_count; i++)
+        call_text(replay, parts->reply.items[i].id);
+    add(s, replay, KNOWN_NONE);
+    call_free(replay);
+}
+
+static void (*const rules[SCRIPT_COUNT])(struct store *s, const struct call *c, const struct reply_parts *parts) = {
+#define SCRIPT(name, reader, replay) [SCRIPT_##name] = replay,
+#include "common/store/scripts.def"
+#undef SCRIPT
+};
+
 void ring_keep(struct store *s, const struct call *c, const struct reply_parts *parts)
 {
-    const struct store_reply *reply = &parts->reply;
-
-    switch (c->script) {
-    case SCRIPT_writable:
-        break;
-    case SCRIPT_accept:
-    case SCRIPT_place:
-    case SCRIPT_pause:
-    case SCRIPT_drain_workers:
-        if (reply->answer == STORE_OK)
-            add(s, c, KNOWN_NONE);
-        break;
-    case SCRIPT_group_make: /* unless its Idempotency-Key named an earlier group */
-        if (reply->answer == STORE_OK && strcmp(reply->group->id, c->subject) == 0)
-            add(s, c, KNOWN_NONE);
-        break;
-    case SCRIPT_claim:
-        if (parts->reply.code && strcmp(parts->reply.code, "cancelled") == 0)
-            add_cancel(s, c, c->kind);
-        else if (parts->reply.code)
-            add_ended(s, c, parts);
-        break;
-    case SCRIPT_renew: /* of a member whose group has ended */
-        if (reply->answer == STORE_CANCELLED && *c->kind)
-            add_cancel(s, c, c->kind);
-        break;
-    case SCRIPT_split: /* the parent's message comes back, but may be acked before this is safe */
-        if (reply->answer == STORE_OK || (reply->answer == STORE_RETRYING && !reply->is_other_tiling))
-            add(s, c, KNOWN_NONE); /* another cut must not be the first that an emptied server hears of */
-        break;
-    case SCRIPT_outbox:
-    case SCRIPT_finish:
-        if (reply->answer == STORE_OK)
-            add(s, c, KNOWN_OK);
-        break;
-    case SCRIPT_bundle: /* `begin` has no letters */
-        if (reply->answer == STORE_OK && reply->data)
-            add_bundle(s, c, reply);
-        break;
-    case SCRIPT_fail:
-        if (reply->answer == STORE_FAILED)
-            add(s, c, KNOWN_FAILED);
-        else if (reply->answer == STORE_RETRYING)
-            add(s, c, KNOWN_RETRYING);
-        break;
-    case SCRIPT_cancel:
-        if (reply->answer == STORE_OK)
-            add_cancel(s, c, reply->record->kind);
-        break;
-    case SCRIPT_retry:
-        if (reply->answer == STORE_OK)
-            add_retry(s, c, reply->record);
-        break;
-    case SCRIPT_replay:
-        if (reply->answer == STORE_OK)
-            add_replay(s, c, reply->fence);
-        break;
-    case SCRIPT_group_close:
-        if (reply->answer == STORE_OK)
-            add_group_close(s, c);
-        break;
-    case SCRIPT_bulk:
-        if (reply->answer == STORE_OK && reply->bulk->begun_ms > 0 && !reply->bulk->is_dry)
-            add_act(s, c, reply->bulk->begun_ms);
-        break;
-    case SCRIPT_pull:
-        add_pull(s, c, reply);
-        break;
-    default:
+    if (!rules[c->script])
         return;
-    }
+    rules[c->script](s, c, parts);
     trim(&s->ring, c->sent_ms);
 }
 

@@ -2,6 +2,7 @@
 """Rules for the source text of the Lua scripts."""
 
 import re
+import subprocess
 
 import pytest
 from store_scripts import LUA, declared
@@ -31,3 +32,12 @@ def test_only_transition_writes_the_state_of_a_job(path):
     code = code_of(path)
     commands = set(re.findall(r"call\('(\w+)'(?:(?!call\().)*'state'", code, flags=re.DOTALL))
     assert "HSET" not in code or commands <= {"HGET", "HMGET", "HEXISTS"}
+
+
+def test_a_script_without_a_row_fails_the_build(tmp_path):
+    (tmp_path / "lib").symlink_to(LUA / "lib")
+    (tmp_path / "job").mkdir()
+    (tmp_path / "job/group.lua").write_text("#!lua\nreturn 'ok'\n")  # the names of several rows start like this
+    done = subprocess.run(["cmake", f"-DOUT={tmp_path}/out", f"-DLUA={tmp_path}", "-P", LUA.parent / "embed.cmake"],
+                          capture_output=True, text=True, check=False)
+    assert done.returncode and "group.lua has no row" in done.stderr
