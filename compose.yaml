@@ -39,8 +39,9 @@ services:
 
   store:
     image: docker.io/library/redis:7.2-bookworm
+    entrypoint: [sh, /opt/millrace/redis-repair, /data, docker-entrypoint.sh] # a power cut can tear the end of its file
     command: [redis-server, --appendonly, "yes", --maxmemory-policy, noeviction, --hash-max-listpack-value, "2048"]
-    volumes: ["store:/data"]
+    volumes: ["store:/data", "./tools/fleet/redis-repair:/opt/millrace/redis-repair:ro"]
     healthcheck: {test: [CMD, redis-cli, ping], interval: 2s, timeout: 2s, retries: 20}
     restart: unless-stopped
 

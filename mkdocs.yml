@@ -84,6 +84,7 @@ nav:
       - reference/protocol.md
       - reference/kept-process.md
       - reference/caches.md
+      - reference/power-cuts.md
       - reference/licences.md
   - Internals:
       - internals/design.md

@@ -5,7 +5,7 @@
 # Prints the number that the fleet has, or 3 for a new one. The claims decide while the StatefulSet is deleted, as for a restore.
 count_redis_nodes() {
     found=$(kubectl -n millrace get statefulset/millrace-redis pvc/data-millrace-redis-0 pvc/data-millrace-redis-1 \
-        --ignore-not-found -o 'custom-columns=:.metadata.name,:.spec.template.spec.containers[0].command[0]') ||
+        --ignore-not-found -o 'custom-columns=:.metadata.name,:.spec.template.spec.containers[0].command[*]') ||
         fail "cannot find out how many Redis nodes the fleet has; see kubectl's error above"
     case $found in
     *redis-server*) echo 1 ;;

@@ -22,6 +22,14 @@ spec:
       automountServiceAccountToken: false
       enableServiceLinks: false # they are variables named MILLRACE_*, and a name that is no setting is refused
       terminationGracePeriodSeconds: 60
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution: # one gateway should outlive a node, but there may be only one
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {app.kubernetes.io/name: millrace-api}
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001

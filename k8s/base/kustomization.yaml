@@ -23,6 +23,9 @@ configMapGenerator: # a name with a hash of the content: whoever changes one rol
   - name: millrace-commands
     namespace: millrace
     files: [commands.json]
+  - name: millrace-redis-repair
+    namespace: millrace
+    files: [redis-repair]
 labels:
   - pairs: {app.kubernetes.io/part-of: millrace}
     includeTemplates: true

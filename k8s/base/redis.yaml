@@ -34,7 +34,7 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
-          command: [redis-server]
+          command: [/opt/millrace/redis-repair, /data, redis-server] # a power cut can tear the end of its file
           args:
             - --dir
             - /data
@@ -79,6 +79,10 @@ spec:
             failureThreshold: 6
           volumeMounts:
             - {name: data, mountPath: /data}
+            - {name: repair, mountPath: /opt/millrace, readOnly: true}
+      volumes:
+        - name: repair
+          configMap: {name: millrace-redis-repair, defaultMode: 365} # 0555
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim

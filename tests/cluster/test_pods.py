@@ -77,7 +77,7 @@ def tree_of(version, tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def oldest_tree(tmp_path_factory):
-    """Of 0.3.0, the first version with a chart. Its Redis lacks an option, which an upgrade must not add."""
+    """Of 0.3.0, the first version with a chart. Its Redis must not restart in the first upgrade."""
     return tree_of(versions.numbered(3), tmp_path_factory)
 
 
@@ -232,7 +232,7 @@ class TestNewInstallation:
             wait_for_pods(0)
 
 
-def check_upgrade(fleet):
+def check_upgrade(fleet, restarts_redis):
     def program_versions():
         return {fleet.kubectl("exec", pod, "--", program, "--version").stdout
                 for component, program in (("gateway", "millrace-api"), ("hash", "millrace-worker"))
@@ -242,7 +242,7 @@ def check_upgrade(fleet):
     with keeping_results(fleet.client), under_load(fleet.client):
         fleet.roll_out(ONE_REDIS)
     assert not program_versions() & before
-    assert fleet.get("pod", "millrace-redis-0")["metadata"]["uid"] == redis
+    assert (fleet.get("pod", "millrace-redis-0")["metadata"]["uid"] != redis) == restarts_redis
 
 
 class TestLastRelease:
@@ -251,8 +251,8 @@ class TestLastRelease:
         with installed(server, "last", FIXED, last_tree / "deploy/helm/millrace") as fleet:
             yield fleet
 
-    def test_an_upgrade_under_load_replaces_the_programs_and_not_redis(self, fleet):
-        check_upgrade(fleet)
+    def test_an_upgrade_under_load_replaces_the_programs_and_redis(self, fleet):
+        check_upgrade(fleet, restarts_redis=True)
 
 
 class TestOlderInstallation:
@@ -268,7 +268,7 @@ class TestOlderInstallation:
             fleet.roll_out(THREE_REDIS)
 
     def test_an_upgrade_under_load_replaces_the_programs_and_not_redis(self, fleet):
-        check_upgrade(fleet)
+        check_upgrade(fleet, restarts_redis=False)
 
     def test_one_redis_becomes_three_under_load(self, fleet):
         fleet.roll_out(ONE_REDIS)

@@ -56,11 +56,15 @@ class ServersOfACluster:
         container = cluster.pod("millrace-redis").container
         self.password = self._secrets["millrace-store"]["password"]
         env = {one["name"]: one.get("value", self.password) for one in container["env"]}
-        arguments = [one.replace("/data", self._folder.file("redis")) for one in container["args"]]
+        script, = [one["data"]["redis-repair"] for one in cluster.all("ConfigMap") if "redis-repair" in one["data"]]
+        repair = self._write("redis-repair", script)
+        os.chmod(repair, 0o555)
+        arguments = [one.replace("/data", self._folder.file("redis")).replace("/opt/millrace/redis-repair", repair)
+                     for one in container["command"] + container["args"]]
         for name, value in env.items():
             arguments = [one.replace(f"$({name})", value) for one in arguments]
         port = free_port()
-        program = Program("redis", [*container["command"], *arguments, "--port", str(port), "--bind", "127.0.0.1"],
+        program = Program("redis", [*arguments, "--port", str(port), "--bind", "127.0.0.1"],
                           {"PATH": os.environ["PATH"]}, self._folder.file("log", "redis.log"))
         url = self._secrets["millrace-store"]["redis-url"]
         self.redis_url = url.replace("millrace-redis:6379", f"127.0.0.1:{port}")

@@ -28,11 +28,14 @@ class Local:
         self.command = [sys.executable, FLEET]
         self.process = None
 
-    def up(self):
+    def start(self):
         with open(self._output, "wb") as output:
             self.process = subprocess.Popen([*self.command, "up", *self._arguments], env=self._env,
                                             stdin=subprocess.DEVNULL, stdout=output, stderr=output,
                                             start_new_session=True)
+
+    def up(self):
+        self.start()
         eventually(self._is_ready, deadline=60, what="ready: URL")
         return self
 

@@ -104,3 +104,11 @@ def test_a_renewal_that_fails_warns_once_and_is_repeated_until_it_succeeds(tmp_p
     away.rename(tmp_path / "tls/authority.key")
     assert first != renewed() == renewed()
     assert ["cannot renew" in line for line in said] == [True]
+
+
+@pytest.mark.parametrize("name", ["authority.pem", "authority.key"])
+def test_an_authority_that_a_power_cut_has_emptied_is_made_again(tmp_path, name):
+    FleetCertificates(Folder(tmp_path), [])
+    (tmp_path / "tls" / name).write_bytes(b"")
+    issued = FleetCertificates(Folder(tmp_path), []).gateway
+    subprocess.run(["openssl", "verify", "-CAfile", issued.authority, issued.path], check=True)

@@ -22,11 +22,14 @@ import re
 import secrets
 import socket
 
-from fleet import host_file, layout, process
+from fleet import disk, host_file, layout, process
 
 # Below the range from which Linux takes ports for outgoing connections: one of
 # those could otherwise sit on our port while a server restarts.
 PORTS = range(20000, 32000)
+# In the state until RabbitMQ's first start is complete (broker_files.py). It names the supervisor, and so is void once
+# an older release has run on the folder.
+FIRST_START = "first_start_by"
 
 
 class Refused(Exception):
@@ -52,7 +55,10 @@ class Folder:
         self.state = self.read()
         kill_leftovers(self.state)
         self.state["processes"] = {}
-        self.state["supervisor"] = [os.getpid(), process.start_time_of(os.getpid())]
+        supervisor = [os.getpid(), process.start_time_of(os.getpid())]
+        if FIRST_START in self.state and self.state.pop(FIRST_START) == self.state.get("supervisor"):
+            self.state[FIRST_START] = supervisor
+        self.state["supervisor"] = supervisor
         self._choose_addresses()
         self.write()
 
@@ -104,24 +110,21 @@ class Folder:
 
     def write(self):
         """A reader sees the old or the new state, never half of one."""
-        with open(self.file("state.json.new"), "w", encoding="utf-8") as file:
-            json.dump(self.state, file, indent=1)
-        os.replace(self.file("state.json.new"), self.file("state.json"))
+        disk.replace(self.file("state.json"), json.dumps(self.state, indent=1).encode())
 
     def password(self):
         """Made once. Folders of earlier versions have none, and a broker with the usual one."""
-        try:
-            with open(self.file("password"), encoding="ascii") as file:
-                return file.read().strip()
-        except FileNotFoundError:
+        if disk.is_blank(self.file("password")):
             self.has_old_password = os.path.exists(self.file("rabbitmq", "data"))
             return secrets.token_hex(16)
+        with open(self.file("password"), encoding="ascii") as file:
+            return file.read().strip()
 
     def keep_password(self, password):
         """When the broker has it."""
-        with open(os.open(self.file("password"), os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w",
-                  encoding="ascii") as file:
-            file.write(password + "\n")
+        if self.has_old_password:
+            disk.sync_tree(self.file("rabbitmq"))
+        disk.replace(self.file("password"), f"{password}\n".encode(), is_private=True)
 
     def record(self, processes):
         """Notes who runs now, for the next `up` or `down` should this supervisor be killed."""

@@ -28,15 +28,16 @@ DRAIN_NOTICE_SECONDS = 10.0  # by then every worker that a drain has reached rep
 
 
 class Keeper:
-    """Keeps one program running until it is told to stop."""
+    """Keeps one program running until it is told to stop. prepare() is called before each start."""
 
-    def __init__(self, program, ready_file=None):
+    def __init__(self, program, ready_file=None, prepare=lambda: None):
         self.program = program
         self.process = None
         self.deaths = 0  # in a row
         self.stopping = False
         self.is_drained = self.was_idle = False
         self.last_end = ""
+        self._prepare = prepare
         self._ready_file = ready_file
         self._drained_file = ready_file and f"{ready_file}.drained"  # from the start of a drain, in case of a crash
         self._idle_file = ready_file and f"{ready_file}.idle"
@@ -60,6 +61,7 @@ class Keeper:
             return False
         self._forget_readiness()
         try:
+            self._prepare()
             self.process = Process(self.program)
         except (OSError, subprocess.SubprocessError) as error:  # a full disk, no process or memory left: for a while
             self._start_later(now, "cannot be started", error, say)

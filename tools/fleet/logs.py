@@ -33,17 +33,26 @@ def sizes(folder: str) -> dict[str, int]:
     return {entry.path: entry.stat(follow_symlinks=False).st_size for entry in os.scandir(folder)}
 
 
+def repairs(path: str, offset: int) -> list[str]:
+    """What redis-repair has logged after `offset`."""
+    return [line for line in _lines(path, offset) if line.startswith("redis-repair: ")]
+
+
 def excerpt(path: str, offset: int) -> str:
     """The lines after `offset` that best explain a failure: RabbitMQ's first errors, or any other log's end."""
     try:
-        with open(path, "rb") as file:
-            file.seek(offset)
-            lines = file.read().decode(errors="replace").splitlines()
+        lines = _lines(path, offset)
     except OSError as error:
         return f"{path}: {error.strerror}"
     errors = [line for line in lines if RABBITMQ_ERROR.search(line)]  # the later ones are consequences
     title, quoted = ("The first errors in", errors[:QUOTED_LINES]) if errors else ("The end of", lines[-QUOTED_LINES:])
     return "\n    ".join([f"{title} {path}:", *map(short, quoted)])
+
+
+def _lines(path: str, offset: int) -> list[str]:
+    with open(path, "rb") as file:
+        file.seek(offset)
+        return file.read().decode(errors="replace").splitlines()
 
 
 def _rotate(path: str) -> None:

@@ -29,6 +29,7 @@ class Program:
     env: dict
     log: str
     cwd: str | None = None
+    wrapper: tuple = ()  # a command that gets argv as further arguments, and becomes it
 
 
 class Process:
@@ -40,7 +41,7 @@ class Process:
         parent = os.getpid()
         with open(program.log, "ab") as log:
             self._popen = subprocess.Popen(
-                program.argv, env=program.env, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                [*program.wrapper, *program.argv], env=program.env, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                 cwd=program.cwd, start_new_session=True, preexec_fn=lambda: die_with(parent))
         self.pid = self._popen.pid
         self.start_time = start_time_of(self.pid)

@@ -16,13 +16,14 @@ import subprocess
 import urllib.parse
 from typing import NamedTuple
 
-from fleet import layout, machine, relocation
+from fleet import amqp_login, layout, machine, relocation
 from fleet.access.authority import Certificate
 from fleet.folder import Refused
 from fleet.process import Program
 
 # The script behind Debian's wrapper: that one insists on the user rabbitmq.
 RABBITMQ_SERVER = ("/usr/lib/rabbitmq/bin/rabbitmq-server", "/opt/rabbitmq/sbin/rabbitmq-server")
+REDIS_REPAIR = os.path.join(os.path.dirname(os.path.abspath(__file__)), "redis-repair")
 FIRST = []  # folders whose programs are taken before the system's; tests/support/harness.py names one for other versions
 
 # In Erlang terms, since reading rabbitmq.conf costs 0.3 s at each start.
@@ -152,7 +153,10 @@ class RabbitMQ:
 
     def is_ready(self):
         """It opens its port last: when it greets, it serves."""
-        return _ask(self.address, self.port, b"AMQP\x00\x00\x09\x01").startswith(b"\x01\x00\x00")
+        return _ask(self.address, self.port, amqp_login.GREETING).startswith(b"\x01\x00\x00")
+
+    def answers(self, seconds: float) -> bool:
+        return amqp_login.succeeds(self.address, self.port, self._config["user"], self._config["password"], seconds)
 
     def change_password(self):
         """Of a broker whose data are older than the password. Takes some seconds."""
@@ -175,20 +179,20 @@ class RabbitMQ:
         queue that has no leader, for ever, and without its messages.
         """
         try:
-            with open(os.path.join(self._quorum_data(), "names.dets"), "rb") as file:
+            with open(os.path.join(self.quorum_data(), "names.dets"), "rb") as file:
                 names = file.read()
             return {name for name in self.quorum_folders() if name.encode() not in names}
         except FileNotFoundError:
-            return set()  # no quorum queue yet
+            return set(self.quorum_folders())
 
     def quorum_folders(self):
         """The names of the folders in its data, one for each quorum queue."""
         try:
-            return [entry.name for entry in os.scandir(self._quorum_data()) if entry.is_dir()]
+            return [entry.name for entry in os.scandir(self.quorum_data()) if entry.is_dir()]
         except FileNotFoundError:
             return []
 
-    def _quorum_data(self):
+    def quorum_data(self):
         node = self.node.env["RABBITMQ_NODENAME"]
         return os.path.join(self.node.env["RABBITMQ_MNESIA_BASE"], node, "quorum", node)
 
@@ -250,12 +254,19 @@ class Redis:
             argv += [f"--{name}", str(value)]
         if options["bind"] == "::":  # for Redis that is only IPv6
             argv.insert(argv.index("::"), "0.0.0.0")
-        self.node = Program("redis", argv, clean_environment(), folder.file("log", "redis.log"))
+        self.node = Program("redis", argv, clean_environment(), folder.file("log", "redis.log"),
+                            wrapper=("/bin/sh", REDIS_REPAIR, folder.file("redis")))
 
     def is_ready(self):
+        return b"+PONG" in self._ping(1)  # -LOADING while it reads its file
+
+    def answers(self, seconds: float) -> bool:
+        """An error counts too: it loads, runs a script, or retries a write."""
+        return bool(self._ping(seconds))
+
+    def _ping(self, seconds):
         login = f"AUTH {self._password}\r\n" if self._password else ""
-        answer = _ask(self.address, self.port, f"{login}PING\r\n".encode(), self._tls)
-        return b"+PONG" in answer  # -LOADING while it reads its file
+        return _ask(self.address, self.port, f"{login}PING\r\n".encode(), self._tls, seconds)
 
     def is_settled(self):
         return True  # a write is in its file before it is answered
@@ -273,9 +284,9 @@ def clean_environment():
     return env
 
 
-def _ask(address, port, question, tls=None):
+def _ask(address, port, question, tls=None, seconds=1):
     try:
-        with (socket.create_connection((address, port), timeout=1) as plain,
+        with (socket.create_connection((address, port), timeout=seconds) as plain,
               tls.wrap_socket(plain, server_hostname=address) if tls else plain as connection):
             connection.sendall(question)
             return connection.recv(64)

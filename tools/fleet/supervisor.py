@@ -3,12 +3,13 @@
 
     servers --> gateway and workers --> ready: URL --> watch --> workers, gateway, servers down
 
-One thread and one loop: it sleeps until a signal (a child that ended is one) or
+One loop, beside the threads of hangs.py: it sleeps until a signal (a child that ended is one) or
 the next tick. The first SIGTERM or SIGINT lets the workers finish their jobs,
 the second ends everything at once. Should the supervisor itself be killed, the
 kernel kills its children (process.py), and the next `up` looks after the rest.
 """
 
+import contextlib
 import http.client
 import json
 import os
@@ -18,10 +19,11 @@ import socket
 import ssl
 import time
 
-from fleet import layout, logs, pools, process, relocation, settings
+from fleet import broker_files, layout, logs, pools, process, relocation, settings
 from fleet.access import share
 from fleet.daemons import Daemons
-from fleet.folder import Refused, free_port
+from fleet.folder import FIRST_START, Refused, free_port
+from fleet.hangs import HangWatch
 from fleet.keepers import Keeper, WorkerSet
 from fleet.servers import RabbitMQ, Redis, in_url
 
@@ -71,6 +73,7 @@ class Supervisor:
                 share.forget_secrets(self._folder)
             self._start_servers()
             self._start_daemons()
+            broker_files.complete_start(self._folder)
             on_ready(self.url)
             self._watch()
         except Stopped:
@@ -104,6 +107,7 @@ class Supervisor:
 
     def _start_servers(self):
         """Private ones, except where the environment names one that exists."""
+        broker_files.begin_start(self._folder, self._say)
         password = self._folder.password()
         listeners = self._share.listeners(password) if self._share else {}
         if "MILLRACE_AMQP_URL" not in os.environ:
@@ -111,7 +115,8 @@ class Supervisor:
             if reason := relocation.why_unsafe(self._folder.path):
                 self._say(f"warning: move the data folder before the next start. {reason}")
             self._servers.append(rabbitmq)
-            self._keepers += [Keeper(rabbitmq.epmd), Keeper(rabbitmq.node)]
+            self._keepers += [Keeper(rabbitmq.epmd),
+                              Keeper(rabbitmq.node, prepare=lambda: broker_files.repair(self._folder, rabbitmq))]
         if "MILLRACE_REDIS_URL" not in os.environ:
             redis = Redis(self._folder, password=password, listener=listeners.get("Redis"))
             self._servers.append(redis)
@@ -120,7 +125,10 @@ class Supervisor:
         self._wait_until(lambda: all(server.is_ready() for server in reversed(self._servers)),
                          SERVER_START_SECONDS, "the servers")
         for server in self._servers:
-            if isinstance(server, RabbitMQ) and self._folder.has_old_password:
+            if isinstance(server, Redis):
+                for line in logs.repairs(server.node.log, self._log_sizes.get(server.node.log, 0)):
+                    self._say(line)
+            elif self._folder.has_old_password:
                 server.change_password()
         self._folder.keep_password(password)
 
@@ -178,7 +186,13 @@ class Supervisor:
 
     def _watch(self):
         scale_at = logs_at = 0.0
+        watches = [HangWatch(server, keeper, self._folder.path, self._accepts_by)
+                   for server in self._servers for keeper in self._keepers if keeper.program is server.node]
+        for watch in watches:
+            watch.start()
         while not self._signals:
+            for watch in watches:
+                watch.kill_if_hung(self._say)
             if time.monotonic() >= logs_at:
                 logs_at = time.monotonic() + LOGS_SECONDS
                 logs.bound(self._folder.file("log"))
@@ -193,6 +207,9 @@ class Supervisor:
                     self._own.scale(scaling, stats, self._say)
             self._step()
             self._sleep(TICK_SECONDS)
+
+    def _accepts_by(self):
+        return (self._get("/readyz", 2) or {}).get("accepts_by", "")
 
     def _all_keepers(self):
         return self._keepers + (self._own.workers if self._own else [])
@@ -231,7 +248,7 @@ class Supervisor:
             body = answer.read()
             if answer.status != 200:
                 return None
-            return json.loads(body) if path in ("/stats", "/scaling") else body
+            return json.loads(body)
         except (OSError, http.client.HTTPException, ValueError):
             return None
         finally:
@@ -272,7 +289,11 @@ class Supervisor:
             self._stop_all(stage, seconds, asked)
         process.kill_orphans()
         self._daemons.clean_up()
-        self._folder.state.pop("supervisor", None)
+        if self._own:  # RabbitMQ has served, and was stopped in order
+            with contextlib.suppress(OSError):
+                broker_files.complete_start(self._folder)
+        if FIRST_START not in self._folder.state:
+            self._folder.state.pop("supervisor", None)
         self._record([])
         self._folder.unlock()
 

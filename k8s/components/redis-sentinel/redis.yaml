@@ -24,7 +24,7 @@ spec:
                   matchLabels: {app.kubernetes.io/name: millrace-redis}
       containers:
         - name: redis
-          command: [/etc/millrace/redis-node, run]
+          command: [/opt/millrace/redis-repair, /data, /etc/millrace/redis-node, run]
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}

@@ -182,6 +182,13 @@ def test_redis_comes_up_when_its_address_comes_late(fleet):
     eventually(lambda: show("ActiveState") == "active", what="redis-server is up")
 
 
+def test_redis_starts_with_a_torn_file(fleet):
+    fleet.run("systemctl", "stop", "redis-server")
+    fleet.run("sh", "-c", "truncate -s +600 /var/lib/redis/appendonlydir/*.incr.aof")
+    fleet.run("systemctl", "start", "redis-server")
+    assert fleet.run("sh", "-c", "cat /var/lib/redis/torn-*") == "\0" * 600
+
+
 def test_the_playbook_switches_sent_programs_on_and_off(fleet):
     """They run in namespaces, and without the drop-in under Landlock."""
     drop_in = "/etc/systemd/system/millrace-worker.service.d/sent-programs.conf"

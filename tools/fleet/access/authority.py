@@ -10,6 +10,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
+from fleet import disk
 from fleet.folder import Folder, Refused
 
 DAYS = 3650
@@ -46,7 +47,8 @@ class Authority:
     def __init__(self, folder: str | os.PathLike[str], name: str = "authority") -> None:
         self._folder, self._name = os.fspath(folder), name
         self.path, self._key = self._file(f"{name}.pem"), self._file(f"{name}.key")
-        if not os.path.exists(self.path):
+        if disk.is_blank(self.path) or os.path.exists(self._key) and disk.is_blank(self._key):
+            Path(self.path).unlink(missing_ok=True)  # it must never lie beside another key
             self._self_sign(self.path, _new_key(self._key))
         elif not self._has_all_extensions():
             # Made by an earlier release. The name and the key stay, so tokens and copies of the old file remain valid.
@@ -61,9 +63,9 @@ class Authority:
         config = self._write_config(name, f"{OF_ISSUED}subjectAltName={names}")
         request = _openssl("req", "-new", "-config", config, *(["-key", key] if key else _new_key(issued.key)),
                            "-subj", f"/CN={name}")
-        _replace(issued.path, _openssl("x509", "-req", "-CA", self.path, "-CAkey", self._key, "-days", str(days),
-                                       "-set_serial", str(secrets.randbits(128)), "-extfile", config,
-                                       "-extensions", "extensions", stdin=request))
+        disk.replace(issued.path, _openssl("x509", "-req", "-CA", self.path, "-CAkey", self._key, "-days", str(days),
+                                           "-set_serial", str(secrets.randbits(128)), "-extfile", config,
+                                           "-extensions", "extensions", stdin=request))
         return issued
 
     def write_limited(self, file: str, hosts: list[str]) -> None:
@@ -77,8 +79,10 @@ class Authority:
 
     def _self_sign(self, path: str, key_options: list[str], extension: str = "") -> None:
         config = self._write_config(self._name, OF_AUTHORITY + extension)
-        _replace(path, _openssl("req", "-new", "-x509", "-config", config, "-extensions", "extensions", *key_options,
-                                "-days", str(DAYS), "-subj", f"/CN={self._name}"))
+        signed = _openssl("req", "-new", "-x509", "-config", config, "-extensions", "extensions", *key_options,
+                          "-days", str(DAYS), "-subj", f"/CN={self._name}")
+        disk.sync(self._key)
+        disk.replace(path, signed)
 
     def _write_config(self, name: str, extensions: str) -> str:
         path = self._file(f"{name}.ext")
@@ -123,11 +127,6 @@ class FleetCertificates:
 
 def _new_key(path: str) -> list[str]:
     return ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-keyout", path]
-
-
-def _replace(path: str, content: bytes) -> None:
-    Path(path + ".new").write_bytes(content)
-    os.replace(path + ".new", path)
 
 
 def _openssl(*arguments: str, stdin: bytes = b"") -> bytes:

@@ -20,6 +20,7 @@ import subprocess
 from collections.abc import Mapping
 from pathlib import Path
 
+from fleet import disk
 from fleet.access import builder
 from fleet.folder import Folder
 
@@ -97,11 +98,7 @@ def key_path(port: int, environ: Mapping[str, str]) -> str | None:
 
 def write_private(path: str, text: str) -> None:
     """Writes a file that only this user can read, even if it replaces one that others could read."""
-    descriptor = os.open(path + ".new", os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
-    os.fchmod(descriptor, 0o600)
-    with open(descriptor, "w", encoding="utf-8") as file:
-        file.write(text)
-    os.replace(path + ".new", path)
+    disk.replace(path, text.encode(), is_private=True)
 
 
 def environments() -> dict[str, dict[str, str | list[str]]]:

@@ -22,7 +22,7 @@ import socket
 import struct
 from pathlib import Path
 
-from fleet import layout, process
+from fleet import disk, layout, process
 from fleet.access import authority, exposure, lists, program_access, token_file
 from fleet.access.program_access import write_private
 from fleet.access.token_file import Token, ports_of
@@ -154,7 +154,8 @@ class Share:
         """Writes the token and the owner's files. Returns the daemons' settings."""
         file, certificate = self._folder.file, self.certificates.gateway
         kept = Path(file("owner-key"))
-        self.owner_key = kept.exists() and kept.read_text("ascii").strip() or OWNER_PREFIX + secrets.token_hex(32)
+        self.owner_key = (not disk.is_blank(kept) and kept.read_text("ascii").strip()
+                          or OWNER_PREFIX + secrets.token_hex(32))
         write_private(str(kept), self.owner_key + "\n")
         write_private(file("token"), self._token)
         write_private(file("curlrc"), f'header = "Authorization: Bearer {self.owner_key}"\n'

@@ -2,9 +2,7 @@
 k8s/base/redis.yaml and k8s/components/redis-sentinel give the reasons for these fields. */ -}}
 {{- if .Values.redis.embedded }}
 {{- $hasSentinel := include "millrace.hasSentinel" . }}
-{{- /* A new option would restart a single Redis while gateways of 0.3.0 still run, which then refuse jobs. */}}
-{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace "millrace-redis" }}
-{{- $isCompact := or $hasSentinel (not $installed) (contains "--hash-max-listpack-value" (toJson $installed.spec)) }}
+{{- $isCurrent := not (include "millrace.keepsOldRedis" .) }}
 {{- $role := list "redis" "store" -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -44,7 +42,17 @@ spec:
         - name: redis
           image: {{ quote .Values.redis.image }}
           {{- include "millrace.containerSecurity" . | nindent 10 }}
-          command: [{{ if $hasSentinel }}/etc/millrace/redis-node, run{{ else }}redis-server{{ end }}]
+          command:
+            {{- if $isCurrent }}
+            - /opt/millrace/redis-repair
+            - /data
+            {{- end }}
+            {{- if $hasSentinel }}
+            - /etc/millrace/redis-node
+            - run
+            {{- else }}
+            - redis-server
+            {{- end }}
           args:
             - --dir
             - /data
@@ -56,7 +64,7 @@ spec:
             - ""
             - --auto-aof-rewrite-min-size
             - 256mb
-            {{- if $isCompact }}
+            {{- if $isCurrent }}
             - --hash-max-listpack-value # keeps the records of runs compact
             - "2048"
             {{- end }}
@@ -107,14 +115,21 @@ spec:
             failureThreshold: 6
           volumeMounts:
             - {name: data, mountPath: /data}
-      {{- if $hasSentinel }}
+      {{- if $isCurrent }}
+            - {name: repair, mountPath: /opt/millrace, readOnly: true}
+            {{- if $hasSentinel }}
             - {name: script, mountPath: /etc/millrace, readOnly: true}
             - {name: run, mountPath: /run/redis}
+            {{- end }}
       volumes:
+        - name: repair
+          configMap: {name: millrace-redis-repair, defaultMode: 365} # 0555
+        {{- if $hasSentinel }}
         - name: script
           configMap: {name: millrace-redis-node, defaultMode: 365} # 0555
         - name: run
           emptyDir: {medium: Memory, sizeLimit: 1Mi}
+        {{- end }}
       {{- end }}
   volumeClaimTemplates:
     - apiVersion: v1
@@ -123,6 +138,13 @@ spec:
         name: data
       spec:
         {{- include "millrace.claimSpec" .Values.redis.volume | nindent 8 }}
+---
+apiVersion: v1
+kind: ConfigMap
+{{ include "millrace.metadata" (list . "millrace-redis-repair") }}
+data:
+  redis-repair: |
+    {{- .Files.Get "files/redis/redis-repair" | nindent 4 }}
 ---
 apiVersion: v1
 kind: Service

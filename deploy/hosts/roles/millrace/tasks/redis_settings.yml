@@ -13,7 +13,13 @@
     path: /etc/systemd/system/redis-server.service.d
     state: directory
     mode: "0755"
-- name: Redis waits for its address when the host starts
+- name: The script that repairs Redis's file after a power cut
+  ansible.builtin.copy:
+    src: "{{ repository }}/deploy/helm/millrace/files/redis/redis-repair"
+    dest: /usr/local/libexec/
+    mode: "0755"
+    directory_mode: "0755"
+- name: Redis waits for its address when the host starts, and runs that script
   ansible.builtin.template:
     src: redis.unit.j2
     dest: /etc/systemd/system/redis-server.service.d/millrace.conf

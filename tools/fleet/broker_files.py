@@ -1,0 +1,54 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Lets RabbitMQ start after a power cut or a full disk. It does not sync all its new files, and fails on empty ones.
+
+A cut during the very first start can also leave it without its user, or with queues that never get a leader. So the
+data of a first start count only once they are complete and synced. Redis has the record of any job accepted before.
+"""
+
+import os
+import shutil
+import subprocess
+from collections.abc import Callable
+from pathlib import Path
+
+from fleet import disk
+from fleet.folder import FIRST_START, Folder
+from fleet.servers import RabbitMQ
+
+# RabbitMQ makes these again if they are missing.
+REMADE = (".erlang.cookie", "data/*/msg_stores/vhosts/*/.config", "data/*/msg_stores/vhosts/*/.vhost",
+          "data/*/msg_stores/vhosts/*/recovery.dets", "data/*/*/*/*.dets", "data/*/*/*/*.wal")
+# Adds to names.dets the quorum queues that it lacks (RabbitMQ.unsaved_queues). A queue's file `config` has its name.
+REGISTER = ('{ok, Names} = dets:open_file(names, [{file, os:getenv("QUEUES") ++ "/names.dets"}]), '
+            '[dets:insert_new(Names, {Name, Id}) || Config <- filelib:wildcard("*/config", os:getenv("QUEUES")), '
+            '{ok, [#{id := {Name, _}, uid := Id}]} <- [file:consult(os:getenv("QUEUES") ++ "/" ++ Config)]], '
+            "ok = dets:close(Names), halt().")
+
+
+def begin_start(folder: Folder, say: Callable[[str], None]) -> None:
+    """Deletes the data of a first start that was not completed, and notes if this start is a first one."""
+    data = folder.file("rabbitmq", "data")
+    if FIRST_START in folder.state and os.path.exists(data):
+        say("the first start of this fleet was not completed; RabbitMQ starts with new data")
+        shutil.rmtree(data)
+    if not os.path.exists(data):
+        folder.state[FIRST_START] = folder.state["supervisor"]
+        folder.write()
+
+
+def complete_start(folder: Folder) -> None:
+    """Call when RabbitMQ has saved its queues."""
+    disk.sync_tree(folder.file("rabbitmq"))
+    folder.state.pop(FIRST_START, None)
+    folder.write()
+
+
+def repair(folder: Folder, broker: RabbitMQ) -> None:
+    """Call before each start of the node."""
+    for pattern in REMADE:
+        for path in filter(disk.is_blank, Path(folder.file("rabbitmq")).glob(pattern)):
+            path.unlink()
+    if broker.unsaved_queues():
+        with open(broker.node.log, "ab") as log:  # if this fails, the other queues still work
+            subprocess.run(["erl", "-noinput", "-eval", REGISTER], cwd="/", stdout=log, stderr=log, check=False,
+                           env={**broker.node.env, "QUEUES": broker.quorum_data()})

@@ -1,0 +1,74 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Writes files so that they outlast a power cut, and tells whether their disk has room."""
+
+import contextlib
+import errno
+import os
+import shutil
+import tempfile
+from pathlib import Path
+
+ROOM_BYTES = 64 << 20  # with less, RabbitMQ takes no messages
+TRIAL_BYTES = 1 << 20
+
+
+def replace(path: str, content: bytes, is_private: bool = False) -> None:
+    """A reader, and the next boot, find the old or the new content. is_private: only this user can read it."""
+    descriptor = os.open(path + ".new", os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600 if is_private else 0o666)
+    with open(descriptor, "wb") as file:
+        if is_private:
+            os.fchmod(descriptor, 0o600)
+        file.write(content)
+        file.flush()
+        os.fsync(descriptor)
+    os.replace(path + ".new", path)
+    sync(os.path.dirname(path))
+
+
+def sync(path: str) -> None:
+    """Of one file or folder."""
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        os.fsync(descriptor)
+    except OSError as error:
+        if error.errno != errno.EINVAL:  # some file systems cannot sync a folder
+            raise
+    finally:
+        os.close(descriptor)
+
+
+def sync_tree(folder: str) -> None:
+    """File by file, since a sync of the whole file system would wait for the writes of all its users."""
+    for parent, _, names in os.walk(folder):
+        for path in (*(Path(parent, name) for name in names), Path(parent)):
+            if not path.is_symlink():
+                with contextlib.suppress(FileNotFoundError):  # a running server has deleted it
+                    sync(str(path))
+
+
+def is_blank(path: str | Path) -> bool:
+    """Whether a file is missing, or as a power cut leaves a new one: empty, or all zeros.
+
+    Newlines do not count: release 0.4.0 adds one to an empty password.
+    """
+    try:
+        with open(path, "rb") as file:
+            return not any(block.strip(b"\0\n") for block in iter(lambda: file.read(1 << 16), b""))
+    except FileNotFoundError:
+        return True
+
+
+def has_room(folder: str) -> bool:
+    return shutil.disk_usage(folder).free >= ROOM_BYTES
+
+
+def takes_writes(folder: str) -> bool:
+    """Also finds a quota that is used up. Blocks for as long as the disk does."""
+    try:
+        with tempfile.TemporaryFile(dir=folder) as file:
+            file.write(os.urandom(TRIAL_BYTES))
+            file.flush()
+            os.fsync(file.fileno())
+    except OSError:
+        return False
+    return True
