@@ -8,6 +8,7 @@
 
 #include "cli/cli.h"
 #include "cli/client/http.h"
+#include "cli/durable.h"
 #include "cli/interrupt.h"
 #include "cli/client/localkey.h"
 #include "cli/messages.h"
@@ -135,6 +136,8 @@ int main(int argc, char **argv)
     }
     if ((fflush(stdout) || ferror(stdout)) && !o)
         o = give_up(EXIT_LOCAL, "output: %s", strerror(errno));
+    if (durable_sync() && !o)
+        o = EXIT_LOCAL;
     http_free(cli.http);
     line_free(&cli.line);
     return (int)o;

@@ -70,7 +70,7 @@ LAYERS = {
         "_pickles/",
         "client job group many matmul parameters",
         "_http/",
-        "errors durations futures progress rebuild _memory",
+        "errors durations futures progress rebuild _memory _durable",
         "packer/",
     ],
 }

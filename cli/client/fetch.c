@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/durable.h"
 #include "cli/interrupt.h"
 #include "cli/progress.h"
 #include "cli/replace.h"
@@ -93,6 +94,8 @@ static enum outcome into_place(struct http *h, struct transfer *t, const char *f
         local_fault(t, file);
     if (t->outcome != EXIT_OK)
         unlink(part);
+    else
+        durable_add(place);
     t->into = NULL;
     free(part);
     free(place);
@@ -115,6 +118,7 @@ enum outcome fetch_into(struct http *h, struct transfer *t, const char *file)
         return into_place(h, t, file);
     }
     fflush(stdout);
+    durable_add(NULL);
     t->into_fd = STDOUT_FILENO;
     return http_do(h, t);
 }

@@ -13,6 +13,7 @@
 
 #include "cli/cli.h"
 #include "cli/client/groups.h"
+#include "cli/durable.h"
 #include "cli/map/core/batch.h"
 #include "cli/map/core/choice.h"
 #include "cli/interrupt.h"
@@ -515,6 +516,7 @@ static void close_joblog(const struct map *m)
 {
     bool is_torn = ferror(m->joblog);
 
+    durable_add(m->options.joblog);
     if (fclose(m->joblog))
         complain("%s: %s", m->options.joblog, strerror(errno));
     else if (is_torn)
@@ -556,6 +558,8 @@ static enum outcome run(struct cli *cli)
 
     plan_init(&m.plan, object_has_scheme(cli->line.operands[0]));
     o = start(&m);
+    if ((!o || o == EXIT_JOB) && !m.options.is_dry && m.state.journal_fd >= 0 && batch_sync(&m.state, &m.why))
+        o = refuse(&m);
     if (m.joblog)
         close_joblog(&m);
     state_close(&m.state);

@@ -13,6 +13,7 @@
 #include "cli/client/diagnosis.h"
 #include "cli/client/group_status.h"
 #include "cli/client/groups.h"
+#include "cli/durable.h"
 #include "cli/interrupt.h"
 #include "cli/progress.h"
 #include "cli/results/remarks.h"
@@ -290,6 +291,10 @@ enum outcome collect_results(struct cli *cli, const json_t *group, const char *t
     if (c.remarks.example && !o)
         c.remarks.host = diagnose_host(cli, text_of(c.remarks.example, "id"));
     remarks_end(&c.remarks, title);
+    fflush(stdout);
+    durable_add(NULL);
+    if (!o)
+        o = durable_sync();
     if (!o)
         o = conclude(&c);
     else if (is_waiting)

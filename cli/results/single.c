@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cli/client/job_objects.h"
+#include "cli/durable.h"
 #include "cli/results/remarks.h"
 #include "cli/results/writer.h"
 
@@ -33,6 +34,8 @@ static enum outcome deliver_archive(struct unpack *u, const json_t *record, cons
     writer_open(&writer, file && realpath(file, real) ? real : file, NULL); /* a link stays, as in fetch_into */
     o = writer_close(&writer, unpack_job(u, record, index ? index : 1, NULL, &(struct sink){writer_take, &writer}));
     fflush(stdout);
+    if (!file)
+        durable_add(NULL);
     if (o && u->pattern) {
         char *option = unpack_option(u->pattern);
 

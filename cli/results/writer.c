@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/durable.h"
 #include "cli/replace.h"
 #include "common/str.h"
 
@@ -58,6 +59,8 @@ enum outcome writer_close(struct writer *w, enum outcome so_far)
         w->error = replace_file(w->part, w->path);
     if (w->part && (so_far || w->error))
         unlink(w->part);
+    else if (w->part)
+        durable_add(w->path);
     free(w->part);
     return so_far || !w->error ? so_far
                                : give_up(EXIT_LOCAL, "%s: %s", w->path ? w->path : "output", strerror(w->error));

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "cli/client/jobs.h"
+#include "cli/durable.h"
 #include "common/clock.h"
 #include "common/hex.h"
 #include "common/job/job_options.h"
@@ -135,7 +136,10 @@ static enum outcome append_line(const char *path, const char *line)
 
     if (fd >= 0)
         close(fd);
-    return o;
+    if (o)
+        return o;
+    durable_add(path);
+    return durable_sync();
 }
 
 /* ---- the verb ---- */

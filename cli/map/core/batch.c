@@ -39,7 +39,7 @@ void batch_add(struct batch *b, size_t index, uint64_t bytes, const char *type, 
     snprintf(item->type, sizeof item->type, "%s", type);
 }
 
-static enum err flush(const struct state *st, struct fault *why)
+enum err batch_sync(const struct state *st, struct fault *why)
 {
     /* The journal lies in the same folder, so in the same file system, as the temporaries. */
     return syncfs(st->journal_fd) ? fault_set(why, ERR_IO, "the output folder cannot be written: %s", strerror(errno))
@@ -164,7 +164,7 @@ static enum err put_all(struct batch *b, int *put, struct fault *why)
 
 enum err batch_commit(struct batch *b, struct fault *why)
 {
-    enum err e = b->count ? flush(b->state, why) : ERR_OK;
+    enum err e = b->count ? batch_sync(b->state, why) : ERR_OK;
     int      put = 0;
 
     for (int i = 0; !e && i < b->count; i++)

@@ -42,6 +42,9 @@ void batch_add(struct batch *b, size_t index, uint64_t bytes, const char *type, 
  * more; what has no name yet is still to be done, by the next client, with its temporary where the journal has it. */
 enum err batch_commit(struct batch *b, struct fault *why) MUST_CHECK;
 
+/* Syncs the output folder. The names that batch_commit has given outlast a power cut only after this. */
+enum err batch_sync(const struct state *st, struct fault *why) MUST_CHECK;
+
 /* After an earlier client's journal was read: files that it calls done have their output, of the size it had, or are
  * to be done again. Renames that were not made are, unless is_dry. */
 void batch_recover(struct state *st, struct plan *p, bool is_dry);

@@ -164,8 +164,10 @@ void ledger_unlock(const struct ledger *l) { (void)set_lock(l, F_UNLCK); }
 
 void ledger_close(const struct ledger *l)
 {
-    if (l->has_tried && l->fd >= 0)
-        close(l->fd);
+    if (!l->has_tried || l->fd < 0)
+        return;
+    (void)fsync(l->fd); /* a lost entry only keeps more local files */
+    close(l->fd);
 }
 
 /* ---- digests ---- */

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/durable.h"
 #include "cli/interrupt.h"
 #include "cli/replace.h"
 #include "cli/results/files/folders.h"
@@ -412,6 +413,8 @@ static void choose_name(struct place *p, const char *digest, const char *sent)
     }
     if (!p->error && verdict_renames(cause))
         report_conflict(p, cause, base_name(p), path);
+    if (!p->error && !p->is_link) /* also an equal file that stays: its writer may have been killed */
+        durable_add(path);
     free(path);
 }
 
@@ -467,6 +470,8 @@ void place_end(struct place *p, const char *sent)
         zarr_add_file(&p->arrays, p->parent.data, base_name(p), p->temporary);
     if (p->temporary && !p->error)
         choose_name(p, digest, sent);
+    if (!p->error && (p->is_link || !p->temporary))
+        durable_add(p->parent.data);
     p->failures += p->error != 0;
     if (p->error && !interrupt_count() && is_first(p, NOT_WRITTEN))
         remark(&p->cli->patience, "%s%s: %s", p->folder, p->path, strerror(p->error));

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote, urlencode
 
+from . import _durable
 from ._http.body import Body, Data, File, body_of
 from ._http.connections import Request
 from ._http.download import Download, Receiver
@@ -189,7 +190,7 @@ class Client:
 
     def fetch(self, path: str, file: str | os.PathLike[str], /, *, headers: Mapping[str, str] | None = None,
               **parameters: Any) -> None:
-        """Downloads a response to a file, which appears only when it is complete."""
+        """Downloads a response to a file, which appears only when it is complete and synced."""
         if os.fspath(file).startswith("s3://"):
             raise ValueError(f"{file}: the client writes only local files; a job writes an object if it is submitted "
                              "with output_object=")
@@ -198,7 +199,9 @@ class Client:
         try:
             with open(partial, "xb") as opened:
                 self.receive(path, Download(opened), headers=headers, **parameters)
+            _durable.sync([partial])
             partial.replace(target)
+            _durable.sync([target.parent.resolve()])
         finally:
             partial.unlink(missing_ok=True)
 

@@ -21,6 +21,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import IO, Any, NamedTuple
 
+from .. import _durable
 from .._http.download import Download
 from .._pickles import hazards
 from .._pickles.records import Report, Run, Series, Written
@@ -171,7 +172,9 @@ class Collector:
 
     def _temporary_file(self) -> IO[bytes]:
         """The system's temporary folder may be small, or in memory."""
+        new = [path for path in (self._folder.path, *self._folder.path.parents) if not path.exists()]
         self._folder.path.mkdir(parents=True, exist_ok=True)
+        _durable.sync([path.parent for path in new])
         with sources.files_lock:
             return tempfile.TemporaryFile(dir=None if os.name == "nt" else self._folder.path)  # there it keeps a name
 
@@ -194,6 +197,7 @@ class Collector:
     def place(self, result: Result, repeated: Collection[int] = (), is_rerun: bool = False) -> Collected:
         """repeated: the places of the calls that a rerun has replaced."""
         done, notices = Collected({}, set()), _notices(result)
+        written = []
         offsets = itertools.accumulate((file.size for file in result.files), initial=len(result.data))
         for file, offset in zip(result.files, offsets):
             if file.call in repeated and not file.has_grown and file.mode != APPENDED:
@@ -207,6 +211,7 @@ class Collector:
                 add_note(error, f"The call has run, but its file {file.name} cannot be written to {self._folder.path}.")
                 done.errors.setdefault(file.call, error)
                 continue
+            written.append((file.call, placed.name))
             with self._lock:
                 self._arrays.add_file(file, self._folder.path / placed.name)
             if placed.loss:
@@ -218,9 +223,21 @@ class Collector:
                 done.new.update(itertools.accumulate(file.name.split("/"), "{}/{}".format))
             elif placed.action != REPLACE:
                 done.new.add(file.name.rstrip("/"))
+        if written:
+            self._sync(written, done.errors)
         with self._lock:
             untold = [text for key, text in notices.items() if key not in self._told]
             self._told.update(notices)
         for text in untold:
             hazards.warn(text)
         return done
+
+    def _sync(self, written: list[tuple[int, str]], errors: dict[int, OSError]) -> None:
+        """Once for a job, before its calls end and its result is deleted. written: each file's call and name."""
+        try:
+            self._folder.sync(name for _, name in written)
+        except OSError as error:
+            for call, name in written:
+                if call not in errors:
+                    errors[call] = OSError(error.errno, error.strerror, error.filename)
+                    add_note(errors[call], f"The call has run, but its file {name} may not be on the disk.")

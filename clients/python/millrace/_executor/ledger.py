@@ -60,6 +60,10 @@ class Ledger:
     def close(self) -> None:
         self._file.close()
 
+    def sync(self) -> None:
+        with suppress(OSError):  # a lost entry only keeps more local files
+            os.fsync(self._file.fileno())
+
     @contextmanager
     def slot(self, path: str) -> Iterator[Slot]:
         """Locks out other processes. The folder of the path must have no links."""

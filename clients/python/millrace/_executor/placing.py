@@ -18,6 +18,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
+from .. import _durable
 from .._pickles.records import Written
 from .._worker.gathering import blocks_of, link_digest
 from .._worker.watching import APPENDED
@@ -104,6 +105,11 @@ class Folder:
             new.unlink(missing_ok=True)
         self.recent.add(path)
         return Placed(path.relative_to(self.path).as_posix(), action, cause, LOSSES.get(verdict, ""))
+
+    def sync(self, names: Iterable[str]) -> None:
+        """Makes what was placed under these names outlast a power cut. Thread-safe. Raises OSError."""
+        _durable.sync({self.path / path for name in map(Path, names) for path in (name, *name.parents)})
+        self._ledger.sync()
 
     def is_from(self, path: Path, source: str) -> bool:
         with self._ledger.slot(str(path)) as slot:
