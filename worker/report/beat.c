@@ -154,7 +154,7 @@ static void write_slots(const struct worker *w, struct buf *out)
     for (const struct slot *s = w->slots; s; s = s->next) {
         char since[WALL_TEXT_BYTES];
 
-        if (s->step < STEP_BEGIN || s->step > STEP_FAIL)
+        if (!step_has(s->step, IS_LISTED))
             continue;
         wall_format(s->lease.started_ms, since);
         buf_printf(out, "%s{\"slot\":%d,\"id\":\"%s\",\"kind\":\"%s\",\"since\":\"%s\"", out->len > 1 ? "," : "",

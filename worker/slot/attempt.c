@@ -42,7 +42,7 @@
 
 const struct kind_spec *attempt_kind(const struct slot *s) { return s->worker->kinds[s->delivery->kind]; }
 
-bool attempt_is_at_work(const struct slot *s) { return s->step >= STEP_BEGIN && s->step <= STEP_LIST; }
+bool attempt_is_at_work(const struct slot *s) { return step_has(s->step, IS_AT_WORK); }
 
 /* The time limit of a job with packages or data starts when they are unpacked. */
 static void check_prepared(struct slot *s)
@@ -135,7 +135,7 @@ static void on_renewed(void *ctx, const struct store_reply *reply)
 /* Brings the lease up to date for a renewal that the caller sends. Returns the progress. */
 static double begin_renewal(struct slot *s, int64_t now_ms)
 {
-    bool   has_run = s->step >= STEP_RUN && s->step <= STEP_UPLOAD; /* else it is the progress of another job */
+    bool   has_run = step_has(s->step, HAS_PROGRESS);
     double progress = has_run ? child_progress(slot_child(s, s->delivery->kind)) : 0;
 
     usage_refresh(s);

@@ -510,46 +510,48 @@ static enum step enter_return(struct slot *s)
 static const struct {
     enum step (*enter)(struct slot *s); /* returns its own step to wait, else the next */
     enum step again;                    /* where again_ms leads */
-    bool      has_goods;                /* keeps the attempt's blobs and objects */
+    unsigned  traits;                   /* enum step_trait */
 } steps[STEP_COUNT] = {
-    [STEP_FREE] = {enter_free, STEP_FREE, false},
-    [STEP_AWAIT] = {enter_await, STEP_AWAIT, false},
-    [STEP_CLAIM] = {enter_claim, STEP_CLAIM, false},
-    [STEP_ASK] = {enter_ask, STEP_CLAIM, false},
-    [STEP_BEGIN] = {attempt_begin, STEP_BEGIN, true},
-    [STEP_FETCH] = {attempt_fetch, STEP_FETCH, true},
-    [STEP_DOWNLOAD] = {data_download, STEP_DOWNLOAD, true},
-    [STEP_RUN] = {attempt_run, STEP_RUN, true},
-    [STEP_CONCLUDE] = {attempt_conclude, STEP_CONCLUDE, true},
-    [STEP_PAUSE] = {enter_pause, STEP_PAUSE, true},
-    [STEP_SEAL] = {attempt_seal, STEP_SEAL, true},
-    [STEP_UPLOAD] = {staging_upload, STEP_UPLOAD, true},
-    [STEP_JOIN] = {staging_join, STEP_JOIN, true},
-    [STEP_LIST] = {attempt_list, STEP_LIST, true},
-    [STEP_SPLIT] = {enter_split, STEP_SPLIT, true},
-    [STEP_FINISH] = {enter_finish, STEP_FINISH, true},
-    [STEP_FAIL] = {enter_fail, STEP_FAIL, false},
-    [STEP_PROBE] = {fit_probe, STEP_PROBE, true},
-    [STEP_FIT] = {fit_ask, STEP_FIT, true},
-    [STEP_GROW] = {enter_grow, STEP_GROW, false},
-    [STEP_PASS] = {enter_pass, STEP_PASS, false},
-    [STEP_COPY] = {enter_copy, STEP_COPY, false},
-    [STEP_BURY] = {enter_bury, STEP_BURY, false},
-    [STEP_ACK] = {enter_ack, STEP_ACK, false},
-    [STEP_HAND_BACK] = {enter_hand_back, STEP_HAND_BACK, false},
-    [STEP_RETURN] = {enter_return, STEP_RETURN, false},
-    [STEP_BUNDLE] = {stay, STEP_BUNDLE, false},
-    [STEP_RESERVED] = {enter_reserved, STEP_RESERVED, false},
-    [STEP_CARRY] = {stay, STEP_CARRY, false},
-    [STEP_RECLAIM] = {space_reclaim, STEP_RECLAIM, true},
+    [STEP_FREE] = {enter_free, STEP_FREE, 0},
+    [STEP_AWAIT] = {enter_await, STEP_AWAIT, 0},
+    [STEP_CLAIM] = {enter_claim, STEP_CLAIM, 0},
+    [STEP_ASK] = {enter_ask, STEP_CLAIM, 0},
+    [STEP_BEGIN] = {attempt_begin, STEP_BEGIN, IS_LISTED | HAS_GOODS | IS_AT_WORK},
+    [STEP_FETCH] = {attempt_fetch, STEP_FETCH, IS_LISTED | HAS_GOODS | IS_AT_WORK},
+    [STEP_DOWNLOAD] = {data_download, STEP_DOWNLOAD, IS_LISTED | HAS_GOODS | IS_AT_WORK},
+    [STEP_RUN] = {attempt_run, STEP_RUN, IS_LISTED | HAS_GOODS | IS_AT_WORK | IS_ACTIVE | HAS_PROGRESS},
+    [STEP_CONCLUDE] = {attempt_conclude, STEP_CONCLUDE, IS_LISTED | HAS_GOODS | IS_AT_WORK | IS_ACTIVE | HAS_PROGRESS},
+    [STEP_PAUSE] = {enter_pause, STEP_PAUSE, IS_LISTED | HAS_GOODS},
+    [STEP_SEAL] = {attempt_seal, STEP_SEAL, IS_LISTED | HAS_GOODS | IS_AT_WORK | IS_ACTIVE | HAS_PROGRESS},
+    [STEP_UPLOAD] = {staging_upload, STEP_UPLOAD, IS_LISTED | HAS_GOODS | IS_AT_WORK | IS_ACTIVE | HAS_PROGRESS},
+    [STEP_JOIN] = {staging_join, STEP_JOIN, IS_LISTED | HAS_GOODS | IS_AT_WORK | IS_ACTIVE},
+    [STEP_LIST] = {attempt_list, STEP_LIST, IS_LISTED | HAS_GOODS | IS_AT_WORK | IS_ACTIVE},
+    [STEP_SPLIT] = {enter_split, STEP_SPLIT, IS_LISTED | HAS_GOODS},
+    [STEP_FINISH] = {enter_finish, STEP_FINISH, IS_LISTED | HAS_GOODS},
+    [STEP_FAIL] = {enter_fail, STEP_FAIL, IS_LISTED},
+    [STEP_PROBE] = {fit_probe, STEP_PROBE, IS_LISTED | HAS_GOODS | IS_AT_WORK | IS_ACTIVE},
+    [STEP_FIT] = {fit_ask, STEP_FIT, HAS_GOODS},
+    [STEP_GROW] = {enter_grow, STEP_GROW, 0},
+    [STEP_PASS] = {enter_pass, STEP_PASS, 0},
+    [STEP_COPY] = {enter_copy, STEP_COPY, 0},
+    [STEP_BURY] = {enter_bury, STEP_BURY, 0},
+    [STEP_ACK] = {enter_ack, STEP_ACK, 0},
+    [STEP_HAND_BACK] = {enter_hand_back, STEP_HAND_BACK, 0},
+    [STEP_RETURN] = {enter_return, STEP_RETURN, 0},
+    [STEP_BUNDLE] = {stay, STEP_BUNDLE, 0},
+    [STEP_RESERVED] = {enter_reserved, STEP_RESERVED, 0},
+    [STEP_CARRY] = {stay, STEP_CARRY, 0},
+    [STEP_RECLAIM] = {space_reclaim, STEP_RECLAIM, IS_LISTED | HAS_GOODS | IS_AT_WORK | IS_ACTIVE},
 };
+
+bool step_has(enum step step, enum step_trait trait) { return steps[step].traits & trait; }
 
 /* For the idle timer. Work on a job that is passed on does not count, and that is known only at its end. */
 static bool ends_work(const struct slot *s, enum step next)
 {
-    bool has_run = (attempt_is_at_work(s) && s->step >= STEP_RUN) || (s->step == STEP_FIT && s->claimed_ms);
+    bool has_run = step_has(s->step, IS_ACTIVE) || (s->step == STEP_FIT && s->claimed_ms);
 
-    return has_run && (next < STEP_BEGIN || next > STEP_LIST) && next != STEP_FIT && next != STEP_PASS;
+    return has_run && !step_has(next, IS_AT_WORK) && next != STEP_FIT && next != STEP_PASS;
 }
 
 void slot_go(struct slot *s, enum step step)
@@ -567,7 +569,7 @@ void slot_go(struct slot *s, enum step step)
         s->step = step;
         s->again_ms = 0;
         FAULT_POINT("step", step);
-        if (!steps[step].has_goods) {
+        if (!step_has(step, HAS_GOODS)) {
             goods_drop(&s->goods);
             staging_drop(s);
             data_drop(s);
