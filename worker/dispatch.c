@@ -8,6 +8,7 @@
 #include "worker/dispatch.h"
 
 #include "common/clock.h"
+#include "worker/contact.h"
 #include "worker/inbox/channel.h"
 #include "worker/inbox/consume.h"
 #include "worker/inbox/lanes.h"
@@ -149,6 +150,13 @@ static void on_publisher(void *ctx, bool is_up)
     successor_tick(ctx);
 }
 
+static void on_consumer(void *ctx, bool is_up)
+{
+    if (is_up)
+        contact_on_broker_up(ctx);
+    consumers_on_up(ctx, is_up);
+}
+
 static void on_channel_ready(void *ctx, int channel)
 {
     struct channel *c = begin_event(ctx, channel);
@@ -247,7 +255,7 @@ static void on_depths(void *ctx, const int64_t *ready)
 
 const struct broker_events dispatch_broker_events = {
     .publisher = on_publisher,
-    .consumer = consumers_on_up,
+    .consumer = on_consumer,
     .channel_ready = on_channel_ready,
     .channel_lost = on_channel_lost,
     .consuming = on_consuming,

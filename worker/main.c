@@ -11,6 +11,7 @@
 
 #include "common/clock.h"
 #include "common/net/health.h"
+#include "worker/contact.h"
 #include "worker/dispatch.h"
 #include "worker/environments.h"
 #include "worker/inbox/consume.h"
@@ -25,6 +26,7 @@
 #include "worker/slot/bundle.h"
 #include "worker/slot/interrupt.h"
 #include "worker/slot/memory.h"
+#include "worker/slot/outage.h"
 #include "worker/slot/output.h"
 #include "worker/slot/simd.h"
 #include "worker/slot/slot.h"
@@ -98,6 +100,7 @@ static void on_tick(uv_timer_t *timer)
     struct worker *w = timer->data;
     int64_t        now_ms = mono_ms();
 
+    outage_tick(w, now_ms);
     simd_tick(w, now_ms);
     for (struct slot *s = w->slots; s; s = s->next) {
         slot_tick(s, now_ms);
@@ -121,8 +124,10 @@ static void on_tick(uv_timer_t *timer)
 
 static void on_store(void *ctx, bool is_up)
 {
-    if (!is_up)
+    if (!is_up) {
+        contact_on_store_lost(ctx);
         return;
+    }
     slots_wake(ctx);
     offer_tick(ctx, mono_ms());
 }

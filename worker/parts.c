@@ -183,6 +183,7 @@ enum err parts_open_blobs(struct worker *w, struct fault *why)
                                      .url = settings->blob_url,
                                      .cache_bytes = settings->blob_cache_max,
                                      .patience_ms = settings->blob_patience_s * 1000,
+                                     .excused_ms = &w->outage.excused_ms,
                                      .tls = tls_files_of(settings)};
     struct fault           inner;
     enum err               e = ERR_OK;

@@ -278,6 +278,12 @@ struct damage {
     size_t count;
 };
 
+/* The state of slot/outage.c. Times are mono. */
+struct outage {
+    int64_t         tick_ms, store_up_ms; /* the last tick; the last one with the store */
+    _Atomic int64_t excused_ms;           /* the last one of an outage; the threads of transfers read it */
+};
+
 struct worker {
     uv_loop_t             *loop;
     const struct settings *settings;
@@ -302,6 +308,11 @@ struct worker {
     uv_check_t             check;
     uv_signal_t            signals[4];
     unsigned short         random_state[3];
+
+    /* Outages */
+    struct store_contact contact;
+    bool                 has_met_broker;
+    struct outage        outage;
 
     /* Executors */
     struct programs      programs;

@@ -223,7 +223,7 @@ enum err buckets_find(struct gateway *gw, const char *sender, const char *addres
 static void run_task(struct s3_task *task)
 {
     struct bucket_task  *t = (struct bucket_task *)task;
-    const struct s3_call call = {&task->is_cancelled, t->started_ms + t->patience_ms - mono_ms()};
+    const struct s3_call call = {&task->is_cancelled, t->started_ms + t->patience_ms - mono_ms(), NULL};
 
     if (call.patience_ms > 0)
         t->why.err = t->work(t, &call);

@@ -126,6 +126,7 @@ enum err blob_store_open(uv_loop_t *loop, const struct blob_config *config, stru
     b->dir.fd = -1;
     b->quota_bytes = config->quota_bytes;
     b->patience_ms = config->patience_ms;
+    b->excused_ms = config->excused_ms;
     atomic_init(&b->is_closing, false);
     e = dir_open(config->dir, &b->dir, why);
     if (e)

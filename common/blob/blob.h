@@ -52,6 +52,7 @@ struct blob_config {
     struct tls_files tls;    /* for a url with https. Authorities are trusted beside those of the system. The names live
                                 as long as the store */
     struct blob_bucket_config bucket; /* new blobs go there; dir holds them while they are written, and older ones */
+    const _Atomic int64_t *excused_ms; /* mono; time before it costs no patience. NULL, or lives as long as the store */
 };
 
 struct blob_info {

@@ -340,6 +340,7 @@ struct blob_store {
         int64_t size, free;  /* bytes */
         int64_t measured_ms; /* mono */
     } disk;
+    const _Atomic int64_t *excused_ms; /* as in blob_config */
 };
 
 /* Refuses more bytes than the quota has left. */

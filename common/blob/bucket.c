@@ -48,7 +48,7 @@ enum err bucket_open(const struct blob_bucket_config *config, const atomic_bool 
     struct bucket *k = xcalloc(1, sizeof *k);
     enum err       e = connect_bucket(k, config, why);
 
-    k->call = (struct s3_call){is_closing, BLOB_BUCKET_PATIENCE_MS};
+    k->call = (struct s3_call){is_closing, BLOB_BUCKET_PATIENCE_MS, NULL};
     if (e)
         bucket_close(k);
     else

@@ -64,7 +64,7 @@ static enum err sign(void *ctx, int part, struct buf *url, struct fault *why)
 static struct s3_transfer transfer_of(struct direct *x)
 {
     snprintf(x->address, sizeof x->address, "blob %s", x->name);
-    return (struct s3_transfer){{x->is_closing, BLOB_BUCKET_PATIENCE_MS}, x->address, sign, x};
+    return (struct s3_transfer){{x->is_closing, BLOB_BUCKET_PATIENCE_MS, NULL}, x->address, sign, x};
 }
 
 /* Whatever the bucket refuses may go well later, or be explained by the gateway at the next try. */

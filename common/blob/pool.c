@@ -158,6 +158,8 @@ bool pool_repeat(struct pool_job *job, const struct fault *why)
         log_event(EVENT_BLOBS_AWAY, LOG_INT("repeated_for_ms", b->patience_ms), LOG_TEXT("reason", why->detail));
     if (!job->failing_ms)
         job->failing_ms = now_ms;
+    if (b->excused_ms && *b->excused_ms > job->failing_ms)
+        job->failing_ms = *b->excused_ms;
     if (now_ms - job->failing_ms >= b->patience_ms)
         return false;
     job->due_ms = now_ms + REPEAT_MS;

@@ -158,7 +158,12 @@ struct s3_retry s3_retry_start(const struct s3_call *call)
     return (struct s3_retry){.call = *call, .since_ms = mono_ms()};
 }
 
-static int64_t patience_left_ms(const struct s3_retry *r) { return r->call.patience_ms - (mono_ms() - r->since_ms); }
+static int64_t patience_left_ms(const struct s3_retry *r)
+{
+    int64_t excused_ms = r->call.excused_ms ? *r->call.excused_ms : 0;
+
+    return r->call.patience_ms - (mono_ms() - (excused_ms > r->since_ms ? excused_ms : r->since_ms));
+}
 
 int64_t s3_retry_silence_ms(const struct s3_retry *r)
 {

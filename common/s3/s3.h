@@ -29,6 +29,8 @@
 struct s3_call {
     const atomic_bool *is_cancelled; /* once it is set, the call ends within a second */
     int64_t            patience_ms;  /* how long it goes on without progress, whether the server is down or silent */
+
+    const _Atomic int64_t *excused_ms; /* mono; time before it costs no patience. May be NULL */
 };
 
 /* ---- the loop's thread; nothing here uses the network ---- */

@@ -310,7 +310,7 @@ static enum err run(struct transfer *t, struct fault *why)
     size_t    parts = s3_part_count(t->size), count = 0;
 
     pthread_mutex_init(&t->callbacks, NULL);
-    t->call = (struct s3_call){&t->has_failed, t->config->call.patience_ms};
+    t->call = (struct s3_call){&t->has_failed, t->config->call.patience_ms, t->config->call.excused_ms};
     while (parts > 1 && count < parts && count < THREADS_MAX && !pthread_create(&threads[count], NULL, move_parts, t))
         count++;
     if (!count) {

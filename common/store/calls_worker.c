@@ -49,6 +49,14 @@ static void put_options(struct buf *b, const struct msg *m)
     buf_free(&options);
 }
 
+static void put_contact(struct buf *b, const struct store_contact *contact)
+{
+    put_number(b, ",\"contact\":[", contact->since_ms);
+    put_number(b, ",", contact->due_ms);
+    buf_text(b, contact->was_broken ? ",true" : ",false");
+    buf_text(b, contact->is_local ? ",true]" : ",false]");
+}
+
 void call_msg(struct call *c, const struct msg *m)
 {
     struct buf packed = {0};
@@ -99,6 +107,8 @@ void call_born(struct call *c, const struct msg *m, const struct lease *l)
         put_number(&b, ",\"losses_max\":", config->losses_max);
         put_number(&b, ",\"retention\":", config->retention_ms);
         put_number(&b, ",\"kept_max\":", config->kept_max);
+        if (c->lease->contact)
+            put_contact(&b, c->lease->contact);
         if (m->options[JOB_OPTION_cores] || m->options[JOB_OPTION_memory])
             put_number(
                 &b, ",\"slots\":",
@@ -115,6 +125,20 @@ static void note(struct call *c, const struct msg *m)
     memcpy(c->subject, m->id, sizeof c->subject);
     if (*m->parent || *m->group)
         memcpy(c->kind, m->kind, sizeof c->kind);
+}
+
+bool store_is_local(const struct store *s)
+{
+    struct sockaddr_storage own = {0};
+    socklen_t               len = sizeof own;
+    char                    ip[INET6_ADDRSTRLEN];
+
+    if (!s->link || getsockname(link_context(s->link)->c.fd, (struct sockaddr *)&own, &len) != 0)
+        return false;
+    if (own.ss_family == AF_UNIX)
+        return true;
+    return uv_ip_name((struct sockaddr *)&own, ip, sizeof ip) == 0 &&
+           (strcmp(ip, s->ip) == 0 || strcmp(ip, "127.0.0.1") == 0); /* Debian gives a host's name 127.0.1.1 */
 }
 
 void store_claim(struct store *s, struct lease *l, enum claim_mode mode, store_fn *fn, void *ctx)

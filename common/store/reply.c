@@ -508,6 +508,7 @@ static bool read_beat(const redisReply *r, struct reply_parts *out)
 {
     out->reply.workers = integer_at(r, 1);
     out->reply.is_drained = integer_at(r, 3) == 1;
+    out->reply.now_ms = integer_at(r, 4);
     return out->reply.workers >= 0 && read_text(r, 2, &out->reply);
 }
 

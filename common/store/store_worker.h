@@ -8,6 +8,16 @@
 
 /* ---- one attempt: each call after the claim may also answer STALE, CANCELLED or GONE ---- */
 
+/* How long a worker has reached its servers without a break. Times are by the store's clock; 0: no heartbeat yet. */
+struct store_contact {
+    int64_t since_ms;   /* the first heartbeat after the start or the last break */
+    int64_t due_ms;     /* without another heartbeat, the contact is broken after this time */
+    bool    was_broken; /* ever since the worker's start */
+    bool    is_local;   /* as store_is_local */
+};
+
+bool store_is_local(const struct store *s); /* it is connected to a Redis on this machine */
+
 /* The caller sets msg and owner before the claim. With RUN or MINE the store sets the fields up to checkpoint. */
 struct lease {
     const struct msg *msg;   /* borrowed until the attempt ends */
@@ -19,6 +29,8 @@ struct lease {
     int64_t           cpu_ms, peak_bytes; /* used so far, set by the caller; 0: unknown */
     const char       *report;             /* JSON of how the attempt ended (`ended` in lib.lua), borrowed, or NULL */
     bool              is_last;            /* set by the caller: store_fail treats the error as permanent */
+
+    const struct store_contact *contact; /* for the claim, borrowed; NULL: it waits for no silent owner */
 };
 
 /* The values are those of claim.lua's argument `second`. */
@@ -135,8 +147,8 @@ void store_finish_all(struct store *s, const struct store_batch *batch, const st
 
 /* The worker's heartbeat, kept for 5 s. json: an object for /stats. samples: JSON [[name, bucket, n], ..] to add to the
  * histograms; bucket is an upper bound, "sum" or "count". slots: a JSON array of its running jobs. bundles: the kinds
- * whose bundles it consumes. Answers OK with workers, and the paused kinds in data. Kinds are separated by spaces.
- * profile, busy: the members of json that census.lua counts. */
+ * whose bundles it consumes. Answers OK with workers, now_ms, and the paused kinds in data. Kinds are separated by
+ * spaces. profile, busy: the members of json that census.lua counts. */
 void store_beat(struct store *s, const char *worker, const char *json, const char *samples, const char *slots,
                 const char *bundles, const char *profile, int busy, store_fn *fn, void *ctx);
 

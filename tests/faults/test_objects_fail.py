@@ -1,12 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """Output objects while workers, gateways, Redis and the S3 server fail: only the attempt that counts writes one."""
 
+import contextlib
 import hashlib
+import time
 
 import pytest
 
 from buckets import BucketFleet
-from harness import eventually
+from harness import eventually, seconds_to_start
+from proxy import Proxy
 
 DIFFERS = "od -An -N16 -tx1 /dev/urandom"  # in each attempt
 
@@ -35,7 +38,7 @@ def test_a_frozen_worker_that_wakes_up_does_not_overwrite_the_object(b):
         job = b.shell(DIFFERS, output="out/a")
         held.wait()
         frozen.sigstop()
-        b.start_worker()
+        b.start_worker(MILLRACE_LEASE_SECONDS=3)
         record = b.completed(job, deadline=60)
         counted = b.get("out/a")
     frozen.sigcont()
@@ -52,12 +55,30 @@ def test_a_completion_that_arrives_late_does_not_overwrite_the_object(b):
         job = b.shell(DIFFERS, output="out/a")
         held.wait()
         first.kill9()
-        b.start_worker()
+        b.start_worker(MILLRACE_LEASE_SECONDS=3)
         record = b.completed(job)
         counted = b.get("out/a")
     eventually(lambda: [line for line in b.fleet.call("GET", "/metrics").text.splitlines()
                         if "/jobs/*/objects" in line and '"422"' in line], what="the late completion is refused")
     assert b.get("out/a") == counted and b.s3.etag(b.bucket, "out/a") == record["written"]["etag"]
+
+
+def test_an_upload_waits_beyond_its_patience_while_redis_is_away_too(g, servers):
+    seconds = seconds_to_start()
+    with contextlib.closing(Proxy(servers.redis_port)) as proxy:
+        g.start_worker(MILLRACE_REDIS_URL=proxy.url(servers.redis_url), MILLRACE_BLOB_PATIENCE_SECONDS=seconds)
+        with g.s3.relay.hold(is_part) as held:
+            job = g.shell("echo kept", output="out/a")
+            held.wait()
+            proxy.refusing = True
+            proxy.cut()
+            g.gateway.kill9()
+        end = time.monotonic() + seconds + 3
+        eventually(lambda: time.monotonic() > end, deadline=2 * seconds)
+        g.gateway.start()
+        g.gateway.wait_ready()
+        proxy.refusing = False
+        assert g.completed(job)["attempt"] == 1 and g.get("out/a") == b"kept\n"
 
 
 def test_the_upload_of_a_cancelled_job_is_aborted(b):

@@ -9,11 +9,12 @@
 
 #define THREADS 512 /* only a bound: a slot has one piece of work at a time */
 
-struct objects *objects_new(uv_loop_t *loop, const struct settings *settings)
+struct objects *objects_new(uv_loop_t *loop, const struct settings *settings, const _Atomic int64_t *excused_ms)
 {
     struct objects *o = xcalloc(1, sizeof *o);
 
     o->settings = settings;
+    o->excused_ms = excused_ms;
     o->gateway = *settings->gateway_url ? settings->gateway_url : settings->blob_url;
     o->threads = s3_threads_new(loop, THREADS);
     if (uv_mutex_init(&o->lock) || uv_cond_init(&o->has_arrived))
@@ -77,7 +78,7 @@ struct object_work *work_start(struct object_work *w, struct objects *o, const s
     w->task.end = end_work;
     w->objects = o;
     w->claim = claim ? *claim : (struct claim){0};
-    w->call = (struct s3_call){&w->task.is_cancelled, o->settings->blob_patience_s * 1000};
+    w->call = (struct s3_call){&w->task.is_cancelled, o->settings->blob_patience_s * 1000, o->excused_ms};
     for (int i = 0; i < INPUT_OBJECTS_MAX; i++)
         w->outcome.fds[i] = -1;
     w->done = done;

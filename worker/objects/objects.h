@@ -16,8 +16,8 @@
 struct objects;     /* one per worker */
 struct object_work; /* lives until its `done` has returned, or until it is cancelled */
 
-/* settings: borrowed. */
-struct objects *objects_new(uv_loop_t *loop, const struct settings *settings);
+/* Both pointers are borrowed. excused_ms: as in s3_call. */
+struct objects *objects_new(uv_loop_t *loop, const struct settings *settings, const _Atomic int64_t *excused_ms);
 
 /* Call before work that needs a bucket. ERR_IO, with the remedy: the worker has no gateway, or no libcurl. */
 enum err objects_check(const struct objects *o, struct fault *why) MUST_CHECK;

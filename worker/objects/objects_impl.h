@@ -11,6 +11,7 @@ struct objects {
     const struct settings *settings;
     const char            *gateway; /* its URL */
     struct s3_threads     *threads;
+    const _Atomic int64_t *excused_ms;
 
     uv_mutex_t      lock;        /* guards the rest */
     struct operand *operands;    /* download.c */

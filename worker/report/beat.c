@@ -13,6 +13,7 @@
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/job/bundle.h"
+#include "worker/contact.h"
 #include "worker/inbox/channel.h"
 #include "worker/inbox/consume.h"
 #include "worker/inbox/lanes.h"
@@ -186,6 +187,8 @@ static void on_told(void *ctx, const struct store_reply *reply)
     struct beat   *b = w->beat;
 
     b->is_asked = false;
+    if (reply->answer == STORE_OK)
+        contact_on_beat(w, reply->now_ms);
     if (reply->answer != STORE_OK)
         counters_add(&w->counters, &b->told);
     else if (reply->workers > 0)

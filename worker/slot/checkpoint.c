@@ -83,6 +83,13 @@ void checkpoints_tick(struct slot *s, int64_t now_ms)
     child_wish(slot_child(s, s->delivery->kind));
 }
 
+/* Or a checkpoint that has waited for a night would put off the next one for a week. */
+void checkpoints_on_outage(struct slot *s, int64_t lost_ms)
+{
+    if (s->checkpoints.is_requested || s->checkpoints.sealing)
+        s->checkpoints.requested_ms += lost_ms;
+}
+
 /* ---- a new checkpoint ---- */
 
 int checkpoints_create(struct slot *s)

@@ -10,6 +10,7 @@ const char *checkpoints_blob(const struct slot *s);
 
 void checkpoints_begin(struct slot *s); /* just before the executor gets the job */
 void checkpoints_tick(struct slot *s, int64_t now_ms);
+void checkpoints_on_outage(struct slot *s, int64_t lost_ms);                /* that time is not a checkpoint's cost */
 int  checkpoints_create(struct slot *s);                                    /* a descriptor for the next one, or -1 */
 void checkpoints_on_written(struct slot *s, const struct frame_kept *kept); /* see child_events.kept */
 bool checkpoints_is_sealing(const struct slot *s); /* STEP_CONCLUDE is entered again after the seal */

@@ -311,7 +311,7 @@ static enum step enter_await(struct slot *s)
 /* The body is decoded only after the claim, so a body that crashes the worker counts as a loss. */
 static enum step enter_claim(struct slot *s)
 {
-    s->lease = (struct lease){.msg = s->delivery->msg, .owner = s->owner};
+    s->lease = (struct lease){.msg = s->delivery->msg, .owner = s->owner, .contact = &s->worker->contact};
     s->is_asked = true;
     store_claim(s->worker->store, &s->lease, is_barred(s->delivery) ? CLAIM_CANNOT_RUN : s->claim_mode, on_answer, s);
     return STEP_CLAIM;

@@ -21,7 +21,7 @@
 struct objects *staging_objects(struct worker *w)
 {
     if (!w->objects)
-        w->objects = objects_new(w->loop, w->settings);
+        w->objects = objects_new(w->loop, w->settings, &w->outage.excused_ms);
     return w->objects;
 }
 

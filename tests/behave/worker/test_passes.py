@@ -145,6 +145,6 @@ def test_deleted_queue_loses_no_shared_job(fleet, servers):
         connection.channel().queue_delete("millrace.hash")
     eventually(lambda: {line["job_id"] for line in fleet.events("job-held", "job-rebound")} == set(jobs), deadline=30)
     worker.kill9()
-    fleet.start_worker(MILLRACE_SLOTS=1)
+    fleet.start_worker(MILLRACE_SLOTS=1, MILLRACE_LEASE_SECONDS=3)
     eventually(lambda: {status[:2] for status in statuses(fleet, jobs)} == {("in-progress", 2)}, deadline=60,
                every=0.2)

@@ -4,7 +4,8 @@
 -- beat(epoch, name, json, samples[, slots[, bundles[, profile, busy]]]): a worker's heartbeat. samples: JSON [[name,
 -- bucket, n], ..]. slots: JSON, its running jobs. bundles: the kinds whose bundles it consumes, space-separated.
 -- profile, busy: for census.lua, only from a worker whose json has `lacks`.
--- Returns ok, the number of workers, the paused kinds, space-separated, and 1 if the worker is drained, else 0.
+-- Returns ok, the number of workers, the paused kinds (space-separated), 1 if the worker is drained, else 0, and
+-- the time.
 local now = string.format('%d', (clock()))
 local samples = ARGV[4] ~= '' and cjson.decode(ARGV[4]) or {}
 call('SET', 'worker:' .. ARGV[2], ARGV[3], 'PX', '5000')
@@ -13,6 +14,9 @@ if ARGV[5] then
 end
 for kind in string.gmatch(ARGV[6] or '', '%S+') do
     call('SET', 'readers:' .. kind, '1', 'PX', '5000')
+end
+if now - (call('ZSCORE', 'workers', ARGV[2]) or now) > 5000 then
+    call('SET', 'work:returned', now, 'PX', '60000')
 end
 call('ZADD', 'workers', now, ARGV[2])
 if ARGV[7] then
@@ -49,4 +53,4 @@ for _, s in ipairs(samples) do
     end
 end
 return {'ok', call('ZCARD', 'workers'), table.concat(call('HKEYS', 'paused'), ' '),
-    call('EXISTS', 'work:drain:' .. ARGV[2])}
+    call('EXISTS', 'work:drain:' .. ARGV[2]), tonumber(now)}

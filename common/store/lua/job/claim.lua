@@ -1,9 +1,10 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: members rare reconcile slots_taken tiles transition
+-- uses: await_owner members rare reconcile slots_taken tiles transition
 -- claim(epoch, id, copy, owner, msg_epoch, jitter, lease_ms, second, born[, packed]): decides whether the worker that
 -- holds this copy of the message may run the job. jitter: 0 to 15, the fence's low bits; Redis seeds math.random alike
--- in each script. `born` also has losses_max, retention, kept_max, and `slots` if the job needs several.
+-- in each script. `born` also has losses_max, retention, kept_max, `slots` if the job needs several, and may have
+-- `contact` (await_owner.lua).
 -- second: 1 after the answer `ask`; 2 from a worker that cannot run the job, and only needs to know if it is still live;
 -- 3 from one that asks unfit.lua before it runs a job that has been passed on.
 -- docs/reference/protocol.md lists the answers and how to replay them. Details:
@@ -109,14 +110,16 @@ if held and held[2] then -- a parent has no owner between two visits
         return grant('mine', old, held[6], lost, is_split)
     end
     local left = held[3] - now
-    if left > 0 then
-        -- A foreign producer's message has no copy id: a duplicate and a redelivery look alike.
-        if not is_same or copy == '' or held[4] == '1' then
-            return {'held', left}
-        end
-        if ARGV[8] ~= '1' then
-            return 'ask'
-        end
+    -- A foreign producer's message has no copy id: a duplicate and a redelivery look alike.
+    if left > 0 and (not is_same or copy == '' or held[4] == '1') then
+        return {'held', left}
+    end
+    local contact = cjson.decode(ARGV[9]).contact
+    local wait = contact and await_owner(key, now, owner, tonumber(ARGV[7]), contact)
+    if wait then
+        return {'held', wait}
+    elseif left > 0 and ARGV[8] ~= '1' then
+        return 'ask'
     end
     if limit and not take_slots() then
         return {'later', LIMITED_MS, 2}

@@ -18,6 +18,7 @@
 --     fence, copy, owner, started, lease (its end), attempt   of the last claim
 --     turn          which of its owner's bundles completed the job
 --     away          1: the owner has lost the delivery and keeps computing
+--     extended      `LEASE COUNT`: claims extended the lease COUNT times in a row, last to LEASE (await_owner.lua)
 --     progress      0 to 1
 --     mark, marked  the checkpoint: 64 bytes, and a number that tells how far it is; the kind defines both
 --     marker, marked_at   the fence of the claim that saved the checkpoint, and when
@@ -78,6 +79,7 @@
 --   callbacks       zset of records (job:ID, set:ID) whose end must be reported, by when
 --   quota:callback-pause:SENDER@HOST   exists while that host's Retry-After lasts
 --   workers         zset of names by last beat; worker:NAME and slots:NAME are the beat's JSON, 5 s
+--   work:returned   when a worker last ended a silence of all workers, 1 min (await_owner.lua)
 --   work:drain:NAME exists if that worker must finish its jobs and exit, 1 day
 --   readers:KIND    exists while a worker consumes bundles of this kind, 5 s
 --   slot-limits     hash SENDER -> slots that its jobs may use at a time, from the gateways' key file

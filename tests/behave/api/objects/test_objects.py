@@ -159,7 +159,7 @@ def test_in_a_bucket_with_versions_a_job_reads_its_version_after_an_overwrite(fl
         held.wait()
         first.kill9()
     b.s3.delete(b.bucket, "in/a")
-    b.start_worker()
+    b.start_worker(MILLRACE_LEASE_SECONDS=3)
     assert b.fleet.result(b.completed(delayed)["id"]).content == b"three"
 
 
@@ -192,7 +192,7 @@ def test_the_first_start_pins_the_version_for_later_attempts(g):
         held.wait()
         worker.kill9()
     g.put("in/a", b"two")
-    g.start_worker()
+    g.start_worker(MILLRACE_LEASE_SECONDS=3)
     g.failed(job, "object-changed")
 
 

@@ -200,7 +200,7 @@ class TestCache:
         job = submit(no_workers, "sh", "-c", "find $VIRTUAL_ENV/share -type f | wc -l", packages=packages).json()["id"]
         eventually(lambda: list(tmp_path.glob("millrace-packages-*/*/files/share")), 60, every=0.002)
         worker.kill9()
-        start_worker(TMPDIR=tmp_path)
+        start_worker(TMPDIR=tmp_path, MILLRACE_LEASE_SECONDS=3)
         assert no_workers.wait_end(job, 120)["state"] == "completed" and no_workers.result(job).text == "30000\n"
         assert [path.name[:64] for path in cached(tmp_path)] == [packages]
 
