@@ -28,6 +28,9 @@ target_link_libraries(load_submit PRIVATE loadtest_tool)
 add_executable(load_latency load_latency.c)
 target_link_libraries(load_latency PRIVATE loadtest_tool)
 
+add_library(slow_sync MODULE slow_sync.c)
+set_target_properties(slow_sync PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+
 # Simulates many workers, with the worker's own store client.
 add_executable(load_workers load_workers.c)
 target_link_libraries(load_workers PRIVATE loadtest_tool store)

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* load_submit.c - a fixed number of tiny jobs, and when the last was done.
  *
- * Usage: load_submit PORT JOBS CONNECTIONS [nowait|alone|group=ID]. Submits 2x2 matrices over
+ * Usage: load_submit PORT JOBS CONNECTIONS [nowait|alone|group=ID|hash=BYTES]. Submits 2x2 matrices over
  * keep-alive connections with one request under way on each. Unless nowait, it
  * then waits on the record of the last job accepted, and asks /stats until all
  * of these jobs are counted as completed. Prints "start" when connected, and
  * one JSON line; seconds: from the first submit to the last job completed.
  * With a group each job joins it and has an Idempotency-Key of its own. Alone, it has a deadline and so travels in no
- * bundle.
+ * bundle. With hash=, each job is one SHA-512 of so many bytes.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -31,7 +31,8 @@ struct load {
     long           jobs, sent, accepted, lane_count;
     struct lane   *lanes;        /* owned */
     const char    *group;        /* "group=ID", or NULL */
-    char           request[512]; /* without a group */
+    char          *request;      /* owned: without a group */
+    size_t         request_len;
     struct samples latency;
     char           last_id[CLIENT_ID_BYTES];
 };
@@ -53,6 +54,23 @@ static void lanes_open(struct load *l)
     }
 }
 
+/* hash_bytes: 0 for the matrices. */
+static void make_request(struct load *l, bool is_alone, long hash_bytes)
+{
+    FILE *text = open_memstream(&l->request, &l->request_len);
+
+    if (!text)
+        tool_die("out of memory");
+    if (hash_bytes)
+        fprintf(text, "PUT /enqueue?iterations=1 HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: %ld\r\n\r\n", hash_bytes);
+    else
+        fprintf(text, "POST /matrix_multiplication%s HTTP/1.1%s", is_alone ? "?deadline=3600" : "",
+                strchr(client_matrix_request, '\r'));
+    for (long i = 0; i < hash_bytes; i++)
+        fputc((int)(random() & 0xff), text);
+    fclose(text);
+}
+
 static void submit_member(const struct load *l, struct lane *lane)
 {
     char request[512];
@@ -72,7 +90,7 @@ static void submit_next(struct load *l, struct lane *lane)
     if (l->group)
         submit_member(l, lane);
     else
-        client_send(&lane->client, l->request, strlen(l->request));
+        client_send(&lane->client, l->request, l->request_len);
 }
 
 static void take_answer(struct load *l, struct lane *lane)
@@ -147,14 +165,14 @@ int main(int argc, char **argv)
     long        completed_before;
     bool        is_waiting = argc != 5 || strcmp(argv[4], "nowait") != 0;
     bool        is_alone = argc == 5 && strcmp(argv[4], "alone") == 0;
+    bool        is_hash = argc == 5 && strncmp(argv[4], "hash=", 5) == 0;
     double      cpu;
 
-    snprintf(l.request, sizeof l.request, "POST /matrix_multiplication%s HTTP/1.1%s", is_alone ? "?deadline=3600" : "",
-             strchr(client_matrix_request, '\r'));
+    make_request(&l, is_alone, is_hash ? tool_number("BYTES", argv[4] + 5, 1, 1 << 20) : 0);
     if (argc == 5 && strncmp(argv[4], "group=", 6) == 0)
         l.group = argv[4];
-    if (argc != 4 && is_waiting && !l.group && !is_alone)
-        tool_die("usage: load_submit PORT JOBS CONNECTIONS [nowait|alone|group=ID]");
+    if (argc != 4 && is_waiting && !l.group && !is_alone && !is_hash)
+        tool_die("usage: load_submit PORT JOBS CONNECTIONS [nowait|alone|group=ID|hash=BYTES]");
     l.port = (int)tool_number("PORT", argv[1], 1, 65535);
     l.jobs = tool_number("JOBS", argv[2], 1, 100000000);
     l.lane_count = tool_number("CONNECTIONS", argv[3], 1, CONNECTIONS_MAX);
@@ -175,5 +193,6 @@ int main(int argc, char **argv)
            samples_ms(&l.latency, 0.5), samples_ms(&l.latency, 0.99), tool_cpu_seconds() - cpu);
     samples_free(&l.latency);
     free(l.lanes);
+    free(l.request);
     return 0;
 }

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Release 0.3.0, which some benchmarks compare with. It is built from the git history at first use."""
+"""The releases that some benchmarks compare with. Each is built from the git history at first use."""
 
 import os
 import sys
@@ -10,18 +10,18 @@ sys.path.append(os.path.join(REPOSITORY, "tests", "compat"))
 
 import versions  # noqa: E402
 
-VERSION = versions.numbered(3)  # not the last release: the benchmarks show what 0.4.0 improved, and that it stays so
+VERSIONS = {"0.3.0": versions.numbered(3), "0.4.0": versions.numbered(4)}
 OPTIONS = ()  # CMake's defaults have the flags of build/release; the tests' build is not optimised
 
 
-def build() -> str:
+def build(release: str) -> str:
     """The folder with its programs, for `Rig(build=)` and `built`."""
     try:
-        return versions.programs(VERSION, options=OPTIONS)
+        return versions.programs(VERSIONS[release], options=OPTIONS)
     except versions.NoHistory as error:
         raise Failed(str(error)) from None
 
 
-def sources() -> str:
+def sources(release: str) -> str:
     """The folder from which `build` has built them."""
-    return versions.tree(VERSION, OPTIONS)
+    return versions.tree(VERSIONS[release], OPTIONS)

@@ -209,8 +209,11 @@ class Rig:
 
     def use_default_hash_encoding(self):
         """As in a Redis that Millrace has not configured; for the records created from now on."""
+        self.configure_redis("hash-max-listpack-value", "64")
+
+    def configure_redis(self, name: str, value: str) -> None:
         with socket.create_connection(("127.0.0.1", self.redis_port), timeout=10) as connection:
-            connection.sendall(b"CONFIG SET hash-max-listpack-value 64\r\n")
+            connection.sendall(f"CONFIG SET {name} {value}\r\n".encode())
             if (answer := connection.recv(1024)) != b"+OK\r\n":
                 raise Failed(f"Redis refused CONFIG SET: {answer}")
 

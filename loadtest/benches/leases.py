@@ -44,10 +44,10 @@ def run(report: Report, options: Options) -> None:
 
 
 def _build_for_release(folder: str) -> str:
-    build, program = released.build(), os.path.join(folder, "load_workers")
+    build, program = released.build("0.3.0"), os.path.join(folder, "load_workers")
     flags = _output("pkg-config", "--cflags", "--libs", "hiredis", "libuv", "jansson", "openssl", "libxxhash", "zlib")
     _output("cc", "-O2", "-D_GNU_SOURCE", "-DRELEASE_3", "-o", program,
-            "-I", released.sources(), "-I", REPOSITORY,
+            "-I", released.sources("0.3.0"), "-I", REPOSITORY,
             *(os.path.join(REPOSITORY, "loadtest", name) for name in ("load_workers.c", "tool.c")),
             *(os.path.join(build, "common", name) for name in ("store/libstore.a", "libtls.a", "libground.a")),
             *flags.split(), "-lstdc++", "-lm")

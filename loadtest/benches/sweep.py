@@ -18,7 +18,7 @@ SWEEP = ["sweep", "--detach"]
 
 
 def run(report: Report, options: Options) -> None:
-    old_build = released.build()
+    old_build = released.build("0.3.0")
     for _ in range(options.rounds):
         _accept(report, "released_sweep", SWEEP, old_build)
         _accept(report, "sweep", SWEEP)

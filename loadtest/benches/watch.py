@@ -40,7 +40,7 @@ list(executor.map(time.sleep, [3600] * {JOBS}, chunksize=1))
 
 
 def run(report: Report, options: Options) -> None:
-    builds = {"new": BUILD, "old": released.build()}
+    builds = {"new": BUILD, "old": released.build("0.3.0")}
     with Rig(options.queue_types(QUEUE_TYPES)[0]) as rig:
         files = {name: pathlib.Path(rig.path, name) for name in FILES}
         for name, text in FILES.items():
