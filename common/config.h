@@ -27,6 +27,7 @@ struct settings {
 #undef SETTING
 };
 
+enum { DURABILITY_SAFE, DURABILITY_RELAXED };
 enum { QUEUE_TYPE_QUORUM, QUEUE_TYPE_CLASSIC };
 
 /* Reads environ into out. Names of the other daemon's rows are accepted, since
