@@ -74,6 +74,7 @@ nav:
           - operate/failure-modes.md
   - Reference:
       - reference/guarantees.md
+      - reference/durability.md
       - reference/limits.md
       - reference/settings.md
       - reference/errors.md

@@ -220,6 +220,7 @@ enum err parts_connect_store(struct worker *w, const struct store_events *events
            .losses_max = settings->losses_max,
            .kept_max = settings->kept_max,
            .slot_bytes = w->slot_bytes,
+           .is_relaxed = settings->durability == DURABILITY_RELAXED,
            .tls = tls_files_of(settings),
     };
 

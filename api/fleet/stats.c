@@ -241,6 +241,7 @@ static void put_warnings(const struct gateway *gw, struct buf *out)
     const char *const warnings[] = {store_is_holding(gw->store) ? "store-down" : NULL,
                                     store_is_durable(gw->store) ? NULL : "store-not-durable",
                                     store_is_guarded(gw->store) ? NULL : "store-not-guarded",
+                                    store_is_synced(gw->store) ? NULL : "store-not-synced",
                                     percent >= STORE_FULL_PERCENT  ? "store-full"
                                     : percent >= STORE_NEARLY_FULL ? "store-nearly-full"
                                                                    : NULL};

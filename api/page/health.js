@@ -21,6 +21,10 @@ const WARNINGS = {
         "A failover of Redis may lose jobs.",
         "Run two replicas, and set min-replicas-to-write 1 and min-replicas-max-lag 2 on all its nodes.",
     ],
+    "store-not-synced": [
+        "Redis may lose the latest jobs when its machine stops.",
+        "Set appendfsync always; with replicas, allow the command WAIT. The gateway's log has the details.",
+    ],
     "store-nearly-full": ["Redis is nearly full.", "Give it more memory, or remove results that nobody needs."],
     "store-full": ["Redis is full.", "Give it more memory, or remove results that nobody needs."],
 };

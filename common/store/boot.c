@@ -2,7 +2,7 @@
 /* boot.c - before anything else on a connection: log in, look at the server,
  * load the scripts, learn the epoch, replay the ring unless a replay has ended in this epoch.
  *
- *   AUTH, SELECT, INFO, SCRIPT LOAD ... --INFO's answer--> boot.lua --epoch--> replay --> up
+ *   AUTH, SELECT, INFO, SCRIPT EXISTS --answers--> SCRIPT LOAD ..., boot.lua --epoch--> replay --> up
  */
 #include <stdlib.h>
 #include <string.h>
@@ -115,6 +115,7 @@ static void on_measured(redisAsyncContext *ac, void *reply, void *data)
     if (!r || r->type != REDIS_REPLY_STRING)
         return;
     read_fullness(data, r->str);
+    wait_read_info(data, r->str);
     guard_check(data, r->str);
 }
 
@@ -200,6 +201,7 @@ static void on_info(redisAsyncContext *ac, void *reply, void *data)
     redisReply   *r = reply;
     const char   *reason;
 
+    (void)ac;
     if (!accepted(s, r))
         return;
     reason = r->type == REDIS_REPLY_STRING ? unfit(r->str) : "INFO gave no text";
@@ -213,6 +215,21 @@ static void on_info(redisAsyncContext *ac, void *reply, void *data)
     s->follows_nobody = follows_nobody(r->str);
     s->is_durable = writes_file(r->str);
     read_fullness(s, r->str);
+    wait_read_info(s, r->str);
+}
+
+/* Loads only what is missing, or all if the question was refused. A busy Redis with `appendfsync always` syncs after
+ * each piece that it reads of these megabytes, so on a slow disk every reconnect would take many seconds. */
+static void on_scripts(redisAsyncContext *ac, void *reply, void *data)
+{
+    struct store     *s = data;
+    const redisReply *r = reply;
+
+    if (!r || !s->link)
+        return;
+    for (int i = 0; i < SCRIPT_COUNT; i++)
+        if (r->type != REDIS_REPLY_ARRAY || r->elements != SCRIPT_COUNT || !r->element[i]->integer)
+            redisAsyncCommand(ac, on_check, s, "SCRIPT LOAD %b", scripts[i].text, scripts[i].len);
     if (s->config.is_replica)
         ask_epoch(s);
     else
@@ -244,6 +261,7 @@ void boot_check(struct store *s)
 void boot_start(struct store *s)
 {
     redisAsyncContext *ac = link_context(s->link);
+    const char        *exists[2 + SCRIPT_COUNT] = {"SCRIPT", "EXISTS"};
 
     store_expect(s);
     boot_login(ac, &s->url, on_check, s);
@@ -251,7 +269,8 @@ void boot_start(struct store *s)
     redisAsyncCommand(ac, NULL, NULL, "CLIENT SETNAME millrace");
     redisAsyncCommand(ac, on_info, s, "INFO"); /* Redis 6 takes one section at most: ask for all */
     for (int i = 0; i < SCRIPT_COUNT; i++)
-        redisAsyncCommand(ac, on_check, s, "SCRIPT LOAD %b", scripts[i].text, scripts[i].len);
+        exists[2 + i] = scripts[i].sha;
+    redisAsyncCommandArgv(ac, on_scripts, s, 2 + SCRIPT_COUNT, exists, NULL);
 }
 
 void boot_again(struct store *s)

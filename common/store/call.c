@@ -221,6 +221,34 @@ static bool is_word(const redisReply *r, const char *word)
     return r->type == REDIS_REPLY_STRING && strcmp(r->str, word) == 0;
 }
 
+/* Takes c. */
+static void tell(struct call *c, struct reply_parts *parts)
+{
+    struct store *s = c->store;
+
+    if (parts->reply.answer == STORE_LATER && held_keep_for_later(c))
+        return;
+    parts->reply.epoch = s->epoch;
+    if (c->lease && (parts->reply.answer == STORE_RUN || parts->reply.answer == STORE_MINE)) {
+        c->lease->fence = parts->reply.fence;
+        c->lease->claim_epoch = s->epoch;
+        c->lease->attempt = parts->reply.attempt;
+        c->lease->errors = parts->reply.errors;
+        c->lease->started_ms = parts->started_ms;
+        c->lease->losses = parts->losses;
+        c->lease->is_tiled = parts->is_tiled;
+        c->lease->checkpoint = parts->checkpoint;
+    }
+    if (c->script == SCRIPT_outbox_take)
+        reservations_add(s, parts->items, parts->reply.item_count, parts->until_ms);
+    if (c->script == SCRIPT_replay && parts->reply.answer == STORE_OK)
+        reservations_add(s, &(struct store_item){.id = c->subject}, 1, parts->until_ms);
+    if (c->fn)
+        c->fn(c->ctx, &parts->reply);
+    call_free(c);
+}
+
+/* The ring does not wait for a replica: other programs can already read what the call wrote. */
 static void deliver(struct call *c, const redisReply *r)
 {
     struct store      *s = c->store;
@@ -231,31 +259,20 @@ static void deliver(struct call *c, const redisReply *r)
         call_down(c);
         return;
     }
-    if (parts.reply.answer == STORE_LATER && held_keep_for_later(c)) {
-        reply_free(&parts);
-        return;
-    }
-    parts.reply.epoch = s->epoch;
-    if (c->lease && (parts.reply.answer == STORE_RUN || parts.reply.answer == STORE_MINE)) {
-        c->lease->fence = parts.reply.fence;
-        c->lease->claim_epoch = s->epoch;
-        c->lease->attempt = parts.reply.attempt;
-        c->lease->errors = parts.reply.errors;
-        c->lease->started_ms = parts.started_ms;
-        c->lease->losses = parts.losses;
-        c->lease->is_tiled = parts.is_tiled;
-        c->lease->checkpoint = parts.checkpoint;
-    }
     if (!c->is_replay)
         ring_keep(s, c, &parts);
-    if (c->script == SCRIPT_outbox_take)
-        reservations_add(s, parts.items, parts.reply.item_count, parts.until_ms);
-    if (c->script == SCRIPT_replay && parts.reply.answer == STORE_OK)
-        reservations_add(s, &(struct store_item){.id = c->subject}, 1, parts.until_ms);
-    if (c->fn)
-        c->fn(c->ctx, &parts.reply);
+    if (!wait_keep(c, r, &parts.reply))
+        tell(c, &parts);
     reply_free(&parts);
-    call_free(c);
+}
+
+void call_release(struct call *c, const redisReply *r)
+{
+    struct reply_parts parts = {0};
+
+    (void)reply_read(c, r, &parts); /* deliver has checked it */
+    tell(c, &parts);
+    reply_free(&parts);
 }
 
 void call_answered(struct call *c, const redisReply *r)
@@ -270,6 +287,7 @@ void call_answered(struct call *c, const redisReply *r)
     if (!r) {
         if (s->phase != PHASE_CLOSED)
             s->phase = PHASE_AWAY; /* what the listener calls now must not go to this connection */
+        wait_abort(s);             /* those calls are older */
         call_unanswered(c);
         return;
     }
@@ -346,6 +364,7 @@ void call_send(struct call *c)
 {
     c->sent_ms = uv_now(c->store->loop);
     c->may_have_run = true;
+    wait_before_send(c);
     call_list_add(&c->store->sent, c); /* first: the send may fail */
     merge_add(c);
 }

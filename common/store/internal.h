@@ -71,6 +71,12 @@ const char *secure_write(redisAsyncContext *ac, struct tls *tls, bool *is_blocke
 
 enum held_rule { HELD_NEVER, HELD_UNTIL_SENT, HELD_ALWAYS };
 
+enum wait_need {
+    WAIT_NONE,
+    WAIT_PREFERRED, /* the caller gets the answer even if no replica confirms it */
+    WAIT_REQUIRED,
+};
+
 struct call {
     struct call  *next;
     struct store *store;
@@ -90,6 +96,9 @@ struct call {
     enum held_rule held_rule;
     uint64_t       held_until_ms; /* loop clock; 0: it has not been held */
     bool           may_have_run;
+
+    redisReply    *answer; /* owned by wait.c, while that withholds it */
+    enum wait_need wait_need;
 
     size_t merged_count; /* of the first call of a merged command: how many calls that has */
 };
@@ -131,6 +140,9 @@ void call_write(struct call *c, redisCallbackFn *fn, void *data);
 
 /* Takes the oldest call that was sent. r: its answer; NULL if the connection was lost. */
 void call_answered(struct call *c, const redisReply *r);
+
+/* Takes c, and gives its listener the answer that wait.c has withheld. */
+void call_release(struct call *c, const redisReply *r);
 
 struct call_list {
     struct call *first, **last;
@@ -178,10 +190,37 @@ bool held_keep_for_later(struct call *c); /* it has answered LATER */
 void held_on_lost(struct store *s); /* a connection that was up */
 void held_on_up(struct store *s);
 
+/* ---- wait.c -------------------------------------------------------------- */
+
+struct wait {
+    struct call_list calls;    /* answered, in order; a WAIT is in flight if there are any */
+    uint64_t         asked_ms; /* loop time of the last INFO */
+    bool             has_min_replicas;
+    bool             has_touched; /* the write before the current WAIT has succeeded */
+};
+
+/* info: the text of INFO, with the section replication. */
+void wait_read_info(struct store *s, const char *info);
+
+/* If c may have to wait, makes sure that the server's setting is known when its answer arrives. */
+void wait_before_send(const struct call *c);
+
+/* Takes c if it returns true. reply: what was read from r. */
+bool wait_keep(struct call *c, const redisReply *r, const struct store_reply *reply);
+
+/* The connection is lost or closed: ends all withheld calls. */
+void wait_abort(struct store *s);
+
 /* ---- guard.c ------------------------------------------------------------- */
+
+/* Why Redis may confirm writes that the loss of its machine would undo. */
+enum risk { RISK_NONE, RISK_NO_SYNC, RISK_NO_CONFIG, RISK_NO_WAIT };
 
 /* info: the text of INFO, with the section replication. */
 void guard_check(struct store *s, const char *info);
+
+/* WAIT has succeeded, or is forbidden. */
+void guard_on_wait(struct store *s, bool is_forbidden);
 
 /* ---- reply.c ------------------------------------------------------------- */
 
@@ -307,6 +346,7 @@ struct store {
     bool             follows_nobody; /* the server of a replica's url */
     bool             is_durable;     /* it writes each change to a file */
     bool             is_guarded;
+    enum risk        risk;
     int              percent_full;   /* of its maxmemory, when last asked; 0 without */
     char             ip[256];        /* or the path */
     int64_t          epoch;
@@ -321,6 +361,7 @@ struct store {
 
     struct merge         merge;
     struct held          held;
+    struct wait          wait;
     struct ring          ring;
     struct subscription *subscription; /* NULL when nobody listens */
     struct reservation  *reservations;

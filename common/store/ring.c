@@ -316,7 +316,7 @@ static void keep_pull(struct store *s, const struct call *c, const struct reply_
 }
 
 static void (*const rules[SCRIPT_COUNT])(struct store *s, const struct call *c, const struct reply_parts *parts) = {
-#define SCRIPT(name, reader, replay) [SCRIPT_##name] = replay,
+#define SCRIPT(name, reader, replay, wait) [SCRIPT_##name] = replay,
 #include "common/store/scripts.def"
 #undef SCRIPT
 };

@@ -174,6 +174,7 @@ static void on_lost(struct store *s, const char *why)
         subscription_stop(s->subscription);
     if (was_up && s->events.state)
         s->events.state(s->ctx, false);
+    wait_abort(s);
     answer_down(&s->waiting);
 }
 
@@ -343,6 +344,7 @@ enum err store_open(uv_loop_t *loop, const struct store_config *config, const st
     call_list_init(&s->waiting);
     call_list_init(&s->refused);
     call_list_init(&s->held.calls);
+    call_list_init(&s->wait.calls);
     job_copy_new(s->held.name);
     ring_init(&s->ring);
     uv_idle_init(loop, &s->refuser);
@@ -366,6 +368,7 @@ void store_close(struct store *s)
         return;
     s->phase = PHASE_CLOSED;
     subscription_free(s->subscription);
+    wait_abort(s);
     for (c = s->sent.first; c; c = c->next) { /* hiredis frees them with their replies */
         struct store_reply down = {.answer = STORE_DOWN, .epoch = s->epoch};
         store_fn          *fn = c->fn;
@@ -393,7 +396,9 @@ bool store_is_up(const struct store *s) { return s->phase == PHASE_UP; }
 
 bool store_is_late(const struct store *s, int64_t ms)
 {
-    return s->sent.first && uv_now(s->loop) - s->sent.first->sent_ms > (uint64_t)ms;
+    const struct call *oldest = s->wait.calls.first ? s->wait.calls.first : s->sent.first;
+
+    return oldest && uv_now(s->loop) - oldest->sent_ms > (uint64_t)ms;
 }
 
 bool store_is_durable(const struct store *s) { return s->is_durable; }

@@ -10,6 +10,9 @@
  * boots again, replays its redo ring (the confirmed transitions of the last seconds, in order) and repeats the call
  * before the caller gets a reply.
  *
+ * If Redis has min-replicas-to-write, a reply that allows a promise, an ack or a deletion comes only when a replica has
+ * the data (scripts.def). If none confirms it, the reply is DOWN.
+ *
  * Any call may answer DOWN: at once without a connection, after 3 s if the server is silent. A call that was sent may
  * have been applied. Every call may be repeated.
  */
@@ -174,6 +177,7 @@ struct store_config {
     int64_t     fetched_max; /* bytes of all results that are marked as fetched */
     int64_t     slot_bytes;  /* memory of one slot of this worker */
     int64_t     hold_ms;     /* the longest outage for store_held */
+    bool        is_relaxed;  /* no answer waits for a replica, and there is no warning of unsynced writes */
     bool        is_replica;  /* only for store_read; up while it follows its primary, whose epoch it reports */
 
     struct tls_files tls; /* for rediss, borrowed */
@@ -200,6 +204,9 @@ bool store_has_just_reconnected(const struct store *s);
 
 /* False if, at the last store_overdue, Redis had replicas and would have kept accepting writes without them. */
 bool store_is_guarded(const struct store *s);
+
+/* False if answers are known to come before the write is on a disk or a replica, unless one of the above says so. */
+bool store_is_synced(const struct store *s);
 
 /* Marks the next call, for which a client waits, and returns s: store_get(store_held(s), ..). While store_is_holding,
  * that call does not answer DOWN: it is sent when Redis is back, even if it was sent before. Unmarked calls overtake

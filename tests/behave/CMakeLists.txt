@@ -5,7 +5,10 @@ add_executable(blob_driver blob/blob_driver.c)
 target_link_libraries(blob_driver blob)
 add_library(hanging_dns SHARED broker/hanging_dns.c)
 add_library(stopped_clock SHARED store/stopped_clock.c)
-set_target_properties(hanging_dns stopped_clock PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+add_library(slow_sync SHARED store/slow_sync.c)
+target_compile_options(slow_sync PRIVATE -fno-sanitize=all) # Redis has no sanitizer's runtime
+target_link_options(slow_sync PRIVATE -fno-sanitize=all)
+set_target_properties(hanging_dns stopped_clock slow_sync PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 
 # An executor that corrupts its first product, which verification must detect.
 set(executor ${CMAKE_SOURCE_DIR}/worker/executor)

@@ -59,6 +59,6 @@ def test_a_failover_only_delays_submits(nodes, gateway, event):
 def test_a_primary_without_the_guard_loses_jobs_when_it_is_cut_off(nodes, gateway, monkeypatch):
     """Shows that the cut is real, and that the load notices a loss."""
     monkeypatch.setattr(outages, "QUIET_SECONDS", 1)
-    nodes.wait_healthy().client().config_set("min-replicas-max-lag", 3600)
+    nodes.wait_healthy().client().config_set("min-replicas-max-lag", 0)  # turns the guard off, and with it the waiting
     outcome, = outages.under_load(outages.primary_cut_off, nodes, [gateway], PER_SECOND)
     assert outcome.lost and gateway.events("store-not-guarded")

@@ -54,6 +54,10 @@ RULES = {
     'only_writes_trim_ring': 'a ring forgets nothing while the server refuses writes',
     'claimed_end_in_ring': 'the end that a claim gave a job (lost too often, too late) is in the ring, too',
     'ring_keeps_answer': 'a fail that was the last is replayed as the last, whatever the counters say now',
+    # replicas (replicas.py)
+    'replica_before_answer': 'a submit, cancel or retry is answered when a replica has it',
+    'replica_before_ack': 'a delivery is acked when a replica has the end of its job or attempt',
+    'write_before_wait': 'a call that wrote nothing writes before its WAIT, which would otherwise succeed at once',
     # groups (groups.py)
     'member_counts_once': 'a member counts in its parent only when it had no result yet',
     'parent_ends_by_state': 'the last member completes its parent only while that is in progress',

@@ -17,7 +17,7 @@ The search is breadth first, so the first violation has a shortest history.
   V  the parent of a live member has a record, so clients can see it
   T  from every state, with no more faults, the end of each accepted job can be reached
 
-N, 1 and T excuse a job whose writer and Redis were both lost, as the contract does.
+N, 1 and T excuse a job whose writer and Redis were both lost, except where programs wait for a replica (replicas.py).
 prefetch.py, counts.py and pools.py are small models with states and properties of their own.
 """
 
@@ -31,6 +31,7 @@ from typing import NamedTuple
 import counts
 import pools
 import prefetch
+import replicas
 from contract import COLUMNS, LIVE, RULES, TERMINAL, column
 from scenarios import LARGE, LIMITS, STANDARD
 from weather import steps
@@ -137,6 +138,8 @@ def describe(world):
 MODELS = {
     Scenario: SimpleNamespace(start=start, steps=lambda world, _, rules: steps(world, rules), is_done=is_done,
                               judge=lambda world, scenario, _: judge(world, scenario), describe=describe),
+    replicas.Replicated: SimpleNamespace(start=start, steps=replicas.steps, is_done=is_done, describe=describe,
+                                         judge=lambda world, scenario, _: judge(world, scenario)),
     prefetch.Prefetch: prefetch,
     counts.Counts: counts,
     pools.Pools: pools,

@@ -30,9 +30,11 @@ Not shown by this model, and so not claimed by it:
 from counts import Counts
 from pools import Pools
 from prefetch import Prefetch
+from replicas import Replicated
 from world import Bundle, Scenario
 
 ROLLBACK = {'roll back redis': 1}
+HOST = {**ROLLBACK, 'crash gateway': 1, 'crash worker': 1}
 FLUSH = {'flush redis': 1}
 BUNDLE = Bundle()
 KEYED = Bundle(keyed=True)
@@ -67,6 +69,8 @@ STANDARD = {
     'rollback, backoff': Scenario({**ROLLBACK, 'transient error': 1}, 2),
     'rollback, drain': Scenario({**ROLLBACK, 'drain': 1, 'lose channel': 1}, 3),
     'rollback, deadline': Scenario({**ROLLBACK, 'pass deadline': 1}, 2),
+    'host dies': Replicated({**HOST, 'lose reply': 1, 'cancel': 1, 'refuse publish': 1}, 4, workers=1),
+    'host dies, bundle': Replicated({**HOST, 'cancel': 1}, 4, workers=1, bundle=BUNDLE),
     'total loss, workers': Scenario({**FLUSH, 'crash worker': 1, 'lose channel': 1}, 2),
     'total loss, gateway': Scenario({**FLUSH, 'cancel': 1, 'refuse publish': 1, 'lose confirm': 1}, 2),
     'total loss, drain and retry': Scenario({**FLUSH, 'drain': 1, 'permanent error': 1, 'retry': 1}, 3),
@@ -176,6 +180,9 @@ NEEDED = {
     'accept_before_told': ('N', Scenario({'expire unconfirmed': 1}, 1)),
     'retry_outbox_atomic': ('N', Scenario({'permanent error': 1, 'retry': 1, 'crash gateway': 1}, 3)),
     'relay_forgets_last': ('N', Scenario({'refuse publish': 1, 'crash gateway': 1}, 2)),
+    'replica_before_answer': ('S', Replicated(ROLLBACK, 1, workers=1)),
+    'replica_before_ack': ('N', Replicated(HOST, 2, workers=1)),
+    'write_before_wait': ('S', Replicated({**ROLLBACK, 'lose reply': 1}, 2, workers=1)),
     'redo_ring': ('N', Scenario(ROLLBACK, 1)),
     'replay_renews_ring': ('N', Scenario({'roll back redis': 2}, 2)),
     'replay_is_repeated': ('N', Scenario({**ROLLBACK, 'cut replay': 1}, 2, workers=1)),

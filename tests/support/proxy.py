@@ -5,10 +5,14 @@ It stands between one program and one server, on loopback. `black_hole` swallows
 what the client sends from now on, `freeze` lets nothing pass either way, `lag_s`
 holds up each piece for so long, `cut` resets every connection. `cut_at` is a
 pattern: the next piece from a client that matches is dropped, and its connection closed.
+`delay_s` delays what the server says without slowing it, like a long cable; a closed connection loses what is under way.
 """
+import collections
+import contextlib
 import selectors
 import socket
 import threading
+import time
 
 from harness import free_port
 
@@ -20,6 +24,8 @@ class Proxy:
         self.black_hole = False
         self.frozen = False
         self.lag_s = 0
+        self.delay_s = 0
+        self._delayed = collections.deque()  # (when, to whom, bytes)
         self.edit = lambda data: data  # what the server says
         self.edit_request = lambda data: data  # what the client sends
         self.refusing = False
@@ -56,6 +62,10 @@ class Proxy:
             if self.frozen:
                 threading.Event().wait(0.02)
                 continue
+            while self._delayed and self._delayed[0][0] <= time.monotonic():
+                _, client, data = self._delayed.popleft()
+                with contextlib.suppress(OSError):
+                    client.sendall(data)
             for key, _ in self._selector.select(0.02):
                 if key.fileobj is self._listener:
                     self._accept()
@@ -84,7 +94,9 @@ class Proxy:
                 data, self.cut_at = b"", None
             if data and self.lag_s:
                 threading.Event().wait(self.lag_s)
-            if data and not (is_client and self.black_hole):
+            if data and not is_client and (self.delay_s or self._delayed):
+                self._delayed.append((time.monotonic() + self.delay_s, other, self.edit(data)))
+            elif data and not (is_client and self.black_hole):
                 other.sendall(self.edit_request(data) if is_client else self.edit(data))
         except OSError:
             data = b""

@@ -102,10 +102,11 @@ def answer_with(store, error):
 
 
 def test_a_planned_failover_loses_no_accepted_job(servers, link, linked, fleet, tmp_path):
-    """As with Sentinel, the old primary keeps running and keeps its clients."""
+    """As with Sentinel, the old primary keeps running and keeps its clients. No program waits for the replica here,
+    as if another one had confirmed the writes: only the rings save them."""
     old = servers.store()
-    gateway = fleet.start_gateway(**linked)
-    fleet.start_worker(**linked)
+    gateway = fleet.start_gateway(MILLRACE_DURABILITY="relaxed", **linked)
+    fleet.start_worker(MILLRACE_DURABILITY="relaxed", **linked)
     with (configured(old, "repl-diskless-sync-delay", 0), contextlib.closing(Replica(servers, tmp_path)) as replica,
           configured(old, "min-replicas-max-lag", 600)):
         eventually(lambda: old.incr("heard") and old.wait(1, 100))
