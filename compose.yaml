@@ -14,6 +14,7 @@ x-hardened: &hardened
 x-servers: &servers
   MILLRACE_AMQP_URL: amqp://millrace:${MILLRACE_BROKER_PASSWORD:-inside-only}@broker:5672/%2F
   MILLRACE_REDIS_URL: redis://store:6379/0
+  MILLRACE_DURABILITY: # only if the shell has it
 
 # A file, not one of the configs below: Compose cannot write those into a read-only container.
 x-environments: &environments ./docker/environments.json:/etc/millrace/environments.json:ro
@@ -39,8 +40,16 @@ services:
 
   store:
     image: docker.io/library/redis:7.2-bookworm
-    entrypoint: [sh, /opt/millrace/redis-repair, /data, docker-entrypoint.sh] # a power cut can tear the end of its file
-    command: [redis-server, --appendonly, "yes", --maxmemory-policy, noeviction, --hash-max-listpack-value, "2048"]
+    environment:
+      MILLRACE_DURABILITY:
+    entrypoint: # a power cut can tear the end of its file
+      - sh
+      - -c
+      - |
+        if echo "$$MILLRACE_DURABILITY" | grep -iqw relaxed; then set -- "$$@" --appendfsync everysec; fi
+        exec sh /opt/millrace/redis-repair /data docker-entrypoint.sh "$$@"
+      - entrypoint
+    command: [redis-server, --appendonly, "yes", --appendfsync, always, --maxmemory-policy, noeviction, --hash-max-listpack-value, "2048"]
     volumes: ["store:/data", "./tools/fleet/redis-repair:/opt/millrace/redis-repair:ro"]
     healthcheck: {test: [CMD, redis-cli, ping], interval: 2s, timeout: 2s, retries: 20}
     restart: unless-stopped

@@ -41,7 +41,7 @@ spec:
             - --appendonly
             - "yes"
             - --appendfsync
-            - everysec
+            - $(REDIS_APPENDFSYNC)
             - --save
             - ""
             - --auto-aof-rewrite-min-size
@@ -55,6 +55,7 @@ spec:
             - --requirepass
             - $(REDISCLI_AUTH)
           env:
+            - {name: REDIS_APPENDFSYNC, value: always} # no answer before the write is on the disk
             - {name: REDIS_MAXMEMORY, value: 2500mb} # the rest of the limit is for buffers, and for rewriting the file
             - name: REDISCLI_AUTH # by this name redis-cli finds it too
               valueFrom: {secretKeyRef: {name: millrace-store, key: password}}

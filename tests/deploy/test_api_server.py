@@ -21,7 +21,7 @@ OVERLAYS = {
 # For each overlay, lists of components that are applied one after the other to the same fleet.
 CHANGES = {
     "local": ("python egress egress-programs buckets monitoring pause cores calendar tolerance",
-              "python cpu-hpa-programs", "redis-sentinel scaledjob no-formula"),
+              "python relaxed cpu-hpa-programs", "redis-sentinel scaledjob no-formula"),
     "eks": ("programs egress egress-programs pool buckets spot https pause cores calendar tolerance",
             "blob-bucket-switch disk-request cpu-hpa", "blob-bucket https-blobs redis-zones scaledjob no-formula"),
     "ec2": ("programs egress egress-programs buckets monitoring https-blobs calendar tolerance",

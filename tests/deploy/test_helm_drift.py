@@ -37,6 +37,7 @@ PYTHON = {"python": {"enabled": True}}
 MIRRORED = {
     (): {},
     ("programs",): PYTHON,
+    ("relaxed",): {"settings": {"MILLRACE_DURABILITY": "relaxed"}},
     ("programs", "redis-sentinel"): {**PYTHON, "redis": {"replicas": 3}},
     ("blob-bucket", "programs"): {**PYTHON, "blobs": {"bucket": BLOB_BUCKET}},
     ("blob-bucket-switch",): {"blobs": {"bucket": {**BLOB_BUCKET, "keepVolume": True}}},

@@ -142,6 +142,7 @@ def test_the_store_keeps_what_it_takes_and_wants_its_password(servers_of_cluster
                         decode_responses=True)
     config = store.config_get("*")
     assert config["appendonly"] == "yes" and config["maxmemory-policy"] == "noeviction" and config["save"] == ""
+    assert config["appendfsync"] == "always"
     assert int(config["maxmemory"]) == 600 << 20 and config["hash-max-listpack-value"] == "2048"
     probe = rendered("local").pod("millrace-redis").container["readinessProbe"]
     assert servers_of_cluster.ask_store(probe, {"REDISCLI_AUTH": servers_of_cluster.password}) == 0

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Writes files so that they outlast a power cut, and tells whether their disk has room."""
+"""Writes files so that they outlast a power cut, and measures and reserves room on their disk."""
 
 import contextlib
 import errno
@@ -7,9 +7,11 @@ import os
 import shutil
 import tempfile
 from pathlib import Path
+from typing import IO
 
 ROOM_BYTES = 64 << 20  # with less, RabbitMQ takes no messages
 TRIAL_BYTES = 1 << 20
+RESERVE_BYTES = 16 << 20
 
 
 def replace(path: str, content: bytes, is_private: bool = False) -> None:
@@ -72,3 +74,25 @@ def takes_writes(folder: str) -> bool:
     except OSError:
         return False
     return True
+
+
+class Reserve:
+    """Room for a Redis that has exited on a full disk. Blobs may have filled it, and none is deleted without Redis."""
+
+    def __init__(self, folder: str) -> None:
+        self._folder = folder
+        self._file: IO[bytes] | None = None  # without a name, so that no backup copies it
+
+    def take(self) -> None:
+        """Does nothing unless the disk can spare it."""
+        with contextlib.suppress(OSError), contextlib.ExitStack() as undo:
+            if not self._file and shutil.disk_usage(self._folder).free >= ROOM_BYTES + 2 * RESERVE_BYTES:
+                file = undo.enter_context(tempfile.TemporaryFile(dir=self._folder))
+                os.posix_fallocate(file.fileno(), 0, RESERVE_BYTES)
+                self._file = file
+                undo.pop_all()
+
+    def free_if_needed(self) -> None:
+        if self._file and not (has_room(self._folder) and takes_writes(self._folder)):
+            self._file.close()
+            self._file = None

@@ -16,7 +16,7 @@ import subprocess
 import urllib.parse
 from typing import NamedTuple
 
-from fleet import amqp_login, layout, machine, relocation
+from fleet import amqp_login, layout, machine, relocation, settings
 from fleet.access.authority import Certificate
 from fleet.folder import Refused
 from fleet.process import Program
@@ -234,7 +234,7 @@ class Redis:
         self.url = f"unix://{login}{urllib.parse.quote(path)}" if has_socket else self.tcp_url
         options = {
             "port": self.port, "bind": address, "dir": folder.file("redis"),
-            "appendonly": "yes", "appendfsync": "everysec", "save": "",
+            "appendonly": "yes", "appendfsync": "everysec" if settings.is_relaxed() else "always", "save": "",
             "maxmemory-policy": "noeviction", "daemonize": "no",
             "auto-aof-rewrite-min-size": "256mb",  # the default of 64 MB is reached by 100,000 jobs
             "hash-max-listpack-value": 2048,  # keeps the record of a run compact, although it has the message

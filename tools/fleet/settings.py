@@ -34,6 +34,10 @@ def inherited() -> dict[str, str]:
             if not name.startswith(("OPENBLAS_", "GOTO_", "OMP_")) and name not in dropped}
 
 
+def is_relaxed() -> bool:
+    return os.environ.get("MILLRACE_DURABILITY", "").strip().lower() == "relaxed"
+
+
 def seconds_of(text: str) -> float:
     """The client's parser of durations, loaded without the rest of its package. Raises ValueError."""
     return float(runpy.run_path(os.path.join(layout.PYTHON_CLIENT, "millrace", "durations.py"))["seconds_of"](text))

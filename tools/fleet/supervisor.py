@@ -19,7 +19,7 @@ import socket
 import ssl
 import time
 
-from fleet import broker_files, layout, logs, pools, process, relocation, settings
+from fleet import broker_files, disk, layout, logs, pools, process, relocation, settings
 from fleet.access import share
 from fleet.daemons import Daemons
 from fleet.folder import FIRST_START, Refused, free_port
@@ -50,6 +50,7 @@ class Supervisor:
         self._signals = 0
         self._is_recorded = True  # who runs
         self._servers = []
+        self._reserve = disk.Reserve(folder.path)
         self._log_sizes = {}  # before this start
         self._share = None  # a Share, with --share
         listen = os.environ.get("MILLRACE_LISTEN", "127.0.0.1")
@@ -120,7 +121,7 @@ class Supervisor:
         if "MILLRACE_REDIS_URL" not in os.environ:
             redis = Redis(self._folder, password=password, listener=listeners.get("Redis"))
             self._servers.append(redis)
-            self._keepers.append(Keeper(redis.node))
+            self._keepers.append(Keeper(redis.node, prepare=self._reserve.free_if_needed))
         # Redis is asked first: it starts sooner, and shows whether the certificate is refused.
         self._wait_until(lambda: all(server.is_ready() for server in reversed(self._servers)),
                          SERVER_START_SECONDS, "the servers")
@@ -196,6 +197,8 @@ class Supervisor:
             if time.monotonic() >= logs_at:
                 logs_at = time.monotonic() + LOGS_SECONDS
                 logs.bound(self._folder.file("log"))
+                if "MILLRACE_REDIS_URL" not in os.environ:
+                    self._reserve.take()
                 if self._daemons.certificates:
                     self._daemons.certificates.renew_if_due(self._say)
             if self._own.least < self._own.most and time.monotonic() >= scale_at:

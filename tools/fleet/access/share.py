@@ -46,7 +46,7 @@ FLEET_WIDE = [f"MILLRACE_{name}" for name in (
     "QUEUE_TYPE", "HEARTBEAT_SECONDS", "INLINE_MAX", "RETENTION_SECONDS", "KEPT_MAX", "SIDE_MAX", "RESULT_MAX",
     "ATTEMPTS_MAX", "LOSSES_MAX", "TIMEOUT_MAX_SECONDS", "TIMEOUT_SECONDS", "PACKAGES_MAX", "PACKAGES_UNPACKED_MAX",
     "PACKAGES_FILES_MAX", "OUTPUT_MAX", "OUTPUT_LIVE_MAX", "LEASE_SECONDS", "BACKOFF_BASE_SECONDS",
-    "BACKOFF_CAP_SECONDS", "UNFIT_SECONDS", "MEMORY_MAX", "POOLS")]
+    "BACKOFF_CAP_SECONDS", "UNFIT_SECONDS", "MEMORY_MAX", "POOLS", "DURABILITY")]
 SECRETS = "password", "owner-key", "curlrc", "worker-key", "tls/authority.pem", "rabbitmq/.erlang.cookie", "token"
 OWNER_PREFIX = "millrace-owner-"  # the clients recognise it, as they do a token
 HOST_NAME = re.compile(r"\w[\w-]{0,62}(\.[\w-]{1,63})*", re.ASCII)

@@ -3,6 +3,7 @@ k8s/base/redis.yaml and k8s/components/redis-sentinel give the reasons for these
 {{- if .Values.redis.embedded }}
 {{- $hasSentinel := include "millrace.hasSentinel" . }}
 {{- $isCurrent := not (include "millrace.keepsOldRedis" .) }}
+{{- $isRelaxed := get .Values.settings "MILLRACE_DURABILITY" | toString | trim | lower | eq "relaxed" }}
 {{- $role := list "redis" "store" -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -59,7 +60,7 @@ spec:
             - --appendonly
             - "yes"
             - --appendfsync
-            - everysec
+            - {{ ternary "$(REDIS_APPENDFSYNC)" "everysec" $isCurrent }}
             - --save
             - ""
             - --auto-aof-rewrite-min-size
@@ -75,6 +76,9 @@ spec:
             - --requirepass
             - $(REDISCLI_AUTH)
           env:
+            {{- if $isCurrent }}
+            - {name: REDIS_APPENDFSYNC, value: {{ if or $hasSentinel $isRelaxed }}everysec{{ else }}always{{ end }}}
+            {{- end }}
             - {name: REDIS_MAXMEMORY, value: {{ .Values.redis.maxMemory }}}
             - name: REDISCLI_AUTH
               valueFrom: {secretKeyRef: {name: {{ include "millrace.storeSecret" . | quote }}, key: password}}
