@@ -1,13 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`up` starts by itself after a real power cut."""
+"""`up` starts by itself after a real power cut or a full disk, and loses no job."""
+import contextlib
+import itertools
 import os
+import random
+import time
 from pathlib import Path
 
 import pika
 import pytest
 
+from fleet.disk import Reserve, takes_writes
 from fleet.folder import Folder
+from harness import eventually
 from power import Disk, LocalOnDisk, cuts_power
+from witness import Witness
 
 pytestmark = cuts_power
 
@@ -23,6 +30,7 @@ def local(disk, tmp_path):
     fleet = LocalOnDisk(disk, tmp_path, "--workers", "1", "--slots", "2")
     yield fleet
     fleet.end()
+    print(fleet.output())
 
 
 def channel_of(local):
@@ -71,3 +79,58 @@ def test_empty_files_and_a_queue_that_was_just_declared(local):
     local.up()
     local.completes(local.submit(0))
     assert channel_of(local).basic_get("new")[2] == b"confirmed"
+
+
+# Files that show how far a start has come: Redis listens, RabbitMQ recovers its queues, a worker takes jobs.
+MOMENTS = "redis/redis.sock", "rabbitmq/data/*/quorum/*/*.wal", "ready/worker-1"
+
+
+def cut_start(local, moment):
+    def stamps():
+        with contextlib.suppress(FileNotFoundError):
+            return {path.stat().st_ctime_ns for path in Path(local.data).glob(moment)}
+        return set()
+
+    earlier = stamps()
+    local.cut_start(lambda: stamps() - earlier)
+
+
+@pytest.mark.parametrize("cuts", [3, pytest.param(20, marks=[pytest.mark.part("long"), pytest.mark.timeout(3600)])])
+def test_no_job_and_no_cancel_is_lost_in_cuts_under_load(local, cuts):
+    """Every third cut hits a start; in the long form, also the very first."""
+    witness, moments = Witness(local), itertools.cycle(reversed(MOMENTS))
+    with witness.traffic():
+        for left in range(cuts, 0, -1):
+            if left % 3 == 2:
+                cut_start(local, next(moments))
+                continue
+            local.up()
+            witness.start_groups()
+            witness.await_promises(random.randint(5, 40))
+            local.cut()
+        local.up()
+        witness.check()
+
+
+def test_a_disk_that_was_full_for_a_minute_costs_no_job(local):
+    witness = Witness(local.up())
+    with witness.traffic():
+        witness.start_groups()
+        witness.await_promises(10)
+        with local.disk.full() as fill:
+            end = time.monotonic() + 60
+            eventually(lambda: fill() or time.monotonic() > end and "redis ended" in local.output(), deadline=120)
+        witness.await_promises(10)
+        witness.check()
+
+
+def test_the_reserve_is_freed_only_on_a_full_disk_and_taken_again(disk):
+    reserve = Reserve(disk.path)
+    for _ in range(2):
+        reserve.take()
+        reserve.free_if_needed()
+        with disk.full():
+            assert not takes_writes(disk.path)
+            reserve.free_if_needed()
+            reserve.take()
+            assert takes_writes(disk.path)

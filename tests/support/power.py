@@ -30,7 +30,8 @@ cuts_power = pytest.mark.skipif(not CAN_CUT, reason="needs root, mkfs.ext4 and l
 class Disk:
     """A context manager. `path` is the root of an ext4 with default options.
 
-    A command after the prefix `booted` sees a boot id that changes with each cut.
+    A command after the prefix `booted` sees a boot id that changes with each cut. That mount covers a part of /proc,
+    so the programs that its workers run get no /proc of their own.
     """
 
     def __init__(self, megabytes=1024):
@@ -118,7 +119,7 @@ class LocalOnDisk(Local):
         self.disk, data = disk, str(disk.path / "fleet")
         super().__init__(outside / "up", *arguments, "--data", data, TMPDIR=str(disk.path), **env)
         self.data, self.command = data, [*disk.booted, *self.command]
-        self.client_settings = {"MILLRACE_URL": self.url, "XDG_CONFIG_HOME": self._env["XDG_CONFIG_HOME"]}
+        self.config = self._env["XDG_CONFIG_HOME"]
 
     def cut(self):
         self.disk.cut(self.process.pid)
