@@ -51,6 +51,7 @@ struct gateway {
     struct lane_router *lane_router; /* queue/lane_router.c */
     struct lanes       *lanes;       /* queue/lanes.c */
     struct relay       *relay;       /* queue/relay.c */
+    struct spares      *spares;      /* queue/spares.c */
     struct audits      *audits;      /* repair/audit_impl.h */
     struct joiner      *joiner;      /* repair/join.c */
     struct losses      *losses;      /* repair/lost.c */

@@ -30,6 +30,7 @@
 #include "api/queue/lane_router.h"
 #include "api/queue/lanes.h"
 #include "api/queue/relay.h"
+#include "api/queue/spares.h"
 #include "api/repair/audit.h"
 #include "api/repair/join.h"
 #include "api/repair/lost.h"
@@ -102,6 +103,7 @@ static const struct service {
 
     /* These stop before the store closes: their last calls get an answer, and lead to no new work. */
     {.stop = spills_stop},
+    {.start = spares_start, .stop = spares_stop, .free = spares_free},
     {.start = sweep_start, .stop = sweep_stop},
     {.start = depths_start, .stop = depths_stop},
     {.drain = followers_finish, .stop = followers_finish},

@@ -66,6 +66,18 @@ static bool has_ended(struct question *q)
     return true;
 }
 
+static bool is_suspected(struct question *q)
+{
+    int64_t suspect = count_of(q->fleet, "suspect");
+
+    if (suspect == 1)
+        buf_text(q->sentence, "Its message seems to be lost. A gateway will publish it again");
+    else if (suspect)
+        buf_text(q->sentence, "Its message seems to be lost, and there is no copy of it. It fails when its queue has "
+                              "been empty for ten minutes; to save time, cancel it and submit it again");
+    return suspect;
+}
+
 static bool has_tiles(struct question *q)
 {
     const struct record *job = q->job;
@@ -321,19 +333,13 @@ static const struct {
     bool (*applies)(struct question *q);
     bool needs_workers; /* the answer includes the demand of the job's kind or pool */
 } reasons[] = {
-    {"ended", has_ended, false},
-    {"tiles", has_tiles, true},
-    {"running", is_running, false},
-    {"after", comes_after, false},
-    {"delayed", is_delayed, false},
-    {"paused", is_paused, false},
-    {"retrying", is_backing_off, false},
-    {"outbox", is_in_outbox, false},
-    {"pool-removed", is_in_removed_pool, false},
-    {"no-worker", has_no_worker, true},
-    {"too-large", is_too_large, false},
-    {"limited", is_limited, false},
-    {"unfit", is_unfit, false},
+    {"ended", has_ended, false},        {"suspected", is_suspected, false},
+    {"tiles", has_tiles, true},         {"running", is_running, false},
+    {"after", comes_after, false},      {"delayed", is_delayed, false},
+    {"paused", is_paused, false},       {"retrying", is_backing_off, false},
+    {"outbox", is_in_outbox, false},    {"pool-removed", is_in_removed_pool, false},
+    {"no-worker", has_no_worker, true}, {"too-large", is_too_large, false},
+    {"limited", is_limited, false},     {"unfit", is_unfit, false},
     {"queued", is_queued, true},
 };
 

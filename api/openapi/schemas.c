@@ -172,7 +172,7 @@ const struct schema gateway_schemas[] = {
      FIELDS({"id", "id", ""}, {"state", "State", ""},
             {"reason", "text",
              "`queued`, `no-worker`, `too-large`, `paused`, `delayed`, `after`, `outbox`, `retrying`, `tiles`, "
-             "`pool-removed`, `unfit`, `limited`, `running` or `ended`."},
+             "`pool-removed`, `unfit`, `limited`, `suspected`, `running` or `ended`."},
             {"says", "text", "A sentence for people."}, {"ahead?", "integer", "Earlier jobs of its kind and pool."},
             {"slots?", "integer", "Slots that accept its kind and pool; for `limited`, its sender's limit."},
             {"starts_in?", "Seconds", ""}, {"tiles?", "Tiles", ""}, {"error?", "JobError", "Why it failed."},
@@ -339,6 +339,7 @@ const struct schema gateway_schemas[] = {
             {"states", "integer{}", "Jobs by state."},
             {"sum_ok", "flag", "For each kind, the states add up to the accepted jobs."}, {"kinds", "AuditKind{}", ""},
             {"delayed", "integer", "Messages in the delay queues."}, {"exceptions", "AuditException[]", ""},
+            {"without_copy?", "integer", "Live jobs that could not be published again if their message were lost."},
             {"more", "integer", "Further exceptions."}, {"unchecked", "text[]", "What could not be checked now."},
             {"epoch", "integer", ""}, {"at", "time", ""})},
     {"AuditKind", "The jobs of a kind, and where they are.",

@@ -36,6 +36,7 @@ struct entry {
     store_fn     *dropped; /* NULL: the job needs no record before the publish */
     bundled_fn   *fn;
     void         *ctx;
+    void (*accepting)(void *ctx);
 };
 
 struct queue { /* the waiting jobs of one kind and lane */
@@ -183,7 +184,9 @@ static void on_published(void *ctx, enum broker_outcome outcome)
                                            .kind = kinds[kind]->name,
                                            .jobs = bundle->jobs,
                                            .count = bundle->count},
-                     on_accepted, bundle);
+                     on_accepted, bundle); /* answers later, since the store outlives the broker */
+    for (const struct entry *e = bundle->entries; e; e = e->next)
+        e->accepting(e->ctx);
     send_due(b, kind, lane);
 }
 
@@ -338,14 +341,14 @@ static bool is_full(const struct queue *q)
     return q->count >= BUNDLE_JOBS_MAX || q->bytes >= BUNDLE_BYTES_MAX || (q->count && q->work_us >= WORK_US_MAX);
 }
 
-void bundler_add(struct bundler *b, int kind, struct msg *m, double work_us, store_fn *dropped, bundled_fn *fn,
-                 void *ctx)
+void bundler_add(struct bundler *b, int kind, struct msg *m, double work_us, store_fn *dropped,
+                 void (*accepting)(void *ctx), bundled_fn *fn, void *ctx)
 {
     int           lane = m->lane;
     struct queue *q = &b->queues[kind][lane];
     struct entry *e = xcalloc(1, sizeof *e);
 
-    *e = (struct entry){.msg = m, .work_us = work_us, .dropped = dropped, .fn = fn, .ctx = ctx};
+    *e = (struct entry){.msg = m, .work_us = work_us, .dropped = dropped, .accepting = accepting, .fn = fn, .ctx = ctx};
     *q->last = e;
     q->last = &e->next;
     q->count++;

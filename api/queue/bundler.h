@@ -30,8 +30,9 @@ bool bundler_accepts(const struct bundler *b, int kind, const struct msg *m, dou
 typedef void bundled_fn(void *ctx, enum broker_outcome outcome, enum store_answer answer);
 
 /* Queues m, which is borrowed until a callback runs. With `dropped`, the job's record is created before the publish.
- * If that fails, `dropped` is called instead of fn: with FULL, DOWN, or OK if store_create has to decide. */
-void bundler_add(struct bundler *b, int kind, struct msg *m, double work_us, store_fn *dropped, bundled_fn *fn,
-                 void *ctx);
+ * If that fails, `dropped` is called instead of fn: with FULL, DOWN, or OK if store_create has to decide.
+ * `accepting` is called when the bundle's accept has been sent, before fn with BROKER_CONFIRMED. */
+void bundler_add(struct bundler *b, int kind, struct msg *m, double work_us, store_fn *dropped,
+                 void (*accepting)(void *ctx), bundled_fn *fn, void *ctx);
 
 #endif

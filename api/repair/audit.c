@@ -274,6 +274,25 @@ static void count_for_pools(struct balance *b)
     }
 }
 
+/* lost.lua also knows which jobs were overtaken, so it finds those that bundles and delayed messages hide here. */
+static int64_t count_missing(struct audits *a)
+{
+    int64_t missing = balance_missing(&a->balance), all = 0;
+
+    for (int i = 0; i < a->gw->work_queue_count; i++) {
+        int64_t suspects = count_of(json_object_get(a->walk, "suspects"), a->gw->queue_names[i]);
+
+        if (!suspects || a->balance.ready[i] < 0)
+            continue;
+        if (a->balance.bare[i] < suspects)
+            a->balance.bare[i] = suspects;
+        if (a->balance.ready[i] > a->balance.bare[i] - suspects)
+            a->balance.ready[i] = a->balance.bare[i] - suspects;
+        all += suspects;
+    }
+    return all > missing ? all : missing;
+}
+
 /* What came while the messages were counted may have its message behind the count: it is no bare job. Nor is one
  * whose outbox entry was sent meanwhile. */
 static void set_bare(struct audits *a)
@@ -340,7 +359,7 @@ static void ask_oldest(struct audits *a)
 static void on_walked(struct audits *a)
 {
     set_bare(a);
-    a->missing = balance_missing(&a->balance);
+    a->missing = count_missing(a);
     a->part = a->has_broker && a->missing > 0 ? 0 : a->gw->work_queue_count;
     ask_oldest(a);
 }
@@ -395,7 +414,7 @@ static void on_books(void *ctx, const struct store_reply *reply)
         return;
     }
     set_bare(a);
-    missing = balance_missing(&a->balance);
+    missing = count_missing(a);
     if (missing < a->missing)
         a->missing = missing;
     check_again(a);

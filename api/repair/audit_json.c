@@ -166,6 +166,15 @@ static void put_unchecked(const struct audits *a, struct buf *out)
     buf_text(out, "]");
 }
 
+static int64_t count_uncopied(const struct audits *a)
+{
+    int64_t count = 0;
+
+    for (int i = 0; i < a->gw->work_queue_count; i++)
+        count += count_of(json_object_get(a->walk, "uncopied"), a->gw->queue_names[i]);
+    return count;
+}
+
 bool audit_to_json(const struct audits *a, struct buf *body)
 {
     const json_t *jobs = json_object_get(a->books, "jobs");
@@ -188,7 +197,7 @@ bool audit_to_json(const struct audits *a, struct buf *body)
     buf_printf(body, "},\"delayed\":%lld,\"exceptions\":[",
                (long long)(a->balance.delayed < 0 ? 0 : a->balance.delayed));
     buf_append(body, exceptions.data, exceptions.len);
-    buf_printf(body, "],\"more\":%lld", (long long)a->found.more);
+    buf_printf(body, "],\"more\":%lld,\"without_copy\":%lld", (long long)a->found.more, (long long)count_uncopied(a));
     put_unchecked(a, body);
     wall_format(wall_ms(), now);
     buf_printf(body, ",\"epoch\":%lld,\"at\":\"%s\"}\n", (long long)a->epoch, now);

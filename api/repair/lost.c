@@ -1,314 +1,208 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* lost.c - finds live jobs that have no message. For each work queue whose lanes are empty:
+/* lost.c - publishes jobs again whose message may be lost. lua/repair/lost.lua decides, and keeps all state, so any
+ * gateway can run the next step.
  *
- *   list the jobs that should have a message -> probe the queues -> wait for the workers' beats -> list again
- *
- * A job is a suspect if its mark (a summary of its record) did not change, and no queue or worker had a message. The
- * store republishes or fails a job that is a suspect twice, RECHECK_MS apart. All gateways do this; the first to settle
- * a job changes its mark, so the others skip it. tests/model/reconciler.py has the same steps.
- *
- * The message of a pool's job, or of one that may grow, can be in the queue of another pool: an older gateway sends it
- * to millrace.run, and Redis may lose a change of pool. To republish such a job is harmless. It is failed only by one
- * more search, which covers the queues of all pools at once.
+ *   count the broker's messages -> look at each work queue -> for each one with suspects, in steps:
+ *       settle -> [read spare copies from blobs -> restore] -> the relay publishes the outbox
  */
 #include "api/repair/lost.h"
 
+#include <stdlib.h>
+#include <string.h>
+
 #include "api/gateway.h"
 #include "api/queue/lanes.h"
+#include "api/queue/relay.h"
+#include "common/blob/reading.h"
 #include "common/broker/browse.h"
 #include "common/clock.h"
 #include "common/log.h"
+#include "common/member.h"
 #include "common/ticker.h"
 
-#define SEARCHES_MAX (WORK_QUEUES_MAX + 1) /* numbered as the work queues; then that of all pools */
 #define ROUND_MS 5000
-#define RECHECK_MS 30000
-#define SLACK_MS 1000 /* longest time from a queue to its worker */
-#define BEATS_MS 2500 /* until each worker has sent a beat (one a second) after the slack */
-#define BATCH 250     /* jobs that one script settles */
-
-/* The wait after a failed probe doubles each time. A queue without a leader blocks the channel for a minute, and then
- * closes the connection. After such a probe the wait is long enough for both checks of the other queues. */
-#define RETRY_FIRST_MS 10000
-#define RETRY_BLOCKED_MS 120000
-#define RETRY_MAX_MS 300000
-#define BLOCKED_MS 5000 /* a probe that takes this long to fail has blocked the channel */
-
-struct suspects {
-    json_t *jobs;     /* owned: id -> mark; NULL: none */
-    int64_t due_ms;   /* mono: the earliest next check */
-    int64_t retry_ms; /* the wait after the last probe if that failed, else 0 */
-};
+#define STEP_MS 20
 
 struct losses {
     struct gateway *gw;
     struct series  *again, *failed;
     struct ticker   ticker;
-    int             search;                                       /* in progress */
-    int             queue;                                        /* being probed */
-    int             first_search;                                 /* of the next round */
-    int64_t         ready[SEARCHES_MAX], consumers[SEARCHES_MAX]; /* nonzero also if unknown */
-    int64_t         asked_ms;                                     /* mono */
-    int64_t         since_ms, until_ms;                           /* by the store's clock */
-    json_t         *candidates;                                   /* owned: id -> mark, of this check */
-    json_t         *lost;                                         /* owned: id -> mark, still to be settled */
-    struct suspects suspects[SEARCHES_MAX];
+    int64_t         counted_ms; /* mono: when the count began; after it, when it ended */
+    int             calls;      /* in flight; the ticker is busy meanwhile */
+    bool            has_more[WORK_QUEUES_MAX];
 };
 
-static void next_search(struct losses *l);
-static void settle_next(struct losses *l);
-static void on_round(void *ctx);
+struct step { /* one call about a work queue */
+    struct losses *losses;
+    int            queue;
+    char           id[JOB_ID_BYTES]; /* of the job whose blob is read */
+};
 
-static bool has_pools(const struct losses *l) { return l->gw->work_queue_count > KIND_COUNT; }
-
-static int count_searches(const struct losses *l) { return l->gw->work_queue_count + has_pools(l); }
-
-/* Returns the first work queue from this one on that the search covers, or -1. */
-static int next_queue(const struct losses *l, int search, int queue)
+static struct step *step_new(struct losses *l, int queue)
 {
-    for (; queue < l->gw->work_queue_count; queue++)
-        if (queue == search || (search == l->gw->work_queue_count && queues_kind(queue) == KIND_ID_run))
-            return queue;
-    return -1;
+    struct step *step = xmalloc(sizeof *step);
+
+    *step = (struct step){.losses = l, .queue = queue};
+    l->calls++;
+    return step;
 }
 
-static void find(struct losses *l, int64_t since_ms, int64_t until_ms, store_fn *fn)
+static bool has_steps(const struct losses *l)
 {
-    struct buf names = {0};
-
-    for (int queue = 0; (queue = next_queue(l, l->search, queue)) >= 0; queue++)
-        buf_printf(&names, "%s%s", names.len ? " " : "", l->gw->queue_names[queue]);
-    store_lost_find(l->gw->store, names.data, has_pools(l), since_ms, until_ms, fn, l);
-    buf_free(&names);
+    for (int queue = 0; queue < WORK_QUEUES_MAX; queue++)
+        if (l->has_more[queue])
+            return true;
+    return false;
 }
 
-static void drop(json_t **jobs)
+static void end_call(struct losses *l)
 {
-    json_decref(*jobs);
-    *jobs = NULL;
+    if (--l->calls == 0)
+        ticker_rest(&l->ticker, has_steps(l) ? STEP_MS : ROUND_MS);
 }
 
-/* Returns the jobs that have the same mark in both objects; owned. */
-static json_t *unchanged(json_t *before, const json_t *after)
+static void step_end(struct step *step)
 {
-    json_t     *same = json_object(), *mark;
-    const char *id;
+    end_call(step->losses);
+    free(step);
+}
 
-    json_object_foreach(before, id, mark)
-    {
-        if (json_equal(mark, json_object_get(after, id)))
-            json_object_set(same, id, mark);
+static store_fn on_answer;
+
+static bool is_intact(const struct blob_found *found)
+{
+    struct checksum *sum = checksum_new();
+    char             hex[CHECKSUM_BYTES];
+
+    checksum_add(sum, found->bytes, found->len);
+    checksum_hex(sum, hex);
+    checksum_free(sum);
+    return strcmp(hex, found->info.sum) == 0;
+}
+
+static void on_blob(void *ctx, enum err e, const struct fault *why, const struct blob_found *found)
+{
+    struct step    *step = ctx;
+    struct gateway *gw = step->losses->gw;
+
+    if (gw->is_stopping || step->losses->ticker.is_closed || e == ERR_BUCKET_DOWN) {
+        step_end(step); /* the job will be a suspect again */
+    } else if (found && is_intact(found)) {
+        store_lost_restore(gw->store, step->id, found->bytes, found->len, on_answer, step);
+    } else {
+        log_event(EVENT_SPARE_UNREADABLE, LOG_TEXT("job_id", step->id),
+                  LOG_TEXT("reason", e ? why->detail : "its blob has a wrong checksum"));
+        store_lost_restore(gw->store, step->id, NULL, 0, on_answer, step);
     }
-    return same;
 }
 
-static void end_round(struct losses *l)
+static void read_blob(struct step *step, const json_t *blob)
 {
-    drop(&l->candidates);
-    drop(&l->lost);
-    ticker_after(&l->ticker, ROUND_MS, on_round);
+    const struct blob_query query = {.name = text_of(blob, "name"), .len = (size_t)count_of(blob, "bytes")};
+    struct fault            why;
+
+    snprintf(step->id, sizeof step->id, "%s", text_of(blob, "id"));
+    if (step->losses->gw->blobs)
+        blob_look_up(step->losses->gw->blobs, &query, on_blob, step);
+    else
+        on_blob(step, fault_set(&why, ERR_NO_BLOB, "this gateway has no MILLRACE_BLOB_DIR"), &why, NULL);
 }
 
-/* Continues with the next search, and skips this one for wait_ms. */
-static void end_search(struct losses *l, int64_t wait_ms)
-{
-    drop(&l->candidates);
-    l->suspects[l->search].due_ms = mono_ms() + wait_ms;
-    next_search(l);
-}
-
-static void report(const struct losses *l, const json_t *ids, enum log_event event, const char *error,
+static void report(const struct step *step, const json_t *ids, enum log_event event, const char *error,
                    struct series *count)
 {
     for (size_t i = 0; i < json_array_size(ids); i++)
-        log_event(event, LOG_JOB(json_string_value(json_array_get(ids, i)), kinds[queues_kind(l->queue)]->name, 0),
+        log_event(event, LOG_JOB(json_string_value(json_array_get(ids, i)), kinds[queues_kind(step->queue)]->name, 0),
                   LOG_TEXT("error", error));
     series_add(count, (double)json_array_size(ids));
 }
 
-static void on_settled(void *ctx, const struct store_reply *reply)
+static void on_answer(void *ctx, const struct store_reply *reply)
 {
-    struct losses *l = ctx;
-    json_t        *ended;
+    struct step   *step = ctx;
+    struct losses *l = step->losses;
+    json_t        *answer = reply->answer == STORE_OK ? json_loadb(reply->data, reply->data_len, 0, NULL) : NULL;
+    const json_t  *again = json_object_get(answer, "again"), *blobs = json_object_get(answer, "blobs");
 
-    if (reply->answer != STORE_OK) {
-        end_round(l);
-        return;
-    }
-    ended = json_loadb(reply->data, reply->data_len, 0, NULL);
-    report(l, json_object_get(ended, "again"), EVENT_MESSAGE_LOST, "", l->again);
-    report(l, json_object_get(ended, "failed"), EVENT_JOB_FAILED, err_code(ERR_MESSAGE_LOST), l->failed);
-    json_decref(ended);
-    settle_next(l);
+    l->has_more[step->queue] |= json_is_true(json_object_get(answer, "has_more"));
+    report(step, again, EVENT_MESSAGE_LOST, "", l->again);
+    report(step, json_object_get(answer, "failed"), EVENT_JOB_FAILED, err_code(ERR_MESSAGE_LOST), l->failed);
+    if (json_array_size(again) && !l->gw->is_stopping)
+        relay_kick(l->gw->relay);
+    for (size_t i = 0; i < json_array_size(blobs); i++)
+        read_blob(step_new(l, step->queue), json_array_get(blobs, i));
+    json_decref(answer);
+    step_end(step);
 }
 
-static void settle_next(struct losses *l)
+/* Covers all pools, since a job's message can be in the queue of another: Redis may have lost a change of pool. */
+static bool is_kind_empty(const struct gateway *gw, const int64_t *ready, int kind)
 {
-    struct store_mark marks[BATCH];
-    size_t            count = 0;
-    const char       *id;
-    json_t           *mark;
-    void             *next;
-
-    json_object_foreach(l->lost, id, mark)
-    {
-        if (count < BATCH)
-            marks[count++] = (struct store_mark){id, json_string_value(mark)};
-    }
-    if (!count) {
-        drop(&l->lost);
-        end_search(l, RECHECK_MS);
-        return;
-    }
-    store_lost_end(l->gw->store, marks, count, on_settled, l);
-    json_object_foreach_safe(l->lost, next, id, mark)
-    {
-        if (count-- == 0)
-            break;
-        json_object_del(l->lost, id);
-    }
+    for (int queue = 0; queue < gw->work_queue_count; queue++)
+        if (queues_kind(queue) == kind && (lanes_sum(gw, ready, queue) || lanes_sum_bundles(gw, ready, queue)))
+            return false;
+    return !ready[gw->due_queue];
 }
 
-static void on_rechecked(void *ctx, const struct store_reply *reply)
+/* Returns the argument `counted` of lost.lua; owned. An unknown length is negative, and counts as no message. */
+static char *describe(const struct losses *l, const int64_t *ready, int queue)
 {
-    struct losses   *l = ctx;
-    struct suspects *suspects = &l->suspects[l->search];
-    json_t          *now, *still;
+    const struct gateway *gw = l->gw;
+    int                   kind = queues_kind(queue);
+    const char           *comma = "";
+    struct buf            out = {0};
 
-    if (reply->answer != STORE_OK) {
-        end_round(l);
-        return;
+    buf_printf(&out, "{\"kind\":\"%s\",\"took_ms\":%lld,\"due\":%lld,\"is_empty\":%s,\"lanes\":[", kinds[kind]->name,
+               (long long)(mono_ms() - l->counted_ms), (long long)ready[gw->due_queue],
+               is_kind_empty(gw, ready, kind) ? "true" : "false");
+    for (int lane = 0; lane < BROKER_LANES; lane++, ready += gw->queue_count) {
+        int64_t bundles = kinds[kind]->work_us ? ready[gw->bundle_queues[kind]] : 0;
+
+        if (ready[queue] <= 0 && bundles <= 0)
+            continue;
+        buf_printf(&out, "%s{\"lane\":%d,\"singles\":%lld,\"bundles\":%lld}", comma, lane, (long long)ready[queue],
+                   (long long)bundles);
+        comma = ",";
     }
-    now = json_loadb(reply->data, reply->data_len, 0, NULL);
-    if (!json_is_true(json_object_get(now, "is_quiet")) ||
-        json_integer_value(json_object_get(now, "consumers")) != l->consumers[l->search]) {
-        json_decref(now);
-        end_search(l, 0); /* a consumer may hold a message that no beat reports */
-        return;
-    }
-    still = unchanged(l->candidates, json_object_get(now, "jobs"));
-    json_decref(now);
-    l->lost = unchanged(suspects->jobs, still);
-    json_decref(suspects->jobs);
-    suspects->jobs = still;
-    settle_next(l);
-}
-
-static void on_beats(void *ctx)
-{
-    struct losses *l = ctx;
-
-    find(l, l->since_ms, l->until_ms, on_rechecked);
-}
-
-/* Leaves the remaining searches to the next round, because the channel may be blocked or gone. */
-static void back_off(struct losses *l)
-{
-    struct suspects *suspects = &l->suspects[l->search];
-    int64_t          least_ms = mono_ms() - l->asked_ms >= BLOCKED_MS ? RETRY_BLOCKED_MS : RETRY_FIRST_MS;
-    int64_t          wait_ms = 2 * suspects->retry_ms > least_ms ? 2 * suspects->retry_ms : least_ms;
-
-    suspects->retry_ms = wait_ms < RETRY_MAX_MS ? wait_ms : RETRY_MAX_MS;
-    suspects->due_ms = mono_ms() + suspects->retry_ms;
-    l->first_search = l->search + 1;
-    end_round(l);
-}
-
-static browse_fn on_probed;
-
-static void probe(struct losses *l, int queue)
-{
-    l->queue = queue;
-    broker_probe(l->gw->broker, queue, kinds[queues_kind(queue)]->work_us ? l->gw->bundle_queues[queue] : -1, on_probed,
-                 l);
-}
-
-static void on_probed(void *ctx, const struct browsed *queues)
-{
-    struct losses *l = ctx;
-    int            next = next_queue(l, l->search, l->queue + 1);
-
-    if (queues->outcome != BROWSE_OK) {
-        back_off(l);
-        return;
-    }
-    if (!queues->total && next >= 0) {
-        probe(l, next);
-        return;
-    }
-    l->suspects[l->search].retry_ms = 0;
-    if (queues->total > 0) {
-        end_search(l, 0);
-        return;
-    }
-    l->until_ms = l->since_ms + mono_ms() - l->asked_ms + SLACK_MS;
-    ticker_after(&l->ticker, BEATS_MS, on_beats);
-}
-
-static void on_candidates(void *ctx, const struct store_reply *reply)
-{
-    struct losses *l = ctx;
-    json_t        *now;
-
-    if (reply->answer != STORE_OK || l->gw->is_stopping) {
-        end_round(l);
-        return;
-    }
-    now = json_loadb(reply->data, reply->data_len, 0, NULL);
-    l->since_ms = json_integer_value(json_object_get(now, "now"));
-    l->candidates = json_incref(json_object_get(now, "jobs"));
-    json_decref(now);
-    if (json_object_size(l->candidates)) {
-        probe(l, next_queue(l, l->search, 0));
-    } else {
-        drop(&l->suspects[l->search].jobs);
-        l->suspects[l->search].retry_ms = 0;
-        end_search(l, 0);
-    }
-}
-
-static void next_search(struct losses *l)
-{
-    int64_t now_ms = mono_ms();
-
-    do
-        l->search++;
-    while (l->search < count_searches(l) && (l->ready[l->search] || now_ms < l->suspects[l->search].due_ms));
-    l->asked_ms = now_ms;
-    if (l->search < count_searches(l))
-        find(l, 0, 0, on_candidates);
-    else
-        end_round(l);
+    buf_printf(&out, "]}");
+    return buf_detach(&out);
 }
 
 static void on_counted(void *ctx, const struct browsed *queues)
 {
     struct losses *l = ctx;
 
-    if (queues->outcome != BROWSE_OK || queues->delayed || queues->ready[l->gw->due_queue]) {
-        end_round(l);
-        return;
+    for (int queue = 0; queue < l->gw->work_queue_count && queues->outcome == BROWSE_OK; queue++) {
+        char *counted = describe(l, queues->ready, queue);
+
+        store_lost_look(l->gw->store, l->gw->queue_names[queue], counted, on_answer, step_new(l, queue));
+        free(counted);
     }
-    for (int i = 0; i < count_searches(l); i++) {
-        l->ready[i] = l->consumers[i] = 0;
-        for (int q = 0; (q = next_queue(l, i, q)) >= 0; q++) {
-            l->ready[i] |= lanes_sum(l->gw, queues->ready, q) | lanes_sum_bundles(l->gw, queues->ready, q);
-            l->consumers[i] += lanes_sum(l->gw, queues->consumers, q) + lanes_sum_bundles(l->gw, queues->consumers, q);
-        }
-    }
-    l->search = l->first_search - 1;
-    l->first_search = 0;
-    next_search(l);
+    l->counted_ms = mono_ms(); /* a slow count must leave time for the steps */
+    end_call(l);
 }
 
-static void on_round(void *ctx)
+static void on_tick(void *ctx)
 {
-    struct losses *l = ctx;
+    struct losses  *l = ctx;
+    struct gateway *gw = l->gw;
+    bool            is_up = store_is_up(gw->store) && broker_publisher_is_up(gw->broker) && !gw->is_stopping;
+    bool            is_settling = has_steps(l) && mono_ms() - l->counted_ms < ROUND_MS;
 
-    if (store_is_up(l->gw->store) && broker_publisher_is_up(l->gw->broker) && !l->gw->is_stopping)
-        broker_count(l->gw->broker, on_counted, l);
-    else
-        end_round(l);
+    l->ticker.is_busy = true;
+    l->calls = 1;
+    for (int queue = 0; queue < gw->work_queue_count; queue++) {
+        if (is_up && is_settling && l->has_more[queue])
+            store_lost_settle(gw->store, gw->queue_names[queue], gw->settings.outbox_max, on_answer,
+                              step_new(l, queue));
+        l->has_more[queue] = false;
+    }
+    if (is_up && !is_settling) {
+        l->counted_ms = mono_ms();
+        broker_count(gw->broker, on_counted, l);
+    } else {
+        end_call(l);
+    }
 }
 
 void losses_start(struct gateway *gw)
@@ -319,15 +213,7 @@ void losses_start(struct gateway *gw)
     l->again = metrics_series(gw->metrics, METRIC_MESSAGES_LOST, "outcome=\"again\"");
     l->failed = metrics_series(gw->metrics, METRIC_MESSAGES_LOST, "outcome=\"failed\"");
     ticker_init(&l->ticker, gw->loop, l);
-    end_round(l);
+    ticker_after(&l->ticker, ROUND_MS, on_tick);
 }
 
-void losses_stop(struct gateway *gw)
-{
-    struct losses *l = gw->losses;
-
-    end_round(l);
-    for (int i = 0; i < count_searches(l); i++)
-        drop(&l->suspects[i].jobs);
-    ticker_close(&l->ticker);
-}
+void losses_stop(struct gateway *gw) { ticker_close(&gw->losses->ticker); }

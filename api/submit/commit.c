@@ -11,6 +11,7 @@
 #include "api/queue/lane_router.h"
 #include "api/queue/placement.h"
 #include "api/queue/relay.h"
+#include "api/queue/spares.h"
 #include "api/reply/hold.h"
 #include "api/submit/identity.h"
 #include "api/submit/message.h"
@@ -19,6 +20,8 @@
 #include "common/job/bundle.h"
 #include "common/log.h"
 #include "common/store/tally.h"
+
+#define NO_SERVER "the broker did not confirm, and the store stopped answering"
 
 static void succeed(struct submit *s)
 {
@@ -99,12 +102,60 @@ static bool choose_bundle(struct submit *s)
     return s->is_bundled;
 }
 
-static void on_accepted_again(void *ctx, const struct store_reply *reply)
+static void report_accepted(struct submit *s)
 {
-    if (reply->answer == STORE_OK || reply->answer == STORE_GONE) /* GONE: the record has expired meanwhile */
-        succeed(ctx);
+    const struct msg *m = s->msg;
+
+    series_add(s->gw->accepted[s->kind_id], 1);
+    store_tally(s->gw->store, s->sender, USE_INPUT_BYTES, s->input_bytes);
+    log_event(EVENT_JOB_ACCEPTED, LOG_JOB(m->id, m->kind, 0), LOG_TEXT("group", m->group),
+              LOG_TEXT("sender", m->options[JOB_OPTION_sender]), LOG_TEXT("held", s->outcome.is_held ? "outbox" : ""),
+              LOG_TEXT("traceparent", m->traceparent));
+    s->outcome.state = "pending";
+    succeed(s);
+}
+
+/* Takes the answer to the accept and that about the spare copy, in either order. The second ends the submit. */
+static void on_stored(void *ctx, enum store_answer answer)
+{
+    struct submit *s = ctx;
+    bool           is_repeat = s->outcome.state;
+
+    if (s->answer == STORE_OK)
+        s->answer = answer;
+    if (++s->answers < 2)
+        return;
+    if (is_repeat && (s->answer == STORE_OK || s->answer == STORE_GONE)) /* GONE: the record has expired meanwhile */
+        succeed(s);
+    else if (is_repeat)
+        submit_fail(s, ERR_STORE_DOWN, "Redis does not answer");
+    else if (s->answer == STORE_OK)
+        report_accepted(s);
+    else if (s->answer == STORE_GONE)
+        submit_fail(s, ERR_BUSY, "the job was not accepted in time");
     else
-        submit_fail(ctx, ERR_STORE_DOWN, "Redis does not answer");
+        submit_fail(s, ERR_UNKNOWN_OUTCOME,
+                    s->outcome.is_held ? NO_SERVER : "the broker has the job, but the store stopped answering");
+}
+
+static void on_accepted(void *ctx, const struct store_reply *reply) { on_stored(ctx, reply->answer); }
+
+static void save_spare(void *ctx)
+{
+    struct submit *s = ctx;
+    struct spare  *spare = s->spare;
+
+    s->spare = NULL;
+    if (spare)
+        spare_save(spare, on_stored, s);
+    else
+        on_stored(s, STORE_OK);
+}
+
+static void accept_job(struct submit *s)
+{
+    store_accept(store_held(s->gw->store), s->msg, on_accepted, s);
+    save_spare(s);
 }
 
 /* The key names an earlier job, whose id this submit adopts. An unconfirmed job's first submit died or is in flight:
@@ -123,7 +174,11 @@ static void adopt(struct submit *s, const struct store_reply *reply)
     }
     s->outcome.state = job_state_name(reply->record->state);
     s->outcome.is_reused = identity_may_reuse(m->options);
-    store_accept(store_held(s->gw->store), m, on_accepted_again, s);
+    /* The first submit may have died before it saved its copy. Ours is as good, unless it names other inputs. */
+    if (!s->spare && !job_state_is_terminal(reply->record->state) && !s->outcome.is_reused && !spill_count(s->spill) &&
+        !s->objects.lookup)
+        s->spare = spare_begin(s->gw, m);
+    accept_job(s);
 }
 
 /* A client that gave up during an outage of Redis will submit again. Its close shows only after its body. */
@@ -224,15 +279,13 @@ static void on_left_out(void *ctx, const struct store_reply *reply)
         refuse(s, reply->answer);
 }
 
-static store_fn on_accepted;
-
 static void on_bundled(void *ctx, enum broker_outcome outcome, enum store_answer answer)
 {
     struct submit *s = ctx;
 
     series_observe(s->gw->confirm_seconds, (double)(mono_us() - s->published_us) / 1e6);
     if (outcome == BROKER_CONFIRMED) /* the bundler has run ACCEPT for the whole bundle */
-        on_accepted(s, &(struct store_reply){.answer = answer});
+        on_stored(s, answer);
     else
         s->go(s, ACCEPT);
 }
@@ -257,34 +310,14 @@ void commit_publish(struct submit *s)
 
     s->has_record = s->has_record || needs_record;
     s->published_us = mono_us();
+    if (!s->spare) /* the bundler may have left the job out before */
+        s->spare = spare_begin(s->gw, s->msg);
     FAULT_POINT("submit-publish", 0);
     if (s->is_bundled)
-        bundler_add(s->gw->bundler, s->kind_id, s->msg, s->work_us, needs_record ? on_left_out : NULL, on_bundled, s);
+        bundler_add(s->gw->bundler, s->kind_id, s->msg, s->work_us, needs_record ? on_left_out : NULL, save_spare,
+                    on_bundled, s);
     else
         publish_or_delay(s->gw, s->msg, BROKER_TO_WORK, on_published, s);
-}
-
-static void report_accepted(struct submit *s)
-{
-    const struct msg *m = s->msg;
-
-    series_add(s->gw->accepted[s->kind_id], 1);
-    store_tally(s->gw->store, s->sender, USE_INPUT_BYTES, s->input_bytes);
-    log_event(EVENT_JOB_ACCEPTED, LOG_JOB(m->id, m->kind, 0), LOG_TEXT("group", m->group),
-              LOG_TEXT("sender", m->options[JOB_OPTION_sender]), LOG_TEXT("held", s->outcome.is_held ? "outbox" : ""),
-              LOG_TEXT("traceparent", m->traceparent));
-    s->outcome.state = "pending";
-    succeed(s);
-}
-
-static void on_accepted(void *ctx, const struct store_reply *reply)
-{
-    if (reply->answer == STORE_OK)
-        report_accepted(ctx);
-    else if (reply->answer == STORE_GONE)
-        submit_fail(ctx, ERR_BUSY, "the job was not accepted in time");
-    else
-        submit_fail(ctx, ERR_UNKNOWN_OUTCOME, "the broker has the job, but the store stopped answering");
 }
 
 static void on_held(void *ctx, const struct store_reply *reply)
@@ -296,21 +329,22 @@ static void on_held(void *ctx, const struct store_reply *reply)
         spill_keep(s->spill);
         series_add(s->gw->held[s->kind_id], 1);
         relay_kick(s->gw->relay);
-        report_accepted(s);
+        on_stored(s, STORE_OK);
+        save_spare(s);
     } else if (reply->answer == STORE_FULL) {
         submit_fail(s, ERR_BROKER_DOWN, "the broker did not confirm, and the outbox has no room for this job");
     } else if (reply->answer == STORE_GONE) {
         submit_fail(s, ERR_BROKER_DOWN, "the broker did not confirm in time");
     } else {
         spill_keep(s->spill); /* the outbox may have the message */
-        submit_fail(s, ERR_UNKNOWN_OUTCOME, "the broker did not confirm, and the store stopped answering");
+        submit_fail(s, ERR_UNKNOWN_OUTCOME, NO_SERVER);
     }
 }
 
 void commit_accept(struct submit *s)
 {
     if (s->is_confirmed)
-        store_accept(store_held(s->gw->store), s->msg, on_accepted, s);
+        accept_job(s);
     else
         store_outbox(store_held(s->gw->store), s->msg, s->has_record, s->gw->settings.outbox_max, on_held, s);
 }

@@ -10,6 +10,7 @@
 #include "api/http/query.h"
 #include "api/input/body.h"
 #include "api/queue/capacity.h"
+#include "api/queue/spares.h"
 #include "api/submit/commit.h"
 #include "api/submit/group_names.h"
 #include "api/submit/identity.h"
@@ -195,6 +196,7 @@ static void answer_sender(struct submit *s)
     if (s->outcome.err && s->has_quota)
         quota_release(s->gw, &s->caller, s->msg->id);
     spill_drop(s->spill); /* the blobs of a refused or repeated job */
+    spare_abandon(s->spare);
     if (!s->fn && s->request) {
         submit_respond(s->request, &s->outcome);
         return; /* on_gone frees s */
@@ -224,7 +226,7 @@ static void go(struct submit *s, enum step step)
         [QUOTA] = reserve_quota,          /* 429 if the sender is over a limit */
         [RECORD] = commit_record,         /* creates an unconfirmed record, or finds the earlier job */
         [PUBLISH] = commit_publish,       /* waits for the broker's confirm */
-        [ACCEPT] = commit_accept,         /* counts the job as pending; without a confirm, uses the outbox */
+        [ACCEPT] = commit_accept,         /* counts the job, in the outbox if unconfirmed; saves a spare copy */
         [ANSWER] = answer_sender,         /* every error jumps here */
     };
 

@@ -84,6 +84,10 @@ struct submit {
     double                  work_us;      /* CPU time, as the kind estimates it */
     uint64_t                result_bytes; /* upper bound */
 
+    struct spare     *spare;   /* owned, from PUBLISH to ACCEPT; NULL if the job needs none */
+    int               answers; /* of the store so far: to the accept, and about the spare copy */
+    enum store_answer answer;  /* the first of those that was not OK */
+
     int64_t input_bytes, published_us;
     char    record_digest[65]; /* if only the record has the key; else "" */
     bool    has_derived_id, has_quota, has_record, is_bundled, is_confirmed;

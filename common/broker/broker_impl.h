@@ -253,7 +253,7 @@ struct consumer {
 };
 
 /* One call about queues, from its making to its answer. */
-enum look_type { LOOK_LIST, LOOK_FIND, LOOK_SETTLE, LOOK_COUNT, LOOK_PROBE };
+enum look_type { LOOK_LIST, LOOK_FIND, LOOK_SETTLE, LOOK_COUNT };
 
 struct look {
     struct note         note; /* first, so that it travels as one */
@@ -261,7 +261,7 @@ struct look {
     size_t              limit;             /* LIST */
     char                id[DEAD_ID_BYTES]; /* FIND */
     bool                is_done;           /* SETTLE */
-    struct queues       queues;            /* COUNT, PROBE */
+    struct queues       queues;            /* COUNT */
     int64_t             until_ms;
     struct browsed      seen;
     struct dead_letter *letters; /* owned: what seen.letters is */
@@ -275,7 +275,6 @@ enum browse_step {
     BROWSE_LOCKING,    /* channel.open and the declare of the lock are sent */
     BROWSE_WAITING,    /* somebody has the lock: again at wake_ms */
     BROWSE_COUNTING,   /* passive declares are sent */
-    BROWSE_PROBING,    /* basic.get is sent to each queue */
     BROWSE_READING,    /* a consumer is on the dead queue */
     BROWSE_CANCELLING, /* it has had all */
     BROWSE_HELD,       /* found, and not settled */
@@ -413,9 +412,9 @@ void topology_declare_named(struct conn *c, int channel, const char *kind, int l
 /* Asks how many messages a queue has. A lane that is missing is made by this, as somebody may be about to use it. */
 void topology_ask(struct conn *c, int channel, int queue);
 int  topology_queue_count(const struct broker *b); /* all that there may be */
-/* Those that are open, of one kind or two; kind -1: of all. The lanes behind the first come first, as a message that
+/* Those that are open. The lanes behind the first come first, as a message that
  * has waited there for too long goes from them to that one. */
-void queues_list(const struct broker *b, int kind, int also, struct queues *out);
+void queues_list(const struct broker *b, struct queues *out);
 void queues_free(struct queues *q);
 void topology_delay(int rung, char out[QUEUE_NAME_BYTES]); /* the exchange's name and the queue's */
 void topology_room(int rung, char out[QUEUE_NAME_BYTES]);  /* the queue from which a message comes to BROKER_DUE */

@@ -277,38 +277,6 @@ static void on_counted(struct broker *b, int64_t ready, int64_t consumers)
         close_channel(b);
 }
 
-/* ---- probing ---- */
-
-/* The delay queues come first. */
-static int probes_of(const struct look *k) { return RUNG_COUNT + k->queues.count; }
-
-static void start_probing(struct broker *b)
-{
-    const struct look *k = b->browser.look;
-
-    b->browser.step = BROWSE_PROBING;
-    b->browser.wake_ms = b->now_ms + LOOK_MS;
-    for (int i = 0; i < probes_of(k); i++) {
-        char             name[QUEUE_NAME_BYTES];
-        amqp_basic_get_t get = {.no_ack = 0};
-
-        if (i < RUNG_COUNT)
-            topology_delay(i, name);
-        else
-            topology_queue_name(b, k->queues.numbers[i - RUNG_COUNT], name);
-        get.queue = bytes_of(name);
-        put(conn_of(b), AMQP_BASIC_GET_METHOD, &get);
-    }
-}
-
-/* A message goes back with the channel. */
-static void on_probed(struct broker *b, bool has_message)
-{
-    b->browser.look->seen.total += has_message;
-    if (++b->browser.answered == probes_of(b->browser.look))
-        close_channel(b);
-}
-
 /* ---- what the broker says ---- */
 
 static void start_locking(struct broker *b)
@@ -323,8 +291,6 @@ static void start_locking(struct broker *b)
     b->browser.is_locked = b->browser.look->type < LOOK_COUNT; /* as good as: it is ours or refused */
     if (b->browser.is_locked)
         put(c, AMQP_QUEUE_DECLARE_METHOD, &lock);
-    else if (b->browser.look->type == LOOK_PROBE)
-        start_probing(b);
     else
         start_counting(b);
 }
@@ -373,8 +339,6 @@ static void on_closed(struct conn *c, const amqp_channel_close_t *close)
             start_counting(b);
         return;
     }
-    if (w->step == BROWSE_PROBING)
-        control_want_topology(c); /* a queue is missing, or the node of a classic one is away */
     log_event(EVENT_BROKER_LOOK_FAILED, LOG_INT("code", close->reply_code),
               LOG_BYTES("reason", close->reply_text.bytes, close->reply_text.len));
     answer_current(b, BROWSE_DOWN);
@@ -390,9 +354,6 @@ static void on_method(struct conn *c, const struct frame *f)
         on_closed(c, f->decoded);
     } else if (f->method == AMQP_CHANNEL_CLOSE_OK_METHOD && w->step == BROWSE_CLOSING) {
         on_close_ok(b);
-    } else if (w->step == BROWSE_PROBING &&
-               (f->method == AMQP_BASIC_GET_OK_METHOD || f->method == AMQP_BASIC_GET_EMPTY_METHOD)) {
-        on_probed(b, f->method == AMQP_BASIC_GET_OK_METHOD);
     } else if (f->method == AMQP_QUEUE_DECLARE_OK_METHOD && w->step == BROWSE_LOCKING) {
         start_counting(b);
     } else if (f->method == AMQP_QUEUE_DECLARE_OK_METHOD && w->step == BROWSE_COUNTING) {
@@ -551,17 +512,9 @@ void broker_count(struct broker *b, browse_fn *fn, void *ctx)
 {
     struct look *k = look_new(b, LOOK_COUNT, fn, ctx);
 
-    queues_list(b, -1, -1, &k->queues);
+    queues_list(b, &k->queues);
     k->counts = xcalloc((size_t)topology_queue_count(b) * 2, sizeof *k->counts);
     k->seen.ready = k->counts;
     k->seen.consumers = k->counts + topology_queue_count(b);
-    begin(b, k);
-}
-
-void broker_probe(struct broker *b, int kind, int also, browse_fn *fn, void *ctx)
-{
-    struct look *k = look_new(b, LOOK_PROBE, fn, ctx);
-
-    queues_list(b, kind, also, &k->queues);
     begin(b, k);
 }

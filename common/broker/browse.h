@@ -41,7 +41,7 @@ struct browsed {
     enum browse_outcome       outcome;
     const struct dead_letter *letters; /* of a list: the oldest first; of a find: that one */
     size_t                    count;
-    int64_t                   total; /* messages in the dead queue; of a probe: that were met */
+    int64_t                   total; /* messages in the dead queue */
     uint64_t                  hold;  /* of a find that is OK */
     const int64_t            *ready; /* of a count: by queue, or BROKER_NOT_KNOWN; a queue that is not there has none */
     const int64_t            *consumers;
@@ -65,10 +65,5 @@ bool broker_dead_settle(struct broker *b, uint64_t hold, bool is_done, browse_fn
 /* How many messages are ready, first in the delay queues, then in the work queues: a message on its way from
  * one to the other may be counted twice, not missed. */
 void broker_count(struct broker *b, browse_fn *fn, void *ctx);
-
-/* Whether there is any message for this kind in the delay queues or, behind that, in its open work queues and in those
- * of another one (also; -1: none): each is asked for one, which goes back at once. total is 0 only where each has said
- * that it has none; a count may be 0 because the broker does not know. */
-void broker_probe(struct broker *b, int kind, int also, browse_fn *fn, void *ctx);
 
 #endif

@@ -71,7 +71,7 @@ static void start_topology(struct conn *c)
     c->control.started++;
     c->control.started_ms = c->b->now_ms;
     queues_free(&c->control.queues);
-    queues_list(c->b, -1, -1, &c->control.queues);
+    queues_list(c->b, &c->control.queues);
     for (int i = 0; i < topology_steps(c); i++)
         topology_send(c, c->control.channel, i);
 }
@@ -88,7 +88,7 @@ static void start_depths(struct conn *c)
         k->answered = 0;
         k->ready = xcalloc((size_t)topology_queue_count(c->b), sizeof *k->ready);
         queues_free(&k->queues);
-        queues_list(c->b, -1, -1, &k->queues);
+        queues_list(c->b, &k->queues);
     }
     for (int i = k->answered; i < k->queues.count; i++)
         topology_ask(c, k->channel, k->queues.numbers[i]);

@@ -137,17 +137,14 @@ void topology_ask(struct conn *c, int channel, int queue)
 
 int topology_queue_count(const struct broker *b) { return b->config.kind_count * BROKER_LANES; }
 
-void queues_list(const struct broker *b, int kind, int also, struct queues *out)
+void queues_list(const struct broker *b, struct queues *out)
 {
     int total = topology_queue_count(b);
 
     *out = (struct queues){.numbers = xcalloc((size_t)total, sizeof *out->numbers)};
-    for (int queue = total - 1; queue >= 0; queue--) {
-        int its = queue % b->config.kind_count;
-
-        if (b->are_open[queue] && (kind < 0 || its == kind || its == also))
+    for (int queue = total - 1; queue >= 0; queue--)
+        if (b->are_open[queue])
             out->numbers[out->count++] = queue;
-    }
 }
 
 void queues_free(struct queues *q)

@@ -9,7 +9,7 @@ add_custom_command(
     DEPENDS ${texts} embed.cmake scripts.def
     VERBATIM)
 
-add_library(store STATIC store.c boot.c adapter.c secure.c call.c ring.c reply.c subscribe.c notice.c url.c calls_gateway.c
+add_library(store STATIC store.c boot.c adapter.c secure.c call.c ring.c reply.c subscribe.c notice.c url.c calls_lost.c calls_gateway.c
     calls_group.c calls_output.c calls_tasks.c calls_worker.c calls_bundle.c calls_lanes.c calls_quota.c tally.c held.c guard.c
     merge.c wait.c ${made}/store_scripts.c ${made}/store_scripts.h)
 target_include_directories(store PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/made)

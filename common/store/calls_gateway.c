@@ -10,9 +10,7 @@
 #define PARAMS_KEPT 4096 /* bytes; longer parameters are in the message alone */
 #define COMPACT_BYTES 64 /* one longer value takes a whole hash out of the compact form of Redis */
 
-/* Whether the message itself is kept with the record: its input is elsewhere, a retry may give it another program, or
- * it has to be published when others have ended. */
-static bool is_kept(const struct msg *m)
+bool store_keeps_message(const struct msg *m)
 {
     return (m->body_len == 0 && (*m->refs || strcmp(m->kind, "run") == 0)) || m->options[JOB_OPTION_after];
 }
@@ -68,7 +66,7 @@ void store_create_keyed(struct store *s, const struct msg *m, const char *own, c
     call_text(c, digest);
     call_text(c, m->refs);
     call_text(c, m->group);
-    if (is_kept(m))
+    if (store_keeps_message(m))
         msg_pack(m, &packed);
     call_bytes(c, packed.data, packed.len);
     call_text(c, own);
@@ -110,8 +108,12 @@ void store_due(struct store *s, const struct msg *m, store_fn *fn, void *ctx)
 
     call_int(c, m->epoch);
     call_born(c, m, NULL);
-    if (m->options[JOB_OPTION_after])
+    if (m->options[JOB_OPTION_after]) {
         call_msg(c, m);
+    } else if (may_lack_spare(s, m)) {
+        call_msg(c, m);
+        call_text(c, "spare");
+    }
     call_run(c);
 }
 
@@ -397,32 +399,6 @@ void store_audit_check(struct store *s, const char *kind, const char *const *ids
     call_text(c, kind);
     for (size_t i = 0; i < count; i++)
         call_text(c, ids[i]);
-    call_run(c);
-}
-
-void store_lost_find(struct store *s, const char *queues, bool has_pools, int64_t since_ms, int64_t until_ms,
-                     store_fn *fn, void *ctx)
-{
-    struct call *c = call_new(s, SCRIPT_lost, fn, ctx);
-
-    call_text(c, "look");
-    call_text(c, queues);
-    call_int(c, since_ms);
-    call_int(c, until_ms);
-    call_int(c, has_pools);
-    call_run(c);
-}
-
-void store_lost_end(struct store *s, const struct store_mark *marks, size_t count, store_fn *fn, void *ctx)
-{
-    struct call *c = call_new(s, SCRIPT_lost, fn, ctx);
-
-    call_text(c, "end");
-    call_int(c, s->config.retention_ms);
-    for (size_t i = 0; i < count; i++) {
-        call_text(c, marks[i].id);
-        call_text(c, marks[i].mark);
-    }
     call_run(c);
 }
 

@@ -159,6 +159,8 @@ void store_claim(struct store *s, struct lease *l, enum claim_mode mode, store_f
     call_int(c, s->config.lease_ms);
     call_int(c, mode);
     call_born(c, m, NULL);
+    if (may_lack_spare(s, m))
+        call_msg(c, m);
     call_run(c);
 }
 

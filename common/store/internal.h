@@ -120,6 +120,9 @@ struct call *call_fail(struct store *s, const struct lease *l, const char *class
 /* Adds the `born` argument: what a lost record is made of again, as JSON. l: NULL before a claim. */
 void call_born(struct call *c, const struct msg *m, const struct lease *l);
 
+/* Whether a call should bring this message along, because Redis may have lost its spare copy. */
+bool may_lack_spare(const struct store *s, const struct msg *m);
+
 /* Who has sent the job, "" when nobody knows. */
 const char *sender_of(const struct msg *m);
 
@@ -348,6 +351,7 @@ struct store {
     bool             is_guarded;
     enum risk        risk;
     int              percent_full;   /* of its maxmemory, when last asked; 0 without */
+    int64_t          memory_max;     /* that maxmemory */
     char             ip[256];        /* or the path */
     int64_t          epoch;
     int64_t          replayed_epoch; /* the last epoch in which the whole ring was replayed */

@@ -311,16 +311,28 @@ void store_audit_oldest(struct store *s, const char *kind, int count, store_fn *
 void store_audit_check(struct store *s, const char *kind, const char *const *ids, size_t count, store_fn *fn,
                        void *ctx);
 
-/* OK with data (JSON, lost.lua): live jobs that may have lost their message, and whether the workers of these queues
- * (names, space-separated) were quiet from since_ms until after until_ms, by the store's clock. */
-void store_lost_find(struct store *s, const char *queues, bool has_pools, int64_t since_ms, int64_t until_ms,
-                     store_fn *fn, void *ctx);
+/* ---- spare copies and lost messages ---- */
 
-/* Republishes through the outbox, or fails, jobs whose message no queue and no worker has. A job that has changed since
- * it had this mark is skipped. Answers OK with data (JSON). */
-struct store_mark {
-    const char *id, *mark; /* borrowed */
+#define STORE_SPARE_BODY_MAX 16384 /* a larger input costs Redis more time than a blob costs the gateway */
+
+/* Whether store_create keeps the message, so that it needs no spare copy: its input is elsewhere, a retry may give it
+ * another program, or it has to be published when others have ended. */
+bool store_keeps_message(const struct msg *m);
+
+/* Answers OK with a store_status for each copy. SKIPPED: Redis has no room for that message; never for a blob. */
+struct store_spare {
+    const struct msg *msg;
+    const char       *blob;       /* that holds the packed message */
+    int64_t           blob_bytes; /* 0: Redis is to hold it */
 };
-void store_lost_end(struct store *s, const struct store_mark *marks, size_t count, store_fn *fn, void *ctx);
+void store_spares_save(struct store *s, const struct store_spare *spares, size_t count, store_fn *fn, void *ctx);
+
+/* Removes some copies of jobs that are not live. Answers OK with data (JSON, tidy_copies.lua). */
+void store_spares_tidy(struct store *s, const char *cursor, store_fn *fn, void *ctx);
+
+/* The three calls of lost.lua. Each answers OK with data (JSON). packed: NULL if the job's blob cannot be read. */
+void store_lost_look(struct store *s, const char *queue, const char *counted, store_fn *fn, void *ctx);
+void store_lost_settle(struct store *s, const char *queue, int64_t outbox_max, store_fn *fn, void *ctx);
+void store_lost_restore(struct store *s, const char *id, const void *packed, size_t len, store_fn *fn, void *ctx);
 
 #endif

@@ -15,7 +15,8 @@ from ledger import LIVE, Job
 from report import Finding
 
 STALL_SECONDS = 45  # no change for this long means stuck; a tiled product checks its tiles every 30 s
-LOST_SECONDS = 100  # the same after a loss: a job without a message fails after more than a minute
+LOST_SECONDS = 180  # the same after a loss: a job without a message is published again within this time
+NO_COPY_SECONDS = 780  # and after Redis has lost data: a job that has no copy either fails after ten minutes more
 PATIENCE_MAX = 3  # caps the slow-machine factor: these waits are for timers, and a slow job shows progress
 
 COMPLETED = re.compile(r'"event":"job-completed","job_id":"([0-9a-f-]+)"')  # a result was accepted
@@ -36,7 +37,6 @@ EXCUSES = (
     ("completed twice", "store-failed-over", lambda loss, job, lost: job.sent < loss.at),
     ("object of another attempt", "store-emptied", lambda loss, job, lost: job.sent < loss.at),
     ("object of another attempt", "store-failed-over", lambda loss, job, lost: job.sent < loss.at),
-    ("failed: message-lost", "queue-deleted", lambda loss, job, lost: was_in_queue(loss, job)),
     ("failed: message-lost", "store-emptied", lambda loss, job, lost: job.id in loss.jobs),
     ("failed: message-lost", "store-failed-over", lambda loss, job, lost: job.ran and "worker" in loss.dead),
     ("gone", "store-failed-over", lambda loss, job, lost: job.ran and loss.dead == {"gateway", "worker"}),
@@ -59,7 +59,6 @@ EXCUSES = (
     ("failed: io", "blob-truncated", lambda loss, job, lost: True),
     ("result: 410", "blob-truncated", lambda loss, job, lost: loss.blob.startswith(job.id)),
     ("result: 500", "blob-truncated", lambda loss, job, lost: loss.blob.startswith(job.id)),
-    ("call failed: message-lost", "queue-deleted", lambda loss, job, lost: was_in_queue(loss, job)),
     # An Executor's jobs and blobs are not in the ledger, so any loss while its program ran counts.
     *((f"call failed: {code}", fault, lambda loss, job, lost: job.sent < loss.at and loss.began < job.done)
       for fault, codes in CALL_ERRORS.items() for code in codes),
@@ -129,6 +128,8 @@ class Check:
 
     def _is_stalled(self):
         """Whether nothing has changed for so long that nothing will."""
+        if self.testbed.store_lost_data():
+            return time.monotonic() > self._changed + NO_COPY_SECONDS
         seconds = LOST_SECONDS if self.testbed.lost else STALL_SECONDS
         return time.monotonic() > self._changed + seconds * min(patience(), PATIENCE_MAX)
 

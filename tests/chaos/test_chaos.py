@@ -41,12 +41,15 @@ class Bug:
     changes: tuple  # (file, old text, new text), ..
 
 
+# A gateway would repair a bug that loses messages.
+NO_COPIES = ("api/queue/spares.c", "if (store_keeps_message(m))", "if (store_keeps_message(m) || *m->id)")
+
 BUGS = {
     "ack-before-settle": Bug(
         "worker-killed", "spin", LOST + r"\tspin \S+ attempt=[1-9]",  # a job that had started has no message
         (("worker/slot/attempt.c", "    log_start(s);\n    if (s->worker->phase",
           "    log_start(s);\n    broker_ack(s->worker->broker, s->delivery);\n"
-          "    s->delivery->generation = 0; /* no second ack */\n    if (s->worker->phase"),)),
+          "    s->delivery->generation = 0; /* no second ack */\n    if (s->worker->phase"), NO_COPIES)),
     "fence-ignored": Bug(
         "worker-frozen,worker-stopped,link-cut", "spin", r"completed twice\tspin",
         (("common/store/lua/lib/transition.lua", "if job.fence == fence then",
@@ -54,7 +57,7 @@ BUGS = {
     "confirm-ignored": Bug(
         "link-half-open", "spin", LOST + r"\tspin \S+ attempt=0",  # a job never reaches a worker
         (("api/submit/commit.c", "s->is_confirmed = outcome == BROKER_CONFIRMED;",
-          "s->is_confirmed = outcome != BROKER_RETURNED;"),)),
+          "s->is_confirmed = outcome != BROKER_RETURNED;"), NO_COPIES)),
     "outbox-not-relayed": Bug(
         "none", "tiles,followed", r"messages stay in the outbox\t",
         (("api/queue/relay.c", "if (r->ticker.is_closed ||", "if (!r->ticker.is_closed ||"),)),
@@ -94,7 +97,7 @@ def assert_no_problem(ended):
 
 
 def test_the_fixed_seed_plans_the_main_faults():
-    """Each new row of FAULTS changes all plans, and may need another seed. A deleted queue would excuse lost jobs."""
+    """Each new row of FAULTS changes all plans, and may need another seed. A deleted queue would add a minute."""
     faults = choose_faults(without="release-before")
     first, second = ({each.fault for each in plan(Seed.read(FIXED_SEED), burst, faults)} for burst in (0, 1))
     assert first >= {"broker-killed", "kept-process-killed", "store-emptied", "store-replaced", "joiner-drained",

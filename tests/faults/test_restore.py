@@ -14,7 +14,7 @@ import backup_page
 from blob_bucket_fleet import PREFIX, BlobBucketFleet
 from harness import Servers, empty_broker, eventually
 
-SMALL, LARGE = b"only in its message", random.Random(1).randbytes(2_000_000)
+SMALL, LARGE = b"in its message", random.Random(1).randbytes(2_000_000)
 
 
 @pytest.fixture
@@ -78,8 +78,8 @@ def test_restored_jobs_end_as_the_manual_says(stored, tmp_path):
     assert any("was restored" in line for line in fleet.call("GET", "/audit").json()["unchecked"])
     stored.start_worker()
 
-    assert fleet.wait_end(inline, deadline=180)["error"]["code"] == "message-lost"
-    for job, data in {completed: SMALL, with_blob: LARGE, delayed: LARGE, later_with_message: SMALL}.items():
+    for job, data in {completed: SMALL, inline: SMALL, with_blob: LARGE, delayed: LARGE,
+                      later_with_message: SMALL}.items():
         fleet.wait_state(job, "completed", deadline=180)
         assert fleet.result(job).json()["value"] == hashlib.sha512(data).hexdigest()
     assert fleet.call("GET", f"/jobs/{later}").status_code == 404

@@ -90,10 +90,16 @@ RULES = {
     'room_keeps_lost': 'one of an older epoch is sent on though its record is missing',
     # the reconciler
     'overdue_republished': 'a retrying job whose copy the ladder lost is put into the outbox again',
-    'visits_send_again': 'a visit to a parent sends a member again whose message is lost',
-    'lost_ends': 'a live job without a message is published again from its kept input, or fails',
-    'lost_after_queues': 'but only after all queues were seen empty',
-    'lost_after_workers': 'and no worker has had a message beside its running jobs since',
+    'suspects_republished': 'a live job that seems to have no message is published again from its copy',
+    # suspects.py
+    'copy_before_told': 'the gateway tells 202 after the spare copy is stored',
+    'repeat_saves_copy': 'a repeated request stores the copy too',
+    'overtaken_are_suspects': 'the messages of a queue do not count for jobs older than one that has come through it',
+    'bundle_counts_full': 'otherwise a ready bundle counts for as many jobs as one can hold',
+    'held_are_counted': 'a message that a worker holds without a claim counts too',
+    'passed_is_newest': 'a job that is passed on counts as enqueued when its message returns',
+    'resent_is_newest': 'so does one that was published again',
+    'suspected_twice': 'a job is published again when two looks have suspected it',
     # prefetch.py
     'held_has_no_claim': 'a job is claimed when a slot takes its message, not when the message arrives',
     'held_is_requeued': 'a held message that no slot takes soon is requeued',
@@ -109,10 +115,9 @@ RULES = {
     'audit_counts_held': 'the audit counts the jobs that a worker says it holds without a claim',
     'audit_counts_again': 'messages are missing only if they are at each count',
     'audit_drops_moved': 'a job that has moved between the counts is not suspected',
-    'look_asks_both_queues': 'the look for lost messages needs the queue of bundles empty, too',
-    'beat_reports_held': 'a worker that holds a message is not quiet',
-    'look_compares_consumers': 'the broker had as many consumers as the beats tell of',
-    'look_is_repeated': 'a job is given up when two looks have found it without a message',
+    'look_asks_both_queues': 'a job without a copy fails only if the queue of bundles is empty, too',
+    'beat_reports_held': 'and no worker says that it holds a message',
+    'look_is_repeated': 'and all looks of ten minutes have found that',
     'bundles_have_own_queue': 'bundles are in a queue that older workers do not read',
     'scaler_counts_bundles': 'a ScaledObject counts that queue, too; that of an older release does not',
     # pools.py
@@ -375,12 +380,6 @@ def drain(redis, rules, job, fence, claimed):
 
 
 # ---- reconciler, time and bad days -----------------------------------------
-
-def lost(redis, job):
-    """Its message is nowhere. What may come of it, by whether the input is kept elsewhere: (label, store)."""
-    yield 'to the outbox', enter(redis, job)
-    yield 'fails', move(redis, job, redis.records[job]._replace(state='failed', kept=False))
-
 
 def expire(redis, job):
     """Its deadline has passed, and no worker has met it yet."""

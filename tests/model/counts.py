@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Models the components that count messages to learn about jobs: the audit (api/repair/audit.c), the check for lost
-messages (api/repair/lost.c, `look` here) and KEDA.
+"""Models the components that count messages to learn about jobs: the audit (api/repair/audit.c), the check that fails
+jobs without a message or a copy (lost.lua, `look` here) and KEDA.
 
 It is a separate model because it needs what world.py omits: two queues, their consumers, and the broker's counts. AMQP
 counts only ready messages, so a delivery is invisible until its job is claimed, and a bundle until it ends. There is
@@ -25,8 +25,7 @@ SINGLES_MIN = 1     # api/queue/bundler.c
 
 class Counts(NamedTuple):
     """A scenario. Its faults are 'lose message'; 'give back': the worker requeues its prefetched delivery; 'stall': a
-    delivery is held for seconds; 'meet delivery': the audit counts while one is held; 'lose worker'; and 'cancel
-    consumer': the foreign consumer cancels but keeps its delivery."""
+    delivery is held for seconds; 'meet delivery': the audit counts while one is held; and 'lose worker'."""
     watcher: str                  # audit, look or keda
     messages: tuple[tuple[int, ...], ...]   # each message's jobs, in publishing order; several: a bundle
     faults: dict[str, int] = {}
@@ -44,13 +43,6 @@ class Audit(NamedTuple):
     held: int = 0                 # prefetched jobs at the worker's last heartbeat
 
 
-class Look(NamedTuple):
-    step: str = 'rests'           # counted, noted, probed
-    consumers: int = 0
-    noted: frozenset = frozenset()
-    was_held: bool = False        # the worker has held a message since the jobs were noted
-
-
 class State(NamedTuple):
     records: tuple[str, ...]      # unsent, pending, running, ended
     worker: str                   # open; shut: stopped consuming after a requeue; away
@@ -61,7 +53,6 @@ class State(NamedTuple):
     at_gateway: tuple[int, ...] = ()    # api/repair/requeue.c
     lost: frozenset = frozenset()       # jobs
     audit: Audit = Audit()
-    look: Look = Look()
     seen: frozenset = frozenset()       # jobs that the last check found without a message
     spent: tuple[str, ...] = ()
     foul: str = ''
@@ -80,8 +71,7 @@ def move(state, jobs, record):
     """Changes the jobs' state, which also removes them from the candidates of the check for lost messages."""
     for job in jobs:
         state = state._replace(records=put(state.records, job, record))
-    return state._replace(look=state.look._replace(noted=state.look.noted.difference(jobs)),
-                          seen=state.seen.difference(jobs))
+    return state._replace(seen=state.seen.difference(jobs))
 
 
 def queues(state, rules):
@@ -101,18 +91,13 @@ def is_held(state):
 
 # ---- the fleet -------------------------------------------------------------
 
-def note_held(state):
-    is_noted = state.look.step in ('noted', 'probed')
-    return state._replace(look=state.look._replace(was_held=True)) if is_noted else state
-
-
 def prompt_steps(state, scenario, rules):
     """The steps that always happen within a second."""
     singles, bundles = queues(state, rules)
     running = jobs_in(state, 'running')
     if state.worker == 'open' and not state.prefetched and not (scenario.is_old and running):
         for message in singles[:1] + ([] if scenario.is_old else bundles[:1]):
-            yield f'worker: gets {message}', note_held(take(state, message, prefetched=message))
+            yield f'worker: gets {message}', take(state, message, prefetched=message)
     if state.worker == 'shut' and not running:
         yield 'worker: resumes prefetching', state._replace(worker='open')
     if running and scenario.are_short:
@@ -133,7 +118,7 @@ def split_steps(state, scenario, rules):
 
 def holder_steps(state, scenario):
     """The steps of programs that hold a delivery or run a job."""
-    running, after = jobs_in(state, 'running'), note_held(state._replace(prefetched=()))
+    running, after = jobs_in(state, 'running'), state._replace(prefetched=())
     if running and not scenario.are_short:
         yield f'worker: ends long job {running[0]}', move(state, running, 'ended')
     if len(state.prefetched) == 1 and not running:
@@ -166,8 +151,6 @@ def faults(state):
         yield 'give back', f'worker: requeues {state.prefetched}', returned._replace(worker='shut')
     if state.worker != 'away' and not running:
         yield 'lose worker', 'worker: is gone', returned._replace(worker='away')
-    if state.foreign and state.at_foreign:
-        yield 'cancel consumer', 'foreign consumer: cancels', state._replace(foreign=False)
 
 
 def seconds_later(state, scenario, rules):
@@ -213,35 +196,21 @@ def audit_steps(state, scenario, rules):
 
 # ---- the check for lost messages
 
-def conclude(state, rules):
-    """Ends a check. The worker's heartbeat reports its consumers, and whether it has held a message."""
-    look, state = state.look, state._replace(look=Look())
-    is_quiet = state.worker == 'away' or not (look.was_held or state.prefetched and 'beat_reports_held' in rules)
-    if not is_quiet or look.consumers != (state.worker == 'open') and 'look_compares_consumers' in rules:
-        return 'a consumer may hold a message', state
-    ending = look.noted & state.seen if 'look_is_repeated' in rules else look.noted
+def look(state, rules):
+    """Two looks stand for all those of ten minutes."""
+    singles, bundles = queues(state, rules)
+    if singles or bundles and 'look_asks_both_queues' in rules or state.prefetched and 'beat_reports_held' in rules:
+        return 'sees a message', state._replace(seen=frozenset())
+    pending = frozenset(jobs_in(state, 'pending'))
+    ending = pending & state.seen if 'look_is_repeated' in rules else pending
     foul = '' if ending <= state.lost else 'M: a job was given up, and its message is there'
-    return f'gives up {sorted(ending)}', move(state._replace(seen=look.noted, foul=foul), ending, 'ended')
+    return f'gives up {sorted(ending)}', move(state._replace(seen=pending, foul=foul), ending, 'ended')
 
 
 def look_steps(state, scenario, rules):
-    look = state.look
-    singles, bundles = queues(state, rules)
-    is_empty = not singles and not (bundles and 'look_asks_both_queues' in rules)
-    if look.step == 'rests' and is_empty:
-        consumers = (state.worker == 'open') + state.foreign + bool(state.at_gateway)
-        yield f'look: no message, {consumers} consumers', False, state._replace(look=Look('counted', consumers))
-    elif look.step == 'counted':
-        noted = frozenset(jobs_in(state, 'pending'))
-        yield f'look: notes {sorted(noted)}', False, state._replace(
-            look=look._replace(step='noted', noted=noted) if noted else Look())
-    elif look.step == 'noted':
-        yield 'look: asks the queues for a message', False, state._replace(
-            look=look._replace(step='probed') if is_empty else Look())
-    elif look.step == 'probed':
-        for is_fault, later in seconds_later(state, scenario, rules):
-            label, after = conclude(later, rules)
-            yield f'look: a moment later, {label}', is_fault, after
+    for is_fault, later in seconds_later(state, scenario, rules):
+        label, after = look(later, rules)
+        yield f'look: {label}', is_fault, after
     if state.worker == 'away':
         yield 'worker: another one starts', False, state._replace(worker='open')
 

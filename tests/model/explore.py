@@ -18,7 +18,7 @@ The search is breadth first, so the first violation has a shortest history.
   T  from every state, with no more faults, the end of each accepted job can be reached
 
 N, 1 and T excuse a job whose writer and Redis were both lost, except where programs wait for a replica (replicas.py).
-prefetch.py, counts.py and pools.py are small models with states and properties of their own.
+prefetch.py, counts.py, suspects.py and pools.py are small models with states and properties of their own.
 """
 
 import argparse
@@ -32,6 +32,7 @@ import counts
 import pools
 import prefetch
 import replicas
+import suspects
 from contract import COLUMNS, LIVE, RULES, TERMINAL, column
 from scenarios import LARGE, LIMITS, STANDARD
 from weather import steps
@@ -66,8 +67,8 @@ def judge(world: World, scenario: Scenario) -> str:
             return f'1: two results of job {job} were accepted'
         # With classic delay queues the kept input is the second copy of what the ladder may lose.
         kept = record and record.state == 'retrying' and record.kept and 'lose ladder copy' in scenario.faults
-        # Where messages are lost, all that is promised is an end.
-        kept = kept or record and world.look is not None
+        # Where messages are lost, the record has a copy.
+        kept = kept or record and world.loses_messages
         # A member is promised to its parent, not to a client: as long as that lives it can be made again.
         if redis.group and job and (record is None or carried(world, 0) and not ended(world, 0)):
             continue
@@ -143,6 +144,7 @@ MODELS = {
     prefetch.Prefetch: prefetch,
     counts.Counts: counts,
     pools.Pools: pools,
+    suspects.Suspects: suspects,
 }
 
 

@@ -211,14 +211,6 @@ def retry(redis, rules, job):
     return after, answer
 
 
-def lost(redis, job):
-    """The input of a parent and its members is always kept: in the blob store."""
-    if redis.group is None:
-        yield from contract.lost(redis, job)
-    else:
-        yield 'to the outbox', enter(redis, job) if job == PARENT else make(redis, job)
-
-
 def lose(redis, rules, snapshot):
     after = contract.lose(redis, rules, snapshot)
     if redis.group is not None and snapshot is None:

@@ -31,11 +31,13 @@ from counts import Counts
 from pools import Pools
 from prefetch import Prefetch
 from replicas import Replicated
+from suspects import Suspects
 from world import Bundle, Scenario
 
 ROLLBACK = {'roll back redis': 1}
 HOST = {**ROLLBACK, 'crash gateway': 1, 'crash worker': 1}
 FLUSH = {'flush redis': 1}
+LOSS = {'lose message': 1}
 BUNDLE = Bundle()
 KEYED = Bundle(keyed=True)
 DEADLY = Bundle(deadly=True)
@@ -61,6 +63,9 @@ STANDARD = {
     'drain': Scenario({'drain': 2, 'run lease over': 1, 'lose confirm': 1}, 3),
     'ladder of classic queues': Scenario({'transient error': 2, 'lose ladder copy': 1, 'crash worker': 1}, 3),
     'a message is lost': Scenario({'lose message': 1, 'crash worker': 1, 'lose channel': 1, 'lose confirm': 1}, 2),
+    'a job is suspected wrongly': Scenario({**LOSS, 'suspect wrongly': 1, 'crash worker': 1, 'cancel': 1}, 2),
+    'suspects in a busy queue': Suspects({'lose message': 2, 'crash gateway': 1, 'hold': 1, 'pass on': 2}, 6, True),
+    'suspects in an idle queue': Suspects({'lose message': 2, 'hold': 1, 'pass on': 2}, 5, is_busy=False),
     'two messages are lost': Scenario({'lose message': 2, 'transient error': 1}, 2, requests=(0, 1), workers=1),
     'group, messages are lost': Scenario({'lose message': 2, 'crash worker': 1}, 2, members=2, workers=1),
     'rollback, workers': Scenario({**ROLLBACK, 'crash worker': 1, 'lose channel': 1}, 2),
@@ -130,7 +135,7 @@ STANDARD = {
                                                   has_stranger=True),
     'look, bundles and prefetch': Counts('look', MIXED, {'lose message': 1, 'give back': 2, 'stall': 2}, 3),
     'look, the worker is lost': Counts('look', MIXED, {'lose worker': 1, 'give back': 1, 'stall': 1}, 3),
-    'look, an old worker and a stranger': Counts('look', MIXED, {'stall': 2}, is_old=True, has_stranger=True),
+    'look, an old worker and a stranger': Counts('look', MIXED, {'stall': 1}, is_old=True, has_stranger=True),
     'keda, from zero': Counts('keda', MIXED, {'lose worker': 1, 'give back': 1}),
     'keda, from zero, an old worker': Counts('keda', MIXED, {'lose worker': 1}, is_old=True),
     'pools, crashes': Pools({'crash': 2, 'lose channel': 1}, memory=1),
@@ -214,10 +219,15 @@ NEEDED = {
     'begun_once': ('T', Scenario({}, 0, workers=1, bundle=DEADLY)),
     'unread_taken_apart': ('T', Scenario({}, 0, bundle=UNREAD)),
     'overdue_republished': ('T', Scenario({'transient error': 1, 'lose ladder copy': 1}, 2)),
-    'visits_send_again': ('T', Scenario({'lose message': 1}, 1, members=1, workers=1)),
-    'lost_ends': ('T', Scenario({'lose message': 1}, 1)),
-    'lost_after_queues': ('M', Scenario({'lose message': 1}, 1)),
-    'lost_after_workers': ('M', Scenario({'lose message': 1}, 1)),
+    'suspects_republished': ('T', Scenario(LOSS, 1)),
+    'copy_before_told': ('N', Suspects(LOSS)),
+    'repeat_saves_copy': ('N', Suspects({**LOSS, 'crash gateway': 1})),
+    'overtaken_are_suspects': ('T', Suspects(LOSS)),
+    'bundle_counts_full': ('S', Suspects({}, is_bundled=True)),
+    'held_are_counted': ('S', Suspects({'hold': 1})),
+    'passed_is_newest': ('S', Suspects({'pass on': 1})),
+    'resent_is_newest': ('S', Suspects(LOSS)),
+    'suspected_twice': ('S', Suspects({})),
     'held_has_no_claim': ('H', Prefetch('sLL', {'crash worker': 1}, workers=1)),
     'held_is_requeued': ('W', Prefetch('sLL')),
     'cancel_before_requeue': ('D', Prefetch('sLL', workers=1)),
@@ -233,7 +243,6 @@ NEEDED = {
     'audit_drops_moved': ('A', Counts('audit', SINGLES, {'meet delivery': 2}, are_short=True)),
     'look_asks_both_queues': ('M', Counts('look', MIXED, {'give back': 1})),
     'beat_reports_held': ('M', Counts('look', TWO_IN_ONE, {'stall': 2})),
-    'look_compares_consumers': ('M', Counts('look', SINGLES, {'stall': 2}, has_stranger=True)),
     'look_is_repeated': ('M', Counts('look', TWO_IN_ONE, {'lose worker': 1, 'stall': 1})),
     'bundles_have_own_queue': ('N', Counts('keda', TWO_IN_ONE, is_old=True)),
     'growth_is_no_attempt': ('X', Pools({})),
@@ -292,9 +301,9 @@ LIMITS = {
         '1', Scenario({**ROLLBACK, 'expire record': 1, 'age bundle': 1, 'lose channel': 1}, 4, bundle=BUNDLE)),
     'each count of an audit meets another delivery, and a job waits behind a long one': (
         'A', Counts('audit', ((0,), (1,), (2,)), {'meet delivery': 2, 'give back': 1}, 3)),
-    'a stranger keeps a delivery without a consumer through two looks': (
-        'M', Counts('look', SINGLES, {'cancel consumer': 1, 'stall': 2}, 3, has_stranger=True)),
-    'a gateway keeps a stranded bundle through two looks, and a worker starts with as many consumers': (
+    'a stranger keeps the delivery of a job without a copy for ten minutes': (
+        'M', Counts('look', SINGLES, {'stall': 2}, has_stranger=True)),
+    'a gateway keeps a stranded bundle of such jobs for ten minutes': (
         'M', Counts('look', TWO_IN_ONE, {'lose worker': 1, 'stall': 2}, 3)),
     'pools: a move to a pool without workers is lost with its gateway': (
         'T', Pools({**ROLLBACK, 'crash': 1}, workers='no large')),

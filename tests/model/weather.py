@@ -22,8 +22,6 @@ from world import (OVER, Gateway, can, can_lose_redis, carried, give_back, is_fo
 def steps(world, rules):
     """Everything that may happen next. Workers have no rank: their order is that of their states."""
     for label, fault, after in all_steps(world, rules):
-        if after.look:
-            after = reconciler.watch(world, after, rules)
         if after.redis.group is not None:
             after = store.compact(after)
         yield label, fault, after._replace(workers=tuple(sorted(after.workers)))

@@ -13,6 +13,7 @@ import groups as store
 from contract import TERMINAL, Redis, put
 
 FAULTS = (
+    'suspect wrongly',
     'crash worker', 'crash gateway', 'lose channel', 'crash broker', 'lose confirm', 'refuse publish',
     'lose reply', 'roll back redis', 'flush redis', 'run lease over', 'expire record', 'expire unconfirmed',
     'lose ladder copy', 'lose message', 'cancel', 'retry', 'drain', 'pass deadline', 'transient error', 'permanent error',
@@ -95,7 +96,7 @@ class World(NamedTuple):
     workers: tuple[Worker, ...]
     ghost: Ghost
     left: tuple[int, ...]           # the budget: FAULTS, then the total
-    look: Optional[tuple] = None    # reconciler.py: per job, seen without a message; None: nobody looks
+    loses_messages: bool = False    # and so the steps of reconciler.py are taken
     bundle: Optional[Bundle] = None     # None: each job has a message of its own
     waits: bool = False                 # no job may start at once
 
@@ -130,7 +131,7 @@ def start(scenario: Scenario) -> World:
     left = tuple(scenario.faults.get(name, 0) for name in FAULTS) + (scenario.limit,)
     return World(store.empty(jobs), None, (), Gateway(tuple(Request(job) for job in scenario.requests)),
                  (Worker(),) * scenario.workers, Ghost(no, no, no, (frozenset(),) * jobs, no, no), left,
-                 () if scenario.faults.get('lose message') else None, scenario.bundle, scenario.waits)
+                 'lose message' in scenario.faults, scenario.bundle, scenario.waits)
 
 
 # ---- the budget ------------------------------------------------------------

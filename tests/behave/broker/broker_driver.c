@@ -18,7 +18,6 @@
 #include <uv.h>
 
 #include "common/broker/broker.h"
-#include "common/broker/browse.h"
 #include "common/clock.h"
 #include "common/job/job.h"
 #include "common/log.h"
@@ -262,13 +261,6 @@ static void on_depths(void *ctx, const int64_t *ready)
     printf("}\n");
 }
 
-static void on_probed(void *ctx, const struct browsed *seen)
-{
-    (void)ctx;
-    printf("{\"event\":\"probed\",\"ok\":%s,\"total\":%lld}\n", seen->outcome == BROWSE_OK ? "true" : "false",
-           (long long)seen->total);
-}
-
 static const struct broker_events events = {
     .publisher = on_publisher,
     .consumer = on_consumer,
@@ -317,8 +309,6 @@ static void obey(struct driver *d, const char *line)
         flood(d, a, n[0], n[1], n[2], n[3]);
     else if (sscanf(line, "consume %ld %31s", &n[0], a) == 2)
         broker_consume(d->broker, (int)n[0], kind_of(d, a));
-    else if (sscanf(line, "probe %31s", a) == 1)
-        broker_probe(d->broker, kind_of(d, a), -1, on_probed, d);
     else if (sscanf(line, "%15s %ld %ld", verb, &n[0], &n[1]) < 1)
         return;
     if (strcmp(verb, "unconsume") == 0)

@@ -381,29 +381,6 @@ def test_broker__a_deleted_queue_cancels_its_consumers_and_is_declared_again(ser
     driver.expect("delivery", channel=0, bad="ok")
 
 
-def test_broker__asks_queues_for_a_message_and_leaves_them_as_they_were(servers, channel, make_driver):
-    driver = make_driver(servers).up()
-
-    def met(kind):
-        driver.say(f"probe {kind}")
-        answer = driver.expect("probed")
-        assert answer["ok"]
-        return answer["total"]
-
-    assert met("hash") == met("matrix") == 0
-    for body in (300_000, 20, 30):
-        assert driver.outcome(body=body) == "confirmed"
-    assert met("hash") == 1 and met("matrix") == 0
-    eventually(lambda: channel.queue_declare("millrace.hash", passive=True).method.message_count == 3)
-    assert [len(channel.basic_get("millrace.hash")[2]) for _ in range(3)] == [300_000, 20, 30]
-    assert driver.outcome("delay", rung=8) == "confirmed"
-    assert met("matrix") == 1, "a delayed message may be of any kind"
-    channel.queue_delete("millrace.matrix")
-    driver.say("probe matrix")
-    assert not driver.expect("probed")["ok"], "nobody knows"
-    eventually(lambda: met("matrix") == 1, what="the missing queue declared again")
-
-
 @pytest.mark.parametrize("channels", [0, 1])
 def test_broker__tells_ready_counts_and_minus_one_where_there_is_no_queue(servers, channel, make_driver, channels):
     driver = make_driver(servers, channels=channels).up()

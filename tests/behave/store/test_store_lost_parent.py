@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The store's scripts when Redis has lost a product in tiles, and a tile arrives before the parent's own message."""
 
-import json
-
 import pytest
+from lost_jobs import watch
 from store_scripts import CHECK, DAY, KIND, Group, Job, finish_member, server, store  # noqa: F401 - fixtures
 
 # ruff: noqa: F811 - the arguments of the tests name the imported fixtures
@@ -121,7 +120,5 @@ def test_a_tile_confirms_a_parent_that_was_rolled_back_to_its_submit(store):
 
 def test_a_restored_parent_whose_message_is_gone_fails_as_lost(store, product):
     finish_member(store, lose(store, product)[0])
-    store.r.zincrby(f"ix:{KIND}", -61_000, product.parent.id)  # the parent has been in progress for a minute
-    marks = json.loads(store.call("lost", "look", KIND, 0, 0)[1])["jobs"]
-    store.call("lost", "end", DAY, product.parent.id, marks[product.parent.id])
+    watch(store, looks=24)  # twelve minutes
     assert (product.state(), product.record()["code"]) == ("failed", "message-lost")

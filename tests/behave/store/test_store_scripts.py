@@ -75,8 +75,8 @@ def test_boot_tries_whatever_the_scripts_do(store):
     texts = {path.stem: path.read_text() for path in LUA.glob("*/*.lua")}
     used = re.findall(r"\bp?call\('([A-Z]+)'(?:, *'([a-z_:-]+))?", "".join(texts.values()))
     tried = " ".join(re.findall(r"'([^'\n]*)'", texts["boot"].split("local function")[0])).split()
-    assert {command for command, _ in used} <= {*tried, "PUBLISH"}
-    assert {key for _, key in used if key and not key.startswith("millrace:")} <= set(tried)
+    assert {command for command, _ in used} <= {*tried, "PUBLISH", "INFO"}  # a program calls INFO before boot
+    assert {key for command, key in used if key and command not in ("PUBLISH", "INFO")} <= set(tried)
 
 
 def test_an_end_that_may_not_be_told_is_whole_all_the_same(store):

@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: await_owner members rare reconcile slots_taken tiles transition
+-- uses: await_owner copies members rare reconcile slots_taken tiles transition
 -- claim(epoch, id, copy, owner, msg_epoch, jitter, lease_ms, second, born[, packed]): decides whether the worker that
 -- holds this copy of the message may run the job. jitter: 0 to 15, the fence's low bits; Redis seeds math.random alike
 -- in each script. `born` also has losses_max, retention, kept_max, `slots` if the job needs several, and may have
@@ -166,6 +166,9 @@ transition.claim(id, kind, state, ties, placed, format('%d', now), 'fence', form
                  'owner', owner, 'lease', format('%d', now + ARGV[7]), 'attempt', format('%d', attempt))
 if attempt > 1 then
     call('HSET', key, 'away', 0, 'progress', 0, 'input', 0)
+end
+if not parent and (r[7] == '1' or ARGV[10]) then -- the job may have waited for others, or Redis may have lost its copy
+    copies().keep(id, ARGV[10] or call('GET', 'in:' .. id))
 end
 if r[7] == '1' then
     rare().input_drop(id)

@@ -1,9 +1,10 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: rare transition
+-- uses: copies enqueued rare transition
 -- due(epoch, id, msg_epoch, born[, packed]): a gateway has a message back from a delay queue. Returns ok if the job is
 -- live, and terminal or gone if the message can be dropped. A record that was lost with an older epoch is recreated.
 -- packed: the message of a job that waits for others; the job is checked again, in case a notification was lost.
+-- With `spare` after it, it is the message of another job, whose spare copy Redis may have lost.
 -- The record's `placed`, if any, follows ok.
 local id = ARGV[2]
 local r = call('HMGET', 'job:' .. id, 'state', 'waits', 'placed')
@@ -19,7 +20,10 @@ elseif not state then
     placed = select(2, transition.recreate(id, cjson.decode(ARGV[4])))
     waits = ARGV[5]
 end
-if ARGV[5] and waits and state ~= 'unconfirmed' then
+enqueued().note(id, (clock()))
+if ARGV[6] then
+    copies().keep(id, ARGV[5])
+elseif ARGV[5] and waits and state ~= 'unconfirmed' then
     call('SET', 'in:' .. id, ARGV[5])
     call('HSET', 'job:' .. id, 'input', 1)
     rare().request_check(id)

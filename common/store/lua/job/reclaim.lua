@@ -1,8 +1,9 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: fetched
--- reclaim(epoch, place, ..): drops fetched results (fetched.lua) for a caller that lacks space. Returns ok, and 1 if
--- any were dropped, so that another call may free more (else 0).
+-- uses: copies fetched
+-- reclaim(epoch, place, ..): drops fetched results (fetched.lua), and then spare copies (copies.lua), for a caller that
+-- lacks space.
+-- Returns ok, and 1 if any were dropped, so that another call may free more (else 0).
 --
 -- reclaim(epoch, 'redis'): frees one step of memory. The caller then repeats what Redis refused.
 -- reclaim(epoch, 'disk', needed, wanted): frees `wanted` bytes, or nothing if less than `needed` is possible. The
@@ -10,10 +11,14 @@
 -- blobs that were already spent and can be deleted early; `wanted` 0 asks only for those.
 local SPENT_MAX = 1000
 if ARGV[2] == 'redis' then
-    return {'ok', fetched().free_memory() and 1 or 0}
+    return {'ok', (fetched().free_memory() or copies().free_memory()) and 1 or 0}
 end
 local answer, now = {'ok', 1}, (clock())
-local names, has_dropped = fetched().free_disk(tonumber(ARGV[3]), tonumber(ARGV[4]))
+local needed, wanted = ARGV[3] - copies().sum('disk'), tonumber(ARGV[4])
+local names, has_dropped = fetched().free_disk(needed, wanted)
+if not has_dropped and needed <= 0 and wanted > 0 then
+    has_dropped, names = copies().give_up('disk', wanted)
+end
 for _, name in ipairs(names) do
     answer[#answer + 1] = name
 end

@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: offers supply wants
+-- uses: enqueued offers supply wants
 -- unfit(epoch, id, params, worker, host, question): advises a worker that may not fit a job. It changes no job's state.
 -- question: JSON with offer, slots, slot_memory, has_lanes, unfit_ms, and `learned`: what an attempt
 -- has shown the job to need (python, abi, glibc, machine, default_memory), with is_certain if it cannot run without that.
@@ -166,6 +166,8 @@ end
 
 local function pass(ms, advice, sentence)
     learned.passes = (learned.passes or 0) + 1
+    learned.noted = learned.passes -- for lost.lua
+    enqueued().note(id, now + ms)
     call('HSET', key, 'unfit', cjson.encode(learned), 'blocked', advice == DELAY and sentence or '')
     call('SET', job.like, sentence, 'PX', ms + 10000)
     return {'ok', ms, advice, sentence}

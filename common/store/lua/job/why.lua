@@ -1,11 +1,12 @@
 #!lua flags=no-writes
 -- SPDX-License-Identifier: Apache-2.0
--- uses: rare slots_taken wants
+-- uses: copies enqueued rare slots_taken wants
 -- why(epoch, id): the data that explains a job's state. Returns ok, the record, and JSON:
 --   now       ms
 --   ahead     jobs of its work queue that start before it, if it is pending
 --   limit     its sender's slot limit, 0 for none; taken: the sender's slots in use
 --   is_held   1 if its message is in the outbox
+--   suspect   1 if its message seems lost; 2 if there is no copy of it either
 --   queues    QUEUE -> pending, running, paused (since when); jobs and seconds of recent runs, from beat.lua
 --   overdue   WORKER -> slots whose jobs have run far longer than the forecast assumes
 --   unfit     why a worker has just passed on a job of the same program, or ''
@@ -103,10 +104,12 @@ for _, name in ipairs(call('ZRANGE', 'workers', 0, -1)) do
 end
 local ahead = r[1] == 'pending' and jobs_ahead(own_queue, lanes_of(own_queue)) or 0
 local limit = r[3] and call('HGET', 'slot-limits', r[3])
-local form = '{"unfit":%s,' ..
+local is_held = call('EXISTS', 'ob:' .. id)
+local suspect = is_held == 0 and enqueued().is_suspect(own_queue, id) and 1 + copies().count_missing({id}) or 0
+local form = '{"unfit":%s,"suspect":%d,' ..
     '"now":%.0f,"ahead":%d,"limit":%d,"taken":%d,"is_held":%d,"queues":%s,"overdue":%s,"workers":[%s]}'
 return {'ok', call('HGETALL', key),
-        string.format(form, cjson.encode(call('GET', wants(id).like) or ''),
+        string.format(form, cjson.encode(call('GET', wants(id).like) or ''), suspect,
                       now, ahead, limit or 0, limit and slots_taken(r[3], now).all or 0,
-                      call('EXISTS', 'ob:' .. id), cjson.encode(queues), cjson.encode(overdue),
+                      is_held, cjson.encode(queues), cjson.encode(overdue),
                       table.concat(workers, ','))}

@@ -48,8 +48,8 @@
 --     callback-mark, callback-tries, callback-since   which end is being reported to the callback, how often so far,
 --                   and since when; called: JSON, the outcome
 --     input         1: in:ID exists
---     message       the packed message of a job whose input is in blobs, or of a `run` job without input; sent: how
---                   often it was lost and republished
+--     message       the packed message of a job whose input is in blobs, or of a `run` job without input. Other
+--                   jobs have a spare copy (copies.lua)
 --     unfit, blocked   of a job that a worker has passed on (unfit.lua)
 --     watch         1: publish the end on millrace:ended
 --     pulled        1: pull.lua returned the result before Redis lost data, and must not return it again
@@ -106,7 +106,7 @@
 local call = redis.call
 -- Each is set by its library.
 local fetched, find, groups, lengths, links, needs, offers, rare, repin, replace, rewrite, supply, tiles, transition
-local census, endings, members, reconcile
+local census, copies, endings, enqueued, members, reconcile
 local RUNNING, WAITING = 1e13, 2e13
 local GROUP_ONLY = '2'
 local SOON_MS = 1000 -- a pending job whose score in ix: is further ahead than this may not start yet

@@ -1,5 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
--- uses: endings groups links members rare tiles
+-- uses: copies endings groups links members rare tiles
 -- transition.lua - the only code that writes a job's `state`, together with the counters and indexes that depend on it.
 -- The calling script decides whether a transition is allowed.
 --
@@ -95,6 +95,9 @@ local function define(t, name)
             call('HINCRBY', 'count', state .. ':' .. kind, '1')
             call('ZADD', 'listed:' .. kind, string.format('%d', LISTED[state] + (call('ZSCORE', 'jobs', id) or 0)), id)
             call('PEXPIRE', 'job:' .. id, retention)
+            if call('HEXISTS', 'work:spares', id) == 1 then
+                copies().remove({id})
+            end
             if job.idem and call('GET', 'idem:' .. job.idem) == id then
                 call('PEXPIRE', 'idem:' .. job.idem, retention)
             end
@@ -271,6 +274,7 @@ local function define(t, name)
                 end
                 if unindexed[1] then
                     call('ZREM', 'ix:' .. kind, unpack(unindexed))
+                    copies().remove(unindexed)
                 end
                 for group, lists in pairs(by_group) do
                     if lists.counted[1] then
@@ -351,9 +355,12 @@ local function define(t, name)
         rare().input_drop(id)
         rare().outbox_add(id, at)
         local others = string.match(packed, '^[^\n]-,"after":"([^"]*)"')
+        copies().remove({id}) -- release 0.4.0 leaves one, which may name other versions of its objects
         if others then -- the job never ran, and waits for them again
             call('SET', 'in:' .. id, packed)
             call('HSET', key, 'waits', others)
+        else
+            copies().keep(id, packed)
         end
         call('HDEL', key, 'finished', 'away', 'progress', 'code', 'detail', 'next', 'deadline', 'cpu-before', 'expires',
              'tail', 'unfit', 'blocked')
@@ -376,6 +383,8 @@ local function define(t, name)
         local id = job.id
         if waits then
             call('SET', 'in:' .. id, packed)
+        else
+            copies().keep(id, packed)
         end
         requeue(job, now, 'input', waits and 1 or 0)
         call('SET', 'ob:' .. id, packed)
@@ -453,6 +462,7 @@ local function define(t, name)
                     groups().revive(id)
                 end
             end
+            copies().keep(id, not b.parent and call('GET', 'in:' .. id))
             rare().input_drop(id)
             t.claim(id, job.kind, job.state, job.ties, job.placed, b.started, 'attempt', b.attempt, 'input', 0)
             if b.options and b.options.memory_max then -- the job's growth may be lost, too

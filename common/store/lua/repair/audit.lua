@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: rare
+-- uses: copies enqueued rare
 -- audit(epoch, what, ..): checks a bounded part of the records, indexes and counters, and repairs nothing. Returns ok
 -- and JSON. Each entry of `found` has id, kind, state, why, since (ms), mark (unchanged while the job is), bare (no
 -- owner and not in the outbox, so the broker should have a message) and final (established atomically by this call).
@@ -12,7 +12,7 @@
 -- walk at a time, in work:audit. Each gateway that wants a result runs steps until a walk that began at `since` (0:
 -- now) or later is over. Returns since and is_over; at the end also outbox and owned (live jobs per kind in the outbox,
 -- and with an owner), found, more (findings beyond FOUND_MAX), moving (sets whose byte sum kept changing) and gaps
--- (work:gaps).
+-- (work:gaps); and per kind, uncopied (live jobs without a copy of their message) and suspects (of lost.lua).
 local STEP = 250 -- entries in one step
 local FOUND_MAX = 2000
 local SUM_TRIES = 4 -- walks through a set whose sum does not match
@@ -77,7 +77,7 @@ local function check_job(id, score, all)
         outboxed = outboxed + 1
     elseif state ~= 'in-progress' then
         if all then
-            report(id, state, mark, score < RUNNING and score or score - WAITING, '', true)
+            report(id, state, mark, enqueued().time_of(kind, id) or score - WAITING, '', true)
         end
     elseif r[4] and (tonumber(r[3]) or 0) > now - LONG_MS then
         owned = owned + 1
@@ -96,8 +96,9 @@ local function answer_found()
 end
 
 if what == 'oldest' then
+    local count = ARGV[4] + math.min(STEP, call('ZCARD', 'work:enqueued:' .. kind)) -- those may be newer than they seem
     for _, range in ipairs({{'-inf', now}, {WAITING, '+inf'}}) do
-        local part = call('ZRANGEBYSCORE', 'ix:' .. kind, range[1], range[2], 'WITHSCORES', 'LIMIT', 0, ARGV[4])
+        local part = call('ZRANGEBYSCORE', 'ix:' .. kind, range[1], range[2], 'WITHSCORES', 'LIMIT', 0, count)
         for i = 1, #part, 2 do
             check_job(part[i], tonumber(part[i + 1]), true)
         end
@@ -217,8 +218,9 @@ end
 -- the end.
 local function step_index(set, rank)
     local jobs, pending = read_jobs(set, rank), call('ZCOUNT', set, '-inf', '(' .. RUNNING)
-    local has_outbox = call('EXISTS', 'outbox') == 1
+    local has_outbox, ids = call('EXISTS', 'outbox') == 1, {}
     for i = 1, #jobs, 4 do
+        ids[#ids + 1] = jobs[i]
         local queue = jobs[i + 2]
         if queue == 'run' and suffix ~= '' then
             queue = queue_of(queue, call('HGET', 'job:' .. jobs[i], 'placed'))
@@ -234,6 +236,7 @@ local function step_index(set, rank)
     end
     call('HINCRBY', key, 'outbox:' .. kind, outboxed)
     call('HINCRBY', key, 'owned:' .. kind, owned)
+    call('HINCRBY', key, 'uncopied:' .. kind, copies().count_missing(ids))
     return #jobs == 4 * STEP and jobs[#jobs - 3] or nil
 end
 
@@ -257,7 +260,11 @@ local function step()
 end
 
 local function outcome(since)
-    local texts, parts, kept = {}, {outbox = {}, owned = {}, moving = {}}, call('HGETALL', key)
+    local texts, kept = {}, call('HGETALL', key)
+    local parts = {outbox = {}, owned = {}, moving = {}, uncopied = {}, suspects = {}}
+    for _, queue in ipairs(rare().queues()) do
+        parts.suspects[queue] = enqueued().count_suspects(queue)
+    end
     for i = 1, #kept, 2 do
         local part, name = string.match(kept[i], '^(%l+):(.*)$')
         if parts[part] then

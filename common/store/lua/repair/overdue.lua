@@ -1,18 +1,23 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: fetched rare
--- overdue(epoch, name, retention[, is_short[, fetched_max]]): periodic cleanup, done by one leading gateway. A retrying
--- job that is over 60 s late has lost its delayed message, and is put into the outbox, again every 60 s. Expired jobs
--- leave the indexes. is_short 1: Redis is short of memory, so fetched results and records without a result are dropped.
+-- uses: copies fetched rare
+-- overdue(epoch, name, retention[, is_short[, fetched_max]]): periodic cleanup, done by one leading
+-- gateway. A retrying job that is over 60 s late is put into the outbox, again every 60 s, unless lost.lua has found
+-- enough messages in its queue. Expired jobs leave the indexes. is_short 1: Redis is short of memory, so fetched results
+-- and records without a result are dropped, and then spare copies.
 -- fetched_max: byte limit of all fetched results. Returns ok, with 1 if another call is worthwhile at once.
+local LATE_JOBS, OUTBOX_BYTES = 1000, 26214400
+local NEARLY_FULL = 0.9 -- as in store.h
 local now = clock()
 
 local function republish_late(kind, queue)
     local index = 'ix:' .. queue
-    local is_paused = call('HEXISTS', 'paused', kind) == 1 -- its messages then wait in the queue
-    local late = is_paused and {} or call('ZRANGEBYSCORE', index, WAITING, WAITING + now - 60000, 'LIMIT', 0, 100)
+    local are_queued = call('HEXISTS', 'paused', kind) + call('HEXISTS', 'work:lost:' .. queue, 'enough') > 0
+    local late = are_queued and {} or call('ZRANGEBYSCORE', index, WAITING, WAITING + now - 60000, 'LIMIT', 0, LATE_JOBS)
     for _, id in ipairs(late) do
-        if call('EXISTS', 'ob:' .. id) == 0 and call('COPY', 'in:' .. id, 'ob:' .. id) == 1 then
+        if tonumber(call('GET', 'outbox:bytes') or 0) > OUTBOX_BYTES then
+            break
+        elseif call('EXISTS', 'ob:' .. id) == 0 and call('COPY', 'in:' .. id, 'ob:' .. id) == 1 then
             rare().outbox_add(id, now)
         end
         call('ZADD', index, WAITING + now, id)
@@ -34,7 +39,7 @@ call('ZREMRANGEBYSCORE', 'spent', '-inf', now - ARGV[3]) -- blobs that no gatewa
 call('ZREMRANGEBYSCORE', 'fetched', '-inf', now - ARGV[3])
 
 local has_more = ARGV[5] and fetched().trim(tonumber(ARGV[5]))
-has_more = ARGV[4] == '1' and fetched().free_memory() or has_more
+has_more = ARGV[4] == '1' and (fetched().free_memory() or copies().free_memory(NEARLY_FULL)) or has_more
 rare().kept_trim(now, 1000)
 for _, kind in ipairs(rare().kinds()) do
     republish_late(kind, kind)

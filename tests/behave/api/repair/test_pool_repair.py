@@ -5,6 +5,7 @@ import time
 
 import pool_fleet
 import pytest
+from lost_jobs import pass_time
 from pool_fleet import POOLS, accepted, completed_in, indexed_in, start_worker
 from queue_tools import audit, dead, purge, queue_length
 from run_jobs import KEY
@@ -83,9 +84,10 @@ def test_a_dead_message_returns_to_its_pool__also_to_a_removed_one(fleet):
 
 
 @pytest.mark.not_core
-def test_lost__a_job_fails_only_if_no_pool_can_have_its_message(fleet):
+def test_lost__a_job_without_a_copy_fails_only_if_no_pool_can_have_its_message(fleet):
     store = fleet.servers.store()
     moved, lost = (accepted(fleet, "cat", data=b"input", pool="arm") for _ in range(2))
+    store.delete(*store.keys("work:spares*"))  # as if release 0.4.0 had accepted them
     kept = accepted(fleet, "true", pool="arm")
     accepted(fleet, "true")  # or the gateway would take the moved message out of millrace.run
     move_to_default(fleet.servers, "millrace.run-arm")
@@ -94,8 +96,10 @@ def test_lost__a_job_fails_only_if_no_pool_can_have_its_message(fleet):
     start_worker(fleet, "arm")
     assert completed_in(fleet, kept, 120) == "arm"
     assert [fleet.job(job)["state"] for job in (moved, lost)] == ["pending"] * 2
+    assert not store.hexists("work:lost:run-arm", "idle")
     start_worker(fleet)
     assert completed_in(fleet, moved) == "arm"
+    eventually(lambda: pass_time(store, 10 * MINUTE, "run-arm") or fleet.job(lost)["state"] != "pending", 60, every=1)
     assert fleet.wait_end(lost, 120)["error"]["code"] == "message-lost"
     assert audit(fleet)["ok"]
 

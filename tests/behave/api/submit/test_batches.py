@@ -273,7 +273,9 @@ def test_the_jobs_of_a_batch_share_script_calls_and_a_repeat_publishes_nothing(r
     store.config_resetstat()
     answers = send(fleet, [large_jobs(1000)], **request)
     calls = {name: stats["calls"] for name, stats in store.info("commandstats").items()}
-    assert calls["cmdstat_evalsha"] < 1500 and calls["cmdstat_hset"] < 2500  # even if the confirms come one by one
+    saves = calls.get("cmdstat_zmscore", 0) + store.zcard("work:spares:fresh")  # of spare copies
+    # Even if the confirms come one by one.
+    assert calls["cmdstat_evalsha"] - saves < 1500 and calls["cmdstat_hset"] - saves < 2500
 
     def published():
         return re.search(r"confirm_seconds_count (\d+)", fleet.call("GET", "/metrics").text)[1]

@@ -1,0 +1,324 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* spares.c - puts each spare copy into Redis (lua/lib/copies.lua) or into a blob.
+ *
+ *   small, or the blobs are in a bucket:  Redis -> no room: a blob -> no room: none
+ *   large:                                a blob -> no room: Redis -> no room: none
+ *
+ * The copies of one loop iteration share a call. It leaves in the same write as the accepts of their jobs, so it costs
+ * no round trip of its own. It is a call of its own because the redo ring keeps accepts, and must keep no inputs.
+ */
+#include "api/queue/spares.h"
+
+#include <stdlib.h>
+#include <sys/queue.h>
+
+#include "api/gateway.h"
+#include "common/blob/reading.h"
+#include "common/clock.h"
+#include "common/log.h"
+#include "common/member.h"
+
+#define CALL_JOBS 256
+#define CALL_BYTES (1u << 20)
+#define WRITERS_MAX 16 /* each has a descriptor */
+#define PAUSE_MS 10000 /* without blobs after one has failed, so that submits do not wait for a bucket that is down */
+#define TIDY_MS 5000
+#define WARN_MS 60000
+
+TAILQ_HEAD(spare_list, spare);
+
+struct spare {
+    TAILQ_ENTRY(spare) link;
+    struct spare_list *list; /* that has it; NULL: it waits for spare_save */
+    struct spares     *spares;
+    struct msg        *msg;
+    char               blob[BLOB_NAME_BYTES];
+    int64_t            blob_bytes; /* 0 until the blob is sealed */
+    bool               has_tried_blob, has_tried_redis, is_abandoned;
+    spare_fn          *fn; /* NULL before spare_save */
+    void              *ctx;
+};
+
+struct spares {
+    struct gateway   *gw;
+    struct spare_list unwritten, writing, unsent;
+    int               writers;
+    int64_t           paused_until_ms, warn_at_ms; /* mono */
+    uv_idle_t         idle;
+    uv_timer_t        timer;
+    bool              is_stopped;
+    char              cursor[24];
+    struct series    *missing;
+    int64_t           unlogged; /* jobs that were left without a copy since the last warning */
+};
+
+static void move(struct spare *spare, struct spare_list *to)
+{
+    if (spare->list)
+        TAILQ_REMOVE(spare->list, spare, link);
+    spare->list = to;
+    if (to)
+        TAILQ_INSERT_TAIL(to, spare, link);
+}
+
+static void spare_free(struct spare *spare)
+{
+    move(spare, NULL);
+    msg_free(spare->msg);
+    free(spare);
+}
+
+static void finish(struct spare *spare, enum store_answer answer)
+{
+    spare->fn(spare->ctx, answer);
+    spare_free(spare);
+}
+
+static void count_missing(struct spares *all, int64_t jobs)
+{
+    series_add(all->missing, (double)jobs);
+    all->unlogged += jobs;
+    if (!all->unlogged || mono_ms() < all->warn_at_ms)
+        return;
+    log_event(EVENT_SPARES_MISSING, LOG_INT("jobs", all->unlogged));
+    all->unlogged = 0;
+    all->warn_at_ms = mono_ms() + WARN_MS;
+}
+
+static void on_idle(uv_idle_t *idle);
+
+static void enqueue(struct spare *spare, struct spare_list *list)
+{
+    move(spare, list);
+    uv_idle_start(&spare->spares->idle, on_idle);
+}
+
+/* Takes the next step for a copy that is to be saved. */
+static void advance(struct spare *spare)
+{
+    struct spares *all = spare->spares;
+
+    if (all->is_stopped) {
+        finish(spare, STORE_DOWN);
+    } else if (spare->blob_bytes || !spare->has_tried_redis) {
+        enqueue(spare, &all->unsent);
+    } else if (!spare->has_tried_blob) {
+        enqueue(spare, &all->unwritten);
+    } else {
+        count_missing(all, 1);
+        finish(spare, STORE_OK);
+    }
+}
+
+/* ---- blobs ---- */
+
+static void after_blob(struct spare *spare)
+{
+    move(spare, NULL);
+    spare->has_tried_blob = true;
+    if (spare->is_abandoned)
+        spare_abandon(spare);
+    else if (spare->fn)
+        advance(spare);
+}
+
+static void on_sealed(void *ctx, enum err e, const struct fault *why, const struct blob_info *info)
+{
+    struct spare  *spare = ctx;
+    struct spares *all = spare->spares;
+
+    (void)why;
+    all->writers--;
+    if (e)
+        all->paused_until_ms = mono_ms() + PAUSE_MS;
+    else
+        spare->blob_bytes = info->size;
+    if (!all->is_stopped)
+        uv_idle_start(&all->idle, on_idle);
+    after_blob(spare);
+}
+
+/* The blob is named like a result of its job, so the sweep of every release keeps it while the job has a record. Its
+ * number is far below every fence. */
+static bool begin_blob(struct spare *spare, const struct buf *packed)
+{
+    struct spares      *all = spare->spares;
+    struct blob_store  *blobs = all->gw->blobs;
+    struct blob_writer *writer;
+    struct fault        why;
+    char                random[COPY_BYTES];
+
+    job_copy_new(random);
+    random[10] = 0;
+    blob_name_result(spare->blob, spare->msg->id, -1, strtoll(random, NULL, 16));
+    if (!blobs || mono_ms() < all->paused_until_ms ||
+        blob_lack(blobs, (int64_t)packed->len + all->gw->announced_bytes).with_reserve ||
+        blob_create(blobs, spare->blob, (int64_t)packed->len, 0, &writer, &why))
+        return false;
+    if (blob_append(writer, packed->data, packed->len, &why)) {
+        blob_abort(writer);
+        return false;
+    }
+    move(spare, &all->writing);
+    all->writers++;
+    blob_seal(writer, NULL, NULL, NULL, on_sealed, spare);
+    return true;
+}
+
+static void write_blob(struct spare *spare)
+{
+    struct buf packed = {0};
+
+    msg_pack(spare->msg, &packed);
+    if (!begin_blob(spare, &packed))
+        after_blob(spare);
+    buf_free(&packed);
+}
+
+/* ---- the store ---- */
+
+static void on_saved(void *ctx, const struct store_reply *reply)
+{
+    struct spare_list *sent = ctx;
+    const char        *codes = reply->data;
+    size_t             i = 0;
+
+    for (struct spare *spare = TAILQ_FIRST(sent), *next; spare; spare = next, i++) {
+        next = TAILQ_NEXT(spare, link);
+        spare->has_tried_redis = true;
+        if (reply->answer != STORE_OK || i >= reply->data_len)
+            finish(spare, STORE_DOWN);
+        else if (codes[i] == STORE_JOB_DONE)
+            finish(spare, STORE_OK);
+        else
+            advance(spare);
+    }
+    free(sent);
+}
+
+static void send_some(struct spares *all)
+{
+    struct store_spare copies[CALL_JOBS];
+    struct spare_list *sent = xmalloc(sizeof *sent);
+    struct spare      *spare;
+    size_t             count = 0, bytes = 0;
+
+    TAILQ_INIT(sent);
+    while (count < CALL_JOBS && bytes < CALL_BYTES && (spare = TAILQ_FIRST(&all->unsent))) {
+        copies[count++] = (struct store_spare){spare->msg, spare->blob, spare->blob_bytes};
+        bytes += spare->blob_bytes ? 0 : spare->msg->body_len;
+        move(spare, sent);
+    }
+    store_spares_save(store_held(all->gw->store), copies, count, on_saved, sent);
+}
+
+static void on_idle(uv_idle_t *idle)
+{
+    struct spares *all = idle->data;
+
+    uv_idle_stop(idle);
+    while (all->writers < WRITERS_MAX && !TAILQ_EMPTY(&all->unwritten))
+        write_blob(TAILQ_FIRST(&all->unwritten)); /* NOLINT(clang-analyzer-unix.Malloc): a freed one leaves its list */
+    while (!TAILQ_EMPTY(&all->unsent))
+        send_some(all);
+}
+
+static void on_timer(uv_timer_t *timer);
+
+static void on_tidied(void *ctx, const struct store_reply *reply)
+{
+    struct spares *all = ctx;
+    json_t        *answer = reply->answer == STORE_OK ? json_loadb(reply->data, reply->data_len, 0, NULL) : NULL;
+
+    snprintf(all->cursor, sizeof all->cursor, "%s", text_or(answer, "cursor", "0"));
+    count_missing(all, count_of(answer, "dropped"));
+    if (!all->is_stopped)
+        uv_timer_start(&all->timer, on_timer, json_is_true(json_object_get(answer, "has_more")) ? 1 : TIDY_MS, 0);
+    json_decref(answer);
+}
+
+static void on_timer(uv_timer_t *timer)
+{
+    struct spares *all = timer->data;
+
+    store_spares_tidy(all->gw->store, all->cursor, on_tidied, all);
+}
+
+/* ---- the interface ---- */
+
+struct spare *spare_begin(struct gateway *gw, struct msg *m)
+{
+    struct spare *spare;
+
+    if (store_keeps_message(m))
+        return NULL;
+    spare = xmalloc(sizeof *spare);
+    *spare = (struct spare){.spares = gw->spares, .msg = msg_ref(m)};
+    if (m->body_len > STORE_SPARE_BODY_MAX && gw->blobs && !blob_has_bucket(gw->blobs) && !gw->spares->is_stopped)
+        enqueue(spare, &gw->spares->unwritten);
+    return spare;
+}
+
+void spare_save(struct spare *spare, spare_fn *fn, void *ctx)
+{
+    if (spare->spares->is_stopped) {
+        spare_abandon(spare);
+        fn(ctx, STORE_DOWN);
+        return;
+    }
+    spare->fn = fn;
+    spare->ctx = ctx;
+    if (!spare->list)
+        advance(spare);
+}
+
+void spare_abandon(struct spare *spare)
+{
+    if (!spare)
+        return;
+    spare->is_abandoned = true;
+    if (spare->list == &spare->spares->writing)
+        return;                                          /* until on_sealed */
+    if (spare->blob_bytes && !spare->spares->is_stopped) /* otherwise the sweep finds it */
+        blob_remove(spare->spares->gw->blobs, spare->blob, 0, NULL, NULL);
+    spare_free(spare);
+}
+
+void spares_start(struct gateway *gw)
+{
+    struct spares *all = gw->spares = xmalloc(sizeof *all);
+
+    *all = (struct spares){.gw = gw, .cursor = "0", .missing = metrics_series(gw->metrics, METRIC_SPARES_MISSING, "")};
+    TAILQ_INIT(&all->unwritten);
+    TAILQ_INIT(&all->writing);
+    TAILQ_INIT(&all->unsent);
+    uv_idle_init(gw->loop, &all->idle);
+    uv_timer_init(gw->loop, &all->timer);
+    all->idle.data = all->timer.data = all;
+    uv_timer_start(&all->timer, on_timer, TIDY_MS, 0);
+}
+
+static void fail_waiting(struct spare_list *list)
+{
+    for (struct spare *spare = TAILQ_FIRST(list), *next; spare; spare = next) {
+        next = TAILQ_NEXT(spare, link);
+        if (spare->fn) {
+            spare->fn(spare->ctx, STORE_DOWN);
+            spare_abandon(spare);
+        }
+    }
+}
+
+void spares_stop(struct gateway *gw)
+{
+    struct spares *all = gw->spares;
+
+    all->is_stopped = true;
+    fail_waiting(&all->unwritten);
+    fail_waiting(&all->writing);
+    fail_waiting(&all->unsent);
+    uv_close((uv_handle_t *)&all->idle, NULL);
+    uv_close((uv_handle_t *)&all->timer, NULL);
+}
+
+void spares_free(struct gateway *gw) { free(gw->spares); }
