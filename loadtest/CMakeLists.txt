@@ -28,8 +28,8 @@ target_link_libraries(load_submit PRIVATE loadtest_tool)
 add_executable(load_latency load_latency.c)
 target_link_libraries(load_latency PRIVATE loadtest_tool)
 
-add_library(slow_sync MODULE slow_sync.c)
-set_target_properties(slow_sync PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+add_library(slow_disk MODULE slow_disk.c)
+set_target_properties(slow_disk PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 
 # Simulates many workers, with the worker's own store client.
 add_executable(load_workers load_workers.c)

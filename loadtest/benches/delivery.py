@@ -92,7 +92,7 @@ LOADS = {
 
 def run(report: Report, options: Options) -> None:
     queue_type, old_build = options.queue_types(("quorum",))[0], released.build("0.4.0")
-    for disk, preload in ("", ""), ("_slow_sync", built("libslow_sync.so")):
+    for disk, preload in ("", ""), ("_slow_disk", built("libslow_disk.so")):
         with (Side(queue_type, BUILD, REPOSITORY, preload) as new,
               Side(queue_type, old_build, released.sources("0.4.0"), preload) as old):
             old.configure_redis("appendfsync", "everysec")  # as that release does

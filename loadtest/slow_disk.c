@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* slow_sync.c - a library for LD_PRELOAD that makes each sync of a file take 5 ms longer, as on a slow disk. */
+/* slow_disk.c - a library for LD_PRELOAD that makes each sync of a file take 5 ms longer, as on a slow disk. */
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
