@@ -166,6 +166,21 @@ def test_a_large_loss_is_settled_in_one_round_but_no_faster_than_the_broker_conf
 
 
 @pytest.mark.not_core
+def test_a_queue_that_returns_with_its_messages_gets_no_further_step(store):
+    many_pending(store, 600)
+    store.call("save_copies", 0, *(part for job in store.r.zrange("jobs", 0, -1) for part in (job, 1, "m")))
+    watch(store, 1)
+    pass_time(store.r, 31_000)
+    assert look(store) and settle(store)["again"]
+    pass_time(store.r, 5000)
+    assert not look(store)
+    assert len(relay(store)) == 250 and not settle(store)["again"]
+    pass_time(store.r, 5000)
+    look(store, singles=850)
+    assert not settle(store)["again"] and not watch(store, singles=850)
+
+
+@pytest.mark.not_core
 def test_a_job_in_the_outbox_neither_stops_the_search_nor_causes_a_suspicion(store):
     queued, held = make_spared(store), Job(store)
     pass_time(store.r, 10)
@@ -188,11 +203,12 @@ def test_a_job_without_a_copy_fails_after_ten_minutes_of_empty_queues(store):
 
 
 @pytest.mark.not_core
-@pytest.mark.parametrize("sign", ["a message", "held", "passed on", "a new epoch"])
+@pytest.mark.parametrize("sign", ["a message", "held", "passed on", "a new epoch", "a foreign worker"])
 def test_those_ten_minutes_start_over(store, sign):
     job, other = make_pending(store), make_pending(store)
     watch(store, 15)
     each = {"held": lambda: hold(store, 1), "a new epoch": store.new_epoch,
+            "a foreign worker": lambda: store.call("beat", "w1", "{}", ""),
             "passed on": lambda: store.call("due", other.id, other.epoch, other.born())}
     watch(store, 1, each.get(sign, lambda: None), is_empty=sign != "a message")
     hold(store, 0)
@@ -205,6 +221,7 @@ def test_those_ten_minutes_start_over(store, sign):
 @pytest.mark.not_core
 def test_a_copy_in_a_blob_is_given_up_after_three_failed_reads(store):
     job = make_spared(store, "name", -70_000)
+    store.r.hset(f"job:{job.id}", "sent", 2)  # earlier reads that succeeded
     for _ in range(3):
         while not look(store) or not (blobs := settle(store)["blobs"]):
             assert store.r.hexists("work:spares", job.id)

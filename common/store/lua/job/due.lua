@@ -20,7 +20,9 @@ elseif not state then
     placed = select(2, transition.recreate(id, cjson.decode(ARGV[4])))
     waits = ARGV[5]
 end
-enqueued().note(id, (clock()))
+if ARGV[6] or not ARGV[5] then -- the first message of a job with `after` never reaches a work queue
+    enqueued().note(id, (clock()))
+end
 if ARGV[6] then
     copies().keep(id, ARGV[5])
 elseif ARGV[5] and waits and state ~= 'unconfirmed' then

@@ -42,6 +42,7 @@ local function await_owner(key, now, claimant, lease_ms, contact)
     -- is and waits only briefly each time, so that a worker elsewhere can take the job of one that has died.
     local left = lease + LOCAL_LEASES * lease_ms - now
     if is_local and left > 0 and now - renewed > SILENT_MS and host_of(r[3]) ~= host_of(claimant) then
+        call('HSET', key, 'awaited-at', now) -- tells lost.lua that the job has a message
         return math.min(left, SILENT_MS)
     end
     return nil

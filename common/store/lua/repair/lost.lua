@@ -21,11 +21,12 @@
 --     upto, left, score, id   the pending jobs to settle: their latest time, their number, and a cursor in ix:
 --     orphans         the jobs in progress to settle, space-separated
 --     last, stepped   the last job that a step has put into the outbox; when the last step was
+--     blocked         a look found that step still unconfirmed; the next one needs a new count
 --     idle            since when no queue and no worker was seen with a message of the kind
 --     enough          the queue has enough messages for its late retries (overdue.lua)
 --     running, waiting, pruned   ranks at which the scans continue; woken: when that of waiting jobs last began
 --   job:ID            also suspect, suspect-at: `FENCE LEASE` of a suspect in progress, and since when it is one;
---                     sent, sent-at: how often and when the job was published again
+--                     sent, sent-at: how often and when the job was published again; unread: failed reads of its copy
 local LOOK_MS, STATE_MS = 4000, 60000
 local PENDING_MS, RECHECK_MS, WAIT_MAX_MS = 15000, 30000, 3600000
 local LONG_MS = 60000 -- a job whose lease ended so long ago should have been taken over
@@ -67,6 +68,10 @@ local function scan(cursor, low, high)
     return from <= last and call('ZRANGE', index, from, math.min(last, from + SCAN_JOBS - 1)) or {}
 end
 
+local function is_step_unconfirmed()
+    return s.last and call('ZSCORE', 'outbox', s.last)
+end
+
 -- ---- look ----
 
 -- Returns the jobs that workers hold of this queue, and whether they hold or pass on any of its kind.
@@ -74,9 +79,10 @@ local function ask_workers(kind)
     local held, is_busy, queues = 0, false, rare().queues(kind)
     for _, name in ipairs(call('ZRANGEBYSCORE', 'workers', now - BEAT_MS, '+inf')) do
         local is_json, w = pcall(cjson.decode, call('GET', 'worker:' .. name) or '')
-        local reports = is_json and type(w) == 'table' and type(w.queues) == 'table' and w.queues or {}
+        local reports = is_json and type(w) == 'table' and type(w.queues) == 'table' and w.queues
+        is_busy = is_busy or is_json and not reports -- a foreign worker may hold anything
         for _, each in ipairs(queues) do
-            local count = type(reports[each]) == 'table' and tonumber(reports[each].held) or 0
+            local count = reports and type(reports[each]) == 'table' and tonumber(reports[each].held) or 0
             held, is_busy = held + (each == queue and count or 0), is_busy or count > 0
         end
     end
@@ -100,8 +106,8 @@ end
 local function find_orphans()
     local orphans = {}
     for _, id in ipairs(scan('running', RUNNING, RUNNING + now - LONG_MS)) do
-        local r = call('HMGET', 'job:' .. id, 'fence', 'lease', 'suspect', 'suspect-at', 'sent-at')
-        local at = math.max(r[2] or 0, (r[1] or 0) / 1000, r[5] or 0)
+        local r = call('HMGET', 'job:' .. id, 'fence', 'lease', 'suspect', 'suspect-at', 'sent-at', 'awaited-at')
+        local at = math.max(r[2] or 0, (r[1] or 0) / 1000, r[5] or 0, r[6] or 0)
         local mark = (r[1] or '') .. ' ' .. (r[2] or '')
         if at <= now - LONG_MS and not call('ZSCORE', 'outbox', id) then
             orphans[#orphans + 1] = {id = id, at = at, mark = mark, since = r[3] == mark and tonumber(r[4])}
@@ -156,7 +162,10 @@ local function judge(counted)
     suspect_orphans(orphans, missing_from)
     if not s.upto then
         suspect_pending(missing_from(0))
+    elseif s.blocked then -- the queue may be back with all its messages
+        s.left = math.min(s.left, (missing_from(0)))
     end
+    s.blocked = is_step_unconfirmed() and now - s.stepped >= LOOK_MS and 1 or nil
 end
 
 local function has_old_jobs()
@@ -274,25 +283,27 @@ local function settle_pending(room)
 end
 
 -- A step waits for the messages of the last one: a queue without a leader seems empty, and confirms none. Half of the
--- outbox is left to new jobs, but an empty one always takes a message.
+-- outbox is left to new jobs, but an empty one always takes a message. Returns whether it took a step.
 local function settle(outbox_max)
     local room = math.min(STEP_BYTES, outbox_max / 2 + 1 - (call('GET', 'outbox:bytes') or 0))
-    if room > 0 and not (s.last and call('ZSCORE', 'outbox', s.last)) then
-        if s.orphans then
-            settle_orphans(room)
-        elseif s.upto then
-            settle_pending(room)
-        end
-        s.stepped = now
+    if room <= 0 or s.blocked or is_step_unconfirmed() then
+        return false
+    elseif s.orphans then
+        settle_orphans(room)
+    elseif s.upto then
+        settle_pending(room)
     end
+    s.stepped = now
+    return true
 end
 
--- A read may fail for a passing reason, so a blob is given up only after several.
+-- A read may fail for a passing reason, so a blob is given up only after several in a row.
 local function restore(id, packed)
-    local state, sent = unpack(call('HMGET', 'job:' .. id, 'state', 'sent'))
+    local state = call('HGET', 'job:' .. id, 'state')
     if packed and state and not is_end(state) and not call('ZSCORE', 'outbox', id) then
         put_in_outbox(id, packed)
-    elseif not packed and tonumber(sent or 0) >= READS_MAX then
+        call('HDEL', 'job:' .. id, 'unread')
+    elseif not packed and state and call('HINCRBY', 'job:' .. id, 'unread', 1) >= READS_MAX then
         copies().remove({id})
     end
 end
@@ -304,10 +315,10 @@ else
     s.pruned, answer.has_more = enqueued().prune(queue, s.pruned or 0)
     if ARGV[2] == 'look' then
         look(cjson.decode(ARGV[4]))
-    else
-        settle(ARGV[5])
+        write_state()
+    elseif settle(ARGV[5]) or answer.has_more then -- a step that only waits must not cost a sync
+        write_state()
     end
-    answer.has_more = answer.has_more or s.upto ~= nil or s.orphans ~= nil
-    write_state()
+    answer.has_more = answer.has_more or not s.blocked and (s.upto ~= nil or s.orphans ~= nil)
 end
 return {'ok', cjson.encode(answer)}
