@@ -51,7 +51,7 @@ services:
       - entrypoint
     command: [redis-server, --appendonly, "yes", --appendfsync, always, --maxmemory-policy, noeviction, --hash-max-listpack-value, "2048"]
     volumes: ["store:/data", "./tools/fleet/redis-repair:/opt/millrace/redis-repair:ro"]
-    healthcheck: {test: [CMD, redis-cli, ping], interval: 2s, timeout: 2s, retries: 20}
+    healthcheck: {test: [CMD, redis-cli, ping], interval: 2s, timeout: 2s, retries: 300} # a large file takes minutes to check
     restart: unless-stopped
 
   api:

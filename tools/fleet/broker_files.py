@@ -5,9 +5,10 @@ A cut during the very first start can also leave it without its user, or with qu
 data of a first start count only once they are complete and synced. Redis has the record of any job accepted before.
 """
 
+import contextlib
 import os
-import shutil
 import subprocess
+import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
@@ -23,14 +24,16 @@ REGISTER = ('{ok, Names} = dets:open_file(names, [{file, os:getenv("QUEUES") ++ 
             '[dets:insert_new(Names, {Name, Id}) || Config <- filelib:wildcard("*/config", os:getenv("QUEUES")), '
             '{ok, [#{id := {Name, _}, uid := Id}]} <- [file:consult(os:getenv("QUEUES") ++ "/" ++ Config)]], '
             "ok = dets:close(Names), halt().")
+REGISTER_SECONDS = 60
 
 
 def begin_start(folder: Folder, say: Callable[[str], None]) -> None:
-    """Deletes the data of a first start that was not completed, and notes if this start is a first one."""
+    """Moves away the data of a first start that was not completed, and notes if this start is a first one."""
     data = folder.file("rabbitmq", "data")
     if FIRST_START in folder.state and os.path.exists(data):
-        say("the first start of this fleet was not completed; RabbitMQ starts with new data")
-        shutil.rmtree(data)
+        kept = tempfile.mkdtemp(prefix="incomplete-", dir=folder.file("rabbitmq"))
+        os.rename(data, kept)  # they may be a backup that was restored since
+        say(f"the first start of this fleet was not completed; RabbitMQ starts with new data. The old are in {kept}")
     if not os.path.exists(data):
         folder.state[FIRST_START] = folder.state["supervisor"]
         folder.write()
@@ -49,6 +52,7 @@ def repair(folder: Folder, broker: RabbitMQ) -> None:
         for path in filter(disk.is_blank, Path(folder.file("rabbitmq")).glob(pattern)):
             path.unlink()
     if broker.unsaved_queues():
-        with open(broker.node.log, "ab") as log:  # if this fails, the other queues still work
+        # If this fails, the other queues still work.
+        with contextlib.suppress(OSError, subprocess.TimeoutExpired), open(broker.node.log, "ab") as log:
             subprocess.run(["erl", "-noinput", "-eval", REGISTER], cwd="/", stdout=log, stderr=log, check=False,
-                           env={**broker.node.env, "QUEUES": broker.quorum_data()})
+                           env={**broker.node.env, "QUEUES": broker.quorum_data()}, timeout=REGISTER_SECONDS)
