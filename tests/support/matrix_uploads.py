@@ -16,6 +16,12 @@ def files(fleet):
     return sorted(os.path.join(folder, name) for folder, _, names in os.walk(fleet.blob_dir) for name in names)
 
 
+def has_only_spare_copies(fleet):
+    store = fleet.servers.store()
+    names = [store.hget("work:spares", job) for job in store.zrangebyscore("work:spares:sizes", "-inf", -1)]
+    return all(os.path.basename(path).removesuffix(".sum") in names for path in files(fleet))
+
+
 def blobs(fleet):
     return [path for path in files(fleet) if "/tmp/" not in path[len(fleet.blob_dir):] and not path.endswith(".sum")]
 

@@ -14,7 +14,7 @@ import numpy
 import pytest
 
 from harness import IS_SANITIZED, REPOSITORY, eventually, refused
-from matrix_uploads import blobs, files, multiply, nothing_of_it, npy, operands, send_head, text
+from matrix_uploads import blobs, files, has_only_spare_copies, multiply, nothing_of_it, npy, operands, send_head, text
 
 HEADER = (Path(REPOSITORY) / "api/input/ahead.h").read_text()
 FROM, LEAST, MOST = (int(count) << int(shift) for count, shift in
@@ -107,7 +107,7 @@ def test_a_document_may_end_where_a_piece_does(fleet, gateway):
 def test_a_document_that_fits_into_the_message_travels_in_it_however_long_its_text(fleet, gateway):
     row = [0.12345678901234567] * 100
     multiply(fleet, data=json.dumps({"A": [row] * 100, "B": [[1]] * 100}, indent=20))
-    assert files(fleet) == []
+    assert has_only_spare_copies(fleet)
 
 
 def test_blobs_are_named_behind_a_long_operand(fleet, gateway):

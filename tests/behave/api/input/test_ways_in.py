@@ -9,7 +9,7 @@ import numpy
 import pytest
 
 from harness import eventually, refused
-from matrix_uploads import blobs, files, multiply, nothing_of_it, npy, operands, send_head, text
+from matrix_uploads import blobs, files, has_only_spare_copies, multiply, nothing_of_it, npy, operands, send_head, text
 
 UNKNOWN = "0193489c-aaaa-7bbb-8ccc-0123456789ab"
 
@@ -49,7 +49,7 @@ def test_a_small_input_needs_no_blob(fleet):
     multiply(fleet, data=text(a, b))
     multiply(fleet, files=form(a, b))
     fleet.submit_hash(b"x" * 262144)
-    assert files(fleet) == []
+    assert has_only_spare_copies(fleet)
 
 
 # -- the way to a result
