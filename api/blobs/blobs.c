@@ -23,6 +23,7 @@
 #include "api/http/form.h"
 #include "api/http/range.h"
 #include "api/input/spill.h"
+#include "api/queue/spares.h"
 #include "api/reply/blob_stream.h"
 #include "api/reply/errors.h"
 #include "common/checksum.h"
@@ -375,8 +376,10 @@ static void on_listed(void *ctx, enum err e, const struct fault *why, const stru
         return;
     }
     buf_text(&body, "{\"blobs\":[");
-    for (size_t i = 0; i < count; i++)
-        buf_printf(&body, "%s\n{\"id\":\"%s\",\"size\":%lld}", i ? "," : "", rows[i].name, (long long)rows[i].size);
+    for (size_t i = 0, listed = 0; i < count; i++)
+        if (!spare_is_blob_name(rows[i].name))
+            buf_printf(&body, "%s\n{\"id\":\"%s\",\"size\":%lld}", listed++ ? "," : "", rows[i].name,
+                       (long long)rows[i].size);
     buf_text(&body, "]}\n");
     request_answer(r, 200, "application/json", &body);
 }

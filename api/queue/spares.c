@@ -10,6 +10,7 @@
 #include "api/queue/spares.h"
 
 #include <stdlib.h>
+#include <string.h>
 #include <sys/queue.h>
 
 #include "api/gateway.h"
@@ -24,6 +25,7 @@
 #define PAUSE_MS 10000 /* without blobs after one has failed, so that submits do not wait for a bucket that is down */
 #define TIDY_MS 5000
 #define WARN_MS 60000
+#define BLOB_MARK "-00" /* after the job's id; no number in another name has leading zeros */
 
 TAILQ_HEAD(spare_list, spare);
 
@@ -138,8 +140,8 @@ static void on_sealed(void *ctx, enum err e, const struct fault *why, const stru
     after_blob(spare);
 }
 
-/* The blob is named like a result of its job, so the sweep of every release keeps it while the job has a record. Its
- * number is far below every fence. */
+/* The blob is named like a result of its job, so the sweep of every release keeps it while the job has a record. As
+ * with an input, only its random name keeps it from the roles that may read all blobs. */
 static bool begin_blob(struct spare *spare, const struct buf *packed)
 {
     struct spares      *all = spare->spares;
@@ -149,8 +151,8 @@ static bool begin_blob(struct spare *spare, const struct buf *packed)
     char                random[COPY_BYTES];
 
     job_copy_new(random);
-    random[10] = 0;
-    blob_name_result(spare->blob, spare->msg->id, -1, strtoll(random, NULL, 16));
+    random[15] = 0;
+    snprintf(spare->blob, sizeof spare->blob, "%s" BLOB_MARK "%lld", spare->msg->id, strtoll(random, NULL, 16));
     if (!blobs || mono_ms() < all->paused_until_ms ||
         blob_lack(blobs, (int64_t)packed->len + all->gw->announced_bytes).with_reserve ||
         blob_create(blobs, spare->blob, (int64_t)packed->len, 0, &writer, &why))
@@ -283,6 +285,8 @@ void spare_abandon(struct spare *spare)
         blob_remove(spare->spares->gw->blobs, spare->blob, 0, NULL, NULL);
     spare_free(spare);
 }
+
+bool spare_is_blob_name(const char *name) { return !strncmp(name + JOB_ID_BYTES - 1, BLOB_MARK, strlen(BLOB_MARK)); }
 
 void spares_start(struct gateway *gw)
 {

@@ -24,4 +24,7 @@ typedef void spare_fn(void *ctx, enum store_answer answer);
 void spare_save(struct spare *spare, spare_fn *fn, void *ctx);
 void spare_abandon(struct spare *spare);
 
+/* Whether this valid name is that of a spare copy. No client may learn it: the blob has a job's input and variables. */
+bool spare_is_blob_name(const char *name);
+
 #endif

@@ -52,6 +52,8 @@ def test_purged_jobs_run_from_their_copies(fleet):
     fleet.start_gateway()
     jobs = submit_hashes(fleet, 0, 10, 16 * KIB, 16 * KIB + 1, 256 * KIB, 300 * KIB)
     assert len(spare_blobs(fleet)) == 2 and audit(fleet)["without_copy"] == 0
+    for job in jobs:
+        assert fleet.call("GET", f"/blobs?prefix={job}").json() == {"blobs": []}, "a name would reveal the input"
     purge(fleet.servers, "hash")
     hurry(fleet, lambda: republished(fleet))
     fleet.start_worker()
