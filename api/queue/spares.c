@@ -3,6 +3,7 @@
  *
  *   small, or the blobs are in a bucket:  Redis -> no room: a blob -> no room: none
  *   large:                                a blob -> no room: Redis -> no room: none
+ *   MILLRACE_DURABILITY=relaxed:          Redis -> no room: none, because a blob costs syncs
  *
  * The copies of one loop iteration share a call. It leaves in the same write as the accepts of their jobs, so it costs
  * no round trip of its own. It is a call of its own because the redo ring keeps accepts, and must keep no inputs.
@@ -153,7 +154,7 @@ static bool begin_blob(struct spare *spare, const struct buf *packed)
     job_copy_new(random);
     random[15] = 0;
     snprintf(spare->blob, sizeof spare->blob, "%s" BLOB_MARK "%lld", spare->msg->id, strtoll(random, NULL, 16));
-    if (!blobs || mono_ms() < all->paused_until_ms ||
+    if (mono_ms() < all->paused_until_ms ||
         blob_lack(blobs, (int64_t)packed->len + all->gw->announced_bytes).with_reserve ||
         blob_create(blobs, spare->blob, (int64_t)packed->len, 0, &writer, &why))
         return false;
@@ -250,13 +251,14 @@ static void on_timer(uv_timer_t *timer)
 
 struct spare *spare_begin(struct gateway *gw, struct msg *m)
 {
+    bool          may_use_blob = gw->blobs && gw->settings.durability != DURABILITY_RELAXED;
     struct spare *spare;
 
     if (store_keeps_message(m))
         return NULL;
     spare = xmalloc(sizeof *spare);
-    *spare = (struct spare){.spares = gw->spares, .msg = msg_ref(m)};
-    if (m->body_len > STORE_SPARE_BODY_MAX && gw->blobs && !blob_has_bucket(gw->blobs) && !gw->spares->is_stopped)
+    *spare = (struct spare){.spares = gw->spares, .msg = msg_ref(m), .has_tried_blob = !may_use_blob};
+    if (m->body_len > STORE_SPARE_BODY_MAX && may_use_blob && !blob_has_bucket(gw->blobs) && !gw->spares->is_stopped)
         enqueue(spare, &gw->spares->unwritten);
     return spare;
 }

@@ -149,3 +149,10 @@ def test_a_repeated_request_saves_the_copy_that_the_first_has_not(fleet):
     job = fleet.submit_hash(b"x", headers=key)
     store.delete(*store.keys("work:spares*"))
     assert fleet.submit_hash(b"x", headers=key) == job and audit(fleet)["without_copy"] == 0
+
+
+@pytest.mark.not_core
+def test_a_relaxed_gateway_syncs_no_blob_for_a_copy(fleet):
+    fleet.start_gateway(MILLRACE_DURABILITY="relaxed", MILLRACE_KEPT_MAX=150 * KIB)
+    submit_hashes(fleet, 100 * KIB, 100 * KIB)
+    assert not spare_blobs(fleet) and audit(fleet)["without_copy"] == 1
