@@ -74,9 +74,14 @@ static void on_released(void *ctx, const struct store_reply *reply)
 static void release_more(struct reclaiming *r)
 {
     int64_t needed = r->needed ? blob_lack(r->blobs, r->needed).bytes : 0;
+    int64_t missing = blob_lack(r->blobs, r->wanted).with_reserve;
 
+    /* If less of the reserve is left than is missing, a refusal is near, also by a server that shares the disk. Every
+     * byte helps then, even that of a spare copy. */
+    if (!needed && blob_lack(r->blobs, r->wanted + missing).bytes)
+        needed = 1;
     r->has_asked = true;
-    store_reclaim_disk(r->store, needed, blob_lack(r->blobs, r->wanted).with_reserve, on_released, r);
+    store_reclaim_disk(r->store, needed, missing, on_released, r);
 }
 
 void reclaim(struct store *store, struct blob_store *blobs, int64_t needed, int64_t wanted, reclaim_fn *done, void *ctx)

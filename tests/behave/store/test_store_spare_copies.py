@@ -104,5 +104,7 @@ def test_a_full_disk_gives_up_the_largest_copies_if_that_can_help(store):
     kept = make_spared(store, "x" * 9000), make_spared(store, "small", -100)
     make_spared(store, "large", -5000)
     assert store.call("reclaim", "disk", 6000, 6000) == ["ok", 0]
+    assert store.call("reclaim", "disk", 0, 6000) == ["ok", 0], "they would not refill the reserve"
     assert store.call("reclaim", "disk", 4000, 4000) == ["ok", 1, "large"]
     assert spared(store) == {job.id for job in kept}
+    assert store.call("reclaim", "disk", 0, 100) == ["ok", 1, "small"]

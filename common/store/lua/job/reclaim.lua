@@ -8,15 +8,16 @@
 -- reclaim(epoch, 'redis'): frees one step of memory. The caller then repeats what Redis refused.
 -- reclaim(epoch, 'disk', needed, wanted): frees `wanted` bytes, or nothing if less than `needed` is possible. The
 -- answer continues with blobs for the caller to delete, which are also in `spent` in case it dies. After a 0 they are
--- blobs that were already spent and can be deleted early; `wanted` 0 asks only for those.
+-- blobs that were already spent and can be deleted early; `wanted` 0 asks only for those. With `needed` 0 nothing
+-- is about to be refused, so spare copies are dropped only if they amount to `wanted`.
 local SPENT_MAX = 1000
 if ARGV[2] == 'redis' then
     return {'ok', (fetched().free_memory() or copies().free_memory()) and 1 or 0}
 end
 local answer, now = {'ok', 1}, (clock())
-local needed, wanted = ARGV[3] - copies().sum('disk'), tonumber(ARGV[4])
-local names, has_dropped = fetched().free_disk(needed, wanted)
-if not has_dropped and needed <= 0 and wanted > 0 then
+local needed, wanted, copied = tonumber(ARGV[3]), tonumber(ARGV[4]), copies().sum('disk')
+local names, has_dropped = fetched().free_disk(needed - copied, wanted)
+if not has_dropped and wanted > 0 and copied >= (needed > 0 and needed or wanted) then
     has_dropped, names = copies().give_up('disk', wanted)
 end
 for _, name in ipairs(names) do

@@ -156,3 +156,12 @@ def test_a_relaxed_gateway_syncs_no_blob_for_a_copy(fleet):
     fleet.start_gateway(MILLRACE_DURABILITY="relaxed", MILLRACE_KEPT_MAX=150 * KIB)
     submit_hashes(fleet, 100 * KIB, 100 * KIB)
     assert not spare_blobs(fleet) and audit(fleet)["without_copy"] == 1
+
+
+@pytest.mark.not_core
+def test_copies_that_cannot_refill_the_reserve_stay_until_half_of_it_is_used(fleet):
+    fleet.start_gateway(MILLRACE_BLOB_QUOTA=16384 * KIB)  # the reserve begins at 14 MiB
+    submit_hashes(fleet, 20 * KIB)
+    for size, without_copy in (14400 * KIB, 0), (1200 * KIB, 1):
+        assert fleet.call("PUT", "/blobs", data=bytes(size)).status_code == 201
+        assert audit(fleet)["without_copy"] == without_copy
