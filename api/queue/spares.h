@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* spares.h - the service that keeps a spare copy of each new job's message, in case the broker loses it.
  *
- *   spare_begin, with the publish -> spare_save, with the accept; or spare_abandon */
+ *   spare_begin, with the publish -> spare_save, with the accept; or spare_abandon
+ *
+ * For a job with an unconfirmed record, both may come before the publish if it has reuse=1, blobs or input objects. */
 #ifndef MILLRACE_QUEUE_SPARES_H
 #define MILLRACE_QUEUE_SPARES_H
 

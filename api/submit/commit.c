@@ -158,6 +158,15 @@ static void accept_job(struct submit *s)
     save_spare(s);
 }
 
+/* A submit may die after its job has been counted and before its spare copy is saved. A repeat then saves its own
+ * message as the copy, unless that may have other options, blobs or versions of objects. So such a job's copy is saved
+ * before its publish. */
+static bool may_repeat_differ(const struct submit *s)
+{
+    return identity_may_reuse(s->msg->options) ||
+           (*s->msg->idempotency && (spill_count(s->spill) || s->objects.unpinned));
+}
+
 /* The key names an earlier job, whose id this submit adopts. An unconfirmed job's first submit died or is in flight:
  * record and publish it again, with our blobs. Otherwise accept it again, in case Redis loses its last seconds. */
 static void adopt(struct submit *s, const struct store_reply *reply)
@@ -174,9 +183,7 @@ static void adopt(struct submit *s, const struct store_reply *reply)
     }
     s->outcome.state = job_state_name(reply->record->state);
     s->outcome.is_reused = identity_may_reuse(m->options);
-    /* The first submit may have died before it saved its copy. Ours is as good, unless it names other inputs. */
-    if (!s->spare && !job_state_is_terminal(reply->record->state) && !s->outcome.is_reused && !spill_count(s->spill) &&
-        !s->objects.lookup)
+    if (!s->spare && !job_state_is_terminal(reply->record->state) && !may_repeat_differ(s))
         s->spare = spare_begin(s->gw, m);
     accept_job(s);
 }
@@ -187,6 +194,28 @@ static bool is_abandoned(const struct submit *s)
     return s->client && holds_occurred_since(s->gw, s->arrival_ms) && (!*s->client || request_has_left(*s->client));
 }
 
+static void publish_recorded(void *ctx, enum store_answer answer)
+{
+    struct submit *s = ctx;
+
+    if (answer != STORE_OK || is_abandoned(s)) {
+        refuse(s, STORE_DOWN);
+        return;
+    }
+    choose_bundle(s);
+    s->go(s, PUBLISH);
+}
+
+static void save_early_and_publish(struct submit *s)
+{
+    struct spare *spare = may_repeat_differ(s) ? spare_begin(s->gw, s->msg) : NULL;
+
+    if (spare)
+        spare_save(spare, publish_recorded, s);
+    else
+        publish_recorded(s, STORE_OK);
+}
+
 static void on_created(void *ctx, const struct store_reply *reply)
 {
     struct submit *s = ctx;
@@ -195,8 +224,7 @@ static void on_created(void *ctx, const struct store_reply *reply)
         refuse(s, STORE_DOWN);
     } else if (reply->answer == STORE_OK) {
         s->msg->epoch = reply->epoch;
-        choose_bundle(s);
-        s->go(s, PUBLISH);
+        save_early_and_publish(s);
     } else if (reply->answer == STORE_EXISTS) {
         adopt(s, reply);
     } else {
@@ -310,7 +338,7 @@ void commit_publish(struct submit *s)
 
     s->has_record = s->has_record || needs_record;
     s->published_us = mono_us();
-    if (!s->spare) /* the bundler may have left the job out before */
+    if (!s->spare && !may_repeat_differ(s)) /* the bundler may have left the job out before */
         s->spare = spare_begin(s->gw, s->msg);
     FAULT_POINT("submit-publish", 0);
     if (s->is_bundled)

@@ -6,7 +6,7 @@
 #include "common/store/internal.h"
 
 #define BATCH_JOBS_MIN 4
-#define BATCH_JOB_BYTES 1536 /* of body and parameters */
+#define BATCH_JOB_BYTES 1536 /* of body and parameters; with its headers, about SMALL_BYTES of save_copies.lua */
 #define FREE_SHARE 3         /* the measurement may be ten seconds old, and Redis needs up to 1.3 bytes for each byte */
 
 bool may_lack_spare(const struct store *s, const struct msg *m)
@@ -19,12 +19,13 @@ static int64_t room_for_spares(const struct store *s)
     return s->memory_max ? s->memory_max / 100 * (100 - s->percent_full) / FREE_SHARE : s->config.kept_max;
 }
 
-/* The jobs of a batch must stay in one index, so they are of one kind that has no pools. */
+/* The jobs of a batch must stay in one index, so they are of one kind that has no pools. One with refs or reuse may
+ * be saved before its accept, when it is in no index. */
 static bool is_batch(const struct store_spare *spares, size_t count)
 {
     for (const struct store_spare *each = spares; each < spares + count; each++)
         if (each->blob_bytes || each->msg->body_len + strlen(each->msg->params) > BATCH_JOB_BYTES ||
-            strcmp(each->msg->kind, spares->msg->kind) != 0)
+            strcmp(each->msg->kind, spares->msg->kind) != 0 || *each->msg->refs || each->msg->options[JOB_OPTION_reuse])
             return false;
     return count >= BATCH_JOBS_MIN && strcmp(spares->msg->kind, POOL_KIND) != 0;
 }

@@ -5,7 +5,7 @@ import json
 
 import pytest
 from lost_jobs import make_spared, save
-from store_scripts import DAY, KIND, complete, decoded, make_pending, server, store  # noqa: F401 - fixtures
+from store_scripts import DAY, KIND, Job, complete, decoded, make_pending, server, store  # noqa: F401 - fixtures
 
 # ruff: noqa: F811 - the arguments of the tests name the imported fixtures
 
@@ -41,6 +41,15 @@ def test_a_repeated_save_keeps_the_first_copy(store):
     job = make_spared(store, "first", -100)
     assert [save(store, job, name, -100) for name in ("first", "second")] == ["a", "a"]
     assert store.call("spent", 10) == ["ok", "second"] and store.r.hget("work:spares:sums", "disk") == b"100"
+
+
+@pytest.mark.not_core
+def test_an_unconfirmed_job_has_the_copy_of_its_last_submit(store):
+    job = Job(store)
+    store.create(job)
+    assert [save(store, job, name, -100) for name in ("first", "second", "second")] == ["a"] * 3
+    tidy(store)
+    assert store.call("spent", 10) == ["ok", "first"] and store.r.hget("work:spares:sums", "disk") == b"100"
 
 
 def test_a_batch_leaves_copies_only_of_the_jobs_that_are_still_live(store):

@@ -21,9 +21,13 @@ for i = 3, #ARGV, 3 do
 end
 for n, has_copy in ipairs(t.sizes(ids)) do
     local id, size, value = ids[n], ARGV[3 * n + 1], ARGV[3 * n + 2]
-    local bytes = size + 0
+    local bytes, state = size + 0, call('HGET', 'job:' .. id, 'state')
     codes[n] = 'a'
-    if has_copy or is_added[id] or is_end(call('HGET', 'job:' .. id, 'state')) then
+    if has_copy and state == 'unconfirmed' and call('HGET', 'work:spares', id) ~= value then
+        t.remove({id}) -- of a submit that may have failed, and deleted the blobs that its message names
+        has_copy = false
+    end
+    if has_copy or is_added[id] or is_end(state) then
         if bytes < 0 and call('HGET', 'work:spares', id) ~= value then -- a repeated call names the same blob
             call('ZADD', 'spent', (clock()), value)
         end

@@ -2,18 +2,23 @@
 """A fleet keeps spare copies, and publishes lost messages again. The tests move the stored times back to save the
 waits; faults/test_broker_loses_data.py has the real times."""
 
+import contextlib
 import hashlib
 import json
 import pathlib
 import random
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+from callers import Caller, KeyFile
 from lost_jobs import pass_time
 from queue_tools import audit, purge, queue_length
 
 from harness import eventually
+from proxy import Proxy
 
 KIB = 1024
+BASIC_ACK = bytes([0, 60, 0, 80])  # class and method of a confirm
 
 
 def submit_hashes(fleet, *sizes):
@@ -165,3 +170,26 @@ def test_copies_that_cannot_refill_the_reserve_stay_until_half_of_it_is_used(fle
     for size, without_copy in (14400 * KIB, 0), (1200 * KIB, 1):
         assert fleet.call("PUT", "/blobs", data=bytes(size)).status_code == 201
         assert audit(fleet)["without_copy"] == without_copy
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize("query", ["reuse=1", "result={earlier}/file"])
+def test_a_job_whose_repeat_may_differ_has_a_copy_although_its_gateway_died(servers, make_fleet, tmp_path, query):
+    keys, environments = KeyFile(tmp_path / "keys"), tmp_path / "environments.json"
+    keys.write(keys.line("ann"))
+    environments.write_text(json.dumps({"python": {"interpreter": "/usr/bin/python3"}}))
+    fleet = make_fleet(servers, MILLRACE_API_KEY_FILE=keys.path, MILLRACE_ENVIRONMENTS_FILE=environments)
+    ann, store = Caller(fleet, "ann"), servers.store()
+    fleet.start_gateway()
+    fleet.start_worker(MILLRACE_KINDS="hash,run")
+    path = "/jobs/run?arg=sleep&arg=600&" + query.format(earlier=ann.job())
+    request = {"data": bytes(20 * KIB), "headers": {"Idempotency-Key": "once"}}
+    with contextlib.closing(Proxy(servers.amqp_port)) as broker, ThreadPoolExecutor() as threads:
+        first = fleet.start_gateway(MILLRACE_AMQP_URL=broker.url(servers.amqp_url), MILLRACE_CONFIRM_DEADLINE_MS=30_000)
+        broker.edit = lambda data: b"" if BASIC_ACK in data else data
+        threads.submit(ann, "POST", path, gateway=first, **request)
+        eventually(lambda: store.zcard("ix:run"), 30, what="the worker's claim counts the job")
+        first.kill9()
+    job = ann.made("POST", path, **request)
+    assert store.zrange("ix:run", 0, -1) == [job] and store.hexists("work:spares", job)
+    ann("DELETE", f"/jobs/{job}")
