@@ -17,7 +17,7 @@ for _, set in ipairs({'ix:', 'work:enqueued:', 'work:enqueued-was:'}) do
     for _, id in ipairs(redis.call('ZRANGE', set .. queue, 0, -1)) do
         if redis.call('HEXISTS', 'job:' .. id, 'waits') == 0 then redis.call('ZINCRBY', set .. queue, -ms, id) end
         if set == 'ix:' then
-            move('job:' .. id, 1, 'created', 'lease', 'sent-at', 'suspect-at')
+            move('job:' .. id, 1, 'created', 'lease', 'sent-at', 'suspect-at', 'awaited-at')
             move('job:' .. id, 1000, 'fence')
             local r = redis.call('HMGET', 'job:' .. id, 'suspect', 'fence', 'lease')
             if r[1] then redis.call('HSET', 'job:' .. id, 'suspect', (r[2] or '') .. ' ' .. (r[3] or '')) end

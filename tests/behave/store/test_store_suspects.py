@@ -141,6 +141,18 @@ def test_a_job_whose_lease_has_long_ended_is_published_again_unless_its_message_
 
 
 @pytest.mark.not_core
+def test_a_job_whose_owner_a_local_worker_awaits_gets_no_second_message(store):
+    job = make_spared(store)
+    store.leased(job, "far-70-1800000000000-0")
+
+    def claim():
+        contact = [1, store.now() + DAY, False, True]
+        assert store.claim(job, "near-71-1800000000000-0", lease=DAY, contact=contact)[0] == "held"
+    assert not watch(store, 6, claim)
+    assert set(watch(store, 4)) == ids(job), "once the claims have stopped"
+
+
+@pytest.mark.not_core
 def test_a_late_retry_is_published_again_only_if_messages_are_missing(store):
     job = make_pending(store)
     store.fail(store.leased(job))
@@ -246,7 +258,10 @@ def test_a_job_that_waits_for_hours_for_another_needs_no_message(store):
     run_tasks(store)
     released = {job.id: f'{{"id":"{job.id}","body":1}}\nx'}
     assert relay(store) == released
-    assert watch(store) == released, "the second message is lost too"
+
+    def first_returns():
+        assert store.call("due", job.id, job.epoch, job.born(), packed) == "ok"
+    assert watch(store, each=first_returns) == released, "the second message is lost, and the first cannot replace it"
     store.drain(store.leased(job))
     assert watch(store) == released, "and the third, after the job has started once"
 
