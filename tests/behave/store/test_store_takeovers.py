@@ -85,3 +85,10 @@ def test_a_tile_and_a_visit_of_its_parent_are_awaited_too(store, group):
         last_renewed(store, lease.job, 30)
         assert claim(store, lease.job, was_broken=True) == "held"
         assert store.renew(lease) == "ok"
+
+
+def test_a_beat_gets_the_time_only_if_it_asks(store):  # noqa: F811
+    """A worker for release 0.4.0 may expect exactly four elements."""
+    beat = "beat", "w1", "{}", "", "", "", "{}", 0
+    assert store.call(*beat) == ["ok", 1, "", 0]
+    assert store.now() <= store.call(*beat, "time")[4] <= store.now()

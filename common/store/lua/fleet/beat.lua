@@ -1,11 +1,11 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: census
--- beat(epoch, name, json, samples[, slots[, bundles[, profile, busy]]]): a worker's heartbeat. samples: JSON [[name,
--- bucket, n], ..]. slots: JSON, its running jobs. bundles: the kinds whose bundles it consumes, space-separated.
+-- beat(epoch, name, json, samples[, slots[, bundles[, profile, busy[, 'time']]]]): a worker's heartbeat. samples: JSON
+-- [[name, bucket, n], ..]. slots: JSON, its running jobs. bundles: the kinds whose bundles it reads, space-separated.
 -- profile, busy: for census.lua, only from a worker whose json has `lacks`.
 -- Returns ok, the number of workers, the paused kinds (space-separated), 1 if the worker is drained, else 0, and
--- the time.
+-- with 'time' the time.
 local now = string.format('%d', (clock()))
 local samples = ARGV[4] ~= '' and cjson.decode(ARGV[4]) or {}
 call('SET', 'worker:' .. ARGV[2], ARGV[3], 'PX', '5000')
@@ -53,4 +53,4 @@ for _, s in ipairs(samples) do
     end
 end
 return {'ok', call('ZCARD', 'workers'), table.concat(call('HKEYS', 'paused'), ' '),
-    call('EXISTS', 'work:drain:' .. ARGV[2]), tonumber(now)}
+    call('EXISTS', 'work:drain:' .. ARGV[2]), ARGV[9] and tonumber(now)}
