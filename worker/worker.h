@@ -243,7 +243,7 @@ struct slot {
     int64_t            limit_ms;     /* mono: the attempt's time limit */
     bool               is_preparing; /* FETCH, RUN: the job's packages or data are not unpacked yet */
     int64_t            renewed_ms;   /* mono */
-    bool               is_renewing;
+    int                renewals;     /* in flight */
     struct renewed     renewed;
     bool               is_resumed; /* the attempt began with a checkpoint */
     double             others_ms;  /* the part of the attempt's time that went to other jobs of a SIMD pass */

@@ -111,8 +111,12 @@ static void on_renewed(void *ctx, const struct store_reply *reply)
 {
     struct slot *s = ctx;
 
-    s->is_renewing = false;
-    if (!attempt_is_at_work(s) || s->worker->phase == PHASE_ENDED)
+    s->renewals--;
+    if (s->worker->phase == PHASE_ENDED)
+        return;
+    if (reply->answer == STORE_OK && !s->renewals) /* only the last one is sure to have the latest name */
+        checkpoints_on_stored(s);
+    if (!attempt_is_at_work(s))
         return; /* settling: that answer will say the same */
     if (reply->answer == STORE_STALE) {
         log_event(EVENT_JOB_TAKEN_OVER, SLOT_JOB(s), LOG_INT("run_ms", mono_ms() - s->claimed_ms));
@@ -120,8 +124,6 @@ static void on_renewed(void *ctx, const struct store_reply *reply)
         checkpoints_end(s);
         s->claimed_ms = 0;
         slot_go(s, STEP_AWAIT);
-    } else if (reply->answer == STORE_OK) {
-        checkpoints_on_stored(s);
     } else if (reply->answer == STORE_CANCELLED ||
                (reply->answer == STORE_GONE && reply->epoch == s->lease.claim_epoch)) {
         log_event(reply->answer == STORE_GONE ? EVENT_JOB_GONE : EVENT_JOB_STOPPED, SLOT_JOB(s),
@@ -142,7 +144,7 @@ static double begin_renewal(struct slot *s, int64_t now_ms)
     if (has_run && now_ms - s->claimed_ms >= CHECKPOINT_MS)
         (void)child_checkpoint(slot_child(s, s->delivery->kind), &s->lease.checkpoint);
     s->renewed_ms = now_ms;
-    s->is_renewing = true;
+    s->renewals++;
     checkpoints_on_renew(s);
     return progress;
 }
@@ -166,7 +168,7 @@ static void on_all_renewed(void *ctx, const struct store_reply *reply)
             on_renewed(s, reply);
             continue;
         }
-        s->is_renewing = false;
+        s->renewals--;
         s->renewed.epoch = 0;
         if (attempt_is_at_work(s) && s->worker->phase != PHASE_ENDED && store_is_up(s->worker->store))
             attempt_renew(s, mono_ms()); /* also after a script error: one damaged record must not cost all leases */
@@ -188,7 +190,7 @@ static struct store_renewal renewal_of(struct slot *s, int64_t now_ms)
 /* is_early: also before the second is over, except for an attempt's first second, in which its usage is not sampled. */
 static bool needs_renewal(const struct slot *s, int64_t now_ms, bool is_early)
 {
-    return attempt_is_at_work(s) && !s->is_renewing &&
+    return attempt_is_at_work(s) && !s->renewals &&
            (now_ms - s->renewed_ms >= RENEW_MS || (is_early && now_ms - s->claimed_ms >= RENEW_MS));
 }
 

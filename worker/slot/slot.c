@@ -135,8 +135,6 @@ static void settle_checkpoints(struct slot *s, enum store_answer answer)
 {
     if (answer == STORE_CANCELLED || (answer == STORE_OK && s->step == STEP_FINISH))
         checkpoints_delete(s);
-    else if (answer == STORE_OK || answer == STORE_RETRYING || answer == STORE_FAILED)
-        checkpoints_on_stored(s);
     else if (answer == STORE_STALE)
         checkpoints_end(s);
 }
@@ -190,7 +188,6 @@ static void on_answer(void *ctx, const struct store_reply *reply)
         return;
     }
     if (s->step == STEP_PASS && reply->answer == STORE_OK) {
-        checkpoints_on_stored(s);
         slot_go(s, fit_pass_message(s));
         return;
     }
@@ -680,7 +677,7 @@ static void wake(struct slot *s)
 {
     if (s->again_ms > 0 && !s->is_asked && steps[s->step].again == s->step)
         slot_go(s, s->step);
-    else if (attempt_is_at_work(s) && s->is_renewing)
+    else if (attempt_is_at_work(s) && s->renewals)
         s->renewed_ms = 0; /* the renewal in flight may get no answer: repeat it at the next tick */
     else if (attempt_is_at_work(s))
         attempt_renew(s, mono_ms()); /* the lease may be nearly over, or the store have lost is_detached */

@@ -6,6 +6,7 @@ import io
 import json
 import os
 import pathlib
+import re
 import tarfile
 import time
 
@@ -53,7 +54,11 @@ GROW = 'cd "$MILLRACE_STATE"; n=$(ls | wc -l); [ $n = 2 ] && exec echo grown; he
 # The first run saves 3 MB and never ends by itself. The next run prints the size that it finds.
 LARGE = 'cd "$MILLRACE_STATE"; [ -e n ] && exec wc -c n; head -c 3000000 /dev/zero > ../n; mv ../n n; exec sleep 3600'
 
+# The second run changes the state, and never ends by itself.
+TWICE = 'cd "$MILLRACE_STATE"; [ -e a ] && echo > b && exec sleep 3600; echo > a; exit 85'
+
 COMMANDS = {
+    "twice": {"argv": ["/bin/sh", "-c", TWICE], "input": "none"},
     "slow": {"argv": ["/bin/sh", "-c", 'sleep 1; echo > "$MILLRACE_STATE/n"; exit 85'], "input": "none"},
     "grow": {"argv": ["/bin/sh", "-c", GROW], "input": "none"},
     "large": {"argv": ["/bin/sh", "-c", LARGE], "input": "none"},
@@ -104,6 +109,33 @@ def test_waiting_job_runs_before_the_program_continues(fleet):
     fleet.start_worker()
     assert fleet.wait_end(first)["state"] == fleet.wait_end(second)["state"] == "completed"
     assert fleet.job(first)["attempts"][1]["started"] >= fleet.job(second)["finished"]
+
+
+@pytest.mark.not_core
+def test_the_answer_to_an_earlier_renewal_deletes_no_checkpoint(fleet, servers):
+    job = fleet.submit("command", command="twice")
+    with contextlib.closing(Proxy(servers.redis_port)) as proxy:
+        def lose_second_name(data):
+            if b"paused" in data and job.encode() in data:
+                proxy.delay_s = 1.5  # so that a renewal is always in flight
+            proxy.black_hole = f"{job}-2-".encode() in data
+            return b"" if proxy.black_hole else data
+        proxy.edit_request = lose_second_name
+        worker = fleet.start_worker(MILLRACE_REDIS_URL=proxy.url(servers.redis_url))
+        eventually(lambda: proxy.black_hole and worker.events("store-down"), 60, every=0.3)
+        worker.kill9()
+    assert servers.store().hget(f"job:{job}", "mark").rstrip("\0") in [path.name for path in state_blobs(fleet, job)]
+
+
+@pytest.mark.not_core
+def test_a_pause_keeps_the_old_checkpoint_if_the_name_of_the_new_one_was_lost(fleet, servers):
+    job = fleet.submit("command", command="count", end=3)
+    with contextlib.closing(Proxy(servers.redis_port)) as proxy:
+        proxy.cut_at = re.compile(f"{job}-2-".encode())
+        worker = fleet.start_worker(MILLRACE_REDIS_URL=proxy.url(servers.redis_url))
+        assert fleet.wait_end(job)["state"] == "completed" and not proxy.cut_at
+        worker.stop()
+    assert attempt_ends(fleet, job).count("pause") <= 3, "only the second run may be repeated"
 
 
 @pytest.mark.not_core
