@@ -222,7 +222,7 @@ static bool is_word(const redisReply *r, const char *word)
 }
 
 /* Takes c. */
-static void tell(struct call *c, struct reply_parts *parts)
+static void answer_caller(struct call *c, struct reply_parts *parts)
 {
     struct store *s = c->store;
 
@@ -262,7 +262,7 @@ static void deliver(struct call *c, const redisReply *r)
     if (!c->is_replay)
         ring_keep(s, c, &parts);
     if (!wait_keep(c, r, &parts.reply))
-        tell(c, &parts);
+        answer_caller(c, &parts);
     reply_free(&parts);
 }
 
@@ -271,7 +271,7 @@ void call_release(struct call *c, const redisReply *r)
     struct reply_parts parts = {0};
 
     (void)reply_read(c, r, &parts); /* deliver has checked it */
-    tell(c, &parts);
+    answer_caller(c, &parts);
     reply_free(&parts);
 }
 

@@ -513,21 +513,21 @@ static const struct {
     [STEP_AWAIT] = {enter_await, STEP_AWAIT, 0},
     [STEP_CLAIM] = {enter_claim, STEP_CLAIM, 0},
     [STEP_ASK] = {enter_ask, STEP_CLAIM, 0},
-    [STEP_BEGIN] = {attempt_begin, STEP_BEGIN, IS_LISTED | HAS_GOODS | IS_AT_WORK},
-    [STEP_FETCH] = {attempt_fetch, STEP_FETCH, IS_LISTED | HAS_GOODS | IS_AT_WORK},
-    [STEP_DOWNLOAD] = {data_download, STEP_DOWNLOAD, IS_LISTED | HAS_GOODS | IS_AT_WORK},
-    [STEP_RUN] = {attempt_run, STEP_RUN, IS_LISTED | HAS_GOODS | IS_AT_WORK | IS_ACTIVE | HAS_PROGRESS},
-    [STEP_CONCLUDE] = {attempt_conclude, STEP_CONCLUDE, IS_LISTED | HAS_GOODS | IS_AT_WORK | IS_ACTIVE | HAS_PROGRESS},
-    [STEP_PAUSE] = {enter_pause, STEP_PAUSE, IS_LISTED | HAS_GOODS},
-    [STEP_SEAL] = {attempt_seal, STEP_SEAL, IS_LISTED | HAS_GOODS | IS_AT_WORK | IS_ACTIVE | HAS_PROGRESS},
-    [STEP_UPLOAD] = {staging_upload, STEP_UPLOAD, IS_LISTED | HAS_GOODS | IS_AT_WORK | IS_ACTIVE | HAS_PROGRESS},
-    [STEP_JOIN] = {staging_join, STEP_JOIN, IS_LISTED | HAS_GOODS | IS_AT_WORK | IS_ACTIVE},
-    [STEP_LIST] = {attempt_list, STEP_LIST, IS_LISTED | HAS_GOODS | IS_AT_WORK | IS_ACTIVE},
-    [STEP_SPLIT] = {enter_split, STEP_SPLIT, IS_LISTED | HAS_GOODS},
-    [STEP_FINISH] = {enter_finish, STEP_FINISH, IS_LISTED | HAS_GOODS},
+    [STEP_BEGIN] = {attempt_begin, STEP_BEGIN, IS_LISTED | HAS_FILES | IS_AT_WORK},
+    [STEP_FETCH] = {attempt_fetch, STEP_FETCH, IS_LISTED | HAS_FILES | IS_AT_WORK},
+    [STEP_DOWNLOAD] = {data_download, STEP_DOWNLOAD, IS_LISTED | HAS_FILES | IS_AT_WORK},
+    [STEP_RUN] = {attempt_run, STEP_RUN, IS_LISTED | HAS_FILES | IS_AT_WORK | IS_ACTIVE | HAS_PROGRESS},
+    [STEP_CONCLUDE] = {attempt_conclude, STEP_CONCLUDE, IS_LISTED | HAS_FILES | IS_AT_WORK | IS_ACTIVE | HAS_PROGRESS},
+    [STEP_PAUSE] = {enter_pause, STEP_PAUSE, IS_LISTED | HAS_FILES},
+    [STEP_SEAL] = {attempt_seal, STEP_SEAL, IS_LISTED | HAS_FILES | IS_AT_WORK | IS_ACTIVE | HAS_PROGRESS},
+    [STEP_UPLOAD] = {staging_upload, STEP_UPLOAD, IS_LISTED | HAS_FILES | IS_AT_WORK | IS_ACTIVE | HAS_PROGRESS},
+    [STEP_JOIN] = {staging_join, STEP_JOIN, IS_LISTED | HAS_FILES | IS_AT_WORK | IS_ACTIVE},
+    [STEP_LIST] = {attempt_list, STEP_LIST, IS_LISTED | HAS_FILES | IS_AT_WORK | IS_ACTIVE},
+    [STEP_SPLIT] = {enter_split, STEP_SPLIT, IS_LISTED | HAS_FILES},
+    [STEP_FINISH] = {enter_finish, STEP_FINISH, IS_LISTED | HAS_FILES},
     [STEP_FAIL] = {enter_fail, STEP_FAIL, IS_LISTED},
-    [STEP_PROBE] = {fit_probe, STEP_PROBE, IS_LISTED | HAS_GOODS | IS_AT_WORK | IS_ACTIVE},
-    [STEP_FIT] = {fit_ask, STEP_FIT, HAS_GOODS},
+    [STEP_PROBE] = {fit_probe, STEP_PROBE, IS_LISTED | HAS_FILES | IS_AT_WORK | IS_ACTIVE},
+    [STEP_FIT] = {fit_ask, STEP_FIT, HAS_FILES},
     [STEP_GROW] = {enter_grow, STEP_GROW, 0},
     [STEP_PASS] = {enter_pass, STEP_PASS, 0},
     [STEP_COPY] = {enter_copy, STEP_COPY, 0},
@@ -538,7 +538,7 @@ static const struct {
     [STEP_BUNDLE] = {stay, STEP_BUNDLE, 0},
     [STEP_RESERVED] = {enter_reserved, STEP_RESERVED, 0},
     [STEP_CARRY] = {stay, STEP_CARRY, 0},
-    [STEP_RECLAIM] = {space_reclaim, STEP_RECLAIM, IS_LISTED | HAS_GOODS | IS_AT_WORK | IS_ACTIVE},
+    [STEP_RECLAIM] = {space_reclaim, STEP_RECLAIM, IS_LISTED | HAS_FILES | IS_AT_WORK | IS_ACTIVE},
 };
 
 bool step_has(enum step step, enum step_trait trait) { return steps[step].traits & trait; }
@@ -566,7 +566,7 @@ void slot_go(struct slot *s, enum step step)
         s->step = step;
         s->again_ms = 0;
         FAULT_POINT("step", step);
-        if (!step_has(step, HAS_GOODS)) {
+        if (!step_has(step, HAS_FILES)) {
             goods_drop(&s->goods);
             staging_drop(s);
             data_drop(s);

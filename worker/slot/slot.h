@@ -7,7 +7,7 @@
 
 enum step_trait {
     IS_LISTED = 1 << 0,    /* the heartbeat lists the job as running */
-    HAS_GOODS = 1 << 1,    /* the attempt's blobs and objects are kept */
+    HAS_FILES = 1 << 1,    /* the attempt's blobs and objects are kept */
     IS_AT_WORK = 1 << 2,   /* the lease is renewed, and the time limit and a cancel apply */
     IS_ACTIVE = 1 << 3,    /* work that ends in this step restarts the idle timer */
     HAS_PROGRESS = 1 << 4, /* the executor's progress and checkpoint are of this job */
