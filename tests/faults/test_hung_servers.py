@@ -4,17 +4,21 @@ import contextlib
 import os
 import signal
 import subprocess
+from pathlib import Path
+from types import SimpleNamespace
 
 import psutil
 import pytest
 import redis
 
-from fleet import amqp_login, hangs
+from fleet import amqp_login, broker_files, hangs
 from fleet.folder import Folder
 from fleet.keepers import Keeper
-from fleet.servers import Redis
+from fleet.servers import RabbitMQ, Redis
+from fleet.supervisor import Supervisor
 from harness import eventually
 from power import Disk, LocalOnDisk, cuts_power
+from proxy import Proxy
 
 
 class Watched:
@@ -63,6 +67,35 @@ def test_only_a_server_that_stays_silent_is_killed(watch):
 def test_a_login_needs_more_than_a_greeting(servers):
     assert amqp_login.succeeds("127.0.0.1", servers.amqp_port, "guest", "guest", 60)
     assert not amqp_login.succeeds("127.0.0.1", servers.amqp_port, "guest", "wrong", 0.5)
+
+
+@pytest.mark.not_core
+def test_a_full_outbox_shows_that_the_gateway_cannot_publish(servers, make_fleet, tmp_path):
+    with contextlib.closing(Proxy(servers.amqp_port)) as proxy:
+        fleet = make_fleet(servers, MILLRACE_OUTBOX_MAX="0")
+        gateway = fleet.start_gateway(MILLRACE_AMQP_URL=proxy.url(servers.amqp_url))
+        options = SimpleNamespace(port=int(gateway.url.rpartition(":")[2]), tls=False, share=None)
+        accepts_by = Supervisor(Folder(tmp_path), options, print)._accepts_by
+        eventually(lambda: accepts_by() == "broker")
+    eventually(lambda: fleet.call("GET", "/readyz").status_code == 503)
+    eventually(lambda: accepts_by() == "outbox")
+
+
+@pytest.mark.not_core
+@pytest.mark.timeout(60)
+def test_a_repair_of_the_brokers_index_that_hangs_is_ended(tmp_path, monkeypatch):
+    monkeypatch.setattr(broker_files, "REGISTER_SECONDS", 1)
+    folder = Folder(tmp_path)
+    folder.open()
+    broker = RabbitMQ(folder)
+    folder.unlock()
+    queue = Path(broker.quorum_data(), "2F_QUEUE")
+    queue.mkdir(parents=True)
+    os.mkfifo(queue / "config")  # reading it blocks
+    assert broker.unsaved_queues()
+    before = set(psutil.Process().children())
+    broker_files.repair(folder, broker)
+    assert not [child for child in set(psutil.Process().children()) - before if child.name() == "beam.smp"]
 
 
 @pytest.mark.not_core

@@ -212,7 +212,8 @@ class Supervisor:
             self._sleep(TICK_SECONDS)
 
     def _accepts_by(self):
-        return (self._get("/readyz", 2) or {}).get("accepts_by", "")
+        answer = self._get("/readyz", 2, statuses=(200, 503)) or {}
+        return "outbox" if answer.get("code") == "broker-down" else answer.get("accepts_by", "")  # even a full one
 
     def _all_keepers(self):
         return self._keepers + (self._own.workers if self._own else [])
@@ -241,7 +242,7 @@ class Supervisor:
                 self._say(f"who runs cannot be noted in {self._folder.path}: {error}")
             self._is_recorded = False
 
-    def _get(self, path, seconds=0.5):
+    def _get(self, path, seconds=0.5, statuses=(200,)):
         """The document at path, or None. No proxy, no patience: supervision must go on."""
         connection = self._connection(seconds)
         try:
@@ -249,7 +250,7 @@ class Supervisor:
             connection.request("GET", path, headers=headers)
             answer = connection.getresponse()
             body = answer.read()
-            if answer.status != 200:
+            if answer.status not in statuses:
                 return None
             return json.loads(body)
         except (OSError, http.client.HTTPException, ValueError):
