@@ -42,12 +42,17 @@ services:
     image: docker.io/library/redis:7.2-bookworm
     environment:
       MILLRACE_DURABILITY:
-    entrypoint: # a power cut can tear the end of its file
+    entrypoint: # a power cut can tear the end of its file. An override may replace the image, command or volumes
       - sh
       - -c
       - |
+        [ $$# -gt 0 ] || set -- redis-server
         if echo "$$MILLRACE_DURABILITY" | grep -iqw relaxed; then set -- "$$@" --appendfsync everysec; fi
-        exec sh /opt/millrace/redis-repair /data docker-entrypoint.sh "$$@"
+        if command -v docker-entrypoint.sh >/dev/null; then set -- docker-entrypoint.sh "$$@"; fi
+        repair=/opt/millrace/redis-repair
+        if [ -f $$repair ] && [ -r $$repair ]; then exec sh $$repair /data "$$@"; fi
+        echo "warning: Redis may not start after a power cut. Mount tools/fleet/redis-repair as $$repair" >&2
+        exec "$$@"
       - entrypoint
     command: [redis-server, --appendonly, "yes", --appendfsync, always, --maxmemory-policy, noeviction, --hash-max-listpack-value, "2048"]
     volumes: ["store:/data", "./tools/fleet/redis-repair:/opt/millrace/redis-repair:ro"]

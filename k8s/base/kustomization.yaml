@@ -23,9 +23,10 @@ configMapGenerator: # a name with a hash of the content: whoever changes one rol
   - name: millrace-commands
     namespace: millrace
     files: [commands.json]
-  - name: millrace-redis-repair
+  - name: millrace-redis-start
     namespace: millrace
-    files: [redis-repair]
+    files: [REDIS_REPAIR=redis-repair]
+    literals: [REDIS_APPENDFSYNC=always] # no answer before the write is on the disk
 labels:
   - pairs: {app.kubernetes.io/part-of: millrace}
     includeTemplates: true

@@ -34,7 +34,7 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
-          command: [/opt/millrace/redis-repair, /data, redis-server] # a power cut can tear the end of its file
+          command: [sh, -c, $(REDIS_REPAIR), redis-repair, /data, redis-server] # a power cut can tear the end of its file
           args:
             - --dir
             - /data
@@ -55,10 +55,16 @@ spec:
             - --requirepass
             - $(REDISCLI_AUTH)
           env:
-            - {name: REDIS_APPENDFSYNC, value: always} # no answer before the write is on the disk
             - {name: REDIS_MAXMEMORY, value: 2500mb} # the rest of the limit is for buffers, and for rewriting the file
             - name: REDISCLI_AUTH # by this name redis-cli finds it too
               valueFrom: {secretKeyRef: {name: millrace-store, key: password}}
+            # Overlays patch by index, and replace env, envFrom or volumes. So these are last, in both lists, and in no volume.
+            - name: REDIS_APPENDFSYNC
+              valueFrom: {configMapKeyRef: {name: millrace-redis-start, key: REDIS_APPENDFSYNC}}
+            - name: REDIS_REPAIR
+              valueFrom: {configMapKeyRef: {name: millrace-redis-start, key: REDIS_REPAIR}}
+          envFrom:
+            - configMapRef: {name: millrace-redis-start}
           ports:
             - {name: redis, containerPort: 6379}
           resources:
@@ -80,10 +86,6 @@ spec:
             failureThreshold: 6
           volumeMounts:
             - {name: data, mountPath: /data}
-            - {name: repair, mountPath: /opt/millrace, readOnly: true}
-      volumes:
-        - name: repair
-          configMap: {name: millrace-redis-repair, defaultMode: 365} # 0555
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim

@@ -248,7 +248,7 @@ def check_upgrade(fleet, restarts_redis):
 class TestLastRelease:
     @pytest.fixture(scope="class")
     def fleet(self, server, last_tree):
-        with installed(server, "last", FIXED, last_tree / "deploy/helm/millrace") as fleet:
+        with installed(server, "last", ONE_REDIS, last_tree / "deploy/helm/millrace") as fleet:
             yield fleet
 
     def test_an_upgrade_under_load_replaces_the_programs_and_redis(self, fleet):

@@ -53,23 +53,17 @@ class ServersOfACluster:
         return path
 
     def _start_store(self, cluster):
-        container = cluster.pod("millrace-redis").container
+        pod = cluster.pod("millrace-redis")
         self.password = self._secrets["millrace-store"]["password"]
-        env = {one["name"]: one.get("value", self.password) for one in container["env"]}
-        script, = [one["data"]["redis-repair"] for one in cluster.all("ConfigMap") if "redis-repair" in one["data"]]
-        repair = self._write("redis-repair", script)
-        os.chmod(repair, 0o555)
-        arguments = [one.replace("/data", self._folder.file("redis")).replace("/opt/millrace/redis-repair", repair)
-                     for one in container["command"] + container["args"]]
-        for name, value in env.items():
-            arguments = [one.replace(f"$({name})", value) for one in arguments]
+        env = {name: value or self.password for name, value in pod.env(cluster).items()}
+        arguments = [self._folder.file("redis") if one == "/data" else one for one in pod.argv(env)]
         port = free_port()
         program = Program("redis", [*arguments, "--port", str(port), "--bind", "127.0.0.1"],
                           {"PATH": os.environ["PATH"]}, self._folder.file("log", "redis.log"))
         url = self._secrets["millrace-store"]["redis-url"]
         self.redis_url = url.replace("millrace-redis:6379", f"127.0.0.1:{port}")
         self.redis_port = port
-        self.redis = self._run(Server(program, lambda: self.ask_store(container["readinessProbe"], env) == 0))
+        self.redis = self._run(Server(program, lambda: self.ask_store(pod.container["readinessProbe"], env) == 0))
         self.redis.wait_ready()
 
     def ask_store(self, probe, env):

@@ -109,8 +109,15 @@ class Pod:
         values = {}
         for source in self.container.get("envFrom", ()):
             values.update(cluster.get("ConfigMap", source["configMapRef"]["name"])["data"])
-        values.update({one["name"]: one.get("value") for one in self.container.get("env", ())})
+        for one in self.container.get("env", ()):
+            ref = one.get("valueFrom", {}).get("configMapKeyRef")
+            values[one["name"]] = cluster.get("ConfigMap", ref["name"])["data"][ref["key"]] if ref else one.get("value")
         return values
+
+    def argv(self, env):
+        """The command and its arguments, with $(NAME) replaced as by the kubelet."""
+        return [re.sub(r"\$\((\w+)\)", lambda found: env.get(found[1]) or found[0], word)
+                for word in self.container["command"] + self.container["args"]]
 
     def port(self, name_or_number):
         for port in self.container.get("ports", ()):

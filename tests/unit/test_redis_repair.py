@@ -34,12 +34,15 @@ TORN = {
     "at the limit": b"\0".ljust(END, b"x"),
     "a long value": LARGE[:3 * END] + bytes(100),
     "a long transaction": MULTI + LARGE + SET[:9] + bytes(50) + EXEC,
+    "a long write that ends early": MULTI + LARGE[:3 * END],
+    "a long write of which only the start arrived": (MULTI + LARGE)[:4096] + bytes(4 * END),
     "an open transaction": MULTI + SET,
     "an annotation": b"#TS:17" + bytes(50) + SET,
 }
 DAMAGED = {
     "beyond the limit": b"\0".ljust(END + 1, b"x"),
     "a hole, and a torn end": SET[:9] + bytes(4096) + LARGE + bytes(600),
+    "a hole early in a long write": MULTI + SET[:9] + bytes(4096) + LARGE + EXEC,
     "no zeros": b"garbage\r\n" + SET,
     "zeros only after the damage": b"garbage" + bytes(600),
     "zeros only in a sound value": command(b"SET", bytes(9), b"abc").replace(b"$3\r\na", b"?3\r\na"),
@@ -159,6 +162,18 @@ def test_an_older_file_is_cut_only_if_no_write_came_after_it(data):
 def test_nothing_is_cut_without_a_copy(data):
     data.path.chmod(0o500)
     assert "cannot keep a copy" in data.refusal(bytes(600), OBEYING_MODES)
+
+
+def test_without_room_a_file_that_ends_early_is_left_to_redis(data):
+    no_room = "sh", "-c", 'trap "" XFSZ; ulimit -f 0; exec "$@" 2>/dev/full', "sh"
+    assert data.repair(MULTI + SET[:-5], no_room).stdout == "started\n"
+    assert data.file.read_bytes() == data.sound + MULTI + SET[:-5] and not list(data.path.glob("torn-*"))
+
+
+def test_an_image_without_the_tools_starts_with_a_warning(data):
+    (data.path / "echo").symlink_to("/bin/echo")
+    done = data.repair(b"", ("env", f"PATH={data.path}"))
+    assert done.stdout == "started\n" and "awk is missing" in done.stderr
 
 
 @pytest.mark.parametrize("folder", ["k8s/base", "deploy/helm/millrace/files/redis"])

@@ -6,6 +6,11 @@ kind: Component
 resources:
   - ../../../deploy/helm/millrace/files/redis
   - nodes.yaml
+configMapGenerator:
+  - name: millrace-redis-start
+    namespace: millrace
+    behavior: merge
+    literals: [REDIS_APPENDFSYNC=everysec] # the programs wait for a replica instead
 patches:
   - path: redis.yaml
   - path: gateway.yaml

@@ -24,9 +24,8 @@ spec:
                   matchLabels: {app.kubernetes.io/name: millrace-redis}
       containers:
         - name: redis
-          command: [/opt/millrace/redis-repair, /data, /etc/millrace/redis-node, run]
+          command: [sh, -c, $(REDIS_REPAIR), redis-repair, /data, /etc/millrace/redis-node, run]
           env:
-            - {name: REDIS_APPENDFSYNC, value: everysec} # the programs wait for a replica instead
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - {name: REDIS_NODE, value: $(POD_NAME)-node}

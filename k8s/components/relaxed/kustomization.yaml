@@ -8,14 +8,7 @@ configMapGenerator:
     namespace: millrace
     behavior: merge
     literals: [MILLRACE_DURABILITY=relaxed]
-patches:
-  - patch: |-
-      apiVersion: apps/v1
-      kind: StatefulSet
-      metadata: {name: millrace-redis, namespace: millrace}
-      spec:
-        template:
-          spec:
-            containers:
-              - name: redis
-                env: [{name: REDIS_APPENDFSYNC, value: everysec}]
+  - name: millrace-redis-start
+    namespace: millrace
+    behavior: merge
+    literals: [REDIS_APPENDFSYNC=everysec]

@@ -22,7 +22,7 @@ pytestmark = pytest.mark.part("systems")
 NODES = tuple(playbook.ADDRESSES)
 LOG = "/var/log/redis/redis-server.log"
 START_TIME = ("show", "--value", "--property=ExecMainStartTimestampMonotonic")
-GUARD = {"min-replicas-to-write": "1", "min-replicas-max-lag": "2"}
+GUARD = {"min-replicas-to-write": "1", "min-replicas-max-lag": "2", "appendfsync": "everysec"}
 
 
 def call(site, method, path, data=None):
@@ -249,6 +249,7 @@ def test_going_back_to_one_node_keeps_the_data_of_the_primary_and_its_backup_is_
     with losing_nothing(site):
         site.play("--tags=redis", "--extra-vars=redis_replicas=1")
     assert not any(redis(site, name, "-p", 26379, "ping") for name in NODES)
+    assert redis(site, "head", "config", "get", "appendfsync")[1] == "always"
     for name in NODES[1:]:
         assert systemctl(site, name, "show", "--value", "--property=UnitFileState") == "disabled"
         systemctl(site, name, "start")

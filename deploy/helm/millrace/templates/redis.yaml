@@ -4,6 +4,7 @@ k8s/base/redis.yaml and k8s/components/redis-sentinel give the reasons for these
 {{- $hasSentinel := include "millrace.hasSentinel" . }}
 {{- $isCurrent := not (include "millrace.keepsOldRedis" .) }}
 {{- $isRelaxed := get .Values.settings "MILLRACE_DURABILITY" | toString | trim | lower | eq "relaxed" }}
+{{- $fsync := ternary "always" "everysec" (not (or $hasSentinel $isRelaxed)) }}
 {{- $role := list "redis" "store" -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -19,8 +20,12 @@ spec:
   template:
     metadata:
       labels: {{ include "millrace.labels" $role }}
-      {{- if $hasSentinel }}
-      annotations: {checksum/script: {{ .Files.Get "files/redis/redis-node" | sha256sum | quote }}}
+      {{- if $isCurrent }}
+      annotations:
+        checksum/settings: {{ sha256sum $fsync | quote }}
+        {{- if $hasSentinel }}
+        checksum/script: {{ .Files.Get "files/redis/redis-node" | sha256sum | quote }}
+        {{- end }}
       {{- end }}
     spec:
       {{- include "millrace.podDefaults" (list . 999) | nindent 6 }}
@@ -45,7 +50,10 @@ spec:
           {{- include "millrace.containerSecurity" . | nindent 10 }}
           command:
             {{- if $isCurrent }}
-            - /opt/millrace/redis-repair
+            - sh
+            - -c
+            - $(REDIS_REPAIR)
+            - redis-repair
             - /data
             {{- end }}
             {{- if $hasSentinel }}
@@ -76,9 +84,6 @@ spec:
             - --requirepass
             - $(REDISCLI_AUTH)
           env:
-            {{- if $isCurrent }}
-            - {name: REDIS_APPENDFSYNC, value: {{ if or $hasSentinel $isRelaxed }}everysec{{ else }}always{{ end }}}
-            {{- end }}
             - {name: REDIS_MAXMEMORY, value: {{ .Values.redis.maxMemory }}}
             - name: REDISCLI_AUTH
               valueFrom: {secretKeyRef: {name: {{ include "millrace.storeSecret" . | quote }}, key: password}}
@@ -92,6 +97,14 @@ spec:
             - {name: SENTINEL_BIND, value: "* -::*"}
             - {name: REDIS_DNS_SECONDS, value: "30"}
             {{- end }}
+          {{- if $isCurrent }}
+            - name: REDIS_APPENDFSYNC
+              valueFrom: {configMapKeyRef: {name: millrace-redis-start, key: REDIS_APPENDFSYNC}}
+            - name: REDIS_REPAIR
+              valueFrom: {configMapKeyRef: {name: millrace-redis-start, key: REDIS_REPAIR}}
+          envFrom:
+            - configMapRef: {name: millrace-redis-start}
+          {{- end }}
           ports:
             - {name: redis, containerPort: 6379}
             {{- if $hasSentinel }}
@@ -119,21 +132,14 @@ spec:
             failureThreshold: 6
           volumeMounts:
             - {name: data, mountPath: /data}
-      {{- if $isCurrent }}
-            - {name: repair, mountPath: /opt/millrace, readOnly: true}
-            {{- if $hasSentinel }}
+      {{- if $hasSentinel }}
             - {name: script, mountPath: /etc/millrace, readOnly: true}
             - {name: run, mountPath: /run/redis}
-            {{- end }}
       volumes:
-        - name: repair
-          configMap: {name: millrace-redis-repair, defaultMode: 365} # 0555
-        {{- if $hasSentinel }}
         - name: script
           configMap: {name: millrace-redis-node, defaultMode: 365} # 0555
         - name: run
           emptyDir: {medium: Memory, sizeLimit: 1Mi}
-        {{- end }}
       {{- end }}
   volumeClaimTemplates:
     - apiVersion: v1
@@ -145,9 +151,10 @@ spec:
 ---
 apiVersion: v1
 kind: ConfigMap
-{{ include "millrace.metadata" (list . "millrace-redis-repair") }}
+{{ include "millrace.metadata" (list . "millrace-redis-start") }}
 data:
-  redis-repair: |
+  REDIS_APPENDFSYNC: {{ $fsync }}
+  REDIS_REPAIR: |
     {{- .Files.Get "files/redis/redis-repair" | nindent 4 }}
 ---
 apiVersion: v1
