@@ -85,3 +85,35 @@ def test_many_files_take_few_syncs(shell, tmp_path, case):
 def test_a_failed_sync_is_no_success(shell, tmp_path, case, calls, status):
     line = f"strace -f -o calls -e trace={calls} -e inject={calls}:error=EIO {LINES[case]}"
     assert "may not be on the disk" in shell(line, tmp_path, status)
+
+
+@needs_strace
+@pytest.mark.not_core
+@pytest.mark.parametrize(("first", "second"), [
+    ("collect", "python collect"), ("python collect", "collect"), ("sweep out", "sweep out")])
+def test_files_that_a_cut_has_emptied_before_their_sync_are_replaced(shell, first, second):
+    with Disk(32) as disk:
+        folder = disk.path / "work"  # commit_names leaves a file in the root
+        folder.mkdir()
+        shell(f"strace -f -e trace=fsync,syncfs -e inject=fsync,syncfs:retval=0 {LINES[first]}", folder)
+        written = contents(folder)
+        disk.commit_names()
+        disk.cut()
+        assert b"" in contents(folder).values()
+        shell(LINES[second], folder)
+        assert contents(folder) == written
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize("case", ["collect", "python collect"])
+@pytest.mark.parametrize(("left", "has_old_time", "is_torn"), [
+    (b"1\0", True, True), (b"", False, False), (b"2", True, False), (b"1\n\0", True, False)])
+def test_an_edited_file_is_not_taken_for_a_torn_one(shell, case, left, has_old_time, is_torn):
+    with Disk(32) as disk:
+        shell(LINES[case], disk.path)
+        file = disk.path / "new/got/a/b/c"
+        time = file.stat().st_mtime_ns
+        file.write_bytes(left)
+        os.utime(file, ns=(time, time if has_old_time else time + 10 ** 9))
+        shell(LINES[case], disk.path)
+        assert file.read_bytes() == (b"1\n" if is_torn else left)

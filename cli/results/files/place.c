@@ -13,6 +13,7 @@
 #include "cli/interrupt.h"
 #include "cli/replace.h"
 #include "cli/results/files/folders.h"
+#include "cli/results/files/torn.h"
 #include "cli/results/files/verdict.h"
 #include "cli/results/remarks.h"
 #include "common/job/collected.h"
@@ -371,7 +372,7 @@ static enum verdict take_existing(struct place *p, struct attempt *a)
     is_extension = f.sent == SENT_LOCAL && f.contents == CONTENTS_LONGER && has_start(p, local, st.st_size);
     if (p->is_from_out && f.sent == SENT_LOCAL && f.writer != BY_USER && !is_extension)
         f.sent = SENT_NONE;
-    v = verdict_of(&f);
+    v = f.is_writable && !p->is_link && torn_is_part_of(a->path, local, p->temporary) ? REPLACE : verdict_of(&f);
     a->wanted.origin = (unsigned char)verdict_origin(&f, is_extension);
     if (verdict_replaces(v))
         p->error = replace(p, a->path);
@@ -461,6 +462,7 @@ void place_end(struct place *p, const char *sent)
         if (close(p->fd) && !p->error)
             p->error = errno;
         sha256_hex(p->sum, digest);
+        torn_mark(p->temporary, digest);
         sha256_free(p->sum);
         p->sum = NULL;
     } else if (p->temporary) {

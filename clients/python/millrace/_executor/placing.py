@@ -23,6 +23,7 @@ from .._pickles.records import Written
 from .._worker.gathering import blocks_of, link_digest
 from .._worker.watching import APPENDED
 from ..packer.hidden import CACHES, hidden_part
+from . import torn
 from .ledger import DIGEST_BYTES, MARK_MIN, Entry, Ledger, Origin, Slot
 from .verdict import By, Contents, Facts, Sent, Verdict, origin_of, verdict_of
 
@@ -94,6 +95,7 @@ class Folder:
             if not file.target:
                 with open(new, "xb", opener=lambda path, flags: os.open(path, flags, mode)) as target:
                     target.writelines(blocks)
+                torn.mark(new, file.digest)
             elif not self._make_link(new, file.target):
                 return Placed(file.name, KEEP, "", BAD_LINK)
             for path in (folder / one for one in _candidates(name, file.run)):
@@ -143,8 +145,10 @@ class Folder:
         entry, action, verdict = _entry(file), CREATE, Verdict.REPLACE
         with self._ledger.slot(str(path)) as slot:
             if os.path.lexists(path):
-                facts = self._facts(file, path, slot.entry, is_renamed, is_rerun)
-                verdict = verdict_of(facts)
+                local = _digest(path, path.lstat().st_mode)
+                facts = self._facts(file, path, local, slot.entry, is_renamed, is_rerun)
+                is_torn = facts.is_writable and not file.target and torn.is_part_of(path, local, new)
+                verdict = Verdict.REPLACE if is_torn else verdict_of(facts)
                 action = REPLACE if verdict.replaces else KEEP
                 is_extension = ((facts.sent, facts.contents) == (Sent.LOCAL, Contents.LONGER) and not file.target
                                 and _starts_with_sent(file, new, path.lstat().st_size))
@@ -153,9 +157,10 @@ class Folder:
                 _carry_out(action, file, new, path, slot, entry)
         return action, verdict
 
-    def _facts(self, file: Written, path: Path, stored: Entry | None, is_renamed: bool, is_rerun: bool) -> Facts:
+    def _facts(self, file: Written, path: Path, local: str, stored: Entry | None, is_renamed: bool,
+               is_rerun: bool) -> Facts:
+        """local: the digest of the path."""
         status = path.lstat()
-        local = _digest(path, status.st_mode)
         old = stored if stored and local.startswith(stored.digest.hex()) else None
         if local == file.digest:
             contents = Contents.EQUAL if status.st_size else Contents.BOTH_EMPTY
