@@ -248,20 +248,25 @@ static void answer_caller(struct call *c, struct reply_parts *parts)
     call_free(c);
 }
 
-/* The ring does not wait for a replica: other programs can already read what the call wrote. */
+/* Usually the ring does not wait for a replica, since other programs can already read what the call wrote. But the replay
+ * of a pull whose answer was dropped would remove results that nobody has received. */
+static bool is_kept_on_release(const struct call *c) { return c->script == SCRIPT_pull && c->wait_need == WAIT_REQUIRED; }
+
 static void deliver(struct call *c, const redisReply *r)
 {
     struct store      *s = c->store;
     struct reply_parts parts = {0};
+    bool               is_withheld;
 
     if (!reply_read(c, r, &parts)) {
         log_event(EVENT_STORE_BAD_ANSWER, LOG_TEXT("job_id", c->subject), LOG_TEXT("script", scripts[c->script].name));
         call_down(c);
         return;
     }
-    if (!c->is_replay)
+    is_withheld = wait_keep(c, r, &parts.reply);
+    if (!c->is_replay && !is_kept_on_release(c))
         ring_keep(s, c, &parts);
-    if (!wait_keep(c, r, &parts.reply))
+    if (!is_withheld)
         answer_caller(c, &parts);
     reply_free(&parts);
 }
@@ -271,6 +276,8 @@ void call_release(struct call *c, const redisReply *r)
     struct reply_parts parts = {0};
 
     (void)reply_read(c, r, &parts); /* deliver has checked it */
+    if (is_kept_on_release(c))
+        ring_keep(c->store, c, &parts);
     answer_caller(c, &parts);
     reply_free(&parts);
 }

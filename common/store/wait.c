@@ -49,11 +49,16 @@ static enum wait_need wait_if_items(const struct call *c, const struct store_rep
     return reply->item_count ? WAIT_REQUIRED : WAIT_NONE;
 }
 
-/* No later pull returns these results, so to drop the answer would be worse than to risk that they come twice. */
+/* Without an Idempotency-Key, which is the last argument, no later pull returns these results. To drop the answer would
+ * then be worse than to risk that they come twice. */
 static enum wait_need wait_pull(const struct call *c, const struct store_reply *reply)
 {
-    (void)c;
-    return reply->item_count ? WAIT_PREFERRED : WAIT_NONE;
+    static const char no_key[] = "$0\r\n\r\n";
+    size_t            len = sizeof no_key - 1;
+
+    if (!reply->item_count)
+        return WAIT_NONE;
+    return memcmp(c->bytes.data + c->bytes.len - len, no_key, len) == 0 ? WAIT_PREFERRED : WAIT_REQUIRED;
 }
 
 static enum wait_need wait_objects(const struct call *c, const struct store_reply *reply)

@@ -113,6 +113,29 @@ def test_without_a_confirmation_a_cancel_fails_a_pull_keeps_its_results_and_a_su
 
 
 @pytest.mark.not_core
+def test_a_pull_with_a_key_waits_for_a_confirmation_and_outlasts_the_failover(pair, fleet):
+    gateway, worker = fleet.start_gateway(), fleet.start_worker()
+    done = fleet.wait_end(fleet.submit_hash(b"x"))["id"]
+    worker.stop()
+    pair.hold_up()
+    with ThreadPoolExecutor() as threads:
+        def pull():
+            answer = fleet.call("POST", "/pullCompleted?top=9", headers={"Idempotency-Key": "once"})
+            return answer.ok and answer
+        pulling = threads.submit(eventually, pull, 120)
+        eventually(lambda: not pair.primary.client.exists("done:hash"))
+        before = len(timeouts(gateway))
+        eventually(lambda: pulling.done() or len(timeouts(gateway)) > before + 1, 30)
+        assert not pulling.done()
+        pair.primary.kill9()
+        pair.stream.cut()
+        pair.stream.frozen = False
+        pair.fail_over()
+        assert [item["id"] for item in pulling.result().json()] == [done]
+    assert fleet.pull() == []
+
+
+@pytest.mark.not_core
 def test_a_blob_stays_until_a_replica_knows_that_it_is_spent(pair, fleet):
     gateway = fleet.start_gateway()
     name = fleet.call("PUT", "/blobs", data=b"input").json()["id"]
