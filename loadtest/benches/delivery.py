@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What safe delivery and checked caches cost: the same jobs on this build and on release 0.4.0, in turns."""
+"""What safe delivery and checked caches cost: the same jobs on this build and on release 0.4.0, in turns.
+
+The release also runs with `appendfsync always`, which shows how much of the cost is that of the syncs alone."""
 
 import functools
 import os
@@ -95,24 +97,27 @@ def run(report: Report, options: Options) -> None:
     for disk, preload in ("", ""), ("_slow_disk", built("libslow_disk.so")):
         with (Side(queue_type, BUILD, REPOSITORY, preload) as new,
               Side(queue_type, old_build, released.sources("0.4.0"), preload) as old):
-            old.configure_redis("appendfsync", "everysec")  # as that release does
             for side in new, old:
                 settings = side.start_gateway_for_programs(sys.executable)
                 side.start_worker(SLOTS, **settings | {"kinds": "run,hash,matrix"})
             for name, load in LOADS.items():
                 series = name + disk
-                _alternate(report, load, {series: new, f"{series}_released": old}, options.rounds)
+                _alternate(report, load, {series: (new, "always"), f"{series}_released": (old, "everysec"),
+                                          f"{series}_syncs": (old, "always")}, options.rounds)
                 report.paired_ratio(f"{series}_to_release", series, f"{series}_released", load.field,
                                     **{} if preload else load.bound)
+                report.paired_ratio(f"{series}_syncs_to_release", f"{series}_syncs", f"{series}_released", load.field)
 
 
-def _alternate(report: Report, load: Load, sides: dict[str, Side], rounds: int) -> None:
-    """Each side goes first once in a round, since the other's servers may still be writing."""
-    for side in sides.values():
+def _alternate(report: Report, load: Load, sides: dict[str, tuple[Side, str]], rounds: int) -> None:
+    """Each side has its `appendfsync`. A round has both orders, since the last side's servers may still be writing."""
+    for side in {side for side, _ in sides.values()}:
         load.run(side, load.jobs // WARM_UP_SHARE)
     for series in [*sides, *reversed(sides)] * rounds:
-        meter = measure.CpuMeter(sides[series].cpu_roles())
+        side, policy = sides[series]
+        side.configure_redis("appendfsync", policy)
+        meter = measure.CpuMeter(side.cpu_roles())
         start = meter.start()
-        value = load.run(sides[series], load.jobs)
+        value = load.run(side, load.jobs)
         used = {f"{role}_us": 1e6 * seconds / load.jobs for role, seconds in meter.since(start).items()}
         report.measured(series, **{load.field: value}, **used)
