@@ -157,11 +157,16 @@ def test_the_worker_of_up_loads_no_code_from_its_folder(node):
         node.sh("millrace down --data own")
 
 
+def listening(machine):
+    """It asks twice, because a resolver's UDP socket is listed for a moment if it has no route to its server."""
+    first, second = ({line.split()[4] for line in machine.run("ss", "-Hltun").splitlines()} for _ in range(2))
+    return first & second
+
+
 def test_each_port_beyond_loopback_needs_tls_and_a_password(desk, node):
     node.start(JOIN).wait_for("joined")
-    assert not node.run("ss", "-Hltun")
-    listening = [line.split()[4] for line in desk.run("ss", "-Hltun").splitlines()]
-    assert sorted(one for one in listening if not one.startswith(("127.0.0.1:", "[::1]:"))) == [
+    assert not listening(node)
+    assert sorted(one for one in listening(desk) if not one.startswith(("127.0.0.1:", "[::1]:"))) == [
         "0.0.0.0:8080", "0.0.0.0:8081", "0.0.0.0:8082"]
     tls = ssl.create_default_context(cafile=desk.home / DATA / "tls/authority.pem")
     greetings = {8080: (b"GET /stats HTTP/1.1\r\nHost: desk\r\n\r\n", b"HTTP/1.1 401"),
