@@ -76,7 +76,7 @@ def private_servers():
 @pytest.fixture
 def broker_nodes(servers, tmp_path):
     """A RabbitMQ cluster of three."""
-    nodes = start_cluster(servers.rabbitmq.program, str(tmp_path), 3)
+    nodes = start_cluster(servers.rabbitmq.program, [str(tmp_path)] * 3)
     yield nodes
     stop_cluster(nodes)
 

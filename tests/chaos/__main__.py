@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """./run chaos: injects many faults at once into a whole fleet under load, as planned from one seed.
 
-A run repeats three steps: a burst of load and faults, a wait until the fleet is idle, and a check of every job.
+A run repeats three steps: a burst of load and faults, light traffic until its jobs have ended, and a check of each.
 faults.py lists the faults, loads.py the client behaviour, and check.py the checks.
 """
 
@@ -13,6 +13,7 @@ import signal
 import sys
 import tempfile
 import time
+from contextlib import closing
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "support"))
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
@@ -21,15 +22,17 @@ import harness  # noqa: E402, F401 - puts the package `fleet` on the path
 import bucket_server  # noqa: E402
 import network  # noqa: E402
 from burst import Burst  # noqa: E402
-from faults import choose_faults, matches  # noqa: E402
+from faults import MODES, choose_faults, matches  # noqa: E402
 from fleet.process import adopt_orphans  # noqa: E402
 from joining_faults import other_python  # noqa: E402
 from program_faults import previous_release  # noqa: E402
 from leftovers import Leftovers  # noqa: E402
 from loads import LOADS  # noqa: E402
+from machine import Machine  # noqa: E402
 from object_loads import OBJECT_LOADS  # noqa: E402
 from plan import Seed  # noqa: E402
 from pool_loads import POOL_LOADS  # noqa: E402
+from power import CAN_CUT  # noqa: E402
 from report import Report  # noqa: E402
 from testbed import Testbed  # noqa: E402
 
@@ -39,23 +42,27 @@ CLUSTER_MINUTES = 20  # a run of this length or longer has three brokers
 def main():
     options = read_options()
     brokers = 3 if options.minutes >= CLUSTER_MINUTES else 1
-    if options.buckets and (reason := bucket_server.why_not_here()):
+    if "buckets" in options.modes and (reason := bucket_server.why_not_here()):
         sys.exit(f"chaos: {reason}; --buckets needs root, and micromamba to install Garage")
-    if options.sentinel and (reason := network.why_not_here()):
+    if "sentinel" in options.modes and (reason := network.why_not_here()):
         sys.exit(f"chaos: {reason}; --sentinel needs root for network namespaces")
-    faults = choose_faults(brokers, options.buckets, options.faults, options.without, options.sentinel)
-    if any(fault.name.endswith("release-before") for fault in faults):
+    if not CAN_CUT:
+        print("chaos: no power cut, full disk or drain, because they need root and loop devices", file=sys.stderr)
+    modes = options.modes + ["root"] * CAN_CUT + ["cluster"] * (brokers > 1)
+    faults = choose_faults(modes, options.faults, options.without)
+    if not faults and options.faults != "none":
+        sys.exit(f"chaos: no fault is left of: {', '.join(fault.name for fault in choose_faults(modes))}")
+    if "last-release" in modes:
         previous_release()  # build it now rather than during a burst
     if any(fault.name.startswith("joiner") for fault in faults):
         other_python()  # likewise
     faulthandler.register(signal.SIGUSR1)  # SIGUSR1 prints the stack of every thread
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the disks are unmounted
     adopt_orphans()
     folder = tempfile.mkdtemp(prefix="millrace-chaos-")
-    testbed = Testbed(folder, brokers, options.buckets, options.sentinel)
-    try:
-        problems = run(testbed, options, [fault for fault in faults if testbed.is_root or not fault.needs_root])
-    finally:
-        testbed.close()
+    with Machine(folder) as machine, \
+            closing(Testbed(folder, machine, brokers, "buckets" in modes, "sentinel" in modes)) as testbed:
+        problems = run(testbed, options, faults)
     if problems:
         print(f"logs: {folder}")
         return 1
@@ -76,10 +83,8 @@ def read_options():
                         help="no faults whose names contain one of these")
     parser.add_argument("--loads", default="", metavar="WORD[,WORD]",
                         help="only loads whose names contain one of these")
-    parser.add_argument("--buckets", action="store_true",
-                        help="an S3 server holds the blobs and many inputs and outputs, and has faults too")
-    parser.add_argument("--sentinel", action="store_true",
-                        help="three Redis nodes with Sentinel, which are killed, cut off and restarted")
+    for name, text in MODES.items():
+        parser.add_argument(f"--{name}", dest="modes", action="append_const", const=name, default=[], help=text)
     options = parser.parse_args()
     if not loads_of(options):
         names = ", ".join(load.__name__ for load, _ in all_loads(options))
@@ -88,7 +93,7 @@ def read_options():
 
 
 def all_loads(options):
-    return LOADS + POOL_LOADS + (OBJECT_LOADS if options.buckets else ())
+    return LOADS + POOL_LOADS + (OBJECT_LOADS if "buckets" in options.modes else ())
 
 
 def loads_of(options):
@@ -98,7 +103,7 @@ def loads_of(options):
 def command_for(options, burst):
     """The command line that starts a run at this burst."""
     more = "".join(f" --{name} {words}" for name in ("faults", "without", "loads") if (words := getattr(options, name)))
-    more += "".join(f" --{name}" for name in ("buckets", "sentinel") if getattr(options, name))
+    more += "".join(f" --{name}" for name in options.modes)
     return f"./run chaos --minutes {options.minutes:g} --seed {options.seed.number}:{burst}{more}"
 
 

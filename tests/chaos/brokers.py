@@ -6,6 +6,7 @@ import os
 import pika
 
 from cluster import accepts_connections, start_cluster
+from fleet import broker_files
 from fleet.folder import Folder
 from fleet.servers import RabbitMQ
 from harness import Broker, Running, eventually, patience, rabbitmqctl
@@ -20,21 +21,29 @@ ELECT_LEADERS = """[catch ra:trigger_election({Name, node()}) || Queue <- rabbit
 
 
 class Brokers:
-    """`links` holds the programs' links to the brokers. Each points to a running node."""
+    """`links` holds the programs' links to the brokers. Each points to a running node. The first node has its files
+    in `data`."""
 
-    def __init__(self, folder, count):
+    def __init__(self, folder, data, count):
         self.links = []
-        self._folder = Folder(os.path.join(folder, "broker"))
+        self._folder = Folder(os.path.join(data, "broker"))
         self._folder.open()
-        template = RabbitMQ(self._folder)
+        self._first = template = RabbitMQ(self._folder)
+        self._first_folder = self._folder
         self.epmd = Running(template.epmd)
         if count == 1:
             self.nodes = [Broker(template)]
             self.nodes[0].wait_ready()
             self._ports = [template.port]
         else:
-            self.nodes = start_cluster(template.node, folder, count)
+            self.nodes = start_cluster(template.node, [data] + [folder] * (count - 1))
             self._ports = [node.port for node in self.nodes]
+            self._first.node, self._first_folder = self.nodes[0].program, Folder(self.nodes[0].folder)
+        self._first.node.log = os.path.join(folder, "rabbitmq.log")  # so that the next starts' logs outlast the disk
+
+    def repair_first(self):
+        """As `up` does before each start."""
+        broker_files.repair(self._first_folder, self._first)
 
     @property
     def port(self):

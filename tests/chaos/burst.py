@@ -5,17 +5,19 @@ import threading
 import time
 from dataclasses import dataclass
 
-from check import LOST_SECONDS, Check
-from client import Client, Unanswered
+from check import LOST_SECONDS, STALL_SECONDS, Check
+from client import Client
 from harness import patience
 from program_faults import Busy, Unexpected
 from ledger import Ledger
+from light_traffic import LightTraffic
 from loads import User
 from plan import BURST_SECONDS, plan
 
 USERS = 10
 PULL_SECONDS = 0.2
-GIVE_UP_SECONDS = 90  # a client stops retrying this long after the burst; longer on a busy machine
+GIVE_UP_SECONDS = 45  # clients wait this much longer than the check does; longer on a busy machine
+SERVER_FAULTS = ("broker-", "queue-", "store-", "redis-", "host-", "power-")  # after these, messages may be missing
 
 
 @dataclass
@@ -48,11 +50,16 @@ class Burst:
         self._over.set()
         self.testbed.restore()
         self._waiting_since = time.monotonic()
+        traffic = LightTraffic(self._user("traffic"))
         for thread in threads:
             thread.join()
-        check = Check(self.testbed, self.ledger, self.seed.rng(self.number, "client", "check"), before)
-        check.run()
+        check = Check(self.testbed, self.ledger, self.seed.rng(self.number, "client", "check"), before,
+                      self._stall_seconds())
+        check.run(traffic)
         return check
+
+    def _stall_seconds(self):
+        return LOST_SECONDS if any(each.fault.startswith(SERVER_FAULTS) for each in self.injected) else STALL_SECONDS
 
     # ---- clients
 
@@ -61,22 +68,16 @@ class Burst:
         return Client(self.testbed.urls, rng, self._should_give_up)
 
     def _should_give_up(self):
-        # A client whose job fails with message-lost may submit it again, as `millrace map` does.
-        seconds = GIVE_UP_SECONDS + (LOST_SECONDS if self.testbed.lost else 0)
-        return time.monotonic() > self._waiting_since + seconds * patience()
+        return time.monotonic() > self._waiting_since + (GIVE_UP_SECONDS + self._stall_seconds()) * patience()
+
+    def _user(self, name):
+        return User(self._client(name), self.seed.rng(self.number, "user", name), self.ledger, self.testbed)
 
     def _run_user(self, number):
-        rng = self.seed.rng(self.number, "user", number)
-        user = User(self._client(number), rng, self.ledger, self.testbed)
+        user = self._user(number)
         functions, weights = zip(*self._loads)
         while not self._over.is_set():
-            load, = rng.choices(functions, weights)
-            try:
-                load(user)
-            except Unanswered as error:
-                self.ledger.unexpected.append(f"{load.__name__}: no gateway answers any more: {error}")
-            except Exception as error:  # a response that the load does not expect
-                self.ledger.unexpected.append(f"{load.__name__}: {error!r}")
+            user.run(*user.rng.choices(functions, weights))
         user.client.close()
 
     def _pull(self):

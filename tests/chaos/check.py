@@ -15,53 +15,49 @@ from ledger import LIVE, Job
 from report import Finding
 
 STALL_SECONDS = 45  # no change for this long means stuck; a tiled product checks its tiles every 30 s
-LOST_SECONDS = 180  # the same after a loss: a job without a message is published again within this time
-NO_COPY_SECONDS = 780  # and after Redis has lost data: a job that has no copy either fails after ten minutes more
+LOST_SECONDS = 180  # the same after a fault of a server: a job without a message is published again within this time
 PATIENCE_MAX = 3  # caps the slow-machine factor: these waits are for timers, and a slow job shows progress
 
 COMPLETED = re.compile(r'"event":"job-completed","job_id":"([0-9a-f-]+)"')  # a result was accepted
-ENDED = re.compile(r'"event":"job-(?:ended-before|stopped)","job_id":"([0-9a-f-]+)"')  # a worker found the job ended
 
 STORE_ERRORS = ("not-found", "wrong-state", "no-blob", "message-lost")
 BLOB_ERRORS = ("no-blob", "io", "result-gone")
-CALL_ERRORS = {  # fault -> the codes of the errors that it may cause in a Python call
-    "store-emptied": STORE_ERRORS, "store-failed-over": STORE_ERRORS, "blob-truncated": BLOB_ERRORS,
-    "kept-process-killed": ("command-failed",)}  # a process that dies in its first job: the call may be the cause
+FAILOVER = "redis-planned-failover"  # it is a loss only if a program has died before its replay
+
+
+def ran_during(loss, job, _lost):
+    """An Executor's jobs and blobs are not in the ledger, so any loss while its program ran counts."""
+    return job.sent < loss.at and loss.began < job.done
+
 
 # Rows of (verdict, fault, whether this loss explains the verdict). `lost` lists all losses of the burst.
 EXCUSES = (
+    # A process that dies in its first job: the call may be the cause.
+    ("call failed: command-failed", "kept-process-killed", ran_during),
+
+    ("completed twice", FAILOVER, lambda loss, job, lost: was_live(loss, job)),
+    ("object of another attempt", FAILOVER, lambda loss, job, lost: was_live(loss, job)),
+    ("failed: message-lost", FAILOVER, lambda loss, job, lost: job.id in loss.jobs),
+    ("gone", FAILOVER, lambda loss, job, lost: was_accept_lost(loss, job) and (job.in_outbox or job.id in loss.jobs)),
+    ("handed out twice", FAILOVER, lambda loss, job, lost: was_live(loss, job) and "gateway" in loss.dead),
+    ("completed: None", FAILOVER, lambda loss, job, lost: was_live(loss, job) and "gateway" in loss.dead),
+    *((f"call failed: {code}", FAILOVER, ran_during) for code in STORE_ERRORS),
+
+    # The rest needs a fault of --data-loss.
     ("gone", "store-emptied", lambda loss, job, lost: job.id in loss.jobs),
-    ("gone", "queue-deleted", lambda loss, job, lost: was_in_queue(loss, job) and was_store_emptied(lost)),
     ("handed out twice", "store-emptied", lambda loss, job, lost: job.id in loss.jobs),
     ("completed twice", "store-emptied", lambda loss, job, lost: job.sent < loss.at),
-    ("completed twice", "store-failed-over", lambda loss, job, lost: job.sent < loss.at),
     ("object of another attempt", "store-emptied", lambda loss, job, lost: job.sent < loss.at),
-    ("object of another attempt", "store-failed-over", lambda loss, job, lost: job.sent < loss.at),
     ("failed: message-lost", "store-emptied", lambda loss, job, lost: job.id in loss.jobs),
-    ("failed: message-lost", "store-failed-over", lambda loss, job, lost: job.ran and "worker" in loss.dead),
-    ("gone", "store-failed-over", lambda loss, job, lost: job.ran and loss.dead == {"gateway", "worker"}),
-    # Its message was in the outbox.
-    ("gone", "store-failed-over", lambda loss, job, lost: job.id in loss.jobs and "gateway" in loss.dead),
-    ("handed out twice", "store-failed-over", lambda loss, job, lost: "gateway" in loss.dead),
     ("completed: None", "store-emptied", lambda loss, job, lost: job.sent < loss.at),  # it had been cancelled
-    ("completed: None", "store-failed-over", lambda loss, job, lost: job.sent < loss.at and "gateway" in loss.dead),
-    # The rows of "What a failover can cost".
-    ("completed twice", "redis-failover", lambda loss, job, lost: was_live(loss, job)),
-    ("object of another attempt", "redis-failover", lambda loss, job, lost: was_live(loss, job)),
-    ("failed: message-lost", "redis-failover", lambda loss, job, lost: job.id in loss.jobs),
-    ("gone", "redis-failover",
-     lambda loss, job, lost: was_accept_lost(loss, job) and (job.in_outbox or job.id in loss.jobs)),
-    ("handed out twice", "redis-failover", lambda loss, job, lost: was_live(loss, job) and "gateway" in loss.dead),
-    ("completed: None", "redis-failover", lambda loss, job, lost: was_live(loss, job) and "gateway" in loss.dead),
-    *((f"call failed: {code}", "redis-failover", lambda loss, job, lost: was_live(loss, job) and loss.dead)
-      for code in STORE_ERRORS),
-    ("failed: no-blob", "blob-truncated", lambda loss, job, lost: True),
-    ("failed: io", "blob-truncated", lambda loss, job, lost: True),
-    ("result: 410", "blob-truncated", lambda loss, job, lost: loss.blob.startswith(job.id)),
-    ("result: 500", "blob-truncated", lambda loss, job, lost: loss.blob.startswith(job.id)),
-    # An Executor's jobs and blobs are not in the ledger, so any loss while its program ran counts.
-    *((f"call failed: {code}", fault, lambda loss, job, lost: job.sent < loss.at and loss.began < job.done)
-      for fault, codes in CALL_ERRORS.items() for code in codes),
+    *((f"call failed: {code}", "store-emptied", ran_during) for code in STORE_ERRORS),
+    *((what, "queue-deleted", lambda loss, job, lost: was_in_queue(loss, job) and was_store_emptied(lost))
+      for what in ("gone", "failed: message-lost")),
+    *((what, "blob-truncated", lambda loss, job, lost: loss.blob in job.error)
+      for what in ("failed: no-blob", "failed: io")),
+    *((what, "blob-truncated", lambda loss, job, lost: loss.blob.startswith(job.id))
+      for what in ("result: 410", "result: 500", "failed: message-lost")),
+    *((f"call failed: {code}", "blob-truncated", ran_during) for code in BLOB_ERRORS),
 )
 
 
@@ -86,18 +82,22 @@ def was_in_queue(loss, job):
 
 
 class Check:
-    def __init__(self, testbed, ledger, rng, before):
+    def __init__(self, testbed, ledger, rng, before, stall_seconds):
         """`before` is the store's counters before the burst, or None if they cannot be compared."""
-        self.testbed, self.ledger, self._before = testbed, ledger, before
+        self.testbed, self.ledger, self._before, self._stall_seconds = testbed, ledger, before, stall_seconds
         self._changed = time.monotonic()  # when the fleet or the check last made progress
         self.client = Client(testbed.urls, rng, self._is_stalled)
         self.problems, self.excused = [], []  # of Finding
         self._verdicts = []  # (job, (verdict, record))
         self._revived = set()  # ids of jobs that were live after the fleet had seemed idle
         self._stored = Counter()  # id -> number of accepted results
+        self._stuck = []  # ids of jobs that did not end while there was traffic
         self.is_idle = False  # no job is live any more
 
-    def run(self):
+    def run(self, traffic):
+        """The jobs of the burst must end while this LightTraffic runs. Its own jobs are checked too."""
+        self._wait_for_burst()
+        traffic.stop()
         self.problems += [Finding("a client got an unexpected response", text) for text in self.ledger.unexpected]
         for job, what in self.ledger.calls:
             self._add_finding(job, what)
@@ -107,7 +107,8 @@ class Check:
             self.problems.append(Finding("no gateway answers", str(error)))
 
     def _check_all(self):
-        self._wait_idle()
+        if not self._stuck:
+            self._wait_idle()
         self._judge_jobs()
         while self.is_idle and self.testbed.store_lost_data() and self._wait_known():
             self._wait_idle()
@@ -128,15 +129,24 @@ class Check:
 
     def _is_stalled(self):
         """Whether nothing has changed for so long that nothing will."""
-        if self.testbed.store_lost_data():
-            return time.monotonic() > self._changed + NO_COPY_SECONDS
-        seconds = LOST_SECONDS if self.testbed.lost else STALL_SECONDS
-        return time.monotonic() > self._changed + seconds * min(patience(), PATIENCE_MAX)
+        return time.monotonic() > self._changed + self._stall_seconds * min(patience(), PATIENCE_MAX)
 
     def _request(self, method, path, **headers):
         """Makes a request with a fresh deadline, however long the check has taken so far."""
         self._changed = time.monotonic()
         return self.client.request(method, path, **headers)
+
+    def _wait_for_burst(self):
+        """Waits for the jobs that are live now. The progress of later ones does not extend the wait."""
+        store = self.testbed.store
+        waiting, last = store.live(), None
+        while waiting and not self._is_stalled():
+            time.sleep(0.2)
+            waiting = {job: score for job, score in store.live().items() if job in waiting}
+            seen = waiting, {job: done for job, done in store.progress().items() if job in waiting}
+            if seen != last:
+                last, self._changed = seen, time.monotonic()
+        self._stuck = list(waiting)
 
     def _wait_idle(self):
         """Waits until no job is live, or until nothing changes any more."""
@@ -168,12 +178,7 @@ class Check:
 
     def _judge_jobs(self):
         self._pull()
-        self.testbed.record_deaths()
-        lines = self.testbed.worker_lines()
-        self._stored.update(COMPLETED.findall(lines))
-        ended = set(ENDED.findall(lines))
-        for job in self.ledger.jobs.values():
-            job.ran = job.ran or job.id in self._stored or job.id in ended
+        self._stored.update(COMPLETED.findall(self.testbed.worker_lines()))
         self._verdicts = [(job, self._verdict(job)) for job in self.ledger.jobs.values()]
 
     def _pull(self):
@@ -190,13 +195,13 @@ class Check:
         if answer.status != 200:
             return "gone", None
         record = answer.json()
-        state = record["state"]
+        state, job.error = record["state"], record.get("error", {}).get("detail", "")
         if state in LIVE:
             return f"stuck: {state}", record
         end = f"{state}: {record.get('error', {}).get('code')}"
         if state not in job.ends and end not in job.ends:
             return end, record
-        is_whole = not (self.testbed.has_lost("store-") or self.testbed.failovers)
+        is_whole = not (self.testbed.store_lost_data() or self.testbed.has_failed_over)  # claims wait for no replica
         if job.judge and (verdict := job.judge(record, is_whole)):
             return verdict, record
         job.has_grown = state == "completed" and "grown_from" in record
@@ -214,9 +219,8 @@ class Check:
 
     def _excuse(self, job, what):
         """The fault that explains this verdict, or an empty string."""
-        all_losses = self.testbed.lost + self.testbed.failovers
         for excusable, fault, explains in EXCUSES:
-            losses = [loss for loss in all_losses if loss.fault == fault]
+            losses = [loss for loss in self.testbed.lost if loss.fault == fault]
             if what == excusable and any(explains(loss, job, self.testbed.lost) for loss in losses):
                 return fault
         return ""
@@ -224,7 +228,7 @@ class Check:
     def _add_finding(self, job, what, record=None):
         if not what:
             return
-        detail = f" attempt={record['attempt']} {record.get('error', {}).get('detail', '')}" if record else ""
+        detail = f" attempt={record['attempt']} {job.error}" if record else ""
         finding = Finding(what, f"{job.kind} {job.id}{detail}".rstrip(), self._excuse(job, what))
         (self.excused if finding.excuse else self.problems).append(finding)
 
@@ -233,7 +237,7 @@ class Check:
         if held:
             self.problems.append(Finding("messages stay in the outbox", str(held)))
         if not self.problems:
-            self.problems.append(Finding("jobs that no client knows are stuck"))
+            self.problems.append(Finding("jobs that no client knows are stuck", " ".join(self._stuck)))
 
     def _check_counts(self):
         """Checks the count of accepted hashes: those that the clients know, plus at most the unanswered submits."""
@@ -242,8 +246,7 @@ class Check:
         after = self.testbed.counts()
         accepted = after.get("accepted:hash", 0) - self._before.get("accepted:hash", 0)
         known = sum(job.kind == "hash" for job in self.ledger.jobs.values())
-        doubled = self.ledger.repeated if self.testbed.failovers else 0  # a key may be repeated before its replay
-        if not known <= accepted <= known + self.ledger.unanswered + doubled:
+        if not known <= accepted <= known + self.ledger.unanswered:
             detail = f"{accepted} accepted; the clients know {known}, {self.ledger.unanswered} submits had no answer"
             self.problems.append(Finding("hashes are miscounted", detail))
 

@@ -2,11 +2,10 @@
 """An HTTP client that retries, each time on a randomly chosen gateway, until it gets a response."""
 
 import http.client
-import itertools
 import json
 import time
 import urllib.parse
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 RETRY_STATUSES = (429, 502, 503, 504, 507)
 PAUSE_SECONDS = 0.1
@@ -22,7 +21,6 @@ class Unanswered(Exception):
 class Answer:
     status: int
     body: bytes
-    repeats: int = 0  # of the request
 
     def json(self):
         return json.loads(self.body)
@@ -40,9 +38,9 @@ class Client:
 
     def request(self, method, path, body=b"", **headers):
         """Returns the first response that needs no retry. Headers are keywords, such as idempotency_key."""
-        for repeats in itertools.count():
+        while True:
             try:
-                return replace(self.request_once(method, path, body, **headers), repeats=repeats)
+                return self.request_once(method, path, body, **headers)
             except Unanswered:
                 if self.is_over():
                     raise

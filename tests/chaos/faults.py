@@ -7,6 +7,7 @@ from typing import Callable
 
 import joining_faults
 import link_faults
+import machine_faults
 import program_faults
 import sentinel_faults
 import server_faults
@@ -19,11 +20,18 @@ class Fault:
     shortest: float  # duration in seconds
     longest: float
     inject: Callable
-    brokers: int = 1  # the number of brokers that the fault needs
-    needs_root: bool = False  # for the run's own tmpfs, or for a host name
-    buckets: bool | None = None  # True: only with --buckets; False: only without
-    sentinel: bool | None = None  # the same for --sentinel
+    needs: str = ""  # only in a run that has this mode, or "root", or "cluster" (of three brokers)
+    unless: tuple = ()  # not in a run that has one of these modes
 
+
+MODES = {  # options of ./run chaos
+    "buckets": "an S3 server holds the blobs and many inputs and outputs, and has faults too",
+    "sentinel": "three Redis nodes with Sentinel, which are killed, cut off and restarted",
+    "data-loss": "also faults that destroy an only copy: Redis is emptied, blobs are truncated",
+    "last-release": "programs of the last release replace some of the new ones",
+}
+SENTINEL = ("sentinel",)
+MIXED = ("last-release",)  # its programs wait for no replica, and keep no spare copies
 
 FAULTS = (
     Fault("worker-killed", 6, 0, 2, program_faults.killed("worker")),
@@ -32,8 +40,8 @@ FAULTS = (
     Fault("worker-frozen", 2, 0.5, 9, program_faults.frozen("worker")),
     Fault("worker-ended", 3, 0, 1, program_faults.ended("worker")),
     Fault("worker-clock-jumped", 1, 2, 5, program_faults.clock_jumps("worker")),
-    Fault("worker-of-release-before", 1, 3, 8, program_faults.previous_release_runs("worker")),
-    Fault("joiner-drained", 3, 2, 8, joining_faults.joins(joining_faults.drained), needs_root=True),
+    Fault("worker-of-release-before", 8, 3, 8, program_faults.previous_release_runs("worker"), "last-release"),
+    Fault("joiner-drained", 3, 2, 8, joining_faults.joins(joining_faults.drained), "root"),
     Fault("joiner-cancelled", 3, 2, 10, joining_faults.joins(joining_faults.cancelled)),
     Fault("joiner-killed", 2, 2, 10, joining_faults.joins(joining_faults.killed)),
     Fault("executor-killed", 4, 0, 0, program_faults.executor(SIGKILL)),
@@ -46,7 +54,7 @@ FAULTS = (
     Fault("gateway-frozen", 2, 0.5, 5, program_faults.frozen("gateway")),
     Fault("gateway-ended", 2, 0, 1, program_faults.ended("gateway")),
     Fault("gateway-clock-jumped", 1, 2, 5, program_faults.clock_jumps("gateway")),
-    Fault("gateway-of-release-before", 1, 3, 8, program_faults.previous_release_runs("gateway")),
+    Fault("gateway-of-release-before", 8, 3, 8, program_faults.previous_release_runs("gateway"), "last-release"),
     Fault("link-cut", 6, 0, 0.5, link_faults.cut),
     Fault("link-frozen", 3, 0.5, 8, link_faults.degraded("frozen", True)),
     Fault("link-half-open", 3, 0.5, 8, link_faults.degraded("black_hole", True)),
@@ -54,27 +62,28 @@ FAULTS = (
     Fault("broker-killed", 1.5, 0, 2, server_faults.broker_killed),
     Fault("broker-frozen", 1.5, 0.5, 5, server_faults.broker_frozen),
     Fault("broker-out-of-memory", 0.7, 1, 4, server_faults.broker_out_of_memory),
-    Fault("broker-in-the-minority", 1, 2, 5, server_faults.broker_in_the_minority, brokers=3),
-    Fault("queue-deleted", 0.3, 0, 0, server_faults.queue_deleted),
-    Fault("store-killed", 2, 0, 2, server_faults.store_killed, sentinel=False),
-    Fault("store-frozen", 2, 0.5, 5, server_faults.store_frozen, sentinel=False),
-    Fault("store-emptied", 1, 0, 0, server_faults.store_emptied),
+    Fault("broker-in-the-minority", 1, 2, 5, server_faults.broker_in_the_minority, "cluster"),
+    Fault("queue-deleted", 0.5, 0, 0, server_faults.queue_deleted, unless=MIXED),
+    Fault("store-killed", 2, 0, 2, server_faults.store_killed, unless=SENTINEL),
+    Fault("store-frozen", 2, 0.5, 5, server_faults.store_frozen, unless=SENTINEL),
+    Fault("store-emptied", 1, 0, 0, server_faults.store_emptied, "data-loss"),
     Fault("store-full", 1, 0.5, 3, server_faults.store_full),
-    Fault("store-failed-over", 1, 0.2, 2, server_faults.store_failed_over, sentinel=False),
-    Fault("store-replaced", 1, 6, 9, server_faults.store_replaced, sentinel=False),
-    Fault("store-replay-cut", 1, 0, 0, server_faults.store_replay_cut),
-    Fault("disk-full", 1, 0.5, 4, server_faults.disk_full, needs_root=True),
-    Fault("blob-truncated", 1, 0, 0, server_faults.blob_truncated, buckets=False),
-    Fault("s3-killed", 4, 0, 3, server_faults.s3_killed, buckets=True),
-    Fault("s3-frozen", 3, 0.5, 9, server_faults.s3_frozen, buckets=True),
-    Fault("s3-slow", 3, 1, 6, server_faults.s3_slow, buckets=True),
-    Fault("redis-primary-killed", 4, 0, 8, sentinel_faults.primary_killed, sentinel=True),
-    Fault("redis-primary-frozen", 2, 1, 9, sentinel_faults.primary_frozen, sentinel=True),
-    Fault("redis-primary-cut-off", 4, 2, 14, sentinel_faults.primary_cut_off, sentinel=True),
-    Fault("redis-primary-silent", 2, 2, 10, sentinel_faults.primary_silent, sentinel=True),
-    Fault("redis-planned-failover", 3, 0, 0, sentinel_faults.planned_failover, sentinel=True),
-    Fault("redis-all-restarted", 3, 0, 0, sentinel_faults.all_restarted, sentinel=True),
-    Fault("redis-replicas-killed", 2, 0, 5, sentinel_faults.replicas_killed, sentinel=True),
+    Fault("store-failed-over", 2, 0.2, 8, server_faults.store_failed_over, unless=SENTINEL + MIXED),
+    Fault("store-replay-cut", 1, 0, 0, server_faults.store_replay_cut, "data-loss"),
+    Fault("host-dies", 4, 0, 3, machine_faults.host_dies, unless=MIXED),
+    Fault("power-cut", 1.5, 0, 2, machine_faults.power_cut, "root", unless=SENTINEL + MIXED),
+    Fault("disk-full", 1, 0.5, 4, server_faults.disk_full, "root"),
+    Fault("blob-truncated", 1, 0, 0, server_faults.blob_truncated, "data-loss", unless=("buckets",)),
+    Fault("s3-killed", 4, 0, 3, server_faults.s3_killed, "buckets"),
+    Fault("s3-frozen", 3, 0.5, 9, server_faults.s3_frozen, "buckets"),
+    Fault("s3-slow", 3, 1, 6, server_faults.s3_slow, "buckets"),
+    Fault("redis-primary-killed", 4, 0, 8, sentinel_faults.primary_killed, "sentinel", unless=MIXED),
+    Fault("redis-primary-frozen", 2, 1, 9, sentinel_faults.primary_frozen, "sentinel", unless=MIXED),
+    Fault("redis-primary-cut-off", 4, 2, 14, sentinel_faults.primary_cut_off, "sentinel", unless=MIXED),
+    Fault("redis-primary-silent", 2, 2, 10, sentinel_faults.primary_silent, "sentinel", unless=MIXED),
+    Fault("redis-planned-failover", 3, 0, 0, sentinel_faults.planned_failover, "sentinel"),
+    Fault("redis-all-restarted", 3, 0, 0, sentinel_faults.all_restarted, "sentinel"),
+    Fault("redis-replicas-killed", 2, 0, 5, sentinel_faults.replicas_killed, "sentinel"),
 )
 
 
@@ -82,8 +91,7 @@ def matches(name, words):
     return any(word in name for word in words.split(","))
 
 
-def choose_faults(brokers=1, buckets=False, only="", without="", sentinel=False):
+def choose_faults(modes, only="", without=""):
     """The faults of a run. `only` and `without` are the words of --faults and --without."""
-    return [fault for fault in FAULTS if fault.brokers <= brokers and fault.buckets in (None, buckets)
-            and fault.sentinel in (None, sentinel)
+    return [fault for fault in FAULTS if fault.needs in ("", *modes) and set(modes).isdisjoint(fault.unless)
             and matches(fault.name, only) and not (without and matches(fault.name, without))]

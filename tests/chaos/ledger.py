@@ -18,7 +18,7 @@ class Job:
     ends: tuple = ("completed",)  # the allowed final states, each alone or as "STATE: ERROR CODE"
     sent: float = 0.0  # time.time() before its first request
     done: float = 0.0  # when a client learned that the job had ended
-    ran: bool = False  # a worker's log shows that the job had ended
+    error: str = ""  # the detail of the error in its record
     output: str = ""  # the key of its output object, whose bytes `value` checks
     accepted: float = field(default_factory=time.time)
     in_outbox: bool = False  # according to its 202
@@ -35,7 +35,6 @@ class Ledger:
         self.pulled = {}  # id -> value, of hashes
         self.twice = []  # ids that pullCompleted returned again
         self.unanswered = 0  # submits without a response or an idempotency key, which may have created a job
-        self.repeated = 0  # submits that were sent again with the same idempotency key
         self.calls = []  # (job, verdict) of Python calls without the right value; the job's id is a description
         self.unexpected = []  # responses that no client should get
 

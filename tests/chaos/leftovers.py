@@ -69,7 +69,7 @@ class Leftovers:
                  if not os.path.basename(path).startswith(("millrace-programs-", "millrace-packages-"))]
         if len(paths) > (kept := len(kept_processes(self._testbed))):
             yield f"{len(paths)} folders of commands for {kept} kept processes: {' '.join(paths)}"
-        for path in glob.glob(os.path.join(self._testbed.blobs, "**", "tmp", "*"), recursive=True):
+        for path in glob.glob(os.path.join(self._testbed.machine.blobs, "**", "tmp", "*"), recursive=True):
             if os.path.getmtime(path) < time.time() - DRAFT_SECONDS:
                 yield f"a half-written blob is left: {path}"
 

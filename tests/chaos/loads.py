@@ -28,7 +28,7 @@ from harness import REPOSITORY
 from ledger import LIVE, Job
 from program_faults import write
 
-LARGE_BYTES = 300_000  # large enough to be stored as a blob
+LARGE_SIZES = (4 << 10, 16 << 10, 256 << 10, 300_000)  # the last is stored as a blob
 PYTHON_USER = os.path.join(os.path.dirname(os.path.abspath(__file__)), "python_user.py")
 PRIORITIES = [{}] * 8 + [{"priority": "high"}, {"priority": "low"}]
 LONG = (b"a long one", 16_000_000,  # input, iterations, and the digest, which Python needs 20 s for
@@ -42,6 +42,14 @@ class User:
     def __init__(self, client, rng, ledger, testbed):
         self.client, self.rng, self.ledger, self.testbed = client, rng, ledger, testbed
 
+    def run(self, load):
+        try:
+            load(self)
+        except Unanswered as error:
+            self.ledger.unexpected.append(f"{load.__name__}: no gateway answers any more: {error}")
+        except Exception as error:  # a response that the load does not expect
+            self.ledger.unexpected.append(f"{load.__name__}: {error!r}")
+
     def submit(self, kind, body, value, ends=("completed",), path=None, **params):
         """Returns the accepted job, or None if it was rejected, as it is when Redis has lost its group or program."""
         params |= self.rng.choice(PRIORITIES)
@@ -49,10 +57,9 @@ class User:
         media = "application/json" if path.startswith("/matrix") else "application/octet-stream"
         sent = time.time()
         answer = self.client.request("POST", path, body, idempotency_key=self.name(), content_type=media)
-        self.ledger.repeated += answer.repeats
         if answer.status in (404, 409) and "group" in params and self.testbed.store_lost_data():
             return None
-        if params.keys() & {"program", "packages"} and b'"no-blob"' in answer.body and self.testbed.lost:
+        if params.keys() & {"program", "packages"} and b'"no-blob"' in answer.body and self.testbed.lost_only_copy():
             return None
         if answer.status != 202:
             self.ledger.unexpected.append(f"POST {path}: {answer.status} {answer.body[:300]}")
@@ -109,8 +116,8 @@ def hash_without_key(user):
 
 
 def large_hash(user):
-    """A hash whose input is a blob."""
-    data = user.name().encode() * (LARGE_BYTES // 36)
+    """A hash whose input is a blob, or has a spare copy of its own in Redis or in a blob."""
+    data = user.name().encode() * (user.rng.choice(LARGE_SIZES) // 36)
     user.submit("hash", data, sha512(data), iterations=1)
 
 
@@ -219,7 +226,6 @@ def retried(user):
 
 def group(user):
     """A group reports the end of each of its jobs exactly once, or after a failover at least once."""
-    repeated = user.ledger.repeated
     name = user.client.request("POST", "/groups").json()["id"]
     jobs = [user.hash(group=name) for _ in range(user.rng.randrange(1, 20))]
     user.client.request("POST", f"/groups/{name}/close")
@@ -232,9 +238,7 @@ def group(user):
         ended += [end["id"] for end in page["ends"]]
         after, state = page["next"], page["state"]
     members = {job.id for job in jobs if job}
-    if user.testbed.failovers:  # a key that is repeated before its replay makes a second member
-        ended = set(ended) & members if user.ledger.repeated > repeated else set(ended)
-    if sorted(ended) != sorted(members):
+    if sorted(set(ended) if user.testbed.has_failed_over else ended) != sorted(members):
         user.ledger.unexpected.append(f"group {name} of {len(jobs)} jobs reported the ends of {len(ended)}")
 
 
@@ -269,14 +273,14 @@ def sweep(user):
         return  # the submit broke off, so there is no whole sweep to check
     write(script, 'echo "$1"')
     status, numbers = 1, []
-    while status and not user.client.is_over() and not user.testbed.lost:
+    while status and not user.client.is_over() and not user.testbed.lost_only_copy():
         millrace("retry", name, "--with", script)
         with tempfile.TemporaryFile(dir=folder) as output:
             status = millrace("results", name, "--wait", stdout=output)
             output.seek(0)
             numbers = list(map(int, output))
     is_whole = numbers == list(range(1, count + 1))
-    if numbers != sorted(set(numbers)) or not (is_whole or (status and user.testbed.lost)):
+    if numbers != sorted(set(numbers)) or not (is_whole or (status and user.testbed.lost_only_copy())):
         user.ledger.unexpected.append(f"{name} ended with status {status} and the results {numbers}")
     shutil.rmtree(folder)
 
@@ -322,7 +326,7 @@ def python_calls(user, *sizes, pool=""):
 
 
 LOADS = (  # function, relative frequency
-    (hashes, 90), (hash_without_key, 10), (large_hash, 2), (long_hash, 0.3), (passing_hashes, 0.5),
+    (hashes, 90), (hash_without_key, 10), (large_hash, 5), (long_hash, 0.3), (passing_hashes, 0.5),
     (product, 20), (tiles, 1), (image, 3),
     (command, 3), (followed, 30), (spin, 3), (cancelled, 2), (retried, 2), (group, 3), (files, 0.3),
     (sent_program, 2), (trapping_script, 1.5), (sent_packages, 0.5), (python_calls, 1), (sweep, 0.5))

@@ -19,21 +19,19 @@ class Loss:
     began: float  # time.time()
     at: float = math.inf  # the loss had happened by this time
     jobs: set = field(default_factory=set)
-    # The roles ("gateway", "worker") of programs that died before they could replay.
-    dead: set = field(default_factory=set)
     queue: str = ""
     blob: str = ""
-    replay_seconds: float = 0.0  # how long programs may take to replay what was lost
 
 
 class Failover(Loss):
-    """A failover by Sentinel, which loses only the writes of programs that die before they have replayed them.
+    """SENTINEL FAILOVER, which loses only the writes of programs that die before they have replayed them.
 
     Programs die all the time, so a window of time would excuse nearly everything. Their logs show who had not yet
     reached the new primary, and which jobs such a worker had ended since the fault began (`jobs`)."""
 
     def __init__(self, old_address, logs):
-        super().__init__("redis-failover", time.time())
+        super().__init__("redis-planned-failover", time.time())
+        self.dead = set()  # the roles ("gateway", "worker") of these programs
         self._old_address = old_address
         self._offsets = {log: os.path.getsize(log) for log in logs}
 

@@ -3,6 +3,7 @@
 
 import contextlib
 import functools
+import glob
 import os
 import re
 import signal
@@ -175,11 +176,12 @@ def kept_processes(testbed):
 def cache_cleaned(testbed, rng):
     """Removes a third of the files that this run's workers have cached. It excuses nothing. Release 0.4.0 checks no
     entry, so its entries, whose names lack the suffix of the boot, are left alone."""
-    for entry in Path(testbed.scratch).glob(f"millrace-*-{os.geteuid()}/?*.*"):
+    for entry in glob.glob(f"{testbed.scratch}/millrace-*-{os.geteuid()}/?*.*"):
         for folder, _, names in os.walk(entry):
             for name in names:
                 if rng.random() < 1 / 3:
-                    Path(folder, name).unlink(missing_ok=True)
+                    with contextlib.suppress(OSError):  # it is gone, or the power is cut
+                        Path(folder, name).unlink()
     yield
 
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Faults of three Redis nodes. Each ends when a primary has two replicas again.
 
-A restart in order and the loss of a replica must cost nothing, so they record no failover and excuse nothing.
+Only a planned failover can excuse anything.
 """
 
 from server_faults import on
@@ -38,9 +38,11 @@ def primary_silent(testbed, _):
 
 @on("store")
 def planned_failover(testbed, _):
-    with testbed.failing_over():
+    """Sentinel chooses a replica while the primary still takes writes, which the other replica may confirm."""
+    with testbed.failing_over() as old, testbed.losing_unless_replayed(old):
         testbed.store.nodes.fail_over()
         yield
+        testbed.store.nodes.wait_healthy()
 
 
 @on("store")

@@ -5,13 +5,11 @@ import contextlib
 import glob
 import os
 import signal
-import time
 
 from program_faults import Busy
 from replica import REPLAY_BEGINS
 
-QUEUES = ("hash", "matrix", "spin", "run-large")
-REPLAYED_SECONDS = 5  # programs replay only this many seconds of writes; older ones are lost as if they had died
+QUEUES = ("hash", "matrix", "spin", "run", "run-large")
 
 
 @contextlib.contextmanager
@@ -81,6 +79,7 @@ def broker_in_the_minority(testbed, rng):
 
 @on("broker")
 def queue_deleted(testbed, rng):
+    """It excuses nothing, unless Redis is emptied too."""
     queue = rng.choice(QUEUES)
     with testbed.losing("queue-deleted", queue=queue):
         testbed.broker.delete(f"millrace.{queue}")
@@ -92,8 +91,7 @@ def queue_deleted(testbed, rng):
 
 @on("store")
 def store_killed(testbed, _):
-    with testbed.losing("store-killed"):
-        testbed.store.kill()
+    testbed.store.primary.kill9()
     yield
     testbed.store.primary.start()
     testbed.store.primary.wait_ready()
@@ -130,32 +128,12 @@ def store_replay_cut(testbed, _):
     yield
 
 
-def fail_over(testbed, since, until=None):
-    """The writes between these two times are lost. Without `until`, the primary accepts writes until it is killed."""
-    with testbed.losing("store-failed-over") as loss:
-        loss.began, loss.jobs = since, set(testbed.store.client().zrange("outbox", 0, -1))
-        testbed.store.primary.kill9()
-        if (until or time.time()) - since > REPLAYED_SECONDS:  # a slow machine has stretched the lag
-            loss.dead = {"gateway", "worker"}
-        testbed.store.fail_over()
-
-
 @on("store")
 def store_failed_over(testbed, _):
-    """The last writes of the primary are lost."""
-    since = testbed.store.lag()
-    yield
-    fail_over(testbed, since)
-
-
-@on("store")
-def store_replaced(testbed, _):
-    """As above, but the primary first answers NOREPLICAS for longer than programs keep their writes."""
-    since = testbed.store.lag()
-    testbed.store.refuse_writes()
-    until = time.time()
-    yield
-    fail_over(testbed, since, until)
+    """The last writes of the primary are lost. After two seconds without its replica, it refuses further ones."""
+    testbed.has_failed_over = True
+    with testbed.store.losing_primary():
+        yield
 
 
 # ---- the S3 server ------------------------------------------------------------------------
@@ -187,17 +165,13 @@ def s3_slow(testbed, rng):
 
 @on("disk")
 def disk_full(testbed, _):
-    path = os.path.join(testbed.blobs, "ballast")
-    with contextlib.suppress(OSError), open(path, "wb") as file:
-        while True:
-            file.write(b"\0" * 65536)
-    yield
-    os.unlink(path)
+    with testbed.machine.blob_disk.full():
+        yield
 
 
 @on("disk")
 def blob_truncated(testbed, rng):
-    names = [path for path in glob.glob(f"{testbed.blobs}/??/*") if not path.endswith(".sum")]
+    names = [path for path in glob.glob(f"{testbed.machine.blobs}/??/*") if not path.endswith(".sum")]
     with contextlib.suppress(FileNotFoundError, IndexError):  # the blob may be gone by now, or there may be no blobs
         path = rng.choice(sorted(names))
         with testbed.losing("blob-truncated", blob=os.path.basename(path)):

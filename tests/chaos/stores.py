@@ -1,16 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """The Redis servers of a run: a primary and a replica, or with --sentinel three nodes."""
 
+import contextlib
 import os
-import time
 
 import redis
 
 import sentinel
 from fleet.folder import Folder
 from fleet.servers import Redis
-from harness import Server, eventually
+from harness import Server, eventually, kinds
 
+QUEUES = (*kinds(), "run-large")
+GUARD = ("--min-replicas-to-write", "1", "--min-replicas-max-lag", "2")
 RUNNING = 1e13  # in a kind's index, jobs that have started have at least this score
 
 # Atomically empties Redis. Returns the ids of ended jobs and of jobs whose only message was in the outbox.
@@ -31,8 +33,9 @@ return gone
 
 
 class Stores:
-    """`links` holds the programs' links to Redis. Subclasses have `servers`, open_link(), and client() for the
-    primary."""
+    """`links` holds the programs' links to Redis. Subclasses have `servers`, open_link(), client() for the
+    primary, and losing_primary(): a context in which nothing is replicated, and at whose end the primary dies and is
+    replaced."""
 
     within = ()  # the words before the name of a gateway or worker
 
@@ -42,6 +45,13 @@ class Stores:
     def empty(self):
         """Deletes all data. Returns the ids of the jobs that cannot be recovered."""
         return self.client().eval(EMPTY, 0)
+
+    def live(self):
+        """Returns id -> a number that changes with the state, for all jobs that have not ended."""
+        indexes = self.client().pipeline()
+        for queue in QUEUES:
+            indexes.zrange(f"ix:{queue}", 0, -1, withscores=True)
+        return {job: score for index in indexes.execute() for job, score in index}
 
     def progress(self):
         """Returns id -> progress for the running hashes, the only jobs of a run that compute for long."""
@@ -67,6 +77,16 @@ class SentinelStores(Stores):
         self.links.append(link)
         return link, sentinel.url_of(link.port)
 
+    @contextlib.contextmanager
+    def losing_primary(self):
+        old = self.nodes.wait_healthy()
+        with self.nodes.cut_off(old):  # until it is replaced, since its kernel lives on and would send the rest
+            yield
+            old.kill9()
+            self.nodes.wait_replaced(old)
+        old.start()
+        self.nodes.wait_healthy()
+
     def wait_replicated(self, primary):
         """Returns when both replicas have all writes that were made before the call."""
         offset = primary.replication()["master_repl_offset"]
@@ -75,14 +95,17 @@ class SentinelStores(Stores):
 
 
 class PairedStores(Stores):
-    """A primary and its replica, which a fault may promote without the last writes."""
+    """A primary and its replica, which a fault may promote without the last writes. Their files are in `data`."""
 
-    def __init__(self, folder, proxies):
+    def __init__(self, folder, data, proxies):
         super().__init__(proxies)
-        self._folders = [Folder(os.path.join(folder, name)) for name in ("store-0", "store-1")]
+        self._folders = [Folder(os.path.join(data, name)) for name in ("store-0", "store-1")]
         for each in self._folders:
             each.open()
         nodes = [Redis(each) for each in self._folders]
+        for number, node in enumerate(nodes):
+            node.node.argv += [*GUARD, "--repl-diskless-sync-delay", "0"]
+            node.node.log = os.path.join(folder, f"redis-{number}.log")
         self._ports = [node.port for node in nodes]
         self.servers = [Server(node.node, node.is_ready) for node in nodes]
         for server in self.servers:
@@ -108,34 +131,22 @@ class PairedStores(Stores):
         self.links.append(link)
         return link, f"redis://127.0.0.1:{link.port}/0"
 
-    def kill(self):
-        """Kills the primary without losing data. fsync is turned off first, because Redis delays writes while a slow
-        disk is busy with one."""
-        client = self.client()
-        client.config_set("appendfsync", "no")  # lasts until the restart
-        client.ping()
-        self.primary.kill9()
+    def start_both(self):
+        for server in self.servers:
+            server.start()
+        for server in self.servers:
+            server.wait_ready()
+        self._start_replication()
 
-    def lag(self):
-        """Freezes replication. Returns a time.time() up to which the replica has all writes."""
-        since, offset = time.time(), self.client().info("replication")["master_repl_offset"]
-        replica = redis.Redis(port=self._ports[1 - self._primary])
-        eventually(lambda: replica.info("replication")["master_repl_offset"] >= offset, deadline=30,
-                   what="a replica that has caught up")
+    @contextlib.contextmanager
+    def losing_primary(self):
+        """The dead primary restarts as the replica."""
+        eventually(lambda: self.client().info("replication")["min_slaves_good_slaves"], deadline=60, what="a replica")
         self._stream.set("frozen", True)
-        return since
-
-    def refuse_writes(self):
-        """Returns when the primary has noticed the frozen replication. It refuses writes until its restart."""
-        client = self.client()
-        client.config_set("min-replicas-max-lag", 1)
-        client.config_set("min-replicas-to-write", 1)
-        eventually(lambda: client.info("replication")["min_slaves_good_slaves"] == 0, what="a primary without replicas")
-
-    def fail_over(self):
-        """Promotes the replica with the data that it has, and restarts the dead primary as its replica."""
+        yield
+        self.primary.kill9()
         self._primary = 1 - self._primary
-        self.client().replicaof("NO", "ONE")
+        sentinel.until(lambda: self.client().replicaof("NO", "ONE"), "a replica that has loaded its data")
         for link in self.links:
             link.set("target", self.port)
             link.cut()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One minute of chaos with a fixed seed. The part `long` adds a random seed, and planted bugs that chaos must find."""
+"""Two minutes of chaos with a fixed seed. The part `long` adds a random seed, and planted bugs that chaos must find."""
 
 import contextlib
 import json
@@ -25,7 +25,7 @@ from losses import Failover
 from plan import Seed, plan
 
 CHAOS = os.path.join(REPOSITORY, "tests", "chaos")
-FIXED_SEED = "1425"
+FIXED_SEED = "13499"
 PLANTED_SEED = "8"
 UNCHANGED = ("millrace", "millrace-exec", "millrace-exec-image", "millrace-exec-command")  # no bug is planted in these
 LOST = r"(stuck: \S+|failed: message-lost)"  # before and after a gateway has noticed that the job has no message
@@ -58,6 +58,9 @@ BUGS = {
         "link-half-open", "spin", LOST + r"\tspin \S+ attempt=0",  # a job never reaches a worker
         (("api/submit/commit.c", "s->is_confirmed = outcome == BROKER_CONFIRMED;",
           "s->is_confirmed = outcome != BROKER_RETURNED;"), NO_COPIES)),
+    "replica-not-awaited": Bug(
+        "host-dies", "hashes", r"gone\thash",
+        (("common/store/wait.c", "&& !c->store->config.is_relaxed;", "&& c->store->config.is_relaxed;"),)),
     "outbox-not-relayed": Bug(
         "none", "tiles,followed", r"messages stay in the outbox\t",
         (("api/queue/relay.c", "if (r->ticker.is_closed ||", "if (!r->ticker.is_closed ||"),)),
@@ -98,16 +101,30 @@ def assert_no_problem(ended):
 
 def test_the_fixed_seed_plans_the_main_faults():
     """Each new row of FAULTS changes all plans, and may need another seed. A deleted queue would add a minute."""
-    faults = choose_faults(without="release-before")
+    faults = choose_faults(["root"])
     first, second = ({each.fault for each in plan(Seed.read(FIXED_SEED), burst, faults)} for burst in (0, 1))
-    assert first >= {"broker-killed", "kept-process-killed", "store-emptied", "store-replaced", "joiner-drained",
-                     "joiner-cancelled", "cache-cleaned"}
+    assert first >= {"power-cut", "host-dies", "kept-process-killed", "joiner-drained", "joiner-cancelled",
+                     "cache-cleaned"}
     assert "queue-deleted" not in first | second
 
 
-def test_one_minute_with_a_fixed_seed_finds_no_problem(tmp_path):
-    """Leaves out the previous release, which would have to be built first."""
-    assert_no_problem(chaos(BUILD, tmp_path, "--minutes", "1", "--seed", FIXED_SEED, "--without", "release-before"))
+def test_two_minutes_with_a_fixed_seed_find_no_problem(tmp_path):
+    assert_no_problem(chaos(BUILD, tmp_path, "--minutes", "2", "--seed", FIXED_SEED))
+
+
+@pytest.mark.part("long")
+def test_a_minute_with_losses_of_data_finds_only_what_they_excuse(tmp_path):
+    ended = chaos(BUILD, tmp_path, "--minutes", "1", "--seed", FIXED_SEED, "--data-loss",
+                  "--faults", "emptied,replay-cut,truncated,worker-ended,gateway-ended,link-cut")
+    assert_no_problem(ended)
+    assert "\n| store-" in ended.stdout
+
+
+@pytest.mark.part("long")
+def test_two_minutes_beside_the_last_release_find_no_problem(tmp_path):
+    ended = chaos(BUILD, tmp_path, "--minutes", "2", "--seed", FIXED_SEED, "--last-release")
+    assert_no_problem(ended)
+    assert "-of-release-before |" in ended.stdout
 
 
 @pytest.mark.part("long")
@@ -120,7 +137,7 @@ def test_two_minutes_with_a_random_seed_find_no_problem(tmp_path, capsys):
 
 @pytest.mark.part("long")
 def test_a_queue_that_was_declared_just_before_the_kill_has_a_leader_after_the_restart(tmp_path):
-    with contextlib.closing(Brokers(str(tmp_path), 1)) as brokers:
+    with contextlib.closing(Brokers(str(tmp_path), str(tmp_path), 1)) as brokers:
         node, address = brokers.nodes[0], pika.ConnectionParameters("127.0.0.1", brokers.port)
         with node.crashing_before_it_saves_names(), pika.BlockingConnection(address) as connection:
             connection.channel().queue_declare("new", durable=True, arguments={"x-queue-type": "quorum"})

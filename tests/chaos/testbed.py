@@ -18,7 +18,6 @@ import hashlib
 import json
 import os
 import re
-import subprocess
 import sys
 import threading
 import time
@@ -31,14 +30,14 @@ import links
 from brokers import Brokers
 from bucket_server import Buckets
 from client import SENDERS
-from harness import BUILD, Fleet, eventually, patience
+from harness import BUILD, Fleet, eventually
 from losses import Failover, Loss
 from plan import FAULTS_PER_BURST
+from power import CAN_CUT
 from s3 import Garage
 from sentinel import three_nodes
 from stores import PairedStores, SentinelStores
 
-BLOB_BYTES = 96 << 20  # the size of the tmpfs for blobs
 COMMANDS = {"upper": {"argv": ["/usr/bin/tr", "a-z", "A-Z"]}, "fail": {"argv": ["/bin/false"]}}
 DEFAULT_POOL_MIB, LARGE_POOL_MIB = 8 << 10, 64 << 10  # of a worker
 POOLS = f"default:2x{DEFAULT_POOL_MIB // 2}M,large:2x{LARGE_POOL_MIB // 2}M"
@@ -50,7 +49,6 @@ SETTINGS = {
 WORKER_KEY = "worker"
 WORKERS = (("default", 0), ("default", 30), ("large", 0), ("large", 5))  # pool, and grace period in seconds
 WITH_HOST_NAME = ("unshare", "--uts", "sh", "-c", 'hostname "$0" && exec "$@"')
-REPLAY_WINDOW_SECONDS = 7  # programs can replay their last 5 s of writes; this adds a margin
 WARNING = re.compile(r'"time":"([^"]+)","level":"(?:warn|error)".*?"event":(.*)}')
 LAST_WARNINGS = 4
 WARNING_CHARACTERS = 200
@@ -76,43 +74,46 @@ class Member:
         self.running.kill9()
         self._on_death()
 
-    def start(self, program=None):
+    def start(self, program=None, seconds=5):
         """Starts the usual program, or the given one, and waits briefly until it is ready."""
         self.running.program = program or self.usual
         with contextlib.suppress(FileNotFoundError):
             os.unlink(self.point)
         self.running.start()
         with contextlib.suppress(AssertionError):  # a server may still be down, or the program killed again
-            self.running.wait_ready(5)
+            self.running.wait_ready(seconds)
 
 
 class Testbed:
-    def __init__(self, folder, brokers=1, has_buckets=False, has_sentinel=False):
-        self.folder = folder
+    def __init__(self, folder, machine, brokers=1, has_buckets=False, has_sentinel=False):
+        self.folder, self.machine, data = folder, machine, machine.data
         # Long-lived threads, because the kernel ends a program when the thread that started it exits
         # (fleet/process.py).
         self.fault_threads = ThreadPoolExecutor(FAULTS_PER_BURST)
-        self.is_root = self._mount()  # before the namespaces, which see no later mount
         self._closing = contextlib.ExitStack()
         nodes = self._closing.enter_context(three_nodes(folder)) if has_sentinel else None
         self.proxies = links.Links()
         if nodes:
             self.store = SentinelStores(nodes, self.proxies)
         else:
-            self.store = self._closing.enter_context(contextlib.closing(PairedStores(folder, self.proxies)))
-        self.broker = Brokers(folder, brokers)
+            self.store = self._closing.enter_context(contextlib.closing(PairedStores(folder, data, self.proxies)))
+        self.broker = Brokers(folder, data, brokers)
         self.buckets = Buckets(Garage()) if has_buckets else None
-        self.busy = {name: threading.Lock() for name in ("store", "broker", "disk", "s3")}
-        self._losses, self.failovers = [], []  # of this burst
+        self.busy = {name: threading.Lock() for name in ("store", "broker", "disk", "s3", "power")}
+        self.forget_losses()
         self._read = {}  # log path -> offset read so far
-        self.scratch = os.path.join(folder, "scratch")  # the commands' TMPDIR
+        self.scratch = os.path.join(data, "scratch")  # the commands' TMPDIR
         os.makedirs(self.scratch)
         self.amqp_url = self.redis_url = ""  # each program has its own
         self.fleet = Fleet(self, folder, MILLRACE_COMMANDS_FILE=self.write("commands.json", COMMANDS),
                            MILLRACE_ENVIRONMENTS_FILE=self.write("environments.json", environments()),
                            TMPDIR=self.scratch, **SETTINGS, **executors())
-        self.fleet.build = os.path.join(BUILD, "chaos")
-        keys = os.path.join(folder, "keys")
+        self.fleet.build, self.fleet.blob_dir = os.path.join(BUILD, "chaos"), self.machine.blobs
+        self._start_programs()
+        machine.sync()  # as `up` does before it prints `ready`
+
+    def _start_programs(self):
+        keys = os.path.join(self.folder, "keys")
         with open(keys, "w", encoding="utf-8") as file:
             file.writelines(f"{sender}:{hashlib.sha256(sender.encode()).hexdigest()}{rights}\n"
                             for sender, rights in zip((*SENDERS, WORKER_KEY),
@@ -144,21 +145,23 @@ class Testbed:
         name, within = f"{role}-{number}", self.store.within
         if self.buckets or role == "joiner":
             env |= self._blob_settings(role, number, own)
-        if role == "joiner" and self.is_root:
+        if role == "joiner" and CAN_CUT:
             within = (*within, *WITH_HOST_NAME, name)
+        else:
+            within = (*within, *self.machine.booted)
         point = os.path.join(self.folder, f"{name}.point")
         start = self.fleet.start_gateway if role == "gateway" else self.fleet.start_worker
         running = start(wait=False, MILLRACE_AMQP_URL=f"amqp://guest:guest@127.0.0.1:{own['broker'].port}/%2F",
                         MILLRACE_REDIS_URL=redis_url, FAULT_POINT_FILE=point, within=within, **env)
 
         def on_death():
-            for failover in self.failovers:
+            for failover in self._failovers:
                 failover.record_death("gateway" if role == "gateway" else "worker", running.program.log)
         return Member(name, running, own, point, on_death)
 
     def _blob_settings(self, role, number, own):
         """For a program without the shared directory. Also adds its link to the S3 server or a gateway to `own`."""
-        cache = {"MILLRACE_BLOB_DIR": os.path.join(self.blobs, f"{role}-{number}")}
+        cache = {"MILLRACE_BLOB_DIR": os.path.join(self.machine.blobs, f"{role}-{number}")}
         if role == "gateway":
             own["s3"] = self.proxies.open(self.buckets.server.relay.port)
             endpoint = f"http://127.0.0.1:{own['s3'].port}"
@@ -174,13 +177,6 @@ class Testbed:
         with open(os.path.join(self.folder, name), "w", encoding="utf-8") as file:
             json.dump(document, file)
         return file.name
-
-    def _mount(self):
-        """Mounts a small tmpfs for the blobs. Returns False if that is not permitted."""
-        self.blobs = os.path.join(self.folder, "blobs")
-        os.makedirs(self.blobs)
-        return subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={BLOB_BYTES}", "tmpfs", self.blobs],
-                              capture_output=True, check=False).returncode == 0
 
     @property
     def running(self):
@@ -213,18 +209,10 @@ class Testbed:
     @property
     def lost(self):
         """The losses of this burst. A failover counts only if a program has died with its writes."""
-        return self._losses + [failover for failover in self.failovers if failover.dead]
+        return self._losses + [failover for failover in self._failovers if failover.dead]
 
     def forget_losses(self):
-        self._losses, self.failovers = [], []
-
-    def record_deaths(self):
-        """Records in each loss of this burst which roles had a program die around the same time."""
-        for role, members in (("gateway", self.gateways), ("worker", self.workers + self.joiners)):
-            times = [at for member in members for at in member.deaths]
-            for loss in self._losses:
-                if any(loss.began - REPLAY_WINDOW_SECONDS < at < loss.at + loss.replay_seconds for at in times):
-                    loss.dead.add(role)
+        self._losses, self._failovers, self.has_failed_over = [], [], False
 
     @contextlib.contextmanager
     def losing(self, fault, **what):
@@ -232,27 +220,31 @@ class Testbed:
         loss = Loss(fault, time.time(), **what)
         self._losses.append(loss)
         yield loss
-        loss.at, loss.replay_seconds = time.time(), REPLAY_WINDOW_SECONDS * patience()
+        loss.at = time.time()
 
     @contextlib.contextmanager
     def failing_over(self):
         """Encloses a fault after which the Sentinels may replace the primary. Yields that node."""
-        old = self.store.nodes.wait_healthy()
+        self.has_failed_over = True
+        yield self.store.nodes.wait_healthy()
+        self.store.nodes.wait_healthy()
+
+    @contextlib.contextmanager
+    def losing_unless_replayed(self, old):
+        """Encloses a failover from this node to a replica that may lack confirmed writes."""
         logs = [member.usual.log for member in self.members + self.joiners]
         failover = Failover(self.store.routes[old.address], logs)
-        self.failovers.append(failover)
+        self._failovers.append(failover)
         self.store.wait_replicated(old)
-        yield old
-        self.store.nodes.wait_healthy()
+        yield
         failover.at = time.time()
 
     def store_lost_data(self):
         """The fault by which Redis has lost data in this burst, or an empty string."""
-        return next(filter(self.has_lost, ("store-emptied", "store-failed-over", "redis-failover")), "")
+        return next((loss.fault for loss in self.lost if loss.fault in ("store-emptied", "redis-planned-failover")), "")
 
-    def has_lost(self, fault):
-        """Whether this fault has destroyed data in this burst."""
-        return any(loss.fault.startswith(fault) for loss in self.lost)
+    def lost_only_copy(self):
+        return bool(self.store_lost_data()) or any(loss.blob for loss in self.lost)
 
     def counts(self):
         """The store's counters, such as accepted:hash."""
@@ -276,8 +268,6 @@ class Testbed:
         self._closing.close()
         if self.buckets:
             self.buckets.server.close()
-        if self.is_root:
-            subprocess.run(["umount", "--lazy", self.blobs], check=False)
 
 
 def environments(pool="default", **changes):

@@ -20,7 +20,8 @@ class Node(Running):
 
     def __init__(self, template, folder, name, names):
         self.name, self.port = name, free_port()
-        home = os.path.join(folder, name.split("@")[0])
+        self.folder = os.path.join(folder, name.split("@")[0])
+        home = os.path.join(self.folder, "rabbitmq")  # as in the folder of a local fleet
         os.makedirs(home)
         with open(os.path.join(home, "advanced.config"), "w", encoding="ascii") as file:
             file.write(CONFIG.format(nodes=",".join(f"'{each}'" for each in names)))
@@ -52,13 +53,13 @@ def accepts_connections(port):
     return True
 
 
-def start_cluster(template, folder, count):
-    """Starts `count` nodes and returns them when all are ready."""
+def start_cluster(template, folders):
+    """Starts a node below each folder, and returns them when all are ready."""
     stem = template.env["RABBITMQ_NODENAME"].split("@")[0]
-    names = [f"{stem}-{i}@localhost" for i in range(count)]
+    names = [f"{stem}-{i}@localhost" for i in range(len(folders))]
     nodes = []
     try:
-        for name in names:
+        for name, folder in zip(names, folders):
             nodes.append(Node(template, folder, name, names))
             eventually(nodes[-1].accepts_connections, deadline=90, what=f"{name} ready")
     except BaseException:

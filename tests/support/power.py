@@ -30,15 +30,17 @@ cuts_power = pytest.mark.skipif(not CAN_CUT, reason="needs root, mkfs.ext4 and l
 class Disk:
     """A context manager. `path` is the root of an ext4 with default options.
 
-    A command after the prefix `booted` sees a boot id that changes with each cut. That mount covers a part of /proc,
-    so the programs that its workers run get no /proc of their own.
+    A command after the prefix `booted` sees a boot id that changes with each cut.
     """
 
     def __init__(self, megabytes=1024):
         self._home = Path(tempfile.mkdtemp(prefix="millrace-disk-")).resolve()
         self._image, self.path = self._home / "image", self._home / "root"
-        self.booted = after_mount(f"mount --bind '{self._home}/boot_id' /proc/sys/kernel/random/boot_id")
+        # A sandbox may mount its own /proc only if one without a covered file exists.
+        self.booted = after_mount(f"mount -t proc proc '{self._home}/proc'; "
+                                  f"mount --bind '{self._home}/boot_id' /proc/sys/kernel/random/boot_id")
         self.path.mkdir()
+        (self._home / "proc").mkdir()
         subprocess.run([MKFS, "-q", "-b", "4096", "-m", "0", self._image, f"{megabytes}M"], check=True,
                        stdout=subprocess.DEVNULL)
 
