@@ -86,6 +86,7 @@ nav:
       - reference/kept-process.md
       - reference/caches.md
       - reference/power-cuts.md
+      - reference/lost-writes.md
       - reference/licences.md
   - Internals:
       - internals/design.md
