@@ -210,10 +210,12 @@ static void save_early_and_publish(struct submit *s)
 {
     struct spare *spare = may_repeat_differ(s) ? spare_begin(s->gw, s->msg) : NULL;
 
-    if (spare)
-        spare_save(spare, publish_recorded, s);
-    else
+    if (!spare) {
         publish_recorded(s, STORE_OK);
+        return;
+    }
+    spill_keep(s->spill); /* the copy names them, and stays if another submit with this key is accepted */
+    spare_save(spare, publish_recorded, s);
 }
 
 static void on_created(void *ctx, const struct store_reply *reply)
