@@ -12,7 +12,7 @@ from collections import Counter
 from client import Client, Unanswered
 from harness import patience
 from ledger import LIVE, Job
-from report import Finding
+from report import UNEXPECTED, Finding
 
 STALL_SECONDS = 45  # no change for this long means stuck; a tiled product checks its tiles every 30 s
 LOST_SECONDS = 180  # the same after a fault of a server: a job without a message is published again within this time
@@ -20,7 +20,7 @@ PATIENCE_MAX = 3  # caps the slow-machine factor: these waits are for timers, an
 
 COMPLETED = re.compile(r'"event":"job-completed","job_id":"([0-9a-f-]+)"')  # a result was accepted
 
-STORE_ERRORS = ("not-found", "wrong-state", "no-blob", "message-lost")
+STORE_ERRORS = ("not-found", "wrong-state", "no-blob", "message-lost", "lost")
 BLOB_ERRORS = ("no-blob", "io", "result-gone")
 FAILOVER = "redis-planned-failover"  # it is a loss only if a program has died before its replay
 
@@ -98,7 +98,8 @@ class Check:
         """The jobs of the burst must end while this LightTraffic runs. Its own jobs are checked too."""
         self._wait_for_burst()
         traffic.stop()
-        self.problems += [Finding("a client got an unexpected response", text) for text in self.ledger.unexpected]
+        self.problems += [Finding(UNEXPECTED, text) for text in self.ledger.unexpected]
+        self.excused += self.ledger.excused
         for job, what in self.ledger.calls:
             self._add_finding(job, what)
         try:
@@ -229,26 +230,30 @@ class Check:
         if not what:
             return
         detail = f" attempt={record['attempt']} {job.error}" if record else ""
-        finding = Finding(what, f"{job.kind} {job.id}{detail}".rstrip(), self._excuse(job, what))
+        self._add(Finding(what, f"{job.kind} {job.id}{detail}".rstrip(), self._excuse(job, what)))
+
+    def _add(self, finding):
         (self.excused if finding.excuse else self.problems).append(finding)
 
     def _report_stuck(self):
         held = self._request("GET", "/stats").json()["outbox"]["count"]
         if held:
             self.problems.append(Finding("messages stay in the outbox", str(held)))
+        if self._stuck:
+            self.problems.append(Finding("jobs did not end under traffic", " ".join(self._stuck)))
         if not self.problems:
-            self.problems.append(Finding("jobs that no client knows are stuck", " ".join(self._stuck)))
+            self.problems.append(Finding("jobs that no client knows are stuck"))
 
     def _check_counts(self):
         """Checks the count of accepted hashes: those that the clients know, plus at most the unanswered submits."""
-        if self._before is None or self.testbed.store_lost_data():
+        if self._before is None or was_store_emptied(self.testbed.lost):
             return  # the counters may be lost, or an idempotency key, whose retry then creates a second job
         after = self.testbed.counts()
         accepted = after.get("accepted:hash", 0) - self._before.get("accepted:hash", 0)
         known = sum(job.kind == "hash" for job in self.ledger.jobs.values())
         if not known <= accepted <= known + self.ledger.unanswered:
             detail = f"{accepted} accepted; the clients know {known}, {self.ledger.unanswered} submits had no answer"
-            self.problems.append(Finding("hashes are miscounted", detail))
+            self._add(Finding("hashes are miscounted", detail, self.testbed.store_lost_data()))
 
     def _audit(self):
         audit = self._request("GET", "/audit").json()

@@ -37,6 +37,7 @@ class Ledger:
         self.unanswered = 0  # submits without a response or an idempotency key, which may have created a job
         self.calls = []  # (job, verdict) of Python calls without the right value; the job's id is a description
         self.unexpected = []  # responses that no client should get
+        self.excused = []  # the Findings of such responses that a loss of data explains
 
     def add_job(self, job):
         with self._lock:

@@ -21,7 +21,7 @@ LOADS = (loads.User.hash, loads.product, short_spin, loads.image, loads.command,
 
 
 class LightTraffic:
-    """It sends nothing after Redis has lost data: a job without a copy fails only if its queues stay empty."""
+    """It pauses if Redis has lost data and jobs lack a copy: such a job fails only if its queues stay empty."""
 
     def __init__(self, user):
         self._user, self._over = user, threading.Event()
@@ -35,8 +35,12 @@ class LightTraffic:
     def _run(self):
         loads_in_turn = itertools.cycle(LOADS)
         while not self._over.wait(PAUSE_SECONDS):
-            self._user.run(shorten_wait if self._user.testbed.store_lost_data() else next(loads_in_turn))
+            self._user.run(shorten_wait if lacks_copies(self._user.testbed) else next(loads_in_turn))
         self._user.client.close()
+
+
+def lacks_copies(testbed):
+    return testbed.store_lost_data() and testbed.store.without_copy()
 
 
 def shorten_wait(user):

@@ -27,6 +27,7 @@ from client import SENDERS, Unanswered
 from harness import REPOSITORY
 from ledger import LIVE, Job
 from program_faults import write
+from report import UNEXPECTED, Finding
 
 LARGE_SIZES = (4 << 10, 16 << 10, 256 << 10, 300_000)  # the last is stored as a blob
 PYTHON_USER = os.path.join(os.path.dirname(os.path.abspath(__file__)), "python_user.py")
@@ -57,12 +58,11 @@ class User:
         media = "application/json" if path.startswith("/matrix") else "application/octet-stream"
         sent = time.time()
         answer = self.client.request("POST", path, body, idempotency_key=self.name(), content_type=media)
-        if answer.status in (404, 409) and "group" in params and self.testbed.store_lost_data():
-            return None
-        if params.keys() & {"program", "packages"} and b'"no-blob"' in answer.body and self.testbed.lost_only_copy():
-            return None
         if answer.status != 202:
-            self.ledger.unexpected.append(f"POST {path}: {answer.status} {answer.body[:300]}")
+            may_be_lost = (answer.status in (404, 409) and "group" in params
+                           or params.keys() & {"program", "packages"} and b'"no-blob"' in answer.body)
+            self.complain(f"POST {path}: {answer.status} {answer.body[:300]}",
+                          self.testbed.lost_only_copy() if may_be_lost else "")
             return None
         return self.ledger.add_job(Job(answer.json()["id"], kind, value, ends, sent, in_outbox=is_in_outbox(answer)))
 
@@ -80,6 +80,20 @@ class User:
                 job.done = time.time()
                 return answer.json()
         return None
+
+    def cancel(self, job):
+        status = self.client.request("DELETE", f"/jobs/{job.id}").status
+        if status == 202:
+            job.ends = ("cancelled",)
+        elif status != 409:  # which means that it has ended
+            self.complain(f"DELETE /jobs/{job.id}: {status}", self.testbed.store_lost_data())
+
+    def complain(self, text, excuse=""):
+        """Records a response that no client should get. `excuse` is a fault whose loss of data explains it."""
+        if excuse:
+            self.ledger.excused.append(Finding(UNEXPECTED, text, excuse))
+        else:
+            self.ledger.unexpected.append(text)
 
     def name(self):
         """Returns a unique name that is reproducible from the seed."""
@@ -214,8 +228,7 @@ def spin(user):
 def cancelled(user):
     job = user.submit("spin", b"", None, ("completed", "cancelled"), seconds=20)
     time.sleep(user.rng.random())
-    if user.client.request("DELETE", f"/jobs/{job.id}").status == 202 and not user.testbed.store_lost_data():
-        job.ends = ("cancelled",)
+    user.cancel(job)
 
 
 def retried(user):
@@ -232,8 +245,9 @@ def group(user):
     ended, after, state = [], 0, "open"
     while state != "ended" and not user.client.is_over():
         answer = user.client.request("GET", f"/groups/{name}/ends?after={after}&wait=5")
-        if user.testbed.store_lost_data():
-            return  # Redis may also have lost the list of ended jobs
+        if loss := user.testbed.store_lost_data():
+            user.complain(f"group {name} may have lost its list of ends, and is not checked", loss)
+            return
         page = answer.json()
         ended += [end["id"] for end in page["ends"]]
         after, state = page["next"], page["state"]
@@ -279,9 +293,9 @@ def sweep(user):
             status = millrace("results", name, "--wait", stdout=output)
             output.seek(0)
             numbers = list(map(int, output))
-    is_whole = numbers == list(range(1, count + 1))
-    if numbers != sorted(set(numbers)) or not (is_whole or (status and user.testbed.lost_only_copy())):
-        user.ledger.unexpected.append(f"{name} ended with status {status} and the results {numbers}")
+    if numbers != list(range(1, count + 1)):
+        user.complain(f"{name} ended with status {status} and the results {numbers}",
+                      user.testbed.lost_only_copy() if status and numbers == sorted(set(numbers)) else "")
     shutil.rmtree(folder)
 
 

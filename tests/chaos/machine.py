@@ -26,7 +26,6 @@ class Machine(contextlib.ExitStack):
         subprocess.run(["sync", "--file-system", self.data], check=True)
 
     def cut_power(self, programs):
-        self.blob_disk.cut(*(running.pid for running in programs if running.is_alive()))
-        self._data_disk.cut()
+        self.blob_disk.cut(*(running.pid for running in programs if running.is_alive()), others=[self._data_disk])
         for running in programs:
             running.process.kill()  # reaps it

@@ -99,7 +99,7 @@ def object_cancelled(user):
         return
     while time.monotonic() < end and not any(request.path.endswith(job.output) for request in requests[seen:]):
         time.sleep(0.01)
-    user.client.request("DELETE", f"/jobs/{job.id}")
+    user.cancel(job)
 
 
 def object_changed(user):

@@ -81,7 +81,7 @@ def pool_by_name(user):
 def pool_cancel(user):
     if job := submit(user, FIRST_MIB, MOST_MIB, ("completed", "cancelled")):
         time.sleep(user.rng.random() * 3)
-        user.client.request("DELETE", f"/jobs/{job.id}")
+        user.cancel(job)
 
 
 def pool_retry(user):

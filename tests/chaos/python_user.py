@@ -15,6 +15,7 @@ import time
 import numpy
 
 import millrace
+from millrace._executor import dispatcher
 
 PROCESS_NAME = "chaos-calls"  # as in program_faults.py
 PR_SET_NAME = 15
@@ -100,6 +101,7 @@ def call_in_rounds(seed):
 
 
 if __name__ == "__main__":
+    dispatcher.LOSSES_MAX = 0  # it would hide a lost job by submitting its calls again
     try:
         if sys.argv[2:]:
             call_in_pool(sys.argv[1], *map(int, sys.argv[2:]))

@@ -11,6 +11,7 @@ from collections import Counter
 from dataclasses import dataclass
 
 EXAMPLE_CHARACTERS = 200
+UNEXPECTED = "a client got an unexpected response"
 
 
 @dataclass(frozen=True)
@@ -73,4 +74,4 @@ class Report:
         print(f"\n{self.jobs} jobs, {sum(map(len, self._times.values()))} faults of {len(self._times)} kinds")
         print(f"{len(self._grown)} jobs grew and completed, {sum(self._grown)} of them after a change of pool")
         for (verdict, fault), count in sorted(self._excused.items()):
-            print(f"excused: {count} jobs {verdict}, by {fault}")
+            print(f"excused: {count} x {verdict}, by {fault}")

@@ -3,6 +3,7 @@
 
 import contextlib
 import os
+import time
 
 import redis
 
@@ -12,6 +13,7 @@ from fleet.servers import Redis
 from harness import Server, eventually, kinds
 
 QUEUES = (*kinds(), "run-large")
+BATCH_SECONDS = 10
 GUARD = ("--min-replicas-to-write", "1", "--min-replicas-max-lag", "2")
 RUNNING = 1e13  # in a kind's index, jobs that have started have at least this score
 
@@ -52,6 +54,12 @@ class Stores:
         for queue in QUEUES:
             indexes.zrange(f"ix:{queue}", 0, -1, withscores=True)
         return {job: score for index in indexes.execute() for job, score in index}
+
+    def without_copy(self):
+        """The live jobs whose message Redis does not keep, except those whose copies may still be in a batch."""
+        client, oldest = self.client(), (time.time() - BATCH_SECONDS) * 1000
+        return [job for job in self.live() if (client.zscore("jobs", job) or 0) < oldest
+                and not (client.hexists("work:spares", job) or client.hexists(f"job:{job}", "message"))]
 
     def progress(self):
         """Returns id -> progress for the running hashes, the only jobs of a run that compute for long."""

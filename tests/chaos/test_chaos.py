@@ -23,6 +23,7 @@ from harness import BUILD, REPOSITORY
 from ledger import Job
 from losses import Failover
 from plan import Seed, plan
+from power import CAN_CUT
 
 CHAOS = os.path.join(REPOSITORY, "tests", "chaos")
 FIXED_SEED = "13499"
@@ -94,7 +95,7 @@ def assert_no_problem(ended):
     assert ended.returncode == 0, ended.stdout[-20000:]
     assert re.search(r"^[1-9]\d* jobs, [1-9]\d* faults of \d+ kinds$", ended.stdout, re.MULTILINE), ended.stdout
     assert re.search(r"^\d+ jobs grew and completed, [1-9]", ended.stdout, re.MULTILINE), ended.stdout
-    excused = re.findall(r"^excused: (\d+) jobs", ended.stdout, re.MULTILINE)
+    excused = re.findall(r"^excused: (\d+) x ", ended.stdout, re.MULTILINE)
     assert sum(map(int, excused)) == len(findings(ended).splitlines())
     assert not re.search(r"[0-9a-f]{8}-[0-9a-f]{4}-", ended.stdout), "ids belong into the file"
 
@@ -109,7 +110,9 @@ def test_the_fixed_seed_plans_the_main_faults():
 
 
 def test_two_minutes_with_a_fixed_seed_find_no_problem(tmp_path):
-    assert_no_problem(chaos(BUILD, tmp_path, "--minutes", "2", "--seed", FIXED_SEED))
+    ended = chaos(BUILD, tmp_path, "--minutes", "2", "--seed", FIXED_SEED)
+    assert_no_problem(ended)
+    assert "\n| host-dies |" in ended.stdout and ("\n| power-cut |" in ended.stdout) == CAN_CUT
 
 
 @pytest.mark.part("long")

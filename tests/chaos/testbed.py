@@ -244,7 +244,8 @@ class Testbed:
         return next((loss.fault for loss in self.lost if loss.fault in ("store-emptied", "redis-planned-failover")), "")
 
     def lost_only_copy(self):
-        return bool(self.store_lost_data()) or any(loss.blob for loss in self.lost)
+        """The same for Redis or the blob store."""
+        return self.store_lost_data() or next((loss.fault for loss in self.lost if loss.blob), "")
 
     def counts(self):
         """The store's counters, such as accepted:hash."""

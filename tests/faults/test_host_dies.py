@@ -19,12 +19,13 @@ import requests
 from harness import BUILD, TERMINAL, eventually, patience
 from library_fleet import start_fleet
 from replicated import Replicated
+from witness import NO_RESUBMITS
 
 LAG_SECONDS = 0.2
 SIZES = (10, 1000, 16 << 10, 256 << 10)
 SUBMITS_MAX = 200  # of each thread before one death
 RUNS = 8
-CALLS = f"""import millrace
+CALLS = f"""{NO_RESUBMITS}
 with millrace.Executor() as pool:
     print(*pool.map(abs, range(-{RUNS}, 0), chunksize=1))
 """

@@ -53,16 +53,22 @@ class Disk:
             subprocess.run(["umount", "--lazy", self.path], check=True)  # which also frees the loop device
         shutil.rmtree(self._home)
 
-    def cut(self, *pids):
-        """Kills these processes and their descendants, and returns with the disk as the next boot finds it."""
+    def cut(self, *pids, others=()):
+        """Kills these processes and their descendants, and returns with the disk as the next boot finds it.
+        `others` are further disks of the same machine."""
         victims = _freeze(pids)
         try:
-            self._shut_down()
+            for disk in self, *others:
+                disk._shut_down()
         finally:
             for victim in victims:
                 with contextlib.suppress(psutil.NoSuchProcess):
                     victim.kill()
         eventually(lambda: not any(start_time_of(victim.pid) for victim in victims), what="all processes dead")
+        for disk in self, *others:
+            disk._remount()
+
+    def _remount(self):
         subprocess.run(["umount", "--lazy", self.path], check=True)
         # The mount namespace of any other test may still hold the dead file system, and mount would reuse its device.
         subprocess.run(["cp", "--sparse=always", self._image, self._home / "copy"], check=True)

@@ -20,6 +20,8 @@ SIZES = 10, 1000, 16 << 10, 256 << 10
 RUNS = 6
 PAUSE_SECONDS = 0.15
 END_SECONDS = 300  # a lost message is published again within three minutes
+# An Executor would hide a lost job by submitting its calls again.
+NO_RESUBMITS = "import millrace._executor.dispatcher\nmillrace._executor.dispatcher.LOSSES_MAX = 0\n"
 
 
 class Witness:
@@ -94,7 +96,7 @@ class Witness:
         self.cancelled.append(job)
 
     def _python(self, call, show="id"):
-        code = f"import millrace, time\nwith millrace.Executor() as fleet: print({show}(fleet.{call}))"
+        code = f"{NO_RESUBMITS}import time\nwith millrace.Executor() as fleet: print({show}(fleet.{call}))"
         return subprocess.check_output([sys.executable, "-c", code], env=self._client.env, cwd=self._local.config,
                                        text=True, timeout=END_SECONDS * patience())
 
