@@ -88,3 +88,12 @@
   tasks:
     - ansible.builtin.import_role: {name: millrace, tasks_from: redis_name}
       when: not redis_node_hosts
+
+# A power cut leaves new files empty, and RabbitMQ does not start with an empty cookie.
+- name: Everything is on the disks
+  hosts: [*redis_hosts, gateways, workers]
+  become: true
+  gather_facts: false
+  tasks:
+    - ansible.builtin.command: sync --file-system /etc /usr/local /var/lib
+      changed_when: false
