@@ -56,6 +56,7 @@ def upload_after_a_miss(fleet, other):
     program = hashlib.sha256(archive.getvalue()).hexdigest()
     assert fleet.call("GET", f"/programs/{program}", other.gateway, headers=KEY).status_code == 404
     blobs = Path(fleet.blob_dir)
+    other.gateway.sigstop()  # its sweep would make its host remember the new files
     before = set(blobs.glob("??/*"))
     assert fleet.call("PUT", "/programs", data=archive.getvalue(), headers=KEY).status_code == 201
     files = set(blobs.glob("??/*")) - before
@@ -65,6 +66,7 @@ def upload_after_a_miss(fleet, other):
         assert not seen.exists()
         away.rename(file)
         assert not seen.exists()
+    other.gateway.sigcont()
     return program, files
 
 

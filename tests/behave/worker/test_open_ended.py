@@ -106,7 +106,7 @@ def test_results_of_some_size_leave_redis_its_memory(fleet):
         assert not store.exists(f"out:{job}")
     assert [len(fleet.result(job).content) for job in jobs[:2]] == [SMALL + 1, INLINE]
     assert fleet.result(jobs[2]).json()["C"] == [[40.0] * 40] * 40
-    assert len(files(fleet)) == 6
+    eventually(lambda: len(files(fleet)) == 6, what="the spare copy of the product is deleted")
 
 
 def test_a_directory_that_no_gateway_reads_gets_no_result_that_fits_the_record(fleet, tmp_path):
