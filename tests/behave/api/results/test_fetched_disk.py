@@ -209,8 +209,13 @@ def test_a_gateway_stops_cleanly_while_an_upload_waits_for_space(fleet):
 
 @pytest.mark.not_core
 def test_the_blob_quota_evicts_like_a_full_disk(start, tmp_path):
-    """The worker uploads its results through the gateway, so the gateway counts them at once."""
+    """The worker uploads its results through the gateway, so the gateway counts them at once.
+
+    A blob that is written during a sweep may count twice until the next. An empty blob shows the end of the first."""
+    (tmp_path / "blobs/00").mkdir(parents=True)
+    (tmp_path / "blobs/00/00000000-0000-7000-8000-000000000000").touch()
     fleet = start(tmp_path, MILLRACE_BLOB_QUOTA="4M")
+    eventually(lambda: "\nmillrace_blobs 1\n" in fleet.call("GET", "/metrics").text, what="the first sweep")
     fleet.start_worker(MILLRACE_KINDS="matrix", MILLRACE_BLOB_DIR=tmp_path / "cache",
                        MILLRACE_BLOB_URL=fleet.gateways[0].url)
     jobs = five_products(fleet)
