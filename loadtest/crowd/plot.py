@@ -8,15 +8,19 @@ WIDTH, HEIGHT = 960, 190  # of one panel, axes included
 LEFT, RIGHT, TOP, BOTTOM = 56, 12, 30, 22  # margins around its plot
 TICKS = 5
 
+# Part of the drawing, which is also a file of its own.
+STYLE = """svg { color: #1c2733; background: #fff; }
+text { font: 12px system-ui, sans-serif; fill: currentColor; } .grid { stroke: currentColor; opacity: .15; }
+.a { stroke: #1f6feb; fill: #1f6feb; } .b { stroke: #d9822b; fill: #d9822b; } tspan.a, tspan.b { stroke: none; }
+path.line { fill: none; stroke-width: 1.8; } path.area { stroke: none; opacity: .25; }
+@media (prefers-color-scheme: dark) { svg { color: #dbe4ee; background: #11161c; } }
+"""
 PAGE = """<!DOCTYPE html>
 <html lang="en"><head><meta charset="utf-8"><title>{title}</title><style>
 body {{ font: 15px/1.5 system-ui, sans-serif; max-width: 60rem; margin: 2rem auto; padding: 0 1rem;
        color: #1c2733; background: #fff; }}
 h1 {{ font-size: 1.4rem; }} svg {{ width: 100%; height: auto; display: block; margin: 1rem 0; }}
 td {{ padding: .1rem 1.2rem .1rem 0; }} td:last-child {{ text-align: right; font-variant-numeric: tabular-nums; }}
-text {{ font: 12px system-ui, sans-serif; fill: currentColor; }} .grid {{ stroke: currentColor; opacity: .15; }}
-.a {{ stroke: #1f6feb; fill: #1f6feb; }} .b {{ stroke: #d9822b; fill: #d9822b; }} tspan.a, tspan.b {{ stroke: none; }}
-path.line {{ fill: none; stroke-width: 1.8; }} path.area {{ stroke: none; opacity: .25; }}
 @media (prefers-color-scheme: dark) {{ body {{ color: #dbe4ee; background: #11161c; }} }}
 </style></head><body>
 <h1>{title}</h1>
@@ -42,7 +46,7 @@ def drawing(samples):
     )
     body = "".join(_panel(times, index * HEIGHT, *panel) for index, panel in enumerate(panels))
     return (f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {HEIGHT * len(panels) + 16}" role="img" '
-            f'aria-label="backlog, workers and rates over time">{body}'
+            f'aria-label="backlog, workers and rates over time"><style>{STYLE}</style>{body}'
             f'<text x="{WIDTH - RIGHT}" y="{HEIGHT * len(panels) + 10}" text-anchor="end">seconds</text></svg>')
 
 
