@@ -53,7 +53,7 @@ install(FILES ${printed}/millrace.fish DESTINATION ${CMAKE_INSTALL_DATADIR}/fish
 
 # `millrace up`, `down` and `join` run tools/fleet, whose layout.py describes these paths.
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/tools/fleet DESTINATION share/millrace
-    PATTERN __pycache__ EXCLUDE PATTERN README.md EXCLUDE PATTERN demo.py EXCLUDE PATTERN lines.py EXCLUDE
+    PATTERN __pycache__ EXCLUDE PATTERN README.md EXCLUDE PATTERN demo*.py EXCLUDE PATTERN lines.py EXCLUDE
     PATTERN redis-repair EXCLUDE)
 install(PROGRAMS ${PROJECT_SOURCE_DIR}/tools/fleet/lines.py ${PROJECT_SOURCE_DIR}/tools/fleet/redis-repair
     DESTINATION share/millrace/fleet)

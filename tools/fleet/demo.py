@@ -20,6 +20,7 @@ import sys
 import tempfile
 import time
 
+from fleet import demo_burst
 from fleet.layout import PROGRAMS, ROOT
 from fleet.process import die_with
 
@@ -46,9 +47,10 @@ def run():
     data = tempfile.mkdtemp(prefix="millrace-demo-")
     fleet = None
     try:
-        print("Starting a private RabbitMQ, Redis, a gateway and two workers ...", flush=True)
+        print("Starting a private RabbitMQ, Redis and a gateway, without workers ...", flush=True)
         fleet = subprocess.Popen([sys.executable, "-E", os.path.dirname(__file__), "up", "--port", "0", "--data", data,
-                                  "--workers", "2"], stdout=subprocess.PIPE, text=True, start_new_session=True,
+                                  "--workers", f"0..{demo_burst.WORKERS}"],
+                                 stdout=subprocess.PIPE, text=True, start_new_session=True,
                                  preexec_fn=lambda: die_with(parent, signal.SIGTERM),
                                  env={**os.environ, "MILLRACE_COMMANDS_FILE": _list_commands()})
         url = _ready_url(fleet)
@@ -90,7 +92,8 @@ def _ready_url(fleet):
 
 
 def _show(client, url):
-    right = _multiply(client) & _multiply_in_tiles(client) & _hash(client, os.path.join(ROOT, "run"))
+    right = demo_burst.show(client.call, DEADLINE_SECONDS)
+    right &= _multiply(client) & _multiply_in_tiles(client) & _hash(client, os.path.join(ROOT, "run"))
     right &= _map(url) & _send(url)
     jobs = client.call("GET", "/stats")["jobs"]
     print("\nGET /stats     " + ", ".join(f"{count} {name}" for name, count in jobs.items() if count))

@@ -500,3 +500,5 @@ def test_demo__shows_a_product_and_leaves_nothing():
     demo = run("demo")
     assert demo.returncode == 0, demo.stdout + demo.stderr
     assert re.search(r"-4\.5 +20\.5", demo.stdout) and "All results are right" in demo.stdout
+    workers = [int(count) for count in re.findall(r"^ +\d+\.\d +\d+  (\d)[ #]*$", demo.stdout, re.MULTILINE)]
+    assert workers[0] == workers[-1] == 0 < max(workers), demo.stdout
