@@ -9,6 +9,7 @@ hooks:
 nav:
   - index.md
   - Start:
+      - start/tour.md
       - start/tutorial.md
       - start/install.md
       - start/containers.md

@@ -6,7 +6,7 @@ Starts a fleet of its own unless a URL is named, Locust without its web pages
 many as before. Leaves in the report's folder:
 
     report.html    Locust's: every route, rates and percentiles over time
-    fleet.html     backlog, workers and rates over time; fleet.svg has the plot alone
+    fleet.html     backlog, workers and rates over time; fleet.svg has the first two
     summary.json   the numbers below
     jobs.jsonl, samples.jsonl, locust.log   what they were made from
 
@@ -179,7 +179,7 @@ def _leave(options, summary, samples):
     with open(_file(options, "fleet.html"), "w", encoding="utf-8") as file:
         file.write(plot.page(f"Load test: {summary['shape']}", _rows(summary), samples))
     with open(_file(options, "fleet.svg"), "w", encoding="utf-8") as file:
-        file.write(plot.drawing(samples) + "\n")
+        file.write(plot.drawing(samples, panel_count=2) + "\n")
 
 
 def _rows(summary):

@@ -37,16 +37,16 @@ def page(title, rows, samples):
     return PAGE.format(title=html.escape(title), rows=table, svg=drawing(samples))
 
 
-def drawing(samples):
+def drawing(samples, panel_count=3):
     times = [each["at"] for each in samples]
     panels = (
         ("jobs waiting", "and running", _column(samples, "ready"), _column(samples, "unacknowledged")),
         ("workers", "of them busy", _column(samples, "workers"), _column(samples, "busy")),
         ("jobs accepted per second", "completed per second", _rates(samples, "accepted"), _rates(samples, "completed")),
-    )
+    )[:panel_count]
     body = "".join(_panel(times, index * HEIGHT, *panel) for index, panel in enumerate(panels))
     return (f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {HEIGHT * len(panels) + 16}" role="img" '
-            f'aria-label="backlog, workers and rates over time"><style>{STYLE}</style>{body}'
+            f'aria-label="the fleet over time"><style>{STYLE}</style>{body}'
             f'<text x="{WIDTH - RIGHT}" y="{HEIGHT * len(panels) + 10}" text-anchor="end">seconds</text></svg>')
 
 

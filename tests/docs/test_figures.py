@@ -29,3 +29,9 @@ def test_readme__figures_match_the_measurements():
         best = (max if "per second" in name else min)(peers.values(), key=last_number)
         assert row["Millrace"] == measured[name]["Millrace"], name
         assert row["best peer"] == peers[row["which"].removeprefix("Celery, ")] == best, name
+
+
+def test_readme__begins_its_figures_with_the_measured_loads():
+    figures = (ROOT / "README.md").read_text(encoding="utf-8").partition("## Figures")[2]
+    table = re.search(r"^(?:\|.*\n)+", figures, re.MULTILINE)[0]
+    assert f"## Load, size and cost\n\n{table}" in (ROOT / "docs/internals/measurements.md").read_text(encoding="utf-8")

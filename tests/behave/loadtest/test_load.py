@@ -111,7 +111,7 @@ def assert_pages(report):
     page = (report / "fleet.html").read_text()
     drawing = ElementTree.fromstring(page[page.index("<svg"):page.index("</svg>") + len("</svg>")])
     assert len(drawing.findall("{http://www.w3.org/2000/svg}path")) == 12  # three panels, two lines with their areas
-    assert (report / "fleet.svg").read_text() in page
+    assert len(ElementTree.parse(report / "fleet.svg").findall("{http://www.w3.org/2000/svg}path")) == 8
     for word in ("href", "src=", "@import", "url("):
         assert word not in page
     assert "/matrix_multiplication" in (report / "report.html").read_text()
