@@ -45,9 +45,9 @@ grafana:
       label: grafana_dashboard
       labelValue: "1"
       searchNamespace: ALL
-  resources:
-    requests: {cpu: 50m, memory: 192Mi}
-    limits: {memory: 384Mi}
+  resources: # Grafana 13 takes about 330Mi at rest, and over 400Mi in use
+    requests: {cpu: 50m, memory: 384Mi}
+    limits: {memory: 1Gi}
 
 kube-state-metrics:
   # Labels of nodes that kube_node_labels tells: which ones are of workers, and what they are.
