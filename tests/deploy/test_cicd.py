@@ -13,7 +13,7 @@ import yaml
 
 from harness import eventually
 from local import Local
-from manifests import ROOT
+from manifests import ROOT, rendered
 from suite.parts import PARTS
 
 WORKFLOWS = sorted((ROOT / ".github" / "workflows").glob("*.yml"))
@@ -119,6 +119,16 @@ def test_the_scripts_are_clean():
     checked = subprocess.run(["shellcheck", "--shell=sh", "-x", *SCRIPTS], cwd=ROOT, capture_output=True, text=True,
                              check=False)
     assert not checked.returncode, checked.stdout
+
+
+@pytest.mark.skipif(not shutil.which("kubectl"), reason="kubectl is not installed")
+def test_a_failed_end_to_end_run_asks_for_the_logs_of_every_pod():
+    script = (ROOT / "deploy/ci/end-to-end").read_text()
+    words = re.search(r"kubectl [^>\\]*logs [^>\\]*", script)[0].split()
+    subprocess.run([*words, "--help"], check=True, capture_output=True)  # refuses unknown options, and needs no cluster
+    for one in (*rendered("local").all("Deployment"), *rendered("local").all("StatefulSet")):
+        assert one["metadata"]["namespace"] == words[words.index("-n") + 1]
+        assert words[words.index("-l") + 1] in one["spec"]["template"]["metadata"]["labels"]
 
 
 # ---- against a fleet ------------------------------------------------------------------------------------------------
