@@ -2,17 +2,7 @@
 # The fleet's VPC. Servers and gateways are in public subnets, because they download packages and images. Workers are in
 # private subnets without internet access and get everything from the servers, so there is no NAT to pay for or to fail.
 
-data "aws_availability_zones" "here" {
-  state = "available"
-
-  filter {
-    name   = "opt-in-status"
-    values = ["opt-in-not-required"]
-  }
-}
-
 locals {
-  zones   = slice(data.aws_availability_zones.here.names, 0, min(3, length(data.aws_availability_zones.here.names)))
   port    = 30080 # the node port of k8s/overlays/ec2/service.yaml
   cluster = "kubernetes.io/cluster/${var.name}"
 

@@ -55,7 +55,7 @@ locals {
 
 resource "aws_ebs_volume" "server" {
   count             = 3
-  availability_zone = local.zones[count.index % length(local.zones)]
+  availability_zone = aws_subnet.public[count.index % length(local.zones)].availability_zone
   size              = var.disk_gib
   type              = "gp3"
   encrypted         = true

@@ -6,6 +6,7 @@ import base64
 import re
 import shutil
 import subprocess
+import sys
 
 import pytest
 import yaml
@@ -14,6 +15,10 @@ import moto_account
 import terraform
 from manifests import ROOT
 from moto_account import ACCOUNT, GAPS, REGION, tags
+
+sys.path.insert(0, str(ROOT / "tests" / "compat"))
+
+import versions  # noqa: E402
 
 pytestmark = [pytest.mark.part("systems"), pytest.mark.usefixtures("loopback_only")]
 
@@ -86,6 +91,33 @@ def test_apply_creates_the_fleet_and_destroy_leaves_nothing(account, tmp_path):
 
     root.must("destroy", "-auto-approve", *VARIABLES, **account.env)
     assert account.contents() == before
+
+
+def test_a_fleet_of_release_4_keeps_its_servers_and_disks_when_the_zones_change(tmp_path):
+    earlier, current = (terraform.Root(tmp_path / name, "ec2", terraform.EITHER) for name in ("earlier", "current"))
+    shutil.rmtree(earlier.path)
+    archive = versions.git("archive", versions.numbered(4).commit, "deploy/ec2")
+    subprocess.run(["tar", "-x", "-C", tmp_path / "earlier"], input=archive.stdout, check=True)
+    for root in earlier, current:
+        moto_account.work_around(GAPS["ec2"], root.path)
+        root.must("init", "-input=false", f"-backend-config=path={tmp_path}/state", *terraform.options_of_init())
+
+    def run_without(zones, root, *arguments):
+        names = ", ".join(f'"{REGION}{zone}"' for zone in zones)
+        (root.path / "zones_override.tf").write_text(f'data "aws_availability_zones" "here" {{ exclude_names = [{names}] }}\n')
+        root.must(*arguments, *VARIABLES, **account.env)
+
+    def deleted_without(zones, root):
+        run_without(zones, root, "plan", "-out=plan")
+        changes = moto_account.planned_changes(root.must("show", "-json", "plan"))
+        return [address for address, actions in changes.items() if "delete" in actions]
+
+    with moto_account.started(tmp_path) as account:
+        register_image(account, "debian-12-amd64-20260101-1")
+        run_without("a", earlier, "apply", "-auto-approve")
+        assert "aws_ebs_volume.server[0]" in deleted_without("", earlier)
+        register_image(account, "debian-12-amd64-20260201-1")
+        assert deleted_without("", current) == deleted_without("ab", current) == []
 
 
 def check_instances(account, instances, urls):
