@@ -14,15 +14,30 @@ resource "aws_ecr_repository" "this" {
   }
 }
 
+# For copies.sh. The tags move, as they do on Docker Hub.
+resource "aws_ecr_repository" "copy" {
+  for_each = toset(["alloy", "rabbitmq", "redis"])
+
+  name                 = "${var.name}/${each.key}"
+  image_tag_mutability = "MUTABLE"
+  force_delete         = true
+
+  image_scanning_configuration {
+    scan_on_push = true
+  }
+}
+
+# Tagged images never expire: ECR cannot know which of them a cluster needs for its next node, and production may be any number
+# of builds behind. ECR also keeps the untagged parts of a tagged image, such as its SBOM.
 resource "aws_ecr_lifecycle_policy" "this" {
-  for_each = aws_ecr_repository.this
+  for_each = merge(aws_ecr_repository.this, aws_ecr_repository.copy)
 
   repository = each.value.name
   policy = jsonencode({
     rules = [{
       rulePriority = 1
-      description  = "the last thirty, to go back to"
-      selection    = { tagStatus = "any", countType = "imageCountMoreThan", countNumber = 30 }
+      description  = "replaced copies, and the parts of deleted images"
+      selection    = { tagStatus = "untagged", countType = "sinceImagePushed", countUnit = "days", countNumber = 14 }
       action       = { type = "expire" }
     }]
   })
