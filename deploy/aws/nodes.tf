@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# The node groups of hpa/nodes.yaml: one system group across all zones, and one worker group per zone. EC2 balances a
-# group that spans zones by terminating nodes, even busy ones (AZRebalance); a group in one zone avoids that.
-# Each pool (pools.tf) also has a group per zone.
+# The node groups that layout.tf chooses: in each zone one for the system, one for workers, and one for each pool. EC2 balances
+# a group that spans zones by terminating nodes (AZRebalance), even a busy one, or one whose pods have their disks in its zone.
 
 # The nodes' role. Pods cannot use it (see the hop limit below) and have their own roles.
 resource "aws_iam_role" "node" {
@@ -46,16 +45,24 @@ resource "aws_launch_template" "node" {
   }
 }
 
+moved {
+  from = aws_eks_node_group.system
+  to   = aws_eks_node_group.system["system"]
+}
+
 resource "aws_eks_node_group" "system" {
+  for_each = local.wanted_system
+
   cluster_name           = aws_eks_cluster.this.name
   version                = aws_eks_cluster.this.version
-  node_group_name_prefix = "system-"
+  node_group_name_prefix = each.value.prefix
   node_role_arn          = aws_iam_role.node.arn
-  subnet_ids             = [for zone in local.zones : aws_subnet.private[zone].id]
+  subnet_ids             = [for zone in each.value.zones : aws_subnet.private[zone].id]
   ami_type               = "AL2023_x86_64_STANDARD"
-  capacity_type          = "ON_DEMAND"
-  instance_types         = [[for type in var.instance_types : type if alltrue([for zone in local.zones : contains(local.offered[zone], type)])][0]]
-  labels                 = local.system.labels
+  capacity_type          = each.value.capacity
+  instance_types         = local.types[each.key]
+  labels                 = each.value.labels
+  tags                   = { "millrace:choices" = local.choices_tag[each.key] }
 
   launch_template {
     id      = aws_launch_template.node.id
@@ -63,9 +70,9 @@ resource "aws_eks_node_group" "system" {
   }
 
   scaling_config {
-    min_size     = local.system.min
-    max_size     = local.system.max
-    desired_size = local.system.min
+    min_size     = each.value.min
+    max_size     = each.value.max
+    desired_size = each.value.min
   }
 
   update_config {
@@ -73,7 +80,7 @@ resource "aws_eks_node_group" "system" {
   }
 
   dynamic "taint" {
-    for_each = local.system.taints
+    for_each = each.value.taints
     content {
       key    = taint.value.key
       value  = taint.value.value
@@ -83,6 +90,11 @@ resource "aws_eks_node_group" "system" {
 
   lifecycle {
     create_before_destroy = true
+
+    precondition {
+      condition     = length(local.types[each.key]) > 0
+      error_message = "instance_types: none is offered in ${join(" and ", each.value.zones)}, and a cluster cannot change its zones. Add a type that is."
+    }
   }
 
   depends_on = [aws_iam_role_policy_attachment.node, aws_eks_addon.before_nodes, aws_route.nat, aws_route_table_association.private]
@@ -90,10 +102,6 @@ resource "aws_eks_node_group" "system" {
 
 locals {
   effects = { NoSchedule = "NO_SCHEDULE", NoExecute = "NO_EXECUTE", PreferNoSchedule = "PREFER_NO_SCHEDULE" }
-  worker_groups = merge(
-    { for zone in local.zones : zone => merge(local.workers, { name = "worker", zone = zone, types = local.offered[zone], max = local.max_workers }) },
-    { for group in local.pool_groups : "${group.name} ${group.zone}" => group if length(group.types) > 0 },
-  )
 }
 
 resource "aws_eks_node_group" "worker" {
@@ -101,14 +109,14 @@ resource "aws_eks_node_group" "worker" {
 
   cluster_name           = aws_eks_cluster.this.name
   version                = aws_eks_cluster.this.version
-  node_group_name_prefix = "${each.value.name}-${each.value.zone}-"
+  node_group_name_prefix = each.value.prefix
   node_role_arn          = aws_iam_role.node.arn
-  subnet_ids             = [aws_subnet.private[each.value.zone].id]
+  subnet_ids             = [for zone in each.value.zones : aws_subnet.private[zone].id]
   ami_type               = "AL2023_x86_64_STANDARD"
-  capacity_type          = var.spot ? "SPOT" : "ON_DEMAND"
-  # For Spot, EKS has EC2 choose the instance type that is least likely to be reclaimed.
-  instance_types = var.spot ? each.value.types : slice(each.value.types, 0, 1)
-  labels         = each.value.labels
+  capacity_type          = each.value.capacity
+  instance_types         = local.types[each.key]
+  labels                 = each.value.labels
+  tags                   = { "millrace:choices" = local.choices_tag[each.key] }
 
   launch_template {
     id      = aws_launch_template.node.id
@@ -137,6 +145,11 @@ resource "aws_eks_node_group" "worker" {
   lifecycle {
     create_before_destroy = true
     ignore_changes        = [scaling_config[0].desired_size] # set by the Cluster Autoscaler
+
+    precondition {
+      condition     = length(local.types[each.key]) > 0
+      error_message = "instance_types: none is offered in ${join(" and ", each.value.zones)}, and a cluster cannot change its zones. Add a type that is."
+    }
   }
 
   depends_on = [aws_iam_role_policy_attachment.node, aws_eks_addon.before_nodes, aws_route.nat, aws_route_table_association.private]

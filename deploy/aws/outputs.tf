@@ -96,7 +96,7 @@ output "look_role" {
 output "priced" {
   description = "the resources that always run, and the type and maximum number of workers"
   value = join(" ", concat(
-    ["system=${aws_eks_node_group.system.instance_types[0]} systems=${local.system.min} worker=${var.spot ? "spot" : "on-demand"} type=${local.offered[local.zones[0]][0]} nats=${length(local.nat_zones)} workers=${local.max_workers}"],
+    ["system=${values(aws_eks_node_group.system)[0].instance_types[0]} systems=${local.system.min} worker=${var.spot ? "spot" : "on-demand"} type=${aws_eks_node_group.worker[local.zones[0]].instance_types[0]} nats=${length(local.nat_zones)} workers=${local.max_workers}"],
     [for name, pool in var.pools : "pool=${pool.instance_types[0]},${pool.max_nodes},${name}"],
   ))
 }

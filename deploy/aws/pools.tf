@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# What follows from var.pools: the node groups for nodes.tf, and the size of the pod that fills such a node.
+# What follows from var.pools: the node groups for layout.tf, and the size of the pod that fills such a node.
 
 locals {
   pool_types = toset(flatten(values(var.pools)[*].instance_types))
@@ -33,21 +33,23 @@ locals {
   type_sizes = { for name, type in data.aws_ec2_instance_type.pool : name => { cpus = type.default_vcpus, mib = type.memory_size } }
   pool_sizes = { for name, pool in var.pools : name => local.type_sizes[pool.instance_types[0]] }
 
-  # One for each pool and zone. `types` is empty if the zone offers none of the pool's.
-  pool_groups = flatten([
-    for name, pool in var.pools : [
-      for zone in local.zones : {
-        name   = name
-        zone   = zone
-        types  = [for type in pool.instance_types : type if contains(data.aws_ec2_instance_type_offerings.pool[type].locations, zone)]
-        labels = merge(local.workers.labels, { "millrace/pool" = name })
-        taints = concat(local.workers.taints, [{ key = "millrace/pool", value = name, effect = "NoSchedule" }])
-        min    = 0
-        max    = pool.max_nodes
+  # One for each pool and zone. layout.tf leaves out those whose zone offers none of the choices.
+  wanted_pools = merge([
+    for name, pool in var.pools : {
+      for zone in local.zones : "${name} ${zone}" => {
+        name     = name
+        prefix   = "${name}-${zone}-"
+        zones    = [zone]
+        choices  = pool.instance_types
+        capacity = local.worker_capacity
+        labels   = merge(local.workers.labels, { "millrace/pool" = name })
+        taints   = concat(local.workers.taints, [{ key = "millrace/pool", value = name, effect = "NoSchedule" }])
+        min      = 0
+        max      = pool.max_nodes
       }
-    ]
-  ])
-  unoffered_pools = setsubtract(keys(var.pools), [for group in local.pool_groups : group.name if length(group.types) > 0])
+    }
+  ]...)
+  unoffered_pools = setsubtract(keys(var.pools), [for group in local.pool_groups : group.name])
   uneven_pools    = [for name, pool in var.pools : name if length(distinct([for type in pool.instance_types : local.type_sizes[type]])) > 1]
 
   # A job takes the first pool that fits, so the keys sort by memory. A pod leaves room for the kernel, the kubelet and the

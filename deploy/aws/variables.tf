@@ -44,7 +44,7 @@ variable "admins" {
 }
 
 variable "kubernetes_version" {
-  description = "the minor version of Kubernetes; it also selects the Cluster Autoscaler's version"
+  description = "the minor version of Kubernetes; it also selects the Cluster Autoscaler's version. If it is not set, deploy/up chooses that of a new cluster"
   type        = string
   default     = "1.35"
 
@@ -55,7 +55,7 @@ variable "kubernetes_version" {
 }
 
 variable "cluster_version" {
-  description = "the existing cluster's version, set by deploy/up. It is the minimum, because AWS may have upgraded the cluster and EKS cannot downgrade"
+  description = "the minimum version, set by deploy/up: its choice for a new cluster, or the existing one's, because AWS may have upgraded it and EKS cannot downgrade"
   type        = string
   default     = null
 }
@@ -73,7 +73,7 @@ variable "spot" {
 }
 
 variable "instance_types" {
-  description = "instance types with 4 CPUs and 16 GiB, the preferred one first. Each zone uses those that it offers; only Spot uses several at once"
+  description = "instance types with 4 CPUs and 16 GiB, the preferred one first. Each zone uses those that it offers; only Spot uses several at once. A node group keeps its types until this list or spot changes"
   type        = list(string)
   default     = ["m7i.xlarge", "m6i.xlarge", "m7a.xlarge", "m6a.xlarge", "m5.xlarge", "m5a.xlarge"]
 }

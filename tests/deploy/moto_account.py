@@ -40,6 +40,7 @@ GAPS = {
         Gap("aws_vpc_security_group_ingress_rule.blobs", (), "a cluster gets no security group"),
         Gap("aws_eks_cluster", ("access_config", "upgrade_policy"), "not stored"),
         Gap("aws_eks_node_group", ("update_config",), "not stored"),
+        Gap("aws_eks_node_group", ("tags",), "cannot be changed"),
         Gap("aws_eks_node_group", ("remote_access",), "moto adds an ssh key"),
         Gap("aws_launch_template", ("tag_specifications",), "moto adds the template's own tags"),
     ),

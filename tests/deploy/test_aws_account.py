@@ -38,10 +38,10 @@ resource "aws_launch_configuration" "of_eks" {
 }
 
 resource "aws_autoscaling_group" "of_eks" {
-  for_each             = toset(local.zones)
-  name                 = aws_eks_node_group.worker[each.key].resources[0].autoscaling_groups[0].name
+  for_each             = aws_eks_node_group.worker
+  name                 = each.value.resources[0].autoscaling_groups[0].name
   launch_configuration = aws_launch_configuration.of_eks.name
-  availability_zones   = [each.key]
+  availability_zones   = [local.zones[0]]
   min_size             = 0
   max_size             = 0
   lifecycle {
@@ -101,7 +101,7 @@ def apply_release(name, cloud, account, folder):
     assert not archive.returncode, archive.stderr
     subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
     adapt_to_moto(folder / "deploy" / "aws", account)
-    current = {file: file.read_text() for file in root.glob("*.tf") if file.name != "moto_override.tf"}
+    current = {file: file.read_text() for file in root.glob("*.tf") if not file.name.endswith("_override.tf")}
     for file in current:
         file.unlink()
     earlier = [shutil.copy(file, root) for file in (folder / "deploy" / "aws").glob("*.tf")]
@@ -111,6 +111,37 @@ def apply_release(name, cloud, account, folder):
         os.unlink(file)
     for file, text in current.items():
         file.write_text(text)
+
+
+def deleted(changes):
+    """The addresses that a plan deletes or replaces. A changed lifecycle policy is among them; its images stay."""
+    return {address for address, actions in changes.items() if "delete" in actions}
+
+
+def offer(cloud, zones, types):
+    """Makes the root see only these zones (letters) and instance types. moto's own offerings are fixed."""
+    def block(name, asked):
+        return f"""data "aws_ec2_instance_type_offerings" "{name}" {{
+          filter {{
+            name   = "instance-type"
+            values = setunion(["none"], setintersection({asked}, {json.dumps(types)}))
+          }}
+          filter {{
+            name   = "location"
+            values = {json.dumps([REGION + zone for zone in zones])}
+          }}
+        }}\n"""
+
+    (cloud.tree / "deploy/aws/offers_override.tf").write_text(block("here", "var.instance_types") + block("pool", "[each.key]"))
+
+
+def node_groups(account):
+    return [account.ask("eks", "describe_nodegroup", "nodegroup", clusterName="mill", nodegroupName=name)
+            for name in sorted(account.ask("eks", "list_nodegroups", "nodegroups", clusterName="mill"))]
+
+
+def replaced_groups(cloud, *arguments):
+    return {address.split('"')[1] for address in deleted(plan(cloud, *arguments)) if address.startswith("aws_eks_node_group")}
 
 
 def file_systems(account):
@@ -128,13 +159,41 @@ def test_a_cluster_of_an_earlier_release_keeps_its_file_system_until_the_last_st
 
     changes = plan(cloud)
     assert changes["aws_s3_bucket.blobs"] == ["create"]
-    assert not [address for address, actions in changes.items() if "delete" in actions]
+    assert {address.partition(".")[0] for address in deleted(changes)} == {"aws_ecr_lifecycle_policy"}
     run_terraform(cloud, "apply", "plan")
     assert file_systems(account) == efs and account.contents() > contents
     assert plan(cloud, "-var=efs=unmounted") == {}
+    check_groups_are_tagged_in_place(cloud)
 
     run_terraform(cloud, "apply", "-auto-approve", *VARIABLES, "-var=efs=none")
     assert file_systems(account) == {}
+
+
+def test_a_cluster_of_release_4_keeps_its_subnets_and_nodes_whatever_aws_offers(cloud, account, tmp_path):
+    with open(cloud.tree / f"deploy/aws/{REGION}-mill.tfvars", "a", encoding="utf-8") as settings:
+        # The names of this pool's groups begin like those of the ordinary workers.
+        settings.write('\nspot = true\npools = { worker = { instance_types = ["r6i.xlarge", "r5.xlarge"], max_nodes = 1 } }\n')
+    offer(cloud, "bc", ["m5.xlarge", "r5.xlarge"])
+    apply_release("4", cloud, account, tmp_path / "earlier")
+    groups, contents = node_groups(account), account.contents()
+    assert sorted(group["instanceTypes"] for group in groups) == [["m5.xlarge"]] * 3 + [["r5.xlarge"]] * 2
+
+    offer(cloud, "abc", ["m6i.xlarge", "m5.xlarge", "r6i.xlarge", "r5.xlarge"])
+    assert {address.partition(".")[0] for address in plan(cloud)} == {"aws_ecr_repository", "aws_ecr_lifecycle_policy"}
+    run_terraform(cloud, "apply", "plan")
+    assert node_groups(account) == groups and account.contents() > contents
+
+    # The user's own changes still apply.
+    workers = {REGION + zone for zone in "bc"}
+    assert replaced_groups(cloud, '-var=instance_types=["m6i.xlarge"]') == {"system", *workers}
+    assert replaced_groups(cloud, "-var=spot=false") == workers | {f"worker {zone}" for zone in workers}
+
+    offer(cloud, "a", ["m6i.xlarge"])
+    assert plan(cloud) == {}
+    with pytest.raises(AssertionError, match="instance_types: none is offered"):
+        plan(cloud, '-var=instance_types=["m6i.xlarge"]')
+    run_terraform(cloud, "destroy", "-auto-approve", *VARIABLES)
+    assert account.ask("eks", "list_clusters", "clusters") == []
 
 
 def test_up_creates_the_resources_and_down_leaves_only_the_logs(cloud, account):
@@ -152,6 +211,9 @@ def test_up_creates_the_resources_and_down_leaves_only_the_logs(cloud, account):
     check_bucket(account, blobs, expires_after=[])
     check_bucket(account, logs, expires_after=[21])
     check_roles(account, blobs, logs)
+    reordered = ["m5.xlarge", "m7i.xlarge", "m6i.xlarge", "m7a.xlarge", "m6a.xlarge", "m5a.xlarge"]
+    assert len(replaced_groups(cloud, f"-var=instance_types={json.dumps(reordered)}")) == 6
+    offer(cloud, "bc", ["m5.xlarge"])
     assert plan(cloud) == {}
 
     account.ask("s3", "delete_bucket_policy", Bucket=blobs)  # it requires TLS, which this server lacks
@@ -159,6 +221,15 @@ def test_up_creates_the_resources_and_down_leaves_only_the_logs(cloud, account):
     ended = cloud.run("down", "--yes")
     assert not ended.returncode, ended.stdout[-5000:] + ended.stderr[-5000:]
     assert account.contents() == before | {("list_buckets", logs)} and logs in ended.stdout
+
+
+def check_groups_are_tagged_in_place(cloud):
+    """Plans the change of tags that the other plans ignore, because moto cannot apply it."""
+    nodes = cloud.tree / "deploy/aws/nodes.tf"
+    adapted = nodes.read_text()
+    nodes.write_text(adapted.replace(" tags, ", " "))
+    assert list(plan(cloud).values()) == [["update"]] * 4
+    nodes.write_text(adapted)
 
 
 def check_network(account):
@@ -178,9 +249,10 @@ def check_node_groups(account):
     expected = {f"{template}/taint/millrace/worker": "true:NoSchedule",
                 f"{template}/resources/ephemeral-storage": "34Gi",
                 **{f"{template}/label/{key}": value for key, value in nodes["labels"].items()}}
-    system, *workers = (account.ask("eks", "describe_nodegroup", "nodegroup", clusterName="mill", nodegroupName=name)
-                        for name in sorted(account.ask("eks", "list_nodegroups", "nodegroups", clusterName="mill")))
-    assert system["scalingConfig"] == {"minSize": 3, "maxSize": 3, "desiredSize": 3}
+    groups = node_groups(account)
+    system, workers = groups[:3], groups[3:]
+    assert [group["scalingConfig"] for group in system] == [{"minSize": 1, "maxSize": 1, "desiredSize": 1}] * 3
+    assert [group["subnets"] for group in system] == [group["subnets"] for group in workers]
     assert len({subnet for group in workers for subnet in group["subnets"]}) == len(workers) == 3
     for group in workers:
         assert group["scalingConfig"] == {"minSize": 0, "maxSize": 6, "desiredSize": 0}

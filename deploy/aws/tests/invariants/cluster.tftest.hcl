@@ -92,7 +92,7 @@ run "tags_describe_the_nodes_of_an_empty_group" {
   }
 }
 
-run "the_system_group_has_three_on_demand_nodes_even_with_spot" {
+run "each_zone_has_an_on_demand_system_node_even_with_spot" {
   command = plan
 
   variables {
@@ -100,16 +100,16 @@ run "the_system_group_has_three_on_demand_nodes_even_with_spot" {
   }
 
   assert {
-    condition     = aws_eks_node_group.system.capacity_type == "ON_DEMAND" && length(aws_eks_node_group.system.taint) == 0
+    condition     = alltrue([for group in aws_eks_node_group.system : group.capacity_type == "ON_DEMAND" && length(group.taint) == 0])
     error_message = "gateways and brokers are never on Spot"
   }
   assert {
-    condition     = aws_eks_node_group.system.scaling_config[0].min_size == 3
+    condition     = [for group in aws_eks_node_group.system : group.scaling_config[0].min_size] == [1, 1, 1]
     error_message = "each of the three brokers needs its own node"
   }
   assert {
-    condition     = aws_eks_node_group.system.instance_types == tolist(["m6i.xlarge"])
-    error_message = "the system group must use a type that every zone offers"
+    condition     = [for group in aws_eks_node_group.system : one(group.instance_types)] == ["m6i.xlarge", "m7i.xlarge", "m7i.xlarge"]
+    error_message = "a system group must use the most preferred type that its zone offers"
   }
   assert {
     condition     = alltrue([for group in aws_eks_node_group.worker : group.capacity_type == "SPOT"])
@@ -390,6 +390,10 @@ run "logs_images_and_blobs_are_stored_safely" {
     error_message = "image tags must be immutable, and images scanned"
   }
   assert {
+    condition     = toset(flatten([for one in aws_ecr_lifecycle_policy.this : jsondecode(one.policy).rules[*].selection.tagStatus])) == toset(["untagged"])
+    error_message = "a tagged image must not expire: a cluster may still run it"
+  }
+  assert {
     condition     = length(aws_efs_file_system.blobs) + length(aws_efs_mount_target.blobs) == 0 && !contains(keys(aws_iam_role.pod), "efs")
     error_message = "a new cluster must have no file system"
   }
@@ -572,6 +576,11 @@ run "fewer_than_three_zones_fail_the_check" {
   override_data {
     target = data.aws_ec2_instance_type_offerings.here
     values = { instance_types = ["m6i.xlarge", "m6i.xlarge"], locations = ["zone-a", "zone-b"] }
+  }
+
+  assert {
+    condition     = [for group in aws_eks_node_group.system : group.scaling_config[0].min_size] == [2, 1]
+    error_message = "two zones must still have a node for each of the three brokers"
   }
 
   expect_failures = [check.zones]
