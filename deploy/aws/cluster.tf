@@ -60,7 +60,7 @@ resource "aws_eks_cluster" "this" {
   lifecycle {
     precondition {
       condition     = length(local.api_ranges) > 0 && alltrue([for range in local.api_ranges : !can(regex(local.reserved, range))])
-      error_message = "EKS does not accept private networks for access to the cluster's API. Set api_ranges in deploy/aws/REGION-NAME.tfvars to the public addresses that you connect from, such as [\"203.0.113.7/32\"]."
+      error_message = "EKS does not accept private networks for access to the cluster's API. Give --allow, and api_ranges if you set it, the public addresses that you connect from, such as 203.0.113.7/32."
     }
   }
 
