@@ -22,8 +22,8 @@ helm() { echo 'appVersion: v1.17.0'; }
 aws() { test -e "ecr/${6#mill/}:${8#imageTag=}"; }
 docker() { if [ "$1" = build ]; then cat >built; else mv built "ecr/${3#"$registry"/}"; fi; }
 mkdir -p ecr
-printf '%s\\n' CLUSTER=mill REGION=eu-central-1 FILE_SYSTEM=fs-0 SOURCE_RANGES=203.0.113.0/24 KUBERNETES=1.35 NODES_MAX=9 \\
-    SPOT=false REDIS_NODES=3 >facts
+printf '%s\\n' CLUSTER=mill REGION=eu-central-1 FILE_SYSTEM=fs-0 SOURCE_RANGES=203.0.113.0/24 \\
+    KUBERNETES=1.35 NODES_MAX=9 SPOT=false REDIS_NODES=3 >facts
 """
 BROKEN_DOCKER = "docker() { return 1; }\n"
 
@@ -50,7 +50,9 @@ def choose(folder, today, before="", form=iso):
     (folder / "versions").write_text("".join(f"{version}\t{form(day)}\n" for version, day in SUPPORT_ENDS.items()))
     ended = run(folder, f"""
         date() {{ echo {seconds(today):.0f}; }}
-        aws() {{ case $2 in *-versions) cat versions ;; list-clusters) echo "${{cluster-None}}" ;; *) echo 1.35 ;; esac; }}
+        aws() {{
+            case $2 in *-versions) cat versions ;; list-clusters) echo "${{cluster-None}}" ;; *) echo 1.35 ;; esac
+        }}
         {before}
         find_version
         warn_of_support_end "${{cluster_version:-1.35}}"
