@@ -26,7 +26,7 @@ class Cloud:
             shutil.copytree(ROOT / name, self.tree / name,
                             ignore=shutil.ignore_patterns("state", ".terraform*", "*_override.tf", "__pycache__"))
         (self.tree / "tools").mkdir()
-        for name in ("CMakeLists.txt", "CMakePresets.json", "tools/packages.txt"):
+        for name in ("CMakeLists.txt", "CMakePresets.json", "tools/packages.txt", "tools/embed.cmake"):
             shutil.copy(ROOT / name, self.tree / name)
         for name in PROGRAMS:
             (programs / name).write_text(f"#!/bin/sh\nexec /usr/bin/python3 -IS {pathlib.Path(__file__).parent}/stand_in_aws.py "

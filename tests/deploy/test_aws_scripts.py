@@ -2,6 +2,7 @@
 """The steps of deploy/up and deploy/down: their order, what a second run leaves alone, what a broken one goes on with. Account
 and cluster are stood in for (stand_in_aws.py); test_aws_account.py has Terraform itself make and unmake an account."""
 import hashlib
+import re
 import shutil
 import subprocess
 
@@ -174,6 +175,20 @@ def test_a_changed_source_is_another_image(made):
         source.write("/* changed */\n")
     assert not made.up().returncode
     assert sum(call.startswith("docker push") for call in made.calls()) == 3
+
+
+def test_the_tag_covers_what_the_build_takes_from_other_folders(cloud):
+    def tag():
+        return subprocess.check_output(["sh", "-euc", "here=. version=1; . deploy/aws/images.sh; image_tag"], cwd=cloud.tree)
+
+    text = "".join(file.read_text() for folder in ("api", "common", "kinds", "worker")
+                   for file in (ROOT / folder).rglob("CMakeLists.txt"))
+    taken = set(re.findall(r"\$\{(?:PROJECT|CMAKE)_SOURCE_DIR\}/([\w./-]+)", text))
+    assert "clients/python/millrace/packer" in taken
+    for name in taken:
+        before, path = tag(), cloud.tree / name
+        (path / "new.py" if path.is_dir() else path).write_text("changed")
+        assert tag() != before, name
 
 
 def test_what_was_said_holds_until_something_else_is_said(cloud):
