@@ -5,7 +5,7 @@ that remember what they were told, as far as the scripts ask. Every call is a li
 What a test puts there changes the answers: `nobody` (no credentials), `push-fails`, `cluster-lost`, `no-answer`, `volumes`
 and `disks` (what stays behind), `interface` (what a node leaves), `status` and `version` (of the cluster),
 `unfinished-RELEASE` (a killed Helm was at it), `efs` and `efs-before` (the stage in the plan and in the state; `old`: a state
-from before there were stages), `redis` (its StatefulSet and claims).
+from before there were stages), `redis` (its StatefulSet and claims), `address` (this machine's network), `api-error`.
 REAL_KUBECTL is what `kubectl kustomize` is passed on to, REAL_TERRAFORM, where it is set, all of terraform.
 """
 import base64
@@ -31,6 +31,10 @@ BUCKET = ["aws_s3_bucket.logs", "aws_s3_bucket_policy.logs"]
 
 def is_made():
     return (STATE / "made").exists()
+
+
+def admitted():
+    return said("admitted", "203.0.113.0/24")
 
 
 def terraform(arguments):
@@ -78,6 +82,13 @@ def aws(arguments):
         return print(pushed.read_text()) if pushed.exists() else 254
     if line.startswith("ecr get-login-password"):
         return print("a password")
+    if line.startswith("eks update-cluster-config"):
+        wanted = line.partition("publicAccessCidrs=")[2]
+        return "InvalidParameterException" if wanted == admitted() or ",10." in wanted else (STATE / "admitted").write_text(wanted) and None
+    if line.startswith("eks wait cluster-active"):
+        return None
+    if line.startswith("eks describe-cluster") and "publicAccessCidrs" in line:
+        return print(admitted())
     if line.startswith("eks describe-cluster") and "cluster.version" in line:
         return print(said("version", "1.35"))
     if line.startswith("eks describe-cluster"):
@@ -115,6 +126,10 @@ def kubectl(arguments):
         return subprocess.run([os.environ["REAL_KUBECTL"], *arguments], check=False).returncode
     if os.environ.get("KUBECONFIG", "").startswith("/") and not pathlib.Path(os.environ["KUBECONFIG"]).exists():
         return "nobody has said which cluster"
+    if said("address", "203.0.113.0/24") not in admitted().split(","):
+        return "Unable to connect to the server: context deadline exceeded"
+    if line.startswith("get --raw /version"):
+        return said("api-error", None)
     if "delete secret" in line:
         return [one.unlink() for one in STATE.glob("unfinished-*") if f"name={one.name[11:]},status in (pending-" in line] and None
     if "port-forward" in line:

@@ -365,6 +365,27 @@ def test_a_volume_that_stays_keeps_the_cluster(cloud, what, where):
     assert not cloud.run("down", "--yes").returncode
 
 
+def test_down_from_another_address_names_the_remedy_which_works(cloud):
+    (cloud.make().state / "address").write_text("198.51.100.7/32")
+    for options, words in ((["--yes"], "admits only 203.0.113.0/24"), (["--yes"], "down eu-central-1 mill --allow ADDRESS/32"),
+                           (["--allow", "198.51.100.7/32"], "nobody is there to ask"),
+                           (["--allow", "10.0.0.0/8", "--yes"], "takes public networks")):
+        refused = cloud.run("down", *options)
+        assert refused.returncode == 1 and words in refused.stderr
+    assert not (cloud.state / "admitted").exists()
+    assert not any(word in call for call in cloud.calls() for word in (" delete ", " destroy "))
+    ended = cloud.run("down", "--yes", "--allow", "198.51.100.7/32, 203.0.113.0/24")
+    assert not ended.returncode, ended.stderr
+    assert (cloud.state / "admitted").read_text() == "203.0.113.0/24,198.51.100.7/32"
+    in_order(cloud.calls(), "update-cluster-config", "wait cluster-active", "delete service", " destroy ")
+
+
+def test_down_does_not_blame_the_address_for_refused_credentials(cloud):
+    (cloud.make().state / "api-error").write_text("You must be logged in to the server")
+    refused = cloud.run("down", "--yes", "--allow", "198.51.100.7/32")
+    assert refused.returncode == 1 and "must be logged in" in refused.stderr and not (cloud.state / "admitted").exists()
+
+
 def test_down_with_logs_takes_the_bucket_too(cloud):
     assert not cloud.make().run("down", "--yes", "--logs").returncode
     assert not any(" state rm " in call for call in cloud.calls())
