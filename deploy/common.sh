@@ -3,6 +3,7 @@
 # How the scripts of deploy/ speak and what they do without: read by them.
 
 say() { echo "$script: $*"; }
+warn() { say "warning: $*" >&2; }
 fail() {
     echo "$script: $*" >&2
     exit 1

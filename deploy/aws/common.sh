@@ -5,6 +5,10 @@
 script=deploy/$verb
 # shellcheck source=deploy/common.sh
 . "$here/deploy/common.sh"
+# shellcheck source=deploy/cloud/credentials.sh
+. "$here/deploy/cloud/credentials.sh"
+# shellcheck source=deploy/cloud/unfinished.sh
+. "$here/deploy/cloud/unfinished.sh"
 
 # Everything about one cluster that is not in the account lies here. Without backend.hcl that includes Terraform's state, which
 # says what was made: whoever loses it has to take the cluster down by hand.
@@ -23,7 +27,7 @@ choose_cluster() {
     terraform=$(command -v terraform || command -v tofu) || fail "neither terraform nor tofu is installed"
 }
 
-tf() { "$terraform" "-chdir=$root" "$@"; }
+tf() { with_credentials "$terraform" "-chdir=$root" "$@"; }
 
 # A command of Terraform, with what is known of this cluster. What was said to deploy/up comes last and wins.
 tf_with_variables() {
@@ -46,13 +50,15 @@ open_state() {
         set -- "-backend-config=path=$state/terraform.tfstate"
     fi
     printf 'terraform {\n  backend "%s" {}\n}\n' $backend >"$root/backend_override.tf"
-    tf init -input=false "$@" >"$state/init.log" 2>&1 || {
-        cat "$state/init.log" >&2
-        fail "terraform init failed"
-    }
+    tf init -input=false "$@" >"$state/init.log" 2>&1 || fail_for_terraform "$state/init.log" "terraform init failed"
 }
 
 is_known_to_aws() { command -v aws >/dev/null && aws sts get-caller-identity --output text >/dev/null 2>&1; }
+
+need_credentials() {
+    is_known_to_aws || fail "the AWS CLI has no valid credentials. Sign in (aws login, or aws sso login), or set AWS_PROFILE; \
+aws sts get-caller-identity shows the reason"
+}
 
 # Whoever cannot be asked is not taken for an account without it.
 cluster_is_there() {

@@ -24,6 +24,13 @@ find_digest() { # NAME
         --query 'imageDetails[0].imageDigest' --output text 2>/dev/null) && [ "${digest%%:*}" = sha256 ]
 }
 
+print_if_missing() { find_digest "$1" || echo "$1"; }
+
+must_build() {
+    tag=$(image_tag)
+    [ -n "$(for_each_image print_if_missing)" ]
+}
+
 log_in() {
     [ -z "$has_login" ] || return 0
     aws ecr get-login-password --region "$region" | docker login -u AWS --password-stdin "${registry%%/*}" >/dev/null

@@ -6,6 +6,10 @@
 script=deploy/ec2
 # shellcheck source=deploy/common.sh
 . "$here/deploy/common.sh"
+# shellcheck source=deploy/cloud/credentials.sh
+. "$here/deploy/cloud/credentials.sh"
+# shellcheck source=deploy/cloud/unfinished.sh
+. "$here/deploy/cloud/unfinished.sh"
 
 # Asks of Terraform that the region is none but AWS's, of us that names can be parts of paths.
 choose_fleet() { # REGION NAME
@@ -38,22 +42,21 @@ prepare() {
     cp "$here"/deploy/ec2/*.tf "$folder/root/"
     cp -R "$here/deploy/ec2/node" "$folder/root/"
     run_terraform init -input=false -backend-config="path=$folder/terraform.tfstate" >"$folder/init.log" 2>&1 ||
-        fail "$terraform cannot begin: $(cat "$folder/init.log")"
+        fail_for_terraform "$folder/init.log" "$terraform init failed"
 }
 
-run_terraform() { "$terraform" -chdir="$folder/root" "$@"; }
+run_terraform() { with_credentials "$terraform" -chdir="$folder/root" "$@"; }
 
 # Shows what would change; false when nothing would.
 plan() { # ARGUMENT..
     status=0
     run_terraform plan -input=false -detailed-exitcode -out="$folder/plan" -var-file="$folder/terraform.tfvars" \
         -var-file="$said" \
-        -var "region=$region" -var "name=$name" -var "ssh_public_key=$(cat "$folder/key.pub")" "$@" || status=$?
-    case $status in
-    0) return 1 ;;
-    2) return 0 ;;
-    *) exit 1 ;;
-    esac
+        -var "region=$region" -var "name=$name" -var "ssh_public_key=$(cat "$folder/key.pub")" "$@" \
+        2>"$folder/plan.log" || status=$?
+    [ $status = 0 ] || [ $status = 2 ] || fail_for_terraform "$folder/plan.log" "there is no plan; see above"
+    cat "$folder/plan.log" >&2
+    [ $status = 2 ]
 }
 
 approve() { # QUESTION
@@ -112,7 +115,7 @@ open_tunnel() {
         port=$((port + 1))
         [ "$port" -lt 16463 ] || fail "no tunnel: $(cat "$folder/tunnel.log")"
     done
-    trap close_tunnel EXIT
+    trap 'close_tunnel; report_unfinished' EXIT
     trap 'exit 1' HUP INT TERM
     on "$server" sudo cat /etc/rancher/k3s/k3s.yaml | sed "s/127.0.0.1:6443/127.0.0.1:$port/" >"$folder/kubeconfig"
     export KUBECONFIG="$folder/kubeconfig"

@@ -15,7 +15,56 @@ PROGRAMS = ("aws", "terraform", "kubectl", "helm", "docker", "curl")
 READ = ("deploy", "k8s", "hpa", "docker", "api", "cli", "clients", "common", "kinds", "worker")
 
 
-class Cloud:
+def install_mock(folder, name):
+    (folder / name).write_text(f'#!/bin/sh\nexec /usr/bin/python3 -IS {pathlib.Path(__file__).parent}/stand_in_aws.py {name} "$@"\n')
+    (folder / name).chmod(0o755)
+
+
+class Scripts:
+    """Runs the scripts of the folder .scripts with .env. The mocks keep their files in .state."""
+
+    def run(self, name, *arguments):
+        # In a session of its own, so that a mock can interrupt the process group as Ctrl-C does.
+        return subprocess.run([self.scripts / name, "eu-central-1", "mill", *arguments], capture_output=True, text=True,
+                              check=False, env=self.env, stdin=subprocess.DEVNULL, start_new_session=True)
+
+    def up(self, *arguments):
+        return self.run("up", *arguments)
+
+    def calls(self):
+        """What was called since the last time."""
+        file = self.state / "calls"
+        lines = file.read_text().splitlines() if file.exists() else []
+        file.unlink(missing_ok=True)
+        return lines
+
+
+class Ec2(Scripts):
+    """deploy/ec2, with fleet_stand_in.sh."""
+    FIXED_VCPUS = 20
+
+    def __init__(self, folder, stand_ins):
+        if not all(map(shutil.which, ("kubectl", "ssh-keygen"))):
+            pytest.skip("kubectl or ssh-keygen is not installed")
+        self.home, self.state, programs = folder / "home", folder / "state", folder / "bin"
+        for one in (self.home, self.state, programs):
+            one.mkdir()
+        for name in ("terraform", "ssh", "k3s", "kubectl"):
+            shutil.copy(pathlib.Path(__file__).with_name("fleet_stand_in.sh"), programs / name)
+            (programs / name).chmod(0o755)
+        install_mock(programs, "aws")
+        self.scripts, self.own = ROOT / "deploy/ec2", self.home / ".config/millrace/ec2-eu-central-1-mill"
+        self.env = {"PATH": f"{programs}:{stand_ins}:{os.environ['PATH']}", "HOME": str(self.home), "MILLRACE_PAUSE": "0",
+                    "STAND_IN_STATE": str(self.state), "STAND_IN_PROGRAMS": str(stand_ins)}
+
+    def make(self):
+        (self.state / "made").touch()
+        return self
+
+
+class Cloud(Scripts):
+    FIXED_VCPUS = 12
+
     def __init__(self, folder, **env):
         if not shutil.which("kubectl"):
             pytest.skip("kubectl is not installed")
@@ -29,18 +78,10 @@ class Cloud:
         for name in ("CMakeLists.txt", "CMakePresets.json", "tools/packages.txt", "tools/embed.cmake"):
             shutil.copy(ROOT / name, self.tree / name)
         for name in PROGRAMS:
-            (programs / name).write_text(f"#!/bin/sh\nexec /usr/bin/python3 -IS {pathlib.Path(__file__).parent}/stand_in_aws.py "
-                                         f"{name} \"$@\"\n")
-            (programs / name).chmod(0o755)
+            install_mock(programs, name)
+        self.scripts = self.tree / "deploy"
         self.env = {"PATH": f"{programs}:{os.environ['PATH']}", "HOME": str(folder), "STAND_IN_STATE": str(self.state),
                     "REAL_KUBECTL": shutil.which("kubectl"), "MILLRACE_PAUSE": "0", **env}
-
-    def run(self, name, *arguments):
-        return subprocess.run([self.tree / "deploy" / name, "eu-central-1", "mill", *arguments], capture_output=True, text=True,
-                              check=False, env=self.env, stdin=subprocess.DEVNULL)
-
-    def up(self, *arguments):
-        return self.run("up", *arguments)
 
     def make(self):
         """As if deploy/up had been here."""
@@ -53,13 +94,6 @@ class Cloud:
     @property
     def own(self):
         return self.tree / "deploy" / "aws" / "state" / "eu-central-1-mill"
-
-    def calls(self):
-        """What was called since the last time."""
-        file = self.state / "calls"
-        lines = file.read_text().splitlines() if file.exists() else []
-        file.unlink(missing_ok=True)
-        return lines
 
     def applied(self, name="millrace.yaml"):
         return list(yaml.safe_load_all((self.state / f"applied-{name}").read_text()))

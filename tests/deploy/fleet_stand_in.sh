@@ -3,22 +3,40 @@
 # Stands in for terraform, ssh, k3s and kubectl in tests of deploy/ec2, by whose name it is called: a fleet of three servers, of
 # which the first has made the tokens, and two gateways. Every call becomes a line of STAND_IN_STATE/calls, and what is
 # written on an instance a file of STAND_IN_STATE/written. Other calls of kubectl go to stand_in.py.
+# The file `type` has the instance type of the plan. The others that `said` reads are as in stand_in_aws.py.
 program=${0##*/}
 line="$*"
 
+said() { cat "$STAND_IN_STATE/$1" 2>/dev/null || printf %s "${2-}"; }
+
+show_variables() {
+    type=$(said type m7i.xlarge)
+    printf '{"variables":{'
+    printf '"%s":{"value":%s},' admin_ranges "[\"$(said ranges 203.0.113.0/24)\"]" client_ranges '[]' \
+        gateway_instance_type "\"$type\"" server_instance_type "\"$type\"" worker_instance_types "[\"$type\",\"m6i.xlarge\"]"
+    echo '"worker_max":{"value":6}},"planned_values":{}}'
+}
+
 terraform() {
     case $line in
+    *' plan '*) ! said plan-error | grep . >&2 || exit 1 ;;
+    *' show -no-color '*) said changes ;;
+    esac
+    case $line in
+    *' show -json '*) show_variables ;;
+    *' state list') [ -e "$STAND_IN_STATE/made" ] && printf 'aws_instance.server[%s]\n' 0 1 ;;
     *' plan '*) [ -e "$STAND_IN_STATE/unchanged" ] && exit 0 || exit 2 ;;
     *' show '*) [ -e "$STAND_IN_STATE/unchanged" ] || echo '  + blob_server = "10.64.0.10"' ;;
     *'-raw blob_server') [ -e "$STAND_IN_STATE/made" ] && printf 10.64.0.10 || echo 'Warning: No outputs found' ;;
     *'-raw servers') printf 'i-s1@203.0.113.1 i-s2@203.0.113.2 i-s3@203.0.113.3' ;;
     *'-raw gateways') printf 'i-g1@198.51.100.1 i-g2@198.51.100.2' ;;
     *'-raw urls') printf 'http://198.51.100.1:30080,http://198.51.100.2:30080' ;;
-    *' apply '*) touch "$STAND_IN_STATE/made" ;;
+    *' apply '*) touch "$STAND_IN_STATE/made" && sh -c "$(said after-apply)" ;;
     esac
 }
 
 ssh() {
+    [ -z "$(said address)" ] || { echo 'ssh: connect to host: Connection timed out' >&2; exit 255; }
     instance=$(echo "$line" | sed 's/.*HostKeyAlias=\([^ ]*\) .*/\1/')
     written=$STAND_IN_STATE/written/$instance
     mkdir -p "$STAND_IN_STATE/written"

@@ -113,6 +113,8 @@ def create_secret(place, folder):
 
 
 def docker(arguments):
+    if (STATE / "docker-stopped").exists():
+        return "Cannot connect to the Docker daemon"
     if arguments[0] == "build" and os.environ.get("BUILDX_NO_DEFAULT_ATTESTATIONS") != "1":
         return "such an image has another name each time"
     if arguments[:2] == ["image", "inspect"]:

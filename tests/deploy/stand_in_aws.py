@@ -5,7 +5,8 @@ that remember what they were told, as far as the scripts ask. Every call is a li
 What a test puts there changes the answers: `nobody` (no credentials), `push-fails`, `cluster-lost`, `no-answer`, `volumes`
 and `disks` (what stays behind), `interface` (what a node leaves), `status` and `version` (of the cluster),
 `unfinished-RELEASE` (a killed Helm was at it), `efs` and `efs-before` (the stage in the plan and in the state; `old`: a state
-from before there were stages), `redis` (its StatefulSet and claims), `address` (this machine's network), `api-error`.
+from before there were stages), `redis` (its StatefulSet and claims), `address` (this machine's network), `api-error`,
+`docker-stopped`, `ranges` and `changes` (in the plan), `plan-error`, `after-apply` (a command), and those of stand_in_account.py.
 REAL_KUBECTL is what `kubectl kustomize` is passed on to, REAL_TERRAFORM, where it is set, all of terraform.
 """
 import base64
@@ -19,9 +20,10 @@ import sys
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 import stand_in  # noqa: E402
+import stand_in_account  # noqa: E402
 from stand_in import STATE, said  # noqa: E402
 
-OUTPUTS = {"file_system": "fs-0123456789abcdef0", "source_ranges": "203.0.113.0/24", "kubernetes_version": "1.35",
+OUTPUTS = {"file_system": "fs-0123456789abcdef0", "source_ranges": said("ranges", "203.0.113.0/24"), "kubernetes_version": "1.35",
            "nodes_max": "9", "spot": "false", "registry": "111122223333.dkr.ecr.eu-central-1.amazonaws.com/mill",
            "log_bucket": "mill-logs-1", "log_days": "14", "blob_bucket": "s3://mill-blobs-1/blobs/",
            "efs_stage": said("efs", "none"), "buckets_file": said("buckets", "[]"), "pool_pods": said("pools")}
@@ -43,13 +45,15 @@ def terraform(arguments):
         pathlib.Path(next(one for one in rest if one.startswith("-out="))[5:]).touch()
         (STATE / "said").write_text(" ".join(one for one in rest if one.startswith("cluster_version")))
         (STATE / "files").write_text("".join(pathlib.Path(one[10:]).read_text() for one in rest if one.startswith("-var-file=")))
-        return 0 if is_made() else 2
+        print(said("changes"))
+        return said("plan-error", 0 if is_made() and not said("changes") else 2)
     if verb == "show":
         outputs = ",".join(f'"{name}":{{"sensitive":false,"type":"string","value":"{value}"}}'
                            for name, value in {**OUTPUTS, "priced": PRICED}.items())
         return print(f'{{"planned_values":{{"outputs":{{{outputs}}}}},"prior_state":{{"priced":{{"value":"system=old"}}}}}}')
     if verb == "apply":
-        return (STATE / "made").touch()
+        (STATE / "made").touch()
+        return subprocess.call(["sh", "-c", said("after-apply")])
     if verb == "destroy" and (STATE / "interface").exists():
         return "DependencyViolation: The subnet has dependencies and cannot be deleted"
     if verb == "destroy":
@@ -59,7 +63,8 @@ def terraform(arguments):
     if verb == "output":
         return print('{"coredns":"v1"}') if rest[0] == "-json" else print(OUTPUTS[rest[1]], end="")
     if verb == "state" and rest[0] == "list":
-        return print("\n".join(["aws_vpc.this", "aws_s3_bucket.blobs", *["aws_efs_file_system.blobs"] * (said("efs-before") == "old"),
+        return print("\n".join(["aws_vpc.this", "aws_s3_bucket.blobs", *["aws_eks_cluster.this", "aws_nat_gateway.this"] * is_made(),
+                                *["aws_efs_file_system.blobs"] * (said("efs-before") == "old"),
                                 *(() if (STATE / "bucket-let-go").exists() else BUCKET)]))
     if verb == "state" and rest[0] == "rm":
         return (STATE / "bucket-let-go").write_text(" ".join(rest[1:])) and None
@@ -69,6 +74,8 @@ def terraform(arguments):
 def aws(arguments):
     line = " ".join(arguments)
     options = dict(zip(arguments, arguments[1:]))
+    if arguments[1] in stand_in_account.OPERATIONS:
+        return stand_in_account.answer(arguments[1], options)
     if line.startswith("sts get-caller-identity"):
         return 255 if (STATE / "nobody").exists() else None
     if line.startswith("eks list-clusters"):
@@ -109,6 +116,8 @@ def aws(arguments):
 
 
 def docker(arguments):
+    if arguments[0] == "info":
+        return stand_in.docker(arguments)
     if arguments[0] == "login":
         return None if sys.stdin.read() == "a password\n" else 1
     if arguments[0] == "push":

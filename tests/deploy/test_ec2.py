@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """overlays/ec2 against the root of deploy/ec2, and the scripts up, down and tunnel, with programs that stand in for
 Terraform, ssh and the cluster: in which order they do what, what they keep, and what nobody gets to see."""
-import os
-import pathlib
 import re
 import shutil
 import stat
@@ -11,6 +9,7 @@ import subprocess
 import pytest
 import yaml
 
+from cloud import Ec2
 from manifests import ROOT, groups_of_nodes, quantity, rendered, settings
 
 FOLDER = ROOT / "deploy" / "ec2"
@@ -138,20 +137,13 @@ def test_what_is_particular_to_a_fleet_comes_from_one_file():
 @pytest.fixture
 def fleet(stand_ins, tmp_path):
     """Runs a script of deploy/ec2 with a home of its own; .state is what its programs remember."""
-    home, state, programs = tmp_path / "home", tmp_path / "state", tmp_path / "bin"
-    for folder in (home, state, programs):
-        folder.mkdir()
-    for name in ("terraform", "ssh", "k3s", "kubectl"):
-        program = shutil.copy(pathlib.Path(__file__).with_name("fleet_stand_in.sh"), programs / name)
-        pathlib.Path(program).chmod(0o755)
+    cloud = Ec2(tmp_path, stand_ins)
 
     def run(name, *arguments):
         return subprocess.run([FOLDER / name, *arguments], capture_output=True, text=True, check=False, timeout=120,
-                              stdin=subprocess.DEVNULL,
-                              env={"PATH": f"{programs}:{stand_ins}:{os.environ['PATH']}", "HOME": str(home),
-                                   "STAND_IN_STATE": str(state), "STAND_IN_PROGRAMS": str(stand_ins)})
+                              stdin=subprocess.DEVNULL, env=cloud.env)
 
-    run.state, run.folder = state, home / ".config/millrace/ec2-xx-test-1-mill"
+    run.state, run.folder = cloud.state, cloud.home / ".config/millrace/ec2-xx-test-1-mill"
     return run
 
 
