@@ -50,7 +50,7 @@ make_first_key() { # NAMESPACE URL
 
 # Ends with the two lines that a colleague types. The client is not on PyPI, so it is handed over as an archive that pip
 # installs. Only a run with --python makes a key: a plain run must not bring back a revoked one.
-print_invitation() { # NAMESPACE URL_FROM_HERE URL_FOR_THE_COLLEAGUE
+print_invitation() { # NAMESPACE URL_FROM_HERE URL_FOR_THE_COLLEAGUE [AUTHORITY_FILE]
     archive=millrace-client.tar.gz
     mkdir -p "$here/build"
     (cd "$here/clients" && COPYFILE_DISABLE=1 tar -czhf "../build/$archive" --exclude __pycache__ \
@@ -62,7 +62,7 @@ print_invitation() { # NAMESPACE URL_FROM_HERE URL_FOR_THE_COLLEAGUE
     else
         say "existing keys stay valid. For KEY below: deploy/keys add NAME, or deploy/keys replace NAME for a lost one"
     fi
-    say "send your colleague the file $here/build/$archive and these two lines:"
+    say "send your colleague the file $here/build/$archive${4:+, the file $4} and these two lines:"
     echo "python$python_version -m venv fleet && . fleet/bin/activate && pip install './${archive}[functions]'"
-    echo "export MILLRACE_URL=$3 MILLRACE_API_KEY=${colleague_key:-KEY}"
+    echo "export MILLRACE_URL=$3 ${4:+MILLRACE_TLS_GATEWAY_CA_FILE=\$PWD/${4##*/} }MILLRACE_API_KEY=${colleague_key:-KEY}"
 }

@@ -6,6 +6,7 @@
 . "$here/deploy/cloud/checks.sh"
 # shellcheck source=deploy/aws/access.sh
 . "$here/deploy/aws/access.sh"
+has_kept_options=
 
 explain_api_error_of_up() {
     if is_said api_ranges; then
@@ -15,11 +16,18 @@ explain_api_error_of_up() {
     fi
 }
 
-# Sets the options that an existing fleet keeps. False if the cluster cannot be asked yet.
+find_kept_options() {
+    [ -z "$has_kept_options" ] || return 0
+    find_python millrace
+    find_tls
+    has_kept_options=1
+}
+
+# False if the cluster cannot be asked yet.
 inspect_cluster() {
     cluster_answers && point_kubectl || return 1
     if api_answers; then
-        find_python millrace
+        find_kept_options
         return 0
     fi
     # A printed plan has only the attributes that change.
@@ -47,6 +55,7 @@ check_run() {
         warn "docker is not installed. This run builds no image, but one with changed sources will"
     fi
     check_networks "$(planned source_ranges)"
+    check_tls "$is_new"
     end_checks
 }
 

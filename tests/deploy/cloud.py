@@ -99,6 +99,16 @@ class Cloud(Scripts):
         return list(yaml.safe_load_all((self.state / f"applied-{name}").read_text()))
 
 
+def roll_out(cloud, facts, images):
+    folder = cloud.tree / "rollout"
+    folder.mkdir(exist_ok=True)
+    (folder / "facts").write_text(facts)
+    (folder / "images").write_text(images)
+    cloud.calls()
+    return subprocess.run([cloud.tree / "deploy" / "ci" / "rollout", folder], capture_output=True, text=True, check=False,
+                          env=cloud.env, stdin=subprocess.DEVNULL)
+
+
 def place(calls, *words):
     """Where the first call with all these words is."""
     found = [index for index, call in enumerate(calls) if all(word in call for word in words)]

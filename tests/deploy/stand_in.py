@@ -5,7 +5,8 @@ scripts ask, remembers what it was told to make, and writes down every call.
 STAND_IN_STATE is its folder: `calls` has a line for each call, `secrets/NAMESPACE/NAME/KEY` what was made; `cluster` says what kind of
 cluster it is, `version` its minor version, `keda` whether KEDA is there, in part or whole, and `unreachable` that its nodes
 are not; what contains `broken` fails. `node` and `port` are the gateway's address, `python` is what a program prints, and
-`own-programs` says that an overlay has added workers for programs. `health` is that of KEDA's triggers.
+`own-programs` says that an overlay has added workers for programs. `health` is that of KEDA's triggers. `authority` is
+cert-manager's ca.crt, and `own-tls` says that an overlay has added TLS.
 """
 import base64
 import json
@@ -36,6 +37,8 @@ def kubectl(arguments):
     line = " ".join(arguments)
     if said("broken", "nothing of all") in line:
         return "that does not work today"
+    if is_about_tls(line):
+        return answer_about_tls(line)
     if arguments[:2] == ["create", "secret"]:
         return create_secret(STATE / "secrets" / namespace / arguments[3], options(arguments)["from-file"])
     if arguments[:2] == ["get", "secret"] and "jsonpath=" in line:
@@ -86,6 +89,23 @@ def kubectl(arguments):
     return None if known else f"the scripts' kubectl {line} is not foreseen"
 
 
+def is_about_tls(line):
+    return re.search(r"tls-names|validatingwebhook|cert-manager\.yaml|certificate[./]|millrace-api-tls", line)
+
+
+def answer_about_tls(line):
+    if "tls-names" in line:
+        names = "".join(re.findall(r"millrace/tls-names: (\S+)", said("applied-millrace.yaml")))
+        return print(f"{names}:{'MILLRACE_TLS_CERT_FILE' if names or (STATE / 'own-tls').exists() else ''}", end="")
+    if "validatingwebhook" in line:
+        return print(said("webhooks"))
+    if "cert-manager.yaml" in line:
+        return (STATE / "webhooks").write_text("cert-manager-webhook") and None
+    if "millrace-api-tls" in line:
+        print(base64.b64encode(said("authority", "the authority").encode()).decode(), end="")
+    return None if said("webhooks") else 'no matches for kind "Certificate"'
+
+
 def secret_fields(place, template):
     def encoded(match):
         return base64.b64encode((place / match[1]).read_bytes()).decode() if (place / match[1]).exists() else ""
@@ -125,6 +145,8 @@ def curl(arguments):
     url = arguments[-1] if arguments[-1].startswith("http") else next(one for one in arguments if one.startswith("http"))
     if "192.0.2.9" in url and (STATE / "unreachable").exists():
         return 7
+    if url.startswith("https:") and pathlib.Path(os.environ["CURL_CA_BUNDLE"]).read_text() != said("authority", "the authority"):
+        return 60
     answers = {"matrix_multiplication": '{"id":"019"}', "/programs?": '{"id":"6c1b"}', "/jobs/run?": '{"id":"01a"}',
                "/jobs/01a/": said("python", "3.11\n")}
     answer = next((text for part, text in answers.items() if part in url), said("product", '{"C":[[19,22],[43,50]]}'))

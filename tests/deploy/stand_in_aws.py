@@ -139,6 +139,8 @@ def kubectl(arguments):
         return "Unable to connect to the server: context deadline exceeded"
     if line.startswith("get --raw /version"):
         return said("api-error", None)
+    if stand_in.is_about_tls(line):
+        return stand_in.kubectl(arguments)
     if "delete secret" in line:
         return [one.unlink() for one in STATE.glob("unfinished-*") if f"name={one.name[11:]},status in (pending-" in line] and None
     if "port-forward" in line:
@@ -152,7 +154,7 @@ def kubectl(arguments):
     if "jsonpath={.data.client}" in arguments:
         return print(base64.b64encode(b"the key").decode(), end="")
     if "ingress[0].hostname" in line:
-        return print("mill.elb.test", end="")
+        return print("mill.elb.test", end="") if said("applied-service.yaml") or said("applied-millrace.yaml") else "NotFound"
     if "apply --server-side" in line and "://" not in line:
         name = pathlib.Path(arguments[-1]).name
         return shutil.copy(arguments[-1], STATE / f"applied-{name}") and None

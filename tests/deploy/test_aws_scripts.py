@@ -9,7 +9,7 @@ import subprocess
 import pytest
 import yaml
 
-from cloud import Cloud, in_order, place
+from cloud import Cloud, in_order, place, roll_out
 from manifests import ROOT
 
 SCRIPTS = ["deploy/up", "deploy/down", "deploy/aws/common.sh", "deploy/aws/cost", "deploy/aws/render"]
@@ -114,6 +114,11 @@ def render(cloud, **facts):
     (folder / "facts").write_text("".join(f"{key}={value}\n" for key, value in facts.items()))
     subprocess.run([cloud.tree / "deploy" / "aws" / "render", folder], check=True, env=cloud.env)
     return (folder / "millrace.yaml").read_text()
+
+
+def test_with_tls_an_older_cluster_keeps_its_blobs_on_the_file_system(cloud):
+    text = render(cloud, TLS_NAMES="mill.elb.test")
+    assert "MILLRACE_TLS_CERT_FILE" in text and "MILLRACE_BLOB_URL" not in text
 
 
 def test_the_facts_of_an_older_cluster_keep_its_file_system_and_add_no_setting(cloud):
@@ -221,16 +226,6 @@ def test_a_chart_that_a_killed_run_was_at_is_gone_on_with(made):
     ended = made.up()
     assert not ended.returncode, ended.stdout + ended.stderr
     assert not (made.state / "unfinished-loki").exists()
-
-
-def roll_out(cloud, facts, images):
-    folder = cloud.tree / "rollout"
-    folder.mkdir(exist_ok=True)
-    (folder / "facts").write_text(facts)
-    (folder / "images").write_text(images)
-    cloud.calls()
-    return subprocess.run([cloud.tree / "deploy" / "ci" / "rollout", folder], capture_output=True, text=True, check=False,
-                          env=cloud.env, stdin=subprocess.DEVNULL)
 
 
 def test_a_rollout_reaches_the_gateway_from_where_the_balancer_lets_nobody_in(made):

@@ -114,6 +114,20 @@ def test_pools_without_python_are_found_early(cloud):
     assert "with --python" in unchanged_by(cloud, status=1)
 
 
+def test_clear_text_gets_a_warning_until_tls_has_been_given_to_a_real_run(cloud):
+    assert "warning" not in unchanged_by(cloud, "--check", "--tls", status=0)
+    arrange(cloud, {ON_DEMAND: 5})
+    assert "warning: without --tls" in unchanged_by(cloud, status=1)
+    assert "without --tls" not in unchanged_by(cloud, "--tls", status=1) + unchanged_by(cloud, status=1)
+
+
+@eks_only
+def test_an_existing_cluster_is_warned_before_its_tls_changes(cloud):
+    assert "will serve only HTTPS" in unchanged_by(cloud.make(), "--check", "--tls", status=0)
+    arrange(cloud, {"own-tls": ""})
+    assert "your own overlay" in unchanged_by(cloud, "--check", status=0)
+
+
 def test_a_private_network_gets_a_warning(cloud):
     arrange(cloud, {"ranges": "192.168.1.0/24,172.32.0.0/16"})
     assert "warning: private networks (192.168.1.0/24)" in unchanged_by(cloud, "--check", status=0)

@@ -19,7 +19,7 @@ spec:
   commonName: millrace
   secretName: millrace-authority
   duration: 87600h # ten years, because clients keep a copy
-  privateKey: {algorithm: ECDSA, size: 256}
+  privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Never} # their copy stays valid after a renewal
   issuerRef: {kind: Issuer, name: millrace-itself}
 ---
 apiVersion: cert-manager.io/v1
@@ -41,5 +41,6 @@ spec:
     - millrace-api.millrace.svc
     - millrace-api.millrace
     - localhost # kubectl port-forward
+  usages: [digital signature, server auth] # Apple's systems require server auth
   privateKey: {algorithm: ECDSA, size: 256, rotationPolicy: Always}
   issuerRef: {kind: Issuer, name: millrace-authority}

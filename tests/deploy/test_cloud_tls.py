@@ -1,0 +1,99 @@
+# SPDX-License-Identifier: Apache-2.0
+"""--tls of deploy/up and deploy/ec2/up. The cluster and cert-manager are mocks; kustomize is real."""
+import os
+import subprocess
+import urllib.parse
+
+import pytest
+
+from certificates import Authority
+from cloud import Cloud, Ec2, in_order
+from manifests import ROOT, Cluster, kubectl
+
+UP = ("--allow", "203.0.113.0/24", "--yes", "--tls")
+
+
+def certificate_of(manifests):
+    """The gateways' certificate. Checks that they use it, and that each worker calls them by one of its names."""
+    cluster = Cluster("cloud", manifests)
+    certificate = cluster.get("Certificate", "millrace-api")["spec"]
+    assert "MILLRACE_TLS_CERT_FILE" in cluster.pod("millrace-api").env(cluster) and cluster.workers
+    for env in (pod.env(cluster) for pod in cluster.workers):
+        for url in map(urllib.parse.urlsplit, (env["MILLRACE_BLOB_URL"], env["MILLRACE_GATEWAY_URL"])):
+            assert url.scheme == "https" and url.hostname in certificate["dnsNames"] and env["MILLRACE_TLS_GATEWAY_CA_FILE"]
+    return certificate
+
+
+def calls_over_https(cloud, ended):
+    assert not ended.returncode and "without --tls" not in ended.stderr, ended.stderr
+    calls = cloud.calls()
+    requests = [call for call in calls if call.startswith("curl")]
+    assert requests and all(" https://" in call and " -k " not in call for call in requests)
+    return calls
+
+
+def names_on_eks(cloud):
+    return certificate_of((cloud.state / "applied-millrace.yaml").read_text())["dnsNames"]
+
+
+@pytest.fixture(scope="module")
+def eks(tmp_path_factory):
+    cloud = Cloud(tmp_path_factory.mktemp("eks"))
+    (cloud.state / "pools").write_text("big:16:6425M:15440m:109875Mi:4:false")
+    cloud.ended = cloud.up(*UP, "--python")
+    cloud.called = calls_over_https(cloud, cloud.ended)
+    return cloud
+
+
+def test_gateways_on_eks_start_with_a_certificate_for_the_balancer(eks):
+    in_order(eks.called, "cert-manager.yaml", "--dry-run=server", ("apply", "service.yaml"), ("apply", "millrace.yaml"),
+             "Ready certificate/", "curl")
+    assert [one["spec"]["type"] for one in eks.applied("service.yaml")] == ["LoadBalancer"]
+    assert "mill.elb.test" in names_on_eks(eks)
+    assert f"export MILLRACE_TLS_GATEWAY_CA_FILE={eks.own}/authority.pem\n" in eks.ended.stdout
+    assert eks.ended.stdout.splitlines()[-1].startswith(
+        "export MILLRACE_URL=https://mill.elb.test:8080 MILLRACE_TLS_GATEWAY_CA_FILE=$PWD/authority.pem MILLRACE_API_KEY=")
+
+
+def test_a_run_from_another_machine_keeps_tls(eks):
+    for name in ("tls", "facts", "authority.pem"):
+        (eks.own / name).unlink()
+    assert not any("cert-manager.yaml" in call for call in calls_over_https(eks, eks.up()))
+    assert "mill.elb.test" in names_on_eks(eks)
+
+
+def test_gateways_on_ec2_get_a_certificate_for_their_addresses(tmp_path, stand_ins):
+    cloud = Ec2(tmp_path, stand_ins)
+    (cloud.state / "broken").write_text("Ready certificate")
+    assert "get no certificate" in cloud.up(*UP, "--spot").stderr and not any(call.startswith("curl") for call in cloud.calls())
+    (cloud.state / "broken").unlink()
+    ended = cloud.up("--yes")
+    calls_over_https(cloud, ended)
+    assert certificate_of(kubectl("kustomize", cloud.own / "manifests").stdout)["ipAddresses"] == ["198.51.100.1", "198.51.100.2"]
+    assert "MILLRACE_URL=https://198.51.100.1:30080,https://198.51.100.2:30080\n" in ended.stdout
+    assert f"MILLRACE_TLS_GATEWAY_CA_FILE={cloud.own}/authority.pem\n" in ended.stdout
+
+
+@pytest.mark.parametrize("kind", ["eks", "ec2"])
+def test_a_dry_run_shows_tls_and_does_not_remember_it(tmp_path, stand_ins, kind):
+    cloud = Cloud(tmp_path) if kind == "eks" else Ec2(tmp_path, stand_ins)
+    assert "kind: Certificate\n" in cloud.up(*UP, "--dry-run").stdout and not (cloud.own / "tls").exists()
+
+
+def test_the_first_job_verifies_a_real_gateway(fleet, tmp_path, stand_ins, monkeypatch):
+    certificate = Authority(tmp_path).issue("gateway", "IP:127.0.0.1")
+    monkeypatch.setenv("REQUESTS_CA_BUNDLE", certificate.authority)
+    gateway = fleet.start_gateway(MILLRACE_TLS_CERT_FILE=certificate.path, MILLRACE_TLS_KEY_FILE=certificate.key)
+    fleet.start_worker()
+    Authority(tmp_path, "other")
+    (tmp_path / "kubectl").symlink_to(stand_ins / "kubectl")
+    (tmp_path / "webhooks").write_text("cert-manager-webhook")
+
+    def first_job(authority):
+        (tmp_path / "authority").write_text((tmp_path / authority).read_text())
+        script = '. deploy/cloud/tls.sh; trust_gateways "$0"; deploy/first-job "$1"'
+        return subprocess.run(["sh", "-euc", script, tmp_path / "saved.pem", gateway.url], cwd=ROOT, capture_output=True, text=True,
+                              check=False, env={"PATH": f"{tmp_path}:{os.environ['PATH']}", "STAND_IN_STATE": str(tmp_path)})
+
+    assert "curl: (60)" in first_job("other.pem").stderr
+    assert "[[19,22],[43,50]]" in first_job("authority.pem").stdout
