@@ -89,6 +89,8 @@ def aws(arguments):
         return print(pushed.read_text()) if pushed.exists() else 254
     if line.startswith("ecr get-login-password"):
         return print("a password")
+    if line.startswith("eks describe-cluster-versions"):
+        return print("1.35\t2999-03-27T00:00:00+00:00")
     if line.startswith("eks update-cluster-config"):
         wanted = line.partition("publicAccessCidrs=")[2]
         return "InvalidParameterException" if wanted == admitted() or ",10." in wanted else (STATE / "admitted").write_text(wanted) and None
@@ -172,6 +174,8 @@ def kubectl(arguments):
 
 
 def helm(arguments):
+    if arguments[:2] == ["show", "chart"]:
+        return print("appVersion: v1.17.0")
     if arguments[:2] == ["upgrade", "--install"] and (STATE / f"unfinished-{arguments[2]}").exists():
         return "another operation (install/upgrade/rollback) is in progress"
     return None

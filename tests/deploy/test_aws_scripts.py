@@ -77,6 +77,8 @@ def test_manifests_are_of_this_cluster(made):
     for name, image in (("millrace-api", "millrace-api"), ("millrace-worker-hash", "millrace-worker"),
                         ("millrace-worker-image", "millrace-worker-image")):
         assert container("Deployment", name)["image"].startswith(f"{registry}/{image}@sha256:")
+    assert container("StatefulSet", "millrace-redis")["image"] == f"{registry}/redis:7.2-bookworm"
+    in_order(made.called, (" plan ", "cluster_version=1.35"), ("--install alloy ", "values/alloy.yaml"))
     autoscaler = container("Deployment", "cluster-autoscaler")
     assert "--max-nodes-total=9" in autoscaler["command"] and autoscaler["image"].endswith(":v1.35.0")
     assert {one["name"]: one["value"] for one in autoscaler["env"]} == {"CLUSTER": "mill", "AWS_REGION": "eu-central-1"}
@@ -179,7 +181,7 @@ def test_a_changed_source_is_another_image(made):
     with open(made.tree / "worker" / "main.c", "a", encoding="utf-8") as source:
         source.write("/* changed */\n")
     assert not made.up().returncode
-    assert sum(call.startswith("docker push") for call in made.calls()) == 3
+    assert sum(call.startswith("docker push") for call in made.calls()) == 3 + 3  # and the renewed copies
 
 
 def test_the_tag_covers_what_the_build_takes_from_other_folders(cloud):
@@ -218,7 +220,7 @@ def test_a_run_that_broke_off_goes_on_where_it_was(cloud):
     calls = cloud.calls()
     assert not any(" apply -input" in call for call in calls)
     assert [call.split("/")[-1].split(":")[0] for call in calls if call.startswith("docker push")] == [
-        "millrace-worker", "millrace-worker-image"]
+        "millrace-worker", "millrace-worker-image", "redis", "rabbitmq", "alloy"]
 
 
 def test_a_chart_that_a_killed_run_was_at_is_gone_on_with(made):
