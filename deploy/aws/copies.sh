@@ -18,10 +18,10 @@ push_copy() { # IMAGE
 # Succeeds if the registry has a copy afterwards.
 copy_image() { # IMAGE
     if has_copy "${1##*/}"; then
-        [ -z "$should_renew" ] || push_copy "$1" || say "warning: cannot renew the copy of $1; the earlier one stays in use" >&2
+        [ -z "$should_renew" ] || push_copy "$1" || warn "cannot renew the copy of $1; the earlier one stays in use"
     elif ! push_copy "$1"; then
-        say "warning: cannot copy $1, so the nodes pull it from Docker Hub, which limits pulls. Run this again with a Docker that \
-can pull it" >&2
+        warn "cannot copy $1, so the nodes pull it from Docker Hub, which limits pulls. Run this again with a Docker that \
+can pull it"
         return 1
     fi
 }
@@ -34,7 +34,7 @@ copy_alloy() {
         helm show chart "$chart" --repo "$address" --version "$number"
     done | sed -n 's/^appVersion: *//p' | tr -d '"')
     if [ -z "$alloy_tag" ]; then
-        say "warning: cannot read Alloy's chart, so the nodes pull its image from Docker Hub. Run this again when Helm can fetch it" >&2
+        warn "cannot read Alloy's chart, so the nodes pull its image from Docker Hub. Run this again when Helm can fetch it"
     elif copy_image "docker.io/grafana/alloy:$alloy_tag"; then
         echo "image: {registry: ${registry%%/*}, repository: ${registry#*/}/alloy}" >"$state/values/alloy.yaml"
     fi

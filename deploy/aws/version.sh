@@ -24,8 +24,8 @@ find_version() {
         cluster_version=$(aws eks describe-cluster --region "$region" --name "$name" --query cluster.version --output text)
     elif ! is_said kubernetes_version && [ -z "${TF_VAR_kubernetes_version-}" ]; then
         cluster_version=$(echo "$versions" | awk -v wanted=$support_wanted_days '{ last = $1 } $2 >= wanted { exit } END { print last }')
-        [ -n "$cluster_version" ] || say "warning: cannot list the versions of EKS, and the default may be too old. Update the AWS CLI \
-and allow eks:DescribeClusterVersions, or set kubernetes_version in $root/$region-$name.tfvars" >&2
+        [ -n "$cluster_version" ] || warn "cannot list the versions of EKS, and the default may be too old. Update the AWS CLI \
+and allow eks:DescribeClusterVersions, or set kubernetes_version in $root/$region-$name.tfvars"
     fi
 }
 
@@ -35,6 +35,6 @@ warn_of_support_end() { # VERSION
     if [ -z "$days" ] || [ "$days" -ge $support_wanted_days ]; then return; fi
     when="ends in about $days days"
     [ "$days" -gt 0 ] || when="has ended"
-    say "warning: standard support for Kubernetes $1 $when. Without it, AWS refuses a new cluster and upgrades an existing one. \
-Raise kubernetes_version in $root/$region-$name.tfvars; see docs/operate/aws.md#upgrades" >&2
+    warn "standard support for Kubernetes $1 $when. Without it, AWS refuses a new cluster and upgrades an existing one. \
+Raise kubernetes_version in $root/$region-$name.tfvars; see docs/operate/aws.md#upgrades"
 }
