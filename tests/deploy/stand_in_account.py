@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The AWS CLI's answers about an account's plan and quotas, for stand_in_aws.py.
 
-Files in STAND_IN_STATE change them: `account-plan` (`old`: from before the plans), a quota's code, `instances` (the rows of
-other instances), `denied` (operations that the user may not call).
+Files in STAND_IN_STATE change them: `account-plan` (`old`: from before the plans), a quota's code, `instances`
+(the rows of other instances), `denied` (operations that the user may not call).
 """
 from stand_in import said
 

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What deploy/up and deploy/ec2/up find out before they spend money, and what a run that breaks off says. Against mocks."""
+"""What deploy/up and deploy/ec2/up find out before they spend money, and what a run that breaks off says."""
 import os
 import pathlib
+import re
 
 import pytest
 
@@ -37,7 +38,7 @@ def unchanged_by(cloud, *options, status):
     cloud.calls()
     ended = cloud.up(*ALLOW, *options)
     assert ended.returncode == status, ended.stdout + ended.stderr
-    assert not [call for call in cloud.calls() for word in (" apply", " build", " push", " create", " delete") if word in call]
+    assert not re.findall(" (?:apply|build|push|create|delete).*", "\n".join(cloud.calls()))
     return ended.stdout + ended.stderr
 
 
@@ -51,7 +52,7 @@ def test_check_says_how_many_workers_fit_and_remembers_nothing(cloud):
     ({"account-plan": "FREE"}, "free plan, which refuses m7i.xlarge", "upgrade-account-plan"),
     ({ON_DEMAND: 5}, "is 5. It allows no worker", f"--quota-code {ON_DEMAND} --desired-value"),
     ({"docker-stopped": ""}, "docker info fails", "Start Docker"),
-    ({"plan-error": "Error: No valid credential sources found"}, "Terraform has no valid AWS credentials", "aws login")],
+    ({"plan-error": "No valid credential sources found"}, "Terraform has no valid AWS credentials", "aws login")],
     ids=["plan", "quota", "docker", "credentials"])
 def test_an_obstacle_stops_the_run_with_cause_and_remedy(cloud, files, cause, remedy):
     arrange(cloud, files)
@@ -74,7 +75,8 @@ def test_a_new_account_without_docker_sees_all_obstacles_at_once(cloud):
     ("--spot", {ON_DEMAND: 20, SPOT: 5}, 0, "allows 1 of"),
     ("--spot", {ON_DEMAND: 19}, 1, f"{ON_DEMAND} --desired-value 20"),
     ("--spot", {SPOT: 0}, 1, f"{SPOT} --desired-value 4"),
-    ("--on-demand", {ON_DEMAND: 24, "instances": "t3.micro\ton-demand\t1\t2\nc5.large\tspot\t1\t2\ninf1.xlarge\ton-demand\t2\t2"},
+    ("--on-demand", {ON_DEMAND: 24,
+                     "instances": "t3.micro\ton-demand\t1\t2\nc5.large\tspot\t1\t2\ninf1.xlarge\ton-demand\t2\t2"},
      1, "other instances use 2."),
     ("--on-demand", {"denied": "get-service-quota"}, 0, "warning: cannot read the quota"),
     ("--on-demand", {"denied": "describe-instances"}, 0, "allows 245 workers"),
@@ -137,7 +139,7 @@ def test_a_changed_address_stops_the_run_unless_the_plan_changes_the_networks(cl
     arrange(cloud.make(), {"address": "198.51.100.7/32", "changes": "~ max_size = 6 -> 7"})
     said = unchanged_by(cloud, status=1)
     assert "only 203.0.113.0/24, so this machine probably has another address" in said and ",ADDRESS/32" in said
-    arrange(cloud, {"changes": "~ public_access_cidrs = [\n# aws_vpc_security_group_ingress_rule.outside will be created"})
+    arrange(cloud, {"changes": "~ public_access_cidrs = [\n# aws_vpc_security_group_ingress_rule.a will be created"})
     assert "The plan may change that" in unchanged_by(cloud, "--check", status=0)
 
 
@@ -155,8 +157,8 @@ def test_ec2_is_removed_from_any_address(cloud):
     assert (ended.returncode, ended.stderr) == (0, "")
 
 
-@pytest.mark.parametrize("files", [{"after-apply": "exit 1"}, {"after-apply": "kill -INT 0"}, {"broken": "create secret"}],
-                         ids=["terraform", "interrupt", "cluster"])
+@pytest.mark.parametrize("files", [{"after-apply": "exit 1"}, {"after-apply": "kill -INT 0"},
+                                   {"broken": "create secret"}], ids=["terraform", "interrupt", "cluster"])
 def test_a_run_that_breaks_off_says_what_costs_money_and_what_to_do(cloud, files):
     arrange(cloud, files)
     ended = cloud.up("--allow", "203.0.113.0/24, 192.0.2.0/24", "--yes")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Terraform's real provider gets the credentials of `aws login` through deploy/cloud/credentials.sh. The CLI is a mock."""
+"""Terraform's real provider can use `aws login` through deploy/cloud/credentials.sh. The CLI is a mock."""
 import os
 import subprocess
 
@@ -37,7 +37,8 @@ def test_the_provider_uses_a_login_session_only_with_our_configuration(tmp_path)
     for name, text in {".aws/config": CONFIG, "aws": CLI, "main.tf": MODULE}.items():
         (tmp_path / name).write_text(text)
     (tmp_path / "aws").chmod(0o755)
-    env = terraform.environment(HOME=str(tmp_path), PATH=f"{tmp_path}:{os.environ['PATH']}", AWS_PROFILE="work", script="test")
+    env = terraform.environment(HOME=str(tmp_path), PATH=f"{tmp_path}:{os.environ['PATH']}",
+                                AWS_PROFILE="work", script="test")
     program = terraform.program(*terraform.EITHER)
     subprocess.run([program, "init", *terraform.options_of_init()], cwd=tmp_path, env=env, check=True)
 
@@ -48,4 +49,5 @@ def test_the_provider_uses_a_login_session_only_with_our_configuration(tmp_path)
 
     assert "Terraform has no valid AWS credentials" in errors_of(program, "plan")
     assert errors_of("with_credentials", program, "plan") == ""
-    assert (tmp_path / ".aws/config").read_text() == CONFIG and not os.path.exists((tmp_path / "used").read_text().strip())
+    assert (tmp_path / ".aws/config").read_text() == CONFIG
+    assert not os.path.exists((tmp_path / "used").read_text().strip())

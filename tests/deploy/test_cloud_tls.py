@@ -7,7 +7,7 @@ import urllib.parse
 import pytest
 
 from certificates import Authority
-from cloud import Cloud, Ec2, in_order
+from cloud import Cloud, Ec2, in_order, roll_out
 from manifests import ROOT, Cluster, kubectl
 
 UP = ("--allow", "203.0.113.0/24", "--yes", "--tls")
@@ -20,7 +20,8 @@ def certificate_of(manifests):
     assert "MILLRACE_TLS_CERT_FILE" in cluster.pod("millrace-api").env(cluster) and cluster.workers
     for env in (pod.env(cluster) for pod in cluster.workers):
         for url in map(urllib.parse.urlsplit, (env["MILLRACE_BLOB_URL"], env["MILLRACE_GATEWAY_URL"])):
-            assert url.scheme == "https" and url.hostname in certificate["dnsNames"] and env["MILLRACE_TLS_GATEWAY_CA_FILE"]
+            assert url.scheme == "https" and url.hostname in certificate["dnsNames"]
+        assert env["MILLRACE_TLS_GATEWAY_CA_FILE"]
     return certificate
 
 
@@ -52,7 +53,8 @@ def test_gateways_on_eks_start_with_a_certificate_for_the_balancer(eks):
     assert "mill.elb.test" in names_on_eks(eks)
     assert f"export MILLRACE_TLS_GATEWAY_CA_FILE={eks.own}/authority.pem\n" in eks.ended.stdout
     assert eks.ended.stdout.splitlines()[-1].startswith(
-        "export MILLRACE_URL=https://mill.elb.test:8080 MILLRACE_TLS_GATEWAY_CA_FILE=$PWD/authority.pem MILLRACE_API_KEY=")
+        "export MILLRACE_URL=https://mill.elb.test:8080 MILLRACE_TLS_GATEWAY_CA_FILE=$PWD/authority.pem "
+        "MILLRACE_API_KEY=")
 
 
 def test_a_run_from_another_machine_keeps_tls(eks):
@@ -62,14 +64,22 @@ def test_a_run_from_another_machine_keeps_tls(eks):
     assert "mill.elb.test" in names_on_eks(eks)
 
 
+def test_a_rollout_with_outdated_facts_keeps_tls(eks):
+    older, _ = (eks.own / "facts").read_text().split("TLS_NAMES=")
+    calls = calls_over_https(eks, roll_out(eks, older, (eks.own / "images").read_text()))
+    assert "https://localhost:" in calls[-1] and {"localhost", "mill.elb.test"} <= set(names_on_eks(eks))
+
+
 def test_gateways_on_ec2_get_a_certificate_for_their_addresses(tmp_path, stand_ins):
     cloud = Ec2(tmp_path, stand_ins)
     (cloud.state / "broken").write_text("Ready certificate")
-    assert "get no certificate" in cloud.up(*UP, "--spot").stderr and not any(call.startswith("curl") for call in cloud.calls())
+    assert "get no certificate" in cloud.up(*UP, "--spot").stderr
+    assert not any(call.startswith("curl") for call in cloud.calls())
     (cloud.state / "broken").unlink()
     ended = cloud.up("--yes")
     calls_over_https(cloud, ended)
-    assert certificate_of(kubectl("kustomize", cloud.own / "manifests").stdout)["ipAddresses"] == ["198.51.100.1", "198.51.100.2"]
+    certificate = certificate_of(kubectl("kustomize", cloud.own / "manifests").stdout)
+    assert certificate["ipAddresses"] == ["198.51.100.1", "198.51.100.2"]
     assert "MILLRACE_URL=https://198.51.100.1:30080,https://198.51.100.2:30080\n" in ended.stdout
     assert f"MILLRACE_TLS_GATEWAY_CA_FILE={cloud.own}/authority.pem\n" in ended.stdout
 
@@ -92,8 +102,9 @@ def test_the_first_job_verifies_a_real_gateway(fleet, tmp_path, stand_ins, monke
     def first_job(authority):
         (tmp_path / "authority").write_text((tmp_path / authority).read_text())
         script = '. deploy/cloud/tls.sh; trust_gateways "$0"; deploy/first-job "$1"'
-        return subprocess.run(["sh", "-euc", script, tmp_path / "saved.pem", gateway.url], cwd=ROOT, capture_output=True, text=True,
-                              check=False, env={"PATH": f"{tmp_path}:{os.environ['PATH']}", "STAND_IN_STATE": str(tmp_path)})
+        return subprocess.run(["sh", "-euc", script, tmp_path / "saved.pem", gateway.url], cwd=ROOT,
+                              capture_output=True, text=True, check=False,
+                              env={"PATH": f"{tmp_path}:{os.environ['PATH']}", "STAND_IN_STATE": str(tmp_path)})
 
     assert "curl: (60)" in first_job("other.pem").stderr
     assert "[[19,22],[43,50]]" in first_job("authority.pem").stdout
