@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/histogram.h"
+
 enum metric_kind { COUNTER, GAUGE, HISTOGRAM };
 
 static const struct {
@@ -19,14 +21,11 @@ static const struct {
 
 static const char *const kind_names[] = {"counter", "gauge", "histogram"};
 
-const double metrics_bounds[METRICS_BUCKETS] = {0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1,
-                                                0.25,   0.5,   1,      5,     30,   300,   3600};
-
 struct series {
     struct series *next;
     char          *labels;
     double         value;   /* counter, gauge, or a histogram's sum */
-    double        *buckets; /* histogram: METRICS_BUCKETS + 1, not cumulated */
+    double        *buckets; /* histogram: HISTOGRAM_BOUNDS + 1, not cumulated */
 };
 
 struct metrics {
@@ -59,7 +58,7 @@ struct series *metrics_series(struct metrics *m, enum metric id, const char *lab
         *at = xcalloc(1, sizeof **at);
         (*at)->labels = xstrdup(labels);
         if (rows[id].kind == HISTOGRAM)
-            (*at)->buckets = xcalloc(METRICS_BUCKETS + 1, sizeof(double));
+            (*at)->buckets = xcalloc(HISTOGRAM_BOUNDS + 1, sizeof(double));
     }
     return *at;
 }
@@ -75,17 +74,13 @@ void series_set(struct series *s, double value) { s->value = value; }
 
 void series_observe(struct series *s, double seconds)
 {
-    int i = 0;
-
-    while (i < METRICS_BUCKETS && seconds > metrics_bounds[i])
-        i++;
-    s->buckets[i] += 1;
+    s->buckets[histogram_bucket(seconds)] += 1;
     s->value += seconds;
 }
 
 void series_replace(struct series *s, const double *buckets, double sum)
 {
-    memcpy(s->buckets, buckets, (METRICS_BUCKETS + 1) * sizeof *buckets);
+    memcpy(s->buckets, buckets, (HISTOGRAM_BOUNDS + 1) * sizeof *buckets);
     s->value = sum;
 }
 
@@ -102,13 +97,12 @@ static void render_histogram(const char *name, const struct series *s, struct bu
     const char *comma = *s->labels ? "," : "";
     const char *open = *s->labels ? "{" : "", *close = *s->labels ? "}" : "";
     double      total = 0;
+    char        bound[HISTOGRAM_LABEL_BYTES];
 
-    for (int i = 0; i <= METRICS_BUCKETS; i++) {
+    for (int i = 0; i <= HISTOGRAM_BOUNDS; i++) {
         total += s->buckets[i];
-        if (i < METRICS_BUCKETS)
-            buf_printf(out, "%s_bucket{%s%sle=\"%g\"} %.17g\n", name, s->labels, comma, metrics_bounds[i], total);
-        else
-            buf_printf(out, "%s_bucket{%s%sle=\"+Inf\"} %.17g\n", name, s->labels, comma, total);
+        histogram_label(i, bound);
+        buf_printf(out, "%s_bucket{%s%sle=\"%s\"} %.17g\n", name, s->labels, comma, bound, total);
     }
     buf_printf(out, "%s_sum%s%s%s %.17g\n", name, open, s->labels, close, s->value);
     buf_printf(out, "%s_count%s%s%s %.17g\n", name, open, s->labels, close, total);

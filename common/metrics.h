@@ -18,11 +18,6 @@ enum metric {
 struct metrics;
 struct series; /* one metric with one set of labels */
 
-/* Upper bounds in seconds of every histogram, METRICS_BUCKETS of them; the
- * last bucket beyond is +Inf. */
-#define METRICS_BUCKETS 15
-extern const double metrics_bounds[METRICS_BUCKETS];
-
 struct metrics *metrics_new(void);
 void            metrics_free(struct metrics *m); /* accepts NULL */
 
@@ -38,7 +33,7 @@ void series_set(struct series *s, double value);       /* gauge, or a counter ke
 void series_observe(struct series *s, double seconds); /* histogram */
 
 /* Replaces a histogram's contents by sums kept elsewhere: buckets[i] counts the
- * samples in bucket i alone (not cumulated), METRICS_BUCKETS + 1 of them. */
+ * samples in bucket i alone (not cumulated), for the fine buckets of histogram.h. */
 void series_replace(struct series *s, const double *buckets, double sum);
 
 /* Appends everything in the Prometheus text format 0.0.4. */

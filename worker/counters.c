@@ -8,11 +8,7 @@
 
 static void observe(struct histogram *h, double seconds)
 {
-    int i = 0;
-
-    while (i < METRICS_BUCKETS && seconds > metrics_bounds[i])
-        i++;
-    h->buckets[i]++;
+    h->buckets[histogram_bucket(seconds)]++;
     h->sum += seconds;
 }
 
@@ -38,7 +34,7 @@ void counters_run(struct worker *w, int kind, bool is_finished, double seconds, 
 
 static void add_histogram(struct histogram *to, const struct histogram *from)
 {
-    for (int i = 0; i <= METRICS_BUCKETS; i++)
+    for (int i = 0; i <= HISTOGRAM_BOUNDS; i++)
         to->buckets[i] += from->buckets[i];
     to->sum += from->sum;
 }

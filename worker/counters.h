@@ -3,13 +3,14 @@
 #ifndef MILLRACE_COUNTERS_H
 #define MILLRACE_COUNTERS_H
 
+#include "common/histogram.h"
 #include "common/metrics.h"
 #include "kinds/kind.h"
 
 struct worker;
 
 struct histogram {
-    int64_t buckets[METRICS_BUCKETS + 1];
+    int64_t buckets[HISTOGRAM_BOUNDS + 1];
     double  sum;
 };
 

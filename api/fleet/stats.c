@@ -14,6 +14,7 @@
 #include "api/queue/capacity.h"
 #include "api/reply/errors.h"
 #include "common/clock.h"
+#include "common/histogram.h"
 #include "common/member.h"
 #include "common/store/tally.h"
 
@@ -86,11 +87,14 @@ static json_t *all_pool_stats(const struct gateway *gw, json_t *store)
     return pools;
 }
 
-/* A counter that the scripts keep beside the histograms. */
-static double counter(json_t *histograms, const char *name)
+/* The field NAME|BUCKET of the hash `hist`, as stats.lua returns it. */
+static double stored_field(const void *histograms, const char *name, const char *bucket)
 {
-    return json_number_value(json_object_get(json_object_get(histograms, name), "count"));
+    return json_number_value(json_object_get(json_object_get(histograms, name), bucket));
 }
+
+/* A counter that the scripts keep beside the histograms. */
+static double counter(json_t *histograms, const char *name) { return stored_field(histograms, name, "count"); }
 
 static json_t *raised_calls(json_t *store)
 {
@@ -123,18 +127,13 @@ static void set_gauge(struct metrics *m, enum metric id, const char *labels, dou
     series_set(metrics_series(m, id, labels), value);
 }
 
-/* One histogram of the fleet: {"0":n, .., "sum":seconds}, an entry per bucket. */
-static void set_histogram(struct metrics *m, enum metric id, const char *kind, json_t *samples)
+static void set_histogram(struct metrics *m, enum metric id, const char *kind, json_t *histograms, const char *name)
 {
-    double buckets[METRICS_BUCKETS + 1] = {0};
-    char   labels[64], name[16];
+    struct histogram_counts counts = histogram_read(name, stored_field, histograms);
+    char                    labels[64];
 
-    for (int i = 0; i <= METRICS_BUCKETS; i++) {
-        snprintf(name, sizeof name, "%d", i);
-        buckets[i] = json_number_value(json_object_get(samples, name));
-    }
     snprintf(labels, sizeof labels, "kind=\"%s\"", kind);
-    series_replace(metrics_series(m, id, labels), buckets, json_number_value(json_object_get(samples, "sum")));
+    series_replace(metrics_series(m, id, labels), counts.fine, stored_field(histograms, name, "sum"));
 }
 
 /* What the scripts count of one kind. */
@@ -147,9 +146,9 @@ static void set_kind_metrics(struct metrics *m, const char *kind, json_t *counts
         set_gauge(m, METRIC_JOBS, labels, (double)count_of(counts, job_state_name(s)));
     }
     snprintf(name, sizeof name, "wait:%s", kind);
-    set_histogram(m, METRIC_WAIT_SECONDS, kind, json_object_get(histograms, name));
+    set_histogram(m, METRIC_WAIT_SECONDS, kind, histograms, name);
     snprintf(name, sizeof name, "run:%s", kind);
-    set_histogram(m, METRIC_RUN_SECONDS, kind, json_object_get(histograms, name));
+    set_histogram(m, METRIC_RUN_SECONDS, kind, histograms, name);
     snprintf(labels, sizeof labels, "kind=\"%s\"", kind);
     set_gauge(m, METRIC_OLDEST, labels, (double)count_of(counts, "oldest_ms") / 1000);
     set_gauge(m, METRIC_PAUSED, labels, count_of(counts, "paused") > 0);

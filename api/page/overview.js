@@ -226,13 +226,14 @@ function rates(chart) {
 /* A histogram gives only the upper bound of a quantile's bucket. */
 const bound = (buckets, part) => {
     const found = quantile(buckets, part);
-    return found === undefined ? h("span", { class: "soft" }, "–") : found === Infinity ? "over 1 h" : duration(found);
+    if (found === undefined) return h("span", { class: "soft" }, "–");
+    return found === Infinity ? `over ${duration(buckets.at(-2)[0])}` : duration(found);
 };
 
-/** A dot at 50 % and a line to 95 %, on one scale for all kinds: from 1 ms to 1 h, logarithmic. */
+/** A dot at 50 % and a line to 95 %, on one scale for all kinds: from 1 ms to a day, logarithmic. */
 function quantileBar(buckets, stroke) {
     const at = (part) =>
-        `${Math.max(0, Math.min(1, Math.log(quantile(buckets, part) * 1000) / Math.log(3.6e6))) * 100}%`;
+        `${Math.max(0, Math.min(1, Math.log(quantile(buckets, part) * 1000) / Math.log(8.64e7))) * 100}%`;
     return (
         quantile(buckets, 1) !== undefined &&
         h("div", { class: "spread", "--from": at(0.5), "--to": at(0.95), "--c": stroke })

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Within `released(fleet)`, the fleet starts the gateways and workers of release 0.3.0."""
+"""Within `released(fleet)`, the fleet starts the gateways and workers of a release, by default 0.3.0."""
 
 import contextlib
 
@@ -10,9 +10,9 @@ from harness import BUILD
 
 
 @contextlib.contextmanager
-def released(fleet):
+def released(fleet, number=3):
     try:
-        fleet.build = versions.programs(versions.numbered(3))
+        fleet.build = versions.programs(versions.numbered(number))
     except versions.NoHistory as error:
         pytest.skip(str(error))
     yield

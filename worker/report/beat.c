@@ -39,9 +39,19 @@ static void write_histogram(struct buf *out, const char *what, const char *kind,
 {
     size_t before = out->len;
 
-    for (int i = 0; i <= METRICS_BUCKETS; i++)
-        if (h->buckets[i] > 0)
-            buf_printf(out, "%s[\"%s:%s\",%d,%" PRId64 "],", out->len ? "" : "[", what, kind, i, h->buckets[i]);
+    for (int i = 0; i <= HISTOGRAM_BOUNDS; i++) {
+        char bound[HISTOGRAM_LABEL_BYTES];
+
+        if (!h->buckets[i])
+            continue;
+        buf_printf(out, "%s[\"%s:%s\",%d,%" PRId64 "],", out->len ? "" : "[", what, kind, histogram_coarse_bucket(i),
+                   h->buckets[i]);
+        if (histogram_is_part(i)) {
+            histogram_label(i, bound);
+            buf_printf(out, "[\"" HISTOGRAM_FINE_PREFIX "%s:%s\",\"%s\",%" PRId64 "],", what, kind, bound,
+                       h->buckets[i]);
+        }
+    }
     if (out->len > before)
         buf_printf(out, "[\"%s:%s\",\"sum\",%.6f],", what, kind, h->sum);
 }

@@ -287,6 +287,17 @@ def test_percentiles_follow_the_chosen_period(fleet, visit):
     assert "30 s" in browser.text(".kinds table") and "5 min" not in browser.text(".kinds table")
 
 
+def test_percentiles_come_from_the_fine_buckets(fleet, visit):
+    at = int(time.time() * 1000) - 60_000
+    samples = {"run:image|13": 9, "fine:run:image|40": 9, "wait:image|15": 9, "fine:wait:image|+Inf": 9}
+    with fleet.servers.store().pipeline() as pipe:
+        pipe.delete("history:hist:60").hset("hist", mapping=samples)
+        pipe.xadd("history:hist:60", {"at": at}, id=f"{at}-0").execute()
+    browser = visit("")
+    browser.sees("40 s", ".kinds table")
+    browser.sees("over 1 d", ".kinds table")
+
+
 def test_long_texts_and_all_tabs_fit_on_a_phone(visit, ann):
     group = ann("POST", "/groups", json={"name": "n" * 100, "description": "d" * 500})["id"]
     job = ann.wait(ann.run("sh", "-c", f"echo {'e' * 300} >&2; exit 1", group=group, label="l" * 100))

@@ -3,6 +3,7 @@
 -- uses: census
 -- beat(epoch, name, json, samples[, slots[, bundles[, profile, busy[, 'time']]]]): a worker's heartbeat. samples: JSON
 -- [[name, bucket, n], ..]. slots: JSON, its running jobs. bundles: the kinds whose bundles it reads, space-separated.
+-- common/histogram.h has the names and buckets of samples. Several samples of one bucket add up.
 -- profile, busy: for census.lua, only from a worker whose json has `lacks`.
 -- Returns ok, the number of workers, the paused kinds (space-separated), 1 if the worker is drained, else 0, and
 -- with 'time' the time.
