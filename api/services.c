@@ -46,6 +46,7 @@
 #include "api/routes.h"
 #include "api/schedules/backup.h"
 #include "api/schedules/scheduler.h"
+#include "api/submit/refusals.h"
 #include "common/blob/blob.h"
 #include "common/log.h"
 #include "common/net/address.h"
@@ -288,6 +289,7 @@ static void start_metrics(struct gateway *gw)
         gw->replica_reads[true] = metrics_series(gw->metrics, METRIC_REPLICA_READS, "answer=\"given\"");
     }
     gw->confirm_seconds = metrics_series(gw->metrics, METRIC_CONFIRM_SECONDS, "");
+    refusals_init(gw);
 }
 
 static void free_metrics(struct gateway *gw) { metrics_free(gw->metrics); }
@@ -487,6 +489,7 @@ static enum err open_http(struct gateway *gw, struct fault *why)
                                              .space_start = space_start,
                                              .space_body = space_body,
                                              .end = access_end,
+                                             .fail = refusals_count_request,
                                              .space_release = space_release,
                                              .release = admit_release}};
     struct http_config     metrics = main;

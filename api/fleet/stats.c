@@ -13,6 +13,7 @@
 #include "api/gateway.h"
 #include "api/queue/capacity.h"
 #include "api/reply/errors.h"
+#include "common/blob/blob.h"
 #include "common/clock.h"
 #include "common/histogram.h"
 #include "common/member.h"
@@ -136,14 +137,29 @@ static void set_histogram(struct metrics *m, enum metric id, const char *kind, j
     series_replace(metrics_series(m, id, labels), counts.fine, stored_field(histograms, name, "sum"));
 }
 
+/* How often a job has left this final state to run again. */
+static double ends_undone(json_t *histograms, const char *kind, enum job_state state)
+{
+    char undone[64], again[64];
+
+    snprintf(undone, sizeof undone, "undone:%s", kind);
+    snprintf(again, sizeof again, "again:%s", kind);
+    return stored_field(histograms, undone, job_state_name(state)) +
+           (state == JOB_FAILED ? counter(histograms, again) : 0);
+}
+
 /* What the scripts count of one kind. */
 static void set_kind_metrics(struct metrics *m, const char *kind, json_t *counts, json_t *histograms)
 {
     char labels[96], name[64];
 
     for (int s = JOB_PENDING; s < JOB_STATE_COUNT; s++) {
+        double count = (double)count_of(counts, job_state_name(s));
+
         snprintf(labels, sizeof labels, "kind=\"%s\",state=\"%s\"", kind, job_state_name(s));
-        set_gauge(m, METRIC_JOBS, labels, (double)count_of(counts, job_state_name(s)));
+        set_gauge(m, METRIC_JOBS, labels, count);
+        if (job_state_is_terminal(s))
+            set_gauge(m, METRIC_ENDED, labels, count + ends_undone(histograms, kind, s));
     }
     snprintf(name, sizeof name, "wait:%s", kind);
     set_histogram(m, METRIC_WAIT_SECONDS, kind, histograms, name);
@@ -170,6 +186,17 @@ static double books_difference(json_t *jobs)
     return (double)difference;
 }
 
+static void set_space_metrics(struct gateway *gw, json_t *store)
+{
+    set_gauge(gw->metrics, METRIC_STORE_USED, "", store_percent_full(gw->store) / 100.0);
+    if (gw->blobs) {
+        struct blob_fullness used = blob_fullness(gw->blobs, count_of(store, "reclaimable"));
+
+        set_gauge(gw->metrics, METRIC_BLOB_USED, "limit=\"disk\"", used.disk);
+        set_gauge(gw->metrics, METRIC_BLOB_USED, "limit=\"quota\"", used.quota);
+    }
+}
+
 static void set_fleet_metrics(struct gateway *gw, json_t *store)
 {
     struct metrics *m = gw->metrics;
@@ -180,6 +207,7 @@ static void set_fleet_metrics(struct gateway *gw, json_t *store)
     for (int i = 0; i < KIND_COUNT; i++)
         set_kind_metrics(m, kinds[i]->name, json_object_get(by_kind, kinds[i]->name), histograms);
     pools_set_metrics(gw, store);
+    set_space_metrics(gw, store);
     set_gauge(m, METRIC_BOOKS, "", books_difference(json_object_get(store, "jobs")));
     set_gauge(m, METRIC_OUTBOX_COUNT, "", (double)count_of(outbox, "count"));
     set_gauge(m, METRIC_OUTBOX_BYTES, "", (double)count_of(outbox, "bytes"));

@@ -453,6 +453,8 @@ static void fail(struct request *r, enum err err, const char *detail, const char
 
     if (!r->is_answered && (general == ERR_KEY || general == ERR_LIMIT || err_http(err) == 403))
         request_log_refused(r, err);
+    if (!r->is_answered && r->route)
+        r->http->config.hooks.fail(r, err);
     buf_printf(&body, "{\"type\":\"urn:millrace:error:%s\",\"title\":", err_code(err));
     buf_json(&body, err_sentence(err));
     buf_text(&body, ",");

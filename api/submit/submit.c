@@ -17,6 +17,7 @@
 #include "api/submit/message.h"
 #include "api/submit/named_blobs.h"
 #include "api/submit/objects.h"
+#include "api/submit/refusals.h"
 #include "api/submit/result_files.h"
 
 static void go(struct submit *s, enum step step);
@@ -201,6 +202,8 @@ static void answer_sender(struct submit *s)
         submit_respond(s->request, &s->outcome);
         return; /* on_gone frees s */
     }
+    if (!s->is_check)
+        refusals_count(s->gw, s->outcome.err);
     if (!s->msg->options[JOB_OPTION_after])
         s->outcome.output = s->msg->options[JOB_OPTION_output_object];
     if (s->fn)

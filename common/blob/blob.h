@@ -185,6 +185,13 @@ struct blob_lack {
 };
 struct blob_lack blob_lack(struct blob_store *b, int64_t bytes);
 
+/* The used shares of the directory's disk and of the quota, if blobs of `reclaimable` bytes were deleted. 0 where there
+ * is no limit. */
+struct blob_fullness {
+    double disk, quota;
+};
+struct blob_fullness blob_fullness(struct blob_store *b, int64_t reclaimable);
+
 typedef void blob_removed_fn(void *ctx, enum err e, const struct fault *why, struct blob_usage removed);
 
 /* For a gateway: deletes a blob, unless it was renewed within min_age_ms. Without a bucket, done is called inside the

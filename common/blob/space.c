@@ -56,6 +56,16 @@ struct blob_lack blob_lack(struct blob_store *b, int64_t bytes)
     return (struct blob_lack){larger(lack.bytes, 0), larger(lack.with_reserve, 0)};
 }
 
+static double share_of(int64_t used, int64_t size) { return size ? (double)larger(used, 0) / (double)size : 0; }
+
+struct blob_fullness blob_fullness(struct blob_store *b, int64_t reclaimable)
+{
+    measure_disk(b, 0);
+    return (struct blob_fullness){
+        .disk = share_of(b->disk.size - b->disk.free - (b->bucket ? 0 : reclaimable), b->disk.size),
+        .quota = share_of(b->usage.bytes + b->writing_bytes - reclaimable, b->quota_bytes)};
+}
+
 struct purge {
     struct pool_job   job;
     struct names      names;

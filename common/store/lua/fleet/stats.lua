@@ -1,11 +1,12 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: census rare supply
+-- uses: census copies fetched rare supply
 -- stats(epoch[, detail[, pools]]): returns ok and a consistent snapshot of the fleet as JSON. detail is what `workers` has:
 -- `beats` (the default), `none`, or `profiles`. The last adds `totals`, but means `beats` if the census is incomplete.
 -- pools: JSON, NAME -> slots and slot_memory of a worker, or false, for each declared pool.
 -- The answer's `pools` has the live jobs and the workers of `default`, and of each pool that is declared or in use.
 -- `kinds.run` is their sum, except for `slots`, which is that of `default`. Without pools, no workers are counted.
+-- `reclaimable` is the size of the blobs that reclaim.lua may drop.
 local now, declared, run_queues = clock(), cjson.decode(ARGV[3] or '{}'), rare().queues('run')
 
 -- Adds the live jobs of a work queue to the counts k, and returns them.
@@ -115,7 +116,9 @@ add_slots_wanted(kinds.command, 'command')
 if kinds.run then
     kinds.run.slots = pools.default.slots
 end
+local reclaimable = fetched().sum('disk') + copies().sum('disk')
 return {'ok', '{"epoch":' .. ARGV[1] .. ',"jobs":' .. cjson.encode(jobs) .. ',"kinds":' .. cjson.encode(kinds) ..
     ',"outbox":{"count":' .. call('ZCARD', 'outbox') .. ',"bytes":' .. (call('GET', 'outbox:bytes') or '0') ..
     '},"workers":[' .. workers_json .. '],"beats":' .. cjson.encode(beats) .. totals ..
+    string.format(',"reclaimable":%.0f', reclaimable) ..
     ',"pools":' .. cjson.encode(pools) .. ',"histograms":' .. cjson.encode(hist) .. '}'}

@@ -32,6 +32,7 @@ fetched = function()
     local function sum(place)
         return tonumber(call('HGET', SUMS, place)) or 0
     end
+    t.sum = sum
 
     -- Bytes and blob names of a listed result; nil if it is not listed.
     local function entry_of(id)

@@ -400,6 +400,7 @@ local function define(t, name)
         elseif old.state then
             call('DEL', key)
             call('HINCRBY', 'count', old.state .. ':' .. kind, -1)
+            call('HINCRBY', 'hist', 'undone:' .. kind .. '|' .. old.state, 1) -- for millrace_jobs_ended_total
             call('HINCRBY', 'count', 'accepted:' .. kind, -1)
             call('ZREM', 'listed:' .. kind, id)
         end
@@ -456,6 +457,7 @@ local function define(t, name)
             tiles().fill_in(id, born)
             if job.state == 'failed' then
                 call('HINCRBY', 'count', 'failed:' .. job.kind, -1)
+                call('HINCRBY', 'hist', 'undone:' .. job.kind .. '|failed', 1)
                 call('ZREM', 'listed:' .. job.kind, id)
                 if job.ties then
                     call('HDEL', key, 'expires')
