@@ -52,6 +52,21 @@ def test_the_rules_are_rules(promtool):
     assert not done.returncode, done.stdout + done.stderr
 
 
+def test_the_manual_makes_a_plain_rule_file():
+    command, = re.findall(r"^(sed .*) > ", (ROOT / "docs/operate/monitoring.md").read_text(), re.MULTILINE)
+    assert yaml.safe_load(subprocess.check_output(["sh", "-c", command], cwd=ROOT)) == rules()
+
+
+def test_a_process_without_a_pod_is_named_by_its_address(promtool):
+    texts = {**alarms()["MillraceServerAway"]["annotations"], "summary": "a:80 has had no RabbitMQ or no Redis for two minutes"}
+    alert = {"exp_labels": {"severity": "critical", "instance": "a:80"}, "exp_annotations": texts}
+    (promtool.folder / "case.yaml").write_text(yaml.safe_dump({"rule_files": ["rules.yaml"], "tests": [{
+        "interval": "1m", "input_series": [{"series": 'millrace_store_up{instance="a:80"}', "values": "0x5"}],
+        "alert_rule_test": [{"alertname": "MillraceServerAway", "eval_time": "3m", "exp_alerts": [alert]}]}]}))
+    done = promtool("test", "rules", "case.yaml")
+    assert not done.returncode, done.stdout + done.stderr
+
+
 def test_the_cluster_gets_them():
     one, = rendered("eks").all("PrometheusRule")
     assert one["spec"] == rules()

@@ -5,37 +5,21 @@
 
 A query that is misspelt, or that joins what does not meet, has no answer here. What needs a cluster is in CANNED.
 """
+import contextlib
 import http.server
 import math
 import os
 import re
-import shutil
 import signal
 import threading
 
 import pytest
-import requests
-import yaml
 
-from harness import Fleet, Running, Program, Servers, eventually, free_port
-from watching import COMPONENT, alarms, of_alarms, of_dashboards, rules
+from harness import Fleet, Servers, eventually, free_port
+from prometheus import exporters, scraping, target
+from watching import CANNED, COMPONENT, alarms, is_canned, of_alarms, of_dashboards
 
-# Numbers that no program of a single machine has. They are read from cluster.prom instead, which shows that the queries
-# fit each other; that they fit the programs, nothing here can show.
-CANNED = {
-    "kube_": "kube-state-metrics asks the API of a cluster",
-    "keda_": "KEDA's operator runs in a cluster, and has ScaledObjects only there",
-    "cluster_autoscaler_": "the Cluster Autoscaler has nodes to count only in a cloud",
-}
-NODE = "here"  # as cluster.prom calls it
 WINDOW = "10s"
-
-
-def find(name):
-    path = shutil.which(name, path="/usr/bin:/usr/sbin:/usr/local/bin:" + os.environ["PATH"])
-    if not path:
-        pytest.skip(f"{name} is not installed")
-    return path
 
 
 class Page(http.server.BaseHTTPRequestHandler):
@@ -51,89 +35,28 @@ class Page(http.server.BaseHTTPRequestHandler):
         pass
 
 
-class Prometheus(Running):
-    def __init__(self, folder, program, targets):
-        """targets: job -> (port, path with parameters, labels)."""
-        jobs = [{"job_name": f"{job}-{index}", "metrics_path": path, "params": params,
-                 "static_configs": [{"targets": [f"127.0.0.1:{port}"], "labels": labels}]}
-                for job, those in targets.items() for index, (port, path, params, labels) in enumerate(those)]
-        config = {"global": {"scrape_interval": "1s", "scrape_timeout": "1s", "evaluation_interval": "1s"},
-                  "rule_files": ["rules.yaml"], "scrape_configs": jobs}
-        (folder / "prometheus.yaml").write_text(yaml.safe_dump(config))
-        (folder / "rules.yaml").write_text(yaml.safe_dump(rules()))
-        port = free_port()
-        self.url = f"http://127.0.0.1:{port}/api/v1"
-        super().__init__(Program("prometheus", [
-            program, f"--config.file={folder}/prometheus.yaml", f"--storage.tsdb.path={folder}/data",
-            f"--web.listen-address=127.0.0.1:{port}"], dict(os.environ), str(folder / "prometheus.log")))
-
-    def ask(self, query):
-        """[(labels, value)]; a query that it does not take is a failure."""
-        answer = requests.get(f"{self.url}/query", {"query": query}, timeout=60).json()
-        if answer["status"] != "success":
-            pytest.fail(f"{answer['error']}: {query}")
-        return [(one["metric"], float(one["value"][1])) for one in answer["data"]["result"]]
-
-    def number(self, query):
-        found = self.ask(query)
-        assert len(found) == 1, f"{found} for {query}"
-        return found[0][1]
-
-    def get(self, path):
-        return requests.get(f"{self.url}/{path}", timeout=60).json()["data"]
-
-    def rings(self, alarm):
-        return any(one["labels"]["alertname"] == alarm and one["state"] == "firing" for one in self.get("alerts")["alerts"])
-
-
 @pytest.fixture(scope="module")
 def watched(tmp_path_factory):
     """(Prometheus, fleet) under load; everything that there is was scraped."""
-    programs = {name: find(name) for name in ("prometheus", "prometheus-node-exporter", "prometheus-redis-exporter")}
     folder = tmp_path_factory.mktemp("watched")
-    ports = {name: free_port() for name in ("broker", "node", "redis", "worker", "gateway-0", "gateway-1")}
-    started = []
-    page = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Page)
-    threading.Thread(target=page.serve_forever, daemon=True).start()
-    servers = Servers(metrics_port=ports["broker"])
-    try:
+    broker, worker, *gateways = (free_port() for _ in range(4))
+    with contextlib.ExitStack() as stack:
+        page = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Page)
+        threading.Thread(target=page.serve_forever, daemon=True).start()
+        stack.callback(page.shutdown)
+        servers = stack.enter_context(contextlib.closing(Servers(metrics_port=broker)))
         servers.store().config_set("maxmemory", "1gb")
         fleet = Fleet(servers, folder)
-        started.append(fleet)
-        for index in range(2):
-            fleet.start_gateway(MILLRACE_METRICS_PORT=ports[f"gateway-{index}"])
-        fleet.start_worker(MILLRACE_PROBE_PORT=ports["worker"], MILLRACE_SLOTS=2)
-        exporters = (("prometheus-node-exporter", [f"--web.listen-address=127.0.0.1:{ports['node']}"]),
-                     ("prometheus-redis-exporter", [f"--web.listen-address=127.0.0.1:{ports['redis']}",
-                                                    f"--redis.addr={servers.redis_url}"]))
-        for name, arguments in exporters:
-            started.append(Running(Program(name, [programs[name], *arguments], dict(os.environ), str(folder / name))))
-        prometheus = Prometheus(folder, programs["prometheus"], targets(ports, page.server_port))
-        started.append(prometheus)
-        eventually(lambda: all(one["health"] == "up" for one in prometheus.get("targets")["activeTargets"]), deadline=20)
+        stack.callback(fleet.stop)
+        for port in gateways:
+            fleet.start_gateway(MILLRACE_METRICS_PORT=port, MILLRACE_POOLS="arm")
+        fleet.start_worker(MILLRACE_PROBE_PORT=worker, MILLRACE_SLOTS=2)
+        targets = {"millrace": [target(port, pod=f"pod-{port}") for port in (worker, *gateways)],
+                   "cluster": [(page.server_port, "/metrics", {}, {})],
+                   **stack.enter_context(exporters(folder, servers, broker))}
+        prometheus = stack.enter_context(scraping(folder, targets))
         load(fleet)
         yield prometheus, fleet
-    finally:
-        for one in reversed(started):
-            one.stop()
-        servers.close()
-        page.shutdown()
-
-
-def targets(ports, page):
-    """As monitors.yaml has them, the labels that it makes included."""
-    detailed, = [one for monitor in yaml.safe_load_all((COMPONENT / "monitors.yaml").read_text())
-                 for one in monitor["spec"].get("podMetricsEndpoints", ()) if "params" in one]
-    labels = lambda pod, component: {"node": NODE, "pod": pod, "component": component}  # noqa: E731
-    return {
-        "millrace-api": [(ports[f"gateway-{i}"], "/metrics", {}, labels(f"api-{i}", "gateway")) for i in range(2)],
-        "millrace-worker": [(ports["worker"], "/metrics", {}, labels("worker-1", "hash"))],
-        "millrace-rabbitmq": [(ports["broker"], "/metrics", {}, labels("rabbitmq-0", "broker")),
-                              (ports["broker"], detailed["path"], detailed["params"], labels("rabbitmq-0", "broker"))],
-        "millrace-redis": [(ports["redis"], "/metrics", {}, {})],
-        "node-exporter": [(ports["node"], "/metrics", {}, {"node": NODE})],
-        "cluster": [(page, "/metrics", {}, {})],
-    }
 
 
 def load(fleet):
@@ -148,10 +71,6 @@ def load(fleet):
         fleet.submit_hash(b"x", 1000 + index, gateway=fleet.gateways[index % 2])
     fleet.submit_matrix([[1e200]], [[1e200]])
     fleet.call("GET", "/audit")
-
-
-def is_canned(expression):
-    return any(re.search(rf"\b{prefix}\w", expression.text) for prefix in CANNED)
 
 
 def test_every_query_has_an_answer(watched):

@@ -9,6 +9,13 @@ import yaml
 from manifests import ROOT
 
 COMPONENT = ROOT / "k8s" / "components" / "monitoring"
+# Numbers that no program of a single machine has. They are read from cluster.prom instead, which shows that the queries
+# fit each other; that they fit the programs, nothing here can show.
+CANNED = {
+    "kube_": "kube-state-metrics asks the API of a cluster",
+    "keda_": "KEDA's operator runs in a cluster, and has ScaledObjects only there",
+    "cluster_autoscaler_": "the Cluster Autoscaler has nodes to count only in a cloud",
+}
 
 
 @dataclass(frozen=True)
@@ -45,5 +52,9 @@ def of_dashboards(rate_interval):
 
 def of_alarms():
     """What alarms compare with their limits: with a limit there is only an answer where something is wrong."""
-    return [Expression(name, re.sub(r" [<>]=? [0-9.]+$", "", part))
+    return [Expression(name, re.sub(r" [<>]=? [0-9.]+$", "", part, flags=re.MULTILINE))
             for name, rule in alarms().items() for part in re.split(r"\n(?:or|unless)\n|\n>= ", rule["expr"])]
+
+
+def is_canned(expression):
+    return any(re.search(rf"\b{prefix}\w", expression.text) for prefix in CANNED)

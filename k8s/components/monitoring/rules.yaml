@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Alarms: what somebody has to look at. Each names what to do (docs/operate/monitoring.md has a heading for each). A restart of
 # a pod, a lost worker or a retry is none: the fleet is made for them. Queries select Kubernetes objects by name, so they
-# work in any namespace.
+# work in any namespace. After a change, copy this file to deploy/helm/millrace/files/monitoring.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
@@ -18,6 +18,35 @@ spec:
           annotations:
             summary: 'the oldest pending {{ $labels.kind }} job has waited for {{ $value | humanizeDuration }}'
             runbook: docs/operate/monitoring.md#millracebacklogold
+        - alert: MillraceSubmitsRefused # the window is shorter than the wait, so an outage of a minute stays silent
+          expr: |-
+            sum(rate(millrace_submits_refused_total[3m]))
+            / (sum(rate(millrace_submits_refused_total[3m])) + sum(rate(millrace_jobs_accepted_total[3m]))) > 0.05
+          for: 5m
+          labels: {severity: critical}
+          annotations:
+            summary: 'the gateways refuse {{ $value | humanizePercentage }} of submits'
+            runbook: docs/operate/monitoring.md#millracesubmitsrefused
+        - alert: MillraceJobsFailing # increase() would count all earlier jobs again if Redis loses its last writes
+          expr: |-
+            (
+              max by (kind) (millrace_jobs_ended_total{state="failed"})
+              - min by (kind) (min_over_time(millrace_jobs_ended_total{state="failed"}[15m])) >= 10
+            ) / sum by (kind) (
+              max by (kind, state) (millrace_jobs_ended_total{state!="cancelled"})
+              - min by (kind, state) (min_over_time(millrace_jobs_ended_total{state!="cancelled"}[15m]))
+            ) > 0.25
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: '{{ $value | humanizePercentage }} of the {{ $labels.kind }} jobs of the last 15 minutes have failed'
+            runbook: docs/operate/monitoring.md#millracejobsfailing
+        - alert: MillraceMessagesLost
+          expr: sum by (outcome) (increase(millrace_messages_lost_total[15m])) > 0
+          labels: {severity: warning}
+          annotations:
+            summary: 'jobs have lost their messages, and {{ if eq $labels.outcome "failed" }}have failed{{ else }}were published again{{ end }}'
+            runbook: docs/operate/monitoring.md#millracemessageslost
         - alert: MillraceDeadQueueGrows
           expr: |-
             max(increase(millrace_dead_messages_total[15m])) > 0
@@ -53,14 +82,28 @@ spec:
             runbook: docs/operate/monitoring.md#millracenogateway
         - alert: MillraceServerAway
           expr: |-
-            min by (pod) (millrace_broker_up) < 1
+            min by (pod, instance) (millrace_broker_up) < 1
             or
-            min by (pod) (millrace_store_up) < 1
+            min by (pod, instance) (millrace_store_up) < 1
           for: 2m
           labels: {severity: critical}
           annotations:
-            summary: '{{ $labels.pod }} has had no RabbitMQ or no Redis for two minutes'
+            summary: '{{ or $labels.pod $labels.instance }} has had no RabbitMQ or no Redis for two minutes'
             runbook: docs/operate/monitoring.md#millraceserveraway
+        - alert: MillraceRedisNearlyFull # a healthy fleet may stay at 0.9, where gateways begin to drop fetched results
+          expr: max(millrace_store_used_ratio) > 0.9
+          for: 2m
+          labels: {severity: warning}
+          annotations:
+            summary: 'Redis uses {{ $value | humanizePercentage }} of its maxmemory; when it is full, new jobs are refused'
+            runbook: docs/operate/monitoring.md#millraceredisnearlyfull
+        - alert: MillraceBlobsNearlyFull
+          expr: max by (limit) (millrace_blob_used_ratio) > 0.9
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: 'the {{ $labels.limit }} for blobs is {{ $value | humanizePercentage }} full; at the limit, large inputs are refused'
+            runbook: docs/operate/monitoring.md#millraceblobsnearlyfull
         - alert: MillraceRedisReplicaMissing # silent with a single Redis
           expr: |-
             (max(redis_connected_slaves) or vector(0)) < 2
