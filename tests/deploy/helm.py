@@ -13,7 +13,7 @@ CHART = ROOT / "deploy" / "helm" / "millrace"
 BLOB_BUCKET = {"url": "s3://example.invalid/blobs/", "region": "eu-central-1", "credentials": "container"}
 
 
-def template(values, namespace="default", apis=("keda.sh/v1alpha1",)):
+def template(values, namespace="default", apis=("keda.sh/v1alpha1", "monitoring.coreos.com/v1")):
     """Returns helm's CompletedProcess."""
     need("helm")
     words = ["helm", "template", "fleet", CHART, "-n", namespace, "-f", "-", "--kube-version=1.30.0",

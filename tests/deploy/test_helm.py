@@ -239,3 +239,37 @@ def test_the_values_in_the_manual_are_accepted():
     assert blocks
     for block in blocks:
         assert chart(yaml.safe_load(block)).objects
+
+
+def test_monitoring_has_the_files_of_the_component():
+    def contents(folder):
+        paths = [*folder.glob("dashboards/*"), folder / "rules.yaml", folder / "monitors.yaml"]
+        return {path.name: path.read_bytes() for path in paths}
+
+    source, copy = ROOT / "k8s/components/monitoring", CHART / "files/monitoring"
+    assert contents(copy) == contents(source), f"cp -R {source}/{{dashboards,rules.yaml,monitors.yaml}} {copy}"
+
+
+def test_monitoring_needs_the_operator_only_if_it_is_enabled():
+    apis = ["keda.sh/v1alpha1"]
+    assert "monitoring.enabled=false" in refusal({"monitoring": {"enabled": True}}, apis=apis)
+    assert chart({"monitoring": None}, apis=apis).objects == chart({}).objects  # as with the values of 0.4.0
+
+
+def test_monitoring_follows_the_other_values():
+    own = {"enabled": True, "labels": {"release": "stack"}, "redisExporterImage": "example.invalid/exporter:1"}
+    cluster = chart({"monitoring": own, "scaling": {"kedaNamespace": "scalers"}, "redis": {"existingSecret": "own"},
+                     "networkPolicy": {"monitoringNamespace": "watch"}}, "team")
+    selected = [one["metadata"] for one in cluster.objects if one["apiVersion"] == "monitoring.coreos.com/v1"]
+    assert {(one["namespace"], one["labels"]["release"]) for one in selected} == {("team", "stack")}
+    assert cluster.get("PodMonitor", "keda-operator")["spec"]["namespaceSelector"] == {"matchNames": ["scalers"]}
+    exporter = cluster.pod("millrace-redis-exporter").container
+    assert exporter["image"] == own["redisExporterImage"]
+    assert exporter["env"][0]["valueFrom"]["secretKeyRef"]["name"] == "own"
+    assert '"watch"' in json.dumps(cluster.get("NetworkPolicy", "exporter-metrics"))
+
+
+def test_monitoring_omits_what_the_release_lacks():
+    cluster = chart({**OWN_SERVERS, "monitoring": {"enabled": True}, "scaling": {"keda": False}})
+    assert {one["metadata"]["name"] for one in cluster.all("PodMonitor")} == {"millrace-worker", "cluster-autoscaler"}
+    assert "millrace-redis-exporter" not in json.dumps(cluster.objects)

@@ -23,7 +23,8 @@ ALLOWED = {
     r"Deployment millrace-api/.*/(env/MILLRACE_(INSECURE|(API|PROGRAM)_KEY_FILE)|volume(s|Mounts)/keys)/":
         "the chart always requires keys",
     r".*/MILLRACE_SCALE_HORIZON_SECONDS(/|$)": "the chart gives it to the gateways, the overlay local to all pods",
-    r"NetworkPolicy millrace-(nobody|names)/.*/values/4$": "the chart has no exporter for Redis",
+    r"NetworkPolicy millrace-(nobody|names)/.*/values/4$": "the chart names the exporter only if it has one",
+    r"Deployment millrace-redis-exporter/.*/fsGroup": "all pods of the chart share their defaults",
     r".*/env/MILLRACE_BLOB_CACHE_MAX/value$": "the chart's limit follows the slots",
     r"NetworkPolicy millrace-to-managed-servers/spec/egress/0/(to/7|ports/3)/": "own servers may run in the cluster",
 }
@@ -33,10 +34,13 @@ ALLOWED_IN_BASE = {
 }
 LAPTOP = {"gateway": {"service": {"type": "NodePort"}}}
 PYTHON = {"python": {"enabled": True}}
+MONITORING = {"monitoring": {"enabled": True}}
 # The values that correspond to the overlay `local` with these components.
 MIRRORED = {
     (): {},
     ("programs",): PYTHON,
+    ("monitoring",): MONITORING,
+    ("monitoring", "redis-sentinel"): {**MONITORING, "redis": {"replicas": 3}},
     ("relaxed",): {"settings": {"MILLRACE_DURABILITY": "relaxed"}},
     ("programs", "redis-sentinel"): {**PYTHON, "redis": {"replicas": 3}},
     ("blob-bucket", "programs"): {**PYTHON, "blobs": {"bucket": BLOB_BUCKET}},

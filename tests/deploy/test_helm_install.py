@@ -170,3 +170,14 @@ def test_the_formula_follows_the_version_of_keda_and_without_keda_the_workers_ar
         assert "the cluster has no KEDA" in release.refusal({})
     finally:
         release.server.reset()
+
+
+def test_monitoring_is_added_and_removed_without_restarting_a_pod(release):
+    added = "podmonitors,servicemonitors,prometheusrules"
+    release.install({})
+    pods = versions(release.get("deploy,sts"))
+    release.install({"monitoring": {"enabled": True}})
+    assert len(release.get(added)) == 7
+    assert len(release.server.admit_pods(release.namespace)) == len(pods) + 1
+    release.install({})
+    assert not release.get(added) and versions(release.get("deploy,sts")) == pods

@@ -97,6 +97,11 @@ s3: # the gateways' credentials for blobs.bucket and buckets
   existingSecret: millrace-s3 # with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; need not exist
   serviceAccountAnnotations: {}
 
+monitoring:
+  enabled: false # scrape targets, alarms and dashboards; needs the Prometheus Operator
+  labels: {} # of the monitors and rules, for a Prometheus that selects them by label
+  redisExporterImage: "" # empty: oliver006/redis_exporter from Docker Hub
+
 networkPolicy:
   enabled: true
   monitoringNamespace: monitoring # may read the metrics

@@ -28,10 +28,15 @@ metadata:
 {{- define "millrace.storeSecret" }}{{ .Values.redis.existingSecret | default "millrace-store" }}{{ end }}
 {{- define "millrace.keySecret" }}{{ .Values.keys.existingSecret | default "millrace-api-keys" }}{{ end }}
 
-{{/* The next six are conditions: they give "true" or nothing. */}}
+{{/* The next eight are conditions: they give "true" or nothing. */}}
 {{- define "millrace.hasOldImages" }}{{ if regexMatch "^v?0[.][1-3][.]" .Values.image.tag }}true{{ end }}{{ end }}
 
 {{- define "millrace.hasSentinel" }}{{ if eq (int .Values.redis.replicas) 3 }}true{{ end }}{{ end }}
+
+{{/* The values lack `monitoring` after an upgrade from 0.4.0 with --reuse-values. */}}
+{{- define "millrace.hasMonitoring" }}{{ if (.Values.monitoring).enabled }}true{{ end }}{{ end }}
+
+{{- define "millrace.hasExporter" }}{{ if .Values.redis.embedded }}{{ include "millrace.hasMonitoring" . }}{{ end }}{{ end }}
 
 {{- define "millrace.usesS3" }}{{ if or .Values.buckets .Values.blobs.bucket.url }}true{{ end }}{{ end }}
 

@@ -57,6 +57,12 @@ Renders nothing. It stops an installation or upgrade that cannot work, before an
   {{- end }}
 {{- end }}
 
+{{- if and (include "millrace.hasMonitoring" .) (not (.Capabilities.APIVersions.Has "monitoring.coreos.com/v1")) }}
+  {{- fail (print "the cluster has no Prometheus Operator (monitoring.coreos.com/v1): install it "
+    "(docs/operate/monitoring.md#install-it), or set monitoring.enabled=false.\n"
+    "helm template does not ask the cluster: add --api-versions monitoring.coreos.com/v1") }}
+{{- end }}
+
 {{- /* KEDA. */}}
 {{- if .Values.scaling.keda }}
   {{- if not (.Capabilities.APIVersions.Has "keda.sh/v1alpha1") }}

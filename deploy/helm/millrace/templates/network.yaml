@@ -1,6 +1,7 @@
 {{- /* SPDX-License-Identifier: Apache-2.0
 The policies of k8s/base/network.yaml. They select only Millrace's pods, since the namespace may be shared. */ -}}
 {{- if .Values.networkPolicy.enabled }}
+{{- $exporter := include "millrace.hasExporter" . | empty | ternary "" ", millrace-redis-exporter" }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -10,7 +11,7 @@ spec:
     matchExpressions:
       - key: app.kubernetes.io/name
         operator: In
-        values: [millrace-api, millrace-worker, millrace-rabbitmq, millrace-redis]
+        values: [millrace-api, millrace-worker, millrace-rabbitmq, millrace-redis{{ $exporter }}]
   policyTypes: [Ingress, Egress]
 ---
 apiVersion: networking.k8s.io/v1
@@ -21,7 +22,7 @@ spec:
     matchExpressions:
       - key: app.kubernetes.io/name
         operator: In
-        values: [millrace-api, millrace-worker, millrace-rabbitmq, millrace-redis]
+        values: [millrace-api, millrace-worker, millrace-rabbitmq, millrace-redis{{ $exporter }}]
   policyTypes: [Egress]
   egress:
     - to:
