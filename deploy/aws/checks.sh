@@ -45,6 +45,8 @@ check_pools() {
     fi
 }
 
+planned_api_ranges() { sed -n 's/.*"public_access_cidrs":\[\([^]]*\)\].*/\1/p' "$state/plan.json" | tr -d '"'; }
+
 check_run() {
     if [ -n "$is_new" ] || inspect_cluster; then check_pools; fi
     check_account "$is_new" "$worker_kind" "$worker_type,$workers" "$system_type,$systems"
@@ -55,6 +57,7 @@ check_run() {
         warn "docker is not installed. This run builds no image, but one with changed sources will"
     fi
     check_networks "$(planned source_ranges)"
+    check_address "source_ranges=$(planned source_ranges)" "api_ranges=$(planned_api_ranges)"
     check_tls "$is_new"
     end_checks
 }

@@ -67,5 +67,29 @@ check_networks() { # NETWORKS
     private=$(echo "$1" | tr , '\n' | sort -u |
         grep -E '^(10|127|169\.254|192\.168|172\.(1[6-9]|2[0-9]|3[01])|100\.(6[4-9]|[7-9][0-9]|1[01][0-9]|12[0-7]))\.' | xargs)
     [ -z "$private" ] || warn "private networks ($private) admit nobody from the internet: AWS sees a client's public address. \
-Make sure that --allow has yours (curl https://checkip.amazonaws.com shows it)"
+Give --allow your clients' public networks"
+}
+
+is_in_networks() { # IPV4_ADDRESS NETWORKS
+    echo "$2" | tr , '\n' | awk -F / -v address="$1" '
+        function prefix(text, bits) {
+            split(text, byte, ".")
+            return int((((byte[1] * 256 + byte[2]) * 256 + byte[3]) * 256 + byte[4]) / 2 ^ (32 - bits))
+        }
+        /^[0-9.]+\/[0-9]+$/ && prefix($1, $2) == prefix(address, $2) { found = 1 }
+        END { exit !found }'
+}
+
+# Only a warning: with a proxy, a VPN or a pool of NAT addresses, the fleet may see another address than AWS's service does.
+check_address() { # SETTING=NETWORKS.., each of which must admit this machine
+    if ! own_address=$(curl -4 -fs -m 5 https://checkip.amazonaws.com </dev/null | grep -xE '([0-9]{1,3}\.){3}[0-9]{1,3}'); then
+        warn "cannot get this machine's public address from checkip.amazonaws.com. Make sure that --allow has it"
+        return
+    fi
+    lacking=
+    for setting; do
+        is_in_networks "$own_address" "${setting#*=}" || lacking="${lacking:+$lacking or }${setting%%=*}"
+    done
+    [ -z "$lacking" ] || warn "this machine's public address is not in $lacking, so a run will probably fail after billing has \
+begun. Add $own_address/32 to --allow, or to that setting if your .tfvars file has it"
 }

@@ -39,6 +39,7 @@ check_run() {
         "$(planned server_instance_type),3" "$(planned gateway_instance_type),2"
     check_docker # each run builds, since the tag comes from the image
     check_networks "$(planned client_ranges),$(planned admin_ranges)"
+    check_address "client_ranges=$(planned client_ranges)" "admin_ranges=$(planned admin_ranges)"
     check_tls "$is_new"
     end_checks
 }

@@ -10,9 +10,9 @@ line="$*"
 said() { cat "$STAND_IN_STATE/$1" 2>/dev/null || printf %s "${2-}"; }
 
 show_variables() {
-    type=$(said type m7i.xlarge)
+    type=$(said type m7i.xlarge) ranges=$(said ranges 203.0.113.0/24)
     printf '{"variables":{'
-    printf '"%s":{"value":%s},' admin_ranges "[\"$(said ranges 203.0.113.0/24)\"]" client_ranges '[]' \
+    printf '"%s":{"value":%s},' admin_ranges "[\"$(said admin-ranges "$ranges")\"]" client_ranges "[\"$ranges\"]" \
         gateway_instance_type "\"$type\"" server_instance_type "\"$type\"" worker_instance_types "[\"$type\",\"m6i.xlarge\"]"
     echo '"worker_max":{"value":6}},"planned_values":{}}'
 }

@@ -6,7 +6,7 @@ STAND_IN_STATE is its folder: `calls` has a line for each call, `secrets/NAMESPA
 cluster it is, `version` its minor version, `keda` whether KEDA is there, in part or whole, and `unreachable` that its nodes
 are not; what contains `broken` fails. `node` and `port` are the gateway's address, `python` is what a program prints, and
 `own-programs` says that an overlay has added workers for programs. `health` is that of KEDA's triggers. `authority` is
-cert-manager's ca.crt, and `own-tls` says that an overlay has added TLS.
+cert-manager's ca.crt, and `own-tls` says that an overlay has added TLS. `address` is this machine's public one.
 """
 import base64
 import json
@@ -18,6 +18,7 @@ import signal
 import sys
 
 STATE = pathlib.Path(os.environ["STAND_IN_STATE"])
+ADDRESS_SERVICE = "https://checkip.amazonaws.com"
 NODES = {"minikube": ("mill", ""), "kind": ("", "kind://docker/mill/mill-control-plane"), "other": ("", "cloud://1")}
 
 
@@ -143,6 +144,8 @@ def docker(arguments):
 
 def curl(arguments):
     url = arguments[-1] if arguments[-1].startswith("http") else next(one for one in arguments if one.startswith("http"))
+    if url == ADDRESS_SERVICE:
+        return print(said("address", "203.0.113.7/32").partition("/")[0])
     if "192.0.2.9" in url and (STATE / "unreachable").exists():
         return 7
     if url.startswith("https:") and pathlib.Path(os.environ["CURL_CA_BUNDLE"]).read_text() != said("authority", "the authority"):

@@ -6,7 +6,8 @@ What a test puts there changes the answers: `nobody` (no credentials), `push-fai
 and `disks` (what stays behind), `interface` (what a node leaves), `status` and `version` (of the cluster),
 `unfinished-RELEASE` (a killed Helm was at it), `efs` and `efs-before` (the stage in the plan and in the state; `old`: a state
 from before there were stages), `redis` (its StatefulSet and claims), `address` (this machine's network), `api-error`,
-`docker-stopped`, `ranges` and `changes` (in the plan), `plan-error`, `after-apply` (a command), and those of stand_in_account.py.
+`docker-stopped`, `ranges`, `admin-ranges` and `changes` (in the plan), `plan-error`, `after-apply` (a command),
+and those of stand_in_account.py.
 REAL_KUBECTL is what `kubectl kustomize` is passed on to, REAL_TERRAFORM, where it is set, all of terraform.
 """
 import base64
@@ -50,7 +51,9 @@ def terraform(arguments):
     if verb == "show":
         outputs = ",".join(f'"{name}":{{"sensitive":false,"type":"string","value":"{value}"}}'
                            for name, value in {**OUTPUTS, "priced": PRICED}.items())
-        return print(f'{{"planned_values":{{"outputs":{{{outputs}}}}},"prior_state":{{"priced":{{"value":"system=old"}}}}}}')
+        networks = said("admin-ranges", OUTPUTS["source_ranges"]).replace(",", '","')
+        return print(f'{{"planned_values":{{"outputs":{{{outputs}}},"root_module":{{"public_access_cidrs":["{networks}"]}}}},'
+                     f'"prior_state":{{"priced":{{"value":"system=old"}}}}}}')
     if verb == "apply":
         (STATE / "made").touch()
         return subprocess.call(["sh", "-c", said("after-apply")])
@@ -182,7 +185,8 @@ def helm(arguments):
 
 
 def curl(arguments):
-    if not arguments[-1].endswith(("/readyz", "/environments")) and sys.stdin.read() != 'header = "Authorization: Bearer the key"\n':
+    needs_key = not arguments[-1].endswith(("/readyz", "/environments", stand_in.ADDRESS_SERVICE))
+    if needs_key and sys.stdin.read() != 'header = "Authorization: Bearer the key"\n':
         return 22
     return stand_in.curl(arguments)
 

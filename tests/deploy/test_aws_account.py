@@ -201,6 +201,7 @@ def test_up_creates_the_resources_and_down_leaves_only_the_logs(cloud, account):
 
     ended = cloud.up("--allow", "203.0.113.0/24", "--yes")
     assert not ended.returncode, ended.stdout[-5000:] + ended.stderr[-5000:]
+    assert "public address" not in ended.stderr, "the networks were not found in the real plan"
     facts = dict(line.split("=", 1) for line in (cloud.own / "facts").read_text().splitlines())
     assert (facts["FILE_SYSTEM"], facts["EFS"]) == ("", "none") and facts["NODES_MAX"] == "9" and facts["CLUSTER"] == "mill"
     assert facts["BLOB_BUCKET"] in (cloud.state / "applied-millrace.yaml").read_text()

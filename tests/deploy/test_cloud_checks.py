@@ -3,10 +3,12 @@
 import os
 import pathlib
 import re
+import subprocess
 
 import pytest
 
 from cloud import Cloud, Ec2
+from manifests import ROOT
 
 ALLOW = ("--allow", "203.0.113.0/24", "--yes")
 ON_DEMAND, SPOT = "L-1216C47A", "L-34B43A08"
@@ -141,6 +143,23 @@ def test_a_changed_address_stops_the_run_unless_the_plan_changes_the_networks(cl
     assert "only 203.0.113.0/24, so this machine probably has another address" in said and ",ADDRESS/32" in said
     arrange(cloud, {"changes": "~ public_access_cidrs = [\n# aws_vpc_security_group_ingress_rule.a will be created"})
     assert "The plan may change that" in unchanged_by(cloud, "--check", status=0)
+
+
+@pytest.mark.parametrize(("files", "warning"), [
+    ({"address": "198.51.100.7/32"}, r"not in \w+_ranges or \w+_ranges, .* Add 198.51.100.7/32 to --allow"),
+    ({"admin-ranges": "192.0.2.0/24"}, "not in (api|admin)_ranges,"),
+    ({"address": "<html>"}, "cannot get this machine's public address")], ids=["allow", "administration", "unknown"])
+def test_networks_without_this_machine_get_a_warning_before_anything_is_created(cloud, files, warning):
+    arrange(cloud, files)
+    assert re.search(warning, unchanged_by(cloud, "--check", status=0))
+
+
+@pytest.mark.parametrize(("networks", "status"), [
+    ("203.0.113.128/32", 0), ("203.0.113.129/32", 1), ("203.0.113.0/25", 1), ("192.0.2.0/24,203.0.112.0/23", 0),
+    ("203.0.113.200/25", 0), ("0.0.0.0/0", 0), ("::/0", 1), ("", 1)])
+def test_an_address_is_compared_by_the_bits_of_the_prefix(networks, status):
+    script = 'here=.; . deploy/cloud/checks.sh; is_in_networks 203.0.113.128 "$0"'
+    assert subprocess.call(["sh", "-euc", script, networks], cwd=ROOT) == status
 
 
 def test_a_new_cluster_that_does_not_admit_this_machine_says_so(cloud):

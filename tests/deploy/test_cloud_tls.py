@@ -25,10 +25,14 @@ def certificate_of(manifests):
     return certificate
 
 
+def is_request_to_fleet(call):
+    return call.startswith("curl") and "checkip" not in call
+
+
 def calls_over_https(cloud, ended):
     assert not ended.returncode and "without --tls" not in ended.stderr, ended.stderr
     calls = cloud.calls()
-    requests = [call for call in calls if call.startswith("curl")]
+    requests = [call for call in calls if is_request_to_fleet(call)]
     assert requests and all(" https://" in call and " -k " not in call for call in requests)
     return calls
 
@@ -48,7 +52,7 @@ def eks(tmp_path_factory):
 
 def test_gateways_on_eks_start_with_a_certificate_for_the_balancer(eks):
     in_order(eks.called, "cert-manager.yaml", "--dry-run=server", ("apply", "service.yaml"), ("apply", "millrace.yaml"),
-             "Ready certificate/", "curl")
+             "Ready certificate/", ("curl", "mill.elb.test"))
     assert [one["spec"]["type"] for one in eks.applied("service.yaml")] == ["LoadBalancer"]
     assert "mill.elb.test" in names_on_eks(eks)
     assert f"export MILLRACE_TLS_GATEWAY_CA_FILE={eks.own}/authority.pem\n" in eks.ended.stdout
@@ -74,7 +78,7 @@ def test_gateways_on_ec2_get_a_certificate_for_their_addresses(tmp_path, stand_i
     cloud = Ec2(tmp_path, stand_ins)
     (cloud.state / "broken").write_text("Ready certificate")
     assert "get no certificate" in cloud.up(*UP, "--spot").stderr
-    assert not any(call.startswith("curl") for call in cloud.calls())
+    assert not any(is_request_to_fleet(call) for call in cloud.calls())
     (cloud.state / "broken").unlink()
     ended = cloud.up("--yes")
     calls_over_https(cloud, ended)

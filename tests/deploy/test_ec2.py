@@ -168,7 +168,7 @@ def test_one_command_makes_instances_hands_over_applies_and_multiplies(fleet):
         "terraform -chdir=", "plan -input=false", "apply -input=false", "cat /var/lib/rancher/millrace/tokens/server",
         "16443:127.0.0.1:6443", "apply -k " + str(ROOT / "k8s/cloud-controller"), "keda-2.", "cluster-operator.yml",
         "docker build", "images import", "crictl pull", "create secret", "apply -k " + str(fleet.folder / "manifests"),
-        "rabbitmqcluster/millrace-rabbitmq", "curl")]
+        "rabbitmqcluster/millrace-rabbitmq", ":30080/")]
     assert steps == sorted(steps)
     asked = [call for call in said if call.startswith("curl")]
     assert any("198.51.100.1:30080/matrix" in call for call in asked)
