@@ -6,12 +6,13 @@
 cert_manager=1.21.2
 has_tls='' had_tls='' tls_names=''
 
-# The file keeps the option until the cluster has it.
-remember_tls() { # FILE IS_TRIAL
-    if [ -e "$1" ]; then
-        has_tls=1 had_tls=1
+# The file keeps the option until the cluster has it. Only a saved authority shows that a run got that far.
+remember_tls() { # FOLDER IS_TRIAL
+    if [ -e "$1/tls" ]; then
+        has_tls=1
+        [ ! -e "$1/authority.pem" ] || had_tls=1
     elif [ -n "$has_tls" ] && [ -z "$2" ]; then
-        touch "$1"
+        touch "$1/tls"
     fi
 }
 

@@ -132,6 +132,14 @@ def test_an_existing_cluster_is_warned_before_its_tls_changes(cloud):
     assert "your own overlay" in unchanged_by(cloud, "--check", status=0)
 
 
+def test_the_warning_of_a_switch_to_tls_is_repeated_until_it_has_happened(cloud):
+    arrange(cloud.make(), {"docker-stopped": ""})
+    unchanged_by(cloud, "--tls", status=1)
+    assert "will serve only HTTPS" in unchanged_by(cloud, status=1)
+    (cloud.own / "authority.pem").touch()
+    assert "will serve only HTTPS" not in unchanged_by(cloud, status=1)
+
+
 def test_a_private_network_gets_a_warning(cloud):
     arrange(cloud, {"ranges": "192.168.1.0/24,172.32.0.0/16"})
     assert "warning: private networks (192.168.1.0/24)" in unchanged_by(cloud, "--check", status=0)
