@@ -3,6 +3,10 @@
 # Copies the images of Redis, RabbitMQ and Alloy to the cluster's registry, for deploy/up. Docker Hub limits the pulls of an
 # address; all nodes share one, and each new worker node pulls Alloy. An image that cannot be copied still comes from Docker Hub.
 
+list_server_images() {
+    sed -n 's|^ *image: \(docker\.io/[^ ]*\).*|\1|p' "$here/k8s/base/redis.yaml" "$here/k8s/components/rabbitmq-cluster/rabbitmq.yaml"
+}
+
 has_copy() { # NAME:TAG
     aws ecr describe-images --region "$region" --repository-name "${registry#*/}/${1%:*}" --image-ids "imageTag=${1#*:}" >/dev/null 2>&1
 }
@@ -44,9 +48,19 @@ copy_alloy() {
 # release, so existing copies are renewed if RENEW is not empty.
 copy_images() { # RENEW
     should_renew=$1
-    for manifest in base/redis.yaml components/rabbitmq-cluster/rabbitmq.yaml; do
-        original=$(sed -n 's|^ *image: \(docker\.io/[^ ]*\).*|\1|p' "$here/k8s/$manifest")
-        if [ -n "$original" ] && copy_image "$original"; then echo "COPY=$original $registry/${original##*/}" >>"$state/facts"; fi
+    for original in $(list_server_images); do
+        if copy_image "$original"; then echo "COPY=$original $registry/${original##*/}" >>"$state/facts"; fi
     done
     copy_alloy
+}
+
+# Prints a fact COPY for each copy that a server uses now, for deploy/ci/rollout. Another image would restart the server.
+list_copies_in_use() { # CLUSTER
+    in_use=$(kubectl -n millrace get statefulset -o 'jsonpath={.items[*].spec.template.spec.containers[*].image}') ||
+        fail "cannot find out which images the servers use; see kubectl's error above"
+    for original in $(list_server_images); do
+        for image in $in_use; do
+            case $image in *.dkr.ecr.*/"$1/${original##*/}") echo "COPY=$original $image" ;; esac
+        done
+    done
 }

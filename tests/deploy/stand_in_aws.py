@@ -14,6 +14,7 @@ import base64
 import json
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -152,6 +153,8 @@ def kubectl(arguments):
         return stand_in.tunnel()
     if line == "-n millrace get statefulset -o name":
         return print("statefulset/millrace-redis")
+    if "get statefulset" in line and line.endswith(".image}"):
+        return print(*re.findall(r" image: (\S+)", said("applied-millrace.yaml")), end="")
     if line == "-n millrace get deployment -o name":
         return print("deployment/millrace-api")
     if "pvc/data-millrace-redis-0" in arguments:

@@ -242,6 +242,17 @@ def test_a_rollout_reaches_the_gateway_from_where_the_balancer_lets_nobody_in(ma
     assert "the key" not in "\n".join(calls) + ended.stdout
 
 
+def test_a_rollout_with_outdated_facts_does_not_restart_the_servers(made):
+    def servers():
+        return [one for one in made.applied() if one["kind"] in ("StatefulSet", "RabbitmqCluster")]
+
+    before = servers()
+    older, _ = (made.own / "facts").read_text().split("COPY=", 1)
+    ended = roll_out(made, older, (made.own / "images").read_text())
+    assert not ended.returncode, ended.stderr
+    assert len(before) == 2 and servers() == before
+
+
 def test_without_credentials_nothing_begins(cloud):
     (cloud.state / "nobody").touch()
     refused = cloud.up(*ALLOW)
