@@ -23,7 +23,7 @@ static void measure_disk(struct blob_store *b, int64_t bytes)
     b->disk.size = b->disk.free = INT64_MAX / 2; /* assumed if the file system reports no size */
     if (fstatvfs(b->dir.fd, &st) || !st.f_blocks || !st.f_frsize || st.f_blocks > (uint64_t)b->disk.size / st.f_frsize)
         return;
-    b->disk.size = (int64_t)(st.f_blocks * st.f_frsize);
+    b->disk.size = (int64_t)((st.f_blocks - st.f_bfree + st.f_bavail) * st.f_frsize); /* without reserved blocks */
     b->disk.free = (int64_t)(st.f_bavail * st.f_frsize);
 }
 

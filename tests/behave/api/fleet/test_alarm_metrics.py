@@ -50,7 +50,7 @@ def test_without_redis_submits_count_and_reads_do_not(fleet):
 def test_the_share_of_the_disk_is_that_of_the_file_system(fleet):
     def true_ratios():
         disk = shutil.disk_usage(fleet.blob_dir)
-        return {"disk": pytest.approx(1 - disk.free / disk.total, abs=0.005), "quota": 0}
+        return {"disk": pytest.approx(disk.used / (disk.used + disk.free), abs=0.005), "quota": 0}
 
     fleet.start_gateway()
     eventually(lambda: blob_ratios(fleet) == true_ratios())
