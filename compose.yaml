@@ -71,6 +71,7 @@ services:
       # Programs are accepted only if PROGRAM_KEYS names a key file.
       MILLRACE_ENVIRONMENTS_FILE: ${PROGRAM_KEYS:+/etc/millrace/environments.json}
       MILLRACE_PROGRAM_KEY_FILE: ${PROGRAM_KEYS:+/etc/millrace/keys}
+    stop_grace_period: 55s # for requests that wait for Redis
     volumes: ["blobs:/var/lib/millrace/blobs", *environments, "${PROGRAM_KEYS:-/dev/null}:/etc/millrace/keys:ro"]
     depends_on: *needs
 

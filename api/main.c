@@ -29,16 +29,20 @@ struct ending {
     uv_timer_t      poll;
     uv_prepare_t    turn; /* of the loop */
     uv_timer_t      keys;
-    int64_t         until_ms;
+    int64_t         signalled_ms, limit_ms;
 };
 
 static void on_stop_poll(uv_timer_t *poll)
 {
     struct ending  *end = poll->data;
     struct gateway *gw = end->gw;
+    int64_t         hold_ms = gw->settings.hold_s * 1000;
 
+    /* An upgrade may restart Redis while it replaces the gateways. */
+    if (hold_ms > end->limit_ms && store_is_holding(gw->store) && holds_are_pending(gw))
+        end->limit_ms = hold_ms;
     if ((gw->submits || http_streams(gw->http) || holds_are_pending(gw) || store_tally_flush(gw->store)) &&
-        mono_ms() < end->until_ms)
+        mono_ms() - end->signalled_ms < end->limit_ms)
         return;
     uv_timer_stop(poll);
     uv_stop(end->gw->loop);
@@ -54,7 +58,8 @@ static void on_signal(uv_signal_t *signal, int number)
     }
     log_event(EVENT_GATEWAY_STOPS, LOG_INT("signal", number), LOG_INT("submits", end->gw->submits),
               LOG_INT("streams", http_streams(end->gw->http)));
-    end->until_ms = mono_ms() + STOP_MAX_MS;
+    end->signalled_ms = mono_ms();
+    end->limit_ms = STOP_MAX_MS;
     services_drain(end->gw);
     uv_timer_start(&end->poll, on_stop_poll, 50, 20);
 }

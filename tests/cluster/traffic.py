@@ -53,7 +53,7 @@ class Traffic:
             if status == 202:
                 self.accepted.append((json.loads(text)["id"], data))
             else:
-                self.refusals.append(f"{status} {text[:120]}")
+                self.refusals.append(f"{status} {text[:240]}")
         except (OSError, http.client.HTTPException) as error:
             self.refusals.append(type(error).__name__)
         self.seconds.append(time.monotonic() - start)

@@ -5,7 +5,7 @@ import contextlib
 import hashlib
 import json
 import socket
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 
 import pytest
 import redis
@@ -370,9 +370,10 @@ def test_a_key_may_hold_what_its_rate_allows_and_loses_its_requests_when_removed
     assert all(map(ids_of, held)) and removed.result().status_code == 401
 
 
-@pytest.mark.not_core(but=["True"])
-@pytest.mark.parametrize("is_back", [True, False])
-def test_a_stopping_gateway_answers_its_held_requests(outage, is_back):
+@pytest.mark.not_core(but=["True-0"])
+@pytest.mark.parametrize("is_back, seconds", [(True, 0), (True, 11), (False, 0)])
+def test_a_stopping_gateway_answers_its_held_requests(outage, is_back, seconds):
+    """Other requests get 10 s to finish."""
     outage.start_gateway()
     outage.begin_at("create", is_run=False)
     requests = [outage.send("PUT", ENQUEUE, data=b"in flight")]
@@ -381,6 +382,7 @@ def test_a_stopping_gateway_answers_its_held_requests(outage, is_back):
     outage.await_held(1)
     outage.gateway.sigterm()
     eventually(lambda: outage.gateway.events("gateway-stops"))
+    assert not wait(requests, seconds).done
     if is_back:
         outage.end()
     assert [each.result().status_code for each in requests] == [202 if is_back else 503] * 2
