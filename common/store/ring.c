@@ -306,11 +306,13 @@ static void keep_pull(struct store *s, const struct call *c, const struct reply_
 
     if (!parts->reply.item_count)
         return;
-    replay = call_new(s, SCRIPT_pulled, NULL, NULL);
-    call_text(replay, c->subject);
+    replay = call_again(s, c);
+    replay->script = SCRIPT_pulled;
     call_int(replay, s->config.retention_ms);
-    for (size_t i = 0; i < parts->reply.item_count; i++)
+    for (size_t i = 0; i < parts->reply.item_count; i++) {
         call_text(replay, parts->reply.items[i].id);
+        call_bytes(replay, parts->reply.items[i].data, parts->reply.items[i].len);
+    }
     add(s, replay, KNOWN_NONE);
     call_free(replay);
 }

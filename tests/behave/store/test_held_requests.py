@@ -141,6 +141,21 @@ def test_a_submit_in_flight_makes_one_job(fleet, outage, is_run):
     assert sorted(group.follow()) == sorted(jobs) and group.jobs() == {"completed": 14}
 
 
+@pytest.mark.not_core
+def test_a_pull_with_a_key_gets_its_batch_again_after_redis_has_lost_it(servers, fleet, outage):
+    def pull():
+        return fleet.call("POST", "/pullCompleted?top=9", headers={"Idempotency-Key": "k"}).json()
+
+    outage.start_gateway()
+    fleet.start_worker()
+    jobs = {fleet.wait_end(fleet.submit_hash(data))["id"] for data in (b"x", b"y")}
+    first = pull()
+    outage.begin()
+    servers.store().flushall()
+    outage.end()
+    assert {each["id"] for each in first} == jobs and pull() == first and fleet.pull() == []
+
+
 def test_a_pull_is_sent_twice_only_with_an_idempotency_key(fleet, outage):
     outage.start_gateway()
     fleet.start_worker()

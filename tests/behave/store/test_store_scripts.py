@@ -122,7 +122,7 @@ def test_accept_never_creates(store):
 
 def test_accept_makes_a_job_known_that_was_lost_with_its_worker(store):
     job, pulled = Job(store), Job(store)
-    store.call("pulled", KIND, DAY, pulled.id)
+    store.call("pulled", KIND, 1, "", DAY, pulled.id, "x")
     for each in (job, pulled):
         assert store.call("accept", each.id, "1", each.born()) == "ok"
     assert store.state(job) == "pending" and store.ttl(f"job:{job.id}") == -1
@@ -749,6 +749,13 @@ def test_pull_with_a_key_repeats_its_batch(store):
     assert store.pull(10, "key") == first and len(first) == 1
     assert 0 < store.ttl(f"batch:{KIND}:key") <= 600_000
     assert list(store.pull(10, "other")) == [later.id]
+
+
+def test_a_replayed_pull_leaves_its_results_if_its_key_has_got_another_batch(store):
+    assert store.pull(10, "key") == {}
+    job = finished(store, b"a")
+    store.call("pulled", KIND, 10, "key", DAY, job.id, b"a")
+    assert store.pull(10, "key") == {} and list(store.pull()) == [job.id]
 
 
 def test_pull_is_capped(store):

@@ -485,7 +485,7 @@ def test_of_a_member_that_has_expired_a_mark_is_no_record(store, name):
     assert list(store.pull()) == [job.id]
     store.r.delete(f"job:{job.id}")
     store.new_epoch()
-    assert store.call("pulled", KIND, DAY, job.id) == "ok"
+    assert store.call("pulled", KIND, 1, "", DAY, job.id, "x") == "ok"
     assert store.call("group_ends", name, DAY, 0, 10, 0)[3:] == [job.id, None]
     store.r.delete(f"job:{job.id}")
 
