@@ -207,6 +207,24 @@ def test_a_lost_record_regains_its_idempotency_key_and_group(store, step):
     assert store.create(Job(store, idem="a", digest="d"))[:2] == ["exists", job.id]
 
 
+@pytest.mark.parametrize("way", ["claim", "due", "bundle"])
+@pytest.mark.parametrize("key, digest, later_ms, jobs", [
+    ("a", "d", 61_000, 1), ("a", "other", 61_000, 2), ("a", "d", 5000, 2), ("reuse:d.0", "d", 61_000, 2)])
+def test_a_submit_that_is_repeated_after_a_long_outage_makes_one_job(store, way, key, digest, later_ms, jobs):
+    """The first submit has published its message, and its unconfirmed record has expired."""
+    first = Job(store, idem=key, digest="d")
+    first.created -= later_ms
+    deliver = {"claim": lambda: store.claim(first), "bundle": Bundle(store, first).finish,
+               "due": lambda: store.call("due", first.id, first.epoch, first.born())}[way]
+    store.new_epoch()
+    repeat = Job(store, idem=key, digest=digest)
+    repeat.created = first.created + later_ms
+    store.create(repeat)
+    store.accept(repeat)
+    deliver()
+    assert store.stats()["jobs"]["accepted"] == jobs and states(store, repeat) == ["pending"]
+
+
 def test_a_replayed_accept_does_not_create_a_job_that_it_had_refused(store):
     job = Job(store)
     bundle = Bundle(store, job, age=YOUNG + 1000)

@@ -30,10 +30,10 @@ if is_end(state) then
 end
 local now, us = clock()
 if not state then
-    if ARGV[5] == ARGV[1] then
+    local b = ARGV[5] ~= ARGV[1] and cjson.decode(ARGV[9])
+    if not b or rare().was_submitted_again(b) then
         return 'gone'
     end
-    local b = cjson.decode(ARGV[9])
     ties, placed = transition.recreate(id, b)
     state, kind, attempt, deadline = 'pending', b.kind, b.attempt, b.deadline > 0 and b.deadline
     sender = b.sender

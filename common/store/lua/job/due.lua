@@ -14,7 +14,7 @@ if placed then
 end
 if is_end(state) then
     return 'terminal'
-elseif not state and ARGV[3] == ARGV[1] then
+elseif not state and (ARGV[3] == ARGV[1] or rare().was_submitted_again(cjson.decode(ARGV[4]))) then
     return 'gone'
 elseif not state then
     placed = select(2, transition.recreate(id, cjson.decode(ARGV[4])))

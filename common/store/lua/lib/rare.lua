@@ -406,6 +406,16 @@ rare = function()
         end
     end
 
+    -- For a message without a record, whose decoded `born` is b: returns whether its submit was repeated after its
+    -- unconfirmed record had expired, as in a power cut. The repeat's job is then the only one for that Idempotency-Key.
+    -- An earlier repeat shows a loss of data instead, and a key of reuse.lua is shared by different submits.
+    function t.was_submitted_again(b)
+        local other = b.idem ~= '' and string.sub(b.idem, 1, 6) ~= 'reuse:' and call('GET', 'idem:' .. b.idem)
+        local r = other and call('HMGET', 'job:' .. other, 'digest', 'created')
+        -- Half the record's TTL, since the repeat may have begun before the expiry.
+        return r and r[1] == b.digest and r[2] - b.created >= 30000
+    end
+
     -- Gives a restored job its Idempotency-Key back, unless another job has taken it since.
     function t.restore_key(id, b)
         if b.idem ~= '' then
