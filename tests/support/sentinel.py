@@ -109,7 +109,9 @@ class Nodes(list):
             primary, = (node for node in self if node.address == address)
             assert all(node.is_ready() and node.monitored() == address for node in self)
             state = primary.replication()
-            assert state["role"] == "master" and state["min_slaves_good_slaves"] == 2, state
+            is_guard_off = primary.client().config_get("min-replicas-max-lag") == {"min-replicas-max-lag": "0"}
+            replicas = "connected_slaves" if is_guard_off else "min_slaves_good_slaves"
+            assert state["role"] == "master" and state[replicas] == 2, state
             return primary
         return until(agreed, "a primary with two replicas")
 
