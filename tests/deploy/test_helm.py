@@ -230,7 +230,7 @@ def test_the_schema_refuses_unknown_names_in_every_section_of_the_values():
                 yield from open_sections(inner, rule["properties"][name], name)
 
     assert set(open_sections(yaml.safe_load((CHART / "values.yaml").read_text()), schema, "")) == {
-        "environments", "commands", "annotations", "serviceAccountAnnotations", "nodeSelector",
+        "environments", "commands", "annotations", "labels", "serviceAccountAnnotations", "nodeSelector",
         "pools"}
 
 
