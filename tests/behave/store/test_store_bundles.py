@@ -225,6 +225,20 @@ def test_a_submit_that_is_repeated_after_a_long_outage_makes_one_job(store, way,
     assert store.stats()["jobs"]["accepted"] == jobs and states(store, repeat) == ["pending"]
 
 
+@pytest.mark.parametrize("is_older_than_the_loss, jobs", [(True, 2), (False, 1)])
+def test_a_repeated_key_drops_no_job_whose_record_was_lost_with_all_data(store, is_older_than_the_loss, jobs):
+    first = Job(store, idem="a", digest="d")
+    store.r.flushall()
+    store.epoch = store.r.evalsha(store.shas["boot"], 0, store.run_id, store.epoch).decode()
+    first.created = int(store.epoch) // 1000 + (-1 if is_older_than_the_loss else 1)
+    repeat = Job(store, idem="a", digest="d")
+    repeat.created = first.created + 61_000
+    store.create(repeat)
+    store.accept(repeat)
+    store.claim(first)
+    assert store.stats()["jobs"]["accepted"] == jobs
+
+
 def test_a_replayed_accept_does_not_create_a_job_that_it_had_refused(store):
     job = Job(store)
     bundle = Bundle(store, job, age=YOUNG + 1000)

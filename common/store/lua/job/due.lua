@@ -14,10 +14,12 @@ if placed then
 end
 if is_end(state) then
     return 'terminal'
-elseif not state and (ARGV[3] == ARGV[1] or rare().was_submitted_again(cjson.decode(ARGV[4]))) then
-    return 'gone'
 elseif not state then
-    placed = select(2, transition.recreate(id, cjson.decode(ARGV[4])))
+    local b = ARGV[3] ~= ARGV[1] and cjson.decode(ARGV[4])
+    if not b or rare().was_submitted_again(b) then
+        return 'gone'
+    end
+    placed = select(2, transition.recreate(id, b))
     waits = ARGV[5]
 end
 if ARGV[6] or not ARGV[5] then -- the first message of a job with `after` never reaches a work queue

@@ -1,11 +1,13 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: rare
 -- pull(epoch, kind, top, idem): returns ok, then id and result of up to `top` completed jobs, newest first, and removes
 -- them from done:KIND. The same Idempotency-Key gets the same batch. Returns later and ms just after a Redis restart,
 -- while other gateways may still be replaying their pulls.
 local kind, idem = ARGV[2], ARGV[4]
+local batch_key, batch_ms = rare().batch_key(kind, idem)
 if idem ~= '' then
-    local batch = call('GET', 'batch:' .. kind .. ':' .. idem)
+    local batch = call('GET', batch_key)
     if batch then
         return cmsgpack.unpack(batch)
     end
@@ -31,6 +33,6 @@ while left > 0 do
     call('ZREMRANGEBYRANK', 'done:' .. kind, -#ids, -1)
 end
 if idem ~= '' then
-    call('SET', 'batch:' .. kind .. ':' .. idem, cmsgpack.pack(answer), 'PX', 600000)
+    call('SET', batch_key, cmsgpack.pack(answer), 'PX', batch_ms)
 end
 return answer

@@ -408,12 +408,21 @@ rare = function()
 
     -- For a message without a record, whose decoded `born` is b: returns whether its submit was repeated after its
     -- unconfirmed record had expired, as in a power cut. The repeat's job is then the only one for that Idempotency-Key.
-    -- An earlier repeat shows a loss of data instead, and a key of reuse.lua is shared by different submits.
+    -- If Redis lost the record instead, a client may have its id. A key of reuse.lua is shared by different submits.
     function t.was_submitted_again(b)
         local other = b.idem ~= '' and string.sub(b.idem, 1, 6) ~= 'reuse:' and call('GET', 'idem:' .. b.idem)
         local r = other and call('HMGET', 'job:' .. other, 'digest', 'created')
         -- Half the record's TTL, since the repeat may have begun before the expiry.
-        return r and r[1] == b.digest and r[2] - b.created >= 30000
+        if not r or r[1] ~= b.digest or r[2] - b.created < 30000 then
+            return false
+        end
+        local gap = cjson.decode(call('GET', 'work:gaps') or '[]')[1]
+        return not (gap and gap[1] == 0 and b.created < gap[2])
+    end
+
+    -- Returns the key under which a pull's answer is kept for a repeat of its Idempotency-Key, and for how many ms.
+    function t.batch_key(kind, idem)
+        return 'batch:' .. kind .. ':' .. idem, 600000
     end
 
     -- Gives a restored job its Idempotency-Key back, unless another job has taken it since.
