@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from harness import eventually, refused
 from large_products import accepted, completed, put_blob, random_operand, submit_json
+from metrics import scrape
 
 BODY = b"x" * 2_000_000  # more than the disk has free after five_products()
 
@@ -215,7 +216,7 @@ def test_the_blob_quota_evicts_like_a_full_disk(start, tmp_path):
     (tmp_path / "blobs/00").mkdir(parents=True)
     (tmp_path / "blobs/00/00000000-0000-7000-8000-000000000000").touch()
     fleet = start(tmp_path, MILLRACE_BLOB_QUOTA="4M")
-    eventually(lambda: "\nmillrace_blobs 1\n" in fleet.call("GET", "/metrics").text, what="the first sweep")
+    eventually(lambda: scrape(fleet, "millrace_blobs").get("") == 1, what="the first sweep")
     fleet.start_worker(MILLRACE_KINDS="matrix", MILLRACE_BLOB_DIR=tmp_path / "cache",
                        MILLRACE_BLOB_URL=fleet.gateways[0].url)
     jobs = five_products(fleet)
