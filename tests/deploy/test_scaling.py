@@ -10,6 +10,7 @@ import urllib.parse
 import pytest
 import requests
 
+from gateway_stop import gateway_stop_seconds
 from harness import free_port
 from manifests import (KINDS, RENDERINGS, ROOT, Cluster, build, defined, each_rendering, groups_of_nodes, kubectl,
                        quantity, rendered)
@@ -182,7 +183,7 @@ def test_the_longest_job_fits_into_the_grace_of_its_worker(cluster):
 def test_a_gateway_has_the_time_to_answer(cluster):
     pod = cluster.pod("millrace-api")
     sleep_s = pod.container["lifecycle"]["preStop"]["sleep"]["seconds"]
-    assert pod.spec["terminationGracePeriodSeconds"] > sleep_s + defined("api/main.c", "STOP_MAX_MS") / 1000
+    assert pod.spec["terminationGracePeriodSeconds"] > sleep_s + gateway_stop_seconds()
 
 
 @each_rendering()

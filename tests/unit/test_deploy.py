@@ -8,6 +8,8 @@ import shutil
 import subprocess
 
 import pytest
+from fleet.supervisor import GATEWAY_STOP_SECONDS
+from gateway_stop import gateway_stop_seconds
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(os.environ.get("MILLRACE_BUILD", ROOT / "build" / "release"))
@@ -79,9 +81,9 @@ def test_a_worker_has_the_time_to_drain():
 
 
 def test_a_gateway_has_the_time_to_answer():
-    stop_ms = int(re.search(r"#define STOP_MAX_MS (\d+)", (ROOT / "api" / "main.c").read_text())[1])
     unit = (SYSTEMD / "millrace-api.service.in").read_text()
-    assert int(re.search(r"^TimeoutStopSec=(\d+)", unit, re.MULTILINE)[1]) * 1000 > stop_ms
+    assert int(re.search(r"^TimeoutStopSec=(\d+)", unit, re.MULTILINE)[1]) > gateway_stop_seconds()
+    assert gateway_stop_seconds() < GATEWAY_STOP_SECONDS
 
 
 @pytest.mark.skipif(not shutil.which("systemd-analyze"), reason="systemd-analyze is not installed")

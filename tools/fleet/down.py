@@ -9,7 +9,7 @@ import time
 from fleet import flags, process
 from fleet.folder import Folder, Refused, kill_leftovers
 
-SERVERS_DOWN_SECONDS = 60  # beyond the grace of the workers
+SERVERS_DOWN_SECONDS = 95  # for the gateway and both servers, beyond the grace of the workers
 
 
 def add_parser(verbs: "argparse._SubParsersAction[argparse.ArgumentParser]") -> None:

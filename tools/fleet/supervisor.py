@@ -32,6 +32,7 @@ SCALE_SECONDS = 0.5
 LOGS_SECONDS = 10
 SERVER_START_SECONDS = 300  # RabbitMQ takes minutes on a machine that is busy; one that dies is noticed sooner
 SERVER_STOP_SECONDS = 20  # RabbitMQ does not listen to SIGTERM while it starts
+GATEWAY_STOP_SECONDS = 55  # for requests that wait for Redis
 READY_SECONDS = 120
 SETTLE_SECONDS = 5
 
@@ -285,12 +286,13 @@ class Supervisor:
         asked = self._signals
         if self._own and self._own.workers and asked:
             self._say("stopping; running jobs may finish (again: at once)")
-        stages = [[keeper] for keeper in reversed(self._keepers)]  # the gateway first, epmd last
+        remaining = list(self._keepers)
         if self._own:
             self._stop_all(self._own.workers, self._folder.state["grace_seconds"], asked)
+            self._stop_all([remaining.pop()], GATEWAY_STOP_SECONDS, asked)
         seconds = SERVER_STOP_SECONDS if self._own else 0  # before that, no server has served yet
-        for stage in stages:
-            self._stop_all(stage, seconds, asked)
+        for keeper in reversed(remaining):  # epmd last
+            self._stop_all([keeper], seconds, asked)
         process.kill_orphans()
         self._daemons.clean_up()
         if self._own:  # RabbitMQ has served, and was stopped in order
