@@ -45,7 +45,8 @@ check_pools() {
     fi
 }
 
-planned_api_ranges() { sed -n 's/.*"public_access_cidrs":\[\([^]]*\)\].*/\1/p' "$state/plan.json" | tr -d '"'; }
+# Only a list of strings: under sensitive_values, the plan has the same name with booleans.
+planned_api_ranges() { sed -n 's/.*"public_access_cidrs":\[\("[^]]*\)\].*/\1/p' "$state/plan.json" | tr -d '"'; }
 
 check_run() {
     if [ -n "$is_new" ] || inspect_cluster; then check_pools; fi

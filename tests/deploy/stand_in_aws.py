@@ -53,7 +53,8 @@ def terraform(arguments):
         outputs = ",".join(f'"{name}":{{"sensitive":false,"type":"string","value":"{value}"}}'
                            for name, value in {**OUTPUTS, "priced": PRICED}.items())
         networks = said("admin-ranges", OUTPUTS["source_ranges"]).replace(",", '","')
-        return print(f'{{"planned_values":{{"outputs":{{{outputs}}},"root_module":{{"public_access_cidrs":["{networks}"]}}}},'
+        cluster = f'"values":{{"public_access_cidrs":["{networks}"]}},"sensitive_values":{{"public_access_cidrs":[false]}}'
+        return print(f'{{"planned_values":{{"outputs":{{{outputs}}},"root_module":{{{cluster}}}}},'
                      f'"prior_state":{{"priced":{{"value":"system=old"}}}}}}')
     if verb == "apply":
         (STATE / "made").touch()
