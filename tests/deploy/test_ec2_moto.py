@@ -87,7 +87,9 @@ def test_apply_creates_the_fleet_and_destroy_leaves_nothing(account, tmp_path):
     # As the Cluster Autoscaler would. The plan must not take the worker away, and destroy must.
     account.ask("autoscaling", "set_desired_capacity", AutoScalingGroupName="mill-worker", DesiredCapacity=1)
     root.must("plan", "-out=plan", *VARIABLES, **account.env)
-    assert moto_account.planned_changes(root.must("show", "-json", "plan")) == {}
+    plan = root.must("show", "-json", "plan")
+    assert moto_account.planned_changes(plan) == {}
+    check_what_up_reads(plan)
 
     root.must("destroy", "-auto-approve", *VARIABLES, **account.env)
     assert account.contents() == before
@@ -118,6 +120,18 @@ def test_a_fleet_of_release_4_keeps_its_servers_and_disks_when_the_zones_change(
         assert "aws_ebs_volume.server[0]" in deleted_without("", earlier)
         register_image(account, "debian-12-amd64-20260201-1")
         assert deleted_without("", current) == deleted_without("ab", current) == []
+
+
+def check_what_up_reads(plan):
+    """test_cloud_checks.py has the checks themselves, but only a mock's plan."""
+    script = """here=. folder=. is_new=1 spot=false
+        . deploy/ec2/checks.sh
+        run_terraform() { cat; }
+        for name in check_account check_address; do eval "$name"'() { echo "$@"; }'; done
+        for name in check_docker check_tls end_checks; do eval "$name() { :; }"; done
+        check_run"""
+    assert subprocess.check_output(["sh", "-euc", script], input=plan, text=True, cwd=ROOT).splitlines() == [
+        "1 on-demand m7i.xlarge,144 m7i.xlarge,3 c7i.xlarge,2", "client_ranges=192.0.2.0/24 admin_ranges=203.0.113.7/32"]
 
 
 def check_instances(account, instances, urls):
