@@ -131,11 +131,13 @@ def test_bundled_and_large_jobs_of_two_senders_take_turns(senders):
     """While both wait, neither gets ahead in slot time by more than a turn, a tick and the job that is running."""
     start_lane_worker(senders, 1, MILLRACE_PASS_JOBS=1)
     wait_for_lanes(senders)
-    senders.call("POST", "/kinds/hash/pause")
+    blocker = senders.submit("spin", seconds=600)  # not a pause: the jobs of a paused kind are not bundled
+    senders.wait_state(blocker, "in-progress")
+    await_lane_reports(senders, "hash")
     small = submit_many(senders, "ann", 6000, "hash", iterations=4000)
     large = [submit(senders, "bob", "hash", b"x", iterations=100_000) for _ in range(40)]
     await_lane_reports(senders, "hash")
-    senders.call("POST", "/kinds/hash/resume")
+    senders.call("DELETE", f"/jobs/{blocker}")
     eventually(lambda: all(senders.job(jobs[-1])["state"] == "completed" for jobs in (small, large)), 600, every=0.5)
     anns, bobs = (eventually(lambda jobs=jobs: slot_times(senders, jobs), 600, every=1) for jobs in (small, large))
     assert any("bundle" in line for line in senders.events("job-completed"))
