@@ -140,7 +140,7 @@ def test_a_blob_stays_until_a_replica_knows_that_it_is_spent(pair, fleet):
     gateway = fleet.start_gateway()
     name = fleet.call("PUT", "/blobs", data=b"input").json()["id"]
     pair.hold_up()
-    pair.primary.client.zadd("spent", {name: 0})
+    pair.primary.client.zadd("spent", {name: pair.primary.client.time()[0] * 1000})  # overdue.lua drops old entries
     eventually(lambda: timeouts(gateway), 30)
     assert fleet.call("GET", f"/blobs/{name}").content == b"input"
 
