@@ -71,6 +71,8 @@ static const char *unfit(const char *info)
     info_field(info, "maxmemory_policy", policy, sizeof policy);
     if (atoi(version) < 7)
         return "this Redis is older than 7.0";
+    if (strstr(info, "\nloading:1")) /* it reports aof_enabled:0 meanwhile, and may be ready by the next command */
+        return "LOADING Redis is loading the dataset in memory";
     if (strcmp(limit, "0") != 0 && strcmp(policy, "noeviction") != 0)
         return "this Redis has a maxmemory with a policy that evicts records; set maxmemory-policy noeviction";
     return NULL;

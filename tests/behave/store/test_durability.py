@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from harness import BUILD, eventually
+from proxy import Proxy
 from replicated import Node, Replicated
 
 
@@ -244,6 +245,19 @@ def test_always_that_is_hidden_or_suspended_gets_a_warning(single, servers, make
     fleet.start_gateway()
     assert remedy in eventually(lambda: fleet.events("store-not-synced"))[0]["remedy"]
     assert warnings(fleet) == shown and fleet.submit_hash(b"x")
+
+
+def test_a_redis_that_was_loading_during_the_handshake_gets_no_warning(single, servers, make_fleet):
+    def edit_first_info(data):
+        if b"\nloading:0" in data:
+            proxy.edit = lambda later: later
+        return data.replace(b"\nloading:0", b"\nloading:1").replace(b"aof_enabled:1", b"aof_enabled:0")
+
+    with contextlib.closing(Proxy(single.port)) as proxy:
+        proxy.edit = edit_first_info
+        fleet = make_fleet(servers, MILLRACE_REDIS_URL=proxy.url(single.url))
+        fleet.start_gateway()
+        assert proxy.edit is not edit_first_info and "store-not-durable" not in warnings(fleet)
 
 
 @pytest.mark.not_core
