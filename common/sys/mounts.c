@@ -97,9 +97,8 @@ int mounts_protect_tree(const char *path)
 }
 
 /* A user namespace must repeat the host's options for access times. */
-int mounts_add_proc(const char *path)
+int mounts_add_proc(const char *path, unsigned long flags)
 {
-    unsigned long  flags = MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC;
     struct statvfs host;
 
     if (statvfs("/proc", &host) == 0) {
@@ -107,5 +106,5 @@ int mounts_add_proc(const char *path)
         if (!(host.f_flag & ST_RELATIME))
             flags |= (host.f_flag & ST_NOATIME) ? MS_NOATIME : MS_STRICTATIME;
     }
-    return mount("proc", path, "proc", flags, NULL);
+    return mount("proc", path, "proc", flags | MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL);
 }

@@ -7,6 +7,7 @@
 #include <sched.h>
 #include <signal.h>
 #include <stdalign.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
@@ -14,6 +15,7 @@
 #include <unistd.h>
 
 #include "common/sys/compat.h"
+#include "common/sys/mounts.h"
 
 #define RESERVED_PIDS 300 /* the kernel does not use them again after pid_max */
 #define STRIDE 263        /* a prime, so that different pids give different ranges; leaves room for a job's children */
@@ -61,15 +63,32 @@ static long long read_pid_max(void)
     return strtoll(text, NULL, 10);
 }
 
-void pids_start_range(pid_t outer)
+static bool set_last_pid(pid_t outer)
 {
     long long count = read_pid_max() - RESERVED_PIDS;
     int       fd = count > 0 ? open("/proc/sys/kernel/ns_last_pid", O_WRONLY | O_CLOEXEC) : -1;
+    bool      is_set = fd >= 0 && dprintf(fd, "%lld", RESERVED_PIDS + (long long)outer * STRIDE % count) > 0;
 
-    if (fd < 0 || dprintf(fd, "%lld", RESERVED_PIDS + (long long)outer * STRIDE % count) < 0)
-        skip_some(JOB_SKIP_MAX);
     if (fd >= 0)
         close(fd);
+    return is_set;
+}
+
+/* A system container has a read-only /proc/sys, but may allow a new /proc. That writable mount ends with the child. */
+static bool set_last_pid_in_new_proc(pid_t outer)
+{
+    int   status = 0;
+    pid_t child = (pid_t)syscall(SYS_clone, CLONE_NEWNS | SIGCHLD, NULL, NULL, NULL, NULL);
+
+    if (child == 0)
+        _exit(mounts_add_proc("/proc", 0) == 0 && set_last_pid(outer) ? EXIT_SUCCESS : EXIT_FAILURE);
+    return child > 0 && waitpid(child, &status, 0) == child && status == 0;
+}
+
+void pids_start_range(pid_t outer)
+{
+    if (!set_last_pid(outer) && !set_last_pid_in_new_proc(outer))
+        skip_some(JOB_SKIP_MAX);
 }
 
 void pids_vary_in_container(void)

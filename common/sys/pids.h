@@ -8,8 +8,9 @@
 
 #include <sys/types.h>
 
-/* For the first process of a new pid namespace, while it sees the host's /proc. Each value of `outer`, a pid on the
- * host, gives the later processes another range of pids. With a read-only /proc/sys the range is random. */
+/* For the first process of new user and pid namespaces, while it sees the host's /proc. Each value of `outer`, a pid on
+ * the host, gives the later processes another range of pids. If /proc/sys is read-only and the kernel refuses a new
+ * /proc, the range is random. */
 void pids_start_range(pid_t outer);
 
 /* If the caller is among the first processes of its namespace, as in a container, skips a random number of pids. */

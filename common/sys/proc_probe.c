@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdbool.h>
 #include <stdlib.h>
+#include <sys/mount.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -54,6 +55,6 @@ const char *proc_probe_covered(void)
     pid_t child = namespaces_fork();
 
     if (child == 0)
-        _exit(mounts_add_proc("/proc") ? EXIT_FAILURE : EXIT_SUCCESS);
+        _exit(mounts_add_proc("/proc", MS_RDONLY) ? EXIT_FAILURE : EXIT_SUCCESS);
     return has_failed(child) ? covered : NULL;
 }

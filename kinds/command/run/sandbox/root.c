@@ -230,7 +230,7 @@ enum err root_enter(const struct sandbox *box, struct fault *why)
     /* /proc is read-only because root can write to /proc/sys without capabilities. If parts of the host's /proc are
      * masked, as in a container, the kernel refuses the mount and the sandbox has no /proc. The worker has warned of
      * that at its start (proc_probe.h). */
-    (void)mounts_add_proc("proc");
+    (void)mounts_add_proc("proc", MS_RDONLY);
     if (syscall(SYS_pivot_root, ".", ".") || umount2(".", MNT_DETACH) || chdir(SANDBOX_HOME "/" SANDBOX_WORK))
         return sandbox_refuse(why, "entering", "its root");
     return ERR_OK;

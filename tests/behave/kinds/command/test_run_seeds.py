@@ -49,6 +49,18 @@ def test_pids_vary_if_proc_sys_is_read_only(no_workers):
 
 @pytest.mark.not_core
 @needs_root
+def test_pids_have_ranges_in_a_system_container(no_workers):
+    """Like systemd-nspawn and LXC, it keeps an uncovered /proc at another path."""
+    worker = start(no_workers, ["unshare", "--mount-proc=/mnt", *READ_ONLY_SYSCTL])
+    line = "echo $$; grep -c '^proc .* rw' /proc/mounts || true"
+    pids, writable = zip(*(map(int, output(no_workers, "sh", "-c", line).text.split()) for _ in range(16)), strict=True)
+    assert len(set(pids)) == 16 and sum(pid > 1100 for pid in pids) >= 12  # random ones are below 1,100
+    assert not any(writable)
+    worker.stop()
+
+
+@pytest.mark.not_core
+@needs_root
 @pytest.mark.skipif(LANDLOCK < 1, reason="this kernel has no Landlock")
 def test_the_first_jobs_of_equal_containers_have_different_pids(no_workers):
     pids = []
