@@ -213,7 +213,7 @@ def test_a_lost_record_regains_its_idempotency_key_and_group(store, step):
 def test_a_submit_that_is_repeated_after_a_long_outage_makes_one_job(store, way, key, digest, later_ms, jobs):
     """The first submit has published its message, and its unconfirmed record has expired."""
     first = Job(store, idem=key, digest="d")
-    first.created -= later_ms
+    first.created = int(store.epoch) // 1000
     deliver = {"claim": lambda: store.claim(first), "bundle": Bundle(store, first).finish,
                "due": lambda: store.call("due", first.id, first.epoch, first.born())}[way]
     store.new_epoch()
@@ -225,18 +225,38 @@ def test_a_submit_that_is_repeated_after_a_long_outage_makes_one_job(store, way,
     assert store.stats()["jobs"]["accepted"] == jobs and states(store, repeat) == ["pending"]
 
 
-@pytest.mark.parametrize("is_older_than_the_loss, jobs", [(True, 2), (False, 1)])
-def test_a_repeated_key_drops_no_job_whose_record_was_lost_with_all_data(store, is_older_than_the_loss, jobs):
-    first = Job(store, idem="a", digest="d")
-    store.r.flushall()
-    store.epoch = store.r.evalsha(store.shas["boot"], 0, store.run_id, store.epoch).decode()
-    first.created = int(store.epoch) // 1000 + (-1 if is_older_than_the_loss else 1)
+def jobs_after_a_repeat(store, first):
     repeat = Job(store, idem="a", digest="d")
     repeat.created = first.created + 61_000
     store.create(repeat)
     store.accept(repeat)
     store.claim(first)
-    assert store.stats()["jobs"]["accepted"] == jobs
+    return store.stats()["jobs"]["accepted"]
+
+
+@pytest.mark.parametrize("a_program_survives", [True, False])
+@pytest.mark.parametrize("ms_after_the_loss, restarts, jobs", [(-1, 0, 2), (-1, 2, 2), (0, 1, 1)])
+def test_a_repeated_key_drops_no_job_whose_record_was_lost_with_all_data(store, a_program_survives, ms_after_the_loss,
+                                                                         restarts, jobs):
+    first = Job(store, idem="a", digest="d")
+    store.r.flushall()
+    known = store.epoch if a_program_survives else ""
+    store.epoch = store.r.evalsha(store.shas["boot"], 0, store.run_id, known).decode()
+    first.created = int(store.epoch) // 1000 + ms_after_the_loss
+    store.r.xadd("history:10", {"x": 1}, id=f"{int(store.epoch) // 1000 + 1}-0")
+    for _ in range(restarts):
+        store.new_epoch()
+    assert jobs_after_a_repeat(store, first) == jobs
+
+
+@pytest.mark.parametrize("ms_after_the_last_write, jobs", [(15_000, 1), (600_000, 2)])
+def test_a_repeated_key_drops_no_job_that_is_newer_than_a_restored_backup(store, ms_after_the_last_write, jobs):
+    first = Job(store, idem="a", digest="d")
+    last_write = first.created - 3_600_000
+    store.r.set("epoch", last_write * 1000)
+    first.created = last_write + ms_after_the_last_write
+    store.new_epoch()
+    assert jobs_after_a_repeat(store, first) == jobs
 
 
 def test_a_replayed_accept_does_not_create_a_job_that_it_had_refused(store):

@@ -7,6 +7,7 @@
 --   settling        exists briefly after a restart or failover, while clients replay their last calls
 --   work:gateways   zset of gateways by their last heartbeat (settled.lua)
 --   work:gaps       JSON [[from, to], ..] in ms: writes of these times may be missing (boot.lua). from 0: all earlier
+--   work:since      ms: the data set is at least this old. boot.lua sets it at the first restart or failover
 --   job:ID          hash, the job's record. A hash without `state` is not a record, only a mark (pulled, forgotten).
 --     state         unconfirmed, pending, in-progress, retrying, completed, failed or cancelled
 --     kind, created (by the producer's clock), max (attempts allowed for errors), deadline (for the start)
