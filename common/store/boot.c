@@ -64,14 +64,15 @@ static void info_field(const char *info, const char *name, char *out, size_t roo
 /* A server that may throw records away, or cannot run the scripts, is none. */
 static const char *unfit(const char *info)
 {
-    char version[24], limit[24], policy[32];
+    char version[24], limit[24], policy[32], loading[2];
 
     info_field(info, "redis_version", version, sizeof version);
     info_field(info, "maxmemory", limit, sizeof limit);
     info_field(info, "maxmemory_policy", policy, sizeof policy);
+    info_field(info, "loading", loading, sizeof loading);
     if (atoi(version) < 7)
         return "this Redis is older than 7.0";
-    if (strstr(info, "\nloading:1")) /* it reports aof_enabled:0 meanwhile, and may be ready by the next command */
+    if (*loading == '1') /* it reports aof_enabled:0 meanwhile, and may be ready by the next command */
         return "LOADING Redis is loading the dataset in memory";
     if (strcmp(limit, "0") != 0 && strcmp(policy, "noeviction") != 0)
         return "this Redis has a maxmemory with a policy that evicts records; set maxmemory-policy noeviction";

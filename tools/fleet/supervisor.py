@@ -289,7 +289,7 @@ class Supervisor:
         remaining = list(self._keepers)
         if self._own:
             self._stop_all(self._own.workers, self._folder.state["grace_seconds"], asked)
-            self._stop_all([remaining.pop()], GATEWAY_STOP_SECONDS, asked)
+            self._stop_all([remaining.pop()], GATEWAY_STOP_SECONDS, asked)  # the gateway was started last
         seconds = SERVER_STOP_SECONDS if self._own else 0  # before that, no server has served yet
         for keeper in reversed(remaining):  # epmd last
             self._stop_all([keeper], seconds, asked)

@@ -5,8 +5,9 @@
 -- them from done:KIND. The same Idempotency-Key gets the same batch. Returns later and ms just after a Redis restart,
 -- while other gateways may still be replaying their pulls.
 local kind, idem = ARGV[2], ARGV[4]
-local batch_key, batch_ms = rare().batch_key(kind, idem)
+local batch_key, batch_ms
 if idem ~= '' then
+    batch_key, batch_ms = rare().batch_key(kind, idem)
     local batch = call('GET', batch_key)
     if batch then
         return cmsgpack.unpack(batch)
