@@ -13,9 +13,11 @@ from ledger import Ledger
 from light_traffic import LightTraffic
 from loads import User
 from plan import BURST_SECONDS, plan
+from pool_loads import change_pool, pool_growing
 
 USERS = 10
 PULL_SECONDS = 0.2
+POOL_CHANGE_SECONDS = 4
 GIVE_UP_SECONDS = 45  # clients wait this much longer than the check does; longer on a busy machine
 SERVER_FAULTS = ("broker-", "queue-", "store-", "redis-", "host-", "power-")  # after these, messages may be missing
 
@@ -44,6 +46,8 @@ class Burst:
         self.testbed.forget_losses()
         threads = [threading.Thread(target=self._run_user, args=(number,), daemon=True) for number in range(USERS)]
         threads.append(threading.Thread(target=self._pull, daemon=True))
+        if pool_growing in dict(self._loads):
+            threads.append(threading.Thread(target=self._change_pools, daemon=True))
         for thread in threads:
             thread.start()
         self._inject_all()
@@ -78,6 +82,13 @@ class Burst:
         functions, weights = zip(*self._loads)
         while not self._over.is_set():
             user.run(*user.rng.choices(functions, weights))
+        user.client.close()
+
+    def _change_pools(self):
+        """The other users may wait for long jobs most of the time, and never draw this load."""
+        user = self._user("pool changes")
+        while not self._over.wait(POOL_CHANGE_SECONDS):
+            user.run(change_pool)
         user.client.close()
 
     def _pull(self):

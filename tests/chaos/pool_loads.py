@@ -65,6 +65,10 @@ def submit(user, first_mib, needed_mib, ends=("completed",), **params):
     return job
 
 
+def change_pool(user):
+    submit(user, FIRST_MIB, LARGE_MIB)
+
+
 def pool_growing(user):
     submit(user, FIRST_MIB, user.rng.choice((FIRST_MIB * 2, LARGE_MIB, LARGE_MIB, MOST_MIB)))
 
