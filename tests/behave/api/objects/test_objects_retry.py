@@ -53,8 +53,9 @@ def test_each_form_of_retry__reads_the_repaired_object_unless_it_is_the_output(g
 def test_job_in_place_that_pinned_at_its_start__keeps_that_version(g):
     g.start_worker()
     g.put("out/a", b"bad")
-    job = g.shell("sleep 600", input="out/a", output="out/a", not_before="2000-01-01T00:00:00Z")
-    eventually(lambda: g.fleet.job(job)["input_versions"][g.address("out/a")], deadline=60)
+    job = g.shell("echo downloaded >&2; sleep 600", input="out/a", output="out/a", not_before="2000-01-01T00:00:00Z")
+    eventually(lambda: "downloaded" in g.fleet.call("GET", f"/jobs/{job}/output").text, deadline=60)
+    assert g.fleet.job(job)["input_versions"][g.address("out/a")]
     g.put("out/a", b"as if the job had written it")
     g.failed(retry(g, job, state="in-progress", timeout=900), "object-changed")
 
