@@ -35,6 +35,7 @@ struct sent_program {
     char          **variables;   /* owned: as from variables_read, or NULL */
     struct packages packages;
     bool            is_dry;               /* upload and build nothing */
+    bool            is_in_place;          /* --in-place: nothing is sent, and runs see what the client sees */
     char            id[SHA256_HEX_BYTES]; /* of the files; "": none were sent */
 
     struct file_list files;      /* what was sent */

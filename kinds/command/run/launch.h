@@ -12,12 +12,15 @@
 
 #define LAUNCH_RESULT "result" /* the name of {out} in the folder "out", unless {out} is that folder */
 
+struct in_place;
+
 /* All pointers are borrowed. */
 struct launch {
     const struct command    *command; /* how to run the program; its argv is ignored */
     const struct guard_file *files;   /* the input files */
     size_t                   file_count;
     const struct sandbox    *sandbox;       /* launch_run adds the folder; NULL: the program sees the host's files */
+    const struct in_place   *in_place;      /* it runs in its client's folder, without a sandbox; else NULL */
     const struct cached     *cached;        /* the JOB_CACHED entries of a sent program, or NULL */
     const char              *path;          /* PATH of the program, unless the command sets one; NULL: ours */
     const char              *venv;          /* the virtual environment, as the program sees it; NULL: none */
