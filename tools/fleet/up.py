@@ -86,6 +86,8 @@ def _tell_names(options: argparse.Namespace, url: str) -> None:
         authority = Folder(options.data).file("tls", "authority.pem")
         lines.append(f'MILLRACE_TLS_CA_FILE="{authority}"')
         print(f'any other: curl --cacert "{authority}" {url}/readyz', file=sys.stderr, flush=True)
+    if options.share is None and (line := share.describe_readable(Folder(options.data), int(url.rpartition(":")[2]))):
+        print(line, file=sys.stderr, flush=True)
     if line := program_access.describe_builder(Folder(options.data), os.environ):
         print(line, file=sys.stderr, flush=True)
     if options.workers[1] and not layout.IS_RUN_SCRIPT:

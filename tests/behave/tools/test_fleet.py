@@ -128,6 +128,22 @@ def test_up__takes_programs_from_its_user_alone(steady):
         pika.BlockingConnection(pika.URLParameters(f"amqp://guest:guest@127.0.0.1:{ports['amqp']}/%2F"))
 
 
+@pytest.mark.not_core
+@pytest.mark.parametrize("shown, warnings", [("reference", 0), (".", 1)])
+def test_up__with_own_environments_keeps_the_key_and_warns_of_readable_secrets(make_local, tmp_path, shown, warnings):
+    genome, listed = tmp_path / "reference" / "genome", tmp_path / "own.json"
+    genome.parent.mkdir()
+    genome.write_text("ACGT")
+    listed.write_text(json.dumps({"own": {"interpreter": "/bin/sh", "folders": [str(tmp_path / shown)]}}))
+    local = make_local("--workers", "1", MILLRACE_ENVIRONMENTS_FILE=str(listed)).up()
+    exports = eventually(lambda: re.search(r"for this shell: (export .*)", local.output()))[1]
+    assert local.output().count("warning: sent programs could read the fleet's secrets") == warnings
+    ended = subprocess.run(["sh", "-c", f"{exports}; millrace run -- cat {genome}"], input="", capture_output=True,
+                           text=True, env={"PATH": "/usr/bin:/bin", "XDG_CONFIG_HOME": f"{local.data}.config"})
+    assert (ended.stdout, ended.stderr) == ("ACGT", "")
+    assert requests.post(f"{local.url}/jobs/run?arg=true", timeout=60).status_code == 401
+
+
 def test_up__its_exports_are_all_that_a_script_a_folder_and_a_function_need(steady, tmp_path):
     script = "import sys\nout = open(sys.argv[2], 'w')\nout.write(open(sys.argv[1]).read().upper())\n"
     (tmp_path / "photos").mkdir()

@@ -11,7 +11,7 @@ from fleet.access import keys, program_access
 from fleet.access.token_file import Entries
 from fleet.folder import Refused
 
-ENVIRONMENTS, COMMANDS = "MILLRACE_ENVIRONMENTS_FILE", "MILLRACE_COMMANDS_FILE"
+ENVIRONMENTS, COMMANDS = program_access.ENVIRONMENTS, "MILLRACE_COMMANDS_FILE"
 FIELDS = {"interpreter": str, "uv": str, "folders": list}  # those that are used before a daemon checks the list
 VERSION = "import os, sys; print('%d.%d on %s' % (sys.version_info[:2] + os.uname()[4:]))"
 

@@ -7,7 +7,7 @@
     ~/.config/millrace/PORT.pem      likewise the authority of a shared fleet, for which share.py has these written
 
 Other users of the machine can reach the gateway too. So the files are written only if the fleet listens on loopback and
-runs its own servers, whose passwords are private. A user who sets MILLRACE_ENVIRONMENTS_FILE configures access instead.
+runs its own servers, whose passwords are private. With the user's own MILLRACE_ENVIRONMENTS_FILE, only the key is made.
 """
 
 import contextlib
@@ -24,6 +24,7 @@ from fleet import disk
 from fleet.access import builder
 from fleet.folder import Folder
 
+ENVIRONMENTS = "MILLRACE_ENVIRONMENTS_FILE"
 MODULES = ("numpy", "cloudpickle")  # preloaded for function calls, if they are installed
 SENDER = "local"  # with only one sender, programs also run on a host with neither namespaces nor Landlock
 PROBE_SECONDS = 20
@@ -32,8 +33,7 @@ PROBE = ("import importlib.util, json, sys; "
 
 
 def is_automatic(environ: Mapping[str, str]) -> bool:
-    overrides = ("MILLRACE_ENVIRONMENTS_FILE", "MILLRACE_API_KEY_FILE", "MILLRACE_PROGRAM_KEY_FILE",
-                 "MILLRACE_AMQP_URL", "MILLRACE_REDIS_URL")
+    overrides = "MILLRACE_API_KEY_FILE", "MILLRACE_PROGRAM_KEY_FILE", "MILLRACE_AMQP_URL", "MILLRACE_REDIS_URL"
     listen = environ.get("MILLRACE_LISTEN", "127.0.0.1")
     return not any(name in environ for name in overrides) and listen in ("127.0.0.1", "::1", "localhost")
 
@@ -42,11 +42,12 @@ def settings(folder: Folder, port: int, environ: Mapping[str, str]) -> dict[str,
     """Writes the files and returns the daemons' settings for them, or {} if access is not set up automatically."""
     if not is_automatic(environ):
         return {}
-    found, key = entries(environ), secrets.token_hex(32)
-    if not found or not offer_key(port, environ, key):
+    own_list, key = environ.get(ENVIRONMENTS, "").strip(), secrets.token_hex(32)
+    found = {} if ENVIRONMENTS in environ else entries(environ)
+    if not (own_list or found) or not offer_key(port, environ, key):
         return {}  # the fleet runs without sent programs
     write_private(folder.file("program-keys"), f"{SENDER}:{hashlib.sha256(key.encode()).hexdigest()}\n")
-    return {"MILLRACE_ENVIRONMENTS_FILE": write_entries(folder, found),
+    return {ENVIRONMENTS: own_list or write_entries(folder, found),
             "MILLRACE_PROGRAM_KEY_FILE": folder.file("program-keys")}
 
 
@@ -81,9 +82,11 @@ def offer_key(port: int, environ: Mapping[str, str], key: str, authority: str | 
 
 def describe_builder(folder: Folder, environ: Mapping[str, str]) -> str | None:
     """One line about the builder that `settings` has listed; None if there is none."""
+    if ENVIRONMENTS in environ or not is_automatic(environ):
+        return None
     try:
         with open(folder.file("environments.json"), encoding="utf-8") as file:
-            return builder.describe(json.load(file)["builder"]) if is_automatic(environ) else None
+            return builder.describe(json.load(file)["builder"])
     except (OSError, ValueError, KeyError):
         return None
 

@@ -95,11 +95,25 @@ def forget_secrets(folder: Folder) -> None:
         Path(folder.file(name)).unlink(missing_ok=True)
 
 
-def refuse_readable(folder: Folder, port: int, environments: token_file.Entries) -> None:
+def _secret_places(folder: Folder, port: int) -> dict[str, str]:
     places = {folder.file(name): "move the data folder, and name it with --data" for name in SECRETS[::-1]}
     if key := program_access.key_path(port, os.environ):
         places[key] = "set XDG_CONFIG_HOME to another folder"
-    exposure.refuse_readable(places, environments)
+    return places
+
+
+def refuse_readable(folder: Folder, port: int, environments: token_file.Entries) -> None:
+    exposure.refuse_readable(_secret_places(folder, port), environments)
+
+
+def describe_readable(folder: Folder, port: int) -> str | None:
+    """A warning for a running fleet that is not shared, if the user's own environments show one of its secrets."""
+    existing = {path: remedy for path, remedy in _secret_places(folder, port).items() if os.path.exists(path)}
+    try:
+        exposure.refuse_readable(existing, lists.read(lists.ENVIRONMENTS, os.environ))
+    except (Refused, OSError) as problem:
+        return f"warning: {problem}"
+    return None
 
 
 class Share:
