@@ -135,6 +135,36 @@ static void put_line(const char *prefix, const char *line, struct buf *out)
     }
 }
 
+/* The pyproject.toml of `-e .` or `-e ./FOLDER` follows that line as comments. uv writes the path from the list's
+ * folder, and pip reads it from the working directory. */
+static enum outcome put_project(const char *list, const char *editable, struct buf *out)
+{
+    int          len = (int)strcspn(editable, BLANKS ";["), number = 0;
+    char        *file = xprintf("%.*s/pyproject.toml", len, editable), *beside = resolve(list, file), *rest;
+    const char  *path = access(beside, F_OK) ? file : beside;
+    struct buf   text = {0};
+    enum outcome o = EXIT_OK;
+
+    if (starts_with(file, "./") && !strstr(file, "..") && !textfile_read(path, LIST_MAX, &text, &(struct fault){0})) {
+        rest = text.data;
+        o = check_no_password(path, rest);
+        for (const char *line; (line = text_next_line(&rest, &number));)
+            buf_printf(out, "#pyproject %.*s %s\n", len, editable, line);
+    }
+    buf_free(&text);
+    free(beside);
+    free(file);
+    return o;
+}
+
+static enum outcome put_requirement(const char *list, const char *prefix, const char *line, struct buf *out)
+{
+    const char *editable = *prefix ? NULL : value_of(line, "-e", "--editable");
+
+    put_line(prefix, line, out);
+    return editable ? put_project(list, editable, out) : EXIT_OK;
+}
+
 /* prefix: what each line of the file starts with in the request. text, the file's, is changed. */
 /* NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX bounds it */
 static enum outcome put_requirements(const char *path, char *text, const char *prefix, int depth, struct buf *out)
@@ -151,7 +181,7 @@ static enum outcome put_requirements(const char *path, char *text, const char *p
         struct buf  inner = {0};
 
         if (!file)
-            put_line(prefix, line, out);
+            o = put_requirement(path, prefix, line, out);
         else if (!*file || strstr(file, "://"))
             o = give_up(EXIT_LOCAL, "%s: -r and -c need the name of a local file; download the list first", path);
         else if (depth == DEPTH_MAX)

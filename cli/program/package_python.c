@@ -18,7 +18,7 @@
 #define PIN_FILE ".python-version"
 #define PIN_MAX 4096 /* bytes */
 #define PIN "^[ \t]*([a-z]*[-@]?|==)(3\\.[0-9]+)"
-#define REQUIRES "^(# )? *requires-python *= *[\"']([^\"']*)"
+#define REQUIRES "^(# |#pyproject \\. )? *requires-python *= *[\"']([^\"']*)"
 
 /* Operators of PEP 440, and whether each accepts a lower, an equal and a higher version. */
 static const struct {

@@ -15,7 +15,7 @@ from .uv import Uv
 def load(text: str, title: str) -> dict[str, Any]:
     if sys.version_info < (3, 11):
         raise BuildError(f"reading {title} needs Python 3.11, and this environment has {platform.python_version()}: "
-                         "send the output of `uv export` as a requirements.txt")
+                         "send the output of `uv export --no-emit-workspace` as a requirements.txt")
     import tomllib
 
     try:

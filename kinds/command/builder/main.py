@@ -10,14 +10,14 @@ from pathlib import Path
 from packer import Refusal
 from packer.archive import write_archive
 
-from . import locks, own_code, projects, requirements
+from . import editables, locks, own_code, projects, requirements
 from .errors import BuildError, DiskFullError
 from .indexes import Indexes
 from .limits import Limits
 from .uv import Uv
 
 READERS: dict[str, Callable[[str, Uv], requirements.Request]] = {  # spec/build.c has the same formats
-    "requirements": lambda text, _: requirements.parse(text),
+    "requirements": editables.read_requirements,
     "script": projects.read_script,
     "project": projects.read_project,
     "lock": locks.read_lock,

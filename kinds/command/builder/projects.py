@@ -49,20 +49,26 @@ def read_project(text: str, uv: Uv) -> Request:
     """The project's own dependencies, without extras and dependency groups."""
     document = load(text, "pyproject.toml")
     project, settings = table(document, "project"), table(document, "tool", "uv")
-    _check_standard(project, table(document, "tool"))
+    check_standard(project, table(document, "tool"))
     check_python(project.get("requires-python", ""), "pyproject.toml", uv)
-    request, name = _read_dependencies(project, settings, uv), name_of(str(project.get("name", "")))
+    request, name = read_defined(project, settings, uv), name_of(str(project.get("name", "")))
     if name in map(name_of, request.requirements):  # an index may have a stranger's package of that name
         raise BuildError("the project depends on its own extras: run `uv lock`, and name uv.lock")
-    for package, url in request.sources.items():
-        if not url:
-            raise BuildError(f"pyproject.toml does not define the index of {quote(package)}: add its [[tool.uv.index]]")
     if settings.get("package", "build-system" in document or "scripts" in project):
         request.projects.append(Project(name, str(project.get("version", "")), scripts=table(project, "scripts")))
     return request
 
 
-def _check_standard(project: dict[str, Any], tools: dict[str, Any]) -> None:
+def read_defined(project: dict[str, Any], settings: dict[str, Any], uv: Uv) -> Request:
+    """The dependencies of a [project], whose sources must name indexes that the settings define."""
+    request = _read_dependencies(project, settings, uv)
+    for package, url in request.sources.items():
+        if not url:
+            raise BuildError(f"pyproject.toml does not define the index of {quote(package)}: add its [[tool.uv.index]]")
+    return request
+
+
+def check_standard(project: dict[str, Any], tools: dict[str, Any]) -> None:
     poetry, pdm = table(tools, "poetry"), table(tools, "pdm")
     if "source" in poetry or set(table(poetry, "dependencies")) - {"python"}:
         raise BuildError("the fleet does not read dependencies and sources in [tool.poetry]: send the output of "

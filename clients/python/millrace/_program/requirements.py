@@ -20,6 +20,7 @@ from ..packer.encoding import as_utf8
 Wanted = Union[str, "os.PathLike[str]", Iterable[str]]
 
 INCLUDE = re.compile(r"(?:-([rc])|--(requirement|constraint)(?![^\s=]))[\s=]*(.*)")
+EDITABLE = re.compile(r"(?:-e|--editable(?=[ =]))[ =]*([^ ;\[]*)")
 SCRIPT_HEADER = re.compile(r"^# /// script\n(?:#(?: .*)?\n)*# ///$", re.MULTILINE)  # PEP 723
 CREDENTIALS = re.compile(r'(?<!ssh)://[^/"\s]*@|://[^/"\s]*:[^/"\s]*@')  # ssh://git@host has none
 PIN = re.compile(r"^[ \t]*(?:[a-z]*[-@]?|==)(3\.[0-9]+)", re.MULTILINE)  # in .python-version
@@ -165,6 +166,18 @@ def _expand(text: str, folder: Path, including: tuple[Path, ...], is_constraint:
                                is_constraint or (found[1] or found[2]).startswith("c"))
         elif line := " ".join(raw.split()):
             yield f"--constraint {line}\n" if is_constraint else f"{line}\n"
+            if not is_constraint and (found := EDITABLE.match(line)):
+                yield from _project_lines(found[1], folder)
+
+
+def _project_lines(project: str, folder: Path) -> Iterator[str]:
+    """The pyproject.toml of `-e .` or `-e ./FOLDER`, as comments. uv writes the path from the list's folder, and pip
+    reads it from the working directory."""
+    if project.partition("/")[0] == "." and ".." not in project:
+        file = Path(project, "pyproject.toml")
+        for raw in _text_if_readable(folder / file if os.path.exists(folder / file) else file).split("\n"):
+            if line := raw.strip(" \t"):
+                yield f"#pyproject {project} {line}\n"
 
 
 def _text_if_readable(path: Path) -> str:

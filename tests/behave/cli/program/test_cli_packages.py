@@ -602,6 +602,9 @@ LISTS = [
     ({"r.txt": "a\n".encode("utf-16-le")}, "requirements", "a\n"),
     ({"fit": f"#!/usr/bin/env python3\n{HEADER}# more\nURL = 'http://u:p@localhost'\n"}, "script", HEADER),
     ({"fit.py": f"# /// script\n\n{HEADER}\n# ///\n".replace("\n", "\r\n")}, "script", HEADER),
+    ({"a/r.txt": "-e .[x]\n--editable=./b ; m\n-e ./..\n-e ./none", "a/pyproject.toml": "[p]\r\n\n  q = 1 ",
+      "b/pyproject.toml": "r", "pyproject.toml": "s"}, "requirements",
+     "-e .[x]\n#pyproject . [p]\n#pyproject . q = 1\n--editable=./b ; m\n#pyproject ./b r\n-e ./..\n-e ./none\n"),
     ({"a/uv.lock": LOCK}, "lock", LOCK),
     ({"a/uv.lock": LOCK, "a/pyproject.toml": "x = 1\r\n[project.scripts]\r\n# no\n\n a = 'b:c' # d\n[tool]\ny = 2"},
      "lock", LOCK + "\n#project.scripts a = 'b:c' "),
@@ -668,6 +671,7 @@ class TestLists:
         listed = [{"name": version, "interpreter": PYTHON, "allowed": True, "versions": {"python": version}}
                   for version in ("3.9.18", "3.11.2", "3.12.0", "3.10.4")]
         files = {"uv.lock": f'version = 1\nrequires-python = "{specifiers}"',
+                 "r.txt": "-e .", "pyproject.toml": f'[project]\nrequires-python = "{specifiers}"',
                  "fit.py": f"# /// script\n# requires-python='{specifiers}'\n# ///"}
         write(here, files)
         with serve({("GET", "/environments"): (200, {"environments": listed, "packages": {"has_builder": True}}),

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 from builds import PYTHON, UV, needs_uv, wheel
-from cli import JOB, Client
+from cli import JOB, LOCAL, Client
 
 from harness import eventually
 from python_client import millrace
@@ -221,7 +221,8 @@ def test_a_project_has_its_own_package_version_and_scripts(user, folder, source)
                                                            "def main(): print(version('my-study'))"})
     assert user.uv("--directory", folder, "run", "fit") == "1.2"
     user.uv("--directory", folder, "export", "--output-file", "pylock.toml")
-    for name in "uv.lock", "pyproject.toml":
+    user.uv("--directory", folder, "export", "--output-file", "r.txt")
+    for name in "uv.lock", "pyproject.toml", "r.txt":
         assert user.run(f"{folder}/{name}", "--with", folder, "--", "fit")[0] == "1.2"
     user.run(f"{folder}/pylock.toml", "--with", folder, "--", "python3", "-c", "from my_study import main")
 
@@ -246,6 +247,30 @@ def test_a_project_imports_the_members_of_its_workspace(user):
                 "parts/a/src/lib/__init__.py": SHOW})
     line = "python3", "-c", "import lib"
     assert user.uv("run", *line) == user.run("uv.lock", "--with", ".", "--", *line)[0] == "lib-3 twin-1.0"
+    user.uv("export", "--output-file", "r.txt")
+    user.write({"r.txt": "--index-url MAIN\n" + Path("r.txt").read_text()})  # the fleet's first index has another twin
+    assert user.run("r.txt", "--with", ".", "--", *line) == ("lib-3 twin-1.0", "")
+
+
+@pytest.mark.not_core
+def test_a_plain_export_keeps_its_pins_and_follows_the_sources_of_its_project(user):
+    user.write({"pyproject.toml": f'{PROJECT}dependencies = ["model", "twin"]\n{BACK_END}[tool.uv]\nindex = [{CPU}]\n'
+                                  'sources.twin.index = "cpu"\noverride-dependencies = ["base>1"]'})
+    user.uv("export", "--upgrade-package", "base==1.5", "--output-file", "r.txt")
+    assert "\n-e .\n" in Path("r.txt").read_text()
+    assert user.run("r.txt") == ("base-1.5 model-1.0 my-study-1.2 twin-1.0@cpu", "")
+
+
+@pytest.mark.not_core
+def test_an_editable_line_brings_the_dependencies_and_extras_of_its_project(user):
+    text = PROJECT + 'dependencies = ["base==1"]\n[project.optional-dependencies]\na = ["my-study[b]"]\nb = ["twin"]\n'
+    user.write({"pyproject.toml": text, "r.txt": "-e .[a]", "wrong.txt": "-e .[c]"})
+    assert user.run("r.txt") == ("base-1.0 my-study-1.2 twin-1.0@cpu", "")
+    assert "no extra 'c'" in user.run("wrong.txt", status=JOB)[1]
+    user.write({"pyproject.toml": PROJECT + 'dynamic = ["dependencies"]'})
+    assert "is an editable install" in user.run("r.txt", status=JOB)[1]
+    user.write({"pyproject.toml": PROJECT + 'urls.a = "https://me:word@127.0.0.1/"'})
+    assert "password" in user.run("r.txt", status=LOCAL)[1]
 
 
 @pytest.mark.not_core
