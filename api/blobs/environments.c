@@ -14,6 +14,7 @@
 #include "common/member.h"
 #include "common/str.h"
 #include "kinds/command/spec/list.h"
+#include "kinds/command/spec/variables.h"
 
 struct question {
     struct request *request;
@@ -73,6 +74,22 @@ static void put_each_variant(json_t *entry, const json_t *variants, struct buf *
     json_decref(unknown);
 }
 
+/* Any job could find this out. The values of variables stay out, because they may be secret. */
+static void add_view_of_jobs(const struct command *c, json_t *entry)
+{
+    json_t *folders = json_array(), *variables = json_array();
+    char   *path = variables_search_path(c);
+
+    for (char *const *folder = c->folders; folder && *folder; folder++)
+        json_array_append_new(folders, json_string(*folder));
+    for (char *const *pair = c->environment; pair && *pair; pair++)
+        json_array_append_new(variables, json_stringn(*pair, strcspn(*pair, "=")));
+    json_object_set_new(entry, "folders", folders);
+    json_object_set_new(entry, "variables", variables);
+    json_object_set_new(entry, "path", json_string(path));
+    free(path);
+}
+
 static void put_environment(const struct request *r, const struct command *c, const struct store_reply *reply,
                             struct buf *out)
 {
@@ -84,6 +101,8 @@ static void put_environment(const struct request *r, const struct command *c, co
                   "variants", variants, "settling", reported(reply, c->name, "/settling", "false"), "allowed",
                   is_allowed(r, c), "network", c->has_network);
 
+    if (is_allowed(r, c))
+        add_view_of_jobs(c, entry);
     if (agent && strcmp(agent, "millrace-python") == 0 && has_several_pythons(variants))
         put_each_variant(entry, variants, out);
     else

@@ -17,7 +17,6 @@
 #include "kinds/command/spec/build.h"
 #include "kinds/command/spec/variables.h"
 
-#define PATH_REST ":/usr/local/bin:/usr/bin:/bin"
 #define PROGRAM_CACHE_MAX (UINT64_C(1) << 30) /* bytes of tars, not counting the one being added */
 
 struct job {
@@ -113,8 +112,7 @@ static enum err launch(struct task *task, struct job *j, const struct command *e
     char    *path;
     enum err e;
 
-    path = xprintf("%.*s" PATH_REST, (int)(strrchr(environment->argv[0], '/') - environment->argv[0]),
-                   environment->argv[0]);
+    path = variables_search_path(environment);
     launch.path = path;
     if (task->process)
         e = kept_start(&(struct kept_job){task, environment, &j->sent, j->files, data.entries}, &launch, j->cached);

@@ -11,6 +11,7 @@
 
 #define DIGITS "0123456789"
 #define NAME_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz_" DIGITS
+#define PATH_REST ":/usr/local/bin:/usr/bin:/bin"
 #define NAME_BYTES 256
 #define HIDDEN_MIN 8 /* bytes; a shorter value, such as 1, also occurs by chance */
 
@@ -135,6 +136,16 @@ void variables_hide(const struct args *args, struct buf *text)
 
     for (size_t at = 0; text->len && (pair = args_next(args, "set", &at));)
         hide_value(pair, text);
+}
+
+char *variables_search_path(const struct command *environment)
+{
+    const char *interpreter = environment->argv[0];
+
+    for (char *const *listed = environment->environment; listed && *listed; listed++)
+        if (starts_with(*listed, "PATH="))
+            return xstrdup(*listed + strlen("PATH="));
+    return xprintf("%.*s" PATH_REST, (int)(strrchr(interpreter, '/') - interpreter), interpreter);
 }
 
 char **variables_list(const struct args *args, const struct command *environment)

@@ -20,4 +20,7 @@ void variables_hide(const struct args *args, struct buf *text);
 /* Returns NAME=VALUE for the environment's variables and the job's, then NULL. Free it with strings_free. */
 char **variables_list(const struct args *args, const struct command *environment);
 
+/* Returns (owned) the PATH of a job without packages. */
+char *variables_search_path(const struct command *environment);
+
 #endif
