@@ -29,6 +29,7 @@ nav:
           - guide/commands.md
           - guide/sending-files.md
           - guide/collecting-files.md
+          - guide/differences.md
           - guide/packages.md
           - guide/failures.md
           - guide/checkpoints.md

@@ -27,7 +27,7 @@ add_custom_command(OUTPUT packer_zip.c
     COMMAND ${CMAKE_COMMAND} -DIN=packer.zip -DNAME=packer_zip -P ${PROJECT_SOURCE_DIR}/tools/embed.cmake
     DEPENDS ${packer_sources} ${PROJECT_SOURCE_DIR}/tools/embed.cmake VERBATIM)
 file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} client/*.c results/*.c
-    results/files/*.c verbs/*.c map/run/*.c)
+    results/files/*.c verbs/*.c map/run/*.c program/preflight/*.c)
 add_executable(millrace main.c line.c help.c interrupt.c messages.c patience.c ${sources} map/map.c place/place.c
     place/kubectl.c program/build.c program/job_spec.c program/package_list.c program/packages.c program/packer.c
     cache.c durable.c program/addresses.c program/data.c program/package_python.c

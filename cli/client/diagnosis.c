@@ -135,15 +135,27 @@ static void warn_of_pythons(const json_t *variants)
         }
 }
 
-void diagnose_pythons(struct cli *cli, const char *environment)
+json_t *diagnose_environment(struct cli *cli, const char *name)
 {
-    json_t       *answer = ask(cli, "/environments");
+    json_t       *answer = ask(cli, "/environments"), *found = NULL;
     const json_t *all = json_object_get(answer, "environments");
 
-    for (size_t i = 0; i < json_array_size(all); i++)
-        if (environment ? !strcmp(text_of(json_array_get(all, i), "name"), environment) : !i)
-            warn_of_pythons(json_object_get(json_array_get(all, i), "variants"));
+    for (size_t i = 0; !found && i < json_array_size(all); i++) {
+        json_t *each = json_array_get(all, i);
+
+        if (name ? !strcmp(text_of(each, "name"), name) : json_is_true(json_object_get(each, "allowed")))
+            found = json_incref(each);
+    }
     json_decref(answer);
+    return found;
+}
+
+void diagnose_pythons(struct cli *cli, const char *environment)
+{
+    json_t *found = diagnose_environment(cli, environment);
+
+    warn_of_pythons(json_object_get(found, "variants"));
+    json_decref(found);
 }
 
 static void print_note(const json_t *finding)

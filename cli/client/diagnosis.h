@@ -19,6 +19,9 @@ void diagnose_waiting(struct cli *cli, const json_t *group);
 /* Returns the host of the job's last attempt (owned), or NULL. */
 char *diagnose_host(struct cli *cli, const char *id);
 
+/* Returns (owned) this entry of GET /environments, or NULL. name NULL: the first that the key may use. */
+json_t *diagnose_environment(struct cli *cli, const char *name);
+
 /* Warns if live workers have several minor versions of Python in this environment; NULL: the first one. */
 void diagnose_pythons(struct cli *cli, const char *environment);
 

@@ -12,6 +12,7 @@
 #include "cli/client/job_batch.h"
 #include "cli/client/job_objects.h"
 #include "cli/program/habits.h"
+#include "cli/program/preflight/preflight.h"
 #include "cli/program/unsent.h"
 #include "common/base64.h"
 #include "common/str.h"
@@ -89,7 +90,7 @@ static enum outcome add_program(struct cli *cli, struct job_spec *spec)
     if (!o)
         o = program_send(cli, &program);
     if (!o)
-        job_spec_warn(&program, cli->line.program);
+        job_spec_warn(cli, &program);
     for (const char *const *word = cli->line.program; *word; word++)
         add_pair(spec, "arg", *word);
     params = program_params(&program);
@@ -132,10 +133,16 @@ void job_spec_free(struct job_spec *spec)
     free(spec->pairs);
 }
 
-void job_spec_warn(const struct sent_program *program, const char *const *words)
+void job_spec_warn(struct cli *cli, const struct sent_program *program)
 {
+    const char *const *words = cli->line.program;
+    struct mentions    mentions = {0};
+
     habits_shell_syntax(words, strings_count((char *const *)words));
     unsent_warn(program, words);
+    mentions_add(&mentions, words);
+    preflight_warn(cli, program, &mentions);
+    mentions_fini(&mentions);
     while (*words && strcmp(*words, ":::") != 0)
         words++;
     if (*words)

@@ -41,8 +41,7 @@ const char *job_spec_file(const struct line *line);
 /* The content type of the input file. */
 const char *job_spec_type(const struct line *line, const char *file);
 
-/* After program_send: warns of shell operators, files that were not sent, and the ::: that only `sweep` expands. words
- * ends with NULL. */
-void job_spec_warn(const struct sent_program *program, const char *const *words);
+/* After program_send: warns of shell operators, what a job will lack, and the ::: that only `sweep` expands. */
+void job_spec_warn(struct cli *cli, const struct sent_program *program);
 
 #endif

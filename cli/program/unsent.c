@@ -39,12 +39,17 @@ static const char *find_sent_end(const struct sent_program *program, const char 
 }
 
 /* An absolute path that was not sent may exist on the workers too, and end like a sent one by chance. */
+const char *unsent_other_name(const struct sent_program *program, const char *path)
+{
+    const char *sent = is_local(path) ? find_sent_end(program, path) : NULL;
+
+    return sent && *path == '/' && !access(sent, F_OK) && !paths_are_same_file(sent, path) ? NULL : sent;
+}
+
 static bool warn_of_outside(const struct sent_program *program, const char *path)
 {
-    const char *sent = find_sent_end(program, path);
+    const char *sent = unsent_other_name(program, path);
 
-    if (sent && *path == '/' && !access(sent, F_OK) && !paths_are_same_file(sent, path))
-        return false;
     if (sent)
         complain("a job finds the sent file as %s, not as %s; write that, or in a sweep use {1/} for a value without "
                  "its folder",
@@ -56,10 +61,27 @@ static bool warn_of_outside(const struct sent_program *program, const char *path
     return sent || *path != '/';
 }
 
+/* A file of a virtual environment does not work without the rest. */
+static bool warn_of_venv(const char *path)
+{
+    const char *bin = strstr(path, "/bin/");
+    char       *mark = bin ? xprintf("%.*s/pyvenv.cfg", (int)(bin - path), path) : NULL;
+    bool        is_venv = mark && !access(mark, F_OK);
+
+    if (is_venv)
+        complain(
+            "a job will not find %s; with --packages %.*s, that environment is active and its programs need no path",
+            path, (int)(bin - path), path);
+    free(mark);
+    return is_venv;
+}
+
 static bool warn_of_path(const struct sent_program *program, const char *path)
 {
     if (program_has(program, path) || !is_local(path))
         return false;
+    if (*path != '/' && warn_of_venv(path))
+        return true;
     if (*path == '/' || starts_with(path, "../") || starts_with(path, "./../"))
         return warn_of_outside(program, path);
     if (*program->with)

@@ -8,4 +8,7 @@
 /* Call it after program_send. words ends with NULL. Warns of the first such file, and then returns true. */
 bool unsent_warn(const struct sent_program *program, const char *const *words);
 
+/* Returns the end of a local path under which that file is sent, as unsent_warn reports it; or NULL. */
+const char *unsent_other_name(const struct sent_program *program, const char *path);
+
 #endif

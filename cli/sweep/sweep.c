@@ -155,16 +155,20 @@ static enum outcome run(struct cli *cli)
     bool         is_dry = line_has(&cli->line, DRY_RUN);
     enum outcome o = read_arguments(&s);
 
+    s.program.is_dry = is_dry;
     if (!o)
         o = is_dry ? sweep_each_run(&s, sweep_print_run) : start(&s);
-    if (!o)
+    if (!o) {
+        preflight_warn(cli, &s.program, &s.mentions);
         sweep_warn_of_unread_input(&s);
+    }
     if (!o && !is_dry && line_has(&cli->line, DETACH))
         report_detached(&s);
     else if (!o && !is_dry)
         o = collect_results(cli, s.group, sweep_title(&s), &s.output, true);
     template_free(&s.template);
     grid_free(&s.grid);
+    mentions_fini(&s.mentions);
     program_fini(&s.program);
     json_decref(s.params);
     json_decref(s.varying);

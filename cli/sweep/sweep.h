@@ -4,7 +4,7 @@
 #define MILLRACE_CLI_SWEEP_H
 
 #include "cli/client/job_batch.h"
-#include "cli/program/send.h"
+#include "cli/program/preflight/preflight.h"
 #include "cli/results/output.h"
 #include "cli/sweep/command_line.h"
 
@@ -24,6 +24,7 @@ struct sweep {
     bool                  has_named_unsent; /* the one warning about files is given */
     json_t               *outputs;          /* owned: the number of the run that writes each object */
     struct sent_program   program;
+    struct mentions       mentions;
     struct output_options output;
     json_t               *group; /* owned */
     struct job_batch      batch;
@@ -67,8 +68,8 @@ json_t *sweep_fill_params(const struct sweep *s, int64_t number);
 void sweep_warn(struct sweep *s);
 void sweep_warn_of_unread_input(const struct sweep *s);
 
-/* Call it after program_send. */
-void sweep_warn_of_unsent(struct sweep *s, int64_t number, const struct command_line *line);
+/* Warns of files that are not sent, and adds to s->mentions. Call it after program_send, or in a dry run. */
+void sweep_inspect_run(struct sweep *s, int64_t number, const struct command_line *line);
 
 /* ---- braces.c ---- */
 

@@ -10,7 +10,7 @@
 #include "common/str.h"
 #include "common/sys/paths.h"
 
-#define RUNS_SEARCHED 10000 /* for files that are not sent; each word costs a stat */
+#define RUNS_SEARCHED 10000 /* for what a job lacks; each word costs a stat */
 #define DATA_CHARACTERS "0123456789./"
 
 static bool is_own_option(const char *word)
@@ -133,8 +133,11 @@ void sweep_warn_of_unread_input(const struct sweep *s)
     free(of_parent);
 }
 
-void sweep_warn_of_unsent(struct sweep *s, int64_t number, const struct command_line *line)
+void sweep_inspect_run(struct sweep *s, int64_t number, const struct command_line *line)
 {
-    if (!s->has_named_unsent && number <= RUNS_SEARCHED)
+    if (number > RUNS_SEARCHED)
+        return;
+    mentions_add(&s->mentions, (const char *const *)line->words);
+    if (!s->has_named_unsent && !(s->program.is_dry && *s->program.with)) /* only packing tells what is sent */
         s->has_named_unsent = unsent_warn(&s->program, (const char *const *)line->words);
 }

@@ -55,7 +55,7 @@ static enum outcome submit_sent(struct cli *cli, const struct sent_program *prog
     for (char **param = params; *param; param++)
         job_put_param(t, "run", *param);
     strings_free(params);
-    job_spec_warn(program, cli->line.program);
+    job_spec_warn(cli, program);
     query_text(&t->path);
     job_set_input(t, input_of(&cli->line, program));
     job_set_output(t, line_text(&cli->line, OUT, NULL));

@@ -270,7 +270,7 @@ static enum outcome send_given(struct cli *cli, struct map_options *o, const str
         keeps_packages ? send_with_earlier_packages(cli, program, st, packages) : program_send(cli, program);
 
     if (!outcome) {
-        job_spec_warn(program, cli->line.program);
+        job_spec_warn(cli, program);
         habits_sweep_placeholder(cli->line.program, "{in} or {out}");
     }
     free(command); /* its first word may have changed */

@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* checks.h - the checks behind preflight_warn, and what they share. */
+#ifndef MILLRACE_CLI_PREFLIGHT_CHECKS_H
+#define MILLRACE_CLI_PREFLIGHT_CHECKS_H
+
+#include "cli/program/preflight/names.h"
+#include "cli/program/preflight/preflight.h"
+
+/* All is borrowed. */
+struct preflight {
+    const struct line         *line;
+    const struct sent_program *program;
+    const struct mentions     *mentions;
+    const json_t              *environment; /* the job's entry of GET /environments, or NULL */
+};
+
+/* True if the line has a parameter that starts so, such as "timeout=". */
+bool preflight_has_param(const struct preflight *p, const char *start);
+
+/* True if --set or the operator gives jobs this variable. */
+bool preflight_is_set(const struct preflight *p, const char *name);
+
+/* batch.c */
+bool is_batch_variable(const char *name);
+void check_batch_variables(const struct preflight *p);
+void check_batch_limits(const struct preflight *p);
+
+/* The others need p->environment. */
+
+/* exported.c */
+void check_variables(const struct preflight *p);
+void check_locale(const struct preflight *p);
+
+/* tools.c */
+void check_functions(const struct preflight *p);
+void check_tools(const struct preflight *p);
+void check_startup_files(const struct preflight *p);
+
+/* hidden.c */
+bool is_hidden_path(const struct preflight *p, const char *text); /* it is here, and not in a job's sandbox */
+void check_paths(const struct preflight *p);
+
+#endif

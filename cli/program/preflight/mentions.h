@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* mentions.h - the variables, tools and absolute paths that commands and their scripts name.
+ *
+ * Nothing is run, so this is an estimate: all branches count, and a name that a program computes does not. */
+#ifndef MILLRACE_CLI_MENTIONS_H
+#define MILLRACE_CLI_MENTIONS_H
+
+#include <jansson.h>
+
+/* In a word or value: a part that is known only at run time. */
+#define MENTIONS_UNKNOWN "\1"
+
+enum { PATH_IN_SCRIPT = 1, PATH_IS_CREATED = 2 };
+
+/* Zeroed, it is empty. Each member is an owned set of names.h, or NULL. */
+struct mentions {
+    json_t *read;      /* variables that are read before they are assigned */
+    json_t *optional;  /* variables that have a default somewhere, or are tested */
+    json_t *assigned;  /* variables, with their last values */
+    json_t *tools;     /* the first words of commands */
+    json_t *functions; /* that a script defines */
+    json_t *paths;     /* starting with / or ~/, with the PATH_* flags of all their uses */
+    json_t *scripts;   /* files that are run, with their texts */
+};
+
+/* words ends with NULL. Reads each script only once. */
+void mentions_add(struct mentions *m, const char *const *words);
+
+void mentions_fini(const struct mentions *m);
+
+#endif

@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* names.c - sets and lists of names. */
+#include "cli/program/preflight/names.h"
+
+#include <ctype.h>
+
+#include "common/str.h"
+
+const char *names_after(json_t *set, const char *name)
+{
+    void *at = name ? json_object_iter_next(set, json_object_key_to_iter(name)) : json_object_iter(set);
+
+    return json_object_iter_key(at);
+}
+
+void names_put(json_t **set, const char *name, json_t *value)
+{
+    if (!*set)
+        *set = json_object();
+    json_object_set_new_nocheck(*set, name, value);
+}
+
+void names_add(json_t **set, const char *name) { names_put(set, name, json_true()); }
+
+bool names_has(const json_t *set, const char *name) { return json_object_get(set, name); }
+
+const char *names_at(const json_t *array, size_t i)
+{
+    const char *text = json_string_value(json_array_get(array, i));
+
+    return text ? text : "";
+}
+
+bool names_match(const char *patterns, const char *name)
+{
+    for (size_t len; (len = strcspn(patterns, " ")); patterns += len + (patterns[len] == ' '))
+        if (patterns[len - 1] == '*' ? !strncmp(patterns, name, len - 1) : span_is(patterns, len, name))
+            return true;
+    return false;
+}
+
+void names_append(struct buf *list, const char *name) { buf_printf(list, "%s%s", list->len ? ", " : "", name); }
+
+size_t names_length(const char *text)
+{
+    size_t len = 0;
+
+    while (text[len] == '_' || isalpha((unsigned char)text[len]) || (len && isdigit((unsigned char)text[len])))
+        len++;
+    return len;
+}

@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* preflight.c - finds out what a job is given, and runs the checks. */
+#include "cli/program/preflight/checks.h"
+
+#include <stdlib.h>
+
+#include "cli/client/diagnosis.h"
+#include "common/str.h"
+
+static bool is_param(const char *pair, const char *start)
+{
+    return starts_with(starts_with(pair, "job.") ? pair + strlen("job.") : pair, start);
+}
+
+bool preflight_has_param(const struct preflight *p, const char *start)
+{
+    const struct line *line = p->line;
+
+    for (const struct given *g = line->given; g < line->given + line->given_count; g++)
+        if (g->option < COMMON && !strcmp(line->verb->options[g->option].name, "param") && is_param(g->value, start))
+            return true;
+    for (int i = 0; i < line->operand_count; i++)
+        if (is_param(line->operands[i], start))
+            return true;
+    return false;
+}
+
+bool preflight_is_set(const struct preflight *p, const char *name)
+{
+    const json_t *listed = json_object_get(p->environment, "variables");
+    char         *param = xprintf("set=%s=", name);
+    bool          is_set = preflight_has_param(p, param);
+
+    for (char *const *pair = p->program->variables; pair && *pair; pair++)
+        is_set |= starts_with(*pair, param + strlen("set="));
+    for (size_t i = 0; i < json_array_size(listed); i++)
+        is_set |= !strcmp(names_at(listed, i), name);
+    free(param);
+    return is_set;
+}
+
+/* Asks only once, so that a gateway that is away does not cost the user's patience twice. Owned, or NULL. */
+static json_t *ask_environment(struct cli *cli, const struct sent_program *program)
+{
+    struct patience before = cli->patience;
+    json_t         *environment;
+
+    cli->patience.fixed_ms = 0;
+    environment =
+        diagnose_environment(cli, program->environment ? program->environment : program->packages.environment);
+    cli->patience.fixed_ms = before.fixed_ms;
+    cli->patience.has_run_out = before.has_run_out;
+    return environment;
+}
+
+void preflight_warn(struct cli *cli, const struct sent_program *program, const struct mentions *mentions)
+{
+    json_t          *environment = program->is_dry ? NULL : ask_environment(cli, program);
+    struct preflight p = {&cli->line, program, mentions, environment};
+
+    check_batch_limits(&p);
+    check_batch_variables(&p);
+    if (json_object_get(environment, "folders")) { /* a gateway of 0.4.0 does not tell what the operator has added */
+        check_variables(&p);
+        check_locale(&p);
+        check_functions(&p);
+        check_tools(&p);
+        check_startup_files(&p);
+        check_paths(&p);
+    }
+    json_decref(environment);
+}

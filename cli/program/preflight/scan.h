@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* scan.h - the scanners that fill a struct mentions. They call each other, as programs do. */
+#ifndef MILLRACE_CLI_PREFLIGHT_SCAN_H
+#define MILLRACE_CLI_PREFLIGHT_SCAN_H
+
+#include "cli/program/preflight/mentions.h"
+#include "cli/program/preflight/names.h"
+
+#define SCAN_DEPTH_MAX 12 /* of scripts, quoted programs and substitutions within each other */
+
+struct scan {
+    struct mentions *found;
+    int              depth;
+    bool             is_in_script; /* and not in the command's own words or shell line */
+};
+
+typedef void scan_fn(struct scan s, const char *text);
+
+scan_fn scan_shell;    /* scan_shell.c */
+scan_fn scan_code;     /* scan_code.c: Python, R, Perl and the like */
+scan_fn scan_makefile; /* scan_code.c */
+
+/* scan_command.c. words ends with NULL. Returns the scanner for the command's standard input, or NULL if that is data.
+ */
+scan_fn *scan_command(struct scan s, const char *const *words);
+
+/* mentions.c */
+
+/* language NULL: the file is a command, so its first line decides. Returns false if there is no such file. */
+bool scan_file(struct scan s, const char *path, scan_fn *language);
+
+/* name has len bytes. scan_read returns the assigned value, borrowed until the next assignment, or a stand-in. */
+const char *scan_read(struct scan s, const char *name, size_t len, bool is_optional);
+void        scan_assign(struct scan s, const char *name, size_t len, const char *value);
+
+/* Notes the absolute paths in a word such as /a, -I/a or --in=/a,/b. */
+void scan_paths(struct scan s, const char *word, bool is_created);
+
+#endif

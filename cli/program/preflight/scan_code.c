@@ -1,0 +1,164 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* scan_code.c - searches programs that are not shell text. One set of rules serves Python, R, Perl and the like: paths
+ * and commands are string literals, and variables follow a few well-known words. */
+#include "cli/program/preflight/scan.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+
+#include "common/str.h"
+
+#define SPACE " \t\n"
+
+static const char *const variable_readers[] = {"environ[", "environ.get(", "environ.setdefault(", "getenv(",
+                                               "ENV[",     "ENV{",         "ENV.fetch(",          "get(ENV,",
+                                               "ENVIRON[", "process.env.", "process.env[",        NULL};
+static const char *const command_runners[] = {"system(", "system2(",      "system",     "popen(",    "Popen(",
+                                              "run(",    "check_output(", "getoutput(", "execSync(", "call(",
+                                              "pipe(",   "expandvars(",   NULL};
+static const char *const home_joiners[] = {"home() /", "home()/", "(\"~\"),", "('~'),", NULL};
+static const char *const text_joiners[] = {"+", ".", "split(", "strip(", "swith(", "replace(", "sub(", "==", NULL};
+
+/* True if the code so far ends with one of the texts, apart from a string's prefix and the start of a list. */
+static bool follows(const struct buf *code, const char *const *texts)
+{
+    size_t len = code->len;
+
+    while (len && strchr(SPACE "[frb", code->data[len - 1]))
+        len--;
+    for (; *texts; texts++)
+        if (len >= strlen(*texts) && starts_with(code->data + len - strlen(*texts), *texts))
+            return true;
+    return false;
+}
+
+/* As in base + "/data" and paste0(base, "/data"). */
+static bool is_part_of_text(const struct buf *code)
+{
+    const char *call = memrchr(code->data, '(', code->len);
+    size_t      len = strlen("paste0");
+
+    return follows(code, text_joiners) ||
+           (call && call >= code->data + len && starts_with(call - len, "paste0") && strchr(call, ','));
+}
+
+/* code, after: the text on either side of the literal. */
+static void scan_string(struct scan s, const struct buf *code, const char *text, const char *after)
+{
+    char *path = xprintf("%s%s", follows(code, home_joiners) ? "~/" : "", text);
+
+    after += strspn(after, ", ");
+    if (follows(code, command_runners))
+        scan_shell(s, text);
+    else if (starts_with(after, "in os.environ") || starts_with(after, "not in os.environ"))
+        scan_read(s, text, names_length(text), true);
+    else if (strchr(path, '/') && !is_part_of_text(code))
+        scan_paths(s, path, names_match("\"w* 'w*", after));
+    free(path);
+}
+
+/* Returns the closing quote, or the end of the line. */
+static const char *end_of_string(const char *open)
+{
+    const char *at = open + 1;
+
+    while (*at && *at != *open && *at != '\n')
+        at += *at == '\\' && at[1] ? 2 : 1;
+    return at;
+}
+
+/* Returns the end of a comment or docstring that starts at `at`, or else `at`. */
+static const char *skip_comment(const char *at, char before)
+{
+    const char *close = starts_with(at, "\"\"\"") ? "\"\"\"" : starts_with(at, "'''") ? "'''" : NULL;
+    const char *end = close ? strstr(at + strlen(close), close) : NULL;
+
+    if (end)
+        return end + strlen(close);
+    if ((*at == '#' && before != '$') || (starts_with(at, "//") && before == '\n'))
+        return at + strcspn(at, "\n");
+    return at;
+}
+
+/* Scans the string literals and collects them. Returns (owned) the text without comments. */
+static char *scan_strings(struct scan s, const char *at, json_t **strings)
+{
+    struct buf code = {0};
+
+    buf_printf(&code, "\n");
+    for (char before = '\n'; *(at = skip_comment(at, before));) {
+        const char *end = strchr("\"'", *at) ? end_of_string(at) : at;
+
+        if (end > at && *end == *at) {
+            char *text = xmemdup(at + 1, (size_t)(end - at) - 1);
+
+            scan_string(s, &code, text, end + 1);
+            names_add(strings, text);
+            free(text);
+        } else {
+            end = at;
+        }
+        buf_printf(&code, "%.*s", (int)(end + 1 - at), at);
+        if (!isblank((unsigned char)*at))
+            before = *at;
+        at = end + 1;
+    }
+    return buf_detach(&code);
+}
+
+/* at: after one of variable_readers. Returns false if the name is computed. */
+static bool scan_variable(struct scan s, const char *reader, const char *at)
+{
+    const char *name = at + strspn(at, SPACE "\"'");
+    size_t      len = names_length(name);
+    const char *after = name + len + strspn(name + len, "\"']} ");
+
+    if (!len || !strchr("\"'{.", name[-1]))
+        return false;
+    if (*after == '=' && !strchr("=~", after[1]))
+        scan_assign(s, name, len, MENTIONS_UNKNOWN);
+    else
+        scan_read(s, name, len, *after == ',' || strstr(reader, ".get") || names_match("||* //*", after));
+    return true;
+}
+
+void scan_code(struct scan s, const char *text)
+{
+    json_t *strings = NULL;
+    bool    computes_names = false;
+    char   *code;
+
+    s.is_in_script = true;
+    code = scan_strings(s, text, &strings);
+    for (const char *at = code; *at; at++)
+        for (const char *const *reader = variable_readers; *reader; reader++)
+            if (*at == **reader && starts_with(at, *reader))
+                computes_names |= !scan_variable(s, *reader, at + strlen(*reader));
+    NAMES_EACH (string, strings) /* as in setting("STEPS"), where that function calls getenv */
+        if (computes_names && !string[names_length(string)])
+            scan_read(s, string, strlen(string), true);
+    json_decref(strings);
+    free(code);
+}
+
+/* Only the recipes of the chosen targets run, so their tools and paths are not noted. A plain assignment hides an
+ * exported variable in the whole file. */
+void scan_makefile(struct scan s, const char *text)
+{
+    char *copy = xstrdup(text), *rest = copy;
+
+    for (const char *line; (line = strsep(&rest, "\n"));) {
+        size_t      len = names_length(line);
+        const char *sign = line + len + strspn(line + len, " \t:");
+
+        if (len && *sign == '=')
+            scan_assign(s, line, len, MENTIONS_UNKNOWN);
+        if (len && names_match("=* ?=*", sign))
+            scan_paths(s, sign + strspn(sign, "?= \t"), false);
+    }
+    for (const char *at = text; (at = strpbrk(at, "$#"));) {
+        at += *at == '#' ? strcspn(at, "\n") : strspn(at, "$({");
+        scan_read(s, at, names_length(at), false);
+    }
+    free(copy);
+}

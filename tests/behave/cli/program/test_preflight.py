@@ -1,0 +1,224 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The client names what a command has here and lacks as a job, and is silent about right lines."""
+
+import json
+import re
+import shlex
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from callers import KeyFile
+from cli import Client
+
+SECRET = "5000123"
+ZONE = "LAB-7:13"  # no system has it
+
+
+@pytest.fixture(scope="module")
+def disk(tmp_path_factory):
+    top = tmp_path_factory.mktemp("disk")
+    for name in ("data/a.fq", "listed/ref.fa", "conda/bin/align", "pyenv/shims/python3",
+                 "pyenv/versions/3.1.4/bin/python3"):
+        write(top / name, "#!/bin/sh\n")
+    (top / "listed/link").symlink_to(top / "data")
+    (top / "conda/bin/cat").symlink_to("/usr/bin/cat")
+    subprocess.run(["/usr/bin/python3", "-m", "venv", "--without-pip", top / "venv"], check=True)
+    return top
+
+
+@pytest.fixture(scope="module")
+def fleet(standing_servers, make_standing_fleet, disk):
+    keys = KeyFile(disk / "keys")
+    keys.write(keys.line("ann", "admin"))
+    write(disk / "list.json", json.dumps({
+        "closed": {"interpreter": "/bin/sh", "keys": ["bob"], "folders": [f"{disk}/data"]},
+        "py": {"interpreter": "/usr/bin/python3", "folders": [f"{disk}/listed"], "environment": {"SITE": SECRET}}}))
+    fleet = make_standing_fleet(standing_servers, MILLRACE_API_KEY_FILE=keys.path,
+                                MILLRACE_ENVIRONMENTS_FILE=disk / "list.json")
+    fleet.start_gateway()
+    fleet.start_worker(MILLRACE_KINDS="run")
+    return fleet
+
+
+@pytest.fixture
+def client(fleet, disk, tmp_path, monkeypatch):
+    write(tmp_path / "home/ref.fa", "A")
+    write(tmp_path / "project/in.txt", "data\n")
+    monkeypatch.chdir(tmp_path / "project")
+    return Client(fleet.gateways[0].url, MILLRACE_API_KEY="key-of-ann", HOME=tmp_path / "home", LANG="C.UTF-8",
+                  PATH=f"{disk}/conda/bin:/usr/bin:/bin", STEPS=SECRET, SITE="a", EMPTY="", PYTHONPATH="lib",
+                  DATA=disk / "data", **{"BASH_FUNC_module%%": "() { :; }"})
+
+
+@pytest.fixture
+def warnings(client, disk):
+    """Of a sweep whose runs never start. The script is the file `job`, and DISK stands for the shared disk."""
+    def of(line, script="", **variables):
+        write(Path("job"), script.replace("DISK", str(disk)))
+        client.env.update({name: value.replace("DISK", str(disk)) for name, value in variables.items()})
+        words = shlex.split((line if "-- " in line else f"-- {line}").replace("DISK", str(disk)))
+        told = client.run("sweep", "--detach", "-p", "delay=1h", "--with", ".", *words,
+                          *[] if ":::" in words else [":::", 1, 2], input="").stderr
+        assert SECRET not in told
+        return re.findall("^millrace: (.*)", told.replace(str(disk), "DISK"), re.MULTILINE)
+    return of
+
+
+def write(path, text):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(text)
+    path.chmod(0o755)
+
+
+def advised(told):
+    return " ".join(re.findall(r"--(?:set|param|with) [^\s,]+", told))
+
+
+def test_the_advised_options_give_the_local_result(client):
+    write(Path("job"), "#SBATCH -t 5\ncd $SLURM_SUBMIT_DIR\ncat in.txt\necho ${STEPS:-10}\ndate -d @0 +%R\n")
+    client.env["TZ"] = ZONE
+    line = "--with", ".", "--", "bash", "job", ":::", 1, 2
+    first = client.run("sweep", *line)
+    assert advised(first.stderr) == "--param timeout=5m --set SLURM_SUBMIT_DIR=. --set STEPS --set TZ"
+    second = client.run("sweep", *advised(first.stderr).split(), *line)
+    assert (second.stdout, second.stderr) == (f"data\n{SECRET}\n07:13\n" * 2, "2 of 2 done.\n")
+
+
+def test_each_cause_gets_one_line(warnings):
+    told = warnings("bash job ::: DISK/data DISK/data/a.fq", "module load a; module load b; align $STEPS; align $STEPS")
+    names = ["reads STEPS,", "function module;", "DISK/conda/bin/align,", "DISK/data, DISK/data/a.fq;"]
+    for line, name in zip(told, names, strict=True):
+        assert name in line
+
+
+def test_a_warning_about_a_path_agrees_with_the_sandbox(client, disk):
+    for path in f"{disk}/data/a.fq", f"{disk}/listed/ref.fa", f"{disk}/listed/link/a.fq", "/etc/passwd", "/etc/shells":
+        ended = client.run("run", "--", "sh", "-c", f"cat {path} 2>/dev/null; true", input="")
+        assert (path in ended.stderr) == (not ended.stdout), path
+
+
+LACKING = {
+    "reads STEPS,": [
+        ("sh -c 'f $STEPS {1}'", ""), ("./job", "STEPS=${STEPS:-1}"), ("timeout 5m bash -eu job", "f $((STEPS * 2))"),
+        ("sh job", "cat <<E\nit's $STEPS\nE"), ("sh job", 'a="$(f "${b:-$STEPS}")"'), ("sh job", "printenv STEPS"),
+        ("sh -c '. ./job {1}'", "f $# `g $STEPS`"), ("sh {1} ::: job", "case $1 in a) f;; *) f $STEPS;; esac"),
+        ("python3 -u job", "n = 8 // int(os.environ.get(\n'STEPS', 1))"), ("python3 job", "'STEPS' in os.environ"),
+        ("python3 job", "def get(name): return os.getenv(name)\nget('STEPS')"),
+        ("make -f job", "STEPS ?= 1\na:;f $(STEPS)"),
+        ("./job", "#!/usr/bin/env -S perl -w\nprint \"$ENV{STEPS}\""), ("R CMD BATCH job", 'Sys.getenv("STEPS")'),
+        ("node job", "process.env.STEPS"), ("awk 'END { f(ENVIRON[\"STEPS\"]) }'", ""),
+        ("sh job", "python3 - <<'E'\nos.environ['STEPS']\nE"),
+        ("sh -c 'R --no-save {1} < job'", "Sys.getenv('STEPS')")],
+    "--set DATA=PATH": [("sh job", "ls $DATA")],
+    "show the path in DATA;": [("--set DATA -- sh job", "ls $DATA")],
+    "show DISK/data;": [
+        ("f --in=DISK/data/", ""), ("f -IDISK/data", ""), ("f DISK/data/index{1}", ""), ("grep -r x DISK/data", ""),
+        ("sh job", "for f in DISK/data/*.fq; do :; done"), ("sh job", "D=DISK/data\nf $D/$1"),
+        ("sh job", "f ${REF:-DISK/data}"), ("bash job", "all=(\n DISK/data/*\n)"),
+        ("python3 job", "glob(f'DISK/data/{n}*')"), ("Rscript -e 1 -e 'list.files(\"DISK/data\")'", "")],
+    "show DISK/conda/bin/align;": [("./job", "#!DISK/conda/bin/align"), ("sh job", ". DISK/conda/bin/align")],
+    "show ~/ref.fa;": [("sh job", 'f "$HOME/ref.fa"'), ("sh job", "f < ~/ref.fa"),
+                       ("python3 job", "Path.home() / 'ref.fa'")],
+    "show ~/results;": [("sh job", "mkdir -p ~/results")],
+    "show /var/tmp;": [("sh job", "f > /var/tmp/$1.txt")],
+    "DISK/venv, ...;": [("f ::: DISK/data DISK/conda DISK/venv DISK/pyenv DISK/keys", "")],
+    "leads to DISK/conda/bin/align,": [
+        ("env A=1 nice -n 5 align", ""), ("sh job", "if true; then f | align; fi"), ("bash job", "f <(align)"),
+        ("bash job", "source align"), ("sh job", "A=align\n$A"), ("./job", "#!/usr/bin/env align"),
+        ("python3 job", "subprocess.run(['align', 'x'])")],
+    "--set SLURM_NTASKS=VALUE": [("sh job", "f -n $SLURM_NTASKS")],
+    "SLURM_ARRAY_TASK_COUNT": [("python3 job", "os.getenv('SLURM_ARRAY_TASK_COUNT', 1)")],
+}
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize("named, line, script", [(named, *case) for named, cases in LACKING.items() for case in cases])
+def test_what_a_job_lacks_is_named(warnings, named, line, script):
+    [told] = warnings(line, script)
+    assert named in told
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize("line, script", [
+    ("sh job", "# $STEPS DISK/data align\necho '$STEPS' \\$STEPS STEPS $STEPS_MAX align DISK/data # $STEPS"),
+    ("sh job", "STEPS=3; f $STEPS; for DATA in a; do f $DATA; done"),
+    ("sh job", "while read -r STEPS; do f $STEPS; done"),
+    ("sh job", "f $HOME $PATH $PWD $LANG $SITE $EMPTY $UNSET; export PYTHONPATH=src:$PYTHONPATH"),
+    ("env STEPS=1 sh job", "f $STEPS"), ("--set STEPS -- sh job", "f $STEPS"), ("-p set=STEPS=1 -- sh job", "f $STEPS"),
+    ("sh job", "cat <<'E'\nalign $STEPS\nE\ncat <<-E\n\talign DISK/data\n\tE"),
+    ("cat job", "#SBATCH -t 5\nalign $STEPS"),
+    ("python3 -m json.tool job", '["DISK/data"]'), ("sh in.txt job", "align"),
+    ("make -f job", "STEPS := 1\na:;f $(STEPS)"),
+    ("bash job", "align() { :; }\nfunction module { :; }\nalign; module"),
+    ("bash job", "case $1 in\n align|module) f;;\n align) g;;\nesac; steps=(align module); f \\\n align"),
+    ("sh job", "/usr/bin/env f /dev/null /proc/cpuinfo /tmp /tmp/$$.x / /no/such DISK/listed/ref.fa 2>/dev/stderr"),
+    ("sh job", "sed -e /var/d -e /etc/d"), ("python3 job", "f(default='DISK/author/a.fq')"),
+    ("sh job", "awk '/home/'; grep -v /var; f $1/var ${1%/var} http://a/var; mkdir ~/.cache/x"),
+    ("python3 job", '"""os.getenv("STEPS")"""\nSTEPS = {"STEPS": a + "/var"}  # "DISK/data"\n"/".join(a)'),
+    ("python3 job", "os.environ['STEPS'] = '1'; os.getenv('STEPS')"), ("Rscript job", "paste0(folder, '/var/')"),
+    ("sh job", 'f ${SLURM_CPUS_PER_TASK:-1}; [ -n "$SLURM_JOB_ID" ] && f $SLURM_JOB_ID'),
+    ("sh job", ". ./job; " + "$(${a:-" * 500), ("sh job", "a=x\n" + "a=$a$a\n" * 99 + "cat <<"), ("perl job", "'\\"),
+], ids=lambda text: text[:30])
+def test_a_right_line_gets_no_warning(warnings, line, script):
+    assert warnings(line, script) == []
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize("line, variables, named", [
+    ("python3", {"PATH": "DISK/venv/bin:/usr/bin"}, "DISK/venv/bin/python3"), ("python3", {"PATH": "/bin"}, None),
+    ("--env py -- python3", {"PATH": "DISK/venv/bin"}, None),
+    ("--packages DISK/venv -- python3", {"PATH": "DISK/venv/bin"}, None),
+    ("python3", {"PATH": "DISK/pyenv/shims:/usr/bin", "PYENV_VERSION": "system"}, None),
+    ("python3", {"PATH": "DISK/pyenv/shims:/usr/bin", "PYENV_VERSION": "3.1"}, "3.1.4/bin/python3"),
+    ("date", {"TZ": ZONE}, "--set TZ"), ("md5sum", {"TZ": ZONE, "LC_ALL": "C"}, None),
+    ("date", {"TZ": ":/etc/localtime"}, None),
+    ("sort", {"LC_ALL": "C", "LANG": "en_US.UTF-8"}, "--set LC_ALL"), ("env LC_ALL=C sort", {"LC_TIME": "de_DE"}, None),
+    ("sort", {"LC_NUMERIC": "de_DE.UTF-8"}, "--set LC_NUMERIC"),
+    ("sort", {"LC_ALL": "C.utf8", "LC_TIME": "de_DE"}, None),
+    ("sort", {"LC_CTYPE": "UTF-8", "LC_COLLATE": "POSIX", "LC_PAPER": "de_DE", "LC_TERMINAL": "a"}, None)])
+def test_path_zone_and_locale_are_named_only_if_they_differ(warnings, line, variables, named):
+    told = warnings(line, **variables)
+    assert len(told) == bool(named) and all(named in one for one in told), told
+
+
+@pytest.mark.not_core
+@pytest.mark.skipif(not shutil.which("Rscript"), reason="needs Rscript")
+def test_a_start_up_file_is_named_for_its_tool_and_can_be_sent(client, warnings, tmp_path):
+    write(tmp_path / "home/.Rprofile", "options(digits = 3)\n")
+    write(tmp_path / "home/.config/matplotlib/matplotlibrc", "savefig.dpi: 300\n")
+    assert warnings("Rscript --vanilla job") == warnings("python3 job") == []
+    assert "matplotlibrc" in warnings("python3 job", "import matplotlib")[0]
+    assert advised(*warnings("./job", "#!/usr/bin/Rscript\ncat(pi)")) == "--with ~/.Rprofile"
+    ended = client.run("run", "--with", ".", "--with", tmp_path / "home/.Rprofile", "--", "./job", input="")
+    assert (ended.stdout, ended.stderr) == ("3.14", "")
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize("lines, params", [
+    ("--time=24:00:00|--mem=16G|-c 2", "cores=2 memory=16G timeout=1d"),
+    ("-t90 --mem 512 # -c 4", "memory=512M timeout=90m"),
+    ("-t 1:30", "timeout=90s"), ("-t 1|--time='0-2'", "timeout=2h"), ("-t 2-1:30", "timeout=2970m"),
+    ("-n 2|--cpus-per-task=3|--mem-per-cpu=2gb", "cores=6 memory=12G"),
+    ("--mem=0 -t UNLIMITED", "memory=SIZE timeout=TIME"),
+    ("-n 1 -c 1 --time-min=5 -J a -t", ""), ("-J a\n##SBATCH -t 5\n# SBATCH -t 5\ntrue|-t 5", "")])
+def test_each_sbatch_limit_gets_its_parameter(warnings, lines, params):
+    script = "#!/bin/sh\n\n" + "".join(f"#SBATCH {line}\n" for line in lines.split("|"))
+    assert advised("".join(warnings("--dry-run -- ./job", script))).replace("--param ", "") == params
+    assert warnings("--dry-run -p cores=1 -p memory=1G -p job.timeout=1 -- ./job", script) == []
+
+
+@pytest.mark.not_core
+def test_a_program_of_a_virtual_environment_gets_advice_that_works(client, disk):
+    line = "--", "venv/bin/python3", "-c", "print(1)"
+    assert "--packages venv," in client.run("submit", *line, cwd=disk).stderr
+    assert client.out("run", "--packages", "venv", *line, cwd=disk, input="") == "1"
+
+
+def test_only_a_key_that_may_use_an_environment_learns_its_folders(fleet, disk):
+    answer = fleet.call("GET", "/environments", headers={"Authorization": "Bearer key-of-ann"})
+    closed, allowed = answer.json()["environments"]
+    assert not {"folders", "variables", "path"} & set(closed) and SECRET not in answer.text
+    assert (allowed["folders"], allowed["variables"]) == ([f"{disk}/listed"], ["SITE"])
