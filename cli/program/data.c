@@ -264,6 +264,6 @@ enum outcome data_split(struct cli *cli, struct sent_program *program)
     parts = split_files(&program->files, limits);
     if (parts < 0)
         return refuse(&program->files, limits);
-    pack_order_times(&program->files);
+    pack_order_times(&program->files, program->collects);
     return addresses_check(&program->files, limits.data ? DATA_VALUES_MAX - parts : 0);
 }

@@ -7,7 +7,9 @@
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "cli/program/editable.h"
@@ -534,14 +536,30 @@ static int by_time(const void *one, const void *other)
     return order ? order : b->part - a->part;
 }
 
+/* For a list in the order of its times. Moves each time up to the real one, as far as the order allows. */
+static void approach_real_times(struct file_list *list)
+{
+    time_t latest = time(NULL);
+
+    for (size_t i = list->count; i--;) {
+        struct sent_file *file = &list->files[i];
+
+        latest -= i + 1 < list->count && compare_times(file, file + 1);
+        latest = MIN(latest, file->stamp.modified.tv_sec);
+        file->mtime = (uint32_t)MAX(latest, (time_t)file->mtime);
+    }
+}
+
 /* Assigns timestamps a second apart in the order of the real ones, so that make rebuilds what it would rebuild here.
  * Real times would change the program's hash after an undone edit, and tar stores only whole seconds. Data gets the
- * next multiple of a larger step, which an edit of another file rarely changes. */
-void pack_order_times(struct file_list *list)
+ * next multiple of a larger step, which an edit of another file rarely changes. Without a build tool and data the ages
+ * matter more, as for `find -mtime`. */
+void pack_order_times(struct file_list *list, bool collects)
 {
+    bool     is_build = has_build_file(list), has_data = false;
     uint32_t seconds = 0;
 
-    if (!has_build_file(list))
+    if (!is_build && !collects)
         return;
     qsort(list->files, list->count, sizeof *list->files, by_time);
     for (size_t i = 0; i < list->count; i++) {
@@ -550,6 +568,9 @@ void pack_order_times(struct file_list *list)
         if (!i || compare_times(file - 1, file))
             seconds += file->part > PART_PROGRAM ? DATA_STEP_SECONDS - seconds % DATA_STEP_SECONDS : i > 0;
         file->mtime = YEAR_2000 + seconds;
+        has_data |= file->part > PART_PROGRAM;
     }
+    if (!is_build && !has_data)
+        approach_real_times(list);
     file_list_sort(list);
 }

@@ -80,6 +80,7 @@ void program_note_param(struct sent_program *program, const char *pair)
 {
     if (!program->environment && starts_with(pair, ENV_PARAM))
         program->environment = pair + strlen(ENV_PARAM);
+    program->collects |= !strcmp(pair, "collect=1");
     packages_note_param(&program->packages, pair);
 }
 

@@ -36,6 +36,7 @@ struct sent_program {
     struct packages packages;
     bool            is_dry;               /* upload and build nothing */
     bool            is_in_place;          /* --in-place: nothing is sent, and runs see what the client sees */
+    bool            collects;             /* the jobs do, so the files get times */
     char            id[SHA256_HEX_BYTES]; /* of the files; "": none were sent */
 
     struct file_list files;      /* what was sent */

@@ -70,6 +70,7 @@ static enum outcome read_collect(struct sweep *s, int64_t number, const struct c
     command = group_describe(s->cli->line.program, s->word_count);
     o = unpack_check(line_text(&s->cli->line, OUTPUT_COLLECT, NULL), &(struct job_values){values, number, command});
     json_object_set_new(s->params, "collect", json_string("1"));
+    s->program.collects = true;
     json_decref(values);
     free(command);
     return o;

@@ -69,6 +69,7 @@ static enum outcome submit(struct cli *cli, json_t **job)
     enum outcome        o = program_read(&cli->line, 0, &program);
 
     *job = NULL;
+    program.collects |= line_has(&cli->line, COLLECT);
     transfer_init(&t, "POST", "/jobs/run");
     if (!o)
         o = program_check_stdin(&program, line_text(&cli->line, FILE_OPTION, NULL));

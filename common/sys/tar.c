@@ -95,6 +95,16 @@ enum err tar_begin_posix_file(const char *name, uint64_t size, uint32_t mtime, t
     return put_header(h, name, size, mtime, put, ctx);
 }
 
+enum err tar_put_exact_time(uint32_t mtime, uint32_t nanoseconds, tar_put_fn *put, void *ctx)
+{
+    struct header h = {.mode = "0000644", .type = 'x', .magic = {'u', 's', 't', 'a', 'r', 0, '0', '0'}};
+    char          record[BLOCK] = "";
+    int           len = snprintf(record, sizeof record, "30 mtime=%010u.%09u\n", mtime, nanoseconds); /* 30 bytes */
+    enum err      e = put_header(h, "././@PaxHeader", (uint64_t)len, 0, put, ctx);
+
+    return e ? e : put(ctx, record, sizeof record);
+}
+
 enum err tar_end_file(uint64_t size, tar_put_fn *put, void *ctx)
 {
     static const char zeros[BLOCK];

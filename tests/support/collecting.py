@@ -23,6 +23,9 @@ ARRAY = "mkdir -p own/c; cd own; touch .zarray; "
 NODE = """mkdir -p own/c; cd own; echo '{"node_type": "%s"}' > zarr.json; """
 CHUNKS = {"own/c/0": "", "own/c/1": ""}
 MIXED = "/own/ mixes new files with older ones"
+ORDER = "daebc"
+DATE = "; ".join(f"touch -d @1600000000.{tenths} {name}" for tenths, name in enumerate(ORDER))
+IS_ORDERED = f'test "$(ls -tr ? | paste -sd "")" = {ORDER}'
 
 CASES = {
     "new": Case([["mkdir -p a/b; echo 1 > a/b/x", "mkdir a; : > 'a/y z'"]], {"a/b/x": "1", "a/y z": ""}),
@@ -94,6 +97,16 @@ CASES = {
                              {".zattrs": "1", ".zattrs.run-2": "2"}, ".zattrs.run-2"),
     "zarr_names_of_no_file": Case([["mkdir .zgroup; touch .zgroup/x; ln -s x .zarray"]], {}, ".zarray, .zgroup"),
     "same_line_same_file": Case([["echo 1 > own"]] * 2, {"own": "1"}),
+    "times_sent": Case([DATE, [IS_ORDERED + " && echo ordered"]], dict.fromkeys(ORDER, "")),
+    "ages_sent": Case(["touch new; touch -d '9 days ago' old", ["find new old -mtime +5 > x"]],
+                      {"new": "", "old": "", "x": "old"}),
+    "times_collected": Case(["touch -d yesterday a c input; echo 1 > e", [": > e; " + DATE], IS_ORDERED,
+                             "find d -newer input | grep -q d"], dict.fromkeys([*ORDER, "input"], "")),
+    "equal_times": Case([["touch a; touch -r a b"], 'test "$(stat -c %y a)" = "$(stat -c %y b)"'], {"a": "", "b": ""}),
+    "time_of_a_common_file": Case([["touch -d yesterday x; touch a", "touch x"], "find a -newer x | grep -q a"],
+                                  {"a": "", "x": ""}),
+    "time_after_chmod": Case(["touch -d @1600000000 x", ["chmod +x x"], "test $(stat -c %Y x) = 1600000000"],
+                             {"x": ""}),
     "overlapping_appends": Case(["echo 0 > x", (["echo 1 >> x"], ["echo 2 >> x"], ["echo 3 >> x"])],
                                 {"x": "0\n1", "x.run-1": "0\n2", "x.run-1-2": "0\n3"}, "changed by another job"),
     "overlapping_equal_appends": Case(["echo 0 > x", (["echo 1 >> x"],) * 2], {"x": "0\n1"}, "has it only once"),

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* pack-probe [-l PROGRAM_MAX DATA_MAX] PATH.. | -e MODULE.. - packs files as --with does, or the modules of editable
- * installs. Writes the program's tar and those of the data to stdout, and the notice or error to stderr. */
+/* pack-probe [-c] [-l PROGRAM_MAX DATA_MAX] PATH.. | -e MODULE.. - packs files as --with does, or the modules of
+ * editable installs. Writes the program's tar and those of the data to stdout, and the notice or error to stderr. -c:
+ * as with --collect. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,12 +10,13 @@
 #include "cli/program/split.h"
 #include "cli/program/tar_stream.h"
 
-static enum err put_tars(struct file_list *list, struct split_limits limits, struct buf *out, struct fault *why)
+static enum err put_tars(struct file_list *list, struct split_limits limits, bool collects, struct buf *out,
+                         struct fault *why)
 {
     int      parts = split_files(list, limits);
     enum err e = parts < 0 ? fault_set(why, ERR_TOO_LARGE, "the data does not fit") : ERR_OK;
 
-    pack_order_times(list);
+    pack_order_times(list, collects);
     for (int part = PART_PROGRAM; part <= parts && !e; part++)
         e = tar_stream_all(list, part, out, why);
     return e;
@@ -26,9 +28,12 @@ int main(int argc, char **argv)
     struct file_list    list = {0};
     struct buf          tars = {0}, notice = {0};
     struct fault        why;
-    const char *const  *paths = (const char *const *)argv + 1, *const *modules = NULL;
+    bool                collects = argc > 1 && !strcmp(argv[1], "-c");
+    const char *const  *paths = (const char *const *)argv + 1 + collects, *const *modules = NULL;
     enum err            e;
 
+    argc -= collects;
+    argv += collects;
     if (argc > 3 && !strcmp(argv[1], "-l")) {
         limits = (struct split_limits){strtoull(argv[2], NULL, 10), strtoull(argv[3], NULL, 10)};
         paths += 3;
@@ -38,7 +43,7 @@ int main(int argc, char **argv)
     }
     e = pack_list(paths, modules, NULL, &list, &notice, &why);
     if (!e)
-        e = put_tars(&list, limits, &tars, &why);
+        e = put_tars(&list, limits, collects, &tars, &why);
     if (e || notice.len)
         fputs(e ? why.detail : notice.data, stderr);
     if (!e)

@@ -6,6 +6,7 @@ import os
 import subprocess
 import sys
 import tarfile
+import time
 import warnings
 from pathlib import Path, PureWindowsPath
 from typing import NamedTuple
@@ -24,9 +25,10 @@ class RefusedError(Exception):
     pass
 
 
-def pack_in_c(paths, limits=()):
+def pack_in_c(paths, limits=(), collects=False):
     """Returns the program's tar followed by those of the data, and the notice for the user."""
     paths = ["-l", *map(str, limits), *paths] if limits else paths
+    paths = ["-c", *paths] if collects else paths
     ended = subprocess.run([os.path.join(BUILD, "pack-probe"), *paths], capture_output=True, check=False)
     if ended.returncode == 1:
         raise RefusedError(os.fsdecode(ended.stderr))
@@ -34,12 +36,12 @@ def pack_in_c(paths, limits=()):
     return ended.stdout, os.fsdecode(ended.stderr).replace("with --with", "OPTION")
 
 
-def pack_in_python(paths, limits=()):
+def pack_in_python(paths, limits=(), collects=False):
     data = Data(split.Limits(*limits))
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
         try:
-            packed = program.archive(map(Path, paths), (), data)
+            packed = program.archive(map(Path, paths), (), data, collects)
             for archive in data.archives:
                 packed += (tar := b"".join(archive.blocks()))
                 assert len(tar) == archive.length
@@ -206,6 +208,19 @@ def test_modification_times_keep_only_their_order_and_only_with_a_build_file(pac
     assert sent_times(2000) == times
 
 
+def test_with_collect_times_are_as_real_as_their_order_allows(pack):
+    year_2000, later = program.YEAR_2000, 1_600_000_000
+    times = {"a": (0, year_2000), "b": (5, year_2000 + 1), "c": (later - 99, later - 99), "d": (later + 0.1, later - 1),
+             "e": (later + 0.1, later - 1), "f": (later + 0.2, later)}
+    make([*times, "future"], {})
+    for name, (real, _) in times.items():
+        os.utime(name, (0, real))
+    os.utime("future", (0, time.time() + 10**6))
+    with tarfile.open(fileobj=io.BytesIO(pack(["."], collects=True)[0])) as tar:
+        assert [tar.getmember(name).mtime for name in times] == [sent for _, sent in times.values()]
+        assert later < tar.getmember("future").mtime <= time.time()
+
+
 # ---- large data ------------------------------------------------------------------------------
 
 K = 1024
@@ -288,15 +303,16 @@ def test_data_beyond_the_limit_of_uploads_is_refused(pack, sizes):
         pack(["."], LIMITS)
 
 
-def test_data_keeps_its_place_in_the_order_of_times_and_its_time_after_an_edit(pack):
+@pytest.mark.parametrize(("first", "collects"), [("Makefile", False), ("notes", True)])
+def test_data_keeps_its_place_in_the_order_of_times_and_its_time_after_an_edit(pack, first, collects):
     def sent_times(*names):
         for seconds, name in enumerate(names):
-            os.utime(name, (0, 1000 + seconds))
-        with tarfile.open(fileobj=io.BytesIO(pack(["."], LIMITS)[0]), ignore_zeros=True) as tar:
+            os.utime(name, (0, 1_600_000_000 + seconds))
+        with tarfile.open(fileobj=io.BytesIO(pack(["."], LIMITS, collects)[0]), ignore_zeros=True) as tar:
             return [tar.getmember(name).mtime for name in names]
 
-    make_sized({"Makefile": 1, "sim.c": 1, "ref.bin": 3000, "index": 1})
-    before, after = sent_times("Makefile", "sim.c", "ref.bin", "index"), sent_times("Makefile", "ref.bin", "sim.c")
+    make_sized({first: 1, "sim.c": 1, "ref.bin": 3000, "index": 1})
+    before, after = sent_times(first, "sim.c", "ref.bin", "index"), sent_times(first, "ref.bin", "sim.c")
     assert (before, after, before[2]) == (sorted(set(before)), sorted(set(after)), after[1])
 
 

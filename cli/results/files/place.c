@@ -356,6 +356,20 @@ static void report_loss(struct place *p, enum verdict v)
                    : "; to append to a file, send it with --with, one job at a time");
 }
 
+/* An equal file that the run has written again, such as a stamp of make, gets a new time. Only once in a sweep: what
+ * earlier runs have made from it must stay newer. */
+static void touch_equal(struct place *p, const struct attempt *a, const struct file_facts *f, mode_t mode)
+{
+    bool is_chmod = f->sent == SENT_LOCAL && p->is_executable != ((mode & S_IXUSR) != 0);
+    bool is_recent = f->writer == BY_SAME_RUN || f->writer == BY_OTHER_RUN || f->writer == BY_NEWER_JOB;
+
+    if (S_ISREG(mode) && f->is_writable && !is_chmod && !is_recent &&
+        !utimensat(AT_FDCWD, a->path, NULL, AT_SYMLINK_NOFOLLOW)) {
+        torn_mark(a->path, a->digest);
+        times_add(&p->times, a->path, a->digest, p->worker_ns);
+    }
+}
+
 static enum verdict take_existing(struct place *p, struct attempt *a)
 {
     char              local[SHA256_HEX_BYTES];
@@ -379,6 +393,8 @@ static enum verdict take_existing(struct place *p, struct attempt *a)
     if (verdict_renames(v) || p->error)
         return v;
     report_loss(p, v);
+    if (!verdict_replaces(v))
+        touch_equal(p, a, &f, st.st_mode);
     if (p->is_executable && S_ISREG(st.st_mode) && !(st.st_mode & S_IXUSR))
         (void)chmod(a->path, st.st_mode | (st.st_mode & 0444) >> 2); /* not every file system has modes */
     return v;
@@ -394,6 +410,8 @@ static enum verdict try_name(struct place *p, const char *path, const char *dige
     a.stored = ledger_lock(&p->ledger, &a.wanted);
     p->error = paths_rename_new(AT_FDCWD, p->temporary, AT_FDCWD, path) ? errno : 0;
     v = p->error == EEXIST ? take_existing(p, &a) : REPLACE;
+    if (verdict_replaces(v) && !p->error && !p->is_link)
+        times_add(&p->times, path, digest, p->worker_ns);
     /* Of runs with equal files the first stays the writer, so that the successor of a later one cannot replace it. */
     if (!verdict_renames(v) && !p->error && !(ledger_has_digest(&a.stored, digest) && compare_writers(&a) < 0))
         ledger_write(&p->ledger, &a.wanted);
@@ -428,9 +446,12 @@ void place_start_run(struct place *p, int64_t run, struct ledger_job job)
     p->writer = (uint64_t)run << FILE_BITS;
 }
 
+void place_end_run(struct place *p) { times_apply(&p->times); }
+
 void place_begin(struct place *p, const char *path, const struct untar_entry *entry)
 {
     p->writer++;
+    p->worker_ns = entry->mtime * NS_PER_SECOND + entry->mtime_ns;
     p->is_executable = entry->type == UNTAR_FILE && entry->is_executable;
     p->is_link = entry->type == UNTAR_LINK;
     p->is_from_out = starts_with(entry->path, COLLECTED_OUT);

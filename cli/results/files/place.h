@@ -9,6 +9,7 @@
 
 #include "cli/cli.h"
 #include "cli/results/files/ledger.h"
+#include "cli/results/files/times.h"
 #include "cli/results/files/zarr.h"
 #include "common/buf.h"
 #include "common/sys/untar.h"
@@ -24,6 +25,7 @@ struct place {
     int64_t       failures; /* files that could not be written */
 
     struct zarr_arrays arrays;
+    struct file_times  times;
 
     /* ---- the current run */
     struct ledger_job job;
@@ -35,6 +37,7 @@ struct place {
     char          *path;      /* owned: below the folder; NULL: there is no current file */
     char          *temporary; /* owned, or NULL */
     struct sha256 *sum;       /* owned; not NULL while fd is open */
+    int64_t        worker_ns; /* its mtime in the run */
     int            fd, error;
     bool           is_executable, is_link;
     bool           is_from_out; /* it was written in {out}, where the run had no sent file to append to */
@@ -42,6 +45,7 @@ struct place {
 };
 
 void place_start_run(struct place *p, int64_t run, struct ledger_job job);
+void place_end_run(struct place *p); /* also if the run's files did not all arrive */
 
 /* path, which replaces the entry's own, may be any text: it is taken as relative, and ".." becomes "__". */
 void place_begin(struct place *p, const char *path, const struct untar_entry *entry);

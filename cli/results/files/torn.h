@@ -7,7 +7,8 @@
 
 #include <stdbool.h>
 
-/* Call after the last write, and before the rename. Does nothing if the file system has no extended attributes. */
+/* Call after the last write, and before the rename; again after a change of its time. Does nothing if the file system
+ * has no extended attributes. */
 void torn_mark(const char *path, const char *digest);
 
 /* Whether the file, which now has this digest, has lost bytes since its mark, and `whole` has all that are left. */

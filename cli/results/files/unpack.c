@@ -240,6 +240,7 @@ enum outcome unpack_job(struct unpack *u, const json_t *job, int64_t number, con
         (void)feed(&r, archive->data, archive->len);
     else if (!o)
         o = job_stream_result(u->place.cli, text_of(job, "id"), &(struct sink){feed, &r});
+    place_end_run(&u->place);
     if (!o && interrupt_count())
         o = EXIT_INTERRUPTED;
     if (!o && !r.is_stopped && (r.why.err || untar_end(r.untar, &r.why)))

@@ -32,7 +32,7 @@ from ..client import Client
 from ..errors import add_note
 from ..futures import Future
 from .ends import End
-from .placing import REPLACE, Folder
+from .placing import REPLACE, Folder, Placed
 from .zarr_arrays import ZarrArrays
 
 NOTICES = {  # by the member of "collected" that has the names
@@ -198,19 +198,7 @@ class Collector:
         """repeated: the places of the calls that a rerun has replaced."""
         done, notices = Collected({}, set()), _notices(result)
         written = []
-        offsets = itertools.accumulate((file.size for file in result.files), initial=len(result.data))
-        for file, offset in zip(result.files, offsets):
-            if file.call in repeated and not file.has_grown and file.mode != APPENDED:
-                continue
-            try:
-                result.file.seek(offset)
-                with sources.files_lock:
-                    placed = self._folder.place(file, blocks_of(result.file, file.size), is_rerun)
-                    self.kept.add(self._folder.path / placed.name, file, placed.action)
-            except OSError as error:
-                add_note(error, f"The call has run, but its file {file.name} cannot be written to {self._folder.path}.")
-                done.errors.setdefault(file.call, error)
-                continue
+        for file, placed in self._write(result, repeated, is_rerun, done.errors):
             written.append((file.call, placed.name))
             with self._lock:
                 self._arrays.add_file(file, self._folder.path / placed.name)
@@ -231,6 +219,26 @@ class Collector:
         for text in untold:
             hazards.warn(text)
         return done
+
+    def _write(self, result: Result, repeated: Collection[int], is_rerun: bool,
+               errors: dict[int, OSError]) -> list[tuple[Written, Placed]]:
+        """Holds the lock for the whole job, so that no program is packed before the files have their times."""
+        written, folder = [], self._folder
+        offsets = itertools.accumulate((file.size for file in result.files), initial=len(result.data))
+        with sources.files_lock:
+            for file, offset in zip(result.files, offsets):
+                if file.call in repeated and not file.has_grown and file.mode != APPENDED:
+                    continue
+                try:
+                    result.file.seek(offset)
+                    written.append((file, folder.place(file, blocks_of(result.file, file.size), is_rerun)))
+                except OSError as error:
+                    add_note(error, f"The call has run, but its file {file.name} cannot be written to {folder.path}.")
+                    errors.setdefault(file.call, error)
+            folder.times.apply()
+            for file, placed in written:
+                self.kept.add(folder.path / placed.name, file, placed.action)
+        return written
 
     def _sync(self, written: list[tuple[int, str]], errors: dict[int, OSError]) -> None:
         """Once for a job, before its calls end and its result is deleted. written: each file's call and name."""

@@ -69,7 +69,7 @@ class Delivery:
                                        needs)
         self.environment.check_parameters(options.parameters)
         self.environment.check_variables()
-        self.sources = Sources(options.files, self.environment.editable, self.environment.data)
+        self.sources = Sources(options.files, self.environment.editable, self.environment.data, bool(options.collect))
         from .._pickles.snapshots import Snapshots  # needs cloudpickle; Sources reports if it is missing
         self.snapshots = Snapshots(options.initializer)
         self.collector, self.is_collecting = None, options.collect is not None
@@ -106,8 +106,9 @@ class Delivery:
             same.options = same.options._replace(parameters=own.parameters | {"pool": earlier.pool})
         same.is_collecting |= earlier.is_collecting
         same.snapshots = type(self.snapshots)(same.options.initializer)
-        if same.options.files != own.files:
-            same.sources = Sources(same.options.files, self.environment.editable, self.environment.data)
+        if same.options.files != own.files or same.is_collecting != self.is_collecting:
+            same.sources = Sources(same.options.files, self.environment.editable, self.environment.data,
+                                   same.is_collecting)
         return same
 
     def prepare(self, call: Call, series: Series | None) -> tuple[Snapshot, Version]:

@@ -25,6 +25,7 @@ from .._worker.watching import APPENDED
 from ..packer.hidden import CACHES, hidden_part
 from . import torn
 from .ledger import DIGEST_BYTES, MARK_MIN, Entry, Ledger, Origin, Slot
+from .times import FileTimes
 from .verdict import By, Contents, Facts, Sent, Verdict, origin_of, verdict_of
 
 NAME_BYTES = 255
@@ -76,6 +77,7 @@ class Folder:
     def __init__(self, path: Path) -> None:
         self.path, self._ledger = path, Ledger()
         self.recent: set[Path] = set()
+        self.times = FileTimes()
         weakref.finalize(self, self._ledger.close).atexit = False  # calls may still end at exit
 
     def place(self, file: Written, blocks: Iterable[bytes], is_rerun: bool = False) -> Placed:
@@ -143,6 +145,7 @@ class Folder:
     def _try_name(self, file: Written, new: Path, path: Path, is_renamed: bool, is_rerun: bool) -> tuple[str, Verdict]:
         """Returns the action, which is carried out unless the verdict asks for another name."""
         entry, action, verdict = _entry(file), CREATE, Verdict.REPLACE
+        may_touch = False  # an equal file, as in touch_equal of the C client
         with self._ledger.slot(str(path)) as slot:
             if os.path.lexists(path):
                 local = _digest(path, path.lstat().st_mode)
@@ -150,11 +153,14 @@ class Folder:
                 is_torn = facts.is_writable and not file.target and torn.is_part_of(path, local, new)
                 verdict = Verdict.REPLACE if is_torn else verdict_of(facts)
                 action = REPLACE if verdict.replaces else KEEP
+                may_touch = facts.is_writable and facts.writer in (By.USER, By.EARLIER_JOB) and not path.is_symlink()
                 is_extension = ((facts.sent, facts.contents) == (Sent.LOCAL, Contents.LONGER) and not file.target
                                 and _starts_with_sent(file, new, path.lstat().st_size))
                 entry = entry._replace(origin=origin_of(facts, is_extension))
             if not verdict.renames:
                 _carry_out(action, file, new, path, slot, entry)
+                if action != KEEP or may_touch:
+                    self.times.add(path, file, needs_touch=action == KEEP)
         return action, verdict
 
     def _facts(self, file: Written, path: Path, local: str, stored: Entry | None, is_renamed: bool,

@@ -159,6 +159,7 @@ class Written(NamedTuple):
     is_executable: bool = False
     has_grown: bool = False  # later calls have appended
     target: str = ""  # of a link, which has no contents
+    modified_ns: int = 0  # on the worker; 0 for a link, if only its mode has changed, and from 0.4.0
 
 
 class Limits(NamedTuple):

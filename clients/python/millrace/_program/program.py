@@ -19,6 +19,7 @@ import stat
 import sys
 import sysconfig
 import tarfile
+import time
 import types
 import warnings
 from collections.abc import Collection, Iterable
@@ -49,11 +50,13 @@ def check(paths: Iterable[Path]) -> None:
         path.stat()
 
 
-def archive(paths: Iterable[Path], modules: Iterable[Path] = (), data: Data | None = None) -> bytes:
+def archive(paths: Iterable[Path], modules: Iterable[Path] = (), data: Data | None = None,
+            collects: bool = False) -> bytes:
     """Returns a tar with the paths that the user named, the imported modules, and the runtime for calls.
 
     What exceeds the limits of data is added to data instead. The same files give the same tar. Warns about omitted
     files. ValueError: two files would have the same name, or the files are too large.
+    collects: the calls collect their files, so the user's files get times.
     """
     chosen, data = Selection(), data or Data()
     chosen.add_file(RUNNER, PACKAGE / "_worker/call.py")
@@ -67,18 +70,19 @@ def archive(paths: Iterable[Path], modules: Iterable[Path] = (), data: Data | No
     chosen.add_objects(data.objects)
     if notice := chosen.notice():
         warnings.warn(notice, stacklevel=2)
-    return _divide(chosen, code, data)
+    return _divide(chosen, code, data, collects)
 
 
-def _divide(chosen: Selection, code: dict[str, bool], data: Data) -> bytes:
+def _divide(chosen: Selection, code: dict[str, bool], data: Data, collects: bool) -> bytes:
     """code: the names that are never data, each with whether it belongs to the runtime."""
     aliases: dict[str, list[str]] = {}
     for alias, name in sorted(chosen.aliases().items()):
         aliases.setdefault(name, []).append(alias)
     data.files = [split.File(name, path.absolute(), aliases.get(name, ()))
                   for name, path in sorted(chosen.entries.items()) if name not in code and not name.endswith("/")]
+    timed = [name for name in chosen.entries if collects and not code.get(name) and not name.endswith("/")]
     if split.may_fit(data.files, data.limits):
-        whole, entries = _tar(chosen, code, _ordered_times(chosen.entries, ()), without=())
+        whole, entries = _tar(chosen, code, _times(chosen.entries, timed, ()), without=())
         if len(whole) <= data.limits.program and entries <= split.ENTRIES_MAX:
             return whole
     data_names = {file.name for file in data.files}
@@ -90,7 +94,7 @@ def _divide(chosen: Selection, code: dict[str, bool], data: Data) -> bytes:
     while True:
         parts = split.split(data.files, data.limits, room)
         taken = {file.name for part in parts for file in part}
-        mtimes = _ordered_times(chosen.entries, taken)
+        mtimes = _times(chosen.entries, timed, taken)
         rest, entries = _tar(chosen, code, mtimes, without=taken, with_bytecode=with_bytecode)
         if len(taken) == len(data.files) or len(rest) <= data.limits.program and entries <= split.ENTRIES_MAX:
             data.archives = [DataArchive(part, mtimes) for part in parts]
@@ -185,17 +189,23 @@ def _compiled(source: bytes, name: str, runtime_path: Path | None) -> bytes:
     return importlib.util.MAGIC_NUMBER + unchecked + marshal.dumps(code, MARSHAL_VERSION)
 
 
-def _ordered_times(entries: dict[str, Path], data: Collection[str]) -> dict[str, int]:
-    """Returns timestamps in the order of the real ones, so that make rebuilds the same targets; {} without a build
-    file. Data gets the next multiple of a larger step, which an edit of another file rarely changes."""
-    if BUILD_FILES.isdisjoint(map(posixpath.basename, entries)):
-        return {}
-    modified = {name: path.stat().st_mtime_ns for name, path in entries.items()}
-    of_data, ranks, rank = {modified[name] for name in data}, {}, 0
-    for number, time in enumerate(sorted(set(modified.values()))):
-        rank += DATA_STEP_SECONDS - rank % DATA_STEP_SECONDS if time in of_data else number > 0
-        ranks[time] = rank
-    return {name: YEAR_2000 + ranks[time] for name, time in modified.items()}
+def _times(entries: dict[str, Path], timed: Collection[str], data: Collection[str]) -> dict[str, int]:
+    """Returns timestamps in the order of the real ones: for all entries if one is a build file, else for `timed`.
+
+    pack_order_times of the C client has the same rules, and gives the reasons.
+    """
+    is_build = not BUILD_FILES.isdisjoint(map(posixpath.basename, entries))
+    modified = {name: entries[name].stat().st_mtime_ns for name in (entries if is_build else timed)}
+    of_data, seconds, rank = set(map(modified.get, data)), {}, 0
+    for number, real in enumerate(sorted(set(modified.values()))):
+        rank += DATA_STEP_SECONDS - rank % DATA_STEP_SECONDS if real in of_data else number > 0
+        seconds[real] = YEAR_2000 + rank
+    if not is_build and not data:
+        latest = int(time.time()) + 1
+        for real in reversed(seconds):
+            latest = min(latest - 1, real // 10**9)
+            seconds[real] = max(latest, seconds[real])
+    return {name: seconds[real] for name, real in modified.items()}
 
 
 def _add_path(tar: tarfile.TarFile, name: str, path: Path, mtime: int, *, is_code: bool, is_runtime: bool) -> None:

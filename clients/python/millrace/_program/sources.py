@@ -38,8 +38,8 @@ if hasattr(os, "register_at_fork"):
 
 
 class Archive:
-    def __init__(self, files: set[Path], imported: set[Path], large: Data) -> None:
-        self.data, self.large = program.archive(files, imported, large), large
+    def __init__(self, files: set[Path], imported: set[Path], large: Data, collects: bool) -> None:
+        self.data, self.large = program.archive(files, imported, large, collects), large
         self.digest = hashlib.sha256(self.data).hexdigest()
         self.searched: set[str] = set()  # the patterns that lookups.py has compared with it
 
@@ -69,14 +69,15 @@ class Version:
     imported   the files and folders of own modules
     modules    the own modules that are loaded, by name
     new_data   returns the Data for an archive
+    collects   as for program.archive()
     """
 
     folder = ""  # as in StoredVersion
 
     def __init__(self, files: set[Path], imported: set[Path], modules: dict[str, types.ModuleType],
-                 new_data: Callable[[], Data]) -> None:
+                 new_data: Callable[[], Data], collects: bool) -> None:
         self.imported, self.modules, self._files, self._new_data = imported, modules, files, new_data
-        self.paths = files | imported
+        self.paths, self._collects = files | imported, collects
         self.main_file = os.path.abspath(getattr(sys.modules["__main__"], "__file__", None) or "-")
         self._specs = [(name, module, getattr(module, "__spec__", None)) for name, module in modules.items()]
         self._loaded = {getattr(module, "__file__", None) for module in modules.values()}
@@ -114,7 +115,8 @@ class Version:
                 hazards.warn(f"{module.__file__} has changed since it was imported. The fleet runs the new code and "
                              f"this process the old: call importlib.reload({module.__name__}), or restart the program.")
         with files_lock:
-            self._archive, self._packed_stamps = Archive(self._files, self.imported, self._new_data()), stamps
+            self._archive = Archive(self._files, self.imported, self._new_data(), self._collects)
+            self._packed_stamps = stamps
 
     def _stamps(self) -> dict[str, tuple[int, ...]]:
         """Returns inode, size and times of each file, except loaded modules, to detect writes."""
@@ -188,10 +190,12 @@ class Sources:
     files      the paths and addresses that the user named
     editable   modules that are sent even if nothing seems to import them, unless .gitignore lists them
     sender     knows the fleet's limits and objects; without it, all files are in the program
+    collects   as for program.archive()
     """
 
     def __init__(self, files: Sequence[str | os.PathLike[str]], editable: Iterable[Path] = (),
-                 sender: DataSender | None = None) -> None:
+                 sender: DataSender | None = None, collects: bool = False) -> None:
+        self._collects = collects
         self._files, self._editable = {Path(file) for file in files if not is_address(file)}, set(editable)
         self._ignored = set(filter(is_ignored_by_git, self._editable))
         program.check(self._files)
@@ -216,7 +220,7 @@ class Sources:
                     editable = {place for path in self._editable - self._ignored for place in _preferred(path)}
                     paths = loaded | editable | _imported_later(imports, modules, editable - loaded, self._ignored)
                     if not version or is_reloaded or (paths, modules) != (version.imported, version.modules):
-                        version = self._version = Version(self._files, paths, modules, self._new_data)
+                        version = self._version = Version(self._files, paths, modules, self._new_data, self._collects)
                 self._module_count, self._imports = count, imports
             if has_new_files:
                 version.may_be_stale = True

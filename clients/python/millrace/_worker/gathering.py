@@ -97,7 +97,7 @@ class Gatherer:
             elif not stat.S_ISREG(stamp.mode) or not os.access(self._path(name), os.R_OK):
                 self._left_out += [name] * is_changed
             elif self._aliases.get(name) != stamp.inode and (is_changed or self._has_other_content(name)):
-                self._add(new, stamp)
+                self._add(new, stamp, is_chmod=is_changed and stamp.has_contents_of(before.get(name)))
 
     def end_job(self, calls: int) -> Gathered:
         """calls: how many have an outcome. A later one will run again."""
@@ -136,7 +136,7 @@ class Gatherer:
         new = new._replace(mode=REWRITTEN, digest=link_digest(target), target=target)
         self._latest[new.name], self._copies[new.name, new.version] = new, Copy(new, [])
 
-    def _add(self, new: Written, stamp: Stamp) -> None:
+    def _add(self, new: Written, stamp: Stamp, is_chmod: bool) -> None:
         """A file that has only grown keeps its version, and within a job only its new end is copied."""
         old, digest, spans = self._latest.get(new.name), hashlib.sha256(), []
         with open(self._path(new.name), "rb") as source:
@@ -155,7 +155,8 @@ class Gatherer:
                 digest.update(block)
                 self._spool.write(block)
             new = new._replace(size=source.tell(), digest=digest.hexdigest(),
-                               is_executable=bool(stamp.mode & stat.S_IXUSR))
+                               is_executable=bool(stamp.mode & stat.S_IXUSR),
+                               modified_ns=0 if is_chmod and not old else stamp.modified_ns)
         self._spool.flush()  # else the child of a later fork could write the buffer again
         spans.append((offset, self.size() - offset))
         self._latest[new.name], self._copies[new.name, new.version] = new, Copy(new, spans)

@@ -46,7 +46,7 @@ static enum err add_to_digest(void *ctx, const void *bytes, size_t len)
 static enum err put_digest(const struct written_tar *t, const struct written_entry *entry)
 {
     struct stat    s;
-    int            fd = t->has_digests ? open_regular(entry->sent, entry->name, &s) : -1;
+    int            fd = t->is_result ? open_regular(entry->sent, entry->name, &s) : -1;
     char           hex[SHA256_HEX_BYTES];
     struct sha256 *digest;
     enum err       e;
@@ -73,14 +73,17 @@ static enum err put_file(const struct written_tar *t, const struct written_entry
 {
     struct stat s;
     int         fd = open_regular(entry->folder, entry->name, &s);
+    uint32_t    mtime;
     enum err    e;
 
     if (fd < 0)
         return skip(t, entry);
+    mtime = s.st_mtime > 0 && s.st_mtime <= UINT32_MAX ? (uint32_t)s.st_mtime : 0;
     e = put_digest(t, entry);
+    if (!e && t->is_result && mtime)
+        e = tar_put_exact_time(mtime, (uint32_t)s.st_mtim.tv_nsec, t->put, t->ctx);
     if (!e)
-        e = tar_begin_file(path, (uint64_t)s.st_size, s.st_mode & S_IXUSR,
-                           s.st_mtime > 0 && s.st_mtime <= UINT32_MAX ? (uint32_t)s.st_mtime : 0, t->put, t->ctx);
+        e = tar_begin_file(path, (uint64_t)s.st_size, s.st_mode & S_IXUSR, mtime, t->put, t->ctx);
     if (!e)
         e = filelist_copy(&(struct filelist){.what = "written files", .why = t->why}, fd, entry->path,
                           (uint64_t)s.st_size, t->put, t->ctx);

@@ -11,9 +11,9 @@ struct written_tar {
     tar_put_fn   *put;
     void         *ctx;
     struct fault *why;
-    const char   *prefix;      /* of the paths in the tar */
-    bool          has_digests; /* COLLECTED_SENT precedes each entry that has the path of a sent file */
-    struct lost  *lost;        /* receives what is hidden or unreadable, and links that lead out; or NULL */
+    const char   *prefix;    /* of the paths in the tar */
+    bool          is_result; /* times are exact, and COLLECTED_SENT precedes each entry with a sent file's path */
+    struct lost  *lost;      /* receives what is hidden or unreadable, and links that lead out; or NULL */
     const char   *lost_prefix;
     size_t        count;   /* of the entries so far */
     struct lost  *removed; /* receives the sent files that are gone; or NULL */
