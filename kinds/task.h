@@ -60,6 +60,8 @@ struct task {
     _Atomic int64_t             *ready_ms;
     /* Set by run, unless NULL. Monotonic: since when its checks find that the program has not run; else 0. */
     _Atomic int64_t *asleep_ms;
+    /* Or NULL. The worker sets it to the time limit, once that has passed, if run is to fail by itself; else 0. */
+    _Atomic int64_t *overdue_s;
     /* For a job with the option `process`; else process is NULL. It has no output_fd until it calls create_output,
      * which returns one, or -1. */
     const struct process_order *process;

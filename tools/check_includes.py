@@ -56,7 +56,7 @@ LAYERS = {
         "*",
     ],
     "kinds/command/run": [
-        "run sent build kept integrity launch launch_impl memory failure collecting remarks",
+        "run sent build kept integrity launch launch_impl memory failure failed_files collecting remarks",
         "guard/",
         "sandbox/ output/",
         "files/",

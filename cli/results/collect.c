@@ -20,11 +20,13 @@
 #include "cli/results/spool.h"
 #include "cli/scratch.h"
 #include "common/clock.h"
+#include "common/job/job.h"
 
 #define INLINE_BYTES 262144 /* a larger result is downloaded by itself */
 #define TICK_MS 100
 #define LOOK_MS 3000
 #define FAILURES_SHOWN 100
+#define FAILURES_READ 10 /* records that are searched for files; each takes a request */
 
 struct collection {
     struct cli        *cli;
@@ -42,6 +44,7 @@ struct collection {
     int64_t            next;  /* the number to write next */
     int64_t            given; /* results that were written */
     int64_t            failures;
+    char               failed[FAILURES_READ][JOB_ID_BYTES]; /* the first of them that have an error, or "" */
     size_t             path_len; /* of the stream's path without the place at which to resume */
     bool               is_by_end, is_waiting;
     bool               has_gaps; /* the gateway has said that it left out jobs */
@@ -105,6 +108,8 @@ static void report_failure(struct collection *c, const json_t *line, const char 
 
     if (!strcmp(text_of(line, "state"), "cancelled")) /* the summary counts them */
         return;
+    if (c->failures < FAILURES_READ && json_object_get(line, "error"))
+        snprintf(c->failed[c->failures], JOB_ID_BYTES, "%s", text_of(line, "id"));
     if (++c->failures <= FAILURES_SHOWN)
         progress_say(&c->progress, "%s: %s: %s", json_object_get(line, "error") ? "failed" : "missing", label, problem);
     else if (c->failures == FAILURES_SHOWN + 1)
@@ -225,6 +230,19 @@ static int64_t count_jobs(const struct collection *c, const char *state)
     return count_of(json_object_get(c->watch.group, "jobs"), state);
 }
 
+static void name_failed_files(const struct collection *c)
+{
+    bool is_done = false;
+
+    for (int i = 0; i < FAILURES_READ && !is_done; i++) {
+        json_t *record = NULL;
+
+        if (*c->failed[i])
+            is_done = job_call(c->cli, "GET", c->failed[i], "", &record) || remarks_explain_failure(record);
+        json_decref(record);
+    }
+}
+
 static void print_advice(const struct collection *c)
 {
     const char *title = c->title;
@@ -259,6 +277,8 @@ static enum outcome conclude(struct collection *c)
         o = group_print(c->cli, c->watch.group, stderr);
     if (o)
         return o;
+    if (*c->option)
+        name_failed_files(c);
     print_advice(c);
     o = unpack_conclude(&c->output.unpack, c->given, "results", c->title);
     return o ? o : is_whole ? EXIT_OK : EXIT_JOB;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* remarks.c - reads the members `lost` and `stderr` of completed jobs. */
+/* remarks.c - reads the members `lost` and `stderr` of completed jobs, and the files in the error of a failed one. */
 #include "cli/results/remarks.h"
 
 #include <stdlib.h>
@@ -8,6 +8,7 @@
 #include "cli/client/jobs.h"
 #include "cli/progress.h"
 #include "common/job/collected.h"
+#include "common/job/report.h"
 #include "common/member.h"
 #include "common/str.h"
 
@@ -116,6 +117,22 @@ void remarks_end(struct remarks *r, const char *group)
     free(r->host);
     r->example = NULL;
     r->host = NULL;
+}
+
+bool remarks_explain_failure(const json_t *record)
+{
+    const char *output = text_of(json_object_get(record, "error"), "output"), *end = strrchr(output, '\n');
+    const char *last = end ? end + 1 : output;
+    struct buf  job = {0};
+
+    if (!starts_with(last, REPORT_FAILED_FILES))
+        return false;
+    put_job(&job, record);
+    complain("%s wrote %s before it failed, and a failed run returns no files. `millrace logs %s` shows the ends of "
+             "its logs and other text files",
+             job.data, last + strlen(REPORT_FAILED_FILES), text_of(record, "id"));
+    buf_free(&job);
+    return true;
 }
 
 void remark(const struct patience *patience, const char *fmt, ...)

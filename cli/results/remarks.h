@@ -36,6 +36,9 @@ void remarks_add(struct remarks *r, const json_t *job);
 /* Reports standard error, and frees example and host. group: a name or id for `millrace results`, or NULL. */
 void remarks_end(struct remarks *r, const char *group);
 
+/* Reports the files that a job wrote before it failed. False if its record names none. */
+bool remarks_explain_failure(const json_t *record);
+
 /* Like complain, while results are printed or a progress bar is up. */
 void remark(const struct patience *patience, const char *fmt, ...) PRINTF_LIKE(2, 3);
 

@@ -21,7 +21,7 @@ enum outcome single_check(const char *collect, const char *file)
 void single_explain_failure(const json_t *record, const char *collect)
 {
     if (collect && !strcmp(text_of(record, "state"), "failed"))
-        complain("a failed job returns no files; to get them whatever the exit status, run sh -c 'COMMAND || true'");
+        (void)remarks_explain_failure(record);
 }
 
 static enum outcome deliver_archive(struct unpack *u, const json_t *record, const char *file)

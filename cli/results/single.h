@@ -8,7 +8,7 @@
 /* Checks the values of --collect and --out, which may be NULL. Reports any error. */
 enum outcome single_check(const char *collect, const char *file);
 
-/* Says that the files are gone if the job has failed. Both arguments may be NULL. */
+/* Names the files that are gone if the job has failed. Both arguments may be NULL. */
 void single_explain_failure(const json_t *record, const char *collect);
 
 /* Like job_deliver. collect: the value of --collect, or NULL. */

@@ -3,7 +3,7 @@
 #ifndef MILLRACE_JOB_REPORT_H
 #define MILLRACE_JOB_REPORT_H
 
-#include <stdint.h>
+#include <inttypes.h>
 
 #define REPORT_CAUSE_BYTES 400
 #define REPORT_OUTPUT_BYTES 4096
@@ -25,6 +25,11 @@ struct program_report {
     int64_t peak_bytes;    /* of memory; 0: not measured */
     int64_t reached_bytes; /* the job's memory limit, if it has memory_max and has failed at that limit; else 0 */
 };
+
+/* Starts the last line of `output` if a job with collect=1 has failed after writing files. Their names follow. */
+#define REPORT_FAILED_FILES "millrace: not collected: "
+
+#define REPORT_TIME_LIMIT "the attempt took longer than its time limit of %" PRId64 " s"
 
 /* So many causes that differ only in numbers are shown as one, followed by this text. */
 #define SIMILAR_CAUSES_MIN 3

@@ -213,6 +213,7 @@ struct task serve_describe(const struct server *x, const struct frame_job *job, 
     task.input = (char *)shared + frame_input_at();
     task.input_len = job->input_len;
     task.refs = job->refs;
+    task.overdue_s = &shared->overdue_s;
     task.blob_count = (int)job->blob_count;
     memcpy(task.blob_fds, fds, job->blob_count * sizeof(*fds));
     memcpy(task.blob_bytes, job->blob_bytes, sizeof(task.blob_bytes));

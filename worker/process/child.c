@@ -526,6 +526,7 @@ void child_run(struct child *c, const struct child_job *job)
     atomic_store_explicit(&shared->ready_ms, 0, memory_order_relaxed);
     atomic_store_explicit(&shared->is_synced, job->is_synced, memory_order_relaxed);
     atomic_store_explicit(&shared->asleep_ms, 0, memory_order_relaxed);
+    atomic_store_explicit(&shared->overdue_s, 0, memory_order_relaxed);
     checkpoint_write(&shared->checkpoint, job->from);
     if (c->config->ringbuf_bytes)
         ringbuf_clear(ringbuf_of(c));
@@ -552,6 +553,13 @@ void child_wish(struct child *c)
     struct frame_shared *shared = c->shared;
 
     atomic_store(&shared->is_wished, 1);
+}
+
+void child_set_overdue(struct child *c)
+{
+    struct frame_shared *shared = c->shared;
+
+    atomic_store(&shared->overdue_s, c->limit_s);
 }
 
 const void *child_output(const struct child *c)

@@ -163,6 +163,9 @@ void child_release(struct child *c);
 /* Has the state of the program kept, if it has a new one: events->kept follows while the executor lives. */
 void child_wish(struct child *c);
 
+/* Asks the executor of a program to fail its job for the time limit. */
+void child_set_overdue(struct child *c);
+
 /* Hands over several small jobs, which the caller has written to child_input (kinds/batch.h); only while READY. */
 void *child_input(const struct child *c);
 void  child_run_batch(struct child *c, enum kind_id kind, uint32_t count, uint64_t bytes, int64_t limit_s);

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/wait.h>
 
+#include "common/job/report.h"
 #include "common/job/retry.h"
 #include "common/sys/compat.h"
 
@@ -53,7 +54,7 @@ bool outcome_is_abnormal(enum kill_reason reason) { return reasons[reason].is_ab
 void outcome_of_end(int status, enum kill_reason reason, int64_t limit_s, struct fault *why)
 {
     if (reason == KILL_TIMEOUT)
-        fault_set(why, ERR_TIMEOUT, "the attempt took longer than its time limit of %" PRId64 " s", limit_s);
+        fault_set(why, ERR_TIMEOUT, REPORT_TIME_LIMIT, limit_s);
     else if (reasons[reason].detail)
         fault_set(why, reasons[reason].err, "%s", reasons[reason].detail);
     else if (WIFSIGNALED(status))

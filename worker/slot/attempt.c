@@ -18,6 +18,7 @@
 #include <stdlib.h>
 
 #include "common/clock.h"
+#include "kinds/command/spec/sent.h"
 #include "worker/inbox/consume.h"
 #include "worker/inbox/prefetch.h"
 #include "worker/process/outcome.h"
@@ -38,6 +39,7 @@
 #define RENEW_MS 1000
 #define CHECKPOINT_MS 3000     /* a shorter attempt leaves none: it would cost more than to begin again */
 #define PREPARE_MS 3600000     /* beyond the time limit, to fetch and unpack packages and data */
+#define OVERDUE_MS 2000        /* beyond the time limit, for an executor to show the logs of its program */
 #define RECORD_RESULT_MAX 8192 /* beyond that a result lies in a blob, if the gateways have them */
 
 const struct kind_spec *attempt_kind(const struct slot *s) { return s->worker->kinds[s->delivery->kind]; }
@@ -223,6 +225,17 @@ void attempts_renew(struct worker *w, int64_t now_ms)
     free(renewals);
 }
 
+static void end_overdue(struct slot *s, int64_t now_ms)
+{
+    struct child *executor = slot_child(s, s->delivery->kind);
+
+    usage_sample(s);
+    if (attempt_kind(s) == &run_spec && sent_collects(&s->order.job.args) && now_ms - s->limit_ms < OVERDUE_MS)
+        child_set_overdue(executor);
+    else
+        child_end_job(executor, KILL_TIMEOUT); /* its end fails the attempt */
+}
+
 void attempt_tick(struct slot *s, int64_t now_ms)
 {
     struct fault why;
@@ -235,8 +248,7 @@ void attempt_tick(struct slot *s, int64_t now_ms)
         return;
     }
     if (now_ms >= s->limit_ms && s->step == STEP_RUN) {
-        usage_sample(s);
-        child_end_job(slot_child(s, s->delivery->kind), KILL_TIMEOUT); /* its end fails the attempt */
+        end_overdue(s, now_ms);
     } else if (now_ms >= s->limit_ms) {
         outcome_of_end(0, KILL_TIMEOUT, s->order.limit_s, &why);
         slot_go(s, attempt_fail(s, &why));

@@ -200,6 +200,10 @@ enum err failure_end_report(struct run *r, enum err e)
     if (!e)
         return r->progress.raised ? report_raised(r) : ERR_OK;
     failure_hide_variables(r, &r->tail);
+    if (r->failed_files.len) {
+        tail_add(&r->tail, "\n", r->tail.len && r->tail.bytes[r->tail.len - 1] != '\n');
+        tail_add(&r->tail, r->failed_files.data, r->failed_files.len);
+    }
     lines = tail_lines(&r->tail, sizeof r->task->report.output - 1);
     memcpy(r->task->report.output, lines, strlen(lines) + 1);
     free(lines);

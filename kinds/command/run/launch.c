@@ -358,8 +358,12 @@ static void check_leftovers(struct run *r)
     r->leftovers_ms = now_ms + (waited_ms < LEFTOVERS_MS ? waited_ms + 1 : LEFTOVERS_MS);
 }
 
+static int64_t overdue_s(const struct run *r) { return r->task->overdue_s ? atomic_load(r->task->overdue_s) : 0; }
+
 static enum err supervise(struct run *r)
 {
+    if (overdue_s(r))
+        return fault_set(&r->task->why, ERR_TIMEOUT, REPORT_TIME_LIMIT, overdue_s(r));
     if (mono_ms() >= r->deadline_ms)
         return failure_explain(r, ERR_TIMEOUT, "the program ran longer than the %lld s of the command %s",
                                (long long)r->command->timeout_s, r->command->name);
@@ -519,6 +523,8 @@ static enum err run_to_end(struct run *r)
 
     if (!e && has_paused(r, &report, &e))
         return e;
+    if (!e && !report.fault.err && report.status)
+        failed_files_show(r);
     if (!e)
         e = failure_of_status(r, &report);
     if (!e && r->command->output != OUTPUT_STDOUT)
@@ -529,7 +535,9 @@ static enum err run_to_end(struct run *r)
         remarks_report_lost(r);
     if (!e && r->launch->sandbox) /* also of a build */
         remarks_report_stderr(r);
-    if (err_class(e) == ERR_CLASS_TRANSIENT && !r->task->is_damaged)
+    if (e == ERR_COMMAND || e == ERR_MEMORY || e == ERR_TIMEOUT || e == ERR_RESULT_LARGE)
+        failed_files_show(r);
+    if (err_class(e) == ERR_CLASS_TRANSIENT && !overdue_s(r) && !r->task->is_damaged)
         (void)state_save(&r->state, &(struct fault){0}); /* the next attempt resumes from this state */
     return e;
 }
@@ -581,6 +589,7 @@ void launch_end(struct run *r)
     if (r->spool.rest >= 0)
         close(r->spool.rest);
     buf_free(&r->spool.head);
+    buf_free(&r->failed_files);
     lost_free(&r->lost);
     proctree_free(&r->guard_tree);
     proctree_free(&r->warm_tree);

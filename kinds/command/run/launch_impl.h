@@ -55,6 +55,7 @@ struct run {
     struct written_origin origin; /* of the working directory */
     struct spool          spool;  /* standard output, if files are collected */
     struct lost           lost;
+    struct buf            failed_files; /* the lines that end the output of its error */
     char                  unsaved[PATH_MAX]; /* for COLLECTED_UNSAVED; "": none */
     struct tail           stderr_tail;       /* `tail` also has our notes, and standard output if the job has {out} */
     int64_t               stderr_bytes;
@@ -101,6 +102,12 @@ enum err failure_end_report(struct run *r, enum err e) MUST_CHECK;
 /* Replaces the values of the job's variables, which may be secrets. */
 void failure_hide_variables(const struct run *r, struct tail *tail);
 
+/* ---- failed_files.c ---- */
+
+/* Does nothing without collect=1, or a second time. A log stands in for an empty standard error, so call it before
+ * failure_of_status. */
+void failed_files_show(struct run *r);
+
 /* ---- collecting.c: ERR_RESULT_LARGE, ERR_COMMAND, ERR_DISK_FULL, ERR_IO ---- */
 
 enum err collecting_spool(struct run *r, const char *bytes, size_t len) MUST_CHECK; /* adds standard output */
@@ -117,5 +124,8 @@ enum err collecting_restore(void *ctx, int state, struct fault *why) MUST_CHECK;
 void remarks_report_lost(struct run *r);
 void remarks_report_stderr(struct run *r); /* what remarks_add_stderr has received */
 void remarks_add_stderr(struct run *r, const char *bytes, size_t len);
+
+/* Makes a file's name printable and short, and hides the job's variables in it. */
+void remarks_show_name(const struct run *r, const char *name, char out[REPORT_NAME_BYTES]);
 
 #endif

@@ -34,7 +34,7 @@ static void find_outside(struct run *r)
     find_beside_inputs(r);
 }
 
-static void show_name(const struct run *r, const char *name, char out[REPORT_NAME_BYTES])
+void remarks_show_name(const struct run *r, const char *name, char out[REPORT_NAME_BYTES])
 {
     struct buf text = {0};
     size_t     len = REPORT_NAME_BYTES - sizeof "...";
@@ -58,7 +58,7 @@ void remarks_report_lost(struct run *r)
     find_outside(r);
     report->lost = r->lost.count;
     for (int i = 0; i < REPORT_LOST_NAMES && r->lost.names[i]; i++)
-        show_name(r, r->lost.names[i], report->lost_names[i]);
+        remarks_show_name(r, r->lost.names[i], report->lost_names[i]);
 }
 
 void remarks_report_stderr(struct run *r)

@@ -283,11 +283,10 @@ def test_lost_file__is_reported_before_its_result_is_due(client, fleet, name, wo
 
 
 @pytest.mark.not_core
-def test_failed_run__says_how_to_get_its_files(client, here):
+def test_failed_run__says_how_to_read_its_log(client, here):
     words, script = ("run", "--collect", ".", "--", "sh", "-c"), "echo why > log; false"
-    remedy = re.search("returns no files.*'(.*)'", client.run(*words, script, input="", status=JOB).stderr)[1]
-    client.run(*words, remedy.replace("COMMAND", script), input="")
-    assert tree(here) == {"log": "why"}
+    assert follow(client, client.run(*words, script, input="", status=JOB), "logs").stdout.endswith("log:\nwhy\n")
+    assert not tree(here)
 
 
 @pytest.mark.not_core

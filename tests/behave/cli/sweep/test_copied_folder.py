@@ -8,6 +8,8 @@ import uuid
 import pytest
 
 from cli import JOB, Client
+from collecting import tree
+from harness import seconds_to_start
 from lacking import LANDLOCK
 from local_shell import SANDBOXES, no_workers  # noqa: F401 (fixture)
 
@@ -72,3 +74,45 @@ def test_run_and_retry__send_the_order_too(client, sweep, here, name):
     client.run("retry", name, "--with", ".")
     client.run("results", name, "--wait")
     client.run("run", "--with", ".", "--collect", ".", "--", "bash", "job.sh", input="")
+
+
+# ---- runs that fail
+
+
+@pytest.mark.not_core(but=["namespaces"])
+def test_log_of_a_failed_run__is_shown_and_no_file_is_collected(client, sweep, here, name):
+    (here / "fit.csv").write_text("good")
+    told = sweep("[ $1 = 0 ] || { echo half > fit.csv; { seq 2000; echo singular; } > run$1.log; }; false", 0, 1, 2,
+                 status=JOB).stderr
+    assert ": singular\n" in told
+    assert told.count("before it failed") == told.count("wrote fit.csv, run1.log before") == 1
+    assert ".log:\n1\n2\n" in client.out("logs", name)
+    assert tree(here).keys() == {"job.sh", "fit.csv"} and tree(here)["fit.csv"] == "good"
+
+
+@pytest.mark.not_core
+def test_failed_run__shows_the_ends_of_few_text_files_without_secrets(client, sweep, name):
+    sweep("{ seq 99999; echo $TOKEN; } > a.log; echo row | tee {1..9}.csv .hidden > /dev/null; printf 'x\\0' > image;"
+          "ln -s job.sh link.log; mkfifo pipe.log; false", 1, options=["--set", "TOKEN=very-secret-text"], status=JOB)
+    shown = client.out("logs", name)
+    assert (shown.count("the failed run wrote"), shown.count(".csv:\nrow")) == (4, 3)
+    assert shown.endswith("99999\n${TOKEN}") and len(shown) < 34000
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize(("script", "cause"), [
+    ("echo 1 > a.log; printf why >&2; false", "why"), ("echo 1 > a.csv; echo why; false", "sh exited with status 1"),
+    ("echo why > a.err; echo 1 > a.log; false", "why"), ("echo why > {out}/log; kill -SEGV $$", "sh was ended")])
+def test_files__do_not_displace_the_reason_of_a_failure(client, script, cause):
+    told = client.run("run", "--collect", ".", "--", "sh", "-c", script, input="", status=JOB).stderr
+    assert told.startswith(f"millrace: {cause}") and " why\n" in told and "before it failed" in told
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize("cause", ["time limit", "out of memory"])
+def test_run_that_is_ended_at_a_limit__shows_its_log(client, sweep, name, cause):
+    limit, mib = (f"timeout={seconds_to_start()}", 0) if cause == "time limit" else ("memory=100M", 60)
+    hold = f"python3 -c 'import signal; x = b\"x\" * ({mib} << 20); signal.pause()'"
+    told = sweep(f"echo step 7 > log; {hold} | {hold}", 1, options=["-p", limit, "-p", "attempts=1"], status=JOB).stderr
+    assert cause in told and "wrote log before it failed" in told
+    assert client.out("logs", name).endswith("step 7")
