@@ -39,7 +39,7 @@ files_of(command_sandbox command/run/sandbox sandbox root root_cache userns host
     syscall_proxy descriptors process)
 files_of(command_output command/run/output tail cause hint progress answer)
 files_of(command_files command/run/files copy filelist data collect state venv platform
-    written written_tar lost)
+    written written_tar lost temporary)
 # The builder's program with the packer, as a zip file in an array.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(packer_folder ${PROJECT_SOURCE_DIR}/clients/python/millrace/packer)

@@ -261,7 +261,7 @@ static void print_advice(const struct collection *c)
         fprintf(stderr, "Failed runs return no files. After a retry, use `millrace results %s --wait%s`.\n", title,
                 c->option);
     output_advise(&c->output);
-    if (c->given && !c->output.bytes && !c->output.unpack.archives && !c->remarks.has_lost)
+    if (c->given && !c->output.bytes && !c->output.unpack.archives && !c->remarks.has_lost && !c->remarks.has_temporary)
         fputs("All results are empty. A result is what the program prints or writes to {out}; its other files are "
               "deleted.\n",
               stderr);

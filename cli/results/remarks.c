@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* remarks.c - reads the members `lost` and `stderr` of completed jobs, and the files in the error of a failed one. */
+/* remarks.c - reads `lost`, `temporary` and `stderr` of completed jobs, and the files in the error of a failed one. */
 #include "cli/results/remarks.h"
 
 #include <stdlib.h>
@@ -30,18 +30,43 @@ static bool is_hidden_name(const json_t *lost, size_t i)
     return name && collected_is_hidden(name, true);
 }
 
+/* files: the job's `lost` or `temporary`. */
+static void put_files(struct buf *out, const json_t *job, const json_t *files)
+{
+    const json_t *names = json_object_get(files, "names");
+    int64_t       count = count_of(files, "count");
+
+    put_job(out, job);
+    buf_printf(out, " wrote %lld %s not kept", (long long)count, count == 1 ? "file that was" : "files that were");
+    for (size_t i = 0; json_is_string(json_array_get(names, i)); i++)
+        buf_printf(out, "%s %s", i ? "," : ":", json_string_value(json_array_get(names, i)));
+    if (count > (int64_t)json_array_size(names))
+        buf_printf(out, " and others");
+}
+
+static void report_temporary(struct remarks *r, const json_t *job)
+{
+    const json_t *files = json_object_get(job, "temporary");
+    struct buf    text = {0};
+
+    if (!files || r->has_temporary)
+        return;
+    r->has_temporary = true;
+    put_files(&text, job, files);
+    remark(r->patience,
+           "%s; each run has its own /tmp and /dev/shm. Write scratch files to $TMPDIR, and results below the working "
+           "directory with --collect",
+           text.data);
+    buf_free(&text);
+}
+
 static void report_lost(const struct remarks *r, const json_t *job, const json_t *lost)
 {
     const json_t *names = json_object_get(lost, "names");
     int64_t       count = count_of(lost, "count"), collectable = count_of(lost, "collectable");
     struct buf    text = {0};
 
-    put_job(&text, job);
-    buf_printf(&text, " wrote %lld %s not kept", (long long)count, count == 1 ? "file that was" : "files that were");
-    for (size_t i = 0; json_is_string(json_array_get(names, i)); i++)
-        buf_printf(&text, "%s %s", i ? "," : ":", json_string_value(json_array_get(names, i)));
-    if (count > (int64_t)json_array_size(names))
-        buf_printf(&text, " and others");
+    put_files(&text, job, lost);
     if (collectable)
         buf_printf(&text, "; %s", r->remedy);
     if (is_hidden_name(lost, json_array_size(names) - 1))
@@ -58,6 +83,7 @@ void remarks_add_lost(struct remarks *r, const json_t *job)
     const json_t *lost = json_object_get(job, "lost");
     bool         *is_told = is_hidden_name(lost, 0) ? &r->has_hidden : &r->has_lost;
 
+    report_temporary(r, job);
     if (lost && !*is_told) {
         report_lost(r, job, lost);
         *is_told = true;

@@ -17,14 +17,15 @@ struct remarks {
     const char            *remedy;     /* static: how to keep the files of the working directory */
     bool                   has_lost;   /* and the user was told */
     bool                   has_hidden; /* likewise for hidden files, which must not use up that warning */
-    int64_t                noisy;      /* jobs that wrote to standard error */
-    json_t                *example;    /* owned: the first of them */
-    char                  *host;       /* owned: where that ran, or NULL */
-    int64_t                checked;    /* ends that remarks_check_group has read */
-    int64_t                position;   /* of the last of them */
+    bool                   has_temporary;
+    int64_t                noisy;    /* jobs that wrote to standard error */
+    json_t                *example;  /* owned: the first of them */
+    char                  *host;     /* owned: where that ran, or NULL */
+    int64_t                checked;  /* ends that remarks_check_group has read */
+    int64_t                position; /* of the last of them */
 };
 
-/* job: a record, or an item of a group's results or ends. Reports the first job that lost a file. */
+/* job: a record, or an item of a group's results or ends. Reports the first job that lost a file, for each cause. */
 void remarks_add_lost(struct remarks *r, const json_t *job);
 
 /* The same for the first jobs of a sweep or array to end. A repeated call reads only new ones. Reports any error. */

@@ -102,7 +102,7 @@ static enum outcome run(struct cli *cli)
         o = job_complete(cli, text_of(job, "id"), &record);
     if (!o)
         o = single_deliver(cli, record, NULL, out && strcmp(out, "-") != 0 ? out : NULL, collect);
-    if (!o && !json_object_get(record, "lost") &&
+    if (!o && !json_object_get(record, "lost") && !json_object_get(record, "temporary") &&
         !count_of(json_object_get(record, job_written(record) ? "written" : "result"), "size"))
         complain("the program ended with status 0, and its result is empty. The result is what it prints, or what it "
                  "writes to {out} if an argument has that; other files are kept only with --collect");

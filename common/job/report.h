@@ -21,6 +21,8 @@ struct program_report {
     int64_t stderr_bytes;
     int64_t lost, collectable; /* files that it wrote and that no result has; those that collect=1 would return */
     char    lost_names[REPORT_LOST_NAMES][REPORT_NAME_BYTES];
+    int64_t temporary; /* files that it left in /tmp or /dev/shm, and that may be results */
+    char    temporary_names[REPORT_LOST_NAMES][REPORT_NAME_BYTES];
 
     int64_t peak_bytes;    /* of memory; 0: not measured */
     int64_t reached_bytes; /* the job's memory limit, if it has memory_max and has failed at that limit; else 0 */

@@ -43,7 +43,7 @@ struct record {
     const char    *called;      /* JSON: what came of telling its callback; "" without */
     const char    *options[JOB_OPTION_COUNT]; /* of common/job/job_options.def; NULL where it has none */
     const char    *params[PARAMS_PIECES];     /* together a JSON object, if it is kept; NULL after the last */
-    const char    *remarks;                   /* the JSON members `lost` and `stderr`, each after a comma */
+    const char    *remarks;                   /* JSON members such as `lost`, each after a comma */
     const char    *placed;                    /* the pool that has it; "" or NULL for the default pool */
     const char    *replaced_by;               /* the job that has replaced it; "" without */
     const char    *waits; /* ids of jobs and groups, with commas between, for whose end it waits; "" of none */

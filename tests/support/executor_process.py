@@ -62,7 +62,8 @@ class Done(ctypes.Structure):
                 ("is_kept", ctypes.c_uint32), ("start_ms", ctypes.c_uint32), ("is_damaged", ctypes.c_uint32),
                 ("raised", ctypes.c_int64), ("cause", ctypes.c_char * 400), ("last_lines", ctypes.c_char * 4096),
                 ("stderr_bytes", ctypes.c_int64), ("lost", ctypes.c_int64), ("collectable", ctypes.c_int64),
-                ("lost_names", ctypes.c_char * 128 * 3), ("peak_bytes", ctypes.c_int64),
+                ("lost_names", ctypes.c_char * 128 * 3), ("temporary", ctypes.c_int64),
+                ("temporary_names", ctypes.c_char * 128 * 3), ("peak_bytes", ctypes.c_int64),
                 ("reached_bytes", ctypes.c_int64)]
 
 

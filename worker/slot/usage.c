@@ -266,17 +266,27 @@ void usage_report(struct slot *s, int status)
     end_report(s);
 }
 
-/* Appends the members `lost` and `stderr` of the job's record, each after a comma. */
+static void end_with_names(struct buf *out, const char names[REPORT_LOST_NAMES][REPORT_NAME_BYTES])
+{
+    buf_text(out, ",\"names\":[");
+    for (int i = 0; i < REPORT_LOST_NAMES && *names[i]; i++) {
+        buf_text(out, i ? "," : "");
+        buf_json_bytes(out, names[i], strnlen(names[i], REPORT_NAME_BYTES));
+    }
+    buf_text(out, "]}");
+}
+
+/* Appends the members `lost`, `temporary` and `stderr` of the job's record, each after a comma. */
 static void put_remarks(struct buf *out, const struct program_report *report)
 {
     if (report->lost > 0) {
-        buf_printf(out, ",\"lost\":{\"count\":%lld,\"collectable\":%lld,\"names\":[", (long long)report->lost,
+        buf_printf(out, ",\"lost\":{\"count\":%lld,\"collectable\":%lld", (long long)report->lost,
                    (long long)report->collectable);
-        for (int i = 0; i < REPORT_LOST_NAMES && *report->lost_names[i]; i++) {
-            buf_text(out, i ? "," : "");
-            buf_json_bytes(out, report->lost_names[i], strnlen(report->lost_names[i], REPORT_NAME_BYTES));
-        }
-        buf_text(out, "]}");
+        end_with_names(out, report->lost_names);
+    }
+    if (report->temporary > 0) {
+        buf_printf(out, ",\"temporary\":{\"count\":%lld", (long long)report->temporary);
+        end_with_names(out, report->temporary_names);
     }
     if (report->stderr_bytes > 0) {
         buf_printf(out, ",\"stderr\":{\"bytes\":%lld,\"tail\":", (long long)report->stderr_bytes);

@@ -246,7 +246,7 @@ enum outcome unpack_job(struct unpack *u, const json_t *job, int64_t number, con
     if (!o && !r.is_stopped && (r.why.err || untar_end(r.untar, &r.why)))
         o = give_up(EXIT_AWAY, "the gateway sent a damaged result: %s (job %s)", r.why.detail, text_of(job, "id"));
     u->archives++;
-    u->has_output |= json_object_get(job, "lost") != NULL;
+    u->has_output |= json_object_get(job, "lost") || json_object_get(job, "temporary");
     u->with_files += r.has_files;
     untar_free(r.untar);
     buf_free(&r.subfolder);

@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -150,6 +151,26 @@ static enum err prepare_folder(struct run *r)
     return !e && l->makes_result_folder ? make_folder(r, FOLDER_OUT "/" LAUNCH_RESULT) : e;
 }
 
+/* sandbox: that of the order. */
+static enum err start_guard(struct run *r, const struct guard_order *order, struct sandbox *sandbox)
+{
+    bool     has_shm = r->launch->is_sent && sandbox_has_namespaces(order->sandbox) && order->jobs < 0;
+    int      pair[2];
+    enum err e;
+
+    sandbox->shm_socket = -1;
+    if (!has_shm || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair))
+        return guard_start(&r->guard, order, &r->task->why);
+    sandbox->shm_socket = pair[1];
+    e = guard_start(&r->guard, order, &r->task->why);
+    close(pair[1]);
+    if (e)
+        close(pair[0]);
+    else
+        r->shm_socket = pair[0];
+    return e;
+}
+
 static enum err start(struct run *r, int jobs)
 {
     const struct launch  *l = r->launch;
@@ -191,7 +212,7 @@ static enum err start(struct run *r, int jobs)
         e = syscall_proxy_open(&r->proxy, &r->folder, &r->task->why);
     order.walls.listener_socket = r->proxy.program_end;
     if (!e)
-        e = guard_start(&r->guard, &order, &r->task->why);
+        e = start_guard(r, &order, &sandbox);
     r->proxy.ancestors[0] = r->guard.pid;
     r->proxy.ancestors[1] = r->warm ? r->warm->pid : 0;
     strings_free(argv);
@@ -531,8 +552,10 @@ static enum err run_to_end(struct run *r)
         e = collect_output_folder(r);
     else if (!e && r->launch->collects)
         e = collecting_finish(r, -1);
-    if (!e && r->launch->is_sent)
+    if (!e && r->launch->is_sent) {
         remarks_report_lost(r);
+        remarks_report_temporary(r);
+    }
     if (!e && r->launch->sandbox) /* also of a build */
         remarks_report_stderr(r);
     if (e == ERR_COMMAND || e == ERR_MEMORY || e == ERR_TIMEOUT || e == ERR_RESULT_LARGE)
@@ -552,6 +575,7 @@ enum err launch_start(struct run *r, struct task *task, const struct launch *lau
                       .deadline_ms = INT64_MAX,
                       .checked_ms = mono_ms(),
                       .proxy = SYSCALL_PROXY_NONE,
+                      .shm_socket = -1,
                       .leftovers = {.folder = -1, .work = -1},
                       .spool = {.rest = -1}};
     r->origin.sent = launch->sandbox ? launch->sandbox->program : NULL;
@@ -588,6 +612,8 @@ void launch_end(struct run *r)
         close(r->leftovers.work);
     if (r->spool.rest >= 0)
         close(r->spool.rest);
+    if (r->shm_socket >= 0)
+        close(r->shm_socket);
     buf_free(&r->spool.head);
     buf_free(&r->failed_files);
     lost_free(&r->lost);

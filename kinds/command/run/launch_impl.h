@@ -55,12 +55,13 @@ struct run {
     struct written_origin origin; /* of the working directory */
     struct spool          spool;  /* standard output, if files are collected */
     struct lost           lost;
-    struct buf            failed_files; /* the lines that end the output of its error */
+    struct buf            failed_files;      /* the lines that end the output of its error */
     char                  unsaved[PATH_MAX]; /* for COLLECTED_UNSAVED; "": none */
     struct tail           stderr_tail;       /* `tail` also has our notes, and standard output if the job has {out} */
     int64_t               stderr_bytes;
     bool                  is_out_folder; /* the program has left a folder at {out} */
     bool                  has_data;
+    int                   shm_socket;    /* owned: the other end of the sandbox's; -1: none */
     int64_t               checked_ms;    /* monotonic: the last check of its cache entries */
     int64_t               code_check_ms; /* monotonic: the next one of a kept process's program and packages */
 };
@@ -122,6 +123,7 @@ enum err collecting_restore(void *ctx, int state, struct fault *why) MUST_CHECK;
 /* ---- remarks.c: these add to the report of a sent program that has not failed ---- */
 
 void remarks_report_lost(struct run *r);
+void remarks_report_temporary(struct run *r);
 void remarks_report_stderr(struct run *r); /* what remarks_add_stderr has received */
 void remarks_add_stderr(struct run *r, const char *bytes, size_t len);
 

@@ -3,10 +3,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/str.h"
 #include "common/text.h"
+#include "kinds/command/run/files/temporary.h"
 #include "kinds/command/run/launch_impl.h"
+#include "kinds/command/run/sandbox/descriptors.h"
 #include "kinds/command/spec/variables.h"
 
 #define JAVA_NOTICE "Picked up JAVA_TOOL_OPTIONS: -Djava.io.tmpdir=" /* caused by our own variable for Landlock */
@@ -59,6 +62,31 @@ void remarks_report_lost(struct run *r)
     report->lost = r->lost.count;
     for (int i = 0; i < REPORT_LOST_NAMES && r->lost.names[i]; i++)
         remarks_show_name(r, r->lost.names[i], report->lost_names[i]);
+}
+
+/* folder: taken; or -1. */
+static void find_temporary(const struct run *r, struct lost *found, int folder, const char *path)
+{
+    if (folder < 0)
+        return;
+    temporary_find(found, folder, path, r->task->args, r->origin.sent);
+    close(folder);
+}
+
+/* Landlock refuses both folders, and without a sandbox their files stay. */
+void remarks_report_temporary(struct run *r)
+{
+    struct program_report *report = &r->task->report;
+    struct lost            found = {0};
+
+    if (!sandbox_has_namespaces(r->launch->sandbox))
+        return;
+    find_temporary(r, &found, openat(r->folder.fd, FOLDER_TMP, OPEN_FOLDER), "/tmp");
+    find_temporary(r, &found, descriptors_receive(r->shm_socket), "/dev/shm");
+    report->temporary = found.count;
+    for (int i = 0; i < REPORT_LOST_NAMES && found.names[i]; i++)
+        remarks_show_name(r, found.names[i], report->temporary_names[i]);
+    lost_free(&found);
 }
 
 void remarks_report_stderr(struct run *r)

@@ -292,3 +292,10 @@ def test_no_name_leads_outside_and_a_late_part_does_not_shorten_a_file(here):
     for data, now in (b"12", "12"), (b"1", "12"), (b"123", "123"):
         place("log", data)
         assert tree(here) == {"log": now}
+
+
+@pytest.mark.not_core
+def test_a_file_that_is_left_in_dev_shm_causes_a_warning(told):
+    with millrace.Executor(collect=".") as executor:
+        executor.submit(lambda: Path("/dev/shm/fit").write_text("1")).result()
+    assert "below the temporary folder" in told()

@@ -76,7 +76,7 @@ class Watcher:
         self._created: set[str] = set()
         self._next_scan = 0.0
         self._beside = self._list_beside()
-        self._temporary = os.path.join(os.environ.get("TMPDIR", "/tmp"), ""), "/tmp/"
+        self._temporary = os.path.join(os.environ.get("TMPDIR", "/tmp"), ""), "/tmp/", "/dev/shm/"
         self._scratch: set[str] = set()  # what the module tempfile has made there
         self._in_temporary: dict[str, bool] = {}
         sys.addaudithook(self._hook())

@@ -7,12 +7,14 @@
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 #include "common/job/collected.h"
+#include "common/str.h"
 #include "common/sys/io.h"
 #include "kinds/command/run/files/copy.h"
 #include "kinds/command/run/files/folder.h"
@@ -204,6 +206,21 @@ static long visit_entries(struct walk *w, int listed, int other, visit_fn *visit
     return got < 0 ? -1 : count;
 }
 
+/* Without mounts, data is hard links, which a job can remove. */
+static void visit_data(struct walk *w, int folder, enum err *e)
+{
+    for (int i = 0; i < w->origin->data_count && !w->origin->has_mounts; i++) {
+        char *path = xprintf("%s/%s", w->origin->data[i].path, w->path);
+        int   data = open(path, OPEN_FOLDER);
+
+        free(path);
+        if (data < 0)
+            continue;
+        (void)visit_entries(w, data, folder, visit_sent, e);
+        close(data);
+    }
+}
+
 /* sent: the same folder among the sent files, taken; -1: none. */
 static enum err visit_folder(struct walk *w, struct written_entry entry, int sent)
 {
@@ -215,6 +232,8 @@ static enum err visit_folder(struct walk *w, struct written_entry entry, int sen
 
     if (count >= 0 && was_copied && w->compares_bytes)
         (void)visit_entries(w, sent, folder, visit_sent, &e);
+    if (count >= 0 && w->compares_bytes)
+        visit_data(w, folder, &e);
     if (folder >= 0)
         close(folder);
     if (sent >= 0)

@@ -177,6 +177,7 @@ static void close_others(const struct guard_order *o, const struct ends *ends)
         o->jobs,
         o->folder->fd,
         o->warm ? o->warm->socket : -1,
+        o->sandbox ? o->sandbox->shm_socket : -1,
         root ? root->user : -1,
         root ? root->mounts : -1,
         o->walls.listener_flags ? o->walls.listener_socket : -1,

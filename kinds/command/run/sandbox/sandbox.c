@@ -19,6 +19,7 @@
 #include "common/clock.h"
 #include "common/sys/compat.h"
 #include "common/sys/pids.h"
+#include "kinds/command/run/sandbox/descriptors.h"
 #include "kinds/command/run/sandbox/process.h"
 #include "kinds/command/run/sandbox/root.h"
 #include "kinds/command/run/sandbox/root_cache.h"
@@ -114,6 +115,17 @@ static pid_t fork_init(const struct cached_root *root)
     return pid;
 }
 
+/* A failure only costs a warning. */
+static void send_shm(int socket)
+{
+    int shm = socket < 0 ? -1 : open("/dev/shm", OPEN_FOLDER);
+
+    if (shm < 0)
+        return;
+    (void)descriptors_send(socket, "", 1, &shm, 1);
+    close(shm);
+}
+
 /* Runs in the init process. On failure, writes the fault to `failed` and exits. */
 static void set_up_init(const struct sandbox *box, uid_t uid, gid_t gid, pid_t guard, int failed)
 {
@@ -122,8 +134,10 @@ static void set_up_init(const struct sandbox *box, uid_t uid, gid_t gid, pid_t g
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     setsid();
     pids_start_range(guard);
-    if ((box->root ? enter_cached_root(box, &why) : enter_new_root(box, uid, gid, &why)) == ERR_OK)
+    if ((box->root ? enter_cached_root(box, &why) : enter_new_root(box, uid, gid, &why)) == ERR_OK) {
+        send_shm(box->shm_socket);
         return;
+    }
     (void)!write(failed, &why, sizeof why);
     _exit(EXIT_FAILURE);
 }

@@ -35,6 +35,7 @@ struct sandbox {
     const char          *interpreter; /* absolute path; its whole installation is visible */
     char *const         *folders;     /* more absolute paths to show read-only; NULL-terminated, or NULL */
     uint64_t             memory_max;  /* size of /dev/shm in bytes, whose files count for no process; > 0 */
+    int                  shm_socket;  /* init sends a descriptor of /dev/shm here, which outlasts it; -1: none */
 
     const struct cached_root *root; /* from root_cache_find, only for sandbox_start; NULL: build one */
 };

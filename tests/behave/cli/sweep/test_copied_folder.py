@@ -2,6 +2,7 @@
 """Where a run's copy differs from the user's folder, the result is the same or the client warns. In both sandboxes."""
 
 import os
+import shutil
 import subprocess
 import uuid
 
@@ -116,3 +117,49 @@ def test_run_that_is_ended_at_a_limit__shows_its_log(client, sweep, name, cause)
     told = sweep(f"echo step 7 > log; {hold} | {hold}", 1, options=["-p", limit, "-p", "attempts=1"], status=JOB).stderr
     assert cause in told and "wrote log before it failed" in told
     assert client.out("logs", name).endswith("step 7")
+
+
+# ---- /tmp and /dev/shm
+
+LEFT = {
+    "argument": ("mkdir $1; echo 1 > $1/x", "/tmp/tmp12345678", "/tmp/tmp12345678/x"),
+    "script": ("echo 1 > /tmp/fit_$1.csv; touch $TMPDIR/other", "a", "/tmp/fit_a.csv"),
+    "cd": ("cd /tmp; mktemp; echo 1 > $PWD/fit_$1", "a", "/tmp/fit_a"),
+    "shm": ("echo 1 > /dev/shm/fit_$1", "a", "/dev/shm/fit_a"),
+}
+SCRATCH = {
+    "bash": "mktemp; touch $(mktemp -d)/x $TMPDIR/mine ${TMPDIR:-/tmp}/too",
+    "python3": "python3 -c 'import tempfile, multiprocessing as m, os; tempfile.mkstemp(\".csv\"); lock = m.Lock();"
+               "from matplotlib import pyplot; pyplot.savefig(\"a.png\"); os._exit(0)' # /tmp /dev/shm",
+    "Rscript": "{ Rscript -e 'cat(1, file = tempfile()); tools::pskill(Sys.getpid(), 9)'; } 2> /dev/null # /tmp",
+    "java": "echo 'class A { public static void main(String[] a) throws Exception {"
+            "java.io.File.createTempFile(\"abc\", null); Runtime.getRuntime().halt(0); } }' > A.java;"
+            "java -Xmx64m A.java # /tmp",
+}
+
+
+@pytest.mark.not_core(but=["namespaces-script"])
+@pytest.mark.parametrize("case", LEFT)
+def test_results_in_temporary_folders__are_named_once(sandbox, sweep, case):
+    script, value, path = LEFT[case]
+    told = sweep(script + "; echo saved", value, value).stderr
+    if sandbox == "namespaces":
+        assert told.count("not kept") == told.count(f"1 file that was not kept: {path}; each run") == 1
+    else:
+        assert path in told and "Permission denied" in told
+
+
+@pytest.mark.not_core
+def test_preloaded_python__has_its_file_in_dev_shm_named(sandbox, client):
+    ended = client.run("run", "--", "python3", "-c", "open('/dev/shm/fit', 'w')", input="",
+                       status=0 if sandbox == "namespaces" else JOB)
+    assert "/dev/shm/fit" in ended.stderr and "$TMPDIR" in ended.stderr
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize("tool", SCRATCH)
+def test_scratch_files__cause_no_warning(sweep, tool):
+    if not shutil.which(tool):
+        pytest.skip(f"needs {tool}")
+    ended = sweep(SCRATCH[tool] + "\nfind $TMPDIR -type f | grep -c .", 1)
+    assert "millrace:" not in ended.stderr

@@ -172,6 +172,8 @@ def test_large_data_is_neither_collected_nor_lost(fleet):
     assert with_data("cat in/big many/7 > x")["lost"]["names"] == ["x"]
     line = '[ -e in/copy ] || { cp -p in/big in/copy; touch "$MILLRACE_STATE/n"; exit 85; }; cat in/big'
     assert entries(fleet, with_data(line, collect=1)) == {RESULT: "data", "in/copy": "data"}
+    assert entries(fleet, with_data("touch x in/x; rm in/big || printf mounted", collect=1)) in (
+        {"x": "", "in/x": "", **more} for more in ({RESULT: "mounted"}, {RESULT: "", REMOVED: "in/big"}))
 
 
 @pytest.mark.not_core
