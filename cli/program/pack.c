@@ -499,7 +499,8 @@ enum err pack_list(const char *const *paths, const char *const *modules, const c
     if (!e)
         omitted_print(&p.omitted, is_sent, &p, notice);
     if (!e && !p.file_count)
-        e = fault_set(why, ERR_PARAM, "there is no file to send; what .gitignore leaves out is not sent");
+        e = fault_set(why, ERR_PARAM, "there is no file to send; %s",
+                      notice->len ? "what .gitignore leaves out is not sent" : "leave out --with");
     for (size_t i = 0; i < list->count && !e; i++)
         e = check_entry(&p, i);
     drop_repeated(list);

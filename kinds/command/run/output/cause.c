@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* cause.c - tries three rules in order:
+/* cause.c - tries four rules in order:
  *
  *   1. the exception line of the last Python traceback
  *   2. the last error line of a runtime that prints more lines after it (the table `runtimes`)
- *   3. the last line that is not indented, because indented lines are usually stack frames or source code
+ *   3. the first line of a final message between two rows of dashes, as from Open MPI
+ *   4. the last line that is not indented, because indented lines are usually stack frames or source code
  *
  * A line that ends with a colon is continued with the next one. */
 #include "kinds/command/run/output/cause.h"
@@ -24,6 +25,8 @@
 #define TRAILER                                                                                                        \
     "^Node\\.js v|^\\(Use `node |^([^ ]+: )?([Tt]ry|[Ss]ee|[Rr]un|[Uu]se)( .*)?"                                       \
     " ['\"`]?(--help|-h)\\b|^For more information, try "
+
+#define DASHES "^-{20,}$"
 
 /* The lines that are not blank, without trailing blanks. */
 struct lines {
@@ -147,6 +150,14 @@ static int find_runtime(const struct lines *lines)
     return -1;
 }
 
+static int find_framed(const struct lines *lines)
+{
+    int bottom = last_match(lines, lines->count, DASHES);
+    int top = bottom == lines->count - 1 ? last_match(lines, bottom, DASHES) : -1;
+
+    return top < 0 ? -1 : top + 1;
+}
+
 /* A synopsis at the very end is often a script's whole message. */
 static bool is_trailer(char *line, bool is_followed)
 {
@@ -220,6 +231,8 @@ void cause_find(const char *output, struct cause_line *out)
 
     if (at < 0)
         at = find_runtime(&lines);
+    if (at < 0)
+        at = find_framed(&lines);
     if (at < 0)
         at = find_last(&lines);
     *out = (struct cause_line){0};
