@@ -55,7 +55,8 @@ static json_t *ask_environment(struct cli *cli, const struct sent_program *progr
 
 void preflight_warn(struct cli *cli, const struct sent_program *program, const struct mentions *mentions)
 {
-    json_t          *environment = program->is_dry ? NULL : ask_environment(cli, program);
+    bool             has_names = mentions->tools || mentions->read || mentions->paths;
+    json_t          *environment = !has_names || program->is_dry ? NULL : ask_environment(cli, program);
     struct preflight p = {&cli->line, program, mentions, environment};
 
     check_batch_limits(&p);

@@ -40,7 +40,7 @@ def start(client, tmp_path):
     f"wait {ID}", "wait fits", f"result -w {ID}", "results fits -w", f"logs -f {ID}", "watch", "run -- true",
     "hash in/a.csv", "matmul in/a.csv in/a.csv -o c.csv", "sweep -- echo {} ::: 1", "map in out -- cat"])
 def test_a_waiting_command_is_patient_from_its_first_request(gateway, start, line):  # noqa: F811
-    gateway.answers = [store_down(300)]
+    gateway.answers = [store_down(300)] * (2 if "cat" in line else 1)  # the check of a tool asks first, and only once
     process = start(line)
     assert process.stderr.readline().endswith("a detail; trying again\n")
     notice = process.stderr.readline()
