@@ -35,6 +35,7 @@ nav:
           - guide/checkpoints.md
       - Many jobs:
           - guide/sweeps.md
+          - guide/in-place.md
           - guide/groups.md
           - guide/later.md
           - guide/schedules.md
@@ -93,6 +94,7 @@ nav:
   - Internals:
       - internals/design.md
       - internals/delivery.md
+      - internals/in-place.md
       - internals/reliability.md
       - internals/testing.md
       - internals/measurements.md

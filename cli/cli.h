@@ -52,6 +52,7 @@ struct verb {
     bool                 takes_program;              /* behind "--" stands a program with its arguments */
     bool                 is_offline;                 /* needs no gateway: cli_http is NULL */
     bool                 is_hidden;
+    bool                 prunes; /* after its success, vouchers may no longer be needed (client/vouchers.h) */
     enum outcome (*run)(struct cli *cli);
     /* Or, in place of options and run, the verbs that its first operand chooses from. Their names have both words, as
      * in "group new". Ends with a NULL name. */

@@ -8,6 +8,7 @@
 
 #include "cli/cli.h"
 #include "cli/client/http.h"
+#include "cli/client/vouchers.h"
 #include "cli/durable.h"
 #include "cli/interrupt.h"
 #include "cli/client/localkey.h"
@@ -92,7 +93,11 @@ static enum outcome run(struct cli *cli)
     }
     line_warn_of_repeats(&cli->line);
     o = verb->is_offline ? EXIT_OK : connect_gateway(cli);
-    return o ? o : verb->run(cli);
+    if (!o)
+        o = verb->run(cli);
+    if (!o && verb->prunes)
+        vouchers_prune(cli, false, 0);
+    return o;
 }
 
 /* A standard descriptor that was closed is opened so that using it is a fault: what this program opens would have its

@@ -23,7 +23,7 @@ add_library(curl_loaded STATIC net/curl.c net/exchange.c)
 target_link_libraries(curl_loaded PUBLIC ground PRIVATE Threads::Threads)
 target_include_directories(curl_loaded PUBLIC ${libcurl_INCLUDE_DIRS})
 
-foreach(folder IN ITEMS store broker s3 blob unbundle reclaim)
+foreach(folder IN ITEMS store broker s3 blob unbundle reclaim voucher)
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
         add_subdirectory(${folder})
     endif()

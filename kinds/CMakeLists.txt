@@ -12,7 +12,8 @@ files_of(matrix_spec matrix/spec
     origin gather stored notation
     npy operand plan mosaic render)
 files_of(image_spec image/spec spec ops)
-files_of(command_spec command/spec spec list entry fill sent data multipart language installed manifest variables build)
+files_of(command_spec command/spec spec list entry fill sent data multipart language installed manifest variables build
+    in_place)
 # The program of a warm interpreter, as a text.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS command/run/guard/warm.py)
 file(READ command/run/guard/warm.py warm_python HEX)
@@ -33,8 +34,9 @@ add_library(kind_cache STATIC ${command_cache})
 target_link_libraries(kind_cache PUBLIC ground sha256)
 
 # Programs of others: linked by the program that runs them.
-files_of(command_run command/run run sent build kept integrity launch memory failure failed_files collecting remarks)
-files_of(command_guard command/run/guard guard tree exec warm leftovers handover)
+files_of(command_run command/run run sent build kept integrity launch memory failure failed_files collecting remarks
+    in_place in_place_variables)
+files_of(command_guard command/run/guard guard permit tree exec warm leftovers handover)
 files_of(command_sandbox command/run/sandbox sandbox root root_cache userns host_paths landlock walls
     syscall_proxy descriptors process)
 files_of(command_output command/run/output tail cause hint progress answer)
@@ -50,7 +52,7 @@ add_custom_command(OUTPUT builder_zip.c DEPENDS ${builder_sources} VERBATIM
     COMMAND ${CMAKE_COMMAND} -DIN=builder.zip -DNAME=builder_zip -P ${PROJECT_SOURCE_DIR}/tools/embed.cmake)
 add_library(kind_command STATIC ${command_run} ${command_guard} ${command_sandbox} ${command_output} ${command_files}
     ${CMAKE_CURRENT_BINARY_DIR}/builder_zip.c)
-target_link_libraries(kind_command PUBLIC kind_cache kind_raw kind_specs PRIVATE sha256 PkgConfig::libseccomp)
+target_link_libraries(kind_command PUBLIC kind_cache kind_raw kind_specs PRIVATE sha256 voucher PkgConfig::libseccomp)
 
 files_of(matrix_run matrix/run
     run product source philox blas blocks integer overflow probe verify deliver result)

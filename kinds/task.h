@@ -14,6 +14,7 @@
 #include "kinds/kind.h"
 
 struct checkpoint_files;
+struct in_place_permit;
 
 struct task {
     const struct args     *args;
@@ -62,6 +63,8 @@ struct task {
     _Atomic int64_t *asleep_ms;
     /* Or NULL. The worker sets it to the time limit, once that has passed, if run is to fail by itself; else 0. */
     _Atomic int64_t *overdue_s;
+    /* NULL unless the worker lets this job run in place. */
+    struct in_place_permit *permit;
     /* For a job with the option `process`; else process is NULL. It has no output_fd until it calls create_output,
      * which returns one, or -1. */
     const struct process_order *process;

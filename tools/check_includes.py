@@ -49,14 +49,15 @@ LAYERS = {
         "*",
     ],
     "common": [
-        "unbundle/ reclaim/",
+        "unbundle/ reclaim/ voucher/",
         "broker/ store/ blob/",
         "s3/",
         "job/ net/ sys/",
         "*",
     ],
     "kinds/command/run": [
-        "run sent build kept integrity launch launch_impl memory failure failed_files collecting remarks",
+        "run sent build kept integrity launch launch_impl memory failure failed_files collecting remarks "
+        "in_place in_place_variables",
         "guard/",
         "sandbox/ output/",
         "files/",

@@ -238,6 +238,9 @@ void environments_open(struct worker *w)
         add_entry(all, c, xprintf("environment %s", c->name), language_of(c->argv[0]));
     for (size_t at = 0; commands && (c = commands_next(commands, &at));)
         add_entry(all, c, xprintf("command %s", c->name), NULL);
+    if (w->settings->in_place)
+        json_object_set_new(json_object_get(all->offer, "entries"), "environment " IN_PLACE_ENVIRONMENT,
+                            json_pack("{s:s}", "owner", w->settings->in_place_owner));
     if (commands_builder(list))
         add_entry(all, commands_builder(list), xstrdup("builder"), NULL);
     environments_tick(w, mono_ms());

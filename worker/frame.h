@@ -40,6 +40,7 @@
 #include <stdint.h>
 
 #include "common/job/checkpoint.h"
+#include "common/job/in_place.h"
 #include "common/job/report.h"
 #include "common/checksum.h"
 #include "common/err.h"
@@ -144,6 +145,7 @@ struct frame_shared {
     _Atomic int64_t        overdue_s;  /* as in struct task */
     _Atomic uint32_t       is_synced;  /* as in struct task */
     struct proctree_totals own_usage;  /* from an executor of programs, if /proc hides it */
+    struct in_place_permit permit;
 };
 
 /* Sizes of the layout, for both sides. */

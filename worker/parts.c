@@ -26,6 +26,7 @@
 #include "worker/slot/checkpoint.h"
 #include "worker/slot/damage.h"
 #include "worker/slot/data.h"
+#include "worker/slot/in_place.h"
 #include "worker/slot/simd.h"
 #include "worker/slot/staging.h"
 
@@ -91,7 +92,7 @@ enum err parts_read_commands(struct worker *w, struct fault *why)
         if (w->kind_ids[i] == KIND_ID_run)
             e = read_list(w, LIST_OF_ENVIRONMENTS, s->environments_file, why);
     }
-    return e;
+    return e ? e : in_place_open(w, why);
 }
 
 /* Who this worker is, for owners of leases and for people. */
@@ -138,6 +139,7 @@ enum err parts_open_slots(struct worker *w, struct fault *why)
             .loop = w->loop,
             .path = w->programs.path[i],
             .variable = i == PROGRAM_command ? sandbox_mode_variable(w->programs.sandbox) : "",
+            .more_variables = i == PROGRAM_command ? w->in_place_variables : NULL,
             .lists = i == PROGRAM_command ? w->list_copies : NULL,
             .has_kernel = i == PROGRAM_exec,
             .threads = cpus > w->slot_count ? cpus / w->slot_count : 1,
@@ -265,6 +267,7 @@ void parts_close_slots(struct worker *w)
 void parts_free(struct worker *w)
 {
     environments_free(w);
+    in_place_free(w);
     free(w->lacks);
     simd_free(w);
     free(w->slots);

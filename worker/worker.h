@@ -13,6 +13,7 @@
 
 #include "common/broker/broker.h"
 #include "common/config.h"
+#include "common/job/in_place.h"
 #include "common/log.h"
 #include "common/metrics.h"
 #include "common/store/store_worker.h"
@@ -187,6 +188,14 @@ struct fit {
     int64_t   wait_ms;
 };
 
+/* Of a job in place (slot/in_place.h). */
+struct slot_in_place {
+    int     clock;                      /* of the next two */
+    int64_t sent_ms, confirmed_ms;      /* when the oldest renewal in flight was sent; when the last confirmed one was */
+    bool    has_permit;                 /* the executor has got the job */
+    char    killed[ATTEMPT_NAME_BYTES]; /* the last attempt that this slot has found to be over */
+};
+
 /* growth.c: the attempt of a job with memory_max. */
 struct growth {
     int64_t from, to;  /* bytes: of this attempt, or 0 if it has not run or has no memory_max; of the next one */
@@ -259,6 +268,8 @@ struct slot {
     struct simd_slot  *simd;       /* owned; NULL if the worker's simd is */
     int                get_queue;  /* virtual: the queue of its last basic.get */
     int64_t            get_number; /* > 0 while that is pending; answers come in this order */
+
+    struct slot_in_place in_place;
 };
 
 enum phase {
@@ -372,6 +383,9 @@ struct worker {
     struct probe        *probe;        /* NULL without a probe port */
     struct metrics      *metrics;      /* likewise */
     struct pod          *pod;          /* NULL outside a cluster */
+
+    char  *voucher_root;       /* owned; NULL: it runs no jobs in place */
+    char **in_place_variables; /* owned: what the executor needs for those */
 };
 
 double worker_random(struct worker *w);     /* in [0, 1) */

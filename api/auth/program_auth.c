@@ -2,6 +2,8 @@
 /* program_auth.c - checks requests that send or run a program against the keys and the environments. */
 #include "api/auth/program_auth.h"
 
+#include <string.h>
+
 #include "api/auth/caller.h"
 #include "api/gateway.h"
 #include "kinds/command/spec/build.h"
@@ -32,4 +34,11 @@ enum err program_auth_choose(const struct gateway *gw, struct args *args, const 
         return why->err;
     e = environment_choose(gw->limits.environments, name, key, &environment, why);
     return e || name ? e : args_set(&run_spec, args, "env", environment->name, why);
+}
+
+bool program_auth_is_owner(const struct request *r)
+{
+    const char *name = request_caller(r)->name;
+
+    return name && !strcmp(name, request_gateway(r)->settings.in_place_owner);
 }

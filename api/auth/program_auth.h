@@ -4,6 +4,8 @@
 #ifndef MILLRACE_PROGRAM_AUTH_H
 #define MILLRACE_PROGRAM_AUTH_H
 
+#include <stdbool.h>
+
 #include "common/err.h"
 
 struct args;
@@ -17,5 +19,10 @@ enum err program_auth_check(const struct request *r, const char **name, struct f
  * use the builder. key: the name of the sender's key. ERR_NO_PROGRAMS, ERR_NOT_ALLOWED, ERR_PARAM. */
 enum err program_auth_choose(const struct gateway *gw, struct args *args, const char *key,
                              struct fault *why) MUST_CHECK;
+
+#define NOT_THE_OWNER "jobs in place are only for the fleet's owner: use the key that MILLRACE_IN_PLACE_OWNER names"
+
+/* Whether the request may start jobs in place, also again. */
+bool program_auth_is_owner(const struct request *r);
 
 #endif

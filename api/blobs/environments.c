@@ -11,6 +11,7 @@
 #include "api/http/query.h"
 #include "api/queue/placement.h"
 #include "api/reply/errors.h"
+#include "common/job/in_place.h"
 #include "common/member.h"
 #include "common/str.h"
 #include "kinds/command/spec/list.h"
@@ -145,6 +146,9 @@ static void on_versions(void *ctx, const struct store_reply *reply)
         put_environment(r, c, reply, &body);
     buf_text(&body, "],\"packages\":");
     put_package_limits(r, &body);
+    for (size_t i = 0; i < reply->item_count; i++)
+        if (!strcmp(reply->items[i].id, IN_PLACE_ENVIRONMENT))
+            buf_text(&body, ",\"in_place\":true");
     if (request_gateway(r)->pools.count)
         buf_printf(&body, ",\"pool\":\"%s\"", *q.pool ? q.pool : POOL_DEFAULT);
     buf_printf(&body, ",\"program_max\":%lld,\"data_max\":%lld}\n", (long long)request_gateway(r)->settings.program_max,

@@ -12,6 +12,7 @@
 
 #include "api/auth/access.h"
 #include "api/auth/caller.h"
+#include "api/auth/program_auth.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
 #include "api/jobs/filter.h"
@@ -53,6 +54,12 @@ static void answer_bulk(struct request *r, const char *id, const struct store_bu
     request_answer(r, status, "application/json", &body);
 }
 
+/* An operation that has also changed other jobs succeeds, and counts those in place as refused. */
+static bool is_forbidden(const struct store_bulk *act)
+{
+    return act->has_ended && !act->jobs && act->reason && !strcmp(act->reason, NOT_THE_OWNER);
+}
+
 /* Answers the request, and frees the operation. */
 static void on_progress(void *ctx, const struct store_reply *reply)
 {
@@ -60,6 +67,8 @@ static void on_progress(void *ctx, const struct store_reply *reply)
 
     if (reply->answer != STORE_OK) {
         answer_store_error(b->request, reply->answer);
+    } else if (is_forbidden(reply->bulk)) {
+        request_fail(b->request, ERR_NOT_ALLOWED, NOT_THE_OWNER);
     } else {
         if (!reply->bulk->is_dry)
             log_event(EVENT_JOBS_ACTED, LOG_TEXT("act", b->verb), LOG_TEXT("filter", b->filter),
@@ -130,6 +139,19 @@ static char *with_change(const struct buf *filter, const json_t *change)
     return all;
 }
 
+/* The same for the store, which also needs to know whether the caller may start jobs in place. */
+static char *stored_filter(const struct request *r, const struct buf *filter, json_t *change)
+{
+    json_t *all = change ? json_copy(change) : json_object();
+    char   *text;
+
+    if (!program_auth_is_owner(r))
+        json_object_set_new(all, "not_owner", json_string(NOT_THE_OWNER));
+    text = with_change(filter, all);
+    json_decref(all);
+    return text;
+}
+
 /* change: as from replace_prepare, or NULL. */
 static void begin(struct request *r, const char *verb, const char *states, json_t *change)
 {
@@ -150,7 +172,7 @@ static void begin(struct request *r, const char *verb, const char *states, json_
     b = xmalloc(sizeof *b);
     *b = (struct bulk){.request = r, .gw = gw, .verb = verb, .until_ms = request_arrival_ms(r) + wait_s * 1000};
     json_object_set_new(change, "act", json_string(id));
-    stored = with_change(&filter, change);
+    stored = change || !strcmp(verb, "retry") ? stored_filter(r, &filter, change) : with_change(&filter, NULL);
     json_object_del(change, "set");
     b->filter = with_change(&filter, change);
     memcpy(b->id, id, sizeof id);

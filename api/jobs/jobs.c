@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "api/auth/caller.h"
+#include "api/auth/program_auth.h"
 #include "api/gateway.h"
 #include "api/queue/capacity.h"
 #include "api/queue/relay.h"
@@ -115,6 +116,9 @@ static void answer_moved(struct request *r, const struct store_reply *reply, con
                       job_state_name(reply->record->state), wanted, moved);
         request_fail_why(r, &why);
         return;
+    case STORE_MISMATCH:
+        request_fail(r, ERR_NOT_ALLOWED, NOT_THE_OWNER);
+        return;
     case STORE_NO_INPUT:
         request_fail(r, ERR_GONE, "the input of this job is no longer kept; submit it again");
         return;
@@ -160,8 +164,10 @@ static void job_retry_end(struct request *r)
 {
     const char *id = request_job_id(r);
 
-    if (id)
+    if (id && program_auth_is_owner(r))
         store_retry(store_held_until_sent(request_gateway(r)->store), id, on_retried, r);
+    else if (id)
+        store_retry_unless_in_place(store_held_until_sent(request_gateway(r)->store), id, on_retried, r);
 }
 
 const struct handler job_cancel_handler = {NULL, NULL, job_cancel_end, NULL};

@@ -21,6 +21,7 @@
 #include "api/queue/lane_router.h"
 #include "api/queue/placement.h"
 #include "common/job/blobname.h"
+#include "common/job/in_place.h"
 #include "common/member.h"
 #include "kinds/command/spec/data.h"
 #include "kinds/command/spec/sent.h"
@@ -193,6 +194,15 @@ static enum err judge_environments(struct replacement *p, struct fault *why)
     return is_possible || !json_object_size(verdicts) ? ERR_OK : why->err;
 }
 
+static json_t *judge_in_place(const struct replacement *p)
+{
+    for (const struct row *row = rows; row->name; row++)
+        if (row->is_code && request_query(p->request, row->name))
+            return json_string("jobs in place read their files as they are now, and keep their variables; retry them "
+                               "without files, packages and variables, or start them anew");
+    return json_true();
+}
+
 /* Checks the new options as a submit would. pool: the one that the job names, or "". */
 static json_t *judge_options(const struct replacement *p, int kind, const char *pool)
 {
@@ -261,6 +271,7 @@ static void on_capacity(void *ctx)
     for (int kind = 0; kind < KIND_COUNT; kind++)
         json_object_set_new(member(p, "kinds", json_object), kinds[kind]->name, judge_kind(p, kind));
     judge_pools(p);
+    json_object_set_new(member(p, "environments", json_object), IN_PLACE_ENVIRONMENT, judge_in_place(p));
     end(p, NULL);
 }
 

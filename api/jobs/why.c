@@ -91,6 +91,25 @@ static bool has_tiles(struct question *q)
     return true;
 }
 
+static bool has_silent_worker(struct question *q)
+{
+    const struct record *job = q->job;
+    int64_t              now = count_of(q->fleet, "now"), until = job->lease_ms + job->guard_ms;
+
+    if (job->state != JOB_IN_PROGRESS || !job->guard_ms || job->lease_ms >= now)
+        return false;
+    buf_printf(q->sentence, "It was started in place on %s, which no longer renews its lease. ", job->worker);
+    if (until > now)
+        buf_printf(q->sentence,
+                   "The run may still go on, so the job starts again only when that is known to have ended, or in "
+                   "%lld s, when its guard has killed it",
+                   (long long)(until - now + 999) / 1000);
+    else
+        buf_text(q->sentence, "Its guard has killed the run by now, and the job waits for a worker with --in-place");
+    json_put_time(q->more, "until", until > now ? until : 0);
+    return true;
+}
+
 static bool is_running(struct question *q)
 {
     if (q->job->state != JOB_IN_PROGRESS)
@@ -334,6 +353,7 @@ static const struct {
     bool needs_workers; /* the answer includes the demand of the job's kind or pool */
 } reasons[] = {
     {"ended", has_ended, false},        {"suspected", is_suspected, false},
+    {"silent", has_silent_worker, false},
     {"tiles", has_tiles, true},         {"running", is_running, false},
     {"after", comes_after, false},      {"delayed", is_delayed, false},
     {"paused", is_paused, false},       {"retrying", is_backing_off, false},

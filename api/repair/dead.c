@@ -19,12 +19,14 @@
 #include <string.h>
 
 #include "api/auth/caller.h"
+#include "api/auth/program_auth.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
 #include "api/queue/placement.h"
 #include "common/broker/browse.h"
 #include "common/job/bundle.h"
 #include "common/clock.h"
+#include "common/job/in_place.h"
 #include "common/log.h"
 #include "kinds/decode.h"
 
@@ -306,6 +308,11 @@ static void on_found(void *ctx, const struct browsed *seen)
     p->hold = seen->hold;
     if (read_jobs(p->gw, seen->letters, &p->jobs, &p->count, &bad)) {
         (void)fault_set(&p->why, ERR_WRONG_STATE, "it is still no job: %s", bad.detail);
+        let_go(p);
+        return;
+    }
+    if (p->count && msg_is_in_place(p->jobs[0]) && !program_auth_is_owner(p->request)) { /* no run is in a bundle */
+        (void)fault_set(&p->why, ERR_NOT_ALLOWED, NOT_THE_OWNER);
         let_go(p);
         return;
     }

@@ -55,4 +55,6 @@ void job_remarks_put(struct buf *out, const struct record *record)
 {
     if (record->state == JOB_COMPLETED && record->remarks)
         buf_text(out, record->remarks);
+    if (record->guard_ms)
+        buf_printf(out, ",\"starts\":%lld", (long long)record->attempt);
 }

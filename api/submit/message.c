@@ -18,6 +18,7 @@
 #include "api/submit/result_files.h"
 #include "common/checksum.h"
 #include "common/clock.h"
+#include "kinds/command/spec/in_place.h"
 
 #define ESTIMATE_US_MAX 1e15 /* 30 years; Lua counts exactly up to 9e15 */
 
@@ -59,18 +60,31 @@ static enum err set_query_param(void *ctx, const char *name, const char *value, 
     return request_each_variable(s->request, set_param, ctx, why);
 }
 
+static bool is_in_place(const struct submit *s) { return s->kind_id == KIND_ID_run && in_place_is_asked(s->args); }
+
+static enum err authorise_program(struct submit *s, struct fault *why)
+{
+    const char *key_name;
+
+    if (is_in_place(s) && (!s->request || s->is_check || s->caller.is_recalled))
+        return fault_set(why, ERR_NOT_ALLOWED, "a schedule cannot run jobs in place; let cron call `millrace run`");
+    if (is_in_place(s) && !program_auth_is_owner(s->request))
+        return fault_set(why, ERR_NOT_ALLOWED, NOT_THE_OWNER);
+    if (s->request && program_auth_check(s->request, &key_name, why))
+        return why->err;
+    return is_in_place(s) ? ERR_OK : program_auth_choose(s->gw, s->args, s->sender, why);
+}
+
 /* Checks what can be checked before the body arrives, then prepares to read the body. */
 static enum err begin_body(struct submit *s, const struct body_head *head, struct fault *why)
 {
-    enum err    e = ERR_OK;
-    const char *callback, *key_name, *object;
+    enum err    e = s->kind_id == KIND_ID_run ? authorise_program(s, why) : ERR_OK;
+    const char *callback, *object;
 
-    if (s->kind_id == KIND_ID_run && s->request)
-        e = program_auth_check(s->request, &key_name, why);
-    if (s->kind_id == KIND_ID_run && !e)
-        e = program_auth_choose(s->gw, s->args, s->sender, why);
     if (!e)
         e = options_resolve(&s->options, s->kind, &s->gw->limits, s->args, why);
+    if (!e && is_in_place(s))
+        e = in_place_check_options(s->options.values, why);
     callback = s->options.values[JOB_OPTION_callback];
     if (!e && callback)
         e = callback_check(s->gw, callback, why);
@@ -218,7 +232,7 @@ static enum err build(struct submit *s, struct taken *input, struct fault *why)
     strcpy(m->content_type, "application/octet-stream");
     m->created_ms = wall_ms();
     m->deadline_ms = deadline < 0 ? 0 : m->created_ms + deadline * 1000;
-    m->attempts_max = attempts < 0 ? 0 : attempts;
+    m->attempts_max = attempts >= 0 ? attempts : is_in_place(s) ? 1 : 0; /* a retry would repeat side effects */
     memcpy(m->group, s->group, sizeof m->group);
     memcpy(m->options, s->options.values, sizeof m->options);
     memset(s->options.values, 0, sizeof s->options.values);

@@ -3,6 +3,7 @@
 #include "cli/client/diagnosis.h"
 
 #include <stdarg.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/str.h"
@@ -195,6 +196,31 @@ static bool add_to_set(json_t *set, const char *text)
     return !json_object_get(set, text) && !json_object_set_new(set, text, json_true());
 }
 
+/* A job in place whose worker is lost still counts as running. Asks about one job of each worker. */
+static void print_silent(struct cli *cli, const json_t *group)
+{
+    int64_t running = count_of(json_object_get(group, "jobs"), "in-progress");
+    json_t *jobs = list_jobs(cli, group, "state=in-progress", running < WAITING_MAX ? running : WAITING_MAX);
+    json_t *workers = json_object();
+
+    for (size_t i = 0; i < json_array_size(jobs); i++) {
+        const json_t *job = json_array_get(jobs, i);
+        char         *worker = xstrdup(text_of(job, "worker")), *slot = strrchr(worker, '-');
+        json_t       *why = NULL;
+
+        if (slot)
+            *slot = '\0';
+        if (count_of(job, "starts") && add_to_set(workers, worker))
+            why = ask(cli, "/jobs/%s/why", text_of(job, "id"));
+        if (!strcmp(text_of(why, "reason"), "silent"))
+            print_finding(job, why, stdout);
+        json_decref(why);
+        free(worker);
+    }
+    json_decref(workers);
+    json_decref(jobs);
+}
+
 void diagnose_waiting(struct cli *cli, const json_t *group)
 {
     int64_t    pending = count_of(json_object_get(group, "jobs"), "pending");
@@ -223,6 +249,7 @@ void diagnose_waiting(struct cli *cli, const json_t *group)
             print_finding(job, why, stdout);
         json_decref(why);
     }
+    print_silent(cli, group);
     buf_free(&need);
     json_decref(reasons);
     json_decref(needs);

@@ -450,6 +450,8 @@ static enum err error_of(const char *code, const char *subject, const char *deta
 /* Released gateways give this error no subject. */
 const char *http_upgrade_advice(const char *detail)
 {
+    if (strstr(detail, "there is no environment 'in place'"))
+        return "; --in-place needs a fleet newer than version 0.4.0: upgrade it";
     return strstr(detail, "run has no parameter 'collect'")
                ? "; --collect needs a fleet of version 0.4.0 or later: upgrade it, or write the files into {out}"
                : "";

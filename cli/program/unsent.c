@@ -134,7 +134,7 @@ static bool takes_only_text(const char *program)
 
 bool unsent_warn(const struct sent_program *program, const char *const *words)
 {
-    if (*words && takes_only_text(*words))
+    if (program->is_in_place || (*words && takes_only_text(*words)))
         return false;
     for (size_t i = 0; words[i]; i++)
         if (warn_of_word(program, words, i))

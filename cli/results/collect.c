@@ -252,6 +252,11 @@ static void print_advice(const struct collection *c)
     else if (c->given < count_jobs(c, "completed") && c->given < c->size)
         fprintf(stderr,
                 "Some of these results were not written: they are no longer kept, or came with a later retry.\n");
+    else if (count_jobs(c, "failed") && c->remarks.restarts.has_in_place)
+        fprintf(stderr,
+                "`millrace logs %s` shows the output of a failed job; `millrace retry %s` runs them again on your files "
+                "as they are then, also with --param memory=SIZE or timeout=DURATION.\n",
+                title, title);
     else if (count_jobs(c, "failed"))
         fprintf(stderr,
                 "`millrace logs %s` shows the output of a failed job; `millrace retry %s --with PATH` runs them with "
@@ -261,7 +266,8 @@ static void print_advice(const struct collection *c)
         fprintf(stderr, "Failed runs return no files. After a retry, use `millrace results %s --wait%s`.\n", title,
                 c->option);
     output_advise(&c->output);
-    if (c->given && !c->output.bytes && !c->output.unpack.archives && !c->remarks.has_lost && !c->remarks.has_temporary)
+    if (c->given && !c->output.bytes && !c->output.unpack.archives && !c->remarks.has_lost &&
+        !c->remarks.has_temporary && !c->remarks.restarts.has_in_place)
         fputs("All results are empty. A result is what the program prints or writes to {out}; its other files are "
               "deleted.\n",
               stderr);

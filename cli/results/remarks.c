@@ -102,8 +102,11 @@ enum outcome remarks_check_group(struct remarks *r, struct cli *cli, const json_
     o = call_get(cli, &page, "/groups/%s/ends?after=%lld&limit=%lld", text_of(group, "id"), (long long)r->position,
                  (long long)(ENDS_CHECKED - r->checked));
     ends = json_object_get(page, "ends");
-    for (size_t i = 0; i < json_array_size(ends); i++)
+    for (size_t i = 0; i < json_array_size(ends); i++) {
         remarks_add_lost(r, json_array_get(ends, i));
+        restarts_add(&r->restarts, json_array_get(ends, i));
+    }
+    restarts_end(&r->restarts, text_of(group, "id"));
     r->checked += (int64_t)json_array_size(ends);
     r->position = count_of(page, "next");
     json_decref(page);
@@ -112,6 +115,7 @@ enum outcome remarks_check_group(struct remarks *r, struct cli *cli, const json_
 
 void remarks_add(struct remarks *r, const json_t *job)
 {
+    restarts_add(&r->restarts, job);
     remarks_add_lost(r, job);
     if (json_object_get(job, "stderr") && strcmp(text_of(job, "id"), text_of(r->example, "id")) != 0 && !r->noisy++)
         r->example = json_deep_copy(job);
@@ -123,6 +127,7 @@ void remarks_end(struct remarks *r, const char *group)
     struct buf    text = {0};
     char         *tail, *rest;
 
+    restarts_end(&r->restarts, group);
     if (!output)
         return;
     put_job(&text, r->example);

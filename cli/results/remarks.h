@@ -6,6 +6,7 @@
 #include <jansson.h>
 
 #include "cli/cli.h"
+#include "cli/results/restarts.h"
 
 #define REMEDY_FOR_SWEEP "to get such files, start the sweep with `--collect .`"
 #define REMEDY_FOR_JOB "to get such files, use `millrace run --collect .`"
@@ -23,6 +24,7 @@ struct remarks {
     char                  *host;     /* owned: where that ran, or NULL */
     int64_t                checked;  /* ends that remarks_check_group has read */
     int64_t                position; /* of the last of them */
+    struct restarts        restarts;
 };
 
 /* job: a record, or an item of a group's results or ends. Reports the first job that lost a file, for each cause. */

@@ -43,6 +43,8 @@ static enum outcome add_job(struct sweep *s, int64_t number, const struct comman
     sweep_put_words(job, line->sent ? line->sent : line->words);
     if (line->sent)
         buf_printf(job, ",\"separator\":\"%s\"", line->separator);
+    if (s->program.is_in_place)
+        sweep_put_seal(s, number, line);
     if (line->label.len && !has_label(s->params) && !has_label(s->varying)) {
         buf_text(job, ",\"label\":");
         buf_json_bytes(job, line->label.data, line->label.len);
@@ -64,6 +66,8 @@ static enum outcome submit_run(struct sweep *s, int64_t number, const struct com
         return o;
     o = job_batch_flush(&s->batch);
     s->batch.missing = s->missing;
+    if (!o && !s->batch.worst && s->program.is_in_place)
+        in_place_check_workers(s->cli, &s->program);
     return o ? o : s->batch.worst;
 }
 
@@ -123,6 +127,8 @@ enum outcome sweep_submit(struct sweep *s)
         o = group_create(s->cli, &wanted, &s->group);
     if (o)
         return o;
+    if (s->program.is_in_place)
+        in_place_submitted(s->cli, &s->in_place, "groups", text_of(s->group, "id"));
     submitted = submit_all(s);
     if (submitted) { /* close it only if the gateway answers at once */
         http_forgive_briefly(s->cli->http);

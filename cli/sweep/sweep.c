@@ -28,10 +28,17 @@ static const struct option options[] = {
     [RETAIN] = GROUP_RETAIN_ROW,
     [DRY_RUN] = {"dry-run", 'n', OPTION_FLAG, NULL, "only print the command lines", 0, 0, NULL},
     [YES] = {"yes", 'y', OPTION_FLAG, NULL, "allow more than 1,000,000 runs", 0, 0, NULL},
+    [IN_PLACE] = IN_PLACE_ROW,
     {0},
 };
 
 /* ---- the arguments ---- */
+
+/* Like sbatch, an array in place gives its number in a variable, and adds no argument. */
+static bool needs_values(const struct sweep *s)
+{
+    return !s->has_varying_address && !(s->program.is_in_place && s->ranges.count && s->grid.source_count == 1);
+}
 
 static enum outcome read_arguments(struct sweep *s)
 {
@@ -46,11 +53,13 @@ static enum outcome read_arguments(struct sweep *s)
         (line_has(line, OUTPUT_FOLDER) || line_has(line, OUTPUT_CSV) || line_has(line, OUTPUT_TAG)))
         return give_up(EXIT_USAGE, "--detach fetches no results; give --tag, --out and --csv to `millrace results`");
     o = group_name_is_usable(s->name) ? program_read(&s->cli->line, PROGRAM, &s->program) : EXIT_USAGE;
+    if (!o && line_has(line, IN_PLACE))
+        o = in_place_read(line, PROGRAM, OUTPUT_COLLECT, &s->program, &s->in_place);
     if (!o)
         o = sweep_read_sources(s);
     if (!o)
         o = sweep_read_params(s);
-    if (!o && template_parse(&s->template, line->program, s->word_count, &s->grid, !s->has_varying_address, &why))
+    if (!o && template_parse(&s->template, line->program, s->word_count, &s->grid, needs_values(s), &why))
         o = give_up(EXIT_USAGE, "%s", why.detail);
     if (!o)
         sweep_warn(s);
@@ -138,10 +147,11 @@ static enum outcome start(struct sweep *s)
     if (!o && !line_has(&s->cli->line, DETACH))
         o = output_read_options(s->cli, &s->output);
     if (!o)
-        o = send_program(s);
+        o = s->program.is_in_place ? sweep_vouch(s) : send_program(s);
     if (!o)
         o = sweep_submit(s);
-    if (!o && s->word_count && is_python(s->cli->line.program[0]) && !json_object_get(s->params, "packages"))
+    if (!o && !s->program.is_in_place && s->word_count && is_python(s->cli->line.program[0]) &&
+        !json_object_get(s->params, "packages"))
         diagnose_pythons(s->cli, s->program.environment);
     return o;
 }
@@ -167,6 +177,7 @@ static enum outcome run(struct cli *cli)
         report_detached(&s);
     else if (!o && !is_dry)
         o = collect_results(cli, s.group, sweep_title(&s), &s.output, true);
+    in_place_fini(cli, &s.in_place, o);
     template_free(&s.template);
     grid_free(&s.grid);
     mentions_fini(&s.mentions);
@@ -194,7 +205,9 @@ const struct verb verb_sweep = {
             "\n"
             "The outputs are printed in the order of the arguments, and failures on stderr. The fleet has all runs\n"
             "from the start and goes on without the client. `millrace status`, `retry`, `results` and `cancel` take\n"
-            "the name. --collect . brings back the files that the runs write; --collect runs/{1} keeps them apart.\n",
+            "the name. --collect . brings back the files that the runs write; --collect runs/{1} keeps them apart.\n"
+            "With --in-place the runs start in this folder instead, with your variables and tools, and those of\n"
+            "--array get SLURM_ARRAY_TASK_ID: millrace sweep --in-place --array 1-100 -- bash job.sbatch\n",
     .options = options,
     .takes_program = true,
     .operands_max = -1,

@@ -4,11 +4,12 @@
 #define MILLRACE_CLI_SWEEP_H
 
 #include "cli/client/job_batch.h"
+#include "cli/program/in_place.h"
 #include "cli/program/preflight/preflight.h"
 #include "cli/results/output.h"
 #include "cli/sweep/command_line.h"
 
-enum { NAME = OUTPUT_COUNT, PROGRAM, TABLE = PROGRAM + PROGRAM_COUNT, ARRAY, NULL_ENDS, DETACH, RETAIN, DRY_RUN, YES };
+enum { NAME = OUTPUT_COUNT, PROGRAM, TABLE = PROGRAM + PROGRAM_COUNT, ARRAY, NULL_ENDS, DETACH, RETAIN, DRY_RUN, YES, IN_PLACE };
 
 struct sweep {
     struct cli   *cli;
@@ -25,6 +26,8 @@ struct sweep {
     json_t               *outputs;          /* owned: the number of the run that writes each object */
     struct sent_program   program;
     struct mentions       mentions;
+    struct in_place       in_place;
+    int64_t               array_id; /* SLURM_ARRAY_JOB_ID, or 0 */
     struct output_options output;
     json_t               *group; /* owned */
     struct job_batch      batch;
@@ -78,6 +81,14 @@ void sweep_warn_of_braces(const struct sweep *s);
 
 /* place: "the command", or the name of a parameter. */
 void sweep_warn_of_text(const struct sweep *s, const struct placeholder *p, const char *place);
+
+/* ---- in_place.c ---- */
+
+/* Writes the voucher. */
+enum outcome sweep_vouch(struct sweep *s);
+
+/* Appends the parameter with the current run's seal to s->job, after a comma. */
+void sweep_put_seal(struct sweep *s, int64_t number, const struct command_line *line);
 
 /* ---- submit.c ---- */
 

@@ -116,7 +116,8 @@ void sweep_warn(struct sweep *s)
     warn_of_missing_names(s);
     sweep_warn_of_braces(s);
     habits_shell_syntax(line->program, s->word_count);
-    habits_task_variable(line, line_has(line, ARRAY) || line_has(line, TABLE) ? "{index}" : "{1}");
+    if (!s->program.is_in_place || !line_has(line, ARRAY))
+        habits_task_variable(line, line_has(line, ARRAY) || line_has(line, TABLE) ? "{index}" : "{1}");
     for (size_t i = s->word_count; line->program[i]; i++)
         if (is_own_option(line->program[i]))
             complain("%s is taken as a value; the options of sweep come before the \"--\"", line->program[i]);

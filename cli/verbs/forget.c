@@ -13,5 +13,6 @@ const struct verb verb_forget = {
     .summary = "Delete ended jobs with their results",
     .text = "The options select the jobs. Jobs that have not ended are kept.\n",
     .options = options,
+    .prunes = true,
     .run = run,
 };

@@ -97,6 +97,7 @@ static enum outcome run(struct cli *cli)
 #define SLOTS_HELP "jobs that a worker runs at a time (the CPUs of the machine or allocation)"
 #define MEMORY_HELP "memory that a worker's jobs may ask for together (nine tenths of the machine or allocation)"
 #define ONE_OWNER_HELP "if no sandbox is possible, run sent programs without one"
+#define IN_PLACE_HELP "let the owner's jobs with --in-place run here as this user, without a sandbox"
 
 static const struct option up_options[] = {
     {"port", 0, OPTION_TEXT, "PORT", "the gateway's port; 0 takes a free one (8080)", 0, 0, NULL},
@@ -114,6 +115,7 @@ static const struct option up_options[] = {
     {"share", 0, OPTION_FLAG, "[=HOST,..]", "let other machines join, which reach this one by these names", 0, 0, NULL},
     {"new-token", 0, OPTION_FLAG, NULL, "with --share, replace the token and all its secrets", 0, 0, NULL},
     {"one-owner", 0, OPTION_FLAG, NULL, ONE_OWNER_HELP, 0, 0, NULL},
+    {"in-place", 0, OPTION_FLAG, NULL, IN_PLACE_HELP, 0, 0, NULL},
     {0},
 };
 
@@ -152,6 +154,7 @@ static const struct option join_options[] = {
     {"slots", 0, OPTION_TEXT, "N", SLOTS_HELP, 0, 0, NULL},
     {"memory", 0, OPTION_TEXT, "SIZE", MEMORY_HELP, 0, 0, NULL},
     {"one-owner", 0, OPTION_FLAG, NULL, ONE_OWNER_HELP, 0, 0, NULL},
+    {"in-place", 0, OPTION_FLAG, NULL, IN_PLACE_HELP, 0, 0, NULL},
     {0},
 };
 

@@ -46,5 +46,6 @@ const struct verb verb_results = {
     .options = options,
     .operands_min = 1,
     .operands_max = 1,
+    .prunes = true,
     .run = run,
 };

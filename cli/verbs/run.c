@@ -6,12 +6,13 @@
 
 #include "cli/client/job_objects.h"
 #include "cli/client/jobs.h"
+#include "cli/program/in_place.h"
 #include "cli/program/job_spec.h"
 #include "cli/program/send.h"
 #include "cli/query.h"
 #include "cli/results/single.h"
 
-enum { FILE_OPTION = PROGRAM_COUNT, OUT, COLLECT };
+enum { FILE_OPTION = PROGRAM_COUNT, OUT, COLLECT, IN_PLACE };
 
 static const struct option options[] = {
     PROGRAM_ROWS(0),
@@ -19,6 +20,7 @@ static const struct option options[] = {
                      NULL},
     [OUT] = {"out", 'o', OPTION_FILE, "FILE", "where the result goes (stdout); may be s3://BUCKET/KEY", 0, 0, NULL},
     [COLLECT] = COLLECT_ROW,
+    [IN_PLACE] = IN_PLACE_ROW,
     {0},
 };
 
@@ -62,7 +64,32 @@ static enum outcome submit_sent(struct cli *cli, const struct sent_program *prog
     return job_submit(cli, t, 0, job);
 }
 
-static enum outcome submit(struct cli *cli, json_t **job)
+static enum outcome submit_in_place(struct cli *cli, const struct sent_program *program, struct in_place *place,
+                                    struct transfer *t, json_t **job)
+{
+    const char  *input = input_of(&cli->line, program);
+    enum outcome o = input ? in_place_take_input(place, &input) : EXIT_OK;
+    char        *seal;
+
+    if (o || (o = in_place_write(place)))
+        return o;
+    seal = in_place_sign(place, cli->line.program, "", "");
+    transfer_add_variable(t, seal);
+    free(seal);
+    job_put_param(t, "run", "env=" IN_PLACE_ENVIRONMENT);
+    job_spec_warn(cli, program);
+    job_set_input(t, input);
+    job_set_output(t, line_text(&cli->line, OUT, NULL));
+    place->may_have_job = true;
+    o = job_submit(cli, t, 0, job);
+    if (!o) {
+        in_place_submitted(cli, place, "jobs", text_of(*job, "id"));
+        in_place_check_workers(cli, program);
+    }
+    return o;
+}
+
+static enum outcome submit(struct cli *cli, struct in_place *place, json_t **job)
 {
     struct sent_program program;
     struct transfer     t;
@@ -71,14 +98,16 @@ static enum outcome submit(struct cli *cli, json_t **job)
     *job = NULL;
     program.collects |= line_has(&cli->line, COLLECT);
     transfer_init(&t, "POST", "/jobs/run");
+    if (!o && line_has(&cli->line, IN_PLACE))
+        o = in_place_read(&cli->line, 0, COLLECT, &program, place);
     if (!o)
         o = program_check_stdin(&program, line_text(&cli->line, FILE_OPTION, NULL));
     if (!o)
         o = put_params(&cli->line, &t);
-    if (!o)
+    if (!o && !program.is_in_place)
         o = program_send(cli, &program);
     if (!o)
-        o = submit_sent(cli, &program, &t, job);
+        o = program.is_in_place ? submit_in_place(cli, &program, place, &t, job) : submit_sent(cli, &program, &t, job);
     program_fini(&program);
     transfer_free(&t);
     return o;
@@ -90,6 +119,8 @@ static enum outcome run(struct cli *cli)
     json_t      *job = NULL, *record = NULL;
     enum outcome o;
 
+    struct in_place place = {0};
+
     if (!cli->line.program || !*cli->line.program)
         return give_up(EXIT_USAGE, "give the command after \"--\", as in: -- python3 fit.py {in} {out}");
     patience_await(&cli->patience, "the fleet to accept the job");
@@ -97,16 +128,17 @@ static enum outcome run(struct cli *cli)
     if (!o)
         o = single_check(collect, out);
     if (!o)
-        o = submit(cli, &job);
+        o = submit(cli, &place, &job);
     if (!o)
         o = job_complete(cli, text_of(job, "id"), &record);
     if (!o)
         o = single_deliver(cli, record, NULL, out && strcmp(out, "-") != 0 ? out : NULL, collect);
-    if (!o && !json_object_get(record, "lost") && !json_object_get(record, "temporary") &&
+    if (!o && !place.is_submitted && !json_object_get(record, "lost") && !json_object_get(record, "temporary") &&
         !count_of(json_object_get(record, job_written(record) ? "written" : "result"), "size"))
         complain("the program ended with status 0, and its result is empty. The result is what it prints, or what it "
                  "writes to {out} if an argument has that; other files are kept only with --collect");
     single_explain_failure(record, collect);
+    in_place_fini(cli, &place, o);
     json_decref(record);
     json_decref(job);
     return o;
@@ -122,6 +154,7 @@ const struct verb verb_run = {
         "{in} in an argument is the path of the input, {out} that for the result; in a shell line they are quoted.\n"
         "Without {in} the program reads the input from stdin, without {out} the result is what it prints.\n"
         "--collect . also brings back the files that it writes into its working directory.\n"
+        "With --in-place it runs in this folder instead, with your variables and tools, and nothing is sent.\n"
         "\n"
         "--packages sends a virtual environment if the fleet lacks it, and its editable installs with the files.\n"
         "From a list, or - for stdin, the fleet builds one: millrace run --packages requirements.txt -- python3 ...\n"

@@ -66,5 +66,6 @@ const struct verb verb_wait = {
     .operands_min = 1,
     .operands_max = -1,
     .completes = OPERAND_JOB,
+    .prunes = true,
     .run = run,
 };

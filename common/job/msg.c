@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/job/in_place.h"
 #include "common/job/pool.h"
 #include "common/str.h"
 
@@ -266,6 +267,7 @@ static bool unpack_fields(json_t *line, struct msg *m, int64_t *body_len)
     }
     unpack_options(line, m);
     msg_restore_pool(m);
+    msg_unmask_cores(m);
     return unpack_text(line, "id", m->id, sizeof m->id) && unpack_text(line, "kind", m->kind, sizeof m->kind) &&
            unpack_text(line, "placed", m->pool, sizeof m->pool) && /* only from outbox_take.lua */
            unpack_text(line, "content_type", m->content_type, sizeof m->content_type) &&

@@ -262,6 +262,14 @@ void store_retry(struct store *s, const char *id, store_fn *fn, void *ctx)
     call_run(call_about(s, SCRIPT_retry, id, fn, ctx));
 }
 
+void store_retry_unless_in_place(struct store *s, const char *id, store_fn *fn, void *ctx)
+{
+    struct call *c = call_about(s, SCRIPT_retry, id, fn, ctx);
+
+    call_text(c, "foreign");
+    call_run(c);
+}
+
 void store_replay(struct store *s, const struct msg *m, store_fn *fn, void *ctx)
 {
     struct call *c = call_about(s, SCRIPT_replay, m->id, fn, ctx);

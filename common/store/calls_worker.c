@@ -57,6 +57,14 @@ static void put_contact(struct buf *b, const struct store_contact *contact)
     buf_text(b, contact->is_local ? ",true]" : ",false]");
 }
 
+static void put_guard(struct buf *b, const struct lease *l)
+{
+    if (!l->guard_ms)
+        return;
+    put_number(b, ",\"guard\":", l->guard_ms);
+    put_string(b, ",\"killed\":", l->killed);
+}
+
 void call_msg(struct call *c, const struct msg *m)
 {
     struct buf packed = {0};
@@ -96,6 +104,7 @@ void call_born(struct call *c, const struct msg *m, const struct lease *l)
         put_number(&b, ",\"started\":", l->started_ms);
         put_string(&b, ",\"owner\":", l->owner);
         put_string(&b, ",\"copy\":", m->copy);
+        put_guard(&b, l);
         if (l->report) {
             buf_text(&b, ",\"ended\":");
             buf_text(&b, l->report);
@@ -107,6 +116,7 @@ void call_born(struct call *c, const struct msg *m, const struct lease *l)
         put_number(&b, ",\"losses_max\":", config->losses_max);
         put_number(&b, ",\"retention\":", config->retention_ms);
         put_number(&b, ",\"kept_max\":", config->kept_max);
+        put_guard(&b, c->lease);
         if (c->lease->contact)
             put_contact(&b, c->lease->contact);
         if (m->options[JOB_OPTION_cores] || m->options[JOB_OPTION_memory])

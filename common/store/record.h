@@ -44,6 +44,8 @@ struct record {
     const char    *options[JOB_OPTION_COUNT]; /* of common/job/job_options.def; NULL where it has none */
     const char    *params[PARAMS_PIECES];     /* together a JSON object, if it is kept; NULL after the last */
     const char    *remarks;                   /* JSON members such as `lost`, each after a comma */
+    int64_t        guard_ms;                  /* > 0: it has been claimed to run in place (in_place.lua) */
+    int64_t        lease_ms;                  /* wall: the end of its last lease */
     const char    *placed;                    /* the pool that has it; "" or NULL for the default pool */
     const char    *replaced_by;               /* the job that has replaced it; "" without */
     const char    *waits; /* ids of jobs and groups, with commas between, for whose end it waits; "" of none */

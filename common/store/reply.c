@@ -51,6 +51,8 @@ static const struct {
     {"blocked", TEXT, AT(blocked)},
     {"raised-cause", TEXT, AT(raised_cause)},
     {"remarks", TEXT, AT(remarks)},
+    {"guard", INTEGER, AT(guard_ms)},
+    {"lease", INTEGER, AT(lease_ms)},
     {"type", TEXT, AT(content_type)},
     {"blob", TEXT, AT(result_blob)},
     {"verified", TEXT, AT(verified)},
@@ -609,6 +611,7 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
         reply->is_limited = reply->answer == STORE_LATER && integer_at(r, 2) == 2;
         reply->was_passed_on = reply->answer == STORE_LATER && integer_at(r, 2) == 3;
         reply->may_move = reply->answer == STORE_LATER && integer_at(r, 2) == 4;
+        reply->awaited = reply->answer == STORE_HELD && r->elements > 3 ? text_at(r, 3) : NULL;
         return reply->wait_ms >= 0;
     case STORE_EXISTS:
         reply->record = &out->record;

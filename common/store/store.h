@@ -110,6 +110,7 @@ struct store_reply {
     int64_t     attempt, errors; /* RUN, MINE: this attempt, counted from 1; transient errors so far */
     const char *code, *detail;   /* TERMINAL: the reason, if this claim ended the job */
     int64_t     wait_ms;
+    const char *awaited; /* HELD: the attempt in place that may still run, or NULL */
     bool        is_paused;       /* LATER: only because the job's kind is paused */
     bool        is_drained;      /* store_beat: the worker must finish its jobs and exit */
     bool        is_limited;      /* LATER: the sender is at its slot limit */

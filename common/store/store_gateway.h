@@ -87,6 +87,9 @@ void store_cancel(struct store *s, const char *id, store_fn *fn, void *ctx);
  * FULL. */
 void store_retry(struct store *s, const char *id, store_fn *fn, void *ctx);
 
+/* The same, but MISMATCH for a job in place. */
+void store_retry_unless_in_place(struct store *s, const char *id, store_fn *fn, void *ctx);
+
 /* Prepares to publish m from the dead queue. OK: its failed job is pending again, and m is in the outbox until
  * store_outbox_done. EXISTS, without record: the job is live. REFUSED with record: the job ended in another state, or
  * is a tile. GONE, FULL. */

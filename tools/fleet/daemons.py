@@ -7,7 +7,7 @@ import secrets
 from collections.abc import Sequence
 
 from fleet import layout, scaler, settings
-from fleet.access import buckets, lists, program_access, share
+from fleet.access import buckets, in_place, lists, program_access, share
 from fleet.access.authority import FleetCertificates
 from fleet.access.keys import KeyMirror
 from fleet.folder import Folder
@@ -59,7 +59,9 @@ class Daemons:
             self._offered = program_access.settings(self._folder, self._options.port, os.environ)
             own_keys = [secrets.token_hex(32)] if buckets.is_blob_store(env) else []
         env.update(self._offered)
-        if not shared and os.path.exists(self._folder.file("token")):  # the next --share accepts it again
+        has_flag = self._options.in_place
+        in_place.configure(env, has_flag, lists.read(lists.ENVIRONMENTS, env) if has_flag else {})
+        if not shared and (has_flag or os.path.exists(self._folder.file("token"))):  # the next --share accepts it again
             share.refuse_readable(self._folder, self._options.port, lists.read(lists.ENVIRONMENTS, env))
         if env.get("MILLRACE_API_KEY_FILE"):
             self.keys = KeyMirror(env["MILLRACE_API_KEY_FILE"], self._folder.file("gateway-keys"), *own_keys)

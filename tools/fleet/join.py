@@ -17,7 +17,7 @@ import time
 import urllib.parse
 
 from fleet import flags, layout, machine, pools, sandbox, settings
-from fleet.access import exposure, lists, share, token_file
+from fleet.access import exposure, in_place, lists, share, token_file
 from fleet.access.token_file import Entries, Token
 from fleet.folder import Folder, Refused
 from fleet.joining import adapt, time_limit, reach
@@ -42,6 +42,7 @@ def add_parser(verbs: "argparse._SubParsersAction[argparse.ArgumentParser]") -> 
                       help="take the jobs of this pool (default: %(default)s)")
     flags.add_size(join)
     sandbox.add_argument(join)
+    in_place.add_argument(join)
     join.set_defaults(run=_join)
 
 
@@ -69,6 +70,7 @@ def _join(options: argparse.Namespace) -> int:
     _refuse_readable(token, token_path, listed[lists.ENVIRONMENTS])
     env = _settings(token, options) | sandbox.worker_settings(program, options.one_owner)
     env |= pools.worker_settings(options.pool, token.settings.get(pools.SETTING, ""), env, warn)
+    in_place.configure(env, options.in_place, listed[lists.ENVIRONMENTS])
     plan = time_limit.plan(max(0, end - time.monotonic()), _grace(), os.environ, warn)
     env["MILLRACE_GRACE_SECONDS"] = str(plan.grace_seconds)
     worker = JoinedWorker(token, plan)
@@ -134,6 +136,7 @@ def _lists(token: Token) -> dict[str, Entries]:
 def _refuse_readable(token: Token, path: str, environments: Entries) -> None:
     exposure.refuse_readable({path: "move the token", tempfile.gettempdir(): "set TMPDIR to another folder"},
                              environments)
+    in_place.refuse_readable_if_used(environments)
     for data in map(Folder, {layout.DEFAULT_DATA, os.path.dirname(os.path.realpath(path))}):
         if os.path.exists(data.file("owner-key")):  # the home is shared with the fleet's machine
             share.refuse_readable(data, token.port, environments)

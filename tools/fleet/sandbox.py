@@ -11,7 +11,7 @@ PROBE_SECONDS = 60
 UNCONFINED = "can read and change all files of this user, including the fleet's passwords and token"
 WITH_FLAG = f"If the fleet has only one sender, its programs run here without a sandbox (one-owner). They {UNCONFINED}."
 WITHOUT_FLAG = ("So it runs the built-in kinds, but no sweeps, functions or other sent programs: those wait for "
-                f"another machine. With --one-owner they run here, and {UNCONFINED}.")
+                f"another machine. With --one-owner they run here, and {UNCONFINED}. --in-place needs no sandbox.")
 
 
 def add_argument(parser: argparse.ArgumentParser) -> None:

@@ -20,7 +20,7 @@ import ssl
 import time
 
 from fleet import broker_files, disk, layout, logs, pools, process, relocation, settings
-from fleet.access import share
+from fleet.access import in_place, share
 from fleet.daemons import Daemons
 from fleet.folder import FIRST_START, Refused, free_port
 from fleet.hangs import HangWatch
@@ -187,7 +187,7 @@ class Supervisor:
     # -- while it is up ----------------------------------------------------
 
     def _watch(self):
-        scale_at = logs_at = 0.0
+        scale_at = logs_at = prune_at = 0.0
         watches = [HangWatch(server, keeper, self._folder.path, self._accepts_by)
                    for server in self._servers for keeper in self._keepers if keeper.program is server.node]
         for watch in watches:
@@ -202,6 +202,9 @@ class Supervisor:
                     self._reserve.take()
                 if self._daemons.certificates:
                     self._daemons.certificates.renew_if_due(self._say)
+            if time.monotonic() >= prune_at:
+                prune_at = time.monotonic() + in_place.PRUNE_SECONDS
+                in_place.prune(self.url, self._folder.file("tls", "authority.pem"))
             if self._own.least < self._own.most and time.monotonic() >= scale_at:
                 scale_at = time.monotonic() + SCALE_SECONDS
                 # Without Redis, which this loop must restart, /scaling fails at once, but the gateway holds /stats.

@@ -9,7 +9,7 @@ import sys
 from collections.abc import Callable
 
 from fleet import flags, layout, machine, pools, sandbox
-from fleet.access import program_access, share
+from fleet.access import in_place, program_access, share
 from fleet.folder import Folder, Refused
 from fleet.scaler import STABILISATION_SECONDS
 from fleet.supervisor import Supervisor
@@ -33,6 +33,7 @@ def add_parser(verbs: "argparse._SubParsersAction[argparse.ArgumentParser]") -> 
     up.add_argument("--detach", action="store_true", help="return once it is ready; ./run down stops it")
     share.add_arguments(up)
     sandbox.add_argument(up)
+    in_place.add_argument(up)
     up.set_defaults(run=_up)
 
 

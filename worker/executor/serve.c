@@ -224,6 +224,7 @@ struct task serve_describe(const struct server *x, const struct frame_job *job, 
     task.progress = &shared->progress;
     task.ready_ms = &shared->ready_ms;
     task.asleep_ms = &shared->asleep_ms;
+    task.permit = shared->permit.attempt ? &shared->permit : NULL;
     task.checkpoint = &shared->checkpoint;
     task.cores = (int)job->cores;
     task.memory_max *= job->cores ? job->cores : 1; /* each is a slot, and brings its memory */

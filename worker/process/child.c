@@ -26,6 +26,7 @@
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/log.h"
+#include "common/str.h"
 #include "common/sys/proctree.h"
 
 #define READY_DEADLINE_MS 10000
@@ -298,13 +299,17 @@ static int spawn(struct child *c, int theirs)
 {
     char                       threads[48];
     char                      *argv[] = {(char *)c->config->path, NULL};
-    char                      *environment[PASSED_COUNT + 4];
+    size_t                     more = strings_count(c->config->more_variables);
+    char                     **variables = xcalloc(more + PASSED_COUNT + 4, sizeof *variables);
+    char                     **environment = variables + more;
     char                      *owned[PASSED_COUNT];
     int                        count = 0, error;
     sigset_t                   none, all;
     posix_spawnattr_t          attributes;
     posix_spawn_file_actions_t files;
 
+    for (size_t i = 0; i < more; i++)
+        variables[i] = c->config->more_variables[i];
     for (size_t i = 0; i < PASSED_COUNT; i++) {
         const char *value = getenv(passed_names[i]);
         if (value && asprintf(&owned[count], "%s=%s", passed_names[i], value) >= 0) {
@@ -329,7 +334,8 @@ static int spawn(struct child *c, int theirs)
     posix_spawnattr_setsigdefault(&attributes, &all);
     /* A session of its own: a Ctrl-C at the terminal is for the worker, which lets jobs finish. */
     posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-    error = posix_spawn(&c->pid, c->config->path, &files, &attributes, argv, environment);
+    error = posix_spawn(&c->pid, c->config->path, &files, &attributes, argv, variables);
+    free(variables);
     posix_spawnattr_destroy(&attributes);
     posix_spawn_file_actions_destroy(&files);
     while (count > 0)
@@ -598,6 +604,8 @@ const struct proctree_totals *child_own_usage(const struct child *c)
 
     return c->config->lists && shared && proctree_is_hidden(c->pid) ? &shared->own_usage : NULL;
 }
+
+struct in_place_permit *child_permit(const struct child *c) { return &((struct frame_shared *)c->shared)->permit; }
 
 int64_t child_sigterm_ms(const struct child *c)
 {

@@ -38,6 +38,7 @@ struct child_config {
     uv_loop_t  *loop;
     const char *path;       /* of the program */
     const char *variable;   /* "NAME=VALUE", for its environment beside what all get; "": none */
+    char *const *more_variables; /* the same, up to a NULL; or NULL */
     const int  *lists;      /* descriptors for its hello, by enum list_of; -1: none. NULL: it needs none */
     bool        has_kernel; /* when it is ready it says which kernel its matrix library took */
     int         threads;    /* CPUs per task */
@@ -211,5 +212,8 @@ void child_reap(struct child *c, int64_t now_ms);
 
 /* Now and then, and after an end: starts one that is absent, ends a start that takes too long. */
 void child_tick(struct child *c, int64_t now_ms);
+
+/* In the memory that it shares. */
+struct in_place_permit *child_permit(const struct child *c);
 
 #endif

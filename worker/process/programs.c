@@ -117,7 +117,10 @@ static bool choose_rooms(const struct settings *settings, struct programs *progr
         return true;
     if (!settings->one_owner || !find_sender(settings->environments_file, programs->sender)) {
         fault_set(refusal, ERR_CONFIG, NO_ROOMS "%s (%s)", settings->one_owner ? ONE_KEY : NOT_ALLOWED, why.detail);
-        return false;
+        *programs->sender = '\0';
+        if (settings->in_place) /* those jobs need no sandbox */
+            log_event(EVENT_NO_ROOMS, LOG_TEXT("reason", refusal->detail));
+        return settings->in_place;
     }
     log_event(EVENT_ONE_OWNER, LOG_TEXT("sender", programs->sender), LOG_TEXT("reason", NO_ROOMS),
               LOG_TEXT("cause", why.detail));

@@ -15,7 +15,7 @@
 struct programs {
     char              path[PROGRAM_COUNT][PATH_MAX]; /* as configured, else beside this program */
     enum sandbox_mode sandbox;                       /* of the programs that clients send */
-    char              sender[KEY_NAME_BYTES];        /* SANDBOX_NONE: the one key whose programs run here */
+    char              sender[KEY_NAME_BYTES];        /* SANDBOX_NONE: the one key whose programs run here, or "" */
 };
 
 void programs_find(const struct settings *settings, struct programs *out);

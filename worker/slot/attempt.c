@@ -27,6 +27,7 @@
 #include "worker/slot/damage.h"
 #include "worker/slot/fit.h"
 #include "worker/slot/growth.h"
+#include "worker/slot/in_place.h"
 #include "worker/slot/interrupt.h"
 #include "worker/slot/kept.h"
 #include "worker/slot/output.h"
@@ -116,6 +117,8 @@ static void on_renewed(void *ctx, const struct store_reply *reply)
     s->renewals--;
     if (s->worker->phase == PHASE_ENDED)
         return;
+    if (reply->answer == STORE_OK)
+        in_place_on_renewed(s);
     if (reply->answer == STORE_OK && !s->renewals) /* only the last one is sure to have the latest name */
         checkpoints_on_stored(s);
     if (!attempt_is_at_work(s))
@@ -146,6 +149,7 @@ static double begin_renewal(struct slot *s, int64_t now_ms)
     if (has_run && now_ms - s->claimed_ms >= CHECKPOINT_MS)
         (void)child_checkpoint(slot_child(s, s->delivery->kind), &s->lease.checkpoint);
     s->renewed_ms = now_ms;
+    in_place_on_renew(s);
     s->renewals++;
     checkpoints_on_renew(s);
     return progress;
@@ -406,6 +410,7 @@ enum step attempt_run(struct slot *s)
     growth_begin(s);
     usage_begin(s, c);
     checkpoints_begin(s);
+    in_place_permit(s);
     child_run(c, &(struct child_job){.kind = s->worker->kind_ids[s->delivery->kind],
                                      .args = &s->order.job.args,
                                      .input = m->body,

@@ -61,7 +61,7 @@ void checkpoints_begin(struct slot *s)
     struct checkpoints *k = &s->checkpoints;
 
     checkpoints_end(s);
-    if (!attempt_kind(s)->runs_programs || !blobs_of(s) || s->order.is_kept)
+    if (!attempt_kind(s)->runs_programs || !blobs_of(s) || s->order.is_kept || s->lease.guard_ms)
         return;
     *k = (struct checkpoints){.fence = s->lease.fence, .number = s->lease.checkpoint.done, .requested_ms = mono_ms()};
     snprintf(k->stored, sizeof k->stored, "%s", checkpoints_blob(s));

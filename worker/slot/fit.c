@@ -18,6 +18,7 @@
 #include "common/member.h"
 #include "common/str.h"
 #include "kinds/command/spec/build.h"
+#include "kinds/command/spec/in_place.h"
 #include "kinds/command/spec/needs.h"
 #include "worker/environments.h"
 #include "worker/inbox/consume.h"
@@ -49,6 +50,8 @@ static bool is_sent(const struct slot *s) { return attempt_kind(s) == &run_spec;
 
 static bool is_build(const struct slot *s) { return is_sent(s) && build_format(&s->order.job.args); }
 
+static bool is_in_place(const struct slot *s) { return is_sent(s) && in_place_is_asked(&s->order.job.args); }
+
 /* Returns the job's environment or command; NULL if this worker does not list it. */
 static const struct command *find_listed(const struct slot *s)
 {
@@ -68,6 +71,12 @@ static bool is_down(const struct slot *s, const struct command *listed)
 }
 
 static bool has_failed(const struct slot *s) { return s->fit.next == STEP_FAIL; }
+
+/* True if a job in place has not started, because its folder or its voucher is not here. */
+static bool is_misplaced(const struct slot *s)
+{
+    return has_failed(s) && is_in_place(s) && s->fault.err == ERR_PARAM && starts_with(s->fault.detail, NEEDS_PLACE);
+}
 
 /* Whether the attempt's error, or the exception of one of its calls, contains the text. */
 static bool mentions(const struct slot *s, const char *text)
@@ -126,6 +135,18 @@ static json_t *learn(const struct slot *s)
     return learned;
 }
 
+/* The same for a misplaced job. A path may be any bytes, which buf_json makes valid. */
+static json_t *learn_place(const struct slot *s)
+{
+    struct buf text = {0};
+    json_t    *phrase;
+
+    buf_json(&text, s->fault.detail + strlen(NEEDS_PLACE));
+    phrase = json_loadb(text.data, text.len, JSON_DECODE_ANY, NULL);
+    buf_free(&text);
+    return json_pack("{s:o*}", "unseen", phrase);
+}
+
 /* ---- when to ask ---- */
 
 static enum step await_probe(struct slot *s)
@@ -158,7 +179,7 @@ enum step fit_before_run(struct slot *s)
     const struct condition *here;
     struct fault            why;
 
-    if (!attempt_kind(s)->runs_programs)
+    if (!attempt_kind(s)->runs_programs || is_in_place(s))
         return STEP_FETCH;
     here = environments_condition(s->worker, find_listed(s));
     s->fit.next = STEP_FETCH;
@@ -179,6 +200,8 @@ enum step fit_after_run(struct slot *s, enum step next)
     if (!attempt_kind(s)->runs_programs || !s->fit.is_decoded || (next != STEP_FAIL && !s->done.report.raised))
         return next;
     s->fit.next = next;
+    if (is_in_place(s)) /* one that has run is not tried elsewhere: that would repeat its side effects */
+        return is_misplaced(s) ? STEP_FIT : next;
     listed = find_listed(s);
     if (!listed)
         return STEP_FIT;
@@ -201,6 +224,8 @@ enum step fit_probe(struct slot *s)
 
 static enum step resume(struct slot *s)
 {
+    if (is_misplaced(s)) /* the record has changed meanwhile */
+        return STEP_HAND_BACK;
     if (s->fit.next != STEP_CLAIM) {
         s->fit.may_try = true;
         return s->fit.next == STEP_FETCH && s->worker->phase != PHASE_SERVING ? STEP_HAND_BACK : s->fit.next;
@@ -237,9 +262,10 @@ enum step fit_ask(struct slot *s)
 {
     struct worker *w = s->worker;
     bool           has_run = s->claimed_ms && s->fit.next != STEP_FETCH;
+    json_t        *learned = !has_run ? json_object() : is_misplaced(s) ? learn_place(s) : learn(s);
     json_t        *question =
         json_pack("{s:O, s:o, s:i, s:I, s:I, s:b}", "offer", environments_offer(w), "learned",
-                  has_run ? learn(s) : json_object(), "slots", w->slot_count, "slot_memory", (json_int_t)w->slot_bytes,
+                  learned, "slots", w->slot_count, "slot_memory", (json_int_t)w->slot_bytes,
                   "unfit_ms", (json_int_t)w->settings->unfit_s * 1000, "has_lanes", lanes_in_use(w, s->delivery->kind));
     char *text = json_dumps(question, JSON_COMPACT);
 

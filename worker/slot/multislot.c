@@ -16,6 +16,7 @@
 #include "common/clock.h"
 #include "worker/slot/attempt.h"
 #include "worker/slot/fit.h"
+#include "worker/slot/in_place.h"
 #include "worker/slot/kept.h"
 #include "worker/slot/slot.h"
 
@@ -66,8 +67,10 @@ static bool fits_here(struct slot *s, int count)
     const struct msg    *m = s->delivery->msg;
     const char          *sender = m->options[JOB_OPTION_sender], *kind = attempt_kind(s)->name;
 
-    if (w->programs.sandbox == SANDBOX_NONE && attempt_kind(s) == kinds[KIND_ID_run] &&
-        (!sender || strcmp(sender, w->programs.sender) != 0)) {
+    if (msg_is_in_place(m) && !in_place_is_allowed(w, m))
+        return false;
+    if (w->programs.sandbox == SANDBOX_NONE && attempt_kind(s) == kinds[KIND_ID_run] && !msg_is_in_place(m) &&
+        (!sender || !*sender || strcmp(sender, w->programs.sender) != 0)) {
         log_event(EVENT_JOB_OF_OTHER_OWNER, LOG_JOB(m->id, kind, 0), LOG_TEXT("worker", w->id),
                   LOG_TEXT("sender", sender));
         return false;

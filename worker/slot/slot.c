@@ -32,6 +32,7 @@
 #include "worker/slot/data.h"
 #include "worker/slot/fit.h"
 #include "worker/slot/growth.h"
+#include "worker/slot/in_place.h"
 #include "worker/slot/kept.h"
 #include "worker/slot/multislot.h"
 #include "worker/slot/simd.h"
@@ -187,6 +188,8 @@ static void on_answer(void *ctx, const struct store_reply *reply)
         slot_go(s, fit_before_claim(s, STEP_CLAIM));
         return;
     }
+    if (reply->answer == STORE_HELD && in_place_on_held(s, reply))
+        return;
     if (s->step == STEP_PASS && reply->answer == STORE_OK) {
         slot_go(s, fit_pass_message(s));
         return;
@@ -309,6 +312,7 @@ static enum step enter_await(struct slot *s)
 static enum step enter_claim(struct slot *s)
 {
     s->lease = (struct lease){.msg = s->delivery->msg, .owner = s->owner, .contact = &s->worker->contact};
+    in_place_on_claim(s);
     s->is_asked = true;
     store_claim(s->worker->store, &s->lease, is_barred(s->delivery) ? CLAIM_CANNOT_RUN : s->claim_mode, on_answer, s);
     return STEP_CLAIM;
@@ -373,6 +377,8 @@ static enum step enter_finish(struct slot *s)
 
 static enum step enter_fail(struct slot *s)
 {
+    if (in_place_awaits_guard(s))
+        return STEP_FAIL;
     s->is_asked = true;
     store_fail(s->worker->store, &s->lease, &s->fault, retry_rung_seconds(s->rung) * 1000, on_answer, s);
     return STEP_FAIL;
@@ -467,6 +473,8 @@ static enum step enter_hand_back(struct slot *s)
 {
     bool is_interrupted = s->worker->phase != PHASE_SERVING && usage_has_run(s);
 
+    if (in_place_awaits_guard(s))
+        return STEP_HAND_BACK;
     s->is_asked = true;
     store_drain(s->worker->store, &s->lease, is_interrupted ? DRAIN_STOPPED : DRAIN_RETURNED, on_answer, s);
     return STEP_HAND_BACK;
@@ -476,6 +484,8 @@ static enum step enter_pause(struct slot *s)
 {
     bool is_resumed = s->space != SPACE_AWAITED;
 
+    if (in_place_awaits_guard(s))
+        return STEP_PAUSE;
     s->is_asked = true;
     s->copy_reason = is_resumed ? COPY_RESUME : COPY_DELAY;
     store_drain(s->worker->store, &s->lease, is_resumed ? DRAIN_PAUSED : DRAIN_RETURNED, on_answer, s);
@@ -484,6 +494,8 @@ static enum step enter_pause(struct slot *s)
 
 static enum step enter_grow(struct slot *s)
 {
+    if (in_place_awaits_guard(s))
+        return STEP_GROW;
     s->is_asked = true;
     s->copy_reason = COPY_GROWN;
     s->rung = 0;

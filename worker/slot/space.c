@@ -62,7 +62,7 @@ enum step space_after_failure(struct slot *s)
         return STEP_PAUSE;
     }
     if (s->fault.err != ERR_DISK_FULL || s->space == SPACE_HOPELESS || !shares_directory(s->worker) ||
-        s->order.has_output)
+        s->order.has_output || s->in_place.has_permit) /* another run would repeat its side effects */
         return STEP_FAIL;
     s->space = SPACE_MISSED;
     return STEP_RECLAIM;

@@ -114,6 +114,21 @@ static char **make_environment(const struct run *r, const char *home)
     return environment;
 }
 
+/* The same for a run in place. OpenBLAS and MKL fall back to OMP_NUM_THREADS, which a script may set itself. */
+static char **copy_environment(const struct run *r)
+{
+    char *const *own = r->launch->in_place->variables;
+    char       **environment = xcalloc(strings_count(own) + 3, sizeof *environment), **at = environment;
+
+    if (!find_listed(own, "OMP_NUM_THREADS"))
+        *at++ = xprintf("OMP_NUM_THREADS=%d", r->task->cores ? r->task->cores : 1);
+    if (r->task->memory_ceiling)
+        *at++ = xprintf("MILLRACE_MEMORY_MIB=%llu", (unsigned long long)r->memory_max >> 20);
+    while (*own)
+        *at++ = xstrdup(*own++);
+    return environment;
+}
+
 /* Substitutes paths for {in}, {out} and {state}. The result is owned. */
 static char **make_argv(const struct run *r, const char *home)
 {
@@ -176,16 +191,18 @@ static enum err start(struct run *r, int jobs)
     const struct launch  *l = r->launch;
     const struct command *c = r->command;
     const char           *home = sandbox_has_namespaces(l->sandbox) ? SANDBOX_HOME : r->folder.path;
-    char                **argv = make_argv(r, home), **environment = make_environment(r, home);
+    char                **argv = make_argv(r, home);
+    char                **environment = l->in_place ? copy_environment(r) : make_environment(r, home);
     struct sandbox        sandbox = l->sandbox ? *l->sandbox : (struct sandbox){0};
     struct guard_order    order = {
            .folder = &r->folder,
            .files = l->files,
            .file_count = l->file_count,
            .sandbox = l->sandbox ? &sandbox : NULL,
+           .in_place = l->in_place,
            .copy_time = r->origin.copy_time,
            .is_stdin = c->input == INPUT_STDIN,
-           .is_stdout = c->output == OUTPUT_STDOUT || (l->is_sent && jobs < 0),
+           .is_stdout = c->output == OUTPUT_STDOUT || ((l->is_sent || l->in_place) && jobs < 0),
            .jobs = jobs,
            .argv = argv,
            .envp = environment,
@@ -337,7 +354,7 @@ static void begin_leftovers(struct run *r, const struct guard_report *report)
         return;
     if (r->launch->collects)
         l->work = openat(r->folder.fd, SANDBOX_WORK, OPEN_FOLDER);
-    if (has_paused || r->launch->collects || r->command->output != OUTPUT_STDOUT) {
+    if (has_paused || r->launch->collects || r->launch->in_place || r->command->output != OUTPUT_STDOUT) {
         l->folder = openat(r->folder.fd, name, OPEN_FOLDER);
         if (!sandbox_has_namespaces(r->launch->sandbox))
             (void)!realpath(r->folder.path, home);
@@ -556,7 +573,7 @@ static enum err run_to_end(struct run *r)
         remarks_report_lost(r);
         remarks_report_temporary(r);
     }
-    if (!e && r->launch->sandbox) /* also of a build */
+    if (!e && (r->launch->sandbox || r->launch->in_place)) /* also of a build */
         remarks_report_stderr(r);
     if (e == ERR_COMMAND || e == ERR_MEMORY || e == ERR_TIMEOUT || e == ERR_RESULT_LARGE)
         failed_files_show(r);

@@ -12,8 +12,6 @@
 
 #define LAUNCH_RESULT "result" /* the name of {out} in the folder "out", unless {out} is that folder */
 
-struct in_place;
-
 /* All pointers are borrowed. */
 struct launch {
     const struct command    *command; /* how to run the program; its argv is ignored */

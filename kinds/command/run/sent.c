@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* sent.c - runs a job of the kind `run`: a program that a client sent. The program starts in SANDBOX_WORK, into which
  * the guard copies its files. */
+#include "kinds/command/run/in_place.h"
+#include "kinds/command/spec/in_place.h"
 #include "kinds/command/spec/sent.h"
 
 #include <stdlib.h>
@@ -167,7 +169,7 @@ static enum err start(struct task *task, struct job *j, const struct command *en
     return launch(task, j, environment);
 }
 
-enum err run_run(struct task *task)
+static enum err run_in_sandbox(struct task *task)
 {
     struct input          in = {task->input, task->input_len, task->refs};
     struct job            j = {0};
@@ -196,4 +198,26 @@ enum err run_run(struct task *task)
     free(j.files);
     sent_free(&j.sent);
     return e;
+}
+
+static enum err run_in_place(struct task *task)
+{
+    struct sent sent;
+    enum err    e = sent_read(task->args, &(struct input){task->input, task->input_len, task->refs}, &sent, &task->why);
+
+    if (!e) {
+        struct guard_file *files = make_files(task, &sent);
+
+        e = in_place_run(task, &sent, files);
+        free(files);
+    }
+    sent_free(&sent);
+    return e;
+}
+
+/* A worker without a sandbox accepts what it takes for a job in place, so a job with a permit never goes the other way.
+ */
+enum err run_run(struct task *task)
+{
+    return task->permit || in_place_is_asked(task->args) ? run_in_place(task) : run_in_sandbox(task);
 }

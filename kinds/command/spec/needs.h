@@ -10,6 +10,8 @@
 #define NEEDS_PYTHON ", the calls come from "  /* printed by check_version of the Python package, in every release */
 #define OTHER_PYTHON "this worker has Python " /* the start of that line */
 
+#define NEEDS_PLACE "to run it in place, this worker lacks " /* the start of an ERR_PARAM */
+
 #define NEEDS_MEMORY "the worker's default; ask for more with memory="
 #define GROWTH_HINT "; memory_max= runs it again with more" /* in the error of a job without that option */
 

@@ -12,6 +12,7 @@
 #include "common/job/job.h"
 #include "common/str.h"
 #include "kinds/command/spec/build.h"
+#include "kinds/command/spec/in_place.h"
 #include "kinds/command/spec/multipart.h"
 #include "kinds/command/spec/fill.h"
 #include "kinds/command/spec/language.h"
@@ -94,6 +95,16 @@ static const char *find_state(const char *arg)
     const char *at = *value == '=' ? value + 1 : arg, *after = at + sizeof SENT_STATE - 1;
 
     return starts_with(at, SENT_STATE) && (!*after || *after == '/') ? at : NULL;
+}
+
+bool sent_has_state(const struct args *args)
+{
+    const char *arg;
+
+    for (size_t at = 0; (arg = args_next(args, "arg", &at));)
+        if (find_state(arg))
+            return true;
+    return false;
 }
 
 /* Sets argv[index]. Returns false if a path could not be quoted. */
@@ -411,10 +422,11 @@ static enum err check(const struct args *args, const struct input *in, const str
     const struct command *environment = NULL;
     const char           *first = args_rest(args, "arg"), *output = args_text(args, ROW_OUTPUT);
     struct sent           sent;
-    enum err              e = sent_environment(limits->environments, args, &environment, why);
+    enum err              e = in_place_is_asked(args) ? in_place_check(args, why)
+                                                      : sent_environment(limits->environments, args, &environment, why);
 
     *result_bytes = limits->result_max;
-    if (!environment)
+    if (e)
         return e;
     if (build_format(args))
         return build_check(args, in, limits->environments, environment, why);
@@ -426,7 +438,7 @@ static enum err check(const struct args *args, const struct input *in, const str
         return fault_set(why, ERR_PARAM, "output can only be tar, and needs {out} in an argument");
     if (output && sent_collects(args))
         return fault_set(why, ERR_PARAM, "collect returns the files of {out} under their names; leave out output=tar");
-    if (sent_check_environment(args, environment, why))
+    if (environment && sent_check_environment(args, environment, why))
         return why->err;
     e = sent_read(args, in, &sent, why);
     sent_free(&sent);
@@ -435,17 +447,16 @@ static enum err check(const struct args *args, const struct input *in, const str
 
 static enum err check_process(const struct args *args, struct fault *why)
 {
-    const char *arg;
-
+    if (in_place_is_asked(args))
+        return fault_set(why, ERR_PARAM, "each job in place has its own process; leave out process");
     if (build_format(args))
         return build_refuse("process", why);
     if (sent_collects(args))
         return fault_set(why, ERR_PARAM, "the jobs of a kept process share their files; leave out process or collect");
     if (sent_wants_tar(args))
         return fault_set(why, ERR_PARAM, "with process, the result is the program's answer; leave out output");
-    for (size_t at = 0; (arg = args_next(args, "arg", &at));)
-        if (find_state(arg))
-            return fault_set(why, ERR_PARAM, "a kept process has no checkpoints; leave out process or " SENT_STATE);
+    if (sent_has_state(args))
+        return fault_set(why, ERR_PARAM, "a kept process has no checkpoints; leave out process or " SENT_STATE);
     return ERR_OK;
 }
 

@@ -23,7 +23,7 @@ import struct
 from pathlib import Path
 
 from fleet import disk, layout, process
-from fleet.access import authority, exposure, lists, program_access, token_file
+from fleet.access import authority, exposure, in_place, lists, program_access, token_file
 from fleet.access.program_access import write_private
 from fleet.access.token_file import Token, ports_of
 from fleet.folder import Folder, Refused, free_port, reserve
@@ -46,7 +46,8 @@ FLEET_WIDE = [f"MILLRACE_{name}" for name in (
     "QUEUE_TYPE", "HEARTBEAT_SECONDS", "INLINE_MAX", "RETENTION_SECONDS", "KEPT_MAX", "SIDE_MAX", "RESULT_MAX",
     "ATTEMPTS_MAX", "LOSSES_MAX", "TIMEOUT_MAX_SECONDS", "TIMEOUT_SECONDS", "PACKAGES_MAX", "PACKAGES_UNPACKED_MAX",
     "PACKAGES_FILES_MAX", "OUTPUT_MAX", "OUTPUT_LIVE_MAX", "LEASE_SECONDS", "BACKOFF_BASE_SECONDS",
-    "BACKOFF_CAP_SECONDS", "UNFIT_SECONDS", "MEMORY_MAX", "POOLS", "DURABILITY")]
+    "BACKOFF_CAP_SECONDS", "UNFIT_SECONDS", "MEMORY_MAX", "POOLS", "DURABILITY", "IN_PLACE_OWNER",
+    "IN_PLACE_LEASE_SECONDS")]
 SECRETS = "password", "owner-key", "curlrc", "worker-key", "tls/authority.pem", "rabbitmq/.erlang.cookie", "token"
 OWNER_PREFIX = "millrace-owner-"  # the clients recognise it, as they do a token
 HOST_NAME = re.compile(r"\w[\w-]{0,62}(\.[\w-]{1,63})*", re.ASCII)
@@ -135,6 +136,7 @@ class Share:
         self._environments = (lists.read(lists.ENVIRONMENTS, os.environ) if lists.ENVIRONMENTS in os.environ
                               else program_access.entries(os.environ))
         refuse_readable(folder, self.port, self._environments)
+        in_place.refuse_readable_if_used(self._environments)
 
     def _choose_port(self, wanted: int) -> int:
         if wanted:

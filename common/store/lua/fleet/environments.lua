@@ -5,6 +5,7 @@
 --   NAME, NAME/platform   the versions and the platform that most live workers have, else those of the last report
 --   NAME/variants         an array of all that live workers have
 --   NAME/settling         true if another Python may be about to report
+-- And "in place": true, if a live worker of the pool runs such jobs.
 local RECONNECT_MS, RESTART_MS = 8000, 30000
 local now, pool = clock(), ARGV[2] ~= '' and ARGV[2] or nil
 local all, since = offers().of_pool(offers().all(now), pool), tonumber(call('GET', 'work:offered-since')) or now
@@ -49,6 +50,11 @@ for name, variants in pairs(offers().variants(all)) do
                                     tostring(variant.has_builder))
     end
     found[name .. '/variants'] = '[' .. table.concat(variants, ',') .. ']'
+end
+for _, offer in ipairs(all) do
+    if offer.count > 0 and offer.entries['environment in place'] then
+        found['in place'] = 'true'
+    end
 end
 local answer = {'ok'}
 for name, text in pairs(found) do

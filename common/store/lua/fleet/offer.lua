@@ -48,7 +48,7 @@ end
 local function compare(other, is_more_common)
     for title, entry in pairs(other.entries) do
         local here, kind = own.entries[title], string.find(title, '^command ') and 'command' or 'run'
-        if not here and own.kinds[kind] and (kind == 'command' or other.pool == own.pool) then
+        if not here and not entry.owner and own.kinds[kind] and (kind == 'command' or other.pool == own.pool) then
             say('the %s', title)
         elseif is_more_common and here and here.python and entry.python and here.python ~= entry.python then
             say('Python %s in the %s (it has %s)', entry.python, title, here.python)
@@ -68,7 +68,7 @@ if own.pool and call('EXISTS', 'work:declared:' .. queue_of('run', own.pool)) ==
     say('a gateway that has its pool %s in MILLRACE_POOLS', own.pool)
 end
 if own.sender then
-    say('a sandbox (it runs only programs of %s)', own.sender)
+    say('a sandbox (it runs only programs %s)', own.sender == '' and 'in place' or 'of ' .. own.sender)
 end
 for _, other in ipairs(all) do
     if other.count > 0 and other.key ~= key then

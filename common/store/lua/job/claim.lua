@@ -1,10 +1,10 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: await_owner copies members rare reconcile slots_taken tiles transition
+-- uses: await_owner copies in_place members rare reconcile slots_taken tiles transition
 -- claim(epoch, id, copy, owner, msg_epoch, jitter, lease_ms, second, born[, packed]): decides whether the worker that
 -- holds this copy of the message may run the job. jitter: 0 to 15, the fence's low bits; Redis seeds math.random alike
 -- in each script. `born` also has losses_max, retention, kept_max, `slots` if the job needs several, and may have
--- `contact` (await_owner.lua).
+-- `contact` (await_owner.lua), and `guard` and `killed` (in_place.lua).
 -- second: 1 after the answer `ask`; 2 from a worker that cannot run the job, and only needs to know if it is still live;
 -- 3 from one that asks unfit.lua before it runs a job that has been passed on.
 -- docs/reference/protocol.md lists the answers and how to replay them. Details:
@@ -13,6 +13,7 @@
 --               split parent, which gets a new fence but spends no attempt. marked, mark: the checkpoint to resume from
 --   later       ms, then 1 if the kind is paused, 2 if the sender is at its slot limit, 3 for `second` 3, or
 --               4 for `second` 2 if a gateway may find another pool for the job
+--   held        ms; for a job in place then 0, and the name of the attempt that may still run
 --   mismatch    placed, pool, memory, memory_max: the message is in another pool's queue, or has other options
 local PAUSED_MS = 8000 -- for a worker that ignores the reason and delays the message
 local LIMITED_MS, CANNOT_RUN_MS = 1000, 1000
@@ -63,6 +64,10 @@ if placed or may_grow or message_may_differ then
     end
     placed = b.placed
 end
+local guarded = kind == 'run' and string.find(ARGV[9], '"guard":', 1, true) and cjson.decode(ARGV[9])
+if guarded and call('HGET', key, 'cores') == '1024' then -- an older worker has restored the record from a masked message
+    call('HSET', key, 'cores', guarded.options and guarded.options.cores or 1)
+end
 if ARGV[8] == '2' then
     return {'later', CANNOT_RUN_MS, kind == 'run' and (may_grow or call('EXISTS', 'work:pools') == 1) and 4 or nil}
 elseif r[10] and ARGV[8] == '3' and state ~= 'in-progress' then
@@ -107,7 +112,14 @@ local held = state == 'in-progress' and
 if held and held[2] then -- a parent has no owner between two visits
     local is_same = copy == held[1]
     if is_same and owner == held[2] then
+        if guarded then -- the guard counts from this call
+            call('HSET', key, 'lease', string.format('%d', now + ARGV[7]))
+        end
         return grant('mine', old, held[6], lost, is_split)
+    end
+    local refusal = guarded and in_place().await_end(id, guarded, now, true)
+    if refusal then
+        return refusal
     end
     local left = held[3] - now
     -- A foreign producer's message has no copy id: a duplicate and a redelivery look alike.
@@ -151,6 +163,10 @@ elseif not held then
     if call('HEXISTS', 'paused', kind) == 1 then
         return {'later', PAUSED_MS, 1}
     end
+    local refusal = guarded and in_place().await_end(id, guarded, now, false)
+    if refusal then
+        return refusal
+    end
     if limit and not take_slots() then
         return {'later', LIMITED_MS, 2}
     end
@@ -164,6 +180,9 @@ attempt = (tonumber(attempt) or 0) + 1
 local format = string.format
 transition.claim(id, kind, state, ties, placed, format('%d', now), 'fence', format('%d', fence), 'copy', copy,
                  'owner', owner, 'lease', format('%d', now + ARGV[7]), 'attempt', format('%d', attempt))
+if guarded then
+    call('HSET', key, 'guard', guarded.guard)
+end
 if attempt > 1 then
     call('HSET', key, 'away', 0, 'progress', 0, 'input', 0)
 end

@@ -41,7 +41,7 @@ end
 
 if ARGV[6] == 'grown' then
     grow(ARGV[7], ARGV[8], ARGV[9])
-    transition.hand_back(job, now)
+    transition.hand_back(job, now, true)
     return 'ok'
 end
 if ARGV[6] == 'unfit' then -- not an attempt at all: the job keeps its deadline and its place among the waiting jobs
@@ -57,5 +57,5 @@ elseif ARGV[6] == 'stopped' and call('HGET', key, 'marker') ~= ARGV[3] then
     call('HINCRBY', key, 'handed-back', 1)
     call('ZADD', 'listed:handed-back', call('ZSCORE', 'jobs', id) or 0, id)
 end
-transition.hand_back(job, now)
+transition.hand_back(job, now, ARGV[6] or string.find(ARGV[5], '"ended":', 1, true))
 return 'ok'

@@ -4,6 +4,7 @@
 -- unfit(epoch, id, params, worker, host, question): advises a worker that may not fit a job. It changes no job's state.
 -- question: JSON with offer, slots, slot_memory, has_lanes, unfit_ms, and `learned`: what an attempt
 -- has shown the job to need (python, abi, glibc, machine, default_memory), with is_certain if it cannot run without that.
+-- For a job in place, `learned` may have `unseen`: what this worker lacks of its folder and its private file.
 -- Returns ok, ms, an advice by its number, and a sentence:
 --   CONTINUE    the worker fits, or there is nothing better to wait for: run the job, or store its outcome
 --   REQUEUE     another worker fits, or only another may try, and nothing in the queue is for this one: leave the queue
@@ -14,10 +15,12 @@
 --   job:ID            unfit: JSON of all that was learned, with passes, the lacks that were fatal, and since when no
 --                     worker fits; blocked: the sentence for that case
 --   work:unfit:SHA    the last sentence about a job of this program, for why.lua
+--   work:unseen:ID:WORKER  that text, for a job or its group. It expires, because NFS may show a new file late
 --   work:seek:WORKER  hash: the job that this worker tries to reach
 local CONTINUE, REQUEUE, REPUBLISH, DELAY = 0, 1, 2, 3
 local REST_FIRST_MS, REST_MS, SEEK_MS = 50, 1000, 20
 local DELAY_EACH_MS, DELAY_MAX_MS = 100, 32000
+local UNSEEN_MS = 15000
 local REQUEUES_MAX = 100 -- in a row: the broker limits the deliveries of one message
 local SCAN_JOBS, SCAN_NEWEST, SCAN_MS, SLOW_PASSES = 64, 16, 500, 60
 local id, asker, host, q, now = ARGV[2], ARGV[4], ARGV[5], cjson.decode(ARGV[6]), (clock())
@@ -38,6 +41,18 @@ for _, name in ipairs({'glibc', 'default_memory'}) do
 end
 
 -- ---- who fits ----
+
+local function unseen_key(worker, w)
+    return 'work:unseen:' .. w.in_place .. ':' .. worker
+end
+
+local function unseen(worker, w)
+    return w.in_place and call('GET', unseen_key(worker, w))
+end
+
+if job.in_place and q.learned.unseen then
+    call('SET', unseen_key(asker, job), q.learned.unseen, 'PX', UNSEEN_MS)
+end
 
 local function version(text)
     local major, minor = string.match(text, '^(%d+)%.(%d+)')
@@ -64,6 +79,10 @@ end
 local function lack(offer, w)
     local entry, l = offer.entries[w.entry or ''] or {}, w.learned or {}
     local abi = w.abi or l.abi
+    if w.in_place then
+        return not entry.owner and 'the flag --in-place of `millrace up` or `join`'
+            or entry.owner ~= w.sender and "this job's sender as MILLRACE_IN_PLACE_OWNER"
+    end
     return not offer.kinds[w.kind] and 'the kind ' .. w.kind
         or is_foreign(offer, w) and 'a sandbox'
         or w.entry and entry_lack(offer, w.entry, w.has_modules)
@@ -76,7 +95,7 @@ local function lack(offer, w)
 end
 
 local function lack_here(w)
-    return lack(q.offer, w) or not has_slots(q, w) and 'enough slots'
+    return lack(q.offer, w) or unseen(asker, w) or not has_slots(q, w) and 'enough slots'
 end
 
 -- Workers of other pools never get a job of the kind run.
@@ -88,8 +107,9 @@ end
 local function other_worker(offer)
     local is_large = job.cores or job.memory
     for _, name in ipairs(call('ZRANGEBYSCORE', offer.key, now - offers().LIVE_MS, '+inf', 'LIMIT', 0,
-                               is_large and -1 or 2)) do
-        if name ~= asker and (not is_large or has_slots(cjson.decode(call('GET', 'worker:' .. name) or '{}'), job)) then
+                               (is_large or job.in_place) and -1 or 2)) do
+        if name ~= asker and not unseen(name, job) and
+            (not is_large or has_slots(cjson.decode(call('GET', 'worker:' .. name) or '{}'), job)) then
             return name
         end
     end
@@ -107,7 +127,7 @@ local function find_fitting()
         end
     end
     local may_have_older = q.learned.is_certain or offers().has_older(job.kind) -- no job fails because of a cache
-    return not pool and may_have_older and offers().find_older(job.kind, function(worker)
+    return not pool and not job.in_place and may_have_older and offers().find_older(job.kind, function(worker)
         return not worker.draining and has_slots(worker, job) and (worker.slot_memory or 0) >= (learned.default_memory or 0)
     end), seen
 end
@@ -198,6 +218,9 @@ if has_fitting then
     return leave_to_others('fits')
 end
 local delay_ms = math.min(DELAY_MAX_MS, waiting * DELAY_EACH_MS)
+if job.in_place then -- it waits without a limit
+    return pass(delay_ms, DELAY, none_fits .. sentence)
+end
 local may_try = not is_foreign(q.offer, job) and has_slots(q, job)
 if not may_try then -- advise as for a worker that may: a delayed message might never reach that one
     local other_host, its_lack = find_permitted()

@@ -13,6 +13,7 @@
 -- one), and entries by title: "environment NAME", "command NAME", "builder". An entry has `error` if it is broken, and
 -- is_down if its program does not even start.
 -- A Python has python (major.minor) and abi, and the JSON texts versions and platform.
+-- A worker that runs jobs in place has the entry "environment in place", with their `owner`.
 offers = function()
     local t = {LIVE_MS = 6000}
     offers = function()

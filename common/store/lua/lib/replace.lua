@@ -1,5 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
--- uses: groups links repin rewrite transition
+-- uses: groups in_place links repin rewrite transition
 -- replace.lua - replaces a job that has not completed with a new job that has other code or other limits.
 --
 -- replace(job, change, is_dry, retention) returns true if it did (or would do) that, false and perhaps a reason if the
@@ -9,6 +9,7 @@
 --                         jobs if it takes over an operation, of whose change it would apply only a part
 --   kinds, environments   by name: true if the change is valid there, or the reason why not
 --   pools                 likewise by the pool that a job names, or ''; sizes: cores and memory of the valid ones
+--   not_owner             the reason for refusing jobs in place, if the caller may not run those
 --   has_quota             quota.lua counts this sender's jobs
 --   has_state             the filter names a state. Only then do new limits stop a running job, which may yet succeed
 --
@@ -78,6 +79,7 @@ replace = function(job, change, is_dry, retention)
             call('HSET', key, field, value)
         end
         local ties, placed = transition.recreate(id, b)
+        in_place().inherit(id, job, now)
         inherit_checkpoint(id, message.input_versions)
         transition.enter_outbox({id = id, kind = b.kind, ties = ties, placed = placed}, repin(id, packed),
                                 b.options.after, now)
@@ -168,6 +170,8 @@ replace = function(job, change, is_dry, retention)
         return false, excess
     elseif is_live and not is_new then
         return nil
+    elseif change.not_owner and in_place().is_message(line) then
+        return false, change.not_owner
     elseif (r[4] or '') ~= sender or is_live and r[5] then
         return false
     elseif judge(message, params) ~= true then

@@ -340,10 +340,11 @@ local function define(t, name)
         t.index(id, job.kind, now, job.ties, job.placed)
     end
 
-    -- The owner returns the job unfinished; the attempt is not counted.
-    function t.hand_back(job, now)
-        local attempt = tonumber(call('HGET', 'job:' .. job.id, 'attempt')) or 0
-        requeue(job, now, 'attempt', math.max(0, attempt - 1), 'progress', 0, 'away', 0)
+    -- The owner returns the job unfinished; the attempt is not counted, unless it has run in place.
+    function t.hand_back(job, now, has_run)
+        local r = call('HMGET', 'job:' .. job.id, 'attempt', 'guard')
+        local attempt = (tonumber(r[1]) or 0) - (has_run and r[2] and 0 or 1)
+        requeue(job, now, 'attempt', math.max(0, attempt), 'progress', 0, 'away', 0)
     end
 
     -- A client retries a failed job. Its message enters the outbox, to be published from `at` on. The attempt
@@ -472,6 +473,9 @@ local function define(t, name)
             end
         end
         call('HSET', key, 'fence', fence, 'owner', b.owner, 'copy', b.copy, 'started', b.started, 'lease', 0)
+        if b.guard then
+            call('HSET', key, 'guard', b.guard)
+        end
     end
 
     return rawget(t, name)

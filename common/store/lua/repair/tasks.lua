@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: fetched find groups links needs rare repin replace transition
+-- uses: fetched find groups in_place links needs rare repin replace transition
 -- tasks(epoch, retention, kept_max[, id[, inline_max]]): runs one step of a background task over many jobs. A script
 -- blocks Redis, so a step takes a millisecond or two. The cursor is in Redis, so any gateway can run the next step. A
 -- gateway continues a task by passing its id; without an id (or with ''), it gets a task that has been idle for
@@ -104,11 +104,13 @@ end
 local FORGOTTEN_MS = 120000
 local verbs = {}
 
-function verbs.retry(job, parent, is_dry)
+function verbs.retry(job, parent, is_dry, change)
     if job.state ~= 'failed' or parent or call('HEXISTS', 'job:' .. job.id, 'replaced-by') == 1 then
         return nil
     elseif call('EXISTS', 'in:' .. job.id) == 0 then
         return false
+    elseif change and change.not_owner and job.kind == 'run' and in_place().is_message(call('GET', 'in:' .. job.id)) then
+        return false, change.not_owner
     elseif not is_dry then
         transition.retry(job, repin(job.id, call('GET', 'in:' .. job.id)), now, now)
         publish('millrace:outbox', '')
@@ -182,7 +184,7 @@ function steps.act(_, subject)
     local filter = cjson.decode(a[2])
     local change = filter.change
     filter.change = nil
-    local page = find(filter, change and REPLACE_STEP or BULK_STEP, BULK_SCAN, tonumber(a[4]), a[5])
+    local page = find(filter, a[1] == 'replace' and REPLACE_STEP or BULK_STEP, BULK_SCAN, tonumber(a[4]), a[5])
     local counts = {[true] = 0, [false] = 0}
     for _, id in ipairs(page.ids) do
         local job = transition.read(id)

@@ -158,7 +158,20 @@ static void explain_missing(const char *name, struct fault *out)
             getenv("PATH"), name);
 }
 
-void exec_program(char *const *argv, char *const *envp, struct fault *why)
+/* The client's PATH is private, like all its variables. */
+static void explain_missing_in_place(const char *name, struct fault *out)
+{
+    if (strchr(name, ' '))
+        fault_set(out, ERR_COMMAND, "there is no shell to split it into words. Pass each as an argument, or use sh -c");
+    else if (strchr(name, '/'))
+        fault_set(out, ERR_COMMAND, "this worker's host has no such file. Check the path");
+    else if (is_file(name))
+        fault_set(out, ERR_COMMAND, "the working directory is not in PATH. Write ./%.200s", name);
+    else
+        fault_set(out, ERR_COMMAND, "it is not in your PATH on this worker's host. A function needs `export -f`");
+}
+
+void exec_program(char *const *argv, char *const *envp, bool is_in_place, struct fault *why)
 {
     char         path[PATH_MAX];
     struct fault cause = {0};
@@ -175,7 +188,7 @@ void exec_program(char *const *argv, char *const *envp, struct fault *why)
     if (error == ENOEXEC && !is_binary(path))
         execvp(path, argv); /* runs the file with /bin/sh */
     if (!is_found || stat(path, &s))
-        explain_missing(argv[0], &cause);
+        (is_in_place ? explain_missing_in_place : explain_missing)(argv[0], &cause);
     else if (S_ISDIR(s.st_mode))
         fault_set(&cause, ERR_COMMAND, "it is a folder");
     else if (error == ENOENT || error == EACCES || error == ENOEXEC)

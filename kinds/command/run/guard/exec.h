@@ -4,10 +4,12 @@
 #ifndef MILLRACE_COMMAND_EXEC_H
 #define MILLRACE_COMMAND_EXEC_H
 
+#include <stdbool.h>
+
 #include "common/err.h"
 
 /* Replaces this process. A name without a slash is searched in the PATH of envp. Returns only on failure, with
  * ERR_COMMAND in why. */
-void exec_program(char *const *argv, char *const *envp, struct fault *why);
+void exec_program(char *const *argv, char *const *envp, bool is_in_place, struct fault *why);
 
 #endif

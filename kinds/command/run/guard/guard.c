@@ -47,6 +47,9 @@ struct program {
     int             ended; /* has its status, where it is not our child; else -1 */
     int             alive; /* the namespaces of a fork end when it is closed; else -1 */
     struct landlock landlock;
+
+    const struct in_place *in_place;
+    struct fault          *expiry; /* set if its permit has ended it */
 };
 
 static void close_end(int *fd)
@@ -89,6 +92,10 @@ static enum err set_process(pid_t guard, const struct guard_order *o, struct fau
         signal(i, SIG_DFL);
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
+    if (o->in_place) {
+        umask(o->in_place->umask);
+        return fchdir(o->in_place->folder) ? refuse(why, "its folder") : ERR_OK;
+    }
     umask(o->sandbox ? S_IWGRP | S_IWOTH : S_IRWXG | S_IRWXO); /* a sent one as in a shell: modes end up in archives */
     if (!sandbox_has_namespaces(o->sandbox) && (fchdir(o->folder->fd) || (o->sandbox && chdir(SANDBOX_WORK))))
         return refuse(why, "its folder");
@@ -148,11 +155,11 @@ static _Noreturn void become_program(const void *ctx)
     if (!e)
         e = set_descriptors(o, start->ends, p->input, &why);
     if (!e)
-        e = walls_enter(&walls, &why);
+        e = o->in_place ? walls_limit_memory(&walls, &why) : walls_enter(&walls, &why);
     if (!e && o->sandbox)
         e = sandbox_drop_capabilities(o->sandbox, &why);
-    if (!e && o->sandbox) {
-        exec_program(o->argv, o->envp, &why);
+    if (!e && (o->sandbox || o->in_place)) {
+        exec_program(o->argv, o->envp, o->in_place != NULL, &why);
     } else if (!e) {
         execve(o->argv[0], o->argv, o->envp);
         fault_set(&why, ERR_IO, "the program %.200s cannot be started: %s", o->argv[0], strerror(errno));
@@ -176,6 +183,7 @@ static void close_others(const struct guard_order *o, const struct ends *ends)
         ends->progress,
         o->jobs,
         o->folder->fd,
+        o->in_place ? o->in_place->folder : -1,
         o->warm ? o->warm->socket : -1,
         o->sandbox ? o->sandbox->shm_socket : -1,
         root ? root->user : -1,
@@ -440,6 +448,8 @@ static enum err start_program(const struct guard_order *o, const struct ends *en
         e = copy_program(o, why);
     if (!e && o->sandbox && o->sandbox->data)
         e = data_show(o->sandbox->data, openat(o->folder->fd, SANDBOX_WORK, OPEN_FOLDER), why);
+    if (!e)
+        e = permit_take(o->in_place, why);
     if (!e && is_cut(ends->lifeline)) /* then the input may be that of the next job already */
         e = refuse_cut(why);
     if (!e && o->sandbox && o->sandbox->mode == SANDBOX_LANDLOCK)
@@ -476,8 +486,8 @@ static void end_group(pid_t program)
         continue;
 }
 
-/* Waits for the end of a program that is our child: true, or of the lifeline. Reaps who else ends. */
-static bool await_child(pid_t program, int lifeline, int *status)
+/* Waits for the end of a program that is our child: true, or of the lifeline or the permit. Reaps who else ends. */
+static bool await_child(const struct program *p, int lifeline, int *status)
 {
     sigset_t      child;
     struct pollfd fds[2] = {{.fd = lifeline}, {.events = POLLIN}}; /* of the lifeline its end, which needs no wish */
@@ -486,10 +496,10 @@ static bool await_child(pid_t program, int lifeline, int *status)
     sigemptyset(&child);
     sigaddset(&child, SIGCHLD);
     fds[1].fd = signalfd(-1, &child, SFD_CLOEXEC | SFD_NONBLOCK);
-    while (!(has_ended = reap_until(program, status))) {
+    while (!(has_ended = reap_until(p->pid, status))) {
         struct signalfd_siginfo taken;
 
-        if (poll(fds, 2, -1) > 0 && fds[0].revents)
+        if (permit_check(p->in_place, p->expiry) || (poll(fds, 2, permit_poll_ms(p->in_place)) > 0 && fds[0].revents))
             break;
         while (read(fds[1].fd, &taken, sizeof taken) > 0)
             continue;
@@ -514,14 +524,14 @@ static bool await_status(const struct program *p, int lifeline, int *status)
 }
 
 /* Sends the earlier report, and waits for guard_finish or the end of the lifeline. */
-static void await_finish(const struct ends *ends, pid_t top, int status)
+static void await_finish(const struct program *p, const struct ends *ends, pid_t top, int status)
 {
     struct guard_report report = {.status = status, .top = top};
     struct pollfd       answer = {.fd = ends->lifeline, .events = POLLIN};
 
     if (write(ends->report, &report, sizeof report) != (ssize_t)sizeof report)
         return;
-    while (poll(&answer, 1, -1) < 1)
+    while (poll(&answer, 1, permit_poll_ms(p->in_place)) < 1 && !permit_check(p->in_place, p->expiry))
         continue;
 }
 
@@ -531,8 +541,8 @@ static void follow_program(const struct program *p, const struct ends *ends, int
     bool has_namespaces = p->ended >= 0;
 
     *status = W_EXITCODE(0, SIGKILL); /* if it dies with the first process of its namespaces */
-    if (has_namespaces ? await_status(p, ends->lifeline, status) : await_child(p->pid, ends->lifeline, status))
-        await_finish(ends, has_namespaces ? p->pid : p->guard, *status);
+    if (has_namespaces ? await_status(p, ends->lifeline, status) : await_child(p, ends->lifeline, status))
+        await_finish(p, ends, has_namespaces ? p->pid : p->guard, *status);
     end_group(p->pid);
 }
 
@@ -548,7 +558,7 @@ static void follow_fork(const struct guard_order *o, const struct program *p, co
     bool          is_told = await_status(p, ends->lifeline, status);
 
     if (is_told)
-        await_finish(ends, p->pid ? p->pid : o->warm->pid, *status);
+        await_finish(p, ends, p->pid ? p->pid : o->warm->pid, *status);
     if (p->pid)
         kill(p->pid, SIGKILL);
     for (int wait_ms = 0; !p->pid && poll(&closed, 1, wait_ms) < 1; wait_ms = KILL_AGAIN_MS)
@@ -585,6 +595,8 @@ static _Noreturn void be_guard(const struct guard_order *o, struct ends *ends)
     struct folder       folder = *o->folder;
     struct program program = {.guard = getpid(), .input = -1, .ended = -1, .alive = -1, .landlock = {.ruleset = -1}};
 
+    program.in_place = o->in_place;
+    program.expiry = &report.fault;
     close_others(o, ends);
     set_guard();
     if (!start_program(o, ends, &program, &report.fault))
@@ -599,6 +611,7 @@ static _Noreturn void be_guard(const struct guard_order *o, struct ends *ends)
         follow_program(&program, ends, &report.status);
     close_end(&program.alive);
     tree_kill();
+    permit_release(o->in_place, report.fault.err == ERR_EXECUTOR || is_cut(ends->lifeline));
     if (!report.fault.err && !is_cut(ends->lifeline))
         report.resident_kib = largest_resident_kib(o, &program);
     if (!is_cut(ends->lifeline) && write(ends->report, &report, sizeof report) == (ssize_t)sizeof report)

@@ -17,6 +17,7 @@
 #include <sys/types.h>
 
 #include "kinds/command/run/files/folder.h"
+#include "kinds/command/run/guard/permit.h"
 #include "kinds/command/run/guard/warm.h"
 #include "kinds/command/run/sandbox/sandbox.h"
 #include "kinds/command/run/sandbox/walls.h"
@@ -46,6 +47,7 @@ struct guard_order {
     struct walls             walls;   /* its keepers: worker and executor; the guard adds the rest */
     const struct sandbox    *sandbox; /* NULL: it sees what we see, and starts in the folder */
     const struct warm       *warm;    /* a fork of this interpreter runs it in the sandbox; NULL: it is started anew */
+    const struct in_place   *in_place; /* then it has no sandbox, and of the walls only the limit of memory; or NULL */
 };
 
 struct guard {

@@ -28,7 +28,7 @@ LARGE = bytes(300_000)  # too large for an AMQP message
 RARE = {"Verified.unchecked", "Ready.unconfirmed", "Ready.warnings", "Job.next_attempt_at", "Job.resumed_from",
         "AuditException.kind", "AuditException.suspected", "Why.until", "Why.tiles", "JobResult.output",
         "Job.process", "Ready.store_needs", "Job.warning", "JobResult.warning", "JobAnswer.warning",
-        "AuditException.pool"}
+        "AuditException.pool", "Job.starts", "JobResult.starts"}
 # These need an S3 server, and have a test of their own.
 OBJECT_PATHS = ("/objects", "/jobs/{id}/objects", "/blobs/{id}/urls")
 OBJECT_FIELDS = re.compile(r"(Written|Blob(Step|Url)|Object(Page|Entry|Operand))\."
@@ -478,7 +478,7 @@ def program_calls(client):
     parts = {"a.csv": ("a.csv", "1,2\n"), "b.csv": ("b.csv", "3\n4\n")}
     first, again = (client("POST", "/jobs/run", 202, query="arg=rev&reuse=1", data=b"y").json() for _ in range(2))
     assert again["id"] == first["id"] and again["reused"]
-    worker = client.fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=2)
+    worker = client.fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=2, MILLRACE_IN_PLACE=1)
     eventually(lambda: client("GET", "/environments", 200).json()["environments"][1]["variants"], 60)
     client.end(client.submit("/jobs/run", "arg=ls&arg={in}", None, files=parts))  # after submit_calls()' jobs
     client("GET", "/jobs/{id}", 200, client.end(first["id"]))

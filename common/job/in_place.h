@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* in_place.h - jobs of the kind run that start in their client's folder, without a sandbox.
+ *
+ * docs/internals/in-place.md has the path of such a job. */
+#ifndef MILLRACE_IN_PLACE_H
+#define MILLRACE_IN_PLACE_H
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#define IN_PLACE_ENVIRONMENT "in place"   /* the job's `env`; no listed one has a blank */
+#define IN_PLACE_SEAL "MILLRACE_VOUCHER=" /* the start of its only `set` (common/voucher/voucher.h) */
+#define ATTEMPT_NAME_BYTES 64             /* JOB-FENCE */
+
+struct msg;
+
+bool msg_is_in_place(const struct msg *m);
+
+/* Returns the message as the broker gets it (owned): it asks for 1,024 cores, and has the real number in its params.
+ * Older workers never claim a job that is too large for them, so they can neither fail it nor take it over. */
+struct msg *msg_mask_cores(const struct msg *m);
+
+/* The reverse. Other messages stay as they are. */
+void msg_unmask_cores(struct msg *m);
+
+/* A worker's permission for one attempt, in memory that it shares with the executor and the guard. The guard sets
+ * `guard` and then reads until_ms. The worker revokes in the other order, so one of them always sees the other. */
+struct in_place_permit {
+    int64_t         attempt; /* 0: the job may not run in place */
+    char            name[ATTEMPT_NAME_BYTES];
+    int             clock;    /* a clockid_t */
+    _Atomic int64_t until_ms; /* on that clock: when the guard ends the run */
+    _Atomic int     guard;    /* its pid while the run may have processes, else 0 */
+};
+
+int64_t in_place_now_ms(int clock);
+
+#endif
