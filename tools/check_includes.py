@@ -77,8 +77,9 @@ LAYERS = {
 }
 
 GROUND = r"common/((job|net|sys)/)?[a-z0-9_]+\.(h|def)"
-SPECS = r"kinds/(kind\.h|batch\.h|bind\.h|decode\.h|media\.h|render\.h|kinds\.def|programs\.def|command/spec/(list|sent|language|manifest|needs|variables|build|data)\.h)"
+SPECS = r"kinds/(kind\.h|batch\.h|bind\.h|decode\.h|media\.h|render\.h|kinds\.def|programs\.def|command/spec/(list|sent|language|manifest|needs|variables|build|data|in_place)\.h)"
 S3 = r"common/s3/(s3|transfer|threads)\.h"
+VOUCHER = r"common/voucher/voucher\.h"
 # KIND is that of the file the rule is about: no kind knows another.
 RUNS = rf"{GROUND}|{SPECS}|kinds/(task|raw|crew|checkpoint_files)\.h|kinds/KIND/.*"
 
@@ -91,6 +92,7 @@ RULES = [
     (r"common/blob/.*", rf"{GROUND}|{S3}|common/blob/.*", r"uv\.h|openssl/.*|jansson\.h"),
     (r"common/unbundle/.*", rf"{GROUND}|common/(store|broker)/(store|broker)\.h|common/unbundle/.*", r"(?!)"),
     (r"common/reclaim/.*", rf"{GROUND}|common/(store|blob)/(store|blob)\.h|common/reclaim/.*", r"(?!)"),
+    (r"common/voucher/.*", rf"{GROUND}|{VOUCHER}", r"openssl/.*|jansson\.h"),
     (r"common/net/curl\.[ch]", GROUND, r"curl/.*"),
     (r"common/checksum\.c", GROUND, r"xxhash\.h|xxh_x86dispatch\.h"),
     (r"common/(sha256|net/tls)\.c", GROUND, r"openssl/.*"),
@@ -110,6 +112,7 @@ RULES = [
     (r"kinds/image/run/.*", RUNS, r"vips/.*"),
     (r"kinds/command/run/sandbox/walls\.c", rf"{GROUND}|kinds/command/run/sandbox/(walls|descriptors)\.h", r"(?!)"),
     (r"kinds/command/run/files/platform\.c", RUNS, r"jansson\.h"),
+    (r"kinds/command/run/in_place\.c", rf"{RUNS}|{VOUCHER}", r"(?!)"),
     (r"kinds/\w+/.*", RUNS, r"(?!)"),
     (r"kinds/.*", rf"{GROUND}|{SPECS}|kinds/(task|raw|crew|checkpoint_files)\.h", r"jansson\.h"),
     (r"api/http/(http|request)\.c|api/http/http_impl\.h", rf"{GROUND}|api/.*", r"microhttpd\.h|uv\.h"),
@@ -119,13 +122,14 @@ RULES = [
     (r"api/.*", rf"{GROUND}|common/(store|broker|blob|unbundle|reclaim)/(store|store_gateway|record|quota|tally|broker|browse|blob|reading|grant|unbundle|reclaim)\.h|{S3}|{SPECS}|api/.*", r"uv\.h|jansson\.h"),
     (r"cli/client/(http|exchange)\.[ch]", rf"{GROUND}|cli/.*", r"curl/.*|jansson\.h"),
     (r"cli/map/core/.*", rf"{GROUND}|cli/(markers|messages|progress|query|replace|scratch)\.h|cli/map/core/.*", r"jansson\.h"),
-    (r"cli/.*", rf"{GROUND}|cli/.*", r"jansson\.h"),
+    (r"cli/.*", rf"{GROUND}|{VOUCHER}|cli/.*", r"jansson\.h"),
     (r"worker/executor/.*", rf"{GROUND}|{SPECS}|kinds/(task|crew|checkpoint_files|matrix/run/kernel|image/run/prepare|command/run/(launch|files/folder|guard/tree|sandbox/(host_paths|sandbox)))\.h|worker/frame\.h|worker/executor/.*",
      r"(?!)"),
     (r"worker/objects/.*", rf"{GROUND}|common/s3/(transfer|threads|retry)\.h|{SPECS}|kinds/command/run/files/(cache|shared|unpack)\.h|worker/(?!executor).*",
      r"uv\.h|jansson\.h"),
     (r"worker/report/probe\.c", rf"{GROUND}|worker/report/probe\.h", r"microhttpd\.h|uv\.h"),
     (r"worker/report/pod\.c", rf"{GROUND}|worker/report/pod\.h", r"uv\.h"),
+    (r"worker/slot/in_place\.c", rf"{GROUND}|{VOUCHER}|worker/slot/.*", r"(?!)"),
     (r"worker/.*", rf"{GROUND}|common/(store|broker|blob|unbundle|reclaim)/(store|store_worker|record|tally|broker|blob|unbundle|reclaim)\.h|common/s3/(transfer|threads|retry)\.h|{SPECS}|worker/(?!executor).*",
      r"uv\.h|jansson\.h"),
 ]

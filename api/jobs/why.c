@@ -352,14 +352,21 @@ static const struct {
     bool (*applies)(struct question *q);
     bool needs_workers; /* the answer includes the demand of the job's kind or pool */
 } reasons[] = {
-    {"ended", has_ended, false},        {"suspected", is_suspected, false},
+    {"ended", has_ended, false},
+    {"suspected", is_suspected, false},
     {"silent", has_silent_worker, false},
-    {"tiles", has_tiles, true},         {"running", is_running, false},
-    {"after", comes_after, false},      {"delayed", is_delayed, false},
-    {"paused", is_paused, false},       {"retrying", is_backing_off, false},
-    {"outbox", is_in_outbox, false},    {"pool-removed", is_in_removed_pool, false},
-    {"no-worker", has_no_worker, true}, {"too-large", is_too_large, false},
-    {"limited", is_limited, false},     {"unfit", is_unfit, false},
+    {"tiles", has_tiles, true},
+    {"running", is_running, false},
+    {"after", comes_after, false},
+    {"delayed", is_delayed, false},
+    {"paused", is_paused, false},
+    {"retrying", is_backing_off, false},
+    {"outbox", is_in_outbox, false},
+    {"pool-removed", is_in_removed_pool, false},
+    {"no-worker", has_no_worker, true},
+    {"too-large", is_too_large, false},
+    {"limited", is_limited, false},
+    {"unfit", is_unfit, false},
     {"queued", is_queued, true},
 };
 

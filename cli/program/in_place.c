@@ -163,12 +163,19 @@ void in_place_check_workers(struct cli *cli, const struct sent_program *program)
     struct transfer t;
     const char     *name;
     json_t         *value, *answer;
+    bool            varies = false;
 
     transfer_init(&t, "GET", "/environments");
-    json_object_foreach(program->packages.needs, name, value) query_put(&t.path, name, json_string_value(value));
+    json_object_foreach(program->packages.needs, name, value)
+    {
+        if (strchr(json_string_value(value), '{'))
+            varies = true; /* then the runs may be in any pool */
+        else
+            query_put(&t.path, name, json_string_value(value));
+    }
     query_text(&t.path);
     answer = http_do(cli->http, &t) ? NULL : json_loadb(t.answer.data, t.answer.len, 0, NULL);
-    if (answer && !json_object_get(answer, "in_place"))
+    if (answer && !json_object_get(answer, "in_place") && !(varies && json_object_get(answer, "pool")))
         complain("no live worker%s%s runs jobs in place, so they wait; start one with `millrace up --in-place` or "
                  "`millrace join --in-place`",
                  *text_of(answer, "pool") ? " of the pool " : "", text_of(answer, "pool"));

@@ -253,10 +253,11 @@ static void print_advice(const struct collection *c)
         fprintf(stderr,
                 "Some of these results were not written: they are no longer kept, or came with a later retry.\n");
     else if (count_jobs(c, "failed") && c->remarks.restarts.has_in_place)
-        fprintf(stderr,
-                "`millrace logs %s` shows the output of a failed job; `millrace retry %s` runs them again on your files "
-                "as they are then, also with --param memory=SIZE or timeout=DURATION.\n",
-                title, title);
+        fprintf(
+            stderr,
+            "`millrace logs %s` shows the output of a failed job; `millrace retry %s` runs them again on your files "
+            "as they are then, also with --param memory=SIZE or timeout=DURATION.\n",
+            title, title);
     else if (count_jobs(c, "failed"))
         fprintf(stderr,
                 "`millrace logs %s` shows the output of a failed job; `millrace retry %s --with PATH` runs them with "

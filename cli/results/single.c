@@ -20,6 +20,11 @@ enum outcome single_check(const char *collect, const char *file)
 
 void single_explain_failure(const json_t *record, const char *collect)
 {
+    struct restarts restarts = {0};
+
+    if (!strcmp(text_of(record, "state"), "failed"))
+        restarts_add(&restarts, record);
+    restarts_end(&restarts, NULL);
     if (collect && !strcmp(text_of(record, "state"), "failed"))
         (void)remarks_explain_failure(record);
 }

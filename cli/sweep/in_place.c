@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* in_place.c - signs the runs of a sweep in place, and gives those of --array the variables of a Slurm array. */
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "cli/sweep/sweep.h"
 #include "common/clock.h"
@@ -16,23 +17,22 @@ static void put_number(struct sweep *s, const char *name, int64_t value)
     environment_put(&s->in_place.voucher.variables, xprintf("SLURM_ARRAY_%s=%lld", name, (long long)value));
 }
 
-/* As in Slurm, the step is 1 unless all numbers are equally far apart. */
+/* As with sbatch, the step is the one that was written: 2,4,6 has 1. */
 static void put_array(struct sweep *s)
 {
-    int64_t least = -1, most = -1, step = 0;
+    int64_t least = INT64_MAX, most = 0, step = 1;
 
-    for (int64_t from, to = -1; ranges_next(&s->ranges, &from, &to); most = to) {
-        int64_t gap = to > from ? 1 : most < 0 ? 0 : from - most;
-
-        step = !step || step == gap ? gap : 1;
-        least = least < 0 ? from : least;
+    for (const struct range *r = s->ranges.list; r < s->ranges.list + s->ranges.count; r++) {
+        least = MIN(least, r->from);
+        most = MAX(most, r->to - (r->to - r->from) % r->step);
+        step = step > 1 ? step : r->step;
     }
     s->array_id = ID_FIRST + mono_us() % ID_COUNT;
     put_number(s, "JOB_ID", s->array_id);
     put_number(s, "TASK_COUNT", ranges_size(&s->ranges));
     put_number(s, "TASK_MIN", least);
     put_number(s, "TASK_MAX", most);
-    put_number(s, "TASK_STEP", step ? step : 1);
+    put_number(s, "TASK_STEP", step);
     environment_put(&s->in_place.voucher.variables, xprintf("SLURM_SUBMIT_DIR=%s", s->in_place.voucher.folder));
 }
 

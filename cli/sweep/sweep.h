@@ -9,7 +9,18 @@
 #include "cli/results/output.h"
 #include "cli/sweep/command_line.h"
 
-enum { NAME = OUTPUT_COUNT, PROGRAM, TABLE = PROGRAM + PROGRAM_COUNT, ARRAY, NULL_ENDS, DETACH, RETAIN, DRY_RUN, YES, IN_PLACE };
+enum {
+    NAME = OUTPUT_COUNT,
+    PROGRAM,
+    TABLE = PROGRAM + PROGRAM_COUNT,
+    ARRAY,
+    NULL_ENDS,
+    DETACH,
+    RETAIN,
+    DRY_RUN,
+    YES,
+    IN_PLACE
+};
 
 struct sweep {
     struct cli   *cli;

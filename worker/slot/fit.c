@@ -264,9 +264,9 @@ enum step fit_ask(struct slot *s)
     bool           has_run = s->claimed_ms && s->fit.next != STEP_FETCH;
     json_t        *learned = !has_run ? json_object() : is_misplaced(s) ? learn_place(s) : learn(s);
     json_t        *question =
-        json_pack("{s:O, s:o, s:i, s:I, s:I, s:b}", "offer", environments_offer(w), "learned",
-                  learned, "slots", w->slot_count, "slot_memory", (json_int_t)w->slot_bytes,
-                  "unfit_ms", (json_int_t)w->settings->unfit_s * 1000, "has_lanes", lanes_in_use(w, s->delivery->kind));
+        json_pack("{s:O, s:o, s:i, s:I, s:I, s:b}", "offer", environments_offer(w), "learned", learned, "slots",
+                  w->slot_count, "slot_memory", (json_int_t)w->slot_bytes, "unfit_ms",
+                  (json_int_t)w->settings->unfit_s * 1000, "has_lanes", lanes_in_use(w, s->delivery->kind));
     char *text = json_dumps(question, JSON_COMPACT);
 
     s->is_asked = true;

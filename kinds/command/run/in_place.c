@@ -142,8 +142,9 @@ enum err in_place_run(struct task *task, const struct sent *sent, const struct g
         return fault_set(&task->why, ERR_NOT_ALLOWED, "only --in-place of the client can make a job in place");
     e = read_voucher(root, &v, &task->why);
     if (!e && !(has_signed_line(task->args, &v) && has_digest(files, v.input)))
-        e = fault_set(&task->why, ERR_NOT_ALLOWED,
-                      "the job's private file does not vouch for this command and input; start it anew with --in-place");
+        e = fault_set(
+            &task->why, ERR_NOT_ALLOWED,
+            "the job's private file does not vouch for this command and input; start it anew with --in-place");
     if (!e)
         e = open_folder(&v, &folder, &task->why);
     if (!e) {

@@ -148,7 +148,8 @@ def test_a_retry_changes_limits_but_no_variables(sh):
     ("--param set=A=b -- true", USAGE, "use --set"), ("--file s3://a/b -- true", USAGE, "local file"),
     ("--file none -- true", LOCAL, "No such file"), ("--param reuse=1 -- true", REFUSED, "leave out reuse"),
     ("--param process=a -- true", REFUSED, "leave out process"), ("-- ls {state}", REFUSED, "leave out {state}"),
-    ("-- no-such-tool", JOB, "not in your PATH")])
+    ("-- no-such-tool", JOB, "not in your PATH"),
+    ("--param timeout=1 --param attempts=2 -- sleep 600", JOB, "(2 starts)")])
 def test_errors_name_their_remedy(sh, words, status, text):
     assert text in sh(f"millrace run --in-place {words}", status).stderr
     assert len(sh.vouchers()) == (status == JOB)

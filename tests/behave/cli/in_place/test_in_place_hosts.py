@@ -64,7 +64,7 @@ def test_array_scripts_get_what_sbatch_gives(tmp_path):
         Slurm(login, [node])
         login.write("job", ARRAY_SCRIPT)
         login.sh("millrace up --detach --in-place --slots 2")
-        for array in "1-3", "0-11:5", "1,3,4", "2,6", "2,4,6", "7":
+        for array in "1-3", "0-11:5", "2,4,6", "1,4-10:3", "7":
             theirs, ours = (login.sh(f"cd $(mktemp -d -p .); {line} ../job >&2; grep -H . task-*", STEPS="50")
                             for line in (f"sbatch --wait -c 2 --array {array}",
                                          f"millrace sweep --in-place --param cores=2 --array {array} -- bash"))

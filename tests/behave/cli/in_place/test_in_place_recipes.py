@@ -9,6 +9,8 @@ import pytest
 from in_place import Shell, start_gateway, start_willing
 from suite import conda
 
+# R and Open MPI listen on all addresses, so they get a network that has only loopback.
+OFFLINE = """offline() { unshare -rn sh -c '/bin/ip link set lo up; exec "$@"' sh "$@"; }; export -f offline"""
 # name: (a program that it needs, what the user does first, the line, which runs for 1, 2 and 3)
 RECIPES = {
     "sqlite": ("sqlite3", "sqlite3 ../db 'create table t(n)'; trap \"sqlite3 ../db 'select sum(n) from t'\" EXIT",
@@ -16,7 +18,7 @@ RECIPES = {
     "make": ("make", r"printf '%%.out: %%.in\n\trev $< > $@\n' > Makefile; touch -d 2001-01-01 1.out 2.in; touch 2.out",
              "make {}.out"),
     "R's cluster": ("Rscript", "",
-                    "Rscript -e 'library(parallel); c <- makeCluster(1); "
+                    "offline Rscript -e 'library(parallel); c <- makeCluster(1); "
                     "print(parSapply(c, as.numeric(commandArgs(TRUE)), sqrt)); stopCluster(c)' {}"),
     "R's profile": ("Rscript", "echo 'options(digits=3)' > ~/.Rprofile", "Rscript -e pi*{}"),
     "virtual environment": ("python3", "python3 -m venv --without-pip ~/env; . ~/env/bin/activate",
@@ -43,7 +45,8 @@ RECIPES = {
 }
 # package of conda-forge: the line
 CONDA_RECIPES = {"python": "python3 -c 'import sys; print(sys.version, sum([0.1] * 10), sys.argv[1])' {}",
-                 "openmpi": "mpirun --allow-run-as-root --oversubscribe -np {} printenv OMPI_COMM_WORLD_RANK | sort"}
+                 "openmpi": "offline mpirun --allow-run-as-root --oversubscribe -np {} "
+                            "printenv OMPI_COMM_WORLD_RANK | sort"}
 
 
 @pytest.fixture(scope="module")
@@ -57,7 +60,7 @@ def outcome(fleet, home, script):
     home.mkdir()
     sh = Shell(fleet, home / "study")
     sh.env["HOME"] = str(home)
-    printed = sh(f"for n in 1 2 3; do seq $n 20 > $n.in; done\n{script} ::: 1 2 3").stdout
+    printed = sh(f"for n in 1 2 3; do seq $n 20 > $n.in; done\n{OFFLINE}\n{script} ::: 1 2 3").stdout
     return printed, {path.relative_to(home): (path.stat().st_mode, path.is_file() and path.read_bytes())
                      for path in sh.folder.rglob("*")}
 

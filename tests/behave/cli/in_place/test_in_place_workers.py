@@ -42,7 +42,8 @@ def assert_completes(sh, job, starts):
 
 def test_without_a_willing_worker_the_client_says_so_and_the_job_waits(sh, fleet):
     fleet.start_worker()
-    assert "no live worker runs jobs in place" in sh("millrace sweep -d --in-place -- touch ::: go").stderr
+    for words in "-- touch ::: go", "--param cores={1} -- true {1} ::: 1":
+        assert "no live worker runs jobs in place" in sh(f"millrace sweep -d --in-place {words}").stderr
     job = sh.detach(ALONE)
     sh.await_why(job, "lacks the flag --in-place")
     assert sh("millrace run -- echo others run").stdout == "others run\n"
