@@ -59,6 +59,8 @@ void omitted_print(struct omitted *o, bool (*is_sent)(const void *ctx, const cha
     }
     if (counts[OMITTED_IGNORED] || counts[OMITTED_HIDDEN] || counts[OMITTED_FOLDER_LINK])
         buf_printf(line, "; to send one, name it with --with");
+    if (counts[OMITTED_FOLDER_LINK])
+        buf_printf(line, "; to write through a link to another disk, use `sweep --in-place`");
 }
 
 void omitted_free(struct omitted *o)

@@ -33,7 +33,9 @@ def pack_in_c(paths, limits=(), collects=False):
     if ended.returncode == 1:
         raise RefusedError(os.fsdecode(ended.stderr))
     assert ended.returncode == 0, ended.stderr
-    return ended.stdout, os.fsdecode(ended.stderr).replace("with --with", "OPTION")
+    notice, in_place, _ = os.fsdecode(ended.stderr).partition("; to write through a link")  # Python has no such mode
+    assert bool(in_place) == ("link to a folder" in notice or "links to folders" in notice)
+    return ended.stdout, notice.replace("with --with", "OPTION")
 
 
 def pack_in_python(paths, limits=(), collects=False):

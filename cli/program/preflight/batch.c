@@ -11,6 +11,7 @@
 #include "common/textfile.h"
 
 #define SUBMIT_FOLDERS "SLURM_SUBMIT_DIR PBS_O_WORKDIR SGE_O_WORKDIR LS_SUBCWD"
+#define OF_ARRAY_IN_PLACE "SLURM_ARRAY_* SLURM_JOB_ID SLURM_SUBMIT_DIR SLURM_CPUS_PER_TASK"
 #define DIRECTIVE "#SBATCH"
 #define NUMBER_MAX 1000000 /* of tasks, cores or days, so that no product overflows */
 #define DAY_SECONDS 86400
@@ -34,17 +35,26 @@ static bool is_needed(const struct preflight *p, const char *name)
            (!names_has(p->mentions->optional, name) || starts_with(name, "SLURM_ARRAY_TASK_"));
 }
 
+static bool is_set_in_place(const struct preflight *p, const char *name)
+{
+    return getenv(name) || (preflight_has_option(p, "array") && names_match(OF_ARRAY_IN_PLACE, name));
+}
+
 void check_batch_variables(const struct preflight *p)
 {
     struct buf names = {0}, remedy = {0};
+    bool       works_in_place = true;
 
     NAMES_EACH (name, p->mentions->read)
-        if (is_needed(p, name) && !preflight_is_set(p, name)) {
+        if (is_needed(p, name) && !preflight_is_set(p, name) &&
+            !(p->program->is_in_place && is_set_in_place(p, name))) {
+            works_in_place &= is_set_in_place(p, name);
             names_append(&names, name);
             buf_printf(&remedy, " --set %s=%s", name, names_match(SUBMIT_FOLDERS, name) ? "." : "VALUE");
         }
     if (names.len)
-        complain("the program reads %s, which a batch system sets and a job lacks; add%s", names.data, remedy.data);
+        complain("the program reads %s, which a batch system sets and a job lacks; %sadd%s", names.data,
+                 works_in_place ? p->or_in_place : "", remedy.data);
     buf_free(&names);
     buf_free(&remedy);
 }

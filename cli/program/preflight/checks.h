@@ -12,7 +12,11 @@ struct preflight {
     const struct sent_program *program;
     const struct mentions     *mentions;
     const json_t              *environment; /* the job's entry of GET /environments, or NULL */
+    const char                *or_in_place; /* "run with --in-place, or ", to start a remedy; "" if that is no choice */
 };
+
+/* True if the line has this option of the verb. */
+bool preflight_has_option(const struct preflight *p, const char *name);
 
 /* True if the line has a parameter that starts so, such as "timeout=". */
 bool preflight_has_param(const struct preflight *p, const char *start);

@@ -47,8 +47,8 @@ void check_variables(const struct preflight *p)
     if (paths.len)
         buf_printf(&remedy, "%s (a relative path that --with sends)", paths.data);
     if (names.len)
-        complain("the program reads %s, which you have exported and a job does not get; add%s", names.data,
-                 remedy.data);
+        complain("the program reads %s, which you have exported and a job does not get; %sadd%s", names.data,
+                 p->or_in_place, remedy.data);
     buf_free(&names);
     buf_free(&remedy);
     buf_free(&paths);
@@ -124,8 +124,8 @@ void check_locale(const struct preflight *p)
     NAMES_EACH (name, lost)
         buf_printf(&remedy, " --set %s", name);
     if (remedy.len)
-        complain("a job has its worker's time zone and locale, so times, numbers or sorting may differ; add%s",
-                 remedy.data);
+        complain("a job has its worker's time zone and locale, so times, numbers or sorting may differ; %sadd%s",
+                 p->or_in_place, remedy.data);
     json_decref(lost);
     buf_free(&remedy);
 }

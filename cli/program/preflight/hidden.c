@@ -192,8 +192,8 @@ void check_paths(const struct preflight *p)
         if (count++ <= SHOWN_MAX)
             names_append(&paths, count > SHOWN_MAX ? "..." : path);
     if (paths.len)
-        complain("a job's sandbox does not show %s; for data, write relative paths and send the inputs with --with",
-                 paths.data);
+        complain("a job's sandbox does not show %s; %swrite relative paths and send the data with --with", paths.data,
+                 p->or_in_place);
     buf_free(&paths);
     json_decref(found);
 }

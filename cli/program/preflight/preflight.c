@@ -7,6 +7,20 @@
 #include "cli/client/diagnosis.h"
 #include "common/str.h"
 
+/* -1 if the verb has no such option. */
+static int find_option(const struct line *line, const char *name)
+{
+    for (int i = 0; line->verb->options[i].name; i++)
+        if (!strcmp(line->verb->options[i].name, name))
+            return i;
+    return -1;
+}
+
+bool preflight_has_option(const struct preflight *p, const char *name)
+{
+    return line_has(p->line, find_option(p->line, name));
+}
+
 static bool is_param(const char *pair, const char *start)
 {
     return starts_with(starts_with(pair, "job.") ? pair + strlen("job.") : pair, start);
@@ -15,9 +29,10 @@ static bool is_param(const char *pair, const char *start)
 bool preflight_has_param(const struct preflight *p, const char *start)
 {
     const struct line *line = p->line;
+    const char        *pair;
 
-    for (const struct given *g = line->given; g < line->given + line->given_count; g++)
-        if (g->option < COMMON && !strcmp(line->verb->options[g->option].name, "param") && is_param(g->value, start))
+    for (int at = 0; (pair = line_next(line, find_option(line, "param"), &at));)
+        if (is_param(pair, start))
             return true;
     for (int i = 0; i < line->operand_count; i++)
         if (is_param(line->operands[i], start))
@@ -55,9 +70,10 @@ static json_t *ask_environment(struct cli *cli, const struct sent_program *progr
 
 void preflight_warn(struct cli *cli, const struct sent_program *program, const struct mentions *mentions)
 {
-    bool             has_names = mentions->tools || mentions->read || mentions->paths;
-    json_t          *environment = !has_names || program->is_dry ? NULL : ask_environment(cli, program);
-    struct preflight p = {&cli->line, program, mentions, environment};
+    bool    has_names = mentions->tools || mentions->read || mentions->paths;
+    json_t *environment = !has_names || program->is_dry || program->is_in_place ? NULL : ask_environment(cli, program);
+    bool    has_choice = !program->is_in_place && find_option(&cli->line, "in-place") >= 0;
+    struct preflight p = {&cli->line, program, mentions, environment, has_choice ? "run with --in-place, or " : ""};
 
     check_batch_limits(&p);
     check_batch_variables(&p);

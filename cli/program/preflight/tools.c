@@ -54,7 +54,9 @@ void check_functions(const struct preflight *p)
         if (is_exported_function(tool) && !names_has(p->mentions->functions, tool))
             names_append(&names, tool);
     if (names.len)
-        complain("a job does not get the exported shell function %s; define it in the script", names.data);
+        complain("a job does not get the exported shell function %s; %s%s", names.data, p->or_in_place,
+                 names_has(p->mentions->tools, "module") ? "use only tools of the workers' system"
+                                                         : "define it in the script");
     buf_free(&names);
 }
 
@@ -201,10 +203,10 @@ void check_tools(const struct preflight *p)
         free(own);
     }
     if (programs.len)
-        complain("your PATH leads to %s, but a job's leads to another program of that name or to none; %s",
-                 programs.data,
+        complain("your PATH leads to %s, but a job's leads to another program of that name or to none; %s%s",
+                 programs.data, p->or_in_place,
                  is_only_python ? "bring your packages with --packages, or accept the fleet's Python with --env"
-                                : "have it installed on the workers, and write its path there");
+                                : "have it installed in /usr on the workers, and write that path");
     buf_free(&programs);
 }
 
@@ -258,7 +260,7 @@ void check_startup_files(const struct preflight *p)
         free(shown);
     }
     if (files.len)
-        complain("a job starts without your %s; %s", files.data,
+        complain("a job starts without your %s; %s%s", files.data, p->or_in_place,
                  can_send ? options.data : "move the settings into the script");
     buf_free(&files);
     buf_free(&options);

@@ -91,7 +91,20 @@ def test_each_cause_gets_one_line(warnings):
     told = warnings("bash job ::: DISK/data DISK/data/a.fq", "module load a; module load b; align $STEPS; align $STEPS")
     names = ["reads STEPS,", "function module;", "DISK/conda/bin/align,", "DISK/data, DISK/data/a.fq;"]
     for line, name in zip(told, names, strict=True):
-        assert name in line
+        assert name in line and "run with --in-place, or " in line
+
+
+@pytest.mark.not_core
+def test_in_place_is_advised_only_where_it_helps(client, warnings):
+    assert "--in-place" in warnings("--array 1 -- sh job", "cd $SLURM_SUBMIT_DIR")[0]
+    assert "--in-place" not in warnings("sh job", "cd $SLURM_SUBMIT_DIR")[0]
+    assert client.run("submit", "--", "printenv", "STEPS").stderr.endswith("; add --set STEPS\n")
+
+
+def test_in_place_only_limits_and_unset_variables_of_slurm_are_named(client):
+    write(Path("job"), "#SBATCH --mem=1G\ncd $SLURM_SUBMIT_DIR\nalign $STEPS $SLURM_ARRAY_TASK_ID $SLURM_TMPDIR")
+    told = client.run("sweep", "--dry-run", "--in-place", "--array", "1-2", "--", "sh", "job", input="").stderr
+    assert advised(told) == "--param memory=1G --set SLURM_TMPDIR=VALUE" and told.count("\n") == 2
 
 
 def test_a_warning_about_a_path_agrees_with_the_sandbox(client, disk):
