@@ -52,7 +52,7 @@ static json_int_t birth_of(int folder)
     if (fstatfs(folder, &disk) || disk.f_type == OVERLAYFS_SUPER_MAGIC ||
         statx(folder, "", AT_EMPTY_PATH, STATX_BTIME, &s) || !(s.stx_mask & STATX_BTIME))
         return 0;
-    return (json_int_t)((uint64_t)s.stx_btime.tv_sec * 1000000000 + s.stx_btime.tv_nsec);
+    return s.stx_btime.tv_sec % UINT32_MAX * 1000000000 + s.stx_btime.tv_nsec; /* cannot overflow */
 }
 
 json_t *identity_of(int folder)

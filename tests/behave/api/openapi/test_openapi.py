@@ -470,7 +470,7 @@ def program_calls(client):
     client("PUT", "/packages", 415, data=b"x", headers={"Content-Encoding": "br"})
     client("GET", "/packages/{id}", 200, packages)
     client("GET", "/packages/{id}", 404, NO_ID)
-    client("GET", "/environments", 200)
+    client("GET", "/environments", 200, headers=SENDER)
     client("POST", "/jobs/run", 403, query="arg=rev&env=theirs", data=b"x")
     build = client.submit("/jobs/run", "build=requirements&env=py&abi=cpython-399&delay=3600", b"pear")
     client("GET", "/jobs/{id}", 200, build)
