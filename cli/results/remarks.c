@@ -55,7 +55,7 @@ static void report_temporary(struct remarks *r, const json_t *job)
     put_files(&text, job, files);
     remark(r->patience,
            "%s; each run has its own /tmp and /dev/shm. Write scratch files to $TMPDIR, and results below the working "
-           "directory with --collect",
+           "directory with --collect; or use run or sweep --in-place",
            text.data);
     buf_free(&text);
 }
@@ -73,7 +73,7 @@ static void report_lost(const struct remarks *r, const json_t *job, const json_t
         buf_printf(&text, "; " REMEDY_FOR_HIDDEN);
     if (collectable < count && !is_hidden_name(lost, 0))
         buf_printf(&text, "; only files in {out}, or with --collect those below the working directory, can come back, "
-                          "and no link that is absolute or leads out");
+                          "and no link that is absolute or leads out; run or sweep --in-place keeps them all");
     remark(r->patience, "%s", text.data);
     buf_free(&text);
 }
@@ -113,10 +113,24 @@ enum outcome remarks_check_group(struct remarks *r, struct cli *cli, const json_
     return o;
 }
 
+static void report_hint(struct remarks *r, const json_t *job)
+{
+    const char *hint = text_of(json_object_get(job, "stderr"), "hint");
+    struct buf  text = {0};
+
+    if (!*hint || r->has_hint)
+        return;
+    r->has_hint = true;
+    put_job(&text, job);
+    remark(r->patience, "%s ended with status 0 after an error: %s", text.data, hint);
+    buf_free(&text);
+}
+
 void remarks_add(struct remarks *r, const json_t *job)
 {
     restarts_add(&r->restarts, job);
     remarks_add_lost(r, job);
+    report_hint(r, job);
     if (json_object_get(job, "stderr") && strcmp(text_of(job, "id"), text_of(r->example, "id")) != 0 && !r->noisy++)
         r->example = json_deep_copy(job);
 }
@@ -160,7 +174,7 @@ bool remarks_explain_failure(const json_t *record)
         return false;
     put_job(&job, record);
     complain("%s wrote %s before it failed, and a failed run returns no files. `millrace logs %s` shows the ends of "
-             "its logs and other text files",
+             "its logs and other text files; with --in-place the files stay",
              job.data, last + strlen(REPORT_FAILED_FILES), text_of(record, "id"));
     buf_free(&job);
     return true;

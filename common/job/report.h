@@ -14,7 +14,7 @@
 /* The texts are UTF-8 with a NUL, and "" if there is nothing to report. */
 struct program_report {
     int64_t raised;                      /* of a job that completed: calls that raised an exception */
-    char    cause[REPORT_CAUSE_BYTES];   /* one line: why the job failed, or the exception of such a call */
+    char    cause[REPORT_CAUSE_BYTES];   /* one line: why the job failed, such a call's exception, or else a hint */
     char    output[REPORT_OUTPUT_BYTES]; /* the last lines of the program's stderr */
 
     /* Of a sent program that completed. */

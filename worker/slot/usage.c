@@ -291,6 +291,8 @@ static void put_remarks(struct buf *out, const struct program_report *report)
     if (report->stderr_bytes > 0) {
         buf_printf(out, ",\"stderr\":{\"bytes\":%lld,\"tail\":", (long long)report->stderr_bytes);
         buf_json_bytes(out, report->output, strnlen(report->output, REPORT_STDERR_BYTES));
+        if (!report->raised)
+            put_text(out, "hint", report->cause, sizeof report->cause);
         buf_text(out, "}");
     }
 }

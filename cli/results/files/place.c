@@ -33,12 +33,13 @@ static const struct {
     const char *cause, *remedy;
 } conflicts[] = {
     [RENAME_TWO_RUNS] = {"was written more than once, with different contents",
-                         "Give each run its own file names, or its own folder: --collect 'runs/{index}'"},
+                         "Give each run its own file names, or its own folder: --collect 'runs/{index}'. Runs share a "
+                         "file only with --in-place"},
     [RENAME_LOCAL_FILE] = {"differs from what was sent or last collected",
                            "Move it away to get the run's file in its place"},
     [RENAME_READ_ONLY] = {"is read-only", "Make it writable to have it replaced"},
     [NO_FOLDER] = {"is a file, or a link that --collect does not follow",
-                   "Move it away, or collect into another folder"},
+                   "Move it away, collect into another folder, or use --in-place"},
     [RENAME_KEPT_COPY] = {"is from an earlier conflict", "Delete the copies that you do not need"},
     [RENAME_PARTIAL] = {"has text that earlier calls appended, which this run did not get",
                         "Join the parts, or send the file with --with"},
@@ -344,7 +345,7 @@ static void report_loss(struct place *p, enum verdict v)
     if (v == KEEP_EQUAL_APPENDS && is_first(p, v))
         remark(&p->cli->patience,
                "several runs added the same text to their copies of %s%s, which has it only once. Let them print it, "
-               "or give each run its own file",
+               "give each run its own file, or use --in-place",
                p->folder, p->path);
     if (verdict_replaces(v) && v != REPLACE && is_first(p, REPLACE))
         remark(&p->cli->patience,

@@ -89,7 +89,7 @@ static void report_removed(struct unpack *u, const struct buf *path)
     if (u->pattern && path->len && !u->has_told_removed) {
         remark(&u->place.cli->patience,
                "runs have removed files that were sent, such as %.*s. The local files stay: delete them here, or they "
-               "mix with the new ones",
+               "mix with the new ones. With --in-place, runs remove the local files",
                (int)path->len, path->data);
         u->has_told_removed = true;
     }

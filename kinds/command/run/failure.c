@@ -126,29 +126,34 @@ static enum err explain_signal(struct run *r, enum err e, int number, const stru
     return e;
 }
 
-static const char *find_hint(const struct run *r)
+static bool find_hint(const struct run *r, bool has_completed, char out[HINT_BYTES])
 {
     const struct sandbox *sandbox = r->launch->sandbox;
     char                  output[TAIL_BYTES + 1];
 
-    tail_print(&r->tail, output);
-    return hint_for(output, (struct hint_facts){.is_sent = sandbox && sandbox->mode != SANDBOX_NONE,
-                                                .has_network = r->command->has_network,
-                                                .has_landlock = sandbox && sandbox->mode == SANDBOX_LANDLOCK,
-                                                .has_data = r->has_data,
-                                                .has_proxy = r->proxy.home != NULL});
+    tail_print(has_completed ? &r->stderr_tail : &r->tail, output);
+    return hint_for(output,
+                    (struct hint_facts){.is_sent = sandbox && sandbox->mode != SANDBOX_NONE,
+                                        .has_network = r->command->has_network,
+                                        .has_landlock = sandbox && sandbox->mode == SANDBOX_LANDLOCK,
+                                        .has_data = r->has_data,
+                                        .has_proxy = r->proxy.home != NULL,
+                                        .could_be_in_place = r->launch->is_sent && !r->task->process,
+                                        .has_completed = has_completed},
+                    out);
 }
 
 static enum err explain_exit_code(struct run *r, enum err e, int code, const struct cause_line *line)
 {
-    const char *hint = find_hint(r);
+    char hint[HINT_BYTES] = "";
+    bool has_hint = find_hint(r, false, hint);
 
     /* The hint comes first in the detail, so that the detail ends with the output. */
-    e = failure_explain(r, e, "%.40s exited with status %d%s%s%s", r->command->name, code, hint ? " (" : "",
-                        hint ? hint : "", hint ? ")" : "");
+    e = failure_explain(r, e, "%.40s exited with status %d%s%s%s", r->command->name, code, has_hint ? " (" : "", hint,
+                        has_hint ? ")" : "");
     if (line->is_memory)
         e = explain_refusal(r, e, line->text);
-    else if (hint)
+    else if (has_hint)
         set_cause(r, "%s (%s)", line->text, hint);
     else if (*line->text)
         set_cause(r, "%s", line->text);
@@ -197,6 +202,8 @@ enum err failure_end_report(struct run *r, enum err e)
 {
     char *lines;
 
+    if (!e && r->launch->is_sent && r->task->report.stderr_bytes)
+        (void)find_hint(r, true, r->task->report.cause);
     if (!e)
         return r->progress.raised ? report_raised(r) : ERR_OK;
     failure_hide_variables(r, &r->tail);

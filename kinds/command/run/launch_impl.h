@@ -96,8 +96,8 @@ enum err failure_explain(struct run *r, enum err e, const char *format, ...) PRI
 enum err failure_of_memory(struct run *r, uint64_t bytes) MUST_CHECK;                    /* all processes had `bytes` */
 enum err failure_of_status(struct run *r, const struct guard_report *report) MUST_CHECK; /* ERR_OK for exit status 0 */
 
-/* Completes the report of a job that ended with e: adds the output if it failed, or else the calls that raised.
- * Returns e, or ERR_MEMORY if a call ran out of memory and the job can grow. */
+/* Completes the report of a job that ended with e: adds the output if it failed, or else the calls that raised
+ * or a hint. Returns e, or ERR_MEMORY if a call ran out of memory and the job can grow. */
 enum err failure_end_report(struct run *r, enum err e) MUST_CHECK;
 
 /* Replaces the values of the job's variables, which may be secrets. */

@@ -144,7 +144,8 @@ static void explain_missing(const char *name, struct fault *out)
 {
     if (*name == '/')
         fault_set(out, ERR_COMMAND,
-                  "a job does not see this path. Send the file with --with and use its relative name");
+                  "a job does not see this path. For an installed tool use run or sweep --in-place; send a "
+                  "self-contained file with --with and use its relative name");
     else if (strchr(name, '/'))
         fault_set(out, ERR_COMMAND, "it is not among the files that were sent. Add it with --with");
     else if (is_file(name))
@@ -152,10 +153,10 @@ static void explain_missing(const char *name, struct fault *out)
     else if (strchr(name, ' '))
         fault_set(out, ERR_COMMAND, "there is no shell to split it into words. Pass each as an argument, or use sh -c");
     else
-        fault_set(
-            out, ERR_COMMAND,
-            "it is not in this worker's PATH (%.200s). Install it there, or send it with --with and write ./%.200s",
-            getenv("PATH"), name);
+        fault_set(out, ERR_COMMAND,
+                  "it is not in this worker's PATH (%.200s). For a tool of conda or a module, or a shell function, use "
+                  "run or sweep --in-place; send a self-contained file with --with and write ./%.200s",
+                  getenv("PATH"), name);
 }
 
 /* The client's PATH is private, like all its variables. */

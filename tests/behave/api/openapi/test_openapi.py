@@ -490,7 +490,7 @@ def program_calls(client):
     client("PUT", "/packages", 409, query="result=" + client.end(client.submit("/jobs/run", "arg=false")))
     group = client("POST", "/groups", 201).json()["id"]
     for line in "echo+raised+2+KeyError+>%263", "exit+1", "exit+2", "exit+3", "echo+>a&collect=1", \
-            "echo+>a;echo+>/tmp/a;echo+>{out};echo+a+>%262":
+            "echo+>a;echo+>/tmp/a;echo+>{out};echo+socket:+Permission+denied+>%262":
         client.end(client.submit("/jobs/run", f"arg=sh&arg=-c&arg={line}&group={group}&label=x"))
     assert client("GET", "/jobs", 200, query="raised=1").json()["jobs"][0]["raised"]["calls"] == 2
     assert client("GET", "/jobs/counts", 200, query="cause=sh+exited+with+status+1").json()["causes"][0]["labels"]

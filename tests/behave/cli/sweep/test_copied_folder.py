@@ -146,7 +146,8 @@ def test_results_in_temporary_folders__are_named_once(sandbox, sweep, case):
     if sandbox == "namespaces":
         assert told.count("not kept") == told.count(f"1 file that was not kept: {path}; each run") == 1
     else:
-        assert path in told and "Permission denied" in told
+        assert path in told and told.count("after an error: /tmp and /dev/shm are closed") == 1
+    assert "--in-place" in told
 
 
 @pytest.mark.not_core
@@ -163,3 +164,31 @@ def test_scratch_files__cause_no_warning(sweep, tool):
         pytest.skip(f"needs {tool}")
     ended = sweep(SCRATCH[tool] + "\nfind $TMPDIR -type f | grep -c .", 1)
     assert "millrace:" not in ended.stderr
+
+
+# ---- remedies
+
+SOCKETS = {
+    "python3": "python3 -c 'import socket; socket.socket()'",
+    "Rscript": "Rscript -e 'parallel::makeCluster(2)'",
+    "echo": "echo '[host:1] pmix_ifinit: socket() failed with errno=13' >&2; false",  # as mpirun 4 and 5 print it
+}
+
+
+@pytest.mark.not_core(but=["namespaces-fails-python3"])
+@pytest.mark.parametrize("tool", SOCKETS)
+@pytest.mark.parametrize(("form", "status"), [("%s", JOB), ("{ %s; } 2> log", JOB), ("%s; echo done", 0)],
+                         ids=["fails", "logs", "goes_on"])
+def test_refused_socket__has_the_remedy_in_place(sweep, tool, form, status):
+    if not shutil.which(tool):
+        pytest.skip(f"needs {tool}")
+    assert '"network": true. Or use run or sweep --in-place' in sweep(form % SOCKETS[tool], 1, status=status).stderr
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize(("script", "status", "text"), [
+    ("module load x", JOB, "lacks your PATH"), ("sh -c no-such-tool", JOB, "lacks your PATH"),
+    ("mkdir /scratch/absent/out", JOB, "for output, relative paths"), ("gzip job.sh", 0, "such as job.sh.")])
+def test_what_a_copy_cannot_do__has_the_remedy_in_place(sweep, here, script, status, text):
+    assert any(text in line and "--in-place" in line for line in sweep(script, 1, status=status).stderr.splitlines())
+    assert (here / "job.sh").exists()
