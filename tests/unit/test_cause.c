@@ -9,7 +9,8 @@
 #include "kinds/command/run/output/tail.h"
 #include "tests/unit/check.h"
 
-#define DASHES "------------------------------\n"
+#define DASHES "--------------------------------------------------------------------------\n"
+#define RULE "------------------------------\n"
 #define TRACEBACK "Traceback (most recent call last):\n  File \"a.py\", line 1, in <module>\n    f()\n    ^^^\n"
 
 static char *lines_of(const char *output, size_t most)
@@ -38,11 +39,12 @@ static void expect_lines(const char *output, size_t most, const char *expected)
     free(lines);
 }
 
-static void cause__of_a_framed_message_is_its_first_line(void **state)
+static void cause__is_the_first_line_only_in_a_frame_of_mpi(void **state)
 {
     (void)state;
     expect_cause("noise\n" DASHES "No network\nwas found\n" DASHES, "No network");
     expect_cause(DASHES "a warning\n" DASHES "no mesh\n", "no mesh");
+    expect_cause(RULE "Starting\nERROR: no input\n" RULE, "ERROR: no input");
 }
 
 static void cause__of_python_is_the_last_exception(void **state)
@@ -270,7 +272,7 @@ static void progress__keeps_the_latest_raised_line(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(cause__of_a_framed_message_is_its_first_line),
+        cmocka_unit_test(cause__is_the_first_line_only_in_a_frame_of_mpi),
         cmocka_unit_test(cause__of_python_is_the_last_exception),
         cmocka_unit_test(cause__of_other_runtimes_precedes_their_stack),
         cmocka_unit_test(cause__is_otherwise_the_last_line_that_is_not_indented),

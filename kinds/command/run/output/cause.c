@@ -3,7 +3,7 @@
  *
  *   1. the exception line of the last Python traceback
  *   2. the last error line of a runtime that prints more lines after it (the table `runtimes`)
- *   3. the first line of a final message between two rows of dashes, as from Open MPI
+ *   3. the first line of a final message of Open MPI, between two rows of dashes
  *   4. the last line that is not indented, because indented lines are usually stack frames or source code
  *
  * A line that ends with a colon is continued with the next one. */
@@ -21,12 +21,12 @@
 #define RUST_PREFIX "thread '"
 #define RUST_PANIC "panicked at "
 #define JAVA_PREFIX "Exception in thread \""
-/* Lines that follow the message: node's after a thrown value, and a pointer to the help. */
+/* Lines that follow the message: node's after a thrown value, a row of dashes, and a pointer to the help. */
 #define TRAILER                                                                                                        \
-    "^Node\\.js v|^\\(Use `node |^([^ ]+: )?([Tt]ry|[Ss]ee|[Rr]un|[Uu]se)( .*)?"                                       \
+    "^-{5,}$|^Node\\.js v|^\\(Use `node |^([^ ]+: )?([Tt]ry|[Ss]ee|[Rr]un|[Uu]se)( .*)?"                               \
     " ['\"`]?(--help|-h)\\b|^For more information, try "
 
-#define DASHES "^-{20,}$"
+#define DASHES "^-{74}$" /* Open MPI's width; in other frames the first line is often a heading */
 
 /* The lines that are not blank, without trailing blanks. */
 struct lines {
