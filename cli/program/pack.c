@@ -7,9 +7,7 @@
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "cli/program/editable.h"
@@ -19,6 +17,7 @@
 #include "cli/program/split.h"
 #include "common/job/collected.h"
 #include "common/job/object.h"
+#include "common/job/time_order.h"
 #include "common/str.h"
 
 #define DEPTH_MAX 64
@@ -537,31 +536,13 @@ static int by_time(const void *one, const void *other)
     return order ? order : b->part - a->part;
 }
 
-/* For a list in the order of its times. Moves each time up to the real one, as far as the order allows. */
-static void approach_real_times(struct file_list *list)
-{
-    time_t latest = time(NULL);
-
-    for (size_t i = list->count; i--;) {
-        struct sent_file *file = &list->files[i];
-
-        latest -= i + 1 < list->count && compare_times(file, file + 1);
-        latest = MIN(latest, file->stamp.modified.tv_sec);
-        file->mtime = (uint32_t)MAX(latest, (time_t)file->mtime);
-    }
-}
-
 /* Assigns timestamps a second apart in the order of the real ones, so that make rebuilds what it would rebuild here.
  * Real times would change the program's hash after an undone edit, and tar stores only whole seconds. Data gets the
- * next multiple of a larger step, which an edit of another file rarely changes. Without a build tool and data the ages
- * matter more, as for `find -mtime`. */
-void pack_order_times(struct file_list *list, bool collects)
+ * next multiple of a larger step, which an edit of another file rarely changes. */
+static void set_build_times(struct file_list *list)
 {
-    bool     is_build = has_build_file(list), has_data = false;
     uint32_t seconds = 0;
 
-    if (!is_build && !collects)
-        return;
     qsort(list->files, list->count, sizeof *list->files, by_time);
     for (size_t i = 0; i < list->count; i++) {
         struct sent_file *file = &list->files[i];
@@ -569,9 +550,65 @@ void pack_order_times(struct file_list *list, bool collects)
         if (!i || compare_times(file - 1, file))
             seconds += file->part > PART_PROGRAM ? DATA_STEP_SECONDS - seconds % DATA_STEP_SECONDS : i > 0;
         file->mtime = YEAR_2000 + seconds;
-        has_data |= file->part > PART_PROGRAM;
     }
-    if (!is_build && !has_data)
-        approach_real_times(list);
     file_list_sort(list);
+}
+
+/* Whether the file is older than the data whose name it extends, as x.bam.bai does with x.bam. */
+static bool is_stale_index(const struct file_list *list, const struct sent_file *file)
+{
+    const char             *dot = strrchr(file->name, '.');
+    char                   *stem = xprintf("%.*s", dot ? (int)(dot - file->name) : 0, file->name);
+    const struct sent_file *data = file_list_find(list, stem);
+
+    free(stem);
+    return data && data->part > PART_PROGRAM && compare_times(file, data) < 0;
+}
+
+static bool has_rank(const struct sent_file *file) { return file->part == PART_PROGRAM && !sent_file_is_folder(file); }
+
+/* All data has one place in the order: that of its oldest file, but after every stale index. Returns the latest file
+ * before that place, or NULL. */
+static const struct sent_file *last_before_data(const struct file_list *list)
+{
+    const struct sent_file *end = list->files + list->count, *oldest = NULL, *last = NULL;
+
+    for (const struct sent_file *file = list->files; file < end; file++)
+        if (file->part > PART_PROGRAM && (!oldest || compare_times(file, oldest) < 0))
+            oldest = file;
+    for (const struct sent_file *file = list->files; oldest && file < end; file++)
+        if (has_rank(file) && (!last || compare_times(file, last) > 0) &&
+            (compare_times(file, oldest) < 0 || is_stale_index(list, file)))
+            last = file;
+    return last;
+}
+
+/* See time_order.h. */
+static void set_ranks(struct file_list *list)
+{
+    const struct sent_file *last = last_before_data(list), *later = NULL;
+    uint32_t                rank = 0;
+
+    for (struct sent_file *file = list->files; file < list->files + list->count; file++)
+        if (has_rank(file))
+            file->mtime = last && compare_times(file, last) <= 0 ? ORDER_BEFORE_DATA : ORDER_AFTER_DATA;
+    qsort(list->files, list->count, sizeof *list->files, by_time);
+    for (size_t i = list->count; i--;) {
+        struct sent_file *file = &list->files[i];
+
+        if (!has_rank(file))
+            continue;
+        rank += later && compare_times(file, later);
+        file->mtime += rank;
+        later = file;
+    }
+    file_list_sort(list);
+}
+
+void pack_order_times(struct file_list *list, bool collects)
+{
+    if (has_build_file(list))
+        set_build_times(list);
+    else if (collects && list->count)
+        set_ranks(list);
 }

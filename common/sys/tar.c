@@ -12,7 +12,7 @@
 /* Text fields are filled up with NUL; numbers are octal, with a NUL behind them. */
 struct header {
     char name[100], mode[8], uid[8], gid[8], size[12], mtime[12], sum[8], type, link[100], magic[8];
-    char user[32], group[32], major[8], minor[8], rest[167];
+    char user[32], group[32], major[8], minor[8], prefix[155], mtime_ns[12];
 };
 _Static_assert(sizeof(struct header) == BLOCK, "the fields fill the block");
 
@@ -80,9 +80,17 @@ enum err tar_to_buf(void *ctx, const void *bytes, size_t len)
 
 enum err tar_begin_file(const char *path, uint64_t size, bool is_executable, uint32_t mtime, tar_put_fn *put, void *ctx)
 {
+    return tar_begin_exact_file(path, size, is_executable, mtime, 0, put, ctx);
+}
+
+enum err tar_begin_exact_file(const char *path, uint64_t size, bool is_executable, uint32_t mtime, uint32_t mtime_ns,
+                              tar_put_fn *put, void *ctx)
+{
     struct header h = {.mode = "0000644", .type = '0'};
     enum err      e = put_long('L', path, put, ctx);
 
+    if (mtime_ns)
+        snprintf(h.mtime_ns, sizeof h.mtime_ns, "%011o", mtime_ns);
     if (is_executable)
         memcpy(h.mode, "0000755", 8);
     return e ? e : put_header(h, path, size, mtime, put, ctx);
@@ -93,16 +101,6 @@ enum err tar_begin_posix_file(const char *name, uint64_t size, uint32_t mtime, t
     struct header h = {.mode = "0000644", .type = '0', .magic = {'u', 's', 't', 'a', 'r', 0, '0', '0'}};
 
     return put_header(h, name, size, mtime, put, ctx);
-}
-
-enum err tar_put_exact_time(uint32_t mtime, uint32_t nanoseconds, tar_put_fn *put, void *ctx)
-{
-    struct header h = {.mode = "0000644", .type = 'x', .magic = {'u', 's', 't', 'a', 'r', 0, '0', '0'}};
-    char          record[BLOCK] = "";
-    int           len = snprintf(record, sizeof record, "30 mtime=%010u.%09u\n", mtime, nanoseconds); /* 30 bytes */
-    enum err      e = put_header(h, "././@PaxHeader", (uint64_t)len, 0, put, ctx);
-
-    return e ? e : put(ctx, record, sizeof record);
 }
 
 enum err tar_end_file(uint64_t size, tar_put_fn *put, void *ctx)

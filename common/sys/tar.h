@@ -30,8 +30,10 @@ enum err tar_begin_file(const char *path, uint64_t size, bool is_executable, uin
 /* The same in POSIX's ustar format, with mode 0644. name: fewer than 100 bytes. */
 enum err tar_begin_posix_file(const char *name, uint64_t size, uint32_t mtime, tar_put_fn *put, void *ctx) MUST_CHECK;
 
-/* A PAX record that gives the next file a time with a fraction. */
-enum err tar_put_exact_time(uint32_t mtime, uint32_t nanoseconds, tar_put_fn *put, void *ctx) MUST_CHECK;
+/* tar_begin_file with the nanoseconds of mtime in the header's last 12 bytes, which other readers ignore. A PAX record
+ * would double the size of a small file. */
+enum err tar_begin_exact_file(const char *path, uint64_t size, bool is_executable, uint32_t mtime, uint32_t mtime_ns,
+                              tar_put_fn *put, void *ctx) MUST_CHECK;
 
 /* What stands behind its bytes. */
 enum err tar_end_file(uint64_t size, tar_put_fn *put, void *ctx) MUST_CHECK;

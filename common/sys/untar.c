@@ -17,7 +17,7 @@
 
 struct header {
     char name[100], mode[8], uid[8], gid[8], size[12], mtime[12], sum[8], type, link[100], magic[8];
-    char user[32], group[32], major[8], minor[8], prefix[155], rest[12];
+    char user[32], group[32], major[8], minor[8], prefix[155], mtime_ns[12]; /* see tar_begin_exact_file */
 };
 _Static_assert(sizeof(struct header) == TAR_BLOCK, "the fields fill the block");
 
@@ -33,7 +33,6 @@ struct untar {
     struct buf                    meta;
     char                         *path, *target; /* owned: from metadata, for the next entry; or NULL */
     uint64_t                      size;          /* from metadata, or UINT64_MAX */
-    uint32_t                      mtime_ns;      /* from metadata, or 0 */
     size_t                        count;
     struct untar_tree             tree;
     bool                          has_ended; /* a block of zeros was read */
@@ -151,16 +150,6 @@ static enum err refuse_body(const char *start, size_t len, struct fault *why)
                      len < TAR_BLOCK ? ", or one that is cut short" : "");
 }
 
-static uint32_t read_nanoseconds(const char *time)
-{
-    const char *dot = strchr(time, '.');
-    uint32_t    sum = 0;
-
-    for (uint32_t unit = 100000000; dot && unit && *++dot >= '0' && *dot <= '9'; unit /= 10)
-        sum += (uint32_t)(*dot - '0') * unit;
-    return sum;
-}
-
 /* Parses records of the form "LEN KEY=VALUE\n". */
 static enum err read_pax(struct untar *u, struct fault *why)
 {
@@ -183,8 +172,6 @@ static enum err read_pax(struct untar *u, struct fault *why)
             u->target = xstrdup(value);
         } else if (strcmp(key + 1, "size") == 0) {
             u->size = strtoull(value, NULL, 10);
-        } else if (strcmp(key + 1, "mtime") == 0) {
-            u->mtime_ns = read_nanoseconds(value);
         } else if (strncmp(key + 1, "GNU.sparse", 10) == 0) {
             return fault_set(why, ERR_BODY, "the archive has a sparse file; make it without --sparse");
         }
@@ -219,7 +206,7 @@ static bool is_meta(char type) { return type && strchr("xgLK", type); }
 
 static enum err fill_entry(struct untar *u, const struct header *h, struct untar_entry *out, struct fault *why)
 {
-    uint64_t mode = 0, mtime = 0;
+    uint64_t mode = 0, mtime = 0, ns = 0;
 
     switch (h->type) {
     case '\0':
@@ -246,7 +233,7 @@ static enum err fill_entry(struct untar *u, const struct header *h, struct untar
     out->target = out->type == UNTAR_LINK || out->type == UNTAR_HARD_LINK ? u->target : NULL;
     out->is_executable = read_number(h->mode, sizeof h->mode, &mode) && mode & 0111;
     out->mtime = read_number(h->mtime, sizeof h->mtime, &mtime) && mtime <= UINT32_MAX ? (uint32_t)mtime : 0;
-    out->mtime_ns = u->mtime_ns;
+    out->mtime_ns = read_number(h->mtime_ns, sizeof h->mtime_ns, &ns) && ns < 1000000000 ? (uint32_t)ns : 0;
     return ERR_OK;
 }
 
@@ -271,7 +258,6 @@ static void clear_names(struct untar *u)
     free(u->path);
     free(u->target);
     u->path = u->target = NULL;
-    u->mtime_ns = 0;
     u->size = UINT64_MAX;
 }
 

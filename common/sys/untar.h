@@ -28,7 +28,7 @@ struct untar_entry {
     uint64_t        size;   /* of a file */
     uint32_t        mtime;  /* seconds since 1970; 0 if missing or out of range */
     bool            is_executable;
-    uint32_t        mtime_ns; /* its fraction, from a PAX record; else 0 */
+    uint32_t        mtime_ns; /* its fraction, from tar_begin_exact_file; else 0 */
 };
 
 /* Each callback may be NULL. An error stops the parsing, and untar_feed returns it. */

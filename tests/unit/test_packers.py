@@ -6,7 +6,6 @@ import os
 import subprocess
 import sys
 import tarfile
-import time
 import warnings
 from pathlib import Path, PureWindowsPath
 from typing import NamedTuple
@@ -210,17 +209,18 @@ def test_modification_times_keep_only_their_order_and_only_with_a_build_file(pac
     assert sent_times(2000) == times
 
 
-def test_with_collect_times_are_as_real_as_their_order_allows(pack):
-    year_2000, later = program.YEAR_2000, 1_600_000_000
-    times = {"a": (0, year_2000), "b": (5, year_2000 + 1), "c": (later - 99, later - 99), "d": (later + 0.1, later - 1),
-             "e": (later + 0.1, later - 1), "f": (later + 0.2, later)}
-    make([*times, "future"], {})
-    for name, (real, _) in times.items():
-        os.utime(name, (0, real))
-    os.utime("future", (0, time.time() + 10**6))
-    with tarfile.open(fileobj=io.BytesIO(pack(["."], collects=True)[0])) as tar:
-        assert [tar.getmember(name).mtime for name in times] == [sent for _, sent in times.values()]
-        assert later < tar.getmember("future").mtime <= time.time()
+def test_with_collect_only_the_order_of_times_changes_the_program(pack):
+    def packed(*times):
+        for name, real in zip("abc", times):
+            os.utime(name, (0, real))
+        return pack(["."], collects=True)[0]
+
+    make(["a", "b", "c"], {})
+    first = packed(0, 5, 5)
+    assert first == packed(1.6e9 + 0.1, 1.6e9 + 0.2, 1.6e9 + 0.2) == packed(1e9, 4e9, 4e9) != packed(5, 0, 0)
+    with tarfile.open(fileobj=io.BytesIO(first)) as tar:
+        assert [tar.getmember(name).mtime - program.ORDER_AFTER_DATA for name in "abc"] == [1, 0, 0]
+        assert max(member.mtime for member in tar) < 347155200  # from 1981 on, a worker of 0.4.0 would apply it
 
 
 # ---- large data ------------------------------------------------------------------------------
@@ -305,16 +305,28 @@ def test_data_beyond_the_limit_of_uploads_is_refused(pack, sizes):
         pack(["."], LIMITS)
 
 
-@pytest.mark.parametrize(("first", "collects"), [("Makefile", False), ("notes", True)])
-def test_data_keeps_its_place_in_the_order_of_times_and_its_time_after_an_edit(pack, first, collects):
+@pytest.mark.parametrize(("order", "before"), [("x a.bam a.bam.bai b.bam b.bam.bai", "x"),
+                                               ("a.bam a.bam.bai b.bam b.bam.bai x", ""),
+                                               ("a.bam x b.bam.bai b.bam a.bam.bai", "x b.bam.bai")])
+def test_with_collect_data_has_no_time_and_the_other_files_are_before_or_after_it(pack, order, before):
+    names = order.split()
+    make_sized({name: 3000 if name.endswith(".bam") else 1 for name in names})
+    for seconds, name in enumerate(names):
+        os.utime(name, (0, 1_600_000_000 + seconds))
+    with tarfile.open(fileobj=io.BytesIO(pack(["."], LIMITS, collects=True)[0]), ignore_zeros=True) as tar:
+        assert tar.getmember("a.bam").mtime == tar.getmember("b.bam").mtime == 0
+        assert [name for name in names if tar.getmember(name).mtime >= program.ORDER_BEFORE_DATA] == before.split()
+
+
+def test_data_keeps_its_place_in_the_order_of_times_and_its_time_after_an_edit(pack):
     def sent_times(*names):
         for seconds, name in enumerate(names):
             os.utime(name, (0, 1_600_000_000 + seconds))
-        with tarfile.open(fileobj=io.BytesIO(pack(["."], LIMITS, collects)[0]), ignore_zeros=True) as tar:
+        with tarfile.open(fileobj=io.BytesIO(pack(["."], LIMITS)[0]), ignore_zeros=True) as tar:
             return [tar.getmember(name).mtime for name in names]
 
-    make_sized({first: 1, "sim.c": 1, "ref.bin": 3000, "index": 1})
-    before, after = sent_times(first, "sim.c", "ref.bin", "index"), sent_times(first, "ref.bin", "sim.c")
+    make_sized({"Makefile": 1, "sim.c": 1, "ref.bin": 3000, "index": 1})
+    before, after = sent_times("Makefile", "sim.c", "ref.bin", "index"), sent_times("Makefile", "ref.bin", "sim.c")
     assert (before, after, before[2]) == (sorted(set(before)), sorted(set(after)), after[1])
 
 

@@ -21,6 +21,7 @@
 #include "common/clock.h"
 #include "common/str.h"
 #include "common/sys/ringbuf.h"
+#include "kinds/command/run/files/shared.h"
 #include "kinds/command/run/launch_impl.h"
 #include "kinds/command/run/sandbox/root_cache.h"
 #include "kinds/command/spec/fill.h"
@@ -200,7 +201,7 @@ static enum err start(struct run *r, int jobs)
            .file_count = l->file_count,
            .sandbox = l->sandbox ? &sandbox : NULL,
            .in_place = l->in_place,
-           .copy_time = r->origin.copy_time,
+           .copy_times = r->origin.copy_times,
            .is_stdin = c->input == INPUT_STDIN,
            .is_stdout = c->output == OUTPUT_STDOUT || ((l->is_sent || l->in_place) && jobs < 0),
            .jobs = jobs,
@@ -582,6 +583,15 @@ static enum err run_to_end(struct run *r)
     return e;
 }
 
+static struct copy_times choose_copy_times(const struct written_origin *origin)
+{
+    struct copy_times times = {.start = time(NULL) - 1}; /* no write of the program can result in this mtime */
+
+    for (int i = 0; i < origin->data_count; i++)
+        times.before_data = shared_time_before(origin->data[i].path, i ? times.before_data : times.start);
+    return times;
+}
+
 enum err launch_start(struct run *r, struct task *task, const struct launch *launch, int jobs)
 {
     enum err e;
@@ -596,12 +606,12 @@ enum err launch_start(struct run *r, struct task *task, const struct launch *lau
                       .leftovers = {.folder = -1, .work = -1},
                       .spool = {.rest = -1}};
     r->origin.sent = launch->sandbox ? launch->sandbox->program : NULL;
-    r->origin.copy_time = time(NULL) - 1; /* no write of the program can result in this mtime */
     if (launch->sandbox && launch->sandbox->data) {
         r->origin.data = launch->sandbox->data->entries;
         r->origin.data_count = launch->sandbox->data->entry_count;
         r->origin.has_mounts = sandbox_has_namespaces(launch->sandbox);
     }
+    r->origin.copy_times = choose_copy_times(&r->origin);
     memory_begin(r);
     if (r->command->timeout_s)
         r->deadline_ms = mono_ms() + r->command->timeout_s * 1000;

@@ -19,7 +19,6 @@ import stat
 import sys
 import sysconfig
 import tarfile
-import time
 import types
 import warnings
 from collections.abc import Collection, Iterable
@@ -42,6 +41,7 @@ MARSHAL_VERSION = 2 if sys.version_info < (3, 14) else marshal.version
 BUILD_FILES = {"Makefile", "makefile", "GNUmakefile", "build.ninja", "Snakefile"}
 YEAR_2000 = 946684800
 DATA_STEP_SECONDS = 1000  # with the most files that can be sent, the times are still in the past
+ORDER_AFTER_DATA, ORDER_BEFORE_DATA = 200_000_000, 201_000_000  # see common/job/time_order.h
 
 
 def check(paths: Iterable[Path]) -> None:
@@ -56,7 +56,7 @@ def archive(paths: Iterable[Path], modules: Iterable[Path] = (), data: Data | No
 
     What exceeds the limits of data is added to data instead. The same files give the same tar. Warns about omitted
     files. ValueError: two files would have the same name, or the files are too large.
-    collects: the calls collect their files, so the user's files get times.
+    collects: the calls collect their files, so the user's files keep the order of their times.
     """
     chosen, data = Selection(), data or Data()
     chosen.add_file(RUNNER, PACKAGE / "_worker/call.py")
@@ -190,22 +190,32 @@ def _compiled(source: bytes, name: str, runtime_path: Path | None) -> bytes:
 
 
 def _times(entries: dict[str, Path], timed: Collection[str], data: Collection[str]) -> dict[str, int]:
-    """Returns timestamps in the order of the real ones: for all entries if one is a build file, else for `timed`.
+    """Returns the mtimes for the tars: ordered times for all entries if one is a build file, else ranks for `timed`.
 
     pack_order_times of the C client has the same rules, and gives the reasons.
     """
     is_build = not BUILD_FILES.isdisjoint(map(posixpath.basename, entries))
     modified = {name: entries[name].stat().st_mtime_ns for name in (entries if is_build else timed)}
-    of_data, seconds, rank = set(map(modified.get, data)), {}, 0
+    of_data = {name: real for name, real in modified.items() if name in data}
+    return _build_times(modified, set(of_data.values())) if is_build else _ranks(modified, of_data)
+
+
+def _build_times(modified: dict[str, int], of_data: set[int]) -> dict[str, int]:
+    seconds, rank = {}, 0
     for number, real in enumerate(sorted(set(modified.values()))):
         rank += DATA_STEP_SECONDS - rank % DATA_STEP_SECONDS if real in of_data else number > 0
         seconds[real] = YEAR_2000 + rank
-    if not is_build and not data:
-        latest = int(time.time()) + 1
-        for real in reversed(seconds):
-            latest = min(latest - 1, real // 10**9)
-            seconds[real] = max(latest, seconds[real])
     return {name: seconds[real] for name, real in modified.items()}
+
+
+def _ranks(modified: dict[str, int], of_data: dict[str, int]) -> dict[str, int]:
+    ranked = {name: real for name, real in modified.items() if name not in of_data}
+    oldest = min((of_data or ranked).values(), default=0)
+    after_stale = [real + 1 for name, real in ranked.items() if real < of_data.get(name.rpartition(".")[0], real)]
+    data_time = max([oldest, *after_stale])
+    ranks = {real: rank for rank, real in enumerate(sorted(set(ranked.values()), reverse=True))}
+    return {name: (ORDER_BEFORE_DATA if real < data_time else ORDER_AFTER_DATA) + ranks[real]
+            for name, real in ranked.items()}
 
 
 def _add_path(tar: tarfile.TarFile, name: str, path: Path, mtime: int, *, is_code: bool, is_runtime: bool) -> None:

@@ -15,13 +15,14 @@
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "common/job/time_order.h"
 #include "kinds/command/run/files/folder.h"
 #include "kinds/command/run/files/unpack.h"
 
 struct copying {
-    int    folder;
-    time_t time;   /* shared by all files without a time, or the copy order would decide what make rebuilds */
-    void  *linked; /* a tree of struct linked (tsearch) */
+    int               folder;
+    struct copy_times times;
+    void             *linked; /* a tree of struct linked (tsearch) */
 };
 
 /* A file with several hard links, and the name of its first copy. */
@@ -47,14 +48,24 @@ static bool copy_bytes(int from, int to, off_t size)
     return true;
 }
 
-time_t copy_mtime(const struct stat *original, time_t time)
+/* Ranks are a second apart, since some tools see no fractions. After data, which may have just been unpacked, there is
+ * only one second for all of them. */
+struct timespec copy_mtime(const struct stat *original, struct copy_times times)
 {
-    return unpack_had_time(original) ? original->st_mtime : time;
+    long order = unpack_time_order(original), rank = order % ORDER_RANKS;
+
+    if (!order)
+        return (struct timespec){unpack_had_time(original) ? original->st_mtime : times.start, 0};
+    if (!times.before_data)
+        return (struct timespec){times.start - rank, 0};
+    if (order >= ORDER_BEFORE_DATA)
+        return (struct timespec){times.before_data - rank, 0};
+    return (struct timespec){times.start, (ORDER_RANKS - 1 - rank) * (1000000000 / ORDER_RANKS)};
 }
 
-static bool copy_file(const FTSENT *entry, int folder, const char *name, time_t now)
+static bool copy_file(const FTSENT *entry, int folder, const char *name, struct copy_times times)
 {
-    struct timespec time = {.tv_sec = copy_mtime(entry->fts_statp, now)};
+    struct timespec time = copy_mtime(entry->fts_statp, times);
     mode_t          mode = (entry->fts_statp->st_mode & ACCESSPERMS) | S_IWUSR;
     int             from = open(entry->fts_path, O_RDONLY | O_CLOEXEC);
     int             to = from < 0 ? -1 : openat(folder, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
@@ -89,7 +100,7 @@ static bool copy_linked_file(struct copying *c, const FTSENT *entry, const char 
         free(file);
         return linkat(c->folder, (*first)->name, c->folder, name, 0) == 0;
     }
-    if (copy_file(entry, c->folder, name, c->time))
+    if (copy_file(entry, c->folder, name, c->times))
         return true;
     tdelete(file, &c->linked, compare_inodes); /* the name may be that of a restored file or symlink */
     free(file);
@@ -113,7 +124,7 @@ static bool copy_entry(struct copying *c, const FTSENT *entry, const char *name)
         return true;
     case FTS_F:
         return entry->fts_statp->st_nlink > 1 ? copy_linked_file(c, entry, name)
-                                              : copy_file(entry, c->folder, name, c->time);
+                                              : copy_file(entry, c->folder, name, c->times);
     case FTS_SL:
         return copy_link(entry->fts_path, c->folder, name);
     default:
@@ -134,10 +145,10 @@ static bool is_folder(int at, const char *name)
     return fstatat(at, name, &s, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(s.st_mode);
 }
 
-enum err copy_folder(const char *from, int to, time_t time, struct fault *why)
+enum err copy_folder(const char *from, int to, struct copy_times times, struct fault *why)
 {
     FTS           *walk = fts_open((char *[]){(char *)from, NULL}, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
-    struct copying c = {.folder = to, .time = time};
+    struct copying c = {.folder = to, .times = times};
     FTSENT        *entry;
     mode_t         mask;
     enum err       e = ERR_OK;

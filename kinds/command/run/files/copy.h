@@ -10,12 +10,18 @@
 
 #include "common/err.h"
 
-/* Copies the contents of the folder `from` into the folder `to` (borrowed), preserving links. The copies are writable.
- * What `to` already has from a checkpoint stays. time: see copy_mtime. ERR_DISK_FULL, ERR_IO. */
-enum err copy_folder(const char *from, int to, time_t time, struct fault *why) MUST_CHECK;
+struct copy_times {
+    time_t start;       /* shared by all files without a time, or the copy order would decide what make rebuilds */
+    time_t before_data; /* earlier than the job's data; 0: it has none */
+};
 
-/* The mtime of a copy, in whole seconds: that of the original, or `time` if its tar gave it none. */
-time_t copy_mtime(const struct stat *original, time_t time);
+/* Copies the contents of the folder `from` into the folder `to` (borrowed), preserving links. The copies are writable.
+ * What `to` already has from a checkpoint stays. ERR_DISK_FULL, ERR_IO. */
+enum err copy_folder(const char *from, int to, struct copy_times times, struct fault *why) MUST_CHECK;
+
+/* The mtime of a copy: that of the original, times.start if its tar gave it none, or a recent one for its rank
+ * (common/job/time_order.h). */
+struct timespec copy_mtime(const struct stat *original, struct copy_times times);
 
 /* Copies the symlink `path` to `name` in the folder. False: see errno. */
 bool copy_link(const char *path, int folder, const char *name);

@@ -33,6 +33,14 @@ bool shared_mark(int folder, const char *path)
 
 bool shared_set_time(int folder, const char *path) { return set_time(folder, path, &(struct stat){0}); }
 
+/* The root is not marked, so its mtime is from the unpacking, which precedes the marking. */
+time_t shared_time_before(const char *root, time_t time)
+{
+    struct stat s;
+
+    return !stat(root, &s) && s.st_mtime - AGE_S <= time ? s.st_mtime - AGE_S - 1 : time;
+}
+
 bool folder_walk(const char *root, bool (*visit)(void *ctx, FTS *walk, FTSENT *entry), void *ctx)
 {
     FTS    *walk = fts_open((char *[]){(char *)root, NULL}, FTS_PHYSICAL | FTS_NOCHDIR, NULL);

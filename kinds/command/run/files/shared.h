@@ -34,6 +34,9 @@ bool shared_set_time(int folder, const char *path);
 /* Marks all files below root, and the folders that are shared as a whole. ERR_DISK_FULL, ERR_IO. */
 enum err shared_mark_all(const char *root, struct fault *why) MUST_CHECK;
 
+/* Returns `time`, or an earlier one if needed to precede the files without a time that were marked below root. */
+time_t shared_time_before(const char *root, time_t time);
+
 /* Calls visit for root and all below it, without following symlinks. False, as from visit: see errno. */
 bool folder_walk(const char *root, bool (*visit)(void *ctx, FTS *walk, FTSENT *entry), void *ctx);
 

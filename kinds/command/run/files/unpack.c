@@ -12,6 +12,7 @@
 
 #include "common/buf.h"
 #include "common/inflate.h"
+#include "common/job/time_order.h"
 #include "common/sha256.h"
 #include "common/sys/io.h"
 #include "common/sys/untar.h"
@@ -124,18 +125,28 @@ bool unpack_had_time(const struct stat *file)
     return file->st_mtime >= YEAR_1981 && file->st_mtim.tv_nsec != NO_TIME_NS;
 }
 
+static bool is_time_order(int64_t value) { return value >= ORDER_AFTER_DATA && value < ORDER_END; }
+
+long unpack_time_order(const struct stat *file)
+{
+    long value = file->st_mtime < YEAR_1981 ? (long)file->st_mtime : file->st_mtim.tv_nsec;
+
+    return is_time_order(value) ? value : 0;
+}
+
 static bool set_mtime(int file, time_t seconds, long nanoseconds)
 {
     return !futimens(file, (struct timespec[]){{.tv_nsec = UTIME_OMIT}, {seconds, nanoseconds}});
 }
 
 /* A cleaner that goes by age would remove a file of 1970 each time that it runs, and so restart every job. Such a file
- * gets the present time, if the file system can store the mark. */
+ * gets the present time, if the file system can store the mark or its place in the order as nanoseconds. */
 static bool set_file_time(const struct unpacking *u)
 {
+    long        mark = is_time_order(u->mtime) ? (long)u->mtime : NO_TIME_NS;
     struct stat s;
 
-    if (u->mtime < YEAR_1981 && set_mtime(u->file, u->begun, NO_TIME_NS) && !fstat(u->file, &s) && !unpack_had_time(&s))
+    if (u->mtime < YEAR_1981 && set_mtime(u->file, u->begun, mark) && !fstat(u->file, &s) && s.st_mtim.tv_nsec == mark)
         return true;
     return set_mtime(u->file, u->mtime, 0);
 }

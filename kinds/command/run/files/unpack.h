@@ -36,6 +36,9 @@ enum err unpack(int fd, uint64_t bytes, const struct unpack_order *order, const 
 /* Whether the tar had a time for this read-only file. If not, its mtime means nothing. */
 bool unpack_had_time(const struct stat *file);
 
+/* The value of time_order.h that the tar had for this read-only file, or 0. It overrides unpack_had_time. */
+long unpack_time_order(const struct stat *file);
+
 /* A program, packages or data, in a blob. */
 struct archive {
     const char *id; /* its SHA-256 */

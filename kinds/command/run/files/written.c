@@ -58,18 +58,20 @@ static bool has_sent_bytes(const struct written_entry *entry, off_t size)
 
 static bool may_be_copy(const struct walk *w, const struct written_entry *entry)
 {
-    return entry->sent >= 0 && w->origin->copy_time;
+    return entry->sent >= 0 && w->origin->copy_times.start;
 }
 
 /* A new mode alone loses no data, so it counts only with compares_bytes. */
 static bool is_untouched_file(const struct walk *w, const struct written_entry *entry, const struct stat *now)
 {
-    struct stat sent;
+    struct stat     sent;
+    struct timespec copied;
 
-    if (!may_be_copy(w, entry) || now->st_mtim.tv_nsec ||
+    if (!may_be_copy(w, entry) || (now->st_mtim.tv_nsec && now->st_mtime != w->origin->copy_times.start) ||
         fstatat(entry->sent, entry->name, &sent, AT_SYMLINK_NOFOLLOW) || !S_ISREG(sent.st_mode))
         return false;
-    if (now->st_size != sent.st_size || now->st_mtime != copy_mtime(&sent, w->origin->copy_time))
+    copied = copy_mtime(&sent, w->origin->copy_times);
+    if (now->st_size != sent.st_size || now->st_mtime != copied.tv_sec || now->st_mtim.tv_nsec != copied.tv_nsec)
         return false;
     return !w->compares_bytes || (!((now->st_mode ^ sent.st_mode) & S_IXUSR) && has_sent_bytes(entry, now->st_size));
 }
@@ -225,7 +227,7 @@ static void visit_data(struct walk *w, int folder, enum err *e)
 static enum err visit_folder(struct walk *w, struct written_entry entry, int sent)
 {
     int      folder = openat(entry.folder, entry.name, OPEN_FOLDER);
-    bool     is_gone = folder < 0 && errno == ENOENT, was_copied = sent >= 0 && w->origin->copy_time;
+    bool     is_gone = folder < 0 && errno == ENOENT, was_copied = sent >= 0 && w->origin->copy_times.start;
     bool     may_enter = folder >= 0 && w->depth < DEPTH_MAX && strlen(w->path) < FOLDER_PATH_MAX;
     enum err e = ERR_OK;
     long     count = may_enter ? visit_entries(w, folder, sent, visit_present, &e) : -1;

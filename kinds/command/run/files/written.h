@@ -8,10 +8,10 @@
 #define MILLRACE_COMMAND_WRITTEN_H
 
 #include <stdbool.h>
-#include <time.h>
 
 #include "common/err.h"
 #include "kinds/command/run/files/cache.h"
+#include "kinds/command/run/files/copy.h"
 
 enum written_type {
     WRITTEN_FILE,
@@ -40,9 +40,9 @@ struct written_entry {
 
 /* What a folder had when the program started. Zeroed: nothing. */
 struct written_origin {
-    const char         *sent;      /* the folder of the sent files; NULL: none */
-    time_t              copy_time; /* as given to copy_folder; 0: they were not copied here, so every file is new */
-    const char *const  *ignored;   /* paths that are neither entered nor reported; NULL-terminated, or NULL */
+    const char        *sent;       /* the folder of the sent files; NULL: none */
+    struct copy_times  copy_times; /* as given to copy_folder; zeros: they were not copied here, so every file is new */
+    const char *const *ignored;    /* paths that are neither entered nor reported; NULL-terminated, or NULL */
     enum written_hidden hidden;
 
     const struct cached *data; /* borrowed: the large data in the folder (data.h) */

@@ -80,10 +80,9 @@ static enum err put_file(const struct written_tar *t, const struct written_entry
         return skip(t, entry);
     mtime = s.st_mtime > 0 && s.st_mtime <= UINT32_MAX ? (uint32_t)s.st_mtime : 0;
     e = put_digest(t, entry);
-    if (!e && t->is_result && mtime)
-        e = tar_put_exact_time(mtime, (uint32_t)s.st_mtim.tv_nsec, t->put, t->ctx);
     if (!e)
-        e = tar_begin_file(path, (uint64_t)s.st_size, s.st_mode & S_IXUSR, mtime, t->put, t->ctx);
+        e = tar_begin_exact_file(path, (uint64_t)s.st_size, s.st_mode & S_IXUSR, mtime,
+                                 t->is_result ? (uint32_t)s.st_mtim.tv_nsec : 0, t->put, t->ctx);
     if (!e)
         e = filelist_copy(&(struct filelist){.what = "written files", .why = t->why}, fd, entry->path,
                           (uint64_t)s.st_size, t->put, t->ctx);

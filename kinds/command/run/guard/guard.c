@@ -300,7 +300,7 @@ static enum err copy_program(const struct guard_order *o, struct fault *why)
 {
     int      work = openat(o->folder->fd, SANDBOX_WORK, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     enum err e =
-        work < 0 ? refuse(why, "the private folder") : copy_folder(o->sandbox->program, work, o->copy_time, why);
+        work < 0 ? refuse(why, "the private folder") : copy_folder(o->sandbox->program, work, o->copy_times, why);
 
     close_end(&work);
     return e;

@@ -16,6 +16,7 @@
 
 #include <sys/types.h>
 
+#include "kinds/command/run/files/copy.h"
 #include "kinds/command/run/files/folder.h"
 #include "kinds/command/run/guard/permit.h"
 #include "kinds/command/run/guard/warm.h"
@@ -38,15 +39,15 @@ struct guard_order {
     const struct folder     *folder;
     const struct guard_file *files;
     size_t                   file_count;
-    time_t                   copy_time; /* for copy_folder */
+    struct copy_times        copy_times;
     bool                     is_stdin;  /* the first of them is its standard input, else /dev/null */
     bool                     is_stdout; /* its standard output has its own pipe, else it goes where its errors go */
     int                      jobs;      /* the socket of a kept process (kept.h); -1: none */
     char *const             *argv;
     char *const             *envp;
-    struct walls             walls;   /* its keepers: worker and executor; the guard adds the rest */
-    const struct sandbox    *sandbox; /* NULL: it sees what we see, and starts in the folder */
-    const struct warm       *warm;    /* a fork of this interpreter runs it in the sandbox; NULL: it is started anew */
+    struct walls             walls;    /* its keepers: worker and executor; the guard adds the rest */
+    const struct sandbox    *sandbox;  /* NULL: it sees what we see, and starts in the folder */
+    const struct warm       *warm;     /* a fork of this interpreter runs it in the sandbox; NULL: it is started anew */
     const struct in_place   *in_place; /* then it has no sandbox, and of the walls only the limit of memory; or NULL */
 };
 

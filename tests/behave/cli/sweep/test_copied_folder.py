@@ -12,7 +12,7 @@ from cli import JOB, Client
 from collecting import tree
 from harness import seconds_to_start
 from lacking import LANDLOCK
-from local_shell import SANDBOXES, no_workers  # noqa: F401 (fixture)
+from local_shell import KEY, SANDBOXES, no_workers, submit  # noqa: F401 (fixture)
 
 
 @pytest.fixture(scope="module", params=SANDBOXES)
@@ -64,6 +64,41 @@ def test_make__has_nothing_left_to_do_until_an_input_changes(client, sweep, here
     os.utime("input", ns=(0, os.stat("done").st_mtime_ns + 1))
     client.run("results", name, "--collect", ".")
     assert subprocess.call(["make", "-q"]) == 1
+
+
+@pytest.mark.not_core
+def test_large_data__has_its_place_among_recent_times(no_workers, sandbox, here):  # noqa: F811 (fixture)
+    gateway = no_workers.start_gateway(MILLRACE_PROGRAM_MAX=100_000)
+    client = Client(gateway.url, MILLRACE_API_KEY="one", XDG_STATE_HOME=here.parent / "state")
+    for order in ["b", "a", "data", "d", "c"], ["c", "data", "a", "b", "d"]:  # the second finds the data cached
+        times = {one: 1_600_000_000 + number for number, one in enumerate(order)}
+        for one in order:
+            (here / one).write_bytes(bytes(200_000 if one == "data" else 1))
+            os.utime(one, (0, times[one]))
+        client.run("run", "--with", ".", "--collect", ".", "--", "sh", "-c",
+                   f'test "$(echo $(ls -tr; find . -mtime +30))" = "{" ".join(order)}"', input="")
+        assert {one: os.stat(one).st_mtime for one in order} == times  # no copy counted as written
+    gateway.stop()
+
+
+@pytest.mark.not_core
+def test_reuse__survives_a_touch_that_keeps_the_order(client, here, name):
+    for seconds in 1_600_000_000, 1_700_000_000:
+        (here / "input").write_text(name)
+        os.utime("input", (0, seconds))
+        client.run("run", "--with", "input", "--collect", str(seconds), "--param", "reuse=1", "--",
+                   "sh", "-c", "date +%s%N > made", input="")
+    assert (here / "1600000000/made").read_text() == (here / "1700000000/made").read_text()
+
+
+@pytest.mark.not_core
+def test_exact_times__take_no_room_in_the_result(no_workers, sandbox):  # noqa: F811 (fixture)
+    job = submit(no_workers, "sh", "-c", "touch $(seq 100)", collect=1).json()["id"]
+    no_workers.wait_end(job)
+    result = no_workers.result(job, headers=KEY).content
+    assert len(result) < 110 * 512
+    listed = subprocess.run(["tar", "t"], input=result, capture_output=True, check=True)
+    assert b"100" in listed.stdout.split() and not listed.stderr
 
 
 @pytest.mark.not_core
