@@ -12,7 +12,7 @@
 #include "common/str.h"
 
 #define HEAD_BYTES 1024
-#define USUAL_NAMES "@(*token|*key|*curlrc|voucher)"
+#define USUAL_NAMES "@(*token|*key|*curlrc|*voucher)"
 #define DIGITS_MIN 24
 #define BASE64 "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 

@@ -4,6 +4,7 @@
 import contextlib
 import email.utils
 import errno
+import json
 import math
 import socketserver
 import ssl
@@ -16,9 +17,9 @@ from pathlib import Path
 import pytest
 
 from fleet import join
-from fleet.access import exposure, token_file
+from fleet.access import exposure, share, token_file
 from fleet.access.authority import Authority
-from fleet.folder import Refused
+from fleet.folder import Folder, Refused
 from fleet.joining import adapt, time_limit, reach
 from fleet.joining.private_folder import private_folder
 from harness import BUILD
@@ -173,6 +174,18 @@ def test_a_secret_may_not_be_where_jobs_read(tmp_path, monkeypatch, path):
     exposure.refuse_readable(dict.fromkeys(["/opt/token", "/etc/millrace/token", f"{tmp_path}/shown2"], ""), listed)
     with pytest.raises(Refused, match="move it"):
         exposure.refuse_readable({str(tmp_path / path): "move it"}, listed)
+
+
+def test_a_fleet_that_is_not_shared_warns_of_readable_vouchers(tmp_path, monkeypatch):
+    shown, listed = tmp_path / "shown", tmp_path / "own.json"
+    shown.mkdir()
+    listed.write_text(json.dumps({"own": {"interpreter": "/bin/sh", "folders": [str(shown)]}}))
+    monkeypatch.setenv("MILLRACE_EXEC_COMMAND", f"{BUILD}/millrace-exec-command")
+    monkeypatch.setenv("MILLRACE_ENVIRONMENTS_FILE", str(listed))
+    monkeypatch.setenv("MILLRACE_IN_PLACE_DIR", str(shown / "vouchers"))
+    assert share.describe_readable(Folder(tmp_path / "data"), 1) is None
+    (shown / "vouchers").mkdir()
+    assert "set MILLRACE_IN_PLACE_DIR" in share.describe_readable(Folder(tmp_path / "data"), 1)
 
 
 @pytest.mark.parametrize(("seconds", "slurm", "expected"), [

@@ -158,6 +158,16 @@ def test_the_secrets_of_a_fleet_are_never_sent(pack):
             pack([named])
 
 
+def test_a_voucher_is_never_sent(pack):
+    make(["a"], {})
+    for name in "voucher", "old-voucher":
+        Path(name).write_text("millrace-voucher-" + "0" * 64 + "\0PASSWORD=b\0")
+    assert listing(pack(["."])[0]) == ["a"]
+    os.rename("voucher", "b")
+    with pytest.raises(RefusedError, match="b has a secret of a fleet"):
+        pack(["."])
+
+
 @pytest.mark.parametrize("name", ["notes.txt", "data/7.csv"])
 def test_a_token_under_another_name_is_refused_in_the_program_and_in_data(pack, name):
     make_sized({"notes.txt": 1, "data/#.csv": (30, 100)})

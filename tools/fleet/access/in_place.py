@@ -37,18 +37,19 @@ def configure(env: dict[str, str], has_flag: bool, environments: Entries) -> Non
     if not environments:
         raise Refused("--in-place needs an environment for programs, and this machine has none; list one in "
                       "MILLRACE_ENVIRONMENTS_FILE")
-    _refuse_readable(environments)
+    exposure.refuse_readable(secret_places(), environments)
     env.update({SWITCH: "1", FOLDER: vouchers()})
 
 
 def refuse_readable_if_used(environments: Entries) -> None:
     """For a shared fleet. A worker without the flag may see the vouchers of another machine."""
     if os.path.isdir(vouchers()):
-        _refuse_readable(environments)
+        exposure.refuse_readable(secret_places(), environments)
 
 
-def _refuse_readable(environments: Entries) -> None:
-    exposure.refuse_readable({vouchers(): f"set {FOLDER} to another folder, also for the client"}, environments)
+def secret_places() -> dict[str, str]:
+    """As exposure.refuse_readable takes them."""
+    return {vouchers(): f"set {FOLDER} to another folder, also for the client"}
 
 
 def prune(url: str, authority: str) -> None:

@@ -109,7 +109,8 @@ def refuse_readable(folder: Folder, port: int, environments: token_file.Entries)
 
 def describe_readable(folder: Folder, port: int) -> str | None:
     """A warning for a running fleet that is not shared, if the user's own environments show one of its secrets."""
-    existing = {path: remedy for path, remedy in _secret_places(folder, port).items() if os.path.exists(path)}
+    places = _secret_places(folder, port) | in_place.secret_places()
+    existing = {path: remedy for path, remedy in places.items() if os.path.exists(path)}
     try:
         exposure.refuse_readable(existing, lists.read(lists.ENVIRONMENTS, os.environ))
     except (Refused, OSError) as problem:

@@ -12,8 +12,8 @@ from pathlib import Path
 
 HEAD_BYTES = 1024
 NEVER_SENT = "has a secret of a fleet, which is never sent; leave it out"
-USUAL_ENDS = "token", "key", "curlrc"
-TEXT = re.compile(rb"millrace-(token|owner)-[A-Za-z0-9+/]{24}")
+USUAL_ENDS = "token", "key", "curlrc", "voucher"
+TEXT = re.compile(rb"millrace-(token|owner|voucher)-[A-Za-z0-9+/]{24}")
 DATA_FOLDER_HAS = "lock", "state.json", "rabbitmq", "ready"
 # The path from the folder that has the name to the data folder.
 PLACES = {"password": ".", "worker-key": ".", "environments.json": ".", "rabbitmq": ".", "redis": ".",
@@ -21,7 +21,7 @@ PLACES = {"password": ".", "worker-key": ".", "environments.json": ".", "rabbitm
 
 
 def is_fleet_secret(path: Path, *, is_entry: bool) -> bool:
-    """True for a token or an owner's key under a usual name, and for the secret files and folders of a data folder.
+    """True for a token, an owner's key or a voucher under a usual name, and for the secrets of a data folder.
 
     is_entry: the path is no link, and its folder is known not to be secret.
     """
