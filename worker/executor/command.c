@@ -33,11 +33,17 @@ static const char help[] =
 
 task_run *const task_runs[KIND_COUNT] = {[KIND_ID_command] = command_run, [KIND_ID_run] = run_run};
 
+/* The hard limit stays, so that a run in place may ask for core files. All other programs lose it (walls_limits). */
+static bool disable_core_files(void)
+{
+    struct rlimit core;
+
+    return !getrlimit(RLIMIT_CORE, &core) && !setrlimit(RLIMIT_CORE, &(struct rlimit){0, core.rlim_max});
+}
+
 static void enter_jail(void)
 {
-    static const struct rlimit none = {0, 0};
-
-    if (setrlimit(RLIMIT_CORE, &none) || prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) || prctl(PR_SET_DUMPABLE, 0))
+    if (!disable_core_files() || prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) || prctl(PR_SET_DUMPABLE, 0))
         serve_die(NAME, "jail", strerror(errno));
     signal(SIGIO, SIG_IGN); /* the one signal that a program may still send us, as the owner of a pipe */
     tree_adopt();

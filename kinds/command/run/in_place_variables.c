@@ -31,6 +31,7 @@ char **in_place_variables(const struct task *task, char *const *client, const ch
     if (job) { /* scripts name their scratch folders after SLURM_JOB_ID, so the runs must not share the worker's */
         environment_put(&list, xprintf("SLURM_ARRAY_TASK_ID=%.*s", (int)strcspn(numbers + 1, "."), numbers + 1));
         environment_put(&list, xprintf("SLURM_JOB_ID=%s", job + 1));
+        environment_put(&list, xprintf("SLURM_JOBID=%s", job + 1));
     }
     if (job || has_allocation)
         environment_put(&list, xprintf("SLURM_CPUS_PER_TASK=%d", task->cores ? task->cores : 1));

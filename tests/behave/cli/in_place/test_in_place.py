@@ -58,6 +58,7 @@ def test_a_single_run(sh, line, output):
 
 def test_an_array_has_the_variables_of_slurm(sh):
     (sh.folder / "job").write_text('cd "$SLURM_SUBMIT_DIR"; touch id-$SLURM_JOB_ID array-$SLURM_ARRAY_JOB_ID\n'
+                                   '[ "$SLURM_JOBID" = "$SLURM_JOB_ID" ] || exit 1\n'
                                    "echo $# $SLURM_ARRAY_TASK_ID $SLURM_ARRAY_TASK_{COUNT,MIN,MAX,STEP} "
                                    "$SLURM_CPUS_PER_TASK")
     done = sh("millrace sweep --in-place --array 0-11:5 --param cores=2 -- bash -u job")
@@ -84,6 +85,13 @@ def test_variables_stay_in_a_private_file_until_no_retry_is_possible(sh, fleet):
 def test_forgetting_the_failed_jobs_removes_the_file(sh):
     sh(f"millrace forget --group {fail(sh)['group']}")
     assert not sh.vouchers()
+
+
+@pytest.mark.not_core
+def test_only_a_run_in_place_may_ask_for_core_files(sh):
+    line = "bash -ec 'ulimit -c; ulimit -Sc hard; ulimit -c'"
+    assert sh(f"millrace run --in-place -- {line}").stdout == "0\n" + sh("ulimit -Hc").stdout
+    assert sh(f"millrace run -- {line}").stdout == "0\n0\n"
 
 
 def test_other_jobs_keep_their_sandbox(sh):
