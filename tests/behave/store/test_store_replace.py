@@ -131,3 +131,46 @@ def test_job_that_replaces_another__takes_its_place_even_if_an_older_worker_has_
     assert store.accept(new) == "ok"
     assert store.record(old)["replaced-by"] == new.id
     assert counts(store, group) == {"accepted": 1, "in-progress": 1}
+
+
+# ---- jobs in place
+
+
+def run_in_place(store):
+    """Returns a job whose lease has ended, but whose guard lets it run for a day."""
+    job = submit(store, store.make_set(), "pending")
+    store.leased(job, lease=0, guard=DAY)
+    return job
+
+
+def pass_deadline(store, job):
+    store.r.hset(f"job:{job.id}", "deadline", 1)
+    return store.claim(job, "w2", guard=DAY)[0]
+
+
+@pytest.mark.not_core
+def test_run_in_place__outlasts_its_deadline_and_a_refused_pool_until_its_guard_ends_it(store):
+    def refuse():
+        store.call("place", job.id, job.born(), "", "no such pool", DAY, KEPT_MAX, "packed")
+        return store.state(job)
+
+    job = run_in_place(store)
+    assert pass_deadline(store, job) == "held"
+    assert refuse() == "in-progress"
+    store.r.hset(f"job:{job.id}", mapping={"lease": 1, "started": 1})
+    assert refuse() == "failed"
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize("end", [store_scripts.Store.cancel, pass_deadline])
+def test_cancelled_run_in_place__is_awaited_also_by_the_replacement_of_its_replacement(store, end):
+    old = run_in_place(store)
+    store.cancel(old)
+    assert store.call("retry", old.id)[0] == "refused"
+    replace(store, str(uuid.uuid4()))
+    end(store, relay(store))
+    assert replace(store, str(uuid.uuid4()))[:2] == (1, 0)
+    last = relay(store)
+    word, _, _, attempt = store.claim(last, "w2", guard=DAY)
+    assert word == "held" and attempt.startswith(old.id)
+    assert store.claim(last, "w2", guard=DAY, killed=attempt)[0] == "run"

@@ -203,6 +203,18 @@ def test_a_job_in_the_outbox_neither_stops_the_search_nor_causes_a_suspicion(sto
     assert set(watch(store)) == ids(queued)
 
 
+@pytest.mark.not_core
+def test_a_job_that_may_still_run_in_place_does_not_fail(store):
+    job = make_pending(store)
+    store.leased(job)
+    store.r.hset(f"job:{job.id}", mapping={"guard": DAY, "started": 1})
+    watch(store, 2 * TEN_MINUTES)
+    assert store.state(job) == "in-progress"
+    store.r.hset(f"job:{job.id}", "guard", MINUTE)
+    watch(store)
+    assert store.record(job)["code"] == "message-lost"
+
+
 def test_a_job_without_a_copy_fails_after_ten_minutes_of_empty_queues(store):
     name = store.make_set()
     job = make_pending(store, group=name)

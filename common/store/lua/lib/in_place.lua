@@ -19,6 +19,12 @@ local function in_place()
                          till = math.max(r[3] or 0, r[5] or 0) + (r[4] or guard)}
     end
 
+    -- For a job in progress. Until this is false, only its worker may fail it: a retry starts without waiting.
+    function t.may_still_run(id, now)
+        local a = call('HEXISTS', 'job:' .. id, 'guard') == 1 and last_attempt(id)
+        return a and now < a.till
+    end
+
     -- Returns the answer `held` if an earlier attempt may still run. b: the claim's decoded `born`, whose `killed` is
     -- the name of an attempt that is known to have ended. is_held: the job has an owner.
     function t.await_end(id, b, now, is_held)

@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: copies enqueued rare shortfall tiles transition
+-- uses: copies enqueued in_place rare shortfall tiles transition
 -- lost - publishes jobs again whose message may be lost. docs/internals/delivery.md has the rules.
 --
 -- lost(epoch, 'look', queue, counted): finds the suspects of a work queue. counted: JSON of what the broker has said:
@@ -241,7 +241,8 @@ local function settle_job(id, at)
     end
     local bytes = send_again(id, parent, number)
     -- A tile without its parent's data waits for the parent's next visit.
-    if not bytes and not parent and s.idle and s.looked - math.max(s.idle, at or suspect_at) >= IDLE_MS then
+    if not bytes and not parent and s.idle and s.looked - math.max(s.idle, at or suspect_at) >= IDLE_MS and
+        (at or not in_place().may_still_run(id, now)) then
         transition.fail(transition.read(id), now, ARGV[4], 'message-lost',
                         'no queue and no worker has its message any more, and its input was only there; ' ..
                             'submit the job again')
