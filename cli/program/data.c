@@ -256,6 +256,7 @@ enum outcome data_split(struct cli *cli, struct sent_program *program)
 {
     struct split_limits limits = {UINT64_MAX, UINT64_MAX};
     enum outcome        o = program->is_dry && !program->had_data ? EXIT_OK : get_limits(cli, &limits);
+    struct buf          notice = {0};
     int                 parts;
 
     if (o)
@@ -264,6 +265,9 @@ enum outcome data_split(struct cli *cli, struct sent_program *program)
     parts = split_files(&program->files, limits);
     if (parts < 0)
         return refuse(&program->files, limits);
-    pack_order_times(&program->files, program->collects);
+    pack_order_times(&program->files, program->collects, &notice);
+    if (notice.len)
+        complain("%s, or use run or sweep --in-place", notice.data);
+    buf_free(&notice);
     return addresses_check(&program->files, limits.data ? DATA_VALUES_MAX - parts : 0);
 }

@@ -4,6 +4,7 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fnmatch.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -22,6 +23,7 @@
 
 #define DEPTH_MAX 64
 #define FILES_MAX ((size_t)(SPLIT_PARTS_MAX + 1) * SPLIT_ENTRIES_MAX)
+#define COPY_NAMES "*.@(gz|bgz|bz2|xz|zst|zip|tar|bak|old|orig)" /* no index; the Python client has the same list */
 #define YEAR_2000 946684800
 #define DATA_STEP_SECONDS 1000 /* with FILES_MAX files, the times are still in the past */
 
@@ -605,10 +607,29 @@ static void set_ranks(struct file_list *list)
     file_list_sort(list);
 }
 
-void pack_order_times(struct file_list *list, bool collects)
+/* An index that is data has no rank. */
+static void note_stale_data(const struct file_list *list, struct buf *notice)
 {
-    if (has_build_file(list))
+    const char *first = NULL;
+    size_t      count = 0;
+
+    for (const struct sent_file *file = list->files; file < list->files + list->count; file++)
+        if (file->part > PART_PROGRAM && is_stale_index(list, file) && fnmatch(COPY_NAMES, file->name, FNM_EXTMATCH))
+            first = count++ ? first : file->name;
+    if (!first)
+        return;
+    buf_printf(notice, "%s is older than %.*s", first, (int)(strrchr(first, '.') - first), first);
+    if (count > 1)
+        buf_printf(notice, " (%zu such pairs)", count);
+    buf_text(notice, ", which jobs cannot see because large data has no times; if it is out of date, make it again");
+}
+
+void pack_order_times(struct file_list *list, bool collects, struct buf *notice)
+{
+    if (has_build_file(list)) {
         set_build_times(list);
-    else if (collects && list->count)
+    } else if (collects && list->count) {
         set_ranks(list);
+        note_stale_data(list, notice);
+    }
 }

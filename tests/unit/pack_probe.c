@@ -11,12 +11,12 @@
 #include "cli/program/tar_stream.h"
 
 static enum err put_tars(struct file_list *list, struct split_limits limits, bool collects, struct buf *out,
-                         struct fault *why)
+                         struct buf *notice, struct fault *why)
 {
     int      parts = split_files(list, limits);
     enum err e = parts < 0 ? fault_set(why, ERR_TOO_LARGE, "the data does not fit") : ERR_OK;
 
-    pack_order_times(list, collects);
+    pack_order_times(list, collects, notice);
     for (int part = PART_PROGRAM; part <= parts && !e; part++)
         e = tar_stream_all(list, part, out, why);
     return e;
@@ -43,7 +43,7 @@ int main(int argc, char **argv)
     }
     e = pack_list(paths, modules, NULL, &list, &notice, &why);
     if (!e)
-        e = put_tars(&list, limits, collects, &tars, &why);
+        e = put_tars(&list, limits, collects, &tars, &notice, &why);
     if (e || notice.len)
         fputs(e ? why.detail : notice.data, stderr);
     if (!e)

@@ -328,6 +328,17 @@ def test_with_collect_data_has_no_time_and_the_other_files_are_before_or_after_i
         assert [name for name in names if tar.getmember(name).mtime >= program.ORDER_BEFORE_DATA] == before.split()
 
 
+@pytest.mark.parametrize(("order", "warning"), [
+    ("a.fa.bwt a.fa", "a.fa.bwt is older than a.fa"), ("a.sa a.bwt a", "a.bwt is older than a (2 such pairs)"),
+    ("a.fa.gz a.fa a.fa.bwt", ""), ("a.fa.bwt a.fa Makefile", "")])
+def test_with_collect_a_stale_index_that_is_data_gets_a_warning(pack, order, warning):
+    make_sized(dict.fromkeys(order.split(), 3000))
+    for seconds, name in enumerate(order.split()):
+        os.utime(name, (0, 1_600_000_000 + seconds))
+    assert pack(["."], LIMITS, collects=True)[1].partition(", which")[0] == warning
+    assert not pack(["."], LIMITS)[1]
+
+
 def test_data_keeps_its_place_in_the_order_of_times_and_its_time_after_an_edit(pack):
     def sent_times(*names):
         for seconds, name in enumerate(names):

@@ -39,6 +39,7 @@ CLIENT_ONLY = re.compile(r"millrace/(README\.md|packer/(?!(__init__|encoding|fle
 MARSHAL_VERSION = 2 if sys.version_info < (3, 14) else marshal.version
 # Files of build tools that compare timestamps. The C client has the same list.
 BUILD_FILES = {"Makefile", "makefile", "GNUmakefile", "build.ninja", "Snakefile"}
+COPY_ENDS = ".gz", ".bgz", ".bz2", ".xz", ".zst", ".zip", ".tar", ".bak", ".old", ".orig"  # of files that are no index
 YEAR_2000 = 946684800
 DATA_STEP_SECONDS = 1000  # with the most files that can be sent, the times are still in the past
 ORDER_AFTER_DATA, ORDER_BEFORE_DATA = 200_000_000, 201_000_000  # see common/job/time_order.h
@@ -98,6 +99,8 @@ def _divide(chosen: Selection, code: dict[str, bool], data: Data, collects: bool
         rest, entries = _tar(chosen, code, mtimes, without=taken, with_bytecode=with_bytecode)
         if len(taken) == len(data.files) or len(rest) <= data.limits.program and entries <= split.ENTRIES_MAX:
             data.archives = [DataArchive(part, mtimes) for part in parts]
+            if collects:
+                _warn_of_stale_data({name: chosen.entries[name] for name in taken if name not in mtimes})
             return rest
         room //= 2  # the weights lack the PAX headers of names that are not ASCII
 
@@ -216,6 +219,17 @@ def _ranks(modified: dict[str, int], of_data: dict[str, int]) -> dict[str, int]:
     ranks = {real: rank for rank, real in enumerate(sorted(set(ranked.values()), reverse=True))}
     return {name: (ORDER_BEFORE_DATA if real < data_time else ORDER_AFTER_DATA) + ranks[real]
             for name, real in ranked.items()}
+
+
+def _warn_of_stale_data(untimed: dict[str, Path]) -> None:
+    stale = [(name, stem) for name, path in untimed.items()
+             if (stem := name.rpartition(".")[0]) in untimed and not name.endswith(COPY_ENDS)
+             and path.stat().st_mtime_ns < untimed[stem].stat().st_mtime_ns]
+    if stale:
+        index, source = min(stale)
+        count = f" ({len(stale)} such pairs)" if len(stale) > 1 else ""
+        warnings.warn(f"{index} is older than {source}{count}, which jobs cannot see because large data has no times; "
+                      "if it is out of date, make it again", stacklevel=2)
 
 
 def _add_path(tar: tarfile.TarFile, name: str, path: Path, mtime: int, *, is_code: bool, is_runtime: bool) -> None:

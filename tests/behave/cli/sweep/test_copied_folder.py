@@ -82,6 +82,18 @@ def test_large_data__has_its_place_among_recent_times(no_workers, sandbox, here)
 
 
 @pytest.mark.not_core
+def test_stale_index__that_is_large_data_gets_a_warning(no_workers, here):  # noqa: F811 (fixture)
+    gateway = no_workers.start_gateway(MILLRACE_PROGRAM_MAX=100_000)
+    client = Client(gateway.url, MILLRACE_API_KEY="one", XDG_STATE_HOME=here.parent / "state")
+    for one in "a.fa", "a.fa.bwt":
+        (here / one).write_bytes(bytes(200_000))
+    os.utime("a.fa.bwt", (0, 0))
+    said = client.run("sweep", "--detach", "--with", ".", "--collect", ".", "--", "true", ":::", 1, 2).stderr
+    assert said.count("a.fa.bwt is older than a.fa") == 1
+    gateway.stop()
+
+
+@pytest.mark.not_core
 def test_reuse__survives_a_touch_that_keeps_the_order(client, here, name):
     for seconds in 1_600_000_000, 1_700_000_000:
         (here / "input").write_text(name)
