@@ -28,7 +28,7 @@ LARGE = bytes(300_000)  # too large for an AMQP message
 RARE = {"Verified.unchecked", "Ready.unconfirmed", "Ready.warnings", "Job.next_attempt_at", "Job.resumed_from",
         "AuditException.kind", "AuditException.suspected", "Why.until", "Why.tiles", "JobResult.output",
         "Job.process", "Ready.store_needs", "Job.warning", "JobResult.warning", "JobAnswer.warning",
-        "AuditException.pool", "Job.starts", "JobResult.starts"}
+        "AuditException.pool"}
 # These need an S3 server, and have a test of their own.
 OBJECT_PATHS = ("/objects", "/jobs/{id}/objects", "/blobs/{id}/urls")
 OBJECT_FIELDS = re.compile(r"(Written|Blob(Step|Url)|Object(Page|Entry|Operand))\."
@@ -96,7 +96,7 @@ def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
                                         "builder": {"uv": "/bin/false", "indexes": ["http://127.0.0.1:1/simple"]}}))
     fleet = make_standing_fleet(standing_servers, MILLRACE_COMMANDS_FILE=commands,
                                 MILLRACE_ENVIRONMENTS_FILE=environments, MILLRACE_PROGRAM_KEY_FILE=keys,
-                                MILLRACE_CALLBACK_HOSTS="127.0.0.1")
+                                MILLRACE_CALLBACK_HOSTS="127.0.0.1", MILLRACE_IN_PLACE_OWNER="ann")
     fleet.start_gateway(MILLRACE_HOLD_SECONDS=1)
     fleet.start_worker(MILLRACE_KINDS="hash,matrix,spin,image", MILLRACE_SLOTS=2)
     fleet.keys = keys
@@ -450,6 +450,14 @@ def replaced_job(client):
     client("POST", "/jobs/retry", 422, query=f"group={group}&program={'0' * 64}", headers=SENDER)
 
 
+def job_in_place(client):
+    """It fails for its seal, which counts as a start."""
+    group = client("POST", "/groups", 201).json()["id"]
+    client.end(client.submit("/jobs/run", f"env=in+place&arg=true&set=MILLRACE_VOUCHER%3Dnone&group={group}"))
+    result = client("GET", "/groups/{id}/results", 200, group).json()
+    client.contract.validate({"$ref": "#/components/schemas/JobResult"}, result)
+
+
 def program_calls(client):
     program = client("PUT", "/programs", 201, query="name=run.sh", data=b"echo").json()["id"]
     client("PUT", "/programs", 200, query="name=run.sh", data=b"echo")
@@ -503,6 +511,7 @@ def program_calls(client):
     eventually(lambda: "more_slots" in client("GET", "/workers", 200).text)
     client("DELETE", "/jobs/{id}", 202, large)
     replaced_job(client)
+    job_in_place(client)
     client("DELETE", "/jobs/{id}/result", 204, first["id"])
     client("POST", "/jobs/run", 410, query=f"arg=rev&result={first['id']}/x", data=b"x")
     assert client("GET", "/environments", 200).json()["environments"][0]["versions"] == {}

@@ -6,8 +6,8 @@ import sys
 import pytest
 
 import lacking
-from harness import eventually
-from in_place import Shell, start_gateway, start_willing
+from harness import eventually, refused
+from in_place import OTHER, OWNER, Shell, start_gateway, start_willing
 
 # The first attempt runs until it is killed or the file `go` appears. It fails if another attempt has the lock.
 ALONE = """exec 9> lock; flock -n 9 || exit 1
@@ -80,6 +80,24 @@ def test_a_host_without_a_sandbox_runs_only_jobs_in_place(sh, fleet):
     start_willing(fleet, within=[sys.executable, lacking.__file__, "namespaces,landlock"], MILLRACE_ONE_OWNER=0)
     sh.await_why({"id": sh("millrace submit -- echo a").stdout.strip()}, "lacks a sandbox")
     assert sh("millrace run --in-place -- echo b").stdout == "b\n"
+
+
+@pytest.mark.not_core
+def test_only_the_owner_replays_a_dead_message(sh, fleet):
+    job = sh.detach(f"touch go; {ALONE}")
+    with fleet.servers.amqp() as connection:
+        channel = connection.channel()
+        channel.basic_nack(eventually(lambda: channel.basic_get("millrace.run")[0]).delivery_tag, requeue=False)
+
+    def replay(headers):
+        eventually(lambda: fleet.call("GET", "/dead").json().get("dead"), 60)
+        return fleet.call("POST", f"/dead/{job['id']}/replay", headers=headers)
+
+    for headers in OTHER, {}:
+        refused(replay(headers), 403, "not-allowed", "owner")
+    assert replay(OWNER).status_code == 202
+    start_willing(fleet)
+    assert_completes(sh, job, ["1"])
 
 
 @pytest.mark.not_core
