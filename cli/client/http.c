@@ -447,6 +447,8 @@ void http_free(struct http *h)
 
 const char *http_url(const struct http *h) { return h->urls[h->current]; }
 
+const char *http_authorization(const struct http *h) { return h->bearer ? h->bearer : ""; }
+
 void http_start(struct http *h, struct transfer *t)
 {
     struct exchange *x = xcalloc(1, sizeof *x);

@@ -123,6 +123,9 @@ int64_t http_limit_wait(struct http *h, int64_t retry_after_ms, const char *reas
 /* Of the gateway that is asked first now. */
 const char *http_url(const struct http *h);
 
+/* The header with the key, which is secret; "" without one. */
+const char *http_authorization(const struct http *h);
+
 /* One call, to its end; others go on beside it. A signal ends it, also one that came before, unless forgiven. */
 enum outcome http_do(struct http *h, struct transfer *t);
 void         http_forgive(struct http *h); /* the signals so far */

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* vouchers.c - the file `jobs` beside a voucher is JSON: url, collection, id, seen (ms) and has_ended.
+/* vouchers.c - the file `jobs` beside a voucher is JSON: url, collection, id, seen (ms) and ended_in (a view, or "").
  *
- * A gateway that does not know the jobs may be that of another fleet on the same port, or may have lost records whose
- * messages still wait. So its 404 counts at once only for jobs that were seen to end. */
+ * A gateway that does not know the jobs may be that of another fleet on the same port, may hide them from this key,
+ * or may have lost records whose messages still wait. So its 404 counts at once only for jobs that were seen to end in
+ * the same view: a digest of the key and of the store's epoch, which differs between fleets and after a restart. */
 #include "cli/client/vouchers.h"
 
 #include <dirent.h>
@@ -13,6 +14,7 @@
 
 #include "cli/client/jobs.h"
 #include "common/clock.h"
+#include "common/sha256.h"
 #include "common/str.h"
 #include "common/voucher/voucher.h"
 
@@ -40,11 +42,11 @@ static void store_note(const char *path, const json_t *note)
     free(draft);
 }
 
-static void note_seen(const struct cli *cli, json_t *note, bool has_ended)
+static void note_seen(const struct cli *cli, json_t *note, const char *ended_in)
 {
     json_object_set_new(note, "url", json_string(http_url(cli->http)));
     json_object_set_new(note, "seen", json_integer(wall_ms()));
-    json_object_set_new(note, "has_ended", json_boolean(has_ended));
+    json_object_set_new(note, "ended_in", json_string(ended_in));
 }
 
 void vouchers_note(const struct cli *cli, const char *root, const char *voucher, const char *collection, const char *id)
@@ -52,7 +54,7 @@ void vouchers_note(const struct cli *cli, const char *root, const char *voucher,
     char   *path = note_path(root, voucher);
     json_t *note = json_pack("{s:s, s:s}", "collection", collection, "id", id);
 
-    note_seen(cli, note, false);
+    note_seen(cli, note, "");
     store_note(path, note);
     json_decref(note);
     free(path);
@@ -125,25 +127,49 @@ static enum need ask(struct cli *cli, json_t *note)
     return need;
 }
 
-/* ---- pruning ---- */
-
-static bool is_given_up(const json_t *note)
+/* Returns view, after filling it if it was "". It stays "" without an answer. */
+static const char *get_view(struct cli *cli, char view[SHA256_HEX_BYTES])
 {
-    return json_is_true(json_object_get(note, "has_ended")) || wall_ms() - count_of(note, "seen") > UNKNOWN_S * 1000;
+    enum need   failure;
+    json_t     *stats = *view ? NULL : get(cli, xstrdup("/stats"), &failure);
+    int64_t     epoch = count_of(stats, "epoch");
+    const char *key = http_authorization(cli->http);
+
+    if (epoch) {
+        struct sha256 *sum = sha256_new();
+
+        sha256_add(sum, &epoch, sizeof epoch);
+        sha256_add(sum, key, strlen(key));
+        sha256_hex(sum, view);
+        sha256_free(sum);
+    }
+    json_decref(stats);
+    return view;
 }
 
-/* Returns false if the gateway does not answer. */
-static bool prune(struct cli *cli, const char *root, const char *voucher, bool is_any_url)
+/* ---- pruning ---- */
+
+static bool is_given_up(struct cli *cli, const json_t *note, char view[SHA256_HEX_BYTES])
+{
+    const char *ended_in = text_of(note, "ended_in");
+
+    if (wall_ms() - count_of(note, "seen") > UNKNOWN_S * 1000)
+        return true;
+    return *ended_in && !strcmp(ended_in, get_view(cli, view));
+}
+
+/* Returns false if the gateway does not answer. view: for get_view. */
+static bool prune(struct cli *cli, const char *root, const char *voucher, bool is_any_url, char view[SHA256_HEX_BYTES])
 {
     char     *path = note_path(root, voucher);
     json_t   *note = json_load_file(path, 0, NULL);
     bool      is_ours = !strcmp(text_of(note, "url"), http_url(cli->http));
     enum need need = note && (is_ours || is_any_url) ? ask(cli, note) : NEED_UNKNOWN;
 
-    if (need == NEED_NONE || (need == NEED_UNKNOWN && is_ours && is_given_up(note))) {
+    if (need == NEED_NONE || (need == NEED_UNKNOWN && is_ours && is_given_up(cli, note, view))) {
         voucher_remove(root, voucher);
     } else if (need == NEED_TO_RUN || need == NEED_TO_RETRY) {
-        note_seen(cli, note, need == NEED_TO_RETRY);
+        note_seen(cli, note, need == NEED_TO_RETRY ? get_view(cli, view) : "");
         store_note(path, note);
     }
     json_decref(note);
@@ -153,7 +179,9 @@ static bool prune(struct cli *cli, const char *root, const char *voucher, bool i
 
 void vouchers_prune_one(struct cli *cli, const char *root, const char *voucher)
 {
-    (void)prune(cli, root, voucher, true);
+    char view[SHA256_HEX_BYTES] = "";
+
+    (void)prune(cli, root, voucher, true, view);
 }
 
 /* Seconds since a file of a voucher was written; -1 if there is none. */
@@ -172,6 +200,7 @@ void vouchers_prune(struct cli *cli, bool is_any_url, int rest_s)
     char *root = voucher_root();
     DIR  *all = root ? opendir(root) : NULL;
     bool  has_answer = true;
+    char  view[SHA256_HEX_BYTES] = "";
 
     for (const struct dirent *entry; all && has_answer && (entry = readdir(all));) {
         const char *id = entry->d_name;
@@ -179,7 +208,7 @@ void vouchers_prune(struct cli *cli, bool is_any_url, int rest_s)
         int64_t     checked_s = written_s < 0 ? -1 : age_s(root, id, "jobs");
 
         if (checked_s >= rest_s)
-            has_answer = prune(cli, root, id, is_any_url);
+            has_answer = prune(cli, root, id, is_any_url, view);
         else if (checked_s < 0 && written_s > UNKNOWN_S) /* its client died during the submit */
             voucher_remove(root, id);
     }

@@ -101,6 +101,25 @@ def test_only_the_owner_replays_a_dead_message(sh, fleet):
 
 
 @pytest.mark.not_core
+def test_a_404_removes_the_private_file_only_for_the_same_fleet_and_key(sh, fleet):
+    first, second = (sh.detach("true") for _ in range(2))
+    sh(f"millrace cancel {first['id']} {second['id']}; millrace prune")
+    store, gateway = fleet.servers.store(), fleet.gateways[0]
+    store.delete(f"set:{first['group']}")  # as by its expiry
+    sh("millrace --key two prune")
+    assert len(sh.vouchers()) == 2
+    sh("millrace prune")
+    assert len(sh.vouchers()) == 1
+    gateway.kill9()  # it would restore the groups
+    store.flushall()  # as with another data folder
+    gateway.start()
+    gateway.wait_ready()
+    eventually(lambda: fleet.call("GET", f"/groups/{second['group']}").status_code == 404, 60)
+    sh("millrace prune")
+    assert len(sh.vouchers()) == 1
+
+
+@pytest.mark.not_core
 def test_the_allocation_is_the_workers(sh, fleet):
     start_willing(fleet, SLURM_JOB_ID=2, SLURM_CPUS_PER_TASK=64, SLURM_ARRAY_TASK_ID=9)
     line = "SLURM_JOB_ID=1 SLURM_NTASKS=5 millrace run --in-place -- env | grep ^SLURM | sort"
