@@ -207,56 +207,74 @@ def test_a_lost_record_regains_its_idempotency_key_and_group(store, step):
     assert store.create(Job(store, idem="a", digest="d"))[:2] == ["exists", job.id]
 
 
-@pytest.mark.parametrize("way", ["claim", "due", "bundle"])
-@pytest.mark.parametrize("key, digest, later_ms, jobs", [
-    ("a", "d", 61_000, 1), ("a", "other", 61_000, 2), ("a", "d", 5000, 2), ("reuse:d.0", "d", 61_000, 2)])
-def test_a_submit_that_is_repeated_after_a_long_outage_makes_one_job(store, way, key, digest, later_ms, jobs):
-    """The first submit has published its message, and its unconfirmed record has expired."""
-    first = Job(store, idem=key, digest="d")
-    first.created = int(store.epoch) // 1000
+def pass_a_day(store):
+    """For records and their Idempotency-Keys."""
+    for key in store.r.keys("job:*") + store.r.keys("idem:*"):
+        if 0 < store.r.ttl(key) <= 86400:
+            store.r.delete(key)
+
+
+def jobs_after_a_repeat(store, first, way="claim", digest="d"):
     deliver = {"claim": lambda: store.claim(first), "bundle": Bundle(store, first).finish,
                "due": lambda: store.call("due", first.id, first.epoch, first.born())}[way]
     store.new_epoch()
-    repeat = Job(store, idem=key, digest=digest)
-    repeat.created = first.created + later_ms
-    store.create(repeat)
-    store.accept(repeat)
-    deliver()
-    assert store.stats()["jobs"]["accepted"] == jobs and states(store, repeat) == ["pending"]
-
-
-def jobs_after_a_repeat(store, first):
-    repeat = Job(store, idem="a", digest="d")
+    repeat = Job(store, idem=first.idem, digest=digest)
     repeat.created = first.created + 61_000
     store.create(repeat)
     store.accept(repeat)
-    store.claim(first)
+    deliver()
+    assert states(store, repeat) == ["pending"] and store.r.get(f"idem:{first.idem}").decode() == repeat.id
     return store.stats()["jobs"]["accepted"]
 
 
-@pytest.mark.parametrize("a_program_survives", [True, False])
-@pytest.mark.parametrize("ms_after_the_loss, restarts, jobs", [(-1, 0, 2), (-1, 2, 2), (0, 1, 1)])
-def test_a_repeated_key_drops_no_job_whose_record_was_lost_with_all_data(store, a_program_survives, ms_after_the_loss,
-                                                                         restarts, jobs):
+@pytest.mark.parametrize("way", ["claim", "due", "bundle"])
+@pytest.mark.parametrize("key, digest, jobs", [("a", "d", 1), ("a", "other", 2), ("reuse:d.0", "d", 2)])
+def test_a_submit_that_is_repeated_after_a_long_outage_makes_one_job(store, way, key, digest, jobs):
+    first = Job(store, idem=key, digest="d")
+    if way == "bundle":
+        Bundle(store, first).create()
+    else:
+        store.create(first)
+    pass_a_day(store)
+    assert jobs_after_a_repeat(store, first, way, digest) == jobs
+
+
+def test_repeats_after_two_long_outages_make_one_job(store):
+    first, second = Job(store, idem="a", digest="d"), Job(store, idem="a", digest="d")
+    for job in first, second:
+        store.create(job)
+        pass_a_day(store)
+    assert jobs_after_a_repeat(store, first) == 1 and store.claim(second) == "gone"
+
+
+@pytest.mark.parametrize("delivered", [0, 1])
+def test_a_message_that_precedes_the_repeat_keeps_the_key(store, delivered):
+    jobs = [Job(store, idem="a", digest="d") for _ in range(2)]
+    for job in jobs:
+        store.create(job)
+        pass_a_day(store)
+    store.new_epoch()
+    store.claim(jobs[delivered])
+    pass_a_day(store)
+    assert store.ttl("idem:a") == -1
+    assert store.create(Job(store, idem="a", digest="d"))[:2] == ["exists", jobs[delivered].id]
+    assert store.claim(jobs[1 - delivered]) == "gone"
+
+
+def test_a_repeated_key_drops_no_job_whose_record_was_lost_with_all_data(store):
     first = Job(store, idem="a", digest="d")
-    store.r.flushall()
-    known = store.epoch if a_program_survives else ""
-    store.epoch = store.r.evalsha(store.shas["boot"], 0, store.run_id, known).decode()
-    first.created = int(store.epoch) // 1000 + ms_after_the_loss
-    store.r.xadd("history:10", {"x": 1}, id=f"{int(store.epoch) // 1000 + 1}-0")
-    for _ in range(restarts):
-        store.new_epoch()
-    assert jobs_after_a_repeat(store, first) == jobs
+    store.create(first)
+    store.lose_all()
+    assert jobs_after_a_repeat(store, first) == 2
 
 
-@pytest.mark.parametrize("ms_after_the_last_write, jobs", [(15_000, 1), (600_000, 2)])
-def test_a_repeated_key_drops_no_job_that_is_newer_than_a_restored_backup(store, ms_after_the_last_write, jobs):
+@pytest.mark.parametrize("ms_after_the_last_write", [1, 15_000, 600_000])
+def test_a_repeated_key_drops_no_job_that_is_newer_than_a_restored_backup(store, ms_after_the_last_write):
     first = Job(store, idem="a", digest="d")
     last_write = first.created - 3_600_000
     store.r.set("epoch", last_write * 1000)
     first.created = last_write + ms_after_the_last_write
-    store.new_epoch()
-    assert jobs_after_a_repeat(store, first) == jobs
+    assert jobs_after_a_repeat(store, first) == 2
 
 
 def test_a_replayed_accept_does_not_create_a_job_that_it_had_refused(store):

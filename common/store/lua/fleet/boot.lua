@@ -14,7 +14,7 @@ local KEYS_USED = 'act: after: batch: begun: blob: callbacks count deadlines don
     'slot-limits slots: spent unlisted work: account: account:added: quota: quota:kept: quota:owners work:audit ' ..
     'quota:bytes: quota:waiting: work:cancel: work:found work:list worker: workers works ' ..
     'work:spares work:spares:sizes work:spares:sums work:spares:fresh work:spares:batches ' ..
-    'work:enqueued: work:enqueued-was: work:lost: work:since ' ..
+    'work:enqueued: work:enqueued-was: work:lost: work:repeated: ' ..
     'group:idem: blob:result- work:needed work:needed: work:uploads listed:raised history:hist: work:backlog: ' ..
     'listed:handed-back work:length: work:ended: work:gaps work:drain: work:gateways work:pools ' ..
     'work:pools:cursors work:declared: work:environments: work:audit:pools work:found:pools work:returned ' ..
@@ -113,7 +113,6 @@ local t = redis.call('TIME')
 local epoch = string.format('%.0f', math.max((tonumber(old) or 0) + 1, t[1] * 1000000 + t[2]))
 redis.call('MSET', 'epoch', epoch, 'run_id', ARGV[1])
 if old then
-    redis.call('SET', 'work:since', ms_of(old), 'NX')
     redis.call('SET', 'settling', 1, 'PX', SETTLING_MS)
 end
 if old or known then

@@ -164,7 +164,8 @@ local function exceeded(what, bytes)
 end
 
 local function admit(what, id, idem, bytes)
-    id = idem ~= '' and call('GET', 'idem:' .. idem) or id
+    local other = idem ~= '' and call('GET', 'idem:' .. idem)
+    id = other and call('EXISTS', 'job:' .. other) == 1 and other or id
     local state = call('HGET', 'job:' .. id, 'state')
     if state and state ~= 'unconfirmed' then
         return 'a'

@@ -110,7 +110,7 @@ local function finish_alone(key, id, created, max, born, result, verified, wins)
     local job = transition.read(id)
     local state = job.state
     if not state and (not is_lost or call('HEXISTS', key, 'forgotten') == 1 or
-        not wins and rare().was_submitted_again(read_born(created, max, born))) then
+        not wins and rare().was_submitted_again(id, read_born(created, max, born))) then
         return 'g'
     end
     if is_end(state) and not (wins and state == 'failed') then

@@ -4,7 +4,6 @@
 -- bundle_create(epoch, kind, sender, id, created, max, idem, digest, group, options, ..): create.lua for the jobs of a
 -- bundle, in the common case only: a new id, a new Idempotency-Key, an open group. Returns ok and a status code for
 -- each job: a created; g nothing was done, call create.lua.
-local UNCONFIRMED_MS = '60000'
 local FIRST, WIDTH = 4, 7
 local fields, common = {'sender', ARGV[3]}, ARGV[3] ~= '' and 2 or 0
 local incoming = {} -- group -> its new ids, and `created` of the first; false if the group refuses members
@@ -23,7 +22,7 @@ local function create(key, id, created, max, idem, digest, group, options)
         fields[n + 1], fields[n + 2], fields[n + 3], fields[n + 4], n = 'ties', GROUP_ONLY, 'group', group, n + 4
     end
     if idem ~= '' then
-        if not call('SET', 'idem:' .. idem, id, 'NX', 'PX', UNCONFIRMED_MS) then
+        if not call('SET', 'idem:' .. idem, id, 'NX', 'PX', UNCONFIRMED_KEY_MS) then
             return false
         end
         fields[n + 1], fields[n + 2], fields[n + 3], fields[n + 4], n = 'idem', idem, 'digest', digest, n + 4

@@ -32,7 +32,7 @@ end
 local now, us = clock()
 if not state then
     local b = ARGV[5] ~= ARGV[1] and cjson.decode(ARGV[9])
-    if not b or rare().was_submitted_again(b) then
+    if not b or rare().was_submitted_again(id, b) then
         return 'gone'
     end
     ties, placed = transition.recreate(id, b)

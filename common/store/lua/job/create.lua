@@ -1,6 +1,6 @@
 #!lua
 -- SPDX-License-Identifier: Apache-2.0
--- uses: groups links members merged needs needs_ties transition
+-- uses: groups links members merged needs needs_ties rare transition
 -- create(epoch, id, kind, created, deadline, max, sender[, idem, digest[, refs[, group[, packed[, own[, options
 -- [, params..]]]]]]]): creates the unconfirmed record. packed: the message, if the record is to keep it or
 -- the job waits for others. own: the blobs uploaded with the job. options, params (in pieces): JSON.
@@ -35,6 +35,13 @@ local function find_by_key(id, idem, digest)
     local r = other and call('HMGET', 'job:' .. other, 'state', 'kind', 'digest') or NONE
     if r[1] and (other ~= id or r[1] ~= 'unconfirmed') then
         return r[3] ~= digest and 'mismatch' or {'exists', other, r[2], r[1]}
+    end
+end
+
+local function take_key(id, idem)
+    local expired = call('SET', 'idem:' .. idem, id, 'PX', UNCONFIRMED_KEY_MS, 'GET')
+    if expired and expired ~= id then
+        rare().mark_repeated(expired)
     end
 end
 
@@ -102,7 +109,7 @@ local function create(id, kind, created, deadline, max, sender, idem, digest, re
     if idem then
         put('idem', idem)
         fields[count + 1], fields[count + 2], count = 'digest', digest, count + 2
-        call('SET', 'idem:' .. idem, id, 'PX', UNCONFIRMED_MS)
+        take_key(id, idem)
     end
     if others then
         put('waits', others)

@@ -7,7 +7,6 @@
 --   settling        exists briefly after a restart or failover, while clients replay their last calls
 --   work:gateways   zset of gateways by their last heartbeat (settled.lua)
 --   work:gaps       JSON [[from, to], ..] in ms: writes of these times may be missing (boot.lua). from 0: all earlier
---   work:since      ms: the data set is at least this old. boot.lua sets it at the first restart or failover
 --   job:ID          hash, the job's record. A hash without `state` is not a record, only a mark (pulled, forgotten).
 --     state         unconfirmed, pending, in-progress, retrying, completed, failed or cancelled
 --     kind, created (by the producer's clock), max (attempts allowed for errors), deadline (for the start)
@@ -59,6 +58,7 @@
 --   kept            zset of ID|BYTES of failed jobs' in:ID, by expiry; kept:bytes is their sum
 --   out:ID          a result of more than 64 bytes
 --   idem:KEY        id of the job with this Idempotency-Key
+--   work:repeated:ID  a mark: the job's unconfirmed record has expired, and another job has taken its Idempotency-Key
 --   ix:KIND         zset of live jobs, so that a transition is one ZADD and a state is a range of scores.
 --                   pending: `queued`, or the earliest start. in-progress: RUNNING + started.
 --                   retrying: WAITING + next, or + the time when overdue.lua last put the job into the outbox
@@ -103,7 +103,8 @@
 -- with cause, remarks and peak, of one with a result.
 --
 -- job:, out:, in: and idem: expire after 60 s while the job is unconfirmed, never while it is live, and after the
--- retention once it has ended.
+-- retention once it has ended. But idem: outlasts an unconfirmed record, whose message may still arrive.
+local UNCONFIRMED_KEY_MS = '604800000'
 local call = redis.call
 -- Each is set by its library.
 local fetched, find, groups, lengths, links, needs, offers, rare, repin, replace, rewrite, supply, tiles, transition

@@ -406,25 +406,17 @@ rare = function()
         end
     end
 
-    -- Returns whether this data set cannot have had a record of that time: it began later, or comes from a backup.
-    local function lacks_writes_of(ms)
-        local GAP_SLACK_MS = 30000 -- a gap begins at the last history entry, even if no write was lost
-        for _, gap in ipairs(cjson.decode(call('GET', 'work:gaps') or '[]')) do
-            if ms > gap[1] + GAP_SLACK_MS and ms < gap[2] then
-                return true
-            end
-        end
-        return ms < (tonumber(call('GET', 'work:since')) or math.huge)
+    function t.mark_repeated(id)
+        call('SET', 'work:repeated:' .. id, 1, 'PX', UNCONFIRMED_KEY_MS)
     end
 
     -- For a message without a record, whose decoded `born` is b: returns whether its submit was repeated after its
     -- unconfirmed record had expired, as in a power cut. The repeat's job is then the only one for that Idempotency-Key.
     -- If Redis lost the record instead, a client may have its id. A key of reuse.lua is shared by different submits.
-    function t.was_submitted_again(b)
+    function t.was_submitted_again(id, b)
         local other = b.idem ~= '' and string.sub(b.idem, 1, 6) ~= 'reuse:' and call('GET', 'idem:' .. b.idem)
-        local r = other and call('HMGET', 'job:' .. other, 'digest', 'created')
-        -- Half the record's TTL, since the repeat may have begun before the expiry.
-        return r and r[1] == b.digest and r[2] - b.created >= 30000 and not lacks_writes_of(b.created)
+        return other and call('EXISTS', 'work:repeated:' .. id) == 1 and
+            call('HGET', 'job:' .. other, 'digest') == b.digest
     end
 
     -- Returns the key under which a pull's answer is kept for a repeat of its Idempotency-Key, and for how many ms.
@@ -436,7 +428,14 @@ rare = function()
     function t.restore_key(id, b)
         if b.idem ~= '' then
             call('HSET', 'job:' .. id, 'idem', b.idem, 'digest', b.digest)
-            call('SET', 'idem:' .. b.idem, id, 'NX')
+            local other = call('GET', 'idem:' .. b.idem)
+            if other and other ~= id then
+                if call('EXISTS', 'job:' .. other) == 1 then
+                    return
+                end
+                t.mark_repeated(other)
+            end
+            call('SET', 'idem:' .. b.idem, id)
         end
     end
 
