@@ -11,11 +11,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/sys/compat.h"
 #include "common/sys/mounts.h"
+#include "common/sys/reap.h"
 
 #define RESERVED_PIDS 300 /* the kernel does not use them again after pid_max */
 #define STRIDE 263        /* a prime, so that different pids give different ranges; leaves room for a job's children */
@@ -44,7 +44,7 @@ static void skip_some(unsigned most)
         if (pid < 0 && errno != EFAULT)
             return;
         if (pid > 0) {
-            waitpid(pid, NULL, 0);
+            reap_child(pid, NULL);
             count %= JOB_SKIP_MAX;
         }
     }
@@ -77,12 +77,13 @@ static bool set_last_pid(pid_t outer)
 /* A system container has a read-only /proc/sys, but may allow a new /proc. That writable mount ends with the child. */
 static bool set_last_pid_in_new_proc(pid_t outer)
 {
-    int   status = 0;
+    int   status = -1;
     pid_t child = (pid_t)syscall(SYS_clone, CLONE_NEWNS | SIGCHLD, NULL, NULL, NULL, NULL);
 
     if (child == 0)
         _exit(mounts_add_proc("/proc", 0) == 0 && set_last_pid(outer) ? EXIT_SUCCESS : EXIT_FAILURE);
-    return child > 0 && waitpid(child, &status, 0) == child && status == 0;
+    reap_child(child, &status);
+    return status == 0;
 }
 
 void pids_start_range(pid_t outer)

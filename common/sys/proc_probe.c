@@ -2,16 +2,15 @@
 /* proc_probe.c - tries each access in a child process: the mount options alone do not say who is exempt from them. */
 #include "common/sys/proc_probe.h"
 
-#include <errno.h>
 #include <stdbool.h>
 #include <stdlib.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/sys/mounts.h"
 #include "common/sys/proctree.h"
+#include "common/sys/reap.h"
 #include "common/sys/sandbox_mode.h"
 
 static const char hidden[] =
@@ -31,8 +30,7 @@ static bool has_failed(pid_t child)
 {
     int status = 0;
 
-    while (child > 0 && waitpid(child, &status, 0) < 0 && errno == EINTR)
-        continue;
+    reap_child(child, &status);
     return status != 0;
 }
 

@@ -18,6 +18,7 @@
 
 #include "common/sys/compat.h"
 #include "common/sys/mounts.h"
+#include "common/sys/reap.h"
 
 #define VARIABLE "MILLRACE_APART"
 #define LANDLOCK_ASK_VERSION 1
@@ -127,8 +128,7 @@ static bool has_namespaces(struct fault *why)
         explain(STEP_CLONE, errno, why);
         return false;
     }
-    while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
-        continue;
+    reap_child(pid, &status);
     if (status) /* a seccomp filter may kill it at its first mount */
         explain(WIFEXITED(status) && WEXITSTATUS(status) < STEP_COUNT ? (enum step)WEXITSTATUS(status) : STEP_MOUNT, 0,
                 why);

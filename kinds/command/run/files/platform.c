@@ -2,15 +2,14 @@
 /* platform.c - runs the language's probe, the same that a worker runs for GET /environments. */
 #include "kinds/command/run/files/platform.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <jansson.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/sys/reap.h"
 #include "common/textfile.h"
 #include "kinds/command/spec/language.h"
 
@@ -36,8 +35,7 @@ static json_t *run_probe(const struct command *environment, struct installed *in
     close(ends[1]);
     (void)read_to_end(ends[0], PROBE_OUTPUT_MAX, &output);
     close(ends[0]);
-    while (pid > 0 && waitpid(pid, NULL, 0) < 0 && errno == EINTR)
-        continue;
+    reap_child(pid, NULL);
     doc = language_probe_read(&output, installed);
     buf_free(&output);
     return doc;

@@ -17,6 +17,7 @@
 #include "common/buf.h"
 #include "common/str.h"
 #include "common/sys/compat.h"
+#include "common/sys/reap.h"
 #include "kinds/command/run/sandbox/descriptors.h"
 #include "kinds/command/run/sandbox/sandbox.h"
 #include "kinds/command/spec/language.h"
@@ -51,8 +52,7 @@ static void stop(void)
 {
     if (current.environment) {
         kill(current.warm.pid, SIGKILL);
-        while (waitpid(current.warm.pid, NULL, 0) < 0 && errno == EINTR)
-            continue;
+        reap_child(current.warm.pid, NULL);
         close(current.warm.socket);
     }
     current.environment = NULL;

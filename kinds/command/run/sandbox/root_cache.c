@@ -3,7 +3,6 @@
  * a static. */
 #include "kinds/command/run/sandbox/root_cache.h"
 
-#include <errno.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -11,11 +10,11 @@
 #include <sys/mount.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/clock.h"
 #include "common/sys/compat.h"
+#include "common/sys/reap.h"
 #include "common/tempdir.h"
 #include "kinds/command/run/sandbox/descriptors.h"
 #include "kinds/command/run/sandbox/root.h"
@@ -86,8 +85,7 @@ static void build(const struct sandbox *box)
     pid = (pid_t)syscall(SYS_clone, CLONE_NEWUSER | CLONE_NEWNS | SIGCHLD, NULL, NULL, NULL, NULL);
     if (pid == 0)
         build_and_send(box, uid, gid, pair[1]);
-    while (pid > 0 && waitpid(pid, NULL, 0) < 0 && errno == EINTR)
-        continue;
+    reap_child(pid, NULL);
     cache.root.user = descriptors_receive(pair[0]);
     cache.root.mounts = descriptors_receive(pair[0]);
     close(pair[0]);

@@ -18,11 +18,11 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/str.h"
 #include "common/sys/compat_seccomp.h"
+#include "common/sys/reap.h"
 #include "kinds/command/run/files/shared.h"
 #include "kinds/command/run/sandbox/descriptors.h"
 #include "kinds/command/run/sandbox/process.h"
@@ -345,8 +345,7 @@ static bool can_listen(unsigned flags)
         _exit(EXIT_FAILURE);
     if (pid == 0)
         _exit(syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, flags, &program) < 0 ? EXIT_FAILURE : EXIT_SUCCESS);
-    while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
-        continue;
+    reap_child(pid, &status);
     return status == 0;
 }
 
