@@ -11,6 +11,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/program/preflight/mentions.h"
+#include "cli/program/preflight/names.h"
+#include "common/member.h"
 #include "common/str.h"
 #include "common/textfile.h"
 
@@ -102,11 +105,16 @@ static void append_script(const char *path, struct buf *text)
     close(fd);
 }
 
-/* The command, and the small files that it names. Owned. */
+/* The command, the small files that it names, and the scripts that those start. Owned. */
 static char *read_command(const char *const *words)
 {
-    struct buf text = {0};
+    struct buf      text = {0};
+    struct mentions found = {0};
 
+    mentions_add(&found, words);
+    NAMES_EACH (script, found.scripts)
+        buf_printf(&text, "%s\n", text_of(found.scripts, script));
+    mentions_fini(&found);
     for (; *words && !starts_with(*words, ":::"); words++) {
         char *copy = xstrdup(*words), *rest = copy;
 

@@ -24,10 +24,16 @@ bool preflight_has_param(const struct preflight *p, const char *start);
 /* True if --set or the operator gives jobs this variable. */
 bool preflight_is_set(const struct preflight *p, const char *name);
 
+/* True if the command or one of its scripts contains the text. */
+bool preflight_has_text(const struct preflight *p, const char *text);
+
 /* batch.c */
 bool is_batch_variable(const char *name);
 void check_batch_variables(const struct preflight *p);
 void check_batch_limits(const struct preflight *p);
+
+/* data_times.c */
+void check_data_times(const struct preflight *p);
 
 /* The others need p->environment. */
 

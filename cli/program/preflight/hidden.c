@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* hidden.c - warns of absolute paths that lead somewhere on this machine, and that a job's sandbox does not show. */
+/* hidden.c - warns of paths that lead somewhere on this machine, and that a job's sandbox does not show. */
 #include "cli/program/preflight/checks.h"
 
 #include <fnmatch.h>
@@ -127,7 +127,7 @@ static char *hidden_part(const struct preflight *p, const char *text, bool is_cr
     char *start = existing_start(text);
     bool  is_used = is_created || !is_in_missing_folder(text + strlen(start));
 
-    if (is_used && (*start == '~' ? start[1] : *start == '/' && is_hidden(p, start)))
+    if (is_used && (*start == '/' ? is_hidden(p, start) : start[strspn(start, "~./")]))
         return start;
     free(start);
     if (*text == '~' && is_created && !names_match("~/.* ~/tmp* ~/work* ~/out/* ~/state/*", text))
@@ -156,6 +156,12 @@ static bool is_own_scratch(const struct preflight *p, const char *path)
     return is_created;
 }
 
+/* unsent.c reports these words of the line. */
+static bool is_reported(const struct preflight *p, const char *path)
+{
+    return *path == '.' ? exists(path) : unsent_other_name(p->program, path) != NULL;
+}
+
 /* Returns an owned set, or NULL. */
 static json_t *find_hidden(const struct preflight *p)
 {
@@ -173,7 +179,7 @@ static json_t *find_hidden(const struct preflight *p)
         int64_t flags = count_of(p->mentions->paths, path);
         char   *part = is_own_scratch(p, path) ? NULL : hidden_part(p, path, flags & PATH_IS_CREATED);
 
-        if (part && ((flags & PATH_IN_SCRIPT) || !unsent_other_name(p->program, path)))
+        if (part && ((flags & PATH_IN_SCRIPT) || !is_reported(p, path)))
             names_add(&found, part);
         free(part);
         if (json_object_size(found) > SHOWN_MAX)
@@ -192,8 +198,9 @@ void check_paths(const struct preflight *p)
         if (count++ <= SHOWN_MAX)
             names_append(&paths, count > SHOWN_MAX ? "..." : path);
     if (paths.len)
-        complain("a job's sandbox does not show %s; %swrite relative paths and send the data with --with", paths.data,
-                 p->or_in_place);
+        complain("a job's sandbox does not show %s; %ssend the data with --with, and write paths below the working "
+                 "directory",
+                 paths.data, p->or_in_place);
     buf_free(&paths);
     json_decref(found);
 }

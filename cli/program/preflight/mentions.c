@@ -87,7 +87,7 @@ void scan_paths(struct scan s, const char *word, bool is_created)
         return;
     rest = copy = xstrdup(word);
     for (const char *part; (part = strsep(&rest, "=,:\n"));)
-        if (names_match("/* ~/*", part))
+        if (names_match("/* ~/*", part) || (starts_with(part, "../") && !names_has(s.found->assigned, SCAN_FOLDER)))
             names_put(&s.found->paths, part, json_integer(flags | count_of(s.found->paths, part)));
     free(copy);
 }

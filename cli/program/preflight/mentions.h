@@ -19,7 +19,7 @@ struct mentions {
     json_t *assigned;  /* variables, with their last values */
     json_t *tools;     /* the first words of commands */
     json_t *functions; /* that a script defines */
-    json_t *paths;     /* starting with / or ~/, with the PATH_* flags of all their uses */
+    json_t *paths;     /* starting with /, ~/ or ../, with the PATH_* flags of all their uses */
     json_t *scripts;   /* files that are run, with their texts */
 };
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "cli/client/diagnosis.h"
+#include "common/member.h"
 #include "common/str.h"
 
 /* -1 if the verb has no such option. */
@@ -54,6 +55,17 @@ bool preflight_is_set(const struct preflight *p, const char *name)
     return is_set;
 }
 
+bool preflight_has_text(const struct preflight *p, const char *text)
+{
+    for (const char *const *word = p->line->program; *word; word++)
+        if (strstr(*word, text))
+            return true;
+    NAMES_EACH (script, p->mentions->scripts)
+        if (strstr(text_of(p->mentions->scripts, script), text))
+            return true;
+    return false;
+}
+
 /* Asks only once, so that a gateway that is away does not cost the user's patience twice. Owned, or NULL. */
 static json_t *ask_environment(struct cli *cli, const struct sent_program *program)
 {
@@ -84,6 +96,7 @@ void preflight_warn(struct cli *cli, const struct sent_program *program, const s
         check_tools(&p);
         check_startup_files(&p);
         check_paths(&p);
+        check_data_times(&p);
     }
     json_decref(environment);
 }

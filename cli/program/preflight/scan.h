@@ -8,6 +8,10 @@
 
 #define SCAN_DEPTH_MAX 12 /* of scripts, quoted programs and substitutions within each other */
 
+/* Among the assigned variables. */
+#define SCAN_FOLDER "cd folder" /* the argument of the last cd */
+#define SCAN_MAKE_GOALS "MAKECMDGOALS"
+
 struct scan {
     struct mentions *found;
     int              depth;
@@ -18,7 +22,7 @@ typedef void scan_fn(struct scan s, const char *text);
 
 scan_fn scan_shell;    /* scan_shell.c */
 scan_fn scan_code;     /* scan_code.c: Python, R, Perl and the like */
-scan_fn scan_makefile; /* scan_code.c */
+scan_fn scan_makefile; /* scan_make.c */
 
 /* scan_command.c. words ends with NULL. Returns the scanner for the command's standard input, or NULL if that is data.
  */
@@ -33,7 +37,7 @@ bool scan_file(struct scan s, const char *path, scan_fn *language);
 const char *scan_read(struct scan s, const char *name, size_t len, bool is_optional);
 void        scan_assign(struct scan s, const char *name, size_t len, const char *value);
 
-/* Notes the absolute paths in a word such as /a, -I/a or --in=/a,/b. */
+/* Notes the paths that leave the working directory, in a word such as /a, ../a, -I/a or --in=/a,/b. */
 void scan_paths(struct scan s, const char *word, bool is_created);
 
 #endif

@@ -140,25 +140,3 @@ void scan_code(struct scan s, const char *text)
     json_decref(strings);
     free(code);
 }
-
-/* Only the recipes of the chosen targets run, so their tools and paths are not noted. A plain assignment hides an
- * exported variable in the whole file. */
-void scan_makefile(struct scan s, const char *text)
-{
-    char *copy = xstrdup(text), *rest = copy;
-
-    for (const char *line; (line = strsep(&rest, "\n"));) {
-        size_t      len = names_length(line);
-        const char *sign = line + len + strspn(line + len, " \t:");
-
-        if (len && *sign == '=')
-            scan_assign(s, line, len, MENTIONS_UNKNOWN);
-        if (len && names_match("=* ?=*", sign))
-            scan_paths(s, sign + strspn(sign, "?= \t"), false);
-    }
-    for (const char *at = text; (at = strpbrk(at, "$#"));) {
-        at += *at == '#' ? strcspn(at, "\n") : strspn(at, "$({");
-        scan_read(s, at, names_length(at), false);
-    }
-    free(copy);
-}

@@ -19,7 +19,6 @@
 #define CREATE "mkdir mktemp tee touch rm"
 #define OUTPUT_OPTIONS "-o -out --out --output --outdir"
 #define AWK "awk gawk mawk"
-#define FOLDER "cd folder" /* among the assigned variables: the argument of the last cd */
 
 static const struct interpreter {
     const char *names;
@@ -48,7 +47,7 @@ static bool scan_assignment(struct scan s, const char *word)
 static bool scan_script(struct scan s, const char *word, scan_fn *language)
 {
     const char *path = starts_with(word, MENTIONS_UNKNOWN "/") ? word + 2 : word;
-    char       *below = xprintf("%s/%s", text_or(s.found->assigned, FOLDER, "."), path);
+    char       *below = xprintf("%s/%s", text_or(s.found->assigned, SCAN_FOLDER, "."), path);
     bool        is_found = scan_file(s, path, language) || scan_file(s, below, language);
 
     free(below);
@@ -105,10 +104,15 @@ static bool scan_interpreter(struct scan s, const struct interpreter *in, const 
 static void scan_make(struct scan s, const char *const *words)
 {
     const char *file = "Makefile";
+    struct buf  goals = {0};
 
     for (size_t i = 1; words[i]; i++)
-        if (!scan_assignment(s, words[i]) && !strcmp(words[i - 1], "-f"))
+        if (!strcmp(words[i - 1], "-f"))
             file = words[i];
+        else if (!scan_assignment(s, words[i]) && *words[i] != '-' && !isdigit((unsigned char)*words[i]))
+            names_append(&goals, words[i]);
+    scan_assign(s, SCAN_MAKE_GOALS, strlen(SCAN_MAKE_GOALS), goals.len ? goals.data : "");
+    buf_free(&goals);
     if (!scan_script(s, file, scan_makefile))
         scan_script(s, "makefile", scan_makefile);
 }
@@ -201,6 +205,6 @@ scan_fn *scan_command(struct scan s, const char *const *words)
     else if (words[1] && names_match(". source", tool))
         scan_sourced(s, words[1]);
     else if (words[1] && !strcmp(tool, "cd"))
-        scan_assign(s, FOLDER, strlen(FOLDER), words[1]);
+        scan_assign(s, SCAN_FOLDER, strlen(SCAN_FOLDER), words[1]);
     return NULL;
 }

@@ -212,22 +212,12 @@ void check_tools(const struct preflight *p)
 
 /* ---- start-up files ---- */
 
-static bool is_in_command(const struct preflight *p, const char *text)
-{
-    for (const char *const *word = p->line->program; *word; word++)
-        if (strstr(*word, text))
-            return true;
-    NAMES_EACH (script, p->mentions->scripts)
-        if (strstr(text_of(p->mentions->scripts, script), text))
-            return true;
-    return false;
-}
-
 static bool is_read(const struct preflight *p, const struct startup_file *row)
 {
     NAMES_EACH (tool, p->mentions->tools)
         if (names_match(row->tools, basename(tool)))
-            return (!row->word || is_in_command(p, row->word)) && !(row->skipped && is_in_command(p, row->skipped));
+            return (!row->word || preflight_has_text(p, row->word)) &&
+                   !(row->skipped && preflight_has_text(p, row->skipped));
     return false;
 }
 

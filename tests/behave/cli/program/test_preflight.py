@@ -101,6 +101,13 @@ def test_in_place_is_advised_only_where_it_helps(client, warnings):
     assert client.run("submit", "--", "printenv", "STEPS").stderr.endswith("; add --set STEPS\n")
 
 
+@pytest.mark.not_core
+def test_the_number_of_the_task_is_named_for_a_script_that_another_starts(warnings):
+    write(Path("a.R"), 'Sys.getenv("SLURM_ARRAY_TASK_ID", "1")')
+    assert "reads SLURM_ARRAY_TASK_ID" in warnings("sh job", "Rscript a.R")[0]
+    assert warnings("env SLURM_ARRAY_TASK_ID={1} sh job", "Rscript a.R") == []
+
+
 def test_in_place_only_limits_and_unset_variables_of_slurm_are_named(client):
     write(Path("job"), "#SBATCH --mem=1G\ncd $SLURM_SUBMIT_DIR\nalign $STEPS $SLURM_ARRAY_TASK_ID $SLURM_TMPDIR")
     told = client.run("sweep", "--dry-run", "--in-place", "--array", "1-2", "--", "sh", "job", input="").stderr
@@ -141,7 +148,11 @@ LACKING = {
     "leads to DISK/conda/bin/align,": [
         ("env A=1 nice -n 5 align", ""), ("sh job", "if true; then f | align; fi"), ("bash job", "f <(align)"),
         ("bash job", "source align"), ("sh job", "A=align\n$A"), ("./job", "#!/usr/bin/env align"),
-        ("python3 job", "subprocess.run(['align', 'x'])")],
+        ("python3 job", "subprocess.run(['align', 'x'])"), ("make -f job o{1}", "a:\no%: in\n\t@align $< >$@"),
+        ("make -f job -j 2", "A ?= align -x\n.PHONY: all\nall: \\\n step\nstep:; f $$(g) && $(A)")],
+    "show ../home;": [("python3 job", "glob('../home/*.fa')"), ("sh job", "for f in ../home/*; do :; done"),
+                      ("sh -c 'cat ../home/*{1}'", "")],
+    "will not find ../home/ref.fa,": [("cat ../home/ref.fa", "")],
     "--set SLURM_NTASKS=VALUE": [("sh job", "f -n $SLURM_NTASKS")],
     "SLURM_ARRAY_TASK_COUNT": [("python3 job", "os.getenv('SLURM_ARRAY_TASK_COUNT', 1)")],
 }
@@ -165,6 +176,8 @@ def test_what_a_job_lacks_is_named(warnings, named, line, script):
     ("cat job", "#SBATCH -t 5\nalign $STEPS"),
     ("python3 -m json.tool job", '["DISK/data"]'), ("sh in.txt job", "align"),
     ("make -f job", "STEPS := 1\na:;f $(STEPS)"),
+    ("make -f job", ".PHONY: lint\nall:\n\tf \\\n\talign $\nlint:\n\talign DISK/data"),
+    ("make -f job other", "all:; align\nother:; f $("), ("sh job", "f ../ ../none/a ../new; cd sub; f ../home"),
     ("bash job", "align() { :; }\nfunction module { :; }\nalign; module"),
     ("bash job", "case $1 in\n align|module) f;;\n align) g;;\nesac; steps=(align module); f \\\n align"),
     ("sh job", "/usr/bin/env f /dev/null /proc/cpuinfo /tmp /tmp/$$.x / /no/such DISK/listed/ref.fa 2>/dev/stderr"),

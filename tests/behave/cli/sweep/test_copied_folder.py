@@ -94,6 +94,28 @@ def test_stale_index__that_is_large_data_gets_a_warning(no_workers, here):  # no
 
 
 @pytest.mark.not_core
+def test_comparing_times_of_large_data__gets_a_warning_whose_remedy_works(no_workers, sandbox, here):  # noqa: F811
+    gateway = no_workers.start_gateway(MILLRACE_PROGRAM_MAX=100_000)
+    client = Client(gateway.url, MILLRACE_API_KEY="one", XDG_STATE_HOME=here.parent / "state")
+    for one in "ref.fa", "ref.mmi":
+        (here / one).write_bytes(bytes(200_000))
+    os.utime("ref.mmi", (0, 1_600_000_000))
+    line = "if [ ref.fa -nt ref.mmi ]; then echo stale; else echo fresh; fi"
+    (here / "job.sh").write_text(line)
+
+    def run(*words):
+        return client.run("run", "--with", ".", "--collect", ".", "--", *words, input="")
+
+    for words in ("sh", "job.sh"), ("sh", "-c", line):
+        assert run(*words).stderr.count("such as ref.fa and ref.mmi is sent without their order") == 1
+    assert "order" not in run("wc", "-c", "ref.fa").stderr
+    (here / "Makefile").touch()
+    done = run("sh", "job.sh")
+    assert done.stdout == "stale\n" and "order" not in done.stderr
+    gateway.stop()
+
+
+@pytest.mark.not_core
 def test_reuse__survives_a_touch_that_keeps_the_order(client, here, name):
     for seconds in 1_600_000_000, 1_700_000_000:
         (here / "input").write_text(name)
