@@ -27,7 +27,7 @@
 #define EXTENSION_MAX 100 /* bytes; a longer end of a name is no extension */
 
 /* A trouble is a verdict, or one of these. */
-enum { NO_FOLDER = VERDICT_COUNT, BAD_VALUE, BAD_LINK, NOT_WRITTEN };
+enum { NO_FOLDER = VERDICT_COUNT, LOCAL_LINK, BAD_VALUE, BAD_LINK, NOT_WRITTEN };
 
 static const struct {
     const char *cause, *remedy;
@@ -40,6 +40,8 @@ static const struct {
     [RENAME_READ_ONLY] = {"is read-only", "Make it writable to have it replaced"},
     [NO_FOLDER] = {"is a file, or a link that --collect does not follow",
                    "Move it away, collect into another folder, or use --in-place"},
+    [LOCAL_LINK] = {"is a link, which --collect does not write through",
+                    "Copy the run's file to the link's target, or use --in-place"},
     [RENAME_KEPT_COPY] = {"is from an earlier conflict", "Delete the copies that you do not need"},
     [RENAME_PARTIAL] = {"has text that earlier calls appended, which this run did not get",
                         "Join the parts, or send the file with --with"},
@@ -424,6 +426,8 @@ static void choose_name(struct place *p, const char *digest, const char *sent)
 {
     char        *path = candidate(p, base_name(p), 0);
     enum verdict cause = try_name(p, path, digest, sent), v = cause;
+    struct stat  st;
+    bool         is_local_link = cause == RENAME_LOCAL_FILE && !p->is_link && !lstat(path, &st) && S_ISLNK(st.st_mode);
 
     for (int attempt = 1; verdict_renames(v); attempt++) {
         free(path);
@@ -432,7 +436,7 @@ static void choose_name(struct place *p, const char *digest, const char *sent)
         v = try_name(p, path, digest, "");
     }
     if (!p->error && verdict_renames(cause))
-        report_conflict(p, cause, base_name(p), path);
+        report_conflict(p, is_local_link ? LOCAL_LINK : (unsigned)cause, base_name(p), path);
     if (!p->error && !p->is_link) /* also an equal file that stays: its writer may have been killed */
         durable_add(path);
     free(path);

@@ -33,8 +33,8 @@ NOT_ON_WINDOWS = re.compile(r"[\\:]|[. ]$|^(con|prn|aux|nul|com\d|lpt\d) *(\.|$)
 
 CREATE, KEEP, REPLACE = "create", "keep", "replace"
 # Why a file gets another name, and the remedy.
-LOCAL_FILE = ("what has that name here is read-only, or is not what was sent or last collected. Remove it first, or "
-              "collect into another folder")
+LOCAL_FILE = ("what has that name here is a link, is read-only, or is not what was sent or last collected. Remove it "
+              "first, or collect into another folder")
 CAUSES = {
     Verdict.RENAME_TWO_RUNS: "several calls wrote different files of that name. Give each call a name of its own",
     Verdict.RENAME_LOCAL_FILE: LOCAL_FILE,

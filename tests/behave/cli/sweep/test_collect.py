@@ -186,6 +186,14 @@ def test_file_edited_after_it_was_sent__is_kept(client, here):
 
 
 @pytest.mark.not_core
+def test_file_behind_a_link__is_kept_and_the_link_named_as_the_cause(client, here):
+    (here.parent / "real").write_text("sent\n")
+    (here / "x").symlink_to(here.parent / "real")
+    assert "x is a link" in sweep(client, "--with . --collect .", "echo $1 >> x", "run").stderr
+    assert [(here / file).read_text() for file in ("x", "x.run-1")] == ["sent\n", "sent\nrun\n"]
+
+
+@pytest.mark.not_core
 @pytest.mark.parametrize("state", ["state", "/dev/null"])
 def test_clients_at_once__leave_each_file_once(client, here, name, state):
     client.env["XDG_STATE_HOME"] = str(here.parent / state)
