@@ -16,7 +16,7 @@
 #include "worker/slot/interrupt.h"
 #include "worker/slot/slot.h"
 
-#define HANDBACK_MS 5000 /* the store answers or gives up within 3 s */
+#define HANDBACK_MS 5000 /* IN_PLACE_GRACE_MS, and the 3 s within which the store answers or gives up */
 #define LEAVE_MS 3500
 #define KILL_MARGIN_MS 5000 /* Slurm sends SIGKILL after 30 s, which is also the default grace period */
 #define GIVE_UP_MS 60000    /* outlasts the restart or failover of a server */

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* in_place.c - records this process's folder, variables and umask in a voucher. */
+/* in_place.c - records this process's folder, variables, umask and limits in a voucher. */
 #include "cli/program/in_place.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #include "cli/client/job_objects.h"
@@ -56,6 +57,16 @@ static enum outcome read_folder(struct voucher *v)
     return EXIT_OK;
 }
 
+static bool has_own_hostname(char *const *variables)
+{
+    struct utsname host;
+
+    for (; variables && *variables; variables++)
+        if (starts_with(*variables, "HOSTNAME="))
+            return !uname(&host) && !strcmp(*variables + strlen("HOSTNAME="), host.nodename);
+    return false;
+}
+
 enum outcome in_place_read(const struct line *line, int first, int collect, struct sent_program *program,
                            struct in_place *p)
 {
@@ -67,11 +78,13 @@ enum outcome in_place_read(const struct line *line, int first, int collect, stru
     sha256_free(empty);
     v->umask = umask(0);
     umask(v->umask);
+    v->limits = ulimits_read();
     for (char **own = environ; *own; own++)
         if (!starts_with(*own, "MILLRACE_")) /* they may hold the key */
             environment_put(&v->variables, xstrdup(*own));
     for (char **given = program->variables; *given; given++)
         environment_put(&v->variables, xstrdup(*given));
+    v->has_hostname = has_own_hostname(v->variables);
     return check_options(line, first, collect) ? EXIT_USAGE : read_folder(v);
 }
 

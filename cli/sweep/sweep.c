@@ -122,7 +122,8 @@ static void report_detached(const struct sweep *s)
     else
         print_line(text_of(s->group, "id"));
     put_thousands(&runs, s->batch.accepted);
-    fprintf(stderr, "The fleet has the %s runs of %s. Next: `millrace status %s`, `millrace results %s --wait%s`.\n",
+    buf_printf(&runs, " run%s", s->batch.accepted == 1 ? "" : "s");
+    fprintf(stderr, "The fleet has the %s of %s. Next: `millrace status %s`, `millrace results %s --wait%s`.\n",
             runs.data, s->name, sweep_title(s), sweep_title(s), collect);
     free(collect);
     buf_free(&runs);

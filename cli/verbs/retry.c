@@ -7,6 +7,7 @@
 #include "cli/program/send.h"
 #include "cli/program/variables.h"
 #include "cli/query.h"
+#include "common/job/in_place.h"
 #include "common/str.h"
 
 enum { WITH = BULK_DRY_RUN + 1, PACKAGES, SET, PARAM };
@@ -252,6 +253,19 @@ static enum outcome retry_all(struct cli *cli, const char *name, const char *val
     return o;
 }
 
+static enum outcome advise_on_cancelled(struct cli *cli, const json_t *group)
+{
+    json_t      *job = NULL;
+    enum outcome o = group_newest_job(cli, group, "cancelled", &job);
+
+    if (!strcmp(param_of(job, "env"), IN_PLACE_ENVIRONMENT))
+        complain("cancelled jobs in place run again only with --param, such as --param attempts=1");
+    else if (!o)
+        complain("cancelled jobs run again only with --with, --packages, --set or --param");
+    json_decref(job);
+    return o;
+}
+
 static enum outcome retry_group(struct cli *cli, const json_t *group)
 {
     const char  *change = change_given(&cli->line, PARAM);
@@ -264,7 +278,7 @@ static enum outcome retry_group(struct cli *cli, const json_t *group)
     if (!o && count_of(group, "raised"))
         complain("calls that raised an exception are not retried here; use rerun() of Executor().attach() in Python");
     if (!o && !change && count_of(json_object_get(group, "jobs"), "cancelled"))
-        complain("cancelled jobs run again only with --with, --packages, --set or --param");
+        o = advise_on_cancelled(cli, group);
     return o;
 }
 

@@ -44,8 +44,10 @@ static void put_field(struct buf *out, const char *text) { buf_append(out, text,
 
 static bool write_fields(int fd, const struct voucher *v)
 {
-    json_t    *doc = json_pack("{s:O, s:i, s:s}", "identity", v->identity, "umask", (int)v->umask, "input", v->input);
-    char      *json = json_dumps(doc, JSON_COMPACT);
+    json_t *doc = json_pack("{s:O, s:i, s:s, s:I, s:I, s:b}", "identity", v->identity, "umask", (int)v->umask, "input",
+                            v->input, "stack_bytes", (json_int_t)v->limits.stack_bytes, "open_files",
+                            (json_int_t)v->limits.open_files, "has_hostname", v->has_hostname);
+    char   *json = json_dumps(doc, JSON_COMPACT);
     struct buf all = {0};
     bool       is_written;
 
@@ -119,6 +121,9 @@ static bool read_json(const char *text, struct voucher *v)
 
     v->identity = json_incref(json_object_get(doc, "identity"));
     v->umask = (unsigned)count_of(doc, "umask");
+    v->limits.stack_bytes = json_integer_value(json_object_get(doc, "stack_bytes"));
+    v->limits.open_files = json_integer_value(json_object_get(doc, "open_files"));
+    v->has_hostname = json_is_true(json_object_get(doc, "has_hostname"));
     snprintf(v->input, sizeof v->input, "%s", text_of(doc, "input"));
     json_decref(doc);
     return v->identity != NULL;

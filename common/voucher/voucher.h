@@ -16,6 +16,7 @@
 #include "common/buf.h"
 #include "common/job/job.h"
 #include "common/sha256.h"
+#include "common/sys/ulimits.h"
 
 #define VOUCHER_FILE "voucher"
 #define VOUCHER_PREFIX "millrace-voucher-" /* of the secret, so that packers recognise the file */
@@ -30,6 +31,9 @@ struct voucher {
     char   **variables;
     unsigned umask;
     char     input[SHA256_HEX_BYTES]; /* the digest of each job's input */
+
+    struct ulimits limits;
+    bool           has_hostname; /* HOSTNAME is among the variables, and names the client's host */
 };
 
 /* Returns ROOT (owned), from this process's variables; NULL if they give no absolute path. */

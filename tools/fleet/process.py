@@ -16,6 +16,7 @@ from dataclasses import dataclass
 
 PR_SET_PDEATHSIG = 1
 PR_SET_CHILD_SUBREAPER = 36
+GUARD_SECONDS = 3  # more than IN_PLACE_GRACE_MS, for which a guard lets its run clean up
 
 _libc = ctypes.CDLL(None, use_errno=True)
 
@@ -106,7 +107,8 @@ def adopt_orphans():
 
 def kill_orphans():
     """Kills and reaps every child this process still has. Called when its own are stopped."""
-    deadline = time.monotonic() + 5
+    spare_until = time.monotonic() + GUARD_SECONDS
+    deadline = spare_until + 5
     while time.monotonic() < deadline:
         try:
             pid, _ = os.waitpid(-1, os.WNOHANG)
@@ -114,8 +116,17 @@ def kill_orphans():
             return
         if pid == 0:
             for child in children_of(os.getpid()):
-                _kill_quietly(child)
+                if time.monotonic() > spare_until or not _is_guard(child):
+                    _kill_quietly(child)
             time.sleep(0.01)
+
+
+def _is_guard(pid: int) -> bool:
+    try:
+        with open(f"/proc/{pid}/comm", "rb") as file:
+            return file.read() == b"millrace-guard\n"
+    except OSError:
+        return False
 
 
 def reap_orphans(own):

@@ -61,7 +61,7 @@ void in_place_on_claim(struct slot *s)
     p->has_permit = false;
     if (!msg_is_in_place(s->delivery->msg) || !in_place_is_allowed(s->worker, s->delivery->msg))
         return;
-    s->lease.guard_ms = s->worker->settings->in_place_lease_s * 1000;
+    s->lease.guard_ms = s->worker->settings->in_place_lease_s * 1000 + IN_PLACE_GRACE_MS;
     s->lease.killed = p->killed;
     p->clock = s->worker->contact.is_local ? CLOCK_MONOTONIC : CLOCK_BOOTTIME;
     p->sent_ms = p->confirmed_ms = in_place_now_ms(p->clock);
@@ -92,6 +92,7 @@ void in_place_permit(struct slot *s)
     permit->clock = s->in_place.clock;
     snprintf(permit->name, sizeof permit->name, "%s-%lld", s->delivery->msg->id, (long long)s->lease.fence);
     atomic_store(&permit->guard, 0);
+    atomic_store(&permit->is_revoked, false);
     atomic_store(&permit->until_ms, s->in_place.confirmed_ms + s->lease.guard_ms);
 }
 
@@ -103,7 +104,7 @@ bool in_place_awaits_guard(struct slot *s)
 
     if (!p->has_permit)
         return false;
-    atomic_store(&permit_of(s)->until_ms, 0);
+    atomic_store(&permit_of(s)->is_revoked, true);
     guard = atomic_load(&permit_of(s)->guard);
     if (guard <= 0 || kill(guard, 0) || in_place_now_ms(p->clock) > p->confirmed_ms + s->lease.guard_ms)
         return false;

@@ -27,7 +27,7 @@ bool in_place_on_held(struct slot *s, const struct store_reply *reply);
 /* Tells the executor whether the next job may run in place. */
 void in_place_permit(struct slot *s);
 
-/* Call it before giving up a claim. True: the guard is still killing the run, and the step is repeated later. */
+/* Call it before giving up a claim or the slot. True: the guard is still ending the run; the step is repeated. */
 bool in_place_awaits_guard(struct slot *s);
 
 #endif

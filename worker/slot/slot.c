@@ -250,7 +250,7 @@ static enum step enter_free(struct slot *s)
     account_slots(s);
     delivery_free(s->delivery);
     s->delivery = NULL;
-    s->is_detached = s->is_dead = s->is_completed = s->may_move = s->fit.may_try = false;
+    s->is_detached = s->is_dead = s->is_completed = s->may_move = s->fit.may_try = s->in_place.has_permit = false;
     s->claim_mode = CLAIM_FIRST;
     s->copy_reason = COPY_DELAY;
     s->claimed_ms = 0;
@@ -456,6 +456,8 @@ static enum step enter_ack(struct slot *s)
 {
     if (s->is_dead)
         return STEP_BURY;
+    if (in_place_awaits_guard(s))
+        return STEP_ACK;
     child_recycle(slot_child(s, s->delivery->kind), mono_ms()); /* meanwhile the next message travels */
     if (s->claimed_ms && !simd_is_virtual(s) && !simd_is_carrying(s))
         prefetch_on_job_end(s->worker, s->delivery->kind, mono_ms() - s->claimed_ms);
@@ -710,7 +712,7 @@ void slots_stop(struct worker *w, bool is_forced)
             slot_go(s, STEP_RETURN);
         else if (is_forced && attempt_is_at_work(s))
             attempt_hand_back(s);
-        else if (is_forced && is_stalled)
+        else if (is_forced && is_stalled && !in_place_awaits_guard(s))
             slot_go(s, STEP_RETURN);
     }
 }

@@ -148,10 +148,10 @@ enum err in_place_run(struct task *task, const struct sent *sent, const struct g
     if (!e)
         e = open_folder(&v, &folder, &task->why);
     if (!e) {
-        char **variables = in_place_variables(task, v.variables, numbers);
+        char **variables = in_place_variables(task, v.variables, v.has_hostname, numbers);
         char  *end_path = voucher_end_path(root, v.id, task->permit->name);
 
-        e = launch(task, files, &(struct in_place){folder, v.umask, variables, task->permit, end_path});
+        e = launch(task, files, &(struct in_place){folder, v.umask, v.limits, variables, task->permit, end_path});
         free(end_path);
         strings_free(variables);
     }

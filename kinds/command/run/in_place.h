@@ -10,7 +10,7 @@
  * it. ERR_NOT_ALLOWED: the job is not the one that was signed. */
 enum err in_place_run(struct task *task, const struct sent *sent, const struct guard_file *files) MUST_CHECK;
 
-/* Returns the variables of a run, for strings_free. client: the voucher's. numbers: from seal_read. */
-char **in_place_variables(const struct task *task, char *const *client, const char *numbers);
+/* Returns the variables of a run, for strings_free. client, has_hostname: the voucher's. numbers: from seal_read. */
+char **in_place_variables(const struct task *task, char *const *client, bool has_hostname, const char *numbers);
 
 #endif

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* in_place_variables.c - the client's variables, corrected for this host and this run. */
 #include <stdlib.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #include "common/str.h"
@@ -16,7 +17,15 @@ static bool applies_here(const char *pair, bool has_allocation)
     return !has_allocation || !environment_is_allocation(pair);
 }
 
-char **in_place_variables(const struct task *task, char *const *client, const char *numbers)
+static void put_hostname(char ***list)
+{
+    struct utsname host;
+
+    if (!uname(&host))
+        environment_put(list, xprintf("HOSTNAME=%s", host.nodename));
+}
+
+char **in_place_variables(const struct task *task, char *const *client, bool has_hostname, const char *numbers)
 {
     bool        has_allocation = getenv("SLURM_JOB_ID") != NULL;
     const char *job = strrchr(numbers, '.');
@@ -25,6 +34,8 @@ char **in_place_variables(const struct task *task, char *const *client, const ch
     for (; *client; client++)
         if (applies_here(*client, has_allocation))
             *next++ = xstrdup(*client);
+    if (has_hostname)
+        put_hostname(&list);
     for (char **own = environ; has_allocation && *own; own++)
         if (environment_is_allocation(*own))
             environment_put(&list, xstrdup(*own));

@@ -32,8 +32,9 @@ static int64_t cost_clock_ms(const struct run *r)
 static int64_t pause_ms(const struct run *r, uint64_t bytes)
 {
     uint64_t reach_ms = (r->memory_max - bytes) / BYTES_PER_MS / (uint64_t)MAX(r->task->cores, 1);
+    bool     is_unbounded = r->is_only_polled || r->launch->in_place; /* in place, the kernel limits nothing */
 
-    return r->is_only_polled && reach_ms < MEMORY_MS ? MAX((int64_t)reach_ms, LEAST_MS) : MEMORY_MS;
+    return is_unbounded && reach_ms < MEMORY_MS ? MAX((int64_t)reach_ms, LEAST_MS) : MEMORY_MS;
 }
 
 static void raise_peak(struct run *r, int64_t bytes)

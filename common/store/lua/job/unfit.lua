@@ -21,6 +21,7 @@ local CONTINUE, REQUEUE, REPUBLISH, DELAY = 0, 1, 2, 3
 local REST_FIRST_MS, REST_MS, SEEK_MS = 50, 1000, 20
 local DELAY_EACH_MS, DELAY_MAX_MS = 100, 32000
 local UNSEEN_MS = 15000
+local CAUSES_MAX, NAMES_MAX = 6, 3 -- in one sentence; workers for each cause
 local REQUEUES_MAX = 100 -- in a row: the broker limits the deliveries of one message
 local SCAN_JOBS, SCAN_NEWEST, SCAN_MS, SLOW_PASSES = 64, 16, 500, 60
 local id, asker, host, q, now = ARGV[2], ARGV[4], ARGV[5], cjson.decode(ARGV[6]), (clock())
@@ -132,6 +133,10 @@ local function find_fitting()
     end), seen
 end
 
+local function host_of(name)
+    return name == asker and host or cjson.decode(call('GET', 'worker:' .. name) or '{}').host or name
+end
+
 -- For a job that no worker fits: returns the host of another that may try it, and its lack; if possible, no fatal one.
 local function find_permitted()
     local name, its_lack
@@ -141,7 +146,43 @@ local function find_permitted()
             name, its_lack = other, lack(offer, job)
         end
     end
-    return name and (cjson.decode(call('GET', 'worker:' .. name) or '{}').host or name), its_lack
+    return name and host_of(name), its_lack
+end
+
+local function who_lacks(names, cause)
+    local hosts, is_named = {}, {}
+    table.sort(names)
+    for i = 1, math.min(#names, NAMES_MAX) do
+        local one = host_of(names[i])
+        if not is_named[one] then
+            is_named[one], hosts[#hosts + 1] = true, one
+        end
+    end
+    table.sort(hosts)
+    local last = #names > NAMES_MAX and 'other workers' or table.remove(hosts)
+    return (#hosts > 0 and table.concat(hosts, ', ') .. ' and ' .. last .. ' lack ' or last .. ' lacks ') .. cause
+end
+
+-- For a job in place that no worker fits: returns each cause with its hosts, in the same order whoever asks.
+local function all_lacks(own)
+    local causes, workers = {own}, {[own] = {asker}}
+    for _, offer in ipairs(reachable_offers()) do
+        for _, name in ipairs(call('ZRANGEBYSCORE', offer.key, now - offers().LIVE_MS, '+inf')) do
+            if name ~= asker then
+                local cause = lack(offer, job) or unseen(name, job) or 'enough slots'
+                if not workers[cause] then
+                    workers[cause], causes[#causes + 1] = {}, cause
+                end
+                table.insert(workers[cause], name)
+            end
+        end
+    end
+    table.sort(causes)
+    local parts = {}
+    for i = 1, math.min(#causes, CAUSES_MAX) do
+        parts[i] = who_lacks(workers[causes[i]], causes[i])
+    end
+    return table.concat(parts, '. Also, ') .. (#causes > CAUSES_MAX and '. There are further causes' or '')
 end
 
 -- ---- what else waits ----
@@ -219,7 +260,7 @@ if has_fitting then
 end
 local delay_ms = math.min(DELAY_MAX_MS, waiting * DELAY_EACH_MS)
 if job.in_place then -- it waits without a limit
-    return pass(delay_ms, DELAY, none_fits .. sentence)
+    return pass(delay_ms, DELAY, none_fits .. all_lacks(missing))
 end
 local may_try = not is_foreign(q.offer, job) and has_slots(q, job)
 if not may_try then -- advise as for a worker that may: a delayed message might never reach that one

@@ -6,7 +6,7 @@
 --            cancelled (when), till
 local function in_place()
     local t = {}
-    local POLL_MS, NOTICE_MS = 4000, 5000 -- between two claims; for a live worker to notice a cancel
+    local POLL_MS, NOTICE_MS = 4000, 7000 -- between two claims; to notice a cancel, plus IN_PLACE_GRACE_MS
 
     function t.is_message(packed)
         local is_json, message = pcall(cjson.decode, string.match(packed or '', '^[^\n]*'))

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* exec.c - PATH search and diagnosis of a failed exec. This runs inside the sandbox, so it reveals nothing that the
- * program could not see. The program's memory limit already applies, so it allocates nothing. */
+ * program could not see. There the program's memory limit already applies, so it allocates only in place. */
 #include "kinds/command/run/guard/exec.h"
 
+#include <ctype.h>
 #include <elf.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -16,6 +17,8 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
+#include "common/buf.h"
+#include "common/str.h"
 #include "kinds/command/spec/needs.h"
 
 #define HEAD_BYTES 256 /* what the kernel reads of a script */
@@ -172,6 +175,28 @@ static void explain_missing_in_place(const char *name, struct fault *out)
         fault_set(out, ERR_COMMAND, "it is not in your PATH on this worker's host. A function needs `export -f`");
 }
 
+static bool is_assignment(const char *word)
+{
+    const char *end = word;
+
+    while (isalnum((unsigned char)*end) || *end == '_')
+        end++;
+    return end > word && *end == '=' && !strchr(word, ' ') && !is_file(word);
+}
+
+/* At a prompt and under GNU parallel, bash runs a script without "#!" itself. Returns if there is no bash. */
+static void exec_with_bash(const char *path, char *const *argv)
+{
+    size_t       count = strings_count(argv);
+    const char **words = xcalloc(count + 2, sizeof *words);
+
+    memcpy(words + 1, argv, count * sizeof *words);
+    words[0] = "bash";
+    words[1] = path;
+    execvp(words[0], (char *const *)words);
+    free(words);
+}
+
 void exec_program(char *const *argv, char *const *envp, bool is_in_place, struct fault *why)
 {
     char         path[PATH_MAX];
@@ -186,9 +211,14 @@ void exec_program(char *const *argv, char *const *envp, bool is_in_place, struct
         execv(path, argv);
         error = errno;
     }
-    if (error == ENOEXEC && !is_binary(path))
+    if (error == ENOEXEC && !is_binary(path)) {
+        if (is_in_place)
+            exec_with_bash(path, argv);
         execvp(path, argv); /* runs the file with /bin/sh */
-    if (!is_found || stat(path, &s))
+    }
+    if (is_assignment(argv[0]))
+        fault_set(&cause, ERR_COMMAND, "there is no shell to set the variable. Write `env` before it, or use --set");
+    else if (!is_found || stat(path, &s))
         (is_in_place ? explain_missing_in_place : explain_missing)(argv[0], &cause);
     else if (S_ISDIR(s.st_mode))
         fault_set(&cause, ERR_COMMAND, "it is a folder");

@@ -23,6 +23,7 @@
 #include "common/sys/proctree.h"
 #include "kinds/command/run/files/copy.h"
 #include "kinds/command/run/guard/exec.h"
+#include "kinds/command/run/guard/grace.h"
 #include "kinds/command/run/guard/tree.h"
 #include "kinds/command/run/output/progress.h"
 #include "kinds/command/run/sandbox/landlock.h"
@@ -37,6 +38,7 @@
 /* Ends of pipes that the guard has. */
 struct ends {
     int lifeline, report, out, errors, progress; /* out: -1 without is_stdout */
+    int readers[GRACE_PIPES];                    /* the other ends of the last three; open only in place */
 };
 
 /* What the guard knows of the program. */
@@ -154,8 +156,10 @@ static _Noreturn void become_program(const void *ctx)
         e = landlock_enter(&p->landlock, &why);
     if (!e)
         e = set_descriptors(o, start->ends, p->input, &why);
-    if (!e)
-        e = o->in_place ? walls_limit_memory(&walls, &why) : walls_enter(&walls, &why);
+    if (!e && o->in_place)
+        ulimits_apply(o->in_place->limits);
+    else if (!e)
+        e = walls_enter(&walls, &why);
     if (!e && o->sandbox)
         e = sandbox_drop_capabilities(o->sandbox, &why);
     if (!e && (o->sandbox || o->in_place)) {
@@ -184,6 +188,9 @@ static void close_others(const struct guard_order *o, const struct ends *ends)
         o->jobs,
         o->folder->fd,
         o->in_place ? o->in_place->folder : -1,
+        o->in_place ? ends->readers[0] : -1,
+        o->in_place ? ends->readers[1] : -1,
+        o->in_place ? ends->readers[2] : -1,
         o->warm ? o->warm->socket : -1,
         o->sandbox ? o->sandbox->shm_socket : -1,
         root ? root->user : -1,
@@ -543,7 +550,10 @@ static void follow_program(const struct program *p, const struct ends *ends, int
     *status = W_EXITCODE(0, SIGKILL); /* if it dies with the first process of its namespaces */
     if (has_namespaces ? await_status(p, ends->lifeline, status) : await_child(p, ends->lifeline, status))
         await_finish(p, ends, has_namespaces ? p->pid : p->guard, *status);
-    end_group(p->pid);
+    if (p->in_place && (p->expiry->err || is_cut(ends->lifeline)))
+        grace_end_run(p->in_place, p->pid, ends->lifeline, ends->readers);
+    else
+        end_group(p->pid);
 }
 
 /* The same for a fork of the interpreter. Ends all that it has started: with the first process of its namespaces, else
@@ -632,8 +642,12 @@ static bool make_pipes(struct guard *g, struct ends *ends, bool is_stdout)
 
     *g = (struct guard){
         .lifeline = lifeline[1], .report = report[0], .out = out[0], .errors = errors[0], .progress = progress[0]};
-    *ends = (struct ends){
-        .lifeline = lifeline[0], .report = report[1], .out = out[1], .errors = errors[1], .progress = progress[1]};
+    *ends = (struct ends){.lifeline = lifeline[0],
+                          .report = report[1],
+                          .out = out[1],
+                          .errors = errors[1],
+                          .progress = progress[1],
+                          .readers = {out[0], errors[0], progress[0]}};
     return is_made;
 }
 

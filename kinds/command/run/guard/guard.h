@@ -48,7 +48,7 @@ struct guard_order {
     struct walls             walls;    /* its keepers: worker and executor; the guard adds the rest */
     const struct sandbox    *sandbox;  /* NULL: it sees what we see, and starts in the folder */
     const struct warm       *warm;     /* a fork of this interpreter runs it in the sandbox; NULL: it is started anew */
-    const struct in_place   *in_place; /* then it has no sandbox, and of the walls only the limit of memory; or NULL */
+    const struct in_place   *in_place; /* then it has neither sandbox nor walls; or NULL */
 };
 
 struct guard {

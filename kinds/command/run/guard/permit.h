@@ -7,11 +7,13 @@
 
 #include "common/err.h"
 #include "common/job/in_place.h"
+#include "common/sys/ulimits.h"
 
 /* All borrowed. */
 struct in_place {
     int                     folder; /* the client's */
     unsigned                umask;
+    struct ulimits          limits;
     char *const            *variables;
     struct in_place_permit *permit;
     const char             *end_path; /* voucher_end_path of this attempt */
@@ -19,6 +21,9 @@ struct in_place {
 
 /* Call it before the program starts. Returns what permit_check does. */
 enum err permit_take(const struct in_place *p, struct fault *why) MUST_CHECK;
+
+/* The time until no process of the run may be left. */
+int64_t permit_left_ms(const struct in_place *p);
 
 /* ERR_EXECUTOR, which counts as a loss, if the run must end. why may be NULL. */
 enum err permit_check(const struct in_place *p, struct fault *why);

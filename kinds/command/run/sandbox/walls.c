@@ -432,8 +432,3 @@ enum err walls_enter(const struct walls *w, struct fault *why)
         e = limit(&limits[i], why);
     return e;
 }
-
-enum err walls_limit_memory(const struct walls *w, struct fault *why)
-{
-    return limit(&(struct walls_limit){RLIMIT_DATA, w->memory_max}, why);
-}

@@ -41,9 +41,6 @@ enum err walls_compile(const struct walls *w, struct fault *why) MUST_CHECK;
 /* For the calling process and its children, for good. To be called just before the exec. ERR_IO. */
 enum err walls_enter(const struct walls *w, struct fault *why) MUST_CHECK;
 
-/* Of all that, only the limit of memory. ERR_IO. */
-enum err walls_limit_memory(const struct walls *w, struct fault *why) MUST_CHECK;
-
 /* walls_enter for a process that does it itself: the limits, never above those that it has, and the filter as the kernel
  * takes it (an array of struct sock_filter), written to fd. */
 struct walls_limit {

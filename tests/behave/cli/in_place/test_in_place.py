@@ -48,6 +48,11 @@ def test_a_run_has_the_folder_variables_functions_and_umask_of_its_client(sh):
     ("$RUN -- python3 -c 'import socket; socket.create_server((\"127.0.0.1\", 0))'", ""),
     ("$RUN -- sh -c '(sleep 1; echo late) > a &'; cat a", "late\n"),
     ("$RUN -- sh -c 'ulimit -f'", "unlimited\n"),
+    ("$RUN -- sh -c '(sleep 7; echo late > a) > /dev/null 2>&1 &' 2> said; cat a", "late\n"),
+    ("ulimit -Ss 20000 -Sn 777; $RUN -- sh -c 'ulimit -s; ulimit -n'", "20000\n777\n"),
+    ("echo 'a=(x \"$1\"); echo $0 ${a[1]}' > s; chmod +x s; $RUN -- ./s 'y z'", "./s y z\n"),
+    ("echo 'int main(void) {}' | cc -fsanitize=address -xc -; $RUN -- ./a.out", ""),
+    ("HOSTNAME=chosen $RUN -- printenv HOSTNAME", "chosen\n"),
     ("unset OMP_NUM_THREADS; $RUN --param cores=2 -- printenv OMP_NUM_THREADS", "2\n"),
     ("OMP_NUM_THREADS=7 $RUN -- printenv OMP_NUM_THREADS", "7\n")])
 def test_a_single_run(sh, line, output):
@@ -133,6 +138,13 @@ def test_a_time_limit_is_retried_only_on_request(sh, option, starts):
 
 
 @pytest.mark.not_core
+def test_a_trap_runs_at_the_time_limit_and_cannot_make_it_a_success(sh, fleet):
+    job = sh.detach("trap 'echo TERM > trapped; exit 0' TERM; sleep 600", "--param timeout=3")
+    assert fleet.wait_end(job["id"])["error"]["code"] == "timeout"
+    assert sh.words("trapped") == ["TERM"]
+
+
+@pytest.mark.not_core
 def test_memory_grows_only_on_request(sh, fleet):
     script = ("echo $MILLRACE_ATTEMPT >> starts\n"
               "[ ${MILLRACE_MEMORY_MIB:-0} = 128 ] || python3 -c 'import time; a = b\"x\" * 10 ** 8; time.sleep(600)'")
@@ -156,7 +168,7 @@ def test_a_retry_changes_limits_but_no_variables(sh):
     ("--param set=A=b -- true", USAGE, "use --set"), ("--file s3://a/b -- true", USAGE, "local file"),
     ("--file none -- true", LOCAL, "No such file"), ("--param reuse=1 -- true", REFUSED, "leave out reuse"),
     ("--param process=a -- true", REFUSED, "leave out process"), ("-- ls {state}", REFUSED, "leave out {state}"),
-    ("-- no-such-tool", JOB, "not in your PATH"),
+    ("-- no-such-tool", JOB, "not in your PATH"), ("-- A=/b printenv A", JOB, "Write `env` before it"),
     ("--param timeout=1 --param attempts=2 -- sleep 600", JOB, "(2 starts)")])
 def test_errors_name_their_remedy(sh, words, status, text):
     assert text in sh(f"millrace run --in-place {words}", status).stderr

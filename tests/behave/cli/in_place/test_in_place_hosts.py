@@ -37,6 +37,26 @@ def test_a_folder_of_one_host_is_used_only_there(hosts):
     assert hosts[0].sh("cd /tmp; millrace sweep --in-place --array 1-12 -- hostname").split() == ["desk"] * 12
 
 
+def test_an_exported_hostname_is_that_of_the_run(hosts):
+    desk = hosts[0]
+    desk.write("name", "touch at-$(hostname); until [ -e at-desk -a -e at-node ]; do sleep 0.1; done; echo $HOSTNAME")
+    assert set(desk.sh("millrace sweep --in-place --array 1-9 -- sh name", HOSTNAME="desk").split()) == {"desk", "node"}
+
+
+def test_why_names_all_hosts_with_their_causes(hosts):
+    desk = hosts[0]
+    desk.sh("mkdir gone; cd gone; millrace pause run; millrace sweep --in-place --name gone -d -- true ::: 1;"
+            "cd ..; rmdir gone; millrace resume run")
+
+    def names_both():
+        said = desk.try_sh("millrace why gone 2>&1").stdout
+        assert "desk and node lack the client's folder" in said
+        assert "apart lacks the job's private file" in said
+        return True
+    eventually(names_both, 60, every=1)
+    desk.sh("millrace cancel --group gone; millrace forget --group gone")
+
+
 def test_only_the_flag_makes_a_worker_willing_and_up_removes_the_file(hosts):
     desk, node, _ = hosts
     node.start("millrace join --pool licensed --slots 1", MILLRACE_IN_PLACE="1").wait_for("joined")
@@ -55,6 +75,15 @@ def test_folders_that_expose_secrets_are_refused(hosts, verb, folder):
     done = apart.try_sh(f"mkdir -p {folder}; millrace {verb} --in-place", MILLRACE_ENVIRONMENTS_FILE=f"{HOME}/list")
     assert done.returncode == 1
     assert "could read the fleet's secrets" in done.stderr
+
+
+def test_a_fleet_that_stops_at_once_lets_its_runs_clean_up(hosts):
+    apart = hosts[2]
+    apart.write("slow", "trap 'sleep 1; rm half' TERM; touch half; sleep 600")
+    apart.sh("millrace up --detach --in-place --slots 1; millrace sweep --in-place -d -- sh slow ::: 1")
+    eventually((apart.home / "half").exists, 60)
+    apart.sh("millrace down & sleep 2; millrace down; wait")  # the second one kills the worker
+    assert not (apart.home / "half").exists()
 
 
 @pytest.mark.part("systems")

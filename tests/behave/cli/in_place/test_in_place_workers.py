@@ -13,6 +13,13 @@ from in_place import OTHER, OWNER, Shell, start_gateway, start_willing
 ALONE = """exec 9> lock; flock -n 9 || exit 1
 echo $MILLRACE_ATTEMPT >> starts
 while [ $MILLRACE_ATTEMPT = 1 -a ! -e go ]; do sleep 0.1; done"""
+# The same, but it outlasts SIGTERM. Its make is in another session, and its trap prints more than a pipe holds.
+STUBBORN = """exec 9> lock; flock -n 9 || exit 1
+echo $MILLRACE_ATTEMPT >> starts
+[ $MILLRACE_ATTEMPT = 1 ] || exit 0
+trap 'printf %200000s && echo TERM >> trapped' TERM
+setsid make -f - <<< 'half:; echo a > half; sleep 600' &
+while :; do sleep 600; done"""
 
 
 @pytest.fixture
@@ -134,6 +141,52 @@ def test_a_job_starts_again_when_its_run_is_known_to_have_ended(sh, fleet, end):
     start_willing(fleet)
     getattr(first, end)()
     assert_completes(sh, job, ["1", "2"])
+
+
+@pytest.mark.not_core(but=["cancel"])
+@pytest.mark.parametrize("end", ["cancel", "sigterm", "kill9", "sigstop"])
+def test_a_run_may_clean_up_and_is_killed_before_the_next_starts(sh, fleet, end):
+    first = start_willing(fleet, MILLRACE_SLOTS=1, MILLRACE_HEARTBEAT_SECONDS=2,
+                          MILLRACE_IN_PLACE_LEASE_SECONDS=10 if end == "sigstop" else "1d")
+    job = sh.detach(STUBBORN)
+    eventually(lambda: sh.words("half"), 60)
+    if end == "cancel":
+        sh(f"millrace cancel {job['id']}; millrace run --in-place -- flock -n lock true")
+    else:
+        start_willing(fleet)
+        getattr(first, end)()
+        assert_completes(sh, job, ["1", "2"])
+    assert (sh.words("half"), sh.words("trapped")) == ([], ["TERM"])
+
+
+@pytest.mark.not_core
+def test_why_names_the_cause_of_each_worker(sh, fleet):
+    job = sh.detach("true")
+    sh("cd ..; mv study real; mkdir study")
+    fleet.start_worker()
+    for settings in {}, {}, {"MILLRACE_IN_PLACE_DIR": "/nonexistent"}:
+        start_willing(fleet, **settings)
+
+    def names_each_once():
+        says = fleet.call("GET", f"/jobs/{job['id']}/why").json()["says"]
+        assert [says.count(text) for text in ("the flag", "another folder", "private file")] == [1, 1, 1], says
+        return True
+    eventually(names_each_once, 60, every=0.1)
+
+
+@pytest.mark.not_core
+def test_the_workers_hard_limits_cap_those_of_the_client(sh, fleet):
+    start_willing(fleet, within=["prlimit", "--stack=8388608:16777216"])
+    assert sh("ulimit -Ss hard; millrace run --in-place -- sh -c 'ulimit -s'").stdout == "16384\n"
+
+
+@pytest.mark.not_core
+def test_the_advice_for_a_cancelled_sweep_works(sh, fleet):
+    assert "the 1 run of" in sh("millrace sweep --in-place -d --name one -- touch ::: a").stderr
+    said = sh("millrace cancel --group one; millrace retry one").stderr
+    assert "--with" not in said
+    start_willing(fleet)
+    sh(f"millrace retry one {said.partition('such as')[2].strip()}; millrace wait one; test -e a")
 
 
 @pytest.mark.not_core
