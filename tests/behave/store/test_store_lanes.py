@@ -134,8 +134,11 @@ def test_a_returning_sender_starts_level_with_the_others(lanes, store):
 
 def test_a_sender_shares_a_lane_when_all_are_taken(lanes, store):
     lanes.report()
+    store.r.persist(f"lane-readers:{KIND}")
     fill(store)
-    assert [lanes.pick(f"owner {number}") for number in range(32)] == list(range(32))
+    for number in range(32):
+        assert lanes.pick(f"owner {number}") == number
+        store.r.hset(f"lanes:{KIND}", f"until:{number}", 10 ** 15)  # however long the other picks take
     shared = lanes.pick("one more")
     assert 1 <= shared < 32 and lanes.pick("one more") == shared
 
