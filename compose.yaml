@@ -51,11 +51,11 @@ services:
         if command -v docker-entrypoint.sh >/dev/null; then set -- docker-entrypoint.sh "$$@"; fi
         repair=/opt/millrace/redis-repair
         if [ -f $$repair ] && [ -r $$repair ]; then exec sh $$repair /data "$$@"; fi
-        echo "warning: Redis may not start after a power cut. Mount tools/fleet/redis-repair as $$repair" >&2
+        echo "warning: Redis may not start after a power cut. Mount launcher/fleet/redis-repair as $$repair" >&2
         exec "$$@"
       - entrypoint
     command: [redis-server, --appendonly, "yes", --appendfsync, always, --maxmemory-policy, noeviction, --hash-max-listpack-value, "2048"]
-    volumes: ["store:/data", "./tools/fleet/redis-repair:/opt/millrace/redis-repair:ro"]
+    volumes: ["store:/data", "./launcher/fleet/redis-repair:/opt/millrace/redis-repair:ro"]
     healthcheck: {test: [CMD, redis-cli, ping], interval: 2s, timeout: 2s, retries: 300} # a large file takes minutes to check
     restart: unless-stopped
 

@@ -51,17 +51,17 @@ install(FILES ${printed}/millrace.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash
 install(FILES ${printed}/_millrace DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/site-functions)
 install(FILES ${printed}/millrace.fish DESTINATION ${CMAKE_INSTALL_DATADIR}/fish/vendor_completions.d)
 
-# `millrace up`, `down` and `join` run tools/fleet, whose layout.py describes these paths.
-install(DIRECTORY ${PROJECT_SOURCE_DIR}/tools/fleet DESTINATION share/millrace
+# `millrace up`, `down` and `join` run launcher/fleet, whose layout.py describes these paths.
+install(DIRECTORY ${PROJECT_SOURCE_DIR}/launcher/fleet DESTINATION share/millrace
     PATTERN __pycache__ EXCLUDE PATTERN README.md EXCLUDE PATTERN demo*.py EXCLUDE PATTERN lines.py EXCLUDE
     PATTERN redis-repair EXCLUDE)
-install(PROGRAMS ${PROJECT_SOURCE_DIR}/tools/fleet/lines.py ${PROJECT_SOURCE_DIR}/tools/fleet/redis-repair
+install(PROGRAMS ${PROJECT_SOURCE_DIR}/launcher/fleet/lines.py ${PROJECT_SOURCE_DIR}/launcher/fleet/redis-repair
     DESTINATION share/millrace/fleet)
 install(DIRECTORY ${PROJECT_SOURCE_DIR}/clients/python/millrace DESTINATION share/millrace/python
     PATTERN __pycache__ EXCLUDE)
 install(FILES ${PROJECT_SOURCE_DIR}/common/settings.def DESTINATION share/millrace)
 # In the build folder they follow links: to the source, and to the interpreter of a conda environment with the servers.
-file(CREATE_LINK ${PROJECT_SOURCE_DIR}/tools/fleet ${PROJECT_BINARY_DIR}/launcher SYMBOLIC)
+file(CREATE_LINK ${PROJECT_SOURCE_DIR}/launcher/fleet ${PROJECT_BINARY_DIR}/launcher SYMBOLIC)
 cmake_path(GET Python3_EXECUTABLE PARENT_PATH python_folder)
 if(EXISTS ${python_folder}/../lib/rabbitmq/sbin)
     file(CREATE_LINK ${Python3_EXECUTABLE} ${PROJECT_BINARY_DIR}/launcher-python SYMBOLIC)

@@ -28,7 +28,7 @@ from crowd.watch import Watch
 from rig import BUILD, REPOSITORY, Failed, Process, Program, free_port, tail, wait_for
 
 FOLDER = os.path.dirname(os.path.abspath(__file__))
-FLEET = os.path.join(REPOSITORY, "tools", "fleet")
+FLEET = os.path.join(REPOSITORY, "launcher", "fleet")
 PYTHON = "/usr/bin/python3"
 FAULTS_SHOWN = 5
 READY_SECONDS, STOP_SECONDS = 120, 60

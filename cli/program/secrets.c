@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* secrets.c - finds tokens by their start (tools/fleet/access/token_file.py), and other secrets by their place. */
+/* secrets.c - finds tokens by their start (launcher/fleet/access/token_file.py), and other secrets by their place. */
 #include "cli/program/secrets.h"
 
 #include <fcntl.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* launcher.c - millrace up, down and join: they exec the launcher, tools/fleet, which checks the options' values. */
+/* launcher.c - millrace up, down and join: they exec the launcher, launcher/fleet, which checks the options' values. */
 #include <errno.h>
 #include <limits.h>
 #include <stdlib.h>

@@ -208,7 +208,7 @@ def reads_beside_late_replica(rig: Rig) -> float:
 def restart_by_run_up(rig: Rig) -> float:
     """From kill -9 of the gateway of ./run up until a new gateway runs."""
     data, log = os.path.join(rig.path, f"up-{free_port()}"), os.path.join(rig.path, f"up-{free_port()}.log")
-    words = [sys.executable, os.path.join(REPOSITORY, "tools", "fleet"), "up", "--data", data, "--port", "0"]
+    words = [sys.executable, os.path.join(REPOSITORY, "launcher", "fleet"), "up", "--data", data, "--port", "0"]
     supervisor = Process(Program("fleet", words, {**clean_environment(), "MILLRACE_BUILD": BUILD}, log))
 
     def text(path: str) -> str:

@@ -57,4 +57,4 @@ def test_jobs_run_under_seccomp_and_in_each_sandbox(build):
 
 
 def test_the_demo_is_right(build):
-    assert "All results are right." in call(sys.executable, "tools/fleet", "demo", MILLRACE_BUILD=str(BUILD))
+    assert "All results are right." in call(sys.executable, "launcher/fleet", "demo", MILLRACE_BUILD=str(BUILD))

@@ -39,8 +39,8 @@ mount --bind fleet {repository}/.millrace
 echo silent > {name}/home/.curlrc
 cd {repository}
 """
-WITH_FLEET = f"curl -o /dev/null http://127.0.0.1:8080/readyz || {PYTHON} tools/fleet up --detach"
-WITHOUT_FLEET = f"{PYTHON} tools/fleet down"
+WITH_FLEET = f"curl -o /dev/null http://127.0.0.1:8080/readyz || {PYTHON} launcher/fleet up --detach"
+WITHOUT_FLEET = f"{PYTHON} launcher/fleet down"
 
 # A failing command ends the page, unless its exit status is the expected one, $_may. curl fails on HTTP errors.
 PAGE = """

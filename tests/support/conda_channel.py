@@ -16,7 +16,7 @@ from suite import conda
 
 CHANNEL = Path(REPOSITORY, "build/channel")
 SOURCES = ("CMakeLists.txt", "api", "cli", "clients/python", "common", "deploy/CMakeLists.txt", "deploy/conda",
-           "deploy/python", "kinds", "tools/fleet", "worker")
+           "deploy/python", "kinds", "launcher/fleet", "worker")
 RABBITMQ_C = re.search(r"/v([\d.]+)\.tar\.gz", Path(REPOSITORY, "deploy/conda/rabbitmq-c.cmake").read_text())[1]
 ARCHIVE = conda.HOME / f"librabbitmq_{RABBITMQ_C}.orig.tar.gz"
 DEBIAN = "http://deb.debian.org/debian/pool/main/libr/librabbitmq"

@@ -2,7 +2,7 @@
 """Whole private fleets for the system tests.
 
     Servers   a RabbitMQ and a Redis of one's own, started as ./run up starts
-              them (tools/fleet/servers.py), which a test may kill, freeze and
+              them (launcher/fleet/servers.py), which a test may kill, freeze and
               restart
     Fleet     gateways and workers on such servers, and the calls of a client
     eventually(fn)   waits for a condition; no test sleeps for a fixed time

@@ -12,7 +12,7 @@ import requests
 
 from harness import BUILD, REPOSITORY, eventually, free_port, patience
 
-FLEET = os.path.join(REPOSITORY, "tools", "fleet")
+FLEET = os.path.join(REPOSITORY, "launcher", "fleet")
 
 
 class Local:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""tools/fleet/access/program_access.py: the Pythons that `./run up` lists as environments."""
+"""launcher/fleet/access/program_access.py: the Pythons that `./run up` lists as environments."""
 import os
 import subprocess
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""tools/fleet/lines.py: lines of daemons, short."""
+"""launcher/fleet/lines.py: lines of daemons, short."""
 import pathlib
 import subprocess
 import sys

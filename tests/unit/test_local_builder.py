@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""tools/fleet/access/builder.py: the builder that `./run up` lists. Nothing is built here."""
+"""launcher/fleet/access/builder.py: the builder that `./run up` lists. Nothing is built here."""
 
 import os
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""tools/fleet/machine.py and flags.py: the size of a worker, on a simulated machine with 64 cores and 64 GiB."""
+"""launcher/fleet/machine.py and flags.py: the size of a worker, on a simulated machine with 64 cores and 64 GiB."""
 
 import argparse
 import os

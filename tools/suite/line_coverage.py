@@ -18,7 +18,7 @@ BUILD = REPOSITORY / "build" / PRESET
 PYTHON_DATA = BUILD / "python-lines"
 SETTINGS = PYTHON_DATA / "settings.ini"
 C_FOLDERS = ("api", "cli", "common", "kinds", "worker")
-PYTHON_FOLDERS = ("clients/python/millrace", "kinds", "tools/fleet")
+PYTHON_FOLDERS = ("clients/python/millrace", "kinds", "launcher/fleet")
 START = """\
 try:
     import coverage

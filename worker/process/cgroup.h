@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* cgroup.h - the limits of this process's control group and its ancestors, for cgroup v1 and v2.
  *
- * root is put before every path that is read: "" except in tests. tools/fleet/machine.py reads the same files.
+ * root is put before every path that is read: "" except in tests. launcher/fleet/machine.py reads the same files.
  */
 #ifndef MILLRACE_WORKER_CGROUP_H
 #define MILLRACE_WORKER_CGROUP_H

@@ -166,7 +166,7 @@ def test_a_folder_of_0_3_0_with_tls_moves_to_another_user_host_and_ports(make_lo
 
     # That user may be unable to reach the checkout and pytest's folders.
     home = Path(cleanup.enter_context(tempfile.TemporaryDirectory(prefix="millrace-nobody-", dir="/tmp")))
-    subprocess.run(["cp", "-r", "--parents", "tools/fleet", "common/settings.def", "clients/python/millrace", home],
+    subprocess.run(["cp", "-r", "--parents", "launcher/fleet", "common/settings.def", "clients/python/millrace", home],
                    cwd=REPOSITORY, check=True)
     for program in versions.TARGETS:
         shutil.copy(Path(BUILD, program), home)
@@ -177,6 +177,6 @@ def test_a_folder_of_0_3_0_with_tls_moves_to_another_user_host_and_ports(make_lo
     new = make_local(home / "data", "--tls", MILLRACE_BUILD=str(home), HOME=str(home), TMPDIR=str(home),
                      PATH=os.defpath)
     new.command = ["unshare", "--uts", "sh", "-ec", 'hostname elsewhere; cd; exec "$@"', "sh", "setpriv",
-                   f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups", "python3", "tools/fleet"]
+                   f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups", "python3", "launcher/fleet"]
     jobs.assert_all_in(new.up())
     assert Path(new.data, "tls", "authority.pem").read_bytes() == authority

@@ -31,7 +31,7 @@ foreach(number RANGE 1 27)
 endforeach()
 """,
     "worker/CMakeLists.txt": "program(millrace-worker)\n",
-    "tools/fleet/__main__.py": "",
+    "launcher/fleet/__main__.py": "",
     "tools/packages.txt": "servers: server\nextra: present\nextra: absent\nsuite: libpython3.X-testsuite\n",
     "bin/compile": '#!/bin/sh\necho "compiler output$WARNING"; [ -z "$FAIL" ] && touch "$1"\n',
     "bin/apt-get": '#!/bin/sh\necho "apt-get $*"; [ -z "$FAIL" ]\n',

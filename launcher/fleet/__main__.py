@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`python3 tools/fleet up ...` from any directory."""
+"""`python3 launcher/fleet up ...` from any directory."""
 
 import os
 import sys

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""The lines that daemons log, made short for people: tools/fleet/lines.py [FILE ..], or as a filter behind tail -f.
+"""The lines that daemons log, made short for people: launcher/fleet/lines.py [FILE ..], or as a filter behind tail -f.
 
     22:49:00.123 info  worker[4711] job-completed job_id=0193.. kind=hash attempt=1 run_ms=12
 
