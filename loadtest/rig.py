@@ -22,7 +22,7 @@ import urllib.parse
 import measure
 
 REPOSITORY = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-sys.path.insert(0, os.path.join(REPOSITORY, "tools"))
+sys.path[:0] = os.path.join(REPOSITORY, "launcher"), os.path.join(REPOSITORY, "tools")
 
 from fleet.access.program_access import MODULES  # noqa: E402
 from fleet.folder import Folder, free_port  # noqa: E402

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # SPDX-License-Identifier: Apache-2.0
-"""Checks every #include, and the Python package's imports, against the rules of docs/internals/design.md.
+"""Checks every #include, and the Python packages' imports, against the rules of docs/internals/design.md.
 
 LAYERS orders the folders inside each program. RULES says what a file may include from the rest of the project and from
 libraries. A library that its rule does not name is forbidden, so each library is used in one place.
@@ -13,6 +13,7 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 PACKAGE = "clients/python/millrace"
+LAUNCHER = "launcher/fleet"
 
 # A row is a layer, the highest first. A folder may include its own headers and those of lower rows, but not those of
 # another folder in its row. A word without a slash names a module in the program's top folder, and "*" stands for all
@@ -73,6 +74,15 @@ LAYERS = {
         "_http/",
         "errors durations futures progress rebuild _memory _durable",
         "packer/",
+    ],
+    LAUNCHER: [
+        "__init__ __main__ cli",
+        "up down join demo demo_burst",
+        "supervisor joining/",
+        "*",
+        "access/",
+        "flags settings folder machine",
+        "disk host_file layout lines process",
     ],
 }
 
@@ -187,16 +197,19 @@ def imports(node, package):
 
 
 def import_faults(path, name):
-    package = ".".join(path.parent.relative_to((ROOT / PACKAGE).parent).parts)
+    program = program_of(name)
+    folder = ROOT / program
+    package = ".".join(path.parent.relative_to(folder.parent).parts)
     for number, dotted in imports(ast.parse(path.read_text()), package):
         top, word, *_ = *dotted.split("."), "__init__"
-        used = next(file for file in (f"{word}/", f"{word}.py", "__init__.py") if (ROOT / PACKAGE / file).exists())
-        if top == "millrace" and breaks_layers(name, f"{PACKAGE}/{used}"):
+        used = next(file for file in (f"{word}/", f"{word}.py", "__init__.py") if (folder / file).exists())
+        if top == folder.name and breaks_layers(name, f"{program}/{used}"):
             yield f"{name}:{number}: {dotted} is not in a lower layer"
 
 
 def faults():
-    for pattern, check in ("*/**/*.[ch]", include_faults), (f"{PACKAGE}/**/*.py", import_faults):
+    for pattern, check in (("*/**/*.[ch]", include_faults), (f"{PACKAGE}/**/*.py", import_faults),
+                           (f"{LAUNCHER}/**/*.py", import_faults)):
         for path in sorted(ROOT.glob(pattern)):
             name = path.relative_to(ROOT).as_posix()
             if program_of(name) and not place(name):

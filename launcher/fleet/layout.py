@@ -2,7 +2,7 @@
 """Where the programs, the servers and the Python client are.
 
     in a checkout           in an installation
-    launcher/fleet             PREFIX/share/millrace/fleet
+    launcher/fleet          PREFIX/share/millrace/fleet
     clients/python          PREFIX/share/millrace/python
     common/settings.def     PREFIX/share/millrace/settings.def
     build/release           PREFIX/bin

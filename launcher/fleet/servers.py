@@ -2,7 +2,7 @@
 """How a private RabbitMQ and a private Redis are started.
 
 Everything they write lies under the fleet's folder, everything they listen on
-is loopback unless an address or a Listener is given, and nothing of a server that the
+is loopback unless an address or a share.Listener is given, and nothing of a server that the
 distribution may have started (port 5672, 6379, epmd on 4369, /etc/rabbitmq,
 /var/lib/rabbitmq) is used.
 """
@@ -14,10 +14,8 @@ import socket
 import ssl
 import subprocess
 import urllib.parse
-from typing import NamedTuple
 
 from fleet import amqp_login, layout, machine, relocation, settings
-from fleet.access.authority import Certificate
 from fleet.folder import Refused
 from fleet.process import Program
 
@@ -74,14 +72,6 @@ CHANGE_PASSWORD = ("{ok, User} = application:get_env(rabbit, default_user), "
 ALLOW_REMOTE_LOGIN = ", application:set_env(rabbit, loopback_users, [])"
 
 NOT_IN_PATHS = "'\"`$\\\n"  # it asks `df` for the room on its disk through a shell, and waits for ever where that fails
-
-
-class Listener(NamedTuple):
-    """A port with TLS, for other machines."""
-
-    address: str
-    port: int
-    certificate: Certificate
 
 
 class RabbitMQ:

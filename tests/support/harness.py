@@ -31,7 +31,7 @@ import requests
 import crashes
 
 REPOSITORY = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path.insert(0, os.path.join(REPOSITORY, "tools"))
+sys.path[:0] = os.path.join(REPOSITORY, "launcher"), os.path.join(REPOSITORY, "tools")
 
 from fleet.folder import Folder, free_port  # noqa: E402
 from fleet.process import Process, Program, start_time_of  # noqa: E402,F401

@@ -14,7 +14,7 @@ sys.path.insert(0, PACKAGE)
 
 import millrace._program.program  # noqa: E402
 
-SUITE = [os.path.join(REPOSITORY, name) for name in ("tests", "tools", "loadtest", "hpa")]
+SUITE = [os.path.join(REPOSITORY, name) for name in ("tests", "tools", "launcher", "loadtest", "hpa")]
 _own_modules = millrace._program.program.own_modules
 
 

@@ -6,8 +6,8 @@ import sys
 
 import pytest
 
-TOOLS = pathlib.Path(__file__).resolve().parents[2] / "tools"
-sys.path.insert(0, str(TOOLS))
+LAUNCHER = pathlib.Path(__file__).resolve().parents[2] / "launcher"
+sys.path.insert(0, str(LAUNCHER))
 
 from fleet.lines import short  # noqa: E402
 
@@ -26,6 +26,6 @@ def test_what_is_no_such_line_is_left_as_it_is(line):
 
 
 def test_it_is_a_filter():
-    told = subprocess.run([TOOLS / "fleet" / "lines.py"], input=f"{LINE}\nwords\n", capture_output=True, text=True, timeout=20,
+    told = subprocess.run([LAUNCHER / "fleet" / "lines.py"], input=f"{LINE}\nwords\n", capture_output=True, text=True, timeout=20,
                           check=True)
     assert told.stdout == f"{SHORT}\nwords\n"

@@ -6,7 +6,6 @@ import os
 
 import pytest
 
-import harness  # noqa: F401 (puts tools/ on the path)
 from fleet import flags, machine, up
 
 GIB = 1 << 30

@@ -40,7 +40,8 @@ def run_pytest(folder, text, part, *more):
     (folder / "test_examples.py").write_text(text)
     ended = subprocess.run([sys.executable, "-m", "pytest", "-p", "selection", "-p", "cpu_times", f"--part={part}",
                             "--junit-xml=junit.xml", *more], cwd=folder, capture_output=True, text=True, check=False,
-                           env={"PYTHONPATH": f"{TESTS}/support:{REPOSITORY}/tools", "PYTHONDONTWRITEBYTECODE": "1",
+                           env={"PYTHONPATH": f"{TESTS}/support:{REPOSITORY}/tools:{REPOSITORY}/launcher",
+                                "PYTHONDONTWRITEBYTECODE": "1",
                                 "PATH": os.defpath})
     return ended, {outcome.test.removeprefix("test_"): outcome for outcome in outcomes.of_pytest(folder / "junit.xml")}
 

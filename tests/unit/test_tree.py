@@ -61,9 +61,12 @@ RUN, PACKAGE = "kinds/command/run", check_includes.PACKAGE
     (f"{PACKAGE}/job.py", "if TYPE_CHECKING: pass\nelse: from . import _worker", "lower layer"),
     (f"{PACKAGE}/job.py", "if TYPE_CHECKING: from . import _worker", None),
     (f"{PACKAGE}/_http/a.py", "import http.client; from . import client", None),
+    ("launcher/fleet/access/a.py", "from fleet.servers import Redis", "lower layer"),
+    ("launcher/fleet/joining/a.py", "from fleet import servers", None),
 ])
 def test_each_sort_of_violation_is_found(name, text, finding, tmp_path, monkeypatch):
-    for file in f"{PACKAGE}/__init__.py", f"{PACKAGE}/client.py", f"{PACKAGE}/_worker/call.py", name:
+    for file in (f"{PACKAGE}/__init__.py", f"{PACKAGE}/client.py", f"{PACKAGE}/_worker/call.py",
+                 "launcher/fleet/servers.py", name):
         (tmp_path / file).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / file).write_text(text if file == name else "")
     monkeypatch.setattr(check_includes, "ROOT", tmp_path)

@@ -21,13 +21,13 @@ import shlex
 import socket
 import struct
 from pathlib import Path
+from typing import NamedTuple
 
 from fleet import disk, layout, process
 from fleet.access import authority, exposure, in_place, lists, program_access, token_file
 from fleet.access.program_access import write_private
 from fleet.access.token_file import Token, ports_of
 from fleet.folder import Folder, Refused, free_port, reserve
-from fleet.servers import Listener
 
 OWN_SERVERS = "the token is for the fleet's own RabbitMQ and Redis"
 OPEN_PORT = "that port would be on the network without TLS or a key"
@@ -53,6 +53,14 @@ OWNER_PREFIX = "millrace-owner-"  # the clients recognise it, as they do a token
 HOST_NAME = re.compile(r"\w[\w-]{0,62}(\.[\w-]{1,63})*", re.ASCII)
 ALL_IPV4, ALL = "0.0.0.0", "::"  # noqa: S104 - the purpose of --share
 SIOCGIFADDR = 0x8915
+
+
+class Listener(NamedTuple):
+    """A port with TLS, for other machines."""
+
+    address: str
+    port: int
+    certificate: authority.Certificate
 
 
 def add_arguments(up: argparse.ArgumentParser) -> None:

@@ -33,7 +33,8 @@ def test_a_running_gateway_gets_a_new_certificate_that_the_token_accepts(desk):
             return ssl.get_server_certificate(("127.0.0.1", 8080))
 
     desk.write("launcher.py", WITH_A_CLOCK)
-    desk.start(f"python3 launcher.py {UP}", PYTHONPATH=f"{CHECKOUT}/tools", MILLRACE_BUILD=PROGRAMS).wait_for("ready: ")
+    desk.start(f"python3 launcher.py {UP}", PYTHONPATH=f"{CHECKOUT}/launcher",
+               MILLRACE_BUILD=PROGRAMS).wait_for("ready: ")
     first = served()
     desk.write("later", "")
     eventually(lambda: served() != first, 60, every=0.5)
