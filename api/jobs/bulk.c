@@ -55,10 +55,7 @@ static void answer_bulk(struct request *r, const char *id, const struct store_bu
 }
 
 /* An operation that has also changed other jobs succeeds, and counts those in place as refused. */
-static bool is_forbidden(const struct store_bulk *act)
-{
-    return act->has_ended && !act->jobs && act->reason && !strcmp(act->reason, NOT_THE_OWNER);
-}
+static bool is_forbidden(const struct store_bulk *act) { return act->has_ended && !act->jobs && act->is_not_owner; }
 
 /* Answers the request, and frees the operation. */
 static void on_progress(void *ctx, const struct store_reply *reply)

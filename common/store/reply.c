@@ -517,9 +517,9 @@ static bool read_beat(const redisReply *r, struct reply_parts *out)
 static bool read_bulk(const redisReply *r, struct reply_parts *out)
 {
     out->reply.bulk = &out->bulk;
-    out->bulk = (struct store_bulk){text_at(r, 4),    integer_at(r, 5) == 1, integer_at(r, 1) == 1,
-                                    integer_at(r, 2), integer_at(r, 3),      integer_at(r, 6),
-                                    text_at(r, 7)};
+    out->bulk =
+        (struct store_bulk){text_at(r, 4),    integer_at(r, 5) == 1, integer_at(r, 1) == 1, integer_at(r, 2),
+                            integer_at(r, 3), integer_at(r, 6),      text_at(r, 7),         integer_at(r, 8) == 1};
     return out->bulk.verb != NULL;
 }
 

@@ -93,6 +93,7 @@ struct store_bulk {
     int64_t     jobs, refused; /* jobs that it was applied to, and jobs that refused it */
     int64_t     begun_ms;      /* by the store's clock; only from store_bulk_begin */
     const char *reason;        /* why the new values of a replace do not fit some job; or NULL */
+    bool        is_not_owner;  /* that reason is a job in place, which the caller may not run */
 };
 
 struct store_item {

@@ -171,7 +171,7 @@ replace = function(job, change, is_dry, retention)
     elseif is_live and not is_new then
         return nil
     elseif change.not_owner and in_place().is_message(line) then
-        return false, change.not_owner
+        return false, change.not_owner, true
     elseif (r[4] or '') ~= sender or is_live and r[5] then
         return false
     elseif judge(message, params) ~= true then

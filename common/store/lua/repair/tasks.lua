@@ -110,7 +110,7 @@ function verbs.retry(job, parent, is_dry, change)
     elseif call('EXISTS', 'in:' .. job.id) == 0 then
         return false
     elseif change and change.not_owner and job.kind == 'run' and in_place().is_message(call('GET', 'in:' .. job.id)) then
-        return false, change.not_owner
+        return false, change.not_owner, true
     elseif not is_dry then
         transition.retry(job, repin(job.id, call('GET', 'in:' .. job.id)), now, now)
         publish('millrace:outbox', '')
@@ -188,12 +188,13 @@ function steps.act(_, subject)
     local counts = {[true] = 0, [false] = 0}
     for _, id in ipairs(page.ids) do
         local job = transition.read(id)
-        local done, reason = verbs[a[1]](job, job.ties and call('HGET', 'job:' .. id, 'parent'), a[3] == '1', change)
+        local parent = job.ties and call('HGET', 'job:' .. id, 'parent')
+        local done, reason, is_not_owner = verbs[a[1]](job, parent, a[3] == '1', change)
         if done ~= nil then
             counts[done] = counts[done] + 1
         end
         if reason then
-            call('HSET', key, 'reason', reason)
+            call('HSET', key, 'reason', reason, 'not-owner', is_not_owner and 1 or 0)
         end
     end
     call('HINCRBY', key, 'jobs', counts[true])
