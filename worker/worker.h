@@ -186,6 +186,8 @@ struct fit {
     bool      may_try;    /* the store has advised that */
     int       advice;     /* enum advice, with its wait_ms */
     int64_t   wait_ms;
+
+    struct program_need need; /* that the attempt has shown */
 };
 
 /* Of a job in place (slot/in_place.h). */

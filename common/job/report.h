@@ -4,18 +4,48 @@
 #define MILLRACE_JOB_REPORT_H
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #define REPORT_CAUSE_BYTES 400
 #define REPORT_OUTPUT_BYTES 4096
 #define REPORT_STDERR_BYTES 400 /* of `output`, if the job has completed */
 #define REPORT_LOST_NAMES 3
 #define REPORT_NAME_BYTES 128
+#define REPORT_NEED_BYTES 512
+
+/* What a job has missed on this worker. The comments describe the value. */
+enum need_of {
+    NEED_NOTHING,
+    NEED_ABI,          /* of its packages */
+    NEED_GLIBC,        /* the version for its packages */
+    NEED_LOADER_GLIBC, /* the version that the dynamic loader has asked for */
+    NEED_MACHINE,      /* as from uname */
+    NEED_PYTHON,       /* major.minor */
+    NEED_MEMORY,       /* none: more than the worker's default */
+    NEED_PLACE,        /* a phrase: what is missing for a run in place, which has not started */
+    NEED_COUNT
+};
+
+struct program_need {
+    uint32_t what; /* enum need_of */
+    char     value[REPORT_NEED_BYTES];
+};
+
+static inline void need_set(struct program_need *need, enum need_of what, const char *value)
+{
+    need->what = what;
+    snprintf(need->value, sizeof need->value, "%s", value);
+}
 
 /* The texts are UTF-8 with a NUL, and "" if there is nothing to report. */
 struct program_report {
     int64_t raised;                      /* of a job that completed: calls that raised an exception */
     char    cause[REPORT_CAUSE_BYTES];   /* one line: why the job failed, such a call's exception, or else a hint */
     char    output[REPORT_OUTPUT_BYTES]; /* the last lines of the program's stderr */
+
+    /* Of a job that failed, or whose calls raised. */
+    struct program_need need;
+    uint32_t            blames_environment; /* 1: its interpreter or a listed module may be broken */
 
     /* Of a sent program that completed. */
     int64_t stderr_bytes;

@@ -559,7 +559,7 @@ static void on_child_done(void *ctx, struct child *c, const struct frame_done *d
     check_prepared(s);
     s->done = *done;
     s->done_ms = mono_ms();
-    s->fit.has_report = true;
+    fit_take_report(s);
     s->ended_by = done->status;
     s->usage.failure = done->err ? &s->done.report : NULL;
     slot_go(s, attempt_conclude(s));

@@ -4,9 +4,9 @@
  *   AWAIT, CLAIM -----------------> FIT -+-> as before: AWAIT, CLAIM, FETCH, FAIL or FINISH
  *   FETCH, end of RUN -> [PROBE] -> FIT -+-> [PASS] -> RETURN or COPY
  *
- * What a job needs is often in its files, so it shows only in an attempt's error. The store keeps that in the record,
+ * What a job needs is often in its files, so it shows only in an attempt's report. The store keeps that in the record,
  * and other unfit workers then do not claim the job. The store also compares it with this worker's own offer, so a
- * program that merely prints such a text fails as usual. A job without any of these signs causes no call.
+ * program that merely claims a need fails as usual. A job without any of these signs causes no call.
  */
 #include "worker/slot/fit.h"
 
@@ -16,7 +16,6 @@
 #include "common/clock.h"
 #include "common/job/retry.h"
 #include "common/member.h"
-#include "common/str.h"
 #include "kinds/command/spec/build.h"
 #include "kinds/command/spec/in_place.h"
 #include "kinds/command/spec/needs.h"
@@ -27,21 +26,15 @@
 #include "worker/slot/slot.h"
 #include "worker/slot/usage.h"
 
-#define VALUE_CHARACTERS "abcdefghijklmnopqrstuvwxyz0123456789._-"
-#define VALUE_MAX 64
 #define MORE_MEMORY_SHARE 8 /* another run is worthwhile with 1/8 more */
 
-/* Texts in an error that are followed by what the job needs. */
+/* The needs that have a value, by their names in unfit.lua. */
 static const struct {
-    const char *text, *need;
-    enum err    err;
+    const char *name;
     bool        is_certain; /* the job waits for such a worker; otherwise it moves only if there is one */
-} signs[] = {
-    {NEEDS_ABI, "abi", ERR_PARAM, true},
-    {NEEDS_GLIBC, "glibc", ERR_PARAM, true},
-    {NEEDS_MACHINE, "machine", ERR_COMMAND, true},
-    {NEEDS_PYTHON, "python", ERR_COMMAND, true},
-    {"version `GLIBC_", "glibc", ERR_COMMAND, false}, /* from the dynamic loader */
+} needs[NEED_COUNT] = {
+    [NEED_ABI] = {"abi", true},         [NEED_GLIBC] = {"glibc", true},   [NEED_LOADER_GLIBC] = {"glibc", false},
+    [NEED_MACHINE] = {"machine", true}, [NEED_PYTHON] = {"python", true}, [NEED_PLACE] = {"unseen", false},
 };
 
 /* ---- the job and its attempt ---- */
@@ -73,78 +66,53 @@ static bool is_down(const struct slot *s, const struct command *listed)
 static bool has_failed(const struct slot *s) { return s->fit.next == STEP_FAIL; }
 
 /* True if a job in place has not started, because its folder or its voucher is not here. */
-static bool is_misplaced(const struct slot *s)
-{
-    return has_failed(s) && is_in_place(s) && s->fault.err == ERR_PARAM && starts_with(s->fault.detail, NEEDS_PLACE);
-}
-
-/* Whether the attempt's error, or the exception of one of its calls, contains the text. */
-static bool mentions(const struct slot *s, const char *text)
-{
-    const struct program_report *report = &s->done.report;
-
-    return (has_failed(s) && strstr(s->fault.detail, text)) ||
-           (s->fit.has_report &&
-            memmem(report->cause, strnlen(report->cause, sizeof report->cause), text, strlen(text)));
-}
+static bool is_misplaced(const struct slot *s) { return has_failed(s) && s->fit.need.what == NEED_PLACE; }
 
 /* A probe can take seconds, so the ordinary errors of a program start none. */
-static bool blames_environment(const struct slot *s, const struct command *listed)
+static bool blames_environment(const struct slot *s) { return s->fit.has_report && s->done.report.blames_environment; }
+
+static bool lacks_environment(const struct slot *s)
 {
-    static const char *const texts[] = {"ImportError", "Fatal Python error", "error while loading shared libraries",
-                                        "exited with status 127", "does not start on this worker"};
-    static const char *const around_module[][2] = {{"module named '", ""}, {"/", "/__init__.py\""}, {"/", ".py\""}};
-    bool                     is_blamed = false;
+    const struct command *listed = find_listed(s);
 
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
-        is_blamed |= mentions(s, texts[i]);
-    for (char **module = listed->modules; module && *module; module++)
-        for (size_t i = 0; i < sizeof around_module / sizeof *around_module; i++) {
-            char *text =
-                xprintf("%s%.*s%s", around_module[i][0], (int)strcspn(*module, "."), *module, around_module[i][1]);
+    return is_down(s, listed) || (is_build(s) && is_down(s, find_builder(s))) ||
+           (environments_condition(s->worker, listed)->is_broken && blames_environment(s));
+}
 
-            is_blamed |= mentions(s, text);
-            free(text);
-        }
-    return is_blamed;
+/* A path may be any bytes, which buf_json makes valid. */
+static json_t *string_of(const char *bytes)
+{
+    struct buf text = {0};
+    json_t    *string;
+
+    buf_json(&text, bytes);
+    string = json_loadb(text.data, text.len, JSON_DECODE_ANY, NULL);
+    buf_free(&text);
+    return string;
 }
 
 /* Returns what the attempt has shown, as `learned` of unfit.lua; owned. */
 static json_t *learn(const struct slot *s)
 {
-    const struct command *listed = find_listed(s);
-    json_t               *learned = json_object();
-    int64_t               memory = s->worker->settings->memory_max;
-    bool                  is_certain = is_down(s, listed) || (is_build(s) && is_down(s, find_builder(s))) ||
-                      (environments_condition(s->worker, listed)->is_broken && blames_environment(s, listed));
+    const struct program_need *need = &s->fit.need;
+    json_t                    *learned = json_object();
+    int64_t                    memory = s->worker->settings->memory_max;
 
-    for (size_t i = 0; i < sizeof signs / sizeof *signs && has_failed(s); i++) {
-        const char *at = s->fault.err == signs[i].err ? strstr(s->fault.detail, signs[i].text) : NULL;
-        const char *value = at ? at + strlen(signs[i].text) : "";
-        size_t      len = strspn(value, VALUE_CHARACTERS);
-
-        if (!len || len > VALUE_MAX)
-            continue;
-        json_object_set_new(learned, signs[i].need, json_stringn(value, len));
-        is_certain |= signs[i].is_certain;
-    }
-    if (mentions(s, NEEDS_MEMORY))
+    if (needs[need->what].name)
+        json_object_set_new(learned, needs[need->what].name, string_of(need->value));
+    if (need->what == NEED_MEMORY)
         json_object_set_new(learned, "default_memory", json_integer(memory + memory / MORE_MEMORY_SHARE));
-    if (is_certain)
+    if (needs[need->what].is_certain || (!is_in_place(s) && lacks_environment(s)))
         json_object_set_new(learned, "is_certain", json_true());
     return learned;
 }
 
-/* The same for a misplaced job. A path may be any bytes, which buf_json makes valid. */
-static json_t *learn_place(const struct slot *s)
+void fit_take_report(struct slot *s)
 {
-    struct buf text = {0};
-    json_t    *phrase;
-
-    buf_json(&text, s->fault.detail + strlen(NEEDS_PLACE));
-    phrase = json_loadb(text.data, text.len, JSON_DECODE_ANY, NULL);
-    buf_free(&text);
-    return json_pack("{s:o*}", "unseen", phrase);
+    s->fit.has_report = true;
+    if (s->done.report.need.what < NEED_COUNT)
+        s->fit.need = s->done.report.need;
+    s->fit.need.value[sizeof s->fit.need.value - 1] = '\0';
 }
 
 /* ---- when to ask ---- */
@@ -186,7 +154,9 @@ enum step fit_before_run(struct slot *s)
     if (abi && here->is_probing)
         return await_probe(s);
     if (abi && strcmp(text_or(here->entry, "abi", abi), abi) != 0) {
-        fault_set(&why, ERR_PARAM, NEEDS_ABI "%s, and the Python of this worker is %s. Start a worker that has it", abi,
+        need_set(&s->fit.need, NEED_ABI, abi);
+        fault_set(&why, ERR_PARAM,
+                  PACKAGES_ARE_FOR "%s, and the Python of this worker is %s. Start a worker that has it", abi,
                   text_of(here->entry, "abi"));
         return attempt_fail(s, &why);
     }
@@ -208,7 +178,7 @@ enum step fit_after_run(struct slot *s, enum step next)
     if (find_builder(s))
         environments_check(s->worker, find_builder(s), false);
     environments_check(s->worker, listed,
-                       !environments_condition(s->worker, listed)->is_broken && blames_environment(s, listed));
+                       !environments_condition(s->worker, listed)->is_broken && blames_environment(s));
     return environments_condition(s->worker, listed)->is_probing ? await_probe(s) : ask_if_suspect(s);
 }
 
@@ -262,7 +232,7 @@ enum step fit_ask(struct slot *s)
 {
     struct worker *w = s->worker;
     bool           has_run = s->claimed_ms && s->fit.next != STEP_FETCH;
-    json_t        *learned = !has_run ? json_object() : is_misplaced(s) ? learn_place(s) : learn(s);
+    json_t        *learned = has_run ? learn(s) : json_object();
     json_t        *question =
         json_pack("{s:O, s:o, s:i, s:I, s:I, s:b}", "offer", environments_offer(w), "learned", learned, "slots",
                   w->slot_count, "slot_memory", (json_int_t)w->slot_bytes, "unfit_ms",

@@ -10,6 +10,8 @@ enum step fit_before_claim(struct slot *s, enum step next); /* next: AWAIT or CL
 enum step fit_before_run(struct slot *s);                   /* with the decoded job; FETCH: continue at once */
 enum step fit_after_run(struct slot *s, enum step next);    /* next: FAIL, or a step that stores the result */
 
+void fit_take_report(struct slot *s); /* s->done has arrived */
+
 /* The steps PROBE and FIT. */
 enum step fit_probe(struct slot *s);
 enum step fit_ask(struct slot *s);

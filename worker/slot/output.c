@@ -11,7 +11,6 @@
 #include <string.h>
 
 #include "common/clock.h"
-#include "kinds/command/spec/needs.h"
 
 #define BYTES_PER_S INT64_C(262144) /* rate limit of one slot */
 #define RETRY_MS 2000               /* after a failure */
@@ -40,14 +39,6 @@ static void on_appended(void *ctx, const struct store_reply *reply)
     free(call);
 }
 
-/* Clients print the output of calls, and would show this line for a job that then succeeds elsewhere. If the job fails,
- * its error has the line. */
-static bool is_refusal_of_calls(const char *bytes, size_t len)
-{
-    return len > strlen(OTHER_PYTHON) && memcmp(bytes, OTHER_PYTHON, strlen(OTHER_PYTHON)) == 0 &&
-           memmem(bytes, len, NEEDS_PYTHON, strlen(NEEDS_PYTHON));
-}
-
 static void send_new(struct slot *s)
 {
     struct worker *w = s->worker;
@@ -59,10 +50,6 @@ static void send_new(struct slot *s)
     if (!len) {
         if (out->has_ended)
             out->child = NULL;
-        return;
-    }
-    if (!from && is_refusal_of_calls(w->output_buffer, len)) {
-        out->child = NULL;
         return;
     }
     call = xcalloc(1, sizeof *call);

@@ -14,9 +14,12 @@
 #include "kinds/command/run/launch_impl.h"
 #include "kinds/command/run/output/cause.h"
 #include "kinds/command/run/output/hint.h"
+#include "kinds/command/run/output/signs.h"
 #include "kinds/command/spec/needs.h"
 #include "kinds/command/spec/variables.h"
 
+#define EXIT_NOT_FOUND 127 /* of a shell or the dynamic loader */
+#define DEFAULT_LIMIT "the worker's default; ask for more with memory="
 #define MEMORY_CAUSE "out of memory: the limit is %llu MiB (%s)%s%s%s"
 
 static void PRINTF_LIKE(2, 3) set_cause(struct run *r, const char *format, ...)
@@ -58,9 +61,13 @@ static bool is_at_ceiling(const struct run *r)
 static void set_memory_cause(struct run *r, uint64_t limit, const char *line)
 {
     const char *listed = r->launch->sandbox ? "memory_mib of the environment" : "memory_mib of the command";
-    const char *own = is_at_ceiling(r) ? "the job's memory_max=" : r->task->memory ? "the job's memory=" : NEEDS_MEMORY;
+    const char *own = is_at_ceiling(r)  ? "the job's memory_max="
+                      : r->task->memory ? "the job's memory="
+                                        : DEFAULT_LIMIT;
     bool        is_listed = limit == r->command->memory_max;
 
+    if (!is_listed && !is_at_ceiling(r) && !r->task->memory)
+        need_set(&r->task->report.need, NEED_MEMORY, "");
     set_cause(r, MEMORY_CAUSE, (unsigned long long)limit >> 20, is_listed ? listed : own,
               is_listed || r->task->memory_ceiling ? "" : GROWTH_HINT, *line ? ". It said: " : "", line);
 }
@@ -169,6 +176,7 @@ enum err failure_of_status(struct run *r, const struct guard_report *report)
 
     if (report->fault.err) {
         r->task->why = report->fault;
+        r->task->report.need = report->need;
         return report->fault.err;
     }
     if (!code)
@@ -191,11 +199,22 @@ static enum err report_raised(struct run *r)
         refused_at(r) != r->command->memory_max)
         return explain_refusal(r, fault_set(&r->task->why, ERR_MEMORY, "a call raised %s", line.text), line.text);
     r->task->report.raised = r->progress.raised;
+    r->task->report.blames_environment = signs_blame_environment(line.text, r->command->modules);
     if (line.is_memory)
         set_memory_cause(r, refused_at(r), line.text);
     else
         set_cause(r, "%s", line.text);
     return ERR_OK;
+}
+
+static void report_signs(struct run *r, enum err e)
+{
+    struct program_report *report = &r->task->report;
+
+    if (e == ERR_COMMAND && !report->need.what)
+        signs_find_version(report->output, &report->need);
+    report->blames_environment = r->task->status == W_EXITCODE(EXIT_NOT_FOUND, 0) ||
+                                 signs_blame_environment(report->output, r->command->modules);
 }
 
 enum err failure_end_report(struct run *r, enum err e)
@@ -214,5 +233,6 @@ enum err failure_end_report(struct run *r, enum err e)
     lines = tail_lines(&r->tail, sizeof r->task->report.output - 1);
     memcpy(r->task->report.output, lines, strlen(lines) + 1);
     free(lines);
+    report_signs(r, e);
     return e;
 }

@@ -14,7 +14,6 @@
 #include "common/voucher/voucher.h"
 #include "kinds/command/run/launch.h"
 #include "kinds/command/spec/in_place.h"
-#include "kinds/command/spec/needs.h"
 
 #define CHUNK_BYTES (64UL * 1024)
 #define CALL_WORDS 4
@@ -52,35 +51,41 @@ static bool has_digest(const struct guard_file *file, const char *digest)
     return !strcmp(hex, digest);
 }
 
-static enum err read_voucher(const char *root, struct voucher *v, struct fault *why)
+/* phrase is taken. */
+static enum err lack(struct task *task, char *phrase)
+{
+    need_set(&task->report.need, NEED_PLACE, phrase);
+    free(phrase);
+    return fault_set(&task->why, ERR_PARAM, "to run it in place, this worker lacks %s", task->report.need.value);
+}
+
+static enum err read_voucher(struct task *task, const char *root, struct voucher *v)
 {
     const char *problem = voucher_read(root, v);
 
     if (!problem)
         return ERR_OK;
-    return fault_set(why, ERR_PARAM,
-                     NEEDS_PLACE "the job's private file in %.200s (%s); without a shared home, give the client and "
-                                 "the workers one " VOUCHER_ROOT_VARIABLE,
-                     root, problem);
+    return lack(task, xprintf("the job's private file in %.200s (%s); without a shared home, give the client and "
+                              "the workers one " VOUCHER_ROOT_VARIABLE,
+                              root, problem));
 }
 
 /* *folder is owned, also after an error. The run starts in this descriptor, whatever happens to the path. */
-static enum err open_folder(const struct voucher *v, int *folder, struct fault *why)
+static enum err open_folder(struct task *task, const struct voucher *v, int *folder)
 {
     json_t *here;
     bool    is_same;
 
     *folder = open(v->folder, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (*folder < 0)
-        return fault_set(why, ERR_PARAM, NEEDS_PLACE "the client's folder %.200s (%s); work on a shared disk",
-                         v->folder, strerror(errno));
+        return lack(task,
+                    xprintf("the client's folder %.200s (%s); work on a shared disk", v->folder, strerror(errno)));
     here = identity_of(*folder);
     is_same = identity_matches(v->identity, here);
     json_decref(here);
     if (!is_same)
-        return fault_set(why, ERR_PARAM,
-                         NEEDS_PLACE "the client's folder (%.200s is another folder there); work on a shared disk",
-                         v->folder);
+        return lack(task,
+                    xprintf("the client's folder (%.200s is another folder there); work on a shared disk", v->folder));
     return ERR_OK;
 }
 
@@ -140,13 +145,13 @@ enum err in_place_run(struct task *task, const struct sent *sent, const struct g
 
     if (!task->permit || !root || !numbers || !in_place_is_asked(task->args) || sent->is_folder || sent->count != 1)
         return fault_set(&task->why, ERR_NOT_ALLOWED, "only --in-place of the client can make a job in place");
-    e = read_voucher(root, &v, &task->why);
+    e = read_voucher(task, root, &v);
     if (!e && !(has_signed_line(task->args, &v) && has_digest(files, v.input)))
         e = fault_set(
             &task->why, ERR_NOT_ALLOWED,
             "the job's private file does not vouch for this command and input; start it anew with --in-place");
     if (!e)
-        e = open_folder(&v, &folder, &task->why);
+        e = open_folder(task, &v, &folder);
     if (!e) {
         char **variables = in_place_variables(task, v.variables, v.has_hostname, numbers);
         char  *end_path = voucher_end_path(root, v.id, task->permit->name);

@@ -6,7 +6,7 @@
 #include "kinds/command/run/guard/guard.h"
 #include "kinds/command/spec/sent.h"
 
-/* files: those of `sent`. Returns what a task_run does. ERR_PARAM with NEEDS_PLACE: another worker may be able to run
+/* files: those of `sent`. Returns what a task_run does. ERR_PARAM with NEED_PLACE: another worker may be able to run
  * it. ERR_NOT_ALLOWED: the job is not the one that was signed. */
 enum err in_place_run(struct task *task, const struct sent *sent, const struct guard_file *files) MUST_CHECK;
 

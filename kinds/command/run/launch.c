@@ -23,6 +23,7 @@
 #include "common/sys/ringbuf.h"
 #include "kinds/command/run/files/shared.h"
 #include "kinds/command/run/launch_impl.h"
+#include "kinds/command/run/output/signs.h"
 #include "kinds/command/run/sandbox/root_cache.h"
 #include "kinds/command/spec/fill.h"
 
@@ -268,8 +269,10 @@ static void publish_output(struct run *r, const char *bytes, size_t len, bool is
 /* Adds output that is not the result, and may explain a failure. */
 static void log_output(struct run *r, const char *bytes, size_t len)
 {
-    publish_output(r, bytes, len, false);
     tail_add(&r->tail, bytes, len);
+    /* Clients would print that line for a job that then succeeds elsewhere. If the job fails, its error has it. */
+    if (!signs_refuse_calls(r->tail.bytes, r->tail.len))
+        publish_output(r, bytes, len, false);
 }
 
 /* The same for output that the record of a completed job reports. */

@@ -70,6 +70,7 @@ static struct command as_command(const struct task *task, const struct command *
                                                   : INPUT_STDIN,
         .output = has_out || task->process ? OUTPUT_FILE : OUTPUT_STDOUT,
         .environment = variables_list(task->args, environment),
+        .modules = environment->modules,
         .memory_max = environment->memory_max,
         .has_network = environment->has_network,
     };
@@ -152,7 +153,8 @@ static enum err open_packages(struct task *task, struct job *j, const struct com
     int            blob = j->sent.packages_blob;
     struct archive packages = {j->sent.packages, task->blob_fds[blob], task->blob_bytes[blob]};
 
-    return venv_open(&packages, environment, task->package_limits, &j->cached[CACHE_PACKAGES], &task->why);
+    return venv_open(&packages, environment, task->package_limits, &j->cached[CACHE_PACKAGES], &task->report,
+                     &task->why);
 }
 
 static enum err start(struct task *task, struct job *j, const struct command *environment)

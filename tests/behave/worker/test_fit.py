@@ -375,3 +375,10 @@ def test_a_lane_of_jobs_for_others_does_not_hide_the_next_lane(fleet):
     for priority in "low", "normal", "high":
         submit(fleet, "true", priority="high")
         assert_completes(fleet, submit(fleet, "true", env="sh", priority=priority))
+
+
+@pytest.mark.not_core
+def test_a_program_that_prints_one_of_our_errors_fails_at_once(fleet):
+    start(fleet)
+    job = submit(fleet, "sh", "-c", "echo Build it for that system, or start a worker on sparc >&2; exit 1")
+    assert fleet.wait_end(job)["error"]["code"] == "command-failed" and passes(fleet, job) == 0

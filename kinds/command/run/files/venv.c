@@ -24,6 +24,8 @@ struct order {
     const struct command *environment;
     const char           *listed;   /* its interpreter */
     struct platform       platform; /* known only when the packages are to be unpacked */
+
+    struct program_report *report;
 };
 
 static enum err check_platform(void *ctx, struct fault *why)
@@ -33,11 +35,17 @@ static enum err check_platform(void *ctx, struct fault *why)
     const struct platform *here = &o->platform;
     enum err               e = platform_probe(o->environment, &o->platform, why);
 
-    if (!e && strcmp(m->abi, here->abi) != 0)
-        e = fault_set(why, ERR_PARAM, NEEDS_ABI "%s, and %.200s on this worker is %s. " BUILD_REMEDY, m->abi, o->listed,
-                      here->abi);
-    if (!e && strverscmp(m->glibc, here->glibc) > 0)
-        e = fault_set(why, ERR_PARAM, NEEDS_GLIBC "%s, and this worker has %s. " BUILD_REMEDY, m->glibc, here->glibc);
+    if (e) {
+        o->report->blames_environment = true;
+    } else if (strcmp(m->abi, here->abi) != 0) {
+        need_set(&o->report->need, NEED_ABI, m->abi);
+        e = fault_set(why, ERR_PARAM, PACKAGES_ARE_FOR "%s, and %.200s on this worker is %s. " BUILD_REMEDY, m->abi,
+                      o->listed, here->abi);
+    } else if (strverscmp(m->glibc, here->glibc) > 0) {
+        need_set(&o->report->need, NEED_GLIBC, m->glibc);
+        e = fault_set(why, ERR_PARAM, "the packages need glibc %s, and this worker has %s. " BUILD_REMEDY, m->glibc,
+                      here->glibc);
+    }
     return e;
 }
 
@@ -146,9 +154,11 @@ static enum err open_without_file_limit(const struct cache_entry *entry, struct 
 }
 
 enum err venv_open(const struct archive *packages, const struct command *environment,
-                   const struct package_limits *limits, struct cached *out, struct fault *why)
+                   const struct package_limits *limits, struct cached *out, struct program_report *report,
+                   struct fault *why)
 {
-    struct order       o = {.packages = packages, .environment = environment, .listed = environment->argv[0]};
+    struct order o = {
+        .packages = packages, .environment = environment, .listed = environment->argv[0], .report = report};
     char               name[CACHE_NAME_BYTES];
     struct cache_entry entry = {.kind = CACHE_PACKAGES, .name = name, .check = check_platform, .fill = fill, .ctx = &o};
     enum err           e = manifest_read(packages->fd, &o.manifest, why);

@@ -19,7 +19,6 @@
 
 #include "common/buf.h"
 #include "common/str.h"
-#include "kinds/command/spec/needs.h"
 
 #define HEAD_BYTES 256 /* what the kernel reads of a script */
 
@@ -90,8 +89,8 @@ static bool find_loader(const char *path, char loader[HEAD_BYTES])
     return false;
 }
 
-/* Returns the end of the message for a binary of another machine type that workers can have, else "". */
-static const char *advise_machine(const char *path, const char *own)
+/* Returns the machine type of a binary if it is another one that workers can have, else "". */
+static const char *other_machine(const char *path, const char *own)
 {
     char       bytes[sizeof(Elf64_Ehdr) + 1];
     Elf64_Ehdr file;
@@ -100,8 +99,21 @@ static const char *advise_machine(const char *path, const char *own)
         return "";
     memcpy(&file, bytes, sizeof file);
     if (file.e_machine == EM_X86_64 && strcmp(own, "x86_64") != 0)
-        return NEEDS_MACHINE "x86_64";
-    return file.e_machine == EM_AARCH64 && strcmp(own, "aarch64") != 0 ? NEEDS_MACHINE "aarch64" : "";
+        return "x86_64";
+    return file.e_machine == EM_AARCH64 && strcmp(own, "aarch64") != 0 ? "aarch64" : "";
+}
+
+static void explain_format(const char *path, struct program_need *need, struct fault *out)
+{
+    struct utsname host = {0};
+    const char    *other;
+
+    (void)uname(&host);
+    other = other_machine(path, host.machine);
+    if (*other)
+        need_set(need, NEED_MACHINE, other);
+    fault_set(out, ERR_COMMAND, "it is not a program for Linux on %s. Build it for that system%s%s", host.machine,
+              *other ? ", or start a worker on " : "", other);
 }
 
 static void explain_script(char *line, struct fault *out)
@@ -119,14 +131,12 @@ static void explain_script(char *line, struct fault *out)
                   interpreter);
 }
 
-static void explain_file(const char *path, int error, struct fault *out)
+static void explain_file(const char *path, int error, struct program_need *need, struct fault *out)
 {
     char           head[HEAD_BYTES];
     struct statvfs disk;
-    struct utsname host = {0};
 
     (void)read_at(path, 0, head, sizeof head);
-    (void)uname(&host);
     if (error == EACCES && statvfs(path, &disk) == 0 && (disk.f_flag & ST_NOEXEC))
         fault_set(out, ERR_COMMAND,
                   "it is on a file system that is mounted noexec. The worker needs a TMPDIR without that option");
@@ -136,8 +146,7 @@ static void explain_file(const char *path, int error, struct fault *out)
     else if (strncmp(head, "#!", 2) == 0)
         explain_script(head + 2, out);
     else if (error == ENOEXEC)
-        fault_set(out, ERR_COMMAND, "it is not a program for Linux on %s. Build it for that system%s", host.machine,
-                  advise_machine(path, host.machine));
+        explain_format(path, need, out);
     else if (find_loader(path, head))
         fault_set(out, ERR_COMMAND,
                   "it needs the loader %s, which this worker lacks or may not run. Link it statically", head);
@@ -197,7 +206,7 @@ static void exec_with_bash(const char *path, char *const *argv)
     free(words);
 }
 
-void exec_program(char *const *argv, char *const *envp, bool is_in_place, struct fault *why)
+void exec_program(char *const *argv, char *const *envp, bool is_in_place, struct program_need *need, struct fault *why)
 {
     char         path[PATH_MAX];
     struct fault cause = {0};
@@ -223,7 +232,7 @@ void exec_program(char *const *argv, char *const *envp, bool is_in_place, struct
     else if (S_ISDIR(s.st_mode))
         fault_set(&cause, ERR_COMMAND, "it is a folder");
     else if (error == ENOENT || error == EACCES || error == ENOEXEC)
-        explain_file(path, error, &cause);
+        explain_file(path, error, need, &cause);
     fault_set(why, ERR_COMMAND, "the program %.200s cannot be started: %s%s%s", argv[0], strerror(error),
               *cause.detail ? ": " : "", cause.detail);
 }

@@ -7,9 +7,10 @@
 #include <stdbool.h>
 
 #include "common/err.h"
+#include "common/job/report.h"
 
 /* Replaces this process. A name without a slash is searched in the PATH of envp. Returns only on failure, with
- * ERR_COMMAND in why. */
-void exec_program(char *const *argv, char *const *envp, bool is_in_place, struct fault *why);
+ * ERR_COMMAND in why, and in need what another worker may have. */
+void exec_program(char *const *argv, char *const *envp, bool is_in_place, struct program_need *need, struct fault *why);
 
 #endif

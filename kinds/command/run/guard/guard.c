@@ -14,6 +14,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/uio.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -52,6 +53,7 @@ struct program {
 
     const struct in_place *in_place;
     struct fault          *expiry; /* set if its permit has ended it */
+    struct program_need   *need;   /* in the report */
 };
 
 static void close_end(int *fd)
@@ -147,6 +149,7 @@ static _Noreturn void become_program(const void *ctx)
     const struct program     *p = start->program;
     struct walls              walls = walls_of(o, p, getpid());
     struct fault              why;
+    struct program_need       need = {0};
     enum err                  e = set_process(p->guard, o, &why);
     int failed = fcntl(start->failed, F_DUPFD_CLOEXEC, GUARD_JOBS_FD + 1); /* out of the way of the dup2 calls */
 
@@ -163,12 +166,12 @@ static _Noreturn void become_program(const void *ctx)
     if (!e && o->sandbox)
         e = sandbox_drop_capabilities(o->sandbox, &why);
     if (!e && (o->sandbox || o->in_place)) {
-        exec_program(o->argv, o->envp, o->in_place != NULL, &why);
+        exec_program(o->argv, o->envp, o->in_place != NULL, &need, &why);
     } else if (!e) {
         execve(o->argv[0], o->argv, o->envp);
         fault_set(&why, ERR_IO, "the program %.200s cannot be started: %s", o->argv[0], strerror(errno));
     }
-    (void)!write(failed, &why, sizeof why);
+    (void)!writev(failed, (struct iovec[]){{&why, sizeof why}, {&need, sizeof need}}, 2);
     _exit(EXIT_FAILURE);
 }
 
@@ -441,6 +444,8 @@ static enum err start_anew(const struct guard_order *o, const struct ends *ends,
     if (p->pid == 0)
         become_program(&start);
     e = p->pid < 0 ? refuse(why, "a process for the program") : await_word(failed, why);
+    if (e && !fcntl(failed[0], F_SETFL, O_NONBLOCK)) /* only become_program adds a need, in the same write */
+        (void)!read(failed[0], p->need, sizeof *p->need);
     close_end(&failed[0]);
     close_end(&failed[1]);
     return e;
@@ -607,6 +612,7 @@ static _Noreturn void be_guard(const struct guard_order *o, struct ends *ends)
 
     program.in_place = o->in_place;
     program.expiry = &report.fault;
+    program.need = &report.need;
     close_others(o, ends);
     set_guard();
     if (!start_program(o, ends, &program, &report.fault))

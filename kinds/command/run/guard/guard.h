@@ -64,6 +64,8 @@ struct guard_report {
     pid_t        top;    /* in the earlier report: what is left descends from this process; 0 in the last */
 
     int64_t resident_kib; /* in the last: the highest ru_maxrss of its processes */
+
+    struct program_need need; /* if it did not start */
 };
 
 /* Starts both. ERR_IO. */
