@@ -319,6 +319,15 @@ def test_a_completed_job_adds_to_its_history(store):  # noqa: F811
     assert store.ttl("work:length:p") > 31 * 86_400_000
 
 
+def test_the_least_recently_used_history_goes_when_there_are_too_many(store):  # noqa: F811
+    store.r.zadd("work:lengths", {f"h{number}": number for number in range(10_000)})
+    store.r.mset({f"work:length:h{number}": "1 1 1" for number in range(3)})
+    run_for(store, 1, history="h0")
+    run_for(store, 1)
+    assert [store.r.exists(f"work:length:{name}") for name in ("h0", "h1", "h2", "p")] == [1, 0, 1, 1]
+    assert store.r.zcard("work:lengths") == 10_000
+
+
 # ---- workers of a declared size ----
 
 @pytest.mark.parametrize("seconds", [None, 9000])
