@@ -57,6 +57,14 @@ def test_expired_groups_leave_the_list(store):
     assert store.r.zcard("groups") == 300
 
 
+def test_expired_groups_leave_the_list_of_an_idle_fleet(store):
+    store.r.zadd("groups", {"kept": 0, **{f"expired-{number}": number for number in range(1, 300)}})
+    store.r.hset("set:kept", "created", 0)
+    for _ in range(100):
+        store.call("overdue", "g1", DAY)
+    assert store.r.zrange("groups", 0, -1) == ["kept"]
+
+
 @pytest.mark.parametrize("how", ["view", "end", "loss"])
 def test_a_group_of_an_older_release_is_listed_after_its_next_use(store, how):
     group = store.make_set()

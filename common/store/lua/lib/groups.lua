@@ -70,18 +70,6 @@ groups = function()
         call('ZADD', 'groups', 'NX', call('HGET', 'set:' .. group, 'created'), group)
     end
 
-    -- Removes expired groups from a small random range of `groups`. One call for each new group keeps the list below
-    -- twice the number of existing groups.
-    local function trim()
-        local _, jitter = clock()
-        local from = jitter % math.max(1, call('ZCARD', 'groups'))
-        for _, group in ipairs(call('ZRANGE', 'groups', from, from + 2)) do
-            if call('EXISTS', 'set:' .. group) == 0 then
-                call('ZREM', 'groups', group)
-            end
-        end
-    end
-
     -- Call after members().start_expiry: keeps the group for longer if it is needed or retains its members.
     function t.review_expiry(group)
         call('HDEL', 'set:' .. group, 'expires')
@@ -139,7 +127,7 @@ groups = function()
     -- Creates an open group; idempotent. callback: the URL to call at its end, or ''. on_fail: cancel the group after
     -- so many failed members; nil or '0' for never. fields: a table of further fields for its hash, or nil.
     function t.make(group, name, retention, callback, on_fail, fields)
-        trim()
+        rare().groups_trim(3) -- keeps the list below twice the number of existing groups
         for field, value in pairs(fields or {}) do
             call('HSET', 'set:' .. group, field, value)
         end

@@ -252,6 +252,17 @@ rare = function()
         return not is_over and #gone > count / 2
     end
 
+    -- Removes expired groups from a random range of `count` entries of `groups`.
+    function t.groups_trim(count)
+        local _, jitter = clock()
+        local from = jitter % math.max(1, call('ZCARD', 'groups'))
+        for _, group in ipairs(call('ZRANGE', 'groups', from, from + count - 1)) do
+            if call('EXISTS', 'set:' .. group) == 0 then
+                call('ZREM', 'groups', group)
+            end
+        end
+    end
+
     -- ---- attempts ----
 
     -- Returns the first `count` entries of `tries`.

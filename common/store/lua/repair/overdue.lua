@@ -46,4 +46,5 @@ for _, kind in ipairs(rare().kinds()) do
     call('ZREMRANGEBYSCORE', 'done:' .. kind, '-inf', now - ARGV[3])
 end
 rare().unlist_old(100)
+rare().groups_trim(100)
 return (rare().jobs_trim(now, ARGV[3], 1000) or has_more) and {'ok', 1} or 'ok'
