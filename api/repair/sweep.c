@@ -5,8 +5,8 @@
  *   every minute: walk through the directory -> ask the store which of the old ones are needed -> remove the others
  *
  * Every gateway does so: what one has removed the next does not find. Without
- * an answer of the store nothing is removed, nor while its epoch is younger than
- * the retention: jobs that only the broker knows may wait for their inputs.
+ * an answer of the store nothing is removed. While its epoch is younger than the
+ * retention, only much older blobs are: jobs that only the broker knows may wait for their inputs.
  */
 #include "api/repair/sweep.h"
 
@@ -23,6 +23,7 @@
 #define FIRST_MS 2000 /* behind the start: the store has answered by then */
 #define PERIOD_MS 5000
 #define WALK_MS 60000
+#define CALL_MS 60000    /* longer than a call takes to reach the store */
 #define BATCH 100        /* names that the store is asked about at one time */
 #define ROUND_MAX 100000 /* names of one walk; the next one goes on behind them */
 
@@ -30,6 +31,7 @@ struct sweep {
     struct gateway *gw;
     struct ticker ticker;
     int64_t         walked_ms; /* mono: the last walk */
+    int64_t         age_ms;    /* of the blobs that this walk may remove */
     char          **names;     /* owned, each: of this round */
     size_t          count, asked;
     int64_t         removed, removed_bytes;
@@ -127,17 +129,18 @@ static void on_needed(void *ctx, const struct store_reply *reply)
     begin_removals(s, ask);
     for (; s->asked < end; s->asked++)
         if (!is_needed(reply, s->names[s->asked]))
-            remove_blob(s, s->names[s->asked], s->gw->settings.blob_ttl_s * 1000);
+            remove_blob(s, s->names[s->asked], s->age_ms);
     end_removal(s);
 }
 
+/* age_ms does not hold for an epoch that has begun during the walk. */
 static void ask(struct sweep *s)
 {
     size_t left = s->count - s->asked;
 
     if (left)
         store_blobs_needed(s->gw->store, (const char *const *)s->names + s->asked, left < BATCH ? left : BATCH,
-                           s->gw->settings.retention_s * 1000, on_needed, s);
+                           mono_ms() - s->walked_ms + CALL_MS, on_needed, s);
     else
         round_end(s);
 }
@@ -152,6 +155,20 @@ static void on_walked(void *ctx, enum err e, const char *const *names, size_t co
     for (; s->count < count; s->count++)
         s->names[s->count] = xstrdup(names[s->count]);
     ask(s);
+}
+
+static void on_age(void *ctx, const struct store_reply *reply)
+{
+    struct sweep *s = ctx;
+
+    if (reply->answer != STORE_OK || s->ticker.is_closed) {
+        ticker_done(&s->ticker);
+        return;
+    }
+    s->age_ms = strtoll(reply->data, NULL, 10);
+    if (s->age_ms < s->gw->settings.blob_ttl_s * 1000)
+        s->age_ms = s->gw->settings.blob_ttl_s * 1000;
+    blob_sweep(s->gw->blobs, s->age_ms, ROUND_MAX, on_walked, s);
 }
 
 static store_fn on_spent;
@@ -173,7 +190,7 @@ static void on_spent(void *ctx, const struct store_reply *reply)
     } else if (is_due) {
         s->walked_ms = mono_ms();
         blob_serve(s->gw->blobs);
-        blob_sweep(s->gw->blobs, s->gw->settings.blob_ttl_s * 1000, ROUND_MAX, on_walked, s);
+        store_blobs_age(s->gw->store, s->gw->settings.retention_s * 1000, on_age, s);
     } else {
         ticker_done(&s->ticker);
     }

@@ -319,6 +319,14 @@ void store_task_step(struct store *s, const char *id, store_fn *fn, void *ctx)
     call_run(c);
 }
 
+void store_blobs_age(struct store *s, int64_t grace_ms, store_fn *fn, void *ctx)
+{
+    struct call *c = call_new(s, SCRIPT_blobs_age, fn, ctx);
+
+    call_int(c, grace_ms);
+    call_run(c);
+}
+
 void store_blobs_needed(struct store *s, const char *const *names, size_t count, int64_t grace_ms, store_fn *fn,
                         void *ctx)
 {

@@ -280,6 +280,10 @@ void store_check_pools(struct store *s, const char *const *queues, int count, st
  * task, or "" if there is none) and has_more. */
 void store_task_step(struct store *s, const char *id, store_fn *fn, void *ctx);
 
+/* OK with data, a number: blobs that were used within so many ms may be needed by jobs that the store has lost in the
+ * last grace_ms. It holds for the reply's epoch. */
+void store_blobs_age(struct store *s, int64_t grace_ms, store_fn *fn, void *ctx);
+
 /* OK with items (id): those of the named blobs that a record needs. While the epoch is younger than grace_ms these are
  * all, because the store may not know every job yet. */
 void store_blobs_needed(struct store *s, const char *const *names, size_t count, int64_t grace_ms, store_fn *fn,

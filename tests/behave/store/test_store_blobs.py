@@ -247,6 +247,21 @@ def test_in_a_young_epoch_every_blob_is_needed(store):
     assert needed(store, A, "x", grace=60_000) == [A, "x"]
 
 
+def test_blobs_are_protected_from_a_grace_before_the_earliest_recent_gap(store):
+    def days():
+        return round(int(store.call("blobs_age", 10 * DAY)[1]) / DAY)
+
+    now = int(store.epoch) // 1000
+    store.r.zadd("work:gaps:blobs", {"0": now - 50 * DAY})
+    gaps = [[now - start * DAY, now - end * DAY] for start, end in ((40, 11), (7, 5), (1, 0))]
+    for known in gaps, gaps[-1:]:  # boot.lua drops them after a day
+        store.r.set("work:gaps", json.dumps(known))
+        assert days() == 17
+    store.r.delete("work:gaps:blobs")
+    assert days() > 10_000, "all data may have been lost within the grace"
+    assert store.call("blobs_age", 0) == ["ok", "0"]
+
+
 @pytest.mark.parametrize("refs", ["", "no json", "[]", "7", '{"blobs":7}', '{"blobs":[7,null,"../x",{}]}', "{}"])
 def test_refs_that_are_no_such_json_tie_nothing(store, refs):
     job = make_pending(store, refs=refs)
