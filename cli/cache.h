@@ -8,7 +8,7 @@
 /* Returns (owned) what FOLDER/NAME.json has, or NULL. */
 json_t *cache_load(const char *folder, const char *name);
 
-/* Writes that file, or removes it if value is NULL. A failure is ignored. */
+/* Writes that file, or removes it if value is NULL. A full folder loses its oldest files. A failure is ignored. */
 void cache_store(const char *folder, const char *name, const json_t *value);
 
 #endif

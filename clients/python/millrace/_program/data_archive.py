@@ -14,7 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from .._http.body import BLOCK_BYTES, Body
-from ..packer import cache_folder
+from ..packer import cache_folder, trim_cache
 from ..packer.fleet_secrets import refuse_secret_text
 from ..progress import Progress
 from .split import BLOCK, END_BYTES, File, Stamp
@@ -56,6 +56,7 @@ class DataArchive(Body):
         with suppress(OSError):
             self._cached.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
             self._cached.write_text(self.id, "ascii")
+        trim_cache("data")
         return self.id
 
     def forget_id(self) -> None:

@@ -23,6 +23,9 @@ environment, 3.9 or later, from the zip file that bundle.py writes. So it import
     cache.py        remembers the archive of each virtual environment
 """
 import os
+from contextlib import suppress
+
+CACHE_FILES_MAX = 1000  # in a folder, as in cli/cache.c
 
 
 class Refusal(Exception):
@@ -37,3 +40,11 @@ def cache_folder(name: str) -> str:
     """Returns a folder for what the clients remember. It need not exist."""
     home = os.environ.get("XDG_CACHE_HOME", "")
     return os.path.join(home if os.path.isabs(home) else os.path.expanduser("~/.cache"), "millrace", name)
+
+
+def trim_cache(name: str) -> None:
+    """Removes the oldest files of that folder if it has too many."""
+    with suppress(OSError), os.scandir(cache_folder(name)) as entries:
+        files = sorted((entry.stat().st_mtime, entry.path) for entry in entries if entry.is_file())
+        for _, path in files[:-CACHE_FILES_MAX]:
+            os.unlink(path)

@@ -13,7 +13,7 @@ import sys
 from contextlib import suppress
 from typing import Any
 
-from . import cache_folder
+from . import cache_folder, trim_cache
 from .contents import Contents
 
 REVISION = 2  # raise it when the same files give another archive
@@ -40,6 +40,7 @@ def remember(contents: Contents, packed: dict[str, Any]) -> None:
     except OSError:
         with suppress(OSError):
             os.unlink(temporary)
+    trim_cache("packages")
 
 
 def _fingerprint(contents: Contents) -> str:

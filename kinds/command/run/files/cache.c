@@ -32,6 +32,9 @@
 static const char *const kind_names[CACHE_KINDS] = {
     [CACHE_PROGRAMS] = "programs", [CACHE_PACKAGES] = "packages", [CACHE_DATA] = "data"};
 
+/* A limit in bytes alone admits a million tiny entries. Each takes several blocks, and each miss lists them all. */
+static const size_t entries_max[CACHE_KINDS] = {[CACHE_PROGRAMS] = 256, [CACHE_PACKAGES] = 256, [CACHE_DATA] = 4096};
+
 static enum err refuse(struct fault *why, const char *what, const char *path)
 {
     return fault_set(why, disk_err(), "%s %.200s of the worker's cache: %s", what, path, strerror(errno));
@@ -187,14 +190,15 @@ static bool evict_next(struct listing *l)
     return false;
 }
 
-/* Evicts until the cache has at most max bytes; at least one entry if is_full. Returns true if any was evicted. */
+/* Evicts until the cache has at most max bytes, and room for another entry; at least one entry if is_full. Returns true
+ * if any was evicted. */
 static bool evict(enum cache_kind kind, uint64_t max, bool is_full)
 {
     struct listing l;
     bool           is_any = false;
 
     listing_open(&l, kind);
-    while ((l.bytes > max || (is_full && !is_any)) && evict_next(&l))
+    while ((l.bytes > max || l.count >= entries_max[kind] || (is_full && !is_any)) && evict_next(&l))
         is_any = true;
     listing_close(&l);
     return is_any;

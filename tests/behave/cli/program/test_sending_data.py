@@ -115,6 +115,24 @@ def test_a_sweep_reads_large_data_once_and_again_after_it_changed(ann):
 
 
 @pytest.mark.not_core
+def test_both_clients_forget_the_oldest_ids_beyond_a_thousand(fleet, ann, tmp_path):
+    cache = tmp_path / "cache/millrace/data"
+    cache.mkdir(parents=True)
+    for number in range(1005):
+        (cache / str(number)).touch()
+        os.utime(cache / str(number), (number, number))
+
+    def count_and_oldest():
+        return len(os.listdir(cache)), min(cache.iterdir(), key=os.path.getmtime).name
+
+    run(ann, "--with", ".", "--", "true")
+    assert count_and_oldest() == (1000, "6")
+    with executor(fleet, "data") as calls:
+        assert calls.submit(start_of(), "data/ref.bin").result() == "one"
+    assert count_and_oldest() == (1000, "7")
+
+
+@pytest.mark.not_core
 def test_data_alone_is_read_only_unless_it_fits_into_a_program(ann):
     words = "--with", "data/ref.bin", "--", "sh", "-c", "head -c 3 data/ref.bin; echo >> data/ref.bin || echo ' no'"
     assert run(ann, *words).stdout == "one no\n"

@@ -217,6 +217,21 @@ def test_cache_evicts_the_least_recently_used_but_not_data_in_use(no_workers, st
 
 
 @pytest.mark.not_core
+def test_tiny_entries_are_evicted_by_their_number(no_workers, start_worker, tmp_path):
+    limits = {tmp_path / f"millrace-{kind}-{os.geteuid()}": most for kind, most in (("programs", 256), ("data", 4096))}
+    for cache, most in limits.items():
+        cache.mkdir(mode=0o700)
+        for number in range(most + 1):
+            (cache / str(number)).mkdir()
+            (cache / str(number) / "bytes").touch()
+            os.utime(cache / str(number), (number, number))
+    start_worker(TMPDIR=tmp_path)
+    printed(no_workers, "true", upload(no_workers, {"a": b"1"}), program=upload(no_workers, {"b": b"2"}))
+    for cache, most in limits.items():
+        assert (len(os.listdir(cache)), min(cache.iterdir(), key=os.path.getmtime).name) == (most, "2")
+
+
+@pytest.mark.not_core
 def test_full_disk_costs_no_job_and_no_attempt(no_workers, small_disk, start_worker):
     worker = start_worker(TMPDIR=small_disk, MILLRACE_SLOTS=1)
     for name in "ab":  # the second evicts the first
