@@ -88,6 +88,7 @@ nav:
       - reference/protocol.md
       - reference/kept-process.md
       - reference/caches.md
+      - reference/disks.md
       - reference/power-cuts.md
       - reference/lost-writes.md
       - reference/licences.md

@@ -29,13 +29,13 @@ add_library(kind_raw STATIC raw.c)
 target_link_libraries(kind_raw PUBLIC ground)
 
 # The host's cache, which the worker fills with data, and the executor with programs and packages.
-files_of(command_cache command/run/files folder unpack cache inventory shared)
+files_of(command_cache command/run/files folder unpack cache inventory shared disk_space)
 add_library(kind_cache STATIC ${command_cache})
 target_link_libraries(kind_cache PUBLIC ground sha256)
 
 # Programs of others: linked by the program that runs them.
 files_of(command_run command/run run sent build kept integrity launch memory failure failed_files collecting remarks
-    in_place in_place_variables)
+    disk_fault in_place in_place_variables)
 files_of(command_guard command/run/guard guard permit grace tree exec warm leftovers handover)
 files_of(command_sandbox command/run/sandbox sandbox root root_cache userns host_paths landlock walls
     syscall_proxy descriptors process)

@@ -21,7 +21,8 @@ def _stat(pid):
 def children(pid):
     found = []
     for task in os.listdir(f"/proc/{pid}/task"):
-        with open(f"/proc/{pid}/task/{task}/children", encoding="ascii") as file:
+        with (contextlib.suppress(FileNotFoundError, ProcessLookupError),  # the thread has ended
+              open(f"/proc/{pid}/task/{task}/children", encoding="ascii") as file):
             found += [int(word) for word in file.read().split()]
     return found
 
@@ -63,7 +64,8 @@ def on_cpu_seconds(pid):
     """Time its living threads were on a CPU."""
     total = 0
     for task in os.listdir(f"/proc/{pid}/task"):
-        with open(f"/proc/{pid}/task/{task}/schedstat", encoding="ascii") as file:
+        with (contextlib.suppress(FileNotFoundError, ProcessLookupError),  # the thread has ended
+              open(f"/proc/{pid}/task/{task}/schedstat", encoding="ascii") as file):
             total += int(file.read().split()[0])
     return total / 1e9
 

@@ -24,6 +24,7 @@
 #include "worker/report/watch.h"
 #include "worker/slot/attempt.h"
 #include "worker/slot/bundle.h"
+#include "worker/slot/disks.h"
 #include "worker/slot/interrupt.h"
 #include "worker/slot/memory.h"
 #include "worker/slot/outage.h"
@@ -101,6 +102,7 @@ static void on_tick(uv_timer_t *timer)
     int64_t        now_ms = mono_ms();
 
     outage_tick(w, now_ms);
+    disks_tick(w, now_ms);
     simd_tick(w, now_ms);
     for (struct slot *s = w->slots; s; s = s->next) {
         slot_tick(s, now_ms);
@@ -196,6 +198,7 @@ static enum err start(struct worker *w, struct fault *why)
     e = parts_open_blobs(w, why);
     if (e)
         return e;
+    disks_open(w);
     e = parts_connect_store(w, &store_events, why);
     if (e)
         return e;
@@ -221,6 +224,7 @@ static void stop(struct worker *w)
     objects_close(w->objects);
     blob_store_close(w->blobs);
     successor_free_all(w);
+    disks_close(w);
     beat_close(w);
     environments_close(w);
     uv_walk(w->loop, close_handle, NULL);

@@ -81,7 +81,7 @@ enum step {
     STEP_UPLOAD,    /* writes the result to the output object */
     STEP_JOIN,      /* the same for a product, from the results of its tiles */
     STEP_RECLAIM,   /* deletes fetched results to free disk space */
-    STEP_PROBE,     /* waits until it is known whether the job's environment works */
+    STEP_PROBE,     /* waits until it is known whether the job's environment and disks work */
     STEP_LIST,      /* lists the results of tiles that exist already */
     STEP_SPLIT,     /* the store creates the tiles of a product */
     STEP_FINISH,    /* stores the result */
@@ -188,6 +188,8 @@ struct fit {
     int64_t   wait_ms;
 
     struct program_need need; /* that the attempt has shown */
+    int64_t             disk_check;  /* the number of the check that the attempt has asked for, or 0 */
+    bool                blames_disk; /* of this host, even if that check finds no fault */
 };
 
 /* Of a job in place (slot/in_place.h). */
@@ -334,6 +336,7 @@ struct worker {
     struct child_config  child_configs[PROGRAM_COUNT];
     int64_t              folder_sweep_ms; /* for child_config.sweep_ms */
     struct damage        damage;
+    struct disks        *disks; /* owned */
     bool                 has_seen_kernel;
     struct kernel_choice kernel;
 

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/auth/access.h"
 #include "api/fleet/scaling.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
@@ -21,11 +22,14 @@
 
 #define SPREAD_LEAST 0.15 /* relative error of a forecast, in each direction */
 #define SPREAD_FEW 0.5    /* added when few jobs are ahead */
+#define NAMED_MAX 3       /* running jobs in one sentence */
 
 struct question {
+    const struct caller *caller;
     const struct record *job;
     const char          *pool;       /* as record_pool returns it */
     bool                 is_removed; /* the gateway does not declare that pool */
+    bool                 has_broker;
     const json_t        *fleet;      /* from why.lua */
     struct buf          *sentence;   /* without its full stop */
     struct buf          *more;       /* further JSON members, each with a leading comma */
@@ -173,20 +177,36 @@ static bool is_in_outbox(struct question *q)
     return true;
 }
 
+static int64_t slots_on(const struct question *q, const json_t *worker)
+{
+    return job_options_slots(q->job->options[JOB_OPTION_cores], q->job->options[JOB_OPTION_memory],
+                             count_of(worker, "slot_memory"));
+}
+
+/* Returns why the worker can run no program, if the job is one; else "". */
+static const char *disk_error_of(const struct question *q, const json_t *worker)
+{
+    int kind = kind_find(q->job->kind);
+
+    if (kind < 0 || !kinds[kind]->runs_programs)
+        return "";
+    return text_of(json_object_get(json_object_get(worker, "disks"), "tmp"), "error");
+}
+
 /* Returns the slots that the forecast assumes for each job on this worker. Jobs come to a further pool for their size,
  * so those ahead are taken to be as large as this one. */
 static int64_t slots_per_job(const struct question *q, const json_t *worker)
 {
     if (pool_is_default(q->pool) || !capacity_is_in_pool(worker, q->pool))
         return 1;
-    return job_options_slots(q->job->options[JOB_OPTION_cores], q->job->options[JOB_OPTION_memory],
-                             count_of(worker, "slot_memory"));
+    return slots_on(q, worker);
 }
 
 /* Adds a worker's slots to the class with the same kinds. Returns whether the worker consumes the job's queue. */
 static bool add_slots(const struct question *q, struct forecast *f, const json_t *worker)
 {
-    struct slots  found = {.count = (int)(count_of(worker, "slots") / slots_per_job(q, worker))};
+    int64_t       usable = *disk_error_of(q, worker) ? 0 : count_of(worker, "slots") - count_of(worker, "reserved");
+    struct slots  found = {.count = (int)(usable / slots_per_job(q, worker))};
     const json_t *name;
     size_t        i;
     int           at = 0, kind = kind_find(q->job->kind);
@@ -212,8 +232,12 @@ static bool add_slots(const struct question *q, struct forecast *f, const json_t
 /* The slots that accept the job's kind and pool. */
 struct supply {
     int64_t slots;
-    int64_t idle;    /* jobs that could start now */
+    int64_t idle;    /* jobs of its size that could start now */
     int64_t overdue; /* their jobs have run far longer than a forecast assumes */
+    int64_t reserved; /* idle, for jobs that wait for more */
+    int64_t taken;    /* the fewest that this job takes on any worker */
+
+    const json_t *reserving, *sick; /* one such worker each, or NULL; the slots of a sick one are not counted */
 };
 
 static struct supply count_slots(const struct question *q, struct forecast *f)
@@ -228,11 +252,31 @@ static struct supply count_slots(const struct question *q, struct forecast *f)
 
         if (!add_slots(q, f, worker))
             continue;
+        if (*disk_error_of(q, worker)) {
+            sum.sick = worker;
+            continue;
+        }
+        if (count_of(worker, "reserved"))
+            sum.reserving = worker;
+        if (!sum.taken || slots_on(q, worker) < sum.taken)
+            sum.taken = slots_on(q, worker);
+        sum.reserved += count_of(worker, "reserved");
         sum.slots += count_of(worker, "slots");
-        sum.idle += (count_of(worker, "slots") - count_of(worker, "busy")) / slots_per_job(q, worker);
+        sum.idle += (count_of(worker, "slots") - count_of(worker, "busy")) / slots_on(q, worker);
         sum.overdue += count_of(json_object_get(q->fleet, "overdue"), id);
     }
     return sum;
+}
+
+static bool has_only_sick_workers(struct question *q)
+{
+    struct supply supply = count_slots(q, &(struct forecast){0});
+
+    if (supply.slots || !supply.sick)
+        return false;
+    buf_printf(q->sentence, "No live worker fits the job: %s lacks a working disk (%s)", text_of(supply.sick, "host"),
+               disk_error_of(q, supply.sick));
+    return true;
 }
 
 static bool is_in_removed_pool(struct question *q)
@@ -291,6 +335,70 @@ static bool is_limited(struct question *q)
     return true;
 }
 
+static void put_awaited_jobs(struct question *q)
+{
+    const json_t *jobs = json_object_get(q->fleet, "holder_jobs");
+    size_t        count = json_array_size(jobs), named = 0;
+
+    for (size_t i = 0; i < count && named < NAMED_MAX; i++) {
+        const char *id = text_of(json_array_get(jobs, i), "id");
+
+        if (access_has_id(q->caller, id))
+            buf_printf(q->sentence, "%s%s", named++ ? ", " : ": ", id);
+    }
+    if (named && named < count)
+        buf_printf(q->sentence, " and %zu more", count - named);
+}
+
+static bool has_reserved_slots(struct question *q)
+{
+    const json_t *worker;
+    size_t        i;
+
+    json_array_foreach(json_object_get(q->fleet, "workers"), i, worker)
+    {
+        long long reserved = count_of(worker, "reserved");
+
+        if (!reserved || strcmp(text_of(worker, "id"), text_of(q->fleet, "holder")) != 0)
+            continue;
+        buf_printf(q->sentence,
+                   "It takes %lld slots of one worker at the same time. %s has reserved %lld for it, and waits for "
+                   "running jobs to end",
+                   (long long)slots_on(q, worker), text_of(worker, "host"), reserved);
+        put_awaited_jobs(q);
+        buf_text(q->sentence, ". It moves if another worker has enough free slots first");
+        buf_printf(q->more, ",\"ahead\":0,\"slots\":%lld,\"reserved\":%lld",
+                   (long long)count_slots(q, &(struct forecast){0}).slots, reserved);
+        return true;
+    }
+    return false;
+}
+
+static void put_reserved(struct question *q, const struct supply *supply)
+{
+    bool is_one_worker = count_of(supply->reserving, "reserved") == supply->reserved;
+
+    buf_printf(q->sentence, "%lld idle slot%s reserved on %s %s for more. ", (long long)supply->reserved,
+               supply->reserved == 1 ? " is" : "s are", text_of(supply->reserving, "host"),
+               is_one_worker ? "for a large job that waits" : "and other workers for large jobs that wait");
+    buf_printf(q->more, ",\"reserved\":%lld", (long long)supply->reserved);
+}
+
+/* Returns why run times do not predict the start, or NULL. */
+static const char *find_uncertainty(const struct question *q, const struct supply *supply)
+{
+    if (!q->has_broker)
+        return "RabbitMQ does not answer this gateway, and no job starts without RabbitMQ";
+    if (supply->idle > count_of(q->fleet, "ahead"))
+        return NULL;
+    if (2 * supply->overdue > supply->slots)
+        return "the jobs that run now take longer than expected";
+    if ((supply->taken > 1 && pool_is_default(q->pool)) ||
+        (supply->reserved && 2 * (supply->overdue + supply->reserved) >= supply->slots))
+        return "that depends on when enough slots of one worker are free";
+    return NULL;
+}
+
 static void read_queues(const struct question *q, int kind, struct forecast *f)
 {
     for (int k = 0; k < KIND_COUNT; k++) {
@@ -324,21 +432,23 @@ static bool is_queued(struct question *q)
     int64_t         ahead = count_of(q->fleet, "ahead");
     int             kind = kind_find(q->job->kind);
     struct supply   supply = count_slots(q, &f);
-    int64_t         taken = job_options_slots(q->job->options[JOB_OPTION_cores], NULL, 0);
+    const char     *uncertainty = find_uncertainty(q, &supply);
     double          seconds;
 
     if (q->job->options[JOB_OPTION_priority])
         buf_printf(q->sentence, "Its priority is %s. ", q->job->options[JOB_OPTION_priority]);
-    if (taken > 1)
-        buf_printf(q->sentence, "It takes %lld slots of one worker at the same time. ", (long long)taken);
+    if (supply.taken > 1)
+        buf_printf(q->sentence, "It takes %lld slots of one worker at the same time. ", (long long)supply.taken);
     if (ahead)
         buf_printf(q->sentence, "%lld %s job%s ahead of it%s%s. ", (long long)ahead, q->job->kind,
                    ahead == 1 ? " is" : "s are", *q->pool ? " in the pool " : "", q->pool);
     buf_printf(q->more, ",\"ahead\":%lld,\"slots\":%lld", (long long)ahead, (long long)supply.slots);
+    if (supply.reserved && supply.idle <= ahead)
+        put_reserved(q, &supply);
     read_queues(q, kind, &f);
     seconds = supply.idle > ahead ? 0 : f.seconds[kind] > 0 ? forecast_start(&f, kind) : -1;
-    if (supply.idle <= ahead && 2 * supply.overdue > supply.slots)
-        buf_text(q->sentence, "When it starts is not known: the jobs that run now take longer than expected");
+    if (uncertainty)
+        buf_printf(q->sentence, "When it starts is not known: %s", uncertainty);
     else if (seconds >= 0)
         put_range(q, seconds);
     else
@@ -362,10 +472,12 @@ static const struct {
     {"paused", is_paused, false},
     {"retrying", is_backing_off, false},
     {"outbox", is_in_outbox, false},
+    {"unfit", has_only_sick_workers, false},
     {"pool-removed", is_in_removed_pool, false},
     {"no-worker", has_no_worker, true},
     {"too-large", is_too_large, false},
     {"limited", is_limited, false},
+    {"queued", has_reserved_slots, true},
     {"unfit", is_unfit, false},
     {"queued", is_queued, true},
 };
@@ -406,7 +518,14 @@ static void answer_reason(struct request *r, const struct record *job, const jso
 {
     struct buf      sentence = {0}, more = {0};
     const char     *pool = record_pool(request_gateway(r), job);
-    struct question q = {job, pool, queues_find(request_gateway(r), POOL_KIND, pool) < 0, fleet, &sentence, &more};
+    struct question q = {request_caller(r),
+                         job,
+                         pool,
+                         queues_find(request_gateway(r), POOL_KIND, pool) < 0,
+                         broker_publisher_is_up(request_gateway(r)->broker),
+                         fleet,
+                         &sentence,
+                         &more};
     struct answer  *a = xcalloc(1, sizeof *a);
     const json_t   *recent = scaling_recent(request_gateway(r));
     size_t          i = 0;

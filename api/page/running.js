@@ -140,8 +140,10 @@ class WorkerRow {
 
     set(worker) {
         this.worker = worker;
-        const busy = `${worker.busy} of ${worker.slots} busy`;
-        this.status.classList.toggle("is-leaving", Boolean(worker.draining));
+        const isSick = Object.values(worker.disks ?? {}).some((disk) => disk.error),
+            reserved = worker.reserved ? `, ${worker.reserved} only reserved` : "",
+            busy = `${worker.busy} of ${worker.slots} busy${isSick ? ", disk fault" : reserved}`;
+        this.status.classList.toggle("is-leaving", Boolean(worker.draining) || isSick);
         setText(
             this.status,
             worker.draining

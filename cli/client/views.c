@@ -110,6 +110,8 @@ static void add_kinds(struct table *t, const json_t *worker)
     json_array_foreach(kinds, i, kind) buf_printf(&text, "%s%s", i ? " " : "", json_string_value(kind));
     if (json_is_true(json_object_get(worker, "draining")))
         buf_text(&text, json_is_true(json_object_get(worker, "drained")) ? " (draining)" : " (stopping)");
+    if (count_of(worker, "reserved"))
+        buf_printf(&text, " (%lld reserved for a large job)", (long long)count_of(worker, "reserved"));
     table_add(t, "%.*s", (int)text.len, text.data ? text.data : "");
     buf_free(&text);
 }

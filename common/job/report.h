@@ -23,6 +23,8 @@ enum need_of {
     NEED_PYTHON,       /* major.minor */
     NEED_MEMORY,       /* none: more than the worker's default */
     NEED_PLACE,        /* a phrase: what is missing for a run in place, which has not started */
+    NEED_EXEC,         /* none: a TMPDIR that is not mounted noexec */
+    NEED_EXEC_PERHAPS, /* the same, but the program's error may have another cause */
     NEED_COUNT
 };
 
@@ -37,15 +39,24 @@ static inline void need_set(struct program_need *need, enum need_of what, const 
     snprintf(need->value, sizeof need->value, "%s", value);
 }
 
+/* The disk of the private folder, at the end of a run. */
+struct disk_report {
+    uint32_t is_suspect; /* 1: it may have caused the program's error */
+    uint32_t is_crowded; /* 1: it was full, and others have taken much of the space that the job found at its start */
+    int64_t  room_bytes; /* if it was full: what the job's files could take; else 0 */
+};
+
 /* The texts are UTF-8 with a NUL, and "" if there is nothing to report. */
 struct program_report {
     int64_t raised;                      /* of a job that completed: calls that raised an exception */
     char    cause[REPORT_CAUSE_BYTES];   /* one line: why the job failed, such a call's exception, or else a hint */
     char    output[REPORT_OUTPUT_BYTES]; /* the last lines of the program's stderr */
 
-    /* Of a job that failed, or whose calls raised. */
+    /* Of a job that failed, whose calls raised, or that has completed after an error of the disk. */
     struct program_need need;
     uint32_t            blames_environment; /* 1: its interpreter or a listed module may be broken */
+    uint32_t            is_unstarted;       /* 1: the program is known not to have started */
+    struct disk_report  disk;
 
     /* Of a sent program that completed. */
     int64_t stderr_bytes;

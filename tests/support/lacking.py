@@ -25,6 +25,8 @@ FEATURES = {
     "rename_flags": (b"renameat2", errno.EINVAL, (4, GREATER, 0, 0)),  # NFS, Lustre
     "mkdir": (b"mkdir", errno.EACCES),  # NFS, even for an existing folder, if its parent is not writable
     "fallocate": (b"fallocate", errno.EOPNOTSUPP),  # NFS before 4.2
+    "quota": (b"mkdirat", errno.EDQUOT),
+    "sound_disk": (b"mkdirat", errno.EIO),
     "flock": (b"flock", errno.ENOLCK),
 }
 # System calls from 424 on are numbered in the order of their release, and alike on all architectures.

@@ -20,6 +20,8 @@
 #include "worker/report/load.h"
 #include "worker/slot/attempt.h"
 #include "worker/slot/bundle.h"
+#include "worker/slot/disks.h"
+#include "worker/slot/multislot.h"
 #include "worker/slot/slot.h"
 
 #define BEAT_MS 1000
@@ -121,6 +123,28 @@ static void write_profile(const struct worker *w, struct buf *out)
     buf_append(out, "}", 2);
 }
 
+/* value is taken. */
+static void write_member(const char *name, json_t *value, struct buf *out)
+{
+    char *text = json_dumps(value, JSON_COMPACT);
+
+    buf_printf(out, ",\"%s\":%s", name, text);
+    free(text);
+    json_decref(value);
+}
+
+/* offers.lua knows older workers by the absence of `lacks`. */
+static void write_condition(const struct worker *w, struct buf *out)
+{
+    json_t *lacks = json_array(), *of_offer = w->lacks ? json_loads(w->lacks, 0, NULL) : NULL;
+
+    disks_add_lacks(w, lacks);
+    json_array_extend(lacks, of_offer);
+    json_decref(of_offer);
+    write_member("lacks", lacks, out);
+    write_member("disks", disks_describe(w), out);
+}
+
 static void write_self(const struct worker *w, struct buf *out)
 {
     out->len = 0;
@@ -132,7 +156,8 @@ static void write_self(const struct worker *w, struct buf *out)
     load_put(&w->beat->load, out);
     buf_text(out, w->is_drained ? ",\"drained\":true" : ",\"drained\":false");
     buf_text(out, getenv("KUBERNETES_SERVICE_HOST") ? ",\"in_pod\":true" : "");
-    buf_printf(out, ",\"lacks\":%s", w->lacks ? w->lacks : "[]"); /* offers.lua knows older workers by its absence */
+    write_condition(w, out);
+    buf_printf(out, ",\"reserved\":%d", multislot_count_waiting(w));
     buf_printf(out,
                ",\"pid\":%d,\"slots\":%d,\"slot_memory\":%" PRId64 ",\"busy\":%d,\"draining\":%s,\"started\":\"%s\"",
                (int)getpid(), w->slot_count, w->slot_bytes, worker_busy(w),

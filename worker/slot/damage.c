@@ -21,12 +21,13 @@ void damage_init(struct damage *d)
     d->tempdir_mode = !stat(tempdir(), &s) && s.st_uid == geteuid() ? s.st_mode & ALLPERMS : 0;
 }
 
-void damage_restore_tempdir(const struct damage *d)
+bool damage_restore_tempdir(const struct damage *d)
 {
     if (!d->tempdir_mode || !access(tempdir(), F_OK) || errno != ENOENT || mkdir(tempdir(), S_IRWXU))
-        return;
+        return false;
     (void)!chmod(tempdir(), d->tempdir_mode);
     log_event(EVENT_CACHE_DAMAGED, LOG_TEXT("reason", "TMPDIR was removed"));
+    return true;
 }
 
 bool damage_excuses(struct slot *s)

@@ -7,8 +7,8 @@
 
 void damage_init(struct damage *d);
 
-/* Makes TMPDIR again if it was ours and has been removed. */
-void damage_restore_tempdir(const struct damage *d);
+/* Makes TMPDIR again if it was ours and has been removed. Returns true if it did. */
+bool damage_restore_tempdir(const struct damage *d);
 
 /* Logs the damage that the slot's executor has reported. Returns true if the job is to be requeued without spending an
  * attempt, and false if that has happened too often. */

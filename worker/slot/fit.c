@@ -7,6 +7,8 @@
  * What a job needs is often in its files, so it shows only in an attempt's report. The store keeps that in the record,
  * and other unfit workers then do not claim the job. The store also compares it with this worker's own offer, so a
  * program that merely claims a need fails as usual. A job without any of these signs causes no call.
+ *
+ * After an error that a disk may have caused, PROBE also waits for a check of the disks. That applies to all kinds.
  */
 #include "worker/slot/fit.h"
 
@@ -23,7 +25,10 @@
 #include "worker/inbox/consume.h"
 #include "worker/inbox/lanes.h"
 #include "worker/slot/attempt.h"
+#include "worker/slot/disks.h"
 #include "worker/slot/slot.h"
+#include "worker/slot/space.h"
+#include "worker/slot/staging.h"
 #include "worker/slot/usage.h"
 
 #define MORE_MEMORY_SHARE 8 /* another run is worthwhile with 1/8 more */
@@ -71,6 +76,8 @@ static bool is_misplaced(const struct slot *s) { return has_failed(s) && s->fit.
 /* A probe can take seconds, so the ordinary errors of a program start none. */
 static bool blames_environment(const struct slot *s) { return s->fit.has_report && s->done.report.blames_environment; }
 
+static bool has_environment(const struct slot *s) { return attempt_kind(s)->runs_programs && !is_in_place(s); }
+
 static bool lacks_environment(const struct slot *s)
 {
     const struct command *listed = find_listed(s);
@@ -102,7 +109,7 @@ static json_t *learn(const struct slot *s)
         json_object_set_new(learned, needs[need->what].name, string_of(need->value));
     if (need->what == NEED_MEMORY)
         json_object_set_new(learned, "default_memory", json_integer(memory + memory / MORE_MEMORY_SHARE));
-    if (needs[need->what].is_certain || (!is_in_place(s) && lacks_environment(s)))
+    if (needs[need->what].is_certain || (has_environment(s) && lacks_environment(s)))
         json_object_set_new(learned, "is_certain", json_true());
     return learned;
 }
@@ -115,6 +122,48 @@ void fit_take_report(struct slot *s)
     s->fit.need.value[sizeof s->fit.need.value - 1] = '\0';
 }
 
+/* ---- errors of disks ---- */
+
+static struct disk_report disk_report_of(const struct slot *s)
+{
+    return s->fit.has_report ? s->done.report.disk : (struct disk_report){0};
+}
+
+/* The program of a job in place is not in TMPDIR. */
+static bool misses_exec(const struct slot *s)
+{
+    return (s->fit.need.what == NEED_EXEC || s->fit.need.what == NEED_EXEC_PERHAPS) && !is_in_place(s);
+}
+
+static void suspect_disks(struct slot *s)
+{
+    enum err e = has_failed(s) ? s->fault.err : ERR_OK;
+
+    s->fit.blames_disk = disk_report_of(s).is_suspect || (e && space_blames_host(s));
+    s->fit.disk_check = 0;
+    if (s->fit.blames_disk || misses_exec(s) || e == ERR_DISK_FULL || e == ERR_IO || e == ERR_NO_BLOB ||
+        (e == ERR_TIMEOUT && disks_have_fault(s->worker)))
+        s->fit.disk_check = disks_request_check(s->worker);
+}
+
+static bool has_disk_error(const struct slot *s)
+{
+    return s->fit.disk_check && (s->fit.blames_disk || misses_exec(s) || disks_have_fault(s->worker));
+}
+
+/* Returns `disk_error` of disks.lua; owned. */
+static json_t *describe_disk_error(const struct slot *s)
+{
+    struct disk_report report = disk_report_of(s);
+    bool               uses_tmp = attempt_kind(s)->runs_programs || s->order.object_count || s->order.has_output;
+    const char        *exec = s->fit.need.what == NEED_EXEC ? "certain" : "perhaps";
+
+    return json_pack("{s:I, s:b, s:b, s:b, s:b, s:I, s:s*}", "claimed", (json_int_t)s->claimed_ms, "uses_tmp", uses_tmp,
+                     "blames_disk", s->fit.blames_disk, "is_of_program", report.is_suspect != 0, "is_crowded",
+                     report.is_crowded != 0, "room", (json_int_t)report.room_bytes, "exec",
+                     misses_exec(s) ? exec : NULL);
+}
+
 /* ---- when to ask ---- */
 
 static enum step await_probe(struct slot *s)
@@ -124,10 +173,37 @@ static enum step await_probe(struct slot *s)
     return STEP_PROBE;
 }
 
+static bool is_probing(const struct slot *s)
+{
+    const struct command *listed = has_environment(s) ? find_listed(s) : NULL;
+
+    return !disks_are_checked(s->worker, s->fit.disk_check) ||
+           (listed && environments_condition(s->worker, listed)->is_probing);
+}
+
+static void check_environment(struct slot *s)
+{
+    const struct command *listed = has_environment(s) ? find_listed(s) : NULL;
+
+    if (!listed)
+        return;
+    if (find_builder(s))
+        environments_check(s->worker, find_builder(s), false);
+    environments_check(s->worker, listed,
+                       !environments_condition(s->worker, listed)->is_broken && blames_environment(s));
+}
+
+/* Another run of a job in place would repeat its side effects. */
+static bool may_run_again(const struct slot *s)
+{
+    return !s->in_place.has_permit || is_misplaced(s) || (s->fit.has_report && s->done.report.is_unstarted);
+}
+
 static enum step ask_if_suspect(const struct slot *s)
 {
     json_t *learned = learn(s);
-    bool    is_suspect = json_object_size(learned) || environments_condition(s->worker, find_listed(s))->is_broken;
+    bool    is_suspect = json_object_size(learned) || has_disk_error(s) ||
+                      (has_environment(s) && environments_condition(s->worker, find_listed(s))->is_broken);
 
     json_decref(learned);
     return is_suspect ? STEP_FIT : s->fit.next;
@@ -147,7 +223,7 @@ enum step fit_before_run(struct slot *s)
     const struct condition *here;
     struct fault            why;
 
-    if (!attempt_kind(s)->runs_programs || is_in_place(s))
+    if (!has_environment(s))
         return STEP_FETCH;
     here = environments_condition(s->worker, find_listed(s));
     s->fit.next = STEP_FETCH;
@@ -165,26 +241,23 @@ enum step fit_before_run(struct slot *s)
 
 enum step fit_after_run(struct slot *s, enum step next)
 {
-    const struct command *listed;
+    bool has_error = next == STEP_FAIL || s->done.report.raised || disk_report_of(s).is_suspect || misses_exec(s);
 
-    if (!attempt_kind(s)->runs_programs || !s->fit.is_decoded || (next != STEP_FAIL && !s->done.report.raised))
-        return next;
     s->fit.next = next;
-    if (is_in_place(s)) /* one that has run is not tried elsewhere: that would repeat its side effects */
-        return is_misplaced(s) ? STEP_FIT : next;
-    listed = find_listed(s);
-    if (!listed)
-        return STEP_FIT;
-    if (find_builder(s))
-        environments_check(s->worker, find_builder(s), false);
-    environments_check(s->worker, listed,
-                       !environments_condition(s->worker, listed)->is_broken && blames_environment(s));
-    return environments_condition(s->worker, listed)->is_probing ? await_probe(s) : ask_if_suspect(s);
+    if (!has_error || !s->fit.is_decoded || !may_run_again(s))
+        return next;
+    suspect_disks(s);
+    check_environment(s);
+    return is_probing(s) ? await_probe(s) : ask_if_suspect(s);
 }
 
 enum step fit_probe(struct slot *s)
 {
-    if (!environments_condition(s->worker, find_listed(s))->is_probing)
+    if (has_failed(s)) { /* the disks are checked without the job's files */
+        goods_drop(&s->goods);
+        staging_drop(s);
+    }
+    if (!is_probing(s))
         return s->fit.next == STEP_FETCH ? STEP_FETCH : ask_if_suspect(s);
     s->again_ms = mono_ms(); /* at the next tick */
     return STEP_PROBE;
@@ -228,22 +301,49 @@ static void on_advice(void *ctx, const struct store_reply *reply)
     }
 }
 
-enum step fit_ask(struct slot *s)
+static void ask(struct slot *s, store_fn *answer)
 {
     struct worker *w = s->worker;
     bool           has_run = s->claimed_ms && s->fit.next != STEP_FETCH;
-    json_t        *learned = has_run ? learn(s) : json_object();
     json_t        *question =
-        json_pack("{s:O, s:o, s:i, s:I, s:I, s:b}", "offer", environments_offer(w), "learned", learned, "slots",
-                  w->slot_count, "slot_memory", (json_int_t)w->slot_bytes, "unfit_ms",
-                  (json_int_t)w->settings->unfit_s * 1000, "has_lanes", lanes_in_use(w, s->delivery->kind));
-    char *text = json_dumps(question, JSON_COMPACT);
+        json_pack("{s:o, s:o, s:i, s:I, s:I, s:b, s:b}", "learned", has_run ? learn(s) : json_object(), "disks",
+                  disks_describe(w), "slots", w->slot_count, "slot_memory", (json_int_t)w->slot_bytes, "unfit_ms",
+                  (json_int_t)w->settings->unfit_s * 1000, "has_lanes", lanes_in_use(w, s->delivery->kind),
+                  "awaits_slots", s->fit.next == STEP_AWAIT);
+    char *text;
 
-    s->is_asked = true;
-    store_unfit(w->store, s->delivery->msg, w->id, w->host, text, on_advice, s);
+    if (attempt_kind(s)->runs_programs)
+        json_object_set(question, "offer", environments_offer(w));
+    if (has_run && has_disk_error(s))
+        json_object_set_new(question, "disk_error", describe_disk_error(s));
+    text = json_dumps(question, JSON_COMPACT);
+    store_unfit(w->store, s->delivery->msg, w->id, w->host, text, answer, s);
     free(text);
     json_decref(question);
+}
+
+enum step fit_ask(struct slot *s)
+{
+    s->is_asked = true;
+    ask(s, on_advice);
     return STEP_FIT;
+}
+
+/* A reserver still has the same job: another would first need an answer, and answers come in order. */
+static void on_polled(void *ctx, const struct store_reply *reply)
+{
+    struct slot *s = ctx;
+
+    if (s->worker->reserver != s || reply->answer != STORE_OK || reply->advice == ADVICE_CONTINUE)
+        return;
+    s->worker->reserver = NULL;
+    on_advice(s, reply);
+}
+
+void fit_poll(struct slot *s)
+{
+    s->fit.next = STEP_AWAIT;
+    ask(s, on_polled);
 }
 
 enum step fit_pass_message(struct slot *s)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* fit.h - passes a job on to other workers if this one lacks what its program needs. */
+/* fit.h - passes a job on to other workers if this one lacks what it needs. */
 #ifndef MILLRACE_FIT_H
 #define MILLRACE_FIT_H
 
@@ -11,6 +11,9 @@ enum step fit_before_run(struct slot *s);                   /* with the decoded 
 enum step fit_after_run(struct slot *s, enum step next);    /* next: FAIL, or a step that stores the result */
 
 void fit_take_report(struct slot *s); /* s->done has arrived */
+
+/* Asks again about the job of the worker's reserver, which keeps its slots unless the store knows a better worker. */
+void fit_poll(struct slot *s);
 
 /* The steps PROBE and FIT. */
 enum step fit_probe(struct slot *s);

@@ -4,10 +4,12 @@
  * The slot with the message waits in AWAIT. It reserves the free slots, then each one that becomes free, so small jobs
  * cannot starve a large one. Only one job reserves at a time, because two would deadlock.
  *
- * Another worker may have enough free slots meanwhile, so the message is requeued now and then. The interval grows with
- * the job's age: each requeue counts as a delivery, and the job must be able to outwait long jobs here. A worker that
- * can never run the job claims with CLAIM_CANNOT_RUN. It then passes the message on (fit.c), or acks it if the job has
- * ended.
+ * The job is passed on as soon as the store knows a worker with enough free slots (fit.c). A busy worker may also get
+ * them sooner than this one, so the message is requeued now and then. That interval grows with the job's age, because
+ * the job must be able to outwait long jobs here.
+ *
+ * A worker that can never run the job claims with CLAIM_CANNOT_RUN. It then passes the message on, or acks it if the
+ * job has ended.
  */
 #include "worker/slot/multislot.h"
 
@@ -21,7 +23,7 @@
 #include "worker/slot/slot.h"
 
 #define REQUEUE_MS 5000 /* plus the job's age */
-#define POLL_MS 3000    /* of the job's state: nothing reports a cancel before the claim */
+#define POLL_MS 3000    /* for a free worker, and for a cancel, which nothing reports before the claim */
 
 static int slots_needed(const struct worker *w, const struct msg *m)
 {
@@ -123,8 +125,10 @@ enum step multislot_reserve(struct slot *s)
     }
     w->reserver = s;
     s->again_ms = now_ms + POLL_MS < s->requeue_ms ? now_ms + POLL_MS : s->requeue_ms;
-    if (has_begun)
+    if (has_begun) {
         store_get(w->store, s->delivery->msg->id, false, on_polled, s);
+        fit_poll(s);
+    }
     return STEP_AWAIT;
 }
 
@@ -161,3 +165,5 @@ void multislot_free_released(struct worker *w)
         if (s->step == STEP_RESERVED && !s->reserved_by)
             slot_go(s, STEP_FREE);
 }
+
+int multislot_count_waiting(const struct worker *w) { return w->reserver ? count_reserved(w->reserver) : 0; }

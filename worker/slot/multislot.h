@@ -12,4 +12,6 @@ void      multislot_on_reserved(struct worker *w);   /* that job continues if it
 void      multislot_release(struct slot *s);         /* the job of s has ended */
 void      multislot_free_released(struct worker *w); /* never from inside a step */
 
+int multislot_count_waiting(const struct worker *w); /* idle slots of a job that waits for more */
+
 #endif

@@ -180,7 +180,7 @@ static bool join_one(struct slot *carrier)
     while ((s = virtual_slot(carrier, position))->simd->is_joined)
         position++;
     queue = lanes_next(s, w->simd->kind, CONSUME_TURN_MS, false);
-    if (w->depths[queue] <= 0 || !has_capacity(carrier, queue))
+    if (w->depths[queue] <= 0 || lanes_is_resting(w, w->simd->kind, queue) || !has_capacity(carrier, queue))
         return false;
     s->simd->is_joined = true;
     carrier->simd->joined++;

@@ -30,6 +30,7 @@
 #include "worker/slot/attempt.h"
 #include "worker/slot/checkpoint.h"
 #include "worker/slot/data.h"
+#include "worker/slot/disks.h"
 #include "worker/slot/fit.h"
 #include "worker/slot/growth.h"
 #include "worker/slot/in_place.h"
@@ -294,7 +295,7 @@ static enum step enter_await(struct slot *s)
         return STEP_FREE; /* the broker delivers it to somebody anyway */
     if (s->worker->phase != PHASE_SERVING)
         return STEP_RETURN;
-    s->claim_mode = CLAIM_FIRST;
+    s->claim_mode = CLAIM_UNLESS_PASSED;
     if (simd_is_virtual(s))
         return simd_await(s);
     if (c->state == CHILD_ASLEEP && !has_time_to_start(s->worker)) {
@@ -311,6 +312,8 @@ static enum step enter_await(struct slot *s)
 /* The body is decoded only after the claim, so a body that crashes the worker counts as a loss. */
 static enum step enter_claim(struct slot *s)
 {
+    if (s->claim_mode == CLAIM_UNLESS_PASSED && attempt_kind(s)->runs_programs && disks_have_fault(s->worker))
+        return fit_before_claim(s, STEP_CLAIM);
     s->lease = (struct lease){.msg = s->delivery->msg, .owner = s->owner, .contact = &s->worker->contact};
     in_place_on_claim(s);
     s->is_asked = true;

@@ -10,6 +10,8 @@
  * results.
  *
  * The third costs no attempt either: another host may have the space, or this one when other jobs have ended.
+ *
+ * Before FAIL, fit.c may still pass the job on.
  */
 #include "worker/slot/space.h"
 
@@ -17,6 +19,8 @@
 
 #include "common/reclaim/reclaim.h"
 #include "worker/slot/attempt.h"
+#include "worker/slot/disks.h"
+#include "worker/slot/fit.h"
 #include "worker/slot/kept.h"
 #include "worker/slot/slot.h"
 
@@ -57,6 +61,7 @@ enum step space_after_failure(struct slot *s)
     if (lacks_space_for_packages(s)) {
         log_event(EVENT_PACKAGES_NO_SPACE, SLOT_JOB(s), LOG_TEXT("reason", s->fault.detail));
         (void)kept_end_idle(s->worker); /* they keep their packages from being evicted */
+        (void)disks_request_check(s->worker);
         s->space = SPACE_AWAITED;
         s->rung = AWAIT_RUNG;
         return STEP_PAUSE;
@@ -66,6 +71,18 @@ enum step space_after_failure(struct slot *s)
         return STEP_FAIL;
     s->space = SPACE_MISSED;
     return STEP_RECLAIM;
+}
+
+bool space_blames_host(const struct slot *s)
+{
+    bool is_of_program = attempt_kind(s)->runs_programs && s->fit.has_report && s->done.err && !s->done.is_damaged;
+
+    if (s->fault.err == ERR_IO)
+        return is_of_program;
+    if (s->fault.err != ERR_DISK_FULL || s->step == STEP_SEAL)
+        return false;
+    return !shares_directory(s->worker) || s->step == STEP_DOWNLOAD || s->order.has_output ||
+           (is_of_program && !blob_lack(s->worker->blobs, 0).with_reserve);
 }
 
 static void on_reclaimed(void *ctx, bool has_dropped)
@@ -79,7 +96,7 @@ static void on_reclaimed(void *ctx, bool has_dropped)
         return;
     fits = !blob_lack(s->worker->blobs, call.needed).bytes;
     if (s->space == SPACE_MISSED) {
-        slot_go(s, fits && (has_dropped || call.was_short) ? STEP_HAND_BACK : STEP_FAIL);
+        slot_go(s, fits && (has_dropped || call.was_short) ? STEP_HAND_BACK : fit_after_run(s, STEP_FAIL));
     } else {
         s->space = fits ? SPACE_CHECKED : SPACE_HOPELESS;
         slot_go(s, STEP_RUN);

@@ -177,6 +177,7 @@ enum err failure_of_status(struct run *r, const struct guard_report *report)
     if (report->fault.err) {
         r->task->why = report->fault;
         r->task->report.need = report->need;
+        r->task->report.is_unstarted = report->fault.err != ERR_EXECUTOR; /* that is the end of a permit */
         return report->fault.err;
     }
     if (!code)
@@ -221,6 +222,7 @@ enum err failure_end_report(struct run *r, enum err e)
 {
     char *lines;
 
+    disk_fault_report(r, e);
     if (!e && r->launch->is_sent && r->task->report.stderr_bytes)
         (void)find_hint(r, true, r->task->report.cause);
     if (!e)

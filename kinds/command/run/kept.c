@@ -259,7 +259,7 @@ static enum err serve(const struct kept_job *job, int64_t begun_ms, bool *has_di
         outlet_drop(&answer.outlet);
     else
         outlet_close(&answer.outlet, "");
-    if (e || answer.is_last) {
+    if (e || answer.is_last || task->report.disk.is_suspect) { /* the worker checks the disk without its files */
         end();
         return e;
     }

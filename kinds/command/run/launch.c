@@ -622,6 +622,7 @@ enum err launch_start(struct run *r, struct task *task, const struct launch *lau
     e = folder_make(&r->folder, &task->why);
     if (e)
         return e;
+    disk_fault_begin(r);
     e = start(r, jobs);
     if (e) {
         e = integrity_after(r, e);
@@ -662,6 +663,7 @@ enum err launch_run(struct task *task, const struct launch *launch)
     struct run r;
     enum err   e = launch_start(&r, task, launch, -1);
 
+    task->report.is_unstarted = e != ERR_OK;
     if (e)
         return e;
     collect_open(&r.collect, task);

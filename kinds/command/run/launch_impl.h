@@ -61,6 +61,7 @@ struct run {
     int64_t               stderr_bytes;
     bool                  is_out_folder; /* the program has left a folder at {out} */
     bool                  has_data;
+    int64_t               free_bytes;    /* on the disk of its folder, at the start */
     int                   shm_socket;    /* owned: the other end of the sandbox's; -1: none */
     int64_t               checked_ms;    /* monotonic: the last check of its cache entries */
     int64_t               code_check_ms; /* monotonic: the next one of a kept process's program and packages */
@@ -102,6 +103,11 @@ enum err failure_end_report(struct run *r, enum err e) MUST_CHECK;
 
 /* Replaces the values of the job's variables, which may be secrets. */
 void failure_hide_variables(const struct run *r, struct tail *tail);
+
+/* ---- disk_fault.c ---- */
+
+void disk_fault_begin(struct run *r);              /* once the folder exists */
+void disk_fault_report(struct run *r, enum err e); /* the job has ended with e */
 
 /* ---- failed_files.c ---- */
 

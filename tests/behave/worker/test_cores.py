@@ -135,9 +135,8 @@ def test_a_job_that_waits_for_slots_moves_to_a_worker_with_free_ones(fleet, gate
     assert fleet.wait_end(first)["state"] == "completed"
 
 
-@pytest.mark.not_core
-def test_cancelling_a_job_frees_the_slots_reserved_for_it(fleet, gate):
-    """The older a job is, the longer its reservation lasts. This job is a day old, so only the cancel ends it."""
+def reserve_for_an_old_job(fleet):
+    """Returns a running job, and a large one beside it. That is a day old, so its reservation lasts for a day."""
     large = submit(fleet, "short", cores=3)
     connection = fleet.servers.amqp()
     channel = connection.channel()
@@ -150,6 +149,26 @@ def test_cancelling_a_job_frees_the_slots_reserved_for_it(fleet, gate):
     channel.basic_ack(method.delivery_tag)
     connection.close()
     eventually(lambda: fleet.stats()["workers"][0]["busy"] == 3, what="the large job has reserved the free slots")
+    return first, large
+
+
+@pytest.mark.not_core
+def test_why_names_reserved_slots_and_an_old_job_moves_past_busy_workers_to_a_free_one(fleet, gate):
+    first, large = reserve_for_an_old_job(fleet)
+    second = submit(fleet, "wait")
+    for job, words in (large, f"running jobs to end: {first}"), (second, "2 idle slots are reserved"):
+        why = fleet.call("GET", f"/jobs/{job}/why").json()
+        assert why["reserved"] == 2 and words in why["says"] and "starts_in" not in why, why
+    start_worker(fleet, 3)
+    fleet.wait_state(second, "in-progress")
+    start_worker(fleet, 3)
+    assert fleet.wait_end(large)["state"] == "completed" and states(fleet, [first, second]) == ["in-progress"] * 2
+    gate.touch()
+
+
+@pytest.mark.not_core
+def test_cancelling_a_job_frees_the_slots_reserved_for_it(fleet, gate):
+    first, large = reserve_for_an_old_job(fleet)
     fleet.call("DELETE", f"/jobs/{large}")
     small = submit(fleet, "short")
     assert fleet.wait_end(small)["state"] == "completed" and fleet.job(first)["state"] == "in-progress"

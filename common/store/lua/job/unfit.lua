@@ -1,10 +1,12 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: enqueued offers supply wants
+-- uses: census disks enqueued offers supply wants
 -- unfit(epoch, id, params, worker, host, question): advises a worker that may not fit a job. It changes no job's state.
 -- question: JSON with offer, slots, slot_memory, has_lanes, unfit_ms, and `learned`: what an attempt
 -- has shown the job to need (python, abi, glibc, machine, default_memory), with is_certain if it cannot run without that.
 -- For a job in place, `learned` may have `unseen`: what this worker lacks of its folder and its private file.
+-- Only a question about a program has an offer. `disks` and `disk_error` are for disks.lua. awaits_slots: the job would
+-- have to wait on this worker.
 -- Returns ok, ms, an advice by its number, and a sentence:
 --   CONTINUE    the worker fits, or there is nothing better to wait for: run the job, or store its outcome
 --   REQUEUE     another worker fits, or only another may try, and nothing in the queue is for this one: leave the queue
@@ -15,24 +17,30 @@
 --   job:ID            unfit: JSON of all that was learned, with passes, the lacks that were fatal, and since when no
 --                     worker fits; blocked: the sentence for that case
 --   work:unfit:SHA    the last sentence about a job of this program, for why.lua
+--   work:unfit:SHA:full  no worker had enough free slots for such a job in the last second
+--   work:unfit:ID:held   the worker that reserves slots for the job, for why.lua
 --   work:unseen:ID:WORKER  that text, for a job or its group. It expires, because NFS may show a new file late
 --   work:seek:WORKER  hash: the job that this worker tries to reach
 local CONTINUE, REQUEUE, REPUBLISH, DELAY = 0, 1, 2, 3
 local REST_FIRST_MS, REST_MS, SEEK_MS = 50, 1000, 20
 local DELAY_EACH_MS, DELAY_MAX_MS = 100, 32000
 local UNSEEN_MS = 15000
+local REPEAT_MS = 1000 -- for each run so far, so that jobs that have filled a disk together do not meet again
+local MOVE_MS, FULL_MS, HELD_MS = 3000, 1000, 8000
 local CAUSES_MAX, NAMES_MAX = 6, 3 -- in one sentence; workers for each cause
 local REQUEUES_MAX = 100 -- in a row: the broker limits the deliveries of one message
 local SCAN_JOBS, SCAN_NEWEST, SCAN_MS, SLOW_PASSES = 64, 16, 500, 60
+local FAILS_AFTER = '%s%s; it fails after %d s without one'
 local id, asker, host, q, now = ARGV[2], ARGV[4], ARGV[5], cjson.decode(ARGV[6]), (clock())
 local key, job = 'job:' .. id, wants(id, ARGV[3])
-local pool = job.kind == 'run' and q.offer.pool or nil
+local pool = job.kind == 'run' and q.offer and q.offer.pool or nil
 local none_fits = 'no live worker ' .. (pool and 'of the pool ' .. pool .. ' ' or '') .. 'fits the job: '
 if not job.state or is_end(job.state) or job.queue ~= queue_of(job.kind, pool) then -- the claim deals with these
     return {'ok', 0, CONTINUE}
 end
 job.learned = job.learned or {}
-local learned, index = job.learned, 'ix:' .. job.queue
+local learned, index, disk = job.learned, 'ix:' .. job.queue, disks()
+learned.fatal = learned.fatal or {}
 -- An exact need is never replaced: otherwise two workers could pass a job back and forth for ever.
 for _, name in ipairs({'python', 'abi', 'machine'}) do
     learned[name] = learned[name] or q.learned[name]
@@ -96,7 +104,7 @@ local function lack(offer, w)
 end
 
 local function lack_here(w)
-    return lack(q.offer, w) or unseen(asker, w) or not has_slots(q, w) and 'enough slots'
+    return q.offer and (lack(q.offer, w) or unseen(asker, w) or not has_slots(q, w) and 'enough slots')
 end
 
 -- Workers of other pools never get a job of the kind run.
@@ -105,31 +113,39 @@ local function reachable_offers()
     return job.kind == 'run' and offers().of_pool(all, pool) or all
 end
 
-local function other_worker(offer)
-    local is_large = job.cores or job.memory
-    for _, name in ipairs(call('ZRANGEBYSCORE', offer.key, now - offers().LIVE_MS, '+inf', 'LIMIT', 0,
-                               (is_large or job.in_place) and -1 or 2)) do
-        if name ~= asker and not unseen(name, job) and
-            (not is_large or has_slots(cjson.decode(call('GET', 'worker:' .. name) or '{}'), job)) then
-            return name
+-- accepts(name, beat): a further condition, or nil; also in the next functions. Returns the name of another worker with
+-- this offer; or nil, and whether one is excluded only by its disks.
+local function other_worker(offer, accepts)
+    local has_sick = false
+    for _, name in ipairs(call('ZRANGEBYSCORE', offer.key, now - offers().LIVE_MS, '+inf')) do
+        local worker = name ~= asker and not unseen(name, job) and cjson.decode(call('GET', 'worker:' .. name) or '{}')
+        if worker and (not (job.cores or job.memory) or has_slots(worker, job)) then
+            if disk.fault(worker, job) then
+                has_sick = true
+            elseif not accepts or accepts(name, worker) then
+                return name
+            end
         end
     end
+    return nil, has_sick
 end
 
 -- Returns whether another live worker fits, and if not, when the last one was seen.
-local function find_fitting()
+local function find_fitting(accepts)
     local seen = 0
     for _, offer in ipairs(reachable_offers()) do
         if not lack(offer, job) then
-            if other_worker(offer) then
+            local other, has_sick = other_worker(offer, accepts)
+            if other then
                 return true
             end
-            seen = math.max(seen, offer.count == 0 and offer.seen or 0)
+            seen = math.max(seen, has_sick and now or offer.count == 0 and offer.seen or 0)
         end
     end
     local may_have_older = q.learned.is_certain or offers().has_older(job.kind) -- no job fails because of a cache
     return not pool and not job.in_place and may_have_older and offers().find_older(job.kind, function(worker)
         return not worker.draining and has_slots(worker, job) and (worker.slot_memory or 0) >= (learned.default_memory or 0)
+            and (not accepts or accepts(worker.id, worker))
     end), seen
 end
 
@@ -138,10 +154,10 @@ local function host_of(name)
 end
 
 -- For a job that no worker fits: returns the host of another that may try it, and its lack; if possible, no fatal one.
-local function find_permitted()
+local function find_permitted(accepts)
     local name, its_lack
     for _, offer in ipairs(reachable_offers()) do
-        local other = offer.kinds[job.kind] and not is_foreign(offer, job) and other_worker(offer)
+        local other = offer.kinds[job.kind] and not is_foreign(offer, job) and other_worker(offer, accepts)
         if other and (not name or learned.fatal[its_lack]) then
             name, its_lack = other, lack(offer, job)
         end
@@ -185,6 +201,34 @@ local function all_lacks(own)
     return table.concat(parts, '. Also, ') .. (#causes > CAUSES_MAX and '. There are further causes' or '')
 end
 
+-- For a job of any kind: whether another worker would run it. or_unfit: also one that may only try it.
+local function has_other(accepts, or_unfit)
+    if q.offer then
+        return find_fitting(accepts) or or_unfit and not job.in_place and find_permitted(accepts)
+    end
+    local is_found = false
+    census().each_beat('"' .. job.kind .. '"', function(worker)
+        is_found = worker.id ~= asker and not worker.draining and supply().serves(worker, job.queue) and
+            not disk.fault(worker, job) and (not accepts or accepts(worker.id, worker))
+        return is_found
+    end)
+    return is_found
+end
+
+local function has_better_disk(name, worker)
+    return not disk.doubt(name, worker, job)
+end
+
+-- A worker without any consumer is cut off from the broker, or cannot start its executors.
+local function has_free_slots(name, worker)
+    local consumers = 0
+    for _, queue in pairs(worker.queues or {}) do
+        consumers = consumers + queue.consumers
+    end
+    return consumers > 0 and not worker.draining and has_better_disk(name, worker) and
+        worker.slots - worker.busy >= supply().slots_on(worker, job.cores, job.memory)
+end
+
 -- ---- what else waits ----
 
 -- Jobs of one program need the same Python, but their memory and their binaries may differ.
@@ -193,7 +237,8 @@ local function may_fit(other)
     if not w.learned and w.like == job.like then
         w.learned = {python = learned.python, abi = learned.abi, glibc = learned.glibc}
     end
-    return other ~= id and w.is_queued and (not q.has_lanes or w.sender == job.sender) and not lack_here(w)
+    return other ~= id and w.is_queued and (not q.has_lanes or w.sender == job.sender) and not lack_here(w) and
+        not disk.fault(q, w) and not disk.doubt(asker, q, w)
 end
 
 local function scan(from, count, waiting)
@@ -230,35 +275,82 @@ local function pass(ms, advice, sentence)
     learned.noted = learned.passes -- for lost.lua
     enqueued().note(id, now + ms)
     call('HSET', key, 'unfit', cjson.encode(learned), 'blocked', advice == DELAY and sentence or '')
-    call('SET', job.like, sentence, 'PX', ms + 10000)
+    if q.offer and sentence ~= '' then
+        call('SET', job.like, sentence, 'PX', ms + 10000)
+    end
     return {'ok', ms, advice, sentence}
 end
 
-local missing = lack_here(job)
-if not missing then
-    if learned.passes then
-        learned.since = nil
-        call('HSET', key, 'unfit', cjson.encode(learned), 'blocked', '')
-    end
-    return {'ok', 0, CONTINUE}
-end
-learned.fatal = learned.fatal or {}
-learned.fatal[missing] = learned.fatal[missing] or q.learned.is_certain
-local sentence, waiting = host .. ' lacks ' .. missing, call('ZCOUNT', index, 0, now + SOON_MS)
+local waiting = call('ZCOUNT', index, 0, now + SOON_MS)
+local delay_ms = math.min(DELAY_MAX_MS, waiting * DELAY_EACH_MS)
 
-local function leave_to_others(which)
+local function leave_to_others(which, sentence)
     local passes, seek_ms = learned.passes or 0, seek(waiting)
     return pass(seek_ms or math.min(REST_MS, REST_FIRST_MS * 2 ^ passes),
                 (seek_ms or (passes + 1) % REQUEUES_MAX == 0) and REPUBLISH or REQUEUE,
                 'it waits for a free slot of a worker that ' .. which .. ': ' .. sentence)
 end
 
+-- For MOVE_MS all busy workers pass the job on, so that it reaches the free one. The time until the next move doubles:
+-- a worker that only seems free must not keep the others from collecting slots.
+local function should_move()
+    local moves, age = learned.moves or 0, now - (learned.moved or 0)
+    if age >= MOVE_MS and age < MOVE_MS * 2 ^ moves or call('EXISTS', job.like .. ':full') == 1 then
+        return false
+    elseif not has_other(has_free_slots, lack_here(job)) then
+        call('SET', job.like .. ':full', 1, 'PX', FULL_MS)
+        return false
+    elseif age >= MOVE_MS then
+        learned.moves, learned.moved = moves + 1, now
+    end
+    return true
+end
+
+local function continue_or_move()
+    if q.awaits_slots and should_move() then
+        return pass(REST_MS, REQUEUE, '')
+    elseif q.awaits_slots then
+        call('SET', 'work:unfit:' .. id .. ':held', asker, 'PX', HELD_MS)
+    end
+    return {'ok', 0, CONTINUE}
+end
+
+-- Returns nothing if the disks are no reason to pass the job on.
+local function advise_on_disks()
+    if q.disk_error and not disk.note(asker, q, job, now) then
+        return nil
+    end
+    local fault, doubt = disk.fault(q, job), disk.doubt(asker, q, job)
+    local sentence = host .. ' lacks ' .. (fault or doubt or '')
+    local left_ms = doubt and learned.disks.short_since and learned.disks.short_since + q.unfit_ms - now or 0
+    if fault then -- it waits without a limit
+        return has_other(nil, true) and leave_to_others('fits', sentence) or pass(delay_ms, DELAY, none_fits .. sentence)
+    elseif doubt and has_other(has_better_disk, lack_here(job)) then
+        return leave_to_others('fits', sentence)
+    elseif left_ms > 0 then
+        return pass(math.min(delay_ms, left_ms), DELAY, FAILS_AFTER:format(none_fits, sentence, q.unfit_ms / 1000))
+    elseif q.disk_error and (not doubt or disk.deserves_repeat(q, job)) then
+        return pass(learned.disks.runs * REPEAT_MS, DELAY, 'it runs again after an error of a disk on ' .. host)
+    end
+end
+
+local advice, missing = advise_on_disks(), lack_here(job)
+if advice then
+    return advice
+elseif not missing then
+    if learned.passes then
+        learned.since = nil
+        call('HSET', key, 'unfit', cjson.encode(learned), 'blocked', '')
+    end
+    return continue_or_move()
+end
+learned.fatal[missing] = learned.fatal[missing] or q.learned.is_certain
+local sentence = host .. ' lacks ' .. missing
 local has_fitting, seen = find_fitting()
 if has_fitting then
     learned.since = nil
-    return leave_to_others('fits')
+    return leave_to_others('fits', sentence)
 end
-local delay_ms = math.min(DELAY_MAX_MS, waiting * DELAY_EACH_MS)
 if job.in_place then -- it waits without a limit
     return pass(delay_ms, DELAY, none_fits .. all_lacks(missing))
 end
@@ -273,11 +365,10 @@ end
 learned.since = math.max(learned.since or now, seen, tonumber(call('GET', 'work:offered-since')) or 0)
 local left_ms = learned.since + q.unfit_ms - now
 if left_ms > 0 and learned.fatal[missing] then
-    return pass(math.min(delay_ms, left_ms), DELAY,
-                string.format('%s%s; it fails after %d s without one', none_fits, sentence, q.unfit_ms / 1000))
+    return pass(math.min(delay_ms, left_ms), DELAY, FAILS_AFTER:format(none_fits, sentence, q.unfit_ms / 1000))
 end
 if not may_try then
-    return leave_to_others('can at least try it')
+    return leave_to_others('can at least try it', sentence)
 end
 call('HDEL', key, 'blocked')
-return {'ok', 0, CONTINUE}
+return continue_or_move()

@@ -10,6 +10,7 @@
 --   queues    QUEUE -> pending, running, paused (since when); jobs and seconds of recent runs, from beat.lua
 --   overdue   WORKER -> slots whose jobs have run far longer than the forecast assumes
 --   unfit     why a worker has just passed on a job of the same program, or ''
+--   holder    the worker that has lately reserved slots for it, or ''; holder_jobs: what runs there, as in its beat
 --   workers   as in stats.lua
 local key, id, now = 'job:' .. ARGV[2], ARGV[2], (clock())
 local r = call('HMGET', key, 'state', 'kind', 'sender', 'priority', 'placed')
@@ -106,10 +107,12 @@ local ahead = r[1] == 'pending' and jobs_ahead(own_queue, lanes_of(own_queue)) o
 local limit = r[3] and call('HGET', 'slot-limits', r[3])
 local is_held = call('EXISTS', 'ob:' .. id)
 local suspect = is_held == 0 and enqueued().is_suspect(own_queue, id) and 1 + copies().count_missing({id}) or 0
-local form = '{"unfit":%s,"suspect":%d,' ..
+local holder = call('GET', 'work:unfit:' .. id .. ':held') or ''
+local form = '{"holder":%s,"holder_jobs":%s,"unfit":%s,"suspect":%d,' ..
     '"now":%.0f,"ahead":%d,"limit":%d,"taken":%d,"is_held":%d,"queues":%s,"overdue":%s,"workers":[%s]}'
 return {'ok', call('HGETALL', key),
-        string.format(form, cjson.encode(call('GET', wants(id).like) or ''), suspect,
+        string.format(form, cjson.encode(holder), call('GET', 'slots:' .. holder) or '[]',
+                      cjson.encode(call('GET', wants(id).like) or ''), suspect,
                       now, ahead, limit or 0, limit and slots_taken(r[3], now).all or 0,
                       is_held, cjson.encode(queues), cjson.encode(overdue),
                       table.concat(workers, ','))}

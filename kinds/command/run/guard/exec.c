@@ -116,6 +116,13 @@ static void explain_format(const char *path, struct program_need *need, struct f
               *other ? ", or start a worker on " : "", other);
 }
 
+static void explain_noexec(struct program_need *need, struct fault *out)
+{
+    need_set(need, NEED_EXEC, "");
+    fault_set(out, ERR_COMMAND,
+              "it is on a file system that is mounted noexec. The worker needs a TMPDIR without that option");
+}
+
 static void explain_script(char *line, struct fault *out)
 {
     char *interpreter = line + strspn(line, " \t");
@@ -138,8 +145,7 @@ static void explain_file(const char *path, int error, struct program_need *need,
 
     (void)read_at(path, 0, head, sizeof head);
     if (error == EACCES && statvfs(path, &disk) == 0 && (disk.f_flag & ST_NOEXEC))
-        fault_set(out, ERR_COMMAND,
-                  "it is on a file system that is mounted noexec. The worker needs a TMPDIR without that option");
+        explain_noexec(need, out);
     else if (error == EACCES && access(path, X_OK))
         fault_set(out, ERR_COMMAND,
                   "it is not executable. Run chmod +x on it, or put its interpreter before it in the command");

@@ -55,6 +55,28 @@ bool signs_blame_environment(const char *output, char *const *modules)
     return is_blamed;
 }
 
+/* "Read-only file system" is not here: the sandbox gives that error on a healthy host. */
+bool signs_blame_disk(const char *output)
+{
+    static const char *const texts[] = {"No space left on device",
+                                        "Disk quota exceeded",
+                                        "disk is full",
+                                        "Input/output error",
+                                        "disk I/O error",
+                                        "Stale file handle",
+                                        "Structure needs cleaning",
+                                        NULL};
+
+    return has_any(output, texts);
+}
+
+bool signs_blame_noexec(const char *output)
+{
+    static const char *const texts[] = {"Permission denied", "EACCES", "failed to map segment", NULL};
+
+    return has_any(output, texts);
+}
+
 bool signs_refuse_calls(const char *bytes, size_t len)
 {
     return len > strlen(PYTHON_HERE) && memcmp(bytes, PYTHON_HERE, strlen(PYTHON_HERE)) == 0 &&

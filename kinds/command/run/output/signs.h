@@ -15,6 +15,9 @@ void signs_find_version(const char *output, struct program_need *need);
 /* Whether the interpreter or one of the modules may be broken. modules: ends with NULL, or is NULL. */
 bool signs_blame_environment(const char *output, char *const *modules);
 
+bool signs_blame_disk(const char *output);   /* some disk is full or broken */
+bool signs_blame_noexec(const char *output); /* as if a file system were mounted noexec */
+
 /* Whether the output starts with the Python package's refusal of calls from another version. */
 bool signs_refuse_calls(const char *bytes, size_t len);
 

@@ -126,3 +126,15 @@ def test_job_in_the_outbox_while_the_broker_is_down(fleet):
         why(fleet, answer["id"], "outbox", "until RabbitMQ takes it")
     finally:
         broker.process.signal(signal.SIGCONT)
+
+
+@pytest.mark.not_core
+def test_no_start_is_promised_while_the_broker_is_away(private_servers, make_fleet):
+    fleet = make_fleet(private_servers)
+    fleet.start_gateway()
+    fleet.start_worker(MILLRACE_SLOTS=1, MILLRACE_GRACE_SECONDS=0)
+    fleet.wait_state(fleet.submit("spin", seconds=600), "in-progress")
+    job = fleet.submit_hash(b"x")
+    why(fleet, job, "queued")
+    private_servers.rabbitmq.kill9()
+    assert "starts_in" not in why(fleet, job, "queued", "RabbitMQ does not answer")

@@ -558,7 +558,20 @@ def why_of_waiting_job(client):
     return why
 
 
+def hindered_worker_calls(client):
+    """With a copy of a beat, as in drain_calls."""
+    store, beat = client.fleet.servers.store(), eventually(lambda: client.fleet.stats()["workers"])[0]
+    disks = {"tmp": {"free": 0, "nearly_full": True, "noexec": False, "error": "full"}}
+    store.set("worker:held", json.dumps(beat | {"id": "held", "busy": 100, "reserved": 1, "disks": disks}))
+    store.zadd("workers", {"held": 2**50})
+    client("GET", "/workers", 200)
+    assert why_of_waiting_job(client)["reserved"] == 1
+    store.zrem("workers", "held")
+    store.delete("worker:held")
+
+
 def fleet_calls(client):
+    hindered_worker_calls(client)
     # A forecast needs a recent report from a worker.
     eventually(lambda: "starts_in" in why_of_waiting_job(client), what="a forecast")
     running = client("POST", "/jobs/spin", 202, query="seconds=60", headers=SENDER).json()["id"]

@@ -241,3 +241,14 @@ def test_a_restart_of_redis_ends_no_run(private_servers, make_fleet, tmp_path):
     private_servers.redis.restart()
     sh("millrace run --in-place -- touch go")
     assert_completes(sh, job, ["1"])
+
+
+@pytest.mark.not_core
+def test_a_disk_fault_passes_on_only_a_job_that_has_not_started(sh, fleet, tmp_path):
+    (tmp_path / "disk/tmp").mkdir(parents=True)
+    start_willing(fleet, TMPDIR=tmp_path / "disk/tmp")
+    (tmp_path / "disk").rename(tmp_path / "away")
+    job = sh.detach("echo once >> starts; echo > /dev/full")
+    sh.await_why(job, "lacks a working disk")
+    (tmp_path / "away").rename(tmp_path / "disk")
+    assert fleet.wait_end(job["id"])["state"] == "failed" and sh.words("starts") == ["once"]

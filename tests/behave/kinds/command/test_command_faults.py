@@ -67,7 +67,7 @@ def test_a_job_is_retried_if_the_disk_of_its_private_folder_is_full(commands, sm
     with open(ballast, "wb") as file:
         file.write(b"x" * 4_100_000)
     job = fleet.submit("command", b"y" * 200_000, command="c")
-    assert fleet.wait_state(job, "retrying")["error"]["code"] == "disk-full"
+    eventually(lambda: "enough free disk space" in str(fleet.job(job).get("blocked")))
     eventually(lambda: os.listdir(small_disk) == ["ballast"])
     os.unlink(ballast)
     assert fleet.wait_end(job)["state"] == "completed" and len(fleet.result(job).content) == 200_000

@@ -24,9 +24,10 @@ def test_files_are_cached_and_deep_folders_removed(fleet, tmp_path):
     eventually(lambda: not list(tmp_path.glob("millrace-run-*")), what="the jobs' folders are removed")
 
 
-def test_without_locks_a_job_fails_with_the_cause(fleet, tmp_path):
+def test_without_locks_a_job_waits_with_the_cause(fleet, tmp_path):
     worker = fleet.start_worker(within=lacking("flock"), MILLRACE_KINDS="run", TMPDIR=tmp_path)
-    status = run_jobs.run(fleet, "true")
-    assert "TMPDIR needs a file system with flock" in str(status["error"])
+    job = run_jobs.submit(fleet, "true").json()["id"]
+    eventually(lambda: "TMPDIR needs a file system with flock" in str(fleet.job(job).get("blocked")))
+    fleet.call("DELETE", f"/jobs/{job}", headers=run_jobs.KEY)
     worker.stop()
     assert not list(tmp_path.glob("millrace-run-*"))
