@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
-#include "common/buf.h"
+#include "common/str.h"
 
 #define SYSTEM_PYTHON "/usr/bin/python3"
 #define INSTALLED "../share/millrace/fleet" /* from the folder of this program */
@@ -17,12 +17,11 @@
 /* Returns FOLDER/NAME (owned) if it allows this access, else NULL. */
 static char *find(const char *folder, const char *name, int mode)
 {
-    struct buf path = {0};
+    char *path = xprintf("%s/%s", folder, name);
 
-    buf_printf(&path, "%s/%s", folder, name);
-    if (!access(path.data, mode))
-        return buf_detach(&path);
-    buf_free(&path);
+    if (!access(path, mode))
+        return path;
+    free(path);
     return NULL;
 }
 
@@ -39,24 +38,21 @@ static char *find_python(const char *folder)
 /* Returns the interpreter's command line. The array and its words are owned; launcher is taken. */
 static char **command_of(const struct line *line, const char *folder, char *launcher)
 {
-    char     **words = xcalloc(OWN_WORDS + (size_t)line->given_count + (size_t)line->operand_count, sizeof *words);
-    char     **next = words;
-    struct buf word = {0};
+    char **words = xcalloc(OWN_WORDS + (size_t)line->given_count + (size_t)line->operand_count, sizeof *words);
+    char **next = words;
 
     *next++ = find_python(folder);
     *next++ = xstrdup("-I"); /* no PYTHONPATH, PYTHONHOME or user's packages */
     *next++ = xstrdup("-B"); /* no byte-code, which a package manager would not remove */
     *next++ = xstrdup("-X");
-    buf_printf(&word, "millrace=%s", folder);
-    *next++ = buf_detach(&word);
+    *next++ = xprintf("millrace=%s", folder);
     *next++ = launcher;
     *next++ = xstrdup(line->verb->name);
     for (int i = 0; i < line->given_count; i++) {
         const struct given  *given = &line->given[i];
         const struct option *row = &line->verb->options[given->option];
 
-        buf_printf(&word, "--%s%s%s", row->name, row->type != OPTION_FLAG || *given->value ? "=" : "", given->value);
-        *next++ = buf_detach(&word);
+        *next++ = xprintf("--%s%s%s", row->name, row->type != OPTION_FLAG || *given->value ? "=" : "", given->value);
     }
     if (line->operand_count)
         *next++ = xstrdup("--");
