@@ -48,7 +48,7 @@ static int remove_root(void **state)
 
 static void cpus__without_control_groups_there_is_no_quota(void **state)
 {
-    assert_int_equal(cpus_by_quota(*state), -1);
+    assert_int_equal(cgroup_cpu_limit(*state).amount, -1);
     assert_int_equal(cpus_usable(*state), cpus_by_affinity());
 }
 
@@ -56,14 +56,14 @@ static void cpus__v2_quota_of_the_own_group(void **state)
 {
     put(*state, "/proc/self/cgroup", "0::/pod/one\n");
     put(*state, "/sys/fs/cgroup/pod/one/cpu.max", "250000 100000\n");
-    assert_int_equal(cpus_by_quota(*state), 2500);
+    assert_int_equal(cgroup_cpu_limit(*state).amount, 2500);
 }
 
 static void cpus__v2_max_is_no_quota(void **state)
 {
     put(*state, "/proc/self/cgroup", "0::/\n");
     put(*state, "/sys/fs/cgroup/cpu.max", "max 100000\n");
-    assert_int_equal(cpus_by_quota(*state), -1);
+    assert_int_equal(cgroup_cpu_limit(*state).amount, -1);
 }
 
 static void cpus__the_smallest_quota_on_the_way_up_counts(void **state)
@@ -72,14 +72,14 @@ static void cpus__the_smallest_quota_on_the_way_up_counts(void **state)
     put(*state, "/sys/fs/cgroup/pod/one/cpu.max", "max 100000\n");
     put(*state, "/sys/fs/cgroup/pod/cpu.max", "150000 100000\n");
     put(*state, "/sys/fs/cgroup/cpu.max", "400000 100000\n");
-    assert_int_equal(cpus_by_quota(*state), 1500);
+    assert_int_equal(cgroup_cpu_limit(*state).amount, 1500);
 }
 
 static void cpus__v2_path_of_the_host_falls_back_to_the_top_of_the_mount(void **state)
 {
     put(*state, "/proc/self/cgroup", "0::/kubepods/pod1234/abc\n");
     put(*state, "/sys/fs/cgroup/cpu.max", "100000 100000\n");
-    assert_int_equal(cpus_by_quota(*state), 1000);
+    assert_int_equal(cgroup_cpu_limit(*state).amount, 1000);
 }
 
 static void cpus__v1_quota_in_each_of_its_places(void **state)
@@ -87,10 +87,10 @@ static void cpus__v1_quota_in_each_of_its_places(void **state)
     put(*state, "/proc/self/cgroup", "9:name=systemd:/\n4:cpuset:/x\n3:cpu,cpuacct:/docker/abc\n0::/\n");
     put(*state, "/sys/fs/cgroup/cpu,cpuacct/docker/abc/cpu.cfs_quota_us", "300000\n");
     put(*state, "/sys/fs/cgroup/cpu,cpuacct/docker/abc/cpu.cfs_period_us", "100000\n");
-    assert_int_equal(cpus_by_quota(*state), 3000);
+    assert_int_equal(cgroup_cpu_limit(*state).amount, 3000);
     put(*state, "/sys/fs/cgroup/cpu/cpu.cfs_quota_us", "50000\n");
     put(*state, "/sys/fs/cgroup/cpu/cpu.cfs_period_us", "100000\n");
-    assert_int_equal(cpus_by_quota(*state), 500);
+    assert_int_equal(cgroup_cpu_limit(*state).amount, 500);
 }
 
 static void cpus__v1_minus_one_is_no_quota(void **state)
@@ -98,7 +98,7 @@ static void cpus__v1_minus_one_is_no_quota(void **state)
     put(*state, "/proc/self/cgroup", "1:cpu:/\n");
     put(*state, "/sys/fs/cgroup/cpu/cpu.cfs_quota_us", "-1\n");
     put(*state, "/sys/fs/cgroup/cpu/cpu.cfs_period_us", "100000\n");
-    assert_int_equal(cpus_by_quota(*state), -1);
+    assert_int_equal(cgroup_cpu_limit(*state).amount, -1);
 }
 
 static void cpus__groups_of_other_controllers_do_not_count(void **state)
@@ -106,7 +106,7 @@ static void cpus__groups_of_other_controllers_do_not_count(void **state)
     put(*state, "/proc/self/cgroup", "2:cpuacct:/tight\n1:cpu:/\n");
     put(*state, "/sys/fs/cgroup/cpu/tight/cpu.cfs_quota_us", "10000\n");
     put(*state, "/sys/fs/cgroup/cpu/tight/cpu.cfs_period_us", "100000\n");
-    assert_int_equal(cpus_by_quota(*state), -1);
+    assert_int_equal(cgroup_cpu_limit(*state).amount, -1);
 }
 
 static void cpus__are_at_least_one_and_rounded_down(void **state)
@@ -123,7 +123,7 @@ static void cpus__nonsense_in_the_files_is_no_quota(void **state)
     put(*state, "/proc/self/cgroup", "nonsense\n\n0::\n1:cpu\n0::/x\n");
     put(*state, "/sys/fs/cgroup/x/cpu.max", "\n");
     put(*state, "/sys/fs/cgroup/cpu.max", "100000 0\n");
-    assert_int_equal(cpus_by_quota(*state), -1);
+    assert_int_equal(cgroup_cpu_limit(*state).amount, -1);
 }
 
 static void memory__the_outermost_group_with_the_smallest_limit_counts(void **state)

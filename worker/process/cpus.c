@@ -15,12 +15,10 @@ int cpus_by_affinity(void)
     return CPU_COUNT(&mask) > 0 ? CPU_COUNT(&mask) : 1;
 }
 
-long cpus_by_quota(const char *root) { return cgroup_cpu_limit(root).amount; }
-
 int cpus_usable(const char *root)
 {
     int  cpus = cpus_by_affinity();
-    long milli = cpus_by_quota(root);
+    long milli = cgroup_cpu_limit(root).amount;
 
     if (milli >= 0 && milli / 1000 < cpus)
         cpus = (int)(milli / 1000);

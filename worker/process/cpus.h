@@ -15,8 +15,4 @@ int cpus_usable(const char *root);
 /* CPUs in the affinity mask, at least 1. */
 int cpus_by_affinity(void);
 
-/* The quota in thousandths of a CPU, the smallest on the way from the own
- * group to the top, of cgroup v1 or v2; -1 when there is none. */
-long cpus_by_quota(const char *root);
-
 #endif
