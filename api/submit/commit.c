@@ -246,10 +246,7 @@ static void create_record(struct submit *s)
     FAULT_POINT("submit-create", 0);
     s->has_record = true;
     lane_router_expect(s->gw->lane_router, s->msg, small_us(s));
-    if (*s->record_digest)
-        store_create_keyed(store_held(s->gw->store), s->msg, "", s->msg->id, s->record_digest, on_created, s);
-    else
-        store_create(store_held(s->gw->store), s->msg, own.len ? own.data : "", on_created, s);
+    store_create(store_held(s->gw->store), s->msg, own.len ? own.data : "", on_created, s);
     buf_free(&own);
 }
 
@@ -263,7 +260,7 @@ static void use_id_as_key(struct submit *s)
     if (spill_count(s->spill) || s->objects.lookup) {
         memcpy(m->idempotency, m->id, JOB_ID_BYTES);
     } else {
-        memcpy(s->record_digest, m->digest, sizeof s->record_digest);
+        memcpy(m->record_digest, m->digest, sizeof m->record_digest);
         m->digest[0] = 0;
     }
 }

@@ -89,7 +89,6 @@ struct submit {
     enum store_answer answer;  /* the first of those that was not OK */
 
     int64_t input_bytes, published_us;
-    char    record_digest[65]; /* if only the record has the key; else "" */
     bool    has_derived_id, has_quota, has_record, is_bundled, is_confirmed;
 };
 

@@ -54,6 +54,9 @@ struct msg {
     /* Not sent, but written into the record for scaling (lua/lib/lengths.lua). */
     int64_t estimate_us;            /* 0: the kind has no formula */
     char    history[HISTORY_BYTES]; /* "": other jobs say nothing about this one's length */
+
+    /* Not sent. Unless it is "", the record gets this digest, and the id as its Idempotency-Key. */
+    char record_digest[65];
 };
 
 /* A zeroed message with params "{}" and one reference. */

@@ -47,12 +47,6 @@ static void put_fields(struct buf *out, const struct msg *m)
 
 void store_create(struct store *s, const struct msg *m, const char *own, store_fn *fn, void *ctx)
 {
-    store_create_keyed(s, m, own, m->idempotency, m->digest, fn, ctx);
-}
-
-void store_create_keyed(struct store *s, const struct msg *m, const char *own, const char *key, const char *digest,
-                        store_fn *fn, void *ctx)
-{
     struct call *c = call_about(s, SCRIPT_create, m->id, fn, ctx);
     struct buf   packed = {0}, options = {0};
     char        *shown = msg_shown_params(m);
@@ -62,8 +56,8 @@ void store_create_keyed(struct store *s, const struct msg *m, const char *own, c
     call_int(c, m->deadline_ms);
     call_int(c, attempts_of(s, m));
     call_text(c, sender_of(m));
-    call_text(c, key);
-    call_text(c, digest);
+    call_text(c, *m->record_digest ? m->id : m->idempotency);
+    call_text(c, *m->record_digest ? m->record_digest : m->digest);
     call_text(c, m->refs);
     call_text(c, m->group);
     if (store_keeps_message(m))

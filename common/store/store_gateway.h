@@ -12,10 +12,6 @@
  * Answers OK, EXISTS, MISMATCH, NO_GROUP, CLOSED, NO_OTHER, OPEN, FULL. */
 void store_create(struct store *s, const struct msg *m, const char *own, store_fn *fn, void *ctx);
 
-/* The same with an Idempotency-Key and a digest in place of those of m. */
-void store_create_keyed(struct store *s, const struct msg *m, const char *own, const char *key, const char *digest,
-                        store_fn *fn, void *ctx);
-
 /* store_create for count > 0 small jobs of one kind and sender. Answers OK with a store_status for each job (SKIPPED:
  * call store_create); FULL. */
 void store_create_all(struct store *s, struct msg *const *jobs, size_t count, store_fn *fn, void *ctx);
