@@ -227,6 +227,8 @@ struct deferred_cancel { /* a consumer that is cancelled when its delivery is se
     uint64_t                consumer, delivery_tag;
 };
 
+#define TAG_BYTES 48
+
 struct chan {
     enum chan_state  state;
     uint64_t         generation;
@@ -243,6 +245,8 @@ struct chan {
     bool             content_has_header;
     uint64_t         content_remaining; /* body bytes still to come */
     struct buf       asked;             /* owned: the queue of each basic.get without an answer, an int */
+
+    char consumer_tag[TAG_BYTES]; /* of the current consumer; "" once its cancel is deferred */
 
     struct deferred_cancel *deferred; /* owned: a list */
 };

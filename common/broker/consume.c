@@ -24,7 +24,6 @@
 
 #define REOPEN_MS 1000 /* pause when a channel was closed twice within this time */
 #define STARVED_MS 3000
-#define TAG_BYTES 48
 #define ROOM_PREFETCH 256 /* what comes back is sent on at once, or within a second */
 
 static struct conn *conn_of(struct broker *b) { return &b->conns[CONN_CONSUME]; }
@@ -43,11 +42,9 @@ static amqp_bytes_t consumer_tag(const struct broker *b, const struct chan *ch, 
     return bytes_of(out);
 }
 
-static bool is_current(const struct broker *b, const struct chan *ch, amqp_bytes_t tag)
+static bool is_current(const struct chan *ch, amqp_bytes_t tag)
 {
-    char text[TAG_BYTES];
-
-    return span_is(tag.bytes, tag.len, consumer_tag(b, ch, ch->consumers, text).bytes);
+    return span_is(tag.bytes, tag.len, ch->consumer_tag);
 }
 
 static void say(struct broker *b, enum note_type type, const struct chan *ch, bool flag)
@@ -73,7 +70,7 @@ static void defer_cancel(struct chan *ch)
     struct deferred_cancel one = {ch->deferred, ch->consumers, ch->held_tag};
 
     ch->deferred = xmemdup(&one, sizeof one);
-    ch->consumers++; /* its tag is no longer current */
+    ch->consumer_tag[0] = '\0';
 }
 
 static void remove_deferred(struct deferred_cancel **at)
@@ -170,8 +167,7 @@ static void on_close(struct conn *c, struct chan *ch, const amqp_channel_close_t
 
 static void send_cancel(struct broker *b, struct chan *ch)
 {
-    char                tag[TAG_BYTES];
-    amqp_basic_cancel_t cancel = {.consumer_tag = consumer_tag(b, ch, ch->consumers, tag)};
+    amqp_basic_cancel_t cancel = {.consumer_tag = bytes_of(ch->consumer_tag)};
 
     ch->owes_cancel = false;
     frames_method(conn_of(b), number_of(b, ch) + 1, AMQP_BASIC_CANCEL_METHOD, &cancel);
@@ -179,7 +175,7 @@ static void send_cancel(struct broker *b, struct chan *ch)
 
 static void on_cancel(struct conn *c, struct chan *ch, const amqp_basic_cancel_t *cancel)
 {
-    if (!is_current(c->b, ch, cancel->consumer_tag))
+    if (!is_current(ch, cancel->consumer_tag))
         return;
     log_event(EVENT_BROKER_CONSUMER_CANCELLED, LOG_INT("channel", number_of(c->b, ch)),
               LOG_TEXT("kind", c->b->config.kinds[ch->queue % c->b->config.kind_count]));
@@ -331,7 +327,7 @@ void consume_on_method(struct conn *c, const struct frame *f)
     } else if (f->method == AMQP_BASIC_DELIVER_METHOD) {
         const amqp_basic_deliver_t *deliver = f->decoded;
 
-        if (!is_current(c->b, ch, deliver->consumer_tag)) /* its queue took a message back, as in a partition */
+        if (!is_current(ch, deliver->consumer_tag)) /* its queue took a message back, as in a partition */
             close_chan(c->b, ch);
         else
             on_deliver(c, ch, deliver->delivery_tag, deliver->redelivered);
@@ -401,7 +397,7 @@ int64_t consume_wake_ms(const struct broker *b)
 void consume_begin(struct broker *b, int channel, int queue)
 {
     struct chan         *ch = &b->consumer.chans[channel];
-    char                 name[QUEUE_NAME_BYTES], tag[TAG_BYTES];
+    char                 name[QUEUE_NAME_BYTES];
     amqp_basic_consume_t consume = {0};
 
     if (ch->state != CHAN_IDLE)
@@ -410,7 +406,7 @@ void consume_begin(struct broker *b, int channel, int queue)
     ch->consumers++;
     ch->held_tag = 0;
     ch->starved_ms = 0;
-    consume.consumer_tag = consumer_tag(b, ch, ch->consumers, tag);
+    consume.consumer_tag = consumer_tag(b, ch, ch->consumers, ch->consumer_tag);
     consume.queue = bytes_of(name);
     ch->queue = queue;
     ch->state = CHAN_STARTING;

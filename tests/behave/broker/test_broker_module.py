@@ -6,6 +6,7 @@ write is read or refused with a reason; and on every bad day of the broker each
 publish gets its outcome while the loop keeps answering. How soon: ./run bench reactions.
 """
 
+import contextlib
 import json
 import os
 import re
@@ -331,6 +332,22 @@ def test_broker__a_queue_that_a_channel_has_left_may_be_deleted(servers, make_dr
     assert driver.outcome(kind="matrix") == "confirmed"
     driver.expect("delivery")
     assert not [event for event in driver.events if event["event"] == "lost" or event.get("by_broker")]
+
+
+def test_broker__a_delivery_to_a_stopped_consumer_returns_to_its_own_queue(servers, make_driver):
+    """The proxy adds a nack, so that the queue takes the message back, as it does in a partition."""
+    nack = pika.frame.Method(1, pika.spec.Basic.Nack(delivery_tag=1, requeue=True)).marshal()
+    with contextlib.closing(Proxy(servers.amqp_port)) as proxy:
+        proxy.edit_request = lambda data: data + nack if b"slot-0-" in data and b"millrace.matrix" in data else data
+        driver = make_driver(proxy.url(servers.amqp_url)).up()
+        delivery = leave_with_a_delivery(driver)
+        driver.expect("lost", channel=0)
+        driver.expect("ready", channel=0)
+        assert [event for event in driver.events if event["event"] == "delivery"] == [delivery]
+        assert "broker-channel-closed" not in driver.log()
+        driver.say("consume 0 hash")
+        driver.expect("delivery", id=delivery["id"])
+        driver.stop()
 
 
 @pytest.mark.part("long")
