@@ -2,6 +2,7 @@
 """SIGTERM to all processes of a worker costs no attempt, and leaves no partial result."""
 
 import contextlib
+import functools
 import json
 import signal
 import subprocess
@@ -20,6 +21,7 @@ CHILD = "import subprocess; subprocess.run(['sleep', '600'], check=True)"
 TRAP = "import signal; signal.signal(15, lambda *_: None)\n"
 SCRIPTS = ["exec sleep 600", "echo half; sleep 600 | cat",
            *(f"trap 'exit {code}' TERM; echo half; sleep 600" for code in (0, 1, 143))]
+SPREAD_SECONDS = 1  # INTERRUPT_SPREAD_MS
 SANDBOXES = {"namespaces": "", "landlock": "namespaces", "one-owner": "namespaces,landlock"}  # what the kernel lacks
 
 
@@ -36,8 +38,28 @@ def gateway(standing_servers, make_standing_fleet, tmp_path_factory):
 @pytest.fixture
 def fleet(gateway):
     yield gateway.renew()
-    while gateway.workers:
-        gateway.workers.pop().stop_without_grace()
+    stop_workers(gateway)
+
+
+def stop_workers(fleet):
+    while fleet.workers:
+        fleet.workers.pop().stop_without_grace()
+
+
+class Stalled(Exception):
+    """The test has sent its signals further apart than a worker promises to wait."""
+
+
+def again_if_stalled(test):
+    """Such a run has not produced the situation under test. A failed assertion is never repeated."""
+    @functools.wraps(test)
+    def run(fleet, **others):
+        while True:
+            with contextlib.suppress(Stalled):
+                return test(fleet, **others)
+            stop_workers(fleet)
+            fleet.renew()
+    return run
 
 
 def submit(fleet, *arguments, **params):
@@ -72,10 +94,13 @@ def parents_first(worker):
 def children_first(worker, warning=signal.SIGCONT):
     """As scancel, with a sender that loses its CPU in the middle."""
     ours, below = processes_of(worker)
+    started = time.monotonic()
     send(ours, warning)
     send(reversed(below))
     time.sleep(0.1)
     send(reversed(ours))
+    if time.monotonic() - started > SPREAD_SECONDS * 0.8:
+        raise Stalled
 
 
 def assert_handed_back(fleet, worker, jobs):
@@ -87,6 +112,7 @@ def assert_handed_back(fleet, worker, jobs):
 @pytest.mark.not_core(but=["namespaces-parents_first"])
 @pytest.mark.parametrize("terminate", [parents_first, children_first])
 @pytest.mark.parametrize("sandbox", SANDBOXES)
+@again_if_stalled
 def test_programs_are_handed_back_however_they_end(fleet, sandbox, terminate):
     environments = fleet.folder / "of-ann.json"
     environments.write_text(json.dumps({"python3": {"interpreter": run_jobs.PYTHON, "keys": ["ann"]},
@@ -116,6 +142,7 @@ with millrace.Executor(sys.argv[1], key="one", env="python3") as fleet:
 
 
 @pytest.mark.not_core
+@again_if_stalled
 def test_python_call_that_raises_because_its_child_died_runs_again(fleet, tmp_path):
     worker = fleet.start_worker(MILLRACE_KINDS="run")
     env = {"PYTHONPATH": f"{REPOSITORY}/clients/python", "HOME": str(tmp_path)}
@@ -132,6 +159,7 @@ def test_python_call_that_raises_because_its_child_died_runs_again(fleet, tmp_pa
 
 
 @pytest.mark.not_core
+@again_if_stalled
 def test_program_may_die_before_its_worker_has_any_signal(fleet):
     worker, job = fleet.start_worker(MILLRACE_KINDS="run"), submit(fleet, "sleep", "600")
     await_sleeps(worker, 1)
