@@ -71,7 +71,7 @@ def _join(options: argparse.Namespace) -> int:
     env = _settings(token, options) | sandbox.worker_settings(program, options.one_owner)
     env |= pools.worker_settings(options.pool, token.settings.get(pools.SETTING, ""), env, warn)
     in_place.configure(env, options.in_place, listed[lists.ENVIRONMENTS])
-    plan = time_limit.plan(max(0, end - time.monotonic()), _grace(), os.environ, warn)
+    plan = time_limit.plan(max(0, end - time.monotonic()), settings.grace_seconds(), os.environ, warn)
     env["MILLRACE_GRACE_SECONDS"] = str(plan.grace_seconds)
     worker = JoinedWorker(token, plan)
     with private_folder() as folder:
@@ -140,13 +140,6 @@ def _refuse_readable(token: Token, path: str, environments: Entries) -> None:
     for data in map(Folder, {layout.DEFAULT_DATA, os.path.dirname(os.path.realpath(path))}):
         if os.path.exists(data.file("owner-key")):  # the home is shared with the fleet's machine
             share.refuse_readable(data, token.port, environments)
-
-
-def _grace() -> float:
-    try:
-        return settings.seconds_of(os.environ.get("MILLRACE_GRACE_SECONDS", "30").strip())
-    except ValueError as error:
-        raise Refused(f"MILLRACE_GRACE_SECONDS: {error}") from None
 
 
 def _settings(token: Token, options: argparse.Namespace) -> dict[str, str]:

@@ -9,6 +9,7 @@ from fleet import layout
 from fleet.folder import Refused
 
 OWN_NAMES = {"MILLRACE_BUILD", "MILLRACE_SCHEMAS", "MILLRACE_TEST_LONG"}  # of these tools, not of the daemons
+SECONDS_MAX = 365 * 86400  # no setting takes more
 
 
 def readers() -> dict[str, str]:
@@ -43,9 +44,15 @@ def seconds_of(text: str) -> float:
     return float(runpy.run_path(os.path.join(layout.PYTHON_CLIENT, "millrace", "durations.py"))["seconds_of"](text))
 
 
-def grace_seconds() -> int:
-    """What workers may take after SIGTERM, and some more to hand their jobs back."""
+def seconds(name: str, default: str) -> float:
+    """The value of a setting that is a duration. Raises Refused."""
     try:
-        return round(seconds_of(os.environ.get("MILLRACE_GRACE_SECONDS", "30").strip())) + 10
-    except (ValueError, OverflowError):  # the workers refuse the setting, and say why
-        return 10
+        value = seconds_of(os.environ.get(name, "").strip() or default)
+    except ValueError as error:
+        raise Refused(f"{name}: {error}") from None
+    return min(value, SECONDS_MAX)
+
+
+def grace_seconds() -> float:
+    """What running jobs get after their worker's SIGTERM."""
+    return seconds("MILLRACE_GRACE_SECONDS", "30")

@@ -33,6 +33,7 @@ LOGS_SECONDS = 10
 SERVER_START_SECONDS = 300  # RabbitMQ takes minutes on a machine that is busy; one that dies is noticed sooner
 SERVER_STOP_SECONDS = 20  # RabbitMQ does not listen to SIGTERM while it starts
 GATEWAY_STOP_SECONDS = 55  # for requests that wait for Redis
+HAND_BACK_SECONDS = 10  # for workers, after their grace time
 READY_SECONDS = 120
 SETTLE_SECONDS = 5
 
@@ -64,8 +65,9 @@ class Supervisor:
 
     def run(self, on_ready):
         """Returns when all is down again. on_ready(url) is called once it serves."""
+        grace_seconds = round(settings.grace_seconds()) + HAND_BACK_SECONDS
         self._folder.open()
-        self._folder.state["grace_seconds"] = settings.grace_seconds()  # `down` is as patient
+        self._folder.state["grace_seconds"] = grace_seconds  # `down` is as patient
         self._log_sizes = logs.sizes(self._folder.file("log"))
         process.adopt_orphans()
         self._listen_to_signals()
