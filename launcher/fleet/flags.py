@@ -11,7 +11,7 @@ from fleet.settings import seconds_of
 
 WORKERS_MAX = 256
 MEMORY_RANGE = range(64 << 20, (256 << 40) + 1)
-SIZE = re.compile(r"((?:\d+\.?\d*|\.\d+)(?:e\+?\d\d?)?) ?(?:([kmgt])i?)?b?")  # as in common/amount.h
+SIZE = re.compile(r"((?:\d+\.?\d*|\.\d+)(?:e[+-]?\d{1,3})?) ?(?:([kmgt])i?)?b?")  # as in common/amount.h
 
 
 def add_data(parser: argparse.ArgumentParser) -> None:

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Compares the workers of `up` and `join` with the sizes in MILLRACE_POOLS.
 
-The gateway places jobs and counts slots by those sizes, whatever the workers have. common/job/pool.c has all rules of
-the list; the likely mistakes are also found here, before the servers start.
+The gateway places jobs and counts slots by those sizes, whatever the workers have. The rules of the list are those
+of common/job/pool.c, repeated here so that a mistake is found before the servers start.
 """
 
 import argparse
@@ -18,8 +18,9 @@ from fleet.folder import Refused
 SETTING = "MILLRACE_POOLS"
 DEFAULT = "default"
 EXAMPLE = "default:4x3G,large:16x8G,licensed"
-ENTRY = re.compile(r"([a-z][a-z0-9-]{0,19})(?::([0-9]+)x(.+))?")
+ENTRY = re.compile(r"([a-z][a-z0-9-]{0,19})(?<!-)(?::(\+?[0-9]+)x(.+))?")
 SLOT_BYTES_MIN = 16 << 20
+POOLS_MAX = 8  # including DEFAULT
 
 
 class Size(NamedTuple):
@@ -33,16 +34,21 @@ class Size(NamedTuple):
 
 def parse(text: str) -> dict[str, Size | None]:
     """By name; it always has DEFAULT."""
-    sizes: dict[str, Size | None] = {DEFAULT: None}
+    sizes: dict[str, Size | None] = {}
     for entry in text.replace(",", " ").split():
         if not (found := ENTRY.fullmatch(entry)):
             raise Refused(f"the pool {entry!r} is not NAME or NAME:SLOTSxMEMORY, with a name of up to 20 lower-case "
-                          f"letters, digits and -. For example: --pools {EXAMPLE}")
+                          f"letters, digits and inner -. For example: --pools {EXAMPLE}")
+        if found[1] in sizes:
+            raise Refused(f"the list of pools has {found[1]} twice; remove one")
         slots, slot_bytes = int(found[2] or 0), flags.bytes_of(found[3] or "") or 0
         if found[2] and not (0 < slots <= machine.SLOTS_MAX and slot_bytes >= SLOT_BYTES_MIN):
             raise Refused(f"the pool {entry!r} needs 1 to {machine.SLOTS_MAX} slots, and 16M or more for each. "
                           f"For example: --pools {EXAMPLE}")
         sizes[found[1]] = Size(slots, slots * slot_bytes) if slots else None
+    sizes = {DEFAULT: None, **sizes}
+    if len(sizes) > POOLS_MAX:
+        raise Refused(f"a fleet has up to {POOLS_MAX} pools, including {DEFAULT}; remove {len(sizes) - POOLS_MAX}")
     if any(sizes.values()) and not sizes[DEFAULT]:
         raise Refused(f"if a pool has a size, the pool {DEFAULT} needs one too. For example: --pools {EXAMPLE}")
     return sizes

@@ -3,10 +3,12 @@
 
 import argparse
 import os
+import subprocess
 
 import pytest
 
 from fleet import flags, machine, up
+from harness import BUILD
 
 GIB = 1 << 30
 
@@ -36,6 +38,8 @@ def test_the_smallest_limit_of_nested_cgroups_counts(tmp_path, groups, files, cp
         path = tmp_path / "sys/fs/cgroup" / name
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(f"{text}\n")
+    milli, memory = map(int, subprocess.check_output([f"{BUILD}/rules-probe", "cgroups", tmp_path]).split())
+    assert (max(1, milli // 1000) if milli > 0 else 64, memory // GIB if memory > 0 else 64) == (cpus, gib)
     assert (machine.cpus(), machine.memory()) == (cpus, gib * GIB)
 
 
