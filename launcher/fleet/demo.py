@@ -7,6 +7,7 @@ and a free port, and asked over HTTP alone. Every result is checked against
 Python's own arithmetic; only then is the exit status 0.
 """
 
+import glob
 import hashlib
 import http.client
 import json
@@ -21,6 +22,7 @@ import tempfile
 import time
 
 from fleet import demo_burst
+from fleet.folder import Folder
 from fleet.layout import PROGRAMS, ROOT
 from fleet.process import die_with
 
@@ -53,7 +55,7 @@ def run():
                                  stdout=subprocess.PIPE, text=True, start_new_session=True,
                                  preexec_fn=lambda: die_with(parent, signal.SIGTERM),
                                  env={**os.environ, "MILLRACE_COMMANDS_FILE": _list_commands()})
-        url = _ready_url(fleet)
+        url = _ready_url(fleet, Folder(data))
         if url is None:
             return 1
         return _show(Client(url), url)
@@ -83,10 +85,10 @@ def _list_commands():
     return path
 
 
-def _ready_url(fleet):
+def _ready_url(fleet, folder):
     for line in fleet.stdout:
-        if line.startswith("ready: "):
-            return line.split()[1]
+        if url := folder.ready_url(fleet.pid):
+            return url
         print(line, end="")
     return None
 
@@ -208,7 +210,14 @@ def _map_by(url, dataset, output, *options):
                           timeout=DEADLINE_SECONDS, check=False)
     for line in done.stdout.splitlines():
         print("  " + line)
-    return done.returncode == 1 and f", {BROKEN[output]} failed" in done.stdout
+    missing = _count_files(dataset) - _count_files(os.path.join(PICTURES, output))
+    return done.returncode == 1 and missing == BROKEN[output]
+
+
+def _count_files(folder):
+    """Without the report and the hidden files of `map`."""
+    names = glob.glob("**", root_dir=folder, recursive=True)
+    return sum(name != "report.html" and os.path.isfile(os.path.join(folder, name)) for name in names)
 
 
 def _times(record):

@@ -55,6 +55,7 @@ class Folder:
         self.state = self.read()
         kill_leftovers(self.state)
         self.state["processes"] = {}
+        self.state.pop("url", None)
         supervisor = [os.getpid(), process.start_time_of(os.getpid())]
         if FIRST_START in self.state and self.state.pop(FIRST_START) == self.state.get("supervisor"):
             self.state[FIRST_START] = supervisor
@@ -105,12 +106,17 @@ class Folder:
         try:
             with open(self.file("state.json"), encoding="utf-8") as file:
                 return json.load(file)
-        except (FileNotFoundError, ValueError):
+        except (FileNotFoundError, NotADirectoryError, ValueError):
             return {}
 
     def write(self):
         """A reader sees the old or the new state, never half of one."""
         disk.replace(self.file("state.json"), json.dumps(self.state, indent=1).encode())
+
+    def ready_url(self, pid: int) -> str | None:
+        """The gateway's URL, if this process supervises the folder, and its fleet has become ready."""
+        state = self.read()
+        return state.get("url") if state.get("supervisor") == [pid, process.start_time_of(pid)] else None
 
     def password(self):
         """Made once. Folders of earlier versions have none, and a broker with the usual one."""

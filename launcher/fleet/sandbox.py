@@ -6,7 +6,7 @@ import os
 import subprocess
 import sys
 
-NO_SANDBOX = "none: "  # how the answer of `millrace-worker --sandbox` then starts
+NO_SANDBOX = 1  # the exit status of `millrace-worker --sandbox`, which prints MODE: CAUSE
 PROBE_SECONDS = 60
 UNCONFINED = "can read and change all files of this user, including the fleet's passwords and token"
 WITH_FLAG = f"If the fleet has only one sender, its programs run here without a sandbox (one-owner). They {UNCONFINED}."
@@ -26,8 +26,10 @@ def _probe(worker: str | os.PathLike[str]) -> tuple[str, list[str]]:
                                 check=False, stdin=subprocess.DEVNULL)
     except (OSError, subprocess.TimeoutExpired):
         return "", []  # the caller reports a worker that does not start
-    cause = answer.stdout.removeprefix(NO_SANDBOX).strip() if answer.stdout.startswith(NO_SANDBOX) else ""
-    return cause, [line for line in answer.stderr.splitlines() if line.startswith("warning: ")]
+    if not answer.stdout:  # a release without this option
+        return "", []
+    cause = answer.stdout.split(":", 1)[-1].strip() if answer.returncode == NO_SANDBOX else ""
+    return cause, answer.stderr.splitlines()
 
 
 def worker_settings(worker: str | os.PathLike[str], one_owner: bool) -> dict[str, str]:

@@ -78,6 +78,8 @@ class Supervisor:
             self._start_servers()
             self._start_daemons()
             broker_files.complete_start(self._folder)
+            self._folder.state["url"] = self.url
+            self._folder.write()
             on_ready(self.url)
             self._watch()
         except Stopped:

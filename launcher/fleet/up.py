@@ -112,7 +112,7 @@ def _say(text: str) -> None:
 
 
 def _up_detached(options: argparse.Namespace) -> int:
-    """The supervisor is a child; what it says until it is ready comes through a pipe."""
+    """The supervisor is a child; its output comes through a pipe, which it closes when it is ready or has failed."""
     reader, writer = os.pipe()
     stops = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
     signal.pthread_sigmask(signal.SIG_BLOCK, stops)  # one that comes now waits until it meets the child, too
@@ -132,9 +132,9 @@ def _up_detached(options: argparse.Namespace) -> int:
     with os.fdopen(reader, encoding="utf-8", errors="replace") as lines:
         for line in lines:
             print(line, end="", flush=True)
-            if line.startswith("ready: "):
-                _tell_names(options, line.split()[1])
-                return 0
+    if url := Folder(options.data).ready_url(child):
+        _tell_names(options, url)
+        return 0
     return os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) or 1
 
 

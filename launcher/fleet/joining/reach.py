@@ -24,7 +24,6 @@ CLOCK_SECONDS = 60  # a larger difference gets a warning
 CLOCK_ERRORS = (9, 10)  # of OpenSSL: not yet valid, expired
 NAME_ERRORS = (62, 64)  # host name mismatch, IP address mismatch
 FORM_ERRORS = range(78, 95)  # of the strict verification of Python 3.13 and later, such as a missing key identifier
-UNKNOWN_NAME = "the name is unknown on this machine"
 OLD_TOKEN = f"the token is old (after --new-token), or from another fleet; {COPY_AGAIN}"
 
 
@@ -41,6 +40,8 @@ class Probe(threading.Thread):
         self.failure = "the name server does not answer"
         self.version = ""  # this and the warnings: only of the gateway
         self.warnings: list[str] = []
+        self.is_unknown = False  # the name does not resolve
+        self.is_foreign = False  # the server has another authority or password
         self._token = token
         self._loopback = ""  # the address of a name that leads to this machine
 
@@ -55,6 +56,7 @@ class Probe(threading.Thread):
         except TimeoutError:
             pass
         except (OSError, ValueError, KeyError, http.client.HTTPException, OldTokenError) as error:
+            self.is_unknown, self.is_foreign = isinstance(error, socket.gaierror), _is_foreign(error)
             self.failure = self._explain(error)
 
     def _connect(self) -> ssl.SSLSocket:
@@ -102,7 +104,7 @@ class Probe(threading.Thread):
             return OLD_TOKEN
         by_address = f"name the fleet's address: join https://ADDRESS:{self._token.port}"
         if isinstance(error, socket.gaierror):
-            return f"{UNKNOWN_NAME}; {by_address}"
+            return f"the name is unknown on this machine; {by_address}"
         if isinstance(error, ConnectionRefusedError) and self._loopback:
             return (f"connection refused, and here this name means {self._loopback}, this machine; if the fleet runs "
                     f"elsewhere, {by_address}")
@@ -133,10 +135,10 @@ class Search:
             is_pending |= is_running
         if is_pending and elapsed < SECONDS:
             return None
-        is_old = any(probes[-1].failure == OLD_TOKEN for probes in self._hosts)
+        is_old = any(probes[-1].is_foreign for probes in self._hosts)
         # A name that does not lead to the fleet is no cause if another host of the token does.
-        relevant = ([probes for probes in self._hosts if any(probe.failure in ("", OLD_TOKEN) for probe in probes)]
-                    or [probes for probes in self._hosts if not probes[0].failure.startswith(UNKNOWN_NAME)])
+        relevant = ([probes for probes in self._hosts if any(not one.failure or one.is_foreign for one in probes)]
+                    or [probes for probes in self._hosts if not probes[0].is_unknown])
         lines = [line for probes in relevant or self._hosts for line in _describe(probes)]
         raise (OldTokenError if is_old else Refused)("\n    ".join(["cannot connect to the fleet:", *lines]))
 
@@ -144,6 +146,12 @@ class Search:
         while not (found := self.poll()):
             time.sleep(0.02)
         return found
+
+
+def _is_foreign(error: Exception) -> bool:
+    if isinstance(error, ssl.SSLCertVerificationError):
+        return error.verify_code not in (*CLOCK_ERRORS, *NAME_ERRORS, *FORM_ERRORS)
+    return isinstance(error, OldTokenError)
 
 
 def _describe(probes: list[Probe]) -> list[str]:

@@ -5,6 +5,7 @@ A worker reconnects without end. So while it is not ready, the fleet is probed, 
 """
 
 import contextlib
+import json
 import math
 import os
 import select
@@ -39,6 +40,13 @@ def _say(text: str, stream: TextIO) -> None:
 
 def warn(text: str) -> None:
     _say(f"warning: {text}", sys.stderr)
+
+
+def _event_of(line: bytes) -> str:
+    try:
+        return str(json.loads(line)["event"])
+    except (ValueError, KeyError, TypeError):  # a library has written it
+        return ""
 
 
 class JoinedWorker:
@@ -143,5 +151,5 @@ class JoinedWorker:
             *whole, self._unprinted = (self._unprinted + os.read(log, 1 << 20)).split(b"\n")
             for line in whole:
                 _say(lines.short(line.decode(errors="replace")), sys.stderr)
-                if b'"event":"environment-broken"' in line:
+                if _event_of(line) == "environment-broken":
                     warn(BROKEN)
