@@ -8,14 +8,12 @@
 """
 
 import contextlib
-import time
 
-from harness import eventually, free_port
+from harness import free_port
 
 from fleet.access import authority
 
 LOOPBACK = "DNS:localhost,IP:127.0.0.1"
-CLOCK_TICK = 0.01  # seconds by which C's time() may lag
 
 
 class Authority(authority.Authority):
@@ -25,11 +23,7 @@ class Authority(authority.Authority):
     def issue(self, name, names=LOOPBACK, days=30):
         """A negative `days` gives an expired certificate."""
         self._issued += 1
-        certificate = super().issue(f"{name}-{self._issued}", names, max(days, 0))
-        if days < 0:  # OpenSSL 3.5 rejects an end before the start, so issue it for 0 days and wait
-            expired = int(time.time()) + 1
-            eventually(lambda: time.time() > expired + CLOCK_TICK)
-        return certificate
+        return super().issue(f"{name}-{self._issued}", names, days)
 
 
 def amqps(servers, certificate, verify_client=False):

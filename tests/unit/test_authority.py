@@ -76,7 +76,9 @@ def test_the_gateway_has_a_certificate_by_apples_rules_and_the_servers_one_that_
 
     issued = FleetCertificates(Folder(tmp_path), [])
     assert b"Server Authentication" in subprocess.check_output(["openssl", "x509", "-text", "-in", issued.gateway.path])
-    assert "expired" in verify_after(824, issued.gateway)
+    assert "expired" in verify_after(810, issued.gateway)
+    assert "not yet valid" in verify_after(-15, issued.gateway)
+    assert verify_after(-13, issued.gateway) == verify_after(-13, issued.issue_for_servers()) == ""  # a slow clock
     assert verify_after(700, issued.gateway) == verify_after(3600, issued.issue_for_servers()) == ""
 
 

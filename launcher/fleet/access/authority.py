@@ -5,8 +5,10 @@ import os
 import secrets
 import socket
 import subprocess
+import tempfile
 import time
 from collections.abc import Callable
+from datetime import datetime, timedelta, timezone
 from pathlib import Path
 from typing import NamedTuple
 
@@ -15,6 +17,7 @@ from fleet.folder import Folder, Refused
 
 DAYS = 3650
 GATEWAY_DAYS = 800  # Apple's systems refuse a server's certificate of more than 825 days
+BACKDATED_DAYS = 14  # for machines whose clock is behind; they count towards those 825
 RENEWAL_SECONDS = 365 * 86400
 FOR_BROWSERS = "browser.pem"
 
@@ -24,6 +27,16 @@ CONFIG = """\
 [req]
 distinguished_name=subject
 [subject]
+[ca]
+default_ca=signing
+[signing]
+database=index
+serial=serial
+new_certs_dir=.
+default_md=sha256
+policy=policy
+[policy]
+commonName=supplied
 [extensions]
 subjectKeyIdentifier=hash
 authorityKeyIdentifier=keyid:always
@@ -45,7 +58,7 @@ class Authority:
     """Opens the authority in the folder, or creates one there."""
 
     def __init__(self, folder: str | os.PathLike[str], name: str = "authority") -> None:
-        self._folder, self._name = os.fspath(folder), name
+        self._folder, self._name = os.path.abspath(folder), name
         self.path, self._key = self._file(f"{name}.pem"), self._file(f"{name}.key")
         if disk.is_blank(self.path) or os.path.exists(self._key) and disk.is_blank(self._key):
             Path(self.path).unlink(missing_ok=True)  # it must never lie beside another key
@@ -60,12 +73,8 @@ class Authority:
         `names` is the subjectAltName, such as "DNS:localhost,IP:127.0.0.1".
         """
         issued = Certificate(self._file(f"{name}.pem"), key or self._file(f"{name}.key"), self.path)
-        config = self._write_config(name, f"{OF_ISSUED}subjectAltName={names}")
-        request = _openssl("req", "-new", "-config", config, *(["-key", key] if key else _new_key(issued.key)),
-                           "-subj", f"/CN={name}")
-        disk.replace(issued.path, _openssl("x509", "-req", "-CA", self.path, "-CAkey", self._key, "-days", str(days),
-                                           "-set_serial", str(secrets.randbits(128)), "-extfile", config,
-                                           "-extensions", "extensions", stdin=request))
+        disk.replace(issued.path, self._sign(name, ["-key", key] if key else _new_key(issued.key),
+                                             ["-cert", self.path], f"{OF_ISSUED}subjectAltName={names}", days))
         return issued
 
     def write_limited(self, file: str, hosts: list[str]) -> None:
@@ -78,16 +87,21 @@ class Authority:
         return all(extension in text for extension in SHOWN_BY_AUTHORITY)
 
     def _self_sign(self, path: str, key_options: list[str], extension: str = "") -> None:
-        config = self._write_config(self._name, OF_AUTHORITY + extension)
-        signed = _openssl("req", "-new", "-x509", "-config", config, "-extensions", "extensions", *key_options,
-                          "-days", str(DAYS), "-subj", f"/CN={self._name}")
+        signed = self._sign(self._name, key_options, ["-selfsign"], OF_AUTHORITY + extension, DAYS)
         disk.sync(self._key)
         disk.replace(path, signed)
 
-    def _write_config(self, name: str, extensions: str) -> str:
-        path = self._file(f"{name}.ext")
-        Path(path).write_text(f"{CONFIG}{extensions}\n", "ascii")
-        return path
+    def _sign(self, name: str, key_options: list[str], issuer_options: list[str], extensions: str, days: int) -> bytes:
+        """Before OpenSSL 3.4, only `ca` takes a start date. It demands a database, which is not kept."""
+        with tempfile.TemporaryDirectory(dir=self._folder) as scratch:
+            config, request = os.path.join(scratch, "config.ext"), os.path.join(scratch, "request")
+            Path(config).write_text(f"{CONFIG}{extensions}\n", "ascii")
+            Path(scratch, "serial").write_text(f"{secrets.token_hex(16)}\n", "ascii")
+            Path(scratch, "index").touch()
+            _openssl("req", "-new", "-config", config, *key_options, "-subj", f"/CN={name}", "-out", request)
+            return _openssl("ca", "-batch", "-notext", "-config", config, "-extensions", "extensions", "-in", request,
+                            *issuer_options, "-keyfile", self._key, "-startdate", _date_in(-BACKDATED_DAYS),
+                            "-enddate", _date_in(days), cwd=scratch)
 
     def _file(self, name: str) -> str:
         return os.path.join(self._folder, name)
@@ -125,12 +139,16 @@ class FleetCertificates:
             self._has_warned = True
 
 
+def _date_in(days: int) -> str:
+    return (datetime.now(timezone.utc) + timedelta(days)).strftime("%Y%m%d%H%M%SZ")
+
+
 def _new_key(path: str) -> list[str]:
     return ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-keyout", path]
 
 
-def _openssl(*arguments: str, stdin: bytes = b"") -> bytes:
-    done = subprocess.run(["openssl", *arguments], check=False, capture_output=True, input=stdin)
+def _openssl(*arguments: str, cwd: str | None = None) -> bytes:
+    done = subprocess.run(["openssl", *arguments], check=False, capture_output=True, input=b"", cwd=cwd)
     if done.returncode:
         raise Refused(f"no certificate: {done.stderr.decode(errors='replace').strip()}")
     return done.stdout

@@ -42,7 +42,6 @@ def test_a_running_gateway_gets_a_new_certificate_that_the_token_accepts(desk):
 
 
 def test_a_refused_certificate_ends_the_start_with_its_cause(desk):
-    desk.write("openssl", "#!/bin/sh\nLD_PRELOAD='/usr/$LIB/faketime/libfaketime.so.1' FAKETIME=+2d "
-                          'exec /usr/bin/openssl "$@"', 0o700)
-    done = desk.try_sh(f"PATH=~:$PATH millrace {UP}")
+    desk.write("launcher.py", WITH_A_CLOCK.replace("sys.exit", "authority.BACKDATED_DAYS = -2\nsys.exit"))
+    done = desk.try_sh(f"python3 launcher.py {UP}", PYTHONPATH=f"{CHECKOUT}/launcher", MILLRACE_BUILD=PROGRAMS)
     assert done.returncode == 1 and "is refused: certificate is not yet valid" in done.stderr, done
