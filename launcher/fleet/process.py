@@ -100,6 +100,12 @@ def die_with(parent, number=signal.SIGKILL):
         os._exit(1)
 
 
+def stop_signals() -> list[signal.Signals]:
+    """The signals that ask this process to stop. Under nohup, SIGHUP is not among them."""
+    hangup = [] if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN else [signal.SIGHUP]
+    return [signal.SIGINT, signal.SIGTERM, *hangup]
+
+
 def adopt_orphans():
     """Grandchildren whose parent dies become children of this process, so that none is missed."""
     _libc.prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)

@@ -8,7 +8,7 @@ import signal
 import sys
 from collections.abc import Callable
 
-from fleet import flags, layout, machine, pools, sandbox
+from fleet import flags, layout, machine, pools, process, sandbox
 from fleet.access import in_place, program_access, share
 from fleet.folder import Folder, Refused
 from fleet.scaler import STABILISATION_SECONDS
@@ -114,7 +114,7 @@ def _say(text: str) -> None:
 def _up_detached(options: argparse.Namespace) -> int:
     """The supervisor is a child; its output comes through a pipe, which it closes when it is ready or has failed."""
     reader, writer = os.pipe()
-    stops = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+    stops = process.stop_signals()
     signal.pthread_sigmask(signal.SIG_BLOCK, stops)  # one that comes now waits until it meets the child, too
     child = os.fork()
     if child == 0:

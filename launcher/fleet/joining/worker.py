@@ -62,9 +62,8 @@ class JoinedWorker:
         self._has_joined = self._is_cut_off = False
         self._unprinted = b""  # of the log
         self._signals: list[int] = []
-        for number in signal.SIGINT, signal.SIGTERM, signal.SIGHUP:
-            if number != signal.SIGHUP or signal.getsignal(number) != signal.SIG_IGN:  # nohup
-                signal.signal(number, lambda caught, _: self._signals.append(caught))
+        for number in process.stop_signals():
+            signal.signal(number, lambda caught, _: self._signals.append(caught))
 
     def run(self, program: str, env: dict[str, str], folder: PrivateFolder) -> None:
         """Raises Refused if the worker cannot start, or the token is no longer valid."""

@@ -4,6 +4,7 @@
 import os
 import re
 import shutil
+import signal
 import subprocess
 from pathlib import Path
 
@@ -99,6 +100,19 @@ def test_the_build_folder_starts_the_workers_that_the_flags_ask_for(servers, tmp
         eventually(lambda: [(each["slots"], each["slot_memory"]) for each in local.workers()] == sizes)
         assert ("worker-1" in local.state()["processes"]) == bool(sizes)
         assert local.stop() == 0
+    finally:
+        local.end()
+
+
+@pytest.mark.not_core
+def test_under_nohup_a_fleet_outlasts_its_terminal(servers, tmp_path):
+    local = Local(tmp_path / "data", MILLRACE_AMQP_URL=servers.amqp_url, MILLRACE_REDIS_URL=servers.redis_url)
+    local.command = ["nohup", CLIENT]
+    try:
+        local.up().process.send_signal(signal.SIGHUP)
+        os.kill(local.pid_of("worker-1"), signal.SIGKILL)
+        local.completes(local.submit(0.01), deadline=120)
+        assert "stopping" not in local.output() and local.stop(signal.SIGTERM) == 0
     finally:
         local.end()
 
