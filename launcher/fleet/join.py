@@ -16,7 +16,7 @@ import tempfile
 import time
 import urllib.parse
 
-from fleet import flags, layout, machine, pools, sandbox, settings
+from fleet import flags, layout, machine, offers, pools, sandbox, settings
 from fleet.access import exposure, in_place, lists, share, token_file
 from fleet.access.token_file import Entries, Token
 from fleet.folder import Folder, Refused
@@ -73,6 +73,9 @@ def _join(options: argparse.Namespace) -> int:
     in_place.configure(env, options.in_place, listed[lists.ENVIRONMENTS])
     plan = time_limit.plan(max(0, end - time.monotonic()), settings.grace_seconds(), os.environ, warn)
     env["MILLRACE_GRACE_SECONDS"] = str(plan.grace_seconds)
+    offers.announce(env)
+    if excess := offers.describe_excess():
+        warn(excess)
     worker = JoinedWorker(token, plan)
     with private_folder() as folder:
         worker.run(program, env | _write_files(folder, token, listed), folder)

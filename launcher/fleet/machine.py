@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The CPUs and the memory that this process may use, and the settings of a worker that offers them.
 
-The smallest limit counts: that of the machine, of each cgroup from ours to the root, and of Slurm's allocation, which
-not every cluster enforces.
+The smallest limit counts: that of the machine, of each cgroup from ours to the root, and of a scheduler's allocation,
+which not every cluster enforces.
 """
 
 import os
@@ -16,29 +16,49 @@ SLOTS_MAX = 1024  # of MILLRACE_SLOTS
 JOBS_SHARE = 0.9  # of the memory; the rest is for the worker, the servers and the system
 MOUNTS_V1 = {"cpu": ("cpu", "cpu,cpuacct", "cpuacct,cpu"), "memory": ("memory",)}  # below /sys/fs/cgroup
 MOUNTS_V2 = ("", "unified")
+CPU_FILES = ("cpu.max", "cpu.cfs_quota_us", "cpu.cfs_period_us")
+MEMORY_FILES = ("memory.max", "memory.limit_in_bytes")
+ALLOCATED_CPUS = ("NSLOTS", "LSB_DJOB_NUMPROC", "PBS_NUM_PPN")  # of Grid Engine, LSF and Torque
+ALLOCATION_IDS = ("SLURM_JOB_ID", "SLURM_STEP_ID", "SLURM_PROCID", "PBS_JOBID", "JOB_ID", "SGE_TASK_ID", "LSB_JOBID",
+                  "LSB_JOBINDEX")
 
 
 def cpus() -> int:
     """Whole CPUs, at least 1."""
     limits = [len(os.sched_getaffinity(0))]
     for group in _cgroups("cpu"):
-        match _numbers(group, "cpu.max", "cpu.cfs_quota_us", "cpu.cfs_period_us"):
+        match _numbers(group, *CPU_FILES):
             case [quota, period]:
                 limits.append(quota // period)
     if allocated := _slurm("CPUS_ON_NODE"):
         limits.append(allocated // _slurm_tasks())
+    limits += filter(None, map(_variable, ALLOCATED_CPUS))
+    if "PBS_JOBID" in os.environ and (allocated := _variable("NCPUS")):  # build scripts set this name too
+        limits.append(allocated)
     return max(1, min(limits))
 
 
 def memory() -> int:
     """Bytes, without swap."""
-    limits = [os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGESIZE")]
+    limits = [whole()[1]]
     for group in _cgroups("memory"):
-        limits += _numbers(group, "memory.max", "memory.limit_in_bytes")
+        limits += _numbers(group, *MEMORY_FILES)
     if allocated := _slurm("CPUS_ON_NODE"):  # the shell of salloc, on a login node, has only the other variables
         mib = _slurm("MEM_PER_NODE") or _slurm("MEM_PER_CPU") * allocated  # 0: the whole node
         limits.append((mib * MIB or limits[0]) // _slurm_tasks())
     return min(limits)
+
+
+def whole() -> tuple[int, int]:
+    """The machine's CPUs and bytes of memory, whatever our limits."""
+    return os.cpu_count() or 1, os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGESIZE")
+
+
+def part() -> str:
+    """Processes for which this text is the same share the CPUs of `cpus` and the bytes of `memory`."""
+    limited = [group for group in _cgroups("cpu") if len(_numbers(group, *CPU_FILES)) == 2]
+    limited += [group for group in _cgroups("memory") if memory() in _numbers(group, *MEMORY_FILES)]
+    return repr([sorted(os.sched_getaffinity(0)), limited, *map(os.environ.get, ALLOCATION_IDS)])
 
 
 def worker_settings(slots: int | None = None, memory: int | None = None, workers: int = 1) -> dict[str, str]:
@@ -85,7 +105,11 @@ def _read(path: Path) -> str:
 
 
 def _slurm(name: str) -> int:
-    text = os.environ.get(f"SLURM_{name}", "")
+    return _variable(f"SLURM_{name}")
+
+
+def _variable(name: str) -> int:
+    text = os.environ.get(name, "")
     return int(text) if text.isdecimal() else 0
 
 

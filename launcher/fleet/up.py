@@ -8,7 +8,7 @@ import signal
 import sys
 from collections.abc import Callable
 
-from fleet import flags, layout, machine, pools, process, sandbox
+from fleet import flags, layout, machine, offers, pools, process, sandbox
 from fleet.access import in_place, program_access, share
 from fleet.folder import Folder, Refused
 from fleet.scaler import STABILISATION_SECONDS
@@ -69,6 +69,7 @@ def _worker_size(options: argparse.Namespace) -> dict[str, str]:
 
 
 def _supervise(options: argparse.Namespace, on_ready: Callable[[str], None]) -> None:
+    offers.announce(options.worker_settings, options.workers[1])
     Supervisor(Folder(options.data), options, _say).run(on_ready)
 
 
@@ -93,6 +94,8 @@ def _tell_names(options: argparse.Namespace, url: str) -> None:
         print(line, file=sys.stderr, flush=True)
     if options.workers[1] and not layout.IS_RUN_SCRIPT:
         print(_describe_size(options), file=sys.stderr, flush=True)
+        if excess := offers.describe_excess():
+            print(f"warning: {excess}", file=sys.stderr, flush=True)
     if others := [name for name in pools.parse(os.environ.get(pools.SETTING, "")) if name != pools.DEFAULT]:
         print(f"jobs of other pools ({', '.join(others)}) wait for `{layout.COMMAND} join --pool NAME`"
               + ", which needs `up --share`" * (options.share is None), file=sys.stderr, flush=True)

@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from fleet import flags, machine, up
+from fleet import flags, machine, offers, up
 from harness import BUILD
 
 GIB = 1 << 30
@@ -20,7 +20,7 @@ def simulate(tmp_path, monkeypatch):
     monkeypatch.setattr(machine, "ROOT", tmp_path)
     monkeypatch.setattr(os, "sched_getaffinity", lambda _: range(64))
     monkeypatch.setattr(os, "sysconf", lambda name: pages if name == "SC_PHYS_PAGES" else sysconf(name))
-    for name in [name for name in os.environ if name.startswith("SLURM_")]:
+    for name in [name for name in os.environ if name.startswith(("SLURM_", "PBS_", "LSB_", "NSLOTS"))]:
         monkeypatch.delenv(name)
 
 
@@ -81,3 +81,29 @@ def test_sizes_are_written_as_for_the_daemons():
 
 def test_the_run_script_sets_nothing_that_the_programs_of_0_3_0_refuse():
     assert up._worker_size(argparse.Namespace(slots=1, memory=0, workers=(1, 4))) == {"MILLRACE_SLOTS": "1"}
+
+
+@pytest.mark.parametrize(("variables", "cpus"), [("PBS_JOBID=7.a NCPUS=4", 4), ("NCPUS=4", 64), ("NSLOTS=3", 3),
+                                                 ("LSB_DJOB_NUMPROC=2", 2), ("PBS_NUM_PPN=5", 5), ("NSLOTS=128", 64),
+                                                 ("NSLOTS=0", 64), ("NSLOTS=many", 64)])
+def test_the_cpus_of_other_schedulers_count(monkeypatch, variables, cpus):
+    for each in variables.split():
+        monkeypatch.setenv(*each.split("="))
+    assert machine.cpus() == cpus
+
+
+@pytest.mark.parametrize(("joins", "excess"), [
+    ([("1", 99, 99)], ""), ([("1", 4, 32), ("1", 4, 32)], ""), ([("1", 8, 1), ("2", 8, 1)], ""),
+    ([("1", 8, 1), ("1", 8, 1)], "16 slots on 8 CPUs,"), ([("1", 8, 40), ("2", 8, 40)], "81920 MiB of 65536 MiB"),
+])
+def test_joins_that_together_exceed_their_allocation_or_machine_get_a_warning(monkeypatch, tmp_path, joins, excess):
+    names = []
+    monkeypatch.setattr(offers, "reserve", lambda name, purpose: names.append(f"0: 1 @millrace-{purpose}-{name}\n"))
+    monkeypatch.setattr(os, "cpu_count", lambda: 64)
+    monkeypatch.setenv("NSLOTS", "8")
+    for allocation, slots, gib in joins:
+        monkeypatch.setenv("JOB_ID", allocation)
+        offers.announce(machine.worker_settings(slots, gib * GIB))
+    (tmp_path / "proc/net").mkdir(parents=True)
+    (tmp_path / "proc/net/unix").write_text("".join(names))
+    assert excess in offers.describe_excess() if excess else not offers.describe_excess()

@@ -298,6 +298,7 @@ def test_a_filtered_port_is_named(desk, node):
 @pytest.mark.not_core
 def test_joins_share_a_host_restart_a_crashed_worker_and_clean_up_after_a_killed_one(desk, node):
     staying, killed = (node.start(JOIN).wait_for("joined") for _ in range(2))
+    assert ["Together they offer" in one.output() for one in (staying, killed)] == [False, True]
     killed.signal(signal.SIGKILL)
     killed.exit_status()
     assert len(list(node.tmp.iterdir())) == 2
