@@ -9,6 +9,7 @@ import re
 from fleet import layout, machine
 from fleet.settings import seconds_of
 
+DEFAULT_PORT = 8080
 WORKERS_MAX = 256
 MEMORY_RANGE = range(64 << 20, (256 << 40) + 1)
 SIZE = re.compile(r"((?:\d+\.?\d*|\.\d+)(?:e[+-]?\d{1,3})?) ?(?:([kmgt])i?)?b?")  # as in common/amount.h

@@ -3,7 +3,7 @@
 
     DIR/lock         held (flock) while a supervisor runs; the kernel lets go when it dies
     DIR/host         where that supervisor runs, for hosts that share the folder
-    DIR/state.json   ports and names that a restart keeps, and the processes of now
+    DIR/state.json   ports and names that a restart keeps, the last start's flags and settings, and the processes of now
     DIR/password     of the servers: other users of this machine reach them, too
     DIR/gateway-keys follows MILLRACE_API_KEY_FILE, and adds the scaler's key
     DIR/rabbitmq/    queues, cookie, generated configuration
@@ -101,6 +101,10 @@ class Folder:
 
     def file(self, *names):
         return os.path.join(self.path, *names)
+
+    def open_log(self) -> int:
+        """A descriptor that appends to the log of `up` itself."""
+        return os.open(self.file("log", "supervisor.log"), os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
 
     def read(self):
         try:

@@ -75,7 +75,7 @@ def declare(options: argparse.Namespace) -> None:
 
 
 def warn_of_removed(stats: dict[str, Any], say: Callable[[str], None]) -> None:
-    """For `up`, which does not remember --pools. stats: the answer of GET /stats."""
+    """For `up`, which does not restore --pools. stats: the answer of GET /stats."""
     for name, pool in stats.get("pools", {}).items():
         if pool.get("removed"):
             say(f"warning: the pool {name} still has jobs or workers, but is not in --pools. Start the fleet with it "

@@ -14,9 +14,17 @@ SECONDS_MAX = 365 * 86400  # no setting takes more
 
 def readers() -> dict[str, str]:
     """For the name of each setting, who reads it: API, WORKER, BOTH or CLIENT."""
+    return {name: reader for reader, name, _ in _rows()}
+
+
+def units() -> dict[str, str]:
+    """For the name of each setting of the daemons, its unit, such as "seconds", "path" or "url"."""
+    return {name: unit for reader, name, unit in _rows() if reader != "CLIENT"}
+
+
+def _rows() -> list[tuple[str, str, str]]:
     with open(layout.SETTINGS_TABLE, encoding="utf-8") as file:
-        rows = re.findall(r'^SETTING\((\w+)[^"]*"(MILLRACE_[A-Z0-9_]+)"', file.read(), re.MULTILINE)
-    return {name: reader for reader, name in rows}
+        return re.findall(r'^SETTING\((\w+)[^"]*"(MILLRACE_\w+)"[^"]*"[^"]*",\s*"([^"]*)"', file.read(), re.MULTILINE)
 
 
 def refuse_unknown() -> None:

@@ -19,7 +19,7 @@ import socket
 import ssl
 import time
 
-from fleet import broker_files, disk, layout, logs, pools, process, relocation, settings
+from fleet import broker_files, disk, last_start, layout, logs, pools, process, relocation, settings
 from fleet.access import in_place, share
 from fleet.daemons import Daemons
 from fleet.folder import FIRST_START, Refused, free_port
@@ -78,7 +78,7 @@ class Supervisor:
             self._start_servers()
             self._start_daemons()
             broker_files.complete_start(self._folder)
-            self._folder.state["url"] = self.url
+            self._folder.state.update({"url": self.url, last_start.KEY: self._options.start})
             self._folder.write()
             on_ready(self.url)
             self._watch()

@@ -8,7 +8,7 @@ import signal
 import sys
 from collections.abc import Callable
 
-from fleet import flags, layout, machine, offers, pools, process, sandbox
+from fleet import flags, last_start, layout, machine, offers, pools, process, sandbox
 from fleet.access import in_place, program_access, share
 from fleet.folder import Folder, Refused
 from fleet.scaler import STABILISATION_SECONDS
@@ -19,7 +19,7 @@ DEFAULT_SLOTS = 1 if layout.IS_RUN_SCRIPT else 0
 
 def add_parser(verbs: "argparse._SubParsersAction[argparse.ArgumentParser]") -> None:
     up = verbs.add_parser("up", help="start a fleet and keep it running until Ctrl-C", allow_abbrev=False)
-    up.add_argument("--port", type=flags.port, default=os.environ.get("MILLRACE_PORT", "8080"),
+    up.add_argument("--port", type=flags.port, default=os.environ.get("MILLRACE_PORT", str(flags.DEFAULT_PORT)),
                     help="of the gateway; 0 takes a free one (default 8080)")
     flags.add_data(up)
     up.add_argument("--workers", type=flags.workers, metavar="MIN..MAX",
@@ -38,6 +38,9 @@ def add_parser(verbs: "argparse._SubParsersAction[argparse.ArgumentParser]") -> 
 
 
 def _up(options: argparse.Namespace) -> int:
+    options.data = os.path.abspath(options.data)
+    options.start = last_start.of(options)
+    last_start.warn_of_changes(options.start, options)
     pools.declare(options)
     options.workers = options.workers or (1, machine.cpus() if layout.IS_RUN_SCRIPT else 1)
     options.slots = DEFAULT_SLOTS if options.slots is None else options.slots
@@ -46,7 +49,6 @@ def _up(options: argparse.Namespace) -> int:
     if options.workers[1]:
         one_owner = options.one_owner or layout.IS_RUN_SCRIPT and options.share is None
         options.worker_settings |= sandbox.worker_settings(os.path.join(layout.PROGRAMS, "millrace-worker"), one_owner)
-    options.data = os.path.abspath(options.data)
     if options.detach:
         return _up_detached(options)
 
@@ -144,8 +146,7 @@ def _up_detached(options: argparse.Namespace) -> int:
 def _supervise_detached(options: argparse.Namespace) -> int:
     def leave_terminal(url: str) -> None:
         _say(f"ready: {url}")
-        log = os.open(os.path.join(options.data, "log", "supervisor.log"),
-                      os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
+        log = Folder(options.data).open_log()
         null = os.open(os.devnull, os.O_RDONLY)
         for target, source in ((0, null), (1, log), (2, log)):
             os.dup2(source, target)

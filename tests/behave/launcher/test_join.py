@@ -332,12 +332,15 @@ def test_a_worker_leaves_when_idle_or_drained(desk, node):
 def test_a_worker_and_the_sweeps_outlast_restarts_with_and_without_share(desk, node):
     joined = node.start(JOIN).wait_for("joined")
     desk.sh("millrace sweep --name first -- echo ::: 1 2")
-    desk.sh(f"millrace down && {UP}")
+    told = desk.sh(f"millrace down && {UP} 2>&1")
+    assert "only then: --share\n" in told
+    restoring = re.search("millrace down && .*", told)[0]
+    assert restoring in (desk.home / DATA / "log/supervisor.log").read_text()
     joined.wait_for("keeps trying")
     assert "0.0.0.0:808" not in desk.run("ss", "-Hltn")
     assert desk.sh("millrace results first") == "1\n2\n"
     desk.sh("millrace sweep --name second --detach -- echo ::: 3 4")
-    desk.sh(f"millrace down && {UP} --share")
+    desk.sh(restoring)
     assert desk.sh("millrace wait second >&2; millrace results second") == "3\n4\n"
     joined.wait_for("connected again")
 
