@@ -11,6 +11,7 @@
 
 #include "common/clock.h"
 #include "common/net/health.h"
+#include "common/net/moved.h"
 #include "worker/contact.h"
 #include "worker/dispatch.h"
 #include "worker/environments.h"
@@ -262,6 +263,7 @@ int main(int argc, char **argv)
         return health_ask(settings.listen, (int)settings.probe_port, 200);
     log_open("millrace-worker", (enum log_level)settings.log_level);
     config_log(&settings, PROGRAM_WORKER);
+    moved_use_file(settings.moved_file);
     w.is_once = found & 1;
     uv_loop_init(&loop);
     if (start(&w, &why)) {

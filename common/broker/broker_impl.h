@@ -32,6 +32,7 @@
 #include "common/broker/broker.h"
 #include "common/broker/browse.h"
 #include "common/buf.h"
+#include "common/net/moved.h"
 
 #define QUEUE_NAME_BYTES 64
 #define PUBLISH_CHANNEL 1
@@ -312,6 +313,7 @@ struct broker {
     const struct broker_events *events;
     void                       *ctx;
     struct account              account;
+    struct moved_origin         origin;
     bool                       *are_open; /* owned, by queue */
 
     uv_loop_t *loop;

@@ -236,6 +236,7 @@ static void start_connect(struct conn *c)
         try_address(c, EADDRNOTAVAIL);
         return;
     }
+    moved_follow(&c->b->origin, c->b->account.host, sizeof c->b->account.host, &c->b->account.port);
     snprintf(port, sizeof port, "%d", c->b->account.port);
     if (getaddrinfo(c->b->account.host, port, &hints, &numeric) == 0) {
         try_addresses(c, numeric);

@@ -17,6 +17,7 @@
 
 #include "common/clock.h"
 #include "common/net/curl.h"
+#include "common/net/moved.h"
 
 #define POLL_MS 100
 #define IDLE_CONNECTIONS_MAX 8L
@@ -213,8 +214,10 @@ static void set_connection(CURL *easy, const struct http_request *h)
 static void set_request(struct exchange *x, struct curl_slist *headers)
 {
     const struct http_request *h = x->http;
+    char                      *moved = moved_url(h->url);
 
-    curl.easy_setopt(x->easy, CURLOPT_URL, h->url);
+    curl.easy_setopt(x->easy, CURLOPT_URL, moved ? moved : h->url);
+    free(moved);
     curl.easy_setopt(x->easy, CURLOPT_PATH_AS_IS, 1L);
     curl.easy_setopt(x->easy, CURLOPT_CUSTOMREQUEST, h->method);
     curl.easy_setopt(x->easy, CURLOPT_USERAGENT, "millrace/" MILLRACE_VERSION);

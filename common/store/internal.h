@@ -11,6 +11,7 @@
 #include <hiredis/async.h>
 
 #include "common/buf.h"
+#include "common/net/moved.h"
 #include "common/store/store_gateway.h"
 #include "common/store/store_scripts.h" /* made by embed.cmake: enum script */
 #include "common/store/store_worker.h"
@@ -338,6 +339,7 @@ struct store {
     uv_loop_t          *loop;
     struct store_config config;
     struct redis_url    url;
+    struct moved_origin origin;
     struct store_events events;
     void               *ctx;
 

@@ -304,6 +304,7 @@ static void connect_start(struct store *s)
         connect_there(s);
         return;
     }
+    moved_follow(&s->origin, s->url.host, sizeof s->url.host, &s->url.port);
     if (uv_ip4_addr(s->url.host, s->url.port, (struct sockaddr_in *)&address) == 0 ||
         uv_ip6_addr(s->url.host, s->url.port, (struct sockaddr_in6 *)&address) == 0) {
         connect_to(s, (struct sockaddr *)&address); /* no thread for what needs no lookup */

@@ -22,8 +22,8 @@ from fleet.access.token_file import Entries, Token
 from fleet.folder import Folder, Refused
 from fleet.joining import adapt, time_limit, reach
 from fleet.joining.private_folder import SCRATCH, PrivateFolder, private_folder
+from fleet.joining.tracker import MOVED_FILE, Tracker, addresses
 from fleet.joining.worker import JoinedWorker, warn
-from fleet.servers import in_url
 
 # The passwords go only to the token's servers, and no port is opened on the network.
 IGNORED = ("MILLRACE_GATEWAY_URL", "MILLRACE_TLS_GATEWAY_CA_FILE", "MILLRACE_LISTEN")
@@ -64,8 +64,8 @@ def _join(options: argparse.Namespace) -> int:
     if options.url and os.path.isfile(path := os.path.expanduser(options.url.removeprefix("@"))):
         raise Refused(f"{path} is a file; for a token, write --token @{path}, and for a host, https://HOST")
     program = layout.program("millrace-worker")
-    token, token_path = _read_token(options.token)
-    token = _connect(_at_url(token, options.url) if options.url else token, program)
+    known, token_path = _read_token(options.token)
+    token = _connect(_at_url(known, options.url) if options.url else known, program)
     listed = _lists(token)
     _refuse_readable(token, token_path, listed[lists.ENVIRONMENTS])
     env = _settings(token, options) | sandbox.worker_settings(program, options.one_owner)
@@ -76,7 +76,7 @@ def _join(options: argparse.Namespace) -> int:
     offers.announce(env)
     if excess := offers.describe_excess():
         warn(excess)
-    worker = JoinedWorker(token, plan)
+    worker = JoinedWorker(Tracker(token, known, token_path, warn), plan)
     with private_folder() as folder:
         worker.run(program, env | _write_files(folder, token, listed), folder)
     return 0
@@ -146,8 +146,7 @@ def _refuse_readable(token: Token, path: str, environments: Entries) -> None:
 
 
 def _settings(token: Token, options: argparse.Namespace) -> dict[str, str]:
-    gateway, broker, store = (f"{in_url(token.hosts[0])}:{port}"
-                              for port in token_file.ports_of(token.port).values())
+    gateway, broker, store = addresses(token)
     return {"MILLRACE_LOG": "warn",
             **adapt.settings_here(token, warn),
             **{name: value for name, value in settings.inherited().items() if name not in IGNORED},
@@ -163,4 +162,5 @@ def _write_files(folder: PrivateFolder, token: Token, listed: dict[str, Entries]
     texts = {"MILLRACE_TLS_CA_FILE": token.authority, "MILLRACE_BLOB_KEY_FILE": token.key,
              **{name: json.dumps(entries) for name, entries in listed.items() if entries}}
     paths = {name: folder.write(name.lower(), text) for name, text in texts.items()}
-    return paths | {"TMPDIR": str(folder.path / SCRATCH), "MILLRACE_BLOB_DIR": str(folder.path / "blobs")}
+    return paths | {"TMPDIR": str(folder.path / SCRATCH), "MILLRACE_BLOB_DIR": str(folder.path / "blobs"),
+                    "MILLRACE_MOVED_FILE": str(folder.path / MOVED_FILE)}

@@ -113,6 +113,13 @@ def test_an_old_token_gets_no_advice_about_its_other_hosts(stand_in):
     assert "127.0.1.1" not in str(refusal.value)
 
 
+def test_another_fleet_at_a_further_host_does_not_end_a_joined_worker(stand_in, tmp_path):
+    token = stand_in(hosts=["127.0.1.1", "127.0.0.1"])
+    token = token._replace(authority=Path(Authority(tmp_path, "own").path).read_text())
+    with pytest.raises(reach.UnreachableError, match="127.0.1.1.*refused"):
+        reach.Search(token, has_joined=True).wait()
+
+
 def test_the_host_that_answers_is_chosen_and_differences_get_warnings(stand_in):
     token = stand_in(f"IP:127.0.0.1,URI:{TOKEN.settings_uri()}", hosts=["127.0.1.1", "127.0.0.1"])
     found = reach.Search(token).wait()

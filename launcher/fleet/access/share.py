@@ -52,6 +52,7 @@ SECRETS = "password", "owner-key", "curlrc", "worker-key", "tls/authority.pem", 
 OWNER_PREFIX = "millrace-owner-"  # the clients recognise it, as they do a token
 HOST_NAME = re.compile(r"\w[\w-]{0,62}(\.[\w-]{1,63})*", re.ASCII)
 ALL_IPV4, ALL = "0.0.0.0", "::"  # noqa: S104 - the purpose of --share
+RECENT_ADDRESSES_MAX = 16
 SIOCGIFADDR = 0x8915
 
 
@@ -98,6 +99,13 @@ def _own_hosts() -> list[str]:
     return [host for host in found if not host.startswith("127.")]
 
 
+def _recent_addresses(folder: Folder, hosts: list[str]) -> list[str]:
+    """Those of this start and earlier ones. At boot, a fleet may start before the machine has got its address."""
+    recent = list(dict.fromkeys([*filter(_is_address, hosts), *folder.state.get("addresses", ())]))
+    folder.state["addresses"] = recent[:RECENT_ADDRESSES_MAX]
+    return recent
+
+
 def forget_secrets(folder: Folder) -> None:
     """For --new-token. The start makes each of them anew, and gives RabbitMQ its new password."""
     for name in SECRETS:
@@ -139,6 +147,9 @@ class Share:
         if not process.port_is_free(0, self._address):
             raise Refused(f"cannot listen on {self._address}; set MILLRACE_LISTEN to an address of this machine")
         self._own = _own_hosts() if self._address in (ALL_IPV4, ALL) else [self._address]
+        self._recent = _recent_addresses(folder, self._own)
+        if not any(map(_is_address, self._own)):
+            self._own += self._recent
         self._hosts = hosts or self._own
         self.port = folder.state["shared_port"] = self._choose_port(port)
         self._commands = lists.read(lists.COMMANDS, os.environ)
@@ -169,7 +180,7 @@ class Share:
                       {name: os.environ[name] for name in FLEET_WIDE if name in os.environ},
                       self._environments, self._commands,
                       {name: lists.python_of(entry) for name, entry in self._environments.items()})
-        names = [f"{'IP' if _is_address(host) else 'DNS'}:{host}" for host in self._hosts + self._own]
+        names = [f"{'IP' if _is_address(host) else 'DNS'}:{host}" for host in self._hosts + self._own + self._recent]
         self.certificates = authority.FleetCertificates(self._folder, [*names, f"URI:{token.settings_uri()}"])
         certificate = self.certificates.issue_for_servers()
         self._token = token_file.encode(token._replace(authority=Path(certificate.authority).read_text("ascii")))

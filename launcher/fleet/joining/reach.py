@@ -31,6 +31,14 @@ class OldTokenError(Refused):
     """Waiting does not help."""
 
 
+class UnreachableError(Refused):
+    """Waiting may help. has_foreign: a server has refused the token, but it may belong to another fleet."""
+
+    def __init__(self, text: str, has_foreign: bool = False) -> None:
+        super().__init__(text)
+        self.has_foreign = has_foreign
+
+
 class Probe(threading.Thread):
     """Tries one port. `failure` is the cause so far, and "" once it has succeeded."""
 
@@ -40,6 +48,7 @@ class Probe(threading.Thread):
         self.failure = "the name server does not answer"
         self.version = ""  # this and the warnings: only of the gateway
         self.warnings: list[str] = []
+        self.named_address = ""  # if the host is a name that leads to another machine
         self.is_unknown = False  # the name does not resolve
         self.is_foreign = False  # the server has another authority or password
         self._token = token
@@ -61,8 +70,11 @@ class Probe(threading.Thread):
 
     def _connect(self) -> ssl.SSLSocket:
         address = str(socket.getaddrinfo(self.host, self.port, type=socket.SOCK_STREAM)[0][4][0])
-        if self.host not in (address, "localhost") and ipaddress.ip_address(address).is_loopback:
-            self._loopback = address
+        if self.host not in (address, "localhost"):
+            if ipaddress.ip_address(address).is_loopback:
+                self._loopback = address
+            else:
+                self.named_address = address
         self.failure = "no answer; the host is off, or a firewall drops the packets"
         context = ssl.create_default_context(cadata=self._token.authority)
         with socket.create_connection((self.host, self.port), SECONDS + 1) as plain:
@@ -116,11 +128,13 @@ class Probe(threading.Thread):
 
 
 class Search:
-    """Starts the probes of all hosts of a token."""
+    """Starts the probes of all hosts of these tokens. has_joined: the fleet was last seen at the first host."""
 
-    def __init__(self, token: Token) -> None:
-        self._started = time.monotonic()
-        self._hosts = [[Probe(token, host, server) for server in ports_of(token.port)] for host in token.hosts]
+    def __init__(self, *tokens: Token, has_joined: bool = False) -> None:
+        self._started, self._has_joined = time.monotonic(), has_joined
+        places = {(host, token.port): token for token in tokens for host in token.hosts}
+        self._hosts = [[Probe(token, host, server) for server in ports_of(port)]
+                       for (host, port), token in places.items()]
         for probes in self._hosts:
             for probe in probes:
                 probe.start()
@@ -135,12 +149,21 @@ class Search:
             is_pending |= is_running
         if is_pending and elapsed < SECONDS:
             return None
-        is_old = any(probes[-1].is_foreign for probes in self._hosts)
+        raise self._failure()
+
+    def _failure(self) -> Refused:
+        # Another fleet may have got an address of the token, or run on this machine. So the fleet's name counts most.
+        stores = [probes[-1] for probes in self._hosts]
+        foreign = {store.named_address or store.host for store in stores if store.is_foreign}
+        trusted = [store for store in stores if store.named_address] or (stores[:1] if self._has_joined else stores)
+        is_old = any((store.named_address or store.host) in foreign for store in trusted)
         # A name that does not lead to the fleet is no cause if another host of the token does.
-        relevant = ([probes for probes in self._hosts if any(not one.failure or one.is_foreign for one in probes)]
+        relevant = ([probes for probes in self._hosts
+                     if any(not probe.failure or is_old and probe.is_foreign for probe in probes)]
                     or [probes for probes in self._hosts if not probes[0].is_unknown])
         lines = [line for probes in relevant or self._hosts for line in _describe(probes)]
-        raise (OldTokenError if is_old else Refused)("\n    ".join(["cannot connect to the fleet:", *lines]))
+        text = "\n    ".join(["cannot connect to the fleet:", *lines])
+        return OldTokenError(text) if is_old else UnreachableError(text, bool(foreign))
 
     def wait(self) -> Probe:
         while not (found := self.poll()):

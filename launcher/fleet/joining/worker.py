@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the worker of `join` until it has left, and prints its log. Only a crash makes it start again.
 
-A worker reconnects without end. So while it is not ready, the fleet is probed, to learn whether the token still holds.
+A worker reconnects without end. So while it is not ready, the fleet is probed, by tracker.py.
 """
 
 import contextlib
@@ -16,16 +16,14 @@ import time
 from typing import TextIO
 
 from fleet import lines, machine, process
-from fleet.access.token_file import Token
 from fleet.folder import Refused
-from fleet.joining import reach
 from fleet.joining.private_folder import PrivateFolder
 from fleet.joining.time_limit import MARGIN_SECONDS, Plan
+from fleet.joining.tracker import Tracker
 from fleet.keepers import Keeper
 from fleet.process import Program
 
 TICK_SECONDS = 0.1
-PROBE_SECONDS = 3
 STARTS_MAX = 3  # of a worker that was never ready
 KILL_SECONDS = MARGIN_SECONDS - 3  # after the grace; the rest of the margin is for removing the folder
 CANNOT_START = 2  # the worker's exit status
@@ -52,14 +50,12 @@ def _event_of(line: bytes) -> str:
 class JoinedWorker:
     """Catches the signals from its construction on, so that the caller can clean up."""
 
-    def __init__(self, token: Token, plan: Plan) -> None:
-        self._token, self._plan = token, plan
+    def __init__(self, tracker: Tracker, plan: Plan) -> None:
+        self._tracker, self._plan = tracker, plan
         self._leave_at = time.monotonic() + plan.stay_seconds
         self._kill_at = math.inf
-        self._probe_at = time.monotonic() + PROBE_SECONDS
-        self._search: reach.Search | None = None
         self._reason = ""  # for leaving
-        self._has_joined = self._is_cut_off = False
+        self._has_joined = False
         self._unprinted = b""  # of the log
         self._signals: list[int] = []
         for number in process.stop_signals():
@@ -80,7 +76,7 @@ class JoinedWorker:
                          "cleans")
                 self._stop_if_due(keeper)
                 self._step(keeper)
-                self._watch_connection(keeper)
+                self._watch_connection(keeper, folder)
                 self._print_log(log, TICK_SECONDS)
         finally:
             keeper.kill()
@@ -119,31 +115,19 @@ class JoinedWorker:
             for note in notes:
                 warn(note)
 
-    def _watch_connection(self, keeper: Keeper) -> None:
+    def _watch_connection(self, keeper: Keeper, folder: PrivateFolder) -> None:
         if keeper.is_ready():
-            if not self._has_joined or self._is_cut_off:
+            if not self._has_joined or self._tracker.is_cut_off:
                 _say("connected again" if self._has_joined else self._greeting(keeper.program.env), sys.stdout)
-            self._has_joined, self._is_cut_off, self._search = True, False, None
-        elif not keeper.stopping and time.monotonic() >= self._probe_at:
-            self._probe()
+            self._has_joined = True
+            self._tracker.note_connected()
+        elif not keeper.stopping:
+            self._tracker.step(folder)
 
     def _greeting(self, env: dict[str, str]) -> str:
         stay = f"; takes jobs for {self._plan.stay_seconds:.0f} s" if self._plan.stay_seconds < math.inf else ""
         pool = f" in the pool {env['MILLRACE_POOL']}" if env.get("MILLRACE_POOL") else ""
         return f"joined {env['MILLRACE_BLOB_URL']} as {socket.gethostname()}{pool}, with {machine.describe(env)}{stay}"
-
-    def _probe(self) -> None:
-        self._search = self._search or reach.Search(self._token)
-        try:
-            if not self._search.poll():
-                return
-        except reach.OldTokenError:
-            raise
-        except Refused as cause:
-            if not self._is_cut_off:
-                warn(f"{cause}\nThe worker keeps trying.")
-            self._is_cut_off = True
-        self._search, self._probe_at = None, time.monotonic() + PROBE_SECONDS
 
     def _print_log(self, log: int, seconds: float) -> None:
         if select.select([log], [], [], seconds)[0]:
