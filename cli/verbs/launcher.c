@@ -145,7 +145,8 @@ const struct verb verb_down = {
 static const struct option join_options[] = {
     {"token", 0, OPTION_FILE, "@FILE", "the token of up --share, or - for stdin (~/.millrace/fleet/token)", 0, 0, NULL},
     {"pool", 0, OPTION_TEXT, "NAME", "take the jobs of this pool of up --pools (default)", 0, 0, NULL},
-    {"idle", 0, OPTION_TEXT, "DURATION", "leave when no job has run for so long", 0, 0, NULL},
+    {"idle", 0, OPTION_TEXT, "DURATION", "leave when no job has run for so long; wait as long for a fleet that is down",
+     0, 0, NULL},
     {"for", 0, OPTION_TEXT, "DURATION", "leave within this time (the rest of Slurm's time limit)", 0, 0, NULL},
     {"slots", 0, OPTION_TEXT, "N", SLOTS_HELP, 0, 0, NULL},
     {"memory", 0, OPTION_TEXT, "SIZE", MEMORY_HELP, 0, 0, NULL},

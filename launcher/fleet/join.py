@@ -15,6 +15,7 @@ import sys
 import tempfile
 import time
 import urllib.parse
+from pathlib import Path
 
 from fleet import flags, layout, machine, offers, pools, sandbox, settings
 from fleet.access import exposure, in_place, lists, share, token_file
@@ -22,11 +23,12 @@ from fleet.access.token_file import Entries, Token
 from fleet.folder import Folder, Refused
 from fleet.joining import adapt, time_limit, reach
 from fleet.joining.private_folder import SCRATCH, PrivateFolder, private_folder
-from fleet.joining.tracker import MOVED_FILE, Tracker, addresses
+from fleet.joining.tracker import MOVED_FILE, PAUSE_SECONDS, Tracker, addresses
 from fleet.joining.worker import JoinedWorker, warn
 
 # The passwords go only to the token's servers, and no port is opened on the network.
 IGNORED = ("MILLRACE_GATEWAY_URL", "MILLRACE_TLS_GATEWAY_CA_FILE", "MILLRACE_LISTEN")
+STDIN = "/dev/stdin"
 NO_ARGUMENT = "a token is never an argument, because all users can see those: use --token @FILE, or --token - for stdin"
 
 
@@ -35,7 +37,8 @@ def add_parser(verbs: "argparse._SubParsersAction[argparse.ArgumentParser]") -> 
     join.add_argument("url", nargs="?", metavar="URL", help="the gateway (default: the token's first reachable host)")
     join.add_argument("--token", metavar="@FILE", default=f"@{layout.DEFAULT_DATA}/token",
                       help="- reads it from stdin (default %(default)s)")
-    join.add_argument("--idle", type=_duration, metavar="DURATION", help="leave when no job has run for so long")
+    join.add_argument("--idle", type=_duration, metavar="DURATION",
+                      help="leave when no job has run for so long; wait as long for a fleet that is down")
     join.add_argument("--for", type=_duration, metavar="DURATION", dest="seconds", default=math.inf,
                       help="leave within this time (default: the rest of Slurm's time limit)")
     join.add_argument("--pool", metavar="NAME", default=os.environ.get("MILLRACE_POOL", "").strip() or pools.DEFAULT,
@@ -57,21 +60,22 @@ def _duration(text: str) -> float:
 
 
 def _join(options: argparse.Namespace) -> int:
-    end = time.monotonic() + options.seconds
+    started = time.monotonic()
     settings.refuse_unknown()
     if token_file.START.search(os.fsencode(f"{options.url} {options.token}")):
         raise Refused(f"{NO_ARGUMENT}. If others use this machine, restart the fleet with --new-token")
     if options.url and os.path.isfile(path := os.path.expanduser(options.url.removeprefix("@"))):
         raise Refused(f"{path} is a file; for a token, write --token @{path}, and for a host, https://HOST")
     program = layout.program("millrace-worker")
-    known, token_path = _read_token(options.token)
-    token = _connect(_at_url(known, options.url) if options.url else known, program)
+    plan = time_limit.plan(options.seconds, settings.grace_seconds(), os.environ, warn)
+    idle = options.idle or settings.seconds("MILLRACE_LEAVE_IDLE_SECONDS", "0")
+    token, known, token_path = _wait_for_fleet(options, program, started + min(idle, plan.stay_seconds))
     listed = _lists(token)
     _refuse_readable(token, token_path, listed[lists.ENVIRONMENTS])
     env = _settings(token, options) | sandbox.worker_settings(program, options.one_owner)
     env |= pools.worker_settings(options.pool, token.settings.get(pools.SETTING, ""), env, warn)
     in_place.configure(env, options.in_place, listed[lists.ENVIRONMENTS])
-    plan = time_limit.plan(max(0, end - time.monotonic()), settings.grace_seconds(), os.environ, warn)
+    plan = plan._replace(stay_seconds=max(0, started + plan.stay_seconds - time.monotonic()))
     env["MILLRACE_GRACE_SECONDS"] = str(plan.grace_seconds)
     offers.announce(env)
     if excess := offers.describe_excess():
@@ -82,22 +86,41 @@ def _join(options: argparse.Namespace) -> int:
     return 0
 
 
-def _read_token(argument: str) -> tuple[Token, str]:
+def _wait_for_fleet(options: argparse.Namespace, program: str, deadline: float) -> tuple[Token, Token, str]:
+    """Returns the token with the host that has answered, the whole token, and its path. Tries at least once."""
+    path, has_warned = "", False
+    while True:
+        try:
+            if not path or path != STDIN and not Path(path).is_fifo():  # a restart may change it
+                known, path = _read_token(options.token, is_first=not path)
+            return _connect(_at_url(known, options.url) if options.url else known, program), known, path
+        except reach.UnreachableError as cause:
+            if (left := deadline - time.monotonic()) <= 0:
+                raise
+            if not has_warned:
+                warn(f"{cause}\n`join` keeps trying for {math.ceil(left)} s.")
+            has_warned = True
+            time.sleep(min(PAUSE_SECONDS, left))
+
+
+def _read_token(argument: str, is_first: bool) -> tuple[Token, str]:
     """Also returns the path of its file."""
     is_stdin = argument in ("-", "@-")
     if not is_stdin and not argument.startswith("@"):
         raise Refused(NO_ARGUMENT)
-    path = "/dev/stdin" if is_stdin else os.path.expanduser(argument[1:])  # a shell leaves @~/token as it is
+    path = STDIN if is_stdin else os.path.expanduser(argument[1:])  # a shell leaves @~/token as it is
     if is_stdin and os.isatty(0):
         print("paste the token, then press Enter and Ctrl-D", file=sys.stderr, flush=True)
     try:
         with open(0 if is_stdin else path, "rb", closefd=not is_stdin) as file:
             saved, mode = file.read(token_file.FILE_BYTES_MAX + 1), os.fstat(file.fileno()).st_mode
     except OSError as error:
-        raise Refused(f"no token in {path}: {error.strerror}. `{layout.COMMAND} up --share` writes it on the fleet's "
+        is_coming = isinstance(error, FileNotFoundError) and Path(path).with_name("state.json").exists()
+        refusal = reach.UnreachableError if is_coming else Refused  # a fleet writes it late in its start
+        raise refusal(f"no token in {path}: {error.strerror}. `{layout.COMMAND} up --share` writes it on the fleet's "
                       "machine; copy it from there, and name it with --token @FILE") from None
     token = token_file.decode(saved, "the standard input" if is_stdin else path)
-    if stat.S_ISREG(mode) and mode & (stat.S_IRGRP | stat.S_IROTH):
+    if is_first and stat.S_ISREG(mode) and mode & (stat.S_IRGRP | stat.S_IROTH):
         warn(f"other users may be able to read the token: chmod 600 {os.path.realpath(path)}")
     return token, path
 

@@ -120,6 +120,29 @@ def test_another_fleet_at_a_further_host_does_not_end_a_joined_worker(stand_in, 
         reach.Search(token, has_joined=True).wait()
 
 
+def test_join_waits_for_a_starting_fleet_but_not_with_an_old_or_misnamed_token(stand_in, tmp_path, monkeypatch, capfd):
+    def wait(deadline=math.inf):
+        options = types.SimpleNamespace(token=f"@{tmp_path}/token", url=None)
+        return join._wait_for_fleet(options, f"{BUILD}/millrace-worker", deadline)[0]
+
+    def write_next(_seconds):
+        (tmp_path / "token").write_text(token_file.encode(coming.pop(0)))
+
+    token = stand_in()
+    coming = [token._replace(hosts=["127.0.1.1"]), token, token._replace(password="old")]
+    monkeypatch.setattr(join, "time", types.SimpleNamespace(monotonic=lambda: 0, sleep=write_next))
+    with pytest.raises(Refused, match="no token"):
+        wait()
+    (tmp_path / "state.json").touch()
+    with pytest.raises(Refused, match="no token"):
+        wait(0)
+    assert wait(300) == token
+    assert capfd.readouterr().err.count("keeps trying for 300 s") == 1
+    write_next(0)
+    with pytest.raises(reach.OldTokenError):
+        wait()
+
+
 def test_the_host_that_answers_is_chosen_and_differences_get_warnings(stand_in):
     token = stand_in(f"IP:127.0.0.1,URI:{TOKEN.settings_uri()}", hosts=["127.0.1.1", "127.0.0.1"])
     found = reach.Search(token).wait()
