@@ -38,6 +38,7 @@
 #include "api/repair/requeue.h"
 #include "api/repair/sweep.h"
 #include "api/repair/tasks.h"
+#include "api/reply/errors.h"
 #include "api/reply/hold.h"
 #include "api/reply/longpoll.h"
 #include "api/results/output.h"
@@ -490,6 +491,7 @@ static enum err open_http(struct gateway *gw, struct fault *why)
                                              .space_body = space_body,
                                              .end = access_end,
                                              .fail = refusals_count_request,
+                                             .cause = error_cause,
                                              .space_release = space_release,
                                              .release = admit_release}};
     struct http_config     metrics = main;

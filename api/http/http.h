@@ -121,6 +121,7 @@ struct http_hooks {
     void (*space_body)(struct space *s, const char *bytes, size_t len); /* in place of its body */
     void (*end)(struct request *r);                                     /* in place of its end */
     void (*fail)(const struct request *r, enum err err);                /* at any step: its answer is this error */
+    const char *(*cause)(const struct request *r, enum err err);        /* a sentence for its detail, or NULL */
     void (*space_release)(struct space *s);
     void (*release)(struct caller *c);
 };

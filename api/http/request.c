@@ -14,6 +14,7 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/metrics.h"
+#include "common/str.h"
 #include "common/text.h"
 
 #define BLOCK_BYTES (128u << 10) /* of a streamed answer: what one client gets in one round of the loop */
@@ -448,8 +449,10 @@ void http_put_refusal(struct buf *out, enum err err, const char *detail)
 
 static void fail(struct request *r, enum err err, const char *detail, const char *name, const char *value)
 {
-    struct buf body = {0};
-    enum err   general = err_general(err);
+    struct buf  body = {0};
+    enum err    general = err_general(err);
+    const char *cause = r->route ? r->http->config.hooks.cause(r, err) : NULL;
+    char       *with_cause = cause ? xprintf("%s. %s", detail, cause) : NULL;
 
     if (!r->is_answered && (general == ERR_KEY || general == ERR_LIMIT || err_http(err) == 403))
         request_log_refused(r, err);
@@ -458,7 +461,8 @@ static void fail(struct request *r, enum err err, const char *detail, const char
     buf_printf(&body, "{\"type\":\"urn:millrace:error:%s\",\"title\":", err_code(err));
     buf_json(&body, err_sentence(err));
     buf_text(&body, ",");
-    http_put_refusal(&body, err, detail);
+    http_put_refusal(&body, err, cause ? with_cause : detail);
+    free(with_cause);
     if (name) {
         buf_printf(&body, ",\"%s\":", name);
         buf_json(&body, value);

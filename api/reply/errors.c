@@ -75,3 +75,10 @@ const char *request_job_id(struct request *r)
     request_fail(r, ERR_NOT_FOUND, "the path names no job: an id is a UUID");
     return NULL;
 }
+
+const char *error_cause(const struct request *r, enum err err)
+{
+    if (err_general(err) != ERR_STORE_DOWN || !store_is_disk_full(request_gateway(r)->store))
+        return NULL;
+    return "The disk of the fleet's data folder is full; free some space there";
+}

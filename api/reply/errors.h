@@ -26,4 +26,7 @@ void answer_job_error(struct request *r, enum store_answer answer);
 /* Returns the job id in the path (borrowed). If the id is not a UUID, answers 404 and returns NULL. */
 const char *request_job_id(struct request *r);
 
+/* The hook `cause` of http/http.h. */
+const char *error_cause(const struct request *r, enum err err);
+
 #endif

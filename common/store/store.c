@@ -10,8 +10,10 @@
  */
 #include "common/store/store.h"
 
+#include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/statvfs.h>
 
 #include "common/log.h"
 #include "common/store/internal.h"
@@ -405,5 +407,15 @@ bool store_is_late(const struct store *s, int64_t ms)
 bool store_is_durable(const struct store *s) { return s->is_durable; }
 
 int store_percent_full(const struct store *s) { return s->percent_full; }
+
+bool store_is_disk_full(const struct store *s)
+{
+    const uint64_t   least_bytes = 1 << 20;
+    struct redis_url url = s->url; /* dirname changes it */
+    struct statvfs   disk;
+
+    return !url.port && !statvfs(dirname(url.host), &disk) && disk.f_blocks &&
+           disk.f_bavail * disk.f_frsize < least_bytes;
+}
 
 int64_t store_epoch(const struct store *s) { return s->epoch; }

@@ -230,6 +230,9 @@ bool store_has_held_calls(const struct store *s);
 #define STORE_FULL_PERCENT 99
 int store_percent_full(const struct store *s);
 
+/* Known only for a Redis with a Unix socket, which `up` puts beside its data. */
+bool store_is_disk_full(const struct store *s);
+
 /* watch: asks for the event `ended` if the job is live. OK with record; GONE, also while the job is unconfirmed. */
 void store_get(struct store *s, const char *id, bool watch, store_fn *fn, void *ctx);
 

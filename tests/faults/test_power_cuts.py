@@ -8,6 +8,7 @@ import time
 from pathlib import Path
 
 import pika
+import psutil
 import pytest
 
 from fleet.disk import Reserve, takes_writes
@@ -134,3 +135,14 @@ def test_the_reserve_is_freed_only_on_a_full_disk_and_taken_again(disk):
             reserve.free_if_needed()
             reserve.take()
             assert takes_writes(disk.path)
+
+
+@pytest.mark.not_core
+def test_a_503_names_the_full_disk_of_redis(servers, make_fleet, disk):
+    fleet = make_fleet(servers, MILLRACE_HOLD_SECONDS="0")
+    gateway = fleet.start_gateway(wait=False, MILLRACE_REDIS_URL=f"unix://{disk.path}/redis.sock")
+    eventually(lambda: "LISTEN" in [one.status for one in psutil.Process(gateway.pid).connections()], 60)
+    assert "disk" not in fleet.call("GET", "/jobs").json()["detail"]
+    with disk.full():
+        for method, path in ("GET", "/jobs"), ("POST", "/jobs/spin?seconds=1"):
+            assert "data folder is full" in fleet.call(method, path).json()["detail"]
