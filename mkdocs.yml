@@ -79,6 +79,7 @@ nav:
       - reference/guarantees.md
       - reference/durability.md
       - reference/limits.md
+      - reference/retention.md
       - reference/settings.md
       - reference/errors.md
       - reference/events.md

@@ -36,6 +36,7 @@
 #include "api/repair/lost.h"
 #include "api/repair/pool_check.h"
 #include "api/repair/requeue.h"
+#include "api/repair/surplus.h"
 #include "api/repair/sweep.h"
 #include "api/repair/tasks.h"
 #include "api/reply/errors.h"
@@ -93,6 +94,7 @@ static const struct service {
     {.start = scheduler_start, .stop = scheduler_stop},
     {.open = callbacks_start, .stop = callbacks_stop},
     {.start = tasks_start, .stop = tasks_stop},
+    {.start = surplus_start, .stop = surplus_stop},
     {.start = losses_start, .stop = losses_stop},
     {.start = pool_check_start, .stop = pool_check_stop},
     {.start = audits_start, .stop = audits_stop},
@@ -336,6 +338,7 @@ static void on_store(void *ctx, bool is_up)
 
     if (!is_up)
         return;
+    surplus_on_store(gw->surplus);
     lanes_on_store(gw->lanes);
     holds_on_store_up(gw);
 }

@@ -301,7 +301,7 @@ static void on_group(void *ctx, const struct store_reply *reply)
         callback_free(cb);
         return;
     }
-    group_to_json("", cb->key + 4, reply->group, &cb->body);
+    group_to_json(cb->all->gw, "", cb->key + 4, reply->group, &cb->body);
     prepare(cb, reply->group->callback, cb->all->gw->auth ? owned_id_name(cb->all->gw->auth, cb->key + 4) : "");
 }
 

@@ -168,7 +168,7 @@ static void on_made(void *ctx, const struct store_reply *reply)
     } else {
         snprintf(path, sizeof path, "/groups/%s", reply->group->id);
         request_add_header(r, "Location", path);
-        group_to_json(request_prefix(r), reply->group->id, reply->group, &body);
+        group_to_json(request_gateway(r), request_prefix(r), reply->group->id, reply->group, &body);
         request_answer(r, 201, "application/json", &body);
     }
 }

@@ -41,7 +41,8 @@ static void on_listed(void *ctx, const struct store_reply *reply)
         if (!access_has_id(request_caller(p->request), reply->groups[i].id))
             continue;
         buf_text(&p->body, p->body.data[p->body.len - 1] == '[' ? "" : ",");
-        group_to_json(request_prefix(p->request), reply->groups[i].id, &reply->groups[i], &p->body);
+        group_to_json(request_gateway(p->request), request_prefix(p->request), reply->groups[i].id, &reply->groups[i],
+                      &p->body);
         p->limit--;
     }
     p->after = reply->position;

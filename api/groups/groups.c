@@ -19,7 +19,7 @@ static void answer_group(struct request *r, int status, const char *id, const st
 {
     struct buf body = {0};
 
-    group_to_json(request_prefix(r), id, group, &body);
+    group_to_json(request_gateway(r), request_prefix(r), id, group, &body);
     request_answer(r, status, "application/json", &body);
 }
 

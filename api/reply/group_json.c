@@ -2,6 +2,9 @@
 /* group_json.c - writes the schema Group of api/openapi/schemas.c. */
 #include "api/reply/group_json.h"
 
+#include <sys/param.h>
+
+#include "api/gateway.h"
 #include "api/reply/record_json.h"
 #include "common/buf.h"
 #include "common/clock.h"
@@ -47,7 +50,17 @@ static void put_settings(const struct store_group *group, struct buf *out)
         buf_printf(out, ",\"retain_seconds\":%lld", (long long)group->retain_ms / 1000);
 }
 
-void group_to_json(const char *prefix, const char *id, const struct store_group *group, struct buf *out)
+static void put_retention(const struct gateway *gw, const struct store_group *group, struct buf *out)
+{
+    buf_printf(out, ",\"kept_seconds\":%lld", (long long)MAX(gw->settings.retention_s, group->retain_ms / 1000));
+    if (group->unfetched_ms)
+        buf_printf(out, ",\"unfetched_seconds\":%lld", (long long)group->unfetched_ms / 1000);
+    if (group->evicted)
+        buf_printf(out, ",\"evicted\":%lld", (long long)group->evicted);
+}
+
+void group_to_json(const struct gateway *gw, const char *prefix, const char *id, const struct store_group *group,
+                   struct buf *out)
 {
     char created[WALL_TEXT_BYTES];
 
@@ -60,6 +73,7 @@ void group_to_json(const char *prefix, const char *id, const struct store_group 
         buf_printf(out, ",\"%s\":%lld", job_state_name((enum job_state)state), (long long)group->jobs[state]);
     buf_printf(out, "},\"ends\":%lld", (long long)group->ends);
     put_settings(group, out);
+    put_retention(gw, group, out);
     if (*group->called)
         buf_printf(out, ",\"called\":%s", group->called);
     put_summary(group, out);

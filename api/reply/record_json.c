@@ -82,6 +82,7 @@ static void put_record(const struct gateway *gw, const char *prefix, const struc
     json_put_time(out, "started", r->started_ms);
     json_put_time(out, "resumed_from", r->started_ms ? r->resumed_ms : 0);
     json_put_time(out, "finished", r->finished_ms);
+    json_put_time(out, "kept_until", r->kept_until_ms);
     json_put_time(out, "deadline", r->deadline_ms);
     if (r->state == JOB_RETRYING)
         json_put_time(out, "next_attempt_at", r->next_attempt_ms);

@@ -3,9 +3,11 @@
 #include "cli/client/group_status.h"
 
 #include <string.h>
+#include <time.h>
 
 #include "cli/client/diagnosis.h"
 #include "cli/client/groups.h"
+#include "common/clock.h"
 #include "common/job/report.h"
 #include "common/text.h"
 
@@ -215,6 +217,52 @@ void group_print_memory(const json_t *group, FILE *to)
     }
     buf_text(&line, ".");
     end_line(&line, to);
+    buf_free(&line);
+}
+
+static void put_date(struct buf *line, int64_t wall_s)
+{
+    time_t    at = (time_t)wall_s;
+    struct tm local;
+    char      text[64];
+
+    if (localtime_r(&at, &local) && strftime(text, sizeof text, "%Y-%m-%d %H:%M %Z", &local))
+        buf_text(line, text);
+}
+
+/* Returns the earliest time, in seconds, from which the retention of a group's results counts. */
+static int64_t retention_start_s(const json_t *group)
+{
+    bool    is_from_end = count_of(group, "retain_seconds") && strcmp(text_of(group, "state"), "open") != 0;
+    int64_t ms = wall_parse(text_of(group, is_from_end ? "finished" : "started"));
+
+    return (ms < 0 ? wall_ms() : ms) / 1000;
+}
+
+void group_print_expiry(const json_t *group, FILE *to)
+{
+    int64_t    kept_s = count_of(group, "kept_seconds"), unfetched_s = count_of(group, "unfetched_seconds");
+    int64_t    start_s = retention_start_s(group), evicted = count_of(group, "evicted");
+    int64_t    accepted = count_of(json_object_get(group, "jobs"), "accepted");
+    bool       is_exact = count_of(group, "retain_seconds") && *text_of(group, "finished");
+    struct buf line = {0};
+
+    if (evicted) {
+        buf_text(&line, "The fleet was short of space, and has deleted ");
+        put_thousands(&line, evicted);
+        buf_text(&line, " of the jobs with their results. Submit them again if you need them.");
+        end_line(&line, to);
+    }
+    if (kept_s && evicted < accepted) {
+        buf_printf(&line, "Unfetched results are kept %suntil ", is_exact ? "" : "at least ");
+        put_date(&line, start_s + (unfetched_s ? unfetched_s : kept_s));
+        if (unfetched_s) {
+            buf_text(&line, "; if space runs short, they may go after ");
+            put_date(&line, start_s + kept_s);
+        }
+        buf_text(&line, ".");
+        end_line(&line, to);
+    }
     buf_free(&line);
 }
 

@@ -450,6 +450,7 @@ void print_record(const json_t *record)
     print_row("started", text_of(record, "started"));
     print_row("goes on", text_of(record, "resumed_from"));
     print_row("finished", text_of(record, "finished"));
+    print_row("kept until", text_of(record, "kept_until"));
     print_row("deadline", text_of(record, "deadline"));
     print_row("pool", text_of(record, "pool"));
     print_memory(record);

@@ -125,6 +125,7 @@ static void report_detached(const struct sweep *s)
     buf_printf(&runs, " run%s", s->batch.accepted == 1 ? "" : "s");
     fprintf(stderr, "The fleet has the %s of %s. Next: `millrace status %s`, `millrace results %s --wait%s`.\n",
             runs.data, s->name, sweep_title(s), sweep_title(s), collect);
+    group_print_expiry(s->group, stderr);
     free(collect);
     buf_free(&runs);
 }

@@ -32,7 +32,8 @@ static enum outcome show_group(struct cli *cli, const json_t *group)
 
     if (o || cli->is_json)
         return o;
-    group_print_memory(group, stderr); /* scripts compare the standard output */
+    group_print_expiry(group, stderr); /* scripts compare the standard output */
+    group_print_memory(group, stderr);
     return remarks_check_group(&remarks, cli, group);
 }
 
@@ -43,7 +44,7 @@ const struct verb verb_status = {
     .operands = "ID...",
     .summary = "Show the records of jobs, or how far groups are",
     .text = "An ID may also be the name or id of a group, such as a sweep. Its failed jobs are counted by cause.\n"
-            "The median and the largest peak of its jobs' memory go to the standard error.\n"
+            "The date when its results expire, and the peaks of its jobs' memory, go to the standard error.\n"
             "The exit status says whether the jobs could be asked for, not how they are.\n",
     .operands_min = 1,
     .operands_max = -1,

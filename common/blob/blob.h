@@ -201,7 +201,8 @@ void blob_remove(struct blob_store *b, const char *name, int64_t min_age_ms, blo
 /* e: ERR_IO if the store is closing, or ERR_BUCKET_DOWN. */
 typedef void blob_purged_fn(void *ctx, enum err e, struct blob_usage removed);
 
-/* Removes those of these blobs that are in the directory or the bucket, and answers when their room is free. */
+/* Removes those of these blobs that are in the directory or the bucket, and answers when their room is free.
+ * A name may be followed by a space and a min_age_ms, as for blob_remove. */
 void blob_purge(struct blob_store *b, const char *const *names, size_t count, blob_purged_fn *done, void *ctx);
 
 /* Walks through the directory and the bucket: names up to `limit` sealed blobs that are older than age_ms, and

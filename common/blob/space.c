@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* space.c - measures the free space of a shared blob directory, and deletes blobs to gain more. */
+#include <stdlib.h>
+#include <string.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 
 #include "common/blob/blob_impl.h"
 #include "common/clock.h"
@@ -75,6 +78,18 @@ struct purge {
     enum err          e;
 };
 
+static bool is_younger(struct blob_store *b, const char *name, int64_t age_ms)
+{
+    struct blob_info info;
+    struct fault     why;
+    int              fd;
+
+    if (!age_ms || dir_find(&b->dir, name, &fd, &info, &why))
+        return false;
+    close(fd);
+    return wall_ms() - info.sealed_ms < age_ms;
+}
+
 static void purge_run(struct pool_job *job)
 {
     struct purge  *p = (struct purge *)job;
@@ -83,10 +98,16 @@ static void purge_run(struct pool_job *job)
     int64_t        size;
 
     for (size_t i = 0; i < p->names.count && !p->e; i++) {
-        if (!dir_remove(&job->store->dir, p->names.name[i], &size, NULL)) {
+        char       *age = p->names.name[i];
+        const char *name = strsep(&age, " ");
+        int64_t     min_age_ms = age ? strtoll(age, NULL, 10) : 0;
+
+        if (is_younger(job->store, name, min_age_ms))
+            continue;
+        if (!dir_remove(&job->store->dir, name, &size, NULL)) {
             p->removed.bytes += size;
             p->removed.count++;
-        } else if (k && remove_object(k, p->names.name[i], 0, &p->removed, &why) == ERR_BUCKET_DOWN) {
+        } else if (k && remove_object(k, name, min_age_ms, &p->removed, &why) == ERR_BUCKET_DOWN) {
             p->e = ERR_BUCKET_DOWN;
         }
     }

@@ -106,6 +106,7 @@ static void read_fullness(struct store *s, const char *info)
     info_field(info, "maxmemory", limit, sizeof limit);
     most = strtod(limit, NULL);
     s->memory_max = (int64_t)most;
+    s->memory_used = strtoll(used, NULL, 10);
     s->percent_full = most > 0 ? (int)(100 * strtod(used, NULL) / most) : 0;
     if (before < STORE_NEARLY_FULL && s->percent_full >= STORE_NEARLY_FULL && !s->config.is_replica)
         log_event(EVENT_STORE_NEARLY_FULL, LOG_INT("percent", s->percent_full), LOG_TEXT("maxmemory", limit));

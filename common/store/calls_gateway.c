@@ -243,6 +243,7 @@ void store_reclaim_disk(struct store *s, int64_t needed, int64_t wanted, store_f
     call_text(c, "disk");
     call_int(c, needed);
     call_int(c, wanted);
+    call_int(c, 1);
     call_run(c);
 }
 
@@ -292,6 +293,23 @@ void store_overdue(struct store *s, const char *leader, store_fn *fn, void *ctx)
     call_int(c, s->config.fetched_max);
     call_run(c);
 }
+
+void store_trim_surplus(struct store *s, const struct store_surplus *limits, store_fn *fn, void *ctx)
+{
+    struct call *c = call_new(s, SCRIPT_trim_surplus, fn, ctx);
+
+    if (limits->is_memory_short)
+        boot_measure(s);
+    call_int(c, limits->keep_ms);
+    call_int(c, s->config.retention_ms);
+    call_int(c, limits->blob_ttl_ms);
+    call_int(c, s->config.kept_max);
+    call_int(c, limits->disk_max);
+    call_int(c, limits->is_memory_short);
+    call_run(c);
+}
+
+int64_t store_memory_used(const struct store *s) { return s->memory_used; }
 
 void store_check_pools(struct store *s, const char *const *queues, int count, store_fn *fn, void *ctx)
 {

@@ -354,6 +354,7 @@ struct store {
     enum risk        risk;
     int              percent_full;   /* of its maxmemory, when last asked; 0 without */
     int64_t          memory_max;     /* that maxmemory */
+    int64_t          memory_used;    /* bytes */
     char             ip[256];        /* or the path */
     int64_t          epoch;
     int64_t          replayed_epoch; /* the last epoch in which the whole ring was replayed */

@@ -36,6 +36,7 @@ static const struct {
     {"handed-back", INTEGER, AT(handed_back)},
     {"spare", INTEGER, AT(fetched_ms)},
     {"fetched", INTEGER, AT(removed_ms)},
+    {"kept-until", INTEGER, AT(kept_until_ms)},
     {"next", INTEGER, AT(next_attempt_ms)},
     {"deadline", INTEGER, AT(deadline_ms)},
     {"bytes", INTEGER, AT(result_bytes)},
@@ -276,7 +277,7 @@ static bool read_view(const redisReply *r, struct store_group *group)
                                             JOB_COMPLETED, JOB_FAILED,      JOB_CANCELLED};
     const size_t                count = sizeof states / sizeof *states;
 
-    if (r->elements != 23 + count || !read_group_state(r, group) || !(group->name = text_at(r, 2)))
+    if (r->elements != 25 + count || !read_group_state(r, group) || !(group->name = text_at(r, 2)))
         return false;
     group->created_ms = count_at(r, 3);
     group->accepted = count_at(r, 4);
@@ -300,6 +301,8 @@ static bool read_view(const redisReply *r, struct store_group *group)
     group->raised = count_at(r, 20 + count);
     group->grown = count_at(r, 21 + count);
     group->peaks = text_at(r, 22 + count);
+    group->unfetched_ms = count_at(r, 23 + count);
+    group->evicted = count_at(r, 24 + count);
     return group->ends >= 0 && group->errors && group->callback && group->called && group->id && group->sender &&
            group->description && group->peaks;
 }

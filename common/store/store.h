@@ -84,6 +84,8 @@ struct store_group {
     int64_t     cpu_ms;                /* of attempts of a second or more */
     const char *errors;                /* JSON: [{"code","count","example"}, ..] */
     const char *callback, *called;     /* the URL, and the outcome of calling it as JSON; "" without */
+    int64_t     unfetched_ms;          /* it keeps unfetched results for so long while there is space; or 0 */
+    int64_t     evicted;               /* such members that were deleted for lack of space */
 };
 
 /* A bulk operation and its progress. */
@@ -251,8 +253,9 @@ struct store_batch {
 /* store_accept for a bundle. OK with a store_status for each job; SKIPPED means GONE. */
 void store_accept_all(struct store *s, const struct store_batch *batch, store_fn *fn, void *ctx);
 
-/* Drops `wanted` bytes of fetched results that are blobs, or none if they total less than `needed`. OK with items (id):
- * blobs to delete. has_more: this call dropped them, and another may drop more; otherwise they were already spent. */
+/* Drops `wanted` bytes of surplus and fetched results that are blobs, or none if they total less than `needed`.
+ * OK with items (id): blobs to delete, as "NAME", or as "NAME MS" if only at this age.
+ * has_more: this call dropped them, and another may drop more; otherwise they were already spent. */
 void store_reclaim_disk(struct store *s, int64_t needed, int64_t wanted, store_fn *fn, void *ctx);
 
 /* OK with items (name, JSON) about the known environments of a pool ("": default), as environments.lua lists them. */

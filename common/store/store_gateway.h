@@ -269,6 +269,21 @@ void store_job_events(struct store *s, const char *after, int count, store_fn *f
  * removes what has expired or can be spared in a nearly full store. Answers OK; has_more: call again at once. */
 void store_overdue(struct store *s, const char *leader, store_fn *fn, void *ctx);
 
+/* Surplus: jobs past their regular time, which are kept only because their results are unfetched. */
+struct store_surplus {
+    int64_t keep_ms; /* for new jobs, after their end; 0: only the regular time */
+    int64_t blob_ttl_ms;
+    int64_t disk_max; /* bytes of surplus results in blobs; -1: no limit */
+    bool    is_memory_short;
+};
+
+/* Stores the times, and evicts one step of surplus beyond the limits. Answers OK, and has_more: call again soon; GONE
+ * if keep_ms has always been 0. */
+void store_trim_surplus(struct store *s, const struct store_surplus *limits, store_fn *fn, void *ctx);
+
+/* Redis' used_memory in bytes, as of the last store_overdue, or store_trim_surplus with is_memory_short. */
+int64_t store_memory_used(const struct store *s);
+
 /* Finds pools in use besides those with these queues, and repairs some indexes. OK with data (JSON, pools.lua). */
 void store_check_pools(struct store *s, const char *const *queues, int count, store_fn *fn, void *ctx);
 

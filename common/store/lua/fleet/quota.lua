@@ -1,5 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: needs surplus
 -- quota - counts what senders use of their limits. It is called only for keys that have a limit.
 --
 -- quota(epoch, 'rate', sender, max, window_ms, count): counts requests. Returns ALLOWED LEFT WAIT_MS: how many of them
@@ -13,6 +14,7 @@
 --
 -- Transitions do not update quotas, so other senders pay nothing, and workers of any release will do. This script reads
 -- the records of admitted jobs instead, a bounded number in each call.
+-- Surplus (surplus.lua) is not in the sum, so it refuses nothing. An admission evicts as much of it as exceeds the limit.
 --
 --   quota:owners          zset of the senders with entries, by last check
 --   quota:rate:SENDER     when the sender has a full window of requests again, in microseconds
@@ -54,6 +56,12 @@ end
 
 -- ---- updating the counts ----
 
+local account = 'key:' .. sender
+local has_surplus = call('EXISTS', 'work:unfetched') == 1
+if has_surplus then
+    surplus().review()
+    has_surplus = surplus().first(account) ~= nil
+end
 local sum = tonumber(call('HGET', sizes, 'sum')) or 0
 
 -- Sets the bytes that an item counts for; nil removes it.
@@ -68,11 +76,12 @@ end
 
 -- A completed job keeps its result, unless that is an object; a failed one may keep its input.
 local function count_end(id, state)
-    local r = call('HMGET', 'job:' .. id, 'fetched', 'bytes', 'input', 'withheld', 'written')
+    local r = call('HMGET', 'job:' .. id, 'fetched', 'bytes', 'input', 'withheld', 'written', 'kept-until')
     local has_result = state == 'completed' and not r[5] and (not r[1] or r[4])
-    if has_result or state == 'failed' and r[3] == '1' then
+    local regular = r[6] and needs().regular_till(id) or math.huge
+    if regular > now and (has_result or state == 'failed' and r[3] == '1') then
         resize(id, has_result and r[2] or call('HGET', sizes, id))
-        call('ZADD', kept, now + call('PTTL', 'job:' .. id), id)
+        call('ZADD', kept, math.min(regular, now + call('PTTL', 'job:' .. id)), id)
     else
         resize(id, nil)
     end
@@ -107,14 +116,7 @@ local function step(list, from, count)
     return left, #entries / 2
 end
 
--- Most jobs start and end in order, so this reads the oldest ones for as long as some have moved on.
-local function check_oldest()
-    for _, list in ipairs({'waiting', 'running'}) do
-        local count = FEW
-        while count <= MANY and step(list, 0, count) > 0 do
-            count = count * 2
-        end
-    end
+local function check_kept()
     for _, id in ipairs(call('ZRANGEBYSCORE', kept, 0, now, 'LIMIT', 0, 2 * MANY)) do
         local state = call('HGET', 'job:' .. id, 'state')
         local is_needed = call('EXISTS', 'blob:' .. id, 'schedule:' .. id) > 0 -- a schedule is admitted as an upload
@@ -127,6 +129,17 @@ local function check_oldest()
     end
 end
 
+-- Most jobs start and end in order, so this reads the oldest ones for as long as some have moved on.
+local function check_oldest()
+    for _, list in ipairs({'waiting', 'running'}) do
+        local count = FEW
+        while count <= MANY and step(list, 0, count) > 0 do
+            count = count * 2
+        end
+    end
+    check_kept()
+end
+
 -- Some jobs are out of order (a delay, another kind), so all are read in turn.
 local function check_further()
     for _, list in ipairs({'waiting', 'running'}) do
@@ -137,7 +150,7 @@ local function check_further()
 end
 
 local function save()
-    if call('EXISTS', lists.waiting, lists.running, kept) == 0 then
+    if call('EXISTS', lists.waiting, lists.running, kept) == 0 and not has_surplus then
         call('DEL', sizes)
         call('ZREM', 'quota:owners', sender)
     else
@@ -157,10 +170,21 @@ end
 
 local waiting_max, bytes_max = tonumber(ARGV[4]), tonumber(ARGV[5])
 local has_checked, refusal = false, nil
+local evictions_left = has_surplus and MANY or 0
 
 local function exceeded(what, bytes)
     return what == 'job' and waiting_max > 0 and call('ZCARD', lists.waiting) >= waiting_max and 'w' or
         bytes_max > 0 and sum + bytes > bytes_max and 'b' or nil
+end
+
+-- Evicting a failed job may release uploads, and a job that turns out to be needed again rejoins the sum.
+local function evict_for(bytes)
+    while bytes_max > 0 and evictions_left > 0 and sum + surplus().sum(account) + bytes > bytes_max do
+        call('HSET', sizes, 'sum', sum)
+        evictions_left = surplus().evict_first(account) and evictions_left - 1 or 0
+        sum = tonumber(call('HGET', sizes, 'sum'))
+        check_kept()
+    end
 end
 
 local function admit(what, id, idem, bytes)
@@ -175,6 +199,7 @@ local function admit(what, id, idem, bytes)
     elseif what == 'repeat' then
         return 'r'
     end
+    evict_for(bytes)
     local code = what == 'job' and refusal or exceeded(what, bytes) -- no job overtakes one that was refused
     if code and not has_checked then
         has_checked = true

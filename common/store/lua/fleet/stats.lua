@@ -116,7 +116,7 @@ add_slots_wanted(kinds.command, 'command')
 if kinds.run then
     kinds.run.slots = pools.default.slots
 end
-local reclaimable = fetched().sum('disk') + copies().sum('disk')
+local reclaimable = fetched().sum('disk') + copies().sum('disk') + (call('HGET', 'work:surplus:bytes', 'disk') or 0)
 return {'ok', '{"epoch":' .. ARGV[1] .. ',"jobs":' .. cjson.encode(jobs) .. ',"kinds":' .. cjson.encode(kinds) ..
     ',"outbox":{"count":' .. call('ZCARD', 'outbox') .. ',"bytes":' .. (call('GET', 'outbox:bytes') or '0') ..
     '},"workers":[' .. workers_json .. '],"beats":' .. cjson.encode(beats) .. totals ..

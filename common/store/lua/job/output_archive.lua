@@ -1,5 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: archives unfetched
 -- output_archive - moves the output of ended jobs from Redis to archive blobs, many jobs in each.
 --
 -- output_archive(epoch, 'due', class, count): returns ok and up to `count` jobs to archive, which are offered again
@@ -7,10 +8,9 @@
 -- is deleted; a count of 0 does only that.
 -- output_archive(epoch, 'keep', class, name, bytes, max, retention, id, end, offset, length, ..): the blob `name` now
 -- has these jobs' output, each up to the position `end`. Above `max` bytes in all, the oldest archives are deleted,
--- first those of completed jobs.
+-- first those that are older than the retention (unfetched.lua), then those of completed jobs.
 --
---   said-kept:CLASS  zset of the archives' NAME|BYTES, by creation
---   job:ID           also said: NAME OFFSET LENGTH END
+--   job:ID   also said: NAME OFFSET LENGTH END
 local SCAN_MAX, RECHECK_MS, AGAIN_MS, HOUR_MS = 200, 2000, 20000, 3600000
 local now = clock()
 
@@ -24,13 +24,18 @@ local function forget(id)
     call('ZREM', 'said', id)
 end
 
+-- Output is offered once more after the hour, because the fleet may have been down since the job's end.
+local function is_given_up(id, finished, count)
+    return (tonumber(finished) or now) + HOUR_MS < (count == 0 and now or tonumber(call('ZSCORE', 'said', id)))
+end
+
 local function due(class, count)
     local answer = {'ok'}
     for _, id in ipairs(call('ZRANGEBYSCORE', 'said', '-inf', now, 'LIMIT', 0, SCAN_MAX)) do
         local r = call('HMGET', 'job:' .. id, 'state', 'finished')
         if not r[1] then
             forget(id)
-        elseif is_end(r[1]) and (tonumber(r[2]) or now) + HOUR_MS < now then
+        elseif is_end(r[1]) and is_given_up(id, r[2], count) then
             local last = call('XREVRANGE', 'said:' .. id, '+', '-', 'COUNT', 1)[1]
             if last then -- '-' names no blob
                 call('HSET', 'job:' .. id, 'said', '- 0 0 ' .. string.match(last[1], '%d+'))
@@ -46,26 +51,9 @@ local function due(class, count)
     return answer
 end
 
--- Moves the oldest archive of the class to `spent`, if it was made by `till`. Returns whether it did.
-local function drop(class, till)
-    local key = 'said-kept:' .. class
-    local first = call('ZRANGEBYSCORE', key, '-inf', till, 'LIMIT', 0, 1)[1]
-    if not first then
-        return false
-    end
-    local name, bytes = string.match(first, '^(.-)|(%d+)$')
-    call('ZREM', key, first)
-    call('HINCRBY', 'said:bytes', 'kept', -bytes)
-    call('DEL', 'blob:' .. name)
-    call('ZADD', 'spent', now, name)
-    return true
-end
-
 local function archive(class, name, bytes, max, retention)
-    call('ZADD', 'said-kept:' .. class, now, name .. '|' .. bytes)
-    call('HINCRBY', 'said:bytes', 'kept', bytes)
-    call('ZADD', 'blob:' .. name, now + retention, 'said')
-    call('PEXPIRE', 'blob:' .. name, retention)
+    local keep_ms, drop_oldest = math.max(retention, unfetched().keep_ms()), archives().drop_oldest
+    archives().add(class, name, bytes, keep_ms)
     for i = 8, #ARGV, 4 do
         local id, key = ARGV[i], 'job:' .. ARGV[i]
         local last = call('XREVRANGE', 'said:' .. id, '+', '-', 'COUNT', 1)[1]
@@ -75,9 +63,9 @@ local function archive(class, name, bytes, max, retention)
             forget(id)
         end
     end
-    while drop('completed', now - retention) or drop('other', now - retention) do
+    while drop_oldest(now - keep_ms) do
     end
-    while tonumber(call('HGET', 'said:bytes', 'kept')) > max and (drop('completed', '+inf') or drop('other', '+inf')) do
+    while archives().sum() > max and (drop_oldest(now - retention) or drop_oldest('+inf')) do
     end
     return 'ok'
 end

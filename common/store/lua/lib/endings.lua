@@ -1,5 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
--- uses: groups members needs rare
+-- uses: groups members needs rare unfetched
 -- endings.lua - records the ends of members in their group, and notifies those who wait. groups.lua describes the keys.
 endings = function()
     local NOTICE_RESULT_BYTES = 4096
@@ -55,16 +55,17 @@ endings = function()
     -- Returns the group's fields. Recreates a lost group.
     local function read(group)
         local s = call('HMGET', 'set:' .. group, 'last', 'watch', 'await', 'closed', 'remade', 'created', 'callback',
-                       'began', 'on-fail', 'cancelled', 'retain', 'expires')
+                       'began', 'on-fail', 'cancelled', 'retain', 'expires', 'unfetched', 'has-unfetched')
         if not s[6] then
             s[1] = groups().recreate(group)
             s[6] = call('HGET', 'set:' .. group, 'created')
         end
         return {last = s[1], watch = s[2], await = s[3], closed = s[4], remade = s[5], created = s[6], callback = s[7],
-                began = s[8], on_fail = s[9], cancelled = s[10], retain = s[11], expires = s[12]}
+                began = s[8], on_fail = s[9], cancelled = s[10], retain = s[11], expires = s[12], unfetched = s[13],
+                has_unfetched = s[14]}
     end
 
-    -- Records the end of these counted members. started: false if they never ran. Returns the group's `retain`.
+    -- Records the end of these counted members. started: false if they never ran. Returns the group's fields.
     function t.end_all(group, ids, state, retention, started, finished)
         local key, live, s = 'set:' .. group, 'set-live:' .. group, read(group)
         call('ZREM', live, unpack(ids))
@@ -89,7 +90,7 @@ endings = function()
         local is_last = call('ZCARD', live) == 0
         if is_last then
             members().start_expiry(group, s.created, s.closed, retention)
-            if is_needed or s.retain or s.expires then
+            if is_needed or s.retain or s.expires or s.has_unfetched then
                 groups().review_expiry(group)
             end
         end
@@ -100,7 +101,7 @@ endings = function()
         if s.callback and s.closed and is_last then
             rare().queue_callback(key)
         end
-        return s.retain
+        return s
     end
 
     -- A histogram keeps the group's size, and the time to read it, independent of the number of members.
@@ -118,7 +119,7 @@ endings = function()
             members().count_member(id)
         end
         local j = call('HMGET', 'job:' .. id, 'started', 'finished', 'cpu', 'cpu-before', 'code', 'raised', 'peak',
-                       'grown')
+                       'grown', 'kind')
         local key, cpu = 'set:' .. group, (tonumber(j[3]) or 0) + (tonumber(j[4]) or 0)
         if cpu > 0 then
             call('HINCRBY', key, 'cpu', cpu)
@@ -137,7 +138,8 @@ endings = function()
             call('HSETNX', key, 'example:' .. code, id)
             call('HSET', 'job:' .. id, 'failed-as', code)
         end
-        if t.end_all(group, {id}, state, retention, j[1], j[2] or clock()) then
+        local s = t.end_all(group, {id}, state, retention, j[1], j[2] or clock())
+        if s.retain or s.unfetched and unfetched().is_for(j[9]) then
             needs().keep_job(id) -- tasks.lua does this for the jobs of bundles
         end
     end

@@ -84,7 +84,7 @@ fetched = function()
 
     -- Undoes leave_quota if the sender's bytes are counted. Otherwise a sender could keep any amount of results by
     -- marking them and naming them in a waiting job.
-    local function rejoin_quota(id, sender, bytes)
+    function t.rejoin_quota(id, sender, bytes)
         local sizes = 'quota:bytes:' .. sender
         local kept = call('HGET', sizes, 'sum')
         if kept and call('HSETNX', sizes, id, bytes) == 1 then
@@ -97,14 +97,17 @@ fetched = function()
     -- return stays for that. If a job or schedule needs the result, only clients lose it, until t.release.
     function t.discard(id, at)
         local key = 'job:' .. id
-        local r = call('HMGET', key, 'kind', 'finished', 'sender', 'blob', 'total', 'spare', 'bytes')
+        local r = call('HMGET', key, 'kind', 'finished', 'sender', 'blob', 'total', 'spare', 'bytes', 'kept-until')
         t.unmark(id)
         call('HSETNX', key, 'fetched', now)
+        if r[8] then
+            needs().end_extension(id)
+        end
         if not r[5] and needs().result_till(id) > 0 then -- a result in tiles cannot be an input
             call('HSET', key, 'withheld', r[4] or '')
             call('HDEL', key, 'blob')
             if r[3] and r[6] then
-                rejoin_quota(id, r[3], r[7])
+                t.rejoin_quota(id, r[3], r[7])
             end
             return needs().keep_job(id)
         end
@@ -174,8 +177,12 @@ fetched = function()
     -- Marks a completed job's result as fetched. A result larger than `max` is removed at once, and displaces no other.
     function t.mark(id, max)
         local key = 'job:' .. id
-        local r = call('HMGET', key, 'bytes', 'sender', 'expires')
+        local r = call('HMGET', key, 'bytes', 'sender', 'expires', 'kept-until')
         call('HSET', key, 'spare', now)
+        if r[4] then
+            needs().end_extension(id)
+            r[3] = call('HGET', key, 'expires')
+        end
         if max == 0 or tonumber(r[1]) > max then
             return t.discard(id)
         end

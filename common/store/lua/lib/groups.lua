@@ -1,5 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
--- uses: endings members needs rare
+-- uses: endings members needs rare unfetched
 -- groups.lua - the groups that clients create with POST /groups. A job with tiles can be a member; a tile cannot.
 --
 -- A member's transition updates its group in the same script and under the same guards, so a replay counts nothing
@@ -323,6 +323,7 @@ groups = function()
         needs().set(old, r[5] or '', nil)
         call('HSET', key, 'input', 0)
         call('HDEL', key, 'message')
+        needs().end_extension(old)
         if call('HEXISTS', key, 'expires') == 1 then -- its group retained it, and its own time may have passed
             call('PEXPIREAT', key, math.max(call('HGET', key, 'expires'), clock() + REPLACED_MS))
             call('HDEL', key, 'expires')
@@ -399,7 +400,7 @@ groups = function()
 
     -- Appends what clients see to `answer`: state, name, created, accepted, pending, in-progress, retrying, completed,
     -- failed, cancelled, ends, callback, called, on-fail, stopped, began, finished, cpu, errors (JSON), incomplete,
-    -- id, sender, description, size, retain, raised, grown, peaks (JSON).
+    -- id, sender, description, size, retain, raised, grown, peaks (JSON), ms for unfetched results, evicted.
     -- With `retention`, the call counts as a use of the group; lists pass nil.
     function t.view(group, answer, retention)
         local s, all, live = {}, call('HGETALL', 'set:' .. group), 'set-live:' .. group
@@ -417,6 +418,7 @@ groups = function()
             s.called or '', s['on-fail'] or '0', s.stopped or '0', s.began or '0', s.finished or '0', s.cpu or '0',
             errors_of(s), t.is_incomplete(group) or '0', group, s.sender or '', s.description or '', s.size or '0',
             s.retain or '0', s.raised or '0', s.grown or '0', peaks_of(s),
+            s.unfetched and unfetched().group_ms(group, s) or '0', s.evicted or '0',
         }) do
             answer[#answer + 1] = value
         end

@@ -104,11 +104,12 @@
 --
 -- job:, out:, in: and idem: expire after 60 s while the job is unconfirmed, never while it is live, and after the
 -- retention once it has ended. But idem: outlasts an unconfirmed record, whose message may still arrive.
+-- needs.lua may keep an ended job for longer, but not its idem:.
 local UNCONFIRMED_KEY_MS = '604800000'
 local call = redis.call
 -- Each is set by its library.
 local fetched, find, groups, lengths, links, needs, offers, rare, repin, replace, rewrite, supply, tiles, transition
-local census, copies, endings, enqueued, members, reconcile
+local archives, census, copies, endings, enqueued, members, reconcile, surplus, unfetched
 local RUNNING, WAITING = 1e13, 2e13
 local GROUP_ONLY = '2'
 local SOON_MS = 1000 -- a pending job whose score in ix: is further ahead than this may not start yet

@@ -65,7 +65,7 @@ links = function()
 
     -- Updates the links of a job that has ended. A failed job needs its blobs while its message is kept for a retry.
     -- The job's own blobs are deleted only when Redis has surely persisted the end; until then it may have to run
-    -- again.
+    -- again. Returns the job's group, if it has one.
     function t.on_end(id, from, state, retention)
         local r = call('HMGET', 'job:' .. id, 'input', 'total', 'group', 'own', 'callback', 'awaited', 'kind', 'blobs')
         local till = state == 'failed' and r[1] == '1' and clock() + retention or nil
@@ -97,6 +97,7 @@ links = function()
             needs().keep_job(id)
             rare().request_check('after:' .. id)
         end
+        return r[3]
     end
 
     return t

@@ -1,6 +1,8 @@
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: unfetched
 -- needs.lua - keeps blobs, records and results for as long as a job or a schedule refers to them, or a group retains
 -- them. Retaining only delays an expiry: clients can still delete a retained job or its result.
+-- The time that follows from this is the regular one. unfetched.lua may extend it.
 --
 --   blob:NAME     zset of the holders that need NAME, by until when; +inf if unknown. It expires with its last entry.
 --                 A holder is a job's id, schedule:ID, or `submit` (lend.lua).
@@ -18,6 +20,7 @@
 -- does not know these names.
 needs = function()
     local LEASE_MS = 30 * 86400000
+    local RELEASED_MS = 3600000 -- the least time for which a record outlives its extension
     local now = clock_ms or clock()
     local t = {}
     needs = function()
@@ -58,12 +61,31 @@ needs = function()
         return math.max(till, s[4] or now + call('PTTL', key)) > now and math.huge or 0
     end
 
+    -- Returns until when others need an ended job, or its group retains it.
+    local function job_till(id, state, group)
+        local retained = group and t.retained_till(group) or 0
+        return retained < math.huge and state == 'completed' and math.max(retained, t.record_till(id)) or retained
+    end
+
+    local function group_till(id)
+        return math.max(t.record_till(id), t.retained_till(id))
+    end
+
+    -- Returns when a job or group would expire without unfetched.lua; math.huge if that is not known yet.
+    function t.regular_till(id)
+        local r = call('HMGET', 'job:' .. id, 'state', 'group')
+        local key = (r[1] and 'job:' or 'set:') .. id
+        local ttl = call('PTTL', key)
+        local own = ttl < 0 and math.huge or call('HGET', key, 'expires') or now + ttl
+        return math.max(own, r[1] and job_till(id, r[1], r[2]) or group_till(id))
+    end
+
     local function leased(till)
         return math.min(till, now + LEASE_MS)
     end
 
     -- Lets the record `key` and these other keys expire at `till`, or at their own time if that is later. Returns the
-    -- new expiry, or nil if it has changed nothing.
+    -- new expiry and their own, or nil if it has changed nothing.
     local function expire_at(till, key, ...)
         local ttl, noted = call('PTTL', key), call('HGET', key, 'expires')
         local own = tonumber(noted) or now + ttl
@@ -78,35 +100,77 @@ needs = function()
         for _, each in ipairs({key, ...}) do
             call('PEXPIREAT', each, at)
         end
-        return at
+        return at, own
     end
 
     -- A failed job keeps its input as long as its record, so that it can be retried.
     local function keep_input(id, till)
         call('PEXPIREAT', 'in:' .. id, till)
         call('ZADD', 'kept', 'XX', till, id .. '|' .. call('STRLEN', 'in:' .. id))
-        t.set(id, call('HGET', 'job:' .. id, 'blobs') or '', till)
+        local r = call('HMGET', 'job:' .. id, 'blobs', 'own')
+        t.set(id, r[1] or '', till)
+        for name in string.gmatch(r[2] or '', '%S+') do -- or spent.lua would check it every few seconds until then
+            call('ZADD', 'spent', 'XX', till, name)
+        end
+    end
+
+    -- A cancelled job can be replaced, and calls that raised can run again. Both need the job's blobs.
+    local function keep_for_rerun(id, till)
+        t.set(id, unfetched().rerun_names(call('HGET', 'job:' .. id, 'blobs')), till)
+    end
+
+    local function read_job(id)
+        local r = call('HMGET', 'job:' .. id, 'state', 'withheld', 'group', 'input', 'kind', 'finished', 'kept-until',
+                       'raised', 'spare', 'fetched', 'replaced-by')
+        return {state = r[1], withheld = r[2], group = r[3], has_input = r[4] == '1', kind = r[5], finished = r[6],
+                kept_until = r[7], may_rerun = r[8] or r[1] == 'cancelled',
+                is_wanted = not r[9] and not r[10] and (r[1] == 'completed' or not r[11])}
     end
 
     -- Sets the expiry of an ended job to what is needed now, which may be earlier than before.
     function t.keep_job(id)
-        local r = call('HMGET', 'job:' .. id, 'state', 'withheld', 'group', 'input')
-        if not is_end(r[1]) then
+        local key, job = 'job:' .. id, read_job(id)
+        if not is_end(job.state) then
             return
-        elseif r[2] then
-            t.set(id, r[2], math.max(now + 1, leased(t.result_till(id))))
+        elseif job.withheld then
+            t.set(id, job.withheld, math.max(now + 1, leased(t.result_till(id))))
         end
-        local till = math.max(r[1] == 'completed' and t.record_till(id) or 0, r[3] and t.retained_till(r[3]) or 0)
-        local at = expire_at(till, 'job:' .. id, 'out:' .. id, 'group:' .. id, 'sealed:' .. id)
-        if at and r[1] == 'failed' and r[4] == '1' then
+        local till = job_till(id, job.state, job.group)
+        local extended, is_first = unfetched().job_till(id, job)
+        local at, own = expire_at(math.max(till, extended or 0), key, 'out:' .. id, 'group:' .. id, 'sealed:' .. id)
+        if at and job.state == 'failed' and job.has_input then
             keep_input(id, at)
+        elseif at and extended and job.may_rerun then
+            keep_for_rerun(id, at)
+        end
+        -- The members of a running group are noted at its end, unless end_extension() has blobs to release.
+        if at and extended and (till < math.huge or job.kept_until or job.may_rerun) then
+            unfetched().note(key, id, extended, math.max(own, till), job.kept_until)
+        end
+        if is_first then
+            t.keep_group(job.group)
+        end
+    end
+
+    -- Returns a job to its regular expiry, after its result was fetched or removed, or the job was replaced.
+    function t.end_extension(id)
+        local key = 'job:' .. id
+        local own = unfetched().withdraw(id) and call('HGET', key, 'expires')
+        if own then
+            call('HSET', key, 'expires', math.max(own, now + RELEASED_MS))
+            keep_for_rerun(id, nil)
+            t.keep_job(id)
         end
     end
 
     -- Sets the expiry of a group, but not of its members: tasks.lua does that in steps.
     function t.keep_group(id)
-        expire_at(math.max(t.record_till(id), t.retained_till(id)), 'set:' .. id, 'set-ends:' .. id,
-                  'set-ends:' .. id .. ':replaced')
+        local key, ends, till = 'set:' .. id, 'set-ends:' .. id, group_till(id)
+        local extended, before = unfetched().group_till(id)
+        local at, own = expire_at(math.max(till, extended or 0), key, ends, ends .. ':replaced')
+        if at and extended then
+            unfetched().note(key, id, extended, math.max(own, till), before)
+        end
     end
 
     -- Has tasks.lua review the members of a group that retains them, because the time of its end has changed.

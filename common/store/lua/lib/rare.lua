@@ -67,10 +67,11 @@ rare = function()
     end
 
     -- Keeps a failed job's message for a retry, if all kept inputs stay within `bound` bytes. Call input_drop first.
-    -- Returns the value for the field `input`.
+    -- Returns the value for the field `input`. Surplus does not count, because trim_surplus.lua then evicts it.
     function t.input_keep(id, packed, now, retention, bound)
         t.kept_trim(now, 100)
-        if (tonumber(call('GET', 'kept:bytes')) or 0) + #packed > tonumber(bound) then
+        local used = (call('GET', 'kept:bytes') or 0) - (call('HGET', 'work:surplus:bytes', 'inputs') or 0)
+        if used + #packed > tonumber(bound) then
             return 0
         end
         call('SET', 'in:' .. id, packed, 'PX', retention)

@@ -1,5 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
--- uses: copies endings groups links members rare tiles
+-- uses: copies endings groups links members needs rare tiles unfetched
 -- transition.lua - the only code that writes a job's `state`, together with the counters and indexes that depend on it.
 -- The calling script decides whether a transition is allowed.
 --
@@ -101,11 +101,16 @@ local function define(t, name)
             if job.idem and call('GET', 'idem:' .. job.idem) == id then
                 call('PEXPIRE', 'idem:' .. job.idem, retention)
             end
-            if job.watch then -- a client waits. links.lua may still change a job with `ties`: publish only its id
-                publish('millrace:ended', job.ties and id or rare().notice(id, state))
+            if job.watch and job.ties then -- a client waits. links.lua may still change the job: publish only its id
+                publish('millrace:ended', id)
             end
-            if job.ties then
-                links().on_end(id, job.state, state, retention)
+            local group = job.ties and links().on_end(id, job.state, state, retention)
+            local keep = not group and (kind == 'run' or kind == 'command') and call('HGET', 'work:unfetched', 'keep')
+            if keep and keep ~= '0' and not (state == 'completed' and unfetched().keep_single(id, retention, keep)) then
+                needs().keep_job(id) -- endings.lua does this for members
+            end
+            if job.watch and not job.ties then
+                publish('millrace:ended', rare().notice(id, state))
             end
             transition.emit(id, kind, state)
         end
@@ -365,6 +370,7 @@ local function define(t, name)
         end
         call('HDEL', key, 'finished', 'away', 'progress', 'code', 'detail', 'next', 'deadline', 'cpu-before', 'expires',
              'tail', 'unfit', 'blocked')
+        unfetched().withdraw(id)
         call('PERSIST', key)
         if job.idem and call('GET', 'idem:' .. job.idem) == id then
             call('PERSIST', 'idem:' .. job.idem)
@@ -460,8 +466,9 @@ local function define(t, name)
                 call('HINCRBY', 'count', 'failed:' .. job.kind, -1)
                 call('HINCRBY', 'hist', 'undone:' .. job.kind .. '|failed', 1)
                 call('ZREM', 'listed:' .. job.kind, id)
+                call('HDEL', key, 'expires')
+                unfetched().withdraw(id)
                 if job.ties then
-                    call('HDEL', key, 'expires')
                     groups().revive(id)
                 end
             end

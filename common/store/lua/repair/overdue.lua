@@ -1,10 +1,10 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: copies fetched rare
+-- uses: copies fetched rare surplus
 -- overdue(epoch, name, retention[, is_short[, fetched_max]]): periodic cleanup, done by one leading
 -- gateway. A retrying job that is over 60 s late is put into the outbox, again every 60 s, unless lost.lua has found
--- enough messages in its queue. Expired jobs leave the indexes. is_short 1: Redis is short of memory, so fetched results
--- and records without a result are dropped, and then spare copies.
+-- enough messages in its queue. Expired jobs leave the indexes. is_short 1: Redis is short of memory, so surplus, fetched
+-- results and records without a result are dropped, and then spare copies.
 -- fetched_max: byte limit of all fetched results. Returns ok, with 1 if another call is worthwhile at once.
 local LATE_JOBS, OUTBOX_BYTES = 1000, 26214400
 local NEARLY_FULL = 0.9 -- as in store.h
@@ -39,7 +39,8 @@ call('ZREMRANGEBYSCORE', 'spent', '-inf', now - ARGV[3]) -- blobs that no gatewa
 call('ZREMRANGEBYSCORE', 'fetched', '-inf', now - ARGV[3])
 
 local has_more = ARGV[5] and fetched().trim(tonumber(ARGV[5]))
-has_more = ARGV[4] == '1' and (fetched().free_memory() or copies().free_memory(NEARLY_FULL)) or has_more
+has_more = ARGV[4] == '1' and (surplus().free_memory() or fetched().free_memory() or copies().free_memory(NEARLY_FULL)) or
+    has_more
 rare().kept_trim(now, 1000)
 for _, kind in ipairs(rare().kinds()) do
     republish_late(kind, kind)

@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: fetched find groups in_place links needs rare repin replace transition
+-- uses: fetched find groups in_place links needs rare repin replace transition unfetched
 -- tasks(epoch, retention, kept_max[, id[, inline_max]]): runs one step of a background task over many jobs. A script
 -- blocks Redis, so a step takes a millisecond or two. The cursor is in Redis, so any gateway can run the next step. A
 -- gateway continues a task by passing its id; without an id (or with ''), it gets a task that has been idle for
@@ -162,6 +162,9 @@ function verbs.forget(job, parent, is_dry)
     end
     if job.idem and call('GET', 'idem:' .. job.idem) == id then
         call('DEL', 'idem:' .. job.idem)
+    end
+    if unfetched().withdraw(id) then
+        needs().set(id, unfetched().rerun_names(call('HGET', 'job:' .. id, 'blobs')), nil)
     end
     rare().input_drop(id)
     call('ZREM', 'done:' .. job.kind, id)

@@ -28,7 +28,7 @@ LARGE = bytes(300_000)  # too large for an AMQP message
 RARE = {"Verified.unchecked", "Ready.unconfirmed", "Ready.warnings", "Job.next_attempt_at", "Job.resumed_from",
         "AuditException.kind", "AuditException.suspected", "Why.until", "Why.tiles", "JobResult.output",
         "Job.process", "Ready.store_needs", "Job.warning", "JobResult.warning", "JobAnswer.warning",
-        "AuditException.pool"}
+        "AuditException.pool", "Group.evicted"}
 # These need an S3 server, and have a test of their own.
 OBJECT_PATHS = ("/objects", "/jobs/{id}/objects", "/blobs/{id}/urls")
 OBJECT_FIELDS = re.compile(r"(Written|Blob(Step|Url)|Object(Page|Entry|Operand))\."
@@ -96,7 +96,8 @@ def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
                                         "builder": {"uv": "/bin/false", "indexes": ["http://127.0.0.1:1/simple"]}}))
     fleet = make_standing_fleet(standing_servers, MILLRACE_COMMANDS_FILE=commands,
                                 MILLRACE_ENVIRONMENTS_FILE=environments, MILLRACE_PROGRAM_KEY_FILE=keys,
-                                MILLRACE_CALLBACK_HOSTS="127.0.0.1", MILLRACE_IN_PLACE_OWNER="ann")
+                                MILLRACE_CALLBACK_HOSTS="127.0.0.1", MILLRACE_IN_PLACE_OWNER="ann",
+                                MILLRACE_UNFETCHED_SECONDS="30d")
     fleet.start_gateway(MILLRACE_HOLD_SECONDS=1)
     fleet.start_worker(MILLRACE_KINDS="hash,matrix,spin,image", MILLRACE_SLOTS=2)
     fleet.keys = keys

@@ -28,7 +28,8 @@ def test_status_shows_the_peaks_of_short_runs(client):
     client.run("sweep", "--name", "peaks", "--", "dd", "if=/dev/zero", "of=/dev/null", "status=none", "count=1",
                "bs={1}M", ":::", "100", "1", "30", "2", "90")
     shown = client.run("status", "peaks")
-    line = re.fullmatch(r"Peak memory of 5 completed jobs: median (\d+)M, largest (\d+)M\.\n", shown.stderr)
+    line = re.fullmatch(r"Unfetched results are kept until [-\d]{10} \d\d:\d\d \S+\.\n"
+                        r"Peak memory of 5 completed jobs: median (\d+)M, largest (\d+)M\.\n", shown.stderr)
     assert shown.stdout == "5 of 5 done.\n" and 25 <= int(line[1]) < 40 and 95 <= int(line[2]) < 110
     peaks = json.loads(client.out("--json", "status", "peaks"))["peak_memory"]
     assert peaks == pytest.approx({"jobs": 5, "median": int(line[1]) << 20, "max": int(line[2]) << 20}, rel=0.05)

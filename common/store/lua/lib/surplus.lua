@@ -1,0 +1,197 @@
+-- SPDX-License-Identifier: Apache-2.0
+-- uses: archives fetched needs rare unfetched
+-- surplus.lua - jobs and groups whose regular time has passed, and that exist only because nobody has fetched their
+-- results (unfetched.lua). When a resource is short they go first, and whole, as if they had expired.
+--
+--   ended --regular time--> surplus --kept-until--> expired
+--     ^---needed again-------'   '----shortage----> evicted
+--
+-- Each is listed in an ACCOUNT for every resource that it uses:
+--   all        Redis' memory; no sizes
+--   disk       the blob store, with the size of the result
+--   uploads    those in `disk` that keep input blobs, whose sizes Redis does not know
+--   inputs     MILLRACE_KEPT_MAX
+--   key:NAME   a sender's `bytes`
+--
+--   work:surplus:in:ACCOUNT   zset of ids, in the order of eviction
+--   work:surplus:bytes        hash ACCOUNT -> sum of the sizes
+--   work:surplus              hash ID -> JSON ACCOUNT -> size, because an expiry runs no script
+surplus = function()
+    local ENTRIES, SUMS, INDEX = 'work:surplus', 'work:surplus:bytes', 'work:surplus:in:'
+    local STEP, MEMORY_STEP_BYTES, RECHECK_MS = 100, 262144, 3600000
+    local NEEDED_MS = 10000 -- as in quota.lua
+    local DUE, now = unfetched().DUE, (clock())
+    local t = {}
+    surplus = function()
+        return t
+    end
+
+    -- ---- the accounts ----
+
+    function t.sum(account)
+        return tonumber(call('HGET', SUMS, account)) or 0
+    end
+
+    function t.first(account)
+        return call('ZRANGE', INDEX .. account, 0, 0)[1]
+    end
+
+    local function sizes_of(id)
+        local r = call('HMGET', 'job:' .. id, 'state', 'bytes', 'blob', 'written', 'sender', 'blobs', 'raised')
+        local result, input = r[1] == 'completed' and not r[4] and tonumber(r[2]) or 0, call('STRLEN', 'in:' .. id)
+        local uploads = r[6] and (r[1] ~= 'completed' or r[7]) and 0 or nil
+        local sizes = {all = 0, disk = r[3] and result or uploads, uploads = uploads, inputs = input > 0 and input or nil}
+        if r[5] and result + input > 0 then
+            sizes['key:' .. r[5]] = result + input
+        end
+        return sizes
+    end
+
+    -- A sender's failed jobs come first, because the uploads that they keep still count in quota.lua.
+    local function list(id, till)
+        local sizes = sizes_of(id)
+        call('HSET', ENTRIES, id, cjson.encode(sizes))
+        for account, bytes in pairs(sizes) do
+            call('ZADD', INDEX .. account, sizes.inputs and string.find(account, '^key:') and 0 or till, id)
+            call('HINCRBY', SUMS, account, string.format('%d', bytes))
+        end
+    end
+
+    -- Returns the sizes that were listed.
+    local function unlist(id)
+        local sizes = cjson.decode(call('HGET', ENTRIES, id) or '{}')
+        call('HDEL', ENTRIES, id)
+        for account, bytes in pairs(sizes) do
+            call('ZREM', INDEX .. account, id)
+            if call('HINCRBY', SUMS, account, string.format('%d', -bytes)) == 0 then
+                call('HDEL', SUMS, account)
+            end
+        end
+        return sizes
+    end
+
+    -- Unlists a job or group. Returns its place in the order of eviction if it is surplus; a group follows its members.
+    local function take(id)
+        local sizes, job = unlist(id), call('HMGET', 'job:' .. id, 'kept-until', 'sender', 'spare')
+        local till = job[1] or call('HGET', 'set:' .. id, 'kept-until')
+        local regular = till and needs().regular_till(id)
+        call('ZREM', DUE, id)
+        if till and regular <= now then
+            return till + (job[1] and 0 or 1)
+        elseif till then
+            call('ZADD', DUE, regular < math.huge and regular or now + RECHECK_MS, id)
+        end
+        if job[2] and not job[3] and sizes['key:' .. job[2]] then
+            fetched().rejoin_quota(id, job[2], sizes['key:' .. job[2]])
+        end
+    end
+
+    -- Lists one step of what has become surplus, and unlists what has changed or expired. Returns whether more is due.
+    function t.review()
+        local expired = call('ZRANGEBYSCORE', INDEX .. 'all', '-inf', now, 'LIMIT', 0, STEP)
+        local due = call('ZRANGEBYSCORE', DUE, '-inf', now, 'LIMIT', 0, STEP)
+        for _, id in ipairs(expired) do
+            unlist(id)
+        end
+        for _, id in ipairs(due) do
+            local till = take(id)
+            if till then
+                list(id, till)
+            end
+        end
+        return #expired == STEP or #due == STEP
+    end
+
+    -- ---- eviction ----
+
+    -- Adds the job's input blobs to `freed` if nothing else needs them. A client may have uploaded one again, which
+    -- only its file's time shows, so the name is followed by the least age in ms for a deletion.
+    local function release_inputs(id, blobs, sender, freed)
+        needs().set(id, blobs .. ' ' .. unfetched().rerun_names(blobs), nil)
+        for name in string.gmatch(blobs, '%S+') do
+            if tonumber(call('ZSCORE', 'quota:kept:' .. sender, name) or 0) <= now + NEEDED_MS then -- it has expired
+                call('ZADD', 'quota:kept:' .. sender, 'XX', 0, name)
+            end
+            if call('EXISTS', 'blob:' .. name, 'blob:rerun-' .. name, 'job:' .. string.sub(name, 1, 36)) == 0 then
+                freed[#freed + 1] = name .. ' ' .. call('HGET', unfetched().SETTINGS, 'blob-ttl')
+            end
+        end
+    end
+
+    local function delete_job(id, freed)
+        local r = call('HMGET', 'job:' .. id, 'blob', 'own', 'blobs', 'sender', 'group', 'state', 'raised')
+        local has_inputs = r[6] ~= 'completed' or r[7]
+        rare().input_drop(id)
+        call('DEL', 'job:' .. id, 'out:' .. id)
+        rare().unlist({id})
+        call('ZADD', 'quota:kept:' .. (r[4] or ''), 'XX', 0, id)
+        release_inputs(id, has_inputs and r[3] or '', r[4] or '', freed)
+        for name in string.gmatch((r[1] or '') .. ' ' .. (r[6] == 'failed' and r[2] or ''), '%S+') do
+            call('ZADD', 'spent', now, name)
+            freed[#freed + 1] = call('EXISTS', 'blob:' .. name) == 0 and name or nil
+        end
+        if r[5] and call('EXISTS', 'set:' .. r[5]) == 1 then
+            call('HINCRBY', 'set:' .. r[5], 'evicted', 1)
+        end
+    end
+
+    -- Evicts the first of an account, or only unlists it if it is needed again. Returns whether there was one.
+    -- freed: gets the blobs that can be deleted at once, as reclaim.lua answers them; optional.
+    function t.evict_first(account, freed)
+        local id = t.first(account)
+        local is_surplus = id and call('ZREM', INDEX .. account, id) and take(id)
+        if is_surplus and call('EXISTS', 'job:' .. id) == 1 then
+            delete_job(id, freed or {})
+        elseif is_surplus then
+            call('DEL', 'set:' .. id, 'set-ends:' .. id, 'set-ends:' .. id .. ':replaced')
+        end
+        return id ~= nil
+    end
+
+    -- Evicts up to one step, for as long as is_short(freed). Returns whether the account has shrunk, and `freed`.
+    local function evict(account, is_short)
+        local count, freed = 0, {}
+        while count < STEP and is_short(freed) and t.evict_first(account, freed) do
+            count = count + 1
+        end
+        return count > 0, freed
+    end
+
+    -- Evicts up to one step while the account has more than `max` bytes. Returns whether it has shrunk.
+    function t.trim(account, max)
+        return evict(account, function()
+            return t.sum(account) > max
+        end)
+    end
+
+    -- Frees some of Redis' memory. Returns false if no surplus is left.
+    function t.free_memory()
+        local bytes, has_more = 0, t.review()
+        return evict('all', function()
+            local is_short, id = bytes < MEMORY_STEP_BYTES, t.first('all') or ''
+            bytes = bytes + call('STRLEN', 'out:' .. id) + call('STRLEN', 'in:' .. id)
+            return is_short
+        end) or has_more
+    end
+
+    -- Frees up to `wanted` bytes of blobs; only those of unknown size if the others cannot amount to `needed`. After
+    -- one of unknown size the caller must measure again. Returns whether to call again, and the blobs to delete.
+    function t.free_disk(needed, wanted)
+        local retention = call('HGET', unfetched().SETTINGS, 'retention')
+        if not retention or wanted <= 0 then
+            return false
+        end
+        local has_more = t.review()
+        local may_suffice, max = t.sum('disk') + archives().sum() >= needed, t.sum('disk') - wanted
+        local has_evicted, names = evict(may_suffice and 'disk' or 'uploads', function(freed)
+            return t.sum('disk') > max and not string.find(table.concat(freed), ' ')
+        end)
+        if has_evicted or has_more or not may_suffice then
+            return has_evicted or has_more, names
+        end
+        local name = archives().drop_oldest(now - retention)
+        return name ~= nil, {name}
+    end
+
+    return t
+end

@@ -1,0 +1,234 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Unfetched results outlast their regular time, and are then the first to go when something is short."""
+
+import json
+
+import pytest
+import store_scripts
+from store_scripts import DAY, KEPT_MAX, LONG, complete, make_pending, new_set_id, run_tasks, server, store  # noqa: F401
+
+# ruff: noqa: F811  (the fixtures are imported)
+
+PROGRAM = json.dumps({"blobs": ["program"]})
+
+
+@pytest.fixture(autouse=True)
+def programs(monkeypatch, store):
+    monkeypatch.setattr(store_scripts, "KIND", "run")
+    trim(store)
+
+
+def trim(store, kept_max=KEPT_MAX, disk_max=-1, is_short=0):
+    while store.call("trim_surplus", 30 * DAY, DAY, DAY, kept_max, disk_max, is_short)[1]:
+        pass
+
+
+def make_group(store, name="fits", retain=-1):
+    group = new_set_id(store)
+    assert store.call("group_make", group, name, DAY, "", 0, "", "", "", "", 1, retain)[0] == "ok"
+    return group
+
+
+def done(store, is_blob=False, **more):
+    return complete(store, make_pending(store, **more), is_blob=is_blob)
+
+
+def failed(store, kept_max=KEPT_MAX, **more):
+    job = make_pending(store, **more)
+    store.fail(store.leased(job), why="permanent", kept_max=kept_max)
+    return job
+
+
+def days_left(store, *keys):
+    return {round(store.ttl(key) / DAY) for key in keys}
+
+
+def are_kept(store, *jobs):
+    return [bool(store.state(job)) for job in jobs]
+
+
+def pass_weekend(store):
+    """Moves the stored times three days back."""
+    run_tasks(store)
+    for key in store.r.keys("job:*") + store.r.keys("set:*"):
+        for field in {b"finished", b"closed", b"expires", b"kept-until"} & set(store.r.hkeys(key)):
+            store.r.hincrby(key, field, -3 * DAY)
+    for key in "work:unfetched:due", "work:surplus:in:all", "quota:kept:ann", "said", *store.r.keys("said-kept:*"):
+        for member, score in store.r.zrange(key, 0, -1, withscores=True):
+            store.r.zadd(key, {member: max(0, score - 3 * DAY)})
+
+
+def admit(store, name, size, what="job"):
+    return store.call("quota", "admit", "ann", 0, 1000, DAY, what, name, "", size)[1].split()[2]
+
+
+def pending_of_ann(store, **more):
+    job = store_scripts.Job(store, **more)
+    assert admit(store, job.id, 1) == "a"
+    assert store.create(job) == store.accept(job) == "ok"
+    store.r.hset(f"job:{job.id}", "sender", "ann")
+    return job
+
+
+@pytest.mark.parametrize("name", ["fits", ""])
+@pytest.mark.parametrize("is_closed_first", [True, False])
+def test_group__has_its_time_before_any_background_task_runs(store, name, is_closed_first):
+    group = make_group(store, name)
+    bad, good = make_pending(store, group=group, refs=PROGRAM), make_pending(store, group=group)
+    if is_closed_first:
+        store.close_set(group)
+    store.fail(store.leased(bad), why="permanent")
+    complete(store, good)
+    if not is_closed_first:
+        store.close_set(group)
+    keys = f"job:{good.id}", f"out:{good.id}", f"in:{bad.id}", "blob:program", f"set:{group}", f"set-ends:{group}"
+    assert days_left(store, *keys) == {30}
+    run_tasks(store)
+    assert days_left(store, *keys) == {30}
+
+
+def test_single_job__is_kept_but_not_its_key_for_reuse(store):
+    job = done(store, idem="reuse:a.0", digest="d")
+    assert days_left(store, f"job:{job.id}", f"out:{job.id}") == {30} and days_left(store, "idem:reuse:a.0") == {1}
+
+
+@pytest.mark.parametrize(("kind", "retain", "days"), [("hash", -1, 1), ("run", 0, 1), ("run", 3 * DAY, 3), ("image", -1, 30)])
+def test_kind_and_retain__decide_the_time(store, monkeypatch, kind, retain, days):
+    monkeypatch.setattr(store_scripts, "KIND", kind)
+    group = make_group(store, retain=retain)
+    job = done(store, group=group)
+    store.close_set(group)
+    run_tasks(store)
+    assert days_left(store, f"job:{job.id}", f"set:{group}") == {days}
+
+
+def test_build_of_packages__has_the_regular_time(store):
+    job = make_pending(store)
+    store.r.hset(f"job:{job.id}", "params0", '{"env":"python3","build":"requirements"}')
+    assert days_left(store, f"job:{complete(store, job).id}") == {1}
+
+
+@pytest.mark.parametrize("mark", [(), (1 << 20,)])
+def test_fetched_or_deleted_result__returns_to_the_regular_time(store, mark):
+    old = done(store, is_blob=True)
+    pass_weekend(store)
+    trim(store)
+    new = done(store)
+    for job in old, new:
+        assert "completed" in store.call("discard", job.id, *mark)[1]
+    trim(store)
+    assert days_left(store, f"job:{old.id}") == {0} and days_left(store, f"job:{new.id}") == {1}
+    assert not store.r.keys("work:surplus*") and not store.r.exists("work:unfetched:due")
+
+
+def test_cancelled_job__keeps_its_program_from_expiring_but_not_from_a_delete(store):
+    store.cancel(make_pending(store, refs=PROGRAM))
+    assert store.call("blobs_needed", 1e-6, "program", "other") == ["ok", "program"]
+    assert store.call("blobs_needed", 0, "program") == ["ok"]
+
+
+def test_short_disk__evicts_the_oldest_surplus_then_fetched_results_and_nothing_else(store):
+    first, small = done(store, is_blob=True), done(store)
+    pass_weekend(store)
+    second = done(store, is_blob=True)
+    pass_weekend(store)
+    fetched, young = done(store, is_blob=True), done(store, is_blob=True)
+    store.call("discard", fetched.id, 1 << 20)
+    assert store.call("reclaim", "disk", 4 * len(LONG), 4 * len(LONG)) == ["ok", 0]
+    for job in first, second, fetched:
+        assert store.call("reclaim", "disk", 1, 1) == ["ok", 1, job.blob]
+    assert store.call("reclaim", "disk", 1, 1)[1] == 0
+    assert are_kept(store, first, second, small, young) == [False, False, True, True]
+
+
+def test_nearly_full_disk__leaves_surplus_its_share(store):
+    jobs = [done(store, is_blob=True) for _ in range(3)]
+    pass_weekend(store)
+    trim(store)
+    trim(store, disk_max=len(LONG))
+    assert sum(are_kept(store, *jobs)) == 1 and len(store.call("spent", 10)[1:]) == 2
+
+
+@pytest.mark.parametrize("free", [lambda store: trim(store, is_short=1), lambda store: store.call("reclaim", "redis"),
+                                  lambda store: store.call("overdue", "me", DAY, 1)])
+def test_short_memory__evicts_surplus_and_leaves_no_key(store, free):
+    group = make_group(store)
+    old = done(store, group=group), failed(store, group=group, refs=PROGRAM)
+    store.close_set(group)
+    pass_weekend(store)
+    young = done(store)
+    free(store)
+    assert are_kept(store, *old, young) == [False, False, True]
+    assert not [key for start in ("work:surplus", "set", "in:", "blob:", "kept") for key in store.r.keys(start + "*")]
+
+
+def test_retry__protects_its_whole_group_from_eviction(store):
+    group = make_group(store)
+    good, bad = done(store, group=group), failed(store, group=group)
+    store.close_set(group)
+    pass_weekend(store)
+    trim(store)
+    assert store.call("retry", bad.id)[0] == "ok"
+    trim(store, is_short=1)
+    complete(store, bad)
+    trim(store, is_short=1)
+    assert are_kept(store, good, bad) == [True, True]
+    pass_weekend(store)
+    trim(store, is_short=1)
+    assert are_kept(store, good, bad) == [False, False]
+
+
+def test_expired_surplus__leaves_the_accounts(store):
+    done(store, is_blob=True)
+    pass_weekend(store)
+    trim(store)
+    assert store.stats()["reclaimable"] == len(LONG)
+    for _ in range(10):
+        pass_weekend(store)
+    trim(store)
+    assert not store.r.keys("work:surplus*")
+
+
+def test_bytes_of_a_key__evict_only_its_own_surplus_and_only_as_needed(store):
+    old, foreign = [complete(store, pending_of_ann(store)) for _ in range(2)], done(store)
+    assert admit(store, "a", 500) == "b"
+    pass_weekend(store)
+    assert admit(store, "a", 500) == "a" and sum(are_kept(store, *old)) == 1
+    assert admit(store, "b", 501) == "b" and are_kept(store, *old, foreign) == [False, False, True]
+
+
+def test_bytes_of_a_key__are_freed_of_an_upload_that_only_surplus_needs(store):
+    assert admit(store, "program", 500, "upload") == "a"
+    good, bad = complete(store, pending_of_ann(store)), pending_of_ann(store, refs=PROGRAM)
+    store.fail(store.leased(bad), why="permanent")
+    pass_weekend(store)
+    assert admit(store, "a", 550) == "a" and are_kept(store, good, bad) == [True, False]
+
+
+def test_input_of_a_new_failure__displaces_that_of_surplus(store):
+    old = failed(store)
+    pass_weekend(store)
+    trim(store, kept_max=10)
+    new = failed(store, kept_max=10)
+    trim(store, kept_max=10)
+    assert are_kept(store, old) == [False] and store.call("retry", new.id)[0] == "ok"
+
+
+def test_output_that_was_not_archived_before_the_weekend__is_offered_once_more(store):
+    lease = store.leased(make_pending(store))
+    store.call("output_append", lease.job.id, lease.fence, 1, 0, "log", 100, 100)
+    store.finish(lease)
+    pass_weekend(store)
+    assert store.call("output_archive", "due", "completed", 9) == ["ok", lease.job.id]
+    store.r.zadd("said", {lease.job.id: store.now()})
+    assert store.call("output_archive", "due", "completed", 9) == ["ok"] and not store.r.exists("said")
+
+
+def test_old_output__stays_until_newer_output_or_the_disk_needs_its_space(store):
+    for name in "a", "b":
+        store.call("output_archive", "keep", "other", name, 10, 30, DAY)
+    pass_weekend(store)
+    for name in "c", "d":
+        store.call("output_archive", "keep", "completed", name, 10, 30, DAY)
+    assert store.call("spent", 9) == ["ok", "a"] and days_left(store, "blob:b") == {30}
+    assert [store.call("reclaim", "disk", 1, 1) for _ in range(2)] == [["ok", 1, "b"], ["ok", 0, "b"]]
