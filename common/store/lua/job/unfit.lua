@@ -324,7 +324,8 @@ local function advise_on_disks()
     local sentence = host .. ' lacks ' .. (fault or doubt or '')
     local left_ms = doubt and learned.disks.short_since and learned.disks.short_since + q.unfit_ms - now or 0
     if fault then -- it waits without a limit
-        return has_other(nil, true) and leave_to_others('fits', sentence) or pass(delay_ms, DELAY, none_fits .. sentence)
+        return has_other(nil, true) and leave_to_others('fits', sentence) or
+            pass(delay_ms, DELAY, none_fits .. sentence)
     elseif doubt and has_other(has_better_disk, lack_here(job)) then
         return leave_to_others('fits', sentence)
     elseif left_ms > 0 then

@@ -40,7 +40,8 @@ local function disks()
     function t.fault(worker, job)
         local tmp, blobs = used(worker, job)
         local cause = tmp.error or blobs.error
-        return cause and 'a working disk (' .. cause .. ')' or tmp.noexec and (met_by(job) or {}).exec == 'certain' and NOEXEC
+        return cause and 'a working disk (' .. cause .. ')' or
+            tmp.noexec and (met_by(job) or {}).exec == 'certain' and NOEXEC
     end
 
     -- Returns what the worker lacks, if the job would probably meet its error again there.
@@ -90,8 +91,8 @@ local function disks()
         return not met.is_own
     end
 
-    -- Whether to repeat the run on a disk that seems no better now: another job may have filled it for a moment. Our own
-    -- errors are retried anyway.
+    -- Whether to repeat the run on a disk that seems no better now: another job may have filled it for a moment.
+    -- Our own errors are retried anyway.
     function t.deserves_repeat(q, job)
         local met = met_by(job)
         return q.disk_error.is_of_program and not met.is_measured and met.strikes == 1 and met.runs <= STRIKES_MAX
