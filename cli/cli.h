@@ -23,6 +23,8 @@ enum option_type {
     OPTION_FLAG,
     OPTION_TEXT,
     OPTION_FILE,     /* a text that the shell completes to a file's name */
+    OPTION_TEXTS,    /* a text that may be repeated; line_next gives each */
+    OPTION_FILES,    /* likewise, a file */
     OPTION_COUNT,    /* a whole number from min to max */
     OPTION_SECONDS,  /* a duration in whole seconds, from min to max; line_count gives it */
     OPTION_INTERVAL, /* a duration in seconds that may have a fraction; line_real gives it */
@@ -38,6 +40,8 @@ struct option {
     const char      *words; /* "png jpeg": what the shell offers; NULL */
 };
 
+static inline bool option_is_file(const struct option *o) { return o->type == OPTION_FILE || o->type == OPTION_FILES; }
+
 enum operand_kind { OPERAND_NONE, OPERAND_FILE, OPERAND_JOB, OPERAND_WORD, OPERAND_VERB };
 
 struct verb {
@@ -51,6 +55,7 @@ struct verb {
     const char          *words;                      /* OPERAND_WORD: the choices for the first one */
     bool                 takes_program;              /* behind "--" stands a program with its arguments */
     bool                 is_offline;                 /* needs no gateway: cli_http is NULL */
+    bool                 is_launcher;                /* launcher/fleet runs it, which takes no common option */
     bool                 is_hidden;
     bool                 prunes; /* after its success, vouchers may no longer be needed (client/vouchers.h) */
     enum outcome (*run)(struct cli *cli);
@@ -90,13 +95,14 @@ struct line {
                                  * NULL: there was no "--", or the verb takes no program */
     struct given      *given; /* in the order of the command line */
     int                given_count;
+    const char        *unknown_option; /* the word of argv that line_parse has refused as one, or NULL */
 };
 
 /* Reads argv into out, which line_free ends. False: why says what is wrong with it. */
 bool line_parse(const struct verb *const *verbs, int argc, char **argv, struct line *out, struct fault *why) MUST_CHECK;
 void line_free(struct line *line);
 
-/* Warns of each value that a later one overrides. The help of an option for line_next must say "may be repeated". */
+/* Warns of each value that a later one overrides. */
 void line_warn_of_repeats(const struct line *line);
 
 bool        line_has(const struct line *line, int option);

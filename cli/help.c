@@ -56,7 +56,7 @@ void help_print(FILE *to, const struct verb *const *verbs, const struct verb *ve
     print_verb(to, verb);
     if (verb->subverbs)
         print_subverbs(to, verb);
-    if (verb->run != verb_up.run) /* the launcher's verbs refuse them */
+    if (!verb->is_launcher)
         print_options(to, common_options);
 }
 

@@ -144,10 +144,11 @@ static bool take_option(struct parser *p, int option, const char *value, struct 
 }
 
 /* The message omits a value after "=", which may be a secret. */
-static bool refuse_option(const struct line *line, const char *word, struct fault *why)
+static bool refuse_option(struct line *line, const char *word, struct fault *why)
 {
     int len = strcspn(word, "=") < 40 ? (int)strcspn(word, "=") : 40;
 
+    line->unknown_option = word;
     if (line->verb && line->verb->takes_program && line->operand_count)
         fault_set(why, ERR_PARAM, "'%.*s' is no option of '%s'; a program and its options come after \"--\"", len, word,
                   line->verb->name);
@@ -274,7 +275,7 @@ bool line_parse(const struct verb *const *verbs, int argc, char **argv, struct l
 /* A key, a URL or a variable may be a secret. */
 static bool may_show(const struct line *line, const struct given *given)
 {
-    return option_row(line, given->option)->type == OPTION_FILE ||
+    return option_is_file(option_row(line, given->option)) ||
            (given->option != OPTION_KEY && !strpbrk(given->value, "=@") && !starts_with(given->value, "http"));
 }
 
@@ -284,7 +285,8 @@ void line_warn_of_repeats(const struct line *line)
         const struct given  *given = &line->given[i];
         const struct option *row = option_row(line, given->option);
 
-        if (!strstr(row->help, "may be repeated") && strcmp(given->value, line_text(line, given->option, "")) != 0)
+        if (row->type != OPTION_TEXTS && row->type != OPTION_FILES &&
+            strcmp(given->value, line_text(line, given->option, "")) != 0)
             complain("only the last --%s counts, so %.300s is ignored; give the option once", row->name,
                      may_show(line, given) ? given->value : "an earlier one");
     }

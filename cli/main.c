@@ -109,18 +109,18 @@ static void fill_standard(void)
             (void)!open("/dev/null", fd == STDIN_FILENO ? O_WRONLY : O_RDONLY); /* it gets the lowest number */
 }
 
-/* Other schedulers have options for what are parameters here. refusal: from line_parse; it starts with the option. */
-static void suggest_param(const struct verb *verb, const char *refusal)
+/* Other schedulers have options for what are parameters here. */
+static void suggest_param(const struct verb *verb, const char *option)
 {
-    static const char *const examples[][2] = {{"'--cores'", "cores=2"},      {"'--cpus'", "cores=2"},
-                                              {"'--memory'", "memory=12G"},  {"'--mem'", "memory=12G"},
-                                              {"'--timeout'", "timeout=6h"}, {"'--time'", "timeout=6h"},
-                                              {"'--pool'", "pool=NAME"},     {"'--partition'", "pool=NAME"},
-                                              {"'--queue'", "pool=NAME"},    {"'--memory-max'", "memory_max=64G"}};
+    static const char *const examples[][2] = {{"--cores", "cores=2"},      {"--cpus", "cores=2"},
+                                              {"--memory", "memory=12G"},  {"--mem", "memory=12G"},
+                                              {"--timeout", "timeout=6h"}, {"--time", "timeout=6h"},
+                                              {"--pool", "pool=NAME"},     {"--partition", "pool=NAME"},
+                                              {"--queue", "pool=NAME"},    {"--memory-max", "memory_max=64G"}};
 
     for (const struct option *o = verb ? verb->options : NULL; o && o->name; o++)
         for (size_t i = 0; !strcmp(o->name, "param") && i < sizeof examples / sizeof *examples; i++)
-            if (starts_with(refusal, examples[i][0]))
+            if (span_is(option, strcspn(option, "="), examples[i][0]))
                 complain("a job asks for that with a parameter, as in --param %s", examples[i][1]);
 }
 
@@ -137,7 +137,8 @@ int main(int argc, char **argv)
         o = run(&cli);
     } else {
         o = give_up(EXIT_USAGE, "%s", why.detail);
-        suggest_param(cli.line.verb, why.detail);
+        if (cli.line.unknown_option)
+            suggest_param(cli.line.verb, cli.line.unknown_option);
     }
     if ((fflush(stdout) || ferror(stdout)) && !o)
         o = give_up(EXIT_LOCAL, "output: %s", strerror(errno));

@@ -466,9 +466,12 @@ static bool read_problem(struct exchange *x, const char *url)
     const char      *detail = json_string_value(json_object_get(doc, "detail"));
 
     if (code && detail) {
+        char head[sizeof t->code + 16];
+
         snprintf(t->code, sizeof t->code, "%s", code);
         t->error = error_of(code, json_string_value(json_object_get(doc, "subject")), detail);
-        set_outcome(t, t->outcome, "%d %s: %s%s", t->status, code, detail, http_upgrade_advice(detail));
+        t->detail_at = (size_t)snprintf(head, sizeof head, "%d %s: ", t->status, t->code);
+        set_outcome(t, t->outcome, "%s%s%s", head, detail, http_upgrade_advice(detail));
     } else {
         set_outcome(t, t->outcome, "%s answered %d, and not as a gateway does", url, t->status);
     }

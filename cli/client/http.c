@@ -203,16 +203,16 @@ int64_t http_limit_wait(struct http *h, int64_t retry_after_ms, const char *reas
 static void advise_on_key(const struct http *h, struct transfer *t)
 {
     bool   is_general = t->error == ERR_KEY_UNKNOWN;
-    size_t len = is_general ? strcspn(t->reason, ":") : strlen(t->reason);
+    size_t len = is_general ? t->detail_at : strlen(t->reason);
     char  *end = t->reason + len;
 
     if (!h->bearer)
         snprintf(end, sizeof t->reason - len,
                  "%s; set MILLRACE_API_KEY or give --key @FILE. The fleet's operator makes keys with `millrace key new`",
-                 is_general ? ": this gateway needs a key, and none was sent" : "");
+                 is_general ? "this gateway needs a key, and none was sent" : "");
     else if (is_general)
         snprintf(end, sizeof t->reason - len,
-                 ": the gateway does not know the key from %s; check that it is this fleet's key and not its hash, or ask "
+                 "the gateway does not know the key from %s; check that it is this fleet's key and not its hash, or ask "
                  "the fleet's operator for a new one", h->key_source);
     else
         snprintf(end, sizeof t->reason - len, "; the key is from %s. Ask the fleet's operator for another one",

@@ -95,6 +95,7 @@ struct transfer {
     char         code[32];  /* the problem's code ("not-found"); "" */
     enum err     error;     /* the row of its code and subject; ERR_OK without a code */
     char         reason[REASON_BYTES]; /* one line for people: "404 not-found: there is no such job" */
+    size_t       detail_at;            /* with a code: where the problem's detail starts in reason */
     struct buf   answer;               /* owned: what went nowhere else; at most 16 MiB, a NUL behind it */
     uint64_t     received;             /* bytes that went into the file or descriptor, growing while it runs */
     uint64_t     sent;                 /* bytes of the body, growing while it runs; back to 0 with each attempt */

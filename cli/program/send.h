@@ -14,16 +14,16 @@ enum { PROGRAM_WITH, PROGRAM_PACKAGES, PROGRAM_SET, PROGRAM_ENVIRONMENT, PROGRAM
 
 /* clang-format off */
 #define PROGRAM_ROWS(first) \
-    [(first) + PROGRAM_WITH] = {"with", 'w', OPTION_FILE, "PATH", \
+    [(first) + PROGRAM_WITH] = {"with", 'w', OPTION_FILES, "PATH", \
         "a file, folder or s3:// address that the program needs; may be repeated", 0, 0, NULL}, \
     [(first) + PROGRAM_PACKAGES] = {"packages", 0, OPTION_FILE, "PATH", \
         "its Python packages: a virtual environment, requirements.txt, pyproject.toml, a lock, or a PEP 723 script", \
         0, 0, NULL}, \
-    [(first) + PROGRAM_SET] = {"set", 0, OPTION_TEXT, "NAME[=VALUE]", \
+    [(first) + PROGRAM_SET] = {"set", 0, OPTION_TEXTS, "NAME[=VALUE]", \
         "a variable for the program; NAME alone passes on its value here; may be repeated", 0, 0, NULL}, \
     [(first) + PROGRAM_ENVIRONMENT] = {"env", 'e', OPTION_TEXT, "NAME", \
         "the environment to run in (the first one, or the first that fits --packages)", 0, 0, NULL}, \
-    [(first) + PROGRAM_PARAM] = {"param", 'p', OPTION_TEXT, "NAME=VALUE", \
+    [(first) + PROGRAM_PARAM] = {"param", 'p', OPTION_TEXTS, "NAME=VALUE", \
         "a parameter of each job, as timeout=6h, memory=12G (one hour, 4 GiB), memory_max=64G or pool=NAME; " \
         "may be repeated", 0, 0, NULL}
 /* clang-format on */

@@ -62,7 +62,7 @@ static void put_bash_values(const struct verb *const *verbs, const struct verb *
         printf("    '%s':--%s", v->name, o->name);
         if (o->letter)
             printf("|'%s':-%c", v->name, o->letter);
-        if (o->type == OPTION_FILE)
+        if (option_is_file(o))
             puts(") _millrace_files \"$word\"; return ;;");
         else
             printf(") COMPREPLY=($(compgen -W '%s' -- \"$word\")); return ;;\n", o->words ? o->words : "");
@@ -148,7 +148,7 @@ static void put_zsh_spec(const struct option *o, const char *dashes, const char 
     printf(" \\\n        '*%s%s%s[", dashes, name, o->type == OPTION_FLAG ? "" : *dashes && dashes[1] ? "=" : "+");
     put_zsh(o->help);
     putchar(']');
-    if (o->type == OPTION_FILE)
+    if (option_is_file(o))
         printf(":%s:_files", o->value);
     else if (o->words)
         printf(":%s:(%s)", o->value, o->words);
@@ -241,7 +241,7 @@ static void put_fish_options(const char *condition, const struct option *table)
         printf("complete -c millrace%s -l %s", condition, o->name);
         if (o->letter)
             printf(" -s %c", o->letter);
-        if (o->type == OPTION_FILE)
+        if (option_is_file(o))
             fputs(" -r -F", stdout);
         else if (o->words)
             printf(" -x -a '%s'", o->words);

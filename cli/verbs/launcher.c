@@ -124,6 +124,7 @@ const struct verb verb_up = {
             "environment. The exit status is 1 if the fleet cannot start.\n",
     .options = up_options,
     .is_offline = true,
+    .is_launcher = true,
     .run = run,
 };
 
@@ -139,6 +140,7 @@ const struct verb verb_down = {
     .text = "Running jobs get MILLRACE_GRACE_SECONDS to finish. The others stay in the data folder.\n",
     .options = down_options,
     .is_offline = true,
+    .is_launcher = true,
     .run = run,
 };
 
@@ -164,5 +166,6 @@ const struct verb verb_join = {
     .options = join_options,
     .operands_max = 1,
     .is_offline = true,
+    .is_launcher = true,
     .run = run,
 };

@@ -14,10 +14,10 @@ enum { WITH = BULK_DRY_RUN + 1, PACKAGES, SET, PARAM };
 
 static const struct option options[] = {
     BULK_ROWS,
-    [WITH] = {"with", 'w', OPTION_FILE, "PATH", "a file or folder of the new program; may be repeated", 0, 0, NULL},
+    [WITH] = {"with", 'w', OPTION_FILES, "PATH", "a file or folder of the new program; may be repeated", 0, 0, NULL},
     [PACKAGES] = {"packages", 0, OPTION_FILE, "PATH", "other Python packages, as for run", 0, 0, NULL},
-    [SET] = {"set", 0, OPTION_TEXT, "NAME[=VALUE]", "a variable to add or change; may be repeated", 0, 0, NULL},
-    [PARAM] = {"param", 'p', OPTION_TEXT, "NAME=VALUE",
+    [SET] = {"set", 0, OPTION_TEXTS, "NAME[=VALUE]", "a variable to add or change; may be repeated", 0, 0, NULL},
+    [PARAM] = {"param", 'p', OPTION_TEXTS, "NAME=VALUE",
                "a new memory, memory_max, cores, pool, timeout or attempts, as memory=12G or memory={mem}; may be "
                "repeated",
                0, 0, NULL},

@@ -152,13 +152,12 @@ static void fail(struct slot *slot, const char *code, const char *detail)
 static void fail_refused(struct slot *slot)
 {
     const struct transfer *t = &slot->transfer;
-    const char            *detail = *t->code ? strstr(t->reason, ": ") : NULL;
     bool                   is_denied = t->error == ERR_BUCKET_DENIED || t->error == ERR_BUCKET_UNLISTED;
 
     if (t->status == 401 || (t->status == 403 && !is_denied))
         run_stop(slot->run, RUN_REFUSED, true, "%s", t->reason);
     else
-        fail(slot, *t->code ? t->code : "refused", detail ? detail + 2 : t->reason);
+        fail(slot, *t->code ? t->code : "refused", t->reason + (*t->code ? t->detail_at : 0));
 }
 
 static void submit_soon(struct slot *slot)
