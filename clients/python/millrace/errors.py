@@ -34,6 +34,7 @@ OLD_TEXTS = (  # (code, subject, detail): gateways up to 0.3.0 give no subject, 
     ("not-found", "after", "after names "),
     ("over-limit", "bytes", "this key keeps "),
     ("bad-parameter", "length", ".*( is too long: |: the texts of one job )"),
+    ("bad-parameter", "twice", r"the variable \w+ is set twice"),  # also 0.4.0
 )
 IPYTHON_WITH_NOTES = 8, 15
 

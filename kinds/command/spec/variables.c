@@ -77,7 +77,7 @@ static enum err check_pair(const char *pair, const struct args *args, size_t lat
                              environment->name);
     while ((other = args_next(args, "set", &later)))
         if (has_same_name(pair, other))
-            return fault_set(why, ERR_PARAM, "the variable %s is set twice", name);
+            return fault_set(why, ERR_SET_TWICE, "the variable %s is set twice", name);
     return ERR_OK;
 }
 

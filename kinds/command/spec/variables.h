@@ -7,7 +7,8 @@
 
 #include "kinds/command/spec/list.h"
 
-/* Refuses malformed and repeated names, and those that the sandbox or the operator's environment sets. ERR_PARAM. */
+/* Refuses malformed and repeated names, and those that the sandbox or the operator's environment sets. ERR_PARAM,
+ * ERR_SET_TWICE. */
 enum err variables_check(const struct args *args, const struct command *environment, struct fault *why) MUST_CHECK;
 
 /* True if the environment's preloaded interpreter has read one of the variables already, when it started. */

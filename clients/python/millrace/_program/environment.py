@@ -33,7 +33,7 @@ HERE = "{}.{}".format(*sys.version_info[:2])
 ARGUMENTS = ["python3", program.RUNNER, "{in}", "{out}"]
 REPORT_SECONDS = 10  # time that new workers may need to report an interpreter's versions
 RESTART_SECONDS = 30  # the same for a worker that restarts
-RESERVED_VARIABLE = "MILLRACE_TRIAL"
+TRIAL_VARIABLE = "MILLRACE="
 NO_JOB = "00000000-0000-7000-8000-000000000000"
 MISSING_NAME = re.compile(r"(?:name|local variable) '(\w+)' is not defined")
 
@@ -105,11 +105,11 @@ class Environment:
 
     def check_variables(self) -> None:
         """Raises ValueError if the gateway would refuse them. It checks them in order, and the trial job cannot be
-        accepted: its last variable is reserved."""
+        accepted: it sets its last variable twice."""
         if variables := self._variables.parameter():
-            trial = {"env": self.name, "arg": ARGUMENTS, "set": [*variables, f"{RESERVED_VARIABLE}="]}
+            trial = {"env": self.name, "arg": ARGUMENTS, "set": [*variables, TRIAL_VARIABLE, TRIAL_VARIABLE]}
             for reply in self._client.submit_lines([{"kind": "run", "params": trial, "input": "-"}], None):
-                if not isinstance(reply, Refused) or RESERVED_VARIABLE in reply.detail:
+                if not isinstance(reply, Refused) or reply.subject == "twice":
                     continue
                 if reply.status == 413 or reply.subject == "length":
                     raise ValueError(f"the variables are too long, and {self._variables.longest()} is the longest: "
