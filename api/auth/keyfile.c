@@ -87,6 +87,18 @@ static bool read_pools(struct key *key, const char *value)
     return key->pool_count > 0;
 }
 
+static bool read_environments(struct key *key, const char *value)
+{
+    key->environments = xstrdup(value);
+    return *value && *value != ',' && !strstr(value, ",,") && value[strlen(value) - 1] != ',' && !strchr(value, '=');
+}
+
+static bool read_commands(struct key *key, const char *value)
+{
+    key->has_no_commands = !strcmp(value, "none");
+    return key->has_no_commands;
+}
+
 static const struct {
     const char *name;
     bool (*read)(struct key *key, const char *value);
@@ -99,7 +111,10 @@ static const struct {
     {"weight", read_weight, "a whole number from 1 to 1000"},
     {"slots", read_slots, "a whole number from 1 to 10000"},
     {"pools", read_pools, POOL_NAMES_WANTED},
+    {"environments", read_environments, "names with commas between, such as python3,builder"},
+    {"commands", read_commands, "only the value none"},
 };
+#define FIRST_OPTIONS 6 /* of release 0.3.0. Older files may have the others in comments, such as "# pools=" */
 #define OPTION_COUNT (sizeof options / sizeof *options)
 
 /* seen: a bit for each option already read from this line. */
@@ -120,8 +135,8 @@ static enum err read_option(struct key *key, char *text, unsigned *seen, struct 
                    : fault_set(why, ERR_CONFIG, "%s= takes %s", text, options[i].wants);
     }
     return fault_set(why, ERR_CONFIG,
-                     "there is no option '%.40s': a role is followed by expires=, weight=, slots=, pools=, rate=, "
-                     "waiting= or bytes=",
+                     "there is no option '%.40s': a role is followed by expires=, weight=, slots=, pools=, "
+                     "environments=, commands=, rate=, waiting= or bytes=",
                      text);
 }
 
@@ -221,7 +236,7 @@ static bool has_rights(const char *comment)
                 return true;
         for (size_t i = 0; strchr(BLANKS ":#", *at) && i < OPTION_COUNT; i++)
             if (starts_with(at + 1, options[i].name) && at[1 + strlen(options[i].name)] == '=' &&
-                (*at == ':' || options[i].read != read_pools)) /* up to release 0.3.0, "# pools=" was any comment */
+                (*at == ':' || i < FIRST_OPTIONS))
                 return true;
     }
     return false;
@@ -289,7 +304,8 @@ static enum err check_program_key(const struct key *key, struct fault *why)
                          "every key of this file may send programs, which the role %s may not; remove the line, or "
                          "use MILLRACE_API_KEY_FILE",
                          roles[key->role]);
-    if (key->quota.rate || key->quota.waiting || key->quota.bytes || key->weight || key->slots)
+    if (key->quota.rate || key->quota.waiting || key->quota.bytes || key->weight || key->slots || key->environments ||
+        key->has_no_commands)
         return fault_set(why, ERR_CONFIG,
                          "expires= and pools= are the only options of this file; limits need MILLRACE_API_KEY_FILE");
     return ERR_OK;
@@ -358,6 +374,25 @@ static enum err check_repeats(struct key *keys, int count, int *line, struct fau
 /* 0 means that no value was written. */
 static int64_t lowest(int64_t a, int64_t b) { return !a || (b && b < a) ? b : a; }
 
+/* Gives all keys of one name the environments= of each, and commands=none if one has it. */
+static void share_programs(struct key *keys, int count)
+{
+    struct buf all = {0};
+    bool       has_no_commands = false;
+
+    for (int i = 0; i < count; i++) {
+        has_no_commands |= keys[i].has_no_commands;
+        if (keys[i].environments)
+            buf_printf(&all, "%s%s", all.len ? "," : "", keys[i].environments);
+    }
+    for (int i = 0; i < count; i++) {
+        free(keys[i].environments);
+        keys[i].environments = all.len ? xstrdup(all.data) : NULL;
+        keys[i].has_no_commands = has_no_commands;
+    }
+    buf_free(&all);
+}
+
 /* weight= and slots= belong to the name: each of its keys gets the lowest that any of them has. Reorders the keys. */
 static void share_by_name(struct key *keys, int count)
 {
@@ -373,6 +408,7 @@ static void share_by_name(struct key *keys, int count)
             keys[i].weight = weight ? weight : 1;
             keys[i].slots = slots;
         }
+        share_programs(keys + first, end - first);
     }
 }
 
@@ -454,7 +490,9 @@ enum err keyfile_read(const char *setting, const char *path, unsigned flags, str
 
 void keys_free(struct key *keys, int count)
 {
-    for (int i = 0; i < count; i++)
+    for (int i = 0; i < count; i++) {
         free(keys[i].name);
+        free(keys[i].environments);
+    }
     free(keys);
 }

@@ -41,6 +41,9 @@ struct key {
 
     char pools[POOLS_MAX][POOL_BYTES]; /* that the sender's jobs may use */
     int  pool_count;                   /* 0: all */
+
+    char *environments;    /* owned: those that the sender may use whatever their "keys" are, with commas; or NULL */
+    bool  has_no_commands; /* the sender may not run listed commands */
 };
 
 /* Returns the name as in the file; static. */

@@ -7,6 +7,7 @@
 #include <stdbool.h>
 
 #include "common/err.h"
+#include "kinds/command/spec/list.h"
 
 struct args;
 struct gateway;
@@ -19,6 +20,12 @@ enum err program_auth_check(const struct request *r, const char **name, struct f
  * use the builder. key: the name of the sender's key. ERR_NO_PROGRAMS, ERR_NOT_ALLOWED, ERR_PARAM. */
 enum err program_auth_choose(const struct gateway *gw, struct args *args, const char *key,
                              struct fault *why) MUST_CHECK;
+
+/* The sender of this name, for the checks of list.h. Borrowed until the key file is read again. */
+struct list_user program_auth_user(const struct gateway *gw, const char *key);
+
+/* ERR_NOT_ALLOWED: the sender of this name has commands=none. */
+enum err program_auth_check_command(const struct gateway *gw, const char *key, struct fault *why) MUST_CHECK;
 
 #define NOT_THE_OWNER "jobs in place are only for the fleet's owner: use the key that MILLRACE_IN_PLACE_OWNER names"
 

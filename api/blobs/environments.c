@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "api/auth/caller.h"
+#include "api/auth/program_auth.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
 #include "api/queue/placement.h"
@@ -35,11 +36,9 @@ static json_t *reported(const struct store_reply *reply, const char *name, const
 
 static bool is_allowed(const struct request *r, const struct command *c)
 {
-    const char           *key = request_caller(r)->name;
-    const struct command *chosen;
-    struct fault          why;
+    const char *key = request_caller(r)->name;
 
-    return key && !environment_choose(request_gateway(r)->limits.environments, c->name, key, &chosen, &why);
+    return key && command_is_for(c, program_auth_user(request_gateway(r), key));
 }
 
 static void put_entry(const json_t *entry, struct buf *out)
@@ -114,9 +113,8 @@ static void put_environment(const struct request *r, const struct command *c, co
 static bool may_build(const struct request *r)
 {
     const struct command *builder = commands_builder(request_gateway(r)->limits.environments);
-    const char           *key = request_caller(r)->name;
 
-    return builder && key && command_is_for_key(builder, key);
+    return builder && is_allowed(r, builder);
 }
 
 static void put_package_limits(const struct request *r, struct buf *out)

@@ -177,7 +177,7 @@ static enum err read_param(void *ctx, const char *name, const char *value, struc
 static enum err judge_environments(struct replacement *p, struct fault *why)
 {
     const struct commands *all = p->gw->limits.environments;
-    const struct command  *each, *chosen;
+    const struct command  *each;
     json_t                *verdicts = member(p, "environments", json_object);
     bool                   is_possible = false;
     const char            *key;
@@ -185,7 +185,7 @@ static enum err judge_environments(struct replacement *p, struct fault *why)
     if (program_auth_check(p->request, &key, why))
         return ERR_OK;
     for (size_t at = 0; (each = commands_next(all, &at));)
-        if (!environment_choose(all, each->name, key, &chosen, NULL)) {
+        if (command_is_for(each, program_auth_user(p->gw, key))) {
             enum err e = sent_check_environment(&p->args, each, why);
 
             json_object_set_new(verdicts, each->name, e ? json_string(why->detail) : json_true());

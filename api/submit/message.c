@@ -81,6 +81,8 @@ static enum err begin_body(struct submit *s, const struct body_head *head, struc
     enum err    e = s->kind_id == KIND_ID_run ? authorise_program(s, why) : ERR_OK;
     const char *callback, *object;
 
+    if (s->kind_id == KIND_ID_command)
+        e = program_auth_check_command(s->gw, s->sender, why);
     if (!e)
         e = options_resolve(&s->options, s->kind, &s->gw->limits, s->args, why);
     if (!e && is_in_place(s))

@@ -23,6 +23,7 @@ REFUSALS = {  # parameters of a job: status, code, subject
     "group by name": ({"group": "no-such"}, 404, "not-found", "group"),
     "after": ({"after": MISSING}, 404, "not-found", "after"),
     "result": ({"result": f"{MISSING}/group"}, 404, "not-found", None),
+    "a repeated variable": ({"set": ["A=1", "A=2"]}, 400, "bad-parameter", "twice"),
     "one long text": ({"set": "A=" + "a" * 9000}, 400, "bad-parameter", "length"),
     "many texts": ({"set": [f"A{number}=" + "a" * 900 for number in range(12)]}, 400, "bad-parameter", "length"),
     "reserved variable": ({"set": "HOME=1 bytes"}, 400, "bad-parameter", None),

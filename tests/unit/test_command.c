@@ -622,8 +622,8 @@ static void builder__is_not_an_environment(void **state)
     assert_null(commands_find(list, "b"));
     assert_string_equal(commands_next(list, &at)->name, "sh");
     assert_null(commands_next(list, &at));
-    assert_int_equal(environment_choose(list, "b", "ann", &c, &why), ERR_PARAM);
-    assert_int_equal(environment_choose(list, NULL, "ann", &c, &why), ERR_OK);
+    assert_int_equal(environment_choose(list, "b", (struct list_user){.key = "ann"}, &c, &why), ERR_PARAM);
+    assert_int_equal(environment_choose(list, NULL, (struct list_user){.key = "ann"}, &c, &why), ERR_OK);
     assert_string_equal(c->name, "sh");
     assert_int_equal(commands_check_programs(list, &why), ERR_CONFIG);
     assert_non_null(strstr(why.detail, "builder 'b', uv: the program /no/uv is not there"));
@@ -643,16 +643,18 @@ static void environments__are_chosen_by_name_and_by_key(void **state)
                                   &list, &why),
                      ERR_OK);
     assert_int_equal(commands_check_programs(list, &why), ERR_OK);
-    assert_int_equal(environment_choose(list, NULL, "ann", &c, &why), ERR_OK);
+    assert_int_equal(environment_choose(list, NULL, (struct list_user){.key = "ann"}, &c, &why), ERR_OK);
     assert_string_equal(c->name, "py");
     assert_string_equal(c->modules[0], "os.path");
-    assert_int_equal(environment_choose(list, NULL, "bob", &c, &why), ERR_OK);
+    assert_int_equal(environment_choose(list, NULL, (struct list_user){.key = "bob"}, &c, &why), ERR_OK);
     assert_string_equal(c->name, "sh");
-    assert_int_equal(environment_choose(list, "sh", "ann", &c, &why), ERR_OK);
+    assert_int_equal(environment_choose(list, "sh", (struct list_user){.key = "ann"}, &c, &why), ERR_OK);
     assert_int_equal(c->memory_max, 64 << 20);
-    assert_int_equal(environment_choose(list, "py", "bob", &c, &why), ERR_NOT_ALLOWED);
-    assert_int_equal(environment_choose(list, NULL, "eve", &c, &why), ERR_NOT_ALLOWED);
-    assert_int_equal(environment_choose(list, "no", "ann", &c, &why), ERR_PARAM);
+    assert_int_equal(environment_choose(list, "py", (struct list_user){.key = "bob"}, &c, &why), ERR_NOT_ALLOWED);
+    assert_int_equal(environment_choose(list, NULL, (struct list_user){.key = "eve"}, &c, &why), ERR_NOT_ALLOWED);
+    assert_int_equal(environment_choose(list, "py", (struct list_user){"eve", "p,pyx"}, &c, &why), ERR_NOT_ALLOWED);
+    assert_int_equal(environment_choose(list, "py", (struct list_user){"eve", "p,py"}, &c, &why), ERR_OK);
+    assert_int_equal(environment_choose(list, "no", (struct list_user){.key = "ann"}, &c, &why), ERR_PARAM);
     commands_free(list);
 }
 

@@ -48,6 +48,26 @@ static void check_refused(const char *text, size_t len, unsigned flags, const ch
 
 #define REFUSED(text, flags, words) check_refused(text, sizeof(text) - 1, flags, words)
 
+static void keys__of_one_name_share_environments_and_commands(void **state)
+{
+    struct fault why;
+    struct key  *keys;
+    int          count;
+
+    (void)state;
+    assert_int_equal(read_text("ann:" HASH ":submit:environments=a,b # commands=any, once only a comment\n"
+                               "ann:" OTHER ":submit:environments=c:commands=none",
+                               &keys, &count, &why),
+                     ERR_OK);
+    assert_string_equal(keys[0].environments, "a,b,c");
+    assert_true(keys[0].has_no_commands);
+    keys_free(keys, count);
+    REFUSED("\nann:" HASH ":submit:commands=wc", 0, "only the value none");
+    REFUSED("\nann:" HASH ":submit:environments=", 0, "names with commas");
+    REFUSED("\nann:" HASH ":submit:environments=a,commands=none", 0, "names with commas");
+    REFUSED("\nann:" HASH ":submit:commands=none", KEYFILE_PROGRAMS_ONLY, "the only options");
+}
+
 static void keys__have_todays_rights_without_a_role(void **state)
 {
     static const struct {
@@ -306,6 +326,7 @@ static void a_file__is_read_again_when_it_has_stopped_changing(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(keys__of_one_name_share_environments_and_commands),
         cmocka_unit_test(keys__have_todays_rights_without_a_role),
         cmocka_unit_test(keys__have_a_role_and_options),
         cmocka_unit_test(keys__that_are_wrong_are_refused_with_their_line),

@@ -24,8 +24,8 @@ static bool is_format(const char *name)
 
 const char *build_format(const struct args *args) { return args_text(args, kind_param_find(&run_spec, "build")); }
 
-enum err build_find_builder(const struct commands *environments, const char *key, const struct command **out,
-                            struct fault *why)
+enum err build_find_builder(const struct commands *environments, const struct list_user *user,
+                            const struct command **out, struct fault *why)
 {
     const struct command *builder = commands_builder(environments);
 
@@ -34,11 +34,11 @@ enum err build_find_builder(const struct commands *environments, const char *key
                          "the fleet has no builder: the operator must add \"builder\": {\"uv\": \"/PATH/OF/uv\", "
                          "\"indexes\": [\"https://pypi.org/simple\"]} to MILLRACE_ENVIRONMENTS_FILE of gateways and "
                          "workers. Or send a virtual environment (--packages .venv)");
-    if (key && !command_is_for_key(builder, key))
+    if (user && !command_is_for(builder, *user))
         return fault_set(why, ERR_NOT_ALLOWED,
-                         "the key '%.60s' may not use the builder: ask the operator to add it to the builder's "
-                         "\"keys\", or send a virtual environment (--packages .venv)",
-                         key);
+                         "the key '%.60s' may not use the builder: " HOW_TO_GRANT
+                         ". Or send a virtual environment (--packages .venv)",
+                         user->key, builder->name);
     *out = builder;
     return ERR_OK;
 }

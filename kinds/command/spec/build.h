@@ -12,10 +12,10 @@
 /* The format of the list, borrowed from args; NULL: the job is not a build. */
 const char *build_format(const struct args *args);
 
-/* Finds the builder. key: the name of the sender's key; NULL on a worker, which trusts the gateway's check.
+/* Finds the builder. user: NULL on a worker, which trusts the gateway's check.
  * ERR_NO_PROGRAMS, ERR_NOT_ALLOWED. */
-enum err build_find_builder(const struct commands *environments, const char *key, const struct command **out,
-                            struct fault *why) MUST_CHECK;
+enum err build_find_builder(const struct commands *environments, const struct list_user *user,
+                            const struct command **out, struct fault *why) MUST_CHECK;
 
 /* Checks a build for this environment. ERR_NO_PROGRAMS, ERR_PARAM, ERR_BODY, ERR_TOO_LARGE. */
 enum err build_check(const struct args *args, const struct input *in, const struct commands *environments,

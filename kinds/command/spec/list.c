@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "common/str.h"
 #include "common/sys/executable.h"
 #include "common/sys/io.h"
 #include "common/textfile.h"
@@ -176,28 +177,42 @@ const struct command *commands_builder(const struct commands *list)
     return list && list->builder.name ? &list->builder : NULL;
 }
 
-bool command_is_for_key(const struct command *c, const char *key)
+static bool is_granted(const char *name, const char *granted)
+{
+    while (granted && *granted) {
+        size_t len = strcspn(granted, ",");
+
+        if (span_is(granted, len, name))
+            return true;
+        granted += len + (granted[len] == ',');
+    }
+    return false;
+}
+
+bool command_is_for(const struct command *c, struct list_user user)
 {
     char **name = c->keys;
 
-    while (name && *name && strcmp(*name, key) != 0)
+    while (name && *name && strcmp(*name, user.key) != 0)
         name++;
-    return !name || *name;
+    return !name || *name || is_granted(c->name, user.granted);
 }
 
-enum err environment_choose(const struct commands *list, const char *name, const char *key, const struct command **out,
-                            struct fault *why)
+enum err environment_choose(const struct commands *list, const char *name, struct list_user user,
+                            const struct command **out, struct fault *why)
 {
     const struct command *c = name ? commands_find(list, name) : list->items;
 
     if (!c)
         return fault_set(why, ERR_PARAM, "there is no environment '%.60s'; GET /environments lists them", name);
-    while (!name && c < list->items + list->count && !command_is_for_key(c, key))
+    while (!name && c < list->items + list->count && !command_is_for(c, user))
         c++;
     if (c == list->items + list->count)
-        return fault_set(why, ERR_NOT_ALLOWED, "the key '%.60s' may use no environment", key);
-    if (!command_is_for_key(c, key))
-        return fault_set(why, ERR_NOT_ALLOWED, "the key '%.60s' may not use the environment '%.60s'", key, c->name);
+        return fault_set(why, ERR_NOT_ALLOWED, "the key '%.60s' may use no environment: " HOW_TO_GRANT, user.key,
+                         list->items->name);
+    if (!command_is_for(c, user))
+        return fault_set(why, ERR_NOT_ALLOWED, "the key '%.60s' may not use the environment '%.60s': " HOW_TO_GRANT,
+                         user.key, c->name, c->name);
     *out = c;
     return ERR_OK;
 }

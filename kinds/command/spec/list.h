@@ -79,13 +79,21 @@ const struct command *commands_next(const struct commands *list, size_t *at);
  * NULL. */
 const struct command *commands_builder(const struct commands *list);
 
-/* Whether the key of this name may use the environment or the builder. */
-bool command_is_for_key(const struct command *c, const char *key);
+/* Who asks for an environment or the builder. */
+struct list_user {
+    const char *key;     /* its name */
+    const char *granted; /* the key's environments=: names with commas between; or NULL */
+};
 
-/* The environment of this name, or with name NULL the first one, that a key of this name may use. ERR_PARAM,
- * ERR_NOT_ALLOWED. */
-enum err environment_choose(const struct commands *list, const char *name, const char *key, const struct command **out,
-                            struct fault *why) MUST_CHECK;
+/* Whether the user may use the environment or the builder. */
+bool command_is_for(const struct command *c, struct list_user user);
+
+/* The environment of this name, or with name NULL the first one, that the user may use. ERR_PARAM, ERR_NOT_ALLOWED. */
+enum err environment_choose(const struct commands *list, const char *name, struct list_user user,
+                            const struct command **out, struct fault *why) MUST_CHECK;
+
+/* The end of a refusal; the format takes the entry's name. */
+#define HOW_TO_GRANT "ask the operator to add the key to the \"keys\" of '%.64s', or to invite you with --env"
 
 /* Its parameter of this name, or NULL. */
 const struct command_param *command_param_find(const struct command *c, const char *name);
