@@ -88,6 +88,7 @@ nav:
       - reference/kernels.md
       - reference/protocol.md
       - reference/kept-process.md
+      - reference/invitations.md
       - reference/caches.md
       - reference/disks.md
       - reference/power-cuts.md

@@ -19,7 +19,7 @@ const struct option common_options[] = {
                 "the gateway, or several with commas between; else MILLRACE_URL, else http://127.0.0.1:8080", 0, 0,
                 NULL},
     [OPTION_KEY - COMMON] = {"key", 0, OPTION_TEXT, "KEY",
-                             "the gateway's bearer key, or @FILE that holds it; else MILLRACE_API_KEY", 0, 0, NULL},
+                             "the gateway's bearer key, or @FILE with a key or invitation; else MILLRACE_API_KEY", 0, 0, NULL},
     [OPTION_CACERT - COMMON] = {"cacert", 0, OPTION_TEXT, "FILE",
                                 "PEM file with the authority of the gateway's certificate, if the system does not "
                                 "trust it; else MILLRACE_TLS_GATEWAY_CA_FILE, else MILLRACE_TLS_CA_FILE",

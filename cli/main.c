@@ -2,12 +2,14 @@
 /* main.c - millrace, the client of a gateway: reads the command line and hands over to a verb. */
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "cli/cli.h"
 #include "cli/client/http.h"
+#include "cli/client/invitation.h"
 #include "cli/client/vouchers.h"
 #include "cli/durable.h"
 #include "cli/interrupt.h"
@@ -33,27 +35,41 @@ static const char *variable(const char *name, const char *fallback)
     return value && *value ? value : fallback;
 }
 
-static enum outcome connect_gateway(struct cli *cli)
+static enum outcome open_http(struct cli *cli, const struct http_config *config)
 {
-    const char         *ca_file = variable("MILLRACE_TLS_GATEWAY_CA_FILE", variable("MILLRACE_TLS_CA_FILE", NULL));
-    char               *text = NULL, *secure_url = NULL;
+    struct fault why;
+    enum outcome o = http_new(config, &cli->http, &why);
+
+    return o ? give_up(o, "%s", why.detail) : EXIT_OK;
+}
+
+static enum outcome connect_by_invitation(struct cli *cli, struct http_config config)
+{
+    struct invitation invitation;
+    enum outcome      o = invitation_read(config.key, &invitation) ? EXIT_OK : give_up(EXIT_LOCAL, INVITATION_DAMAGED);
+
+    config.key = invitation.key;
+    config.authority = invitation.authority;
+    if (!config.url)
+        config.url = invitation.urls;
+    if (!o && strstr(config.url, "http://"))
+        o = give_up(EXIT_USAGE, "an invitation needs HTTPS, and has its fleet's address; unset MILLRACE_URL and omit "
+                                "--url, or give one with https://");
+    if (!o)
+        o = open_http(cli, &config);
+    invitation_fini(&invitation);
+    return o;
+}
+
+/* The files of a fleet on this machine supply what the user has not given. */
+static enum outcome connect_by_key(struct cli *cli, struct http_config config)
+{
+    char               *secure_url = NULL;
     struct local_access local = {0};
-    struct http_config  config = {.patience = &cli->patience};
-    struct fault        why;
     enum outcome        o;
 
-    config.url = line_text(&cli->line, OPTION_URL, variable("MILLRACE_URL", "http://127.0.0.1:8080"));
-    config.key = line_text(&cli->line, OPTION_KEY, variable("MILLRACE_API_KEY", NULL));
-    config.ca_file = line_text(&cli->line, OPTION_CACERT, ca_file);
-    config.proxy = variable("MILLRACE_PROXY", NULL);
-    config.key_source = line_has(&cli->line, OPTION_KEY) ? "--key" : "MILLRACE_API_KEY";
-    cli->patience.fixed_ms = line_count(&cli->line, OPTION_PATIENCE, -1) * 1000;
-    cli->patience.is_terminal = isatty(STDERR_FILENO);
-    if (config.key && config.key[0] == '@') {
-        if (textfile_read_key(config.key + 1, &text, &why))
-            return give_up(EXIT_LOCAL, "the file of the key, %s", why.detail);
-        config.key = text;
-    }
+    if (!config.url)
+        config.url = "http://127.0.0.1:8080";
     if (!config.proxy) /* the key of this machine must not leave it */
         local = local_access(config.url);
     if (!config.key && !config.proxy) {
@@ -64,12 +80,38 @@ static enum outcome connect_gateway(struct cli *cli)
         config.url = secure_url = xprintf("https%s", strchr(config.url, ':'));
     if (!config.ca_file)
         config.ca_file = local.authority;
-    o = http_new(&config, &cli->http, &why);
+    o = open_http(cli, &config);
     free(secure_url);
     free(local.authority);
     free(local.key);
+    return o;
+}
+
+static enum outcome connect_gateway(struct cli *cli)
+{
+    const char        *ca_file = variable("MILLRACE_TLS_GATEWAY_CA_FILE", variable("MILLRACE_TLS_CA_FILE", NULL));
+    char              *text = NULL;
+    struct http_config config = {.patience = &cli->patience};
+    struct fault       why;
+    enum outcome       o;
+
+    config.url = line_text(&cli->line, OPTION_URL, variable("MILLRACE_URL", NULL));
+    config.key = line_text(&cli->line, OPTION_KEY, variable("MILLRACE_API_KEY", NULL));
+    config.ca_file = line_text(&cli->line, OPTION_CACERT, ca_file);
+    config.proxy = variable("MILLRACE_PROXY", NULL);
+    config.key_source = line_has(&cli->line, OPTION_KEY) ? "--key" : "MILLRACE_API_KEY";
+    cli->patience.fixed_ms = line_count(&cli->line, OPTION_PATIENCE, -1) * 1000;
+    cli->patience.is_terminal = isatty(STDERR_FILENO);
+    if (config.key && config.key[0] == '@') {
+        if (textfile_read_key(config.key + 1, &text, &why))
+            return give_up(EXIT_LOCAL, "the file of the key, %s", why.detail);
+        config.key = text;
+    } else if (config.key && !fnmatch("*.invitation", config.key, 0) && !access(config.key, F_OK)) {
+        return give_up(EXIT_USAGE, "%s names a file; write @%s", config.key_source, config.key);
+    }
+    o = config.key && is_invitation(config.key) ? connect_by_invitation(cli, config) : connect_by_key(cli, config);
     free(text);
-    return o ? give_up(o, "%s", why.detail) : EXIT_OK;
+    return o;
 }
 
 /* ---- the program ------------------------------------------------------------ */

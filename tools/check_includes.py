@@ -77,7 +77,7 @@ LAYERS = {
     ],
     LAUNCHER: [
         "__init__ __main__ cli",
-        "up down join demo demo_burst",
+        "up down join invite demo demo_burst",
         "supervisor joining/",
         "*",
         "access/",

@@ -5,6 +5,9 @@ import { h, logo } from "./dom.js";
 
 const brand = () => h("h1", { class: "brand" }, logo(28), "Millrace");
 
+/* An invitation starts with its key (docs/reference/invitations.md). */
+const keyOf = (text) => text.match(/^\s*(millrace-invitation-\w+)\./)?.[1] ?? text;
+
 /** Asks for a key until the gateway accepts one, then calls done. */
 export function signInForm(done) {
     const key = h("input", {
@@ -27,7 +30,7 @@ export function signInForm(done) {
         event.preventDefault();
         error.replaceChildren();
         try {
-            await signIn(key.value);
+            await signIn(keyOf(key.value));
             done();
         } catch (problem) {
             error.textContent = problem.status === 401 ? "This gateway does not know that key." : problem.message;

@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/client/invitation.h"
 #include "cli/query.h"
 #include "common/str.h"
 #include "common/sys/io.h"
@@ -383,6 +384,18 @@ static void set_headers(struct exchange *x, const char *bearer)
     curl_easy_setopt(x->easy, CURLOPT_HTTPHEADER, x->headers);
 }
 
+static void set_trust(struct exchange *x)
+{
+    if (x->authority) {
+        struct curl_blob pem = {x->authority, strlen(x->authority), CURL_BLOB_NOCOPY};
+
+        curl_easy_setopt(x->easy, CURLOPT_CAINFO_BLOB, &pem); /* replaces the system's file, but not its folder */
+        curl_easy_setopt(x->easy, CURLOPT_CAPATH, NULL);
+    } else if (x->ca_file) {
+        curl_easy_setopt(x->easy, CURLOPT_CAINFO, x->ca_file);
+    }
+}
+
 bool exchange_begin(struct exchange *x, const char *url, const char *bearer)
 {
     struct transfer *t = x->t;
@@ -394,6 +407,7 @@ bool exchange_begin(struct exchange *x, const char *url, const char *bearer)
     t->code[0] = t->type[0] = x->error[0] = x->etag_now[0] = '\0';
     x->received_before = t->received;
     x->retry_after_ms = -1;
+    x->is_unsent = false;
     buf_printf(&whole, "%s%s", url, t->path.data);
     if (t->variables.data)
         query_put(&whole, "set", "-"); /* stands for the header */
@@ -402,8 +416,7 @@ bool exchange_begin(struct exchange *x, const char *url, const char *bearer)
     if (!set_body(x))
         return false;
     set_headers(x, bearer);
-    if (x->ca_file)
-        curl_easy_setopt(x->easy, CURLOPT_CAINFO, x->ca_file);
+    set_trust(x);
     curl_easy_setopt(x->easy, CURLOPT_CUSTOMREQUEST, t->method);
     curl_easy_setopt(x->easy, CURLOPT_PATH_AS_IS, 1L);
     curl_easy_setopt(x->easy, CURLOPT_PRIVATE, x);
@@ -521,32 +534,50 @@ static bool judge_proxy(struct exchange *x, const char *url)
 
 static bool is_repeatable(const struct transfer *t) { return !strcmp(t->method, "GET") || t->idempotency; }
 
-/* What to do about a certificate that was refused: "" unless its authority is not known. */
-static const char *advice_of(struct exchange *x)
+/* What to do about a certificate that was refused; else "". */
+static const char *advice_of(struct exchange *x, CURLcode code)
 {
-    long verdict = 0; /* of OpenSSL: X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT to _UNABLE_TO_VERIFY_LEAF_SIGNATURE */
+    long verdict = 0; /* of OpenSSL, X509_V_ERR_..; curl checks the name itself, and then leaves 0 or 1 */
 
     curl_easy_getinfo(x->easy, CURLINFO_SSL_VERIFYRESULT, &verdict);
-    return verdict >= 18 && verdict <= 21 ? "; --cacert FILE names an authority to trust" : "";
+    if (!x->authority) /* DEPTH_ZERO_SELF_SIGNED_CERT to UNABLE_TO_VERIFY_LEAF_SIGNATURE */
+        return verdict >= 18 && verdict <= 21
+                   ? "; --cacert FILE or MILLRACE_TLS_GATEWAY_CA_FILE names an authority to trust"
+                   : "";
+    if (code != CURLE_PEER_FAILED_VERIFICATION)
+        return code == CURLE_SSL_CACERT_BADFILE ? "; " INVITATION_DAMAGED : "";
+    if (verdict == 9 || verdict == 10) /* CERT_NOT_YET_VALID, CERT_HAS_EXPIRED */
+        return "; check the clocks of both machines";
+    return verdict <= 1 ? "; the fleet's owner can add this name with `up --share=HOST`"
+                        : "; the invitation is old (after --new-token), or for another fleet: ask for a new one";
+}
+
+static bool is_unsent(const struct exchange *x, CURLcode code)
+{
+    long request_bytes = 0;
+
+    curl_easy_getinfo(x->easy, CURLINFO_REQUEST_SIZE, &request_bytes);
+    return code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST || code == CURLE_COULDNT_RESOLVE_PROXY ||
+           tunnel_status_of(x) >= 500 ||
+           (!request_bytes && (code == CURLE_OPERATION_TIMEDOUT || code == CURLE_SSL_CONNECT_ERROR));
 }
 
 /* The connection failed before an answer was whole. */
 static enum verdict judge_break(struct exchange *x, CURLcode code, const char *url)
 {
     struct transfer *t = x->t;
-    bool             is_unsent = code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST ||
-                     code == CURLE_COULDNT_RESOLVE_PROXY || tunnel_status_of(x) >= 500;
 
+    x->is_unsent = is_unsent(x, code);
     if (x->is_too_long)
         set_outcome(t, EXIT_AWAY, "%s answers more than %u bytes", url, ANSWER_BYTES_MAX);
     else
         set_outcome(t, code == CURLE_SSL_CACERT_BADFILE ? EXIT_LOCAL : EXIT_AWAY, "%s%s: %s%s", url,
                     x->proxy ? " through MILLRACE_PROXY" : "", x->error[0] ? x->error : curl_easy_strerror(code),
-                    advice_of(x));
+                    advice_of(x, code));
     if (x->is_too_long || code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE ||
         code == CURLE_URL_MALFORMAT || code == CURLE_UNSUPPORTED_PROTOCOL)
         return VERDICT_END;
-    return is_unsent || is_repeatable(t) ? VERDICT_AGAIN : VERDICT_END;
+    return x->is_unsent || is_repeatable(t) ? VERDICT_AGAIN : VERDICT_END;
 }
 
 /* code: a refusal counts although the body did not go out, or its own text broke off. */

@@ -38,6 +38,7 @@ struct exchange {
     struct transfer   *t;           /* borrowed */
     const char        *proxy;       /* borrowed; NULL: none */
     const char        *ca_file;     /* likewise */
+    char              *authority;   /* likewise */
     CURL              *easy;
     struct curl_slist *headers;
     curl_mime         *mime;
@@ -48,11 +49,13 @@ struct exchange {
     int                into_fd;               /* of t->into; -1: not open */
     bool               is_settled;            /* by a callback: outcome and reason are there */
     bool               is_too_long;
+    bool               is_unsent; /* this attempt got no connection */
     char               etag_now[ETAG_BYTES], etag[ETAG_BYTES]; /* of this answer; of the bytes received so far */
     char               error[CURL_ERROR_SIZE];
     int64_t            retry_after_ms; /* -1: the gateway did not say */
 
     /* ---- http.c */
+    char    *untrusted; /* owned: the reason of an attempt that refused a certificate; or NULL */
     int64_t  due_ms;           /* mono: when the next attempt begins */
     int64_t  failing_since_ms; /* mono; 0: it does not */
     int      failures;         /* in a row */

@@ -36,6 +36,8 @@ struct http {
     int     url_count, current;
     char   *bearer; /* "Authorization: Bearer KEY"; NULL */
     char   *ca_file;
+    char   *authority;   /* of an invitation, whose urls are names of one gateway; NULL */
+    bool    has_reached; /* a gateway has answered */
     char   *proxy; /* NULL: none */
     const char *key_source;
     struct patience *patience;
@@ -125,6 +127,7 @@ static void drop(struct http *h, struct exchange *x)
     exchange_close(x);
     give_handle(h, x->easy);
     x->t->exchange = NULL;
+    free(x->untrusted);
     free(x);
     h->count--;
 }
@@ -145,6 +148,7 @@ static void begin(struct http *h, struct exchange *x)
 {
     curl_easy_reset(x->easy);
     x->ca_file = h->ca_file;
+    x->authority = h->authority;
     x->proxy = h->proxy;
     x->gateway = h->current;
     x->has_others = h->url_count > 1;
@@ -210,6 +214,9 @@ static void advise_on_key(const struct http *h, struct transfer *t)
         snprintf(end, sizeof t->reason - len,
                  "%s; set MILLRACE_API_KEY or give --key @FILE. The fleet's operator makes keys with `millrace key new`",
                  is_general ? "this gateway needs a key, and none was sent" : "");
+    else if (is_general && h->authority)
+        snprintf(end, sizeof t->reason - len,
+                 "the invitation from %s was revoked or is suspended; ask the fleet's owner", h->key_source);
     else if (is_general)
         snprintf(end, sizeof t->reason - len,
                  "the gateway does not know the key from %s; check that it is this fleet's key and not its hash, or ask "
@@ -219,16 +226,40 @@ static void advise_on_key(const struct http *h, struct transfer *t)
                  h->key_source);
 }
 
+/* An old address of an invitation may now be another machine's. So a refused certificate is final only if no address
+ * has led to the fleet, and it then explains more than the failures of the others. */
+static enum verdict judge_invitation(const struct http *h, struct exchange *x, CURLcode code, enum verdict verdict)
+{
+    char  *reason = x->t->reason;
+    size_t len = strlen(reason);
+
+    if (code != CURLE_PEER_FAILED_VERIFICATION && !x->is_unsent)
+        return verdict;
+    if (!x->is_unsent && !x->untrusted)
+        x->untrusted = xstrdup(reason);
+    if (x->untrusted)
+        snprintf(reason, REASON_BYTES, "%s", x->untrusted);
+    else
+        snprintf(reason + len, REASON_BYTES - len,
+                 "; ask the owner whether the fleet runs with --share at %s, and for a new invitation if it has moved",
+                 h->urls[0]);
+    if (x->untrusted && !h->has_reached && x->failures + 1 >= h->url_count)
+        return VERDICT_END;
+    return x->is_unsent ? verdict : VERDICT_AGAIN;
+}
+
 static void attempt_ended(struct http *h, struct exchange *x, CURLcode code)
 {
     enum verdict verdict = exchange_end(x, code, h->urls[x->gateway]);
     int64_t      wait;
 
     if (x->t->status / 100 == 2 || *x->t->code) { /* not the error page of a proxy */
-        h->patience->expects_fleet = true;
+        h->patience->expects_fleet = h->has_reached = true;
         h->patience->has_run_out &= x->t->status >= 500;
         probe_reset(&h->probe);
     }
+    if (h->authority)
+        verdict = judge_invitation(h, x, code, verdict);
     wait = verdict == VERDICT_AGAIN ? next_wait(h, x) : -1;
     if (x->t->status == 401 && !strcmp(x->t->code, "no-key"))
         advise_on_key(h, x->t);
@@ -415,9 +446,11 @@ enum outcome http_new(const struct http_config *config, struct http **out, struc
         h->bearer = xprintf("Authorization: Bearer %s", config->key);
     h->key_source = config->key_source;
     h->ca_file = config->ca_file ? xstrdup(config->ca_file) : NULL;
+    h->authority = config->authority ? xstrdup(config->authority) : NULL;
     h->proxy = config->proxy ? xstrdup(config->proxy) : NULL;
     h->patience = config->patience;
     probe_init(&h->probe, h->multi, h->patience, h->proxy, h->ca_file);
+    h->probe.exchange.authority = h->authority;
     h->watched = -1;
     curl_multi_setopt(h->multi, CURLMOPT_MAXCONNECTS, CONNECTIONS_KEPT);
     *out = h;
@@ -441,6 +474,7 @@ void http_free(struct http *h)
         free(h->urls[--h->url_count]);
     free(h->bearer);
     free(h->ca_file);
+    free(h->authority);
     free(h->proxy);
     free(h);
 }

@@ -44,6 +44,7 @@ struct http_config {
     const char *key;         /* bearer key, NULL: none; copied, and in no message */
     const char *key_source;  /* where the key is from, for the advice after a 401: "--key"; static */
     const char *ca_file;     /* PEM: authorities that are trusted beside those of the system; NULL: none; copied */
+    const char *authority;   /* PEM text of an invitation: then nothing else is trusted; NULL: none; copied */
     const char *proxy;       /* MILLRACE_PROXY; NULL: none; copied, and its password is in no message */
 
     struct patience *patience; /* borrowed until http_free */

@@ -12,11 +12,12 @@
 #include "common/str.h"
 
 #define HEAD_BYTES 1024
-#define USUAL_NAMES "@(*token|*key|*curlrc|*voucher)"
+#define USUAL_NAMES "@(*token|*key|*curlrc|*voucher|*invitation*)"
 #define DIGITS_MIN 24
 #define BASE64 "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 
-static const char *const prefixes[] = {"millrace-token-", "millrace-owner-", "millrace-voucher-"};
+static const char *const prefixes[] = {"millrace-token-", "millrace-owner-", "millrace-voucher-",
+                                       "millrace-invitation-"};
 static const char *const data_folder_has[] = {"lock", "state.json", "rabbitmq", "ready"};
 static const struct {
     const char *name, *data_folder; /* the latter relative to the folder that has the name */

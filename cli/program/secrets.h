@@ -11,10 +11,10 @@
 
 #define SECRET_REFUSAL "%.300s has a secret of a fleet, which is never sent; leave it out"
 
-/* True if the first bytes of this open file have a token or an owner's key. */
+/* True if the first bytes of this open file have a token, an invitation, a voucher or an owner's key. */
 bool has_secret_text(int fd);
 
-/* True for a token or an owner's key under a usual name, and for the secret files and folders of a data folder.
+/* True for one of these under a usual name, and for the secret files and folders of a data folder.
  * target: from stat(path). is_entry: path is no link, and its folder is known not to be secret. */
 bool is_fleet_secret(const char *path, const struct stat *target, bool is_entry);
 

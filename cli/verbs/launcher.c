@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* launcher.c - millrace up, down and join: they exec the launcher, launcher/fleet, which checks the options' values. */
+/* launcher.c - millrace up, down, join and invite: they exec launcher/fleet, which checks the options' values. */
 #include <errno.h>
 #include <limits.h>
 #include <stdlib.h>
@@ -164,6 +164,27 @@ const struct verb verb_join = {
     .text = "Joins a fleet that was started with up --share, and runs in the foreground until it leaves. "
             "URL chooses one of the token's hosts. The exit status is 1 if it cannot join.\n",
     .options = join_options,
+    .operands_max = 1,
+    .is_offline = true,
+    .is_launcher = true,
+    .run = run,
+};
+
+static const struct option invite_options[] = {
+    {"data", 0, OPTION_FILE, "DIR", DATA_HELP, 0, 0, NULL},
+    {"env", 0, OPTION_TEXT, "NAME,..", "also allow these entries of your own list of environments", 0, 0, NULL},
+    {"revoke", 0, OPTION_FLAG, NULL, "end the invitation of NAME", 0, 0, NULL},
+    {0},
+};
+
+const struct verb verb_invite = {
+    .name = "invite",
+    .operands = "[NAME]",
+    .summary = "Let a colleague use your shared fleet",
+    .text = "Writes NAME.invitation, with a key, the fleet's addresses and its authority. The colleague sets "
+            "MILLRACE_API_KEY=@FILE, and can run sandboxed jobs at once. Repeating it keeps the key. "
+            "Without NAME it lists who is invited. The exit status is 1 if it fails.\n",
+    .options = invite_options,
     .operands_max = 1,
     .is_offline = true,
     .is_launcher = true,

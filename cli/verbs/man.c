@@ -56,7 +56,7 @@ static enum outcome run(struct cli *cli)
          "does not name one."
          " The next one is asked when one cannot be reached or is busy.\n"
          ".TP\n.B MILLRACE_API_KEY\nThe key, or @FILE, where \\fB\\-\\-key\\fR gives none. Others on the machine see a "
-         "command line, not this.\n"
+         "command line, not this. The file of \\fBinvite\\fR also gives the gateway and its authority.\n"
          ".TP\n.B MILLRACE_PROXY\nAn HTTP proxy for all calls: http://[USER:PASSWORD@]HOST:PORT. No other is used.\n"
          ".TP\n.B MILLRACE_TLS_GATEWAY_CA_FILE\nThe file of \\fB\\-\\-cacert\\fR, where that is not given.\n"
          ".TP\n.B MILLRACE_TLS_CA_FILE\nThe same, where neither is given.");

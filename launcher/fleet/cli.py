@@ -4,7 +4,7 @@
 import argparse
 import sys
 
-from fleet import down, join, layout, up
+from fleet import down, invite, join, layout, up
 from fleet.folder import Refused
 
 
@@ -22,11 +22,12 @@ def main(arguments):
 
 def _parser():
     parser = argparse.ArgumentParser(prog=layout.COMMAND, allow_abbrev=False)
-    verbs = parser.add_subparsers(metavar="up | down | join | demo", required=True)
+    verbs = parser.add_subparsers(metavar="up | down | join | invite | demo", required=True)
 
     up.add_parser(verbs)
     down.add_parser(verbs)
     join.add_parser(verbs)
+    invite.add_parser(verbs)
     demo = verbs.add_parser("demo", help="a fleet, a few jobs, their results, and down again", allow_abbrev=False)
     demo.set_defaults(run=_demo)
     return parser

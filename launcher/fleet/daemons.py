@@ -7,7 +7,7 @@ import secrets
 from collections.abc import Sequence
 
 from fleet import layout, scaler, settings
-from fleet.access import buckets, in_place, lists, program_access, share
+from fleet.access import buckets, in_place, invitations, lists, program_access, share
 from fleet.access.authority import FleetCertificates
 from fleet.access.keys import KeyMirror
 from fleet.folder import Folder
@@ -66,6 +66,7 @@ class Daemons:
         if not shared and (has_flag or os.path.exists(self._folder.file("token"))):  # the next --share accepts it again
             share.refuse_readable(self._folder, self._options.port, lists.read(lists.ENVIRONMENTS, env))
         if env.get("MILLRACE_API_KEY_FILE"):
-            self.keys = KeyMirror(env["MILLRACE_API_KEY_FILE"], self._folder.file("gateway-keys"), *own_keys)
+            self.keys = KeyMirror(env["MILLRACE_API_KEY_FILE"], self._folder.file("gateway-keys"), *own_keys,
+                                  guests=invitations.GuestKeys(self._folder) if shared else None)
             env["MILLRACE_API_KEY_FILE"] = self.keys.path
         return env

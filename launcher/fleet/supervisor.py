@@ -20,7 +20,7 @@ import ssl
 import time
 
 from fleet import broker_files, disk, last_start, layout, logs, pools, process, relocation, settings
-from fleet.access import in_place, share
+from fleet.access import in_place, invitations, share
 from fleet.daemons import Daemons
 from fleet.folder import FIRST_START, Refused, free_port
 from fleet.hangs import HangWatch
@@ -74,6 +74,7 @@ class Supervisor:
         try:
             self._refuse_early()
             if self._options.new_token:
+                invitations.announce_revocation(self._folder, self._say)
                 share.forget_secrets(self._folder)
             self._start_servers()
             self._start_daemons()

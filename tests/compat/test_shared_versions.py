@@ -10,7 +10,8 @@ import os
 import pytest
 
 import versions
-from lab import open_lab
+from harness import eventually
+from lab import CHECKOUT, open_lab
 
 DATA = ".millrace/fleet"
 UP = "millrace up --workers 0 --detach --pools default,spare"
@@ -70,3 +71,21 @@ def test_folder_and_token_outlast_an_upgrade_and_a_rollback(lab):
     desk.sh(old(f"{UP} --share={desk.address}"), **SMALL_PROGRAMS)
     assert collected(old(SWEEP.format("", "fourth"))) == "fourth 5000"
     desk.sh("millrace audit")
+
+
+@pytest.mark.part("packages")
+def test_released_workers_run_the_job_of_a_colleague_only_in_a_sandbox(lab):
+    desk, node = lab.machines
+    ann = {"MILLRACE_API_KEY": "@ann.invitation"}
+    desk.sh(old(f"{UP} --share"))
+    node.write("token", (desk.home / DATA / "token").read_text())
+    desk.sh(f"millrace down && {UP} --share")
+    bare = f"python3 {CHECKOUT}/tests/support/lacking.py namespaces,landlock {old(JOIN)} --one-owner"
+    node.start(bare).wait_for("joined https")
+    desk.sh("millrace invite ann")
+    peek = 'sh -c "test -r $HOME/token; echo \\$?"'
+    desk.sh(f"millrace sweep --name peek --detach -- {peek} {{1}} ::: 1", **ann)
+    eventually(lambda: "lacks a sandbox" in desk.sh("millrace why peek", **ann))
+    assert desk.sh(f"millrace run -- {peek}") == "0\n"
+    node.start(old(JOIN))
+    assert desk.sh("millrace results peek --wait", **ann) == "1\n"

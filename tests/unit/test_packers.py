@@ -158,6 +158,16 @@ def test_the_secrets_of_a_fleet_are_never_sent(pack):
             pack([named])
 
 
+def test_an_invitation_is_never_sent(pack):
+    make(["invitation.tex"], {})
+    for name in "ann.invitation", "ann.invitation.txt":
+        Path(name).write_text("millrace-invitation-" + "0" * 40 + ".e30=")
+    assert listing(pack(["."])[0]) == ["invitation.tex"]
+    os.rename("ann.invitation", "b")
+    with pytest.raises(RefusedError, match="b has a secret of a fleet"):
+        pack(["."])
+
+
 def test_a_voucher_is_never_sent(pack):
     make(["a"], {})
     for name in "voucher", "old-voucher":

@@ -15,7 +15,7 @@ from ._http.body import Body, Data, File, body_of
 from ._http.connections import Request
 from ._http.download import Download, Receiver
 from ._http.gateways import Answer, Gateways
-from ._http.settings import addresses, bearer_key, trust
+from ._http.settings import find_access
 from .durations import Duration, seconds_of
 from .errors import Refused
 from .group import Group
@@ -34,7 +34,8 @@ class Client:
     """A connection to a fleet. Thread-safe.
 
     url        one or more comma-separated gateways. Default: MILLRACE_URL, else http://127.0.0.1:8080
-    key        the bearer key, or @FILE to read it from a file. Default: MILLRACE_API_KEY
+    key        the bearer key, or @FILE to read it from a file. Default: MILLRACE_API_KEY. The file of
+               `millrace invite` also gives the url and the CA
     ca_file    PEM file with the CA of an https gateway that the system does not trust. Default:
                MILLRACE_TLS_GATEWAY_CA_FILE, else MILLRACE_TLS_CA_FILE
     patience   seconds to keep retrying a request while no gateway accepts it. Default: 10, and 300 while a job or
@@ -43,9 +44,8 @@ class Client:
 
     def __init__(self, url: str | None = None, key: str | None = None, *, patience: Duration | None = None,
                  ca_file: str | None = None) -> None:
-        urls = addresses(url)
         seconds = None if patience is None else seconds_of(patience)
-        self._gateways = Gateways(urls, bearer_key(key, urls), seconds, trust(ca_file, urls))
+        self._gateways = Gateways(find_access(url, key, ca_file), seconds)
 
     def __enter__(self) -> Client:
         return self

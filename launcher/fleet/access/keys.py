@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Keeps the gateway's copy of the user's key file up to date.
 
-The scaler needs a key for /stats, workers may need one for /blobs, and the user's file is not ours to change. So the
+The scaler, the workers, the owner and invited colleagues need keys, and the user's file is not ours to change. So the
 gateway reads a copy with more lines. They come last, so the line numbers in its messages are those of the user's file.
 """
 
@@ -11,8 +11,10 @@ import hashlib
 import os
 import secrets
 from collections.abc import Callable
+from pathlib import Path
 
 from fleet import layout
+from fleet.access.invitations import Guest, GuestKeys
 from fleet.access.program_access import SENDER, write_private
 from fleet.folder import Refused
 
@@ -20,43 +22,69 @@ from fleet.folder import Refused
 class KeyMirror:
     """The copy at `path` of the key file `source`, with lines for `scaler_key` and the other keys, if any."""
 
-    def __init__(self, source: str, path: str, worker_key: str | None = None, owner_key: str | None = None) -> None:
+    def __init__(self, source: str, path: str, worker_key: str | None = None, owner_key: str | None = None, *,
+                 guests: GuestKeys | None = None) -> None:
         self.path = path
         self.scaler_key = secrets.token_hex(32)
         self.worker_key = worker_key
         self._owner_key = owner_key
+        self._guests = guests
         self._source = source.strip()  # as the daemons read their settings
-        self._copied: bytes | None = None
+        self._copied: tuple[bytes, dict[str, Guest]] | None = None
+        self._notices: list[str] = []  # for the next `refresh`
+        self._is_lost = self._has_failed = False  # reading the user's file; writing the copy
         if os.path.realpath(self._source) == os.path.realpath(path):
             raise Refused(f"MILLRACE_API_KEY_FILE: {layout.COMMAND} up writes {path} itself; "
                           "keep your keys in another file")
         try:
-            self._copy()
+            self._saved = Path(self._source).read_bytes()
         except OSError as error:
             raise Refused(f"MILLRACE_API_KEY_FILE: {error}") from None
+        self._copy()
 
     def refresh(self, notify: Callable[[str], None]) -> None:
-        """Copies the file if it has changed. If that fails, removes the copy, so that the gateway logs it too."""
-        if os.path.exists(self._source) and not os.path.isfile(self._source):
-            return  # a pipe can be read only once
+        """Copies what has changed. Invitations take effect even while the user's file cannot be read."""
+        if os.path.isfile(self._source) or not os.path.exists(self._source):  # a pipe can be read only once
+            self._read_source()
         try:
             self._copy()
+            self._has_failed = False
         except OSError as error:
-            if self._copied is not None:
-                notify(f"MILLRACE_API_KEY_FILE: {error}; the previous keys stay valid")
-            self._copied = None
-            with contextlib.suppress(OSError):
-                os.unlink(self.path)
+            if not self._has_failed:
+                self._report(f"{self.path} cannot be updated: {error}")
+            self._has_failed, self._copied = True, None
+        while self._notices:
+            notify(self._notices.pop(0))
+
+    def _read_source(self) -> None:
+        try:
+            self._saved = Path(self._source).read_bytes()
+        except OSError as error:
+            if not self._is_lost:
+                self._report(f"MILLRACE_API_KEY_FILE: {error}")
+            self._is_lost = True
+            return
+        if self._is_lost:
+            self._is_lost, self._copied = False, None
+
+    def _report(self, problem: str) -> None:
+        """Removes the copy, so that the gateway logs it too."""
+        self._notices.append(f"{problem}; the previous keys stay valid")
+        with contextlib.suppress(OSError):
+            os.unlink(self.path)
 
     def _copy(self) -> None:
-        with open(self._source, "rb") as file:
-            saved = file.read()
-        if saved != self._copied:
-            own = [("local-scaler", self.scaler_key, ":read"), ("local-worker", self.worker_key, ":worker"),
-                   (SENDER, self._owner_key, "")]  # without a role it keeps the Idempotency-Keys of an open fleet
-            lines = [f"{name}:{hashlib.sha256(key.encode()).hexdigest()}{role}\n" for name, key, role in own if key]
-            write_private(self.path, f"{decode(saved)}\n{''.join(lines)}")
-            self._copied = saved
+        guests = self._guests.read() if self._guests else {}
+        if (self._saved, guests) == self._copied:
+            return
+        own = [("local-scaler", self.scaler_key, ":read"), ("local-worker", self.worker_key, ":worker"),
+               (SENDER, self._owner_key, "")]  # without a role it keeps the Idempotency-Keys of an open fleet
+        lines = [f"{name}:{hashlib.sha256(key.encode()).hexdigest()}{role}\n" for name, key, role in own if key]
+        text = f"{decode(self._saved)}\n{''.join(lines)}"
+        warnings: list[str] = []
+        write_private(self.path, text + (self._guests.lines(guests, text, warnings.append) if self._guests else ""))
+        self._copied = self._saved, guests
+        self._notices += warnings
 
 
 def decode(saved: bytes) -> str:

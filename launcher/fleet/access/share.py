@@ -48,7 +48,8 @@ FLEET_WIDE = [f"MILLRACE_{name}" for name in (
     "PACKAGES_FILES_MAX", "OUTPUT_MAX", "OUTPUT_LIVE_MAX", "LEASE_SECONDS", "BACKOFF_BASE_SECONDS",
     "BACKOFF_CAP_SECONDS", "UNFIT_SECONDS", "MEMORY_MAX", "POOLS", "DURABILITY", "IN_PLACE_OWNER",
     "IN_PLACE_LEASE_SECONDS")]
-SECRETS = "password", "owner-key", "curlrc", "worker-key", "tls/authority.pem", "rabbitmq/.erlang.cookie", "token"
+SECRETS = ("invitations", "password", "owner-key", "curlrc", "worker-key", "tls/authority.pem",
+           "rabbitmq/.erlang.cookie", "token")
 OWNER_PREFIX = "millrace-owner-"  # the clients recognise it, as they do a token
 HOST_NAME = re.compile(r"\w[\w-]{0,62}(\.[\w-]{1,63})*", re.ASCII)
 ALL_IPV4, ALL = "0.0.0.0", "::"  # noqa: S104 - the purpose of --share
@@ -225,5 +226,7 @@ def describe(folder: Folder, url: str) -> tuple[str, list[str]]:
             "On another machine, with this file or a copy of it:\n"
             f"    {layout.COMMAND} join --token @{path}\n"
             "The token gives full control of the fleet: keep it private. --new-token replaces it.\n"
+            f"for a colleague: {layout.COMMAND} invite NAME"
+            f"{f' --data {shlex.quote(folder.path)}' * (folder.path != layout.DEFAULT_DATA)}\n"
             f"the page: {url}; trust {browser_ca}, and sign in with the key in {key}\n"
             f"by HTTP: curl -K {curlrc} {url}/stats"), variables

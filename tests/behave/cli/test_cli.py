@@ -425,7 +425,7 @@ def test_help_man_and_completions_know_every_verb():
         assert all(verb in page for page in pages), verb
         helped = printed(verb, "--help")
         assert helped.startswith(f"usage: millrace {verb}") and helped == printed("help", verb)
-        assert ("--url" in helped) == (verb not in ("up", "down", "join"))
+        assert ("--url" in helped) == (verb not in ("up", "down", "join", "invite"))
 
 
 def test_help_and_man_describe_each_subverb():

@@ -92,6 +92,15 @@ def test_up_tells_how_to_join_and_to_use_the_fleet(lab, desk):
     assert "set-cookie" in desk.sh(curl.replace("/stats", "/session -i -X POST")).lower()
 
 
+def test_a_colleague_needs_one_file_until_it_is_revoked(desk, node):
+    export = re.search("export .*", desk.sh("millrace invite ann"))[0]
+    node.write("ann.invitation", desk.sh("cat ann.invitation && rm ann.invitation"))
+    node.start(JOIN)
+    assert node.sh(f"{export}; millrace run -- echo hello") == "hello\n"
+    desk.sh("millrace invite ann --revoke")
+    assert "was revoked" in node.try_sh(f"{export}; millrace ls").stderr
+
+
 def test_a_joined_worker_runs_everything_without_a_shared_folder(desk, node, tmp_path):
     joined = node.start(JOIN).wait_for("joined")
     make_venv(desk.home / "venv", [make_wheel(tmp_path, "greet", "1.0", {"greet.py": "print('hello')"})])

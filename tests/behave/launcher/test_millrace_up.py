@@ -117,7 +117,7 @@ def test_under_nohup_a_fleet_outlasts_its_terminal(servers, tmp_path):
         local.end()
 
 
-@pytest.mark.parametrize("verb", ["up", "down", "join"])
+@pytest.mark.parametrize("verb", ["up", "down", "join", "invite"])
 def test_the_client_and_the_launcher_have_the_same_flags(verb):
     def flags(done):
         return set(re.findall(r"^ {2,6}(--[a-z-]+)", done.stdout, re.MULTILINE))

@@ -695,3 +695,13 @@ def test_a_host_is_drained(fleet, browser, home):
     browser.sees("draining, takes no more jobs")
     fleet.call("DELETE", f"/jobs/{job}")
     browser.sees("No worker is running")
+
+
+def test_a_colleague_signs_in_with_the_line_of_an_invitation(fleet, browser, tmp_path):
+    key, keys = "millrace-invitation-" + "0" * 40, tmp_path / "keys"
+    keys.write_text(f"ann:{hashlib.sha256(key.encode()).hexdigest()}:submit:commands=none\n")
+    browser.open(fleet.start_gateway(MILLRACE_API_KEY_FILE=keys).url)
+    browser.sees("Sign in")
+    browser.write(f"{key}.e30=", "#key")
+    browser.press("Enter")
+    browser.sees("Signed in as ann")

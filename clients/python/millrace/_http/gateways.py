@@ -21,7 +21,7 @@ from .connections import Connections, Lost, NotSent, ProxyRefused, Request, read
 from .download import Receiver
 from .patience import Patience, Retries
 from .probe import NO_ANSWER, SILENT_SECONDS, USER_AGENT, Probe
-from .settings import http_proxy
+from .settings import Access, http_proxy
 from .silence import Unanswered
 
 OVER_LIMIT = 429
@@ -29,6 +29,8 @@ AGAIN = (502, 503, 504)
 NOTICE_SECONDS = 60  # minimum interval between warnings about a 429
 CONNECT_SECONDS, CONNECT_SOON_SECONDS = 10, 3  # the shorter one applies if there are several gateways
 RETRY_AFTER_MAX_SECONDS = 86400
+CLOCK_ERRORS = (9, 10)  # of OpenSSL: not yet valid, expired
+NAME_ERRORS = (62, 64)  # host name mismatch, IP address mismatch
 
 
 class Answer(NamedTuple):
@@ -45,12 +47,14 @@ class Failure(NamedTuple):
 
     fault: GatewayAway
     retry_after: float | None = None
+    is_untrusted: bool = False  # the certificate was refused
 
 
 class Gateways:
     """The gateways of one fleet. Thread-safe."""
 
-    def __init__(self, urls: list[str], key: str, patience: float | None, trust: ssl.SSLContext | None) -> None:
+    def __init__(self, access: Access, patience: float | None) -> None:
+        urls, key, trust, _ = self._access = access
         seconds = CONNECT_SECONDS if len(urls) == 1 else CONNECT_SOON_SECONDS
         self._gateways = [Connections(url, seconds, trust, http_proxy()) for url in urls]
         self._probes = [Probe(gateway) for gateway in self._gateways]
@@ -68,9 +72,11 @@ class Gateways:
         """
         request = request._replace(headers={**self._headers, **request.headers})
         retries = Retries(self._patience, len(self._gateways))
+        failures: dict[int, Failure] = {}  # the last of each gateway
         while True:
             number, received = self._current, into.received if into else 0
-            outcome = Attempt(self._gateways[number], self._probes[number], self._patience, retries).run(request, into)
+            attempt = Attempt(self._gateways[number], self._probes[number], self._patience, retries, self._access)
+            outcome = attempt.run(request, into)
             if isinstance(outcome, Answer) and outcome.status == OVER_LIMIT:
                 refused = refusal(self._gateways[number].url, outcome.status, outcome.body)
                 self.wait_for_limit(_retry_after(outcome.headers), refused)
@@ -85,7 +91,16 @@ class Gateways:
                 retries = Retries(self._patience, len(self._gateways))  # the download made progress
             if self._current == number:  # only the first thread that fails switches the gateway
                 self._current = (number + 1) % len(self._gateways)
-            retries.pause_or_raise(outcome.fault, outcome.retry_after)
+            failures[number] = outcome
+            retries.pause_or_raise(self._distrust(failures) or outcome.fault, outcome.retry_after)
+
+    def _distrust(self, failures: dict[int, Failure]) -> GatewayAway | None:
+        """Returns the error of a refused certificate, if any. An old address of an invitation may now be another
+        machine's, so this raises it only if no address has led to the fleet."""
+        fault = next((one.fault for one in failures.values() if one.is_untrusted), None)
+        if fault and len(failures) == len(self._gateways) and not self._patience.has_reached_fleet:
+            raise fault
+        return fault
 
     def wait_for_limit(self, retry_after: float | None, refused: Refused) -> None:
         """Sleeps after a 429. Logs a warning now and then, so that the program does not seem to hang."""
@@ -104,22 +119,27 @@ class Gateways:
 class Attempt:
     """Sends a request once, to one gateway."""
 
-    def __init__(self, gateway: Connections, probe: Probe, patience: Patience, retries: Retries) -> None:
-        self._gateway, self._probe, self._patience = gateway, probe, patience
+    def __init__(self, gateway: Connections, probe: Probe, patience: Patience, retries: Retries,
+                 access: Access) -> None:
+        self._gateway, self._probe, self._patience, self._access = gateway, probe, patience, access
         self._deadline = retries.deadline
 
     def run(self, request: Request, into: Receiver | None) -> Answer | Failure:
         try:
             answer = self._exchange(request, into)
         except Lost as lost:
-            fault = _away(self._gateway, lost)
-            is_final = isinstance(lost.__cause__, ssl.SSLCertVerificationError) or isinstance(lost, ProxyRefused)
+            fault = _away(self._gateway, lost, self._access)
+            is_untrusted = isinstance(lost.__cause__, ssl.SSLCertVerificationError)
+            is_final = is_untrusted and not self._access.is_invited or isinstance(lost, ProxyRefused)
             if is_final or not (request.is_repeatable or isinstance(lost, NotSent)):
                 raise fault from lost
-            return Failure(fault)
+            return Failure(fault, is_untrusted=is_untrusted)
         if answer.status < 400 or answer.status == OVER_LIMIT:
             return answer
         refused = refusal(self._gateway.url, answer.status, answer.body)
+        if self._access.is_invited and refused.subject == "bearer":
+            raise Refused(refused.status, refused.code, "the invitation was revoked or is suspended; ask the fleet's "
+                          "owner for a new one.", refused.subject)
         if answer.status not in AGAIN:
             raise refused
         return Failure(GatewayAway(str(refused)), _retry_after(answer.headers))
@@ -146,10 +166,26 @@ class Attempt:
             raise Unanswered(f"the gateway {finding}")
 
 
-def _away(gateway: Connections, lost: Lost) -> GatewayAway:
-    hint = ". Does a fleet run there? MILLRACE_URL or Client(url) names another" if isinstance(lost, NotSent) else ""
+def _away(gateway: Connections, lost: Lost, access: Access) -> GatewayAway:
+    hint = f". {_advice(lost.__cause__, access)}" if isinstance(lost, NotSent) else ""
     route = " through MILLRACE_PROXY" if gateway.proxy and not isinstance(lost, ProxyRefused) else ""
     return GatewayAway(f"{gateway.url}{route}: {lost}{hint}")
+
+
+def _advice(cause: BaseException | None, access: Access) -> str:
+    """For a connection that could not be opened."""
+    if not isinstance(cause, ssl.SSLCertVerificationError):
+        if access.is_invited:
+            return (f"Ask the owner whether the fleet runs with --share at {access.urls[0]}, and for a new invitation "
+                    "if it has moved")
+        return "Does a fleet run there? MILLRACE_URL or Client(url) names another"
+    if cause.verify_code in CLOCK_ERRORS:
+        return "Check the certificate's dates, and the clocks of both machines"
+    if cause.verify_code in NAME_ERRORS:
+        return "Use a name that the certificate has; `up --share=HOST` adds one"
+    if access.is_invited:
+        return "The invitation is old (after --new-token), or for another fleet: ask for a new one"
+    return "MILLRACE_TLS_GATEWAY_CA_FILE or Client(ca_file=) names an authority to trust"
 
 
 def _retry_after(headers: Message) -> float | None:

@@ -11,6 +11,7 @@ from typing import NamedTuple
 from urllib.parse import unquote_to_bytes, urlsplit
 
 from ..packer.encoding import as_utf8
+from .invitation import read_invitation
 
 DEFAULT_URL = "http://127.0.0.1:8080"
 GATEWAYS_MAX = 16
@@ -36,12 +37,31 @@ def http_proxy() -> Proxy | None:
     return Proxy(parts.hostname, parts.port, {"Proxy-Authorization": f"Basic {login}"} if parts.username else {})
 
 
-def addresses(url: str | None) -> list[str]:
-    """Splits `url` (default: MILLRACE_URL) at commas and whitespace, and validates each gateway URL.
+class Access(NamedTuple):
+    urls: list[str]
+    key: str
+    trust: ssl.SSLContext | None
+    is_invited: bool = False  # then the URLs are names of one gateway
 
-    This user's fleet on this machine gets https while it is shared.
-    """
-    text = url or os.environ.get("MILLRACE_URL") or DEFAULT_URL
+
+def find_access(url: str | None, key: str | None, ca_file: str | None) -> Access:
+    """Arguments come first, then variables, then an invitation or the files of this user's fleet on this machine."""
+    url, key = url or os.environ.get("MILLRACE_URL"), key or os.environ.get("MILLRACE_API_KEY")
+    text = _read_key(key or "")
+    if invitation := read_invitation(text):
+        urls = _addresses(url or invitation.urls)
+        if any(urlsplit(one).scheme != "https" for one in urls):
+            raise ValueError("an invitation needs HTTPS, and has its fleet's address; unset MILLRACE_URL and omit "
+                             "url=, or give one with https://")
+        return Access(urls, invitation.key, invitation.trust, is_invited=True)
+    urls = _addresses(url or DEFAULT_URL)
+    if _local_file(urls, "pem"):  # the fleet is shared
+        urls = [urls[0].replace("http://", "https://")]
+    return Access(urls, text if key else _read_key(_key_of_this_machine(urls)), _trust(ca_file, urls))
+
+
+def _addresses(text: str) -> list[str]:
+    """Splits the text at commas and whitespace, and validates each gateway URL."""
     found = [word.rstrip("/") for word in re.split(r"[,\s]+", text) if word]
     for word in found:
         parts = urlsplit(word)
@@ -49,17 +69,15 @@ def addresses(url: str | None) -> list[str]:
             raise ValueError(f"{word!r} is not the URL of a gateway, such as http://HOST:PORT")
     if not 1 <= len(found) <= GATEWAYS_MAX:
         raise ValueError(f"{text!r} names {len(found)} gateways; 1 to {GATEWAYS_MAX} are possible")
-    return [found[0].replace("http://", "https://")] if _local_file(found, "pem") else found
+    return found
 
 
-def bearer_key(key: str | None, urls: list[str]) -> str:
-    """Returns `key`, else MILLRACE_API_KEY, else the key of a local fleet, else ''.
-
-    '@FILE' means the first non-blank line of that file.
-    """
-    key = key or os.environ.get("MILLRACE_API_KEY") or _key_of_this_machine(urls)
+def _read_key(key: str) -> str:
+    """'@FILE' means the first non-blank line of that file."""
     if key.startswith("@"):
         key = _first_line(key[1:])
+    elif key.endswith(".invitation") and os.path.exists(key):
+        raise ValueError(f"the key names a file; write @{key}")
     if re.search(r"[^!-~]", key):
         raise ValueError("the key contains whitespace or other characters that are not allowed")
     return key
@@ -100,7 +118,7 @@ def _is_shared_here(port: int) -> bool:
         return probe.connect_ex(f"\0millrace-shared-{port}") == 0
 
 
-def trust(ca_file: str | None, urls: list[str]) -> ssl.SSLContext | None:
+def _trust(ca_file: str | None, urls: list[str]) -> ssl.SSLContext | None:
     """Returns a TLS context that trusts the system's CAs and those in the file; None if no URL is https."""
     if not any(url.startswith("https") for url in urls):
         return None

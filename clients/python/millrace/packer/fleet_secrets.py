@@ -12,8 +12,8 @@ from pathlib import Path
 
 HEAD_BYTES = 1024
 NEVER_SENT = "has a secret of a fleet, which is never sent; leave it out"
-USUAL_ENDS = "token", "key", "curlrc", "voucher"
-TEXT = re.compile(rb"millrace-(token|owner|voucher)-[A-Za-z0-9+/]{24}")
+USUAL_NAME = re.compile(r"(token|key|curlrc|voucher)\Z|invitation")
+TEXT = re.compile(rb"millrace-(token|owner|voucher|invitation)-[A-Za-z0-9+/]{24}")
 DATA_FOLDER_HAS = "lock", "state.json", "rabbitmq", "ready"
 # The path from the folder that has the name to the data folder.
 PLACES = {"password": ".", "worker-key": ".", "environments.json": ".", "rabbitmq": ".", "redis": ".",
@@ -21,12 +21,12 @@ PLACES = {"password": ".", "worker-key": ".", "environments.json": ".", "rabbitm
 
 
 def is_fleet_secret(path: Path, *, is_entry: bool) -> bool:
-    """True for a token, an owner's key or a voucher under a usual name, and for the secrets of a data folder.
+    """True for a token, invitation, owner's key or voucher under a usual name, and for the secrets of a data folder.
 
     is_entry: the path is no link, and its folder is known not to be secret.
     """
     places = [path] if is_entry else [real := Path(os.path.realpath(path)), *real.parents]
-    return any(map(_is_secret_place, places)) or path.name.endswith(USUAL_ENDS) and _has_secret_text(path)
+    return any(map(_is_secret_place, places)) or bool(USUAL_NAME.search(path.name)) and _has_secret_text(path)
 
 
 def is_secret_text(start: bytes) -> bool:
