@@ -7,6 +7,7 @@ data of a first start count only once they are complete and synced. Redis has th
 
 import contextlib
 import os
+import secrets
 import subprocess
 import tempfile
 from collections.abc import Callable
@@ -17,7 +18,7 @@ from fleet.folder import FIRST_START, Folder
 from fleet.servers import RabbitMQ
 
 # RabbitMQ makes these again if they are missing.
-REMADE = (".erlang.cookie", "data/*/msg_stores/vhosts/*/.config", "data/*/msg_stores/vhosts/*/.vhost",
+REMADE = ("data/*/msg_stores/vhosts/*/.config", "data/*/msg_stores/vhosts/*/.vhost",
           "data/*/msg_stores/vhosts/*/recovery.dets", "data/*/*/*/*.dets", "data/*/*/*/*.wal")
 # Adds to names.dets the quorum queues that it lacks (RabbitMQ.unsaved_queues). A queue's file `config` has its name.
 REGISTER = ('{ok, Names} = dets:open_file(names, [{file, os:getenv("QUEUES") ++ "/names.dets"}]), '
@@ -48,6 +49,8 @@ def complete_start(folder: Folder) -> None:
 
 def repair(folder: Folder, broker: RabbitMQ) -> None:
     """Call before each start of the node."""
+    with contextlib.suppress(OSError):  # the node's log then names the cause
+        _make_cookie(os.path.join(broker.node.env["HOME"], ".erlang.cookie"))
     for pattern in REMADE:
         for path in filter(disk.is_blank, Path(folder.file("rabbitmq")).glob(pattern)):
             path.unlink()
@@ -56,3 +59,10 @@ def repair(folder: Folder, broker: RabbitMQ) -> None:
         with contextlib.suppress(OSError, subprocess.TimeoutExpired), open(broker.node.log, "ab") as log:
             subprocess.run(["erl", "-noinput", "-eval", REGISTER], cwd="/", stdout=log, stderr=log, check=False,
                            env={**broker.node.env, "QUEUES": broker.quorum_data()}, timeout=REGISTER_SECONDS)
+
+
+def _make_cookie(path: str) -> None:
+    """Erlang would create it empty and readable by others, and refuses both. On a busy machine the node stops waiting
+    for the helper that creates it, and may find it so."""
+    if disk.is_blank(path):
+        disk.replace(path, secrets.token_hex(32).encode(), is_private=True)
