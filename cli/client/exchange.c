@@ -396,6 +396,16 @@ static void set_trust(struct exchange *x)
     }
 }
 
+/* NOLINTNEXTLINE(readability-non-const-parameter): libcurl prescribes the types */
+static int on_connected(void *ctx, char *peer, char *local, int peer_port, int local_port)
+{
+    struct exchange *x = ctx;
+
+    (void)peer, (void)local, (void)peer_port, (void)local_port;
+    x->has_connected = true;
+    return CURL_PREREQFUNC_OK;
+}
+
 bool exchange_begin(struct exchange *x, const char *url, const char *bearer)
 {
     struct transfer *t = x->t;
@@ -407,7 +417,7 @@ bool exchange_begin(struct exchange *x, const char *url, const char *bearer)
     t->code[0] = t->type[0] = x->error[0] = x->etag_now[0] = '\0';
     x->received_before = t->received;
     x->retry_after_ms = -1;
-    x->is_unsent = false;
+    x->is_unsent = x->has_connected = false;
     buf_printf(&whole, "%s%s", url, t->path.data);
     if (t->variables.data)
         query_put(&whole, "set", "-"); /* stands for the header */
@@ -435,6 +445,8 @@ bool exchange_begin(struct exchange *x, const char *url, const char *bearer)
     if (t->into || t->into_fd >= 0 || t->sink)
         curl_easy_setopt(x->easy, CURLOPT_BUFFERSIZE, BUFFER_BYTES);
     curl_easy_setopt(x->easy, CURLOPT_ERRORBUFFER, x->error);
+    curl_easy_setopt(x->easy, CURLOPT_PREREQFUNCTION, on_connected);
+    curl_easy_setopt(x->easy, CURLOPT_PREREQDATA, x);
     curl_easy_setopt(x->easy, CURLOPT_HEADERFUNCTION, on_header);
     curl_easy_setopt(x->easy, CURLOPT_HEADERDATA, x);
     curl_easy_setopt(x->easy, CURLOPT_WRITEFUNCTION, on_write);
@@ -552,14 +564,12 @@ static const char *advice_of(struct exchange *x, CURLcode code)
                         : "; the invitation is old (after --new-token), or for another fleet: ask for a new one";
 }
 
+/* CURLINFO_REQUEST_SIZE cannot show this: libcurl 8.7 reports 0 for a request that was sent. */
 static bool is_unsent(const struct exchange *x, CURLcode code)
 {
-    long request_bytes = 0;
-
-    curl_easy_getinfo(x->easy, CURLINFO_REQUEST_SIZE, &request_bytes);
     return code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST || code == CURLE_COULDNT_RESOLVE_PROXY ||
            tunnel_status_of(x) >= 500 ||
-           (!request_bytes && (code == CURLE_OPERATION_TIMEDOUT || code == CURLE_SSL_CONNECT_ERROR));
+           (!x->has_connected && (code == CURLE_OPERATION_TIMEDOUT || code == CURLE_SSL_CONNECT_ERROR));
 }
 
 /* The connection failed before an answer was whole. */

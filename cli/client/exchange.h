@@ -49,7 +49,8 @@ struct exchange {
     int                into_fd;               /* of t->into; -1: not open */
     bool               is_settled;            /* by a callback: outcome and reason are there */
     bool               is_too_long;
-    bool               is_unsent; /* this attempt got no connection */
+    bool               has_connected; /* this attempt has a new or reused connection, past its handshake */
+    bool               is_unsent;     /* this attempt got no connection */
     char               etag_now[ETAG_BYTES], etag[ETAG_BYTES]; /* of this answer; of the bytes received so far */
     char               error[CURL_ERROR_SIZE];
     int64_t            retry_after_ms; /* -1: the gateway did not say */
