@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tells the user of `up` how this start differs from the last one that became ready, and which line repeats that.
 
-It restores nothing itself, since flags such as --share and --in-place give access to the machine. Only URLs can hold
-secrets among the daemons' settings. These are left out, and no hash is kept, so a new password is no difference.
+It restores nothing itself, since flags such as --share and --in-place give access to the machine. Secrets in the
+daemons' settings are left out, and no hash is kept, so a new password is no difference.
 """
 
 import argparse
@@ -23,6 +23,7 @@ Start = dict[str, str]  # by "--flag" its value, which is "" if it takes none; b
 
 KEY = "last_start"  # in state.json
 HIDDEN = "***"
+SOURCES = ("", "environment", "file", "web-identity", "container", "instance", "none")  # of credentials
 NOT_KEPT = ("data", "detach", "new_token", "run")
 DEFAULTS = {"port": flags.DEFAULT_PORT, "memory": 0, "stabilise": STABILISATION_SECONDS, "pools": ""}
 KEPT_AS_FLAGS = ("MILLRACE_PORT", "MILLRACE_SLOTS", "MILLRACE_MEMORY_TOTAL", pools.SETTING)
@@ -92,6 +93,8 @@ def _flag_value(name: str, value: Any) -> str:
 
 def _setting_value(value: str, unit: str) -> str:
     """Without secrets, and valid in any working directory."""
+    if unit == "source" and value not in SOURCES and not value.startswith("file:"):
+        return HIDDEN  # it may be the key itself, and is printed before the gateway refuses it
     if unit == "url" or "://" in value:
         return HIDDEN if "?" in value else re.sub(r"(?s)^(\w+://)?.*@", rf"\1{HIDDEN}@", value)
     if unit == "source" and value.startswith("file:"):

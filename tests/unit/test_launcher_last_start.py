@@ -77,3 +77,9 @@ def test_no_secret_is_kept_and_without_it_the_line_stops_nothing(url, tmp_path):
 def test_each_setting_is_known_and_none_of_the_daemons_is_a_secret_itself():
     assert len(settings.readers()) == Path(layout.SETTINGS_TABLE).read_text().count("\nSETTING(")
     assert not [name for name in settings.units() if name.endswith(("KEY", "PASSWORD", "SECRET", "TOKEN"))]
+
+
+def test_a_key_in_place_of_its_source_is_not_printed():
+    last, _ = start("BLOB_BUCKET_CREDENTIALS=environment up")
+    text = last_start.describe(last, *start("BLOB_BUCKET_CREDENTIALS=id:s3cret up"))
+    assert "s3cret" not in text and "=environment" in text
