@@ -129,10 +129,12 @@ void auth_look(struct auth *a)
         return;
     }
     a->postponed = 0;
-    if (read_keys(a, &why))
+    if (read_keys(a, &why)) {
+        keyfile_drop_revoked(a->path, a->keys, &a->count);
         log_event(EVENT_KEYS_REFUSED, LOG_TEXT("reason", why.detail));
-    else
+    } else {
         log_event(EVENT_KEYS_READ, LOG_TEXT("path", a->path), LOG_INT("keys", a->count));
+    }
 }
 
 const struct key *auth_named(const struct auth *a, const char *name)

@@ -27,6 +27,7 @@
 #define DAY_MS INT64_C(86400000)
 #define WEIGHT_MAX 1000
 #define SLOTS_MAX 10000
+#define REVOKED "\n# revoked by millrace invite: " /* launcher/fleet/access/invitations.py writes it */
 #define BLANKS " \t"
 #define NO_BREAK_SPACE "\xc2\xa0"
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
@@ -488,11 +489,36 @@ enum err keyfile_read(const char *setting, const char *path, unsigned flags, str
     return ERR_OK;
 }
 
+static void key_fini(struct key *key)
+{
+    free(key->name);
+    free(key->environments);
+}
+
 void keys_free(struct key *keys, int count)
 {
-    for (int i = 0; i < count; i++) {
-        free(keys[i].name);
-        free(keys[i].environments);
-    }
+    for (int i = 0; i < count; i++)
+        key_fini(&keys[i]);
     free(keys);
+}
+
+void keyfile_drop_revoked(const char *path, struct key *keys, int *count)
+{
+    struct buf  text = {0};
+    const char *first;
+    int         kept = 0;
+
+    (void)!textfile_read(path, FILE_BYTES_MAX, &text, NULL); /* a text with a NUL is searched too */
+    first = text.len ? memmem(text.data, text.len, REVOKED, strlen(REVOKED)) : NULL;
+    for (int i = 0; i < *count; i++) {
+        char *line = xprintf(REVOKED "%s", keys[i].hash);
+
+        if (first && memmem(first, text.len - (size_t)(first - text.data), line, strlen(line)))
+            key_fini(&keys[i]);
+        else
+            keys[kept++] = keys[i];
+        free(line);
+    }
+    *count = kept;
+    buf_free(&text);
 }

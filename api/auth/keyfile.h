@@ -60,4 +60,7 @@ enum err keyfile_read(const char *setting, const char *path, unsigned flags, str
                       struct fault *why) MUST_CHECK;
 void     keys_free(struct key *keys, int count);
 
+/* Removes the keys for which the file has "# revoked by millrace invite: HASH", whatever errors it has elsewhere. */
+void keyfile_drop_revoked(const char *path, struct key *keys, int *count);
+
 #endif

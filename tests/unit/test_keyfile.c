@@ -323,6 +323,28 @@ static void a_file__is_read_again_when_it_has_stopped_changing(void **state)
     unlink(path);
 }
 
+static void an_invitation__is_revoked_by_a_file_with_errors(void **state)
+{
+    char         path[] = "/tmp/millrace-keys-XXXXXX";
+    int          fd = mkstemp(path);
+    struct auth *auth;
+
+    (void)state;
+    append(fd, "ann:" HASH ":submit:environments=a\nbob:" OTHER "\n");
+    assert_int_equal(auth_load("KEYS", path, 0, &auth, NULL), ERR_OK);
+    assert_int_equal(ftruncate(fd, 0), 0); /* the next write leaves NULs before it */
+    append(fd, "nonsense\n# revoked by millrace invite: " LOWER "\n");
+    auth_look(auth);
+    auth_look(auth);
+    assert_null(auth_named(auth, "ann"));
+    unlink(path);
+    auth_look(auth);
+    auth_look(auth);
+    assert_non_null(auth_named(auth, "bob"));
+    auth_free(auth);
+    close(fd);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -338,6 +360,7 @@ int main(void)
         cmocka_unit_test(keys__of_one_name_have_the_same_pools),
         cmocka_unit_test(program_keys__have_no_rights_that_nothing_enforces),
         cmocka_unit_test(a_file__is_read_again_when_it_has_stopped_changing),
+        cmocka_unit_test(an_invitation__is_revoked_by_a_file_with_errors),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -37,6 +37,8 @@ class KeyCheck:
                 allowed = [one["name"] for one in json.loads(body)["environments"] if one["allowed"]]
                 if set(wanted) <= set(allowed):
                     return allowed
+            if reason := self._refusal():
+                raise Refused(f"the gateway refuses its copy of your key file, so mend yours ({reason})")
             self._pause(deadline)
 
     def await_rejected(self, key: str) -> None:
@@ -46,8 +48,6 @@ class KeyCheck:
             self._pause(deadline)
 
     def _pause(self, deadline: float) -> None:
-        if reason := self._refusal():
-            raise Refused(f"the gateway refuses its copy of your key file, so mend yours ({reason})")
         if time.monotonic() > deadline:
             raise Refused(f"the gateway has not confirmed it within {RELOAD_SECONDS} s; see `millrace health`. A fleet "
                           f"that an older Millrace has started needs `{layout.COMMAND} down` and `up` once")

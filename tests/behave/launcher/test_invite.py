@@ -116,7 +116,7 @@ def test_clients_skip_addresses_that_are_silent_or_have_a_wrong_certificate(lab)
         laptop.sh(line, MILLRACE_API_KEY=f"{key}.{base64.b64encode(json.dumps(fields).encode()).decode()}")
 
 
-def test_revoking_works_without_the_key_file_and_reports_a_broken_one(lab):
+def test_revoking_works_without_the_key_file_and_with_a_broken_one(lab):
     desk, laptop = lab.machines
     cy, di = invite(lab, "cy"), invite(lab, "di")
     desk.sh("mv keys good")
@@ -124,9 +124,11 @@ def test_revoking_works_without_the_key_file_and_reports_a_broken_one(lab):
     desk.sh("millrace invite cy --revoke && millrace ls --key @ci.key")
     both_fail(laptop, "was revoked", **cy)
     desk.sh("echo nonsense > keys")
-    assert "its key still works" in failure(desk, "millrace invite di --revoke")
+    desk.sh("millrace invite di --revoke && millrace ls --key @ci.key")
+    both_fail(laptop, "was revoked", **di)
+    assert "mend yours" in failure(desk, "millrace invite eve")
     desk.sh("mv good keys")
-    eventually(lambda: "was revoked" in laptop.try_sh("millrace ls", **di).stderr)
+    eventually(lambda: desk.try_sh("millrace invite di").returncode == 0)
 
 
 def test_an_invitation_outlasts_a_restart_but_not_a_new_token(lab):

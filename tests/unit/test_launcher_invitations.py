@@ -1,0 +1,28 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What invitations add to the gateway's key file."""
+
+import hashlib
+
+import pytest
+
+from fleet.access import invitations, token_file
+from fleet.access.keys import KeyMirror
+from fleet.folder import Folder
+
+KEY = invitations.PREFIX + "0" * 40
+
+
+def invite_ann(data, environments, port=1, authority=""):
+    token = token_file.Token(["127.0.0.1"], port, authority, "a", "b", {}, environments, {}, {})
+    (data / "token").write_text(token_file.encode(token))
+    invitations.write(Folder(data), {"ann": invitations.Guest(KEY, "")})
+    return KeyMirror("/dev/null", str(data / "copy"), guests=invitations.GuestKeys(Folder(data)))
+
+
+def test_a_revoked_key_is_named_to_the_gateway(tmp_path):
+    mirror = invite_ann(tmp_path, {})
+    assert "revoked" not in (tmp_path / "copy").read_text()
+    invitations.write(Folder(tmp_path), {})
+    mirror.refresh(pytest.fail)
+    line = f"# revoked by millrace invite: {hashlib.sha256(KEY.encode()).hexdigest()}"
+    assert (tmp_path / "copy").read_text().splitlines()[2:] == [line]
