@@ -26,3 +26,11 @@ def test_a_revoked_key_is_named_to_the_gateway(tmp_path):
     mirror.refresh(pytest.fail)
     line = f"# revoked by millrace invite: {hashlib.sha256(KEY.encode()).hexdigest()}"
     assert (tmp_path / "copy").read_text().splitlines()[2:] == [line]
+
+
+@pytest.mark.parametrize(("index", "is_granted"), [
+    ("pypi.org/simple", True), ("host2:3141/root/pypi/+simple/", True), ("u:p@host/simple", False),
+    ("host/x7Kq2mPz/team/simple", False), ("host/simple?token=abc", False)])
+def test_a_builder_with_credentials_is_not_granted(tmp_path, index, is_granted):
+    invite_ann(tmp_path, {"builder": {"uv": "/uv", "indexes": [f"https://{index}"]}})
+    assert ("environments=builder" in (tmp_path / "copy").read_text()) == is_granted

@@ -24,6 +24,8 @@ FILE = "invitations"
 PREFIX = "millrace-invitation-"  # the clients recognise it, as they do a token
 NAME = "[A-Za-z0-9][A-Za-z0-9._@-]{0,63}"  # the characters of `millrace key new`
 LINE = re.compile(rf"^({NAME}) ({PREFIX}\w+) ?((?:[\w.-]+(?:,[\w.-]+)*)?)$", re.MULTILINE | re.ASCII)
+# Any other URL may have the owner's credentials. uv's errors would show those in a path or query to the colleague.
+PLAIN_INDEX = re.compile(r"https?://[^/@?]+(/[a-z+_.-]{0,20})*")
 MARK = " # by millrace invite"  # ends our lines of the key file
 REVOKED = "# revoked by millrace invite: "  # api/auth/keyfile.c heeds it even if the user's lines have an error
 
@@ -77,7 +79,7 @@ class GuestKeys:
         self._issued: set[str] = set()  # the hashes that the gateway may know
         found = {} if ENVIRONMENTS in os.environ else self._token.environments  # an own list has its own "keys"
         self._granted = [name for name, entry in found.items()
-                         if not any("@" in url for url in entry.get("indexes", ()))]  # the owner's credentials
+                         if all(map(PLAIN_INDEX.fullmatch, entry.get("indexes", ())))]
 
     def read(self) -> dict[str, Guest]:
         return read(self._folder)
