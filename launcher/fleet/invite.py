@@ -10,7 +10,7 @@ import re
 import secrets
 from pathlib import Path
 
-from fleet import flags, layout
+from fleet import flags, last_start, layout
 from fleet.access import exposure, invitations
 from fleet.access.invitations import Guest
 from fleet.access.key_check import KeyCheck
@@ -62,6 +62,12 @@ def _not_shared(folder: Folder) -> Refused:
                    "folder with --data")
 
 
+def _key_check(folder: Folder, token: Token) -> KeyCheck:
+    """A start with only --tls has the same port and authority, but ignores invitations."""
+    start = folder.read().get(last_start.KEY)
+    return KeyCheck(folder, token, may_be_shared=start is None or "--share" in start)
+
+
 def _conflict(folder: Folder, token: Token, name: str) -> str | None:
     keys = Path(folder.file("gateway-keys"))
     return invitations.conflict(name, token, keys.read_text("utf-8") if keys.exists() else "")
@@ -78,7 +84,7 @@ def _revoke(folder: Folder, token: Token, name: str) -> None:
     guests = invitations.read(folder)
     if name not in guests:
         raise Refused(f"{name} has no invitation; `{layout.COMMAND} invite` lists them")
-    check, guest = KeyCheck(folder, token), guests.pop(name)
+    check, guest = _key_check(folder, token), guests.pop(name)
     invitations.write(folder, guests)
     try:
         if check.host:
@@ -96,7 +102,7 @@ def _invite(folder: Folder, token: Token, name: str, env: str | None) -> None:
     if unknown := [one for one in wanted if one not in token.environments]:
         raise Refused(f"the fleet has no environment {unknown[0]!r}; it has {', '.join(token.environments) or 'none'}")
     exposure.refuse_readable({path: "run this command in another folder"}, token.environments)
-    check, before = KeyCheck(folder, token), invitations.read(folder)
+    check, before = _key_check(folder, token), invitations.read(folder)
     if not check.host:
         raise _not_shared(folder)
     guest = before.get(name) or Guest(invitations.PREFIX + secrets.token_hex(KEY_BYTES), "")

@@ -2,10 +2,16 @@
 """What invitations add to the gateway's key file."""
 
 import hashlib
+import json
+import select
+import socket
+from pathlib import Path
 
 import pytest
 
+from fleet import cli
 from fleet.access import invitations, token_file
+from fleet.access.authority import Authority
 from fleet.access.keys import KeyMirror
 from fleet.folder import Folder
 
@@ -34,3 +40,14 @@ def test_a_revoked_key_is_named_to_the_gateway(tmp_path):
 def test_a_builder_with_credentials_is_not_granted(tmp_path, index, is_granted):
     invite_ann(tmp_path, {"builder": {"uv": "/uv", "indexes": [f"https://{index}"]}})
     assert ("environments=builder" in (tmp_path / "copy").read_text()) == is_granted
+
+
+def test_a_gateway_that_is_no_longer_shared_is_not_asked(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "state.json").write_text(json.dumps({"last_start": {"--tls": ""}}))
+    with socket.create_server(("127.0.0.1", 0)) as gateway:
+        invite_ann(tmp_path, {}, gateway.getsockname()[1], Path(Authority(tmp_path).path).read_text())
+        assert cli.main(["invite", "bob", "--data", "."]) == 1
+        assert "no shared fleet runs" in capsys.readouterr().err
+        assert cli.main(["invite", "ann", "--revoke", "--data", "."]) == 0
+        assert not select.select([gateway], [], [], 0)[0]

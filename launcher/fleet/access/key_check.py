@@ -20,13 +20,13 @@ FAULTS = OSError, http.client.HTTPException
 
 
 class KeyCheck:
-    """Make it before the change. `host` is None if the gateway does not answer."""
+    """Make it before the change. `host` is None if the gateway is not shared, or does not answer."""
 
-    def __init__(self, folder: Folder, token: Token) -> None:
+    def __init__(self, folder: Folder, token: Token, may_be_shared: bool) -> None:
         self._port, self._trust = token.port, ssl.create_default_context(cadata=token.authority)
         self._log = folder.file("log", "gateway.log")
         self._log_size = os.path.getsize(self._log) if os.path.exists(self._log) else 0
-        self.host = next(filter(self._answers, ["127.0.0.1", *token.hosts]), None)
+        self.host = next(filter(self._answers, ["127.0.0.1", *token.hosts]), None) if may_be_shared else None
 
     def await_accepted(self, key: str, wanted: list[str]) -> list[str]:
         """Returns the environments that the key may use, once they include `wanted`. Raises Refused."""
