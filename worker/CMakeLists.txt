@@ -1,6 +1,6 @@
 # The supervisor. worker_core: what needs neither broker nor store, which the unit tests link.
 set(core inbox/consume_pick.c process/cpus.c process/goods.c process/kernel.c process/order.c process/outcome.c
-    process/cgroup.c process/programs.c report/pod.c report/probe.c)
+    process/programs.c report/pod.c report/probe.c)
 add_library(worker_core STATIC ${core})
 target_link_libraries(worker_core PUBLIC kind_specs blob ground PRIVATE curl_loaded evictor)
 target_include_directories(worker_core PRIVATE ${libmicrohttpd_INCLUDE_DIRS})

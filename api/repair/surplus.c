@@ -16,6 +16,7 @@
 #include "common/blob/blob.h"
 #include "common/clock.h"
 #include "common/str.h"
+#include "common/sys/cgroup.h"
 #include "common/ticker.h"
 
 #define PERIOD_MS 2000
@@ -29,13 +30,6 @@ struct surplus {
     struct ticker   ticker;
     int64_t         asked_ms; /* mono */
 };
-
-static int64_t usable_memory(void)
-{
-    uint64_t machine = uv_get_total_memory(), limit = uv_get_constrained_memory();
-
-    return (int64_t)(limit && limit < machine ? limit : machine);
-}
 
 /* Before libuv 1.45, uv_get_free_memory counts the page cache as used. */
 static int64_t available_memory(void)
@@ -55,7 +49,7 @@ static int64_t available_memory(void)
 
 static bool is_memory_short(const struct gateway *gw)
 {
-    int64_t redis = store_memory_used(gw->store), usable = usable_memory();
+    int64_t redis = store_memory_used(gw->store), usable = cgroup_usable_memory("");
 
     return usable > 0 && (redis > usable / REDIS_SHARE_MAX ||
                           (redis > usable / REDIS_SHARE_MIN && available_memory() < usable / FREE_SHARE));

@@ -17,7 +17,7 @@ JOBS_SHARE = 0.9  # of the memory; the rest is for the worker, the servers and t
 MOUNTS_V1 = {"cpu": ("cpu", "cpu,cpuacct", "cpuacct,cpu"), "memory": ("memory",)}  # below /sys/fs/cgroup
 MOUNTS_V2 = ("", "unified")
 CPU_FILES = ("cpu.max", "cpu.cfs_quota_us", "cpu.cfs_period_us")
-MEMORY_FILES = ("memory.max", "memory.limit_in_bytes")
+MEMORY_FILES = ("memory.max", "memory.high", "memory.limit_in_bytes")
 ALLOCATED_CPUS = ("NSLOTS", "LSB_DJOB_NUMPROC", "PBS_NUM_PPN")  # of Grid Engine, LSF and Torque
 ALLOCATION_IDS = ("SLURM_JOB_ID", "SLURM_STEP_ID", "SLURM_PROCID", "PBS_JOBID", "JOB_ID", "SGE_TASK_ID", "LSB_JOBID",
                   "LSB_JOBINDEX")

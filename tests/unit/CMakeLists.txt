@@ -45,7 +45,7 @@ add_executable(unpack-probe unpack_probe.c)
 target_link_libraries(unpack-probe PRIVATE kind_command)
 
 # Helper of test_launcher_rules.py and test_machine.py.
-add_executable(rules-probe rules_probe.c ${CMAKE_SOURCE_DIR}/worker/process/cgroup.c)
+add_executable(rules-probe rules_probe.c)
 target_link_libraries(rules-probe PRIVATE ground)
 
 # Helper of test_collect_rules.py.

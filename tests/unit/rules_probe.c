@@ -7,7 +7,7 @@
 
 #include "common/amount.h"
 #include "common/job/pool.h"
-#include "worker/process/cgroup.h"
+#include "common/sys/cgroup.h"
 
 int main(int argc, char **argv)
 {

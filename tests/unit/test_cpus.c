@@ -7,8 +7,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/sys/cgroup.h"
 #include "tests/unit/check.h"
-#include "worker/process/cgroup.h"
 #include "worker/process/cpus.h"
 
 /* Writes root + path, with all folders on the way. */

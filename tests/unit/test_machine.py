@@ -27,12 +27,13 @@ def simulate(tmp_path, monkeypatch):
 @pytest.mark.parametrize(("groups", "files", "cpus", "gib"), [
     ("0::/a/b", {"a/b/cpu.max": "max 100000", "a/b/memory.max": "max"}, 64, 64),
     ("0::/a/b", {"a/cpu.max": "250000 100000", "a/b/memory.max": 9 * GIB, "a/memory.max": 8 * GIB}, 2, 8),
+    ("0::/a/b", {"a/b/memory.max": 9 * GIB, "a/b/memory.high": "max", "a/memory.high": 3 * GIB}, 64, 3),
     ("0::/of/the:host", {"cpu.max": "50000 100000", "memory.max": GIB}, 1, 1),
     ("4:memory:/a/b\n3:cpu,cpuacct:/c\n2:cpuset:/d\n0::/",
      {"memory/a/b/memory.limit_in_bytes": 2**63 - 4096, "memory/a/memory.limit_in_bytes": 6 * GIB,
       "memory/d/memory.limit_in_bytes": GIB, "cpu/cpu.cfs_quota_us": -1, "cpu/cpu.cfs_period_us": 100000,
       "cpu/c/cpu.cfs_quota_us": 400000, "cpu/c/cpu.cfs_period_us": 100000}, 4, 6),
-], ids=["unlimited", "v2", "container", "v1"])
+], ids=["unlimited", "v2", "high", "container", "v1"])
 def test_the_smallest_limit_of_nested_cgroups_counts(tmp_path, groups, files, cpus, gib):
     for name, text in {tmp_path / "proc/self/cgroup": groups, **files}.items():
         path = tmp_path / "sys/fs/cgroup" / name

@@ -4,7 +4,7 @@
 
 #include <sched.h>
 
-#include "worker/process/cgroup.h"
+#include "common/sys/cgroup.h"
 
 int cpus_by_affinity(void)
 {

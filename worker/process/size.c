@@ -6,7 +6,7 @@
 
 #include "common/config.h"
 #include "common/log.h"
-#include "worker/process/cgroup.h"
+#include "common/sys/cgroup.h"
 
 #define OWN_FILES 256
 #define FILES_PER_SLOT 24 /* for its executors, and the blobs of its job */

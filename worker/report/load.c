@@ -7,7 +7,7 @@
 
 #include "common/buf.h"
 #include "common/clock.h"
-#include "worker/process/cgroup.h"
+#include "common/sys/cgroup.h"
 #include "worker/process/cpus.h"
 
 #define EVERY_MS 2500 /* a reading opens several files of /proc for each process that has run */

@@ -18,7 +18,7 @@
 #include <sys/wait.h>
 
 #include "common/str.h"
-#include "worker/process/cgroup.h"
+#include "common/sys/cgroup.h"
 
 #define OOM_KILLS "oom_kill "
 

@@ -14,9 +14,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/sys/cgroup.h"
 #include "common/sys/proctree.h"
 #include "kinds/command/spec/needs.h"
-#include "worker/process/cgroup.h"
 #include "worker/slot/attempt.h"
 #include "worker/slot/growth.h"
 #include "worker/slot/kept.h"

@@ -4,12 +4,14 @@
  * A container often sees its group's files at the top of the mount, while /proc/self/cgroup names the path on the host.
  * So missing files are skipped, and the walk always reaches the top.
  */
-#include "worker/process/cgroup.h"
+#include "common/sys/cgroup.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+
+#define OOM_KILLS "oom_kill "
 
 struct controller {
     const char *name;
@@ -50,6 +52,25 @@ static int64_t memory_limit_in(const char *folder, bool is_v2)
     int64_t bytes = read_number(folder, is_v2 ? "memory.max" : "memory.limit_in_bytes", 0);
 
     return bytes > 0 ? bytes : -1;
+}
+
+/* Above memory.high the kernel kills nothing, but nearly stops the processes. */
+static int64_t usable_memory_in(const char *folder, bool is_v2)
+{
+    int64_t limit = memory_limit_in(folder, is_v2), high = read_number(folder, "memory.high", 0);
+
+    return high > 0 && (limit < 0 || high < limit) ? high : limit;
+}
+
+static int64_t oom_kills_in(const char *folder, bool is_v2)
+{
+    return cgroup_read(folder, is_v2 ? "memory.events" : "memory.oom_control", OOM_KILLS);
+}
+
+/* Smaller for a deeper group, so that the walk finds the nearest one that counts kills. */
+static int64_t rank_of_counter(const char *folder, bool is_v2)
+{
+    return oom_kills_in(folder, is_v2) < 0 ? -1 : PATH_MAX - (int64_t)strlen(folder);
 }
 
 /* Lowers *least to the limits from group->folder up to its first top_len bytes. Shortens group->folder. */
@@ -125,8 +146,36 @@ struct cgroup_limit cgroup_memory_limit(const char *root)
 
 int64_t cgroup_usable_memory(const char *root)
 {
+    static const struct controller memory = {"memory", {"/memory"}, usable_memory_in};
+
     int64_t machine = (int64_t)sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE);
-    int64_t limit = cgroup_memory_limit(root).amount;
+    int64_t limit = smallest_limit(&memory, root).amount;
 
     return limit > 0 && limit < machine ? limit : machine;
+}
+
+int64_t cgroup_oom_kills(void)
+{
+    static const struct controller counter = {"memory", {"/memory"}, rank_of_counter};
+    static struct cgroup_limit     group;
+
+    if (!group.amount)
+        group = smallest_limit(&counter, "");
+    return group.amount < 0 ? cgroup_read("/proc", "vmstat", OOM_KILLS) : oom_kills_in(group.folder, group.is_v2);
+}
+
+int64_t cgroup_read(const char *folder, const char *file, const char *name)
+{
+    char    path[PATH_MAX + NAME_MAX], line[128];
+    int64_t number = -1;
+    FILE   *f;
+
+    snprintf(path, sizeof path, "%s/%s", folder, file);
+    f = fopen(path, "re");
+    while (f && number < 0 && fgets(line, sizeof line, f))
+        if (strncmp(line, name, strlen(name)) == 0)
+            number = strtoll(line + strlen(name), NULL, 10);
+    if (f)
+        fclose(f);
+    return number;
 }
