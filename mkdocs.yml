@@ -80,6 +80,7 @@ nav:
       - reference/durability.md
       - reference/limits.md
       - reference/retention.md
+      - reference/memory.md
       - reference/settings.md
       - reference/errors.md
       - reference/events.md

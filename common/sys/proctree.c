@@ -49,6 +49,7 @@ struct proctree_process {
     size_t    first_child, child_count;
     int64_t   cpu_ms;              /* with its reaped children; -1: it is gone */
     uint64_t  resident, anonymous; /* bytes; resident is UNKNOWN until somebody asks */
+    uint64_t  reserved;            /* bytes; read with those */
 };
 
 /* Reads a file that the kernel returns in one piece. text is "" on failure. */
@@ -148,17 +149,18 @@ void proctree_children(struct buf *pids, pid_t pid)
 static void read_memory(struct proctree_process *p)
 {
     char     path[64], text[160];
-    uint64_t pages, shared, page_bytes = (uint64_t)sysconf(_SC_PAGESIZE);
+    uint64_t pages, shared, data, page_bytes = (uint64_t)sysconf(_SC_PAGESIZE);
 
     if (p->resident != UNKNOWN)
         return;
     snprintf(path, sizeof path, "/proc/%d/statm", (int)p->pid);
     read_text(path, text, sizeof text);
-    if (sscanf(text, "%*d %" SCNu64 " %" SCNu64, &pages, &shared) != 2) {
-        pages = shared = 0;
+    if (sscanf(text, "%*d %" SCNu64 " %" SCNu64 " %*d %*d %" SCNu64, &pages, &shared, &data) != 3) {
+        pages = shared = data = 0;
         p->clock_ns = UNKNOWN; /* a failure is not kept */
     }
     p->resident = pages * page_bytes;
+    p->reserved = data * page_bytes;
     p->anonymous = (pages - shared) * page_bytes;
 }
 
@@ -439,6 +441,25 @@ uint64_t proctree_most_mapped(struct proctree *t)
         most = MAX(most, t->processes[i].resident - t->processes[i].anonymous);
     }
     return most;
+}
+
+struct proctree_member proctree_member(struct proctree *t, size_t index)
+{
+    struct proctree_process *p = &t->processes[index];
+
+    read_memory(p);
+    return (struct proctree_member){p->pid, p->anonymous, p->reserved};
+}
+
+bool proctree_is_ending(pid_t pid)
+{
+    char        path[64], text[8192];
+    const char *pending;
+
+    snprintf(path, sizeof path, "/proc/%d/status", (int)pid);
+    read_text(path, text, sizeof text);
+    pending = strstr(text, "\nShdPnd:");
+    return !strstr(text, "\nVmRSS:") || (pending && strtoull(strchr(pending, ':') + 1, NULL, 16) & 1U << (SIGKILL - 1));
 }
 
 int64_t proctree_cpu_ms(const struct proctree *t)

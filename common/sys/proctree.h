@@ -53,6 +53,18 @@ int64_t proctree_anonymous(struct proctree *t);
 /* Returns the most bytes of files and shared memory that one process has resident. */
 uint64_t proctree_most_mapped(struct proctree *t);
 
+struct proctree_member {
+    pid_t    pid;
+    uint64_t anonymous; /* resident bytes */
+    uint64_t reserved;  /* bytes that count for RLIMIT_DATA, plus the stack */
+};
+
+/* index: below t->count. The top is 0, and its oldest child 1. */
+struct proctree_member proctree_member(struct proctree *t, size_t index);
+
+/* Whether a process has ended, is exiting, or has been sent SIGKILL. */
+bool proctree_is_ending(pid_t pid);
+
 /* Returns the CPU time, including that of reaped processes; -1 if top is gone. */
 int64_t proctree_cpu_ms(const struct proctree *t);
 

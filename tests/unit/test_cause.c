@@ -138,6 +138,7 @@ static void cause__is_memory_after_a_failed_allocation(void **state)
 {
     static const char *const outputs[] = {
         "MemoryError",
+        "OpenBLAS error: Memory allocation still failed after 10 retries, giving up.",
         "MemoryError: the answer of the server is too large",
         "numpy.core._exceptions._ArrayMemoryError: Unable to allocate 745. GiB for an array with shape (100000000000,)",
         "fit failed: Unable to allocate 745. GiB for an array",

@@ -210,6 +210,8 @@ static enum err start(struct run *r, int jobs)
            .envp = environment,
            .walls = {.has_network = c->has_network,
                      .memory_max = memory_of_process(r),
+                     .memory_spare = buffers_spare_bytes(r),
+                     .blas_threads = buffers_blas_threads(r),
                      .file_max = r->task->output_max,
                      .keepers = {getppid(), getpid()},
                      .listener_flags = has_landlock(r) ? syscall_proxy_flags() : 0},
@@ -647,6 +649,7 @@ void launch_end(struct run *r)
         close(r->shm_socket);
     buf_free(&r->spool.head);
     buf_free(&r->failed_files);
+    buf_free(&r->buffers.threads);
     lost_free(&r->lost);
     proctree_free(&r->guard_tree);
     proctree_free(&r->warm_tree);

@@ -30,6 +30,13 @@ struct spool {
     uint64_t   len;
 };
 
+/* The state of buffers.c. Times are monotonic. */
+struct buffers {
+    int64_t    early_until_ms; /* the end of the frequent checks after the start */
+    int64_t    threads_ms;     /* the next reading of threads */
+    struct buf threads;        /* the last one */
+};
+
 struct run {
     struct task          *task;
     const struct launch  *launch;
@@ -45,9 +52,11 @@ struct run {
     int64_t               deadline_ms;     /* monotonic; INT64_MAX: only the worker's limit applies */
     uint64_t              memory_max;      /* bytes of all its processes together */
     int64_t               memory_check_ms; /* monotonic time of the next check */
+    int64_t               measure_ms;      /* the same for the next one that enforces the limit */
     bool                  is_only_polled;  /* the kernel does not hold each process to memory_max */
     uint64_t              mapped_bytes;    /* the most resident pages of files seen in one process */
     struct proctree       guard_tree, warm_tree;
+    struct buffers        buffers;
     struct syscall_proxy  proxy;
     struct leftovers      leftovers;    /* ancestor 0: we are not waiting for any */
     int64_t               leftovers_ms; /* monotonic time of their next check */
@@ -89,6 +98,14 @@ void     memory_publish_usage(void);
 
 /* Does nothing before memory_check_ms. ERR_MEMORY with the fault of r->task: it has killed the program. */
 enum err memory_check(struct run *r) MUST_CHECK;
+
+/* ---- buffers.c ---- */
+
+void     buffers_begin(struct run *r);
+uint64_t buffers_spare_bytes(const struct run *r); /* these two are for struct walls */
+int      buffers_blas_threads(const struct run *r);
+void     buffers_check(struct run *r);        /* after each reading of the trees */
+int64_t  buffers_due_ms(const struct run *r); /* monotonic: when it needs the next one, at most measure_ms */
 
 /* ---- failure.c: these set the fault of r->task and the cause in its report, and return the error ---- */
 

@@ -19,12 +19,12 @@
 
 static struct proctree_totals *published; /* NULL: the worker reads /proc itself */
 
-/* A job that is only polled counts CPU time, or a check that was preempted would leave it without a limit for long. */
-static int64_t cost_clock_ms(const struct run *r)
+/* CPU time, or a check that was preempted would leave the job without a limit for long. */
+static int64_t cost_clock_ms(void)
 {
     struct timespec used;
 
-    if (!r->is_only_polled || clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used))
+    if (clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used))
         return mono_ms();
     return (int64_t)used.tv_sec * 1000 + used.tv_nsec / 1000000;
 }
@@ -42,15 +42,21 @@ static void raise_peak(struct run *r, int64_t bytes)
     r->task->report.peak_bytes = MAX(r->task->report.peak_bytes, bytes);
 }
 
-/* Returns an upper bound if that is within the limit. In this order, an orphan that is just moving to the guard's tree
- * does not count twice. */
+/* In this order, an orphan that is just moving to the guard's tree does not count twice. */
+static void read_trees(struct run *r)
+{
+    proctree_read(&r->guard_tree, r->guard.pid);
+    if (r->warm)
+        proctree_read(&r->warm_tree, r->warm->pid);
+    buffers_check(r);
+}
+
+/* Returns an upper bound if that is within the limit. */
 static uint64_t measure(struct run *r)
 {
     uint64_t resident, used, mapped;
 
-    proctree_read(&r->guard_tree, r->guard.pid);
-    if (r->warm)
-        proctree_read(&r->warm_tree, r->warm->pid);
+    read_trees(r);
     resident = proctree_resident(&r->guard_tree) + proctree_resident(&r->warm_tree);
     used = (uint64_t)(proctree_anonymous(&r->guard_tree) + proctree_anonymous(&r->warm_tree));
     mapped = proctree_most_mapped(r->warm ? &r->warm_tree : &r->guard_tree);
@@ -69,7 +75,9 @@ void memory_begin(struct run *r)
 
     r->memory_max = task->memory ? task->memory : ceiling ? MIN(usual, ceiling) : usual;
     r->is_only_polled = ceiling && (!task->process || r->memory_max < ceiling);
-    r->memory_check_ms = mono_ms() + pause_ms(r, 0);
+    r->measure_ms = mono_ms() + pause_ms(r, 0);
+    buffers_begin(r);
+    r->memory_check_ms = buffers_due_ms(r);
 }
 
 /* A job cannot raise a limit that the operator has set. */
@@ -110,15 +118,12 @@ void memory_publish_usage_to(struct proctree_totals *totals)
     memory_publish_usage();
 }
 
-enum err memory_check(struct run *r)
+static enum err enforce_limit(struct run *r)
 {
-    int64_t  begun_ms;
+    int64_t  begun_ms = cost_clock_ms();
     uint64_t bytes;
     bool     has_changed;
 
-    if (mono_ms() < r->memory_check_ms)
-        return ERR_OK;
-    begun_ms = cost_clock_ms(r);
     has_changed = proctree_has_changed(&r->guard_tree);
     if (r->warm) /* the program is the interpreter's child */
         has_changed |= proctree_has_changed(&r->warm_tree);
@@ -129,8 +134,22 @@ enum err memory_check(struct run *r)
         return failure_of_memory(r, bytes);
     }
     memory_publish_usage();
-    r->memory_check_ms = mono_ms() + BACKOFF * (cost_clock_ms(r) - begun_ms);
+    r->measure_ms = mono_ms() + BACKOFF * (cost_clock_ms() - begun_ms);
     /* While it sleeps, waking a CPU costs more than the check, so the executors of a host wake together. */
-    r->memory_check_ms += has_changed ? pause_ms(r, bytes) : MEMORY_MS - r->memory_check_ms % MEMORY_MS;
+    r->measure_ms += has_changed ? pause_ms(r, bytes) : MEMORY_MS - r->measure_ms % MEMORY_MS;
     return ERR_OK;
+}
+
+enum err memory_check(struct run *r)
+{
+    enum err e = ERR_OK;
+
+    if (mono_ms() < r->memory_check_ms)
+        return ERR_OK;
+    if (mono_ms() >= r->measure_ms)
+        e = enforce_limit(r);
+    else
+        read_trees(r);
+    r->memory_check_ms = buffers_due_ms(r);
+    return e;
 }

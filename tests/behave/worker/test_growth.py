@@ -90,7 +90,7 @@ def test_at_memory_max_the_job_fails_at_once(fleet, code):
 @pytest.mark.parametrize("option", ["-c", "-Bc"], ids=["warm", "new"])
 def test_the_kernel_limits_each_process_to_twice_memory_max(fleet, option):
     record = run(fleet, "python3", option, "import resource as r; print(*r.getrlimit(r.RLIMIT_DATA))", **GROWS)
-    assert fleet.result(record["id"]).text.split() == [str(1024 * MIB)] * 2
+    assert fleet.result(record["id"]).text.split() == [str(1024 * MIB), str((1024 + 34 * 137) * MIB)], "34 buffers"
 
 
 @pytest.mark.not_core

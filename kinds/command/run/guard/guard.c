@@ -325,9 +325,11 @@ static void write_job(const struct guard_order *o, struct buf *out)
     buf_text(out, "{\"work\":\"" SANDBOX_WORK "\",\"home\":");
     buf_json(out, sandbox_has_namespaces(o->sandbox) ? SANDBOX_HOME : o->folder->path);
     buf_printf(out, ",\"seccomp\":[%d,%u]", SYS_seccomp, o->walls.listener_flags);
+    buf_printf(out, ",\"blas\":[%d,%llu]", o->walls.blas_threads, (unsigned long long)BLAS_THREAD_BYTES);
     buf_text(out, ",\"limits\":[");
     for (int i = 0; i < WALLS_LIMITS; i++)
-        buf_printf(out, "%s[%d,%llu]", i ? "," : "", limits[i].resource, (unsigned long long)limits[i].value);
+        buf_printf(out, "%s[%d,%llu,%llu]", i ? "," : "", limits[i].resource, (unsigned long long)limits[i].value,
+                   (unsigned long long)limits[i].spare);
     buf_text(out, "],\"argv\":[");
     for (char *const *arg = o->argv; *arg; arg++) {
         buf_text(out, arg > o->argv ? "," : "");

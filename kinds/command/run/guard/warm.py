@@ -46,6 +46,7 @@ THREAD_SETTERS = {
     "MKL_NUM_THREADS": ("MKL_Set_Num_Threads",),
 }
 loaded_setters: list[tuple[str, Any]] = []  # the variable, and the function
+loaded_blas: list[ctypes.CDLL] = []  # copies of OpenBLAS
 preloaded: set[str] = set()  # the top-level modules that a new interpreter would have to look for
 
 
@@ -117,6 +118,8 @@ def find_thread_setters() -> None:
         if any(part in os.path.basename(path) for part in ("openblas", "omp", "blis", "mkl_rt")):
             with contextlib.suppress(OSError):  # not a library
                 library = ctypes.CDLL(path, os.RTLD_NOLOAD)
+                if "openblas" in os.path.basename(path):
+                    loaded_blas.append(library)
                 loaded_setters.extend((variable, getattr(library, name)) for variable, names in THREAD_SETTERS.items()
                                       for name in names if hasattr(library, name))
 
@@ -205,6 +208,27 @@ def become_program(request: dict[str, Any], fds: Descriptors) -> NoReturn:
     raise AssertionError("exit has returned")
 
 
+def reserve_blas_buffers(count: int) -> None:
+    """OpenBLAS keeps them for later, so that the program cannot use their part of the limit for something else."""
+    with contextlib.suppress(AttributeError):  # some builds hide these functions
+        allocate, free = loaded_blas[0].blas_memory_alloc, loaded_blas[0].blas_memory_free
+        allocate.restype = ctypes.c_void_p
+        for address in [allocate(0) for _ in range(count)]:
+            free(ctypes.c_void_p(address))
+
+
+def set_limits(request: dict[str, Any]) -> None:
+    """buffers.c explains the addition for OpenBLAS."""
+    threads, thread_bytes = request["blas"]
+    for number, soft, spare in request["limits"]:
+        allowed = resource.getrlimit(number)[1]
+        hard = soft + spare if allowed == resource.RLIM_INFINITY else min(soft + spare, allowed)
+        if number == resource.RLIMIT_DATA and threads and loaded_blas and soft + threads * thread_bytes <= hard:
+            reserve_blas_buffers(threads)
+            soft += threads * thread_bytes
+        resource.setrlimit(number, (min(soft, hard), hard))
+
+
 def confine(request: dict[str, Any], fds: Descriptors, rules: bytes) -> None:
     """Applies what walls.h and sandbox.h apply to any program: limits, seccomp filter, no capabilities."""
     os.setsid()
@@ -213,10 +237,7 @@ def confine(request: dict[str, Any], fds: Descriptors, rules: bytes) -> None:
     for target, source in enumerate(streams):
         os.dup2(source, target)
     os.chdir(os.path.join(request["home"], request["work"]))
-    for number, value in request["limits"]:
-        hard = resource.getrlimit(number)[1]
-        value = value if hard == resource.RLIM_INFINITY else min(value, hard)
-        resource.setrlimit(number, (value, value))
+    set_limits(request)
     os.environ.clear()
     os.environ.update(variable.split("=", 1) for variable in request["environment"])
     reset_inherited_state()

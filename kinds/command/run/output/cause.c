@@ -75,6 +75,7 @@ static const struct {
     {NOT_ALLOCATED "((enough )?(space|storage) for|[0-9.,]+([KMGT]| elements| words| doubles| floats))" WORD_END, true},
     {NOT_ALLOCATED "[^:;]*[0-9]\\.? ?(bytes|[KMGTPE]i?B)\\b", true},                /* NumPy, bash */
     {"bad_alloc\\b|memory allocation of ([0-9]|.* failed)|memory exhausted", true}, /* C++, Rust, GNU tools */
+    {"^OpenBLAS.*(allocation still|malloc) failed", true},
     {"Array buffer allocation failed|insufficient virtual memory", true},           /* node, Intel Fortran */
     {"\\bout of memory" WORD_END, true},                                            /* Go, Perl, node, awk */
 };

@@ -402,7 +402,8 @@ static enum err limit(const struct walls_limit *l, struct fault *why)
     struct rlimit       r;
 
     if (getrlimit(resource, &r) == 0) {
-        r.rlim_cur = r.rlim_max = l->value < r.rlim_max ? l->value : r.rlim_max;
+        r.rlim_max = l->value + l->spare < r.rlim_max ? l->value + l->spare : r.rlim_max;
+        r.rlim_cur = l->value < r.rlim_max ? l->value : r.rlim_max;
         if (setrlimit(resource, &r) == 0)
             return ERR_OK;
     }
@@ -411,10 +412,10 @@ static enum err limit(const struct walls_limit *l, struct fault *why)
 
 void walls_limits(const struct walls *w, struct walls_limit out[WALLS_LIMITS])
 {
-    out[0] = (struct walls_limit){RLIMIT_CORE, 0};
-    out[1] = (struct walls_limit){RLIMIT_NPROC, PROCESSES_MAX};
-    out[2] = (struct walls_limit){RLIMIT_FSIZE, w->file_max};
-    out[3] = (struct walls_limit){RLIMIT_DATA, w->memory_max};
+    out[0] = (struct walls_limit){RLIMIT_CORE, 0, 0};
+    out[1] = (struct walls_limit){RLIMIT_NPROC, PROCESSES_MAX, 0};
+    out[2] = (struct walls_limit){RLIMIT_FSIZE, w->file_max, 0};
+    out[3] = (struct walls_limit){RLIMIT_DATA, w->memory_max, w->memory_spare};
 }
 
 enum err walls_enter(const struct walls *w, struct fault *why)

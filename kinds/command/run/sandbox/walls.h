@@ -22,9 +22,13 @@
 
 #define WALLS_KEEPERS 4 /* worker, executor, warm interpreter, guard */
 
+#define BLAS_THREAD_BYTES (UINT64_C(137) << 20) /* the most that OpenBLAS reserves for a thread: buffer and stack */
+
 struct walls {
     bool     has_network;
     uint64_t memory_max;             /* bytes of data of each process */
+    uint64_t memory_spare;           /* by so many bytes that limit can be raised later (buffers.c) */
+    int      blas_threads;           /* a warm fork with OpenBLAS raises it at once for so many threads */
     uint64_t file_max;               /* bytes of each file that it writes */
     pid_t    keepers[WALLS_KEEPERS]; /* who sees to its end: it may not signal them, nor their groups; 0: none */
     bool     has_namespaces;         /* its root may be that of other jobs too (root_cache.h) */
@@ -45,7 +49,7 @@ enum err walls_enter(const struct walls *w, struct fault *why) MUST_CHECK;
  * takes it (an array of struct sock_filter), written to fd. */
 struct walls_limit {
     int      resource;
-    uint64_t value;
+    uint64_t value, spare; /* the hard limit is their sum */
 };
 #define WALLS_LIMITS 4
 void     walls_limits(const struct walls *w, struct walls_limit out[WALLS_LIMITS]);
