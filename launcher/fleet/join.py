@@ -22,7 +22,7 @@ from fleet.access import exposure, in_place, lists, share, token_file
 from fleet.access.token_file import Entries, Token
 from fleet.folder import Folder, Refused
 from fleet.joining import adapt, time_limit, reach
-from fleet.joining.private_folder import SCRATCH, PrivateFolder, private_folder
+from fleet.joining.private_folder import SCRATCH, PrivateFolder, avoid_memory, private_folder
 from fleet.joining.tracker import MOVED_FILE, PAUSE_SECONDS, Tracker, addresses
 from fleet.joining.worker import JoinedWorker, warn
 
@@ -71,6 +71,7 @@ def _join(options: argparse.Namespace) -> int:
     idle = options.idle or settings.seconds("MILLRACE_LEAVE_IDLE_SECONDS", "0")
     token, known, token_path = _wait_for_fleet(options, program, started + min(idle, plan.stay_seconds))
     listed = _lists(token)
+    avoid_memory(warn)
     _refuse_readable(token, token_path, listed[lists.ENVIRONMENTS])
     env = _settings(token, options) | sandbox.worker_settings(program, options.one_owner)
     env |= pools.worker_settings(options.pool, token.settings.get(pools.SETTING, ""), env, warn)

@@ -8,17 +8,20 @@ Some cleaners of TMPDIR heed no lock, so the owner also puts back what the worke
 import contextlib
 import fcntl
 import os
+import shutil
 import socket
 import stat
 import subprocess
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
+from fleet import machine
 from fleet.access.program_access import write_private
 from fleet.folder import Refused
 
 SCRATCH = "tmp"  # made once the lock is held
+ON_DISK = "/var/tmp"  # noqa: S108 - the folder in it is private
 
 
 class PrivateFolder:
@@ -67,6 +70,20 @@ class PrivateFolder:
             self._locks.enter_context(_locked(self.path))
 
 
+def avoid_memory(warn: Callable[[str], None]) -> None:
+    """Moves the default of TMPDIR from a tmpfs to a disk, if that is no smaller. Files in memory count for no job."""
+    usual = tempfile.gettempdir()
+    if not _is_in_memory(usual):
+        return
+    if (not any(map(os.environ.get, ("TMPDIR", "TEMP", "TMP"))) and os.access(ON_DISK, os.W_OK | os.X_OK)
+            and not _is_in_memory(ON_DISK) and not os.statvfs(ON_DISK).f_flag & os.ST_NOEXEC
+            and shutil.disk_usage(ON_DISK).free >= min(shutil.disk_usage(usual).free, machine.memory())):
+        tempfile.tempdir = ON_DISK
+    else:
+        warn(f"{usual} is in memory, so the files of one job can leave too little for the others; set TMPDIR to a "
+             "folder on a disk")
+
+
 @contextlib.contextmanager
 def private_folder() -> Iterator[PrivateFolder]:
     prefix = f"millrace-join-{socket.gethostname()}."  # hosts may share TMPDIR, but not the locks of its folders
@@ -95,6 +112,13 @@ def _locked(path: Path) -> Iterator[None]:
         yield
     finally:
         os.close(descriptor)
+
+
+def _is_in_memory(folder: str) -> bool:
+    number = os.stat(folder).st_dev
+    device = f"{os.major(number)}:{os.minor(number)}"
+    return any(line.split()[2] == device and line.partition(" - ")[2].startswith(("tmpfs ", "ramfs "))
+               for line in Path("/proc/self/mountinfo").read_text(encoding="utf-8", errors="replace").splitlines())
 
 
 def _remove(path: Path) -> None:
