@@ -18,6 +18,7 @@ static int64_t read_us(clockid_t id)
 int64_t mono_us(void) { return read_us(CLOCK_MONOTONIC); }
 int64_t mono_ms(void) { return read_us(CLOCK_MONOTONIC) / 1000; }
 int64_t wall_ms(void) { return read_us(CLOCK_REALTIME) / 1000; }
+int64_t thread_cpu_ms(void) { return read_us(CLOCK_THREAD_CPUTIME_ID) / 1000; }
 
 /* So many digits of value, right to left. */
 static void put_digits(char *end, int count, unsigned value)

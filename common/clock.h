@@ -29,4 +29,7 @@ int64_t wall_parse(const char *text);
 /* What a refusal asks for. */
 #define WALL_WANTED "a date that exists, with a time and Z or an offset, as in 2026-12-31T23:59:59Z"
 
+/* The CPU time of the calling thread. */
+int64_t thread_cpu_ms(void);
+
 #endif

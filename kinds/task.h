@@ -61,6 +61,8 @@ struct task {
     _Atomic int64_t             *ready_ms;
     /* Set by run, unless NULL. Monotonic: since when its checks find that the program has not run; else 0. */
     _Atomic int64_t *asleep_ms;
+    /* Set by run, unless NULL. */
+    struct memory_use *memory_use;
     /* Or NULL. The worker sets it to the time limit, once that has passed, if run is to fail by itself; else 0. */
     _Atomic int64_t *overdue_s;
     /* NULL unless the worker lets this job run in place. */

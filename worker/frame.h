@@ -145,6 +145,7 @@ struct frame_shared {
     _Atomic int64_t        overdue_s;  /* as in struct task */
     _Atomic uint32_t       is_synced;  /* as in struct task */
     struct proctree_totals own_usage;  /* from an executor of programs, if /proc hides it */
+    struct memory_use      memory_use; /* as in struct task */
     struct in_place_permit permit;
 };
 

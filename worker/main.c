@@ -30,6 +30,7 @@
 #include "worker/slot/memory.h"
 #include "worker/slot/outage.h"
 #include "worker/slot/output.h"
+#include "worker/slot/overcommit.h"
 #include "worker/slot/simd.h"
 #include "worker/slot/slot.h"
 #include "worker/slot/staging.h"
@@ -109,6 +110,7 @@ static void on_tick(uv_timer_t *timer)
         slot_tick(s, now_ms);
         output_tick(s, now_ms);
     }
+    overcommit_tick(w);
     attempts_renew(w, now_ms);
     bundles_tick(w, now_ms);
     consumers_tick(w, now_ms);

@@ -203,8 +203,16 @@ struct slot_in_place {
 /* growth.c: the attempt of a job with memory_max. */
 struct growth {
     int64_t from, to;  /* bytes: of this attempt, or 0 if it has not run or has no memory_max; of the next one */
-    int64_t oom_kills; /* of the host, at its start */
     bool    is_needed;
+};
+
+/* oom.c and overcommit.c: the attempt on a worker that is short of memory. */
+struct shortage {
+    int64_t oom_kills;    /* of the cgroup, at its start */
+    bool    is_killed;    /* by the kernel or memory.c, because the worker was full */
+    bool    is_awaited;   /* the job comes back through a delay queue, without spending an attempt */
+    int64_t bytes;        /* in use at the last check */
+    int64_t excess_bytes; /* the most in use while that exceeded its slots' share and the worker was short; or 0 */
 };
 
 /* Why STEP_COPY publishes a successor. */
@@ -264,6 +272,7 @@ struct slot {
     struct kept        kept;
     struct fit         fit;
     struct growth      growth;
+    struct shortage    shortage;
     struct output      output;
     struct usage       usage;
     struct meter       meter;
@@ -377,6 +386,10 @@ struct worker {
     int64_t        slot_bytes;    /* of a job's option memory, for each slot that it takes */
     int64_t        memory_limit;  /* bytes of the container; <= 0: none */
     char          *memory_cgroup; /* owned: the folder with that limit */
+    int64_t        memory_killed_ms;       /* mono: memory.c has ended a job, whose memory is not free yet; or 0 */
+    int64_t        jobs_bytes;             /* what it offers, or what it can use if that is less */
+    int64_t        overcommit_ms;          /* mono: no check before then */
+    int64_t        oom_kills, oom_read_ms; /* of the cgroup; mono: when that was read */
 
     /* report/ */
     struct counters      counters;

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* remarks.c - reads `lost`, `temporary` and `stderr` of completed jobs, and the files in the error of a failed one. */
+/* remarks.c - reads `lost`, `stderr` and the like of completed jobs, and the files in the error of a failed one. */
 #include "cli/results/remarks.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "cli/client/groups.h"
 #include "cli/client/jobs.h"
@@ -60,6 +61,39 @@ static void report_temporary(struct remarks *r, const json_t *job)
     buf_free(&text);
 }
 
+static void report_oom_kill(struct remarks *r, const json_t *job)
+{
+    struct buf text = {0};
+
+    if (!json_object_get(job, "oom_kill") || r->has_oom_kill)
+        return;
+    r->has_oom_kill = true;
+    put_job(&text, job);
+    remark(r->patience,
+           "%s ended with status 0, but its result may be wrong: the kernel killed a process for lack of memory, "
+           "probably one of this job. Such jobs have \"oom_kill\" in --json; repeat them with a larger --param memory=",
+           text.data);
+    buf_free(&text);
+}
+
+/* It advises a quarter more than was used, but no size that the worker would refuse. */
+static void report_overcommitted(struct remarks *r, const json_t *job)
+{
+    const json_t *sizes = json_object_get(job, "overcommitted");
+    long long     used = count_of(sizes, "used") >> 20, total = count_of(sizes, "worker_memory") >> 20;
+    struct buf    text = {0};
+
+    if (!sizes || r->has_overcommitted)
+        return;
+    r->has_overcommitted = true;
+    put_job(&text, job);
+    remark(r->patience,
+           "%s used %lldM, and the jobs of its worker together needed more than its %lldM. Add --param memory=%lldM%s",
+           text.data, used, total, used < total ? MIN(used + used / 4, total) : used + used / 4,
+           used < total ? ", so that fewer run at once" : ", and use a larger worker");
+    buf_free(&text);
+}
+
 static void report_lost(const struct remarks *r, const json_t *job, const json_t *lost)
 {
     const json_t *names = json_object_get(lost, "names");
@@ -84,6 +118,8 @@ void remarks_add_lost(struct remarks *r, const json_t *job)
     bool         *is_told = is_hidden_name(lost, 0) ? &r->has_hidden : &r->has_lost;
 
     report_temporary(r, job);
+    report_oom_kill(r, job);
+    report_overcommitted(r, job);
     if (lost && !*is_told) {
         report_lost(r, job, lost);
         *is_told = true;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* remarks.h - tells the user what the results of completed jobs do not show: lost files and standard error. */
+/* remarks.h - tells the user what the results of completed jobs do not show: lost files, standard error, memory. */
 #ifndef MILLRACE_CLI_REMARKS_H
 #define MILLRACE_CLI_REMARKS_H
 
@@ -18,7 +18,7 @@ struct remarks {
     const char            *remedy;     /* static: how to keep the files of the working directory */
     bool                   has_lost;   /* and the user was told */
     bool                   has_hidden; /* likewise for hidden files, which must not use up that warning */
-    bool                   has_temporary, has_hint;
+    bool                   has_temporary, has_hint, has_oom_kill, has_overcommitted;
     int64_t                noisy;    /* jobs that wrote to standard error */
     json_t                *example;  /* owned: the first of them */
     char                  *host;     /* owned: where that ran, or NULL */
@@ -27,7 +27,8 @@ struct remarks {
     struct restarts        restarts;
 };
 
-/* job: a record, or an item of a group's results or ends. Reports the first job that lost a file, for each cause. */
+/* job: a record, or an item of a group's results or ends. Reports the first job that lost a file or lacked memory,
+ * for each cause. */
 void remarks_add_lost(struct remarks *r, const json_t *job);
 
 /* The same for the first jobs of a sweep or array to end. A repeated call reads only new ones. Reports any error. */

@@ -4,6 +4,7 @@
 #define MILLRACE_JOB_REPORT_H
 
 #include <inttypes.h>
+#include <stdbool.h>
 #include <stdio.h>
 
 #define REPORT_CAUSE_BYTES 400
@@ -67,6 +68,12 @@ struct program_report {
 
     int64_t peak_bytes;    /* of memory; 0: not measured */
     int64_t reached_bytes; /* the job's memory limit, if it has memory_max and has failed at that limit; else 0 */
+};
+
+/* What the executor of a program tells its worker while a job runs. */
+struct memory_use {
+    _Atomic int64_t bytes, largest_bytes; /* anonymous memory of all its processes, and of the largest */
+    _Atomic bool    has_oom_kill;         /* the kernel has killed one of them for lack of memory */
 };
 
 /* Starts the last line of `output` if a job with collect=1 has failed after writing files. Their names follow. */

@@ -326,7 +326,8 @@ struct call *call_fail(struct store *s, const struct lease *l, const char *class
 void store_fail(struct store *s, const struct lease *l, const struct fault *why, int64_t wait_ms, store_fn *fn,
                 void *ctx)
 {
-    const char  *name = class_names[l->is_last ? ERR_CLASS_PERMANENT : err_class(why->err)];
+    const char  *usual = class_names[l->is_loss ? ERR_CLASS_LOSS : err_class(why->err)];
+    const char  *name = l->is_last ? class_names[ERR_CLASS_PERMANENT] : usual;
     struct call *c = call_fail(s, l, name, err_code(why->err), why->detail, wait_ms);
 
     c->fn = fn;

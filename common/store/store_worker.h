@@ -29,6 +29,7 @@ struct lease {
     int64_t           cpu_ms, peak_bytes; /* used so far, set by the caller; 0: unknown */
     const char       *report;             /* JSON of how the attempt ended (`ended` in lib.lua), borrowed, or NULL */
     bool              is_last;            /* set by the caller: store_fail treats the error as permanent */
+    bool              is_loss;            /* likewise, as a loss */
     int64_t           guard_ms;           /* set by the caller for a job in place (in_place.lua); else 0 */
     const char       *killed;             /* likewise, borrowed: an attempt that is known to have ended, or "" */
 

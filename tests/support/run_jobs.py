@@ -14,7 +14,7 @@ KEY = {"Authorization": "Bearer one"}
 PYTHON = "/usr/bin/python3"
 
 
-def start_gateway(standing_servers, make_standing_fleet, folder):
+def start_gateway(standing_servers, make_standing_fleet, folder, **settings):
     scratch = folder / "scratch"
     scratch.mkdir()
     (folder / "shown").mkdir()
@@ -30,7 +30,7 @@ def start_gateway(standing_servers, make_standing_fleet, folder):
         "bob": {"interpreter": PYTHON, "keys": ["bob"], "modules": ["no_such"]}}))
     keys.write_text(f"ann:{hashlib.sha256(b'one').hexdigest()}\n")
     fleet = make_standing_fleet(standing_servers, MILLRACE_ENVIRONMENTS_FILE=environments, TMPDIR=scratch,
-                                MILLRACE_PROGRAM_KEY_FILE=keys, MILLRACE_BACKOFF_BASE_SECONDS=1)
+                                MILLRACE_PROGRAM_KEY_FILE=keys, MILLRACE_BACKOFF_BASE_SECONDS=1, **settings)
     fleet.runs = lambda: sorted(name for name in os.listdir(scratch) if name.startswith("millrace-run-"))
     fleet.folder, fleet.scratch = folder, scratch
     fleet.start_gateway()

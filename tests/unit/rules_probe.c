@@ -18,7 +18,7 @@ int main(int argc, char **argv)
     if (argc != 3)
         return 2;
     if (!strcmp(argv[1], "cgroups"))
-        printf("%" PRId64 " %" PRId64 "\n", cgroup_cpu_limit(argv[2]).amount, cgroup_memory_limit(argv[2]).amount);
+        printf("%" PRId64 " %" PRId64 "\n", cgroup_cpu_limit(argv[2]).amount, cgroup_usable_memory(argv[2]));
     if (!strcmp(argv[1], "size") && amount_read(argv[2], UNIT_BYTES, &bytes))
         printf("%" PRId64 "\n", bytes);
     if (!strcmp(argv[1], "pools") && !pools_read(argv[2], &pools, &why))

@@ -11,6 +11,7 @@ from fleet import flags, machine, offers, up
 from harness import BUILD
 
 GIB = 1 << 30
+REAL = machine.whole()[1]  # the C code sees this machine's memory
 
 
 @pytest.fixture(autouse=True)
@@ -40,7 +41,7 @@ def test_the_smallest_limit_of_nested_cgroups_counts(tmp_path, groups, files, cp
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(f"{text}\n")
     milli, memory = map(int, subprocess.check_output([f"{BUILD}/rules-probe", "cgroups", tmp_path]).split())
-    assert (max(1, milli // 1000) if milli > 0 else 64, memory // GIB if memory > 0 else 64) == (cpus, gib)
+    assert (max(1, milli // 1000) if milli > 0 else 64, memory) == (cpus, REAL if gib == 64 else min(gib * GIB, REAL))
     assert (machine.cpus(), machine.memory()) == (cpus, gib * GIB)
 
 

@@ -11,6 +11,7 @@ ACCEPTED = {
     "loki is not installed": "neither Debian nor conda-forge has it",
     "alloy is not installed": "neither Debian nor conda-forge has it",
     "terraform finds no provider": "it takes 1 GB, so only the part systems installs it",
+    "no writable memory cgroup v1": "with v2, a cgroup that has processes cannot limit a child",
     "no schemas:": "the schemas belong to other projects and are not in the repository",
 }
 # Tests of memory use and of the sandbox cannot run under a sanitizer. The same tests must run in the release build.

@@ -10,6 +10,7 @@
 #include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
@@ -23,6 +24,9 @@
 #include "common/sys/compat.h"
 #include "common/sys/compat_seccomp.h"
 #include "worker/frame.h"
+
+#define OOM_SCORE_STEP 500 /* as if the process had half of all memory more */
+#define OOM_SCORE_MAX 1000
 
 #define FILES_MAX (EXECUTOR_FD + 1 + FRAME_FDS) /* descriptors that may be open at one time */
 
@@ -265,4 +269,19 @@ enum err jail_enter(int fd, uint64_t memory_max, enum jail_threads threads, stru
     if (prctl(PR_SET_DUMPABLE, 0))
         return refuse(why, "PR_SET_DUMPABLE");
     return lock(threads, why);
+}
+
+void jail_raise_oom_score(void)
+{
+    char text[16] = "";
+    int  fd = open("/proc/self/oom_score_adj", O_RDWR | O_CLOEXEC);
+
+    if (fd < 0)
+        return;
+    if (read(fd, text, sizeof text - 1) > 0) {
+        long score = strtol(text, NULL, 10) + OOM_SCORE_STEP;
+
+        (void)dprintf(fd, "%ld", score < OOM_SCORE_MAX ? score : OOM_SCORE_MAX);
+    }
+    close(fd);
 }

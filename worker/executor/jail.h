@@ -19,6 +19,10 @@
  * ERR_IO when the parent is gone already. */
 enum err jail_tie_to_parent(int fd, struct fault *why) MUST_CHECK;
 
+/* Makes the kernel kill this process and its children before the worker, the servers or the user's own programs, when
+ * memory runs out. Works only while the process is dumpable. */
+void jail_raise_oom_score(void);
+
 /* Whether further threads may be made inside. They can do no more than the process, but it can make many of them. */
 enum jail_threads { JAIL_HAS_THREADS, JAIL_MAKES_THREADS };
 

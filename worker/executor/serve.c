@@ -126,6 +126,7 @@ void serve_greet(struct server *x, const char *program)
     compat_close_range(EXECUTOR_FD + 1, ~0U); /* inherited ones: posix_spawn can close them only since glibc 2.34 */
     if (jail_tie_to_parent(EXECUTOR_FD, &why))
         serve_die(program, "start", why.detail);
+    jail_raise_oom_score();
     fd_count = receive(x, &x->hello, sizeof(x->hello), fds);
     if (fd_count < 1 || fd_count > HELLO_FDS_MAX || x->hello.type != FRAME_HELLO || !x->hello.threads ||
         !x->hello.positions || x->hello.positions > POSITIONS_MAX)
@@ -223,6 +224,7 @@ struct task serve_describe(const struct server *x, const struct frame_job *job, 
     task.is_synced = atomic_load_explicit(&shared->is_synced, memory_order_relaxed);
     task.progress = &shared->progress;
     task.ready_ms = &shared->ready_ms;
+    task.memory_use = &shared->memory_use;
     task.asleep_ms = &shared->asleep_ms;
     task.permit = shared->permit.attempt ? &shared->permit : NULL;
     task.checkpoint = &shared->checkpoint;

@@ -531,6 +531,9 @@ void child_run(struct child *c, const struct child_job *job)
     atomic_store_explicit(&shared->is_dropped, 0, memory_order_relaxed);
     atomic_store_explicit(&shared->ready_ms, 0, memory_order_relaxed);
     atomic_store_explicit(&shared->is_synced, job->is_synced, memory_order_relaxed);
+    atomic_store_explicit(&shared->memory_use.has_oom_kill, false, memory_order_relaxed);
+    if (!c->keeping)
+        atomic_store_explicit(&shared->memory_use.bytes, 0, memory_order_relaxed);
     atomic_store_explicit(&shared->asleep_ms, 0, memory_order_relaxed);
     atomic_store_explicit(&shared->overdue_s, 0, memory_order_relaxed);
     checkpoint_write(&shared->checkpoint, job->from);
@@ -603,6 +606,11 @@ const struct proctree_totals *child_own_usage(const struct child *c)
     const struct frame_shared *shared = c->shared;
 
     return c->config->lists && shared && proctree_is_hidden(c->pid) ? &shared->own_usage : NULL;
+}
+
+const struct memory_use *child_memory_use(const struct child *c)
+{
+    return &((const struct frame_shared *)c->shared)->memory_use;
 }
 
 struct in_place_permit *child_permit(const struct child *c) { return &((struct frame_shared *)c->shared)->permit; }

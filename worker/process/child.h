@@ -179,6 +179,9 @@ int64_t     child_ready_ms(const struct child *c); /* as in struct frame_shared 
 /* Whether it has a job whose program has not run between that time (monotonic) and the last check of its memory. */
 bool child_has_slept_since(const struct child *c, int64_t ms);
 
+/* Of its last job, if that was a program. Borrowed. */
+const struct memory_use *child_memory_use(const struct child *c);
+
 /* What an executor of programs has measured itself, if /proc hides it; else NULL. Borrowed. */
 const struct proctree_totals *child_own_usage(const struct child *c);
 

@@ -30,6 +30,7 @@
 #include "worker/slot/in_place.h"
 #include "worker/slot/interrupt.h"
 #include "worker/slot/kept.h"
+#include "worker/slot/oom.h"
 #include "worker/slot/output.h"
 #include "worker/slot/simd.h"
 #include "worker/slot/slot.h"
@@ -64,13 +65,13 @@ enum step attempt_fail(struct slot *s, const struct fault *why)
     enum step              next;
 
     s->fault = *why;
-    next = growth_after_failure(s);
+    next = oom_after_failure(s);
     usage_report(s, s->ended_by);
-    if (next == STEP_GROW)
+    if (next != STEP_FAIL)
         return next;
     if (why->err == ERR_UNVERIFIED)
         s->worker->counters.unverified++;
-    s->rung = outcome_rung(why->err, s->lease.errors, settings->backoff_base_s, settings->backoff_cap_s,
+    s->rung = outcome_rung(s->fault.err, s->lease.errors, settings->backoff_base_s, settings->backoff_cap_s,
                            worker_random(s->worker));
     next = space_after_failure(s);
     return next == STEP_FAIL ? fit_after_run(s, next) : next;
@@ -311,6 +312,7 @@ enum step attempt_begin(struct slot *s)
     s->renewed.epoch = 0;
     s->fit = (struct fit){0};
     s->growth = (struct growth){0};
+    s->shortage = (struct shortage){0};
     s->others_ms = 0;
     s->held_ms = 0;
     s->space = SPACE_UNCHECKED;
@@ -408,6 +410,7 @@ enum step attempt_run(struct slot *s)
         return attempt_fail(s, &why);
     kept_begin(s);
     growth_begin(s);
+    oom_begin(s);
     usage_begin(s, c);
     checkpoints_begin(s);
     in_place_permit(s);

@@ -10,47 +10,10 @@
 #include "worker/slot/growth.h"
 
 #include <inttypes.h>
-#include <signal.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/param.h>
-#include <sys/wait.h>
 
 #include "common/str.h"
-#include "common/sys/cgroup.h"
-
-#define OOM_KILLS "oom_kill "
-
-/* Of the whole host, including those in cgroups; 0 if the kernel does not count them. */
-static int64_t count_oom_kills(void)
-{
-    FILE   *f = fopen("/proc/vmstat", "re");
-    char    line[128];
-    int64_t count = 0;
-
-    while (f && fgets(line, sizeof line, f))
-        if (starts_with(line, OOM_KILLS))
-            count = strtoll(line + strlen(OOM_KILLS), NULL, 10);
-    if (f)
-        fclose(f);
-    return count;
-}
-
-/* A shell reports a child's signal as 128 + its number. */
-static bool was_killed_by_kernel(const struct slot *s)
-{
-    int  status = s->ended_by;
-    bool is_sigkill = WIFSIGNALED(status) ? WTERMSIG(status) == SIGKILL : WEXITSTATUS(status) == 128 + SIGKILL;
-
-    return is_sigkill && s->fault.err != ERR_TIMEOUT && count_oom_kills() > s->growth.oom_kills;
-}
-
-static void explain_oom_kill(struct slot *s)
-{
-    s->usage.failure = NULL; /* its cause is only the signal */
-    fault_set(&s->fault, ERR_MEMORY, "out of memory: the kernel killed the job, because its worker's machine was full");
-}
 
 void growth_begin(struct slot *s)
 {
@@ -59,7 +22,6 @@ void growth_begin(struct slot *s)
     if (!o->memory_ceiling)
         return;
     s->growth.from = o->memory ? (int64_t)o->memory : s->worker->settings->memory_max * MAX(o->cores, 1);
-    s->growth.oom_kills = count_oom_kills();
 }
 
 void growth_on_full(struct slot *s, int64_t total)
@@ -70,6 +32,14 @@ void growth_on_full(struct slot *s, int64_t total)
     s->growth.is_needed = s->lease.peak_bytes >= MIN(s->growth.from, total / s->worker->slot_count * slots) / 2;
 }
 
+void growth_to_slots(struct slot *s, int64_t held, int64_t needed)
+{
+    int64_t slot_bytes = s->worker->slot_bytes, most = MIN((int64_t)s->order.memory_ceiling, s->worker->jobs_bytes);
+
+    s->growth.from = held * slot_bytes;
+    s->growth.to = MIN(needed * slot_bytes, most);
+}
+
 enum step growth_after_failure(struct slot *s)
 {
     struct growth *g = &s->growth;
@@ -78,13 +48,12 @@ enum step growth_after_failure(struct slot *s)
 
     if (!g->from)
         return STEP_FAIL;
+    if (g->to)
+        return STEP_GROW;
     if (reached > 0) {
         g->from = MAX(g->from, reached); /* memory_mib may have raised the default */
         g->is_needed = true;
         s->lease.is_last = g->from >= ceiling;
-    } else if (was_killed_by_kernel(s)) {
-        explain_oom_kill(s);
-        growth_on_full(s, cgroup_usable_memory(""));
     }
     if (!g->is_needed || g->from >= ceiling)
         return STEP_FAIL;

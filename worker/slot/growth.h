@@ -10,7 +10,10 @@ void growth_begin(struct slot *s); /* just before the executor gets the job */
 /* The container or the machine, which has `total` bytes, is full, and the job is killed for that. */
 void growth_on_full(struct slot *s, int64_t total);
 
-/* Returns GROW or FAIL for an attempt that has failed with s->fault. May change that fault. */
+/* The job has no memory=, and is ended because it uses the memory of more slots than it holds. */
+void growth_to_slots(struct slot *s, int64_t held, int64_t needed);
+
+/* Returns GROW or FAIL for an attempt that has failed with s->fault. */
 enum step growth_after_failure(struct slot *s);
 
 /* Writes the new size into the job's successor. */

@@ -36,6 +36,7 @@
 #include "worker/slot/in_place.h"
 #include "worker/slot/kept.h"
 #include "worker/slot/multislot.h"
+#include "worker/slot/overcommit.h"
 #include "worker/slot/simd.h"
 #include "worker/slot/space.h"
 #include "worker/slot/staging.h"
@@ -265,7 +266,7 @@ static enum step enter_free(struct slot *s)
         return STEP_CARRY;
     multislot_release(s);
     s->channel->idle_ms = mono_ms();
-    if (multislot_offer(s))
+    if (overcommit_offer(s) || multislot_offer(s))
         return STEP_RESERVED;
     consumers_slot(s);
     prefetch_resume(s->worker);
@@ -487,7 +488,7 @@ static enum step enter_hand_back(struct slot *s)
 
 static enum step enter_pause(struct slot *s)
 {
-    bool is_resumed = s->space != SPACE_AWAITED;
+    bool is_resumed = s->space != SPACE_AWAITED && !s->shortage.is_awaited;
 
     if (in_place_awaits_guard(s))
         return STEP_PAUSE;

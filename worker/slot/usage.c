@@ -18,6 +18,8 @@
 #include "kinds/command/spec/variables.h"
 #include "worker/slot/attempt.h"
 #include "worker/slot/kept.h"
+#include "worker/slot/oom.h"
+#include "worker/slot/overcommit.h"
 #include "worker/slot/simd.h"
 
 #define SHORT_MS 1000
@@ -188,6 +190,17 @@ void usage_out_of_memory(struct slot *s, int64_t bytes)
     s->lease.peak_bytes = MAX(s->lease.peak_bytes, bytes);
 }
 
+uint64_t usage_memory(struct slot *s)
+{
+    const struct child           *executor = slot_child(s, s->delivery->kind);
+    const struct proctree_totals *own = child_own_usage(executor);
+
+    if (own)
+        return (uint64_t)atomic_load(&own->bytes);
+    proctree_read(&s->processes, executor->pid);
+    return proctree_memory(&s->processes);
+}
+
 void usage_refresh(struct slot *s)
 {
     if (!s->usage.child || !child_has_slept_since(s->usage.child, s->usage.sampled_ms))
@@ -303,6 +316,8 @@ void usage_report_completed(struct slot *s, const struct program_report *report)
     bool        has_raised = report->raised > 0 && report->raised <= INT32_MAX;
 
     put_remarks(&remarks, report);
+    oom_put_remark(&remarks, s);
+    overcommit_put_remark(&remarks, s);
     if (!has_raised && !remarks.len && report->peak_bytes <= 0)
         return;
     out->len = 0;

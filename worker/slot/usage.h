@@ -10,6 +10,8 @@ void usage_sample(struct slot *s);                       /* updates the account 
 void usage_refresh(struct slot *s);                      /* the same, unless the executor finds its program asleep */
 void usage_end(struct slot *s);                          /* the same, when the executor has answered */
 bool usage_has_run(const struct slot *s);                /* whether this attempt has reached the executor */
+/* Returns the bytes that a running attempt has now. Slow for large processes. */
+uint64_t usage_memory(struct slot *s);
 /* Samples an attempt that ends for its memory, however short it was. bytes: what it was seen to have, or 0. */
 void usage_out_of_memory(struct slot *s, int64_t bytes);
 /* Adds a report to the lease of an attempt that ends without a result. status: of waitpid, or 0. */

@@ -223,6 +223,7 @@ enum err failure_end_report(struct run *r, enum err e)
     char *lines;
 
     disk_fault_report(r, e);
+    oom_victim_check(r);
     if (!e && r->launch->is_sent && r->task->report.stderr_bytes)
         (void)find_hint(r, true, r->task->report.cause);
     if (!e)

@@ -220,7 +220,7 @@ static enum err start(struct run *r, int jobs)
 
     r->has_data = sandbox.data != NULL;
     sandbox.folder = &r->folder;
-    sandbox.memory_max = r->memory_max * (r->is_only_polled ? MEMORY_HARD_FACTOR : 1); /* of /dev/shm */
+    sandbox.memory_max = memory_of_shm(r);
     if (l->environment)
         order.warm = r->warm = warm_find(l->environment, argv);
     /* A warm fork has no right to join a cached root, and nothing would expire it while a process is kept. */
@@ -456,6 +456,7 @@ enum err launch_read_report(struct run *r, struct guard_report *report)
     if (!guard_read_report(&r->guard, report))
         return fault_set(&r->task->why, ERR_EXECUTOR, "the process that watches over the program was killed");
     memory_add_resident(r, report->resident_kib);
+    oom_victim_end(r, report);
     return ERR_OK;
 }
 
@@ -649,6 +650,7 @@ void launch_end(struct run *r)
         close(r->shm_socket);
     buf_free(&r->spool.head);
     buf_free(&r->failed_files);
+    buf_free(&r->victim.candidates);
     buf_free(&r->buffers.threads);
     lost_free(&r->lost);
     proctree_free(&r->guard_tree);

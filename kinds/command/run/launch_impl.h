@@ -37,6 +37,13 @@ struct buffers {
     struct buf threads;        /* the last one */
 };
 
+/* The state of oom_victim.c. */
+struct oom_victim {
+    int64_t    first_kills, kills; /* of the cgroup: at the start, and at the last check */
+    uint64_t   largest_bytes;      /* of any process so far */
+    struct buf candidates;         /* pid_t: the large processes of the last reading */
+};
+
 struct run {
     struct task          *task;
     const struct launch  *launch;
@@ -57,6 +64,7 @@ struct run {
     uint64_t              mapped_bytes;    /* the most resident pages of files seen in one process */
     struct proctree       guard_tree, warm_tree;
     struct buffers        buffers;
+    struct oom_victim     victim;
     struct syscall_proxy  proxy;
     struct leftovers      leftovers;    /* ancestor 0: we are not waiting for any */
     int64_t               leftovers_ms; /* monotonic time of their next check */
@@ -92,6 +100,7 @@ enum err launch_read_report(struct run *r, struct guard_report *report) MUST_CHE
 
 void     memory_begin(struct run *r);                     /* sets the limits */
 uint64_t memory_of_process(const struct run *r);          /* RLIMIT_DATA in bytes */
+uint64_t memory_of_shm(const struct run *r);              /* the size of /dev/shm */
 void     memory_add_resident(struct run *r, int64_t kib); /* a ru_maxrss, for the peak */
 void     memory_publish_sleep(const struct run *r, bool is_asleep);
 void     memory_publish_usage(void);
@@ -106,6 +115,13 @@ uint64_t buffers_spare_bytes(const struct run *r); /* these two are for struct w
 int      buffers_blas_threads(const struct run *r);
 void     buffers_check(struct run *r);        /* after each reading of the trees */
 int64_t  buffers_due_ms(const struct run *r); /* monotonic: when it needs the next one, at most measure_ms */
+
+/* ---- oom_victim.c: these set has_oom_kill of the task's memory_use ---- */
+
+void oom_victim_begin(struct run *r);
+void oom_victim_check(struct run *r);
+void oom_victim_update(struct run *r, uint64_t largest); /* after a reading of the trees; bytes of one process */
+void oom_victim_end(struct run *r, const struct guard_report *report);
 
 /* ---- failure.c: these set the fault of r->task and the cause in its report, and return the error ---- */
 

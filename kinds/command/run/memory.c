@@ -7,7 +7,6 @@
  * without a child's output. So the current size of a job with memory_max is only polled, and more often the closer the
  * job is to it. The kernel refuses only what no growth could provide. */
 #include <sys/param.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "common/clock.h"
@@ -18,16 +17,6 @@
 #define BYTES_PER_MS (UINT64_C(4) << 20) /* about the most new memory that a core can touch */
 
 static struct proctree_totals *published; /* NULL: the worker reads /proc itself */
-
-/* CPU time, or a check that was preempted would leave the job without a limit for long. */
-static int64_t cost_clock_ms(void)
-{
-    struct timespec used;
-
-    if (clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used))
-        return mono_ms();
-    return (int64_t)used.tv_sec * 1000 + used.tv_nsec / 1000000;
-}
 
 static int64_t pause_ms(const struct run *r, uint64_t bytes)
 {
@@ -51,19 +40,39 @@ static void read_trees(struct run *r)
     buffers_check(r);
 }
 
+static uint64_t largest_process(struct proctree *tree)
+{
+    uint64_t most = 0;
+
+    for (size_t i = 1; i < tree->count; i++)
+        most = MAX(most, proctree_member(tree, i).anonymous);
+    return most;
+}
+
+static void publish_use(const struct run *r, uint64_t bytes, uint64_t largest)
+{
+    if (!r->task->memory_use)
+        return;
+    atomic_store(&r->task->memory_use->bytes, (int64_t)bytes);
+    atomic_store(&r->task->memory_use->largest_bytes, (int64_t)largest);
+}
+
 /* Returns an upper bound if that is within the limit. */
 static uint64_t measure(struct run *r)
 {
-    uint64_t resident, used, mapped;
+    uint64_t resident, used, mapped, largest;
 
     read_trees(r);
     resident = proctree_resident(&r->guard_tree) + proctree_resident(&r->warm_tree);
     used = (uint64_t)(proctree_anonymous(&r->guard_tree) + proctree_anonymous(&r->warm_tree));
     mapped = proctree_most_mapped(r->warm ? &r->warm_tree : &r->guard_tree);
     r->mapped_bytes = MAX(r->mapped_bytes, mapped);
+    largest = MAX(largest_process(&r->guard_tree), largest_process(&r->warm_tree));
+    oom_victim_update(r, largest);
     if (resident > r->memory_max)
         resident = used = proctree_memory(&r->guard_tree) + proctree_memory(&r->warm_tree);
     raise_peak(r, (int64_t)used);
+    publish_use(r, used, largest);
     return resident;
 }
 
@@ -76,6 +85,8 @@ void memory_begin(struct run *r)
     r->memory_max = task->memory ? task->memory : ceiling ? MIN(usual, ceiling) : usual;
     r->is_only_polled = ceiling && (!task->process || r->memory_max < ceiling);
     r->measure_ms = mono_ms() + pause_ms(r, 0);
+    publish_use(r, 0, 0);
+    oom_victim_begin(r);
     buffers_begin(r);
     r->memory_check_ms = buffers_due_ms(r);
 }
@@ -86,6 +97,14 @@ uint64_t memory_of_process(const struct run *r)
     uint64_t own = r->is_only_polled ? MEMORY_HARD_FACTOR * r->task->memory_ceiling : r->memory_max;
 
     return r->command->memory_max ? MIN(r->command->memory_max, own) : own;
+}
+
+/* A full /dev/shm does not make a job grow, so it keeps its size when the worker gives the job a memory=. */
+uint64_t memory_of_shm(const struct run *r)
+{
+    uint64_t first = MIN(r->task->memory_max, r->task->memory_ceiling);
+
+    return r->is_only_polled ? MEMORY_HARD_FACTOR * MAX(r->memory_max, first) : r->memory_max;
 }
 
 /* The kernel's figure for the largest process misses no short peak, but includes mapped files. */
@@ -120,7 +139,7 @@ void memory_publish_usage_to(struct proctree_totals *totals)
 
 static enum err enforce_limit(struct run *r)
 {
-    int64_t  begun_ms = cost_clock_ms();
+    int64_t  begun_ms = thread_cpu_ms(); /* or a check that was preempted would leave the job unchecked for long */
     uint64_t bytes;
     bool     has_changed;
 
@@ -128,13 +147,15 @@ static enum err enforce_limit(struct run *r)
     if (r->warm) /* the program is the interpreter's child */
         has_changed |= proctree_has_changed(&r->warm_tree);
     memory_publish_sleep(r, !has_changed);
+    if (!has_changed)
+        oom_victim_check(r);
     bytes = has_changed ? measure(r) : 0;
     if (bytes > r->memory_max) {
         guard_kill_program(&r->guard, r->launch->sandbox, r->warm); /* now: saving its state may take long */
         return failure_of_memory(r, bytes);
     }
     memory_publish_usage();
-    r->measure_ms = mono_ms() + BACKOFF * (cost_clock_ms() - begun_ms);
+    r->measure_ms = mono_ms() + BACKOFF * (thread_cpu_ms() - begun_ms);
     /* While it sleeps, waking a CPU costs more than the check, so the executors of a host wake together. */
     r->measure_ms += has_changed ? pause_ms(r, bytes) : MEMORY_MS - r->measure_ms % MEMORY_MS;
     return ERR_OK;

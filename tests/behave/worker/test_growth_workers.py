@@ -35,7 +35,8 @@ def fleet(servers, make_fleet, tmp_path_factory):
 @pytest.fixture
 def start_worker(fleet):
     def start(memory="256M", bind=()):
-        within = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" "$1" && shift && exec "$@"', *map(str, bind)]
+        script = 'mount -t tmpfs none /sys/fs/cgroup && mount --bind "$0" "$1" && shift && exec "$@"'
+        within = ["unshare", "--mount", "sh", "-c", script, *map(str, bind)]
         if bind and subprocess.run([*within, "true"], capture_output=True, check=False).returncode:
             pytest.skip("this machine does not allow a new mount namespace")
         return fleet.start_worker(MILLRACE_KINDS="command", MILLRACE_SLOTS=1, MILLRACE_MEMORY_MAX=memory,

@@ -12,6 +12,7 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from .._http.connections import FAULTS
+from .._pickles.hazards import warn
 from ..client import Client
 from ..errors import Refused
 from ..group import Group
@@ -19,6 +20,12 @@ from ..group import Group
 INLINE_BYTES = 64 * 1024  # a larger result is not in the stream, where it would delay the others
 POLL_SECONDS = 2  # of a long poll at an old gateway, which stop() cannot interrupt
 PAUSE_SECONDS = 0.2  # before the stream is opened again
+MEMORY_WARNINGS = {  # by the member of a job's record
+    "overcommitted": "calls together needed more memory than their worker has. Give Executor(memory=SIZE) what one "
+                     "call needs, so that fewer run at once.",
+    "oom_kill": "the kernel of a worker killed a process for lack of memory, probably one that a call had started, so "
+                "that call's result may be wrong. Set or raise Executor(memory=SIZE).",
+}
 
 
 class End(NamedTuple):
@@ -30,12 +37,21 @@ class End(NamedTuple):
     has_output: bool = False
 
 
+def _warn_of_memory(record: dict[str, Any]) -> None:
+    for member, text in MEMORY_WARNINGS.items():
+        if member in record:
+            with suppress(RuntimeWarning):  # with -W error, it would end the thread that delivers all results
+                warn(text)
+
+
 def end_of_record(record: dict[str, Any]) -> End:
+    _warn_of_memory(record)
     return End(record["id"], record["state"], record.get("error", {}))
 
 
 def end_of_line(line: dict[str, Any]) -> End:
     """line: of a group's results."""
+    _warn_of_memory(line)
     data = base64.b64decode(line["base64"]) if "base64" in line else None
     return End(line["id"], line["state"], line.get("error", {}), data, "bytes" in line, "output" in line)
 

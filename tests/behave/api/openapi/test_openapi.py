@@ -28,7 +28,8 @@ LARGE = bytes(300_000)  # too large for an AMQP message
 RARE = {"Verified.unchecked", "Ready.unconfirmed", "Ready.warnings", "Job.next_attempt_at", "Job.resumed_from",
         "AuditException.kind", "AuditException.suspected", "Why.until", "Why.tiles", "JobResult.output",
         "Job.process", "Ready.store_needs", "Job.warning", "JobResult.warning", "JobAnswer.warning",
-        "AuditException.pool", "Group.evicted"}
+        "Job.oom_kill", "JobResult.oom_kill", "Job.overcommitted", "JobResult.overcommitted", "Overcommitted.used",
+        "Overcommitted.worker_memory", "AuditException.pool", "Group.evicted"}
 # These need an S3 server, and have a test of their own.
 OBJECT_PATHS = ("/objects", "/jobs/{id}/objects", "/blobs/{id}/urls")
 OBJECT_FIELDS = re.compile(r"(Written|Blob(Step|Url)|Object(Page|Entry|Operand))\."
