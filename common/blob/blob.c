@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -54,6 +55,8 @@ void usage_drop(struct blob_store *b, struct blob_usage gone)
 {
     b->usage.bytes -= gone.bytes < b->usage.bytes ? gone.bytes : b->usage.bytes;
     b->usage.count -= gone.count < b->usage.count ? gone.count : b->usage.count;
+    b->removed_here.bytes += gone.bytes;
+    b->removed_here.count += gone.count;
 }
 
 struct blob_usage blob_usage(const struct blob_store *b) { return b->usage; }
@@ -437,8 +440,8 @@ struct listing {
     struct pool_job   job;
     char              prefix[BLOB_NAME_BYTES]; /* of a list */
     struct names      names;
-    struct walk       walk;   /* of a sweep */
-    struct blob_usage before; /* sealed_here when it began */
+    struct walk       walk;            /* of a sweep */
+    struct blob_usage sealed, removed; /* sealed_here and removed_here when it began */
     blob_names_fn    *done;
     void             *ctx;
     struct fault      why; /* of ERR_BUCKET_DOWN */
@@ -498,14 +501,26 @@ static void sweep_run(struct pool_job *job)
         l->e = bucket_walk(job->store->bucket, &l->walk, job->store->walk_after, &l->why);
 }
 
+/* A walk may or may not have seen what was added or removed meanwhile, so it only gives bounds for the running count.
+ * A blob that is counted twice would cost results, which are deleted to make room. */
+static void correct_usage(struct blob_store *b, const struct listing *l)
+{
+    struct blob_usage least = {l->walk.bytes - (b->removed_here.bytes - l->removed.bytes) - writers_sealing(b),
+                               l->walk.count - (b->removed_here.count - l->removed.count)};
+    struct blob_usage most = {l->walk.bytes + b->sealed_here.bytes - l->sealed.bytes,
+                              l->walk.count + b->sealed_here.count - l->sealed.count};
+
+    b->usage.bytes = MIN(MAX(b->usage.bytes, least.bytes), most.bytes);
+    b->usage.count = MIN(MAX(b->usage.count, least.count), most.count);
+}
+
 static void sweep_end(struct pool_job *job, bool is_closing, bool has_begun)
 {
     struct listing    *l = (struct listing *)job;
     struct blob_store *b = job->store;
 
-    if (has_begun && !l->e) { /* what was sealed meanwhile may be counted twice: rather too much than too little */
-        b->usage.bytes = l->walk.bytes + b->sealed_here.bytes - l->before.bytes;
-        b->usage.count = l->walk.count + b->sealed_here.count - l->before.count;
+    if (has_begun && !l->e) {
+        correct_usage(b, l);
         b->walk_from = l->walk.from;
     }
     if (l->e == ERR_BUCKET_DOWN && !is_closing)
@@ -520,7 +535,8 @@ void blob_sweep(struct blob_store *b, int64_t age_ms, size_t limit, blob_names_f
 
     l->walk = (struct walk){
         .older_than_ms = wall_ms() - age_ms, .limit = limit, .is_removing = b->remote != NULL, .from = b->walk_from};
-    l->before = b->sealed_here;
+    l->sealed = b->sealed_here;
+    l->removed = b->removed_here;
     l->done = done;
     l->ctx = ctx;
     if (b->bucket)

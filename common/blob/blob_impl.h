@@ -335,6 +335,7 @@ struct blob_store {
     struct blob_usage   usage;
     int64_t             writing_bytes; /* taken by writers */
     struct blob_usage   sealed_here;   /* since the store was opened: what a walk under way may have missed */
+    struct blob_usage   removed_here;  /* likewise: what it may have counted nevertheless */
     int                 walk_from;
     struct {
         int64_t size, free;  /* bytes */
@@ -354,6 +355,9 @@ void usage_add(struct blob_store *b, int64_t size);
 
 /* These have left it. */
 void usage_drop(struct blob_store *b, struct blob_usage gone);
+
+/* The part of writing_bytes that is being sealed, and so may be in the directory already. */
+int64_t writers_sealing(const struct blob_store *b);
 
 /* Bytes that were appended, and have no room on the disk yet. */
 int64_t writers_unwritten(const struct blob_store *b);

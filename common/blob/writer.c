@@ -325,6 +325,15 @@ enum err blob_append(struct blob_writer *w, const void *bytes, size_t len, struc
 const char *blob_writer_name(const struct blob_writer *w) { return w->name; }
 int         blob_writer_fd(const struct blob_writer *w) { return w->draft.fd; }
 
+int64_t writers_sealing(const struct blob_store *b)
+{
+    int64_t bytes = b->writing_bytes;
+
+    for (const struct blob_writer *w = b->writers; w; w = w->next)
+        bytes -= w->taken;
+    return bytes;
+}
+
 int64_t writers_unwritten(const struct blob_store *b)
 {
     int64_t bytes = 0;

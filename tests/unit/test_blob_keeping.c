@@ -8,6 +8,7 @@
 #include <sys/resource.h>
 #include <sys/socket.h>
 
+#include "common/blob/blob_impl.h"
 #include "tests/unit/blob_bench.h"
 
 /* ---- bounds --------------------------------------------------------------------------------- */
@@ -210,6 +211,32 @@ static void blob__sweep_names_the_old_up_to_a_limit(void **state)
     assert_string_not_equal(a.names[0], first);
 }
 
+/* Returns when the newest job has run on the pool, before the loop learns of it. */
+static void await_pool(struct bench *t)
+{
+    uv_sem_wait(&t->store->jobs->has_run);
+    uv_sem_post(&t->store->jobs->has_run);
+}
+
+static void blob__sweep_counts_changes_during_its_walk_once(void **state)
+{
+    struct bench *t = *state;
+    struct answer sealed = {0}, first = {0}, second = {0};
+
+    blob_seal(create(t, UUID, 5, 5), "12345", NULL, NULL, on_done, &sealed);
+    await_pool(t);
+    blob_sweep(t->store, 0, 0, on_names, &first);
+    assert_int_equal(wait_for(t, &sealed)->e, ERR_OK);
+    wait_for(t, &first);
+    assert_int_equal(blob_usage(t->store).bytes, 5);
+
+    blob_sweep(t->store, 0, 0, on_names, &second);
+    await_pool(t);
+    assert_int_equal(blob_delete(t->store, UUID, &(struct fault){0}), ERR_OK);
+    wait_for(t, &second);
+    assert_int_equal(blob_usage(t->store).bytes, 0);
+}
+
 static void blob__sweep_removes_what_crashes_left(void **state)
 {
     struct bench       *t = *state;
@@ -377,6 +404,7 @@ int main(void)
         TEST(blob__full_disk_is_told_and_nothing_is_left),
         TEST(blob__directory_that_cannot_be_had_is_a_bad_setting),
         TEST(blob__sweep_names_the_old_up_to_a_limit),
+        TEST(blob__sweep_counts_changes_during_its_walk_once),
         TEST(blob__sweep_removes_what_crashes_left),
         TEST(blob__closing_answers_everything_and_leaves_nothing),
         TEST(blob__large_files_are_removed_later_and_by_a_closing_store),
