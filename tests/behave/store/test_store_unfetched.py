@@ -194,7 +194,8 @@ def test_bytes_of_a_key__evict_only_its_own_surplus_and_only_as_needed(store):
     assert admit(store, "a", 500) == "b"
     pass_weekend(store)
     assert admit(store, "a", 500) == "a" and sum(are_kept(store, *old)) == 1
-    assert admit(store, "b", 501) == "b" and are_kept(store, *old, foreign) == [False, False, True]
+    assert admit(store, "b", 501) == "b" and sum(are_kept(store, *old)) == 1
+    assert admit(store, "b", 500) == "a" and are_kept(store, *old, foreign) == [False, False, True]
 
 
 def test_bytes_of_a_key__are_freed_of_an_upload_that_only_surplus_needs(store):
@@ -232,3 +233,13 @@ def test_old_output__stays_until_newer_output_or_the_disk_needs_its_space(store)
         store.call("output_archive", "keep", "completed", name, 10, 30, DAY)
     assert store.call("spent", 9) == ["ok", "a"] and days_left(store, "blob:b") == {30}
     assert [store.call("reclaim", "disk", 1, 1) for _ in range(2)] == [["ok", 1, "b"], ["ok", 0, "b"]]
+
+
+def test_item_that_a_key_refuses_anyway__evicts_nothing(store):
+    good, bad = complete(store, pending_of_ann(store)), pending_of_ann(store, refs=PROGRAM)
+    store.fail(store.leased(bad), why="permanent")
+    pass_weekend(store)
+    pending_of_ann(store)
+    assert admit(store, "huge", 1001, "upload") == "b"
+    assert store.call("quota", "admit", "ann", 1, 1000, DAY, "job", "second", "", 999)[1].endswith("w")
+    assert are_kept(store, good, bad) == [True, True]

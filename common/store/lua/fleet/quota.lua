@@ -116,8 +116,10 @@ local function step(list, from, count)
     return left, #entries / 2
 end
 
-local function check_kept()
-    for _, id in ipairs(call('ZRANGEBYSCORE', kept, 0, now, 'LIMIT', 0, 2 * MANY)) do
+-- Returns how many entries it has read.
+local function check_kept(count)
+    local ids = call('ZRANGEBYSCORE', kept, 0, now, 'LIMIT', 0, count)
+    for _, id in ipairs(ids) do
         local state = call('HGET', 'job:' .. id, 'state')
         local is_needed = call('EXISTS', 'blob:' .. id, 'schedule:' .. id) > 0 -- a schedule is admitted as an upload
         if is_needed or state and not is_end(state) then -- or a client has retried the job
@@ -127,6 +129,7 @@ local function check_kept()
             count_end(id, state)
         end
     end
+    return #ids
 end
 
 -- Most jobs start and end in order, so this reads the oldest ones for as long as some have moved on.
@@ -137,7 +140,7 @@ local function check_oldest()
             count = count * 2
         end
     end
-    check_kept()
+    check_kept(2 * MANY)
 end
 
 -- Some jobs are out of order (a delay, another kind), so all are read in turn.
@@ -170,21 +173,32 @@ end
 
 local waiting_max, bytes_max = tonumber(ARGV[4]), tonumber(ARGV[5])
 local has_checked, refusal = false, nil
-local evictions_left = has_surplus and MANY or 0
+local evictions_left, checks_left = has_surplus and MANY or 0, 2 * MANY
 
 local function exceeded(what, bytes)
     return what == 'job' and waiting_max > 0 and call('ZCARD', lists.waiting) >= waiting_max and 'w' or
         bytes_max > 0 and sum + bytes > bytes_max and 'b' or nil
 end
 
--- Evicting a failed job may release uploads, and a job that turns out to be needed again rejoins the sum.
-local function evict_for(bytes)
-    while bytes_max > 0 and evictions_left > 0 and sum + surplus().sum(account) + bytes > bytes_max do
+-- An item that exceeds the limit even without the surplus gains only from the eviction of jobs that hold blobs.
+local function is_eviction_useful(what, bytes)
+    local code = exceeded(what, bytes)
+    if code then
+        return code == 'b' and bytes <= bytes_max and surplus().has_holder(account)
+    end
+    return bytes_max > 0 and sum + surplus().sum(account) + bytes > bytes_max
+end
+
+-- Evicts for an item, and returns why it is still refused, or nil. A job that turns out to be needed again rejoins
+-- the sum.
+local function make_room(what, bytes)
+    while evictions_left > 0 and is_eviction_useful(what, bytes) do
         call('HSET', sizes, 'sum', sum)
         evictions_left = surplus().evict_first(account) and evictions_left - 1 or 0
         sum = tonumber(call('HGET', sizes, 'sum'))
-        check_kept()
+        checks_left = checks_left - check_kept(math.max(FEW, checks_left))
     end
+    return exceeded(what, bytes)
 end
 
 local function admit(what, id, idem, bytes)
@@ -199,13 +213,11 @@ local function admit(what, id, idem, bytes)
     elseif what == 'repeat' then
         return 'r'
     end
-    evict_for(bytes)
-    local code = what == 'job' and refusal or exceeded(what, bytes) -- no job overtakes one that was refused
-    if code and not has_checked then
+    if not has_checked and exceeded(what, bytes) then
         has_checked = true
         check_further()
-        code = exceeded(what, bytes)
     end
+    local code = what == 'job' and refusal or make_room(what, bytes) -- no job overtakes one that was refused
     if code then
         refusal = what == 'job' and code or refusal
         return code

@@ -36,6 +36,11 @@ surplus = function()
         return call('ZRANGE', INDEX .. account, 0, 0)[1]
     end
 
+    -- Returns whether a sender's account begins with a failed job that holds uploads or the results of others.
+    function t.has_holder(account)
+        return call('ZCOUNT', INDEX .. account, 0, 0) > 0
+    end
+
     local function sizes_of(id)
         local r = call('HMGET', 'job:' .. id, 'state', 'bytes', 'blob', 'written', 'sender', 'blobs', 'raised')
         local result, input = r[1] == 'completed' and not r[4] and tonumber(r[2]) or 0, call('STRLEN', 'in:' .. id)
@@ -47,12 +52,13 @@ surplus = function()
         return sizes
     end
 
-    -- A sender's failed jobs come first, because the uploads that they keep still count in quota.lua.
+    -- A sender's holders come first, because what they hold still counts in quota.lua.
     local function list(id, till)
         local sizes = sizes_of(id)
+        local is_holder = sizes.inputs and sizes.uploads
         call('HSET', ENTRIES, id, cjson.encode(sizes))
         for account, bytes in pairs(sizes) do
-            call('ZADD', INDEX .. account, sizes.inputs and string.find(account, '^key:') and 0 or till, id)
+            call('ZADD', INDEX .. account, is_holder and string.find(account, '^key:') and 0 or till, id)
             call('HINCRBY', SUMS, account, string.format('%d', bytes))
         end
     end
