@@ -5,6 +5,7 @@ import json
 
 import pytest
 import store_scripts
+from harness import eventually
 from store_scripts import DAY, KEPT_MAX, LONG, complete, make_pending, new_set_id, run_tasks, server, store  # noqa: F401
 
 # ruff: noqa: F811  (the fixtures are imported)
@@ -243,3 +244,21 @@ def test_item_that_a_key_refuses_anyway__evicts_nothing(store):
     assert admit(store, "huge", 1001, "upload") == "b"
     assert store.call("quota", "admit", "ann", 1, 1000, DAY, "job", "second", "", 999)[1].endswith("w")
     assert are_kept(store, good, bad) == [True, True]
+
+
+def test_short_memory__evicts_a_large_group_after_its_last_member(store):
+    group = make_group(store)
+    jobs = [done(store, group=group) for _ in range(110)]
+    store.close_set(group)
+    pass_weekend(store)
+    store.call("reclaim", "redis")
+    assert any(are_kept(store, *jobs)) and store.r.exists(f"set:{group}")
+    eventually(lambda: store.call("reclaim", "redis") and not store.r.exists(f"set:{group}"))
+    assert not any(are_kept(store, *jobs))
+
+
+def test_result_that_only_a_failed_job_needs__goes_right_after_it(store):
+    source = done(store, is_blob=True)
+    failed(store, refs=json.dumps({"blobs": [f"result-{source.id}"]}))
+    pass_weekend(store)
+    assert [store.call("reclaim", "disk", 1, 1, 1) for _ in range(2)] == [["ok", 1], ["ok", 1, source.blob]]

@@ -19,6 +19,7 @@
 surplus = function()
     local ENTRIES, SUMS, INDEX = 'work:surplus', 'work:surplus:bytes', 'work:surplus:in:'
     local STEP, MEMORY_STEP_BYTES, RECHECK_MS = 100, 262144, 3600000
+    local MEMBERS_MS = 1000 -- no member's own time is so much later than its group's
     local NEEDED_MS = 10000 -- as in quota.lua
     local DUE, now = unfetched().DUE, (clock())
     local t = {}
@@ -118,7 +119,11 @@ surplus = function()
             if tonumber(call('ZSCORE', 'quota:kept:' .. sender, name) or 0) <= now + NEEDED_MS then -- it has expired
                 call('ZADD', 'quota:kept:' .. sender, 'XX', 0, name)
             end
-            if call('EXISTS', 'blob:' .. name, 'blob:rerun-' .. name, 'job:' .. string.sub(name, 1, 36)) == 0 then
+            local other = string.match(name, '^result%-(.+)') or string.match(name, '^end%-(.+)')
+            if other then -- it may be surplus now, and the caller cannot wait for tasks.lua
+                call('ZADD', DUE, 'XX', 0, other)
+                call('ZADD', 'quota:kept:' .. sender, 'XX', 0, other)
+            elseif call('EXISTS', 'blob:' .. name, 'blob:rerun-' .. name, 'job:' .. string.sub(name, 1, 36)) == 0 then
                 freed[#freed + 1] = name .. ' ' .. call('HGET', unfetched().SETTINGS, 'blob-ttl')
             end
         end
@@ -141,13 +146,21 @@ surplus = function()
         end
     end
 
-    -- Evicts the first of an account, or only unlists it if it is needed again. Returns whether there was one.
+    -- Members that are not listed yet would outlive their group, and clients could not find them.
+    local function may_have_unlisted_members(group)
+        return (tonumber(call('ZSCORE', 'work:needed', group)) or math.huge) <= now or
+            call('ZCOUNT', DUE, '-inf', math.min(now, needs().regular_till(group) + MEMBERS_MS)) > 0
+    end
+
+    -- Evicts the first of an account, or only unlists it if it must stay. Returns whether there was one.
     -- freed: gets the blobs that can be deleted at once, as reclaim.lua answers them; optional.
     function t.evict_first(account, freed)
         local id = t.first(account)
         local is_surplus = id and call('ZREM', INDEX .. account, id) and take(id)
         if is_surplus and call('EXISTS', 'job:' .. id) == 1 then
             delete_job(id, freed or {})
+        elseif is_surplus and may_have_unlisted_members(id) then
+            call('ZADD', DUE, now + MEMBERS_MS, id)
         elseif is_surplus then
             call('DEL', 'set:' .. id, 'set-ends:' .. id, 'set-ends:' .. id .. ':replaced')
         end
