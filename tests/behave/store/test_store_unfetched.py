@@ -262,3 +262,10 @@ def test_result_that_only_a_failed_job_needs__goes_right_after_it(store):
     failed(store, refs=json.dumps({"blobs": [f"result-{source.id}"]}))
     pass_weekend(store)
     assert [store.call("reclaim", "disk", 1, 1, 1) for _ in range(2)] == [["ok", 1], ["ok", 1, source.blob]]
+
+
+def test_old_output__goes_in_steps(store):
+    store.r.zadd("said-kept:other", {f"old{number}|1": number for number in range(350)})
+    store.r.hset("said:bytes", "kept", 350)
+    store.call("output_archive", "keep", "completed", "new", 1, 1000, DAY)
+    assert [len(store.call("reclaim", "disk", 1, 1000)[2:]) for _ in range(2)] == [100, 50]

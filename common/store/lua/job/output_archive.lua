@@ -63,7 +63,9 @@ local function archive(class, name, bytes, max, retention)
             forget(id)
         end
     end
-    while drop_oldest(now - keep_ms) do
+    local left = SCAN_MAX -- a month's archives may have expired while the fleet was down
+    while left > 0 and drop_oldest(now - keep_ms) do
+        left = left - 1
     end
     while archives().sum() > max and (drop_oldest(now - retention) or drop_oldest('+inf')) do
     end

@@ -193,8 +193,25 @@ surplus = function()
         end) or has_more
     end
 
-    -- Frees up to `wanted` bytes of blobs; only those of unknown size if the others cannot amount to `needed`. After
-    -- one of unknown size the caller must measure again. Returns whether to call again, and the blobs to delete.
+    -- Evicts up to one step of `disk` or `uploads` while the results on disk exceed `max` bytes. It stops after a blob
+    -- of unknown size, so that the caller measures again. Returns as evict() does.
+    function t.trim_disk(account, max)
+        return evict(account, function(freed)
+            return t.sum('disk') > max and not string.find(table.concat(freed), ' ')
+        end)
+    end
+
+    local function drop_archives(till, wanted)
+        local names, max = {}, archives().sum() - wanted
+        repeat
+            local name = archives().drop_oldest(till)
+            names[#names + 1] = name
+        until not name or #names == STEP or archives().sum() <= max
+        return #names > 0, names
+    end
+
+    -- Frees up to `wanted` bytes of blobs; only those of unknown size if the others cannot amount to `needed`.
+    -- Returns whether to call again, and the blobs to delete.
     function t.free_disk(needed, wanted)
         local retention = call('HGET', unfetched().SETTINGS, 'retention')
         if not retention or wanted <= 0 then
@@ -202,14 +219,11 @@ surplus = function()
         end
         local has_more = t.review()
         local may_suffice, max = t.sum('disk') + archives().sum() >= needed, t.sum('disk') - wanted
-        local has_evicted, names = evict(may_suffice and 'disk' or 'uploads', function(freed)
-            return t.sum('disk') > max and not string.find(table.concat(freed), ' ')
-        end)
+        local has_evicted, names = t.trim_disk(may_suffice and 'disk' or 'uploads', max)
         if has_evicted or has_more or not may_suffice then
             return has_evicted or has_more, names
         end
-        local name = archives().drop_oldest(now - retention)
-        return name ~= nil, {name}
+        return drop_archives(now - retention, wanted)
     end
 
     return t
