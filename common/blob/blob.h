@@ -192,6 +192,12 @@ struct blob_fullness {
 };
 struct blob_fullness blob_fullness(struct blob_store *b, int64_t reclaimable);
 
+/* The directory's disk, in bytes. */
+struct blob_disk {
+    int64_t size, free;
+};
+struct blob_disk blob_disk(struct blob_store *b);
+
 typedef void blob_removed_fn(void *ctx, enum err e, const struct fault *why, struct blob_usage removed);
 
 /* For a gateway: deletes a blob, unless it was renewed within min_age_ms. Without a bucket, done is called inside the

@@ -69,6 +69,12 @@ struct blob_fullness blob_fullness(struct blob_store *b, int64_t reclaimable)
         .quota = share_of(b->usage.bytes + b->writing_bytes - reclaimable, b->quota_bytes)};
 }
 
+struct blob_disk blob_disk(struct blob_store *b)
+{
+    measure_disk(b, 0);
+    return (struct blob_disk){b->disk.size, b->disk.free};
+}
+
 struct purge {
     struct pool_job   job;
     struct names      names;

@@ -304,7 +304,8 @@ void store_trim_surplus(struct store *s, const struct store_surplus *limits, sto
     call_int(c, s->config.retention_ms);
     call_int(c, limits->blob_ttl_ms);
     call_int(c, s->config.kept_max);
-    call_int(c, limits->disk_max);
+    call_int(c, limits->disk_lack);
+    call_int(c, limits->disk_free);
     call_int(c, limits->is_memory_short);
     call_run(c);
 }

@@ -273,12 +273,12 @@ void store_overdue(struct store *s, const char *leader, store_fn *fn, void *ctx)
 struct store_surplus {
     int64_t keep_ms; /* for new jobs, after their end; 0: only the regular time */
     int64_t blob_ttl_ms;
-    int64_t disk_max; /* bytes of surplus results in blobs; -1: no limit */
+    int64_t disk_lack, disk_free; /* bytes that the blobs' disk should gain, and that it has */
     bool    is_memory_short;
 };
 
-/* Stores the times, and evicts one step of surplus beyond the limits. Answers OK, and has_more: call again soon; GONE
- * if keep_ms has always been 0. */
+/* Stores the times, and evicts one step of surplus beyond the limits. Answers OK with items as store_reclaim_disk
+ * does, and has_more: call again soon; GONE if keep_ms has always been 0. */
 void store_trim_surplus(struct store *s, const struct store_surplus *limits, store_fn *fn, void *ctx);
 
 /* Redis' used_memory in bytes, as of the last store_overdue, or store_trim_surplus with is_memory_short. */

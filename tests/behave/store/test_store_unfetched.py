@@ -19,8 +19,8 @@ def programs(monkeypatch, store):
     trim(store)
 
 
-def trim(store, kept_max=KEPT_MAX, disk_max=-1, is_short=0):
-    while store.call("trim_surplus", 30 * DAY, DAY, DAY, kept_max, disk_max, is_short)[1]:
+def trim(store, kept_max=KEPT_MAX, is_short=0):
+    while store.call("trim_surplus", 30 * DAY, DAY, DAY, kept_max, 0, 0, is_short)[1]:
         pass
 
 
@@ -142,12 +142,12 @@ def test_short_disk__evicts_the_oldest_surplus_then_fetched_results_and_nothing_
     assert are_kept(store, first, second, small, young) == [False, False, True, True]
 
 
-def test_nearly_full_disk__leaves_surplus_its_share(store):
-    jobs = [done(store, is_blob=True) for _ in range(3)]
+@pytest.mark.parametrize(("lack", "free", "gone"), [(0, 0, 0), (1, 1, 1), (99, 0, 3), (99, 2, 2), (99, 6, 0)])
+def test_nearly_full_disk__gets_what_it_lacks_but_leaves_surplus_its_share(store, lack, free, gone):
+    jobs = [done(store, is_blob=True) for _ in range(6)]
     pass_weekend(store)
-    trim(store)
-    trim(store, disk_max=len(LONG))
-    assert sum(are_kept(store, *jobs)) == 1 and len(store.call("spent", 10)[1:]) == 2
+    blobs = store.call("trim_surplus", 30 * DAY, DAY, DAY, KEPT_MAX, lack * len(LONG), free * len(LONG), 0)[2:]
+    assert len(blobs) == gone and set(blobs) == {job.blob for job in jobs if not store.state(job)}
 
 
 @pytest.mark.parametrize("free", [lambda store: trim(store, is_short=1), lambda store: store.call("reclaim", "redis"),
