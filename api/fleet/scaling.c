@@ -26,7 +26,8 @@ struct ask {
 /* Of one kind or pool, as `Demand` in api/openapi/schemas.c. */
 struct demand {
     json_int_t slots, running, waiting, unknown, limited, too_large;
-    json_int_t workers; /* 0: the size of a worker is unknown */
+    json_int_t workers;  /* 0: the size of a worker is unknown */
+    json_int_t replaced; /* slots of workers with a broken disk; only for the explanation */
     double     arriving, backlog_seconds, within_seconds;
     bool       is_paused, is_standby;
 };
@@ -42,6 +43,7 @@ static struct demand demand_read(const json_t *doc)
                            .limited = llround(number(doc, "limited")),
                            .too_large = llround(number(doc, "too_large")),
                            .workers = llround(number(doc, "workers")),
+                           .replaced = llround(number(doc, "replaced")),
                            .arriving = number(doc, "arriving"),
                            .backlog_seconds = number(doc, "backlog_seconds"),
                            .within_seconds = number(doc, "within_seconds"),
@@ -94,6 +96,11 @@ static void put_reasons(struct buf *out, const struct demand *d)
     if (d->too_large) {
         buf_text(out, " These workers are too small for ");
         put_count(out, d->too_large, "job");
+        buf_text(out, ".");
+    }
+    if (d->replaced) {
+        buf_text(out, " Workers with a broken disk account for ");
+        put_count(out, d->replaced, "slot");
         buf_text(out, ".");
     }
     if (d->limited)

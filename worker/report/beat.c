@@ -120,6 +120,7 @@ static void write_profile(const struct worker *w, struct buf *out)
     buf_printf(out, "{\"slots\":%d,\"slot_memory\":%" PRId64 ",\"drained\":%s", w->slot_count, w->slot_bytes,
                w->is_drained ? "true" : "false");
     write_kinds(w, out);
+    disks_put_broken(w, out);
     buf_append(out, "}", 2);
 }
 

@@ -214,3 +214,12 @@ void disks_add_lacks(const struct worker *w, json_t *lacks)
         free(lack);
     }
 }
+
+void disks_put_broken(const struct worker *w, struct buf *out)
+{
+    const struct disk *each = w->disks->each;
+
+    if (disks_have_fault(w))
+        buf_printf(out, ",\"broken\":{\"tmp\":%s,\"blobs\":%s}", each[TMP].known.fault.err ? "true" : "false",
+                   each[BLOBS].known.fault.err ? "true" : "false");
+}

@@ -20,4 +20,7 @@ bool disks_have_fault(const struct worker *w);
 json_t *disks_describe(const struct worker *w);                 /* the beat's `disks`; owned */
 void    disks_add_lacks(const struct worker *w, json_t *lacks); /* appends phrases to the beat's array */
 
+/* Appends the profile's member `broken` after a comma, if a disk has a fault (census.lua). */
+void disks_put_broken(const struct worker *w, struct buf *out);
+
 #endif

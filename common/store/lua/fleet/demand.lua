@@ -6,7 +6,8 @@
 -- horizon: seconds in which a backlog is to be worked off. queues: JSON, QUEUE -> ready (messages in its lanes; -1 while
 -- the broker is away), bundles (whether it has any); for a pool also pool (its name) and size (slots and slot_memory of
 -- a worker), if declared.
--- Returns ok and JSON, QUEUE -> the fields of `Demand` in api/openapi/schemas.c.
+-- Returns ok and JSON, QUEUE -> the fields of `Demand` in api/openapi/schemas.c, and `replaced` if `slots`
+-- includes some in place of workers with a broken disk. The simulator has no such workers.
 --
 -- Sums are extrapolated from samples of the records, so that no transition has to keep them.
 --
@@ -18,6 +19,7 @@ local WINDOW_SHARE, BINS = 0.4, 9 -- arrivals are counted over this share of the
 local SMALL_S, SMALL_USUAL_S = 0.005, 0.0001 -- of a job in a bundle: WORK_US_MAX and TINY_US in bundler.c
 local OVERHEAD_S = 0.1 -- a running job that is younger says nothing about its estimate
 local STANDBY_S = 15 -- the period of the HPA: a job between two of its polls counts at the second one
+local REPLACED_WORKERS = 3 -- with a broken disk, even if the work needs fewer
 local horizon, now = tonumber(ARGV[2]), clock()
 local window_ms = math.floor(1000 * horizon * WINDOW_SHARE)
 local recent = now - window_ms
@@ -353,6 +355,16 @@ local function was_active(queue, k)
     return tonumber(changed) > from
 end
 
+-- An autoscaler counts a worker with a broken disk like any other, so it would start none for the jobs that this one
+-- passes on. The addition is bounded, because new workers may have the same fault.
+local function replace_broken(queue, k, d)
+    local broken = d.running + d.waiting > 0 and supply().broken_slots(queue, k.kind) or 0
+    if broken > 0 then
+        d.replaced = math.min(broken, math.max(d.slots, REPLACED_WORKERS * (tonumber(k.worker.slots) or 1)))
+        d.slots = d.slots + d.replaced
+    end
+end
+
 local function demand_of(queue, k)
     local backlog_key, pace = 'work:backlog:' .. queue, call('HMGET', 'pace', queue .. '|jobs', queue .. '|seconds')
     local since = call('GET', backlog_key)
@@ -378,6 +390,7 @@ local function demand_of(queue, k)
     elseif since then
         call('DEL', backlog_key)
     end
+    replace_broken(queue, k, d)
     d.standby = was_active(queue, k) and d.slots == 0 and not k.is_paused
     d.slots = d.standby and 1 or d.slots
     d.within_seconds, d.paused = k.within, k.is_paused

@@ -3,6 +3,7 @@
 --
 -- A profile is JSON with these members of a beat: kinds, pool, slots, slot_memory, drained. Workers before release
 -- 0.4.0 send none. While one of them lives, the census is incomplete, and the beats are read instead.
+-- A worker with a broken disk adds `broken`: tmp, blobs -> whether it is that one.
 --
 --   work:census:seen      zset of the counted workers by their last beat
 --   work:census:entries   hash NAME -> its busy slots, followed by its profile
@@ -83,6 +84,17 @@ census = function()
         end
     end
 
+    -- Calls visit(decoded profile, number of such workers) for each profile that contains this text.
+    function t.each_profile(word, visit)
+        expire((clock()))
+        local found = call('HGETALL', PROFILES)
+        for i = 1, #found, 2 do
+            if string.find(found[i], word, 1, true) then
+                visit(cjson.decode(found[i]), tonumber(found[i + 1]))
+            end
+        end
+    end
+
     -- Calls visit(profile or beat, number of such workers) for all live workers.
     function t.each_worker(visit)
         if not t.is_complete() then
@@ -90,10 +102,7 @@ census = function()
                 visit(worker, 1)
             end)
         end
-        local found = call('HGETALL', PROFILES)
-        for i = 1, #found, 2 do
-            visit(cjson.decode(found[i]), tonumber(found[i + 1]))
-        end
+        t.each_profile('', visit)
     end
 
     local function totals_of_beats()

@@ -42,6 +42,17 @@ supply = function()
         return largest
     end
 
+    -- Returns the slots of this work queue's workers that pass jobs on because of a broken disk.
+    function t.broken_slots(queue, kind)
+        local slots, uses_tmp = 0, kind == 'run' or kind == 'command'
+        census().each_profile('"broken":', function(worker, count)
+            if t.serves(worker, queue) and (worker.broken.blobs or uses_tmp) then
+                slots = slots + count * worker.slots
+            end
+        end)
+        return slots
+    end
+
     -- Returns the slots that a job with these options takes on that worker, as job_options_slots counts them.
     function t.slots_on(worker, cores, memory)
         local bytes = worker.slot_memory or 0
