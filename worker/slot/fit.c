@@ -28,7 +28,6 @@
 #include "worker/slot/disks.h"
 #include "worker/slot/slot.h"
 #include "worker/slot/space.h"
-#include "worker/slot/staging.h"
 #include "worker/slot/usage.h"
 
 #define MORE_MEMORY_SHARE 8 /* another run is worthwhile with 1/8 more */
@@ -247,16 +246,14 @@ enum step fit_after_run(struct slot *s, enum step next)
     if (!has_error || !s->fit.is_decoded || !may_run_again(s))
         return next;
     suspect_disks(s);
+    if (has_failed(s)) /* the disks are checked without them, and no transfer may end in PROBE or FIT */
+        slot_drop_files(s);
     check_environment(s);
     return is_probing(s) ? await_probe(s) : ask_if_suspect(s);
 }
 
 enum step fit_probe(struct slot *s)
 {
-    if (has_failed(s)) { /* the disks are checked without the job's files */
-        goods_drop(&s->goods);
-        staging_drop(s);
-    }
     if (!is_probing(s))
         return s->fit.next == STEP_FETCH ? STEP_FETCH : ask_if_suspect(s);
     s->again_ms = mono_ms(); /* at the next tick */

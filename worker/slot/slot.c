@@ -569,6 +569,13 @@ static bool ends_work(const struct slot *s, enum step next)
     return has_run && !step_has(next, IS_AT_WORK) && next != STEP_FIT && next != STEP_PASS;
 }
 
+void slot_drop_files(struct slot *s)
+{
+    goods_drop(&s->goods);
+    staging_drop(s);
+    data_drop(s);
+}
+
 void slot_go(struct slot *s, enum step step)
 {
     enum step next = step;
@@ -584,11 +591,8 @@ void slot_go(struct slot *s, enum step step)
         s->step = step;
         s->again_ms = 0;
         FAULT_POINT("step", step);
-        if (!step_has(step, HAS_FILES)) {
-            goods_drop(&s->goods);
-            staging_drop(s);
-            data_drop(s);
-        }
+        if (!step_has(step, HAS_FILES))
+            slot_drop_files(s);
         next = steps[step].enter(s);
     } while (next != step);
 }

@@ -33,4 +33,7 @@ void slots_start_grace(struct worker *w);          /* no new jobs; running ones 
 void slots_drain(struct worker *w);                /* the same without a limit, because an admin asked for it */
 void slots_stop(struct worker *w, bool is_forced); /* requeues unclaimed messages; is_forced: running jobs too */
 
+/* Closes the attempt's files, and cancels its transfers. slot_go does so before each step without HAS_FILES. */
+void slot_drop_files(struct slot *s);
+
 #endif
