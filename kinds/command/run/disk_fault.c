@@ -24,12 +24,13 @@ static bool refuses_writes(int folder)
     return false;
 }
 
+/* NEED_EXEC makes the job wait without a limit, and a program may have its own use for the status. */
 static void report_noexec(struct task *task, const char *output)
 {
-    if (task->status == W_EXITCODE(EXIT_CANNOT_EXECUTE, 0))
-        need_set(&task->report.need, NEED_EXEC, "");
-    else if (signs_blame_noexec(output))
-        need_set(&task->report.need, NEED_EXEC_PERHAPS, "");
+    bool has_status = task->status == W_EXITCODE(EXIT_CANNOT_EXECUTE, 0), has_text = signs_blame_noexec(output);
+
+    if (has_status || has_text)
+        need_set(&task->report.need, has_status && has_text ? NEED_EXEC : NEED_EXEC_PERHAPS, "");
 }
 
 static void inspect(struct run *r, const char *output, bool has_failed)

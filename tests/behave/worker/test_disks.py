@@ -135,6 +135,7 @@ def test_the_only_worker_says_why_and_returns_when_it_is_well(fleet, new_disk, f
     for verb in ["workers"], ["why", job]:
         assert words in subprocess.check_output([f"{BUILD}/millrace", *verb], text=True,
                                                 env={"MILLRACE_URL": fleet.gateways[0].url})
+    assert "a broken disk account for 1 slot" in fleet.call("GET", "/scaling").json()["kinds"]["run"]["says"]
     assert_completes(fleet, fleet.submit_hash(b"needs no disk"))
     repair(folder)
     assert_completes(fleet, job)
@@ -217,6 +218,7 @@ def test_with_noexec_only_jobs_that_execute_their_files_are_passed_on(fleet, new
     for job in jobs:
         await_blocked(fleet, job, "noexec")
     assert_completes(fleet, submit(fleet, "sh tool", program=program))
+    assert fleet.wait_end(submit(fleet, "exit 126"))["state"] == "failed"
     start(fleet, new_disk())
     assert_completes(fleet, *jobs)
 

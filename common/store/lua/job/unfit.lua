@@ -51,6 +51,10 @@ end
 
 -- ---- who fits ----
 
+local function beat_of(name)
+    return cjson.decode(call('GET', 'worker:' .. name) or '{}')
+end
+
 local function unseen_key(worker, w)
     return 'work:unseen:' .. w.in_place .. ':' .. worker
 end
@@ -118,7 +122,7 @@ end
 local function other_worker(offer, accepts)
     local has_sick = false
     for _, name in ipairs(call('ZRANGEBYSCORE', offer.key, now - offers().LIVE_MS, '+inf')) do
-        local worker = name ~= asker and not unseen(name, job) and cjson.decode(call('GET', 'worker:' .. name) or '{}')
+        local worker = name ~= asker and not unseen(name, job) and beat_of(name)
         if worker and (not (job.cores or job.memory) or has_slots(worker, job)) then
             if disk.fault(worker, job) then
                 has_sick = true
@@ -130,7 +134,7 @@ local function other_worker(offer, accepts)
     return nil, has_sick
 end
 
--- Returns whether another live worker fits, and if not, when the last one was seen.
+-- Returns whether another live worker fits, and if not, when the last one was seen: now, if only its disk is unfit.
 local function find_fitting(accepts)
     local seen = 0
     for _, offer in ipairs(reachable_offers()) do
@@ -150,7 +154,7 @@ local function find_fitting(accepts)
 end
 
 local function host_of(name)
-    return name == asker and host or cjson.decode(call('GET', 'worker:' .. name) or '{}').host or name
+    return name == asker and host or beat_of(name).host or name
 end
 
 -- For a job that no worker fits: returns the host of another that may try it, and its lack; if possible, no fatal one.
@@ -185,7 +189,7 @@ local function all_lacks(own)
     for _, offer in ipairs(reachable_offers()) do
         for _, name in ipairs(call('ZRANGEBYSCORE', offer.key, now - offers().LIVE_MS, '+inf')) do
             if name ~= asker then
-                local cause = lack(offer, job) or unseen(name, job) or 'enough slots'
+                local cause = lack(offer, job) or unseen(name, job) or disk.fault(beat_of(name), job) or 'enough slots'
                 if not workers[cause] then
                     workers[cause], causes[#causes + 1] = {}, cause
                 end
@@ -335,7 +339,11 @@ local function advise_on_disks()
     end
 end
 
-local advice, missing = advise_on_disks(), lack_here(job)
+local missing = lack_here(job)
+if q.disk_error and missing and q.learned.is_certain then -- a listed program that is gone gives an I/O error too
+    q.disk_error.blames_disk = false
+end
+local advice = advise_on_disks()
 if advice then
     return advice
 elseif not missing then
@@ -366,6 +374,9 @@ end
 learned.since = math.max(learned.since or now, seen, tonumber(call('GET', 'work:offered-since')) or 0)
 local left_ms = learned.since + q.unfit_ms - now
 if left_ms > 0 and learned.fatal[missing] then
+    if seen == now then
+        return pass(delay_ms, DELAY, none_fits .. sentence .. '; the workers that have it lack a suitable disk')
+    end
     return pass(math.min(delay_ms, left_ms), DELAY, FAILS_AFTER:format(none_fits, sentence, q.unfit_ms / 1000))
 end
 if not may_try then
