@@ -302,6 +302,14 @@ struct damage {
     size_t count;
 };
 
+#define OOM_WAITS 512
+
+/* slot/oom.c: a killed job that has waited for the end of another program. */
+struct oom_wait {
+    char    job[JOB_ID_BYTES];
+    int64_t program_ms; /* claimed_ms of that program */
+};
+
 /* The state of slot/outage.c. Times are mono. */
 struct outage {
     int64_t         tick_ms, store_up_ms; /* the last tick; the last one with the store */
@@ -390,6 +398,9 @@ struct worker {
     int64_t        jobs_bytes;             /* what it offers, or what it can use if that is less */
     int64_t        overcommit_ms;          /* mono: no check before then */
     int64_t        oom_kills, oom_read_ms; /* of the cgroup; mono: when that was read */
+
+    struct oom_wait oom_waits[OOM_WAITS]; /* a ring of the last ones */
+    size_t          oom_wait_count;
 
     /* report/ */
     struct counters      counters;

@@ -5,6 +5,7 @@
 
 #include <signal.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/wait.h>
 
 #include "common/clock.h"
@@ -17,6 +18,7 @@
 
 #define FRESH_MS 1000 /* a reading costs as much as a short job, so one serves for this long */
 #define FILES_SHARE 4 /* files count as a cause from 1/4 of the memory on */
+#define AWAITED_MAX 5 /* programs that one job waits for */
 #define KILLED "out of memory: the kernel killed a process of the job, because its worker's machine or cgroup was full"
 
 static int64_t read_kills(struct worker *w)
@@ -49,7 +51,7 @@ static void explain_kill(struct slot *s)
     struct fault before = s->fault;
 
     s->lease.is_loss = before.err == ERR_EXECUTOR;
-    s->lease.is_last = s->in_place.has_permit && before.err == ERR_COMMAND && !s->order.memory_ceiling;
+    s->lease.is_last = s->in_place.has_permit && before.err == ERR_COMMAND; /* it may still grow */
     if (s->usage.failure) {
         snprintf(s->done.report.cause, sizeof s->done.report.cause, KILLED "%s", remedy);
         fault_set(&s->fault, ERR_MEMORY, KILLED ": %s", before.detail);
@@ -70,13 +72,38 @@ static bool is_full_of_files(const struct slot *s)
     return bytes > s->lease.peak_bytes && bytes > limit.amount / FILES_SHARE;
 }
 
-/* Only an earlier program excuses a job, or two could take turns forever. */
+/* Returns the oldest. Only an earlier program excuses a job, or two could take turns forever. */
 static const struct slot *find_earlier_program(const struct slot *s)
 {
+    const struct slot *oldest = s;
+
     for (const struct slot *other = s->worker->slots; other; other = other->next)
-        if (other->step == STEP_RUN && attempt_kind(other)->runs_programs && other->claimed_ms < s->claimed_ms)
-            return other;
-    return NULL;
+        if (other->step == STEP_RUN && attempt_kind(other)->runs_programs && other->claimed_ms < oldest->claimed_ms)
+            oldest = other;
+    return oldest == s ? NULL : oldest;
+}
+
+/* Returns false if the job has waited for too many other programs. A busy worker always has an earlier one, and the
+ * files may be caches or the job's own. */
+static bool note_wait(const struct slot *s, const struct slot *earlier)
+{
+    struct worker   *w = s->worker;
+    struct oom_wait *entry;
+    int              count = 0;
+
+    for (entry = w->oom_waits; entry < w->oom_waits + OOM_WAITS; entry++) {
+        if (strcmp(entry->job, s->delivery->msg->id) != 0)
+            continue;
+        if (entry->program_ms == earlier->claimed_ms)
+            return true;
+        count++;
+    }
+    if (count >= AWAITED_MAX)
+        return false;
+    entry = &w->oom_waits[w->oom_wait_count++ % OOM_WAITS];
+    snprintf(entry->job, sizeof entry->job, "%s", s->delivery->msg->id);
+    entry->program_ms = earlier->claimed_ms;
+    return true;
 }
 
 void oom_begin(struct slot *s)
@@ -103,7 +130,7 @@ enum step oom_after_failure(struct slot *s)
     if (has_failed_by_kill(s))
         explain_kill(s);
     earlier = s->shortage.is_killed && !s->in_place.has_permit ? find_earlier_program(s) : NULL;
-    if (!earlier || !is_full_of_files(s))
+    if (!earlier || !is_full_of_files(s) || !note_wait(s, earlier))
         return growth_after_failure(s);
     s->shortage.is_awaited = true;
     s->rung = retry_rung_within((mono_ms() - earlier->claimed_ms) / 2);

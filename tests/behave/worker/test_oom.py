@@ -5,6 +5,8 @@ import json
 import os
 import pathlib
 import re
+import subprocess
+import tempfile
 
 import pytest
 import run_jobs
@@ -97,8 +99,29 @@ def test_a_job_spends_no_attempt_on_the_files_of_another(fleet):
     assert [fleet.wait_end(one)["state"] for one in (writer, job)] == ["completed"] * 2
 
 
-def test_a_job_in_place_is_not_retried(fleet, client, tmp_path):
-    told = client.run("run", "--in-place", "-p", "attempts=3", "--", "sh", "-c", f"echo >>starts; {HOG}", status=JOB)
+def test_files_that_stay_do_not_excuse_a_job_for_ever_on_a_busy_worker(fleet, cgroup):
+    running = []
+
+    def replace_neighbour():
+        running.append(run_jobs.submit(fleet, "sleep", "600").json()["id"])
+        fleet.wait_state(running[-1], "in-progress")
+        if len(running) > 1:
+            fleet.call("DELETE", f"/jobs/{running.pop(0)}", headers=run_jobs.KEY)
+
+    with tempfile.TemporaryFile(dir="/dev/shm") as file:
+        subprocess.run(["sh", "-c", 'echo $$ >"$0" && head -c 120M /dev/zero', cgroup / "cgroup.procs"], stdout=file,
+                       check=True)
+        replace_neighbour()
+        job = run_jobs.submit(fleet, *HOG.split(), attempts=1).json()["id"]
+        eventually(lambda: fleet.job(job)["state"] == "failed" or replace_neighbour(), 180, every=1)
+    fleet.call("DELETE", f"/jobs/{running[0]}", headers=run_jobs.KEY)
+    assert fleet.job(job)["error"]["code"] == "out-of-memory" and len(ends(fleet.job(job))) > 1
+
+
+@pytest.mark.parametrize("size", [(), ("-p", "memory_max=1G")], ids=["plain", "at-memory_max"])
+def test_a_job_in_place_is_not_retried(fleet, client, tmp_path, size):
+    told = client.run("run", "--in-place", "-p", "attempts=3", *size, "--", "sh", "-c", f"echo >>starts; {HOG}",
+                      status=JOB)
     assert "the kernel killed" in told.stderr and (tmp_path / "starts").read_text() == "\n"
 
 
