@@ -92,6 +92,7 @@ nav:
       - reference/invitations.md
       - reference/caches.md
       - reference/disks.md
+      - reference/growth.md
       - reference/power-cuts.md
       - reference/lost-writes.md
       - reference/licences.md

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from rig import Failed
 
-CLONE_NEWUSER, CLONE_NEWNET = 0x10000000, 0x40000000
+CLONE_NEWUTS, CLONE_NEWUSER, CLONE_NEWNET = 0x04000000, 0x10000000, 0x40000000
 SIOCSIFFLAGS, IFF_UP = 0x8914, 1
 
 
@@ -26,3 +26,10 @@ def leave_network() -> None:
             Path("/proc/self", name).write_text(text, encoding="ascii")
     with socket.socket() as handle:
         fcntl.ioctl(handle, SIOCSIFFLAGS, struct.pack("16sH22x", b"lo", IFF_UP))
+
+
+def name_host(name: str) -> None:
+    """After leave_network: sets the host name for this thread and what it starts from now on."""
+    if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWUTS):
+        raise Failed(f"cannot make a UTS namespace ({os.strerror(ctypes.get_errno())}): run this as root")
+    socket.sethostname(name)
