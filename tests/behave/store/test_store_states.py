@@ -58,11 +58,11 @@ def test_expired_groups_leave_the_list(store):
 
 
 def test_expired_groups_leave_the_list_of_an_idle_fleet(store):
-    store.r.zadd("groups", {"kept": 0, **{f"expired-{number}": number for number in range(1, 300)}})
-    store.r.hset("set:kept", "created", 0)
-    for _ in range(100):
+    kept = store.make_set()
+    store.r.zadd("groups", {f"expired-{number}": number for number in range(300)})
+    for _ in range(300):
         store.call("overdue", "g1", DAY)
-    assert store.r.zrange("groups", 0, -1) == ["kept"]
+    assert store.r.zrange("groups", 0, -1) == [kept.encode()]
 
 
 @pytest.mark.parametrize("how", ["view", "end", "loss"])
