@@ -22,7 +22,7 @@ from rig import REPOSITORY, Failed, Process
 
 sys.path.insert(0, os.path.join(REPOSITORY, "clients", "python"))
 
-from millrace import Client  # noqa: E402
+from millrace import Client, MillraceError  # noqa: E402
 
 JOBS = 2000
 DEPARTURES = "stop", "kill", "stop", "drain", "stop"
@@ -74,6 +74,12 @@ class Workload:
         venv.create(fleet.root / "venv", symlinks=True)
 
     def run_round(self, number: int) -> None:
+        try:
+            self._run_round(number)
+        except MillraceError as error:
+            raise Failed(f"round {number + 1}: {error}") from error
+
+    def _run_round(self, number: int) -> None:
         name = f"round-{number}"
         guest = self._fleet.join("guests", f"guest-{self._hosts}")
         lines = *(PYTHON_PROGRAMS if number % 5 == 4 else SHORT_PROGRAMS), *PROGRAMS
