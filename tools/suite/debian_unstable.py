@@ -10,24 +10,15 @@ import glob
 import os
 import shlex
 import shutil
+from pathlib import Path
 
+from suite import private_apt
 from suite.download import call
 
 SUITE = "sid"
-MIRROR = "http://deb.debian.org/debian"
-KEYS = "/usr/share/keyrings/debian-archive-keyring.gpg"
 BROKER = "rabbitmq-server"
 STORES = ("redis-server", "valkey-server")  # each is tested together with that broker
 ERLANG = ("beam.smp", "epmd", "erlexec", "erl_child_setup", "inet_gethost", "escript")  # started by RabbitMQ
-
-APT_CONFIG = """\
-Dir::State "{folder}/state";
-Dir::State::status "{status}";
-Dir::Cache "{folder}/cache";
-Dir::Etc::sourcelist "{sources}";
-Dir::Etc::sourceparts "/dev/null";
-APT::Sandbox::User "";
-"""
 
 
 def fetch(folder: str) -> dict[str, tuple[str, str]]:
@@ -47,14 +38,7 @@ def fetch(folder: str) -> dict[str, tuple[str, str]]:
 
 def _download(folder: str) -> list[str]:
     """Downloads the packages and their dependencies, and returns the paths. Reuses downloads that are still current."""
-    for name in "state/lists/partial", "cache/archives/partial":
-        os.makedirs(os.path.join(folder, name), exist_ok=True)
-    sources, config, status = (os.path.join(folder, name) for name in ("list.sources", "apt.conf", "state/status"))
-    _write(status, "")  # nothing counts as installed
-    _write(sources, f"Types: deb\nURIs: {MIRROR}\nSuites: {SUITE}\nComponents: main\nSigned-By: {KEYS}\n")
-    _write(config, APT_CONFIG.format(folder=folder, sources=sources, status=status))
-    env = {**os.environ, "APT_CONFIG": config, "LC_ALL": "C"}
-    call(["apt-get", "update", "-qq", "--error-on=any"], env)
+    env = private_apt.update(Path(folder), SUITE)
     call(["apt-get", "autoclean", "-qq"], env)  # removes outdated downloads
     call(["apt-get", "install", "-qq", "--yes", "--no-install-recommends", "--download-only", BROKER, *STORES], env)
     return sorted(glob.glob(os.path.join(folder, "cache/archives/*.deb")))
@@ -98,10 +82,5 @@ class System:
 
 
 def _script(path: str, *lines: str) -> None:
-    _write(path, "\n".join(("#!/bin/sh", *lines, "")))
+    Path(path).write_text("\n".join(("#!/bin/sh", *lines, "")), encoding="utf-8")
     os.chmod(path, 0o755)
-
-
-def _write(path: str, text: str) -> None:
-    with open(path, "w", encoding="utf-8") as file:
-        file.write(text)
