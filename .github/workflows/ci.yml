@@ -49,7 +49,8 @@ jobs:
       matrix:
         part: >-
           ${{ fromJSON(github.event_name == 'schedule'
-          && '["packages", "servers", "sanitizers", "fuzz", "systems", "cluster", "long"]' || '["product"]') }}
+          && '["packages", "servers", "sanitizers", "fuzz", "systems", "cluster", "kernels", "long"]'
+          || '["product"]') }}
     runs-on: ubuntu-24.04
     container:
       image: debian:12

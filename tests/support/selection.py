@@ -20,7 +20,8 @@ import pytest
 
 from core_list import CoreList
 
-PARTS = ("product", "packages", "systems", "cluster", "long")
+PARTS = ("product", "packages", "systems", "cluster", "kernels", "long")
+IN_OWN_FOLDER = ("cluster", "kernels")  # these parts look only in the folder of their name
 LONGEST_ID = 200
 TESTS = Path(__file__).parents[1]
 DEPLOY = TESTS / "deploy"
@@ -95,8 +96,8 @@ def parts_of(item):
     part = mark.args[0] if mark else "packages" if DEPLOY in item.path.parents else "product"
     if part not in PARTS:
         report_error(item, f"{item.nodeid} would never run: its part {part!r} is not one of {PARTS}")
-    if part == "cluster" and TESTS / part not in item.path.parents:
-        report_error(item, f"{item.nodeid} would never run: move it to tests/cluster")
+    if part in IN_OWN_FOLDER and TESTS / part not in item.path.parents:
+        report_error(item, f"{item.nodeid} would never run: move it to tests/{part}")
     parts = {part, "long"} if item.get_closest_marker("long_form") else {part}
     return parts | {"core"} if part == "product" and is_core(item) else parts
 

@@ -88,7 +88,7 @@ def test_a_run_in_which_nothing_passed_fails():
 
 def test_parts__cover_every_mark_and_name_only_existing_paths():
     runs = [run for runs in (*parts.PARTS.values(), parts.QUICK) for run in runs]
-    whole = [run for run in runs if run.places in (("",), ("cluster",))]  # no other folder may use the mark cluster
+    whole = [run for run in runs if run.places in (("",), *zip(selection.IN_OWN_FOLDER))]
     assert {mark for run in whole for mark in run.marks} == {"core", *selection.PARTS}
     places = [*(place.partition("::")[0] for run in runs for place in run.places), *selection.CORE.places]
     assert [place for place in (*places, *selection.FIRST) if not (TESTS / place).exists()] == []

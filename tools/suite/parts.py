@@ -13,6 +13,7 @@ class Run:
     c_prefix: str = ""  # only the C tests whose names begin with this
     preset: str = "release"
     needs_build: bool = True  # false if the tests build their own programs
+    is_serial: bool = False  # the tests share one process, and so its fixtures
     newest_store: str = ""  # run on the newest RabbitMQ and this store instead of the system's servers
     packages: tuple[str, ...] = ("product",)  # sections of tools/packages.txt that the run also needs
     programs: tuple[str, ...] = ()  # taken from conda-forge unless they are installed (conda.py)
@@ -67,6 +68,7 @@ PARTS = {
                     programs=("kubectl", *KUBERNETES, *MOCKED_AWS, "garage", "uv"))],
     "cluster": [Run(marks=("cluster",), places=("cluster",), packages=("cluster",), needs_build=False,
                     programs=("kubectl", *KUBERNETES, "uv"))],
+    "kernels": [Run(marks=("kernels",), places=("kernels",), packages=("kernels",), is_serial=True)],
     "long": [Run(marks=("long",), packages=("product", "bench"), programs=(*CLOUD_TOOLS, *S3_SERVERS, "rclone"))],
 }
 SUBSETS = ("core", "ci")  # of product and packages, so --all leaves them out

@@ -89,8 +89,9 @@ def _ctest(run: Run, choice: Choice, env: dict[str, str], junit: Path) -> list[O
 
 
 def _pytest(run: Run, choice: Choice, env: dict[str, str], junit: Path) -> list[Outcome]:
+    parallel = () if run.is_serial else (f"--numprocesses={PROCESSES_PER_CPU * CPUS}", "--dist=loadgroup")
     command = [PYTHON, "-m", "pytest", "-q", "-p", "no:cacheprovider", "--tb=short", f"--junit-xml={junit}",
-               f"--timeout={TEST_SECONDS}", f"--numprocesses={PROCESSES_PER_CPU * CPUS}", "--dist=loadgroup",
+               f"--timeout={TEST_SECONDS}", *parallel,
                f"--only={choice.pattern}", *(f"--part={mark}" for mark in run.marks),
                *(str(TESTS / place) for place in choice.places(run.places))]
     status = subprocess.run(command, cwd=REPOSITORY, env=env, check=False).returncode
