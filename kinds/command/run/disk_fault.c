@@ -24,7 +24,7 @@ static bool refuses_writes(int folder)
     return false;
 }
 
-/* NEED_EXEC makes the job wait without a limit, and a program may have its own use for the status. */
+/* NEED_EXEC makes the job wait for another worker, and a program may have its own use for the status. */
 static void report_noexec(struct task *task, const char *output)
 {
     bool has_status = task->status == W_EXITCODE(EXIT_CANNOT_EXECUTE, 0), has_text = signs_blame_noexec(output);

@@ -92,8 +92,8 @@ def start(fleet, folder, **settings):
     return worker
 
 
-def submit(fleet, line, **params):
-    return run_jobs.submit(fleet, "sh", "-c", line, attempts=1, **params).json()["id"]
+def submit(fleet, line, attempts=1, **params):
+    return run_jobs.submit(fleet, "sh", "-c", line, attempts=attempts, **params).json()["id"]
 
 
 def await_blocked(fleet, job, words):
@@ -188,7 +188,7 @@ def test_a_job_runs_again_if_others_fill_the_disk_under_it(fleet, new_disk):
 def test_a_job_that_fills_every_disk_fails(fleet, new_disk, line, runs):
     for _ in range(2):
         start(fleet, new_disk())
-    job = submit(fleet, line)
+    job = submit(fleet, line, attempts=3)
     assert "No space left" in fleet.wait_end(job, 60)["error"]["detail"]
     assert count_runs(fleet, job) == runs
     assert_completes(fleet, submit(fleet, WRITE))
@@ -199,6 +199,20 @@ def test_it_also_fails_if_every_disk_is_nearly_full(fleet, new_disk):
     start(fleet, folder := new_disk(), MILLRACE_UNFIT_SECONDS=1)
     fill(folder, left=MIB)
     assert fleet.wait_end(submit(fleet, "cat /dev/zero > file"), 60)["state"] == "failed"
+
+
+@pytest.mark.not_core
+def test_a_message_alone_does_not_repeat_a_job_of_one_attempt(fleet, new_disk):
+    start(fleet, new_disk())
+    job = submit(fleet, "echo Input/output error >&2; exit 1")
+    assert fleet.wait_end(job, 60)["state"] == "failed" and count_runs(fleet, job) == 1
+
+
+@pytest.mark.not_core
+def test_a_job_fails_with_the_cause_if_every_disk_is_noexec(fleet, new_disk):
+    start(fleet, new_disk("noexec"), MILLRACE_UNFIT_SECONDS=1)
+    job = run_jobs.submit(fleet, "./tool", program=run_jobs.send(fleet, tool="#!/bin/sh\n")).json()["id"]
+    assert "noexec" in fleet.wait_end(job, 60)["error"]["detail"]
 
 
 @pytest.mark.not_core

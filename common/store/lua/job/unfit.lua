@@ -331,6 +331,7 @@ local function advise_on_disks()
         return has_other(nil, true) and leave_to_others('fits', sentence) or
             pass(delay_ms, DELAY, none_fits .. sentence)
     elseif doubt and has_other(has_better_disk, lack_here(job)) then
+        learned.disks.short_since = learned.disks.short_since and now -- waiting for a busy worker has no limit
         return leave_to_others('fits', sentence)
     elseif left_ms > 0 then
         return pass(math.min(delay_ms, left_ms), DELAY, FAILS_AFTER:format(none_fits, sentence, q.unfit_ms / 1000))

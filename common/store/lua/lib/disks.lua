@@ -8,7 +8,7 @@
 --   filled        those of a program without a sandbox that left the disk full
 --   tried         WORKER -> 'low' if its disk was nearly full, else 'sound'
 --   room          DISK -> bytes that were too few; is_measured if the last run was seen to have used them up
---   short_since   since when it lacks space that others have taken
+--   short_since   since when it lacks space that others have taken, or certainly a TMPDIR without noexec
 --   uses_tmp, exec   as in a disk_error
 --   is_own        the errors count as the job's own from now on
 --
@@ -18,7 +18,6 @@
 local function disks()
     local RUNS_MAX, STRIKES_MAX, FILLED_MAX = 10, 3, 2
     local GAIN, GAIN_BYTES = 9 / 8, 65536 -- another run is worthwhile with so much more space
-    local NOEXEC = 'a TMPDIR without the mount option noexec'
     local t = {}
 
     local function met_by(job)
@@ -40,8 +39,7 @@ local function disks()
     function t.fault(worker, job)
         local tmp, blobs = used(worker, job)
         local cause = tmp.error or blobs.error
-        return cause and 'a working disk (' .. cause .. ')' or
-            tmp.noexec and (met_by(job) or {}).exec == 'certain' and NOEXEC
+        return cause and 'a working disk (' .. cause .. ')'
     end
 
     -- Returns what the worker lacks, if the job would probably meet its error again there.
@@ -50,7 +48,7 @@ local function disks()
         if not met or met.is_own then
             return nil
         elseif met.exec and tmp.noexec then
-            return NOEXEC
+            return 'a TMPDIR without the mount option noexec'
         elseif not met.room or has_more(tmp, met.room.tmp) or has_more(blobs, met.room.blobs) then
             return nil
         end
@@ -71,18 +69,26 @@ local function disks()
         met.short_since = (e.is_crowded or met.strikes == 0) and (met.short_since or now)
     end
 
+    -- A program's message alone is no reason to repeat a job whose sender has asked for a single attempt.
+    local function blames_disk(q, job)
+        local e = q.disk_error
+        return e.blames_disk and (job.attempts ~= 1 or not e.is_of_program or e.room > 0 or used(q, job).nearly_full)
+    end
+
     -- Adds the question's disk_error to the job. Returns whether the worker may be at fault.
     function t.note(name, q, job, now)
         local e, met = q.disk_error, met_by(job) or {runs = 0, strikes = 0, filled = 0, tried = {}}
         local is_noexec = e.exec and used(q, job).noexec
         job.learned.disks, met.uses_tmp, met.exec = met, e.uses_tmp, is_noexec and e.exec or met.exec
         local fault, run = t.fault(q, job), name .. ' ' .. e.claimed
-        if met.is_own or not (fault or is_noexec or e.blames_disk) then
+        if met.is_own or not (fault or is_noexec or blames_disk(q, job)) then
             return false
         elseif met.last ~= run then -- else the call is repeated
             met.last, met.runs = run, met.runs + 1
             if fault and e.is_crowded and (job.kind == 'command' or q.offer.sender) then
                 met.filled = met.filled + 1 -- it may have written outside its folder
+            elseif is_noexec and e.exec == 'certain' then
+                met.short_since = met.short_since or now
             elseif not fault and e.blames_disk then
                 note_room(name, q, job, now)
             end

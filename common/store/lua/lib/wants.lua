@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: Apache-2.0
 -- Returns what a job of a program wants of its worker, from its record. params: its JSON, if the caller has the message.
---   entry, is_build, has_modules, sender, abi, cores, memory   from the request
+--   entry, is_build, has_modules, sender, abi, cores, memory, attempts   from the request
 --   in_place     for a job in place: its group or else its id, which stands for its folder
 --   learned      the record's field `unfit`, decoded, or nil (unfit.lua)
 --   like         a key that is equal for the jobs of one program in one pool
@@ -9,7 +9,7 @@
 local function wants(id, params)
     local r = call('HMGET', 'job:' .. id, 'state', 'kind', 'sender', 'abi', 'cores', 'memory', 'unfit', 'waits', 'placed',
                    'params0', 'params1', 'params2', 'params3', 'params4', 'params5', 'params6', 'params7', 'params8',
-                   'params9', 'group')
+                   'params9', 'group', 'max')
     local shown = '' -- may be cut short, so it is searched, not decoded
     for i = 10, 19 do
         shown = shown .. (r[i] or '')
@@ -26,6 +26,7 @@ local function wants(id, params)
         state = r[1], kind = r[2], queue = queue, sender = r[3], abi = r[4], cores = r[5] or nil, memory = r[6],
         entry = name and (is_run and 'environment ' or 'command ') .. name,
         in_place = in_place,
+        attempts = tonumber(r[21]),
         is_build = is_run and param('build'),
         has_modules = is_run and not param('build') and not param('packages'),
         learned = r[7] and cjson.decode(r[7]) or nil,
