@@ -182,6 +182,7 @@ struct blob_usage blob_usage(const struct blob_store *b);
  * bucket only the quota counts: deleting blobs would free no disk. */
 struct blob_lack {
     int64_t bytes, with_reserve;
+    bool    is_hopeless; /* they exceed the whole disk or quota */
 };
 struct blob_lack blob_lack(struct blob_store *b, int64_t bytes);
 

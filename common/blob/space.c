@@ -49,14 +49,16 @@ struct blob_lack blob_lack(struct blob_store *b, int64_t bytes)
         measure_disk(b, bytes);
         lack.bytes = bytes + writers_unwritten(b) - b->disk.free;
         lack.with_reserve = lack.bytes + reserve_of(b->disk.size);
+        lack.is_hopeless = bytes > b->disk.size;
     }
     if (b->quota_bytes) {
         int64_t over = bytes + b->usage.bytes + b->writing_bytes - b->quota_bytes;
 
         lack.bytes = larger(lack.bytes, over);
         lack.with_reserve = larger(lack.with_reserve, over + reserve_of(b->quota_bytes));
+        lack.is_hopeless |= bytes > b->quota_bytes;
     }
-    return (struct blob_lack){larger(lack.bytes, 0), larger(lack.with_reserve, 0)};
+    return (struct blob_lack){larger(lack.bytes, 0), larger(lack.with_reserve, 0), lack.is_hopeless};
 }
 
 static double share_of(int64_t used, int64_t size) { return size ? (double)larger(used, 0) / (double)size : 0; }

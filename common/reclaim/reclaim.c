@@ -31,7 +31,8 @@ static void finish(struct reclaiming *r)
 
 static void continue_or_finish(struct reclaiming *r)
 {
-    if ((r->has_more || !r->has_asked) && blob_lack(r->blobs, r->wanted).with_reserve)
+    if ((r->has_more || !r->has_asked) && blob_lack(r->blobs, r->wanted).with_reserve &&
+        !blob_lack(r->blobs, r->needed).is_hopeless)
         release_more(r);
     else
         finish(r);

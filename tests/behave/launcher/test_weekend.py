@@ -91,6 +91,7 @@ def test_fridays_work_is_there_on_monday_until_its_space_is_needed(desk, friday,
     assert "mended" in desk("millrace retry bad --set MENDED=1; millrace results bad --wait")
     assert "private 1" in desk("touch ready; millrace prune; millrace retry here; millrace results here --wait")
 
+    assert desk.upload(2 * used) == 507, "it can never fit, and so deletes nothing"
     assert desk.upload(3_000_000) == 201
     assert "has deleted 1 of" in desk("millrace status big") and "has deleted" not in desk("millrace status heavy")
     assert desk.upload(3_000_000) == 201
