@@ -7,6 +7,7 @@ The folder has keys, so it is not recorded: the version's own `up --share` makes
 import json
 import os
 
+import psutil
 import pytest
 
 import versions
@@ -75,17 +76,22 @@ def test_folder_and_token_outlast_an_upgrade_and_a_rollback(lab):
 
 @pytest.mark.part("packages")
 def test_released_workers_run_the_job_of_a_colleague_only_in_a_sandbox(lab):
+    """Both join before the upgrade, since `join` of 0.4.0 refuses a newer fleet. The one with a sandbox is paused."""
     desk, node = lab.machines
     ann = {"MILLRACE_API_KEY": "@ann.invitation"}
     desk.sh(old(f"{UP} --share"))
     node.write("token", (desk.home / DATA / "token").read_text())
-    desk.sh(f"millrace down && {UP} --share")
     bare = f"python3 {CHECKOUT}/tests/support/lacking.py namespaces,landlock {old(JOIN)} --one-owner"
     node.start(bare).wait_for("joined https")
+    join = psutil.Process(node.start(old(JOIN)).wait_for("joined https").pid)
+    with_sandbox = next(child for child in join.children(recursive=True) if child.name() == "millrace-worker")
+    with_sandbox.suspend()
+
+    desk.sh(f"millrace down && {UP} --share")
     desk.sh("millrace invite ann")
     peek = 'sh -c "test -r $HOME/token; echo \\$?"'
     desk.sh(f"millrace sweep --name peek --detach -- {peek} {{1}} ::: 1", **ann)
-    eventually(lambda: "lacks a sandbox" in desk.sh("millrace why peek", **ann))
+    eventually(lambda: "lacks a sandbox" in desk.sh("millrace why peek", **ann), 60, every=0.5)
     assert desk.sh(f"millrace run -- {peek}") == "0\n"
-    node.start(old(JOIN))
+    with_sandbox.resume()
     assert desk.sh("millrace results peek --wait", **ann) == "1\n"
