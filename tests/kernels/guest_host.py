@@ -3,6 +3,7 @@
 
 import hashlib
 import shlex
+import warnings
 
 from fleet.access.token_file import ports_of
 from head_fleet import LISTS, SETTINGS
@@ -12,7 +13,6 @@ USER, HOME = "researcher", "/home/researcher"
 ETC, AUTHORITY = "/etc/millrace", "/etc/authority.pem"
 DROP_IN = "/etc/systemd/system/millrace-worker.service.d/test.conf"
 JOIN_LOG = "/run/join.log"
-JOIN_STARTS = 5  # RabbitMQ ends a TLS handshake after 5 s of real time, and `join` then exits
 GATEWAY_PORT = 26080
 NFS_OPTIONS = "port=26049,nfsvers=4.1,hard"
 
@@ -69,7 +69,7 @@ class GuestHost(VirtualMachine):
             "MILLRACE_COMMANDS_FILE": f"{ETC}/commands.json", **SETTINGS})
         self._write_settings("api", {
             "MILLRACE_LISTEN": self.address, "MILLRACE_PORT": GATEWAY_PORT, "MILLRACE_API_KEY_FILE": f"{ETC}/keys",
-            "MILLRACE_BLOB_DIR": "/var/lib/millrace/blobs"})
+            "MILLRACE_BLOB_DIR": "/var/lib/millrace/blobs", "MILLRACE_UNFETCHED_SECONDS": "30d"})  # as under `up`
         self.sh(f"chown {USER} {HOME}/*; chmod 600 {HOME}/*; millrace-enable-python")
 
     def configure_worker(self, *drop_in, **settings):
@@ -99,17 +99,20 @@ class GuestHost(VirtualMachine):
         self.sh(f"systemd-run --collect --unit=test-{name} {options} {command}")
 
     def join(self, flags, *properties, **env):
-        """Starts `millrace join` as the user, in a unit with these properties. Returns its output so far."""
+        """Starts `millrace join` as the user, in a unit with these properties. Returns its output so far.
+
+        RabbitMQ ends a TLS handshake after 5 s of real time, which the guest may exceed. With --idle, `join` retries.
+        """
         variables = shlex.join(assignments({"MILLRACE_KINDS": "run", "MILLRACE_GRACE_SECONDS": 0, **env}))
-        for _ in range(JOIN_STARTS):
-            self.change(f": >{JOIN_LOG}", undo=f"rm -f {JOIN_LOG}")
-            self.start_unit("join", f"env {variables} millrace join --token @{HOME}/token {flags}", f"User={USER}",
-                            "KillMode=mixed", "OOMPolicy=continue", f"StandardOutput=append:{JOIN_LOG}", *properties)
-            self.wait_until(f"grep -q ^joined {JOIN_LOG} || [ ! -e /run/systemd/transient/test-join.service ]")
-            printed = self.sh(f"cat {JOIN_LOG}")
-            if "(RabbitMQ): " not in printed:
-                break
+        self.change(f": >{JOIN_LOG}", undo=f"rm {JOIN_LOG}")
+        self.start_unit("join", f"env {variables} millrace join --token @{HOME}/token --idle 1h {flags}",
+                        f"User={USER}", "KillMode=mixed", "OOMPolicy=continue", f"StandardOutput=append:{JOIN_LOG}",
+                        *properties)
+        self.wait_until(f"grep -q ^joined {JOIN_LOG} || [ ! -e /run/systemd/transient/test-join.service ]")
+        printed = self.sh(f"cat {JOIN_LOG}")
         assert "joined https:" in printed, printed
+        if "`join` keeps trying" in printed:
+            warnings.warn(f"`join` has not reached the fleet at once:\n{printed}", stacklevel=2)
         return printed
 
     def as_user(self, script, home=HOME):
