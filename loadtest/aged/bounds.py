@@ -8,17 +8,17 @@ import re
 from collections import Counter
 from typing import NamedTuple
 
-from aged.shared_fleet import CACHE_BYTES, RETENTION_SECONDS
+from aged.shared_fleet import CACHE_BYTES, PROGRAM_BYTES, SENDERS, UNFETCHED_SECONDS
 from report import Report
 
 GROWTH = 1.05
 MIB, HOUR, DAY = 1 << 20, 3600, 86400
 STREAM_NODE = 100  # Redis trims a stream by whole nodes of so many entries
-ONLY_FOR_LIMITS = "seconds", "span", "entries", "largest", "contents", "segments"  # units
+ONLY_FOR_LIMITS = "seconds", "span", "entries", "largest", "contents", "segments", "remainder"  # units
 
 
 class Limit(NamedTuple):
-    sizes: str  # a pattern for their names
+    sizes: str  # a pattern for their names; a size must keep all limits that match it
     unit: str  # of the size of the same subject that is limited
     most: int
 
@@ -33,8 +33,11 @@ LIMITS = (
     Limit("redis group:idem:ID keys", "seconds", DAY),  # group_make.lua
     Limit("redis account:added:ID keys", "seconds", 600),  # accounts.lua
     Limit("redis account:ID .*", "seconds", 1100 * DAY),
-    Limit("redis job:ID:replaced .*", "seconds", HOUR),  # groups.lua
-    Limit("redis said-kept:.* members", "span", RETENTION_SECONDS * 1000),  # output_archive.lua
+    Limit("redis account:ID keys", "keys", 4),  # a run may touch two days and two months
+    Limit("redis account:ID members", "members", 4 * (len(SENDERS) + 1)),
+    Limit("redis (job|out):ID:released .*", "seconds", HOUR),  # groups.lua, needs.lua
+    Limit("redis jobs:round keys", "keys", 1),  # rare.lua: a cursor that comes and goes
+    Limit("redis said-kept:.* members", "span", UNFETCHED_SECONDS * 1000),  # output_archive.lua
     Limit("redis schedule:changes members", "span", DAY * 1_000_000),  # schedule.lua
     Limit("redis work:offers members", "span", HOUR * 1000),  # offer.lua
     Limit("redis (leader|work:older|work:lacks:ID) .*", "seconds", 5),  # these come and go
@@ -42,12 +45,14 @@ LIMITS = (
     Limit("redis lanes:.* members", "members", 3 + 32 * 7),  # lanes.lua
     Limit("redis hist members", "members", 6 * (2 * 63 + 10)),  # for each kind: two of histogram.h, and counters
     Limit("folder head/data/rabbitmq .*", "segments", 3),  # of one queue; a snapshot deletes the older ones
+    Limit("folder head/data/rabbitmq bytes", "remainder", 64 * MIB),  # servers.py: the write-ahead log
     Limit("folder head/data/blobs/senders files", "seconds", HOUR + 120),  # common/blob/sweep.c, once a minute
     Limit(r"folder client/home/\.local bytes", "contents", 32 * MIB),  # ledger.c
-    Limit("folder head/data/log .*", "largest", 65 * MIB),  # logs.py, which looks every 10 s
+    Limit("folder head/data/log bytes", "largest", 65 * MIB),  # logs.py, which looks every 10 s
     Limit("folder head/data/redis bytes", "largest", 256 * MIB),  # servers.py
     Limit("folder .*/tmp/programs .*", "entries", 256),  # kinds/command/run/files/cache.c
     Limit("folder .*/tmp/(data|packages|join/blobs) .*", "contents", CACHE_BYTES),
+    Limit("folder .*/tmp/(data|packages) files", "entries", CACHE_BYTES // PROGRAM_BYTES),  # none is smaller
     Limit(r"folder client/home/\.cache/millrace/.*", "entries", 1000),  # cli/cache.c
 )
 
@@ -57,9 +62,9 @@ def judge(report: Report, middle: Counter[str], end: Counter[str]) -> None:
         subject, _, unit = name.rpartition(" ")
         if unit in ONLY_FOR_LIMITS:
             continue
-        limit = next((limit for limit in LIMITS if re.fullmatch(limit.sizes, name)), None)
-        if limit:
+        if limits := [limit for limit in LIMITS if re.fullmatch(limit.sizes, name)]:
             report.fact(name, end[name], floor=middle[name])
-            report.bounded(f"{name}: limit of {limit.unit}", end[f"{subject} {limit.unit}"], at_most=limit.most)
+            for limit in limits:
+                report.bounded(f"{name}: limit of {limit.unit}", end[f"{subject} {limit.unit}"], at_most=limit.most)
         else:
             report.bounded(name, end[name], at_most=int(GROWTH * middle[name]), floor=middle[name])

@@ -24,6 +24,7 @@ PORT = 18080
 URL = f"https://127.0.0.1:{PORT}"
 ROLES = "head", "resident", "guests", "client"
 RETENTION_SECONDS, CACHE_BYTES, PROGRAM_BYTES = 120, 4 << 20, 1 << 20
+UNFETCHED_SECONDS = RETENTION_SECONDS + 30  # `up` leaves this off if it is given only a retention
 PATIENCE_SECONDS = 600
 SENDERS = {"ann": "", "bob": ":rate=10000/s:waiting=100000:bytes=1G", "eve": ":slots=2"}  # with their limits
 ENVIRONMENTS = {"python3": {"interpreter": sys.executable, "modules": ["cloudpickle"], "keys": ["local"]}}
@@ -31,7 +32,8 @@ WORKER_SETTINGS = {"BLOB_CACHE_MAX": CACHE_BYTES, "DATA_CACHE_MAX": CACHE_BYTES,
                    "EXECUTOR_REST_SECONDS": 86400}  # an executor that has ended cannot be measured
 FLEET_SETTINGS = {"RETENTION_SECONDS": RETENTION_SECONDS, "BLOB_TTL_SECONDS": 60, "FETCHED_MAX": CACHE_BYTES,
                   "OUTPUT_KEPT_MAX": CACHE_BYTES, "PROGRAM_MAX": PROGRAM_BYTES, "CALLBACK_HOSTS": "127.0.0.1",
-                  "LEASE_SECONDS": 6, "BACKOFF_BASE_SECONDS": 1, "LISTEN": "127.0.0.1"}
+                  "LEASE_SECONDS": 6, "BACKOFF_BASE_SECONDS": 1, "LISTEN": "127.0.0.1",
+                  "UNFETCHED_SECONDS": UNFETCHED_SECONDS}
 
 
 class SharedFleet:

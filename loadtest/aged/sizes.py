@@ -18,14 +18,17 @@ from pathlib import Path
 
 import measure
 from aged.shared_fleet import ROLES, SharedFleet
+from fleet import logs
 from fleet.servers import RABBITMQ_SERVER
 from rig import Failed
 
 Sizes = collections.Counter[str]
 
 ID = re.compile(r"(?<=idem:).*|[0-9a-f]{16,}.*|[^:]*-\d[^:]*")
-LENGTH = {"hash": "HLEN", "set": "SCARD", "list": "LLEN", "stream": "XLEN"}
+LENGTH = {"set": "SCARD", "list": "LLEN", "stream": "XLEN"}
 FOR_EVER = 1 << 40  # seconds, for a key without expiry
+RELEASED = "replaced-by", "fetched", "spare"  # with one of these fields, a job's record may stay for an hour
+SAMPLES, SAMPLE_SECONDS = 3, 0.7
 # These folders are not measured as one, but by their entries.
 DIVIDED = re.compile(r"\w+(/(data|tmp|tmp/join|tmp/join/tmp|home|home/\.cache|home/\.cache/millrace))?")
 # RabbitMQ holds its write-ahead log in memory until that has 64 MiB. This does what it would do then, so that both
@@ -49,13 +52,20 @@ def of_fleet(fleet: SharedFleet) -> Sizes:
     sizes = Sizes({"process orphans processes": len(set(measure.children(os.getpid())) - set(tops.values()))})
     # Listed before the broker's flush, so that the short helpers of RabbitMQ and `up` have ended when they are read.
     trees = {role: _tree_of(top) for role, top in tops.items()}
-    sizes += of_broker(fleet) + of_redis(fleet)
+    sizes += of_broker(fleet) + of_redis(fleet) + of_broker_files(fleet.data / "rabbitmq")
+    least = _sample(fleet, trees)
+    for _ in range(SAMPLES - 1):  # the regular checks of servers and disks have sockets and files for a moment
+        time.sleep(SAMPLE_SECONDS)
+        least &= _sample(fleet, trees)
+    return sizes + least
+
+
+def _sample(fleet: SharedFleet, trees: dict[str, list[int]]) -> Sizes:
+    sizes = Sizes()
     for role, pids in trees.items():
         sizes += of_processes(role, pids)
     for role in ROLES:
         sizes += of_folder(fleet.root / role, role)
-    segments = Sizes(str(file.parent) for file in (fleet.data / "rabbitmq/data").rglob("*.segment"))
-    sizes["folder head/data/rabbitmq segments"] = max(segments.values(), default=0)
     return sizes
 
 
@@ -84,19 +94,21 @@ def _program_of(pid: int) -> str:
 
 def of_redis(fleet: SharedFleet) -> Sizes:
     """Keys that differ only in an id count together. `seconds` is the longest time that one of them has left, and
-    `span` the range of a sorted set's scores. Replaced jobs outlast a short retention, and so count separately."""
+    `span` the range of a sorted set's scores. Released jobs outlast a short retention, and so count separately."""
     sizes, store = Sizes(), fleet.redis
-    replaced = {key for key in store.scan_iter("job:*", count=1000) if store.hexists(key, "replaced-by")}
+    released = {key.removeprefix("job:") for key in store.scan_iter("job:*", count=1000)
+                if any(store.hmget(key, RELEASED))}
     for key in set(store.scan_iter(count=1000)):
-        name = f"redis {ID.sub('ID', key)}" + ":replaced" * (key in replaced)
+        name = f"redis {ID.sub('ID', key)}" + ":released" * (key.rpartition(":")[2] in released)
         ttl, kind = store.ttl(key), store.type(key)
         sizes[f"{name} keys"] += 1
         sizes[f"{name} seconds"] = max(sizes[f"{name} seconds"], FOR_EVER if ttl == -1 else ttl)
         if kind == "zset":
-            scores = [min(score, sys.maxsize) for member, score in store.zscan_iter(key)
-                      if f"job:{member}" not in replaced]
+            scores = [min(score, sys.maxsize) for member, score in store.zscan_iter(key) if member not in released]
             sizes[f"{name} members"] += len(scores)
             sizes[f"{name} span"] = round(max(scores, default=0) - min(scores, default=0))
+        elif kind == "hash":
+            sizes[f"{name} members"] += len(set(store.hkeys(key)) - released)
         elif kind in LENGTH:
             sizes[f"{name} members"] += store.execute_command(LENGTH[kind], key)
     return sizes
@@ -114,6 +126,15 @@ def of_broker(fleet: SharedFleet) -> Sizes:
                   for unit, count in zip(BROKER_COUNTS, json.loads(done.stdout), strict=True)})
 
 
+def of_broker_files(path: Path) -> Sizes:
+    """`segments` are those of the queue that has the most, and `remainder` the bytes of all files of other types."""
+    files = dict(_walk(path))
+    segments = Sizes(str(file.parent) for file in files if file.suffix == ".segment")
+    remainder = sum(found.st_blocks * 512 for file, found in files.items() if file.suffix != ".segment")
+    return Sizes({"folder head/data/rabbitmq segments": max(segments.values(), default=0),
+                  "folder head/data/rabbitmq remainder": remainder})
+
+
 def of_folder(path: Path, name: str) -> Sizes:
     """`bytes` are whole blocks, `contents` are not. `files` include folders, and `entries` are those at the top."""
     sizes = Sizes()
@@ -128,7 +149,7 @@ def of_folder(path: Path, name: str) -> Sizes:
                 sizes |= Sizes({f"folder {name}/senders seconds": round(time.time() - found.st_mtime)})
                 continue
             sizes[f"folder {name} bytes"] += found.st_blocks * 512
-            sizes[f"folder {name} files"] += 1
+            sizes[f"folder {name} files"] += not file.name.endswith(logs.OLD)  # a log and its copy count once
             if stat.S_ISREG(found.st_mode):
                 sizes[f"folder {name} contents"] += min(found.st_size, found.st_blocks * 512)
                 sizes[f"folder {name} largest"] = max(sizes[f"folder {name} largest"], found.st_size)

@@ -16,7 +16,7 @@ import time
 from pathlib import Path
 
 from aged import bounds, sizes
-from aged.shared_fleet import RETENTION_SECONDS, SharedFleet
+from aged.shared_fleet import UNFETCHED_SECONDS, SharedFleet
 from aged.workload import Workload
 from bench import Options
 from calls import isolation
@@ -25,7 +25,7 @@ from report import Report, note
 from rig import QUEUE_TYPES, Failed
 
 ROUNDS, QUICK_ROUNDS = 100, 10
-REST_SECONDS = RETENTION_SECONDS + 90  # gateways and `up` clean up about once a minute
+REST_SECONDS = UNFETCHED_SECONDS + 90  # gateways and `up` clean up about once a minute
 
 
 def run(report: Report, options: Options) -> None:
