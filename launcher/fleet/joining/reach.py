@@ -123,7 +123,8 @@ class Probe(threading.Thread):
         if isinstance(error, ConnectionRefusedError):
             return "connection refused; the fleet is not running with --share, or a firewall rejects the port"
         if isinstance(error, ssl.SSLError):
-            return f"no TLS ({error.reason}); the fleet runs without --share, or another program has the port"
+            overload = ", or a machine is overloaded; --idle keeps trying" * isinstance(error, ssl.SSLEOFError)
+            return f"no TLS ({error.reason}); the fleet runs without --share, or another program has the port{overload}"
         return getattr(error, "strerror", None) or str(error)
 
 
