@@ -5,10 +5,12 @@
  * would fail those that adapt to it: sort reads the limit, and halves its buffer until malloc succeeds. So the soft
  * limit rises only for a process
  *
- *   - that has loaded OpenBLAS, if the buffers would take over half of the job's memory=. A warm fork does this itself;
- *   - with no room for a buffer, and a thread that makes system calls without any page fault or I/O.
+ *   - with no room for a buffer, and a thread that makes system calls without any page fault or I/O;
+ *   - whose OpenBLAS threads have taken their buffers at the start, and left too little to load the program;
+ *   - that is a warm fork, if the buffers would take over half of the job's memory=. It reserves them at once itself.
  *
- * memory.c still limits the memory in use. */
+ * It never rises in advance: the program could take that room for an allocation whose refusal it would have handled,
+ * and memory.c, which limits the memory in use, would then kill it. */
 #include <dirent.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -26,6 +28,9 @@
 #define EARLY_PAUSE_MS 15
 #define THREADS_MS 150
 #define STUCK_TICKS 8 /* of 10 ms, in the kernel */
+
+#define BUFFER_BYTES (UINT64_C(128) << 20)
+#define LOADING_BYTES (UINT64_C(32) << 20) /* no more than a thread's buffer in the smallest builds */
 
 struct thread {
     long     id;
@@ -120,27 +125,34 @@ static bool has_loaded_blas(pid_t pid)
     return is_found;
 }
 
+static bool has_blas_helpers(const struct run *r) { return buffers_blas_threads(r) > 1; }
+
+static bool is_filled_by_buffers(struct proctree_member p, uint64_t limit)
+{
+    return p.reserved + LOADING_BYTES > limit && p.reserved >= p.anonymous + BUFFER_BYTES && has_loaded_blas(p.pid);
+}
+
 /* threads: the new reading, or NULL if none is due. */
 static void check_process(const struct run *r, struct proctree_member p, struct buf *threads)
 {
-    uint64_t      first = memory_of_process(r), count = (uint64_t)buffers_blas_threads(r);
+    uint64_t      first = memory_of_process(r), more = 0;
     struct rlimit limit;
 
-    if (r->launch->in_place || (!count && p.reserved + BLAS_THREAD_BYTES <= first))
+    if (r->launch->in_place || p.reserved + BLAS_THREAD_BYTES <= first)
         return;
     /* A lower limit is the program's own choice. */
     if (prlimit(p.pid, RLIMIT_DATA, NULL, &limit) || limit.rlim_cur < first || limit.rlim_cur == limit.rlim_max)
         return;
-    if (count && (limit.rlim_cur > first || !has_loaded_blas(p.pid)))
-        count = 0;
-    if (!count && threads && p.reserved + BLAS_THREAD_BYTES > limit.rlim_cur)
-        count = count_stuck(p.pid, &r->buffers.threads, threads);
-    limit.rlim_cur = MIN(limit.rlim_cur + count * BLAS_THREAD_BYTES, limit.rlim_max);
-    if (count)
+    if (limit.rlim_cur == first && has_blas_helpers(r) && is_filled_by_buffers(p, first))
+        more = LOADING_BYTES;
+    else if (threads && p.reserved + BLAS_THREAD_BYTES > limit.rlim_cur)
+        more = count_stuck(p.pid, &r->buffers.threads, threads) * BLAS_THREAD_BYTES;
+    limit.rlim_cur = MIN(limit.rlim_cur + more, limit.rlim_max);
+    if (more)
         (void)prlimit(p.pid, RLIMIT_DATA, &limit, NULL);
 }
 
-void buffers_begin(struct run *r) { r->buffers.early_until_ms = buffers_blas_threads(r) ? mono_ms() + EARLY_MS : 0; }
+void buffers_begin(struct run *r) { r->buffers.early_until_ms = has_blas_helpers(r) ? mono_ms() + EARLY_MS : 0; }
 
 /* The operator's limit is never raised. */
 uint64_t buffers_spare_bytes(const struct run *r)

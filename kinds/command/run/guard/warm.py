@@ -36,6 +36,7 @@ PDEATHSIG, DUMPABLE, SECUREBITS, SUBREAPER, NO_NEW_PRIVS = 1, 4, 28, 36, 38  # o
 BY_NAMESPACES, BY_LANDLOCK = 0, 1  # enum sandbox_mode
 LANDLOCK_RESTRICT_SELF = 446
 SET_FILTER, NO_ROOT = 1, 3
+DUPFD_CLOEXEC, AFTER_STREAMS = 1030, 5
 RUNNER = "millrace_call.py"  # from the Python client; chooses between its own cloudpickle and a preloaded one
 LIBC = ctypes.CDLL(None, use_errno=True)
 # Libraries read these variables only when they are loaded, so a fork calls their setters instead.
@@ -190,46 +191,63 @@ def become_program(request: dict[str, Any], fds: Descriptors) -> NoReturn:
         os.write(fds.rules, struct.pack("i", os.getpid()))
         line, _, rules = b"".join(iter(lambda: os.read(fds.rules, 1 << 16), b"")).partition(b"\n")
         request.update(json.loads(line))
+        statm = open_statm() if loaded_blas and request["blas"][0] else -1
         call("prctl", NO_NEW_PRIVS, 1, 0, 0, 0)
         if request["apart"] == BY_NAMESPACES:
             join_namespaces(fds.sandbox, "user", "mnt", "ipc")
             call("prctl", SECUREBITS, NO_ROOT, 0, 0, 0)
         elif request["apart"] == BY_LANDLOCK:
             call("syscall", LANDLOCK_RESTRICT_SELF, fds.sandbox, 0)
-        confine(request, fds, rules)
+        confine(request, fds, rules, statm)
     except BaseException as error:
         report_fault(request, fds.failed, error)
         os._exit(1)
     if needs_new_interpreter(request["argv"]):
         os.execv(sys.executable, [sys.executable, *request["argv"][1:]])
     prefer_fork()
+    if statm >= 0:  # not earlier: an exec would drop the buffers and keep the higher limit
+        reserve_blas_buffers(statm, *request["blas"])
+        os.close(statm)
     set_threads()  # last: a thread started before the seccomp filter would escape it
     ctypes.pythonapi.exit(run(request["argv"]))  # C's exit, in which native libraries flush their files
     raise AssertionError("exit has returned")
 
 
-def reserve_blas_buffers(count: int) -> None:
-    """OpenBLAS keeps them for later, so that the program cannot use their part of the limit for something else."""
+def open_statm() -> int:
+    """Landlock refuses that later."""
+    with open("/proc/self/statm", "rb") as file:
+        return call("fcntl", file.fileno(), DUPFD_CLOEXEC, AFTER_STREAMS)
+
+
+def reserved_bytes(statm: int) -> int:
+    return int(os.pread(statm, 256, 0).split()[5]) * resource.getpagesize()
+
+
+def reserve_blas_buffers(statm: int, threads: int, most_bytes: int) -> None:
+    """Raises the limit by what they and the threads' stacks take, which differs between builds. See buffers.c."""
+    soft, hard = resource.getrlimit(resource.RLIMIT_DATA)
+    if soft + threads * most_bytes > hard:
+        return
     with contextlib.suppress(AttributeError):  # some builds hide these functions
         allocate, free = loaded_blas[0].blas_memory_alloc, loaded_blas[0].blas_memory_free
         allocate.restype = ctypes.c_void_p
-        for address in [allocate(0) for _ in range(count)]:
-            free(ctypes.c_void_p(address))
+        before = reserved_bytes(statm)
+        resource.setrlimit(resource.RLIMIT_DATA, (hard, hard))
+        for address in [allocate(0) for _ in range(threads)]:
+            free(ctypes.c_void_p(address))  # OpenBLAS keeps it for later
+        stacks = (threads - 1) * max(resource.getrlimit(resource.RLIMIT_STACK)[0], 0)
+        soft += min(reserved_bytes(statm) - before + stacks, threads * most_bytes)
+    resource.setrlimit(resource.RLIMIT_DATA, (soft, hard))
 
 
 def set_limits(request: dict[str, Any]) -> None:
-    """buffers.c explains the addition for OpenBLAS."""
-    threads, thread_bytes = request["blas"]
     for number, soft, spare in request["limits"]:
         allowed = resource.getrlimit(number)[1]
         hard = soft + spare if allowed == resource.RLIM_INFINITY else min(soft + spare, allowed)
-        if number == resource.RLIMIT_DATA and threads and loaded_blas and soft + threads * thread_bytes <= hard:
-            reserve_blas_buffers(threads)
-            soft += threads * thread_bytes
         resource.setrlimit(number, (min(soft, hard), hard))
 
 
-def confine(request: dict[str, Any], fds: Descriptors, rules: bytes) -> None:
+def confine(request: dict[str, Any], fds: Descriptors, rules: bytes, kept_fd: int) -> None:
     """Applies what walls.h and sandbox.h apply to any program: limits, seccomp filter, no capabilities."""
     os.setsid()
     os.umask(0o022)
@@ -250,7 +268,9 @@ def confine(request: dict[str, Any], fds: Descriptors, rules: bytes) -> None:
             socket.send_fds(executor, [b"\0"], [listener])
     call("capset", struct.pack("Ii", 0x20080522, 0), bytes(24))
     call("prctl", DUMPABLE, 1, 0, 0, 0)
-    os.closerange(len(streams), 1 << 16)
+    if kept_fd >= 0:
+        os.closerange(len(streams), kept_fd)
+    os.closerange(max(len(streams), kept_fd + 1), 1 << 16)
 
 
 def reset_inherited_state() -> None:

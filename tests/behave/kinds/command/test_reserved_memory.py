@@ -34,6 +34,24 @@ def test_a_new_process_multiplies(fleet, size):
     assert run_jobs.output(fleet, "python3", "-Ec", PRODUCT + REFUSED.format(600), **size).text == "500.0\nrefused\n"
 
 
+@pytest.mark.parametrize(("flag", "env", "cores"), [("-Ec", "python3", 1), ("-Ec", "python3", 2), ("-c", "numpy", 1)])
+def test_with_numpy_an_allocation_just_above_the_limit_is_refused(fleet, flag, env, cores):
+    code = "import numpy, time\nfor _ in range(30): time.sleep(0.01)\n" + REFUSED.format(171)
+    assert run_jobs.output(fleet, "python3", flag, code, env=env, memory="170M", cores=cores).text == "refused\n"
+
+
+def test_a_fork_gets_only_what_its_buffer_takes(fleet):
+    code = ("import resource; reserved = int(open('/proc/self/statm').read().split()[5]) * resource.getpagesize()\n"
+            "print((resource.getrlimit(resource.RLIMIT_DATA)[0] - reserved) >> 20)")
+    small, large = (int(run_jobs.python(fleet, code, env="numpy", memory=size)) for size in ("100M", "400M"))
+    assert abs(large - small - 300) <= 2
+
+
+def test_a_fork_that_starts_a_new_interpreter_has_no_room_for_buffers(fleet):
+    program = run_jobs.send(fleet, main_py=REFUSED.format(101), numpy_py="")
+    assert run_jobs.output(fleet, "python3", "main.py", program=program, env="numpy", memory="100M").text == "refused\n"
+
+
 def test_a_product_near_a_large_limit(fleet):
     assert run_jobs.python(fleet, "kept = bytes(900 << 20)\n" + PRODUCT, memory="1G") == "500.0\n"
 
