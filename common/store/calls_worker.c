@@ -117,6 +117,8 @@ void call_born(struct call *c, const struct msg *m, const struct lease *l)
         put_number(&b, ",\"retention\":", config->retention_ms);
         put_number(&b, ",\"kept_max\":", config->kept_max);
         put_guard(&b, c->lease);
+        if (m->options[JOB_OPTION_memory_max])
+            buf_text(&b, ",\"grows\":1");
         if (c->lease->contact)
             put_contact(&b, c->lease->contact);
         if (m->options[JOB_OPTION_cores] || m->options[JOB_OPTION_memory])
@@ -354,6 +356,8 @@ void store_grow(struct store *s, const struct lease *l, int64_t from, int64_t to
     call_int(c, from);
     call_int(c, to);
     call_text(c, detail);
+    if (l->sizing.is_for_slots)
+        call_text(c, "for-slots");
     call_run(c);
 }
 

@@ -231,6 +231,7 @@ static bool read_attempt(const redisReply *r, struct reply_parts *out)
     out->losses = integer_at(r, 5); /* -1: no owner was lost */
     out->is_tiled = integer_at(r, 6) == 1;
     read_checkpoint(r, 7, &out->checkpoint);
+    out->sizing = (struct sizing){integer_at(r, 9), integer_at(r, 10) == 1};
     return out->started_ms >= 0;
 }
 

@@ -18,6 +18,12 @@ struct store_contact {
 
 bool store_is_local(const struct store *s); /* it is connected to a Redis on this machine */
 
+/* What the record of a job with memory_max adds to its message. */
+struct sizing {
+    int64_t lost_peak_bytes; /* at the last renewal, if this claim has counted a loss; else 0 or less */
+    bool    is_for_slots;    /* its option memory is from a worker, and does not lower its default limit */
+};
+
 /* The caller sets msg and owner before the claim. With RUN or MINE the store sets the fields up to checkpoint. */
 struct lease {
     const struct msg *msg;   /* borrowed until the attempt ends */
@@ -25,6 +31,7 @@ struct lease {
     int64_t           fence, attempt, errors, claim_epoch, started_ms;
     int64_t           losses;             /* the job's losses if this claim replaced a lost owner, else -1 */
     bool              is_tiled;           /* the job is already split into tiles */
+    struct sizing     sizing;             /* the caller sets is_for_slots anew for store_grow */
     struct checkpoint checkpoint;         /* where the job resumes; the caller then keeps it current */
     int64_t           cpu_ms, peak_bytes; /* used so far, set by the caller; 0: unknown */
     const char       *report;             /* JSON of how the attempt ended (`ended` in lib.lua), borrowed, or NULL */

@@ -344,6 +344,8 @@ enum step attempt_fetch(struct slot *s)
     next = fit_before_run(s);
     if (next != STEP_FETCH)
         return next;
+    if (growth_before_run(s, &why))
+        return attempt_fail(s, &why);
     if (attempt_kind(s)->runs_programs || s->order.object_count || s->order.has_output)
         damage_restore_tempdir(&w->damage);
     s->is_preparing = s->order.has_packages || s->order.data.count;

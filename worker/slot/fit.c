@@ -57,6 +57,13 @@ static const struct command *find_listed(const struct slot *s)
     return name ? commands_find(s->worker->lists[is_sent(s) ? LIST_OF_ENVIRONMENTS : LIST_OF_COMMANDS], name) : NULL;
 }
 
+int64_t fit_listed_memory(const struct slot *s)
+{
+    const struct command *listed = find_listed(s);
+
+    return listed ? (int64_t)listed->memory_max : 0;
+}
+
 static const struct command *find_builder(const struct slot *s)
 {
     return is_build(s) ? commands_builder(s->worker->lists[LIST_OF_ENVIRONMENTS]) : NULL;

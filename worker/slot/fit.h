@@ -12,6 +12,8 @@ enum step fit_after_run(struct slot *s, enum step next);    /* next: FAIL, or a 
 
 void fit_take_report(struct slot *s); /* s->done has arrived */
 
+int64_t fit_listed_memory(const struct slot *s); /* memory_mib of the job's environment or command in bytes, or 0 */
+
 /* Asks again about the job of the worker's reserver, which keeps its slots unless the store knows a better worker. */
 void fit_poll(struct slot *s);
 

@@ -6,6 +6,9 @@
  * The executor reports a job that has reached its own limit. A job can also be killed below it, by memory.c or by the
  * kernel, on a worker that offers more memory than it has. A larger size then helps too, because the job takes more
  * slots or another worker. But a job that has used little was not the cause, and is only retried.
+ *
+ * A job may use less than its default limit and still need more slots. The memory= that it then gets does not lower
+ * that limit, or the job would go on doubling, perhaps beyond every worker.
  */
 #include "worker/slot/growth.h"
 
@@ -14,6 +17,56 @@
 #include <sys/param.h>
 
 #include "common/str.h"
+#include "worker/slot/fit.h"
+
+#define SUSPECT_LOSSES 2 /* a single one is usual on spot machines */
+
+static int64_t default_bytes(const struct slot *s) { return s->worker->settings->memory_max * MAX(s->order.cores, 1); }
+
+static int64_t option_bytes(const struct slot *s)
+{
+    const char *memory = s->delivery->msg->options[JOB_OPTION_memory];
+
+    return memory ? strtoll(memory, NULL, 10) : 0;
+}
+
+static int64_t share_of(const struct slot *s, int64_t total) { return total / s->worker->slot_count * growth_slots(s); }
+
+/* A worker that the kernel kills with its container reports nothing, so the only signs are repeated losses and the
+ * job's last peak. They prove nothing: the job waits for a larger worker only if one more loss would fail it. */
+static enum err grow_after_loss(struct slot *s, struct fault *why)
+{
+    const struct worker *w = s->worker;
+    int64_t              losses = s->lease.losses, peak = s->lease.sizing.lost_peak_bytes;
+    int64_t              from = s->order.memory ? (int64_t)s->order.memory : growth_slots(s) * w->slot_bytes;
+    int64_t              to = MIN(2 * from, (int64_t)s->order.memory_ceiling), offered = w->slot_count * w->slot_bytes;
+
+    if (losses < w->settings->losses_max)
+        to = losses < SUSPECT_LOSSES ? from : MIN(to, offered);
+    if (to <= from || peak <= share_of(s, MIN(offered, w->jobs_bytes)) / 2)
+        return ERR_OK;
+    s->growth = (struct growth){.from = from, .to = to};
+    return fault_set(why, ERR_MEMORY,
+                     "the job was not started at this size: it had used %" PRId64
+                     " MiB when its worker was lost, and may have filled that worker's container",
+                     peak >> 20);
+}
+
+int64_t growth_slots(const struct slot *s)
+{
+    char *const *options = s->delivery->msg->options;
+
+    return job_options_slots(options[JOB_OPTION_cores], options[JOB_OPTION_memory], s->worker->slot_bytes);
+}
+
+enum err growth_before_run(struct slot *s, struct fault *why)
+{
+    if (!s->order.memory_ceiling)
+        return ERR_OK;
+    if (s->lease.sizing.is_for_slots && option_bytes(s) <= MAX(default_bytes(s), fit_listed_memory(s)))
+        s->order.memory = 0;
+    return grow_after_loss(s, why);
+}
 
 void growth_begin(struct slot *s)
 {
@@ -21,15 +74,12 @@ void growth_begin(struct slot *s)
 
     if (!o->memory_ceiling)
         return;
-    s->growth.from = o->memory ? (int64_t)o->memory : s->worker->settings->memory_max * MAX(o->cores, 1);
+    s->growth.from = o->memory ? (int64_t)o->memory : MAX(default_bytes(s), option_bytes(s));
 }
 
 void growth_on_full(struct slot *s, int64_t total)
 {
-    char *const *options = s->delivery->msg->options;
-    int64_t slots = job_options_slots(options[JOB_OPTION_cores], options[JOB_OPTION_memory], s->worker->slot_bytes);
-
-    s->growth.is_needed = s->lease.peak_bytes >= MIN(s->growth.from, total / s->worker->slot_count * slots) / 2;
+    s->growth.is_needed = s->lease.peak_bytes >= MIN(s->growth.from, share_of(s, total)) / 2;
 }
 
 void growth_to_slots(struct slot *s, int64_t held, int64_t needed)
@@ -48,6 +98,7 @@ enum step growth_after_failure(struct slot *s)
 
     if (!g->from)
         return STEP_FAIL;
+    s->lease.sizing.is_for_slots = g->to && !s->order.memory;
     if (g->to)
         return STEP_GROW;
     if (reached > 0) {

@@ -18,8 +18,6 @@
 
 static bool runs_program(const struct slot *s) { return s->step == STEP_RUN && attempt_kind(s)->runs_programs; }
 
-static int64_t own_slots(const struct slot *s) { return MAX((int64_t)s->order.cores, 1); }
-
 static int64_t slots_for(const struct worker *w, int64_t bytes) { return (bytes + w->slot_bytes - 1) / w->slot_bytes; }
 
 static int64_t held_slots(const struct slot *s)
@@ -59,14 +57,16 @@ static int64_t measure(struct worker *w, bool is_exact)
 }
 
 /* A second start could fail a job in place, and would not help one that exceeds the worker by itself. A job at half of
- * its share counts too: it is often still growing, and an earlier one would lose more work. */
+ * its share counts too: it is often still growing, and an earlier one would lose more work. That guess
+ * is made only once for a job. */
 static bool can_restart(const struct slot *s)
 {
     int64_t most = MIN(s->worker->jobs_bytes, (int64_t)s->order.memory_ceiling);
-    int64_t share = own_slots(s) * s->worker->slot_bytes;
+    int64_t share = growth_slots(s) * s->worker->slot_bytes;
+    bool    may_be_growing = !s->shortage.excess_bytes && s->shortage.bytes > share / 2;
 
-    return runs_program(s) && !s->order.memory && !s->in_place.has_permit && MAX(s->shortage.bytes, share) < most &&
-           (lacks_slots(s) || (!s->shortage.excess_bytes && s->shortage.bytes > share / 2));
+    return !s->order.memory && !s->in_place.has_permit && MAX(s->shortage.bytes, share) < most &&
+           (lacks_slots(s) || (may_be_growing && !s->lease.sizing.is_for_slots));
 }
 
 /* Returns NULL if only jobs without memory_max exceed their slots. */
@@ -77,7 +77,7 @@ static struct slot *find_latest(struct worker *w)
 
     for (struct slot *s = w->slots; s; s = s->next) {
         is_needed |= lacks_slots(s);
-        if (can_restart(s) && (!latest || s->claimed_ms > latest->claimed_ms))
+        if (runs_program(s) && can_restart(s) && (!latest || s->claimed_ms > latest->claimed_ms))
             latest = s;
     }
     return is_needed ? latest : NULL;
@@ -90,7 +90,7 @@ static void restart_with_size(struct slot *s)
     fault_set(&why, ERR_MEMORY, "the jobs of its worker together used more than its %" PRId64 " MiB",
               s->worker->jobs_bytes >> 20);
     usage_out_of_memory(s, s->shortage.bytes);
-    growth_to_slots(s, own_slots(s), MAX(slots_for(s->worker, s->shortage.bytes), own_slots(s) + 1));
+    growth_to_slots(s, growth_slots(s), MAX(slots_for(s->worker, s->shortage.bytes), growth_slots(s) + 1));
     attempt_give_up(s, &why);
 }
 
@@ -115,7 +115,7 @@ void overcommit_tick(struct worker *w)
 void overcommit_mark(struct worker *w)
 {
     for (struct slot *s = w->slots; s; s = s->next)
-        if (runs_program(s) && !s->order.memory && s->shortage.bytes > w->jobs_bytes / w->slot_count * own_slots(s))
+        if (runs_program(s) && !s->order.memory && s->shortage.bytes > w->jobs_bytes / w->slot_count * growth_slots(s))
             s->shortage.excess_bytes = MAX(s->shortage.excess_bytes, s->shortage.bytes);
 }
 

@@ -114,3 +114,29 @@ def test_after_a_kill_by_the_kernel_only_a_large_job_grows(fleet, start_worker, 
     vmstat.write_text("pgfault 1\noom_kill 8\n")
     end_with(tmp_path, code)
     assert_outcome(fleet.wait_end(job), has_grown)
+
+
+@pytest.mark.parametrize(("mib", "losses_max", "size"), [(70, 5, 128), (70, 2, 200), (20, 2, 100)])
+def test_after_two_lost_workers_only_a_large_job_grows(fleet, tmp_path, mib, losses_max, size):
+    """It outgrows these workers only at its last loss."""
+    def start(slots=1):
+        return fleet.start_worker(MILLRACE_KINDS="command", MILLRACE_SLOTS=slots, MILLRACE_MEMORY_MAX="128M",
+                                  MILLRACE_LOSSES_MAX=losses_max)
+
+    def has_its_memory():
+        record = fleet.job(job)
+        return record["attempt"] == attempt and record["attempts"][-1].get("peak_memory", 0) > mib * MIB
+
+    job = submit(fleet, tmp_path, mib)
+    for attempt in (1, 2):
+        worker = start()
+        eventually(has_its_memory, deadline=60)
+        assert "grown_from" not in fleet.job(job), attempt
+        worker.kill9()
+    end_with(tmp_path, "")
+    start()
+    if size > 128:
+        eventually(lambda: "grown_from" in fleet.job(job), deadline=60)
+        start(slots=2)
+    record = fleet.wait_end(job, deadline=60)
+    assert (record["state"], record["losses"], record["memory"]) == ("completed", 2, size * MIB)

@@ -74,6 +74,22 @@ def test_with_memory_max_the_latest_job_starts_again_and_the_others_keep_their_w
 
 
 @pytest.mark.not_core
+def test_a_job_that_starts_again_keeps_its_default_limit(fleet, gate):
+    """The gateway accepts this memory_max only while a larger worker lives."""
+    larger = fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=1)
+    blocker = run_jobs.submit(fleet, "true", delay=3600).json()["id"]
+    code = HOLD + "more = b'x' * (150 << 20); time.sleep(0.5); print(os.environ['MILLRACE_MEMORY_MIB'])"
+    job = eventually(lambda: run_jobs.submit(fleet, "python3", "-c", code, 68, 0, gate, env="large", memory_max="1G",
+                                             after=blocker, after_any=1).json().get("id"))
+    larger.stop()
+    first = hold(fleet, gate, 140)
+    fleet.call("DELETE", f"/jobs/{blocker}", headers=run_jobs.KEY)
+    eventually(lambda: "grown_from" in fleet.job(job), deadline=60)
+    assert finish(fleet, gate, [first, job])[1]["memory"] <= 200 * MIB
+    assert fleet.result(job).text == "1024\n"
+
+
+@pytest.mark.not_core
 def test_python_warns(fleet, gate, tmp_path, monkeypatch):
     monkeypatch.setenv("MILLRACE_URL", fleet.gateways[0].url)
     monkeypatch.setenv("MILLRACE_API_KEY", "one")

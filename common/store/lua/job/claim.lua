@@ -10,7 +10,9 @@
 -- docs/reference/protocol.md lists the answers and how to replay them. Details:
 --   run, mine   fence, attempt, errors, started, lost, is_tiled[, marked, mark]. lost: the job's losses if this claim
 --               found its owner lost, else -1; an owner that saved a new checkpoint does not count. is_tiled: 1 for a
---               split parent, which gets a new fence but spends no attempt. marked, mark: the checkpoint to resume from
+--               split parent, which gets a new fence but spends no attempt. marked, mark: the checkpoint to resume from.
+--               If `born` has `grows`, they are 0 and '' without one. Then follow the lost owner's last peak or 0, and
+--               1 if the job's memory counts only for its slots
 --   later       ms, then 1 if the kind is paused, 2 if the sender is at its slot limit, 3 for `second` 3, or
 --               4 for `second` 2 if a gateway may find another pool for the job
 --   held        ms; for a job in place then 0, and the name of the attempt that may still run
@@ -84,14 +86,21 @@ local function fail(losses, started, code, detail, packed)
     end
     return {'terminal', fence, tonumber(attempt) or 0, tonumber(errors) or 0, tonumber(started) or 0, code, detail}
 end
+local lost_peak
 -- Builds the answer `run` or `mine`.
 local function grant(word, with, started, losses, is_tiled)
     local from = old > 0 and call('HMGET', key, 'marked', 'mark', 'marked_at') or {}
     if from[1] then
         call('HSET', key, 'resumed', from[3])
     end
-    return {word, with, tonumber(attempt) or 0, tonumber(errors) or 0, tonumber(started) or 0, losses,
-            is_tiled and 1 or 0, tonumber(from[1]), from[2] or nil}
+    local answer = {word, with, tonumber(attempt) or 0, tonumber(errors) or 0, tonumber(started) or 0, losses,
+                    is_tiled and 1 or 0, tonumber(from[1]), from[2] or nil}
+    if may_grow and string.find(ARGV[9], '"grows":', 1, true) then
+        local memory, for_slots = unpack(call('HMGET', key, 'memory', 'for-slots'))
+        answer[8], answer[9] = answer[8] or 0, answer[9] or ''
+        answer[10], answer[11] = lost_peak or 0, memory and memory == for_slots and 1 or 0
+    end
+    return answer
 end
 -- A job that needs more slots than the limit runs alone; otherwise it would wait for ever.
 local limit = sender and not is_split and call('HGET', 'slot-limits', sender)
@@ -143,6 +152,7 @@ if held and held[2] then -- a parent has no owner between two visits
         return 'pack'
     end
     call('HINCRBY', 'hist', 'losses:' .. kind .. '|count', 1)
+    lost_peak = not has_advanced and tonumber(call('HGET', key, 'peak'))
     rare().record_try(id, now, 'lost', '')
     if is_last then
         return fail(losses, held[6], 'lost', 'its worker was lost ' .. losses .. ' times', ARGV[10])

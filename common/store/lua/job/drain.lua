@@ -6,6 +6,7 @@
 -- calls of this owner are recognised. Not replayed: the requeued message finds its old claim and takes it over.
 -- why `stopped`: the worker stops, and has interrupted the job. `unfit`: the worker does not fit the job.
 -- why `grown`, then from, to, detail: the job ran out of memory at `from` bytes, and gets `to`. It too started in time.
+-- If `for-slots` follows, `to` counts only for the job's slots.
 local id = ARGV[2]
 local key = 'job:' .. id
 local job, refusal = transition.hold(id, ARGV[3], ARGV[4], ARGV[5])
@@ -32,6 +33,9 @@ local function grow(from, to, detail)
     local r = call('HMGET', key, 'grown', 'started', 'message')
     rare().record_try(id, now, 'out-of-memory', rare().with_cause(detail, ARGV[5]), ARGV[5])
     call('HSET', key, 'memory', to, 'grown', (r[1] or '') .. r[2] .. ' ' .. from .. ' ')
+    if ARGV[10] == 'for-slots' then
+        call('HSET', key, 'for-slots', to)
+    end
     if r[3] then
         call('HSET', key, 'message', with_memory(r[3], to))
     end

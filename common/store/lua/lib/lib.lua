@@ -27,6 +27,7 @@
 --     cpu, peak     CPU ms and peak bytes of an attempt that took a second or more; cpu-before: of earlier attempts.
 --                   A program has its peak however short it was
 --     grown         `STARTED BYTES ` for each attempt after which the job got more memory, oldest first
+--     for-slots     while `memory` equals it, that option does not lower the job's default limit
 --     tries         the last 10 attempts without a result, newest first. Each is a line ATTEMPT OWNER STARTED FINISHED
 --                   CODE STATUS CPU PEAK DETAIL SAID, then DETAIL bytes of the error and SAID bytes of the last output
 --     errors, losses   counts so far; code, detail: of the last one; next: when a retrying job is due.
