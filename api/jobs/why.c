@@ -30,9 +30,9 @@ struct question {
     const char          *pool;       /* as record_pool returns it */
     bool                 is_removed; /* the gateway does not declare that pool */
     bool                 has_broker;
-    const json_t        *fleet;      /* from why.lua */
-    struct buf          *sentence;   /* without its full stop */
-    struct buf          *more;       /* further JSON members, each with a leading comma */
+    const json_t        *fleet;    /* from why.lua */
+    struct buf          *sentence; /* without its full stop */
+    struct buf          *more;     /* further JSON members, each with a leading comma */
 };
 
 /* Returns the numbers of a kind's work queue; for the kind run, that of the job's pool. */
@@ -232,8 +232,8 @@ static bool add_slots(const struct question *q, struct forecast *f, const json_t
 /* The slots that accept the job's kind and pool. */
 struct supply {
     int64_t slots;
-    int64_t idle;    /* jobs of its size that could start now */
-    int64_t overdue; /* their jobs have run far longer than a forecast assumes */
+    int64_t idle;     /* jobs of its size that could start now */
+    int64_t overdue;  /* their jobs have run far longer than a forecast assumes */
     int64_t reserved; /* idle, for jobs that wait for more */
     int64_t taken;    /* the fewest that this job takes on any worker */
 

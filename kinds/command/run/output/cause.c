@@ -76,8 +76,8 @@ static const struct {
     {NOT_ALLOCATED "[^:;]*[0-9]\\.? ?(bytes|[KMGTPE]i?B)\\b", true},                /* NumPy, bash */
     {"bad_alloc\\b|memory allocation of ([0-9]|.* failed)|memory exhausted", true}, /* C++, Rust, GNU tools */
     {"^OpenBLAS.*(allocation still|malloc) failed", true},
-    {"Array buffer allocation failed|insufficient virtual memory", true},           /* node, Intel Fortran */
-    {"\\bout of memory" WORD_END, true},                                            /* Go, Perl, node, awk */
+    {"Array buffer allocation failed|insufficient virtual memory", true}, /* node, Intel Fortran */
+    {"\\bout of memory" WORD_END, true},                                  /* Go, Perl, node, awk */
 };
 
 static const char *unindented(const char *line) { return line + strspn(line, " "); }
