@@ -56,9 +56,11 @@ def desk(tmp_path):
 def friday(tmp_path):
     """The launcher's command for three days ago. Redis does not inherit LD_PRELOAD, so it gets a wrapper."""
     clock, wrapper = tmp_path / "early.so", tmp_path / "redis-server"
-    subprocess.run(["cc", "-shared", "-fPIC", "-o", clock, pathlib.Path(__file__).with_name("early_clock.c")], check=True)
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", clock, pathlib.Path(__file__).with_name("early_clock.c")],
+                   check=True)
     # jemalloc's thread would spin: by the kernel's clock, each of its deadlines has passed.
-    wrapper.write_text(f'#!/bin/sh\nLD_PRELOAD={clock} exec {shutil.which("redis-server")} "$@" --jemalloc-bg-thread no\n')
+    wrapper.write_text(f'#!/bin/sh\nLD_PRELOAD={clock} exec {shutil.which("redis-server")} "$@" '
+                       '--jemalloc-bg-thread no\n')
     wrapper.chmod(0o755)
     return ["env", f"LD_PRELOAD={clock}", f"PYTHONPATH={REPOSITORY}/launcher", sys.executable, "-c",
             f"import runpy, fleet.servers; fleet.servers.FIRST.append('{tmp_path}'); "

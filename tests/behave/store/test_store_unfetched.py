@@ -6,7 +6,8 @@ import json
 import pytest
 import store_scripts
 from harness import eventually
-from store_scripts import DAY, KEPT_MAX, LONG, complete, make_pending, new_set_id, run_tasks, server, store  # noqa: F401
+from store_scripts import DAY, KEPT_MAX, LONG, complete, make_pending, new_set_id, run_tasks
+from store_scripts import server, store  # noqa: F401 - fixtures
 
 # ruff: noqa: F811  (the fixtures are imported)
 
@@ -93,7 +94,8 @@ def test_single_job__is_kept_but_not_its_key_for_reuse(store):
     assert days_left(store, f"job:{job.id}", f"out:{job.id}") == {30} and days_left(store, "idem:reuse:a.0") == {1}
 
 
-@pytest.mark.parametrize(("kind", "retain", "days"), [("hash", -1, 1), ("run", 0, 1), ("run", 3 * DAY, 3), ("image", -1, 30)])
+@pytest.mark.parametrize(("kind", "retain", "days"),
+                         [("hash", -1, 1), ("run", 0, 1), ("run", 3 * DAY, 3), ("image", -1, 30)])
 def test_kind_and_retain__decide_the_time(store, monkeypatch, kind, retain, days):
     monkeypatch.setattr(store_scripts, "KIND", kind)
     group = make_group(store, retain=retain)
