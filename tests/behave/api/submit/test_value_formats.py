@@ -68,7 +68,7 @@ def test_every_wait_accepts_a_duration(fleet, client, monkeypatch):
     assert "from 0 to 1d" in client.run("status", job, "--patience", "2d", status=USAGE).stderr
     assert "from 100ms to 1h" in client.run("top", "--every", "50ms", status=USAGE).stderr
     monkeypatch.setenv("MILLRACE_GRACE_SECONDS", "5m")
-    assert grace_seconds() == 310
+    assert grace_seconds() == 300
 
 
 def test_python_accepts_timedeltas_and_datetimes_in_single_and_batch_submits(fleet):
