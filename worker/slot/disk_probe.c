@@ -40,11 +40,11 @@ static int write_file(const char *folder)
     int   fd = mkostemp(path, O_CLOEXEC), error = fd < 0 ? errno : 0;
 
     if (fd >= 0) {
-        (void)unlink(path);
         memset(bytes, 1, TEST_BYTES); /* zeros may take no space */
         error = io_write(fd, bytes, TEST_BYTES) < TEST_BYTES ? errno : 0;
         if (close(fd) && !error)
             error = errno;
+        (void)unlink(path); /* not earlier: FUSE may refuse writes to a removed file */
     }
     free(bytes);
     free(path);
