@@ -133,6 +133,8 @@ class JoinedWorker:
         if select.select([log], [], [], seconds)[0]:
             *whole, self._unprinted = (self._unprinted + os.read(log, 1 << 20)).split(b"\n")
             for line in whole:
-                _say(lines.short(line.decode(errors="replace")), sys.stderr)
-                if _event_of(line) == "environment-broken":
+                event = _event_of(line)
+                if event != "broker-connection-lost" or not self._tracker.is_cut_off:  # or they would hide the cause
+                    _say(lines.short(line.decode(errors="replace")), sys.stderr)
+                if event == "environment-broken":
                     warn(BROKEN)
