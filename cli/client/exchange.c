@@ -546,11 +546,13 @@ static bool judge_proxy(struct exchange *x, const char *url)
 
 static bool is_repeatable(const struct transfer *t) { return !strcmp(t->method, "GET") || t->idempotency; }
 
-/* What to do about a certificate that was refused; else "". */
+/* What to do about a handshake that has failed; else "". */
 static const char *advice_of(struct exchange *x, CURLcode code)
 {
     long verdict = 0; /* of OpenSSL, X509_V_ERR_..; curl checks the name itself, and then leaves 0 or 1 */
 
+    if (code == CURLE_SSL_CONNECT_ERROR && !x->authority)
+        return "; if the gateway runs without TLS, as after a plain `up`, use http://";
     curl_easy_getinfo(x->easy, CURLINFO_SSL_VERIFYRESULT, &verdict);
     if (!x->authority) /* DEPTH_ZERO_SELF_SIGNED_CERT to UNABLE_TO_VERIFY_LEAF_SIGNATURE */
         return verdict >= 18 && verdict <= 21

@@ -331,3 +331,8 @@ def test_health_needs_no_key(fleet):
     ("group ls --retain 1h", "no option of 'group ls'"), ("help group list", "see millrace help group")])
 def test_a_wrong_verb_gets_advice(ann, words, advice):
     assert advice in ann.run(*words.split(), status=USAGE).stderr
+
+
+def test_https_to_a_plain_gateway_names_the_remedy(fleet):
+    client = Client(fleet.gateways[0].url.replace("http:", "https:"))
+    assert "use http://" in client.run("--patience", "0", "ls", status=AWAY).stderr

@@ -62,6 +62,8 @@ def test_a_worker_without_a_sandbox_serves_only_the_owner(lab):
     safe = desk.start(JOIN)
     assert laptop.sh("millrace results peek --wait", **bob) == "sandboxed\n" * 3
     assert laptop.sh("python3 -c 'import millrace; print(millrace.Executor().submit(abs, -3).result())'") == "3\n"
+    assert "never sent" in failure(laptop, """python3 -c 'import millrace
+millrace.Executor().submit(open, "ann.invitation").result()'""")
     assert desk.sh(f"cat {DATA}/token") == token
     for worker in bare, safe:
         worker.terminate()

@@ -13,6 +13,7 @@ from pathlib import Path, PurePosixPath
 from .._pickles import hazards
 from .._pickles.records import Report
 from .._worker.watching import EXAMPLES_MAX, FileUse
+from ..packer.fleet_secrets import is_fleet_secret
 from .files import name_of
 from .program import PACKAGE
 from .sources import Sent, StoredVersion
@@ -70,6 +71,8 @@ def advice_for_error(path: str, use: FileUse, version: Sent) -> str | None:
 
 def advice(path: str, version: Sent) -> str:
     """Returns advice for a file or folder that exists locally, but that a call did not find."""
+    if is_fleet_secret(Path(path), is_entry=False):
+        return f"{path} has a secret of a fleet, which is never sent. Keep it in another folder."
     if name := _sent_name(path, version):
         return (f"{path} exists here, but the worker has it as {name}. Use that relative path: absolute paths, also "
                 "those made from __file__ of the main file, mean this machine.")
