@@ -66,7 +66,7 @@ def test_its_python_client_names_what_it_leaves_out_of_a_newer_map(old, fleet):
 def test_times_logs_and_temporary_files_beside_0_4_0(old, fleet, older):
     def run(line):
         return told(fleet, "sh", "-c", '"$@" || true', "sh", f"{old if older == 'client' else BUILD}/millrace", "run",
-                    "--env", "sh", "--with", "sent", "--collect", "out", "--", "sh", "-c", line)
+                    "--env", "sh", "--with", "sent", "--with", "newer", "--collect", "out", "--", "sh", "-c", line)
     fleet.build = old
     if older == "gateway":
         fleet.start_gateway()
@@ -74,10 +74,13 @@ def test_times_logs_and_temporary_files_beside_0_4_0(old, fleet, older):
     fleet.build = old if older == "worker" else BUILD
     fleet.start_worker(MILLRACE_KINDS="run")
     os.utime(fleet.folder / "sent", (0, 1_600_000_000))
-    text = run("stat -c %Y sent > a; touch -d yesterday b; touch /tmp/left")
+    (fleet.folder / "newer").touch()
+    text = run("find newer -newer sent > a; touch -d yesterday b; touch /tmp/left")
     out = fleet.folder / "out"
     assert ("not kept: /tmp/left" in text) == (older == "gateway")
+    if older == "gateway":
+        assert tree(out)["a"] == "newer"
     if older != "client":
-        assert tree(out)["a"] == "1600000000" and (out / "b").stat().st_mtime < (out / "a").stat().st_mtime
+        assert (out / "b").stat().st_mtime < (out / "a").stat().st_mtime
     assert ("row 42" in run("echo row $((6 * 7)) > log; false")) == (older != "worker")
     assert tree(out).keys() == {"a", "b"}

@@ -90,13 +90,20 @@ def test_a_hidden_kill_is_reported_only_for_its_job(fleet, client):
     assert "oom_kill" not in fleet.wait_end(good) and fleet.wait_end(bad)["error"]["code"] == "command-failed"
 
 
-def test_a_job_spends_no_attempt_on_the_files_of_another(fleet):
+def test_a_job_spends_no_attempt_on_the_files_of_another(fleet, cgroup):
     gate = fleet.folder / "shown" / "files"
     writer = start_neighbour(fleet, gate, "os.system('head -c 130M /dev/zero >/dev/shm/a')")
     job = run_jobs.submit(fleet, *HOG.replace("300M", "90M").split(), attempts=1).json()["id"]
     eventually(lambda: len(ends(fleet.job(job))) > 1)
-    gate.touch()
-    assert [fleet.wait_end(one)["state"] for one in (writer, job)] == ["completed"] * 2
+    assert fleet.call("POST", "/kinds/run/pause").ok  # the kernel frees the files a moment after their job has ended
+    try:
+        eventually(lambda: fleet.job(job)["state"] != "in-progress")
+        gate.touch()
+        assert fleet.wait_end(writer)["state"] == "completed"
+        eventually(lambda: int(re.search(r"total_shmem (\d+)", (cgroup / "memory.stat").read_text())[1]) < 20 * MIB)
+    finally:
+        fleet.call("POST", "/kinds/run/resume")
+    assert fleet.wait_end(job)["state"] == "completed"
 
 
 def test_files_that_stay_do_not_excuse_a_job_for_ever_on_a_busy_worker(fleet, cgroup):
@@ -113,9 +120,10 @@ def test_files_that_stay_do_not_excuse_a_job_for_ever_on_a_busy_worker(fleet, cg
                        check=True)
         replace_neighbour()
         job = run_jobs.submit(fleet, *HOG.split(), attempts=1).json()["id"]
+        eventually(lambda: len(ends(fleet.job(job))) > 1)
         eventually(lambda: fleet.job(job)["state"] == "failed" or replace_neighbour(), 180, every=1)
     fleet.call("DELETE", f"/jobs/{running[0]}", headers=run_jobs.KEY)
-    assert fleet.job(job)["error"]["code"] == "out-of-memory" and len(ends(fleet.job(job))) > 1
+    assert fleet.job(job)["error"]["code"] == "out-of-memory"
 
 
 @pytest.mark.parametrize("size", [(), ("-p", "memory_max=1G")], ids=["plain", "at-memory_max"])
