@@ -83,10 +83,12 @@ struct disk_finding disk_probe(const char *path, enum disk_use use, bool is_thor
         while (try_writing(folder, use, &found.fault) == ERR_DISK_FULL && is_thorough && use == DISK_PROGRAMS &&
                cache_evict())
             continue;
-    space = use == DISK_SHARED_BLOBS ? (struct disk_space){0} : disk_space_of(folder);
-    found.free_bytes = space.free_bytes;
-    found.is_low = space.is_low;
-    found.is_noexec = space.is_noexec && (use == DISK_COMMANDS || use == DISK_PROGRAMS);
+    if (use != DISK_SHARED_BLOBS) {
+        space = disk_space_of(folder);
+        found.free_bytes = space.free_bytes;
+        found.is_low = space.is_low;
+        found.is_noexec = space.is_noexec && (use == DISK_COMMANDS || use == DISK_PROGRAMS);
+    }
     found.is_missing = found.fault.err && is_missing(folder);
     free(folder);
     return found;
