@@ -78,8 +78,8 @@ struct run {
     int64_t               stderr_bytes;
     bool                  is_out_folder; /* the program has left a folder at {out} */
     bool                  has_data;
-    int64_t               free_bytes;    /* on the disk of its folder, at the start */
     int                   shm_socket;    /* owned: the other end of the sandbox's; -1: none */
+    int64_t               free_bytes;    /* on the disk of its folder, at the start */
     int64_t               checked_ms;    /* monotonic: the last check of its cache entries */
     int64_t               code_check_ms; /* monotonic: the next one of a kept process's program and packages */
 };
