@@ -86,6 +86,8 @@ nav:
       - reference/events.md
       - reference/metrics.md
       - reference/compatibility.md
+      - reference/upgrading.md
+      - reference/known-faults.md
       - reference/kernels.md
       - reference/protocol.md
       - reference/kept-process.md
