@@ -21,18 +21,19 @@ from report import Report, note  # noqa: E402
 BENCHES = ("floor", "submit", "endtoend", "latency", "memory", "start", "kernels", "passes", "ingest", "product", "big",
            "tiles", "group", "resume", "output", "map", "lag", "many", "array", "readers", "page", "https", "functions",
            "sweep", "packages", "data", "buckets", "why", "fair", "slots", "watch", "reactions", "failover",
-           "leases", "pools", "delivery", "simulation", "tiny", "peers", "inplace", "ageing")
+           "leases", "pools", "delivery", "simulation", "tiny", "peers", "inplace", "ageing", "network")
 WITH_OWN_OPTIONS = {"load": "load", "python": "calls.compare"}  # name: module
 
 
 class Options:
     """How much is measured. quick is for a look at everything: fewer rounds, the same questions."""
 
-    def __init__(self, quick, queue_type, slots=None, job_seconds=None):
+    def __init__(self, quick, queue_type, slots=None, job_seconds=None, case=None):
         self._queue_type = queue_type
         self.is_quick = quick
         self.slots = slots                 # of the benchmark `slots`; None: its default
         self.job_seconds = job_seconds     # likewise
+        self.case = case                   # of the benchmark `network`; None: all
         self.rounds = 1 if quick else 3    # of floor and product in turns
         self.repeats = 3 if quick else 10  # of single events: starts, jobs of one second
         self.run_seconds = 2               # of one side of one round
@@ -53,11 +54,14 @@ def main():
     parser.add_argument("--slots", type=int, metavar="N", help="the size of the fleet in the benchmark slots")
     parser.add_argument("--seconds", type=int, metavar="S",
                         help="in the benchmark slots: rounds of one job of this length for each slot")
+    parser.add_argument("--case", metavar="NAME", help="only this case of the benchmark network")
     chosen = parser.parse_args()
+    if chosen.case and chosen.name != "network":
+        parser.error("only the benchmark network has --case")
     for flag, value in (("--slots", chosen.slots), ("--seconds", chosen.seconds)):
         if value is not None and (chosen.name != "slots" or value < 1):
             parser.error(f"{flag} takes a positive number, and only the benchmark slots has it")
-    options = Options(chosen.quick or not chosen.name, chosen.type, chosen.slots, chosen.seconds)
+    options = Options(chosen.quick or not chosen.name, chosen.type, chosen.slots, chosen.seconds, chosen.case)
     failures = 0
     for name in (chosen.name,) if chosen.name else BENCHES:
         note(name)

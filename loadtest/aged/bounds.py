@@ -8,7 +8,7 @@ import re
 from collections import Counter
 from typing import NamedTuple
 
-from aged.shared_fleet import CACHE_BYTES, PROGRAM_BYTES, SENDERS, UNFETCHED_SECONDS
+from aged.aged_fleet import CACHE_BYTES, PROGRAM_BYTES, SENDERS, UNFETCHED_SECONDS
 from report import Report
 
 GROWTH = 0.05

@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import measure
-from aged.shared_fleet import ROLES, SharedFleet
+from aged.aged_fleet import ROLES, AgedFleet
 from fleet import logs
 from fleet.servers import RABBITMQ_SERVER
 from rig import Failed
@@ -48,7 +48,7 @@ BROKER_COUNTS = {
 }
 
 
-def of_fleet(fleet: SharedFleet) -> Sizes:
+def of_fleet(fleet: AgedFleet) -> Sizes:
     tops = {"head": fleet.head.pid, "resident": fleet.resident.pid}
     sizes = Sizes({"process orphans processes": len(set(measure.children(os.getpid())) - set(tops.values()))})
     # Listed before the broker's flush, so that the short helpers of RabbitMQ and `up` have ended when they are read.
@@ -61,7 +61,7 @@ def of_fleet(fleet: SharedFleet) -> Sizes:
     return sizes + least
 
 
-def _sample(fleet: SharedFleet, trees: dict[str, list[int]]) -> Sizes:
+def _sample(fleet: AgedFleet, trees: dict[str, list[int]]) -> Sizes:
     sizes = Sizes()
     for role, pids in trees.items():
         sizes += of_processes(role, pids)
@@ -99,7 +99,7 @@ def _program_of(pid: int) -> str:
     return os.path.basename(re.split("[ \0]", Path(f"/proc/{pid}/cmdline").read_text(errors="replace"))[0])
 
 
-def of_redis(fleet: SharedFleet) -> Sizes:
+def of_redis(fleet: AgedFleet) -> Sizes:
     """Keys that differ only in an id count together. `seconds` is the longest time that one of them has left, and
     `span` the range of a sorted set's scores. Released jobs outlast a short retention, and so count separately."""
     sizes, store = Sizes(), fleet.redis
@@ -121,7 +121,7 @@ def of_redis(fleet: SharedFleet) -> Sizes:
     return sizes
 
 
-def of_redis_memory(fleet: SharedFleet) -> Sizes:
+def of_redis_memory(fleet: AgedFleet) -> Sizes:
     """`allocated` leaves out the keys, which have their own limits. `lua` is what the scripts hold, without garbage.
     `overhead` is by how much the RSS exceeds the most that Redis has ever had allocated."""
     store = fleet.redis
@@ -132,7 +132,7 @@ def of_redis_memory(fleet: SharedFleet) -> Sizes:
                   "process head/redis-server overhead": memory["used_memory_rss"] - memory["used_memory_peak"]})
 
 
-def of_broker(fleet: SharedFleet) -> Sizes:
+def of_broker(fleet: AgedFleet) -> Sizes:
     epmd, _ = json.loads((fleet.data / "state.json").read_text())["processes"]["epmd"]  # it has the node's variables
     env = dict(entry.split("=", 1) for entry in Path(f"/proc/{epmd}/environ").read_text().split("\0") if entry)
     code = f"{BROKER_FLUSH}, [{', '.join(BROKER_COUNTS.values())}]."

@@ -17,8 +17,9 @@ from pathlib import Path
 
 from PIL import Image
 
-from aged.shared_fleet import PATIENCE_SECONDS, PROGRAM_BYTES, URL, SharedFleet
+from aged.aged_fleet import PROGRAM_BYTES, AgedFleet
 from rig import REPOSITORY, Failed, Process
+from shared_fleet import PATIENCE_SECONDS, URL
 
 sys.path.insert(0, os.path.join(REPOSITORY, "clients", "python"))
 
@@ -63,7 +64,7 @@ class Receiver(http.server.BaseHTTPRequestHandler):
 
 
 class Workload:
-    def __init__(self, fleet: SharedFleet) -> None:
+    def __init__(self, fleet: AgedFleet) -> None:
         self.programs = 0
         self._fleet = fleet
         self._owner, *self._senders = (Client(URL, key, ca_file=fleet.authority, patience=PATIENCE_SECONDS)
@@ -81,7 +82,7 @@ class Workload:
 
     def _run_round(self, number: int) -> None:
         name = f"round-{number}"
-        guest = self._fleet.join("guests", f"guest-{self._hosts}")
+        guest = self._fleet.add_host("guests", f"guest-{self._hosts}")
         lines = *(PYTHON_PROGRAMS if number % 5 == 4 else SHORT_PROGRAMS), *PROGRAMS
         with ThreadPoolExecutor(len(lines) + 1) as threads:
             runs = [threads.submit(self._run_program, f"{name}-{index}", line)

@@ -7,53 +7,31 @@ A rest lets the retention pass. So what remains does not depend on the speed of 
 """
 
 import contextlib
-import multiprocessing
-import os
-import signal
-import sys
-import tempfile
 import time
 from pathlib import Path
 
 from aged import bounds, sizes
-from aged.shared_fleet import UNFETCHED_SECONDS, SharedFleet
+from aged.aged_fleet import UNFETCHED_SECONDS, AgedFleet
 from aged.workload import Workload
 from bench import Options
 from calls import isolation
-from fleet.process import adopt_orphans, die_with, kill_orphans, reap_orphans
+from fleet.process import reap_orphans
 from report import Report, note
-from rig import QUEUE_TYPES, Failed
+from rig import QUEUE_TYPES
 
 ROUNDS, QUICK_ROUNDS = 100, 10
 REST_SECONDS = UNFETCHED_SECONDS + 90  # gateways and `up` clean up about once a minute
 
 
 def run(report: Report, options: Options) -> None:
-    """In a child, so that later benchmarks still have the network."""
-    child = multiprocessing.get_context("fork").Process(target=_run_isolated, args=(report, options, os.getpid()),
-                                                        daemon=True)
-    child.start()
-    child.join()
-    if child.exitcode:
-        raise Failed("see the cause above")
+    def age(root: Path, stack: contextlib.ExitStack) -> None:
+        fleet = AgedFleet(root, options.queue_types(QUEUE_TYPES)[0], stack)
+        _age(report, fleet, QUICK_ROUNDS if options.is_quick else ROUNDS)
+
+    isolation.run_in_child(age)
 
 
-def _run_isolated(report: Report, options: Options, parent: int) -> None:
-    os.setpgrp()  # after Ctrl-C the parent sends SIGTERM, and a second signal would interrupt the clean-up
-    try:
-        isolation.leave_network()
-        die_with(parent, signal.SIGTERM)
-        adopt_orphans()
-        with tempfile.TemporaryDirectory(prefix="millrace-bench-") as root, contextlib.ExitStack() as stack:
-            stack.callback(kill_orphans)
-            fleet = SharedFleet(Path(root), options.queue_types(QUEUE_TYPES)[0], stack)
-            _age(report, fleet, QUICK_ROUNDS if options.is_quick else ROUNDS)
-    except (Failed, OSError) as failed:
-        note(f"ageing: {failed}")
-        sys.exit(1)
-
-
-def _age(report: Report, fleet: SharedFleet, rounds: int) -> None:
+def _age(report: Report, fleet: AgedFleet, rounds: int) -> None:
     workload, found, start = Workload(fleet), [], time.monotonic()
     daemons = fleet.daemons()
     for name, half in ("middle", range(rounds // 2)), ("end", range(rounds // 2, rounds)):

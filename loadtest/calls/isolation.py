@@ -2,17 +2,27 @@
 """Moves this process into a network namespace with loopback alone, so that nothing it starts can reach another host or
 be reached from one. Ray listens on all addresses, and by default reports its usage."""
 
+import contextlib
 import ctypes
 import fcntl
+import multiprocessing
 import os
+import signal
 import socket
 import struct
+import sys
+import tempfile
+from collections.abc import Callable
 from pathlib import Path
 
+from fleet.process import adopt_orphans, die_with, kill_orphans
+from report import note
 from rig import Failed
 
 CLONE_NEWUTS, CLONE_NEWUSER, CLONE_NEWNET = 0x04000000, 0x10000000, 0x40000000
 SIOCSIFFLAGS, IFF_UP = 0x8914, 1
+
+Work = Callable[[Path, contextlib.ExitStack], None]  # gets a temporary folder, and a stack for what it must stop
 
 
 def leave_network() -> None:
@@ -33,3 +43,26 @@ def name_host(name: str) -> None:
     if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWUTS):
         raise Failed(f"cannot make a UTS namespace ({os.strerror(ctypes.get_errno())}): run this as root")
     socket.sethostname(name)
+
+
+def run_in_child(work: Work) -> None:
+    """Only a child leaves the network, so that later benchmarks still have it."""
+    child = multiprocessing.get_context("fork").Process(target=_run_isolated, args=(work, os.getpid()), daemon=True)
+    child.start()
+    child.join()
+    if child.exitcode:
+        raise Failed("see the cause above")
+
+
+def _run_isolated(work: Work, parent: int) -> None:
+    os.setpgrp()  # after Ctrl-C the parent sends SIGTERM, and a second signal would interrupt the clean-up
+    try:
+        leave_network()
+        die_with(parent, signal.SIGTERM)
+        adopt_orphans()
+        with tempfile.TemporaryDirectory(prefix="millrace-bench-") as root, contextlib.ExitStack() as stack:
+            stack.callback(kill_orphans)
+            work(Path(root), stack)
+    except (Failed, OSError) as failed:
+        note(str(failed))
+        sys.exit(1)
