@@ -81,6 +81,8 @@ nav:
       - reference/limits.md
       - reference/retention.md
       - reference/memory.md
+      - reference/options.md
+      - reference/routes.md
       - reference/settings.md
       - reference/errors.md
       - reference/events.md

@@ -80,6 +80,14 @@ def test_a_page_that_is_a_table_is_what_the_table_says(page):
     assert [path.read_text() for path in ROOT.glob(f"docs/*/{page}.md")] == [printed]
 
 
+@pytest.mark.parametrize("arguments", [["routes"], ["options", BUILD / "millrace"]], ids=lambda arguments: arguments[0])
+def test_reference__of_routes_and_options_is_not_stale(arguments):
+    command = [ROOT / "tools" / "print_reference.py", *arguments]
+    page = ROOT / "docs" / "reference" / f"{arguments[0]}.md"
+    printed = subprocess.run([sys.executable, *command], capture_output=True, text=True, check=True).stdout
+    assert page.read_text() == printed, f"run {' '.join(map(str, command))} > {page}"
+
+
 def test_every_source_says_its_licence_and_its_purpose():
     for path in [*files_ending_in(".c", ".h", ".py"), *ROOT.glob("common/store/lua/*/*.lua")]:
         head = path.read_text().splitlines()[:6]
