@@ -37,9 +37,8 @@
 #include "worker/slot/staging.h"
 #include "worker/slot/successor.h"
 
-#define TICK_MS 250                /* leases, limits, stalled steps: nothing here needs it finer */
-#define HEAP_TRIM_MS 60000
-#define CACHE_SWEEP_MS (60 * 1000) /* where blobs come from a gateway: copies that nobody used are dropped */
+#define TICK_MS 250 /* leases, limits, stalled steps: nothing here needs it finer */
+#define SWEEP_MS (60 * 1000)
 #define CACHE_KEEP_MS (60 * 60 * 1000)
 #define EXIT_DRAINED 10 /* supervisors do not restart after this status */
 
@@ -91,24 +90,14 @@ static void on_swept(void *ctx, enum err e, const char *const *names, size_t cou
         log_event(EVENT_CACHE_NOT_SWEPT, LOG_TEXT("error", err_code(e)));
 }
 
-/* Of a shared directory a gateway keeps house. */
-static void sweep_cache(struct worker *w, int64_t now_ms)
+static void sweep(struct worker *w, int64_t now_ms)
 {
-    if (!w->blobs || !w->settings->blob_url[0] || now_ms < w->sweep_ms)
+    if (now_ms < w->sweep_ms)
         return;
-    w->sweep_ms = now_ms + CACHE_SWEEP_MS;
-    blob_sweep(w->blobs, CACHE_KEEP_MS, 0, on_swept, w);
-}
-
-/* free() returns only the end of the heap to the system, so the gaps that each burst leaves would stay resident. */
-static void trim_heap(int64_t now_ms)
-{
-    static int64_t due_ms;
-
-    if (now_ms < due_ms)
-        return;
-    due_ms = now_ms + HEAP_TRIM_MS;
-    malloc_trim(0);
+    w->sweep_ms = now_ms + SWEEP_MS;
+    if (w->blobs && w->settings->blob_url[0]) /* only the private cache; a gateway sweeps a shared directory */
+        blob_sweep(w->blobs, CACHE_KEEP_MS, 0, on_swept, w);
+    malloc_trim(0); /* free() returns only the end of the heap, so the gaps that a burst leaves would stay resident */
 }
 
 static void on_tick(uv_timer_t *timer)
@@ -135,8 +124,7 @@ static void on_tick(uv_timer_t *timer)
     beat_tick(w, now_ms);
     lanes_tick(w, now_ms);
     watch_tick(w, now_ms);
-    sweep_cache(w, now_ms);
-    trim_heap(now_ms);
+    sweep(w, now_ms);
     worker_restore_ready_file(w);
     leave_tick(w, now_ms);
 }
