@@ -14,6 +14,7 @@
 #include "api/repair/tasks.h"
 #include "common/blob/blob.h"
 #include "common/clock.h"
+#include "common/reclaim/reclaim.h"
 #include "common/sys/cgroup.h"
 #include "common/ticker.h"
 
@@ -47,16 +48,6 @@ static void on_purged(void *ctx, enum err e, struct blob_usage removed)
 }
 
 /* If these were left to sweep.c, the next step would evict for the same lack again. */
-static void purge(struct surplus *s, const struct store_reply *reply)
-{
-    const char **names = xcalloc(reply->item_count, sizeof *names);
-
-    for (size_t i = 0; i < reply->item_count; i++)
-        names[i] = reply->items[i].id;
-    blob_purge(s->gw->blobs, names, reply->item_count, on_purged, s);
-    free((void *)names);
-}
-
 static void on_trimmed(void *ctx, const struct store_reply *reply)
 {
     struct surplus *s = ctx;
@@ -64,7 +55,7 @@ static void on_trimmed(void *ctx, const struct store_reply *reply)
     if (reply->answer == STORE_GONE || s->ticker.is_closed)
         ticker_done(&s->ticker);
     else if (reply->answer == STORE_OK && reply->item_count)
-        purge(s, reply);
+        reclaim_purge(s->gw->blobs, reply, on_purged, s);
     else
         end_step(s, reply->has_more);
 }

@@ -53,7 +53,6 @@ static void on_purged(void *ctx, enum err e, struct blob_usage removed)
 static void on_released(void *ctx, const struct store_reply *reply)
 {
     struct reclaiming *r = ctx;
-    const char       **names;
 
     if (reply->answer != STORE_OK) {
         finish(r);
@@ -61,15 +60,10 @@ static void on_released(void *ctx, const struct store_reply *reply)
     }
     r->has_more = reply->has_more;
     r->has_dropped |= reply->has_more;
-    if (!reply->item_count) {
+    if (reply->item_count)
+        reclaim_purge(r->blobs, reply, on_purged, r);
+    else
         continue_or_finish(r);
-        return;
-    }
-    names = xcalloc(reply->item_count, sizeof *names);
-    for (size_t i = 0; i < reply->item_count; i++)
-        names[i] = reply->items[i].id;
-    blob_purge(r->blobs, names, reply->item_count, on_purged, r);
-    free((void *)names);
 }
 
 static void release_more(struct reclaiming *r)
@@ -92,4 +86,14 @@ void reclaim(struct store *store, struct blob_store *blobs, int64_t needed, int6
     *r = (struct reclaiming){
         .store = store, .blobs = blobs, .needed = needed, .wanted = wanted, .done = done, .ctx = ctx};
     store_reclaim_disk(store, 0, 0, on_released, r);
+}
+
+void reclaim_purge(struct blob_store *blobs, const struct store_reply *released, blob_purged_fn *done, void *ctx)
+{
+    const char **names = xcalloc(released->item_count, sizeof *names);
+
+    for (size_t i = 0; i < released->item_count; i++)
+        names[i] = released->items[i].id;
+    blob_purge(blobs, names, released->item_count, done, ctx);
+    free((void *)names);
 }

@@ -22,4 +22,7 @@ typedef void reclaim_fn(void *ctx, bool has_dropped);
 void reclaim(struct store *store, struct blob_store *blobs, int64_t needed, int64_t wanted, reclaim_fn *done,
              void *ctx);
 
+/* Deletes the blobs that the store has released in this reply, which has at least one. */
+void reclaim_purge(struct blob_store *blobs, const struct store_reply *released, blob_purged_fn *done, void *ctx);
+
 #endif
