@@ -61,3 +61,13 @@ DIR *io_open_dir(int fd, const char *path)
         close(own);
     return stream;
 }
+
+void io_read_text(const char *path, char *text, size_t size)
+{
+    int     fd = open(path, O_RDONLY | O_CLOEXEC);
+    ssize_t len = fd < 0 ? 0 : read(fd, text, size - 1);
+
+    text[len > 0 ? len : 0] = '\0';
+    if (fd >= 0)
+        close(fd);
+}

@@ -23,4 +23,7 @@ void io_write_back(int fd, uint64_t from, uint64_t to);
 /* Like opendir, with a path relative to the directory fd, which stays open. */
 DIR *io_open_dir(int fd, const char *path);
 
+/* Reads a file that the kernel returns in one piece, as in /proc. text is "" on failure. */
+void io_read_text(const char *path, char *text, size_t size);
+
 #endif

@@ -32,6 +32,7 @@
 #include <unistd.h>
 
 #include "common/str.h"
+#include "common/sys/io.h"
 #include "common/tempdir.h"
 
 #define UNKNOWN UINT64_MAX
@@ -52,17 +53,6 @@ struct proctree_process {
     uint64_t  reserved;            /* bytes; read with those */
 };
 
-/* Reads a file that the kernel returns in one piece. text is "" on failure. */
-static void read_text(const char *path, char *text, size_t size)
-{
-    int     fd = open(path, O_RDONLY | O_CLOEXEC);
-    ssize_t len = fd < 0 ? 0 : read(fd, text, size - 1);
-
-    text[len > 0 ? len : 0] = '\0';
-    if (fd >= 0)
-        close(fd);
-}
-
 /* Returns the fields of /proc/PID/stat after the command name, which may contain any character; "" on failure. */
 static const char *read_stat(pid_t pid, char text[STAT_BYTES])
 {
@@ -70,7 +60,7 @@ static const char *read_stat(pid_t pid, char text[STAT_BYTES])
     const char *name_end;
 
     snprintf(path, sizeof path, "/proc/%d/stat", (int)pid);
-    read_text(path, text, STAT_BYTES);
+    io_read_text(path, text, STAT_BYTES);
     name_end = strrchr(text, ')');
     return name_end ? name_end + 1 : "";
 }
@@ -154,7 +144,7 @@ static void read_memory(struct proctree_process *p)
     if (p->resident != UNKNOWN)
         return;
     snprintf(path, sizeof path, "/proc/%d/statm", (int)p->pid);
-    read_text(path, text, sizeof text);
+    io_read_text(path, text, sizeof text);
     if (sscanf(text, "%*d %" SCNu64 " %" SCNu64 " %*d %*d %" SCNu64, &pages, &shared, &data) != 3) {
         pages = shared = data = 0;
         p->clock_ns = UNKNOWN; /* a failure is not kept */
@@ -259,7 +249,7 @@ static bool probe_clocks(void)
         steps += now != before;
         before = now;
     }
-    read_text("/sys/devices/system/cpu/nohz_full", tickless, sizeof tickless);
+    io_read_text("/sys/devices/system/cpu/nohz_full", tickless, sizeof tickless);
     return steps > CLOCK_PROBES / 2 && !isdigit((unsigned char)*tickless);
 }
 
@@ -457,7 +447,7 @@ bool proctree_is_ending(pid_t pid)
     const char *pending;
 
     snprintf(path, sizeof path, "/proc/%d/status", (int)pid);
-    read_text(path, text, sizeof text);
+    io_read_text(path, text, sizeof text);
     pending = strstr(text, "\nShdPnd:");
     return !strstr(text, "\nVmRSS:") || (pending && strtoull(strchr(pending, ':') + 1, NULL, 16) & 1U << (SIGKILL - 1));
 }

@@ -20,6 +20,7 @@
 #include <sys/resource.h>
 
 #include "common/clock.h"
+#include "common/sys/io.h"
 #include "kinds/command/run/launch_impl.h"
 
 #define BUFFERS_PER_CORE 2 /* the wheels of NumPy and SciPy each have an OpenBLAS */
@@ -41,14 +42,10 @@ struct thread {
 /* Reads the start of a thread's file. text is "" on failure. */
 static void read_file(pid_t pid, long thread, const char *name, char *text, size_t size)
 {
-    char  path[80];
-    FILE *f;
+    char path[80];
 
     snprintf(path, sizeof path, "/proc/%d/task/%ld/%s", (int)pid, thread, name);
-    f = fopen(path, "re");
-    text[f ? fread(text, 1, size - 1, f) : 0] = '\0';
-    if (f)
-        fclose(f);
+    io_read_text(path, text, size);
 }
 
 /* Returns false unless the thread is running. */
