@@ -220,7 +220,7 @@ local function has_other(accepts, or_unfit)
 end
 
 local function has_better_disk(name, worker)
-    return not disk.doubt(name, worker, job)
+    return not disk.likely_lack(name, worker, job)
 end
 
 -- A worker without any consumer is cut off from the broker, or cannot start its executors.
@@ -242,7 +242,7 @@ local function may_fit(other)
         w.learned = {python = learned.python, abi = learned.abi, glibc = learned.glibc}
     end
     return other ~= id and w.is_queued and (not q.has_lanes or w.sender == job.sender) and not lack_here(w) and
-        not disk.fault(q, w) and not disk.doubt(asker, q, w)
+        not disk.fault(q, w) and not disk.likely_lack(asker, q, w)
 end
 
 local function scan(from, count, waiting)
@@ -324,18 +324,18 @@ local function advise_on_disks()
     if q.disk_error and not disk.note(asker, q, job, now) then
         return nil
     end
-    local fault, doubt = disk.fault(q, job), disk.doubt(asker, q, job)
-    local sentence = host .. ' lacks ' .. (fault or doubt or '')
-    local left_ms = doubt and learned.disks.short_since and learned.disks.short_since + q.unfit_ms - now or 0
+    local fault, likely_lack = disk.fault(q, job), disk.likely_lack(asker, q, job)
+    local sentence = host .. ' lacks ' .. (fault or likely_lack or '')
+    local left_ms = likely_lack and learned.disks.short_since and learned.disks.short_since + q.unfit_ms - now or 0
     if fault then -- it waits without a limit
         return has_other(nil, true) and leave_to_others('fits', sentence) or
             pass(delay_ms, DELAY, none_fits .. sentence)
-    elseif doubt and has_other(has_better_disk, lack_here(job)) then
+    elseif likely_lack and has_other(has_better_disk, lack_here(job)) then
         learned.disks.short_since = learned.disks.short_since and now -- waiting for a busy worker has no limit
         return leave_to_others('fits', sentence)
     elseif left_ms > 0 then
         return pass(math.min(delay_ms, left_ms), DELAY, FAILS_AFTER:format(none_fits, sentence, q.unfit_ms / 1000))
-    elseif q.disk_error and (not doubt or disk.deserves_repeat(q, job)) then
+    elseif q.disk_error and (not likely_lack or disk.deserves_repeat(q, job)) then
         return pass(learned.disks.runs * REPEAT_MS, DELAY, 'it runs again after an error of a disk on ' .. host)
     end
 end

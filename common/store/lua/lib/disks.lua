@@ -43,7 +43,7 @@ local function disks()
     end
 
     -- Returns what the worker lacks, if the job would probably meet its error again there.
-    function t.doubt(name, worker, job)
+    function t.likely_lack(name, worker, job)
         local met, tmp, blobs = met_by(job), used(worker, job)
         if not met or met.is_own then
             return nil
