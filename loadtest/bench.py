@@ -21,7 +21,8 @@ from report import Report, note  # noqa: E402
 BENCHES = ("floor", "submit", "endtoend", "latency", "memory", "start", "kernels", "passes", "ingest", "product", "big",
            "tiles", "group", "resume", "output", "map", "lag", "many", "array", "readers", "page", "https", "functions",
            "sweep", "packages", "data", "buckets", "why", "fair", "slots", "watch", "reactions", "failover",
-           "leases", "pools", "delivery", "simulation", "tiny", "peers", "inplace", "ageing", "network")
+           "leases", "pools", "delivery", "simulation", "tiny", "peers", "inplace", "ageing", "network",
+           "releases")
 WITH_OWN_OPTIONS = {"load": "load", "python": "calls.compare"}  # name: module
 
 

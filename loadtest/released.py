@@ -10,7 +10,7 @@ sys.path.append(os.path.join(REPOSITORY, "tests", "compat"))
 
 import versions  # noqa: E402
 
-VERSIONS = {"0.3.0": versions.numbered(3), "0.4.0": versions.numbered(4)}
+VERSIONS = {f"0.{number}.0": versions.numbered(number) for number in (2, 3, 4)}
 OPTIONS = ()  # CMake's defaults have the flags of build/release; the tests' build is not optimised
 
 

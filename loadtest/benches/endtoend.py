@@ -29,18 +29,18 @@ def run(report, options):
             drive.run("load_submit", rig.port, 1000, drive.CONNECTIONS)  # to warm up
             for _ in range(options.rounds):
                 report.measured(f"floor_{queue_type}", **drive.flat(floor.flow(rig, JOBS)))
-                report.measured(f"product_{queue_type}", **_flow(rig))
+                report.measured(f"product_{queue_type}", **flow(rig))
                 with bare.fleet(rig) as (port, meter):
                     report.measured(f"bare_{queue_type}", **_load(port, meter))
                 group = json.loads(rig.call("POST", "/groups")[1])["id"]
-                report.measured(f"grouped_{queue_type}", **_flow(rig, f"group={group}"))
-                report.measured(f"alone_{queue_type}", **_flow(rig, "alone"))
+                report.measured(f"grouped_{queue_type}", **flow(rig, f"group={group}"))
+                report.measured(f"alone_{queue_type}", **flow(rig, "alone"))
                 with bare.fleet(rig, "alone") as (port, meter):
                     report.measured(f"bare_alone_{queue_type}", **_load(port, meter))
         _judge(report, f"floor_{queue_type}", f"product_{queue_type}", queue_type)
 
 
-def _flow(rig, *more):
+def flow(rig, *more):
     return _load(rig.port, measure.CpuMeter(rig.cpu_roles()), *more)
 
 
