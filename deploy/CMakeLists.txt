@@ -15,5 +15,6 @@ set(settings systemd/common.env systemd/api.env systemd/worker.env)
 install(FILES ${settings} systemd/programs.conf DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)
 install(FILES ${CMAKE_SOURCE_DIR}/LICENSE ${CMAKE_SOURCE_DIR}/CHANGELOG.md package/debian/copyright
     DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(DIRECTORY ${CMAKE_SOURCE_DIR}/docs DESTINATION ${CMAKE_INSTALL_DOCDIR})
 add_subdirectory(python)
 include(package/package.cmake)

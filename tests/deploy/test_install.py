@@ -35,6 +35,7 @@ def assert_complete(prefix, home):
         assert (prefix / "share" / "man" / page).stat().st_size
     documents = prefix / "share" / "doc" / "millrace"
     assert {"LICENSE", "copyright", "CHANGELOG.md"} <= set(os.listdir(documents))
+    assert (documents / "docs" / "index.md").exists() and (documents / "docs" / "operate" / "page.png").exists()
     assert (documents / "examples" / "common.env").exists()
     wheel = f"millrace_fleet-{run(prefix / 'bin' / 'millrace', '--version').split()[1]}-py3-none-any.whl"
     assert set(os.listdir(prefix / "share" / "millrace")) == {wheel, "environments.json", "programs.conf",

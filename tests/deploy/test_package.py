@@ -84,6 +84,7 @@ def test_purging_an_unused_package_leaves_nothing(machine, package):
     before = traces(machine)
     apt(machine, "install", package[0])
     assert {"/etc/millrace", "/usr/bin/millrace", "/usr/share/man/man8/millrace-api.8.gz"} <= set(traces(machine))
+    assert "/usr/share/doc/millrace/docs/start/tutorial.md" in machine.run("dpkg", "--listfiles", "millrace").split()
     assert [state(machine, unit) for unit in DAEMONS] == [["disabled", "inactive"]] * 2
     apt(machine, "purge", "millrace")
     assert traces(machine) == before == []
