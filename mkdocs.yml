@@ -88,6 +88,8 @@ nav:
       - reference/events.md
       - reference/metrics.md
       - reference/compatibility.md
+      - reference/comparison.md
+      - reference/installation.md
       - reference/upgrading.md
       - reference/known-faults.md
       - reference/kernels.md
@@ -102,6 +104,7 @@ nav:
       - reference/licences.md
   - Internals:
       - internals/design.md
+      - internals/words.md
       - internals/delivery.md
       - internals/in-place.md
       - internals/reliability.md

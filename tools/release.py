@@ -15,7 +15,7 @@ import sys
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
-SECTIONS = ("New", "Changed", "Fixed", "Upgrade")
+SECTIONS = ("Upgrade", "New", "Changed", "Fixed")
 VERSION_LINE = re.compile(r"^(project\(millrace VERSION )([0-9.]+)", re.MULTILINE)
 PACKAGE = "clients/python/millrace/__init__.py"
 PACKAGE_LINE = re.compile(r'^(__version__ = ")([0-9.]+)', re.MULTILINE)
