@@ -29,7 +29,7 @@ nav:
           - guide/commands.md
           - guide/sending-files.md
           - guide/collecting-files.md
-          - guide/differences.md
+          - guide/time-and-memory.md
           - guide/packages.md
           - guide/failures.md
           - guide/checkpoints.md
@@ -83,6 +83,19 @@ nav:
       - reference/memory.md
       - reference/options.md
       - reference/routes.md
+      - reference/cli.md
+      - reference/sweeps.md
+      - reference/map.md
+      - reference/programs.md
+      - reference/sandbox.md
+      - reference/environments.md
+      - reference/files.md
+      - reference/packages.md
+      - reference/python.md
+      - reference/api.md
+      - reference/groups.md
+      - reference/buckets.md
+      - reference/formats.md
       - reference/settings.md
       - reference/errors.md
       - reference/events.md

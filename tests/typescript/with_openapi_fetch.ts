@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Sends files with openapi-fetch, and returns what the fleet made of each. connect.ts comes from docs/guide/http.md.
+// Sends files with openapi-fetch, and returns what the fleet made of each. connect.ts comes from docs/reference/api.md.
 import { connect } from "./connect.js";
 import { type Answer, type Given, PREFERS_BYTES, PRINT_FILE, PRINT_PACKAGE, dataOf, idOf } from "./shared.js";
 

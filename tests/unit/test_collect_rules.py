@@ -56,7 +56,7 @@ def test_no_input_loses_the_rows_of_another_writer_silently(verdicts):
 def test_both_clients_and_the_manual_list_the_same_names():
     lists = re.findall(r"\[\] = \{(.*?)\}", Path(ROOT, "common/job/collected.c").read_text(), re.DOTALL)
     assert [set(re.findall('"(.*?)"', one)) for one in lists] == [ZARR_FILES, CACHES]
-    manual = Path(ROOT, "docs/guide/collecting-files.md").read_text()
+    manual = Path(ROOT, "docs/reference/files.md").read_text()
     assert not [name for name in ZARR_FILES | CACHES if f"`{name}`" not in manual]
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Workers for the programs that clients send (docs/guide/programs.md#on-kubernetes). It goes on top of an overlay, before any
+# Workers for the programs that clients send (docs/reference/environments.md). It goes on top of an overlay, before any
 # component of hpa/:
 #
 #   resources: [../eks]

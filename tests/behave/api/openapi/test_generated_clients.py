@@ -68,7 +68,7 @@ def project(fleet, tmp_path_factory):
     folder = tmp_path_factory.mktemp("typescript")
     npm.install_project(Path(REPOSITORY, "tests", "typescript"), folder)
     (folder / "openapi.json").write_bytes(fleet.call("GET", "/openapi.json").content)
-    for block in pages.blocks(Path(REPOSITORY, "docs", "guide", "http.md").read_text(encoding="utf-8")):
+    for block in pages.blocks(Path(REPOSITORY, "docs", "reference", "api.md").read_text(encoding="utf-8")):
         if block.language in GUIDE_FILES:
             (folder / GUIDE_FILES[block.language]).write_text("\n".join(block.lines))
     node(folder, "generate.js")
