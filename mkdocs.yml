@@ -52,7 +52,6 @@ nav:
           - operate/machines.md
           - operate/leaving.md
           - operate/pools.md
-          - operate/mixed-workers.md
           - operate/blob-bucket.md
           - operate/kubernetes.md
           - operate/helm.md
@@ -70,7 +69,7 @@ nav:
           - operate/tls.md
       - Watch:
           - operate/page.md
-          - operate/activity.md
+          - operate/dashboards.md
           - operate/monitoring.md
           - operate/logs.md
           - operate/audit.md
@@ -114,6 +113,27 @@ nav:
       - reference/growth.md
       - reference/power-cuts.md
       - reference/lost-writes.md
+      - Operation:
+          - reference/up-and-join.md
+          - reference/leaving.md
+          - reference/mixed-workers.md
+          - reference/pools.md
+          - reference/scaling.md
+          - reference/capacity.md
+          - reference/helm.md
+          - reference/blob-bucket.md
+          - reference/builder.md
+          - reference/redis-nodes.md
+          - reference/workflows.md
+          - reference/access.md
+          - reference/fair-shares.md
+          - reference/tls.md
+          - reference/page.md
+          - reference/activity.md
+          - reference/queries.md
+          - reference/logs.md
+          - reference/audit.md
+          - reference/outages.md
       - reference/licences.md
   - Internals:
       - internals/design.md

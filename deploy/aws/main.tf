@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # An EKS cluster for Millrace in any account and region. This file has the look-ups and values that the others share.
-# docs/operate/aws.md describes the parts and their cost; deploy/up and deploy/down run Terraform and do the rest.
+# README.md describes the parts; deploy/up and deploy/down run Terraform and do the rest.
 
 data "aws_partition" "here" {}
 

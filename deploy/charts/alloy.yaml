@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Alloy, one on each node: takes the logs of all pods from the node's files to Loki. From files and not from the cluster's
 # API, which knows nothing any more of a pod that is gone, and what a pod wrote last is what one looks for.
-# docs/operate/logs.md has the questions that can be asked. Events of the cluster are alloy-events.yaml's.
+# docs/reference/logs.md has the questions that can be asked. Events of the cluster are alloy-events.yaml's.
 alloy:
   enableReporting: false
   storagePath: /var/lib/alloy # how far each file was read: a new agent on the same node goes on there

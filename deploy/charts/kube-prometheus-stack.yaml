@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Prometheus, Alertmanager, Grafana, node-exporter and kube-state-metrics, for the namespace `monitoring`. What they watch
-# of Millrace, and show, comes with k8s/components/monitoring; docs/operate/monitoring.md has the rest.
+# of Millrace, and show, comes with k8s/components/monitoring; docs/operate/dashboards.md has the rest.
 # None of it runs on the nodes of workers, which are tainted, but for node-exporter, which is on every node.
 
 prometheus:

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Millrace on plain EC2 instances, without EKS, ECR, S3, EFS, load balancer, NAT gateway or parameter store.
-# docs/operate/ec2.md gives the reasons; ./up and ./down run this module. It also works with OpenTofu 1.8 or later.
+# deploy/ec2/README.md gives the reasons; ./up and ./down run this module. It also works with OpenTofu 1.8 or later.
 terraform {
   required_version = ">= 1.7.0"
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# A fleet on plain Debian 12 hosts: docs/operate/machines.md, "By Ansible".
+# A fleet on plain Debian 12 hosts: docs/operate/machines.md.
 #
 #   ansible-playbook -i hosts.ini deploy/hosts/site.yml
 #

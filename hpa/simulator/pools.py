@@ -2,7 +2,7 @@
 """Compares two pools with one pool of large nodes, for a trace in which a few jobs need much more memory.
 
 Each pool is a copy of the kind run's Deployment and ScaledObject, with nodes of its own. For the cluster a pool is a
-kind, and each attempt is a job. docs/operate/scaling.md lists the assumptions.
+kind, and each attempt is a job. hpa/README.md lists the assumptions.
 """
 
 import math

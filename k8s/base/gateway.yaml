@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Two gateways, and no autoscaler: two are for the day one is away, not for more requests (docs/operate/scaling.md). An overlay
+# Two gateways, and no autoscaler: two are for the day one is away, not for more requests (hpa/README.md). An overlay
 # says who may reach them: without MILLRACE_API_KEY_FILE or MILLRACE_INSECURE they refuse to start.
 apiVersion: apps/v1
 kind: Deployment

@@ -35,7 +35,7 @@ spec:
             capabilities: {drop: [ALL]}
           # A pod is a node (hpa/nodes.yaml): it asks for what the daemons leave of one, so that a second does not fit, and
           # has a slot for each CPU. Then a pod less is a node less; pods that share nodes leave holes on all of them
-          # when they go (docs/operate/scaling.md says why).
+          # when they go (hpa/README.md says why).
           resources:
             requests: {cpu: 3500m, memory: 12Gi}
             limits: {cpu: "4", memory: 12Gi}

@@ -15,7 +15,7 @@ WATERMARK = 0.6  # RabbitMQ blocks publishers when it uses this share of the mac
 QUEUE_COLUMNS = ("name", "messages_ready", "messages_unacknowledged", "consumers", "state")
 
 # Gateways declare lanes at any time. RabbitMQ 3.10 never elects a leader for a queue whose declaration a kill has
-# interrupted, and kill9() cannot see one that has no folder yet. See docs/operate/failure-modes.md.
+# interrupted, and kill9() cannot see one that has no folder yet. See docs/reference/known-faults.md.
 ELECT_LEADERS = """[catch ra:trigger_election({Name, node()}) || Queue <- rabbit_amqqueue:list(),
                     {Name, _} <- [amqqueue:get_pid(Queue)], ra_leaderboard:lookup_leader(Name) == undefined]."""
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A worker of release 0.3.0 counts as fitting (docs/operate/mixed-workers.md)."""
+"""A worker of release 0.3.0 counts as fitting (docs/reference/mixed-workers.md)."""
 
 import json
 

@@ -53,7 +53,7 @@ def test_the_rules_are_rules(promtool):
 
 
 def test_the_manual_makes_a_plain_rule_file():
-    command, = re.findall(r"^(sed .*) > ", (ROOT / "docs/operate/monitoring.md").read_text(), re.MULTILINE)
+    command, = re.findall(r"^(sed .*) > ", (ROOT / "docs/operate/dashboards.md").read_text(), re.MULTILINE)
     assert yaml.safe_load(subprocess.check_output(["sh", "-c", command], cwd=ROOT)) == rules()
 
 

@@ -95,7 +95,7 @@ def test_nothing_of_an_account_or_a_region_is_written_down():
 
 def test_the_cluster_autoscaler_may_what_it_is_documented_to_need():
     said = set(re.findall(r'"(\w+:\w+)"', text("identity.tf").partition("own_policies")[2].partition("logs = [")[0]))
-    described = (ROOT / "docs/operate/kubernetes.md").read_text().partition("**Pod Identity**")[2].partition("- **Operators**")[0]
+    described = (ROOT / "k8s/README.md").read_text().partition("**Pod Identity**")[2].partition("- **Operators**")[0]
     for name in ("AutoScalingGroups", "AutoScalingInstances", "LaunchConfigurations", "ScalingActivities", "Images",
                  "InstanceTypes", "LaunchTemplateVersions", "Nodegroup", "Tags"):
         assert name in described and any(one.endswith(f":Describe{name}") for one in said)

@@ -50,4 +50,4 @@ def test_the_manual_has_the_table_that_the_command_prints(tmp_path):
     """Without kubectl."""
     printed = subprocess.check_output([ROOT / "hpa/simulate", "--pools"], env={"PATH": str(tmp_path)}, text=True)
     table = "".join(f"# {line}\n" for line in printed.splitlines()[:2 + len(pools.CASES)])
-    assert f"hpa/simulate --pools\n{table}# ..." in (ROOT / "docs/operate/scaling.md").read_text()
+    assert f"hpa/simulate --pools\n{table}# ..." in (ROOT / "hpa/README.md").read_text()

@@ -11,7 +11,8 @@ from reader import Sandbox, why_unavailable
 
 ROOT = pathlib.Path(REPOSITORY)
 PAGES = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", ROOT / "SECURITY.md", *sorted(ROOT.glob("docs/**/*.md")),
-         *sorted(ROOT.glob("loadtest/*.md")), *sorted(ROOT.glob("examples/*/*.md"))]
+         *sorted(ROOT.glob("loadtest/*.md")), *sorted(ROOT.glob("examples/*/*.md")),
+         *sorted(ROOT.glob("deploy/*/README.md")), ROOT / "k8s/README.md", ROOT / "hpa/README.md"]
 BLOCKS = {str(page.relative_to(ROOT)): pages.blocks(page.read_text(encoding="utf-8")) for page in PAGES}
 
 

@@ -50,7 +50,8 @@ def test_every_setting_exists_and_is_read_there(path):
         assert name in known and known[name][0] in reader, f"{path.name}: {name}"
 
 
-@pytest.mark.parametrize("path", [ROOT / "docs" / "operate" / "machines.md", *sorted(ROLE.rglob("*.yml"))], ids=lambda path: path.name)
+@pytest.mark.parametrize("path", [ROOT / "docs" / "operate" / "machines.md", ROOT / "docs" / "operate" / "pools.md",
+                                  ROOT / "deploy" / "hosts" / "README.md", *sorted(ROLE.rglob("*.yml"))], ids=lambda path: path.name)
 def test_every_setting_that_is_written_about_exists(path):
     names = set(re.findall(r"MILLRACE_[A-Z_]+[A-Z]", path.read_text()))
     assert names <= set(settings()), path
@@ -104,7 +105,7 @@ def test_systemd_understands_the_unit(installed, unit):
 def test_the_playbook_installs_every_library_that_the_programs_load(installed):
     """Those that the C library's own packages and a listed library's dependencies do not bring."""
     listed = set(re.findall(r"^  - (\S+)$", (ROLE / "defaults" / "main.yml").read_text(), re.MULTILINE))
-    by_hand = (ROOT / "docs" / "operate" / "machines.md").read_text()
+    by_hand = (ROOT / "deploy" / "hosts" / "README.md").read_text()
     assert all(re.search(rf"\s{re.escape(package)}\s", by_hand) for package in listed)
     needed = set()
     for program in (installed / "bin").iterdir():

@@ -6,7 +6,8 @@ import re
 import pytest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
+PAGES = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md")), *sorted(ROOT.glob("deploy/*/README.md")),
+         ROOT / "k8s/README.md", ROOT / "hpa/README.md"]
 IDS = [str(page.relative_to(ROOT)) for page in PAGES]
 
 

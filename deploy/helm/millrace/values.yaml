@@ -52,7 +52,7 @@ workers:
     image: {memoryMax: 1536M}
     command: {memoryMax: 1024M}
     run: {memoryMax: 2560M}
-  pools: {} # further workers of the kind run, such as large: {slots: 2, memoryMax: 30G} (docs/operate/helm.md#pools)
+  pools: {} # further workers of the kind run, such as large: {slots: 2, memoryMax: 30G} (docs/reference/helm.md#pools)
 
 scaling:
   keda: true

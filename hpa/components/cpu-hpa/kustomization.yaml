@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # For clusters without KEDA: the plain autoscaler, on CPU. It sees no backlog, never goes to zero, and may pick busy
-# pods when it shrinks (docs/operate/scaling.md). In place of hpa/'s ScaledObjects, all of which it removes: with scaledjob,
+# pods when it shrinks (hpa/README.md). In place of hpa/'s ScaledObjects, all of which it removes: with scaledjob,
 # which removes one of them too, the build fails, as it should.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # New blobs go to the bucket of blob-bucket.env. The gateways keep the volume, and read older blobs from it
-# (docs/operate/kubernetes.md#buckets). Includes the component buckets.
+# (k8s/README.md#buckets). Includes the component buckets.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 components: [../buckets]

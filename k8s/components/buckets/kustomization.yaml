@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Jobs may read and write the s3:// prefixes that buckets.json lists (docs/operate/kubernetes.md#buckets). It goes on top
+# Jobs may read and write the s3:// prefixes that buckets.json lists (k8s/README.md#buckets). It goes on top
 # of an overlay, before https and any component of hpa/.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component

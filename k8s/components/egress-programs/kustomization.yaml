@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Lets commands and environments with "network": true reach the web
-# (docs/operate/kubernetes.md#connections-that-leave-the-cluster).
+# (k8s/README.md#connections-that-leave-the-cluster).
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources: [network.yaml]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# The pool "large", whose pods each fill a node of 16 CPUs and 128 GiB (docs/operate/kubernetes.md#pools). For another pool,
+# The pool "large", whose pods each fill a node of 16 CPUs and 128 GiB (k8s/README.md#pools). For another pool,
 # copy this folder and change the name and the numbers, as deploy/aws/render does. List it after programs or python and
 # after egress-programs, and before any component of hpa/.
 apiVersion: kustomize.config.k8s.io/v1alpha1

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # k3s on instances that deploy/ec2 makes: three servers for brokers, store and autoscalers, two gateways, a group of
-# workers. deploy/ec2/up fills ec2.env, names the images and applies; docs/operate/ec2.md says why it is as it is.
+# workers. deploy/ec2/up fills ec2.env, names the images and applies; deploy/ec2/README.md says why it is as it is.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # EKS: nodes of their own for workers, three RabbitMQs, keys, a network load balancer. First set eks.env, and below
-# where the images are. docs/operate/kubernetes.md has the whole way, and what must be in the cluster before.
+# where the images are. k8s/README.md has the whole way, and what must be in the cluster before.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Workers that differ: a job goes to a worker that fits it (docs/operate/mixed-workers.md)."""
+"""Workers that differ: a job goes to a worker that fits it (docs/reference/mixed-workers.md)."""
 
 import hashlib
 import itertools

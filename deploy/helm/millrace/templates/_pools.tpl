@@ -1,5 +1,5 @@
 {{/* SPDX-License-Identifier: Apache-2.0
-What follows from workers.pools (docs/operate/helm.md#pools). */}}
+What follows from workers.pools (docs/reference/helm.md#pools). */}}
 
 {{/* YAML: each pool by the name of its queue, with the values of the kind run that it does not replace. `pool` is its name. */}}
 {{- define "millrace.pools" }}

@@ -1,5 +1,5 @@
 {{- /* SPDX-License-Identifier: Apache-2.0
-A ScaledObject for each kind and pool, as in hpa/. docs/operate/scaling.md explains the fields. */ -}}
+A ScaledObject for each kind and pool, as in hpa/. hpa/README.md explains the fields. */ -}}
 {{- if .Values.scaling.keda }}
 {{- $usesFormula := include "millrace.usesFormula" . }}
 {{- $hasOwnCa := and .Values.tls.caSecret (not .Values.rabbitmq.embedded) -}}
