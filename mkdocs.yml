@@ -16,58 +16,60 @@ nav:
       - start/client.md
       - start/glossary.md
   - Guide:
-      - Submit:
-          - guide/http.md
-          - guide/python.md
-          - guide/python-libraries.md
-          - guide/map.md
-          - guide/buckets.md
-          - guide/uploads.md
-          - guide/results.md
       - Your programs:
+          - guide/sweeps.md
           - guide/programs.md
-          - guide/commands.md
+          - guide/in-place.md
           - guide/sending-files.md
           - guide/collecting-files.md
-          - guide/time-and-memory.md
           - guide/packages.md
+          - guide/time-and-memory.md
           - guide/failures.md
           - guide/checkpoints.md
+          - guide/commands.md
+      - Python and HTTP:
+          - guide/python.md
+          - guide/python-libraries.md
+          - guide/http.md
+          - guide/callbacks.md
+          - guide/uploads.md
+          - guide/results.md
       - Many jobs:
-          - guide/sweeps.md
-          - guide/in-place.md
+          - guide/map.md
+          - guide/buckets.md
           - guide/groups.md
           - guide/later.md
           - guide/schedules.md
-          - guide/callbacks.md
           - guide/place.md
       - Built-in kinds:
           - guide/matrix.md
           - guide/hash.md
           - guide/image.md
   - Operate:
-      - Deploy:
+      - Your own machines:
           - operate/local-fleet.md
           - operate/joining.md
-          - operate/machines.md
           - operate/leaving.md
+          - operate/machines.md
           - operate/pools.md
-          - operate/blob-bucket.md
+          - operate/builder.md
+      - Clusters:
           - operate/kubernetes.md
           - operate/helm.md
           - operate/scaling.md
+          - operate/load-test.md
           - operate/aws.md
           - operate/ec2.md
           - operate/cicd.md
-          - operate/capacity.md
-          - operate/load-test.md
-          - operate/builder.md
+      - Servers and data:
           - operate/redis.md
           - operate/backup.md
-      - Secure:
+          - operate/blob-bucket.md
+          - operate/capacity.md
+      - Security:
           - operate/keys.md
           - operate/tls.md
-      - Watch:
+      - Watching:
           - operate/page.md
           - operate/dashboards.md
           - operate/monitoring.md
@@ -75,72 +77,80 @@ nav:
           - operate/audit.md
           - operate/failure-modes.md
   - Reference:
-      - reference/guarantees.md
-      - reference/durability.md
-      - reference/limits.md
-      - reference/retention.md
-      - reference/memory.md
-      - reference/options.md
-      - reference/routes.md
-      - reference/cli.md
-      - reference/sweeps.md
-      - reference/map.md
-      - reference/programs.md
-      - reference/sandbox.md
-      - reference/environments.md
-      - reference/files.md
-      - reference/packages.md
-      - reference/python.md
-      - reference/api.md
-      - reference/groups.md
-      - reference/buckets.md
-      - reference/formats.md
-      - reference/settings.md
-      - reference/errors.md
-      - reference/events.md
-      - reference/metrics.md
-      - reference/compatibility.md
-      - reference/comparison.md
-      - reference/installation.md
-      - reference/upgrading.md
-      - reference/known-faults.md
-      - reference/kernels.md
-      - reference/protocol.md
-      - reference/kept-process.md
-      - reference/invitations.md
-      - reference/caches.md
-      - reference/disks.md
-      - reference/growth.md
-      - reference/power-cuts.md
-      - reference/lost-writes.md
-      - Operation:
+      - The product:
+          - reference/guarantees.md
+          - reference/limits.md
+          - reference/known-faults.md
+          - reference/comparison.md
+          - reference/installation.md
+          - reference/upgrading.md
+          - reference/compatibility.md
+          - reference/licences.md
+      - Generated lists:
+          - reference/options.md
+          - reference/routes.md
+          - reference/settings.md
+          - reference/errors.md
+          - reference/events.md
+          - reference/metrics.md
+      - Clients:
+          - reference/cli.md
+          - reference/sweeps.md
+          - reference/map.md
+          - reference/python.md
+          - reference/api.md
+          - reference/groups.md
+          - reference/buckets.md
+          - reference/formats.md
+          - reference/retention.md
+          - reference/protocol.md
+      - Programs:
+          - reference/programs.md
+          - reference/memory.md
+          - reference/files.md
+          - reference/packages.md
+          - reference/sandbox.md
+          - reference/environments.md
+          - reference/kept-process.md
+          - reference/kernels.md
+      - Workers:
           - reference/up-and-join.md
           - reference/leaving.md
           - reference/mixed-workers.md
           - reference/pools.md
           - reference/scaling.md
-          - reference/capacity.md
-          - reference/helm.md
-          - reference/blob-bucket.md
           - reference/builder.md
-          - reference/redis-nodes.md
+          - reference/caches.md
+      - Deployments:
+          - reference/helm.md
           - reference/workflows.md
+          - reference/redis-nodes.md
+          - reference/blob-bucket.md
+          - reference/capacity.md
+          - reference/growth.md
+      - Access:
           - reference/access.md
+          - reference/invitations.md
           - reference/fair-shares.md
           - reference/tls.md
+      - Monitoring:
           - reference/page.md
           - reference/activity.md
           - reference/queries.md
           - reference/logs.md
           - reference/audit.md
+      - Failures:
           - reference/outages.md
-      - reference/licences.md
+          - reference/durability.md
+          - reference/lost-writes.md
+          - reference/power-cuts.md
+          - reference/disks.md
   - Internals:
       - internals/design.md
       - internals/words.md
       - internals/delivery.md
       - internals/in-place.md
+      - internals/measurements.md
       - internals/reliability.md
       - internals/testing.md
-      - internals/measurements.md
       - internals/releasing.md

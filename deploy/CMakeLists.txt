@@ -1,4 +1,4 @@
-# Files for systemd. It finds them below the prefixes /usr and /usr/local; for others see docs/start/install.md.
+# Files for systemd. It finds them below the prefixes /usr and /usr/local; for others see docs/reference/installation.md.
 # The units contain the programs' absolute paths, and `cmake --install --prefix` may override the build's prefix, so the
 # units are generated at install time.
 install(CODE "

@@ -1,4 +1,4 @@
-# Packages: `cpack -G DEB` or `cpack -G TGZ` in the build folder. docs/start/install.md lists their contents.
+# Packages: `cpack -G DEB` or `cpack -G TGZ` in the build folder. docs/reference/installation.md lists their contents.
 set(MILLRACE_MAINTAINER "Millrace maintainers <maintainers@millrace.invalid>" CACHE STRING "The package's maintainer")
 # A package needs the libraries of the Debian release that built it. The ~ sorts its version below an official Debian
 # package, and the package for Debian 12 below that for Debian 13.

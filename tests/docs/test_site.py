@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""mkdocs builds the manual without a warning, and its navigation has every page."""
+"""mkdocs builds the manual without a warning, and its navigation and its index have every page."""
 import pathlib
 import re
 import shutil
@@ -33,6 +33,11 @@ def test_navigation__has_every_page_once():
     navigation = yaml.safe_load((ROOT / "mkdocs.yml").read_text(encoding="utf-8"))["nav"]
     pages = [str(page.relative_to(ROOT / "docs")) for page in (ROOT / "docs").rglob("*.md")]
     assert sorted(pages_in(navigation)) == sorted(pages)
+
+
+def test_index__links_to_every_page():
+    linked = re.findall(r"\]\(([^)#]+)", (ROOT / "docs" / "index.md").read_text(encoding="utf-8"))
+    assert {str(page.relative_to(ROOT / "docs")) for page in (ROOT / "docs").glob("*/*.md")} - set(linked) == set()
 
 
 def test_link__out_of_the_manual_becomes_a_path_in_the_repository(site):
