@@ -235,7 +235,8 @@ def test_the_schema_refuses_unknown_names_in_every_section_of_the_values():
 
 
 def test_the_values_in_the_manual_are_accepted():
-    text = "".join((ROOT / "docs" / page).read_text() for page in ("operate/helm.md", "operate/pools.md", "reference/helm.md"))
+    pages = ("operate/helm.md", "operate/pools.md", "reference/helm.md")
+    text = "".join((ROOT / "docs" / page).read_text() for page in pages)
     blocks = re.findall(r"```yaml\n(.*?)```", text, re.DOTALL)
     assert blocks
     for block in blocks:
