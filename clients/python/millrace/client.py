@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Client: submits jobs and manages blobs. See docs/guide/python.md, and docs/guide/http.md for the routes."""
+"""Client: submits jobs and manages blobs. See docs/guide/python.md, and docs/reference/routes.md for the routes."""
 from __future__ import annotations
 
 import math
@@ -75,7 +75,7 @@ class Client:
                     idempotency_key: str | None = None) -> list[Job]:
         """Submits jobs in batches of thousands per request.
 
-        jobs   dicts with the fields that docs/guide/http.md lists: kind, params, input, array ..
+        jobs   dicts with the fields that docs/reference/api.md lists: kind, params, input, array ..
         group  the group that all jobs join
 
         Refused names the first rejected job. The jobs before it, and some after it, were accepted. Correct the rest
@@ -167,7 +167,7 @@ class Client:
 
     def call(self, method: str, path: str, data: Data | None = None, /, *, headers: Mapping[str, str] | None = None,
              is_repeatable: bool | None = None, **parameters: Any) -> Answer:
-        """Sends any request of docs/guide/http.md. Raises for a status of 400 or above.
+        """Sends any request of docs/reference/routes.md. Raises for a status of 400 or above.
 
         is_repeatable   whether the request may be resent after a broken connection. Default: True for GET, HEAD, PUT
                         and requests with an Idempotency-Key

@@ -22,7 +22,7 @@ WRITTEN_BYTES = 16384  # the JSON that describes an output object is shorter
 class Job:
     """A job of the fleet. Objects with the same id are equal and hash alike.
 
-    record   the last record fetched (docs/guide/http.md); wait() and refresh() update it
+    record   the last record fetched (docs/reference/api.md); wait() and refresh() update it
     """
 
     def __init__(self, client: Client, record: dict[str, Any]) -> None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Submits jobs in batches of thousands per request: docs/guide/http.md, "Many jobs in one call"."""
+"""Submits jobs in batches of thousands per request: docs/reference/api.md, "Many jobs in one call"."""
 from __future__ import annotations
 
 import json

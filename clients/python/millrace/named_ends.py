@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Follows the ends of a named map's jobs until each index has its outcome (docs/guide/groups.md, "All results").
+"""Follows the ends of a named map's jobs until each index has its outcome (docs/reference/groups.md, "All results").
 
 A rerun replaces a completed job with one that has only the calls that raised, and the old job stays in the group. So an
 index has a chain of jobs: the last, and before it those that still hold the results of other calls.

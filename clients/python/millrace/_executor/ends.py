@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Follows the ends of a group's jobs on one connection: docs/guide/groups.md, "All results"."""
+"""Follows the ends of a group's jobs on one connection: docs/reference/groups.md, "All results"."""
 from __future__ import annotations
 
 import base64

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Sends requests to a fleet, with retries and failover to the next gateway where that is safe.
 
-The rules match the `millrace` program (docs/start/client.md). A lost connection or a 502, 503 or 504 is retried with
+The rules match the `millrace` program (docs/reference/cli.md). A lost connection or a 502, 503 or 504 is retried with
 exponential backoff or after Retry-After, for as long as patience.py allows. A 429 does not count as a failure: the
 request waits for the key's quota indefinitely.
 """

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Decides which files of an editable install stay out of the archive: hidden ones, and those that .gitignore lists.
 
-docs/guide/sending-files.md has the rules. The C client applies them to the modules that it sends with the program
+docs/reference/files.md has the rules. The C client applies them to the modules that it sends with the program
 (cli/program/editable.c).
 """
 from __future__ import annotations
