@@ -20,8 +20,8 @@ file(READ command/run/guard/warm.py warm_python HEX)
 string(REGEX REPLACE "(..)" "0x\\1," warm_python "${warm_python}")
 file(CONFIGURE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/warm_python.c CONTENT
     "extern const char warm_python[];\nconst char warm_python[] = {@warm_python@ 0};\n" @ONLY)
-add_library(kind_specs STATIC ${CMAKE_CURRENT_BINARY_DIR}/warm_python.c kind.c args.c batch.c bind.c decode.c media.c render.c hash/spec.c spin/spec.c
-    ${matrix_spec} ${image_spec} ${command_spec})
+add_library(kind_specs STATIC ${CMAKE_CURRENT_BINARY_DIR}/warm_python.c kind.c args.c batch.c bind.c decode.c media.c render.c unknown.c
+    hash/spec.c spin/spec.c ${matrix_spec} ${image_spec} ${command_spec})
 target_link_libraries(kind_specs PUBLIC ground PRIVATE PkgConfig::zlib)
 
 # For the runs of any program.

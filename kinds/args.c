@@ -13,6 +13,7 @@
 #include "common/numtext.h"
 #include "common/text.h"
 #include "kinds/kind.h"
+#include "kinds/unknown.h"
 
 #define INT_DIGITS_MAX 15 /* what a double, and so a row's bound, holds exactly */
 #define SHOWN_MAX 40      /* bytes of a refused value that the detail repeats */
@@ -151,6 +152,15 @@ static const struct param *find_rest(const struct kind_spec *kind, const char *n
 
 /* ---- values -------------------------------------------------------------- */
 
+static enum err refuse_name(const struct kind_spec *kind, const char *name, struct fault *why)
+{
+    struct spelling s = spelling_of(name, strlen(name));
+
+    fault_set(why, ERR_PARAM, "%s has no parameter '%.*s'", kind->name, SHOWN_MAX, name);
+    suggest_job_param(kind, &s, why);
+    return ERR_PARAM;
+}
+
 /* Row index of a name that may still be set, -1: it is one for the row that takes all others. */
 static enum err find_unset(const struct kind_spec *kind, const struct args *args, const char *name, int *at,
                            struct fault *why)
@@ -167,7 +177,7 @@ static enum err find_unset(const struct kind_spec *kind, const struct args *args
         return ERR_OK;
     }
     if (i < 0 && !taken)
-        return fault_set(why, ERR_PARAM, "%s has no parameter '%.*s'", kind->name, SHOWN_MAX, name);
+        return refuse_name(kind, name, why);
     if (taken || !isnan(args->real[i]))
         return fault_set(why, ERR_PARAM, "%s is given more than once", name);
     *at = i;

@@ -87,7 +87,7 @@ LAYERS = {
 }
 
 GROUND = r"common/((job|net|sys)/)?[a-z0-9_]+\.(h|def)"
-SPECS = r"kinds/(kind\.h|batch\.h|bind\.h|decode\.h|media\.h|render\.h|kinds\.def|programs\.def|command/spec/(list|sent|language|manifest|needs|variables|build|data|in_place)\.h)"
+SPECS = r"kinds/(kind\.h|batch\.h|bind\.h|decode\.h|media\.h|render\.h|unknown\.h|kinds\.def|programs\.def|command/spec/(list|sent|language|manifest|needs|variables|build|data|in_place)\.h)"
 S3 = r"common/s3/(s3|transfer|threads)\.h"
 VOUCHER = r"common/voucher/voucher\.h"
 # KIND is that of the file the rule is about: no kind knows another.

@@ -23,6 +23,7 @@
 #include "common/clock.h"
 #include "common/textfile.h"
 #include "common/ticker.h"
+#include "kinds/unknown.h"
 
 #define TICK_MS 200
 #define KEEPALIVE_MS 15000 /* then a comment is sent, so that proxies and the gateway notice dead clients */
@@ -457,7 +458,7 @@ static enum err read_filters(struct request *r, struct follower *f, struct fault
     if (!e)
         e = read_types(r, f, why);
     if (!e && kind && f->kind < 0)
-        e = fault_set(why, ERR_PARAM, "there is no kind '%.60s'", kind);
+        e = refuse_unknown_kind(kind, ERR_PARAM, why);
     if (!e && last && *last && (strlen(last) >= sizeof f->last_id || !parse_event_id(last, &f->after)))
         e = fault_set(why, ERR_PARAM, "Last-Event-ID must be the id of an event, not '%.60s'", last);
     if (!e && last)

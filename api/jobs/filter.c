@@ -9,6 +9,7 @@
 #include "api/http/query.h"
 #include "api/reply/job_error.h"
 #include "common/clock.h"
+#include "kinds/unknown.h"
 
 static enum err put_state(const char *name, struct buf *out, struct fault *why)
 {
@@ -24,7 +25,7 @@ static enum err put_state(const char *name, struct buf *out, struct fault *why)
 static enum err put_kind(const char *name, struct buf *out, struct fault *why)
 {
     buf_json(out, name);
-    return kind_find(name) < 0 ? fault_set(why, ERR_PARAM, "there is no kind '%.60s'", name) : ERR_OK;
+    return kind_find(name) < 0 ? refuse_unknown_kind(name, ERR_PARAM, why) : ERR_OK;
 }
 
 /* Need not be declared, since a removed pool may still have jobs. */

@@ -9,6 +9,7 @@
 #include "api/reply/errors.h"
 #include "common/clock.h"
 #include "common/log.h"
+#include "kinds/unknown.h"
 
 static void on_paused(void *ctx, const struct store_reply *reply)
 {
@@ -36,7 +37,7 @@ static void set_paused(struct request *r, bool is_paused)
     struct fault why;
 
     if (kind_find(kind) < 0)
-        fault_set(&why, ERR_NOT_FOUND, "there is no kind '%.60s'", kind);
+        refuse_unknown_kind(kind, ERR_NOT_FOUND, &why);
     else if (!query_only(r, &why)) {
         store_pause(store_held(request_gateway(r)->store), kind, is_paused, on_paused, r);
         return;

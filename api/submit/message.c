@@ -19,6 +19,7 @@
 #include "common/checksum.h"
 #include "common/clock.h"
 #include "kinds/command/spec/in_place.h"
+#include "kinds/unknown.h"
 
 #define ESTIMATE_US_MAX 1e15 /* 30 years; Lua counts exactly up to 9e15 */
 
@@ -26,7 +27,7 @@ static enum err set_kind(struct submit *s, const char *name, struct fault *why)
 {
     s->kind_id = kind_find(name);
     if (s->kind_id < 0)
-        return fault_set(why, ERR_NOT_FOUND, "there is no kind '%.60s'", name);
+        return refuse_unknown_kind(name, ERR_NOT_FOUND, why);
     s->kind = kinds[s->kind_id];
     s->args = xmalloc(sizeof *s->args);
     args_init(s->args);

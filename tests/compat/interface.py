@@ -90,7 +90,7 @@ class Gateway:
         with self._session.request(method, url, data=BODIES.get(call), timeout=60, stream=True) as answer:
             is_problem = answer.headers.get("Content-Type") == "application/problem+json"
             text = answer.text if is_problem else ""  # other responses may be endless streams
-        return answer.status_code, text.replace(f"'{name}'", "")
+        return answer.status_code, re.sub(r"; did you mean '\w+'\?", "", text.replace(f"'{name}'", ""))
 
     def described(self) -> Dict[str, List[str]]:
         """Returns call -> its query parameters, as /openapi.json lists them."""

@@ -11,6 +11,7 @@
 #include "common/str.h"
 #include "common/sys/quote.h"
 #include "kinds/command/spec/rows.h"
+#include "kinds/unknown.h"
 
 #define SHOWN_MAX 60 /* bytes of a refused value that the detail repeats */
 #define INPUT_NAME "input"
@@ -49,6 +50,17 @@ static enum err check_value(const struct command *c, const struct command_param 
                      SHOWN_MAX, value);
 }
 
+static enum err refuse_name(const struct command *c, const char *name, struct fault *why)
+{
+    struct spelling s = spelling_of(name, strlen(name));
+
+    for (const struct command_param *p = c->params; p < c->params + c->param_count; p++)
+        spelling_consider(&s, p->name);
+    fault_set(why, ERR_PARAM, "the command %s has no parameter '%.*s'", c->name, SHOWN_MAX, name);
+    suggest_job_param(&command_spec, &s, why);
+    return ERR_PARAM;
+}
+
 static enum err check_params(const struct command *c, const struct args *args, struct fault *why)
 {
     const struct command_param *p;
@@ -57,8 +69,7 @@ static enum err check_params(const struct command *c, const struct args *args, s
 
     for (size_t at = 0; !e && args_next_rest(args, &at, &name, &value);) {
         p = command_param_find(c, name);
-        e = p ? check_value(c, p, value, why)
-              : fault_set(why, ERR_PARAM, "the command %s has no parameter '%.*s'", c->name, SHOWN_MAX, name);
+        e = p ? check_value(c, p, value, why) : refuse_name(c, name, why);
     }
     for (p = c->params; !e && p < c->params + c->param_count; p++)
         if (!p->fallback && !args_rest(args, p->name))
