@@ -48,6 +48,7 @@ struct verb {
     const char          *name;
     const char          *operands;                   /* as the help shows them: "ID..." ; "" for none */
     const char          *summary;                    /* one line */
+    const char          *examples;                   /* command lines, each ends with \n */
     const char          *text;                       /* paragraphs for the man page, each ends with \n */
     const struct option *options;                    /* NULL: none of its own */
     int                  operands_min, operands_max; /* -1: any number */
@@ -65,12 +66,17 @@ struct verb {
 };
 
 #define VERB(name) extern const struct verb verb_##name;
+#define HEADING(text)
 #include "cli/verbs.def"
+#undef HEADING
 #undef VERB
 
 extern const struct option common_options[]; /* taken before the verb, too */
 
 const struct verb *verb_find(const struct verb *const *verbs, const char *name); /* NULL: there is none */
+
+/* Says in why that word is no verb, and which one was probably meant. Returns false. */
+bool verb_refuse(const struct verb *const *verbs, const char *word, struct fault *why);
 
 /* The word that chooses a subverb: "new" of "group new". */
 const char *subverb_word(const struct verb *subverb);
@@ -125,6 +131,6 @@ struct cli {
 };
 
 /* help.c */
-void help_print(FILE *to, const struct verb *const *verbs, const struct verb *verb); /* verb NULL: of the program */
+void help_print(FILE *to, const struct verb *verb); /* verb NULL: of the program */
 
 #endif

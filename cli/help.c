@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* help.c - what --help and the verb help print, from the tables. */
+#include <string.h>
+
 #include "cli/cli.h"
 
 static void print_options(FILE *to, const struct option *table)
@@ -13,14 +15,32 @@ static void print_options(FILE *to, const struct option *table)
     }
 }
 
-static void print_program(FILE *to, const struct verb *const *verbs)
+static void print_examples(FILE *to, const char *lines)
+{
+    fprintf(to, "\nExample%s:\n", strchr(lines, '\n')[1] ? "s" : "");
+    for (; *lines; lines = strchr(lines, '\n') + 1)
+        fprintf(to, "  %.*s\n", (int)strcspn(lines, "\n"), lines);
+}
+
+static void print_summary(FILE *to, const struct verb *verb)
+{
+    if (!verb->is_hidden)
+        fprintf(to, "  %-13s %s\n", verb->name, verb->summary);
+}
+
+static void print_program(FILE *to)
 {
     fputs("usage: millrace [OPTION...] VERB [OPERAND...]\n\n"
-          "The client of a Millrace gateway. `millrace help VERB` says more about one.\n\n",
+          "Runs jobs on a fleet of workers. `millrace help VERB` shows a verb's options and an example.\n",
           to);
-    for (const struct verb *const *v = verbs; *v; v++)
-        if (!(*v)->is_hidden)
-            fprintf(to, "  %-12s %-24s %s\n", (*v)->name, (*v)->operands, (*v)->summary);
+    print_examples(to, "millrace up --detach\n"
+                       "millrace sweep --name squares -- expr {1} '*' {1} ::: 1 2 3\n"
+                       "millrace status squares\n");
+#define HEADING(text) fputs("\n" text ":\n", to);
+#define VERB(name) print_summary(to, &verb_##name);
+#include "cli/verbs.def"
+#undef VERB
+#undef HEADING
     fputs("\nWith every verb, before or behind it:\n", to);
     print_options(to, common_options);
     fputs("\nExit status:\n", to);
@@ -33,6 +53,7 @@ static void print_verb(FILE *to, const struct verb *verb)
 {
     fprintf(to, "usage: millrace %s%s%s%s\n\n%s.\n", verb->name, verb->options ? " [OPTION...]" : "",
             *verb->operands ? " " : "", verb->operands, verb->summary);
+    print_examples(to, verb->examples);
     if (verb->text)
         fprintf(to, "\n%s", verb->text);
     fputs("\n", to);
@@ -47,10 +68,10 @@ static void print_subverbs(FILE *to, const struct verb *verb)
     fprintf(to, "\n`millrace help %s %s` says more about one.\n\n", verb->name, subverb_word(verb->subverbs));
 }
 
-void help_print(FILE *to, const struct verb *const *verbs, const struct verb *verb)
+void help_print(FILE *to, const struct verb *verb)
 {
     if (!verb) {
-        print_program(to, verbs);
+        print_program(to);
         return;
     }
     print_verb(to, verb);
@@ -64,12 +85,13 @@ static enum outcome run(struct cli *cli)
 {
     const char *const *words = cli->line.operands;
     const struct verb *verb = words[0] ? verb_find(cli->line.verbs, words[0]) : NULL;
+    struct fault       why;
 
-    if (words[0] && !verb)
-        return give_up(EXIT_USAGE, "'%.40s' is no verb; see millrace help", words[0]);
+    if (words[0] && !verb && !verb_refuse(cli->line.verbs, words[0], &why))
+        return give_up(EXIT_USAGE, "%s", why.detail);
     if (verb && words[1] && !(verb = subverb_find(verb, words[1])))
         return give_up(EXIT_USAGE, "'%s %.40s' is no verb; see millrace help %s", words[0], words[1], words[0]);
-    help_print(stdout, cli->line.verbs, verb);
+    help_print(stdout, verb);
     return EXIT_OK;
 }
 
@@ -77,6 +99,8 @@ const struct verb verb_help = {
     .name = "help",
     .operands = "[VERB]",
     .summary = "Say what the program, or a verb, does and takes",
+    .examples = "millrace help sweep\n"
+                "millrace help group new\n",
     .operands_max = 2,
     .completes = OPERAND_VERB,
     .is_offline = true,

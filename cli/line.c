@@ -11,6 +11,7 @@
 #include "cli/cli.h"
 #include "common/amount.h"
 #include "common/buf.h"
+#include "common/spelling.h"
 #include "common/str.h"
 
 const struct option common_options[] = {
@@ -143,20 +144,39 @@ static bool take_option(struct parser *p, int option, const char *value, struct 
     return keep(p->line, option, value, why);
 }
 
+/* Returns the name of the option that word, such as "--wiht=x", probably means, or NULL. */
+static const char *guess_option(const struct verb *verb, const char *word)
+{
+    const char     *name = word + strspn(word, "-");
+    struct spelling s = spelling_of(name, strcspn(name, "="));
+
+    for (const struct option *o = verb ? verb->options : NULL; o && o->name; o++)
+        spelling_consider(&s, o->name);
+    for (const struct option *o = common_options; o->name && !(verb && verb->is_launcher); o++)
+        spelling_consider(&s, o->name);
+    return s.best;
+}
+
 /* The message omits a value after "=", which may be a secret. */
 static bool refuse_option(struct line *line, const char *word, struct fault *why)
 {
-    int len = strcspn(word, "=") < 40 ? (int)strcspn(word, "=") : 40;
+    const struct verb *verb = line->verb;
+    const char        *meant = guess_option(verb, word);
+    int                len = strcspn(word, "=") < 40 ? (int)strcspn(word, "=") : 40;
+    struct buf         advice = {0};
 
     line->unknown_option = word;
-    if (line->verb && line->verb->takes_program && line->operand_count)
-        fault_set(why, ERR_PARAM, "'%.*s' is no option of '%s'; a program and its options come after \"--\"", len, word,
-                  line->verb->name);
-    else if (line->verb)
-        fault_set(why, ERR_PARAM, "'%.*s' is no option of '%s'; see millrace help %s", len, word, line->verb->name,
-                  line->verb->name);
+    if (!verb)
+        buf_text(&advice, "those of a verb come behind it");
+    else if (verb->takes_program && line->operand_count)
+        buf_text(&advice, "a program and its options come after \"--\"");
     else
-        fault_set(why, ERR_PARAM, "'%.*s' is no option of millrace; those of a verb come behind it", len, word);
+        buf_printf(&advice, "see millrace help %s", verb->name);
+    if (meant)
+        buf_printf(&advice, ". Did you mean '--%s'?", meant);
+    fault_set(why, ERR_PARAM, verb ? "'%.*s' is no option of '%s'; %.*s" : "'%.*s' is no option of %s; %.*s", len, word,
+              verb ? verb->name : "millrace", (int)advice.len, advice.data);
+    buf_free(&advice);
     return false;
 }
 
@@ -200,24 +220,49 @@ const struct verb *subverb_find(const struct verb *verb, const char *word)
     return NULL;
 }
 
-/* Suggests a verb that begins like the word, as for "groups" or "env". */
-static bool refuse_verb(const struct verb *const *verbs, const char *word, struct fault *why)
+/* Returns our word for what other programs call so; else word itself. */
+static const char *translate(const char *word)
 {
-    for (; *verbs && strlen(word) > 2; verbs++)
-        if (!(*verbs)->is_hidden && !strncmp((*verbs)->name, word, strnlen(word, strlen((*verbs)->name))))
-            return fault_set(why, ERR_PARAM, "'%.40s' is no verb; did you mean '%s'? See millrace help", word,
-                             (*verbs)->name) == ERR_OK;
+    static const char *const words[][2] = {{"list", "ls"},     {"ps", "ls"},     {"queue", "ls"},   {"kill", "cancel"},
+                                           {"start", "up"},    {"stop", "down"}, {"exec", "run"},   {"info", "status"},
+                                           {"create", "new"},  {"add", "new"},   {"delete", "rm"},  {"remove", "rm"}};
+
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+        if (!strcmp(word, words[i][0]))
+            return words[i][1];
+    return word;
+}
+
+bool verb_refuse(const struct verb *const *verbs, const char *word, struct fault *why)
+{
+    const struct verb *translated = verb_find(verbs, translate(word));
+    struct spelling    s = spelling_of(word, strlen(word));
+
+    for (; *verbs; verbs++)
+        if (!(*verbs)->is_hidden)
+            spelling_consider(&s, (*verbs)->name);
+    if (translated || s.best)
+        return fault_set(why, ERR_PARAM, "'%.40s' is no verb; did you mean '%s'? See millrace help", word,
+                         translated ? translated->name : s.best) == ERR_OK;
     return fault_set(why, ERR_PARAM, "'%.40s' is no verb; see millrace help", word) == ERR_OK;
 }
 
-static bool refuse_subverb(const struct verb *verb, struct fault *why)
+/* word: what stands in the subverb's place, or "". */
+static bool refuse_subverb(const struct verb *verb, const char *word, struct fault *why)
 {
-    struct buf words = {0};
+    const struct verb *translated = subverb_find(verb, translate(word));
+    struct spelling    s = spelling_of(word, strlen(word));
+    struct buf         text = {0};
 
-    for (const struct verb *sub = verb->subverbs; sub->name; sub++)
-        buf_printf(&words, "%s'%s'", !words.len ? "" : sub[1].name ? ", " : " or ", subverb_word(sub));
-    fault_set(why, ERR_PARAM, "'%s' is followed by %s; see millrace help %s", verb->name, words.data, verb->name);
-    buf_free(&words);
+    for (const struct verb *sub = verb->subverbs; sub->name; sub++) {
+        buf_printf(&text, "%s'%s'", !text.len ? "" : sub[1].name ? ", " : " or ", subverb_word(sub));
+        spelling_consider(&s, subverb_word(sub));
+    }
+    buf_printf(&text, "; see millrace help %s", verb->name);
+    if (translated || s.best)
+        buf_printf(&text, ". Did you mean '%s'?", translated ? subverb_word(translated) : s.best);
+    fault_set(why, ERR_PARAM, "'%s' is followed by %s", verb->name, text.data);
+    buf_free(&text);
     return false;
 }
 
@@ -231,7 +276,7 @@ static bool take_operand(struct parser *p, const char *word, struct fault *why)
         return true;
     }
     line->verb = verb ? subverb_find(verb, word) : verb_find(line->verbs, word);
-    return line->verb || (verb ? refuse_subverb(verb, why) : refuse_verb(line->verbs, word, why));
+    return line->verb || (verb ? refuse_subverb(verb, word, why) : verb_refuse(line->verbs, word, why));
 }
 
 /* ---- the line -------------------------------------------------------------------- */
@@ -243,7 +288,7 @@ static bool check_operands(const struct line *line, struct fault *why)
     if (!verb || line_has(line, OPTION_HELP) || line_has(line, OPTION_VERSION))
         return true;
     if (verb->subverbs)
-        return refuse_subverb(verb, why);
+        return refuse_subverb(verb, "", why);
     if (line->operand_count >= verb->operands_min &&
         (verb->operands_max < 0 || line->operand_count <= verb->operands_max))
         return true;

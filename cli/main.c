@@ -20,7 +20,9 @@
 
 static const struct verb *const verbs[] = {
 #define VERB(name) &verb_##name,
+#define HEADING(text)
 #include "cli/verbs.def"
+#undef HEADING
 #undef VERB
     NULL,
 };
@@ -126,11 +128,11 @@ static enum outcome run(struct cli *cli)
         return EXIT_OK;
     }
     if (line_has(&cli->line, OPTION_HELP)) {
-        help_print(stdout, verbs, verb);
+        help_print(stdout, verb);
         return EXIT_OK;
     }
     if (!verb) {
-        help_print(stderr, verbs, NULL);
+        help_print(stderr, NULL);
         return EXIT_USAGE;
     }
     line_warn_of_repeats(&cli->line);

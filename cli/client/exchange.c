@@ -546,11 +546,13 @@ static bool judge_proxy(struct exchange *x, const char *url)
 
 static bool is_repeatable(const struct transfer *t) { return !strcmp(t->method, "GET") || t->idempotency; }
 
-/* What to do about a handshake that has failed; else "". */
-static const char *advice_of(struct exchange *x, CURLcode code)
+/* What to do about a connection or handshake that has failed; else "". */
+static const char *advice_of(struct exchange *x, CURLcode code, const char *url)
 {
     long verdict = 0; /* of OpenSSL, X509_V_ERR_..; curl checks the name itself, and then leaves 0 or 1 */
 
+    if (code == CURLE_COULDNT_CONNECT && !x->proxy && (strstr(url, "//127.0.0.1:") || strstr(url, "//localhost:")))
+        return "; `millrace up` starts a fleet on this machine, and MILLRACE_URL names another";
     if (code == CURLE_SSL_CONNECT_ERROR && !x->authority)
         return "; if the gateway runs without TLS, as after a plain `up`, use http://";
     curl_easy_getinfo(x->easy, CURLINFO_SSL_VERIFYRESULT, &verdict);
@@ -585,7 +587,7 @@ static enum verdict judge_break(struct exchange *x, CURLcode code, const char *u
     else
         set_outcome(t, code == CURLE_SSL_CACERT_BADFILE ? EXIT_LOCAL : EXIT_AWAY, "%s%s: %s%s", url,
                     x->proxy ? " through MILLRACE_PROXY" : "", x->error[0] ? x->error : curl_easy_strerror(code),
-                    advice_of(x, code));
+                    advice_of(x, code, url));
     if (x->is_too_long || code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE ||
         code == CURLE_URL_MALFORMAT || code == CURLE_UNSUPPORTED_PROTOCOL)
         return VERDICT_END;

@@ -576,6 +576,8 @@ const struct verb verb_map = {
     .name = "map",
     .operands = "DATASET OUTPUT [-- PROGRAM ARGUMENT...]",
     .summary = "Do the same with every file of a folder or bucket",
+    .examples = "millrace map photos small --ops scale:0.5\n"
+                "millrace map logs packed -- gzip -c {in}\n",
     .text = "Each file below DATASET becomes one job; its result is written into OUTPUT under the same relative\n"
             "name, with the extension of the result's type, when it is whole. Hidden files, and links to\n"
             "folders, are left out, and with --ops Thumbs.db and desktop.ini. What is done is said by --ops (images),\n"

@@ -303,6 +303,7 @@ const struct verb verb_place = {
     .name = "place",
     .operands = "",
     .summary = "Make Kubernetes Jobs that prefer the nodes with most room for them",
+    .examples = "millrace place --file jobs.json --explain\n",
     .text =
         "Reads a list of jobs, each with a name, an image and what CPU and memory it wants. Nodes are ranked by free\n"
         "CPU when the jobs want a core or more for every 4 GB, else by free memory. The Jobs, printed as a List\n"

@@ -126,6 +126,14 @@ enum outcome job_spec_read(struct cli *cli, struct job_spec *spec)
     return is_program ? add_program(cli, spec) : EXIT_OK;
 }
 
+void job_spec_explain_refusal(const struct line *line)
+{
+    if (line->program == line->operands && *line->program && !has_program(line))
+        complain("'%.60s' was taken for a kind; for a program of that name use `millrace run -- %.60s`, or here the "
+                 "kind run with an arg= for each word",
+                 *line->program, *line->program);
+}
+
 void job_spec_free(struct job_spec *spec)
 {
     while (spec->count)

@@ -44,4 +44,7 @@ const char *job_spec_type(const struct line *line, const char *file);
 /* After program_send: warns of shell operators, what a job will lack, and the ::: that only `sweep` expands. */
 void job_spec_warn(struct cli *cli, const struct sent_program *program);
 
+/* After the gateway has refused the job: if the word after "--" was read as a KIND, says how to run it as a program. */
+void job_spec_explain_refusal(const struct line *line);
+
 #endif

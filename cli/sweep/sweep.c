@@ -197,9 +197,9 @@ const struct verb verb_sweep = {
     .name = "sweep",
     .operands = "-- PROGRAM ARGUMENT... [::: VALUE...]...",
     .summary = "Run a local program once for each set of arguments",
+    .examples = "millrace sweep --name fits --with . -- python3 fit.py {1} {2} ::: 1 2 ::: a b\n",
     .text = "Each \":::\" starts a list of values, and every combination is a run. {1} in an argument stands for the\n"
-            "value of the first list, {2} for that of the second:\n"
-            "millrace sweep --with . -- python3 fit.py {1} {2} ::: 1 2 ::: a b\n"
+            "value of the first list, {2} for that of the second.\n"
             "With --params, {NAME} stands for the column NAME. Without lists, --params and --array, each line of the\n"
             "standard input is a run. A value stays one word, also in a shell line.\n"
             "As in GNU parallel, \":::: FILE\" is a list of lines, \":::+\" pairs a list with the one before, and\n"

@@ -51,6 +51,7 @@ const struct verb verb_accounts = {
     .name = "accounts",
     .operands = "",
     .summary = "Show the jobs, CPU time, slot time and bytes that each sender has used",
+    .examples = "millrace accounts --period 2027-01\n",
     .text = "A key with the role submit sees only its own account. Jobs without a sender are not counted.\n",
     .options = options,
     .run = run,

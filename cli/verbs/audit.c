@@ -62,6 +62,7 @@ const struct verb verb_audit = {
     .name = "audit",
     .operands = "",
     .summary = "Check that every accepted job is accounted for",
+    .examples = "millrace audit\n",
     .text =
         "The gateway counts: accepted jobs are those pending, in progress, retrying, completed, failed and cancelled\n"
         "together, and each that has not ended is backed by a message, an outbox entry or a lease. What is not is\n"

@@ -26,6 +26,8 @@ const struct verb verb_cancel = {
     .name = "cancel",
     .operands = "[ID...]",
     .summary = "Cancel jobs, queued or running",
+    .examples = "millrace cancel fits\n"
+                "millrace cancel --state pending --since 10m\n",
     .text = "One that has ended is refused (3). With options all that fit and have not ended are cancelled.\n"
             "An ID may also be the name or id of a group, which is closed, and its jobs are cancelled.\n",
     .options = options,

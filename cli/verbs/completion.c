@@ -328,6 +328,7 @@ const struct verb verb_completion = {
     .name = "completion",
     .operands = "bash|zsh|fish",
     .summary = "Print a script that teaches the shell to complete",
+    .examples = "millrace completion fish > ~/.config/fish/completions/millrace.fish\n",
     .text =
         "For bash: source <(millrace completion bash). For zsh put it as _millrace into a folder of $fpath, for fish\n"
         "as millrace.fish into ~/.config/fish/completions.\n",

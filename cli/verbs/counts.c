@@ -57,6 +57,7 @@ const struct verb verb_counts = {
     .name = "counts",
     .operands = "",
     .summary = "Count jobs by state, and the failed ones by cause",
+    .examples = "millrace counts --group fits\n",
     .text = "It counts the jobs that `millrace ls` lists with the same options.\n",
     .options = options,
     .run = run,

@@ -52,10 +52,15 @@ static enum outcome replay(struct cli *cli, const char *id)
 static enum outcome replay_all(struct cli *cli) { return for_each_operand(cli, 0, replay); }
 
 static const struct verb subverbs[] = {
-    {.name = "dead ls", .operands = "", .summary = "List the messages that no worker could run", .run = list},
+    {.name = "dead ls",
+     .operands = "",
+     .summary = "List the messages that no worker could run",
+     .examples = "millrace dead ls\n",
+     .run = list},
     {.name = "dead replay",
      .operands = "ID...",
      .summary = "Send messages to the queue of their kind once more, as they were",
+     .examples = "millrace dead replay \"$id\"\n",
      .operands_min = 1,
      .operands_max = -1,
      .run = replay_all},
@@ -66,5 +71,6 @@ const struct verb verb_dead = {
     .name = "dead",
     .operands = "ls|replay",
     .summary = "List messages that could not be run, or let them run again",
+    .examples = "millrace dead ls\n",
     .subverbs = subverbs,
 };

@@ -13,6 +13,7 @@ const struct verb verb_discard = {
     .name = "discard",
     .operands = "JOB...",
     .summary = "Delete the results of jobs, and keep their records",
+    .examples = "millrace discard \"$id\"\n",
     .text = "`millrace forget` deletes both, also for a whole group.\n",
     .operands_min = 1,
     .operands_max = -1,

@@ -194,6 +194,7 @@ const struct verb verb_drain = {
     .name = "drain",
     .operands = "HOST",
     .summary = "Let the workers of a host finish their jobs and exit",
+    .examples = "millrace drain --wait node7\n",
     .text = "HOST is a name that `millrace workers` shows. The command returns when its workers take no new jobs.\n"
             "Running jobs continue up to their own time limits. A drain cannot be undone, but a worker that starts\n"
             "there later serves as usual. The exit status is 3 if a worker is too old to drain, and 1 if one\n"

@@ -62,6 +62,7 @@ const struct verb verb_environments = {
     .name = "environments",
     .operands = "",
     .summary = "List the environments in which programs can run",
+    .examples = "millrace environments\n",
     .text = "--env chooses one by its name; the first is the default. ALLOWED says whether your key may use it.\n"
             "A virtual environment for --packages must match the Python version and the PLATFORM. BUILDS says\n"
             "whether the fleet can build packages from a list such as requirements.txt.\n",

@@ -11,6 +11,7 @@ const struct verb verb_forget = {
     .name = "forget",
     .operands = "",
     .summary = "Delete ended jobs with their results",
+    .examples = "millrace forget --group fits\n",
     .text = "The options select the jobs. Jobs that have not ended are kept.\n",
     .options = options,
     .prunes = true,

@@ -57,6 +57,7 @@ const struct verb verb_hash = {
     .name = "hash",
     .operands = "FILE",
     .summary = "Apply SHA-512 to a file, many times over",
+    .examples = "millrace hash --iterations 1000 photo.jpg\n",
     .text = "Prints the last digest in hex. FILE may be - for stdin, or s3://BUCKET/KEY. It may have 16 MiB, or\n"
             "MILLRACE_INLINE_MAX (256 KiB) if the fleet has no MILLRACE_BLOB_DIR.\n",
     .options = options,

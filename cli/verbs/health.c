@@ -25,6 +25,7 @@ const struct verb verb_health = {
     .name = "health",
     .operands = "",
     .summary = "Check that the gateway accepts jobs",
+    .examples = "millrace health --patience 1m\n",
     .text = "It needs no key. The exit status is 4 if the gateway is not ready within --patience.\n"
             "While it holds requests in a short outage of Redis, it is ready, with the warning store-down.\n",
     .run = run,

@@ -107,6 +107,7 @@ const struct verb verb_history = {
     .name = "history",
     .operands = "",
     .summary = "Show workers and jobs over the past hours",
+    .examples = "millrace history --since 6h\n",
     .text =
         "WORKERS, SLOTS, BUSY and PENDING are means over a row's time, the others are sums. A dash means that nothing\n"
         "was recorded. --json prints every interval and kind, for whole hours.\n",

@@ -191,6 +191,7 @@ static const struct verb subverbs[] = {
     {.name = "key new",
      .operands = "NAME",
      .summary = "Print a new key, and below it the line for the gateway's key file",
+     .examples = "millrace key new ann --append keys.txt\n",
      .text = "NAME is the sender of the key's jobs. The line has only the key's SHA-256, so a lost key cannot be "
              "recovered.\n"
              "Limits such as :rate=100/s can be added to the line. To revoke the key, remove its line.\n",
@@ -206,6 +207,7 @@ const struct verb verb_key = {
     .name = "key",
     .operands = "new",
     .summary = "Make an API key",
+    .examples = "millrace key new ann\n",
     .text = "It calls no gateway. A gateway accepts the key about a second after its key file has the line.\n",
     .subverbs = subverbs,
 };

@@ -119,6 +119,7 @@ const struct verb verb_up = {
     .name = "up",
     .operands = "",
     .summary = "Start a fleet on this machine",
+    .examples = "millrace up --detach\n",
     .text = "Starts a private RabbitMQ and Redis, a gateway and a worker, as this user, and runs until Ctrl-C. "
             "The next start on the same data folder continues the jobs. The daemons read their settings from the "
             "environment. The exit status is 1 if the fleet cannot start.\n",
@@ -137,6 +138,7 @@ const struct verb verb_down = {
     .name = "down",
     .operands = "",
     .summary = "Stop the fleet that up has started",
+    .examples = "millrace down\n",
     .text = "Running jobs get MILLRACE_GRACE_SECONDS to finish. The others stay in the data folder.\n",
     .options = down_options,
     .is_offline = true,
@@ -161,6 +163,7 @@ const struct verb verb_join = {
     .name = "join",
     .operands = "[URL]",
     .summary = "Run a worker for the fleet of another machine",
+    .examples = "millrace join --token @token\n",
     .text = "Joins a fleet that was started with up --share, and runs in the foreground until it leaves. "
             "URL chooses one of the token's hosts. The exit status is 1 if it cannot join.\n",
     .options = join_options,
@@ -181,6 +184,7 @@ const struct verb verb_invite = {
     .name = "invite",
     .operands = "[NAME]",
     .summary = "Let a colleague use your shared fleet",
+    .examples = "millrace invite ann\n",
     .text = "Writes NAME.invitation, with a key, the fleet's addresses and its authority. The colleague sets "
             "MILLRACE_API_KEY=@FILE, and can run sandboxed jobs at once. Repeating it keeps the key. "
             "Without NAME it lists who is invited. The exit status is 1 if it fails.\n",

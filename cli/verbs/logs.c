@@ -200,6 +200,7 @@ const struct verb verb_logs = {
     .name = "logs",
     .operands = "ID",
     .summary = "Show what the program of a job prints",
+    .examples = "millrace logs --follow fits\n",
     .text = "Shows the standard output and standard error of a command, while it runs or afterwards. On a terminal,\n"
             "control characters appear as \"?\". New attempts and gaps are reported on standard error. The exit\n"
             "status tells whether the output could be read, not how the job ended.\n"

@@ -109,6 +109,7 @@ const struct verb verb_ls = {
     .name = "ls",
     .operands = "",
     .summary = "List jobs, the newest first",
+    .examples = "millrace ls --state failed --since 1h\n",
     .text =
         "COMMAND is the command line of a program, or the parameters of another kind; then the name of the input or\n"
         "the label in parentheses. The middle of a long one is left out. --json prints whole records, one a line.\n"

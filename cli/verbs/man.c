@@ -23,6 +23,9 @@ static void put_verb(const struct verb *v)
     puts(".");
     if (v->text)
         man_text(v->text);
+    puts(".PP\n.RS\n.nf");
+    man_text(v->examples);
+    puts(".fi\n.RE");
     if (v->options)
         put_options(v->options);
 }
@@ -70,6 +73,7 @@ const struct verb verb_man = {
     .name = "man",
     .operands = "",
     .summary = "Print the manual page in the format of man",
+    .examples = "millrace man | man -l -\n",
     .is_offline = true,
     .is_hidden = true,
     .run = run,

@@ -114,6 +114,7 @@ const struct verb verb_matmul = {
     .name = "matmul",
     .operands = "A B",
     .summary = "Multiply two matrices in NumPy files or tables",
+    .examples = "millrace matmul A.npy B.npy --out C.npy\n",
     .text =
         "Each is a .npy file, or a table as CSV, TSV or text with a row in each line. Both are sent as they lie; the\n"
         "product is waited for and written to the file of -o, which appears when it is whole. With --json the job's\n"

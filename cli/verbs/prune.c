@@ -12,6 +12,7 @@ const struct verb verb_prune = {
     .name = "prune",
     .operands = "",
     .summary = "Remove the private files of jobs in place that can no longer be retried",
+    .examples = "millrace prune\n",
     .text = "",
     .is_hidden = true,
     .run = run,

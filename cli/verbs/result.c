@@ -63,6 +63,7 @@ const struct verb verb_result = {
     .name = "result",
     .operands = "ID",
     .summary = "Fetch the result of a job",
+    .examples = "millrace result --wait --out digest.txt \"$id\"\n",
     .text =
         "It goes to stdout, or with -o into a file, which appears under its name when it is whole. A download that\n"
         "breaks off goes on where it was. A job that has not completed is refused (3), or with -w waited for.\n"

@@ -38,6 +38,7 @@ const struct verb verb_results = {
     .name = "results",
     .operands = "GROUP",
     .summary = "Fetch all results of a sweep or another group, in order",
+    .examples = "millrace results fits --csv > fits.csv\n",
     .text =
         "GROUP is a name or an id. The results go to stdout, one after the other, in the order of the arguments of\n"
         "a sweep or else of the submits. Failed jobs are listed on stderr. The exit status is 1 unless every job\n"

@@ -340,6 +340,8 @@ const struct verb verb_retry = {
     .name = "retry",
     .operands = "[ID...]",
     .summary = "Run failed jobs again, also with other code or limits",
+    .examples = "millrace retry fits --with .\n"
+                "millrace retry fits --param memory=12G\n",
     .text = "A job that has not failed is refused (3), as is one whose input is no longer kept. With options, or the\n"
             "name or id of a group, all failed jobs that fit are retried.\n"
             "\n"

@@ -148,6 +148,8 @@ const struct verb verb_run = {
     .name = "run",
     .operands = "-- PROGRAM ARGUMENT...",
     .summary = "Run a local program on the fleet",
+    .examples = "millrace run --with fit.py -- python3 fit.py 42\n"
+                "millrace run --with . --packages requirements.txt --collect . -- python3 plot.py\n",
     .text =
         "--with names the files and folders that the program needs; they are sent if the fleet lacks them. A folder's\n"
         "own .gitignore files apply, and for \".\" also those above it; one line counts what is left out.\n"

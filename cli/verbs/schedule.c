@@ -71,6 +71,8 @@ static enum outcome run_new(struct cli *cli)
         o = job_spec_line(&cli->line, &spec, &job);
     if (!o)
         o = create(cli, job);
+    if (o == EXIT_REFUSED)
+        job_spec_explain_refusal(&cli->line);
     json_decref(job);
     job_spec_free(&spec);
     return o;
@@ -256,24 +258,43 @@ static const struct verb subverbs[] = {
     {.name = "schedule ls",
      .operands = "",
      .summary = "List schedules, the next due first, with the outcome of the last job",
+     .examples = "millrace schedule ls\n",
      .run = run_ls},
     {.name = "schedule new",
      .operands = "[KIND] [NAME=VALUE...] [-- PROGRAM ARGUMENT...]",
      .summary = "Create a schedule, and print its id",
-     .text = "The job is given as for `millrace submit`. Its input, files, packages and variables are read now, once:\n"
-             "millrace schedule new --name nightly --cron '0 3 * * *' --with . -- python3 report.py\n",
+     .examples = "millrace schedule new --name nightly --cron '0 3 * * *' --with . -- python3 report.py\n",
+     .text =
+         "The job is given as for `millrace submit`. Its input, files, packages and variables are read now, once.\n",
      .options = new_options,
      .operands_max = -1,
      .takes_program = true,
      .run = run_new},
-    {.name = "schedule show", ONE_SCHEDULE, .summary = "Show a schedule", .run = run_show},
-    {.name = "schedule run", ONE_SCHEDULE, .summary = "Submit its job now, and print the job's id", .run = run_now},
-    {.name = "schedule pause", SCHEDULES, .summary = "Submit no jobs until it is resumed", .run = run_pause},
+    {.name = "schedule show",
+     ONE_SCHEDULE,
+     .summary = "Show a schedule",
+     .examples = "millrace schedule show nightly\n",
+     .run = run_show},
+    {.name = "schedule run",
+     ONE_SCHEDULE,
+     .summary = "Submit its job now, and print the job's id",
+     .examples = "millrace schedule run nightly\n",
+     .run = run_now},
+    {.name = "schedule pause",
+     SCHEDULES,
+     .summary = "Submit no jobs until it is resumed",
+     .examples = "millrace schedule pause nightly\n",
+     .run = run_pause},
     {.name = "schedule resume",
      SCHEDULES,
      .summary = "End a pause; the times during it are skipped",
+     .examples = "millrace schedule resume nightly\n",
      .run = run_resume},
-    {.name = "schedule rm", SCHEDULES, .summary = "Delete schedules; their jobs stay", .run = run_rm},
+    {.name = "schedule rm",
+     SCHEDULES,
+     .summary = "Delete schedules; their jobs stay",
+     .examples = "millrace schedule rm nightly\n",
+     .run = run_rm},
     {0},
 };
 
@@ -281,6 +302,7 @@ const struct verb verb_schedule = {
     .name = "schedule",
     .operands = "ls|new|show|run|pause|resume|rm",
     .summary = "Have a job submitted at recurring times",
+    .examples = "millrace schedule ls\n",
     .text = "A SCHEDULE is its id, or a name that only one of the schedules that you can see has.\n",
     .subverbs = subverbs,
 };

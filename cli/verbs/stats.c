@@ -15,5 +15,6 @@ const struct verb verb_stats = {
     .name = "stats",
     .operands = "",
     .summary = "Count jobs by state and by queue",
+    .examples = "millrace stats\n",
     .run = run,
 };

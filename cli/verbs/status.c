@@ -43,6 +43,7 @@ const struct verb verb_status = {
     .name = "status",
     .operands = "ID...",
     .summary = "Show the records of jobs, or how far groups are",
+    .examples = "millrace status fits\n",
     .text = "An ID may also be the name or id of a group, such as a sweep. Its failed jobs are counted by cause.\n"
             "The date when its results expire, and the peaks of its jobs' memory, go to the standard error.\n"
             "The exit status says whether the jobs could be asked for, not how they are.\n",

@@ -299,6 +299,8 @@ static enum outcome run(struct cli *cli)
     o = job_spec_read(cli, &spec);
     if (!o)
         o = line_has(line, ARRAY_OPTION) || line_has(line, SPEC_BLOB) ? run_line(cli, &spec) : run_one(cli, &spec);
+    if (o == EXIT_REFUSED)
+        job_spec_explain_refusal(line);
     job_spec_free(&spec);
     return o;
 }
@@ -307,6 +309,8 @@ const struct verb verb_submit = {
     .name = "submit",
     .operands = "[KIND] [NAME=VALUE...] [-- PROGRAM ARGUMENT...]",
     .summary = "Submit a job of any kind, or many, and print the ids",
+    .examples = "millrace submit hash iterations=1000 --file photo.jpg\n"
+                "millrace submit --array 1-1000 --name fits --with fit.py -- python3 fit.py {index}\n",
     .text = "The parameters are those of the kind, and those that every kind takes: timeout=DURATION of one\n"
             "attempt, deadline=DURATION until it must have started, attempts=N on errors of its own, group=ID\n"
             "that it joins, label=TEXT by which it is found, delay=DURATION or not_before=TIME for a later start,\n"
@@ -318,8 +322,7 @@ const struct verb verb_submit = {
             "With --array or --jobs some thousand jobs travel in each call. An id is printed for each, in order.\n"
             "What is refused is complained of, and the others go on.\n"
             "\n"
-            "In place of a KIND, a program may follow \"--\", as for `millrace run`:\n"
-            "millrace submit --array 1-1000 --name fits --with fit.py -- python3 fit.py {index}\n",
+            "In place of a KIND, a program may follow \"--\", as for `millrace run`.\n",
     .takes_program = true,
     .options = options,
     .operands_min = 0,

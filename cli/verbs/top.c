@@ -279,6 +279,7 @@ const struct verb verb_top = {
     .name = "top",
     .operands = "",
     .summary = "Watch jobs, queues and workers live",
+    .examples = "millrace top --every 5\n",
     .text = "The key q ends it, as does Ctrl-C (130). Where stdout is no terminal, the same is listed once.\n",
     .options = options,
     .run = run,

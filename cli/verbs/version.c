@@ -12,6 +12,7 @@ const struct verb verb_version = {
     .name = "version",
     .operands = "",
     .summary = "Print the version of this program",
+    .examples = "millrace version\n",
     .is_offline = true,
     .run = run,
 };

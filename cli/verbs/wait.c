@@ -59,6 +59,7 @@ const struct verb verb_wait = {
     .name = "wait",
     .operands = "ID...",
     .summary = "Wait until jobs or groups have ended",
+    .examples = "millrace wait fits\n",
     .text =
         "Prints \"ID STATE\" for each, in the order in which they are named, and of a failed job why. For the name\n"
         "or id of a group it prints what `millrace status` does. The exit status is 0 only if all jobs completed,\n"

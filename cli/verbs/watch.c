@@ -137,6 +137,7 @@ const struct verb verb_watch = {
     .name = "watch",
     .operands = "[ID]",
     .summary = "Print each new state of a job as it happens",
+    .examples = "millrace watch --group fits\n",
     .text =
         "A line has the time, the id, the kind and the state. With an ID it shows that job and its tiles, and ends\n"
         "with the job: 0 if it completed, else 1. Without an ID, it runs until Ctrl-C (130).\n",

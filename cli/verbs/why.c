@@ -13,6 +13,8 @@ static enum outcome show(struct cli *cli, const char *id)
 
     if (o)
         return o;
+    if (cli->line.operand_count > 1)
+        buf_printf(&line, "%s: ", text_of(why, "id"));
     buf_text(&line, text_of(why, "says"));
     if (*text_of(why, "until"))
         buf_printf(&line, " It waits until %s.", text_of(why, "until"));
@@ -47,6 +49,7 @@ const struct verb verb_why = {
     .name = "why",
     .operands = "ID...",
     .summary = "Explain what jobs wait for, or how they ended",
+    .examples = "millrace why fits\n",
     .text = "For a queued job, shows how many jobs are ahead of it, when it should start, and how many workers\n"
             "its kind or pool needs. For a group, shows the same as `millrace status`, and why its jobs wait.\n",
     .operands_min = 1,

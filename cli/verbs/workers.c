@@ -8,6 +8,7 @@ const struct verb verb_workers = {
     .name = "workers",
     .operands = "",
     .summary = "List the workers that are alive",
+    .examples = "millrace workers\n",
     .text = "One that has not been heard of for five seconds is not listed.\n",
     .run = run,
 };

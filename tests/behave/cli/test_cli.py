@@ -7,6 +7,7 @@ import http.server
 import json
 import os
 import re
+import shlex
 import shutil
 import signal
 import socket
@@ -347,6 +348,7 @@ def test_a_gateway_that_is_away_is_exit_status_4(tmp_path):
     client = Client(f"http://127.0.0.1:{free_port()}")
     away = client.run("stats", "--patience", "0", status=AWAY)
     assert client.env["MILLRACE_URL"] in away.stderr and len(away.stderr.splitlines()) == 1
+    assert "`millrace up` starts a fleet" in away.stderr
     start = time.monotonic()
     client.run("stats", "--patience", "1", status=AWAY)
     assert time.monotonic() - start > 0.3
@@ -414,7 +416,56 @@ def printed(*words):
 
 
 def listed_verbs():
-    return [line.split()[0] for line in printed("help").split("\n\n")[2].splitlines()]
+    return re.findall(r"^  ([a-z]+)  +[A-Z]", printed("help"), re.MULTILINE)
+
+
+def listed_subverbs():
+    return [name for verb in listed_verbs() for name in re.findall(rf"^  ({verb} \w+)  ", printed("help", verb), re.M)]
+
+
+def test_the_help_begins_with_the_common_verbs():
+    assert "\nRun programs:\n  run " in printed("help") and listed_verbs()[:3] == ["run", "sweep", "map"]
+
+
+def test_every_verb_has_an_example_that_the_parser_accepts():
+    for verb in ["", "man", "prune", *listed_verbs(), *listed_subverbs()]:
+        examples = re.search(r"^Examples?:\n((?:  .*\n)+)", printed("help", *verb.split()), re.MULTILINE)[1]
+        for example in examples.splitlines():
+            assert example.startswith(f"  millrace {verb}")
+            printed("--help", *shlex.split(re.split(" [>|] ", example)[0])[1:])
+
+
+@pytest.mark.parametrize("words, meant", [
+    ("swep", "sweep"), ("stauts", "status"), ("list", "ls"), ("Status", "status"), ("help swep", "sweep"),
+    ("group clsoe", "close"), ("schedule delete", "rm"), ("sweep --wiht . -- true", "--with"), ("--jsno ls", "--json"),
+    ("ls -json", "--json"), ("run true --pakcages=secret", "--packages"), ("up --detahc", "--detach"),
+    ("nonsense", None), ("x" * 500, None), ("pruen", None), ("ls --frob", None), ("up --jsno", None)], ids=lambda v: str(v)[:30])
+def test_a_misspelt_verb_or_option_gets_a_suggestion(client, words, meant):
+    said = client.run(*words.split(), status=USAGE).stderr
+    assert re.findall(r"id you mean '(.*)'\?", said) == [meant] * bool(meant) and "secret" not in said
+
+
+@pytest.mark.parametrize("words, end", [
+    ("submit hsah", "404 not-found: there is no kind 'hsah'; did you mean 'hash'?"), ("submit tea", "kind 'tea'"),
+    ("ls --kind matirx", "did you mean 'matrix'?"), ("pause rnu", "did you mean 'run'?"),
+    ("submit spin secnods=1", "400 bad-parameter: spin has no parameter 'secnods'; did you mean 'seconds'?"),
+    ("submit spin seconds=0 lable=x", "did you mean 'label'?"), ("submit spin seconds=0 memroy=1G", "'memroy'"),
+    ("submit run arg=true memroy=1G", "did you mean 'memory'?"), ("submit spin grop=x", "did you mean 'group'?")])
+def test_a_misspelt_kind_or_parameter_gets_a_suggestion(client, words, end):
+    assert client.run(*words.split(), status=REFUSED).stderr.endswith(end + "\n")
+
+
+def test_a_program_that_was_taken_for_a_kind_gets_a_hint(client):
+    assert "`millrace run -- hostname`" in client.run("submit", "--", "hostname", status=REFUSED).stderr
+    assert "millrace run" not in client.run("submit", "hostname", status=REFUSED).stderr
+    assert client.run("submit", "--", "spin", "seconds=0").stderr == ""
+
+
+def test_why_names_each_of_several_jobs(client):
+    jobs = [client.out("submit", "spin", "seconds=0") for _ in range(2)]
+    client.run("wait", *jobs)
+    assert client.out("why", *jobs).splitlines() == [f"{job}: It has completed." for job in jobs]
+    assert client.out("why", jobs[0]) == "It has completed."
 
 
 def test_help_man_and_completions_know_every_verb():
@@ -429,7 +480,7 @@ def test_help_man_and_completions_know_every_verb():
 
 
 def test_help_and_man_describe_each_subverb():
-    subverbs = [name for verb in listed_verbs() for name in re.findall(rf"^  ({verb} \w+)  ", printed("help", verb), re.M)]
+    subverbs = listed_subverbs()
     assert {"group new", "schedule rm", "blob put", "key new", "dead ls"} <= set(subverbs)
     for name in subverbs:
         helped = printed(*name.split(), "--help")
