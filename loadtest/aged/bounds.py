@@ -42,7 +42,7 @@ LIMITS = (
     Limit("redis said-kept:.* members", "span", UNFETCHED_SECONDS * 1000),  # output_archive.lua
     Limit("redis schedule:changes members", "span", DAY * 1_000_000),  # schedule.lua
     Limit("redis work:offers members", "span", HOUR * 1000),  # offer.lua
-    Limit("redis (leader|work:older|work:lacks:ID) .*", "seconds", 5),  # these come and go
+    Limit("redis (leader|work:older|work:lacks:ID|work:slots:eve) .*", "seconds", 5),  # these come and go
     Limit("redis running:eve members", "members", 3),  # its `slots=`, and `wanted`
     Limit("redis lanes:.* members", "members", 3 + 32 * 7),  # lanes.lua
     Limit("redis hist members", "members", 6 * (2 * 63 + 10)),  # for each kind: two of histogram.h, and counters

@@ -3,7 +3,8 @@
 
 import pytest
 
-from store_scripts import KIND, make_pending, server, store  # noqa: F401  (some are fixtures)
+from harness import eventually
+from store_scripts import KIND, expire_lease, make_pending, server, store  # noqa: F401  (some are fixtures)
 
 SLOTS = 2
 
@@ -197,3 +198,85 @@ def test_a_worker_may_use_what_other_workers_leave_of_a_slot_limit(lanes, store)
     assert (allowed("w1"), allowed("w2")) == (2, 0)  # otherwise the job would be refused repeatedly
     store.finish(lease)
     assert allowed("w2") == 3 and store.claim(second, "w2-0", slots=4)[0] == "run"
+
+
+def test_an_outdated_length_costs_a_lane_no_credit(lanes, store):
+    lanes.report()
+    fill(store)
+    lanes.pick("ann"), lanes.pick("bob")
+    assert lanes.report((0, 60000, 9), (1, 10, -2)) == {0: 60000, 1: 10}
+
+
+class Limited:
+    """ann has this limit, and lane 1."""
+
+    def __init__(self, lanes, limit):
+        self.lanes, self.store = lanes, lanes.store
+        lanes.report()
+        self.store.call("lanes", "limits", f'{{"ann": {limit}}}')
+        assert lanes.pick("ann") == 1
+
+    def job(self):
+        job = make_pending(self.store)
+        self.store.r.hset(f"job:{job.id}", "sender", "ann")
+        return job
+
+    def allowed(self, worker):
+        self.lanes.report((1, 0, 5), worker=worker)
+        return int(self.lanes.rows[1][7])
+
+    def keep_sums(self):
+        """As if all that follows came within a second of a count."""
+        eventually(lambda: self.allowed("w1") >= 0 and self.store.r.persist("work:slots:ann"))
+
+
+def test_commands_do_not_grow_with_the_jobs_of_a_sender_at_its_limit(lanes, store):
+    def commands_of_a_turn(limit):
+        store.lose_all()
+        ann = Limited(lanes, limit)
+        leases, waiting = [store.leased(ann.job(), f"w{number}-0") for number in range(limit)], ann.job()
+        ann.keep_sums()
+        store.r.config_resetstat()
+        store.finish(leases[0])
+        assert ann.allowed("w0") == 1
+        store.leased(waiting, "w0-0")
+        return store.r.info("commandstats")["cmdstat_hmget"]["calls"]
+
+    assert commands_of_a_turn(2) == commands_of_a_turn(40)
+
+
+ENDS = {"finish": lambda store, lease: store.finish(lease),
+        "retry": lambda store, lease: store.fail(lease),
+        "fail": lambda store, lease: store.fail(lease, "permanent"),
+        "drain": lambda store, lease: store.drain(lease),
+        "cancel": lambda store, lease: store.cancel(lease.job)}
+
+
+@pytest.mark.parametrize("end", ENDS)
+def test_workers_learn_of_claims_and_ends_without_a_new_count(lanes, store, end):
+    ann = Limited(lanes, 3)
+    ann.keep_sums()
+    lease, _ = store.leased(ann.job(), "w1-0", slots=2), store.leased(ann.job(), "w2-0")
+    assert [ann.allowed(worker) for worker in ("w1", "w2", "w3")] == [2, 1, 0]
+    ENDS[end](store, lease)
+    store.cancel(lease.job)  # frees nothing more
+    assert [ann.allowed(worker) for worker in ("w1", "w2", "w3")] == [2, 3, 2]
+
+
+def test_a_claim_trusts_no_sum(lanes, store):
+    """An older worker does not update the sums, nor does a lease that lapses."""
+    ann = Limited(lanes, 1)
+    first, second = ann.job(), ann.job()
+    store.leased(first, "w1-0")
+    store.r.hset("work:slots:ann", mapping={"all": 0, "wanted": 1})
+    assert store.claim(second, "w2-0") == ["later", 1000, 2]
+    expire_lease(store, first)
+    store.leased(second, "w2-0")
+
+
+def test_workers_learn_of_a_lapsed_lease_at_the_next_count(lanes, store):
+    ann = Limited(lanes, 1)
+    job = store.leased(ann.job(), "w1-0", lease=600_000).job
+    assert ann.allowed("w2") == 0
+    expire_lease(store, job)
+    eventually(lambda: ann.allowed("w2") == 1)

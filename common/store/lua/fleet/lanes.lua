@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: slots_taken
+-- uses: slots_used
 -- lanes - assigns each sender's jobs to one of a kind's queues, and tracks the slot time that each lane has used. This
 -- affects only fairness, never correctness: the data may be lost at any time. Each pool has lanes of its own: `kind`
 -- is then the name of its work queue. Only the slot limits count across pools.
@@ -14,9 +14,9 @@
 -- small_us: run time of one job, 0 if the jobs are not small. coming: jobs that are not counted yet. unconfirmed: bit
 -- mask of the lanes for which the broker sends no confirms.
 -- lanes(epoch, 'told', worker, slots, kind, lane, ms, waiting, ..): a worker reports the lanes that it serves, and
--- their slot time since its last report. waiting: messages seen there, -1 if it did not check. Returns a line for each
--- lane in use: KIND LANE SHARE SPENT COST INNER INNER_COST ALLOWED SENDER. SHARE: the share's first lane. COST: what
--- one ms adds. ALLOWED: this worker's slots that the sender may use, -1 for all.
+-- their slot time since its last report. waiting: messages seen there, -1 if it did not check, -2 if it saw none, but
+-- not lately. Returns a line for each lane in use: KIND LANE SHARE SPENT COST INNER INNER_COST ALLOWED SENDER. SHARE:
+-- the share's first lane. COST: what one ms adds. ALLOWED: this worker's slots that the sender may use, -1 for all.
 -- lanes(epoch, 'look', kind, durable, waiting, ..): returns for each kind `top`, `stands`, and 1 if a worker serves
 -- more than lane 0. waiting: bit mask of the lanes with messages; a late or delayed message may reach an unused lane,
 -- which workers do not poll.
@@ -264,9 +264,9 @@ local function count_allowed(each)
     if not limit then
         return -1, false
     end
-    local taken = slots_taken(each.owner, now, ARGV[3] .. '-')
-    local is_full = taken.all > 0 and taken.all + taken.wanted > limit
-    return math.max(0, taken.here + math.min(limit - taken.all, is_full and 0 or limit)), is_full
+    local all, here, wanted = slots_used(each.owner, now).get(ARGV[3])
+    local is_full = all > 0 and all + wanted > limit
+    return math.max(0, here + math.min(limit - all, is_full and 0 or limit)), is_full
 end
 
 local function charge(lanes, each, share, ms)
@@ -316,7 +316,7 @@ if what == 'told' then
         local kind, waiting = ARGV[i], tonumber(ARGV[i + 3])
         kinds[kind] = kinds[kind] or {}
         -- A worker that did not check serves only lane 0, so all pending jobs wait there.
-        waiting = waiting < 0 and count_pending(kind) or waiting
+        waiting = waiting == -1 and count_pending(kind) or waiting
         kinds[kind][tonumber(ARGV[i + 1])] = {ms = tonumber(ARGV[i + 2]), waiting = waiting}
     end
     for kind, seen in pairs(kinds) do

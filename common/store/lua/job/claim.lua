@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: await_owner copies in_place members rare reconcile slots_taken tiles transition
+-- uses: await_owner copies in_place members rare reconcile slots_used tiles transition
 -- claim(epoch, id, copy, owner, msg_epoch, jitter, lease_ms, second, born[, packed]): decides whether the worker that
 -- holds this copy of the message may run the job. jitter: 0 to 15, the fence's low bits; Redis seeds math.random alike
 -- in each script. `born` also has losses_max, retention, kept_max, `slots` if the job needs several, and may have
@@ -102,18 +102,9 @@ local function grant(word, with, started, losses, is_tiled)
     end
     return answer
 end
--- A job that needs more slots than the limit runs alone; otherwise it would wait for ever.
 local limit = sender and not is_split and call('HGET', 'slot-limits', sender)
 local function take_slots()
-    local running, taken, slots = 'running:' .. sender, slots_taken(sender, now), cjson.decode(ARGV[9]).slots or 1
-    local others = taken.all - (taken.by_id[id] or 0)
-    local fits = others == 0 or others + slots <= tonumber(limit)
-    call('HDEL', running, 'wanted')
-    for _, over in ipairs(taken.over) do
-        call('HDEL', running, over)
-    end
-    call('HSET', running, fits and id or 'wanted', slots)
-    return fits
+    return slots_used(sender, now).take(id, owner, cjson.decode(ARGV[9]).slots or 1, tonumber(limit))
 end
 local lost = -1
 local held = state == 'in-progress' and

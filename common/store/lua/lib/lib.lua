@@ -16,6 +16,7 @@
 --     placed        the pool whose queue and index have the job, or had it last; absent: the default pool
 --     queued        when the job became pending again; absent: at `created`
 --     fence, copy, owner, started, lease (its end), attempt   of the last claim
+--     limited       1: the last claim has entered the job in running:SENDER
 --     turn          which of its owner's bundles completed the job
 --     away          1: the owner has lost the delivery and keeps computing
 --     extended      `LEASE COUNT`: claims extended the lease COUNT times in a row, last to LEASE (await_owner.lua)
@@ -85,8 +86,8 @@
 --   work:drain:NAME exists if that worker must finish its jobs and exit, 1 day
 --   readers:KIND    exists while a worker consumes bundles of this kind, 5 s
 --   slot-limits     hash SENDER -> slots that its jobs may use at a time, from the gateways' key file
---   running:SENDER  for a sender with a limit: hash ID -> slots of each claimed job, until a later claim finds that the
---                   attempt has ended; `wanted`: slots of the job that was refused last
+--   running:SENDER  for a sender with a limit: hash ID -> slots of each claimed job, until its attempt ends or a
+--                   count finds that it has; `wanted`: slots of the job that was refused last
 --   begun:ID        a worker began this bundle after a redelivery, 5 min
 --   hist            hash NAME|BUCKET -> samples; NAME|count for a plain counter
 --   after:ID        zset of the jobs that wait for this job or group, 1 h

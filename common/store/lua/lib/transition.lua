@@ -20,9 +20,9 @@ local function define(t, name)
     if name == 'read' then
         return function(id)
             local r = call('HMGET', 'job:' .. id, 'state', 'fence', 'kind', 'idem', 'watch', 'pulled', 'ties',
-                           'history', 'parent', 'total', 'placed')
+                           'history', 'parent', 'total', 'placed', 'limited')
             return {id = id, state = r[1], fence = r[2], kind = r[3], idem = r[4], watch = r[5], pulled = r[6],
-                    ties = r[7], history = r[8], is_tiled = r[9] or r[10], placed = r[11]}
+                    ties = r[7], history = r[8], is_tiled = r[9] or r[10], placed = r[11], limited = r[12]}
         end
     end
 
@@ -79,10 +79,28 @@ local function define(t, name)
         end
     end
 
+    -- Frees the slots of an attempt of a sender with a limit (slots_used.lua). The record must still have its owner.
+    if name == 'release' then
+        return function(id)
+            local r = call('HMGET', 'job:' .. id, 'sender', 'owner')
+            local running, sums = 'running:' .. r[1], 'work:slots:' .. r[1]
+            local slots = call('HGET', running, id)
+            call('HDEL', running, id)
+            call('HDEL', 'job:' .. id, 'limited')
+            if slots and r[2] and call('EXISTS', sums) == 1 then
+                call('HINCRBY', sums, 'all', -slots)
+                call('HINCRBY', sums, '@' .. string.gsub(r[2], '%-%d+$', ''), -slots)
+            end
+        end
+    end
+
     -- Counts, lists and announces an end that the record already has. job.state is the state before.
     if name == 'count_end' then
         return function(job, state, retention)
             local id, kind = job.id, job.kind
+            if job.limited then
+                transition.release(id)
+            end
             if job.state == 'unconfirmed' then
                 call('HINCRBY', 'count', 'accepted:' .. kind, '1')
                 call('ZADD', 'jobs', call('HGET', 'job:' .. id, 'created'), id)
@@ -331,6 +349,9 @@ local function define(t, name)
 
     -- The attempt has failed, and the next one is due at `due`.
     function t.back_off(job, due, packed, ...)
+        if job.limited then
+            t.release(job.id)
+        end
         call('SET', 'in:' .. job.id, packed)
         call('HSET', 'job:' .. job.id, 'state', 'retrying', 'next', due, 'input', 1, ...)
         t.index(job.id, job.kind, WAITING + due, job.ties, job.placed)
@@ -339,6 +360,9 @@ local function define(t, name)
 
     local function requeue(job, now, ...)
         local id = job.id
+        if job.limited then
+            t.release(id)
+        end
         call('HSET', 'job:' .. id, 'state', 'pending', 'queued', now, ...)
         call('HDEL', 'job:' .. id, 'owner', 'lease', 'started')
         call('ZADD', 'listed:' .. job.kind, call('ZSCORE', 'jobs', id) or 0, id)
