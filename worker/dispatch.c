@@ -249,6 +249,7 @@ static void on_depths(void *ctx, const int64_t *ready)
     for (int queue = 0; queue < w->queue_count * BROKER_LANES; queue++)
         if (ready[queue] == BROKER_NO_QUEUE)
             on_queue_deleted(w, queue, NULL);
+    slots_end_wait(w);
     consumers_spread(w);
     simd_on_depths(w);
 }

@@ -115,6 +115,8 @@ static void on_tick(uv_timer_t *timer)
     overcommit_tick(w);
     attempts_renew(w, now_ms);
     bundles_tick(w, now_ms);
+    if (now_ms >= w->depths_due_ms)
+        slots_end_wait(w);
     consumers_tick(w, now_ms);
     prefetch_tick(w);
     successor_tick(w);

@@ -377,6 +377,10 @@ struct worker {
     int64_t         ready[KIND_COUNT]; /* the last known depth, less the messages taken since; < 0: unknown */
     int64_t        *depths;            /* owned: the same by queue; 0 for unused lanes */
     int64_t         poll_ms;           /* the interval between polls of the depths */
+    bool            polls_rarely;      /* all slots have long jobs */
+    int64_t         polled_ms;         /* mono: the last poll of the timer */
+    int64_t         stepped_ms;        /* mono: the last step of a slot */
+    int64_t         depths_due_ms;     /* mono: slots wait for new depths until then; or 0 */
     int64_t         check_ms;          /* mono: the next poll at the latest */
     int64_t         lanes_ms;          /* mono: the next report on the lanes */
     struct lanes   *lanes;             /* owned, by kind */

@@ -172,11 +172,12 @@ void store_leave(struct store *s, const char *worker, store_fn *fn, void *ctx);
 void store_idle_slots(struct store *s, const char *kind, store_fn *fn, void *ctx);
 
 /* Reports the lanes that the worker serves. Answers OK with data: a line for each lane in use (lanes.lua). */
+#define STORE_LANE_OUTDATED (-2) /* the lane was empty, but may have got messages since */
 struct store_lane {
     const char *kind;
     int         lane;
     int64_t     ms;      /* slot time since the last report */
-    int64_t     waiting; /* messages; -1: not checked */
+    int64_t     waiting; /* messages; -1: not checked; or STORE_LANE_OUTDATED */
 };
 void store_lanes_report(struct store *s, const char *worker, int slots, const struct store_lane *lanes, size_t count,
                         store_fn *fn, void *ctx);

@@ -3,6 +3,9 @@
  *
  * With several queues, the depths are polled (25 to 250 ms apart) while some kind has no idle slot, and consume_pick.c
  * decides. A consumer that moves is cancelled before the ack of its last message, so no other message comes in between.
+ *
+ * While all slots stay in long jobs, there is nothing to decide, and the polls are seconds apart. The next step of any
+ * slot starts a poll, which overlaps the settling of its job. No slot chooses a queue before the answer has come.
  */
 #include "worker/inbox/consume.h"
 
@@ -16,6 +19,9 @@
 
 #define POLL_FIRST_MS 25
 #define POLL_CAP_MS 250
+#define POLL_RARE_MS 10000
+#define POLL_RARE_LANES_MS 2000 /* with lanes in use: the reports of their lengths keep idle senders from saving up */
+#define AWAIT_MS 1000           /* for the answer to the first poll after rare ones */
 #define TURN_STARTS 10 /* a turn lasts this many times as long as the slot's kept process took to start */
 #define TURN_MAX_MS 20000
 #define CHECK_MS 4000 /* even with one queue: the depths reveal a consumer that the broker has forgotten */
@@ -73,6 +79,23 @@ static void poll_in(struct worker *w, int64_t wait_ms)
     uv_timer_start(&w->poll_timer, on_poll, (uint64_t)((double)wait_ms * jitter), 0);
 }
 
+/* The end of a bundle chooses a queue without a step before it. */
+static bool has_only_long_jobs(const struct worker *w)
+{
+    for (const struct slot *s = w->slots; s < w->slots + w->slot_count; s++)
+        if (s->step == STEP_FREE || s->step == STEP_BUNDLE)
+            return false;
+    return mono_ms() - w->stepped_ms >= POLL_CAP_MS;
+}
+
+static int64_t rare_poll_ms(const struct worker *w)
+{
+    for (int i = 0; i < w->kind_count; i++)
+        if (lanes_in_use(w, i))
+            return POLL_RARE_LANES_MS;
+    return POLL_RARE_MS;
+}
+
 static void on_poll(uv_timer_t *timer)
 {
     struct worker *w = timer->data;
@@ -81,9 +104,34 @@ static void on_poll(uv_timer_t *timer)
         return; /* started again by the next message, or when the broker is back */
     if (worker_busy(w) == w->slot_count)
         w->poll_ms = POLL_CAP_MS;
+    /* Slots must not wait for a broker that does not answer. */
+    w->polls_rarely = has_only_long_jobs(w) && !w->depths_due_ms && lanes_have_depths_since(w, w->polled_ms);
+    w->polled_ms = mono_ms();
     broker_ask_depths(w->broker);
-    poll_in(w, w->poll_ms);
+    poll_in(w, w->polls_rarely ? rare_poll_ms(w) : w->poll_ms);
     w->poll_ms = w->poll_ms * 2 < POLL_CAP_MS ? w->poll_ms * 2 : POLL_CAP_MS;
+}
+
+void consumers_on_step(struct worker *w)
+{
+    w->stepped_ms = mono_ms();
+    if (!w->polls_rarely)
+        return;
+    w->polls_rarely = false;
+    if (w->phase != PHASE_SERVING || !broker_consumer_is_up(w->broker))
+        return;
+    w->depths_due_ms = w->stepped_ms + AWAIT_MS;
+    broker_ask_depths(w->broker);
+    poll_in(w, POLL_CAP_MS);
+}
+
+bool consumers_await_depths(const struct worker *w) { return w->depths_due_ms; }
+
+void consumers_end_wait(struct worker *w)
+{
+    w->depths_due_ms = 0;
+    for (struct slot *s = w->slots; s < w->slots + w->slot_count; s++)
+        consumers_slot(s);
 }
 
 void consumers_tick(struct worker *w, int64_t now_ms)
@@ -137,7 +185,8 @@ void consumers_slot(struct slot *s)
     struct outlook  outlook;
     int             kind, queue;
 
-    if (c->role != CHANNEL_SLOT || c->state != CHANNEL_IDLE || s->step != STEP_FREE || w->phase != PHASE_SERVING)
+    if (c->role != CHANNEL_SLOT || c->state != CHANNEL_IDLE || s->step != STEP_FREE || w->phase != PHASE_SERVING ||
+        consumers_await_depths(w))
         return;
     kind = consume_pick_first(look(s, &outlook), c->kind);
     if (kind < 0 && w->is_paused[c->kind] && !child_is_failing(slot_child(s, c->kind)))

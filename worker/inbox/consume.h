@@ -20,6 +20,12 @@ void consumers_tick(struct worker *w, int64_t now_ms);
 void consumers_stop(struct worker *w);
 void consumers_on_up(void *ctx, bool is_up);
 
+/* Call before each step of a slot. If the depths are old, it asks for new ones, and no slot may call consumers_after
+ * while consumers_await_depths. consumers_end_wait follows their arrival, or depths_due_ms. */
+void consumers_on_step(struct worker *w);
+bool consumers_await_depths(const struct worker *w);
+void consumers_end_wait(struct worker *w);
+
 /* The worker passes this message on, and leaves its queue to others for ms. Short rests add up, unless is_at_once. */
 void consumers_rest(struct worker *w, const struct delivery *d, int64_t ms, bool is_at_once);
 

@@ -14,6 +14,7 @@
 
 #define REPORT_MS 400  /* for an idle worker; a busy one reports at each tick, since a new sender waits for that */
 #define SILENT_MS 5000 /* a queue that reports no length for this long counts as empty: it may have no leader */
+#define FRESH_MS 600   /* an older length of 0 is not reported: an empty lane loses its credit */
 #define SENDER_BYTES 129
 #define REST_MIN_MS 250 /* a rest ends at a tick, so shorter ones are saved up */
 #define REST_MAX_MS 3000
@@ -188,6 +189,14 @@ void lanes_on_depths(struct worker *w, const int64_t *ready)
     }
 }
 
+bool lanes_have_depths_since(const struct worker *w, int64_t ms)
+{
+    for (int kind = 0; kind < w->kind_count; kind++)
+        if (w->lanes[kind].depth_ms < ms)
+            return false;
+    return true;
+}
+
 void lanes_taken(struct worker *w, int queue)
 {
     if (w->depths[queue] > 0)
@@ -317,7 +326,7 @@ static int64_t waiting_in(const struct worker *w, int kind, int lane)
     for (int place = lane * 2; place < lane * 2 + 2; place++)
         if (has_place(w, kind, place) && w->depths[queue_of(w, kind, place)] > 0)
             sum += w->depths[queue_of(w, kind, place)];
-    return sum;
+    return sum || mono_ms() - w->lanes[kind].depth_ms < FRESH_MS ? sum : STORE_LANE_OUTDATED;
 }
 
 static bool is_large_fleet(const struct worker *w) { return w->share.slots >= LARGE_FLEET_WORKERS * w->slot_count; }

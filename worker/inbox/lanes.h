@@ -14,6 +14,7 @@ void lanes_open(struct worker *w);
 void lanes_free(struct worker *w);
 void lanes_tick(struct worker *w, int64_t now_ms);
 void lanes_on_depths(struct worker *w, const int64_t *ready);
+bool lanes_have_depths_since(const struct worker *w, int64_t ms); /* of all kinds; ms: mono */
 
 bool lanes_in_use(const struct worker *w, int kind); /* any besides lane 0 */
 /* The queue of this kind that s should serve next, after served_ms at its current one. */

@@ -460,7 +460,7 @@ static enum step enter_ack(struct slot *s)
 {
     if (s->is_dead)
         return STEP_BURY;
-    if (in_place_awaits_guard(s))
+    if (in_place_awaits_guard(s) || consumers_await_depths(s->worker))
         return STEP_ACK;
     child_recycle(slot_child(s, s->delivery->kind), mono_ms()); /* meanwhile the next message travels */
     if (s->claimed_ms && !simd_is_virtual(s) && !simd_is_carrying(s))
@@ -582,6 +582,7 @@ void slot_go(struct slot *s, enum step step)
 
     if (s->delivery)
         worker_touch(s->worker, s->delivery->kind);
+    consumers_on_step(s->worker);
     do {
         step = next;
         if (s->step == STEP_RUN || step == STEP_RUN)
@@ -711,6 +712,16 @@ void slots_wake(struct worker *w)
         wake(s);
 }
 
+void slots_end_wait(struct worker *w)
+{
+    if (!w->depths_due_ms)
+        return;
+    consumers_end_wait(w);
+    for (struct slot *s = w->slots; s; s = s->next)
+        if (s->step == STEP_ACK)
+            slot_go(s, STEP_ACK);
+}
+
 void slots_stop(struct worker *w, bool is_forced)
 {
     for (struct slot *s = w->slots; s; s = s->next) {
@@ -733,6 +744,7 @@ static void stop_taking_jobs(struct worker *w, int64_t deadline_ms)
     w->phase = PHASE_GRACE;
     consumers_stop(w);
     prefetch_suspend(w);
+    slots_end_wait(w);
     slots_stop(w, false);
 }
 

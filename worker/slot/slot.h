@@ -29,6 +29,7 @@ void slot_queue_gone(struct slot *s);   /* the queue of its message: publishes a
 void slot_tick(struct slot *s, int64_t now_ms);
 
 void slots_wake(struct worker *w);                 /* the store or the broker is back: repeats stalled steps */
+void slots_end_wait(struct worker *w);             /* new depths have come, or are overdue: sends the waiting acks */
 void slots_start_grace(struct worker *w);          /* no new jobs; running ones may finish within the grace period */
 void slots_drain(struct worker *w);                /* the same without a limit, because an admin asked for it */
 void slots_stop(struct worker *w, bool is_forced); /* requeues unclaimed messages; is_forced: running jobs too */
