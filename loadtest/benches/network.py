@@ -7,7 +7,7 @@ from pathlib import Path
 
 from bench import Options
 from calls import isolation
-from distant import single
+from distant import servers, single
 from distant.far_fleet import FarFleet
 from report import Report, note
 from rig import QUEUE_TYPES, Failed
@@ -17,6 +17,8 @@ ON_FAR_FLEET: dict[str, Callable[[Report, Options, FarFleet], None]] = {
     "one-run": single.one_run,
 }
 ON_OWN_SERVERS: dict[str, Callable[[Report, Options], None]] = {
+    "slot-limit": servers.slot_limit,
+    "busy-workers": servers.busy_workers,
 }
 
 

@@ -1,0 +1,122 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What busy workers cost Redis and RabbitMQ. Their jobs sleep, and no gateway runs during a measurement."""
+
+import contextlib
+import hashlib
+import json
+import os
+import time
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import measure
+import redis
+import released
+from bench import Options
+from report import Report
+from rig import BUILD, QUEUE_TYPES, Failed, Rig, wait_for
+
+LIMIT_FLEETS = ((40, 4), (20, 32))  # workers, slots
+LIMIT_RATIO_MAX = 1.5
+BUSY_WORKERS = 24
+BROKER_RATIO_MAX = 0.25
+LARGE_FLEET = 128  # worker/inbox/lanes.c
+SETTLE_SECONDS, SECONDS = 2, 5
+SENDERS = {"free": "", "limited": ":submit:slots={slots}"}
+
+
+class Naps:
+    """A rig whose workers run the command `nap` for the senders of SENDERS, each with its name as its key."""
+
+    def __init__(self, rig: Rig) -> None:
+        self.rig = rig
+        self.store: Any = redis.Redis("127.0.0.1", rig.redis_port, decode_responses=True)
+        self._files = {name: os.path.join(rig.path, name)
+                       for name in ("commands_file", "environments_file", "api_key_file")}
+        self._write("commands_file", json.dumps({"nap": {"argv": ["/bin/sleep", "3600"], "input": "none"}}))
+        self._write("environments_file", json.dumps({"python3": {"interpreter": "/usr/bin/python3"}}))
+
+    def _write(self, name: str, text: str) -> None:
+        with open(self._files[name], "w", encoding="utf-8") as file:
+            file.write(text)
+
+    def _call(self, sender: str, method: str, path: str, body: str | None = None) -> None:
+        status, answer = self.rig.call(method, path, body, {"Authorization": f"Bearer {sender}"})
+        if status >= 300:
+            raise Failed(f"{method} {path} was answered by {status}: {answer[:300]}")
+
+    @contextlib.contextmanager
+    def workers(self, count: int, slots: int, build: str = BUILD, **settings: str) -> Iterator[None]:
+        self._write("api_key_file", "".join(f"{name}:{hashlib.sha256(name.encode()).hexdigest()}"
+                                            f"{rights.format(slots=count * slots)}\n"
+                                            for name, rights in SENDERS.items()))
+        self.rig.start_gateway(**self._files)
+        self.rig.build = build
+        for _ in range(count):
+            self.rig.start_worker(slots, executors=0, grace_seconds=0, commands_file=self._files["commands_file"],
+                                  environments_file=self._files["environments_file"], **settings)
+        self.rig.build = BUILD
+        yield
+        for worker in self.rig.workers[:]:
+            self.rig.stop_worker(worker)
+        self.rig.gateway.stop(20)
+
+    @contextlib.contextmanager
+    def running(self, sender: str, jobs: int) -> Iterator[None]:
+        def count() -> int:
+            time.sleep(0.1)
+            return int(self.store.zcount("ix:command", 1e13, 2e13))  # lib.lua: the scores of running jobs
+
+        self._call(sender, "POST", "/jobs",
+                   json.dumps({"kind": "command", "params": {"command": "nap"}, "array": f"1-{jobs}"}) + "\n")
+        wait_for(lambda: count() == jobs, 120, f"{jobs} running jobs")
+        self.rig.gateway.stop(20)
+        time.sleep(SETTLE_SECONDS)
+        yield
+        self.rig.start_gateway_again()
+        self._call("free", "DELETE", "/jobs?kind=command")
+        wait_for(lambda: count() == 0, 60, "the end of the jobs")
+
+
+def _rates(**counters: Callable[[], float]) -> dict[str, float]:
+    """By how much each counter grows in a second."""
+    start, before = time.monotonic(), {name: read() for name, read in counters.items()}
+    time.sleep(SECONDS)
+    return {name: (read() - before[name]) / (time.monotonic() - start) for name, read in counters.items()}
+
+
+def slot_limit(report: Report, options: Options) -> None:
+    """Redis's commands while a sender fills its `slots=`, against a sender without a limit."""
+    with Rig(options.queue_types(QUEUE_TYPES)[0]) as rig:
+        naps = Naps(rig)
+        for count, slots in LIMIT_FLEETS:
+            jobs = count * slots
+            with naps.workers(count, slots, kinds="command"):
+                for sender in SENDERS:
+                    with naps.running(sender, jobs):
+                        report.measured(f"{sender}_{jobs}",
+                                        **_rates(commands=lambda: rig.redis_info("total_commands_processed")))
+            report.paired_ratio(f"slot_limit_commands_{jobs}_jobs", f"limited_{jobs}", f"free_{jobs}", "commands",
+                                at_most=LIMIT_RATIO_MAX)
+
+
+def busy_workers(report: Report, options: Options) -> None:
+    """Both servers' CPU for workers of one slot and the default kinds, which take their fleet for a large one."""
+    builds = {"release": released.build("0.4.0"), "now": BUILD}
+    with Rig(options.queue_types(QUEUE_TYPES)[0]) as rig:
+        naps = Naps(rig)
+        counters = {"broker_ms": lambda: 1000 * measure.on_cpu_seconds(rig.broker.pid),
+                    "redis_ms": lambda: 1000 * measure.on_cpu_seconds(rig.redis.pid),
+                    "redis_commands": lambda: rig.redis_info("total_commands_processed"),
+                    "redis_reads": lambda: rig.redis_info("total_reads_processed")}
+        naps.store.zadd("workers", {f"other-{number}": 2**52 for number in range(LARGE_FLEET)})
+        for name, build in builds.items():
+            with naps.workers(BUSY_WORKERS, 1, build), naps.running("free", BUSY_WORKERS):
+                rates = [_rates(**counters) for _ in range(options.rounds)]
+            time.sleep(SETTLE_SECONDS)
+            idle = _rates(**counters)
+            for busy in rates:
+                report.measured(name, **{field: (busy[field] - idle[field]) / BUSY_WORKERS for field in counters})
+    report.paired_ratio("busy_worker_broker_ms", "now", "release", "broker_ms", at_most=BROKER_RATIO_MAX)
+    for field in ("redis_ms", "redis_commands", "redis_reads"):
+        report.paired_ratio(f"busy_worker_{field}", "now", "release", field)
