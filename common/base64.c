@@ -26,10 +26,13 @@ void base64_put(struct buf *out, const void *bytes, size_t len)
 
 bool base64_read(const char *text, struct buf *out)
 {
-    size_t len = strlen(text), padding = 0;
+    size_t        len = strlen(text), padding = 0;
+    unsigned char values[256] = {0}; /* of each digit, plus 1 */
 
     if (len % 4)
         return false;
+    for (size_t i = 0; digits[i]; i++)
+        values[(unsigned char)digits[i]] = (unsigned char)(i + 1);
     while (padding < 2 && padding < len && text[len - padding - 1] == '=')
         padding++;
     for (size_t i = 0; i < len; i += 4) {
@@ -38,11 +41,11 @@ bool base64_read(const char *text, struct buf *out)
         char     bytes[3];
 
         for (size_t k = 0; k < 4; k++) {
-            const char *digit = k < count ? strchr(digits, text[i + k]) : digits;
+            uint32_t value = k < count ? values[(unsigned char)text[i + k]] : 1;
 
-            if (!digit)
+            if (!value)
                 return false;
-            word = word << 6 | (uint32_t)(digit - digits);
+            word = word << 6 | (value - 1);
         }
         bytes[0] = (char)(word >> 16);
         bytes[1] = (char)(word >> 8);

@@ -260,10 +260,10 @@ static void attempt_ended(struct http *h, struct exchange *x, CURLcode code)
     }
     if (h->authority)
         verdict = judge_invitation(h, x, code, verdict);
-    wait = verdict == VERDICT_AGAIN ? next_wait(h, x) : -1;
+    wait = verdict == VERDICT_AGAIN && !x->t->is_optional ? next_wait(h, x) : -1;
     if (x->t->status == 401 && !strcmp(x->t->code, "no-key"))
         advise_on_key(h, x->t);
-    if (verdict == VERDICT_LATER) {
+    if (verdict == VERDICT_LATER && !x->t->is_optional) {
         x->failing_since_ms = 0;
         x->failures = 0;
         wait = http_limit_wait(h, x->retry_after_ms, x->t->reason);

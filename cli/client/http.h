@@ -76,6 +76,8 @@ struct transfer {
     /* or body_len bytes from this function, which writes the len bytes at t->sent: the next ones, or the first; NULL */
     enum err (*body_read)(struct transfer *t, char *out, size_t len, struct fault *why);
 
+    bool is_optional; /* the caller can do without it: one attempt, also after a 429, and no notice of a retry */
+
     /* ---- where an answer of 2xx goes: into answer, or */
     const char *into;    /* a file that is made (or emptied) for it, and removed when the transfer fails; NULL */
     int         into_fd; /* or a descriptor; -1: none */

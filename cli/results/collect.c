@@ -16,7 +16,9 @@
 #include "cli/durable.h"
 #include "cli/interrupt.h"
 #include "cli/progress.h"
+#include "cli/results/ahead.h"
 #include "cli/results/remarks.h"
+#include "cli/results/result_line.h"
 #include "cli/results/spool.h"
 #include "cli/scratch.h"
 #include "common/clock.h"
@@ -36,12 +38,15 @@ struct collection {
     struct group_watch watch;
     struct transfer    stream;
     struct spool       spool;
+    struct spool       large; /* the job ids of the results that are to be downloaded ahead */
+    struct ahead       ahead;
     struct output      output;
     struct progress    progress;
     struct buf         line;
     int64_t            size;  /* of the group; 0: lines are numbered as they arrive */
     int64_t            last;  /* the highest number so far */
     int64_t            next;  /* the number to write next */
+    int64_t            asked; /* the highest number that start_downloads has passed */
     int64_t            given; /* results that were written */
     int64_t            failures;
     char               failed[FAILURES_READ][JOB_ID_BYTES]; /* the first of them that have an error, or "" */
@@ -63,9 +68,20 @@ static void resume_after(struct collection *c, const json_t *line)
         buf_printf(&c->stream.path, "&order=submitted%s%s", line ? "&after=" : "", text_of(line, "id"));
 }
 
+static int note_download(struct collection *c, int64_t number, const json_t *line)
+{
+    const char *id = text_of(line, "id");
+    int64_t     bytes = output_download_bytes(&c->output, line);
+    bool        is_new;
+
+    if (!bytes || bytes > AHEAD_BYTES || number <= c->asked || !job_id_is_valid(id))
+        return 0;
+    return spool_put(&c->large, number, id, strlen(id) + 1, &is_new);
+}
+
 static void take_line(struct collection *c, const char *text, size_t len)
 {
-    json_t *line = json_loadb(text, len, 0, NULL);
+    json_t *line = result_line_parse(text, len);
     bool    is_gap = !line || !strcmp(text_of(line, "state"), "incomplete"), is_new;
     int64_t number = is_gap ? 0 : c->size ? count_of(line, "index") : c->last + 1;
 
@@ -77,6 +93,8 @@ static void take_line(struct collection *c, const char *text, size_t len)
         number = 0;
     if (number >= c->next && (!c->size || number <= c->size) && !c->error) {
         c->error = spool_put(&c->spool, number, text, len, &is_new);
+        if (!c->error)
+            c->error = note_download(c, number, line);
         c->last = number > c->last ? number : c->last;
         if (is_new) {
             progress_ended(&c->progress, !output_problem(line));
@@ -118,7 +136,7 @@ static void report_failure(struct collection *c, const json_t *line, const char 
 
 static enum outcome write_line(struct collection *c)
 {
-    json_t      *line = json_loadb(c->line.data, c->line.len, 0, NULL);
+    json_t      *line = result_line_parse(c->line.data, c->line.len);
     const char  *problem = output_problem(line);
     enum outcome o;
 
@@ -129,9 +147,41 @@ static enum outcome write_line(struct collection *c)
         report_failure(c, line, problem);
     }
     c->given += !problem;
-    o = output_write(&c->output, c->next, line);
+    o = output_write(&c->output, c->next, line, ahead_result(&c->ahead, c->next, text_of(line, "id")));
+    ahead_drop(&c->ahead, c->next);
     json_decref(line);
     return o;
+}
+
+/* Starts them in the order of the output, and not past a line that may still come: its result needs the room first. */
+static void start_downloads(struct collection *c, bool is_final)
+{
+    struct buf id = {0};
+
+    c->asked = c->asked < c->next ? c->next - 1 : c->asked;
+    while (!c->error && c->large.count && c->asked < c->last && ahead_has_room(&c->ahead)) {
+        bool has_line;
+
+        c->error = spool_has(&c->spool, c->asked + 1, &has_line);
+        if (c->error || (!has_line && !is_final))
+            break;
+        c->error = spool_take(&c->large, ++c->asked, &id);
+        if (id.len)
+            ahead_start(&c->ahead, c->asked, id.data);
+    }
+    buf_free(&id);
+}
+
+/* Waits for the download of the next result, if it has one. Returns false after an error or a signal. */
+static bool await_download(struct collection *c, bool is_final)
+{
+    start_downloads(c, is_final);
+    while (ahead_is_running(&c->ahead, c->next) && !c->error && !interrupt_count()) {
+        fflush(stdout);
+        http_run(c->cli->http, TICK_MS);
+        start_downloads(c, is_final);
+    }
+    return !c->error && !interrupt_count();
 }
 
 /* Writes the lines that are due. is_final: no more will come, so missing ones are skipped. */
@@ -139,7 +189,7 @@ static enum outcome write_due(struct collection *c, bool is_final)
 {
     enum outcome o = EXIT_OK;
 
-    for (; !o && !c->error && c->spool.count && !interrupt_count(); c->next++) {
+    for (; !o && c->spool.count && await_download(c, is_final); c->next++) {
         c->error = spool_take(&c->spool, c->next, &c->line);
         if (c->line.len)
             o = write_line(c);
@@ -291,6 +341,13 @@ static enum outcome conclude(struct collection *c)
     return o ? o : is_whole ? EXIT_OK : EXIT_JOB;
 }
 
+static int open_spools(struct collection *c)
+{
+    int error = spool_open(&c->spool), other = spool_open(&c->large);
+
+    return error ? error : other;
+}
+
 enum outcome collect_results(struct cli *cli, const json_t *group, const char *title,
                              const struct output_options *options, bool is_waiting)
 {
@@ -311,8 +368,10 @@ enum outcome collect_results(struct cli *cli, const json_t *group, const char *t
     output_init(&c.output, cli, options, group, count);
     progress_init(&c.progress, isatty(STDERR_FILENO), (size_t)count, 0, 0, mono_ms());
     cli->patience.progress = &c.progress;
-    c.error = spool_open(&c.spool);
+    c.ahead.http = cli->http;
+    c.error = open_spools(&c);
     o = c.error ? give_up(EXIT_LOCAL, SCRATCH_ERROR, strerror(c.error)) : read_all(&c);
+    ahead_fini(&c.ahead);
     progress_wipe(&c.progress);
     cli->patience.progress = NULL;
     if (c.remarks.example && !o)
@@ -329,6 +388,7 @@ enum outcome collect_results(struct cli *cli, const json_t *group, const char *t
                  title, c.option, title);
     free(c.option);
     spool_close(&c.spool);
+    spool_close(&c.large);
     output_fini(&c.output);
     group_watch_fini(&c.watch);
     buf_free(&c.line);

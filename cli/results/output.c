@@ -227,11 +227,12 @@ static void print_result_row(struct output *out, const json_t *line, int64_t siz
 
 /* ---- one result ---- */
 
-/* Where the bytes of one result go. */
+/* Where the bytes of one result come from, and where they go. */
 struct delivery {
-    struct writer *writer; /* or NULL */
-    struct buf    *kept;   /* gets them up to CELL_MAX; or NULL */
-    int64_t        size;
+    const struct buf *downloaded; /* the result that the line leaves out; or NULL */
+    struct writer    *writer;     /* or NULL */
+    struct buf       *kept;       /* gets them up to CELL_MAX; or NULL */
+    int64_t           size;
 };
 
 static bool take(void *ctx, const char *bytes, size_t len)
@@ -246,18 +247,19 @@ static bool take(void *ctx, const char *bytes, size_t len)
 
 static enum outcome read_result(struct output *out, int64_t number, const json_t *line, struct delivery *d)
 {
-    struct sink sink = {take, d};
-    int64_t     left_out = count_of(line, "bytes");
+    struct sink       sink = {take, d};
+    int64_t           left_out = d->downloaded ? 0 : count_of(line, "bytes");
+    const struct buf *bytes = d->downloaded ? d->downloaded : &out->inlined;
 
     out->inlined.len = 0;
     if (!base64_read(text_of(line, "base64"), &out->inlined))
         return give_up(EXIT_AWAY, "the gateway sent a damaged result (job %s)", text_of(line, "id"));
     if (unpack_is_archive(line))
-        return unpack_job(&out->unpack, line, number, left_out ? NULL : &out->inlined, &sink);
+        return unpack_job(&out->unpack, line, number, left_out ? NULL : bytes, &sink);
     if (left_out && (d->writer || (d->kept && left_out <= CELL_MAX)))
         return job_stream_result(out->cli, text_of(line, "id"), &sink);
     d->size = left_out;
-    (void)take(d, out->inlined.data, out->inlined.len);
+    (void)take(d, bytes->data, bytes->len);
     return EXIT_OK;
 }
 
@@ -286,17 +288,20 @@ static enum outcome write_result(struct output *out, int64_t number, const json_
                                  struct delivery *d)
 {
     struct writer writer;
-    char         *tag = tag_of(out, line);
+    char         *tag = tag_of(out, line), *target;
+    bool          is_plain = count_of(line, "bytes") && !tag && !unpack_is_archive(line);
     enum outcome  o;
 
-    if (count_of(line, "bytes") && !tag && !unpack_is_archive(line)) { /* such a download can start again */
+    if (is_plain && !d->downloaded) { /* such a download can start again */
         d->size = count_of(line, "bytes");
         return job_result(out->cli, text_of(line, "id"), NULL, path);
     }
-    writer_open(&writer, path, tag);
+    target = is_plain && path ? realpath(path, NULL) : NULL; /* job_result also follows a link */
+    writer_open(&writer, target ? target : path, tag);
     d->writer = &writer;
     o = writer_close(&writer, read_result(out, number, line, d));
     d->writer = NULL;
+    free(target);
     free(tag);
     return o;
 }
@@ -360,11 +365,19 @@ static enum outcome write_address(struct output *out, const json_t *line)
     return ferror(stdout) ? give_up(EXIT_LOCAL, "output: %s", strerror(errno)) : EXIT_OK;
 }
 
-enum outcome output_write(struct output *out, int64_t number, const json_t *line)
+int64_t output_download_bytes(const struct output *out, const json_t *line)
+{
+    /* Without --collect, an archive is read only up to its first file. */
+    bool is_needed = unpack_is_archive(line) ? out->options.collect != NULL : out->options.folder || !out->cli->is_json;
+
+    return is_needed ? count_of(line, "bytes") : 0;
+}
+
+enum outcome output_write(struct output *out, int64_t number, const json_t *line, const struct buf *downloaded)
 {
     bool            has_result = !output_problem(line), is_cell = out->options.is_csv && !out->options.folder;
     bool            is_unpacked_line = out->cli->is_json && has_result && unpack_is_archive(line);
-    struct delivery d = {.kept = is_cell || is_unpacked_line ? &out->result : NULL};
+    struct delivery d = {.downloaded = downloaded, .kept = is_cell || is_unpacked_line ? &out->result : NULL};
     enum outcome    o;
 
     if (job_written(line))

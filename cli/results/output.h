@@ -46,9 +46,12 @@ void output_init(struct output *out, struct cli *cli, const struct output_option
                  int64_t count);
 void output_fini(struct output *out);
 
-/* Writes the job of one line of the group's results. Downloads a result that the line leaves out. A result
- * in a bucket is written as its address, but never into a file. Reports any error. */
-enum outcome output_write(struct output *out, int64_t number, const json_t *line);
+/* Returns the size of the result if output_write needs all of it and the line leaves it out; else 0. */
+int64_t output_download_bytes(const struct output *out, const json_t *line);
+
+/* Writes the job of one line of the group's results. Downloads a result that the line leaves out, unless it is given as
+ * `downloaded`. A result in a bucket is written as its address, but never into a file. Reports any error. */
+enum outcome output_write(struct output *out, int64_t number, const json_t *line, const struct buf *downloaded);
 
 /* Prints what the user should know about the results that were written. */
 void output_advise(const struct output *out);

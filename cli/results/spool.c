@@ -56,6 +56,15 @@ int spool_put(struct spool *s, int64_t number, const char *text, size_t len, boo
     return error;
 }
 
+int spool_has(const struct spool *s, int64_t number, bool *has)
+{
+    struct slot slot;
+    int         error = read_slot(s, number, &slot);
+
+    *has = slot.len > 0;
+    return error;
+}
+
 int spool_take(struct spool *s, int64_t number, struct buf *out)
 {
     struct slot slot = {0};

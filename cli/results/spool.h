@@ -20,6 +20,9 @@ void spool_close(struct spool *s);
 /* Stores a text that is not empty. *is_new is false if it replaces another one of that number. */
 int spool_put(struct spool *s, int64_t number, const char *text, size_t len, bool *is_new);
 
+/* Sets *has to whether a text of that number was stored, also if it has been taken. */
+int spool_has(const struct spool *s, int64_t number, bool *has);
+
 /* Replaces the content of out with the text of that number, or empties it. Take each text only once. */
 int spool_take(struct spool *s, int64_t number, struct buf *out);
 
