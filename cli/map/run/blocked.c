@@ -9,7 +9,7 @@
 
 static const struct slot *slot_in_fleet(const struct run *run)
 {
-    for (unsigned i = 0; i < run->config->jobs; i++)
+    for (unsigned i = 0; i < run->slot_count; i++)
         if (run->slots[i].step == SLOT_IN_FLEET)
             return &run->slots[i];
     return NULL;

@@ -40,7 +40,7 @@ static void prune_early(struct run *run)
     uint64_t oldest = UINT64_MAX;
     size_t   kept = 0;
 
-    for (unsigned i = 0; run->early_count && i < run->config->jobs; i++)
+    for (unsigned i = 0; run->early_count && i < run->slot_count; i++)
         if (run->slots[i].step == SLOT_SUBMITTING && run->slots[i].stamp < oldest)
             oldest = run->slots[i].stamp;
     for (size_t i = 0; i < run->early_count; i++)
@@ -135,7 +135,7 @@ static void make_group(struct run *run)
         http_abort(c->http, &run->follow);
     run->is_following = false;
     group_make(run);
-    for (unsigned i = 0; i < c->jobs; i++)
+    for (unsigned i = 0; i < run->slot_count; i++)
         if (run->slots[i].step == SLOT_IN_FLEET) {
             run->slots[i].pause_ms = ASK_ORPHANS_MS;
             run->slots[i].due_ms = mono_ms();

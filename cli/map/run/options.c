@@ -15,8 +15,6 @@
 #include "common/text.h"
 #include "common/textfile.h"
 
-#define JOBS_DEFAULT 64
-
 enum {
     KIND,
     OPS,
@@ -47,7 +45,8 @@ const struct option map_option_rows[] = {
     [COMMAND] = {"command", 'c', OPTION_TEXT, "NAME", "a command that the operator has listed; says --kind command", 0,
                  0, NULL},
     PROGRAM_ROWS(PROGRAM),
-    [JOBS] = {"jobs", 'j', OPTION_COUNT, "N", "files under way at a time, at most (64)", 1, 4096, NULL},
+    [JOBS] = {"jobs", 'j', OPTION_COUNT, "N", "files in flight, at most (twice as many as run, at least 64)", 1, 4096,
+              NULL},
     [RETRIES] = {"retries", 0, OPTION_COUNT, "N", "how often the fleet tries a file whose fault may pass", 1, 100,
                  NULL},
     [TIMEOUT] = {"timeout", 0, OPTION_SECONDS, "DURATION",
@@ -240,7 +239,7 @@ enum err map_options_read(const struct line *line, struct map_options *out, stru
         .retain_s = line_count(line, RETAIN, -1),
         .joblog = line_text(line, JOBLOG, NULL),
         .limits = {line_count(line, RETRIES, 0), line_count(line, TIMEOUT, 0)},
-        .jobs = (unsigned)line_count(line, JOBS, JOBS_DEFAULT),
+        .jobs = (unsigned)line_count(line, JOBS, 0),
         .program_option = program_option_given(line, PROGRAM),
         .is_dry = line_has(line, DRY_RUN),
         .resumes = line_has(line, RESUME) || line_has(line, RESUME_FAILED),

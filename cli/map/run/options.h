@@ -18,7 +18,7 @@ struct map_options {
     const char       *name;     /* of the group; NULL: not given */
     int64_t           retain_s; /* of the group; -1: not given */
     const char       *joblog; /* NULL: none */
-    unsigned          jobs;   /* files under way at a time, at most */
+    unsigned          jobs;   /* files under way at a time, at most; 0: not given */
     struct halt       halt;
     bool              is_dry, resumes, redoes_failed;
 };

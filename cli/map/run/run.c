@@ -67,9 +67,11 @@ static size_t find_next(struct run *run)
 
 static void fill(struct run *run)
 {
-    while (run->stop == RUN_ALL && !run->is_in_doubt && run->free && run->submitting < UPLOADS_MAX &&
-           find_next(run) < run->config->plan->count)
+    while (run->stop == RUN_ALL && !run->is_in_doubt && run->busy < run->window.size &&
+           run->submitting < UPLOADS_MAX && run->asking < QUESTIONS_MAX && find_next(run) < run->config->plan->count)
         slot_begin(run, run->next_index++);
+    if (run->stop == RUN_ALL && find_next(run) < run->config->plan->count)
+        window_check(run, mono_ms());
 }
 
 /* What is before it in the group's ends is in the journal. */
@@ -77,7 +79,7 @@ static uint64_t settled_position(const struct run *run)
 {
     uint64_t least = run->position;
 
-    for (unsigned i = 0; i < run->config->jobs; i++) {
+    for (unsigned i = 0; i < run->slot_count; i++) {
         const struct slot *slot = &run->slots[i];
 
         if ((slot->step == SLOT_FETCHING || slot->step == SLOT_TO_FETCH) && slot->position < least)
@@ -102,7 +104,7 @@ static void sweep(struct run *run, int64_t now)
     if (now - run->swept_ms < SWEEP_MS)
         return;
     run->swept_ms = now;
-    for (unsigned i = 0; i < run->config->jobs; i++)
+    for (unsigned i = 0; i < run->slot_count; i++)
         slot_sweep(&run->slots[i], now);
     blocked_check(run, now);
     if (!run->batch.count)
@@ -172,22 +174,12 @@ static bool goes_on(struct run *run)
 
 /* ---- from the first to the last ----------------------------------------------------------- */
 
-static void open_slots(struct run *run)
-{
-    run->slots = xcalloc(run->config->jobs, sizeof *run->slots);
-    for (unsigned i = run->config->jobs; i-- > 0;) {
-        run->slots[i].run = run;
-        run->slots[i].next = run->free;
-        run->free = &run->slots[i];
-    }
-}
-
 /* What was under way and is not waited for: to be done by the next client. */
 static void leave_all(struct run *run)
 {
     if (run->stop == RUN_CANCELLED || (run->stop == RUN_HALTED && run->is_abrupt))
         follow_cancel(run);
-    for (unsigned i = 0; i < run->config->jobs; i++) {
+    for (unsigned i = 0; i < run->slot_count; i++) {
         slot_leave(&run->slots[i]);
         buf_free(&run->slots[i].path);
         buf_free(&run->slots[i].temporary);
@@ -202,13 +194,15 @@ enum run_end map_run(const struct run_config *config, bool *has_begun, struct fa
     run.batch = (struct batch){.plan = config->plan, .state = config->state, .ended = run_ended, .ctx = &run};
     run.remarks = (struct remarks){.patience = config->patience, .remedy = "to get such files, write them into {out}"};
     config->patience->progress = config->progress;
-    open_slots(&run);
+    window_init(&run);
+    run.slots = xcalloc(run.window.most, sizeof *run.slots);
     blocked_reset(&run);
     heed_signals(&run); /* one may have come while the plan was made */
     while (goes_on(&run))
         go_round(&run);
     if (run.stop != RUN_LOCAL)
         commit(&run);
+    window_free(&run);
     leave_all(&run);
     follow_free(&run); /* before any further request: the answer to a pending poll would read the freed slots */
     blocked_free(&run);

@@ -28,13 +28,15 @@
 #include "cli/progress.h"
 #include "cli/map/core/state.h"
 
+#define WINDOW_MIN 64 /* files in flight without --jobs, at first and at least */
+
 struct run_config {
     struct http     *http;
     struct plan     *plan;
     struct state    *state;
     struct progress *progress;
     FILE            *joblog; /* NULL: none */
-    unsigned         jobs;
+    unsigned         jobs;   /* files in flight, at most; 0: as window.c finds */
     struct halt      halt;
     struct patience *patience;    /* that of http */
     const char      *name;        /* of a new group; NULL: as the last one, or after the output folder */

@@ -11,6 +11,9 @@
 #define UPLOADS_MAX 32 /* at a time: more gain nothing, and each is a connection */
 #define FETCHES_MAX 64 /* under way before the next ends are asked for */
 #define ASKS_MAX 32    /* by the clock, at a time: where many are silent for long, all are due at once */
+/* Limits for any window, because each transfer needs descriptors. */
+#define DOWNLOADS_MAX 192 /* above FETCHES_MAX and a page of ends */
+#define QUESTIONS_MAX 64  /* no file is begun beyond it: one of an earlier client begins with a question */
 #define JOB_BUCKETS 1024
 
 enum slot_step {
@@ -58,9 +61,18 @@ struct fetched {
     char            id[RECORD_ID_BYTES];
 };
 
+struct window {
+    unsigned        size, most; /* files in flight: now, and ever */
+    struct transfer count;      /* of the running jobs */
+    int64_t         due_ms, pause_ms;
+    bool            has_met_limit; /* a submit has got a 429 */
+};
+
 struct run {
     const struct run_config *config;
-    struct slot             *slots;
+    struct window            window;
+    struct slot             *slots;      /* room for window.most */
+    unsigned                 slot_count; /* those that have been used */
     struct slot             *free;
     struct slot             *by_job[JOB_BUCKETS];
     unsigned                 busy, submitting, asking, fetching;
@@ -125,6 +137,11 @@ void follow_free(struct run *run);
 /* map/run/group.c */
 void group_make(struct run *run);        /* a new one, in the journal; clears is_in_doubt, or stops the run */
 void group_report_kept(struct run *run); /* says so if the options cannot apply to the earlier run's group */
+
+/* map/run/window.c */
+void window_init(struct run *run);
+void window_check(struct run *run, int64_t now); /* call while files wait to be begun */
+void window_free(struct run *run);
 
 /* map/run/blocked.c */
 void blocked_reset(struct run *run); /* a file ended, or the run begins */

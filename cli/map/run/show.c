@@ -7,6 +7,7 @@
 
 #include "cli/map/core/html.h"
 #include "cli/map/core/outputs.h"
+#include "cli/map/run/run.h"
 #include "common/text.h"
 
 static void put_json(struct buf *out, const char *name, uint64_t size, const char *output)
@@ -44,7 +45,8 @@ void map_show_plan(const struct plan *p, const struct map_options *o, const stru
     }
     line.len = 0;
     target_put(st->target, &st->limits, &line);
-    buf_printf(&line, ", at most %u at a time, into %s", o->jobs, st->output);
+    buf_printf(&line, ", at %s %u at a time, into %s", o->jobs || n.to_do <= WINDOW_MIN ? "most" : "first",
+               o->jobs ? o->jobs : WINDOW_MIN, st->output);
     text_tame(line.data, line.len);
     if (!is_json)
         printf("%zu of %zu files to do, each as POST /jobs/%.*s\n", n.to_do, n.all, (int)line.len, line.data);

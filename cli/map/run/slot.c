@@ -101,14 +101,25 @@ static void inherit(struct slot *slot, const char *id)
     ask(slot);
 }
 
+static struct slot *take_slot(struct run *run)
+{
+    struct slot *slot = run->free;
+
+    if (slot)
+        run->free = slot->next;
+    else
+        slot = &run->slots[run->slot_count++];
+    slot->run = run;
+    run->busy++;
+    return slot;
+}
+
 /* A job that failed may have been retried or replaced since, so it is asked for first, unless its file has changed. */
 void slot_begin(struct run *run, size_t index)
 {
-    struct slot *slot = run->free;
+    struct slot *slot = take_slot(run);
     struct fault why;
 
-    run->free = slot->next;
-    run->busy++;
     slot->next = NULL;
     slot->index = index;
     slot->tries = 0;
@@ -547,6 +558,11 @@ static void on_fetched(struct transfer *t)
 
 static void fetch(struct slot *slot)
 {
+    if (slot->run->fetching >= DOWNLOADS_MAX) {
+        slot->step = SLOT_TO_FETCH;
+        slot->due_ms = mono_ms();
+        return;
+    }
     slot->temporary.len = 0;
     batch_temporary(slot->run->config->state, slot->index, &slot->temporary);
     slot->run->fetching++;
