@@ -91,15 +91,16 @@ class NamedMap(Generic[T]):
     def _chains(self, timeout: Duration | None) -> Chains:
         return Chains(self._sender.client, self.group, self._layout.jobs(), self._slots, timeout)
 
-    def _read(self, chains: Iterable[Chain], only_failed: bool = False) -> Iterator[CallResult[T]]:
+    def _read(self, pages: Iterable[list[Chain]], only_failed: bool = False) -> Iterator[CallResult[T]]:
         reader, progress = Reader(self._sender, self._layout, only_failed), Progress(self._has_progress)
         progress.add(len(self))
         if self._sender.delivery.collector:
             self._sender.delivery.collector.begin_calls(reader)
         try:
-            for chain in chains:
-                progress.done(len(self._layout.numbers(chain.index_in_map)))
-                yield from reader.calls(chain)
+            for chains in pages:
+                for chain in reader.with_results(chains):
+                    progress.done(len(self._layout.numbers(chain.index_in_map)))
+                    yield from reader.calls(chain)
             self._was_read = True
         finally:
             progress.close()

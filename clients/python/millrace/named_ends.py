@@ -22,7 +22,7 @@ from .errors import MillraceError
 from .group import Group, wait_for_jobs
 from .job import ENDS
 
-INLINE_BYTES = 16 * 1024  # a larger result is downloaded when its turn has come
+INLINE_BYTES = 16 * 1024  # a larger result is downloaded shortly before its turn
 PAGE_LINES = 2000
 WAIT_SECONDS = 5  # for the next end; then the group is checked for missing jobs
 SUBMIT_SECONDS = 30  # after this time without a new job, the submit into an open group has broken off
@@ -36,6 +36,7 @@ class Chain(NamedTuple):
     index_in_map: int
     replaced: list[End]
     last: End
+    is_skipped: bool = False  # the reader wants only failed calls, and has found none
 
 
 class Page:
@@ -69,30 +70,34 @@ class Chains:
         self._awaited = 0  # the position of the last end that ended a wait; a replaced job's end has no line
         self._idle: tuple[Any, float] | None = None  # the counts without a live job, and since when they are so
 
-    def in_order(self) -> Iterator[Chain]:
+    def in_order(self) -> Iterator[list[Chain]]:
         early: dict[int, Chain] = {}
         index = 1
-        for chain in self.as_ended():
-            early[chain.index_in_map] = chain
+        for chains in self.as_ended():
+            early.update((chain.index_in_map, chain) for chain in chains)
+            first = index
             while index in early:
-                yield early.pop(index)
                 index += 1
+            yield [early.pop(due) for due in range(first, index)]
 
-    def as_ended(self) -> Iterator[Chain]:
-        """Raises MapIncomplete after the last chain if others are missing, or TimeoutError."""
+    def as_ended(self) -> Iterator[list[Chain]]:
+        """Yields the chains that one request has completed. Raises MapIncomplete after the last if others are missing,
+        or TimeoutError."""
         missing = set(range(1, self._jobs + 1))
         replaced: defaultdict[int, dict[str, End]] = defaultdict(dict)
         while missing:
             with self._waiting:
                 lines = self._read()
+            chains = []
             for line in lines:
                 if (index := line.get("index", 0)) not in missing or line["state"] not in ENDS:
                     continue
                 if "replaced_by" not in line:
                     missing.remove(index)
-                    yield Chain(index, list(replaced.pop(index, {}).values()), end_of_line(line))
+                    chains.append(Chain(index, list(replaced.pop(index, {}).values()), end_of_line(line)))
                 elif line["state"] == "completed":
                     replaced[index][line["id"]] = end_of_line(line)
+            yield chains
             if missing and len(lines) < PAGE_LINES:
                 with self._waiting:
                     self._wait(len(missing), has_read=bool(lines))

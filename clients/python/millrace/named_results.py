@@ -6,10 +6,12 @@ import functools
 import io
 import json
 import pickle
+from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
 
 from . import unpacking
+from ._executor.ahead import Ahead, Transfer
 from ._executor.delivery import failure_of
 from ._executor.ends import End
 from ._executor.named_sending import Layout, Sender
@@ -27,6 +29,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 GONE = 404, 410
 BLOBS_CACHED = 16
+AHEAD_BYTES = 4 * 1024 ** 2  # a larger result is downloaded in its turn
 
 
 class ArgumentsGone(MillraceError):
@@ -91,11 +94,40 @@ class Reader:
         self._pack = functools.lru_cache(1)(self._load_pack)
         self._parameters = functools.lru_cache(1)(self._load_parameters)
 
+    def with_results(self, chains: Sequence[Chain]) -> Iterator[Chain]:
+        """Yields the chains, with the large results in them that it could download ahead."""
+        unstarted = deque(chain for chain in chains if self._bytes_ahead(chain))
+        ahead: Ahead[Chain] = Ahead()
+        with ahead:
+            for chain in chains:
+                while unstarted and ahead.has_room(size := self._bytes_ahead(unstarted[0])):
+                    ahead.add(functools.partial(self._download_ahead, unstarted.popleft()), size)
+                yield _taken(ahead.transfers.popleft(), chain) if self._bytes_ahead(chain) else chain
+
+    def _bytes_ahead(self, chain: Chain) -> int:
+        """0: there is nothing to do ahead."""
+        size = sum(end.size for end in (*chain.replaced, chain.last))
+        if self._may_skip(chain) and chain.last.is_large:
+            return min(size, AHEAD_BYTES)
+        return size if size <= AHEAD_BYTES else 0
+
+    def _download_ahead(self, chain: Chain) -> Chain:
+        if self._may_skip(chain) and self._has_only_returned(chain.last):
+            return chain._replace(is_skipped=True)
+        if sum(end.size for end in (*chain.replaced, chain.last)) > AHEAD_BYTES:
+            return chain
+        *replaced, last = (end._replace(data=bytes(download(self._client, f"/jobs/{end.job}/result")), is_large=False)
+                           if end.is_large else end for end in (*chain.replaced, chain.last))
+        return Chain(chain.index_in_map, replaced, last)
+
+    def _may_skip(self, chain: Chain) -> bool:
+        return self._only_failed and not self._collector and chain.last.state == "completed"
+
     def calls(self, chain: Chain) -> list[CallResult[Any]]:
         """Returns the calls of an index in their order."""
         found: dict[int, CallResult[Any] | None] = {}
         last, numbers = chain.last, self._layout.numbers(chain.index_in_map)
-        if self._only_failed and not self._collector and last.state == "completed" and self._has_only_returned(last):
+        if chain.is_skipped or (self._may_skip(chain) and self._has_only_returned(last)):
             return []
         for end in *chain.replaced, last:
             if end.has_output and not self._only_failed:
@@ -217,6 +249,13 @@ class Reader:
                 raise
             raise ArgumentsGone(f"the upload {blob} with arguments of this call has expired or was deleted; pass the "
                                 "arguments to a new map") from None
+
+
+def _taken(download_ahead: Transfer[Chain], chain: Chain) -> Chain:
+    """After an error, calls() tries again. An outage that the reader has waited through is not waited for twice."""
+    is_awaited = not download_ahead.has_ended()
+    error = download_ahead.wait()
+    return chain if error and not (is_awaited and isinstance(error, GatewayAway)) else download_ahead.result()
 
 
 def _collect(collector: Collector, end: End, chain: Chain) -> tuple[memoryview, Collected]:

@@ -7,13 +7,16 @@ import copy
 import functools
 import os
 import sys
+import threading
 import uuid
+from collections import deque
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import suppress
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from .._pickles.records import Call, Limits, Outcome, Pickled, Series, Setup, Snapshot, Span
+from .._pickles.records import LARGE_BYTES, Call, Limits, Outcome, Pickled, Series, Setup, Snapshot, Span
 from .._program.environment import Environment
 from .._program.requirements import Requirements
 from .._program.sources import Sources, Version, files_for_rerun
@@ -22,16 +25,23 @@ from ..client import Client
 from ..errors import GatewayAway, JobCancelled, JobFailed, MillraceError, Refused
 from ..futures import Future
 from ..job import ENDS
+from .ahead import Ahead, Transfer
 from .arrays import Arrays
 from .backlog import Batch
 from .ends import Cursor, End, Ends, end_of_record
 from .pace import BUDGET_SECONDS, Cost
 from .packing import Packer
+from .repeats import Repeats
 from .results import Results, show_output
 
 JOB_BYTES = 32 * 1024 ** 2  # limit for the calls of a job, and for their results; a single call may exceed it
 LINE_BYTES = 128 * 1024  # a larger input is uploaded as a blob
 OLD_REFUSALS = "run has no parameter 'process'", "run has no parameter 'result'"  # only from a gateway of 0.2.0
+
+Line = dict[str, Any]
+Submitted = Iterator[tuple[Batch, BaseException | None]]
+
+_is_ahead = ContextVar("is_ahead", default=False)  # later jobs may have uploads already
 
 
 class Options(NamedTuple):
@@ -60,6 +70,10 @@ class JobLost(Exception):
         self.cause = cause
 
 
+class QuotaFull(BaseException):
+    """Replaces the wait for the key's `bytes`, which could last for ever while jobs that are not sent hold them."""
+
+
 class Delivery:
     def __init__(self, client: Client, options: Options) -> None:
         self._client, self.options = client, options
@@ -78,9 +92,10 @@ class Delivery:
             self.collector = Collector(client, options.collect)
         self.environment.send_packages()  # after the checks, which are quick
         self._arrays, self._results = Arrays(client), Results(client, self.collector)
+        self._repeats, self._packing_lock = Repeats(), threading.Lock()
         client.when_full(self._make_room)
         self._process = None if options.is_fresh else uuid.uuid4().hex  # jobs with this token may share a process
-        self._is_old_fleet = self._is_cancelled = False
+        self._is_old_fleet = self._is_cancelled = self._was_quota_full = False
         self._new_group()
 
     def end_calls(self, feeder: object) -> None:
@@ -119,15 +134,80 @@ class Delivery:
 
     # -- submitting
 
-    def submit(self, batches: Sequence[Batch]) -> Iterator[tuple[Batch, BaseException | None]]:
+    def submit(self, batches: Sequence[Batch]) -> Submitted:
         """Submits a job per batch, in order. Yields each batch with its job set, or with the reason why it has none."""
-        lines: dict[Batch, dict[str, Any]] = {}
+        sizes = {batch: self._upload_bytes(batch) for batch in batches} if len(batches) > 1 else {}
+        if self._was_quota_full or sum(size > LINE_BYTES for size in sizes.values()) < 2:
+            yield from self._submit_in_turn(batches)
+            return
+        try:
+            for batch, error in self._submit_ahead(sizes):
+                del sizes[batch]
+                yield batch, error
+        except GatewayAway as error:
+            yield from ((batch, error) for batch in sizes)
+        except QuotaFull:
+            self._was_quota_full = True
+            for batch in sizes:
+                self.release(batch)
+                batch.input_blob = None
+            yield from self._submit_in_turn(list(sizes))
+
+    def _submit_ahead(self, sizes: dict[Batch, int]) -> Submitted:
+        """Submits the jobs whose uploads have ended, while those of later ones run. Raises GatewayAway or QuotaFull."""
+        unstarted, unsent = deque(sizes.items()), deque(sizes)
+        ahead: Ahead[Line] = Ahead()
+        try:
+            with ahead, _going_ahead():
+                while unsent:
+                    while unstarted and ahead.has_room(unstarted[0][1]):
+                        batch, size = unstarted.popleft()
+                        ahead.add(self._plan_line(batch), size)
+                    yield from self._submit_uploaded(ahead, unsent)
+        finally:
+            for transfer in ahead.transfers:  # else a blob could appear after its batch is released
+                transfer.wait()
+
+    def _plan_line(self, batch: Batch) -> Callable[[], Line]:
+        """Sends the program. Returns the rest of _line(), which any thread may run."""
+        parameters = Transfer(functools.partial(self._parameters, batch))
+        parameters.run()
+        if isinstance(error := parameters.wait(), (GatewayAway, QuotaFull)):
+            raise error
+        return _going_ahead()(lambda: self._line(batch, parameters.result()))
+
+    def _submit_uploaded(self, ahead: Ahead[Line], batches: deque[Batch]) -> Submitted:
+        """Takes the first batch, and those after it that need no wait."""
+        lines: dict[Batch, Line] = {}
+        ahead.transfers[0].wait()
+        while ahead.transfers and ahead.transfers[0].has_ended():
+            transfer, batch = ahead.transfers.popleft(), batches.popleft()
+            if isinstance(error := transfer.wait(), (GatewayAway, QuotaFull)):
+                raise error
+            if error:
+                yield batch, error
+            else:
+                lines[batch] = transfer.result()
+        yield from self._submit_lines(lines)
+
+    def _upload_bytes(self, batch: Batch) -> int:
+        """Estimates the size of the job's input and new blobs."""
+        calls = [task.snapshot for task in batch.tasks]
+        pickles = {id(one): one for call in calls for one in (call.definitions.pickled, call.call)}.values()
+        values = {id(one.pickled): one.pickled for call in calls for one in call.futures if one.pickled}.values()
+        shared = {piece for one in pickles for piece in one.buffers}
+        shared.update(piece for one in values for pieces in one for piece in pieces)
+        return (sum(len(piece.data) for piece in {piece for one in pickles for piece in one.parts})
+                + sum(len(one.data) for one in shared if len(one.data) < LARGE_BYTES or not self._arrays.has(one)))
+
+    def _submit_in_turn(self, batches: Sequence[Batch]) -> Submitted:
+        lines: dict[Batch, Line] = {}
         for number, batch in enumerate(batches):
             # Their jobs need not wait for its upload, and may free the quota for it.
             if lines and not _is_small(batch, next(reversed(lines))):
                 yield from self._submit_lines(lines)
             try:
-                lines[batch] = self._line(batch)
+                lines[batch] = self._line(batch, self._parameters(batch))
             except GatewayAway as error:
                 yield from ((one, error) for one in [*lines, *batches[number:]])
                 return
@@ -135,7 +215,7 @@ class Delivery:
                 yield batch, error
         yield from self._submit_lines(lines)
 
-    def _submit_lines(self, lines: dict[Batch, dict[str, Any]]) -> Iterator[tuple[Batch, BaseException | None]]:
+    def _submit_lines(self, lines: dict[Batch, Line]) -> Submitted:
         """Empties lines."""
         try:
             for batch, answer in zip(list(lines), self._client.submit_lines(list(lines.values()), self.cursor.group)):
@@ -164,13 +244,16 @@ class Delivery:
             return refused
         return JobLost(refused)
 
-    def _line(self, batch: Batch) -> dict[str, Any]:
-        """Uploads what the job needs, and returns its line for a batch request."""
-        runs = [task.run for task in batch.tasks] if self.collector else ()
-        if runs and any(future.job for task in batch.tasks for future in task.snapshot.futures):
+    def _parameters(self, batch: Batch) -> dict[str, Any]:
+        """Sends the program if necessary. Only for the sender's thread."""
+        if self.collector and any(future.job for task in batch.tasks for future in task.snapshot.futures):
             batch.tasks[0].version.may_be_stale = True  # they may read the files of the calls that they waited for
-        parameters = self.environment.parameters(batch.tasks[0].version) | self.options.parameters
-        packer = Packer(functools.partial(self._arrays.blob_of, user=batch), self.value_of, parameters["data"])
+        return self.environment.parameters(batch.tasks[0].version) | self.options.parameters
+
+    def _line(self, batch: Batch, parameters: dict[str, Any]) -> Line:
+        """Uploads the job's input and arrays, and returns its line for a batch request."""
+        runs = [task.run for task in batch.tasks] if self.collector else ()
+        packer = Packer(functools.partial(self._arrays.blob_of, user=batch), self._value_once, parameters["data"])
         limits = Limits(batch.budget, JOB_BYTES, self.options.calls_per_process)
         body = packer.pack([task.snapshot for task in batch.tasks], limits, runs=runs)
         batch.load = max(body.length / JOB_BYTES, (len(packer.blobs) + len(packer.results)) / max(packer.files_max, 1))
@@ -185,7 +268,14 @@ class Delivery:
             return {"kind": "run", "params": parameters, "base64": base64.b64encode(b"".join(body.blocks())).decode()}
         batch.input_blob = self._client.upload(body)
         parameters["blob"] = [f"{batch.input_blob}/input", *blobs]
+        with self._packing_lock:
+            self._repeats.add(batch)
         return {"kind": "run", "params": parameters}
+
+    def _value_once(self, future: Future[Any], has_room: bool) -> Pickled | list[Span]:
+        """A value that two threads pickled would be uploaded twice."""
+        with self._packing_lock:
+            return self.value_of(future, has_room)
 
     def value_of(self, future: Future[Any], has_room: bool) -> Pickled | list[Span]:
         """Returns the value of a finished future: its place in the result of a job if the worker can read it there."""
@@ -252,6 +342,8 @@ class Delivery:
         self._results.delete_unneeded()
 
     def _make_room(self) -> None:
+        if _is_ahead.get():
+            raise QuotaFull
         self.delete_unneeded()
         self._arrays.trim(0)
 
@@ -269,6 +361,15 @@ class Delivery:
             self._make_room()
         self._results.close()
         self._client.close()
+
+
+@contextmanager
+def _going_ahead() -> Iterator[None]:
+    token = _is_ahead.set(True)
+    try:
+        yield
+    finally:
+        _is_ahead.reset(token)
 
 
 def _is_small(batch: Batch, previous: Batch) -> bool:

@@ -35,6 +35,7 @@ class End(NamedTuple):
     data: bytes | None = None  # the result, if it came with the end
     is_large: bool = False
     has_output: bool = False
+    size: int = 0  # of a large result, in bytes
 
 
 def _warn_of_memory(record: dict[str, Any]) -> None:
@@ -53,7 +54,8 @@ def end_of_line(line: dict[str, Any]) -> End:
     """line: of a group's results."""
     _warn_of_memory(line)
     data = base64.b64decode(line["base64"]) if "base64" in line else None
-    return End(line["id"], line["state"], line.get("error", {}), data, "bytes" in line, "output" in line)
+    return End(line["id"], line["state"], line.get("error", {}), data, "bytes" in line, "output" in line,
+               line.get("bytes", 0))
 
 
 class Cursor:

@@ -13,7 +13,7 @@ import os
 import re
 import reprlib
 import uuid
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from itertools import islice
@@ -31,6 +31,7 @@ from ..durations import Duration
 from ..errors import GatewayAway, MillraceError, Refused, add_note
 from ..futures import Future
 from ..group import Group
+from .ahead import Ahead
 from .delivery import Delivery
 from .packing import Packer, input_body, input_head
 
@@ -189,14 +190,19 @@ class Packs:
 
     def upload(self, data: Sequence[str] | None) -> Iterator[tuple[PlannedJob, list[str]]]:
         """Yields each job with the values of its parameter `blob`. data: as for Packer."""
-        for jobs in self._divide():
-            packer = Packer(self._blob_of, lambda future, _: self._sender.delivery.value_of(future, has_room=False),
-                            data)
-            pack = self._sender.client.upload(self._pack(packer, [call for job in jobs for call in job.calls]))
-            files, start = [f"{blob}/{blob}" for blob in sorted(packer.blobs)], 0
-            for job in jobs:
-                yield job, [f"{pack}/calls-{start}-{start + len(job.calls)}", *files]
-                start += len(job.calls)
+        ahead: Ahead[str] = Ahead()
+        contents: deque[tuple[list[PlannedJob], set[str]]] = deque()  # of each pack in ahead: its jobs and other blobs
+        with ahead:
+            for jobs in self._divide():
+                packer = Packer(self._blob_of, lambda future, _: self._sender.delivery.value_of(future, has_room=False),
+                                data)
+                pack = self._pack(packer, [call for job in jobs for call in job.calls])
+                while not ahead.has_room(pack.length):
+                    yield from _with_files(ahead.transfers.popleft().result(), *contents.popleft())
+                ahead.add(functools.partial(self._sender.client.upload, pack), pack.length)
+                contents.append((jobs, packer.blobs))
+            for upload, (jobs, blobs) in zip(ahead.transfers, contents):
+                yield from _with_files(upload.result(), jobs, blobs)
 
     def _blob_of(self, piece: Piece) -> str | None:
         """An argument of a single call stays in the pack, and so gets into the result if the call fails."""
@@ -235,6 +241,13 @@ class Packs:
             key = self._keys[ids] = uuid.uuid4().hex
             self._sender.definitions[key] = definitions
         return key
+
+
+def _with_files(pack: str, jobs: list[PlannedJob], blobs: set[str]) -> Iterator[tuple[PlannedJob, list[str]]]:
+    files, start = [f"{blob}/{blob}" for blob in sorted(blobs)], 0
+    for job in jobs:
+        yield job, [f"{pack}/calls-{start}-{start + len(job.calls)}", *files]
+        start += len(job.calls)
 
 
 def _pieces(pickles: Iterable[Pickled], futures: Iterable[Future[Any]]) -> set[Piece]:
