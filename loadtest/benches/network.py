@@ -7,7 +7,7 @@ from pathlib import Path
 
 from bench import Options
 from calls import isolation
-from distant import servers, single
+from distant import clients, servers, single
 from distant.far_fleet import FarFleet
 from report import Report, note
 from rig import QUEUE_TYPES, Failed
@@ -15,6 +15,9 @@ from rig import QUEUE_TYPES, Failed
 # These share one fleet, and each joins its own workers to it.
 ON_FAR_FLEET: dict[str, Callable[[Report, Options, FarFleet], None]] = {
     "one-run": single.one_run,
+    "large-results": clients.large_results,
+    "large-arguments": clients.large_arguments,
+    "map-window": clients.map_window,
 }
 ON_OWN_SERVERS: dict[str, Callable[[Report, Options], None]] = {
     "slot-limit": servers.slot_limit,
