@@ -35,13 +35,13 @@ target_link_libraries(kind_cache PUBLIC ground sha256)
 
 # Programs of others: linked by the program that runs them.
 files_of(command_run command/run run sent build kept integrity launch memory failure failed_files collecting remarks
-    disk_fault buffers oom_victim in_place in_place_variables)
+    kept_copy disk_fault buffers oom_victim in_place in_place_variables)
 files_of(command_guard command/run/guard guard permit grace tree exec warm leftovers handover)
 files_of(command_sandbox command/run/sandbox sandbox root root_cache userns host_paths landlock walls
     syscall_proxy descriptors process)
 files_of(command_output command/run/output tail cause signs hint progress answer)
 files_of(command_files command/run/files copy filelist data collect state venv platform
-    written written_tar lost temporary)
+    written written_tar lost temporary snapshot)
 # The builder's program with the packer, as a zip file in an array.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(packer_folder ${PROJECT_SOURCE_DIR}/clients/python/millrace/packer)

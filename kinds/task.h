@@ -65,6 +65,8 @@ struct task {
     struct memory_use *memory_use;
     /* Or NULL. The worker sets it to the time limit, once that has passed, if run is to fail by itself; else 0. */
     _Atomic int64_t *overdue_s;
+    /* The name of the job's key, "" without one. Only a job of the same sender may get what this one has used. */
+    const char *sender;
     /* NULL unless the worker lets this job run in place. */
     struct in_place_permit *permit;
     /* For a job with the option `process`; else process is NULL. It has no output_fd until it calls create_output,

@@ -275,6 +275,7 @@ static void run_job(struct server *x, const struct frame_job *job, const int *fd
     struct checkpoint_files checkpoint_files = describe_checkpoint(x, job, fds);
     enum err                e;
 
+    task.sender = job->process.sender;
     if (*job->process.token) {
         task.process = &job->process;
         task.create_output = ask_for_room;

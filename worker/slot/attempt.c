@@ -389,9 +389,10 @@ static struct process_order describe_process(const struct slot *s)
     const char          *sender = m->options[JOB_OPTION_sender];
     struct process_order p = {.attempt = s->lease.attempt};
 
+    if (attempt_kind(s)->runs_programs) /* for a kept copy too */
+        snprintf(p.sender, sizeof p.sender, "%s", sender ? sender : "");
     if (!s->order.is_kept)
         return p;
-    snprintf(p.sender, sizeof p.sender, "%s", sender ? sender : "");
     snprintf(p.token, sizeof p.token, "%s", m->options[JOB_OPTION_process]);
     snprintf(p.job, sizeof p.job, "%s", m->id);
     return p;

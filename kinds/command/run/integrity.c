@@ -22,10 +22,10 @@ static int64_t check_entry(struct task *task, const struct cached *entry, enum i
 }
 
 /* Goes on after a damaged entry, so that one more attempt replaces them all. */
-enum err integrity_before(struct task *task, const struct cached cached[JOB_CACHED])
+enum err integrity_before(struct task *task, const struct cached cached[JOB_CACHED], bool is_for_copy)
 {
-    for (int i = 0; i < JOB_CACHED; i++) /* the copy of a program takes far longer than its full check */
-        (void)check_entry(task, &cached[i], i == CACHE_PROGRAMS ? INVENTORY_FULL : INVENTORY_REGULAR);
+    for (int i = 0; i < JOB_CACHED; i++)
+        (void)check_entry(task, &cached[i], i == CACHE_PROGRAMS && is_for_copy ? INVENTORY_FULL : INVENTORY_REGULAR);
     return task->is_damaged ? ERR_IO : ERR_OK;
 }
 

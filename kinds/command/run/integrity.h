@@ -13,7 +13,8 @@
 
 struct run;
 
-enum err integrity_before(struct task *task, const struct cached cached[JOB_CACHED]) MUST_CHECK;
+/* is_for_copy: checks every file of the program, which takes far less time than its copy. */
+enum err integrity_before(struct task *task, const struct cached cached[JOB_CACHED], bool is_for_copy) MUST_CHECK;
 
 /* Call often while the program runs; it checks every few seconds. */
 enum err integrity_during(struct run *r) MUST_CHECK;

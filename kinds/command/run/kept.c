@@ -306,7 +306,7 @@ enum err kept_reuse(const struct kept_job *job, bool *needs_new)
         allow_writing();
         return ERR_OK;
     }
-    if (mono_ms() - kept.idle_ms >= PAUSE_MS && integrity_before(task, kept.cached))
+    if (mono_ms() - kept.idle_ms >= PAUSE_MS && integrity_before(task, kept.cached, true))
         return ERR_IO;
     atomic_store_explicit(task->ready_ms, mono_ms(), memory_order_relaxed);
     e = serve(job, mono_ms(), needs_new);

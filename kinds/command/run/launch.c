@@ -22,6 +22,7 @@
 #include "common/str.h"
 #include "common/sys/ringbuf.h"
 #include "kinds/command/run/files/shared.h"
+#include "kinds/command/run/kept_copy.h"
 #include "kinds/command/run/launch_impl.h"
 #include "kinds/command/run/output/signs.h"
 #include "kinds/command/run/sandbox/root_cache.h"
@@ -229,6 +230,10 @@ static enum err start(struct run *r, int jobs)
     else
         root_cache_drop();
     e = prepare_folder(r);
+    if (!e)
+        r->origin.snapshot = kept_copy_lend(&r->folder);
+    if (r->origin.snapshot)
+        sandbox.program = NULL; /* the guard has nothing to copy */
     if (!e && order.walls.listener_flags)
         e = syscall_proxy_open(&r->proxy, &r->folder, &r->task->why);
     order.walls.listener_socket = r->proxy.program_end;
@@ -467,6 +472,7 @@ static enum err read_report(struct run *r, struct guard_report *report, bool *is
     if (e)
         return e;
     *is_last = !report->top;
+    r->has_ended = *is_last;
     if (*is_last)
         return ERR_OK;
     begin_leftovers(r, report);
@@ -618,19 +624,24 @@ enum err launch_start(struct run *r, struct task *task, const struct launch *lau
         r->origin.has_mounts = sandbox_has_namespaces(launch->sandbox);
     }
     r->origin.copy_times = choose_copy_times(&r->origin);
+    if (kept_copy_prepare(task, launch->cached, launch->is_checked, &r->origin.copy_times))
+        return ERR_IO;
     memory_begin(r);
     if (r->command->timeout_s)
         r->deadline_ms = mono_ms() + r->command->timeout_s * 1000;
     sandbox_find_system();
     e = folder_make(&r->folder, &task->why);
-    if (e)
+    if (e) {
+        kept_copy_drop();
         return e;
+    }
     disk_fault_begin(r);
     e = start(r, jobs);
     if (e) {
         e = integrity_after(r, e);
         syscall_proxy_close(&r->proxy);
         folder_remove(&r->folder);
+        kept_copy_drop();
     }
     return e;
 }
@@ -638,6 +649,7 @@ enum err launch_start(struct run *r, struct task *task, const struct launch *lau
 void launch_end(struct run *r)
 {
     guard_end(&r->guard, &r->folder);
+    kept_copy_prune();
     memory_publish_usage();
     syscall_proxy_close(&r->proxy);
     if (r->leftovers.folder >= 0)
@@ -659,8 +671,10 @@ void launch_end(struct run *r)
 
 int launch_expire(void)
 {
+    int copy_ms = kept_copy_expire(), root_ms = root_cache_expire();
+
     folder_release();
-    return root_cache_expire();
+    return copy_ms < 0 || (root_ms >= 0 && root_ms < copy_ms) ? root_ms : copy_ms;
 }
 
 enum err launch_run(struct task *task, const struct launch *launch)
@@ -678,6 +692,8 @@ enum err launch_run(struct task *task, const struct launch *launch)
     else
         collect_close(&r.collect, r.command->type);
     folder_hold(&r.folder, SANDBOX_WORK); /* until the worker has the answer */
+    if (r.has_ended && !task->is_damaged && !task->report.disk.is_suspect)
+        kept_copy_take_back(&r.folder);
     launch_end(&r);
     return e;
 }

@@ -20,6 +20,7 @@ struct launch {
     const struct sandbox    *sandbox;       /* launch_run adds the folder; NULL: the program sees the host's files */
     const struct in_place   *in_place;      /* it runs in its client's folder, without a sandbox; else NULL */
     const struct cached     *cached;        /* the JOB_CACHED entries of a sent program, or NULL */
+    bool                     is_checked;    /* integrity_before has checked them for a copy */
     const char              *path;          /* PATH of the program, unless the command sets one; NULL: ours */
     const char              *venv;          /* the virtual environment, as the program sees it; NULL: none */
     const struct command    *environment;   /* its warm interpreter may run the program; NULL: none */

@@ -69,8 +69,9 @@ struct run {
     struct leftovers      leftovers;    /* ancestor 0: we are not waiting for any */
     int64_t               leftovers_ms; /* monotonic time of their next check */
     bool                  is_wait_reported;
-    struct written_origin origin; /* of the working directory */
-    struct spool          spool;  /* standard output, if files are collected */
+    bool                  has_ended; /* the guard has reported the end of all its processes */
+    struct written_origin origin;    /* of the working directory */
+    struct spool          spool;     /* standard output, if files are collected */
     struct lost           lost;
     struct buf            failed_files;      /* the lines that end the output of its error */
     char                  unsaved[PATH_MAX]; /* for COLLECTED_UNSAVED; "": none */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* sent.c - runs a job of the kind `run`: a program that a client sent. The program starts in SANDBOX_WORK, into which
- * the guard copies its files. */
+/* sent.c - runs a job of the kind `run`: a program that a client sent. The program starts in SANDBOX_WORK, which has a
+ * copy of its files. */
 #include "kinds/command/run/in_place.h"
 #include "kinds/command/spec/in_place.h"
 #include "kinds/command/spec/sent.h"
@@ -15,6 +15,7 @@
 #include "kinds/command/run/build.h"
 #include "kinds/command/run/files/venv.h"
 #include "kinds/command/run/kept.h"
+#include "kinds/command/run/kept_copy.h"
 #include "kinds/command/run/launch.h"
 #include "kinds/command/spec/build.h"
 #include "kinds/command/spec/variables.h"
@@ -25,6 +26,7 @@ struct job {
     struct sent        sent;
     struct guard_file *files;              /* owned */
     struct cached      cached[JOB_CACHED]; /* lock -1: none was sent */
+    bool               has_copy;           /* a kept copy of its program */
 };
 
 /* The interpreter's own path would bypass the virtual environment. */
@@ -102,6 +104,7 @@ static enum err launch(struct task *task, struct job *j, const struct command *e
          .file_count = task->process ? 0 : j->sent.count,
          .sandbox = &sandbox,
          .cached = j->cached,
+         .is_checked = !j->has_copy,
          .venv = sandbox.packages && sandbox_has_namespaces(&sandbox) ? SANDBOX_PACKAGES : sandbox.packages,
          .environment = may_use_warm(task, j, environment) ? environment : NULL,
          .may_be_folder = true,
@@ -163,8 +166,9 @@ static enum err start(struct task *task, struct job *j, const struct command *en
 
     if (!e && j->sent.program)
         e = open_program(task, j);
+    j->has_copy = !e && kept_copy_fits(task, j->cached);
     if (!e)
-        e = integrity_before(task, j->cached);
+        e = integrity_before(task, j->cached, !j->has_copy);
     if (e)
         return e;
     atomic_store_explicit(task->ready_ms, mono_ms(), memory_order_relaxed);
@@ -193,6 +197,8 @@ static enum err run_in_sandbox(struct task *task)
         e = sent_check_quoting(task->args, &j.sent, &task->why);
     if (!e && needs_new)
         e = build_format(task->args) ? build_run(task, environment, j.files) : start(task, &j, environment);
+    if (e == ERR_DISK_FULL)
+        kept_copy_drop();
     if (e == ERR_DISK_FULL && (!j.sent.packages || *task->ready_ms))
         (void)cache_evict(); /* for the next attempt */
     for (int i = 0; i < JOB_CACHED; i++)

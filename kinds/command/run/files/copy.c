@@ -16,8 +16,13 @@
 
 #include "common/buf.h"
 #include "common/job/time_order.h"
+#include "common/str.h"
+#include "common/sys/io.h"
 #include "kinds/command/run/files/folder.h"
 #include "kinds/command/run/files/unpack.h"
+
+#define COPY_UMASK (S_IWGRP | S_IWOTH)
+#define COMPARED_BYTES 32768
 
 struct copying {
     int               folder;
@@ -63,14 +68,15 @@ struct timespec copy_mtime(const struct stat *original, struct copy_times times)
     return (struct timespec){times.start, (ORDER_RANKS - 1 - rank) * (1000000000 / ORDER_RANKS)};
 }
 
-static bool copy_file(const FTSENT *entry, int folder, const char *name, struct copy_times times)
+static bool copy_file(const char *path, const struct stat *original, int folder, const char *name,
+                      struct copy_times times)
 {
-    struct timespec time = copy_mtime(entry->fts_statp, times);
-    mode_t          mode = (entry->fts_statp->st_mode & ACCESSPERMS) | S_IWUSR;
-    int             from = open(entry->fts_path, O_RDONLY | O_CLOEXEC);
+    struct timespec time = copy_mtime(original, times);
+    mode_t          mode = (original->st_mode & ACCESSPERMS) | S_IWUSR;
+    int             from = open(path, O_RDONLY | O_CLOEXEC);
     int             to = from < 0 ? -1 : openat(folder, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
     bool            is_copied =
-        to >= 0 && copy_bytes(from, to, entry->fts_statp->st_size) && !futimens(to, (struct timespec[]){time, time});
+        to >= 0 && copy_bytes(from, to, original->st_size) && !futimens(to, (struct timespec[]){time, time});
 
     if (from >= 0)
         close(from);
@@ -100,7 +106,7 @@ static bool copy_linked_file(struct copying *c, const FTSENT *entry, const char 
         free(file);
         return linkat(c->folder, (*first)->name, c->folder, name, 0) == 0;
     }
-    if (copy_file(entry, c->folder, name, c->times))
+    if (copy_file(entry->fts_path, entry->fts_statp, c->folder, name, c->times))
         return true;
     tdelete(file, &c->linked, compare_inodes); /* the name may be that of a restored file or symlink */
     free(file);
@@ -124,7 +130,7 @@ static bool copy_entry(struct copying *c, const FTSENT *entry, const char *name)
         return true;
     case FTS_F:
         return entry->fts_statp->st_nlink > 1 ? copy_linked_file(c, entry, name)
-                                              : copy_file(entry, c->folder, name, c->times);
+                                              : copy_file(entry->fts_path, entry->fts_statp, c->folder, name, c->times);
     case FTS_SL:
         return copy_link(entry->fts_path, c->folder, name);
     default:
@@ -155,7 +161,7 @@ enum err copy_folder(const char *from, int to, struct copy_times times, struct f
 
     if (!walk)
         return refuse(why, "the files");
-    mask = umask(S_IWGRP | S_IWOTH);
+    mask = umask(COPY_UMASK);
     while (!e && (entry = fts_read(walk))) {
         const char *name = entry->fts_level ? entry->fts_path + strlen(from) + 1 : ".";
         bool        is_top = !entry->fts_level && entry->fts_info == FTS_D;
@@ -173,4 +179,38 @@ enum err copy_folder(const char *from, int to, struct copy_times times, struct f
     tdestroy(c.linked, free);
     fts_close(walk);
     return e;
+}
+
+bool copy_one(const char *from, int to, const char *path, struct copy_times times)
+{
+    char       *original = xprintf("%s/%s", from, path);
+    mode_t      mask = umask(COPY_UMASK);
+    struct stat s;
+    bool        is_copied = !lstat(original, &s) &&
+                     (S_ISLNK(s.st_mode) ? copy_link(original, to, path) : copy_file(original, &s, to, path, times));
+
+    umask(mask);
+    free(original);
+    return is_copied;
+}
+
+bool copy_has_same_bytes(int copies, int originals, const char *path, off_t size)
+{
+    static char ours[COMPARED_BYTES], theirs[COMPARED_BYTES];
+    int         file = openat(copies, path, OPEN_FILE | O_NOATIME), sent = openat(originals, path, OPEN_FILE);
+    bool        is_equal = true;
+
+    if (file < 0) /* O_NOATIME needs the owner, whom a network file system may have mapped */
+        file = openat(copies, path, OPEN_FILE);
+    for (off_t at = 0; is_equal && at < size; at += COMPARED_BYTES) {
+        size_t len = size - at < COMPARED_BYTES ? (size_t)(size - at) : COMPARED_BYTES;
+
+        is_equal = io_read_at(file, ours, len, at) == len && io_read_at(sent, theirs, len, at) == len &&
+                   memcmp(ours, theirs, len) == 0;
+    }
+    if (file >= 0)
+        close(file);
+    if (sent >= 0)
+        close(sent);
+    return is_equal;
 }

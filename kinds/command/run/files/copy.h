@@ -19,6 +19,12 @@ struct copy_times {
  * What `to` already has from a checkpoint stays. ERR_DISK_FULL, ERR_IO. */
 enum err copy_folder(const char *from, int to, struct copy_times times, struct fault *why) MUST_CHECK;
 
+/* The same for the one file or symlink at `path` in both folders. False: see errno. */
+bool copy_one(const char *from, int to, const char *path, struct copy_times times);
+
+/* Whether the files at `path` in the two folders start with the same `size` bytes. The copy keeps its atime. */
+bool copy_has_same_bytes(int copies, int originals, const char *path, off_t size);
+
 /* The mtime of a copy: that of the original, times.start if its tar gave it none, or a recent one for its rank
  * (common/job/time_order.h). */
 struct timespec copy_mtime(const struct stat *original, struct copy_times times);

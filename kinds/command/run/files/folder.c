@@ -108,6 +108,20 @@ void folder_remove(struct folder *f)
     folder_leave(f);
 }
 
+bool folder_remove_entry(int at, const char *path)
+{
+    int fd;
+
+    if (unlinkat(at, path, 0) == 0 || errno == ENOENT)
+        return true;
+    fd = open_shut(at, path);
+    if (fd >= 0) {
+        empty(fd);
+        close(fd);
+    }
+    return unlinkat(at, path, AT_REMOVEDIR) == 0;
+}
+
 static int    held[HELD_MAX];
 static size_t held_count;
 

@@ -9,6 +9,7 @@
 #define MILLRACE_COMMAND_FOLDER_H
 
 #include <fcntl.h>
+#include <stdbool.h>
 
 #include "common/err.h"
 
@@ -34,6 +35,9 @@ enum err folder_make(struct folder *f, struct fault *why) MUST_CHECK;
 /* Removes it with all that is in it, of any depth and any mode; no link is followed. Nobody may write to it any more.
  * What cannot be removed stays. */
 void folder_remove(struct folder *f);
+
+/* The same for a file or folder at this relative path. True if nothing is there afterwards. */
+bool folder_remove_entry(int at, const char *path);
 
 /* A file system frees a removed folder at its last close, and may wait for the disk there. To defer that, this keeps
  * f, its standard subfolders and the one named `work` open until the next call of either function. Not thread-safe. */

@@ -15,7 +15,6 @@
 
 #include "common/job/collected.h"
 #include "common/str.h"
-#include "common/sys/io.h"
 #include "kinds/command/run/files/copy.h"
 #include "kinds/command/run/files/folder.h"
 #include "kinds/command/run/files/shared.h"
@@ -23,7 +22,6 @@
 #define DEPTH_MAX 64
 #define FOLDER_PATH_MAX 3072 /* with a name and a prefix, a path stays below PATH_MAX */
 #define LISTING_BYTES 4096
-#define COMPARED_BYTES 32768
 
 struct walk {
     const struct written_origin *origin;
@@ -36,25 +34,6 @@ struct walk {
 };
 
 /* ---- files and links ---- */
-
-static bool has_sent_bytes(const struct written_entry *entry, off_t size)
-{
-    static char ours[COMPARED_BYTES], theirs[COMPARED_BYTES];
-    int  file = openat(entry->folder, entry->name, OPEN_FILE), sent = openat(entry->sent, entry->name, OPEN_FILE);
-    bool is_equal = true;
-
-    for (off_t at = 0; is_equal && at < size; at += COMPARED_BYTES) {
-        size_t len = size - at < COMPARED_BYTES ? (size_t)(size - at) : COMPARED_BYTES;
-
-        is_equal = io_read_at(file, ours, len, at) == len && io_read_at(sent, theirs, len, at) == len &&
-                   memcmp(ours, theirs, len) == 0;
-    }
-    if (file >= 0)
-        close(file);
-    if (sent >= 0)
-        close(sent);
-    return is_equal;
-}
 
 static bool may_be_copy(const struct walk *w, const struct written_entry *entry)
 {
@@ -73,7 +52,8 @@ static bool is_untouched_file(const struct walk *w, const struct written_entry *
     copied = copy_mtime(&sent, w->origin->copy_times);
     if (now->st_size != sent.st_size || now->st_mtime != copied.tv_sec || now->st_mtim.tv_nsec != copied.tv_nsec)
         return false;
-    return !w->compares_bytes || (!((now->st_mode ^ sent.st_mode) & S_IXUSR) && has_sent_bytes(entry, now->st_size));
+    return !w->compares_bytes || (!((now->st_mode ^ sent.st_mode) & S_IXUSR) &&
+                                  copy_has_same_bytes(entry->folder, entry->sent, entry->name, now->st_size));
 }
 
 static enum err visit_link(const struct walk *w, struct written_entry entry)
@@ -124,6 +104,8 @@ static enum err visit(struct walk *w, int folder, int sent, const char *name)
         return ERR_OK;
     if (fstatat(folder, name, &s, AT_SYMLINK_NOFOLLOW)) /* such as in a folder without the x bit */
         return w->fn(w->ctx, &entry);
+    if (!S_ISDIR(s.st_mode) && snapshot_is_unchanged(w->origin->snapshot, w->path, &s))
+        return ERR_OK;
     if (has_shared_time(&s) && is_data_in_place(w, &s))
         return ERR_OK;
     if (w->origin->has_mounts && file_is_shared(&s) && !S_ISLNK(s.st_mode)) {
@@ -223,6 +205,13 @@ static void visit_data(struct walk *w, int folder, enum err *e)
     }
 }
 
+static bool has_all_entries(const struct walk *w, int folder)
+{
+    struct stat s;
+
+    return w->origin->snapshot && !fstat(folder, &s) && snapshot_is_unchanged(w->origin->snapshot, w->path, &s);
+}
+
 /* sent: the same folder among the sent files, taken; -1: none. */
 static enum err visit_folder(struct walk *w, struct written_entry entry, int sent)
 {
@@ -232,7 +221,7 @@ static enum err visit_folder(struct walk *w, struct written_entry entry, int sen
     enum err e = ERR_OK;
     long     count = may_enter ? visit_entries(w, folder, sent, visit_present, &e) : -1;
 
-    if (count >= 0 && was_copied && w->compares_bytes)
+    if (count >= 0 && was_copied && w->compares_bytes && !has_all_entries(w, folder))
         (void)visit_entries(w, sent, folder, visit_sent, &e);
     if (count >= 0 && w->compares_bytes)
         visit_data(w, folder, &e);

@@ -12,6 +12,7 @@
 #include "common/err.h"
 #include "kinds/command/run/files/cache.h"
 #include "kinds/command/run/files/copy.h"
+#include "kinds/command/run/files/snapshot.h"
 
 enum written_type {
     WRITTEN_FILE,
@@ -44,6 +45,8 @@ struct written_origin {
     struct copy_times  copy_times; /* as given to copy_folder; zeros: they were not copied here, so every file is new */
     const char *const *ignored;    /* paths that are neither entered nor reported; NULL-terminated, or NULL */
     enum written_hidden hidden;
+
+    const struct snapshot *snapshot; /* of a kept copy, which saves most comparisons; or NULL */
 
     const struct cached *data; /* borrowed: the large data in the folder (data.h) */
     int                  data_count;

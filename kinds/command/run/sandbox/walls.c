@@ -299,6 +299,21 @@ static int add_landlock_rules(scmp_filter_ctx filter, bool is_assisted)
 
 /* ---- the whole ------------------------------------------------------------------------- */
 
+/* These change an inode but not its ctime. The next job could find that in the cached root or a kept copy. */
+static int add_inode_rules(scmp_filter_ctx filter)
+{
+    static const scmp_datum_t type_and_number = 0xffff;
+    /* EXT4_IOC_MOVE_EXT, FS_IOC_ENABLE_VERITY, XFS_IOC_SWAPEXT */
+    static const scmp_datum_t refused[] = {_IO('f', 15), _IO('f', 133), _IO('X', 109)};
+    int                       rc = seccomp_rule_add(filter, SCMP_ACT_ERRNO(0), SCMP_SYS(fcntl), 1,
+                                                    SCMP_A1(SCMP_CMP_MASKED_EQ, low_half, F_SET_RW_HINT));
+
+    for (size_t i = 0; i < sizeof refused / sizeof *refused && !rc; i++)
+        rc = seccomp_rule_add(filter, SCMP_ACT_ERRNO(ENOTSUP), SCMP_SYS(ioctl), 1,
+                              SCMP_A1(SCMP_CMP_MASKED_EQ, type_and_number, refused[i]));
+    return rc;
+}
+
 static int add_rules(scmp_filter_ctx filter, const struct walls *w)
 {
     int rc = 0;
@@ -311,10 +326,8 @@ static int add_rules(scmp_filter_ctx filter, const struct walls *w)
     /* its flags lie in memory, where no filter looks: the C library does with clone then */
     if (!rc)
         rc = seccomp_rule_add(filter, SCMP_ACT_ERRNO(ENOSYS), SCMP_SYS(clone3), 0);
-    /* A write hint is ignored: it would stay in an inode of the cached root, where the next job could read it. */
-    if (!rc && w->has_namespaces)
-        rc = seccomp_rule_add(filter, SCMP_ACT_ERRNO(0), SCMP_SYS(fcntl), 1,
-                              SCMP_A1(SCMP_CMP_MASKED_EQ, low_half, F_SET_RW_HINT));
+    if (!rc && (w->has_namespaces || w->has_landlock))
+        rc = add_inode_rules(filter);
     if (!rc)
         rc = add_signal_rules(filter, w);
     if (!rc && w->has_landlock)
