@@ -31,7 +31,7 @@ file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} client/
 add_executable(millrace main.c line.c help.c interrupt.c messages.c patience.c ${sources} map/map.c place/place.c
     place/kubectl.c program/build.c program/job_spec.c program/package_list.c program/packages.c program/packer.c
     cache.c durable.c program/addresses.c program/data.c program/package_python.c program/in_place.c sweep/in_place.c
-    program/send.c program/variables.c program/venv.c packer_zip.c)
+    program/send.c program/patch.c program/variables.c program/venv.c packer_zip.c)
 target_link_libraries(millrace PRIVATE map_core place_core pack_core sweep_core ground sha256 voucher PkgConfig::libcurl)
 target_sources(millrace PRIVATE sweep/params.c sweep/runs.c sweep/sources.c sweep/submit.c sweep/sweep.c
     sweep/braces.c sweep/warnings.c program/habits.c program/unsent.c)

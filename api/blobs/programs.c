@@ -21,6 +21,7 @@
 #include "api/auth/program_auth.h"
 #include "api/auth/quota.h"
 #include "api/blobs/package_result.h"
+#include "api/blobs/patch.h"
 #include "api/gateway.h"
 #include "api/http/form.h"
 #include "api/http/query.h"
@@ -56,6 +57,7 @@ struct upload {
     struct manifest manifest; /* zero until the head is complete */
 
     struct package_result *result; /* owned; NULL: the archive is the body */
+    struct patch          *patch;  /* owned; not NULL: the body is a patch */
 };
 
 static const struct untar_callbacks no_callbacks = {0};
@@ -112,6 +114,13 @@ static enum err append(void *ctx, const char *bytes, size_t len, struct fault *w
     return e ? e : spill_append(u->blob, bytes, len, why);
 }
 
+static enum err take_body(void *ctx, const char *bytes, size_t len, struct fault *why)
+{
+    struct upload *u = ctx;
+
+    return u->patch ? patch_add(u->patch, bytes, len, why) : append(u, bytes, len, why);
+}
+
 /* Appends the tar header of a single file. Its length does not depend on the size, so it can be reserved first. */
 static void write_head(const struct upload *u, struct buf *out)
 {
@@ -125,6 +134,7 @@ static enum err begin(struct upload *u, struct fault *why)
     int64_t         length = request_body_length(u->request);
     struct buf      head = {0};
     const char     *sender, *job = request_query(u->request, "result");
+    const char     *base = request_query(u->request, "base");
     enum err        e = program_auth_check(u->request, &sender, why);
 
     if (!e && !gw->blobs)
@@ -133,12 +143,16 @@ static enum err begin(struct upload *u, struct fault *why)
         e = query_only(u->request, why);
     if (!e && job)
         return package_result_new(u->request, job, &u->result, why);
+    if (!e && base && u->name)
+        e = fault_set(why, ERR_PARAM, "a patch gives a tar, so it has no name; leave out base or name");
+    if (!e && base)
+        u->patch = patch_new(u->request, base);
     if (!e && u->name)
         e = check_name(u->name, why);
     if (!e)
         e = check_size(u, length > 0 ? (uint64_t)length : 0, why);
     if (!e)
-        e = form_new_file(type, append, u, &u->form, why);
+        e = form_new_file(type, take_body, u, &u->form, why);
     if (e)
         return e;
     if (u->name)
@@ -192,12 +206,12 @@ static enum err put_in_blob(void *ctx, const void *bytes, size_t len)
 static enum err complete(struct upload *u, struct fault *why)
 {
     struct buf head = {0};
-    enum err   e = form_end(u->form, why);
+    enum err   e;
 
-    if (!e && u->kind == &packages)
+    if (u->kind == &packages)
         return u->head.len < MANIFEST_HEAD_BYTES ? read_manifest(u, why) : ERR_OK; /* else add_to_head has read it */
-    if (e || u->check)
-        return e ? e : untar_end(u->check, why);
+    if (u->check)
+        return untar_end(u->check, why);
     write_head(u, &head);
     spill_set_head(u->blob, head.data);
     buf_free(&head);
@@ -280,23 +294,53 @@ static void on_admitted(void *ctx, const struct denial *denial)
     }
 }
 
+/* All of the archive has been appended, unless there is an error. */
+static void on_appended(void *ctx, enum err e, const struct fault *why)
+{
+    struct upload *u = ctx;
+    struct fault   own;
+
+    if (e || complete(u, &own)) {
+        spill_drop(u->spill);
+        request_fail_why(u->request, e ? why : &own);
+        return;
+    }
+    request_gateway(u->request)->submits++;
+    job_id_new(u->id);
+    quota_admit_upload(u->request, u->id, (int64_t)u->size, on_admitted, u);
+}
+
+/* Space is freed only for a body (space.h), so on a full disk the client has to send the whole program. */
+static enum err check_patch(const struct upload *u, struct fault *why)
+{
+    const struct gateway *gw = request_gateway(u->request);
+    uint64_t              size = 0;
+    enum err              e = patch_measure(u->patch, &size, why);
+
+    if (!e)
+        e = check_size(u, size, why);
+    if (!e && blob_lack(gw->blobs, (int64_t)size + gw->announced_bytes).with_reserve)
+        e = fault_set(why, ERR_DISK_FULL, "there is too little space to apply a patch; send the whole program");
+    return e;
+}
+
 static void put_end(struct request *r)
 {
     struct upload *u = request_state(r);
     struct fault   why;
+    enum err       e;
 
     if (u->result) {
         package_result_store(u->result);
         return;
     }
-    if (complete(u, &why)) {
-        spill_drop(u->spill);
-        request_fail_why(r, &why);
-        return;
-    }
-    request_gateway(r)->submits++;
-    job_id_new(u->id);
-    quota_admit_upload(r, u->id, (int64_t)u->size, on_admitted, u);
+    e = form_end(u->form, &why);
+    if (!e && u->patch)
+        e = check_patch(u, &why);
+    if (!e && u->patch)
+        patch_apply(u->patch, (struct patch_target){append, on_appended, u});
+    else
+        on_appended(u, e, &why);
 }
 
 static void put_gone(struct request *r)
@@ -305,6 +349,7 @@ static void put_gone(struct request *r)
 
     spill_free(u->spill);
     package_result_free(u->result);
+    patch_free(u->patch);
     untar_free(u->check);
     form_free(u->form);
     buf_free(&u->head);

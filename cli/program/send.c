@@ -12,6 +12,7 @@
 #include "cli/program/data.h"
 #include "cli/program/pack.h"
 #include "cli/program/package_list.h"
+#include "cli/program/patch.h"
 #include "cli/program/tar_stream.h"
 #include "cli/program/variables.h"
 #include "cli/program/venv.h"
@@ -99,10 +100,11 @@ enum outcome program_check_stdin(const struct sent_program *program, const char 
 
 /* ---- sending ---- */
 
-static enum outcome upload(struct cli *cli, const struct buf *tar, const struct sent_program *program)
+static enum outcome upload(struct cli *cli, const struct buf *tar, const void *ctx)
 {
-    struct transfer t;
-    enum outcome    o;
+    const struct sent_program *program = ctx;
+    struct transfer            t;
+    enum outcome               o;
 
     transfer_init(&t, "PUT", "/programs");
     t.body = tar->data;
@@ -157,7 +159,7 @@ static enum outcome send_tar(struct cli *cli, const struct buf *tar, struct sent
     sha256_hex(sum, program->id);
     sha256_free(sum);
     o = is_stored ? EXIT_OK : call_exists(cli, "programs", program->id, &is_stored);
-    return o || is_stored ? o : upload(cli, tar, program);
+    return o || is_stored ? o : patch_upload(cli, tar, program->id, upload, program);
 }
 
 static enum outcome send_all(struct cli *cli, struct sent_program *program, const char *const *modules)

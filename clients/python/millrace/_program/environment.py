@@ -19,7 +19,7 @@ from .._pickles.records import Report, Setup, State
 from .._worker.raised import is_lack_of_memory
 from ..errors import MillraceError, Refused, WrongPython, add_note
 from ..unpacking import RemoteTraceback
-from . import lookups, program
+from . import lookups, patch, program
 from .data import DataSender
 from .requirements import Requirements, check_pin
 from .sources import Archive, Sent, Version
@@ -193,7 +193,7 @@ class Environment:
 
     def _put(self, archive: Archive, version: Version) -> None:
         try:
-            self._client.call("PUT", "/programs", archive.data)
+            patch.upload(self._client, archive.data, archive.digest)
         except Refused as refused:
             add_note(refused, "These files were sent: " + ", ".join(sorted(map(str, version.paths))))
             archive.large.explain(refused)

@@ -464,6 +464,7 @@ def program_calls(client):
     program = client("PUT", "/programs", 201, query="name=run.sh", data=b"echo").json()["id"]
     client("PUT", "/programs", 200, query="name=run.sh", data=b"echo")
     client("PUT", "/programs", 400, data=b"no archive")
+    client("PUT", "/programs", 422, query=f"base={'0' * 64}", data=b"0 0 1\n")
     client("PUT", "/programs", 415, data=b"x", headers={"Content-Encoding": "br"})
     client("GET", "/programs/{id}", 200, program)
     client("GET", "/programs/{id}", 404, NO_ID)

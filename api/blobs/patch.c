@@ -1,0 +1,195 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* patch.c - keeps the patch in memory, and reads the base in slices, so that other requests are served meanwhile. */
+#include "api/blobs/patch.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "api/blobs/programs.h"
+#include "api/gateway.h"
+#include "common/blob/reading.h"
+
+#define PATCH_BYTES_MAX ((size_t)8 << 20) /* the clients have the same limit */
+#define SLICE_BYTES ((size_t)256 << 10)
+#define SLICE_STEPS 512 /* each may read another part of the base */
+#define DIGITS_MAX 12   /* so the sum of all steps cannot overflow */
+
+/* What is left of one step. */
+struct step {
+    uint64_t new_bytes, offset, length;
+};
+
+struct patch {
+    struct request     *request;
+    struct gateway     *gw;
+    const char         *base;
+    char                blob[BLOB_NAME_BYTES]; /* of the base */
+    struct blob_reader *reader;                /* owned */
+    struct buf          body, slice;
+    size_t              at; /* in the body */
+    struct step         step;
+    struct patch_target target;
+    uv_idle_t          *idle; /* owned by the loop while it closes */
+};
+
+struct patch *patch_new(struct request *r, const char *base)
+{
+    return xmemdup(&(struct patch){.request = r, .gw = request_gateway(r), .base = base}, sizeof(struct patch));
+}
+
+enum err patch_add(struct patch *p, const char *bytes, size_t len, struct fault *why)
+{
+    if (len > PATCH_BYTES_MAX - p->body.len)
+        return fault_set(why, ERR_TOO_LARGE, "the patch is larger than %zu bytes; send the whole program",
+                         PATCH_BYTES_MAX);
+    buf_append(&p->body, bytes, len);
+    return ERR_OK;
+}
+
+/* ---- parsing ---- */
+
+static bool read_number(const struct buf *body, size_t *at, char end, uint64_t *number)
+{
+    size_t start = *at;
+
+    for (*number = 0; *at < body->len && *at - start < DIGITS_MAX && isdigit((unsigned char)body->data[*at]); ++*at)
+        *number = *number * 10 + (uint64_t)(body->data[*at] - '0');
+    return *at > start && *at < body->len && body->data[(*at)++] == end;
+}
+
+/* Leaves *at before the step's new bytes. */
+static bool read_step(const struct buf *body, size_t *at, struct step *step)
+{
+    return read_number(body, at, ' ', &step->new_bytes) && read_number(body, at, ' ', &step->offset) &&
+           read_number(body, at, '\n', &step->length) && step->new_bytes <= body->len - *at;
+}
+
+enum err patch_measure(const struct patch *p, uint64_t *bytes, struct fault *why)
+{
+    struct step step;
+    uint64_t    sum = 0;
+
+    for (size_t at = 0; at < p->body.len; at += step.new_bytes) {
+        if (!read_step(&p->body, &at, &step))
+            return fault_set(why, ERR_BODY,
+                             "with base, the body must be a patch: lines NEW OFFSET LENGTH, each followed by NEW "
+                             "bytes; it is not at byte %zu",
+                             at);
+        sum += step.new_bytes + step.length;
+    }
+    *bytes = sum;
+    return ERR_OK;
+}
+
+/* ---- applying ---- */
+
+static bool is_in_step(const struct patch *p) { return p->step.new_bytes || p->step.length; }
+
+/* Adds as much of the current step as the slice holds. */
+static enum err continue_step(struct patch *p, struct fault *why)
+{
+    struct step *step = &p->step;
+    uint64_t     base_bytes = (uint64_t)blob_reader_info(p->reader)->size;
+    size_t       len = MIN(step->new_bytes, SLICE_BYTES - p->slice.len);
+    enum err     e;
+
+    if (step->offset + step->length > base_bytes)
+        return fault_set(why, ERR_BODY, "the patch reads beyond the %llu bytes of its base; send the whole program",
+                         (unsigned long long)base_bytes);
+    buf_append(&p->slice, p->body.data + p->at, len);
+    p->at += len;
+    step->new_bytes -= len;
+    len = MIN(step->length, SLICE_BYTES - p->slice.len);
+    e = blob_reader_read(p->reader, (int64_t)step->offset, buf_reserve(&p->slice, len), len, why);
+    p->slice.len += len;
+    step->offset += len;
+    step->length -= len;
+    return e;
+}
+
+/* On a thread if the blobs are in a bucket. */
+static enum err read_slice(void *ctx, struct fault *why)
+{
+    struct patch *p = ctx;
+    enum err      e = p->reader ? ERR_OK : blob_reader_open(p->gw->blobs, p->blob, false, &p->reader, why);
+
+    p->slice.len = 0;
+    (void)buf_reserve(&p->slice, SLICE_BYTES);
+    for (int i = 0; !e && i < SLICE_STEPS && p->slice.len < SLICE_BYTES; i++) {
+        if (!is_in_step(p) && !read_step(&p->body, &p->at, &p->step))
+            break; /* the end: patch_measure has checked the rest */
+        e = continue_step(p, why);
+    }
+    return e;
+}
+
+static void finish(struct patch *p, enum err e, const struct fault *why)
+{
+    p->gw->submits--;
+    p->target.done(p->target.ctx, e, why);
+}
+
+static void on_idle(uv_idle_t *idle);
+
+static void on_slice(void *ctx, enum err e, const struct fault *why)
+{
+    struct patch *p = ctx;
+    struct fault  own;
+
+    if (!e) {
+        e = p->target.append(p->target.ctx, p->slice.data, p->slice.len, &own);
+        why = &own;
+    }
+    if (e || (p->at == p->body.len && !is_in_step(p)))
+        finish(p, e, e ? why : NULL);
+    else
+        uv_idle_start(p->idle, on_idle);
+}
+
+static void on_idle(uv_idle_t *idle)
+{
+    struct patch *p = idle->data;
+
+    uv_idle_stop(idle);
+    if (p->gw->is_stopping || request_has_left(p->request))
+        finish(p, ERR_BUSY, &(struct fault){ERR_BUSY, "this gateway is stopping, or the client has left; try again"});
+    else
+        blob_run(p->gw->blobs, read_slice, on_slice, p);
+}
+
+static void on_base(void *ctx, enum err e, const struct fault *why, const struct blob_info *info)
+{
+    struct patch *p = ctx;
+
+    if (e) {
+        finish(p, e, why);
+        return;
+    }
+    blob_name_digest(p->blob, info->sha256);
+    p->idle = xmalloc(sizeof *p->idle);
+    uv_idle_init(p->gw->loop, p->idle);
+    p->idle->data = p;
+    uv_idle_start(p->idle, on_idle);
+}
+
+void patch_apply(struct patch *p, struct patch_target target)
+{
+    p->target = target;
+    p->gw->submits++;
+    program_find(p->request, p->base, false, on_base, p);
+}
+
+static void free_idle(uv_handle_t *idle) { free(idle); }
+
+void patch_free(struct patch *p)
+{
+    if (!p)
+        return;
+    if (p->idle)
+        uv_close((uv_handle_t *)p->idle, free_idle);
+    blob_reader_free(p->reader);
+    buf_free(&p->body);
+    buf_free(&p->slice);
+    free(p);
+}
