@@ -7,7 +7,7 @@ from pathlib import Path
 
 from bench import Options
 from calls import isolation
-from distant import clients, servers, single
+from distant import clients, sent_files, servers, single
 from distant.far_fleet import FarFleet
 from report import Report, note
 from rig import QUEUE_TYPES, Failed
@@ -18,6 +18,8 @@ ON_FAR_FLEET: dict[str, Callable[[Report, Options, FarFleet], None]] = {
     "large-results": clients.large_results,
     "large-arguments": clients.large_arguments,
     "map-window": clients.map_window,
+    "many-files": sent_files.many_files,
+    "edited-script": sent_files.edited_script,
 }
 ON_OWN_SERVERS: dict[str, Callable[[Report, Options], None]] = {
     "slot-limit": servers.slot_limit,
