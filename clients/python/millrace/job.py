@@ -60,6 +60,18 @@ class Job:
                     return self
         raise TimeoutError(f"job {self.id} is {self.state}; wait() again, or cancel()")
 
+    def why(self) -> str:
+        """Returns what the job waits for, or how it ended, in sentences for people."""
+        answer = self._client.call("GET", f"/jobs/{self.id}/why").json()
+        until = [f"It waits until {answer['until']}."] if "until" in answer else []
+        remarks = [answer[name]["says"] for name in ("scaling", "handed_back") if name in answer]
+        return " ".join([answer["says"], *until, *remarks])
+
+    def output(self) -> str:
+        """Returns what the job's program has printed so far, in all attempts. It does not wait for the job."""
+        answer = self._client.call("GET", f"/jobs/{self.id}/output", headers={"Accept": "text/plain"})
+        return answer.body.decode(errors="replace")
+
     def _fetch_record(self, **parameters: Any) -> Job:
         self.record = self._client.call("GET", f"/jobs/{self.id}", **parameters).json()
         return self

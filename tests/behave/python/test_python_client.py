@@ -123,6 +123,15 @@ def test_failed_job_raises_its_error_and_can_be_retried(client):
         job.retry()
 
 
+@pytest.mark.not_core
+def test_a_job_gives_its_output_and_says_why_it_waits_or_failed(client):
+    failed = client.submit("command", b"", command="fail").wait()
+    assert failed.output() == "no luck\n" and failed.why() == "It failed: no luck."
+    later = client.submit("command", b"", command="fail", delay=3600)
+    assert later.output() == "" and later.why().startswith("It was submitted with a later start time. It waits until 2")
+    later.cancel()
+
+
 def test_cancelled_job_raises_and_an_ended_job_cannot_be_cancelled(client):
     job = client.submit("spin", seconds=600)
     with pytest.raises(TimeoutError, match=f"{job.id} has no result yet"):
