@@ -15,6 +15,7 @@
 #include "api/reply/errors.h"
 #include "common/clock.h"
 
+#define AT_ONCE_SECONDS 10 /* a shorter time for a backlog only means that each job should get a slot */
 #define CACHE_MS 1000
 
 struct ask {
@@ -84,8 +85,13 @@ static void put_reasons(struct buf *out, const struct demand *d)
     if (d->backlog_seconds > 0) {
         buf_text(out, " The waiting work is estimated at ");
         put_duration(out, d->backlog_seconds);
-        buf_text(out, " on one slot; the aim is to clear it in ");
-        put_duration(out, d->within_seconds);
+        buf_text(out, " on one slot; the aim is to clear it ");
+        if (d->within_seconds < AT_ONCE_SECONDS) {
+            buf_text(out, "as fast as possible");
+        } else {
+            buf_text(out, "in ");
+            put_duration(out, d->within_seconds);
+        }
         buf_text(out, ".");
     }
     if (d->unknown) {

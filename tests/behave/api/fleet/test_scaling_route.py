@@ -61,6 +61,13 @@ def test_a_waiting_job_is_not_explained_with_an_earlier_standby(servers, fleet):
 
 
 @pytest.mark.not_core
+def test_a_very_short_horizon_is_not_given_as_a_time(fleet):
+    fleet.start_gateway(MILLRACE_SCALE_HORIZON_SECONDS=2)
+    submit_array(fleet, "spin", 3, params={"seconds": 360})
+    assert "on one slot; the aim is to clear it as fast as possible." in demand(fleet, "spin")["says"]
+
+
+@pytest.mark.not_core
 def test_ten_thousand_tiny_jobs_need_one_slot_and_long_ones_their_work(fleet):
     fleet.start_gateway()
     submit_array(fleet, "hash", 10_000, params={"iterations": 140}, input="x")
