@@ -77,6 +77,7 @@
         PARAM("similar", "text", .help = "Only jobs whose error has this cause, apart from numbers."),                 \
         PARAM("raised", "integer", 1, 1, .help = "1: only jobs with calls that raised and were not run again."),       \
         PARAM("handed_back", "integer", 1, 1, .help = "1: only jobs whose record has `handed_back`."),                 \
+        PARAM("replaced", "integer", 0, 0, .help = "0: only jobs that no other job has replaced."),                    \
         PARAM("since", "time", .help = "Only jobs that were accepted then or later."),                                 \
         PARAM("before", "time", .help = "Only jobs that were accepted before.")
 #define ACT                                                                                                            \
@@ -141,7 +142,7 @@ const struct route gateway_routes[] = {
      .errors = ERRORS(ERR_NOT_FOUND, ERR_WRONG_STATE, ERR_GONE, ERR_STORE_DOWN, ERR_STORE_FULL, ERR_NOT_ALLOWED)},
     {"GET", "/jobs", &job_list_handler, NULL, NULL, ACCESS_LIST,
      .help = "Lists jobs, the newest first. A page may be short; the last one has no `next`.",
-     .params = PARAMS(FILTER, PAGE),
+     .params = PARAMS(FILTER, {"short_id", "text", 8, 8, .help = "Only jobs whose id ends in these digits."}, PAGE),
      .answers = ANSWERS({200, "JobPage"}),
      .errors = ERRORS(ERR_PARAM, ERR_STORE_DOWN)},
     {"GET", "/jobs/counts", &job_counts_handler, NULL, NULL, ACCESS_LIST,

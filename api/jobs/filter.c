@@ -9,6 +9,7 @@
 #include "api/http/query.h"
 #include "api/reply/job_error.h"
 #include "common/clock.h"
+#include "common/job/short_id.h"
 #include "kinds/unknown.h"
 
 static enum err put_state(const char *name, struct buf *out, struct fault *why)
@@ -59,6 +60,22 @@ static enum err put_job(const char *text, struct buf *out, struct fault *why)
     return ERR_OK;
 }
 
+static enum err put_short_id(const char *text, struct buf *out, struct fault *why)
+{
+    buf_json(out, text);
+    if (!short_id_is_valid(text))
+        return fault_set(why, ERR_PARAM, "short_id is '%.40s'; give the last eight digits of an id, in lower case",
+                         text);
+    return ERR_OK;
+}
+
+/* Redis gives a script `false` for a missing field, so released gateways can continue a bulk operation with this. */
+static enum err put_replaced(const char *text, struct buf *out, struct fault *why)
+{
+    buf_text(out, "false");
+    return strcmp(text, "0") ? fault_set(why, ERR_PARAM, "replaced is '%.40s'; use 0, or leave it out", text) : ERR_OK;
+}
+
 static enum err put_text(const char *text, struct buf *out, struct fault *why)
 {
     (void)why;
@@ -101,15 +118,19 @@ static const struct {
     const char *name;
     enum err (*put)(const char *value, struct buf *out, struct fault *why);
 } conditions[] = {
-    {"state", put_state},  {"kind", put_kind},
-    {"group", put_group},  {"label", put_text},
-    {"sender", put_text},  {"code", put_code},
-    {"error", put_text},   {"since", put_time},
-    {"before", put_time},  {"job", put_job},
-    {"cause", put_text},   {"raised", put_raised},
-    {"similar", put_text}, {"handed_back", put_handed_back},
-    {"pool", put_pool},
+    {"state", put_state},       {"kind", put_kind},
+    {"group", put_group},       {"label", put_text},
+    {"sender", put_text},       {"code", put_code},
+    {"error", put_text},        {"since", put_time},
+    {"before", put_time},       {"job", put_job},
+    {"cause", put_text},        {"raised", put_raised},
+    {"similar", put_text},      {"handed_back", put_handed_back},
+    {"pool", put_pool},         {"short_id", put_short_id},
+    {"replaced", put_replaced},
 };
+
+/* The name of a condition in find.lua. */
+static const char *stored_name(const char *name) { return strcmp(name, "replaced") ? name : "replaced-by"; }
 
 /* Adds the implicit condition for a key that sees only its own jobs. */
 static enum err put_own_sender(struct request *r, struct buf *out, bool is_first, struct fault *why)
@@ -138,7 +159,7 @@ enum err filter_read(struct request *r, bool may_be_empty, struct buf *out, int 
             continue;
         if (!*value)
             return fault_set(why, ERR_PARAM, "%s has no value", conditions[i].name);
-        buf_printf(out, "%s\"%s\":", (*count)++ ? "," : "{", conditions[i].name);
+        buf_printf(out, "%s\"%s\":", (*count)++ ? "," : "{", stored_name(conditions[i].name));
         e = conditions[i].put(value, out, why);
     }
     if (!e)

@@ -16,6 +16,8 @@
 --   pool           the job is in this pool, or ended there
 --   ended          the job has ended
 --   job            the job has this id
+--   short_id       the job's id ends in this text. No index has it, so all jobs are scanned
+--   replaced-by    false: the record lacks this field
 --   since, before  the job was accepted at or after, or before, this time
 --
 -- Several sorted sets (ix:, listed:) are read at once, each from the cursor on. If one is not read to its end, its
@@ -165,7 +167,7 @@ find = function(filter, limit, chunk, score, last)
 
     -- Conditions that are not compared with a field of the record.
     local OTHERS = {error = true, cause = true, similar = true, raised = true, since = true, before = true, job = true,
-                    handed_back = true, ended = true, pool = true}
+                    handed_back = true, ended = true, pool = true, short_id = true}
 
     local function pool_of(id)
         local r = call('HMGET', 'job:' .. id, 'kind', 'placed')
@@ -189,6 +191,9 @@ find = function(filter, limit, chunk, score, last)
             end
         end
         return function(id)
+            if filter.short_id and string.sub(id, -#filter.short_id) ~= filter.short_id then
+                return false
+            end
             local r = call('HMGET', 'job:' .. id, unpack(names))
             local state = r[1]
             if not state or state == 'unconfirmed' or wants_error and (not r[2] or state == 'completed' or
