@@ -42,7 +42,7 @@ double progress_rate(const struct progress *p, int64_t now)
     return passed > 0 ? (double)(p->done + p->failed - oldest->ended) * 1000 / (double)passed : 0;
 }
 
-static void put_time(struct buf *out, double seconds)
+void progress_put_time(struct buf *out, double seconds)
 {
     if (seconds < 100)
         buf_printf(out, "%.0f s", seconds);
@@ -77,7 +77,7 @@ void progress_text(const struct progress *p, int64_t now, int columns, struct bu
     buf_printf(out, rate < 100 ? ", %.1f/s" : ", %.0f/s", rate);
     if (rate > 0 && ended < p->all) {
         buf_text(out, ", ");
-        put_time(out, (double)(p->all - ended) / rate);
+        progress_put_time(out, (double)(p->all - ended) / rate);
         buf_text(out, " left");
     }
     if (columns > 0 && out->len - from >= (size_t)columns) /* a second line could not be wiped */

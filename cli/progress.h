@@ -46,6 +46,9 @@ void progress_say(struct progress *p, const char *fmt, ...) PRINTF_LIKE(2, 3);
 /* Draws "sent  43 % [####......]" over the last line of stderr, which is a terminal. total > 0. */
 void progress_show_share(const char *what, uint64_t done, uint64_t total);
 
+/* Appends "45 s", "12 min" or "2.5 h". */
+void progress_put_time(struct buf *out, double seconds);
+
 /* What is shown: files per second over the last seconds, and the text; columns: of the terminal, which it
  * does not fill, 0: a log. */
 double progress_rate(const struct progress *p, int64_t now);

@@ -5,13 +5,16 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
+#include "cli/progress.h"
 #include "common/str.h"
 #include "common/text.h"
 
 #define NAMED_MAX 5      /* hosts or jobs */
 #define WAITING_MAX 1000 /* jobs that are searched for different needs */
 #define NEEDS_MAX 20     /* each costs a request */
+#define TIMED_MAX 100    /* jobs whose run times give the remaining time */
 
 /* Returns the owned answer of a GET, or NULL. */
 PRINTF_LIKE(2, 3) static json_t *ask(struct cli *cli, const char *path, ...)
@@ -254,4 +257,93 @@ void diagnose_waiting(struct cli *cli, const json_t *group)
     json_decref(reasons);
     json_decref(needs);
     json_decref(jobs);
+}
+
+/* ---- the remaining time; api/page/outlook.js has the same rules ---- */
+
+struct run_times {
+    size_t count;
+    double mean_s, longest_s;
+};
+
+/* Of those jobs that are in this state. jobs is taken. */
+static struct run_times measure_runs(json_t *jobs, const char *state)
+{
+    struct run_times times = {0};
+
+    for (size_t i = 0; i < json_array_size(jobs); i++) {
+        const json_t *job = json_array_get(jobs, i), *run = json_object_get(job, "run_seconds");
+        double        seconds = json_number_value(run);
+
+        if (!run || strcmp(text_of(job, "state"), state) != 0)
+            continue;
+        times.mean_s += (seconds - times.mean_s) / (double)++times.count;
+        times.longest_s = MAX(times.longest_s, seconds);
+    }
+    json_decref(jobs);
+    return times;
+}
+
+static struct run_times measure_completed(struct cli *cli, const json_t *group)
+{
+    json_t *page = ask(cli, "/groups/%s/ends?after=%lld&limit=%d", text_of(group, "id"),
+                       (long long)MAX(0, count_of(group, "ends") - TIMED_MAX), TIMED_MAX);
+    json_t *ends = json_incref(json_object_get(page, "ends"));
+
+    json_decref(page);
+    return measure_runs(ends, "completed");
+}
+
+/* Assumes that as many jobs keep running as now, and that they take as long as the last ones that completed. */
+static void print_remaining(struct cli *cli, const json_t *group, int64_t running, int64_t unstarted, FILE *to)
+{
+    struct run_times done = measure_completed(cli, group);
+    struct run_times live =
+        measure_runs(list_jobs(cli, group, "state=in-progress", MIN(running, TIMED_MAX)), "in-progress");
+    int64_t    rounds = (unstarted + running - 1) / running;
+    struct buf line = {0};
+
+    if (!done.count) {
+        buf_printf(&line, "The remaining time is not known: no job has completed %s",
+                   count_of(json_object_get(group, "jobs"), "completed") ? "lately" : "yet");
+    } else if (live.mean_s > 2 * done.longest_s + 1) {
+        buf_text(&line, "The remaining time is not known: the running jobs take longer than the completed ones did");
+    } else {
+        buf_text(&line, "About ");
+        progress_put_time(&line, MAX(1, (double)rounds * done.mean_s + MAX(0, done.mean_s - live.mean_s)));
+        buf_text(&line, done.mean_s < 1 ? " left, at under " : " left, at ");
+        progress_put_time(&line, MAX(1, done.mean_s));
+        buf_printf(&line, " a job and %lld at a time", (long long)running);
+    }
+    fprintf(to, "%.*s.\n", (int)line.len, line.data);
+    buf_free(&line);
+}
+
+/* While other jobs of the group run, waiting for a slot or for the next attempt is no news. */
+static bool is_obstacle(const char *reason, bool has_running)
+{
+    if (!*reason || !strcmp(reason, "running") || !strcmp(reason, "ended"))
+        return false;
+    return !has_running ||
+           (strcmp(reason, "queued") != 0 && strcmp(reason, "limited") != 0 && strcmp(reason, "retrying") != 0);
+}
+
+void diagnose_progress(struct cli *cli, const json_t *group, FILE *to)
+{
+    const json_t *jobs = json_object_get(group, "jobs");
+    int64_t       running = count_of(jobs, "in-progress"), pending = count_of(jobs, "pending");
+    int64_t       waiting = pending + count_of(jobs, "retrying");
+    int64_t unsent = strcmp(text_of(group, "state"), "open") ? 0 : count_of(group, "size") - count_of(jobs, "accepted");
+    json_t *newest = list_jobs(cli, group, pending ? "state=pending" : "state=retrying", waiting > 0);
+    const char *id = text_of(json_array_get(newest, 0), "id");
+    json_t     *why = *id ? ask(cli, "/jobs/%s/why", id) : NULL;
+
+    if (is_obstacle(text_of(why, "reason"), running > 0)) {
+        fprintf(to, "Job %s waits: ", id);
+        print_finding(NULL, why, to);
+    } else if (running > 0) {
+        print_remaining(cli, group, running, waiting + MAX(0, unsent), to);
+    }
+    json_decref(why);
+    json_decref(newest);
 }

@@ -16,6 +16,9 @@ void diagnose_job(struct cli *cli, const json_t *record);
 /* Prints one of the group's waiting jobs for each reason to wait. */
 void diagnose_waiting(struct cli *cli, const json_t *group);
 
+/* Prints how long a group with live jobs will take, or why they wait. */
+void diagnose_progress(struct cli *cli, const json_t *group, FILE *to);
+
 /* Returns the host of the job's last attempt (owned), or NULL. */
 char *diagnose_host(struct cli *cli, const char *id);
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cli/client/calls.h"
+#include "cli/client/short_ids.h"
 #include "cli/query.h"
 #include "common/clock.h"
 #include "common/str.h"
@@ -17,6 +18,7 @@
 #define BROKEN_SECONDS 30 /* without a new job, unless --patience is given */
 #define QUIET_MS 3000     /* without an ended job, before the first question why */
 #define ASK_AGAIN_MS 30000
+#define EMPTY_NAME "the id or name is empty"
 
 static bool is_id(const char *text)
 {
@@ -121,7 +123,7 @@ enum outcome group_call(struct cli *cli, const char *method, const char *id, con
 
     *group = NULL;
     if (!*id)
-        return give_up(EXIT_REFUSED, "the id or name is empty");
+        return give_up(EXIT_REFUSED, EMPTY_NAME);
     group_transfer(&t, method, id, suffix);
     return call_json(cli, &t, group);
 }
@@ -180,17 +182,13 @@ static json_t *try_group(struct cli *cli, const char *id)
 static enum outcome for_id(struct cli *cli, const char *id, job_fn *each_job, group_fn *each_group)
 {
     struct buf   no_job = {0};
-    json_t      *group = NULL;
+    json_t      *group;
     enum outcome o;
 
-    if (is_id(id)) {
-        cli->no_job = &no_job;
-        o = each_job(cli, id);
-        cli->no_job = NULL;
-        group = no_job.len ? try_group(cli, id) : NULL;
-    } else {
-        o = group_call(cli, "GET", id, "", &group);
-    }
+    cli->no_job = &no_job;
+    o = each_job(cli, id);
+    cli->no_job = NULL;
+    group = no_job.len ? try_group(cli, id) : NULL;
     if (group)
         o = each_group(cli, group);
     else if (no_job.len)
@@ -200,12 +198,37 @@ static enum outcome for_id(struct cli *cli, const char *id, job_fn *each_job, gr
     return o;
 }
 
+/* A name that no group has may be the short id of a job. */
+static enum outcome for_name(struct cli *cli, const char *name, job_fn *each_job, group_fn *each_group)
+{
+    struct transfer t;
+    json_t         *group = NULL;
+    char           *job = NULL;
+    enum outcome    o = EXIT_OK;
+
+    if (!*name)
+        return give_up(EXIT_REFUSED, EMPTY_NAME);
+    group_transfer(&t, "GET", name, "");
+    if (http_do(cli->http, &t) == EXIT_REFUSED && t.status == 404)
+        o = short_id_expand(cli, name, &job);
+    if (o || job)
+        transfer_free(&t);
+    else
+        o = call_read(cli, &t, &group);
+    if (!o)
+        o = job ? each_job(cli, job) : each_group(cli, group);
+    json_decref(group);
+    free(job);
+    return o;
+}
+
 enum outcome for_each_id(struct cli *cli, job_fn *each_job, group_fn *each_group)
 {
     enum outcome worst = EXIT_OK;
 
     for (int i = 0; i < cli->line.operand_count && worst != EXIT_INTERRUPTED && !ferror(stdout); i++) {
-        enum outcome o = for_id(cli, cli->line.operands[i], each_job, each_group);
+        const char  *word = cli->line.operands[i];
+        enum outcome o = (is_id(word) ? for_id : for_name)(cli, word, each_job, each_group);
 
         worst = o > worst ? o : worst;
     }

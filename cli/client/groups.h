@@ -54,7 +54,7 @@ enum outcome job_find(struct cli *cli, const char *conditions, json_t **job);
 
 typedef enum outcome group_fn(struct cli *cli, const json_t *group);
 
-/* Like for_each_operand, but an operand may also be the name or id of a group. */
+/* Like for_each_operand, but an operand may also be the name or id of a group, or the short id of a job. */
 enum outcome for_each_id(struct cli *cli, job_fn *each_job, group_fn *each_group);
 
 /* ---- waiting ---- */

@@ -18,6 +18,8 @@ static void put_cause(const json_t *job, struct buf *out)
     const json_t *error = json_object_get(job, "error"), *raised = json_object_get(job, "raised");
     long long     calls = count_of(raised, "calls");
 
+    if (*text_of(job, "replaced_by"))
+        buf_text(out, calls || error ? "(replaced) " : "(replaced)");
     if (calls)
         buf_printf(out, "%lld call%s raised %s", calls, calls == 1 ? "" : "s", text_of(raised, "cause"));
     else if (strcmp(text_of(job, "state"), "completed") != 0)

@@ -32,7 +32,8 @@ static enum outcome show_group(struct cli *cli, const json_t *group)
 
     if (o || cli->is_json)
         return o;
-    group_print_expiry(group, stderr); /* scripts compare the standard output */
+    diagnose_progress(cli, group, stderr); /* scripts compare the standard output */
+    group_print_expiry(group, stderr);
     group_print_memory(group, stderr);
     return remarks_check_group(&remarks, cli, group);
 }
@@ -45,7 +46,9 @@ const struct verb verb_status = {
     .summary = "Show the records of jobs, or how far groups are",
     .examples = "millrace status fits\n",
     .text = "An ID may also be the name or id of a group, such as a sweep. Its failed jobs are counted by cause.\n"
-            "The date when its results expire, and the peaks of its jobs' memory, go to the standard error.\n"
+            "Its remaining time or why it waits, the date when its results expire, and the peaks of its jobs'\n"
+            "memory go to the standard error.\n"
+            "Here and in the other verbs, the eight digits that the web page shows can stand for a job's id.\n"
             "The exit status says whether the jobs could be asked for, not how they are.\n",
     .operands_min = 1,
     .operands_max = -1,

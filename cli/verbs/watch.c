@@ -5,6 +5,7 @@
 
 #include "cli/interrupt.h"
 #include "cli/client/jobs.h"
+#include "cli/client/short_ids.h"
 #include "cli/query.h"
 #include "cli/client/stream.h"
 #include "common/job/job.h"
@@ -107,16 +108,14 @@ static enum outcome follow(struct watch *w)
     return o;
 }
 
-static enum outcome run(struct cli *cli)
+/* id NULL: all jobs that the options select. */
+static enum outcome watch_events(struct cli *cli, const char *id)
 {
     const struct line *line = &cli->line;
-    struct watch       w = {.cli = cli, .state = JOB_PENDING, .is_unsure = true};
+    struct watch       w = {.cli = cli, .id = id, .state = JOB_PENDING, .is_unsure = true};
     struct buf         path = {0};
     enum outcome       o;
 
-    w.id = line->operand_count ? line->operands[0] : NULL;
-    if (w.id && (line_has(line, KIND_OPTION) || line_has(line, GROUP_OPTION)))
-        return give_up(EXIT_USAGE, "name a job, or --kind and --group, not both");
     buf_text(&path, "/events");
     if (w.id)
         query_put(&path, "job", w.id);
@@ -131,6 +130,17 @@ static enum outcome run(struct cli *cli)
     http_abort(cli->http, &w.stream.call);
     transfer_free(&w.stream.call);
     return o;
+}
+
+static enum outcome run(struct cli *cli)
+{
+    const struct line *line = &cli->line;
+
+    if (!line->operand_count)
+        return watch_events(cli, NULL);
+    if (line_has(line, KIND_OPTION) || line_has(line, GROUP_OPTION))
+        return give_up(EXIT_USAGE, "name a job, or --kind and --group, not both");
+    return with_whole_id(cli, line->operands[0], watch_events);
 }
 
 const struct verb verb_watch = {
