@@ -52,7 +52,7 @@ function row(usage, period, total) {
 
 const COLUMNS = [
     ["CPU time", 130, true],
-    ["Share", 180],
+    ["Share", 200],
     ["Slot time", 130, true],
     ["Jobs", 120, true],
     ["Inputs", 110, true],

@@ -5,7 +5,7 @@ import { on, pollOnActivity } from "./live.js";
 import { h, icon, setChildren } from "./dom.js";
 import { groupName } from "./names.js";
 import { maySeeAll } from "./roles.js";
-import { STATES, timeOfDay, now, number, sum } from "./format.js";
+import { STATES, timeOfDay, now, number, sum, withOtherNumbers } from "./format.js";
 
 const FIELDS = { sender: "Sender", label: "Label", error: "Error text" };
 const MINUTES = { "Last 5 minutes": 5, "Last hour": 60, "Last 6 hours": 360, "Last 24 hours": 1440 };
@@ -13,7 +13,8 @@ const MINUTES = { "Last 5 minutes": 5, "Last hour": 60, "Last 6 hours": 360, "La
 /* These conditions are set only by links. Each is shown as a chip that removes it. */
 const CHIPS = {
     cause: (text) => text,
-    similar: (text) => `${text}, and the same with other numbers`,
+    similar: withOtherNumbers,
+    replaced: () => "Not replaced",
     code: (name) => name,
     pool: (name) => `Pool ${name}`,
     before: (time) => `Before ${timeOfDay(time)}`,

@@ -25,6 +25,9 @@ export const plural = (n, one, more = `${one}s`) => `${number(n)}${NO_BREAK}${n 
 
 export const capitalize = (word) => word.charAt(0).toUpperCase() + word.slice(1);
 
+/** Describes the causes that differ from this one only in numbers. */
+export const withOtherNumbers = (cause) => `${cause}, and the same with other numbers`;
+
 /** "a, b and c" */
 export const andList = (words) => words.join(", ").replace(/, ([^,]*)$/, " and $1");
 

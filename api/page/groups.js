@@ -4,10 +4,11 @@ import { confirmAndCall } from "./actions.js";
 import { get, urlOf } from "./api.js";
 import { Cells, legendOf, opener, progressBar } from "./cells.js";
 import { causeChips } from "./filters.js";
-import { failingHosts, hostNotices } from "./health.js";
+import { failingHosts, hostNotices, withCode } from "./health.js";
 import { pollOnActivity } from "./live.js";
 import { code, empty, h, head, icon, notice, panel, record, setChildren, state, table, setText } from "./dom.js";
 import { groupName, senderLink } from "./names.js";
+import { outlook } from "./outlook.js";
 import { mayChange } from "./roles.js";
 import { ago, bytes, duration, plural, number, timeOfDay } from "./format.js";
 
@@ -166,6 +167,19 @@ function hostBox(id) {
     return box;
 }
 
+/** Returns a paragraph with the group's remaining time, or with why it waits. */
+function outlookLine(id) {
+    const line = h("p", { class: "outlook" });
+    const load = async () => {
+        const text = await get(`/groups/${id}`)
+            .then(outlook)
+            .catch(() => ""); /* the view reports that */
+        setChildren(line, text ? withCode(text) : []);
+    };
+    pollOnActivity(load, 4500, 50);
+    return line;
+}
+
 function showNotFound(main, problem) {
     if (problem.status !== 404) throw problem;
     main.replaceChildren(
@@ -216,7 +230,7 @@ function group(main, id) {
     );
     main.append(
         h("nav", { class: "crumbs", "aria-label": "Where" }, h("a", { href: "#/groups" }, "Groups")),
-        h("div", { class: "head" }, h("div", null, title, summary, description), actions),
+        h("div", { class: "head" }, h("div", null, title, summary, outlookLine(id), description), actions),
         warnings,
         hostBox(id),
         causes.el,
@@ -271,6 +285,9 @@ const COLUMNS = [
     ["Created", 132, true],
 ];
 
+/** An executor of Python makes a group at its start, also if it then sends only named maps. */
+const wasNeverUsed = (found) => found.state === "ended" && !found.jobs.accepted && !found.size;
+
 function groupList(main, query) {
     const after = query.get("after"),
         rows = h("tbody"),
@@ -282,14 +299,18 @@ function groupList(main, query) {
         const { groups: found, next } = await get(
             `/groups?limit=50${after ? `&after=${encodeURIComponent(after)}` : ""}`,
         );
-        setChildren(rows, found.map(row));
+        const used = found.filter((each) => !wasNeverUsed(each)),
+            unused = found.length - used.length;
+        setChildren(rows, used.map(row));
         setChildren(
             pager,
+            unused > 0 &&
+                h("span", { class: "soft" }, `Not shown: ${plural(unused, "group")} that ended without a job.`),
             h("span", { class: "push" }),
             after && h("a", { class: "button small", href: "#/groups" }, "Newest"),
             next && h("a", { class: "button small", href: `#/groups?after=${encodeURIComponent(next)}` }, "Older"),
         );
-        pager.hidden = !after && !next;
+        pager.hidden = !after && !next && !unused;
         if (!found.length)
             box.replaceChildren(
                 empty(

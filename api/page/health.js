@@ -3,7 +3,7 @@
 import { get } from "./api.js";
 import { h, notice } from "./dom.js";
 import { maySeeAll } from "./roles.js";
-import { andList, number, plural } from "./format.js";
+import { andList, number, plural, withOtherNumbers } from "./format.js";
 
 /** Returns the number of dead messages, or 0 if RabbitMQ is down. Reading them blocks replays meanwhile, so the result
  * is cached for about a minute. */
@@ -64,26 +64,42 @@ export const healthNotices = (ready, pools) => [
     ...(ready.warnings ?? []).map((name) => notice("warn", "warn", ...(WARNINGS[name] ?? [name, ""]))),
 ];
 
-/** Notices about failed jobs, Python calls that raised, and dead messages. counts: of /jobs/counts without a filter, so
- * each number is that of the list which its link opens. */
-export function failureNotices({ states, causes, raised, complete }, deadMessages) {
+const UNMENDED = "state=failed&replaced=0";
+
+/** Returns the counts of the failed jobs that nobody has replaced, and of the Python calls that raised. */
+export const failureCounts = () =>
+    Promise.all([
+        get(`/jobs/counts?${UNMENDED}`).catch(() => get("/jobs/counts?state=failed")) /* an older gateway */,
+        get("/jobs/counts?raised=1"),
+    ]);
+
+function mainCause({ states, causes, summary = causes }) {
+    const [top] = summary;
+    if (!top) return "";
+    const share = top.count === states.failed ? "" : `${number(top.count)} of them: `;
+    return share + (top.similar ? withOtherNumbers(top.cause) : top.cause);
+}
+
+/** Notices about failed jobs, Python calls that raised, and dead messages. Takes what failureCounts returns. Each number
+ * is that of the list which its link opens. */
+export function failureNotices([failed, calls], deadMessages) {
     const link = (href, label) => h("a", { class: "button small", href }, label),
-        atLeast = complete ? "" : "At least ",
-        [top] = causes;
+        atLeast = ({ complete }) => (complete ? "" : "At least "),
+        { raised } = calls;
     return [
-        states.failed > 0 &&
+        failed.states.failed > 0 &&
             notice(
                 "fail",
                 "failed",
-                `${atLeast}${plural(states.failed, "job")} failed.`,
-                top && `${top.count === states.failed ? "" : `${number(top.count)} of them: `}${top.cause}`,
-                link("#/jobs?state=failed", "Look at them"),
+                `${atLeast(failed)}${plural(failed.states.failed, "job")} failed.`,
+                mainCause(failed),
+                link(`#/jobs?${UNMENDED}`, "Look at them"),
             ),
         raised > 0 &&
             notice(
                 "fail",
                 "failed",
-                `${atLeast}${plural(raised, "Python call")} raised an exception.`,
+                `${atLeast(calls)}${plural(raised, "Python call")} raised an exception.`,
                 "Their jobs count as completed.",
                 link("#/jobs?raised=1", "See the jobs"),
             ),
@@ -98,6 +114,9 @@ export function failureNotices({ states, causes, raised, complete }, deadMessage
     ];
 }
 
+/** Returns the nodes of a sentence of the gateway, which puts commands in backticks. */
+export const withCode = (text) => text.split("`").map((part, i) => (i % 2 ? h("span", { class: "mono" }, part) : part));
+
 const HOSTS_NAMED = 5;
 
 /** Returns the hosts on which failures gather, among the jobs of a group or the newest of all. */
@@ -109,13 +128,12 @@ export const failingHosts = (group = "") =>
 
 export const hostNotices = (hosts) => [
     ...hosts.slice(0, HOSTS_NAMED).map(({ says, example }) => {
-        const cut = says.indexOf(": ") + 1,
-            parts = says.slice(cut + 1).split("`");
+        const cut = says.indexOf(": ") + 1;
         return notice(
             "fail",
             "warn",
             says.slice(0, cut),
-            parts.map((part, i) => (i % 2 ? h("span", { class: "mono" }, part) : part)),
+            withCode(says.slice(cut + 1)),
             h("a", { class: "button small", href: `#/jobs/${example}` }, "See a job"),
         );
     }),

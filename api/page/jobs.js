@@ -11,6 +11,7 @@ import { bytes, timeOfDay, host, isDelayed, plural, number, shortId, duration, s
 
 const SIZE = 50;
 const ID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
+const SHORT_ID = /^…?([0-9a-f]{8})$/i;
 
 /* Maps a page's cursor to that of the page before, because the gateway's cursors only go forward. */
 const previousCursor = new Map();
@@ -297,6 +298,12 @@ class JobList {
     }
 }
 
+async function openByShortId(digits) {
+    const { jobs: found } = await get(`/jobs?short_id=${digits}&limit=2`);
+    if (found.length === 1) location.hash = `#/jobs/${found[0].id}`;
+    else toast(found.length ? `Several jobs end in ${digits}; give the whole id.` : `No job ends in ${digits}.`, true);
+}
+
 /** Opens a job, or a group, by its id. */
 function search() {
     const field = h("input", {
@@ -308,10 +315,12 @@ function search() {
         autocomplete: "off",
     });
     const open = (e) => {
-        const id = field.value.trim();
+        const id = field.value.trim(),
+            digits = SHORT_ID.exec(id)?.[1].toLowerCase();
         e.preventDefault();
         if (ID.test(id)) location.hash = `#/jobs/${id.toLowerCase()}`;
-        else if (id) toast("An id has 36 characters, such as 01a2a07b-4321-7b54-88bf-e5cbb416273a.", true);
+        else if (digits) openByShortId(digits).catch((problem) => toast(problem.message, true));
+        else if (id) toast("An id has 36 characters. Of a job's id, the last eight are enough.", true);
     };
     field.addEventListener("input", (e) => {
         if (ID.test(field.value.trim())) open(e);

@@ -3,7 +3,7 @@
 import { curl, pause, resume } from "./actions.js";
 import { get } from "./api.js";
 import { autoDraw } from "./canvas.js";
-import { deadCount, failingHosts, failureNotices, healthNotices, hostNotices } from "./health.js";
+import { deadCount, failingHosts, failureCounts, failureNotices, healthNotices, hostNotices } from "./health.js";
 import { poll, on } from "./live.js";
 import { choice, code, colour, h, icon, kind, notice, panel, setChildren, setText } from "./dom.js";
 import { drawSparkline, drawHistory, prepareHistory, rate } from "./charts.js";
@@ -361,7 +361,7 @@ const firstJobPanel = () =>
 function failureBox() {
     const box = h("div", { class: "notices" });
     poll(async () => {
-        const [counts, dead, hosts] = await Promise.all([get("/jobs/counts"), deadCount(), failingHosts()]);
+        const [counts, dead, hosts] = await Promise.all([failureCounts(), deadCount(), failingHosts()]);
         setChildren(box, failureNotices(counts, dead), hostNotices(hosts));
     }, 30000);
     return box;

@@ -158,7 +158,7 @@ export function schedules(main) {
             all.map((schedule) => row(schedule, reload)),
         );
         if (!all.length)
-            box.replaceChildren(empty("None", "POST /schedules creates a recurring job, such as each weekday at six."));
+            box.replaceChildren(empty("None", "millrace schedule new, or POST /schedules, creates a recurring job."));
         else if (!listing.isConnected) box.replaceChildren(listing);
     }, 2000);
 }

@@ -95,7 +95,7 @@ const COLUMNS = [
     ["Slots", 130],
     ["CPU", 124],
     ["Memory", 150],
-    ["Kinds", 160],
+    ["Kinds", 130],
     ["Version", 70],
     ["Process", 76, true],
     ["Uptime", 104, true],

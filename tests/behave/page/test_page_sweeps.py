@@ -192,6 +192,56 @@ def test_overview_counts_the_failed_jobs_that_its_link_lists(visit, ann, bob):
         browser.sees(f"{count} jobs, the newest first")
 
 
+def test_overview_names_the_main_cause_and_leaves_out_replaced_jobs(visit, ann):
+    mended, _ = ann.sweep("mended", "0")
+    ann("POST", f"/jobs/retry?group={mended}&program={ann.program('print(1)')}&wait=30")
+    ann.sweep("numbers", "0", "0", "1.5", "2.5", "3.5")
+    browser = visit("")
+    browser.sees("5 jobs failed. 3 of them: ValueError")
+    browser.sees("and the same with other numbers")
+    browser.click("a", "Look at them")
+    browser.sees("5 jobs, the newest first")
+    browser.click(".chips button", "Not replaced")
+    browser.sees("6 jobs, the newest first")
+
+
+def test_group_shows_its_remaining_time_or_why_it_waits(fleet, visit, ann):
+    group, store = ann("POST", "/groups?size=5")["id"], fleet.servers.store()
+    ann.run("sleep", "600", group=group)
+    browser = visit(f"groups/{group}", "ann")
+    browser.sees("The remaining time is not known: no job has completed yet.", deadline=60)
+    done = ann.wait(ann.run("true", group=group))
+    store.hincrby(f"job:{done}", "started", -10 * 86400 * 1000)
+    browser.sees("About 40 d left, at 10 d a job and 1 at a time.", deadline=60)
+    ann.run("true", group=group, delay=3600)
+    browser.sees("Its last job waits: It was submitted with a later start time.", deadline=60)
+
+
+def test_search_takes_a_short_id_and_unused_groups_are_not_listed(visit, ann, bob):
+    own, foreign = ann.run("true"), bob.run("true")
+    ann("POST", f"/groups/{ann('POST', '/groups?name=unused')['id']}/close")
+    browser = visit("groups", "ann")
+    browser.sees("Not shown: 1 group that ended without a job.")
+    assert "unused" not in browser.text("tbody")
+    browser = visit("jobs", "ann")
+    for job, text in (foreign, f"No job ends in {foreign[-8:]}"), (own, f"Job …{own[-8:]}"):
+        browser.write(f"…{job[-8:]}", "#search")
+        browser.press("Enter")
+        browser.sees(text)
+
+
+def test_tables_fit_a_window_of_1280_pixels(visit, ann):
+    ann.sweep("fits", "0")
+    schedule = ann("POST", "/schedules", json={"cron": "0 0 29 2 *", "job": {"kind": "spin", "params": {"seconds": 0}}})
+    browser = visit("")
+    browser.resize(1280 - 17, 800)  # this browser hides its scroll bar
+    for view, head in ("workers", "Uptime"), ("groups", "Ended"), ("jobs", "Waited"), ("schedules", "Last jobs"):
+        browser.run(f"location.hash = '#/{view}'")
+        browser.sees(head, ".list")
+        assert browser.run("[...document.querySelectorAll('.list')].every((e) => e.scrollWidth <= e.clientWidth)"), view
+    ann.fleet.call("DELETE", f"/schedules/{schedule['id']}", headers=ann.headers)
+
+
 def test_calls_that_raised_have_a_counter_that_lists_their_jobs(visit, ann):
     group = ann("POST", "/groups?name=calls")["id"]
     jobs = [ann.wait(ann.run("sh", "-c", line, group=group)) for line in ("echo raised 3 KeyError: 7 >&3", "true")]
