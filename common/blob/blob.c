@@ -147,6 +147,8 @@ enum err blob_store_open(uv_loop_t *loop, const struct blob_config *config, stru
         goto out;
     if (b->bucket)
         b->calls = s3_threads_new(loop, CALLS_MAX);
+    if (b->bucket || b->remote)
+        b->transfers = pool_threads_new(loop);
     if (b->remote && config->cache_bytes)
         b->dir.limit = cache_limit_new(config->cache_bytes, w.bytes + w.draft_bytes);
     if (b->remote)
@@ -198,16 +200,6 @@ enum err blob_open(struct blob_store *b, const char *name, int *fd, struct blob_
         return e;
     close(*fd); /* a worker has its cache here; the bucket may have lost the blob since */
     return fault_set(why, ERR_NO_BLOB, "there is no blob %s", name);
-}
-
-/* What asks a gateway takes as long as that does. */
-static void start_reading(struct blob_store *b, struct pool_job *job, void (*run)(struct pool_job *job),
-                          void (*end)(struct pool_job *job, bool is_closing, bool has_begun))
-{
-    if (b->remote)
-        pool_start_long(b, job, run, end);
-    else
-        pool_start(b, job, run, end);
 }
 
 struct fetch_waiter {
@@ -280,6 +272,7 @@ static enum err download_and_open(struct fetch *f)
     return fault_set(&f->why, ERR_IO, "blob %s was evicted after each download; give the cache more space", f->name);
 }
 
+/* Behind a url the first run is a short job that only looks into the cache, so that a hit waits for no transfer. */
 static void fetch_run(struct pool_job *job)
 {
     struct fetch      *f = (struct fetch *)job;
@@ -289,7 +282,7 @@ static void fetch_run(struct pool_job *job)
     f->e = b->remote ? open_copy(f) : open_fetched(b, f, &f->fd);
     if (!b->remote)
         return;
-    if (f->e == ERR_NO_BLOB) {
+    if (f->e == ERR_NO_BLOB && job->is_long) {
         f->e = download_and_open(f);
         f->is_new = !f->e;
     }
@@ -311,7 +304,11 @@ static void fetch_end(struct pool_job *job, bool is_closing, bool has_begun)
     struct fetch      *f = (struct fetch *)job;
     struct blob_store *b = job->store;
 
-    if (!is_closing && f->is_away && pool_repeat(job, &f->why))
+    if (!is_closing && b->remote && !job->is_long && f->e == ERR_NO_BLOB) {
+        pool_move(job, QUEUE_DOWNLOADS);
+        return;
+    }
+    if (!is_closing && f->is_away && pool_repeat(job, QUEUE_DOWNLOADS, &f->why))
         return;
     forget_fetch(b, f);
     if (f->was_damaged)
@@ -365,7 +362,7 @@ void blob_fetch(struct blob_store *b, const char *name, blob_opened_fn *done, vo
     f->waiters = xrealloc(f->waiters, (f->waiter_count + 1) * sizeof *f->waiters);
     f->waiters[f->waiter_count++] = (struct fetch_waiter){done, ctx};
     if (is_first)
-        start_reading(b, &f->job, fetch_run, fetch_end);
+        pool_start(b, &f->job, fetch_run, fetch_end);
 }
 
 /* ---- delete ------------------------------------------------------------------------------- */
@@ -430,7 +427,7 @@ enum err blob_delete(struct blob_store *b, const char *name, struct fault *why)
     }
     r = xcalloc(1, sizeof *r);
     strcpy(r->name, name);
-    pool_start_long(b, &r->job, removal_run, removal_end);
+    pool_enqueue(b, QUEUE_SHORT, &r->job, removal_run, removal_end);
     return ERR_OK;
 }
 
@@ -485,7 +482,10 @@ void blob_list(struct blob_store *b, const char *prefix, blob_names_fn *done, vo
         strcpy(l->prefix, prefix);
     l->done = done;
     l->ctx = ctx;
-    start_reading(b, &l->job, list_run, list_end);
+    if (b->remote)
+        pool_enqueue(b, QUEUE_SHORT, &l->job, list_run, list_end);
+    else
+        pool_start(b, &l->job, list_run, list_end);
 }
 
 static void sweep_run(struct pool_job *job)

@@ -256,16 +256,32 @@ enum err remove_object(struct bucket *k, const char *name, int64_t min_age_ms, s
 
 /* ---- the loop's thread ------------------------------------------------------------- */
 
+/* The queues of long jobs. All but the first need the store's `transfers`. */
+enum queue_id {
+    QUEUE_DISK,
+    QUEUE_DOWNLOADS,
+    QUEUE_SHORT,   /* a worker's small uploads, lists and deletions */
+    QUEUE_UPLOADS, /* also a gateway's other long work with its bucket */
+    QUEUE_REPEATED_UPLOADS,
+    QUEUE_COUNT
+};
+
+struct pool_queue {
+    struct pool_job *first, *last; /* of those that wait */
+    int              running;
+};
+
 /* Work on the pool, first member of what it works on. Freed, with all of it, behind its last end. */
 struct pool_job {
     union {
         uv_work_t      work;
-        struct s3_task task; /* of a long job, once the store has threads for transfers */
+        struct s3_task task; /* of a job that waits for a server */
     };
     struct blob_store *store; /* NULL once that has closed */
     struct pool_job   *next, *prev;
     struct pool_job   *later; /* of those that wait for a place, or for their time */
     bool               is_long, is_waiting;
+    enum queue_id      queue;      /* of a long one */
     int64_t            queued_ms;  /* mono: when a long one was started */
     int64_t            failing_ms; /* mono, since when it is repeated; 0: it is not */
     int64_t            due_ms;     /* mono: not before; 0: as soon as there is a place */
@@ -275,17 +291,27 @@ struct pool_job {
     void (*end)(struct pool_job *job, bool is_closing, bool has_begun);
 };
 
+/* Enough threads for all queues of a store with a remote or a bucket. They are started on demand. */
+struct s3_threads *pool_threads_new(uv_loop_t *loop);
+
 void pool_start(struct blob_store *b, struct pool_job *job, void (*run)(struct pool_job *job),
                 void (*end)(struct pool_job *job, bool is_closing, bool has_begun));
 
 /* The same for what may take seconds: a few of them run at a time, so that the pool has threads for what is short,
  * also of others (names of hosts are looked up there). */
+void pool_enqueue(struct blob_store *b, enum queue_id queue, struct pool_job *job, void (*run)(struct pool_job *job),
+                  void (*end)(struct pool_job *job, bool is_closing, bool has_begun));
+
+/* pool_enqueue with the queue for writing to this store's backend. */
 void pool_start_long(struct blob_store *b, struct pool_job *job, void (*run)(struct pool_job *job),
                      void (*end)(struct pool_job *job, bool is_closing, bool has_begun));
 
 /* From inside the end of a long job whose store is not closing, in place of an answer: it runs once more, a little
  * later, and ends once more. False: the store's patience is used up, it is to answer. why: for the log. */
-bool pool_repeat(struct pool_job *job, const struct fault *why);
+bool pool_repeat(struct pool_job *job, enum queue_id queue, const struct fault *why);
+
+/* Likewise for any job, and without a pause: it runs once more, as a long job of this queue. */
+void pool_move(struct pool_job *job, enum queue_id queue);
 
 /* Begins what is due. Whether some are still to come. */
 bool pool_tick(struct blob_store *b);
@@ -318,16 +344,15 @@ struct blob_store {
     struct remote      *remote;     /* never changes; NULL: the directory is shared */
     struct bucket      *bucket;     /* never changes; NULL: none, or this is a worker */
     struct s3_threads  *calls;      /* for blob_run; NULL without a bucket */
-    struct s3_threads  *transfers;  /* for long jobs; NULL until there is a bucket, here or at the gateway */
+    struct s3_threads  *transfers;  /* for long jobs; NULL without a remote or a bucket */
     struct lookup      *lookups;
     struct renewal      renewals[RENEWALS];
     _Atomic int64_t     buffered_bytes; /* of all readers */
     char                walk_after[BLOB_NAME_BYTES]; /* where bucket_walk continues */
     atomic_bool         is_closing; /* set by the loop, read by the pool */
     struct pool_job    *jobs;
-    struct pool_job    *waiting, *waiting_last; /* long ones, who came first in front */
-    int                 long_count;             /* that have a thread, or will have the next one */
-    bool                is_syncing;             /* a writer syncs its file before the seal */
+    struct pool_queue   queues[QUEUE_COUNT];
+    bool                is_syncing; /* a writer syncs its file before the seal */
     struct blob_writer *writers;
     struct fetch       *fetches;
     struct tender      *tender;

@@ -5,38 +5,50 @@
  * without turning the loop: each job has a semaphore that its run posts. What
  * has ended by a closing is freed when the loop gets to it.
  *
- * Long jobs wait here for one of a few places, first come, first served: four
- * seals or transfers of gigabytes would keep the pool to themselves for
- * minutes, and nobody could even connect anew, for names are looked up there.
- * What is to be repeated waits among them for its time, without a place.
+ * A long job waits in a queue, first come, first served, and each queue runs a limited number at a time. The queues are
+ * independent, so that no number of uploads holds up a download or a small result. A job that is to be repeated
+ * waits in its queue for its time, and does not count as running.
  *
- * With a bucket, long jobs have threads of their own, and more places: most of
- * their time is latency, and a silent bucket must not occupy the pool. */
+ * Only jobs that wait for the disk run on libuv's pool. The others have threads of their own: most of their time is
+ * latency, and a silent server must not occupy the pool, where cached blobs are opened and names are looked up. Such a
+ * thread keeps its connections until it has been idle for some seconds, and then ends. */
 #include <assert.h>
 #include <stdlib.h>
 
 #include "common/blob/blob_impl.h"
-#include "common/blob/reading.h"
 #include "common/clock.h"
 #include "common/log.h"
-#include "common/net/exchange.h"
 
-#define LONG_MAX_RUNNING 2 /* of the pool's 4 threads */
-#define TRANSFERS_MAX 16
 #define REPEAT_MS 1000
+
+static const int running_max[QUEUE_COUNT] = {
+    [QUEUE_DISK] = 2, /* of the pool's 4 threads */
+    [QUEUE_DOWNLOADS] = 16,
+    [QUEUE_SHORT] = 16,
+    [QUEUE_UPLOADS] = 16,
+    /* A gateway closes a request that is too slow, so on a slow link many uploads at once would fail again and again. */
+    [QUEUE_REPEATED_UPLOADS] = 2,
+};
+
+struct s3_threads *pool_threads_new(uv_loop_t *loop)
+{
+    int count = 0;
+
+    for (int queue = QUEUE_DISK + 1; queue < QUEUE_COUNT; queue++)
+        count += running_max[queue];
+    return s3_threads_new(loop, count);
+}
 
 enum err closing_fault(struct fault *why) { return fault_set(why, ERR_IO, "the blob store is closing"); }
 
-static void run_job(struct pool_job *job, bool is_on_pool)
+static void run_job(struct pool_job *job)
 {
     job->run(job);
-    if (is_on_pool) /* the gateway may have announced its bucket since the job was queued */
-        http_close_kept();
     uv_sem_post(&job->has_run);
 }
 
-static void on_pool(uv_work_t *work) { run_job((struct pool_job *)work, true); }
-static void on_thread(struct s3_task *task) { run_job((struct pool_job *)task, false); }
+static void on_pool(uv_work_t *work) { run_job((struct pool_job *)work); }
+static void on_thread(struct s3_task *task) { run_job((struct pool_job *)task); }
 
 static void unlink_job(struct pool_job *job)
 {
@@ -51,13 +63,14 @@ static void unlink_job(struct pool_job *job)
 
 static void stop_waiting(struct pool_job *job)
 {
-    struct pool_job **at = &job->store->waiting, *before = NULL;
+    struct pool_queue *q = &job->store->queues[job->queue];
+    struct pool_job  **at = &q->first, *before = NULL;
 
     for (; *at != job; at = &before->later)
         before = *at;
     *at = job->later;
-    if (job->store->waiting_last == job)
-        job->store->waiting_last = before;
+    if (q->last == job)
+        q->last = before;
 }
 
 static void job_free(struct pool_job *job)
@@ -82,7 +95,7 @@ static void begin(struct pool_job *job)
     struct blob_store *b = job->store;
     int                rc = 0;
 
-    if (job->is_long && b->transfers) {
+    if (job->is_long && job->queue != QUEUE_DISK) {
         job->task.run = on_thread;
         job->task.end = after_thread;
         s3_threads_start(b->transfers, &job->task);
@@ -95,49 +108,53 @@ static void begin(struct pool_job *job)
 
 static void wait_in_line(struct blob_store *b, struct pool_job *job)
 {
+    struct pool_queue *q = &b->queues[job->queue];
+
     job->is_waiting = true;
     job->later = NULL;
-    if (b->waiting)
-        b->waiting_last->later = job;
+    if (q->first)
+        q->last->later = job;
     else
-        b->waiting = job;
-    b->waiting_last = job;
+        q->first = job;
+    q->last = job;
 }
 
-static struct pool_job *find_due(const struct blob_store *b, int64_t now_ms)
+static struct pool_job *find_due(const struct pool_queue *q, int64_t now_ms)
 {
-    struct pool_job *job = b->waiting;
+    struct pool_job *job = q->first;
 
     while (job && job->due_ms > now_ms)
         job = job->later;
     return job;
 }
 
-static void begin_waiting(struct blob_store *b)
+static void begin_waiting(struct blob_store *b, enum queue_id queue)
 {
-    int64_t          now_ms = mono_ms();
-    struct pool_job *job;
+    struct pool_queue *q = &b->queues[queue];
+    int64_t            now_ms = mono_ms();
+    struct pool_job   *job;
 
-    if (atomic_load(&b->is_closing) && (b->transfers || blob_has_bucket(b)))
+    if (atomic_load(&b->is_closing))
         return;
-    if (!b->transfers && blob_has_bucket(b))
-        b->transfers = s3_threads_new(b->loop, TRANSFERS_MAX);
-    while (b->long_count < (b->transfers ? TRANSFERS_MAX : LONG_MAX_RUNNING) && (job = find_due(b, now_ms))) {
+    while (q->running < running_max[queue] && (job = find_due(q, now_ms))) {
         stop_waiting(job);
         job->is_waiting = false;
         job->due_ms = 0;
-        b->long_count++;
+        q->running++;
         begin(job);
     }
 }
 
 bool pool_tick(struct blob_store *b)
 {
-    begin_waiting(b);
-    for (const struct pool_job *job = b->waiting; job; job = job->later)
-        if (job->due_ms)
-            return true;
-    return false;
+    bool has_more = false;
+
+    for (enum queue_id queue = 0; queue < QUEUE_COUNT; queue++) {
+        begin_waiting(b, queue);
+        for (const struct pool_job *job = b->queues[queue].first; job && !has_more; job = job->later)
+            has_more = job->due_ms;
+    }
+    return has_more;
 }
 
 static void link_job(struct blob_store *b, struct pool_job *job)
@@ -149,7 +166,16 @@ static void link_job(struct blob_store *b, struct pool_job *job)
     b->jobs = job;
 }
 
-bool pool_repeat(struct pool_job *job, const struct fault *why)
+static void run_again(struct pool_job *job, enum queue_id queue, int64_t due_ms)
+{
+    job->is_long = true;
+    job->queue = queue;
+    job->due_ms = due_ms;
+}
+
+void pool_move(struct pool_job *job, enum queue_id queue) { run_again(job, queue, mono_ms()); }
+
+bool pool_repeat(struct pool_job *job, enum queue_id queue, const struct fault *why)
 {
     struct blob_store *b = job->store;
     int64_t            now_ms = mono_ms();
@@ -162,7 +188,7 @@ bool pool_repeat(struct pool_job *job, const struct fault *why)
         job->failing_ms = *b->excused_ms;
     if (now_ms - job->failing_ms >= b->patience_ms)
         return false;
-    job->due_ms = now_ms + REPEAT_MS;
+    run_again(job, queue, now_ms + REPEAT_MS);
     return true;
 }
 
@@ -172,6 +198,7 @@ static void rest(struct blob_store *b, struct pool_job *job)
     uv_sem_wait(&job->has_run); /* posted long ago */
     link_job(b, job);
     wait_in_line(b, job);
+    begin_waiting(b, job->queue);
     tender_wake(b);
 }
 
@@ -182,8 +209,8 @@ static void after_run(struct pool_job *job)
     if (b) {
         unlink_job(job);
         if (job->is_long) {
-            b->long_count--;
-            begin_waiting(b);
+            b->queues[job->queue].running--;
+            begin_waiting(b, job->queue);
         }
         job->end(job, atomic_load(&b->is_closing), true);
         if (job->due_ms) {
@@ -215,14 +242,21 @@ void pool_start(struct blob_store *b, struct pool_job *job, void (*run)(struct p
     begin(job);
 }
 
-void pool_start_long(struct blob_store *b, struct pool_job *job, void (*run)(struct pool_job *job),
-                     void (*end)(struct pool_job *job, bool is_closing, bool has_begun))
+void pool_enqueue(struct blob_store *b, enum queue_id queue, struct pool_job *job, void (*run)(struct pool_job *job),
+                  void (*end)(struct pool_job *job, bool is_closing, bool has_begun))
 {
     prepare(b, job, run, end);
     job->is_long = true;
+    job->queue = queue;
     job->queued_ms = mono_ms();
     wait_in_line(b, job);
-    begin_waiting(b);
+    begin_waiting(b, queue);
+}
+
+void pool_start_long(struct blob_store *b, struct pool_job *job, void (*run)(struct pool_job *job),
+                     void (*end)(struct pool_job *job, bool is_closing, bool has_begun))
+{
+    pool_enqueue(b, b->transfers ? QUEUE_UPLOADS : QUEUE_DISK, job, run, end);
 }
 
 /* ---- discarded files ------------------------------------------------------------------ */
@@ -257,10 +291,7 @@ void discard(struct blob_store *b, struct draft *f)
     g = xcalloc(1, sizeof *g);
     g->file = *f;
     *f = (struct draft){.fd = -1};
-    if (b->transfers) /* their places may all wait for the bucket */
-        pool_start(b, &g->job, discard_run, discard_end);
-    else
-        pool_start_long(b, &g->job, discard_run, discard_end);
+    pool_enqueue(b, QUEUE_DISK, &g->job, discard_run, discard_end);
 }
 
 /* ---- close ------------------------------------------------------------------------------ */

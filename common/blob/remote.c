@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* remote.c - a gateway's /blobs, for hosts that share no directory with it.
  *
- * Blocking transfers for the pool, one connection each: beside megabytes it
- * costs nothing. Only the requests for signed URLs keep theirs.
+ * Blocking transfers, on the connection that the calling thread has kept.
  * None hangs for ever: connecting has a limit, a transfer that
  * stands still is given up, and a closing store ends it. Repeating is the
  * caller's affair, who is told whether it may help. What is received counts
@@ -24,6 +23,7 @@
 #define STILL_MAX_S 120L /* a gateway that syncs a large blob says nothing */
 #define CHUNK_BYTES (512L * 1024)
 #define ANSWER_BYTES_MAX (64u * 1024 * 1024) /* of a list; 100 bytes a name */
+#define OWN_CONNECTION_BYTES (INT64_C(16) << 20)
 #define HEAD_BYTES_MAX (1024 * 1024)
 
 struct remote {
@@ -75,8 +75,7 @@ static void transfer_begin(struct transfer *t, struct remote *r, const char *pat
                                     .connect_ms = CONNECT_MAX_MS,
                                     .slow_s = STILL_MAX_S,
                                     .is_direct = true,
-                                    .is_large = true,
-                                    .is_one_shot = true};
+                                    .is_large = true};
 }
 
 static void transfer_set_body(struct transfer *t, const char *method, const char *type, struct http_body body)
@@ -174,6 +173,7 @@ enum err remote_try(struct remote *r, const atomic_bool *is_closing, struct faul
 
     transfer_begin(&t, r, "/", "00000000-0000-7000-8000-000000000000", is_closing);
     t.http.total_ms = TRY_MAX_MS;
+    t.http.is_one_shot = true; /* the loop's thread would keep the connection for ever */
     e = transfer_run(&t, NULL);
     doc = e ? NULL : answer_json(&t);
     code = json_string_value(json_object_get(doc, "code"));
@@ -390,6 +390,9 @@ enum err remote_put(struct remote *r, const char *name, int fd, struct sum *s, c
 
     transfer_begin(&x.t, r, "/", name, is_closing);
     transfer_set_body(&x.t, "PUT", "application/octet-stream", (struct http_body){s->size, on_wanted, &x});
+    /* A kept connection breaks if the gateway reads nothing for CONNECT_MAX_MS. A large upload must outlast that, and
+     * loses little by a handshake. */
+    x.t.http.is_one_shot = s->size >= OWN_CONNECTION_BYTES;
     if (s->size == 0)
         e = send_check(&x); /* no byte will be asked for */
     if (!e)
@@ -424,7 +427,7 @@ enum err remote_grant(struct remote *r, const char *name, const char *request, c
     snprintf(path, sizeof path, "%s/urls", name);
     transfer_begin(&t, r, "/", path, is_closing);
     t.name = name;
-    t.http.is_large = t.http.is_one_shot = false;
+    t.http.is_large = false;
     transfer_set_body(&t, "POST", "application/json", http_body_of(request, strlen(request)));
     e = transfer_run(&t, why);
     /* an older gateway, or one without a bucket */

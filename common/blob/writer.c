@@ -21,6 +21,7 @@
 #define BUFFER_BYTES (256 * 1024)
 #define PIECES_MAX 4                       /* buffers of one writer that may be under way */
 #define WRITE_BACK_BYTES (4 * 1024 * 1024) /* handed to the disk at one time */
+#define SHORT_UPLOAD_BYTES (1024 * 1024)   /* a smaller one does not wait for larger ones */
 
 struct blob_writer {
     struct blob_store  *store;
@@ -488,7 +489,7 @@ static void seal_end(struct pool_job *job, bool is_closing, bool has_begun)
     bool               is_here = has_begun && !s->e && !b->remote && !s->info.was_there;
     int64_t            size;
 
-    if (!is_closing && s->is_away && pool_repeat(job, &s->why))
+    if (!is_closing && s->is_away && pool_repeat(job, QUEUE_REPEATED_UPLOADS, &s->why))
         return;
     if (is_here && is_closing && !b->bucket && dir_remove(&b->dir, s->writer->name, &size, NULL) == ERR_OK)
         is_here = false; /* as the answer will say */
@@ -516,7 +517,13 @@ static void take_grown(struct blob_writer *w)
     w->taken = st.st_size;
 }
 
-static void seal_start(struct blob_writer *w) { pool_start_long(w->store, &w->seal->job, seal_run, seal_end); }
+static void seal_start(struct blob_writer *w)
+{
+    if (w->store->remote && w->taken < SHORT_UPLOAD_BYTES)
+        pool_enqueue(w->store, QUEUE_SHORT, &w->seal->job, seal_run, seal_end);
+    else
+        pool_start_long(w->store, &w->seal->job, seal_run, seal_end);
+}
 
 static void begin_seal(struct blob_writer *w, struct seal *s, const void *head, blob_done_fn *done, void *ctx)
 {

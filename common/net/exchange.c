@@ -22,6 +22,7 @@
 #define POLL_MS 100
 #define IDLE_CONNECTIONS_MAX 8L
 #define DIRECT_IDLE_MAX_S 5L
+#define DIRECT_AGE_MAX_S 60L /* so that busy workers find new gateways, and read renewed certificates */
 #define SLOW_BYTES_PER_S 100L
 #define LARGE_BUFFER_BYTES (256L << 10)
 #define HEADERS_MAX_BYTES (64 << 10)
@@ -68,13 +69,6 @@ static CURLM *multi_for(const struct http_request *h)
         abort(); /* out of memory */
     curl.multi_setopt(multi, CURLMOPT_MAXCONNECTS, IDLE_CONNECTIONS_MAX);
     return multi;
-}
-
-void http_close_kept(void)
-{
-    if (kept_multi())
-        close_connections(kept_multi());
-    pthread_setspecific(connections, NULL);
 }
 
 /* ---- libcurl's callbacks ---- */
@@ -169,7 +163,7 @@ static struct curl_slist *add_header(struct curl_slist *list, const char *line)
 static struct curl_slist *list_headers(const struct http_request *h)
 {
     /* With libcurl's 100-continue, a refusal arrives as an answer. Without it, it may arrive as a reset connection. */
-    bool               asks_first = h->body && (h->is_large || h->body->size >= CONTINUE_FROM_BYTES);
+    bool               asks_first = h->body && h->body->size >= CONTINUE_FROM_BYTES;
     struct curl_slist *list = asks_first ? NULL : add_header(NULL, "Expect:");
     struct buf         line = {0};
 
@@ -200,6 +194,7 @@ static void set_connection(CURL *easy, const struct http_request *h)
     if (h->is_direct) {
         curl.easy_setopt(easy, CURLOPT_PROXY, "");
         curl.easy_setopt(easy, CURLOPT_MAXAGE_CONN, DIRECT_IDLE_MAX_S);
+        curl.easy_setopt(easy, CURLOPT_MAXLIFETIME_CONN, DIRECT_AGE_MAX_S);
         /* A gateway may restart at another address, and certificates may be renewed. */
         curl.easy_setopt(easy, CURLOPT_DNS_CACHE_TIMEOUT, 0L);
         curl.easy_setopt(easy, CURLOPT_CA_CACHE_TIMEOUT, 0L);
@@ -257,6 +252,23 @@ static CURLcode run(const struct exchange *x, CURLM *multi)
     }
 }
 
+static void perform(struct exchange *x, CURLM *multi)
+{
+    x->sent = 0;
+    x->answer->code = curl.multi_add_handle(multi, x->easy) ? CURLE_FAILED_INIT : run(x, multi);
+    read_status(x);
+    curl.multi_remove_handle(multi, x->easy);
+}
+
+/* libcurl repeats such a request itself only if it notices the break while it receives. */
+static bool broke_kept_connection(const struct exchange *x)
+{
+    long new_count = 0;
+
+    curl.easy_getinfo(x->easy, CURLINFO_NUM_CONNECTS, &new_count);
+    return x->answer->code == CURLE_SEND_ERROR && !x->answer->status && !new_count;
+}
+
 enum err http_exchange(const struct http_request *h, struct http_answer *a, struct fault *why)
 {
     CURLM             *multi = multi_for(h);
@@ -271,14 +283,16 @@ enum err http_exchange(const struct http_request *h, struct http_answer *a, stru
     curl.easy_setopt(x.easy, CURLOPT_ERRORBUFFER, message);
     set_connection(x.easy, h);
     set_request(&x, headers);
-    a->code = curl.multi_add_handle(multi, x.easy) ? CURLE_FAILED_INIT : run(&x, multi);
-    read_status(&x);
+    perform(&x, multi);
+    if (broke_kept_connection(&x)) {
+        curl.easy_setopt(x.easy, CURLOPT_FRESH_CONNECT, 1L);
+        perform(&x, multi);
+    }
     if (a->code)
         snprintf(a->failure, sizeof a->failure, "%s", *message ? message : curl.easy_strerror(a->code));
     a->is_lasting = a->code == CURLE_PEER_FAILED_VERIFICATION || a->code == CURLE_SSL_CACERT_BADFILE ||
                     a->code == CURLE_URL_MALFORMAT || a->code == CURLE_UNSUPPORTED_PROTOCOL;
     *buf_reserve(&a->body, 1) = '\0';
-    curl.multi_remove_handle(multi, x.easy);
     curl.easy_cleanup(x.easy);
     curl.slist_free_all(headers);
     if (h->is_one_shot)

@@ -58,15 +58,12 @@ struct http_request {
     int64_t                 silence_ms;  /* the exchange fails when no byte moves for this long */
     long                    slow_s;      /* or fewer than 100 a second */
     bool                    is_direct;   /* the server is the fleet's or the host's own: no proxy, no caches */
-    bool                    is_large;    /* use large buffers, and 100-continue */
+    bool                    is_large;    /* use large buffers */
     bool                    is_one_shot; /* on a new connection, which is not kept */
 };
 
 /* Returns only the errors of body->read and receive. Any other outcome is in *a. */
 enum err http_exchange(const struct http_request *h, struct http_answer *a, struct fault *why) MUST_CHECK;
-
-/* Closes the connections of the calling thread. For libuv's threads, which never end. */
-void http_close_kept(void);
 
 struct http_body http_body_of(const char *bytes, size_t len); /* borrows bytes */
 

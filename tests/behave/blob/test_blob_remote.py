@@ -13,6 +13,8 @@ import json
 import os
 import pathlib
 import queue
+import socket
+import struct
 import subprocess
 import threading
 import time
@@ -61,6 +63,12 @@ class Blobs:
         self.padding = b""  # after a list
         self.has_bucket = False
         self.connections = set()  # the open ones
+        self.accepted = 0  # connections
+        self.continued = []  # the uploads that have asked before they sent their body
+        self.held = set()  # answers to a PUT of these blobs wait for `released`
+        self.waiting = []  # those of them that have arrived
+        self.released = threading.Event()
+        self.resets_kept = False  # as a NAT that has forgotten a connection: the second PUT on it gets a reset
         self.grants = []  # (the connection, the body) of each request for a signed URL
         outer = self
 
@@ -72,6 +80,8 @@ class Blobs:
 
             def handle(self):
                 outer.connections.add(self)
+                outer.accepted += 1
+                self.puts = 0
                 try:
                     super().handle()
                 except OSError:
@@ -111,17 +121,25 @@ class Blobs:
 
             def handle_expect_100(self):
                 """Refuses before the body comes, as a gateway does."""
+                outer.continued.append(self.blob)
                 if self.blob in outer.kept:
                     outer.requests.append((self.command, self.path))
                     return self.problem(409, "there is a blob of this name already")
                 return not (outer.refuse and self.is_refused()) and super().handle_expect_100()
 
             def do_PUT(self):
-                if self.is_refused():
+                self.puts += 1
+                if outer.resets_kept and self.puts > 1:
+                    self.connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+                    os.close(self.connection.detach())
+                    self.close_connection = True
                     return
-                data = self.rfile.read(int(self.headers["Content-Length"]))
-                if len(data) < int(self.headers["Content-Length"]):
+                data = self.rfile.read(int(self.headers["Content-Length"]))  # a gateway too reads what it refuses
+                if self.is_refused() or len(data) < int(self.headers["Content-Length"]):
                     return
+                if self.blob in outer.held:
+                    outer.waiting.append(self.blob)
+                    outer.released.wait(60)
                 if self.blob in outer.kept:  # only now: closing with an unread body could reset the connection
                     return self.problem(409, "there is a blob of this name already")
                 outer.kept[self.blob] = (data, 0)
@@ -184,7 +202,10 @@ class Blobs:
                 if not self.is_refused():
                     self.answer(204 if outer.kept.pop(self.blob, None) else 404)
 
-        self.server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        class Server(http.server.ThreadingHTTPServer):
+            request_queue_size = 128
+
+        self.server = Server(("127.0.0.1", 0), Handler)
         self.server.daemon_threads = True
         self.url = f"http://127.0.0.1:{self.server.server_port}"
         threading.Thread(target=self.server.serve_forever, kwargs={"poll_interval": 0.02}, daemon=True).start()
@@ -194,6 +215,7 @@ class Blobs:
 
     def close(self):
         self.gate.set()
+        self.released.set()
         self.server.shutdown()
         self.server.server_close()
 
@@ -599,7 +621,7 @@ def test_seal_whose_answer_was_lost_can_be_repeated(blobs, driver, file):
 
 
 @pytest.mark.parametrize("status, err", [(507, "disk-full"), (503, "io"), (500, "io")])
-@pytest.mark.parametrize("size", [1, 900_000, 3_000_000])  # libcurl 8 asks beforehand only above 1 MiB
+@pytest.mark.parametrize("size", [1, 900_000, 3_000_000])  # only the last asks before it sends
 def test_refused_upload_says_why(blobs, driver, file, size, status, err):
     blobs.refuse = (status, "the reason of the gateway")
     answer = driver.ask("put", name(), file(DATA[:size]), 0)
@@ -624,12 +646,6 @@ def test_list_and_delete_are_the_gateways(blobs, driver, file):
 def test_a_list_may_be_longer_than_other_answers(blobs, driver):
     blobs.padding = b" " * (9 << 20)
     assert driver.ask("list", name())["err"] == "ok"
-
-
-def test_transfers_leave_no_connection_open(blobs, driver, file):
-    blob = name()
-    assert driver.ask("put", blob, file(b"x"), 0)["err"] == driver.ask("fetch", blob, os.devnull)["err"] == "ok"
-    eventually(lambda: not blobs.connections)
 
 
 def test_signed_urls__a_kept_connection_may_break_and_the_bucket_gets_no_key(blobs, tmp_path):
@@ -680,6 +696,92 @@ def test_close_ends_a_transfer_that_stands_still(blobs, driver, tmp_path):
     assert [(a["event"], a.get("err")) for a in answers] == [("fetch", "io"), ("fetch", "io"), ("closed", None)]
     assert answers[2]["us"] < 5_000_000
     assert driver.files() == []
+
+
+# ---- connections and queues ----
+
+
+def count_entries(driver, folder):
+    return len(os.listdir(f"/proc/{driver._process.pid}/{folder}"))
+
+
+def test_connections__are_kept_and_only_large_uploads_ask_first(blobs, driver, file):
+    small, large = name(1), name(2)
+    assert driver.ask("put", small, file(DATA[:300_000]), 0)["err"] == "ok"
+    assert driver.ask("put", large, file(DATA), 0)["err"] == "ok"
+    assert driver.ask("fetch", offer(blobs), os.devnull)["err"] == driver.ask("list", name())["err"] == "ok"
+    assert blobs.accepted == 1 and small not in blobs.continued and large in blobs.continued
+
+
+def test_connections__an_idle_store_gives_up_them_and_their_threads(blobs, driver, file):
+    driver.ask("sweep", 60_000)  # starts libuv's threads
+    before = count_entries(driver, "fd"), count_entries(driver, "task")
+    hold_uploads(blobs, driver, file(b"x"), 16, running=16)
+    blobs.released.set()
+    assert [driver.hear()["err"] for _ in range(16)] == ["ok"] * 16
+    eventually(lambda: (count_entries(driver, "fd"), count_entries(driver, "task")) == before, deadline=60)
+    eventually(lambda: not blobs.connections)
+    assert driver.ask("put", name(1), file(b"x"), 0)["err"] == "ok"
+
+
+@pytest.mark.parametrize("size", [1, 900_000])
+def test_connections__an_upload_on_one_that_is_reset_needs_no_patience(blobs, driver, file, size):
+    blobs.resets_kept, data = True, file(DATA[:size])
+    for _ in range(20):
+        blob = name(1)
+        assert driver.ask("put", blob, data, 0)["err"] == "ok"
+        assert blobs.kept[blob] == (DATA[:size], 0)
+
+
+def test_connections__a_very_large_upload_has_its_own(blobs, driver, file):
+    for data in b"x", bytes(16 << 20), b"x":
+        assert driver.ask("put", name(1), file(data), 0)["err"] == "ok"
+    assert blobs.accepted == 2
+
+
+def hold_uploads(blobs, driver, path, count, running):
+    """Starts uploads that end only when they are released."""
+    held = [name(1) for _ in range(count)]
+    blobs.held.update(held)
+    for blob in held:
+        driver.say("put", blob, path, 0)
+    eventually(lambda: len(blobs.waiting) >= running, deadline=60, what="the uploads run")
+    return held
+
+
+def test_queues__nothing_else_waits_for_large_uploads(blobs, driver, file):
+    cached = fetch_as_of(driver, offer(blobs))
+    held = hold_uploads(blobs, driver, file(DATA[:1 << 20]), 40, running=16)
+    for line in [("fetch", cached, os.devnull), ("fetch", offer(blobs), os.devnull), ("list", name()),
+                 ("put", name(1), file(DATA[:300_000]), 0)]:
+        answer = driver.ask(*line)
+        assert answer["err"] == "ok" and answer["name"] == line[1]
+    assert len(blobs.waiting) == 16
+    blobs.released.set()
+    assert [driver.hear()["err"] for _ in held] == ["ok"] * 40
+
+
+def test_queues__a_cached_blob_does_not_wait_for_downloads(blobs, driver):
+    cached = fetch_as_of(driver, offer(blobs))
+    blobs.gate.clear()
+    for _ in range(20):
+        driver.say("fetch", offer(blobs), os.devnull)
+    eventually(lambda: len(blobs.requests) == 1 + 16, deadline=60)
+    assert driver.ask("fetch", cached, os.devnull)["name"] == cached
+    blobs.gate.set()
+    assert [driver.hear()["err"] for _ in range(20)] == ["ok"] * 20
+
+
+def test_queues__repeated_uploads_run_two_at_a_time(blobs, patient, file):
+    back = away_by(blobs, "busy")
+    held = hold_uploads(blobs, patient, file(b"x"), 8, running=0)
+    eventually(lambda: all(blobs.asked("PUT", blob) >= 2 for blob in held), deadline=60)
+    back()
+    eventually(lambda: len(blobs.waiting) >= 2, deadline=60)
+    assert patient.ask("put", name(1), file(b"x"), 0)["name"] not in held
+    assert len(blobs.waiting) == 2
+    blobs.released.set()
+    assert [patient.hear()["err"] for _ in held] == ["ok"] * 8
 
 
 # ---- a real gateway -----------------------------------------------------------------
