@@ -151,8 +151,10 @@ enum err blob_store_open(uv_loop_t *loop, const struct blob_config *config, stru
         b->transfers = pool_threads_new(loop);
     if (b->remote && config->cache_bytes)
         b->dir.limit = cache_limit_new(config->cache_bytes, w.bytes + w.draft_bytes);
-    if (b->remote)
+    if (b->remote) {
         b->cache_path = xstrdup(config->dir);
+        b->kept = kept_results_new();
+    }
     b->tender = tender_new(b);
     *out = b;
     return ERR_OK;
@@ -185,6 +187,7 @@ void blob_store_close(struct blob_store *b)
     s3_threads_free(b->transfers);
     bucket_close(b->bucket);
     remote_close(b->remote);
+    kept_results_free(b->kept);
     free(b->cache_path);
     dir_close(&b->dir);
     free(b);

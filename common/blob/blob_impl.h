@@ -117,9 +117,12 @@ struct walk {
 /* Goes through all of the directory once; also removes what crashes have left. ERR_IO: not all could be read. */
 enum err dir_walk(const struct dir *d, struct walk *w, const atomic_bool *is_closing) MUST_CHECK;
 
+/* A result in a cache counts as unused for this long until it is read. A worker sweeps copies after an hour. */
+#define CACHE_UNREAD_MS (INT64_C(50) * 60 * 1000)
+
 /* For a cache whose disk has no room: each call removes the copies that nobody was lent for half as long as at the call
  * before, in the end all. idle_ms: CACHE_IDLE_MS before the first. False: nothing is left to give up. */
-#define CACHE_IDLE_MS (INT64_C(3600) * 1000)
+#define CACHE_IDLE_MS (2 * CACHE_UNREAD_MS)
 bool cache_give_up(const struct dir *d, int64_t *idle_ms, const atomic_bool *is_closing);
 
 /* The same, until the disk has room for others than the cache. */
@@ -139,6 +142,18 @@ void cache_mark_open(int fd);
 /* draft_room for a copy. First deletes other copies, if the cache would exceed its limit. */
 enum err cache_reserve(const struct dir *d, const struct draft *f, int64_t size, const atomic_bool *is_closing,
                        struct fault *why) MUST_CHECK;
+
+/* By how many bytes the cache would exceed its limit with size more; 0 or less if they fit. */
+int64_t cache_excess(const struct dir *d, int64_t size);
+
+/* Counts a copy that was added, or removed, without cache_reserve or a trim. */
+void cache_count(const struct dir *d, int64_t change_bytes);
+
+struct kept_results *kept_results_new(void);
+void                 kept_results_free(struct kept_results *kept); /* accepts NULL */
+
+/* Makes the draft of an uploaded blob a copy, if the cache has spare space. f is still to be dropped. */
+bool cache_keep_result(const struct blob_store *b, const struct draft *f, const char *name, const struct sum *s);
 
 /* Deletes copies if the cache is above its limit, as after a job with larger inputs. */
 void cache_trim(const struct dir *d, const atomic_bool *is_closing);
@@ -367,6 +382,7 @@ struct blob_store {
         int64_t measured_ms; /* mono */
     } disk;
     const _Atomic int64_t *excused_ms; /* as in blob_config */
+    struct kept_results   *kept;       /* owned, never changes; NULL without a remote */
 };
 
 /* Refuses more bytes than the quota has left. */

@@ -13,13 +13,14 @@
 #include <unistd.h>
 
 #include "common/blob/blob_impl.h"
+#include "common/clock.h"
 
 #define SPARE_SHARE 10 /* a trim frees a tenth of the limit more than it must, so that few downloads need a scan */
 
 struct cache_limit {
     pthread_mutex_t lock;
     int64_t         max_bytes;
-    int64_t         used_bytes; /* at the last scan, plus this process's downloads since */
+    int64_t         used_bytes; /* at the last scan, plus this process's downloads and results since */
 };
 
 struct cache_limit *cache_limit_new(int64_t max_bytes, int64_t used_bytes)
@@ -68,6 +69,13 @@ static int by_last_use(const void *a, const void *b)
     return (first > second) - (first < second);
 }
 
+static void evict(const struct dir *d, const struct cached_copy *copies, size_t count, int64_t target_bytes)
+{
+    for (size_t i = 0; i < count && d->limit->used_bytes > target_bytes; i++)
+        if (!is_open(d, copies[i].name) && dir_remove(d, copies[i].name, &(int64_t){0}, NULL) != ERR_IO)
+            d->limit->used_bytes -= copies[i].size;
+}
+
 /* Measures the cache, and deletes copies unless more_bytes fit. The caller holds the lock. */
 static void trim(const struct dir *d, int64_t more_bytes, const atomic_bool *is_closing)
 {
@@ -83,10 +91,15 @@ static void trim(const struct dir *d, int64_t more_bytes, const atomic_bool *is_
     for (size_t i = 0; i < count; i++)
         limit->used_bytes += copies[i].size;
     if (!is_cancelled && count && limit->used_bytes + more_bytes > limit->max_bytes) {
+        int64_t unread_ms = wall_ms() - CACHE_UNREAD_MS;
+        size_t  unread = 0;
+
         qsort(copies, count, sizeof *copies, by_last_use);
-        for (size_t i = 0; i < count && limit->used_bytes > target_bytes; i++)
-            if (!is_open(d, copies[i].name) && dir_remove(d, copies[i].name, &(int64_t){0}, NULL) != ERR_IO)
-                limit->used_bytes -= copies[i].size;
+        while (unread < count && copies[unread].used_ms <= unread_ms)
+            unread++;
+        evict(d, copies, unread, target_bytes);
+        if (limit->used_bytes + more_bytes > limit->max_bytes) /* else only unread results have caused this trim */
+            evict(d, copies + unread, count - unread, target_bytes);
     }
     buf_free(&list);
 }
@@ -107,6 +120,27 @@ enum err cache_reserve(const struct dir *d, const struct draft *f, int64_t size,
         limit->used_bytes += size;
     pthread_mutex_unlock(&limit->lock);
     return e;
+}
+
+int64_t cache_excess(const struct dir *d, int64_t size)
+{
+    int64_t excess;
+
+    if (!d->limit)
+        return 0;
+    pthread_mutex_lock(&d->limit->lock);
+    excess = d->limit->used_bytes + size - d->limit->max_bytes;
+    pthread_mutex_unlock(&d->limit->lock);
+    return excess;
+}
+
+void cache_count(const struct dir *d, int64_t change_bytes)
+{
+    if (!d->limit)
+        return;
+    pthread_mutex_lock(&d->limit->lock);
+    d->limit->used_bytes += change_bytes;
+    pthread_mutex_unlock(&d->limit->lock);
 }
 
 void cache_trim(const struct dir *d, const atomic_bool *is_closing)

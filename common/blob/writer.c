@@ -376,6 +376,7 @@ struct seal {
     bool                is_away; /* the gateway is: it is worth another try, and the bytes are kept for it */
     bool                is_by_digest; /* its name follows from its bytes */
     bool                has_wanted;
+    bool                is_cached; /* it is at the gateway, and a copy has stayed here */
     char                wanted[SHA256_BYTES];
     struct sum          sum;
     blob_done_fn       *done;
@@ -450,6 +451,7 @@ static enum err seal_at_gateway(struct seal *s)
         e = remote_put(b->remote, w->name, w->draft.fd, &s->sum, &b->is_closing, &s->is_away, &s->why);
     s->info = (struct blob_info){.size = s->sum.size, .sealed_ms = wall_ms(), .head = s->sum.head};
     strcpy(s->info.sum, s->sum.xxh3);
+    s->is_cached = !e && cache_keep_result(b, &w->draft, w->name, &s->sum);
     return e;
 }
 
@@ -493,7 +495,7 @@ static void seal_end(struct pool_job *job, bool is_closing, bool has_begun)
         return;
     if (is_here && is_closing && !b->bucket && dir_remove(&b->dir, s->writer->name, &size, NULL) == ERR_OK)
         is_here = false; /* as the answer will say */
-    if (is_here)
+    if (is_here || s->is_cached)
         usage_add(b, s->info.size);
     if (is_closing)
         s->e = closing_fault(&s->why);

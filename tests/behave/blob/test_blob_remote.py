@@ -429,7 +429,7 @@ def test_a_seal_waits_for_a_gateway_that_is_away(blobs, patient, file, head):
     back()
     answer = patient.hear()
     assert (answer["err"], answer["size"], answer["sum"]) == ("ok", len(DATA), sum_of(DATA))
-    assert blobs.kept == {blob: (DATA, 0)} and patient.files() == []
+    assert blobs.kept == {blob: (DATA, 0)} and patient.files() == [blob]
 
 
 def test_a_seal_whose_answer_is_lost_again_and_again_is_one_blob(blobs, patient, file):
@@ -586,12 +586,15 @@ def test_blob_beyond_the_room_of_the_cache_is_refused(blobs, tmp_path):
 
 
 @pytest.mark.parametrize("head", [0, 128])
-def test_sealed_blob_is_at_the_gateway_and_not_in_the_cache(blobs, driver, file, tmp_path, head):
+def test_sealed_blob_is_at_the_gateway_and_in_the_cache(blobs, driver, file, tmp_path, head):
     blob = name(7)
     answer = driver.ask("put", blob, file(DATA), head)
     assert (answer["err"], answer["size"], answer["head"], answer["sum"]) == ("ok", len(DATA), 0, sum_of(DATA))
     assert blobs.kept[blob] == (DATA, 0)
-    assert driver.files() == []
+    assert driver.files() == [blob]
+    answer = driver.ask("fetch", blob, tmp_path / "out")
+    assert (answer["size"], answer["head"], answer["sum"]) == (len(DATA), 0, sum_of(DATA))
+    assert (tmp_path / "out").read_bytes() == DATA and blobs.asked("GET", blob) == 0
 
 
 def test_written_through_the_descriptor_must_have_the_sum_of_its_writer(blobs, driver, file):
@@ -696,6 +699,108 @@ def test_close_ends_a_transfer_that_stands_still(blobs, driver, tmp_path):
     assert [(a["event"], a.get("err")) for a in answers] == [("fetch", "io"), ("fetch", "io"), ("closed", None)]
     assert answers[2]["us"] < 5_000_000
     assert driver.files() == []
+
+
+# ---- results that stay in the cache ----
+
+UNIT = 100_000
+
+
+@pytest.fixture
+def roomy(blobs, tmp_path):
+    """Its cache has space for four blobs of UNIT bytes, which fill it beyond the target of a trim."""
+    started = Driver(tmp_path / "cache", blobs.url, limit=4 * UNIT + 1000)
+    yield started
+    started.close()
+
+
+def put_result(driver, file, size=UNIT):
+    blob = name(1)
+    assert driver.ask("put", blob, file(DATA[:size]), 0)["err"] == "ok"
+    return blob
+
+
+def test_results__displace_only_unread_results(blobs, roomy, file):
+    used = fetch_as_of(roomy, offer(blobs, UNIT), 2400)
+    read = fetch_as_of(roomy, put_result(roomy, file))
+    unread = [put_result(roomy, file) for _ in range(5)]
+    assert roomy.files() == sorted([used, read, *unread[-2:]])
+    put_result(roomy, file, 5 * UNIT)
+    assert roomy.files() == sorted([used, read, *unread[-2:]])
+
+
+def test_results__give_way_to_downloads_and_cost_no_other_copy(blobs, roomy, file):
+    used = [fetch_as_of(roomy, offer(blobs, UNIT), 2400) for _ in range(3)]
+    put_result(roomy, file)
+    used.append(fetch_as_of(roomy, offer(blobs, UNIT)))
+    assert roomy.files() == sorted(used)
+    put_result(roomy, file)
+    assert roomy.files() == sorted(used)
+
+
+def test_results__take_a_tenth_of_the_free_space_and_leave_first(blobs, small_disk, file):
+    driver = Driver(os.path.join(small_disk, "cache"), blobs.url)
+    used = fetch_as_of(driver, offer(blobs), 2400)
+    disk = os.statvfs(small_disk)
+    free = disk.f_bavail * disk.f_frsize
+    results = [put_result(driver, file) for _ in range(10)]
+    assert results[-1] in driver.files() and (len(driver.files()) - 1) * UNIT <= free / 10
+    large = name()
+    blobs.kept[large] = (bytes(free - UNIT), 0)
+    fetch_as_of(driver, large)
+    assert driver.files() == sorted([used, large])
+    driver.close()
+
+
+def test_results__are_limited_in_number_and_swept_early(blobs, driver, file):
+    used, data = fetch_as_of(driver, offer(blobs), 2400), file(DATA[:64 << 10])
+    for _ in range(1030):
+        driver.say("put", name(1), data, 0)
+        assert driver.hear()["err"] == "ok"
+    assert len(driver.files()) == 1 + 1024
+    driver.ask("sweep", 49 * 60_000)
+    assert driver.files() == [used]
+
+
+@pytest.mark.parametrize("size", [10, UNIT])
+def test_results__a_name_never_has_other_bytes_than_at_the_gateway(blobs, driver, file, tmp_path, size):
+    blob, other = put_result(driver, file), os.urandom(size)
+    assert driver.ask("put", blob, file(other), 0)["err"] == "wrong-state"
+    assert driver.ask("fetch", blob, tmp_path / "out")["sum"] == sum_of(DATA[:UNIT])
+    del blobs.kept[blob]
+    assert driver.ask("put", blob, file(other), 0)["err"] == driver.ask("fetch", blob, tmp_path / "out")["err"] == "ok"
+    assert (tmp_path / "out").read_bytes() == other
+    driver.ask("delete", blob)
+    eventually(lambda: blob not in blobs.kept)
+    assert driver.ask("fetch", blob, os.devnull)["err"] == "no-blob"
+
+
+@pytest.mark.parametrize("harm", ["power cut", "truncated"])
+def test_results__a_damaged_one_is_downloaded(blobs, driver, file, tmp_path, harm):
+    blob = put_result(driver, file)
+    [beside] = driver.cache.glob("*/*.sum")
+    if harm == "power cut":
+        said = json.loads(beside.read_text())
+        assert said["boot"]
+        beside.write_text(json.dumps({**said, "boot": str(uuid.uuid4())}))
+    beside.with_suffix("").write_bytes(bytes(UNIT if harm == "power cut" else 7))
+    assert driver.ask("fetch", blob, tmp_path / "out")["err"] == "ok"
+    assert (tmp_path / "out").read_bytes() == DATA[:UNIT]
+
+
+def test_results__stay_out_of_the_directory_of_a_gateway(driver, file):
+    driver.ask("usage")
+    (driver.cache / "served").mkdir()
+    put_result(driver, file)
+    assert driver.files() == []
+
+
+def test_results__never_replace_an_original(driver, file):
+    gateway, blob = Driver(driver.cache, ""), name(1)
+    gateway.ask("put", blob, file(DATA), 0)
+    gateway.close()
+    assert driver.ask("put", blob, file(DATA), 0)["err"] == "ok"
+    assert driver.files() == [blob] and "boot" not in next(driver.cache.glob("*/*.sum")).read_text()
 
 
 # ---- connections and queues ----
@@ -819,7 +924,7 @@ def test_real_gateway__what_one_host_sealed_another_fetches(gateway, make_driver
             answer = reader.ask("fetch", blob, tmp_path / "out")
             assert (answer["err"], answer["sum"]) == ("ok", sum_of(DATA[:size]))
             assert (tmp_path / "out").read_bytes() == DATA[:size]
-    assert one.files() == []
+    assert len(one.files()) == 2  # all but the smallest
 
 
 def test_real_gateway__head_that_was_filled_in_at_the_end(gateway, make_driver, file, tmp_path):
