@@ -7,7 +7,7 @@ from pathlib import Path
 
 from bench import Options
 from calls import isolation
-from distant import clients, sent_files, servers, single
+from distant import clients, sent_files, servers, single, transfers
 from distant.far_fleet import FarFleet
 from report import Report, note
 from rig import QUEUE_TYPES, Failed
@@ -20,6 +20,9 @@ ON_FAR_FLEET: dict[str, Callable[[Report, Options, FarFleet], None]] = {
     "map-window": clients.map_window,
     "many-files": sent_files.many_files,
     "edited-script": sent_files.edited_script,
+    "far-worker": transfers.far_worker,
+    "beside-uploads": transfers.beside_uploads,
+    "chain": transfers.chain,
 }
 ON_OWN_SERVERS: dict[str, Callable[[Report, Options], None]] = {
     "slot-limit": servers.slot_limit,
