@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* ls.c - millrace ls: jobs, the newest first. */
 #include <string.h>
+#include <unistd.h>
 
 #include "cli/client/calls.h"
 #include "cli/client/filter.h"
@@ -18,7 +19,7 @@ static void put_cause(const json_t *job, struct buf *out)
     const json_t *error = json_object_get(job, "error"), *raised = json_object_get(job, "raised");
     long long     calls = count_of(raised, "calls");
 
-    if (*text_of(job, "replaced_by"))
+    if (*text_of(job, "replaced_by") && isatty(STDOUT_FILENO)) /* scripts compare the cause */
         buf_text(out, calls || error ? "(replaced) " : "(replaced)");
     if (calls)
         buf_printf(out, "%lld call%s raised %s", calls, calls == 1 ? "" : "s", text_of(raised, "cause"));
@@ -39,7 +40,8 @@ static const struct column columns[] = {
     {"COMMAND", NULL, cell_command},   {"CAUSE", NULL, put_cause},      {0},
 };
 
-/* Returns the group's name, or its id if it has none or cannot be read; owned. Reports nothing: the job is listed anyway. */
+/* Returns the group's name, or its id if it has none or cannot be read; owned. Reports nothing: the job is listed
+ * anyway. */
 static json_t *get_title(struct cli *cli, const char *id)
 {
     struct transfer t;

@@ -1,5 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* why.c - millrace why ID...: what jobs wait for, or how they ended. */
+#include <unistd.h>
+
 #include "cli/client/diagnosis.h"
 #include "cli/client/group_status.h"
 #include "cli/client/groups.h"
@@ -13,7 +15,7 @@ static enum outcome show(struct cli *cli, const char *id)
 
     if (o)
         return o;
-    if (cli->line.operand_count > 1)
+    if (cli->line.operand_count > 1 && isatty(STDOUT_FILENO)) /* scripts compare the sentences */
         buf_printf(&line, "%s: ", text_of(why, "id"));
     buf_text(&line, text_of(why, "says"));
     if (*text_of(why, "until"))

@@ -46,6 +46,21 @@ class Client:
         assert len(lines) == 1, lines
         return json.loads(lines[0])
 
+    def on_terminal(self, *words):
+        """Runs the client with a pseudo-terminal as its stdout, and returns the bytes that the terminal receives."""
+        master, slave = pty.openpty()
+        client = subprocess.Popen([PROGRAM, *words], env=self.env, stdout=slave, stderr=subprocess.DEVNULL)
+        os.close(slave)
+        got = b""
+        while True:
+            try:
+                got += os.read(master, 4096)
+            except OSError:  # the other end is closed
+                break
+        os.close(master)
+        assert client.wait(60) == 0
+        return got.replace(b"\r\n", b"\n")
+
     def start(self, *words, **more):
         return subprocess.Popen([PROGRAM, *map(str, words)], env=self.env, stdout=subprocess.PIPE,
                                 stderr=subprocess.PIPE, text=True, **more)

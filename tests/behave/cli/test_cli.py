@@ -464,8 +464,9 @@ def test_a_program_that_was_taken_for_a_kind_gets_a_hint(client):
 def test_why_names_each_of_several_jobs(client):
     jobs = [client.out("submit", "spin", "seconds=0") for _ in range(2)]
     client.run("wait", *jobs)
-    assert client.out("why", *jobs).splitlines() == [f"{job}: It has completed." for job in jobs]
-    assert client.out("why", jobs[0]) == "It has completed."
+    assert client.on_terminal("why", *jobs).decode().splitlines() == [f"{job}: It has completed." for job in jobs]
+    assert client.on_terminal("why", jobs[0]) == b"It has completed.\n"
+    assert client.run("why", *jobs).stdout == "It has completed.\n" * 2
 
 
 def test_help_man_and_completions_know_every_verb():

@@ -125,8 +125,10 @@ def test_a_replaced_job_is_marked_and_can_be_left_out(fleet, ann):
     mended, other = (ann.out("submit", "run", "arg=false", "label=mend") for _ in range(2))
     ann.run("wait", mended, other, status=JOB)
     ann.run("retry", mended, "--param", "timeout=1h")
-    marked = [line.split()[0] for line in ann.out("ls", "--label", "mend").splitlines() if "(replaced) " in line]
-    assert marked == [mended]
+    shown = ann.on_terminal("ls", "--label", "mend").decode()
+    assert [line.split()[0] for line in shown.splitlines() if "(replaced) " in line] == [mended]
+    piped = ann.out("ls", "--label", "mend")
+    assert mended in piped and "replaced" not in piped
     call = Caller(fleet, "ann")
     new = ann.json("status", mended)["replaced_by"]
     ann.run("wait", new, status=JOB)

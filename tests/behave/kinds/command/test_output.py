@@ -2,14 +2,11 @@
 """A command's output can be read while the job runs, is kept after it ends, and cannot harm a terminal or browser."""
 
 import base64
-import os
-import pty
 import socket
-import subprocess
 import time
 
 import pytest
-from cli import PROGRAM, Client
+from cli import Client
 from harness import TERMINAL, eventually, refused, seconds_to_start
 from output_jobs import JSON, is_archived, output, pieces, submit, write_commands
 
@@ -70,29 +67,12 @@ def test_json_output_is_valid_text_and_plain_output_is_exact(fleet, tmp_path):
     assert b"".join(base64.b64decode(piece["base64"]) for piece in exact) == answer.content
 
 
-def on_terminal(fleet, *words):
-    """Runs the CLI on a pseudo-terminal and returns what the terminal receives."""
-    master, slave = pty.openpty()
-    client = subprocess.Popen([PROGRAM, *words], env=Client(fleet.gateways[0].url).env, stdout=slave,
-                              stderr=subprocess.DEVNULL)
-    os.close(slave)
-    got = b""
-    while True:
-        try:
-            got += os.read(master, 4096)
-        except OSError:  # the other end is closed
-            break
-    os.close(master)
-    assert client.wait(60) == 0
-    return got.replace(b"\r\n", b"\n")
-
-
 def test_cli_replaces_control_characters_on_a_terminal(fleet):
     job = submit(fleet, "wild")
     fleet.wait_end(job)
-    assert on_terminal(fleet, "logs", "-f", job) == "?[2J<b>©??1m\ufffd\nend?\n".encode()
+    assert Client(fleet.gateways[0].url).on_terminal("logs", "-f", job) == "?[2J<b>©??1m\ufffd\nend?\n".encode()
     raw = b"\033[2J<b>\302\251\302\2331m\377\r\nend\0"
-    assert on_terminal(fleet, "logs", "--raw", job) == raw
+    assert Client(fleet.gateways[0].url).on_terminal("logs", "--raw", job) == raw
     assert Client(fleet.gateways[0].url).run("logs", job, text=False).stdout == raw
 
 
