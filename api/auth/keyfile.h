@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* keyfile.h - reads a file of API keys with their roles and limits. docs/operate/keys.md has the syntax. */
+/* keyfile.h - reads a file of API keys with their roles and limits. docs/reference/access.md has the syntax. */
 #ifndef MILLRACE_KEYFILE_H
 #define MILLRACE_KEYFILE_H
 

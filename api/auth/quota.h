@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* quota.h - enforces the limits of a key: request rate, waiting jobs and stored bytes (docs/operate/keys.md).
+/* quota.h - enforces the limits of a key: request rate, waiting jobs and stored bytes (docs/reference/access.md).
  *
  * Redis does the counting, so the limits hold across gateways. Keys without limits cause no call to Redis. */
 #ifndef MILLRACE_QUOTA_H

@@ -11,7 +11,7 @@
 struct job_spec;
 struct schedule;
 
-/* Parses a client's document (docs/guide/schedules.md), without checking its job. ERR_JSON, ERR_PARAM. */
+/* Parses a client's document (docs/reference/api.md), without checking its job. ERR_JSON, ERR_PARAM. */
 enum err schedule_parse(const char *text, size_t len, struct schedule **out, struct fault *why) MUST_CHECK;
 void     schedule_free(struct schedule *s); /* accepts NULL */
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* batch_parser.h - parses NDJSON into job specs: a line is one job or, with "array", one for each number of a range
- * (docs/guide/http.md). A line is parsed only when its job is asked for. */
+ * (docs/reference/api.md). A line is parsed only when its job is asked for. */
 #ifndef MILLRACE_BATCH_PARSER_H
 #define MILLRACE_BATCH_PARSER_H
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* job_batch.h - submits thousands of jobs per request (docs/guide/http.md, "Many jobs in one call").
+/* job_batch.h - submits thousands of jobs per request (docs/reference/api.md, "Many jobs in one call").
  *
  *   job_batch_init -> any number of job_batch_add or job_batch_array -> job_batch_end
  *

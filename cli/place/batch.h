@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* batch.h - the jobs that are to be placed, as their file lists them; docs/guide/place.md has the format.
+/* batch.h - the jobs that are to be placed, as their file lists them; docs/reference/formats.md has the format.
  *
  * Whatever the file says is checked here, to the last member: what is rendered
  * from a batch is taken by a cluster.

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* editable.h - the rules for the modules of editable installs, which are sent with the program.
  *
- * docs/guide/sending-files.md has them. The packer of virtual environments applies the same rules to the modules that
+ * docs/reference/files.md has them. The packer of virtual environments applies the same rules to the modules that
  * it puts into its archive (clients/python/millrace/packer/omitted.py). */
 #ifndef MILLRACE_CLI_EDITABLE_H
 #define MILLRACE_CLI_EDITABLE_H

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* collected.h - names in the result of a job with collect=1, a tar (docs/guide/programs.md). Hidden folders are not
+/* collected.h - names in the result of a job with collect=1, a tar (docs/reference/programs.md). Hidden folders are not
  * collected, so no file of a program has one of these names. */
 #ifndef MILLRACE_JOB_COLLECTED_H
 #define MILLRACE_JOB_COLLECTED_H

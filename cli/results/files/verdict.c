@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* verdict.c - the rules of docs/guide/collecting-files.md for files of the same name. */
+/* verdict.c - the rules of docs/reference/files.md for files of the same name. */
 #include "cli/results/files/verdict.h"
 
 static bool has_appends(const struct file_facts *f) { return f->has_grown || f->opened == OPENED_TO_APPEND; }

@@ -2,8 +2,8 @@
 /* list.h - what an operator lets clients run: the programs of MILLRACE_COMMANDS_FILE, and in MILLRACE_ENVIRONMENTS_FILE
  * that in which programs run that clients send.
  *
- * One JSON object, an entry each: {"NAME": {"argv": [..], ..}} or {"NAME": {"interpreter": .., ..}}. docs/guide/commands.md
- * and docs/guide/programs.md have every field. The file is read and checked as a whole when a program starts; whatever it
+ * One JSON object, an entry each: {"NAME": {"argv": [..], ..}} or {"NAME": {"interpreter": .., ..}}.
+ * docs/reference/environments.md has every field. The file is read and checked as a whole when a program starts; whatever it
  * says that is not understood is refused then, with file, entry and field, so that no job meets a mistake in it. Who
  * runs the programs starts later, and again and again, and is given a copy of what was checked: the file may be another
  * by then.

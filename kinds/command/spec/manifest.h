@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* manifest.h - reads manifest.json, the first entry of an archive of Python packages (docs/guide/packages.md).
+/* manifest.h - reads manifest.json, the first entry of an archive of Python packages (docs/reference/packages.md).
  *
  * The manifest lets gateway and worker refuse an archive before they have read it. Its numbers are the sender's claim:
  * the worker stops unpacking when the archive exceeds them. */
