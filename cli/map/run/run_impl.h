@@ -63,7 +63,8 @@ struct fetched {
 
 struct window {
     unsigned        size, most; /* files in flight: now, and ever */
-    struct transfer count;      /* of the running jobs */
+    struct transfer count;      /* of the group's jobs */
+    unsigned        accepted;   /* files in flight that had a job when the count began */
     int64_t         due_ms, pause_ms;
     bool            has_met_limit; /* a submit has got a 429 */
 };

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* window.c - how many files are in flight without --jobs: twice as many as the map has running jobs.
+/* window.c - how many files are in flight without --jobs: twice as many as the map has running jobs, and those
+ * whose jobs have ended. For short jobs or a far gateway, the latter are most of the window.
  *
  * So the window doubles until the fleet is full, and then a job waits for each slot, which lets a scaler add workers.
  * The count is the group's, not the fleet's. A map that gets only some slots, because of its pool, its key or other
@@ -11,6 +12,7 @@
 #include "common/member.h"
 
 #define WINDOW_MAX 16384
+#define ENDED_PER_RUNNING 4
 #define PAUSE_MIN_MS 500
 #define PAUSE_MAX_MS 5000
 #define DESCRIPTORS_ENOUGH 1024 /* for any window: run_impl.h limits the transfers */
@@ -49,14 +51,22 @@ static bool waits_for_limit(const struct run *run)
     return false;
 }
 
+/* Ended jobs count only up to a limit, or results would pile up behind a slow download. jobs: the group's counts. */
+static unsigned wanted_size(const struct window *w, const json_t *jobs)
+{
+    unsigned running = clamp(count_of(jobs, "in-progress"), 0, WINDOW_MAX);
+    int64_t  ended = (int64_t)w->accepted - running - count_of(jobs, "pending") - count_of(jobs, "retrying");
+
+    return 2 * running + clamp(ended, 0, ENDED_PER_RUNNING * running);
+}
+
 /* Shrinks slowly, because the count may be from a moment at which many jobs had just ended. Near a limit of the key it
  * also grows slowly: each refused submit pauses for a second. */
-static void resize(struct run *run, int64_t running)
+static void resize(struct window *w, unsigned wanted)
 {
-    struct window *w = &run->window;
-    unsigned       size = clamp(2 * running, w->size - w->size / 4, w->has_met_limit ? w->size + w->size / 8 : w->most);
+    unsigned size = clamp(wanted, w->size - w->size / 4, w->has_met_limit ? w->size + w->size / 8 : w->most);
 
-    if (running > w->size - w->size / 4 && size > w->size)
+    if (wanted > w->size + w->size / 4 && size > w->size)
         w->pause_ms = PAUSE_MIN_MS;
     w->size = clamp(size, WINDOW_MIN, w->most);
 }
@@ -72,7 +82,7 @@ static void on_group(struct transfer *t)
         w->has_met_limit = true;
         w->size = clamp(run->busy - run->submitting, WINDOW_MIN, w->size);
     } else if (group) {
-        resize(run, count_of(json_object_get(group, "jobs"), "in-progress"));
+        resize(w, wanted_size(w, json_object_get(group, "jobs")));
     }
     w->due_ms = mono_ms() + w->pause_ms;
     json_decref(group);
@@ -86,6 +96,7 @@ void window_check(struct run *run, int64_t now)
         return;
     transfer_free(&w->count);
     transfer_init(&w->count, "GET", "/groups/%s", run->config->state->group.id);
+    w->accepted = run->busy - run->submitting;
     w->count.is_optional = true;
     w->count.ctx = run;
     w->count.done = on_group;

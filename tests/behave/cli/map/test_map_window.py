@@ -24,10 +24,14 @@ class Fleet(Gateway):
     def live(self):
         return len(self.jobs) - self.ended
 
+    def states(self):
+        running = min(self.slots, self.live())
+        return {"in-progress": running, "pending": self.live() - running}
+
     def _answer(self, method, path):
         if method == "GET" and path == f"/groups/{GROUP['id']}":
             self.counts += 1
-            return 200, {**GROUP, "jobs": {"in-progress": min(self.slots, self.live())}}
+            return 200, {**GROUP, "jobs": self.states()}
         if method == "POST" and path.startswith("/jobs/") and self.live() >= self.most:
             return 429, {"code": "over-limit", "detail": "not now"}
         status, body = super()._answer(method, path)
@@ -82,6 +86,20 @@ def test_window__follows_the_slots_that_the_map_gets(mapping):
         fleet.counts = 0
         eventually(lambda: fleet.counts)
         assert fleet.live() <= 150
+
+
+class FarFleet(Fleet):
+    """For each job that runs, two have ended, of which the client has not heard yet."""
+
+    def states(self):
+        running = min(self.slots, self.live() // 3)
+        return {"in-progress": running, "pending": self.live() - 3 * running}
+
+
+@pytest.mark.not_core
+def test_jobs_shorter_than_their_round_trips__fill_the_slots(mapping):
+    with mapping(FarFleet(slots=50)) as fleet:
+        eventually(lambda: fleet.states()["in-progress"] == 50 and fleet.states()["pending"] >= 50)
 
 
 @pytest.mark.not_core
