@@ -89,10 +89,13 @@ class Client:
         return accepted
 
     def submit_lines(self, jobs: Iterable[Mapping[str, Any]], group: Group | None,
-                     idempotency_key: str | None = None) -> Iterator[Reply]:
-        """As submit_many(), but yields the gateway's answer or refusal for each job."""
+                     idempotency_key: str | None = None, *, waits_for_bytes: bool = True) -> Iterator[Reply]:
+        """As submit_many(), but yields the gateway's answer or refusal for each job.
+
+        waits_for_bytes   False: a 429 for the key's `bytes` is such a refusal
+        """
         path = f"/groups/{group.id}/jobs" if group else "/jobs"
-        return submit_many(self._gateways, path, jobs, idempotency_key or os.urandom(16).hex())
+        return submit_many(self._gateways, path, jobs, idempotency_key or os.urandom(16).hex(), waits_for_bytes)
 
     def job(self, id: str) -> Job:
         """Fetches an existing job."""

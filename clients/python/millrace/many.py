@@ -43,8 +43,10 @@ class Array:
         return _line({**self._job, "array": f"{self._first + start}-{self._first + stop - 1}"})
 
 
-def submit_many(gateways: Gateways, path: str, jobs: Iterable[Mapping[str, Any]], key: str) -> Iterator[Reply]:
-    """Yields each job's response or refusal, in order. Resends jobs that got a 429."""
+def submit_many(gateways: Gateways, path: str, jobs: Iterable[Mapping[str, Any]], key: str,
+                waits_for_bytes: bool = True) -> Iterator[Reply]:
+    """Yields each job's response or refusal, in order. Resends jobs that got a 429, unless it is for the key's `bytes`
+    and waits_for_bytes is False."""
     number, limit = 1, JOBS_MAX
     for batch in _batches(jobs):
         start = 0
@@ -58,7 +60,7 @@ def submit_many(gateways: Gateways, path: str, jobs: Iterable[Mapping[str, Any]]
                     warnings.warn(answer["warning"], RuntimeWarning, stacklevel=2)
                 error = answer.get("error")
                 refused = Refused.from_problem(error["status"], error) if error else None
-                if refused and refused.status == OVER_LIMIT:
+                if refused and refused.status == OVER_LIMIT and (waits_for_bytes or refused.subject != "bytes"):
                     gateways.wait_for_limit(answer["error"].get("retry_after"), refused)
                     stop, limit = start + taken, taken + JOBS_MIN
                     break

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The Python package runs several uploads and downloads at a time, and keeps their order."""
+import _thread
+import json
 import logging
 import os
 import threading
@@ -8,10 +10,12 @@ import numpy
 import pytest
 
 from callers import KeyFile, start_fleet
-from harness import patience
+from harness import eventually, patience
 from python_client import millrace
 from millrace import named_results
 from millrace._executor import ahead, dispatcher, repeats
+from millrace._http.body import Body
+from millrace._http.gateways import Gateways
 
 SIZE = 400_000
 
@@ -19,7 +23,7 @@ SIZE = 400_000
 @pytest.fixture(scope="module")
 def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
     keys = KeyFile(tmp_path_factory.mktemp("keys") / "keys")
-    keys.write(keys.line("ann", "admin"), keys.line("tight", "submit", "bytes=3M"))
+    keys.write(keys.line("ann", "admin"), *(keys.line(name, "submit", "bytes=3M") for name in ("tight", "filled")))
     return start_fleet(keys, standing_servers, make_standing_fleet)
 
 
@@ -138,3 +142,37 @@ def test_a_named_map_downloads_within_its_limit_and_repeats_what_failed_ahead(ex
     values = iter(named)
     assert len(next(values)) == SIZE and len(set(paths)) <= 3
     assert [len(value) - SIZE for value in values] == list(range(1, 8))
+
+
+def test_a_job_that_was_accepted_behind_a_full_quota_is_not_submitted_again(executor, monkeypatch):
+    """After a 5xx for the first line, the repeated request gets a 429 for that line, and finds the other jobs."""
+    send, accepted = Gateways.send, []
+    full = {"number": 1, "error": {"status": 429, "code": "over-limit", "subject": "bytes", "detail": "full"}}
+
+    def refuse_first_line_once(gateways, request, *more, **named):
+        if accepted or not request.path.endswith("/jobs?first=1"):
+            return send(gateways, request, *more, **named)
+        others = b"".join(request.body.blocks()).partition(b"\n")[2]
+        answer = send(gateways, request._replace(path=request.path[:-1] + "2",
+                                                 body=Body(request.body.content_type, others)))
+        accepted.extend(json.loads(line)["id"] for line in answer.body.splitlines())
+        return answer._replace(body=json.dumps(full).encode() + b"\n" + answer.body)
+    monkeypatch.setattr(Gateways, "send", refuse_first_line_once)
+    monkeypatch.setattr(ahead.Transfer, "has_ended", lambda _: True)  # so one request has all lines
+    futures = submit_at_once(executor, len, [[numpy.ones(SIZE + n, "u1")] for n in range(4)])
+    assert [future.result() for future in futures] == [SIZE + n for n in range(4)]
+    assert [future.job for future in futures[1:]] == accepted
+
+
+def test_ctrl_c_ends_the_uploads_of_a_named_map_that_wait_for_the_quota(executor_of):
+    waiting, first = set(), threading.Lock()
+
+    def interrupt_once():
+        waiting.add(threading.current_thread())
+        if first.acquire(blocking=False):
+            _thread.interrupt_main()
+    with executor_of("filled") as executor:
+        executor._client.when_full(interrupt_once)
+        with pytest.raises(KeyboardInterrupt):
+            executor.map(len, [os.urandom(SIZE) for _ in range(30)], name="full", detach=True)
+        eventually(lambda: not any(thread.is_alive() for thread in list(waiting) if thread.daemon))

@@ -8,6 +8,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Generic, TypeVar
 
+from .._http.patience import abandoned_when
 from ..futures import SIGNAL_SECONDS
 from .threads import Threads
 
@@ -28,10 +29,10 @@ class Transfer(Generic[T]):
         self._has_ended = threading.Event()
         self.size = size
 
-    def run(self, is_unwanted: Callable[[], bool] = lambda: False) -> None:
+    def run(self, is_unwanted: bool = False) -> None:
         function, self._function = self._function, None  # it may hold much memory
         try:
-            if function and not is_unwanted():
+            if function and not is_unwanted:
                 self._value = function()
         except BaseException as error:
             self._error = error
@@ -53,7 +54,8 @@ class Transfer(Generic[T]):
 
 
 class Ahead(Generic[T]):
-    """A queue of transfers, for one thread. Leaving a `with` block skips those that have not started."""
+    """A queue of transfers, for one thread. Leaving a `with` block ends their retries, and skips those that have not
+    started."""
 
     def __init__(self) -> None:
         self._threads = Threads(CONNECTIONS)
@@ -74,4 +76,8 @@ class Ahead(Generic[T]):
     def add(self, function: Callable[[], T], size: int) -> None:
         """size: the bytes that it moves."""
         self.transfers.append(transfer := Transfer(function, size))
-        self._threads.run(functools.partial(transfer.run, lambda: self._is_closed))
+        self._threads.run(functools.partial(self._run, transfer))
+
+    def _run(self, transfer: Transfer[T]) -> None:
+        with abandoned_when(lambda: self._is_closed):
+            transfer.run(self._is_closed)

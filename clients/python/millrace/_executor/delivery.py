@@ -16,6 +16,7 @@ from contextvars import ContextVar
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from .._http.gateways import OVER_LIMIT
 from .._pickles.records import LARGE_BYTES, Call, Limits, Outcome, Pickled, Series, Setup, Snapshot, Span
 from .._program.environment import Environment
 from .._program.requirements import Requirements
@@ -158,7 +159,7 @@ class Delivery:
         unstarted, unsent = deque(sizes.items()), deque(sizes)
         ahead: Ahead[Line] = Ahead()
         try:
-            with ahead, _going_ahead():
+            with ahead:
                 while unsent:
                     while unstarted and ahead.has_room(unstarted[0][1]):
                         batch, size = unstarted.popleft()
@@ -171,7 +172,8 @@ class Delivery:
     def _plan_line(self, batch: Batch) -> Callable[[], Line]:
         """Sends the program. Returns the rest of _line(), which any thread may run."""
         parameters = Transfer(functools.partial(self._parameters, batch))
-        parameters.run()
+        with _going_ahead():
+            parameters.run()
         if isinstance(error := parameters.wait(), (GatewayAway, QuotaFull)):
             raise error
         return _going_ahead()(lambda: self._line(batch, parameters.result()))
@@ -188,7 +190,9 @@ class Delivery:
                 yield batch, error
             else:
                 lines[batch] = transfer.result()
-        yield from self._submit_lines(lines)
+        yield from self._submit_lines(lines, waits_for_bytes=False)
+        if lines:  # only now: a repeated request may have jobs behind a refused line, which must not be sent again
+            raise QuotaFull
 
     def _upload_bytes(self, batch: Batch) -> int:
         """Estimates the size of the job's input and new blobs."""
@@ -215,10 +219,14 @@ class Delivery:
                 yield batch, error
         yield from self._submit_lines(lines)
 
-    def _submit_lines(self, lines: dict[Batch, Line]) -> Submitted:
-        """Empties lines."""
+    def _submit_lines(self, lines: dict[Batch, Line], waits_for_bytes: bool = True) -> Submitted:
+        """Empties lines. Without waits_for_bytes, those that the key's `bytes` has no room for remain."""
         try:
-            for batch, answer in zip(list(lines), self._client.submit_lines(list(lines.values()), self.cursor.group)):
+            answers = self._client.submit_lines(list(lines.values()), self.cursor.group,
+                                                waits_for_bytes=waits_for_bytes)
+            for batch, answer in zip(list(lines), answers):
+                if isinstance(answer, Refused) and answer.status == OVER_LIMIT:
+                    continue
                 del lines[batch]
                 if isinstance(answer, Refused):
                     yield batch, self._diagnose(answer)

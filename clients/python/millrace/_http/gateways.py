@@ -19,7 +19,7 @@ from typing import Any, NamedTuple
 from ..errors import GatewayAway, Refused, refusal
 from .connections import Connections, Lost, NotSent, ProxyRefused, Request, read
 from .download import Receiver
-from .patience import Patience, Retries
+from .patience import Patience, Retries, raise_if_abandoned
 from .probe import NO_ANSWER, SILENT_SECONDS, USER_AGENT, Probe
 from .settings import Access, http_proxy
 from .silence import Unanswered
@@ -74,6 +74,7 @@ class Gateways:
         retries = Retries(self._patience, len(self._gateways))
         failures: dict[int, Failure] = {}  # the last of each gateway
         while True:
+            raise_if_abandoned()
             number, received = self._current, into.received if into else 0
             attempt = Attempt(self._gateways[number], self._probes[number], self._patience, retries, self._access)
             outcome = attempt.run(request, into)

@@ -13,7 +13,8 @@ import logging
 import math
 import random
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from concurrent.futures import CancelledError
 from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import NoReturn
@@ -30,6 +31,7 @@ UNREPORTED_SECONDS = 0.5  # a shorter failure is not reported
 RECOVERED_SECONDS = 10  # after this time without a failure, the next one is a new outage
 
 _wait: ContextVar[Wait | None] = ContextVar("wait", default=None)
+_is_unwanted: ContextVar[Callable[[], bool]] = ContextVar("is_unwanted", default=lambda: False)
 
 
 class Wait:
@@ -73,6 +75,21 @@ def cleanup(is_urgent: bool, remedy: str = "") -> Iterator[None]:
             wait.fault = fault
         if wait.fault and remedy:
             logging.getLogger("millrace").warning("millrace: the fleet does not answer; %s", remedy)
+
+
+@contextmanager
+def abandoned_when(is_unwanted: Callable[[], bool]) -> Iterator[None]:
+    """For a background thread, which Ctrl-C does not reach: its requests then raise instead of making an attempt."""
+    token = _is_unwanted.set(is_unwanted)
+    try:
+        yield
+    finally:
+        _is_unwanted.reset(token)
+
+
+def raise_if_abandoned() -> None:
+    if _is_unwanted.get()():
+        raise CancelledError
 
 
 class Patience:
