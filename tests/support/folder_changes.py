@@ -5,6 +5,7 @@ Usage: folder_changes.py SEED CHANGE..
 """
 
 import contextlib
+import ctypes
 import fcntl
 import hashlib
 import json
@@ -34,6 +35,14 @@ def opened(path, flags=os.O_RDONLY):
         os.close(fd)
 
 
+@contextlib.contextmanager
+def rest_of_last_page(path):
+    """The bytes that a shared mapping has beyond the end of the file."""
+    with opened(path, os.O_RDWR) as fd, mmap.mmap(fd, 0) as mapped:
+        end = ctypes.addressof(ctypes.c_char.from_buffer(mapped)) + len(mapped)
+        yield (ctypes.c_ubyte * (-len(mapped) % mmap.PAGESIZE)).from_address(end)
+
+
 def describe(path, seen, times):
     s = os.lstat(path)
     seen[path] = one = [s.st_mode, s.st_nlink, s.st_size, s.st_uid, s.st_gid]
@@ -49,6 +58,8 @@ def describe(path, seen, times):
             one.append(fcntl.ioctl(fd, GETFLAGS, bytes(8)).hex())
         if stat.S_ISREG(s.st_mode):
             one.append(hashlib.sha256(os.read(fd, s.st_size)).hexdigest())
+            with contextlib.suppress(ValueError), rest_of_last_page(path) as rest:  # an empty file has no page
+                one.append(sum(bytes(rest)))
             return
         one.append(names := os.listdir(fd))
     for name in sorted(set(names) - {"tool"}):  # Python has just read that folder and this file
@@ -70,6 +81,11 @@ def write_mapped(path):
     """On tmpfs the read maps the page for writing too, and no time changes."""
     with opened(path, os.O_RDWR) as fd, mmap.mmap(fd, 0) as mapped:
         mapped[0] ^= 1
+
+
+def write_beyond_end(path):
+    with rest_of_last_page(path) as rest:
+        rest[-1] ^= 1
 
 
 def write_through_link(path):
@@ -131,6 +147,7 @@ OF_FILES = {
     "renamed": lambda path: os.rename(path, "b/2"), "swapped": lambda path: swap(path, "a/2"),
     "to-folder": lambda path: replace(path, add_closed_tree), "to-pipe": lambda path: replace(path, os.mkfifo),
     "to-symlink": lambda path: replace(path, lambda name: os.symlink("/dev/null", name)), "hint": set_hint,
+    "beyond-end": write_beyond_end,
 }
 OF_FOLDERS = {
     "listed": os.listdir, "added": add_and_restore_times, "tree": add_closed_tree, "grown": grow_and_empty,

@@ -18,6 +18,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/mman.h>
 #include <sys/vfs.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -325,6 +326,25 @@ void snapshot_free(struct snapshot *s)
 
 /* ---- restoring ---- */
 
+/* A mapping reaches to the end of the file's last page, and tmpfs keeps what was written there. */
+static bool has_zeros_after_end(int root, const struct record *r)
+{
+    size_t page_bytes = (size_t)sysconf(_SC_PAGESIZE), at = (size_t)r->size % page_bytes;
+    int    file = at ? openat(root, r->path, OPEN_FILE | O_NOATIME) : -1;
+    char  *page;
+    bool   has_zeros;
+
+    if (file < 0)
+        return !at;
+    page = mmap(NULL, page_bytes, PROT_READ, MAP_SHARED, file, r->size - (off_t)at);
+    close(file);
+    if (page == MAP_FAILED)
+        return false;
+    has_zeros = !page[at] && !memcmp(page + at, page + at + 1, page_bytes - at - 1);
+    munmap(page, page_bytes);
+    return has_zeros;
+}
+
 /* Folders and linked files are not made again. source: the folder of the originals. */
 static bool find_changes(struct snapshot *s, int root, int source, bool *needs_source)
 {
@@ -334,7 +354,7 @@ static bool find_changes(struct snapshot *s, int root, int source, bool *needs_s
         bool        is_same = is_there && has_same_status(r, &now);
 
         if (is_same && S_ISREG(r->mode) && s->trust != TRUST_CTIME)
-            is_same = copy_has_same_bytes(root, source, r->path, r->size);
+            is_same = copy_has_same_bytes(root, source, r->path, r->size) && has_zeros_after_end(root, r);
         if (S_ISDIR(r->mode) ? !is_there : r->is_linked && !is_same)
             return false;
         *needs_source |= !is_same && !S_ISDIR(r->mode);

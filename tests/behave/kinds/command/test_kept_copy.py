@@ -118,6 +118,13 @@ def test_no_change_reaches_the_next_job_on_tmpfs(no_workers, tmpfs, start_worker
 
 
 @pytest.mark.not_core
+def test_bytes_beyond_the_end_of_a_mapped_file_do_not_stay(no_workers, tmpfs, start_worker):  # noqa: F811 (fixture)
+    start_worker(MILLRACE_SLOTS=1, TMPDIR=tmpfs)
+    reports = check_changes(no_workers, [["beyond-end"]] * 3)
+    assert any(report["made"] for report in reports)
+
+
+@pytest.mark.not_core
 def test_no_change_reaches_the_next_job_of_a_worker_that_is_not_root(no_workers):
     with as_nobody() as user:
         user.start_worker(no_workers, MILLRACE_KINDS="run", MILLRACE_SLOTS=1, MILLRACE_BLOB_DIR=user.home / "cache",
