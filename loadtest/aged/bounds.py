@@ -44,7 +44,7 @@ LIMITS = (
     Limit("redis work:offers members", "span", HOUR * 1000),  # offer.lua
     Limit("redis (leader|work:older|work:lacks:ID|work:slots:eve) .*", "seconds", 5),  # these come and go
     Limit("redis running:eve members", "members", 3),  # its `slots=`, and `wanted`
-    Limit("redis lanes:.* members", "members", 3 + 32 * 7),  # lanes.lua
+    Limit("redis lanes:.* members", "members", 4 + 32 * 7),  # lanes.lua
     Limit("redis hist members", "members", 6 * (2 * 63 + 10)),  # for each kind: two of histogram.h, and counters
     Limit("process head/redis-server bytes", "overhead", 32 * MIB),  # a page stays resident while one key is in it
     Limit("rabbitmq all consumers", "consumers_of_a_channel", 1),  # worker/inbox: short jobs enable more of them

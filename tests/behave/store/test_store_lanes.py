@@ -280,3 +280,16 @@ def test_workers_learn_of_a_lapsed_lease_at_the_next_count(lanes, store):
     assert ann.allowed("w2") == 0
     expire_lease(store, job)
     eventually(lambda: ann.allowed("w2") == 1)
+
+
+def test_a_large_fleet_counts_a_new_worker_at_once_and_a_lost_one_at_the_next_count(lanes, store):
+    def slots_after_report():
+        lanes.report(slots=128)
+        return store.r.hget(f"lanes:{KIND}", "slots")
+
+    lanes.report(slots=128), lanes.report(worker="w2", slots=128)
+    assert store.r.hget(f"lanes:{KIND}", "slots") == b"256"
+    store.r.zadd(f"lane-readers:{KIND}", {"w2": 1})
+    eventually(lambda: slots_after_report() == b"128")
+    fill(store)
+    eventually(lambda: 0 in lanes.report(slots=128), what="the pending jobs hold lane 0")

@@ -9,15 +9,14 @@
 --
 --   account:PERIOD    hash SENDER -> sums
 --   account:added:ID  this id was added, 10 min
-local DAY_MS = 86400000
-local DAYS_KEPT_MS, MONTHS_KEPT_MS, ADDED_MS = 100 * DAY_MS, 1100 * DAY_MS, 600000
+local DAYS_KEPT_MS, MONTHS_KEPT_MS, ADDED_MS = '8640000000', '95040000000', '600000' -- 100 days, 1,100 days
 
 local function add(period, uses, kept_ms)
     local key = 'account:' .. period
     for sender, more in pairs(uses) do
         local sums = cjson.decode(call('HGET', key, sender) or '[]')
         for i = 1, #more do
-            sums[i] = string.format('%.0f', (sums[i] or 0) + more[i]) -- cjson keeps only 14 digits
+            sums[i] = string.format('%d', (sums[i] or 0) + more[i]) -- cjson keeps only 14 digits
         end
         call('HSET', key, sender, '[' .. table.concat(sums, ',') .. ']')
     end
@@ -27,7 +26,7 @@ local function add(period, uses, kept_ms)
 end
 
 if ARGV[2] == 'add' then
-    if call('SET', 'account:added:' .. ARGV[3], 1, 'NX', 'PX', ADDED_MS) then
+    if call('SET', 'account:added:' .. ARGV[3], '1', 'NX', 'PX', ADDED_MS) then
         local uses = cjson.decode(ARGV[5])
         add(ARGV[4], uses, DAYS_KEPT_MS)
         add(string.sub(ARGV[4], 1, 7), uses, MONTHS_KEPT_MS)

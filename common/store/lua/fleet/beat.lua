@@ -20,11 +20,13 @@ if now - (call('ZSCORE', 'workers', ARGV[2]) or now) > 5000 then
     call('SET', 'work:returned', now, 'PX', '60000')
 end
 call('ZADD', 'workers', now, ARGV[2])
-if ARGV[7] then
+if ARGV[7] and call('HGET', 'work:census:entries', ARGV[2]) == ARGV[8] .. ARGV[7] then
+    call('ZADD', 'work:census:seen', now, ARGV[2]) -- loading the library costs as much as three commands
+elseif ARGV[7] then
     census().note(ARGV[2], now, ARGV[7], ARGV[8])
 end
 if call('EXISTS', 'settling') == 0 then -- settled.lua waits for the workers of the previous epoch
-    call('ZREMRANGEBYSCORE', 'workers', '-inf', now - 5000)
+    call('ZREMRANGEBYSCORE', 'workers', '-inf', string.format('%d', now - 5000))
 end
 
 local function own_queue(kind)

@@ -25,7 +25,7 @@
 --   lane-readers:KIND   zset of the workers that serve lanes, by last report, 5 s
 --   work:declared:KIND  exists while a gateway declares this pool, 5 s
 --   lanes:KIND   top      the highest lane ever used; stands: the highest that the broker surely has on disk
---                slots    of all workers that serve lanes
+--                slots    of all workers that serve lanes; counted: when
 --                owner:L  the lane's sender; priority:L, weight:L, admin:L: as picked; until:L: when it becomes free
 --                spent:L  slot ms of the lane's share, scaled by weight; inner:L: of the lane, scaled by priority.
 --                         Only differences matter
@@ -33,6 +33,7 @@ local LANES = 32
 local HELD_MS = 3000 -- a lane stays its sender's for so long after a submit, or after a worker saw a message in it
 local YOUNG_MS = 5000 -- and so much longer while gateways wait for the queue to be durable
 local BEAT_MS = '5000'
+local LARGE_SLOTS, COUNT_MS = 128, 100 -- in such a fleet, reports within this time share counts of workers and jobs
 local LIMITS_MS = 86400000 -- limits outlast a gateway outage, but not a key file that is no longer used
 local SOON_MS = 100 -- small jobs that start within this time need no lane: all senders' jobs share lane 0
 -- cost: of one ms. start: the offset from a normal lane, which gives the higher priority the first five seconds.
@@ -41,19 +42,35 @@ local what, now = ARGV[2], (clock())
 
 -- ---- the lanes of a kind ----
 
+local INITIAL_OF_UNTIL = 117 -- a comparison costs less than a match
 local function read(kind)
-    local lanes, fields = {kind = kind}, call('HGETALL', 'lanes:' .. kind)
+    local lanes, fields = {kind = kind, held = {}, changed = {}}, call('HGETALL', 'lanes:' .. kind)
     for i = 1, #fields, 2 do
         lanes[fields[i]] = fields[i + 1]
+        local lane = string.byte(fields[i]) == INITIAL_OF_UNTIL and string.match(fields[i], '^until:(%d+)')
+        if lane then
+            lanes.held[lane + 0] = fields[i + 1] + 0 > now
+        end
     end
     lanes.highest = tonumber(lanes.top) or 0
     return lanes
 end
 
+-- Only save() writes to Redis.
 local function write(lanes, field, value)
     if lanes[field] ~= value then
-        lanes[field] = value
-        call('HSET', 'lanes:' .. lanes.kind, field, value)
+        lanes[field], lanes.changed[field] = value, value
+    end
+end
+
+local function save(lanes)
+    local fields = {}
+    for field, value in pairs(lanes.changed) do
+        local is_whole = type(value) == 'number' and value % 1 == 0
+        fields[#fields + 1], fields[#fields + 2] = field, is_whole and string.format('%d', value) or value
+    end
+    if fields[1] then
+        call('HSET', 'lanes:' .. lanes.kind, unpack(fields))
     end
 end
 
@@ -70,7 +87,7 @@ local function is_pool(lanes)
 end
 
 local function is_held(lanes, lane)
-    return number(lanes, 'until:' .. lane) > now
+    return lanes.held[lane]
 end
 
 local function count_pending(kind)
@@ -152,6 +169,98 @@ local function use(lanes, lane)
         write(lanes, 'inner:' .. lane, level_of(lanes, share or {}, 'inner') + new.inner.start)
     end
     write(lanes, 'until:' .. lane, now + HELD_MS + (lane > number(lanes, 'stands') and YOUNG_MS or 0))
+    lanes.held[lane] = true
+end
+
+-- ---- told: the most frequent call comes first, because each function before it costs time ----
+
+-- Returns whether the report shares the counts of an earlier one.
+local function count_worker(lanes)
+    local readers = 'lane-readers:' .. lanes.kind
+    local is_new = call('ZADD', readers, string.format('%d', now), ARGV[3]) == 1
+    call('PEXPIRE', readers, BEAT_MS)
+    if not is_new and number(lanes, 'slots') >= LARGE_SLOTS and math.abs(now - number(lanes, 'counted')) < COUNT_MS then
+        return true
+    end
+    call('ZREMRANGEBYSCORE', readers, '-inf', string.format('%d', now - BEAT_MS))
+    write(lanes, 'slots', string.format('%d', call('ZCARD', readers) * ARGV[4]))
+    if number(lanes, 'slots') >= LARGE_SLOTS then
+        write(lanes, 'counted', now)
+    end
+    return false
+end
+
+-- Returns the slots of this worker that the lane's sender may use, and whether the sender is at its limit.
+local function count_allowed(each)
+    local limit = each.lane > 0 and tonumber(call('HGET', 'slot-limits', each.owner) or nil)
+    if not limit then
+        return -1, false
+    end
+    local all, here, wanted = slots_used(each.owner, now).get(ARGV[3])
+    local is_full = all > 0 and all + wanted > limit
+    return math.max(0, here + math.min(limit - all, is_full and 0 or limit)), is_full
+end
+
+local function charge(lanes, each, share, ms)
+    local spent = number(lanes, 'spent:' .. each.lane) + ms * each.cost
+    for _, other in ipairs(share) do
+        write(lanes, 'spent:' .. other.lane, spent)
+    end
+    write(lanes, 'inner:' .. each.lane, number(lanes, 'inner:' .. each.lane) + ms * each.inner.cost)
+end
+
+-- seen: ms and waiting by lane.
+local function note(lanes, seen, lines)
+    for lane, row in pairs(seen) do
+        if row.waiting > 0 or lane > 0 and row.ms > 0 then
+            use(lanes, lane)
+        end
+    end
+    local all, shares = list_held(lanes)
+    for _, each in ipairs(all) do
+        local row, allowed, is_full = seen[each.lane], count_allowed(each)
+        each.allowed, each.is_empty = allowed, row and row.waiting == 0
+        each.is_satisfied = each.is_empty or is_full
+        if row and row.ms > 0 then
+            charge(lanes, each, shares[each.share], row.ms)
+        end
+    end
+    keep_level(lanes, all, shares)
+    for _, each in ipairs(all) do
+        lines[#lines + 1] = string.format('%s %d %d %.3f %g %.3f %g %d %s\n', lanes.kind, each.lane,
+            shares[each.share][1].lane, number(lanes, 'spent:' .. each.lane), each.cost,
+            number(lanes, 'inner:' .. each.lane), each.inner.cost, each.allowed, each.owner)
+    end
+end
+
+-- No gateway reports which lanes of a removed pool have messages, so its workers poll all of them.
+local function use_all_if_removed(lanes)
+    if is_pool(lanes) and call('EXISTS', 'work:declared:' .. lanes.kind) == 0 then
+        for lane = 1, lanes.highest do
+            use(lanes, lane)
+        end
+    end
+end
+
+if what == 'told' then
+    local kinds, lines = {}, {}
+    for i = 5, #ARGV, 4 do
+        local kind = ARGV[i]
+        kinds[kind] = kinds[kind] or {}
+        kinds[kind][tonumber(ARGV[i + 1])] = {ms = tonumber(ARGV[i + 2]), waiting = tonumber(ARGV[i + 3])}
+    end
+    for kind, seen in pairs(kinds) do
+        local lanes = read(kind)
+        local is_shared = count_worker(lanes)
+        -- A worker that did not check serves only lane 0, so all pending jobs wait there.
+        if seen[0] and seen[0].waiting == -1 and not is_shared then
+            seen[0].waiting = count_pending(kind)
+        end
+        use_all_if_removed(lanes)
+        note(lanes, seen, lines)
+        save(lanes)
+    end
+    return {'ok', table.concat(lines)}
 end
 
 -- ---- pick ----
@@ -244,88 +353,10 @@ if what == 'pick' then
     local request = {owner = ARGV[4], priority = ARGV[5], weight = ARGV[6], admin = ARGV[7], is_small = ARGV[8] ~= '0',
                  small_us = ARGV[8], coming = ARGV[9], unconfirmed = ARGV[10],
                  is_limited = call('HEXISTS', 'slot-limits', ARGV[4]) == 1}
-    local lane, word = pick(read(ARGV[3]), request)
+    local lanes = read(ARGV[3])
+    local lane, word = pick(lanes, request)
+    save(lanes)
     return {'ok', lane .. ' ' .. (request.is_limited and 'limited' or word or 'own')}
-end
-
--- ---- told ----
-
-local function count_worker(lanes)
-    local readers = 'lane-readers:' .. lanes.kind
-    call('ZADD', readers, string.format('%d', now), ARGV[3])
-    call('ZREMRANGEBYSCORE', readers, '-inf', string.format('%d', now - BEAT_MS))
-    call('PEXPIRE', readers, BEAT_MS)
-    write(lanes, 'slots', string.format('%d', call('ZCARD', readers) * ARGV[4]))
-end
-
--- Returns the slots of this worker that the lane's sender may use, and whether the sender is at its limit.
-local function count_allowed(each)
-    local limit = each.lane > 0 and tonumber(call('HGET', 'slot-limits', each.owner) or nil)
-    if not limit then
-        return -1, false
-    end
-    local all, here, wanted = slots_used(each.owner, now).get(ARGV[3])
-    local is_full = all > 0 and all + wanted > limit
-    return math.max(0, here + math.min(limit - all, is_full and 0 or limit)), is_full
-end
-
-local function charge(lanes, each, share, ms)
-    local spent = number(lanes, 'spent:' .. each.lane) + ms * each.cost
-    for _, other in ipairs(share) do
-        write(lanes, 'spent:' .. other.lane, spent)
-    end
-    write(lanes, 'inner:' .. each.lane, number(lanes, 'inner:' .. each.lane) + ms * each.inner.cost)
-end
-
--- seen: ms and waiting by lane.
-local function note(lanes, seen, lines)
-    for lane, row in pairs(seen) do
-        if row.waiting > 0 or lane > 0 and row.ms > 0 then
-            use(lanes, lane)
-        end
-    end
-    local all, shares = list_held(lanes)
-    for _, each in ipairs(all) do
-        local row, allowed, is_full = seen[each.lane], count_allowed(each)
-        each.allowed, each.is_empty = allowed, row and row.waiting == 0
-        each.is_satisfied = each.is_empty or is_full
-        if row and row.ms > 0 then
-            charge(lanes, each, shares[each.share], row.ms)
-        end
-    end
-    keep_level(lanes, all, shares)
-    for _, each in ipairs(all) do
-        lines[#lines + 1] = string.format('%s %d %d %.3f %g %.3f %g %d %s\n', lanes.kind, each.lane,
-            shares[each.share][1].lane, number(lanes, 'spent:' .. each.lane), each.cost,
-            number(lanes, 'inner:' .. each.lane), each.inner.cost, each.allowed, each.owner)
-    end
-end
-
--- No gateway reports which lanes of a removed pool have messages, so its workers poll all of them.
-local function use_all_if_removed(lanes)
-    if is_pool(lanes) and call('EXISTS', 'work:declared:' .. lanes.kind) == 0 then
-        for lane = 1, lanes.highest do
-            use(lanes, lane)
-        end
-    end
-end
-
-if what == 'told' then
-    local kinds, lines = {}, {}
-    for i = 5, #ARGV, 4 do
-        local kind, waiting = ARGV[i], tonumber(ARGV[i + 3])
-        kinds[kind] = kinds[kind] or {}
-        -- A worker that did not check serves only lane 0, so all pending jobs wait there.
-        waiting = waiting == -1 and count_pending(kind) or waiting
-        kinds[kind][tonumber(ARGV[i + 1])] = {ms = tonumber(ARGV[i + 2]), waiting = waiting}
-    end
-    for kind, seen in pairs(kinds) do
-        local lanes = read(kind)
-        count_worker(lanes)
-        use_all_if_removed(lanes)
-        note(lanes, seen, lines)
-    end
-    return {'ok', table.concat(lines)}
 end
 
 -- ---- limits, look ----
@@ -362,6 +393,7 @@ for i = 3, #ARGV, 3 do
     if readers == 0 and not is_pool(lanes) and tonumber(ARGV[i + 2]) > 1 then -- gateways move these messages to lane 0
         disown_first(lanes)
     end
+    save(lanes)
     answer[#answer + 1] = lanes.highest .. ' ' .. number(lanes, 'stands') .. ' ' .. readers
 end
 return {'ok', table.concat(answer, ' ')}

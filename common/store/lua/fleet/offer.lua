@@ -15,8 +15,8 @@ end
 if text == '' then
     return {'ok', '[]'}
 end
-call('ZADD', key, now, name)
-call('PEXPIRE', key, offers().LIVE_MS)
+call('ZADD', key, string.format('%d', now), name)
+call('PEXPIRE', key, string.format('%d', offers().LIVE_MS))
 local answer = is_known and call('GET', cache)
 if answer then
     return {'ok', answer}

@@ -48,9 +48,6 @@ census = function()
     function t.note(name, now, profile, busy)
         local entry, before = busy .. profile, call('HGET', ENTRIES, name)
         call('ZADD', SEEN, now, name)
-        if entry == before then
-            return
-        end
         call('HSET', ENTRIES, name, entry)
         count(entry, '')
         if before then
