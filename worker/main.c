@@ -13,6 +13,7 @@
 #include "common/clock.h"
 #include "common/net/health.h"
 #include "common/net/moved.h"
+#include "common/store/tally.h"
 #include "worker/contact.h"
 #include "worker/dispatch.h"
 #include "worker/environments.h"
@@ -100,10 +101,25 @@ static void sweep(struct worker *w, int64_t now_ms)
     malloc_trim(0); /* free() returns only the end of the heap, so the gaps that a burst leaves would stay resident */
 }
 
+/* All periodic calls go with the heartbeat: Redis then reads, syncs and answers once a second for this worker. Each also
+ * has its own interval, for when a heartbeat is late. */
+static void report(struct worker *w, int64_t now_ms, bool with_beat)
+{
+    if (with_beat)
+        w->offer_ms = w->lanes_ms = now_ms;
+    offer_tick(w, now_ms);
+    if (with_beat)
+        beat_send(w, now_ms);
+    lanes_tick(w, now_ms);
+    if (with_beat)
+        store_tally_flush(w->store);
+}
+
 static void on_tick(uv_timer_t *timer)
 {
     struct worker *w = timer->data;
     int64_t        now_ms = mono_ms();
+    bool           with_beat = beat_is_due(w, now_ms);
 
     outage_tick(w, now_ms);
     disks_tick(w, now_ms);
@@ -113,7 +129,7 @@ static void on_tick(uv_timer_t *timer)
         output_tick(s, now_ms);
     }
     overcommit_tick(w);
-    attempts_renew(w, now_ms);
+    attempts_renew(w, now_ms, with_beat);
     bundles_tick(w, now_ms);
     if (now_ms >= w->depths_due_ms)
         slots_end_wait(w);
@@ -122,9 +138,7 @@ static void on_tick(uv_timer_t *timer)
     successor_tick(w);
     staging_tick(w, now_ms);
     environments_tick(w, now_ms);
-    offer_tick(w, now_ms);
-    beat_tick(w, now_ms);
-    lanes_tick(w, now_ms);
+    report(w, now_ms, with_beat);
     watch_tick(w, now_ms);
     sweep(w, now_ms);
     worker_restore_ready_file(w);

@@ -2,6 +2,7 @@
 # writes BASE.h (enum script) and BASE.c (the texts, and their SHA-1 sums for EVALSHA).
 # The text of a script is its shebang line, lib.lua, the libraries that its line `-- uses:` names and those that they
 # name (sorted, each once), and the rest of the script. boot.lua has no libraries.
+# Each script that a line `-- runs:` names is included before the rest, with its libraries, as scripts.NAME(ARGV).
 # A script gets only what it declares: all scripts stay in the memory of Redis' Lua, whose garbage collector walks
 # through them, and every job pays for that.
 cmake_minimum_required(VERSION 3.25)
@@ -20,11 +21,17 @@ foreach(verb IN ITEMS close ends get list make states)
     set(logged_group_${verb} set_${verb})
 endforeach()
 
+# Sets `names` to the words of the file's line `-- KEYWORD:`.
+function(read_names path keyword)
+    file(STRINGS ${path} line REGEX "^-- ${keyword}: " LIMIT_COUNT 1)
+    string(REPLACE "-- ${keyword}: " "" line "${line}")
+    string(REPLACE " " ";" names "${line}")
+    set(names ${names} PARENT_SCOPE)
+endfunction()
+
 # Adds the libraries that a file declares, directly or not, to the list `used`.
 function(add_used path)
-    file(STRINGS ${path} line REGEX "^-- uses: " LIMIT_COUNT 1)
-    string(REPLACE "-- uses: " "" line "${line}")
-    string(REPLACE " " ";" names "${line}")
+    read_names(${path} uses)
     foreach(name IN LISTS names)
         if(NOT name IN_LIST used)
             list(APPEND used ${name})
@@ -56,6 +63,17 @@ foreach(path IN LISTS paths)
         string(SUBSTRING "${text}" ${end} -1 body)
         set(used "")
         add_used(${path})
+        read_names(${path} runs)
+        set(inner "")
+        foreach(script IN LISTS names)
+            file(GLOB inner_path ${LUA}/*/${script}.lua)
+            add_used(${inner_path})
+            file(READ ${inner_path} part)
+            string(APPEND inner "${script} = function(ARGV)\n--${part}end,\n") # its shebang becomes a comment
+        endforeach()
+        if(inner)
+            set(body "local scripts = {\n${inner}}\n${body}")
+        endif()
         list(SORT used)
         set(text "${shebang}")
         foreach(library IN ITEMS lib ${used})

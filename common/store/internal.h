@@ -368,6 +368,7 @@ struct store {
     int              replaying;
 
     struct merge         merge;
+    bool                 lacks_report; /* the server did not know that script when merge.c last called it */
     struct held          held;
     struct wait          wait;
     struct ring          ring;

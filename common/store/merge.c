@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* merge.c - sends consecutive calls of one script as one command (lua/lib/merged.lua).
+/* merge.c - sends consecutive calls of one script as one command (lua/lib/merged.lua), and likewise the calls of
+ * different scripts that a worker makes each second (lua/fleet/report.lua).
  *
  * Redis then starts the script once, and writes what the jobs share once: indexes, counters, their group. No call is
  * delayed, since the commands of a loop round leave in one write anyway, and none overtakes another. Each call gets its
@@ -7,13 +8,32 @@
  * calls that fail together.
  */
 #include "common/store/internal.h"
+#include "common/str.h"
 
 #define CALLS_MAX 100 /* a few milliseconds of Redis, during which other clients wait */
 #define BYTES_MAX (256u << 10)
+#define REPORT_ARGS_MAX 4000 /* of one call: Lua's unpack has a limit */
 
-static bool is_mergeable(const struct call *c)
+/* Only workers call these scripts. */
+static bool begins_report(const struct call *c)
 {
-    return (c->script == SCRIPT_create || c->script == SCRIPT_accept) && !c->by_text && !c->is_replay;
+    return c->script == SCRIPT_renew_all || c->script == SCRIPT_offer || c->script == SCRIPT_beat;
+}
+
+static bool fits_report(const struct call *c)
+{
+    return (begins_report(c) || c->script == SCRIPT_lanes || c->script == SCRIPT_accounts) &&
+           c->argc <= REPORT_ARGS_MAX;
+}
+
+/* first: the first call of the command, which may be c. */
+static bool is_mergeable(const struct call *first, const struct call *c)
+{
+    if (c->by_text || c->is_replay)
+        return false;
+    if (begins_report(first))
+        return fits_report(c);
+    return c->script == first->script && (c->script == SCRIPT_create || c->script == SCRIPT_accept);
 }
 
 static void on_reply(redisAsyncContext *ac, void *reply, void *data)
@@ -31,6 +51,8 @@ static void on_merged_reply(redisAsyncContext *ac, void *reply, void *data)
     size_t             count = first->merged_count;
 
     (void)ac;
+    if (begins_report(first)) /* its calls are repeated one by one, which does not load this script */
+        s->lacks_report = r && r->type == REDIS_REPLY_ERROR && starts_with(r->str, "NOSCRIPT");
     for (size_t i = 0; i < count; i++) {
         if (!s->link || s->phase == PHASE_CLOSED)
             r = NULL;
@@ -41,13 +63,18 @@ static void on_merged_reply(redisAsyncContext *ac, void *reply, void *data)
 static void write_merged(const struct merge *m)
 {
     struct call *c = m->first;
-    struct call  all = {.store = c->store, .script = c->script};
+    bool         is_report = begins_report(c);
+    struct call  all = {.store = c->store,
+                        .script = is_report ? SCRIPT_report : c->script,
+                        .by_text = is_report && c->store->lacks_report};
 
     buf_reserve(&all.bytes, m->bytes);
     all.bytes.len = CALL_HEAD;
     call_text(&all, "merged");
     for (size_t i = 0; i < m->count; i++, c = c->next) {
-        call_int(&all, c->argc);
+        call_int(&all, c->argc + is_report);
+        if (is_report)
+            call_text(&all, scripts[c->script].name);
         buf_append(&all.bytes, c->bytes.data + CALL_HEAD, c->bytes.len - CALL_HEAD);
         all.argc += c->argc;
     }
@@ -58,8 +85,7 @@ static void write_merged(const struct merge *m)
 
 static bool fits(const struct merge *m, const struct call *c)
 {
-    return is_mergeable(c) && c->script == m->first->script && m->count < CALLS_MAX &&
-           m->bytes + c->bytes.len <= BYTES_MAX;
+    return is_mergeable(m->first, c) && m->count < CALLS_MAX && m->bytes + c->bytes.len <= BYTES_MAX;
 }
 
 void merge_add(struct call *c)
@@ -68,7 +94,7 @@ void merge_add(struct call *c)
 
     if (s->merge.count && !fits(&s->merge, c))
         merge_flush(s);
-    if (!is_mergeable(c)) {
+    if (!s->merge.count && !is_mergeable(c, c)) {
         call_write(c, on_reply, c);
         return;
     }

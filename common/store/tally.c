@@ -9,6 +9,7 @@
 #include "common/store/internal.h"
 
 #define FLUSH_MS 1000
+#define SLACK_MS 100 /* a caller that flushes once a second comes before the timer */
 #define DAY_CHARS 10
 
 /* Sums that were taken from the tally, kept until the store confirms them. */
@@ -58,13 +59,10 @@ static void post(struct posting *p)
     call_run(c);
 }
 
-bool store_tally_flush(struct store *s)
+static void flush(struct tally *t)
 {
-    struct tally   *t = s->tally;
     struct posting *p;
 
-    if (!t || !store_is_up(s))
-        return false;
     p = t->unsent;
     t->unsent = NULL;
     for (struct posting *next; p; p = next) {
@@ -79,10 +77,26 @@ bool store_tally_flush(struct store *s)
         json_object_clear(t->sums);
         post(p);
     }
-    return t->in_flight;
 }
 
-static void on_timer(uv_timer_t *timer) { store_tally_flush(((struct tally *)timer->data)->store); }
+static void on_timer(uv_timer_t *timer)
+{
+    struct tally *t = timer->data;
+
+    if (store_is_up(t->store))
+        flush(t);
+}
+
+bool store_tally_flush(struct store *s)
+{
+    struct tally *t = s->tally;
+
+    if (!t || !store_is_up(s))
+        return false;
+    uv_timer_start(&t->timer, on_timer, FLUSH_MS + SLACK_MS, FLUSH_MS);
+    flush(t);
+    return t->in_flight;
+}
 
 static struct tally *tally_new(struct store *s)
 {

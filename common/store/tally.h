@@ -15,7 +15,7 @@ enum use { USE_CPU_US, USE_JOBS, USE_INPUT_BYTES, USE_RESULT_BYTES, USE_SLOT_MS,
 /* Adds to the account of this sender. Does nothing for NULL or "". */
 void store_tally(struct store *s, const char *sender, enum use use, int64_t amount);
 
-/* Sends the sums now, for example before the process exits. Returns whether any are in flight. */
+/* Sends the sums now, with other calls or before the process exits. Returns whether any are in flight. */
 bool store_tally_flush(struct store *s);
 
 /* Reads the accounts of a period; sender "" means all. OK with JSON in data, or DOWN. */

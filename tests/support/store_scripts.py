@@ -36,9 +36,9 @@ end
 return cjson.encode(records)"""
 
 
-def declared(path):
-    """The libraries that the file names in its line `-- uses:`."""
-    return "".join(re.findall(r"^-- uses: (.*)", path.read_text(), re.MULTILINE)).split()
+def declared(path, keyword="uses"):
+    """The names in the file's line `-- uses:`, or `-- runs:`."""
+    return "".join(re.findall(rf"^-- {keyword}: (.*)", path.read_text(), re.MULTILINE)).split()
 
 
 @functools.cache
@@ -46,11 +46,13 @@ def script_text(name):
     text = SCRIPTS[name].read_text()
     if name == "boot":
         return text
-    used = declared(SCRIPTS[name])
+    runs = declared(SCRIPTS[name], "runs")
+    used = list({library for script in (name, *runs) for library in declared(SCRIPTS[script])})
     for library in used:  # grows
         used += [other for other in declared(LUA / "lib" / f"{library}.lua") if other not in used]
     libraries = "".join((LUA / "lib" / f"{library}.lua").read_text() for library in ("lib", *sorted(used)))
-    return text.replace("\n", "\n" + libraries, 1)
+    inner = "".join(f"{script} = function(ARGV)\n--{SCRIPTS[script].read_text()}end,\n" for script in runs)
+    return text.replace("\n", "\n" + libraries + (inner and f"local scripts = {{\n{inner}}}\n"), 1)
 
 
 @functools.cache

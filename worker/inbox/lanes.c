@@ -22,7 +22,7 @@
 /* At each tick, the reports would be two thirds of what a busy worker costs Redis. In a large fleet a worker reports
  * only once a second; the workers are out of step, so many of them still learn of a new sender at their next tick. */
 #define LARGE_FLEET_WORKERS 128
-#define LARGE_FLEET_REPORT_MS 900
+#define LARGE_FLEET_REPORT_MS 1000
 #define UNUSED_KIND_REPORT_MS 2700 /* there, without a free slot; the store forgets a worker after 5 s */
 
 /* As in the store's last answer. */

@@ -237,12 +237,15 @@ static void on_told(void *ctx, const struct store_reply *reply)
     }
 }
 
-void beat_tick(struct worker *w, int64_t now_ms)
+bool beat_is_due(const struct worker *w, int64_t now_ms)
+{
+    return now_ms >= w->beat->beat_ms && !w->beat->is_asked && w->phase < PHASE_LEAVING && store_is_up(w->store);
+}
+
+void beat_send(struct worker *w, int64_t now_ms)
 {
     struct beat *b = w->beat;
 
-    if (now_ms < b->beat_ms || b->is_asked || w->phase >= PHASE_LEAVING || !store_is_up(w->store))
-        return;
     b->beat_ms = now_ms + BEAT_MS;
     b->told = w->counters;
     w->counters = (struct counters){0};

@@ -6,7 +6,8 @@
 #include "worker/worker.h"
 
 void beat_open(struct worker *w);
-void beat_tick(struct worker *w, int64_t now_ms);
+bool beat_is_due(const struct worker *w, int64_t now_ms);
+void beat_send(struct worker *w, int64_t now_ms);
 void beat_close(struct worker *w);
 
 #endif

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* offer.c - repeats the worker's offer, which the store forgets after three missed reports. */
+/* offer.c - repeats the worker's offer, which the store forgets after 6 s. */
 #include "worker/report/offer.h"
 
 #include <stdlib.h>

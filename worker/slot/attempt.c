@@ -201,12 +201,11 @@ static bool needs_renewal(const struct slot *s, int64_t now_ms, bool is_early)
            (now_ms - s->renewed_ms >= RENEW_MS || (is_early && now_ms - s->claimed_ms >= RENEW_MS));
 }
 
-void attempts_renew(struct worker *w, int64_t now_ms)
+void attempts_renew(struct worker *w, int64_t now_ms, bool is_early)
 {
     struct store_renewal *renewals;
     struct slot         **slots;
     size_t                room = 1, count = 0;
-    bool                  is_early = false;
 
     /* When a lease is due again, all others are renewed with it, so that they are due together from then on. */
     for (const struct slot *s = w->slots; s; s = s->next, room++)

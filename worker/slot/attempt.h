@@ -28,8 +28,9 @@ bool attempt_is_at_work(const struct slot *s);
 void attempt_renew(struct slot *s, int64_t now_ms); /* also reports is_detached */
 void attempt_tick(struct slot *s, int64_t now_ms);
 
-/* At each tick: renews the leases that are due, with one call of the store. */
-void attempts_renew(struct worker *w, int64_t now_ms);
+/* At each tick: renews the leases that are due, with one call of the store. is_early: all that are past their first
+ * second. */
+void attempts_renew(struct worker *w, int64_t now_ms, bool is_early);
 
 /* These end the work at once. */
 void attempt_hand_back(struct slot *s); /* the job is pending again, its message is requeued */

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Calls of create.lua and accept.lua that share one run of the script."""
+"""Calls that share one run of a script: those of create.lua, of accept.lua, and a worker's in report.lua."""
 
 import json
 import math
@@ -7,7 +7,7 @@ import math
 import pytest
 import redis
 
-from store_scripts import KIND, Job, server, store  # noqa: F401  (fixtures)
+from store_scripts import KIND, Job, make_pending, server, store  # noqa: F401  (fixtures)
 
 REFS = '{"blobs":["a","b"]}'
 
@@ -72,3 +72,16 @@ def test_an_error_in_a_shared_write_fails_only_the_calls_that_share_it(store, sc
     assert [answer == "ok" for answer in answers] == [False, True, False, True]
     assert store.r.zcard(f"set-live:{group}" if script == "accept" else f"set-coming:{group}") == 2
     store.r.delete(*(key for key in store.r.keys() if key != b"epoch"))  # the fixture would report the damage
+
+
+def test_each_script_of_a_report_gives_its_own_answer_or_error(store):
+    lease = store.leased(make_pending(store))
+    store.r.set("account:2027-01-03", "not a hash")
+    renewed, added, beat, told = merged(store, "report", [
+        ("renew_all", 60_000, f"job:{lease.job.id}", lease.fence, 7, ""),
+        ("accounts", "add", "id", "2027-01-03", '{"ann":[1]}'),
+        ("beat", "w1", "{}", ""),
+        ("lanes", "told", "w1", 1, KIND, 0, 5, 1)])
+    assert renewed == ["ok", "a"] and store.record(lease.job)["cpu"] == "7"
+    assert isinstance(added, redis.ResponseError) and "WRONGTYPE" in str(added)
+    assert beat == ["ok", 1, "", 0] and told[1].startswith(f"{KIND} 0 ")
