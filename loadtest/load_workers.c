@@ -8,8 +8,9 @@
  * second in which only each job's CPU time grows, `changing` one in which its peak memory grows too, and `beat` sends
  * only each worker's heartbeat.
  *
- * The workers share one connection, and their ticks are spread evenly. A tick waits for the answers to the one before,
- * so a simulated second takes longer if Redis cannot keep up. With -DRELEASE_3 it builds with the store of 0.3.0.
+ * Each of the first 1,000 workers has its own connection, and their ticks are spread evenly. A tick waits for the
+ * answers to the one before, so a simulated second takes longer if Redis cannot keep up. With -DRELEASE=3 or 4 it
+ * builds with the store of 0.3.0 or 0.4.0, and makes the calls at the ticks at which that release does.
  */
 #include <jansson.h>
 #include <stdio.h>
@@ -23,20 +24,21 @@
 #include "common/store/tally.h"
 #include "loadtest/tool.h"
 
-#define TICKS 4       /* a second, as in worker/main.c */
-#define OFFER_TICKS 6 /* as in worker/report/offer.c */
+#define TICKS 4 /* a second, as in worker/main.c */
+#define STORES_MAX 1000
 #define SLOTS_MAX 1024
 #define KINDS_MAX 16
 #define CONNECT_US 60000000
 
 struct worker {
+    struct store *store;
     char         *name;
     struct buf    jobs; /* for the beat */
     struct lease *leases;
 };
 
 struct fleet {
-    struct store  *store;
+    const char    *url;
     json_t        *sample, *kinds;
     struct worker *workers;
     int            worker_count, slots, pending, tick;
@@ -70,24 +72,30 @@ static void await_answers(const struct fleet *f)
 
 /* ---- what differs between the releases ---- */
 
-#ifdef RELEASE_3
+#ifdef RELEASE
+enum { RENEW_TICK = 0, BEAT_TICK = 1, ACCOUNT_TICK = 2, OFFER_TICKS = 6 };
+#else /* as in worker/main.c */
+enum { RENEW_TICK = 1, BEAT_TICK = 1, ACCOUNT_TICK = 1, OFFER_TICKS = TICKS };
+#endif
+
+#if defined(RELEASE) && RELEASE == 3
 
 #define UNUSED_KIND_TICKS 4
 
 static void renew(struct fleet *f, const struct worker *w, int tick)
 {
     for (int i = tick % TICKS; i < f->slots; i += TICKS)
-        store_renew(f->store, &w->leases[i], 0, false, on_answer, expect(f));
+        store_renew(w->store, &w->leases[i], 0, false, on_answer, expect(f));
 }
 
 static void beat(struct fleet *f, const struct worker *w)
 {
-    store_beat(f->store, w->name, sampled(f, "beat"), "", w->jobs.data, sampled(f, "bundles"), on_answer, expect(f));
+    store_beat(w->store, w->name, sampled(f, "beat"), "", w->jobs.data, sampled(f, "bundles"), on_answer, expect(f));
 }
 
 static void offer(struct fleet *f, const struct worker *w) { (void)f, (void)w; }
 
-static void tally_slot_time(struct fleet *f, const char *sender) { (void)f, (void)sender; }
+static void tally_slot_time(struct store *s, const char *sender) { (void)s, (void)sender; }
 
 #else
 
@@ -104,25 +112,25 @@ static void renew(struct fleet *f, const struct worker *w, int tick)
 {
     struct store_renewal renewals[SLOTS_MAX];
 
-    if (tick % TICKS || f->slots < 1)
+    if (tick % TICKS != RENEW_TICK || f->slots < 1)
         return;
     for (int i = 0; i < f->slots; i++)
         renewals[i] = (struct store_renewal){.lease = &w->leases[i], .is_same = f->tick > 0 && !f->is_changing};
-    store_renew_all(f->store, renewals, (size_t)f->slots, on_renewed, expect(f));
+    store_renew_all(w->store, renewals, (size_t)f->slots, on_renewed, expect(f));
 }
 
 static void beat(struct fleet *f, const struct worker *w)
 {
-    store_beat(f->store, w->name, sampled(f, "beat"), "", w->jobs.data, sampled(f, "bundles"), sampled(f, "profile"),
+    store_beat(w->store, w->name, sampled(f, "beat"), "", w->jobs.data, sampled(f, "bundles"), sampled(f, "profile"),
                f->slots, on_answer, expect(f));
 }
 
 static void offer(struct fleet *f, const struct worker *w)
 {
-    store_offer(f->store, w->name, sampled(f, "offer"), on_answer, expect(f));
+    store_offer(w->store, w->name, sampled(f, "offer"), on_answer, expect(f));
 }
 
-static void tally_slot_time(struct fleet *f, const char *sender) { store_tally(f->store, sender, USE_SLOT_MS, 1000); }
+static void tally_slot_time(struct store *s, const char *sender) { store_tally(s, sender, USE_SLOT_MS, 1000); }
 
 #endif
 
@@ -140,7 +148,7 @@ static void report_lanes(struct fleet *f, const struct worker *w, int tick)
         if (is_used || tick % UNUSED_KIND_TICKS < TICKS)
             lanes[count++] = (struct store_lane){kind, 0, is_used ? 1000 * f->slots : 0, -1};
     }
-    store_lanes_report(f->store, w->name, f->slots, lanes, count, on_answer, expect(f));
+    store_lanes_report(w->store, w->name, f->slots, lanes, count, on_answer, expect(f));
 }
 
 static void account(struct fleet *f, const struct worker *w)
@@ -148,10 +156,10 @@ static void account(struct fleet *f, const struct worker *w)
     for (struct lease *l = w->leases; l < w->leases + f->slots; l++) {
         l->cpu_ms += 997;
         l->peak_bytes += f->is_changing ? 4096 : 0;
-        store_tally(f->store, l->msg->options[JOB_OPTION_sender], USE_CPU_US, 997000);
-        tally_slot_time(f, l->msg->options[JOB_OPTION_sender]);
+        store_tally(w->store, l->msg->options[JOB_OPTION_sender], USE_CPU_US, 997000);
+        tally_slot_time(w->store, l->msg->options[JOB_OPTION_sender]);
     }
-    while (store_tally_flush(f->store))
+    while (store_tally_flush(w->store))
         uv_run(uv_default_loop(), UV_RUN_ONCE);
 }
 
@@ -160,11 +168,11 @@ static void run_tick(struct fleet *f, const struct worker *w, int tick)
     renew(f, w, tick);
     if (tick % OFFER_TICKS == 1)
         offer(f, w);
-    if (tick % TICKS == 1) {
+    if (tick % TICKS == BEAT_TICK) {
         beat(f, w);
         report_lanes(f, w, tick);
     }
-    if (tick % TICKS == 2)
+    if (tick % TICKS == ACCOUNT_TICK)
         account(f, w);
     await_answers(f);
 }
@@ -178,7 +186,7 @@ static char *name_of(int number)
 }
 
 /* A job keeps its owner in every run of this program, so that a later run gets the same claim. */
-static void claim(struct fleet *f, struct lease *l, int number)
+static void claim(struct fleet *f, const struct worker *w, struct lease *l, int number)
 {
     const json_t *packed = json_array_get(json_object_get(f->sample, "messages"), (size_t)number);
     struct msg   *m;
@@ -187,7 +195,23 @@ static void claim(struct fleet *f, struct lease *l, int number)
     if (!packed || msg_unpack(json_string_value(packed), json_string_length(packed), &m, &why))
         tool_die("message %d is missing or damaged", number);
     *l = (struct lease){.msg = m, .owner = name_of(number)};
-    store_claim(f->store, l, CLAIM_FIRST, on_answer, expect(f));
+    store_claim(w->store, l, CLAIM_FIRST, on_answer, expect(f));
+}
+
+static struct store *connect_store(const char *url)
+{
+    struct store_config config = {.url = url, .retention_ms = 86400000, .lease_ms = 15000, .attempts_max = 3};
+    struct store       *store;
+    struct fault        why;
+    int64_t             end_us = tool_mono_us() + CONNECT_US;
+
+    if (store_open(uv_default_loop(), &config, NULL, NULL, &store, &why))
+        tool_die("%s", why.detail);
+    while (!store_is_up(store) && tool_mono_us() < end_us)
+        uv_run(uv_default_loop(), UV_RUN_ONCE);
+    if (!store_is_up(store))
+        tool_die("Redis does not answer; it and this program need `ulimit -n` above %d", STORES_MAX);
+    return store;
 }
 
 static void start_worker(struct fleet *f, int number)
@@ -196,13 +220,14 @@ static void start_worker(struct fleet *f, int number)
     char           since[WALL_TEXT_BYTES];
 
     wall_format(wall_ms(), since);
+    w->store = number < STORES_MAX ? connect_store(f->url) : f->workers[number % STORES_MAX].store;
     w->name = name_of(number);
     w->leases = xcalloc((size_t)f->slots, sizeof *w->leases);
     buf_text(&w->jobs, "[");
     for (int i = 0; i < f->slots; i++) {
         struct lease *l = &w->leases[i];
 
-        claim(f, l, number * f->slots + i);
+        claim(f, w, l, number * f->slots + i);
         buf_printf(&w->jobs, "%s{\"slot\":%d,\"id\":\"%s\",\"kind\":\"%s\",\"since\":\"%s\",\"sender\":\"%s\"}",
                    i ? "," : "", i, l->msg->id, l->msg->kind, since, l->msg->options[JOB_OPTION_sender]);
     }
@@ -239,20 +264,6 @@ static void run_beats(struct fleet *f)
     await_answers(f);
 }
 
-static void connect_store(struct fleet *f, const char *url)
-{
-    struct store_config config = {.url = url, .retention_ms = 86400000, .lease_ms = 15000, .attempts_max = 3};
-    struct fault        why;
-    int64_t             end_us = tool_mono_us() + CONNECT_US;
-
-    if (store_open(uv_default_loop(), &config, NULL, NULL, &f->store, &why))
-        tool_die("%s", why.detail);
-    while (!store_is_up(f->store) && tool_mono_us() < end_us)
-        uv_run(uv_default_loop(), UV_RUN_ONCE);
-    if (!store_is_up(f->store))
-        tool_die("Redis does not answer");
-}
-
 int main(int argc, char **argv)
 {
     static struct fleet f; /* lives until the exit */
@@ -268,7 +279,7 @@ int main(int argc, char **argv)
     f.worker_count = (int)tool_number("WORKERS", argv[3], 1, 100000);
     f.slots = (int)tool_number("SLOTS", argv[4], 1, SLOTS_MAX);
     f.workers = xcalloc((size_t)f.worker_count, sizeof *f.workers);
-    connect_store(&f, argv[1]);
+    f.url = argv[1];
     for (int i = 0; i < f.worker_count; i++)
         start_worker(&f, i);
     while (fgets(line, sizeof line, stdin)) {

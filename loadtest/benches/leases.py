@@ -34,7 +34,7 @@ PROFILE = ("slots", "slot_memory", "drained", "kinds")
 
 def run(report: Report, options: Options) -> None:
     with Rig(options.queue_types(QUEUE_TYPES)[0]) as rig:
-        programs = {"release": _build_for_release(rig.path), "now": built("load_workers")}
+        programs = {"release": build_for_release(rig.path, "0.3.0"), "now": built("load_workers")}
         write_sample(rig, WORKERS * max(WORKER_SLOTS.values()))
         rig.gateway.stop(20)  # its background tasks are not the workers' cost
         for size in WORKER_SLOTS:
@@ -43,11 +43,11 @@ def run(report: Report, options: Options) -> None:
         _measure_routes(report, options, rig)
 
 
-def _build_for_release(folder: str) -> str:
-    build, program = released.build("0.3.0"), os.path.join(folder, "load_workers")
+def build_for_release(folder: str, release: str) -> str:
+    build, program = released.build(release), os.path.join(folder, "load_workers")
     flags = _output("pkg-config", "--cflags", "--libs", "hiredis", "libuv", "jansson", "openssl", "libxxhash", "zlib")
-    _output("cc", "-O2", "-D_GNU_SOURCE", "-DRELEASE_3", "-o", program,
-            "-I", released.sources("0.3.0"), "-I", REPOSITORY,
+    _output("cc", "-O2", "-D_GNU_SOURCE", f"-DRELEASE={release.split('.')[1]}", "-o", program,
+            "-I", released.sources(release), "-I", REPOSITORY,
             *(os.path.join(REPOSITORY, "loadtest", name) for name in ("load_workers.c", "tool.c")),
             *(os.path.join(build, "common", name) for name in ("store/libstore.a", "libtls.a", "libground.a")),
             *flags.split(), "-lstdc++", "-lm")

@@ -27,6 +27,7 @@ ON_FAR_FLEET: dict[str, Callable[[Report, Options, FarFleet], None]] = {
 ON_OWN_SERVERS: dict[str, Callable[[Report, Options], None]] = {
     "slot-limit": servers.slot_limit,
     "busy-workers": servers.busy_workers,
+    "many-workers": servers.many_workers,
 }
 
 

@@ -13,13 +13,16 @@ import measure
 import redis
 import released
 from bench import Options
+from benches import leases
 from report import Report
-from rig import BUILD, QUEUE_TYPES, Failed, Rig, wait_for
+from rig import BUILD, QUEUE_TYPES, Failed, Rig, built, wait_for
 
 LIMIT_FLEETS = ((40, 4), (20, 32))  # workers, slots
 LIMIT_RATIO_MAX = 1.5
 BUSY_WORKERS = 24
 BROKER_RATIO_MAX = 0.25
+SIMULATED_WORKERS = 500
+REDIS_RATIO_MAX = {"always": 0.5, "everysec": 0.5}  # by appendfsync
 LARGE_FLEET = 128  # worker/inbox/lanes.c
 SETTLE_SECONDS, SECONDS = 2, 5
 SENDERS = {"free": "", "limited": ":submit:slots={slots}"}
@@ -120,3 +123,31 @@ def busy_workers(report: Report, options: Options) -> None:
     report.paired_ratio("busy_worker_broker_ms", "now", "release", "broker_ms", at_most=BROKER_RATIO_MAX)
     for field in ("redis_ms", "redis_commands", "redis_reads"):
         report.paired_ratio(f"busy_worker_{field}", "now", "release", field)
+
+
+def many_workers(report: Report, options: Options) -> None:
+    """Redis's CPU for simulated workers of one slot, more than a machine could run; the releases take turns."""
+    with Rig(options.queue_types(QUEUE_TYPES)[0]) as rig, contextlib.ExitStack() as stack:
+        programs = {"release": leases.build_for_release(rig.path, "0.4.0"), "now": built("load_workers")}
+        leases.write_sample(rig, SIMULATED_WORKERS)
+        rig.gateway.stop(20)
+        fleets = {name: stack.enter_context(leases.simulated(rig, path, SIMULATED_WORKERS, 1))
+                  for name, path in programs.items()}
+        fleets["now"]("steady")  # the first renewal adds fields to each record
+        for sync, at_most in REDIS_RATIO_MAX.items():
+            rig.configure_redis("appendfsync", sync)
+            for _ in range(options.rounds):
+                for name, command in fleets.items():
+                    report.measured(f"{sync}_{name}", **_cost_of_a_worker(rig, command))
+            report.paired_ratio(f"many_workers_redis_ms_{sync}", f"{sync}_now", f"{sync}_release", "redis_ms",
+                                at_most=at_most)
+
+
+def _cost_of_a_worker(rig: Rig, command: Callable[[str], None]) -> dict[str, float]:
+    seconds = 3  # the shortest time in which each release makes all its calls evenly
+    command("beat")
+    cpu, commands = measure.on_cpu_seconds(rig.redis.pid), rig.redis_info("total_commands_processed")
+    for _ in range(seconds):
+        command("steady")
+    return {"redis_ms": 1000 * (measure.on_cpu_seconds(rig.redis.pid) - cpu) / (seconds * SIMULATED_WORKERS),
+            "commands": (rig.redis_info("total_commands_processed") - commands) / (seconds * SIMULATED_WORKERS)}
