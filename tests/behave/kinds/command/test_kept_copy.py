@@ -224,7 +224,7 @@ def test_a_killed_worker_or_executor_leaves_no_folder(fleet, victim, script):
     if script == "true":
         fleet.wait_end(job)
     eventually(lambda: kept(fleet.scratch), 60)
-    [remover] = descendants_called("millrace-copy", psutil.Process(fleet.worker.pid))
+    [remover] = eventually(lambda: descendants_called("millrace-copy", psutil.Process(fleet.worker.pid)))
     if victim == "worker":
         fleet.worker.kill9()
     else:
