@@ -112,13 +112,17 @@ static enum err continue_step(struct patch *p, struct fault *why)
 static enum err read_slice(void *ctx, struct fault *why)
 {
     struct patch *p = ctx;
+    uint64_t      skipped_bytes = 0; /* count too: the reader reads ahead, so one byte can cost it megabytes */
     enum err      e = p->reader ? ERR_OK : blob_reader_open(p->gw->blobs, p->blob, false, &p->reader, why);
 
     p->slice.len = 0;
     (void)buf_reserve(&p->slice, SLICE_BYTES);
-    for (int i = 0; !e && i < SLICE_STEPS && p->slice.len < SLICE_BYTES; i++) {
+    for (int i = 0; !e && i < SLICE_STEPS && p->slice.len + skipped_bytes < SLICE_BYTES; i++) {
+        uint64_t last_offset = p->step.offset;
+
         if (!is_in_step(p) && !read_step(&p->body, &p->at, &p->step))
             break; /* the end: patch_measure has checked the rest */
+        skipped_bytes += MAX(p->step.offset, last_offset) - MIN(p->step.offset, last_offset);
         e = continue_step(p, why);
     }
     return e;

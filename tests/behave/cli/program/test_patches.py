@@ -3,6 +3,7 @@
 
 import contextlib
 import hashlib
+import http.client
 import json
 import os
 import random
@@ -10,12 +11,13 @@ import subprocess
 import urllib.parse
 from pathlib import Path
 
+import psutil
 import pytest
 from cli import Client
 from data_jobs import tar_of
 
 from blob_bucket_fleet import BlobBucketFleet
-from harness import refused
+from harness import eventually, refused
 from proxy import Proxy
 from python_client import millrace
 
@@ -85,6 +87,22 @@ def test_a_wrong_patch_or_base_is_refused(fleet):
     refused(put(fleet, whole, base="0" * 64), 422, "no-blob")
     refused(put(fleet, whole, key=BOB, base=base), 422, "no-blob")
     assert put(fleet, whole, base=base).json()["id"] == base
+
+
+def test_a_patch_that_skips_through_its_base_does_not_hold_the_loop(fleet):
+    """Each step takes one byte just beyond what was read ahead. The gateway sees only between two rounds of its loop
+    that the client has left, so it then reads at most the rest of one round."""
+    base = put(fleet, tar_of({"large": bytes(15 << 20)})).json()["id"]
+    patch = b"".join(b"0 %d 1\n" % (kib << 10) for kib in (1, 65, 321, 1345, 5441))
+    patch = b"0 0 512\n" + patch * 20_000
+    gateway = psutil.Process(fleet.gateways[0].pid)
+    before = gateway.io_counters().read_chars
+    with contextlib.closing(http.client.HTTPConnection(urllib.parse.urlsplit(fleet.gateways[0].url).netloc)) as client:
+        client.request("PUT", f"/programs?base={base}", patch, ANN)
+        eventually(lambda: gateway.io_counters().read_chars > before + (20 << 20), 60)
+    before = gateway.io_counters().read_chars
+    assert fleet.call("GET", f"/programs/{base}", headers=ANN).ok
+    assert gateway.io_counters().read_chars < before + (100 << 20)
 
 
 # ---- the clients ----
