@@ -142,7 +142,7 @@ def add_and_restore_times(folder):
 
 OF_FILES = {
     "read": lambda path: Path(path).read_bytes(), "write": write_in_place, "restored-times": write_and_restore_times,
-    "mapped": write_mapped, "through-link": write_through_link, "replaced": replace_by_equal, "removed": os.remove,
+    "through-link": write_through_link, "replaced": replace_by_equal, "removed": os.remove,
     "truncated": lambda path: os.truncate(path, 1), "linked": lambda path: os.link(path, "a/link"),
     "renamed": lambda path: os.rename(path, "b/2"), "swapped": lambda path: swap(path, "a/2"),
     "to-folder": lambda path: replace(path, add_closed_tree), "to-pipe": lambda path: replace(path, os.mkfifo),
@@ -166,6 +166,7 @@ CHANGES = {
     **{name: (change, FOLDERS) for name, change in OF_FOLDERS.items()},
     **{f"file-{name}": (change, FILES) for name, change in OF_BOTH.items()},
     **{f"folder-{name}": (change, FOLDERS) for name, change in OF_BOTH.items()},
+    "mapped": (write_mapped, [name for name in FILES if name != "empty"]),
     "swapped-folders": (lambda path: swap(path, "b"), ["a"]),
     "symlink": (lambda path: replace(path, lambda name: os.symlink("a/2", name)), ["symlink"]),
     "followed": (os.stat, ["symlink"]),
