@@ -27,5 +27,5 @@ install_manual(millrace-api 8 --man)
 # For the unit tests: the modules that need neither an event loop nor servers.
 add_library(gateway_core STATIC auth/keyfile.c http/form.c http/origin.c http/proxies.c jobs/forecast.c objects/rules.c
     queue/linger.c repair/findings.c repair/shortage.c results/output_text.c schedules/cron.c schedules/zone.c
-    jobs/host_counts.c submit/batch_parser.c)
+    jobs/host_counts.c submit/batch_parser.c blobs/patch_step.c)
 target_link_libraries(gateway_core PUBLIC glib_loaded ground PkgConfig::zlib)

@@ -2,10 +2,10 @@
 /* patch.c - keeps the patch in memory, and reads the base in slices, so that other requests are served meanwhile. */
 #include "api/blobs/patch.h"
 
-#include <ctype.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "api/blobs/patch_step.h"
 #include "api/blobs/programs.h"
 #include "api/gateway.h"
 #include "common/blob/reading.h"
@@ -13,12 +13,6 @@
 #define PATCH_BYTES_MAX ((size_t)8 << 20) /* the clients have the same limit */
 #define SLICE_BYTES ((size_t)256 << 10)
 #define SLICE_STEPS 512 /* each may read another part of the base */
-#define DIGITS_MAX 12   /* so the sum of all steps cannot overflow */
-
-/* What is left of one step. */
-struct step {
-    uint64_t new_bytes, offset, length;
-};
 
 struct patch {
     struct request     *request;
@@ -27,8 +21,8 @@ struct patch {
     char                blob[BLOB_NAME_BYTES]; /* of the base */
     struct blob_reader *reader;                /* owned */
     struct buf          body, slice;
-    size_t              at; /* in the body */
-    struct step         step;
+    size_t              at;   /* in the body */
+    struct patch_step   step; /* what is left of the current one */
     struct patch_target target;
     uv_idle_t          *idle; /* owned by the loop while it closes */
 };
@@ -47,31 +41,13 @@ enum err patch_add(struct patch *p, const char *bytes, size_t len, struct fault 
     return ERR_OK;
 }
 
-/* ---- parsing ---- */
-
-static bool read_number(const struct buf *body, size_t *at, char end, uint64_t *number)
-{
-    size_t start = *at;
-
-    for (*number = 0; *at < body->len && *at - start < DIGITS_MAX && isdigit((unsigned char)body->data[*at]); ++*at)
-        *number = *number * 10 + (uint64_t)(body->data[*at] - '0');
-    return *at > start && *at < body->len && body->data[(*at)++] == end;
-}
-
-/* Leaves *at before the step's new bytes. */
-static bool read_step(const struct buf *body, size_t *at, struct step *step)
-{
-    return read_number(body, at, ' ', &step->new_bytes) && read_number(body, at, ' ', &step->offset) &&
-           read_number(body, at, '\n', &step->length) && step->new_bytes <= body->len - *at;
-}
-
 enum err patch_measure(const struct patch *p, uint64_t *bytes, struct fault *why)
 {
-    struct step step;
-    uint64_t    sum = 0;
+    struct patch_step step;
+    uint64_t          sum = 0;
 
     for (size_t at = 0; at < p->body.len; at += step.new_bytes) {
-        if (!read_step(&p->body, &at, &step))
+        if (!patch_step_read(&p->body, &at, &step))
             return fault_set(why, ERR_BODY,
                              "with base, the body must be a patch: lines NEW OFFSET LENGTH, each followed by NEW "
                              "bytes; it is not at byte %zu",
@@ -89,10 +65,10 @@ static bool is_in_step(const struct patch *p) { return p->step.new_bytes || p->s
 /* Adds as much of the current step as the slice holds. */
 static enum err continue_step(struct patch *p, struct fault *why)
 {
-    struct step *step = &p->step;
-    uint64_t     base_bytes = (uint64_t)blob_reader_info(p->reader)->size;
-    size_t       len = MIN(step->new_bytes, SLICE_BYTES - p->slice.len);
-    enum err     e;
+    struct patch_step *step = &p->step;
+    uint64_t           base_bytes = (uint64_t)blob_reader_info(p->reader)->size;
+    size_t             len = MIN(step->new_bytes, SLICE_BYTES - p->slice.len);
+    enum err           e;
 
     if (step->offset + step->length > base_bytes)
         return fault_set(why, ERR_BODY, "the patch reads beyond the %llu bytes of its base; send the whole program",
@@ -120,7 +96,7 @@ static enum err read_slice(void *ctx, struct fault *why)
     for (int i = 0; !e && i < SLICE_STEPS && p->slice.len + skipped_bytes < SLICE_BYTES; i++) {
         uint64_t last_offset = p->step.offset;
 
-        if (!is_in_step(p) && !read_step(&p->body, &p->at, &p->step))
+        if (!is_in_step(p) && !patch_step_read(&p->body, &p->at, &p->step))
             break; /* the end: patch_measure has checked the rest */
         skipped_bytes += MAX(p->step.offset, last_offset) - MIN(p->step.offset, last_offset);
         e = continue_step(p, why);
