@@ -47,7 +47,7 @@ static void on_purged(void *ctx, enum err e, struct blob_usage removed)
     end_step(ctx, !e);
 }
 
-/* If these were left to sweep.c, the next step would evict for the same lack again. */
+/* If the released blobs were left to sweep.c, the next step would evict for the same lack again. */
 static void on_trimmed(void *ctx, const struct store_reply *reply)
 {
     struct surplus *s = ctx;
