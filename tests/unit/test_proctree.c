@@ -18,6 +18,8 @@
 
 #include <cmocka.h>
 
+#include "common/sys/io.h"
+
 static const char *rollup;
 
 static FILE *open_mock(const char *path, const char *mode)
@@ -36,7 +38,13 @@ static long        clock_step_ns = 1;
 static int open_counted(const char *path, int flags)
 {
     opened++;
-    return open(strstr(path, "nohz_full") ? nohz_full : path, flags);
+    return open(path, flags);
+}
+
+static void read_text_counted(const char *path, char *text, size_t size)
+{
+    opened++;
+    io_read_text(strstr(path, "nohz_full") ? nohz_full : path, text, size);
 }
 
 static int read_coarse_clock(clockid_t clock, struct timespec *now)
@@ -49,6 +57,7 @@ static int read_coarse_clock(clockid_t clock, struct timespec *now)
 
 #define fopen open_mock
 #define open open_counted
+#define io_read_text read_text_counted
 #define clock_gettime read_coarse_clock
 #include "common/sys/proctree.c" /* NOLINT(bugprone-suspicious-include): compiled with the mock */
 
