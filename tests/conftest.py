@@ -28,8 +28,8 @@ import pytest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "support"))
 
+from harness import Fleet, Gateway, Servers, Worker  # noqa: E402 - first: it puts the other modules on the path
 from cluster import start_cluster, stop_cluster  # noqa: E402
-from harness import Fleet, Gateway, Servers, Worker  # noqa: E402
 import cpu_times  # noqa: E402
 import selection  # noqa: E402
 import watchdog  # noqa: E402

@@ -70,7 +70,7 @@ def all_files() -> Iterator[Path]:
 
 def languages(path: Path) -> set[str]:
     """The languages of CHECKS that a file is written in."""
-    if path.parent == CHART_TEMPLATES:  # not YAML until Helm has rendered them, which tests/deploy/test_helm.py does
+    if path.parent == CHART_TEMPLATES:  # not YAML until Helm has rendered them, which tests/deploy/chart does
         return set()
     name = "page" if path.parent == PAGE and path.suffix == ".js" else SUFFIXES.get(path.suffix)
     if not path.suffix:

@@ -10,7 +10,7 @@ RELATIVE_LINK = re.compile(r"\[([^\[\]]+)\]\((\.\./[^)#\s]+)[^)\s]*\)")
 def on_page_markdown(markdown: str, page: Any, **_: Any) -> str:
     """Replaces each link to a file outside docs/, which the site does not have, by the file's path in the repository.
 
-    tests/unit/test_docs.py checks that these files exist."""
+    tests/unit/repository/test_docs.py checks that these files exist."""
     def replace(link: re.Match[str]) -> str:
         path = posixpath.normpath(posixpath.join("docs", posixpath.dirname(page.file.src_uri), link[2]))
         if path.startswith("docs/"):

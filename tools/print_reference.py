@@ -5,7 +5,7 @@
     print_reference.py routes             from api/openapi/openapi.json
     print_reference.py options MILLRACE   from the help of that program
 
-tests/unit/test_tree.py fails if a page is stale. print_docs.c prints the pages whose tables it can link.
+tests/unit/repository/test_tree.py fails if a page is stale. print_docs.c prints the pages whose tables it can link.
 """
 import json
 import re

@@ -3,7 +3,7 @@
  *
  *   pack_list -> split_files -> pack_order_times -> tar_stream_read
  *
- * docs/reference/files.md has the rules. tests/unit/test_packers.py checks this packer and the Python client's
+ * docs/reference/files.md has the rules. tests/unit/clients/test_packers.py checks this packer and the Python client's
  * (files.py) against the same cases. */
 #ifndef MILLRACE_CLI_PACK_H
 #define MILLRACE_CLI_PACK_H

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* split.h - decides which files are data if they do not all fit into a program, and in which archive each travels.
  *
- * docs/reference/files.md has the rule. tests/unit/test_packers.py checks this module and the Python client's
+ * docs/reference/files.md has the rule. tests/unit/clients/test_packers.py checks this module and the Python client's
  * (split.py) against the same cases. */
 #ifndef MILLRACE_CLI_SPLIT_H
 #define MILLRACE_CLI_SPLIT_H

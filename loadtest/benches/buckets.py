@@ -27,6 +27,7 @@ from suite import conda
 
 sys.path.append(os.path.join(REPOSITORY, "tests", "support"))
 
+import harness  # noqa: E402, F401 - puts the other modules of tests/support on the path
 from network import inside  # noqa: E402
 from s3 import Garage  # noqa: E402
 

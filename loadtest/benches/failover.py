@@ -2,7 +2,7 @@
 """Counts the submits that are refused, lost or duplicated while Redis is stopped or fails over.
 
 Two gateways of one fleet go through the same event, each under its own load: one with the default settings, and its
-peer with MILLRACE_HOLD_SECONDS=0. tests/support/outages.py has the events and the load.
+peer with MILLRACE_HOLD_SECONDS=0. tests/support/servers/outages.py has the events and the load.
 """
 
 import contextlib
@@ -18,8 +18,8 @@ from rig import REPOSITORY, Failed
 
 sys.path.append(os.path.join(REPOSITORY, "tests", "support"))
 
+from harness import Fleet, Servers  # noqa: E402 - first: it puts the other modules on the path
 import outages  # noqa: E402
-from harness import Fleet, Servers  # noqa: E402
 from network import why_not_here  # noqa: E402
 from sentinel import three_nodes  # noqa: E402
 

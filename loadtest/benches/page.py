@@ -21,6 +21,7 @@ from rig import QUEUE_TYPES, REPOSITORY, Failed, Rig, built, clean_environment, 
 
 sys.path.append(os.path.join(REPOSITORY, "tests", "support"))
 
+import harness  # noqa: E402, F401 - puts the other modules of tests/support on the path
 from browser import Browser  # noqa: E402
 
 PAINT_MS, SHOWN_MS = 300, 1000

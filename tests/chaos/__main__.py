@@ -18,7 +18,7 @@ from contextlib import closing
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "support"))
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
-import harness  # noqa: E402, F401 - puts the package `fleet` on the path
+import harness  # noqa: E402, F401 - puts the package `fleet` and the rest of tests/support on the path
 import bucket_server  # noqa: E402
 import network  # noqa: E402
 from burst import Burst  # noqa: E402

@@ -34,13 +34,13 @@ from PIL import Image
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "support"))
 
+from harness import Fleet, Servers, eventually  # type: ignore  # noqa: E402 - first: it extends the path
 import features  # noqa: E402
 import interface  # noqa: E402
 import recording  # noqa: E402
 import user_steps  # noqa: E402
 import stored  # noqa: E402
 import versions  # noqa: E402
-from harness import Fleet, Servers, eventually  # type: ignore  # noqa: E402
 from s3 import Garage  # type: ignore  # noqa: E402
 from stored import request  # noqa: E402
 

@@ -81,7 +81,7 @@ def test_released_workers_run_the_job_of_a_colleague_only_in_a_sandbox(lab):
     ann = {"MILLRACE_API_KEY": "@ann.invitation"}
     desk.sh(old(f"{UP} --share"))
     node.write("token", (desk.home / DATA / "token").read_text())
-    bare = f"python3 {CHECKOUT}/tests/support/lacking.py namespaces,landlock {old(JOIN)} --one-owner"
+    bare = f"python3 {CHECKOUT}/tests/support/machines/lacking.py namespaces,landlock {old(JOIN)} --one-owner"
     node.start(bare).wait_for("joined https")
     join = psutil.Process(node.start(old(JOIN)).wait_for("joined https").pid)
     with_sandbox = next(child for child in join.children(recursive=True) if child.name() == "millrace-worker")

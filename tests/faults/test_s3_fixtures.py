@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the tests of buckets assume about their S3 servers and the relay (tests/support/s3.py)."""
+"""What the tests of buckets assume about their S3 servers and the relay (tests/support/storage/s3.py)."""
 
 import os
 from concurrent.futures import ThreadPoolExecutor

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "kinds/matrix/spec/matrix.h"
-#include "tests/unit/face.h"
+#include "tests/unit/kinds/face.h"
 
 struct reading {
     enum err     err;

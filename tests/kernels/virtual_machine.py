@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A machine in qemu, plugged into the bridge of a lab (tests/support/lab.py), which has no route out.
+"""A machine in qemu, plugged into the bridge of a lab (tests/support/machines/lab.py), which has no route out.
 
 The CPU is emulated, so no KVM is needed. While the guest computes, its clock counts instructions, and while it is idle,
 real time. So time limits inside the guest do not depend on the speed or the load of this machine.

@@ -31,7 +31,9 @@ import requests
 import crashes
 
 REPOSITORY = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path[:0] = os.path.join(REPOSITORY, "launcher"), os.path.join(REPOSITORY, "tools")
+# The modules in the folders beside this file are imported by their plain names.
+sys.path[:0] = (os.path.join(REPOSITORY, "launcher"), os.path.join(REPOSITORY, "tools"),
+                *sorted(map(str, pathlib.Path(REPOSITORY, "tests", "support").glob("[!_]*/"))))
 
 from fleet.folder import Folder, free_port  # noqa: E402
 from fleet.process import Process, Program, start_time_of  # noqa: E402,F401

@@ -5,7 +5,7 @@ if(NOT cmocka_FOUND)
     return()
 endif()
 
-file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/test_*.c)
+file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/test_*.c)
 foreach(source IN LISTS sources)
     get_filename_component(name ${source} NAME_WE)
     set(runs kind_runs)
@@ -29,32 +29,32 @@ target_link_libraries(test_values PRIVATE sweep_core)
 target_sources(test_keyfile PRIVATE ${CMAKE_SOURCE_DIR}/api/auth/auth.c)
 
 # Helpers of tests/behave: one probes the seccomp jail from inside; two run the matrix and quantity parsers on a pipe.
-add_executable(jail-probe jail_probe.c ${CMAKE_SOURCE_DIR}/worker/executor/jail.c)
+add_executable(jail-probe worker/jail_probe.c ${CMAKE_SOURCE_DIR}/worker/executor/jail.c)
 target_link_libraries(jail-probe PRIVATE ground PkgConfig::libseccomp)
-add_executable(reader-probe reader_probe.c)
+add_executable(reader-probe kinds/reader_probe.c)
 target_link_libraries(reader-probe PRIVATE kind_specs)
-add_executable(quantity-probe quantity_probe.c)
+add_executable(quantity-probe clients/quantity_probe.c)
 target_link_libraries(quantity-probe PRIVATE place_core)
 
 # Helpers of test_packers.py, test_quoting.py and test_unpacking.py.
-add_executable(pack-probe pack_probe.c)
+add_executable(pack-probe clients/pack_probe.c)
 target_link_libraries(pack-probe PRIVATE pack_core)
-add_executable(quote-probe quote_probe.c)
+add_executable(quote-probe kinds/quote_probe.c)
 target_link_libraries(quote-probe PRIVATE kind_specs)
-add_executable(unpack-probe unpack_probe.c)
+add_executable(unpack-probe kinds/unpack_probe.c)
 target_link_libraries(unpack-probe PRIVATE kind_command)
 
 # Helper of test_launcher_rules.py and test_machine.py.
-add_executable(rules-probe rules_probe.c)
+add_executable(rules-probe launcher/rules_probe.c)
 target_link_libraries(rules-probe PRIVATE ground)
 
 # Helper of test_collect_rules.py.
-add_executable(collect-probe collect_probe.c ${CMAKE_SOURCE_DIR}/cli/results/files/verdict.c)
+add_executable(collect-probe clients/collect_probe.c ${CMAKE_SOURCE_DIR}/cli/results/files/verdict.c)
 target_link_libraries(collect-probe PRIVATE ground)
 
-# Helpers of tests/deploy/test_arm64.py, which compares the seccomp filters of two architectures.
-add_executable(walls-probe walls_probe.c)
+# Helpers of tests/deploy/packaging/test_arm64.py, which compares the seccomp filters of two architectures.
+add_executable(walls-probe kinds/walls_probe.c)
 target_link_libraries(walls-probe PRIVATE kind_command)
-add_library(filter_export SHARED filter_export.c)
+add_library(filter_export SHARED kinds/filter_export.c)
 target_link_libraries(filter_export PRIVATE PkgConfig::libseccomp)
 set_target_properties(filter_export PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})

@@ -40,7 +40,7 @@ class Choice:
 
     def may_have_packages_tests(self) -> bool:
         """If not, the run need not install what the part packages needs."""
-        return any(path.parent.name == "deploy" or 'part("packages")' in path.read_text(encoding="utf-8")
+        return any(TESTS / "deploy" in path.parents or 'part("packages")' in path.read_text(encoding="utf-8")
                    for path in (TESTS / self.folder).rglob("test_*.py"))
 
     def has_c_test(self, program: str) -> bool:

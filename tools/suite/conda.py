@@ -11,7 +11,7 @@ from suite.download import Unavailable, call
 
 HOME = Path(__file__).resolve().parents[2] / "build" / "conda"
 # Programs that tests need and Debian 12 lacks or has in too old a version, and their packages. The provider has the
-# version of deploy/aws/versions.tf; tests/deploy/terraform.py finds it in plugins/, beside the folder on PATH.
+# version of deploy/aws/versions.tf; tests/deploy/aws/terraform.py finds it in plugins/, beside the folder on PATH.
 PACKAGES = {"kubectl": "kubernetes-client", "terraform": "terraform", "moto_server": "moto", "uv": "uv",
             "garage": "garage", "weed": "seaweedfs", "rclone": "rclone", "helm": "kubernetes-helm", "etcd": "etcd",
             "kube-apiserver": "kubernetes-server", "tofu": "opentofu",

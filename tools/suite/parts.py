@@ -7,7 +7,7 @@ from pathlib import Path
 
 @dataclass(frozen=True)
 class Run:
-    marks: tuple[str, ...] = ("product",)  # the Python tests of these parts (tests/support/selection.py)
+    marks: tuple[str, ...] = ("product",)  # the Python tests of these parts (tests/support/plugins/selection.py)
     places: tuple[str, ...] = ("",)  # and are in these files or folders of tests/
     has_c_tests: bool = False
     c_prefix: str = ""  # only the C tests whose names begin with this
@@ -41,8 +41,9 @@ FOR_PACKAGES = ("product", "lint", "packages")
 LAST_VERSION = (Path(__file__).parents[2] / "tests/compat/versions.txt").read_text("utf-8").splitlines()[-1].split()[0]
 
 # What .ci/run adds to core: the package, the manifests, an upgrade, the manual, the page, and jobs through a bucket.
-CI = ("deploy/test_package.py", "deploy/test_python_package.py", "deploy/test_manifests.py", "deploy/test_network.py",
-      "deploy/test_schemas.py", "deploy/test_scaling.py", "deploy/test_helm.py", "deploy/test_helm_drift.py",
+CI = ("deploy/packaging/test_package.py", "deploy/packaging/test_python_package.py",
+      "deploy/kubernetes/test_manifests.py", "deploy/kubernetes/test_network.py", "deploy/kubernetes/test_schemas.py",
+      "deploy/kubernetes/test_scaling.py", "deploy/chart/test_helm.py", "deploy/chart/test_helm_drift.py",
       f"compat/test_upgrade.py::test_upgrade_and_rollback_under_load_lose_no_job[v{LAST_VERSION}]",
       f"compat/test_shared_versions.py::test_folder_and_token_outlast_an_upgrade_and_a_rollback[v{LAST_VERSION}]",
       "docs", "behave/page",

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* verdict.h - decides what happens to a collected file whose name is taken. It does no I/O.
  *
- * clients/python/millrace/_executor/verdict.py is the same function; tests/unit/test_collect_rules.py compares the two
- * for all inputs. Only Python calls show how a file was opened and share a process, so the facts marked "Python" are
- * never true of a program's file. */
+ * clients/python/millrace/_executor/verdict.py is the same function; tests/unit/clients/test_collect_rules.py
+ * compares the two for all inputs. Only Python calls show how a file was opened and share a process, so the facts
+ * marked "Python" are never true of a program's file. */
 #ifndef MILLRACE_CLI_VERDICT_H
 #define MILLRACE_CLI_VERDICT_H
 

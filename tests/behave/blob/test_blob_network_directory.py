@@ -36,7 +36,8 @@ def other(fleet, request, tmp_path_factory):
     if not IS_ROOT or not os.path.exists("/dev/fuse"):
         pytest.skip("needs root and FUSE")
     point = tmp_path_factory.mktemp("mount")
-    line = [sys.executable, f"{REPOSITORY}/tests/support/caching_mount.py", request.param, fleet.blob_dir, str(point)]
+    line = [sys.executable, f"{REPOSITORY}/tests/support/storage/caching_mount.py", request.param, fleet.blob_dir,
+            str(point)]
     server = Process(Program("mount", ["unshare", "--mount", *line], dict(os.environ), f"{point}.log"))
     try:
         folder = Path(f"/proc/{server.pid}/root{point}")

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The playbook's three Redis nodes, on three hosts with systemd. Runs are expensive, so the tests share the hosts.
-All but the last two leave three nodes with first_job. tests/deploy/test_redis_node.py has the rules for the roles."""
+All but the last two leave three nodes with first_job.
+tests/deploy/kubernetes/test_redis_node.py has the rules for the roles."""
 
 import concurrent.futures
 import contextlib

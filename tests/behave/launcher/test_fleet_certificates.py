@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`up --share` renews its certificate, and reports one that is refused. tests/unit/test_authority.py has their form."""
+"""`up --share` renews its certificate, and reports one that is refused.
+tests/unit/launcher/test_authority.py has their form."""
 
 import ssl
 

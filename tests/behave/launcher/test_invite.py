@@ -52,7 +52,8 @@ def both_fail(host, words, **env):
 
 def test_a_worker_without_a_sandbox_serves_only_the_owner(lab):
     desk, laptop = lab.machines
-    bare = desk.start(f"python3 {CHECKOUT}/tests/support/lacking.py namespaces,landlock {JOIN} --one-owner --in-place")
+    bare = desk.start(f"python3 {CHECKOUT}/tests/support/machines/lacking.py namespaces,landlock {JOIN} "
+                      "--one-owner --in-place")
     bare.wait_for("joined https")
     token, bob = desk.sh(f"cat {DATA}/token"), invite(lab, "bob")
     laptop.sh(f"millrace sweep --name peek --detach -- {PEEK} {{1}} ::: 1 2 3", **bob)

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """`up --share` and `join`, by an ordinary user on two hosts without a route out. The desk has no worker of its own.
 
-tests/unit/test_joining.py has the cases that need no fleet.
+tests/unit/launcher/test_joining.py has the cases that need no fleet.
 """
 
 import json
@@ -217,7 +217,7 @@ def assert_refused(desk, password):
 
 
 @pytest.mark.not_core
-@pytest.mark.parametrize("prefix", ["", f"python3 {CHECKOUT}/tests/support/lacking.py namespaces"],
+@pytest.mark.parametrize("prefix", ["", f"python3 {CHECKOUT}/tests/support/machines/lacking.py namespaces"],
                          ids=["namespaces", "landlock"])
 def test_no_job_argument_or_log_has_a_secret(lab, desk, prefix):
     if prefix and LANDLOCK < 1:
@@ -238,7 +238,7 @@ def test_no_job_argument_or_log_has_a_secret(lab, desk, prefix):
 
 @pytest.mark.not_core
 def test_without_a_sandbox_programs_run_only_with_one_owner(desk, node):
-    line = f"python3 {CHECKOUT}/tests/support/lacking.py namespaces,landlock {JOIN}"
+    line = f"python3 {CHECKOUT}/tests/support/machines/lacking.py namespaces,landlock {JOIN}"
     careful = node.start(line).wait_for("joined").wait_for("no-rooms")
     assert "With --one-owner" in careful.output()
     desk.sh(HASH)

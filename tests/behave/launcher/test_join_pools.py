@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`up --pools` and `join --pool`, on a host without a route out. tests/unit/test_launcher_pools.py has the sizes."""
+"""`up --pools` and `join --pool`, on a host without a route out.
+tests/unit/launcher/test_launcher_pools.py has the sizes."""
 
 import json
 

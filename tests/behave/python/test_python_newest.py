@@ -14,7 +14,7 @@ PACKAGES = "pytest", "python", "cloudpickle", "numpy", "joblib"
 # The harness's libraries are Debian's. Their compiled dependencies in conda-forge would select an older Python.
 PYTEST = "import sys, pytest; sys.path.append('/usr/lib/python3/dist-packages'); sys.exit(pytest.main())"
 SELECTIONS = {  # for pytest -k
-    "unit/test_python_calls.py": "",
+    "unit/clients/test_python_calls.py": "",
     "behave/python/test_python_as_a_pool.py": "submit-namespaces or TestScripts",
     "behave/python/test_python_collect.py": "not rules_of_both",
     "behave/python/test_python_named_maps.py": "another_program or mended",

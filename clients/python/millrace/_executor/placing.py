@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Puts a collected file into the local folder, under its own name or beside a file that must stay.
 
-docs/reference/files.md has the rules; tests/support/collecting.py checks them here and in the C client. Calls
+docs/reference/files.md has the rules; tests/support/clients/collecting.py checks them here and in the C client. Calls
 add one: a process serves many of them, so a file that they append to arrives again and again, in any order.
 """
 from __future__ import annotations

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Decides what happens to a collected file whose name is taken. It does no I/O.
 
-cli/results/files/verdict.c is the same function; tests/unit/test_collect_rules.py compares the two for all inputs.
+cli/results/files/verdict.c is the same function; tests/unit/clients/test_collect_rules.py compares the two for all
+inputs.
 """
 from __future__ import annotations
 

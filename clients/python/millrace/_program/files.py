@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Selects the local files that are sent with a program, and their names in the archive.
 
-docs/reference/files.md has the rules. tests/unit/test_packers.py checks this module and the C client
+docs/reference/files.md has the rules. tests/unit/clients/test_packers.py checks this module and the C client
 (cli/program/pack.c) against the same cases. Names use forward slashes on every system; a folder's name ends with one.
 """
 from __future__ import annotations

@@ -3,7 +3,7 @@
 
 A set is the files of one suffix, mode and size class in one folder. Whether it is data depends on its own size, so an
 edited script or a new result leaves the archives as they are. docs/reference/files.md has the rule.
-tests/unit/test_packers.py checks this module and the C client (cli/program/split.c) against the same cases.
+tests/unit/clients/test_packers.py checks this module and the C client (cli/program/split.c) against the same cases.
 """
 from __future__ import annotations
 

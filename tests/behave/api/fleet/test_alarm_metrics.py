@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the metrics on refusals, space and ended jobs count. tests/deploy/test_known_load.py has their alarms."""
+"""What the metrics on refusals, space and ended jobs count.
+tests/deploy/monitoring/test_known_load.py has their alarms."""
 import json
 import shutil
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Schedules create jobs repeatedly. tests/unit/test_cron.c covers the calculation of due times."""
+"""Schedules create jobs repeatedly. tests/unit/api/test_cron.c covers the calculation of due times."""
 
 from __future__ import annotations
 

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Large files and s3:// addresses in --with and files=. tests/unit/test_packers.py has the rule for what is data."""
+"""Large files and s3:// addresses in --with and files=.
+tests/unit/clients/test_packers.py has the rule for what is data."""
 
 import contextlib
 import ctypes
