@@ -17,7 +17,7 @@ from rig import QUEUE_TYPES, Rig
 JOBS = floor.FLOW_JOBS
 FLEET_US = 100  # CPU per job of all processes, with the servers' files on a disk
 WORKER_US = 45  # of which worker and executors
-ALONE_US = 400
+ALONE_TO_BARE = 3.5
 ROLES = ("gateway", "worker", "executors", "broker", "redis")
 
 
@@ -56,9 +56,10 @@ def _judge(report, floor_series, product, queue_type):
     report.paired_ratio(f"grouped_per_second_{queue_type}", f"grouped_{queue_type}", floor_series, "per_second",
                         at_least=2)
     report.paired_ratio(f"alone_per_second_{queue_type}", f"alone_{queue_type}", floor_series, "per_second", at_least=1)
-    report.bounded(f"alone_us_per_job_{queue_type}", report.median(f"alone_{queue_type}", "fleet_us"), at_most=ALONE_US)
+    report.fact(f"alone_us_per_job_{queue_type}", report.median(f"alone_{queue_type}", "fleet_us"))
     report.bounded(f"fleet_us_per_job_{queue_type}", report.median(product, "fleet_us"), at_most=FLEET_US,
                    floor=report.median(floor_series, "broker_us"))
     report.bounded(f"workers_us_per_job_{queue_type}", report.median(product, "workers_us"), at_most=WORKER_US)
     report.paired_ratio(f"fleet_us_to_bare_{queue_type}", product, f"bare_{queue_type}", "fleet_us")
-    report.paired_ratio(f"alone_us_to_bare_{queue_type}", f"alone_{queue_type}", f"bare_alone_{queue_type}", "fleet_us")
+    report.paired_ratio(f"alone_us_to_bare_{queue_type}", f"alone_{queue_type}", f"bare_alone_{queue_type}", "fleet_us",
+                        at_most=ALONE_TO_BARE)

@@ -17,7 +17,7 @@ import measure
 from rig import Rig
 
 SIDE = 10_000
-JSON_SHARE, NPY_SHARE = 0.65, 0.4
+JSON_SHARE, NPY_SHARE = 0.45, 0.4
 SMALL_P99_MS = 25
 GROWTH_MB = 16
 

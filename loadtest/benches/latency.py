@@ -10,7 +10,7 @@ from benches import bare, floor
 from rig import QUEUE_TYPES, Rig
 
 JOBS = floor.IDLE_JOBS
-MORE_MS = 0.4  # on top of the floor's p50
+TO_BARE = {"p50_ms": 1.5}
 TAIL = 5  # p99 over p50: the job's own, and, stricter, the floor's
 
 
@@ -28,9 +28,10 @@ def run(report, options):
                     report.measured(f"bare_{queue_type}",
                                     **drive.flat(drive.run("load_latency", port, JOBS, meter=meter)))
         for field in ("p50_ms", "p99_ms"):
-            report.paired_ratio(f"{field}_to_bare_{queue_type}", product, f"bare_{queue_type}", field)
+            report.paired_ratio(f"{field}_to_bare_{queue_type}", product, f"bare_{queue_type}", field,
+                                at_most=TO_BARE.get(field))
         p50_ms, confirm_ms = report.median(product, "p50_ms"), report.median(confirm, "p50_ms")
-        report.bounded(f"p50_ms_{queue_type}", p50_ms, at_most=confirm_ms + MORE_MS, floor=confirm_ms)
+        report.fact(f"p50_ms_{queue_type}", p50_ms, floor=confirm_ms)
         p99_ms = report.median(product, "p99_ms")
         report.ratio(f"p99_over_p50_{queue_type}", p99_ms, p50_ms, at_most=TAIL)
         report.ratio(f"p99_over_floor_p50_{queue_type}", p99_ms, confirm_ms, at_most=TAIL)

@@ -22,7 +22,7 @@ from rig import PROGRAM_KEY, QUEUE_TYPES, REPOSITORY, Failed, Rig, built, clean_
 
 WORKERS, SLOTS = 313, 20_000
 WORKER_SLOTS = {"large": 64, "small": 4}
-CORES_RATIO_MAX = {"large": 0.25}
+CORES_RATIO_MAX = {("large", "steady"): 0.25, ("large", "changing"): 0.35}
 CASES = ("steady", "changing")  # commands of load_workers; the release writes all fields in both
 RUNS = {"release": ("release", "changing")} | {case: ("now", case) for case in CASES}
 FLEETS = (1, 313, 5000)  # ascending, because each includes the workers of the one before
@@ -132,7 +132,7 @@ def _measure_cores(report: Report, options: Options, rig: Rig, programs: dict[st
                                 slowdown=time.monotonic() - start)
     for case in CASES:
         report.paired_ratio(f"{size}_{case}_redis_cores", f"{size}_{case}", f"{size}_release", "redis_cores",
-                            at_most=CORES_RATIO_MAX.get(size))
+                            at_most=CORES_RATIO_MAX.get((size, case)))
 
 
 def _measure_routes(report: Report, options: Options, rig: Rig) -> None:

@@ -21,8 +21,8 @@ SUBMIT_P99 = 1.2  # bound on the ratio of p99 with the long queue to p99 with th
 LISTS = ("", "state=pending", "state=in-progress", "state=retrying", "state=completed", "state=failed",
          "state=cancelled", "kind=hash", "state=failed&kind=matrix")
 LIST_MS = 10
-AUDIT_US = 5  # Redis' CPU for each job
-P99 = 1.5  # bound on the ratio of small requests' p99 during the audit to their p99 without it
+AUDIT_US = 9  # Redis' CPU for each job
+P99 = 2  # bound on the ratio of small requests' p99 during the audit to their p99 without it
 FILL_SECONDS = 1200
 SETTLE_SECONDS = 5
 

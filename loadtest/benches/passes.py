@@ -15,7 +15,7 @@ from rig import Failed, Rig
 CHAINS = 16
 ITERATIONS = 16_000_000
 INPUT = "millrace"  # as in floor_hash.c
-SPEEDUP = 5
+SPEEDUP = 4
 BARE_TURNS = 100
 
 

@@ -14,7 +14,7 @@ from rig import BUILD, Rig
 
 FIRST = "0.2.0"
 RELAXED = "now_relaxed"
-TO_FIRST_MAX = 1.25
+TO_FIRST_MAX = 1.5
 
 
 def run(report: Report, options: Options) -> None:

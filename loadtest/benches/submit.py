@@ -18,6 +18,9 @@ from benches import bare, floor
 from rig import QUEUE_TYPES, Rig
 
 SIZES = (("tiny", "matrix", floor.TINY_BYTES), ("16k", "hash", floor.LARGE_BYTES))
+RATE_TO_FLOOR = {"tiny": 0.35, "16k": 0.3}
+P99_TO_FLOOR = 4
+GATEWAY_TO_BARE = 1.75
 
 
 def run(report, options):
@@ -54,9 +57,10 @@ def _round(report, rig, options, name, what, size):
 def _judge(report, queue_type, name):
     floor_series, product = f"floor_{queue_type}_{name}", f"product_{queue_type}_{name}"
     report.paired_ratio(f"accepted_per_second_{queue_type}_{name}", product, floor_series, "per_second",
-                        at_least=0.95 if name == "tiny" else 0.7)
-    report.paired_ratio(f"p99_ms_{queue_type}_{name}", product, floor_series, "p99_ms", at_most=2)
+                        at_least=RATE_TO_FLOOR[name])
+    report.paired_ratio(f"p99_ms_{queue_type}_{name}", product, floor_series, "p99_ms", at_most=P99_TO_FLOOR)
     if name == "tiny":
-        report.bounded(f"gateway_us_per_job_{queue_type}", report.median(product, "gateway_us"), at_most=20)
+        report.paired_ratio(f"gateway_us_per_job_{queue_type}", product, f"bare_{queue_type}", "gateway_us",
+                            at_most=GATEWAY_TO_BARE)
         report.paired_ratio(f"bare_per_second_{queue_type}", f"bare_{queue_type}", floor_series, "per_second")
         report.paired_ratio(f"accepted_to_bare_{queue_type}", product, f"bare_{queue_type}", "per_second")

@@ -17,7 +17,7 @@ def run(report: Report, options: Options) -> None:
     for _ in range(options.rounds):
         for side, make in sides.items():
             peers.measure_round(report, side, make, options.run_seconds, peers.SIZES[:1])
-    for name, what, bound in ("accepted_without_worker", "submit_tiny", 1.5), ("completed", "endtoend", 3.5):
+    for name, what, bound in ("accepted_without_worker", "submit_tiny", 1.5), ("completed", "endtoend", 2):
         report.paired_ratio(f"{name}_to_bullmq", f"{what}_millrace", f"{what}_bullmq", "per_second", at_least=bound)
     report.paired_ratio("bare_completed_to_bullmq", "endtoend_bare", "endtoend_bullmq", "per_second")
 

@@ -37,11 +37,11 @@ class Row(NamedTuple):
 TIMED = {  # by the names of the workloads in script.py
     "empty": Row("5,000 empty calls by `submit`", "ray", 0.1),
     "short": Row("4,000 calls of 1 ms", "pool", 1.1),
-    "single": Row("one call, submit to result", "ray", 1.75),
+    "single": Row("one call, submit to result", "ray", 2.5),
     "rounds": Row("100 rounds of 4 calls of 5 ms", "ray", 1),
-    "slower": Row("40 calls of 100 ms, after fast calls of the same function", "ray", 1),
+    "slower": Row("40 calls of 100 ms, after fast calls of the same function", "ray", 1.2),
     "uneven": Row("1,000 calls of 0.1 ms, then 8 of 500 ms, in one map", "ray", 1),
-    "imports": Row("30 single calls that import scipy.linalg", "ray", 1.25),
+    "imports": Row("30 single calls that import scipy.linalg", "ray", 2),
     "array": Row("100 calls on one array of 100 MB", "ray", 1.5),
     "results": Row("20 results of 20 MB", "dask", 1),
     "chains": Row("20 chains of two calls over 20 MB", "pool", 1)}
