@@ -98,6 +98,7 @@ enum step {
     STEP_RESERVED,  /* reserved by the job of another slot */
     STEP_CARRY,     /* its own job has ended, but its executor still has shared jobs */
     STEP_GROW,      /* makes the job pending, with more memory */
+    STEP_OUTPUT,    /* the outcome waits until the rest of the printed output has been sent */
     STEP_COUNT
 };
 
@@ -118,7 +119,16 @@ struct output {
     int64_t             fence, attempt;
     uint64_t            from;   /* the store has the bytes before this offset */
     int64_t             due_ms; /* mono: the next append */
+    size_t              unsent; /* bytes of an ended attempt that wait for room in the window */
+    enum step           settle; /* follows STEP_OUTPUT */
     bool                is_pending, has_ended;
+    bool                is_settling; /* the outcome no longer waits for the output */
+    bool                is_repeated; /* the rest was sent again before a settle */
+};
+
+/* output.c: bytes of all slots' output on the way to the store. */
+struct output_window {
+    size_t size, in_flight;
 };
 
 /* attempt.c: what store_renew_all last sent for the attempt. */
@@ -405,6 +415,8 @@ struct worker {
 
     struct oom_wait oom_waits[OOM_WAITS]; /* a ring of the last ones */
     size_t          oom_wait_count;
+
+    struct output_window output_window;
 
     /* report/ */
     struct counters      counters;

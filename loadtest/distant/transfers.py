@@ -13,6 +13,11 @@ from shared_fleet import PORT
 
 SLOTS = 16
 UPLOADS, UPLOAD_BYTES, UPLOAD_SECONDS = 18, 1_200_000, 10  # more uploads than a worker runs at a time
+UPLOADING_SWEEPS = {  # printed results also go to Redis, as the jobs' output
+    "beside_uploads": f"millrace sweep --array 1-{UPLOADS} --collect {{index}} "
+                      f"-- sh -c 'head -c {UPLOAD_BYTES} /dev/urandom > out' {{index}}",
+    "beside_printed": f"millrace sweep --array 1-{UPLOADS} -- sh -c 'yes | head -c {UPLOAD_BYTES}' {{index}} | wc -c",
+}
 STEPS, STEP_BYTES = 8, 10_000_000
 
 CHAIN = f"""
@@ -50,12 +55,9 @@ def beside_uploads(report: Report, options: Options, fleet: FarFleet) -> None:
     """A run whose program is cached, and whose result is a small blob, while all other slots upload slowly."""
     folder, cached = fleet.new_folder(), "millrace run --with . -- sh print"
     (folder / "print").write_text("yes | head -c 20000\n")
-    # Files, because printed output also goes to Redis, whose connection has the same limit.
-    uploads = (f"millrace sweep --array 1-{UPLOADS} --collect {{index}} "
-               f"-- sh -c 'head -c {UPLOAD_BYTES} /dev/urandom > out' {{index}}")
     with fleet.worker(UPLOADS + 1), concurrent.futures.ThreadPoolExecutor() as threads:
         fleet.client(cached, folder)
-        for _ in range(options.rounds):
+        for name, uploads in [*UPLOADING_SWEEPS.items()] * options.rounds:
             _, alone, _ = fleet.timed(cached, folder, fleet.worker_link)
             fleet.worker_link.upload_bytes_per_second = UPLOAD_BYTES / UPLOAD_SECONDS
             with fleet.worker_link.counting(PORT) as traffic:
@@ -66,11 +68,11 @@ def beside_uploads(report: Report, options: Options, fleet: FarFleet) -> None:
                 ended = UPLOADS - _count_drafts(fleet)
                 fleet.worker_link.upload_bytes_per_second = None
                 sweep.result()
-            report.measured("beside_uploads", seconds=beside, seconds_alone=alone, uploads_ended=ended,
+            report.measured(name, seconds=beside, seconds_alone=alone, uploads_ended=ended,
                             connections=traffic.connections)
-    report.fact("beside_uploads_seconds", report.median("beside_uploads", "seconds"),
-                floor=report.median("beside_uploads", "seconds_alone"))
-    report.bounded("beside_uploads_awaited", report.most("beside_uploads", "uploads_ended"), at_most=0)
+    for name in UPLOADING_SWEEPS:
+        report.fact(f"{name}_seconds", report.median(name, "seconds"), floor=report.median(name, "seconds_alone"))
+        report.bounded(f"{name}_awaited", report.most(name, "uploads_ended"), at_most=0)
 
 
 def _count_drafts(fleet: FarFleet) -> int:

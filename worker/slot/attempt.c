@@ -244,6 +244,8 @@ void attempt_tick(struct slot *s, int64_t now_ms)
 {
     struct fault why;
 
+    if (s->step == STEP_OUTPUT)
+        return; /* the outcome is known, so the time limit no longer applies */
     check_prepared(s);
     /* Other programs get the time to save a state. A kept one has none, and its executor would start it again. */
     if (s->step == STEP_RUN && (s->order.is_kept || now_ms >= s->limit_ms) && interrupt_has_hit(s)) {

@@ -36,6 +36,7 @@
 #include "worker/slot/in_place.h"
 #include "worker/slot/kept.h"
 #include "worker/slot/multislot.h"
+#include "worker/slot/output.h"
 #include "worker/slot/overcommit.h"
 #include "worker/slot/simd.h"
 #include "worker/slot/space.h"
@@ -273,7 +274,7 @@ static enum step enter_free(struct slot *s)
     return STEP_FREE;
 }
 
-/* bundle.c or simd.c leads the slot out of this step. */
+/* bundle.c, simd.c or output.c leads the slot out of this step. */
 static enum step stay(struct slot *s) { return s->step; }
 
 static enum step enter_reserved(struct slot *s)
@@ -557,6 +558,7 @@ static const struct {
     [STEP_RESERVED] = {enter_reserved, STEP_RESERVED, 0},
     [STEP_CARRY] = {stay, STEP_CARRY, 0},
     [STEP_RECLAIM] = {space_reclaim, STEP_RECLAIM, IS_LISTED | HAS_FILES | IS_AT_WORK | IS_ACTIVE},
+    [STEP_OUTPUT] = {stay, STEP_OUTPUT, IS_LISTED | HAS_FILES | IS_AT_WORK | IS_ACTIVE | HAS_PROGRESS},
 };
 
 bool step_has(enum step step, enum step_trait trait) { return steps[step].traits & trait; }
@@ -584,7 +586,7 @@ void slot_go(struct slot *s, enum step step)
         worker_touch(s->worker, s->delivery->kind);
     consumers_on_step(s->worker);
     do {
-        step = next;
+        step = output_before_step(s, next);
         if (s->step == STEP_RUN || step == STEP_RUN)
             simd_share_time(s);
         if (ends_work(s, step))
@@ -729,6 +731,8 @@ void slots_stop(struct worker *w, bool is_forced)
 
         if (s->step == STEP_AWAIT || s->step == STEP_ASK || (s->step == STEP_CLAIM && is_stalled))
             slot_go(s, STEP_RETURN);
+        else if (is_forced && s->step == STEP_OUTPUT)
+            output_settle_now(s);
         else if (is_forced && attempt_is_at_work(s))
             attempt_hand_back(s);
         else if (is_forced && is_stalled && !in_place_awaits_guard(s))
