@@ -83,7 +83,10 @@ static void check_idle(struct worker *w, int64_t now_ms)
     if (!w->settings->leave_idle_s || worker_has_deadline(w))
         return;
     for (const struct slot *s = w->slots; s; s = s->next)
-        has_job |= attempt_is_at_work(s) || (s->step == STEP_FIT && s->claimed_ms && store_is_up(w->store));
+        if (s->step == STEP_OUTPUT || (s->step == STEP_FIT && s->claimed_ms))
+            has_job |= store_is_up(w->store);
+        else
+            has_job |= attempt_is_at_work(s);
     if (has_job || now_ms - w->worked_ms < w->settings->leave_idle_s * 1000)
         return;
     log_event(EVENT_WORKER_IDLE, LOG_TEXT("worker", w->id), LOG_INT("idle_s", w->settings->leave_idle_s));

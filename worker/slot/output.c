@@ -18,7 +18,7 @@
 
 #define BYTES_PER_S INT64_C(262144) /* rate limit of one slot */
 #define RETRY_MS 2000               /* after a failure */
-#define SMALL_BYTES 4096            /* so much is sent without room in the window */
+#define SMALL_BYTES 4096            /* an append up to this size is outside the window */
 #define WINDOW_MIN 16384
 #define WINDOW_START 65536
 #define SLOW_MS 1000 /* of an append. The window may double after it, and three silent seconds end the connection */
@@ -28,7 +28,7 @@ struct append {
     struct slot *slot;
     int64_t      number; /* as in struct output */
     uint64_t     end;
-    size_t       len;
+    size_t       counted; /* its bytes in the window */
     int64_t      sent_ms;
 };
 
@@ -42,7 +42,7 @@ static void adapt(struct output_window *window, const struct append *call, enum 
     if (answer == STORE_DOWN || mono_ms() - call->sent_ms > SLOW_MS)
         window->size = window->size / 2 > WINDOW_MIN ? window->size / 2 : WINDOW_MIN;
     else if (window->in_flight > window->size / 2)
-        window->size += call->len;
+        window->size += call->counted;
 }
 
 static void send_new(struct slot *s, size_t room);
@@ -52,9 +52,12 @@ static struct slot *next_waiting(const struct worker *w)
 {
     struct slot *best = NULL;
 
-    for (struct slot *s = w->slots; s; s = s->next)
-        if (s->output.unsent && !s->output.is_pending && (!best || s->output.unsent < best->output.unsent))
+    for (struct slot *s = w->slots; s; s = s->next) {
+        const struct output *out = &s->output;
+
+        if (out->unsent && !out->is_pending && !out->is_settling && (!best || out->unsent < best->output.unsent))
             best = s;
+    }
     return best;
 }
 
@@ -106,7 +109,7 @@ static void on_appended(void *ctx, const struct store_reply *reply)
     struct worker *w = s->worker;
 
     adapt(&w->output_window, call, reply->answer);
-    w->output_window.in_flight -= call->len;
+    w->output_window.in_flight -= call->counted;
     if (call->number == s->output.number)
         take_answer(s, reply->answer, call->end);
     free(call);
@@ -123,10 +126,10 @@ static void append(struct slot *s, uint64_t from, size_t len)
     struct output *out = &s->output;
     struct append *call = xcalloc(1, sizeof *call);
 
-    *call = (struct append){s, out->number, from + len, len, mono_ms()};
+    *call = (struct append){s, out->number, from + len, len > SMALL_BYTES ? len : 0, mono_ms()};
     out->is_pending = true;
     out->due_ms = call->sent_ms + (int64_t)len * 1000 / BYTES_PER_S;
-    w->output_window.in_flight += len;
+    w->output_window.in_flight += call->counted;
     store_output_append(w->store,
                         &(struct store_output_chunk){.id = out->id,
                                                      .fence = out->fence,
@@ -184,8 +187,8 @@ static void repeat_rest(struct slot *s)
 {
     struct output *out = &s->output;
 
-    if (out->child && !out->is_pending && !out->is_repeated && store_is_up(s->worker->store)) {
-        out->is_repeated = true;
+    if (out->child && !out->is_pending && !out->is_repeated) {
+        out->is_repeated = store_is_up(s->worker->store);
         send_new(s, SIZE_MAX);
     }
 }
@@ -194,8 +197,11 @@ enum step output_before_step(struct slot *s, enum step step)
 {
     struct output *out = &s->output;
     bool           is_outcome = step == STEP_FINISH || step == STEP_FAIL;
+    bool           must_revoke = step == STEP_FAIL && s->in_place.has_permit; /* its program may still run */
 
-    if (is_outcome && out->unsent && !out->is_settling) {
+    if (is_outcome && out->unsent && !out->is_settling && !must_revoke) {
+        if (!step_has(step, HAS_FILES))
+            slot_drop_files(s); /* a transfer that ended later would bring a second outcome */
         out->settle = step;
         return STEP_OUTPUT;
     }

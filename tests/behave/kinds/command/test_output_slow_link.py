@@ -28,12 +28,13 @@ def link(servers):
 
 
 @pytest.fixture
-def fleet(make_fleet, servers, link, tmp_path):
+def fleet(make_fleet, servers, link, tmp_path, request):
     (tmp_path / "commands.json").write_text(json.dumps({**COMMANDS, "loud": LOUD}))
     fleet = make_fleet(servers, MILLRACE_COMMANDS_FILE=tmp_path / "commands.json")
     fleet.start_gateway()
     fleet.start_worker(MILLRACE_KINDS="command", MILLRACE_SLOTS=JOBS + 1, MILLRACE_GRACE_SECONDS=0,
-                       MILLRACE_REDIS_URL=link.url(servers.redis_url))
+                       MILLRACE_REDIS_URL=link.url(servers.redis_url),
+                       MILLRACE_LEAVE_IDLE_SECONDS=seconds_to_start() if hasattr(request, "param") else 0)
     return fleet
 
 
@@ -82,3 +83,23 @@ def test_output_and_outcomes_outlast_a_broken_connection(fleet, link, tmp_path):
     link.cut()
     link.edit_request = bytes
     assert_whole(fleet, jobs)
+
+
+@pytest.mark.not_core
+def test_a_job_that_waits_for_its_output_can_be_cancelled(fleet, link, tmp_path):
+    *others, last = print_much(fleet, link, tmp_path)
+    assert fleet.call("DELETE", f"/jobs/{last}").status_code == 202
+    eventually(lambda: fleet.workers[0].events("job-stopped"), deadline=60)
+    link.edit_request = bytes
+    assert fleet.wait_end(last)["state"] == "cancelled"
+    assert_whole(fleet, others)
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize("fleet", [True], indirect=True, ids=["leaves-when-idle"])
+def test_waiting_output_does_not_keep_an_idle_worker_whose_redis_is_gone(fleet, link, tmp_path):
+    print_much(fleet, link, tmp_path)
+    link.refusing = True
+    link.cut()
+    fleet.workers[0].wait(60)
+    assert fleet.workers[0].events("worker-idle")
