@@ -13,8 +13,13 @@ install(FILES systemd/millrace.sysusers DESTINATION lib/sysusers.d RENAME millra
 install(FILES systemd/millrace.tmpfiles DESTINATION lib/tmpfiles.d RENAME millrace.conf)
 set(settings systemd/common.env systemd/api.env systemd/worker.env)
 install(FILES ${settings} systemd/programs.conf DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)
-install(FILES ${CMAKE_SOURCE_DIR}/LICENSE ${CMAKE_SOURCE_DIR}/CHANGELOG.md package/debian/copyright
-    DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(FILES ${CMAKE_SOURCE_DIR}/LICENSE ${CMAKE_SOURCE_DIR}/CHANGELOG.md ${CMAKE_SOURCE_DIR}/SECURITY.md
+    package/debian/copyright DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/docs DESTINATION ${CMAKE_INSTALL_DOCDIR})
+# The pages outside docs/ that the guides and the reference link to.
+foreach(folder IN ITEMS api/page deploy/aws deploy/ec2 deploy/hosts examples/clients examples/process
+        examples/python hpa k8s loadtest)
+    install(FILES ${CMAKE_SOURCE_DIR}/${folder}/README.md DESTINATION ${CMAKE_INSTALL_DOCDIR}/${folder})
+endforeach()
 add_subdirectory(python)
 include(package/package.cmake)

@@ -36,6 +36,10 @@ def assert_complete(prefix, home):
     documents = prefix / "share" / "doc" / "millrace"
     assert {"LICENSE", "copyright", "CHANGELOG.md"} <= set(os.listdir(documents))
     assert (documents / "docs" / "index.md").exists() and (documents / "docs" / "operate" / "page.png").exists()
+    linked = {page.parent / target for layer in ("start", "guide", "operate", "reference")
+              for page in (documents / "docs" / layer).glob("*.md")
+              for target in re.findall(r"\]\(([\w./-]+\.md)", page.read_text())}
+    assert linked and [page for page in linked if not page.exists()] == []
     assert (documents / "examples" / "common.env").exists()
     wheel = f"millrace_fleet-{run(prefix / 'bin' / 'millrace', '--version').split()[1]}-py3-none-any.whl"
     assert set(os.listdir(prefix / "share" / "millrace")) == {wheel, "environments.json", "programs.conf",
