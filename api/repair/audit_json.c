@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* audit_json.c - what an audit says: docs/operate/audit.md has the form. */
+/* audit_json.c - what an audit says: docs/reference/audit.md has the form. */
 
 #include "api/repair/audit_impl.h"
 #include "api/repair/pool_check.h"

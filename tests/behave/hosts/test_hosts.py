@@ -101,6 +101,14 @@ def test_the_playbook_changes_nothing_the_second_time(fleet):
     assert pids == [main_pid(fleet, unit) for unit in units]
 
 
+def test_the_playbook_restarts_what_an_interrupted_run_has_left_outdated(fleet):
+    units = ("millrace-api", "millrace-worker")
+    pids = [main_pid(fleet, unit) for unit in units]
+    fleet.run("sh", "-c", "cd /usr/local/bin && cp -a millrace-worker new && mv new millrace-worker")
+    assert play(fleet) == 1
+    assert [main_pid(fleet, unit) == pid for unit, pid in zip(units, pids)] == [True, False]
+
+
 def test_every_executor_works_inside_the_unit(fleet):
     data = os.urandom(1_000_000)  # beyond a message: by the gateway's /blobs, with the worker's key
     (fleet.shown / "data").write_bytes(data)

@@ -1,7 +1,7 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: lengths supply
--- demand(epoch, horizon, queues): how many slots each work queue needs. docs/operate/scaling.md explains the
+-- demand(epoch, horizon, queues): how many slots each work queue needs. docs/reference/scaling.md explains the
 -- rules; hpa/simulator/demand.py has the same ones, and a test compares the two.
 -- horizon: seconds in which a backlog is to be worked off. queues: JSON, QUEUE -> ready (messages in its lanes; -1 while
 -- the broker is away), bundles (whether it has any); for a pool also pool (its name) and size (slots and slot_memory of

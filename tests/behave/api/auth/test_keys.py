@@ -3,6 +3,7 @@
 
 import datetime
 import hashlib
+import subprocess
 
 import pytest
 import requests
@@ -32,6 +33,30 @@ def reload_keys(fleet, keys, *lines):
     count = len(fleet.events("keys-read"))
     keys.write(*lines)
     eventually(lambda: len(fleet.events("keys-read")) > count, what="the key file is reloaded")
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize("setting, text", [
+    ("MILLRACE_PROGRAM_KEY_FILE", f"ann:{'0' * 64}\n"),
+    ("MILLRACE_BUCKETS_FILE", '[{"prefix": "s3://photos/", "access": "read", "credentials": "environment", '
+                              '"region": "none", "endpoint": "http://127.0.0.1:1"}]')], ids=["keys", "buckets"])
+def test_a_file_that_is_mounted_by_itself_and_then_replaced_is_reported(start_fleet, tmp_path, setting, text):
+    def is_reported():
+        fleet.call("POST", "/jobs/hash?input=s3://other/a")  # the buckets file is checked when it is used
+        return fleet.events("file-replaced", path=str(inside))
+
+    outside, inside, new = (tmp_path / name for name in ("outside", "inside", "new"))
+    for file in outside, inside, new:
+        file.write_text(text)
+    if subprocess.run(["mount", "--bind", outside, inside], check=False).returncode:
+        pytest.skip("nothing can be mounted here")
+    try:
+        fleet = start_fleet(**{setting: inside}, AWS_ACCESS_KEY_ID="id", AWS_SECRET_ACCESS_KEY="secret")
+        assert not is_reported()
+        new.replace(outside)
+        eventually(is_reported)
+    finally:
+        subprocess.run(["umount", "--lazy", inside], check=True)
 
 
 def test_a_changed_file_takes_effect_without_a_restart(fleet, keys):

@@ -22,12 +22,16 @@
     mode: "0640"
     group: millrace
   register: keys
+- name: What an interrupted run has left
+  ansible.builtin.import_tasks: outdated.yml
+  vars: {unit: millrace-api, own_files: api.env}
 - name: It runs, and starts with the host
   ansible.builtin.systemd:
     name: millrace-api
     daemon_reload: true
     enabled: true
-    state: "{{ 'restarted' if must_restart or settings.changed or keys.changed else 'started' }}"
+    state: >-
+      {{ 'restarted' if must_restart or settings.changed or keys.changed or newer.stdout | default('') else 'started' }}
 - name: It accepts jobs
   ansible.builtin.uri:
     url: "http://127.0.0.1:{{ gateway_port }}/readyz"

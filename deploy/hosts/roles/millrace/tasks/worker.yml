@@ -36,12 +36,17 @@
     src: "{{ '/usr/local/share/doc/millrace/examples/programs.conf' if sent_programs | bool else omit }}"
     path: /etc/systemd/system/millrace-worker.service.d/sent-programs.conf
     state: "{{ 'link' if sent_programs | bool else 'absent' }}"
+- name: What an interrupted run has left
+  ansible.builtin.import_tasks: outdated.yml
+  vars: {unit: millrace-worker, own_files: worker.env worker.key}
 - name: It runs, and starts with the host
   ansible.builtin.systemd:
     name: millrace-worker
     daemon_reload: true
     enabled: true
-    state: "{{ 'restarted' if must_restart or settings.changed or key.changed or interpreters.changed else 'started' }}"
+    state: >-
+      {{ 'restarted' if must_restart or settings.changed or key.changed or interpreters.changed
+      or newer.stdout | default('') else 'started' }}
 - name: The broker serves it
   ansible.builtin.wait_for:
     path: /run/millrace-worker/ready
