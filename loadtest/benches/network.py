@@ -7,7 +7,7 @@ from pathlib import Path
 
 from bench import Options
 from calls import isolation
-from distant import clients, sent_files, servers, single, transfers
+from distant import clients, head_bytes, sent_files, servers, single, transfers
 from distant.far_fleet import FarFleet
 from report import Report, note
 from rig import QUEUE_TYPES, Failed
@@ -23,6 +23,7 @@ ON_FAR_FLEET: dict[str, Callable[[Report, Options, FarFleet], None]] = {
     "far-worker": transfers.far_worker,
     "beside-uploads": transfers.beside_uploads,
     "chain": transfers.chain,
+    "head-bytes": head_bytes.head_bytes,
 }
 ON_OWN_SERVERS: dict[str, Callable[[Report, Options], None]] = {
     "slot-limit": servers.slot_limit,

@@ -25,9 +25,9 @@ class FarFleet(SharedFleet):
         self.worker_link = Link({WORKER_PORT + offset: PORT + offset for offset in range(SERVERS)})
 
     @contextlib.contextmanager
-    def worker(self, slots: int, settings: Settings | None = None) -> Iterator[Process]:
+    def worker(self, slots: int, settings: Settings | None = None, host: str = "far") -> Iterator[Process]:
         """A `join` with empty caches. The links lose their delay and their limit when it leaves."""
-        process = self.join("worker", "far", [f"https://127.0.0.1:{WORKER_PORT}", f"--slots={slots}"], settings or {})
+        process = self.join(host, host, [f"https://127.0.0.1:{WORKER_PORT}", f"--slots={slots}"], settings or {})
         try:
             yield process
         finally:

@@ -78,7 +78,7 @@ def beside_uploads(report: Report, options: Options, fleet: FarFleet) -> None:
 def _count_drafts(fleet: FarFleet) -> int:
     """The large results that the worker has written and not yet uploaded."""
     count = 0
-    for draft in fleet.root.glob("worker/tmp/millrace-join-*/blobs/tmp/*"):
+    for draft in fleet.root.glob("far/tmp/millrace-join-*/blobs/tmp/*"):
         with contextlib.suppress(FileNotFoundError):
             count += draft.stat().st_size >= UPLOAD_BYTES
     return count
