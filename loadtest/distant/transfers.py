@@ -55,9 +55,10 @@ def beside_uploads(report: Report, options: Options, fleet: FarFleet) -> None:
     """A run whose program is cached, and whose result is a small blob, while all other slots upload slowly."""
     folder, cached = fleet.new_folder(), "millrace run --with . -- sh print"
     (folder / "print").write_text("yes | head -c 20000\n")
-    with fleet.worker(UPLOADS + 1), concurrent.futures.ThreadPoolExecutor() as threads:
-        fleet.client(cached, folder)
-        for name, uploads in [*UPLOADING_SWEEPS.items()] * options.rounds:
+    for name, uploads in [*UPLOADING_SWEEPS.items()] * options.rounds:
+        # A new worker each time: one that has seen the link without its limit would overrate it for one sweep.
+        with fleet.worker(UPLOADS + 1), concurrent.futures.ThreadPoolExecutor() as threads:
+            fleet.client(cached, folder)
             _, alone, _ = fleet.timed(cached, folder, fleet.worker_link)
             fleet.worker_link.upload_bytes_per_second = UPLOAD_BYTES / UPLOAD_SECONDS
             with fleet.worker_link.counting(PORT) as traffic:
