@@ -65,7 +65,16 @@ void buf_append(struct buf *b, const void *bytes, size_t len)
     b->len += len;
 }
 
-void buf_text(struct buf *b, const char *text) { buf_append(b, text, strlen(text)); }
+/* Leaves a NUL behind the text as buf_printf does, because messages are built with both and printed as strings. */
+void buf_text(struct buf *b, const char *text)
+{
+    size_t len = strlen(text);
+
+    if (!len)
+        return;
+    memcpy(buf_reserve(b, len + 1), text, len + 1);
+    b->len += len;
+}
 
 void buf_int(struct buf *b, int64_t value)
 {

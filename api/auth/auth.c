@@ -129,8 +129,6 @@ void auth_look(struct auth *a)
         return;
     }
     a->postponed = 0;
-    if (now.st_ino && !now.st_nlink) /* only a mount still leads to it */
-        log_event(EVENT_FILE_REPLACED, LOG_TEXT("path", a->path));
     if (read_keys(a, &why)) {
         keyfile_drop_revoked(a->path, a->keys, &a->count);
         log_event(EVENT_KEYS_REFUSED, LOG_TEXT("reason", why.detail));

@@ -157,8 +157,6 @@ static void reload_if_changed(struct buckets *b)
     if (now.st_ino == b->seen.st_ino && now.st_size == b->seen.st_size && now.st_ctime == b->seen.st_ctime &&
         now.st_ctim.tv_nsec == b->seen.st_ctim.tv_nsec)
         return;
-    if (now.st_ino && !now.st_nlink) /* only a mount still leads to it */
-        log_event(EVENT_FILE_REPLACED, LOG_TEXT("path", b->settings->buckets_file));
     if (load(b, &why))
         log_event(EVENT_BUCKETS_REFUSED, LOG_TEXT("reason", why.detail));
     else

@@ -47,6 +47,20 @@ static void text__is_tamed_for_a_terminal(void **state)
     text_tame(text, 0);
 }
 
+static void buf__is_a_string_after_text(void **state)
+{
+    struct buf b = {0};
+
+    (void)state;
+    buf_printf(&b, "a longer text");
+    b.len = 0;
+    for (int i = 0; i < 300; i++) {
+        buf_text(&b, "x");
+        assert_int_equal(strlen(b.data), b.len);
+    }
+    buf_free(&b);
+}
+
 static void buf__grows_and_detaches(void **state)
 {
     struct buf b = {0};
@@ -195,6 +209,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(buf__json_strings_are_escaped_and_always_utf8),
         cmocka_unit_test(text__is_tamed_for_a_terminal),
+        cmocka_unit_test(buf__is_a_string_after_text),
         cmocka_unit_test(buf__grows_and_detaches),
         cmocka_unit_test(err__codes_go_both_ways),
         cmocka_unit_test(err__a_long_reason_is_cut_not_spilled),
