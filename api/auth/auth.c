@@ -121,6 +121,7 @@ void auth_look(struct auth *a)
 {
     struct stat  now = {0};
     struct fault why;
+    bool         is_replaced;
 
     if (!a || (!stat(a->path, &now) && !S_ISREG(now.st_mode)) || is_same(&now, &a->seen)) /* a pipe is read once */
         return;
@@ -129,9 +130,14 @@ void auth_look(struct auth *a)
         return;
     }
     a->postponed = 0;
+    is_replaced = a->seen.st_nlink && !now.st_nlink; /* only a mount still leads to it */
     if (read_keys(a, &why)) {
         keyfile_drop_revoked(a->path, a->keys, &a->count);
         log_event(EVENT_KEYS_REFUSED, LOG_TEXT("reason", why.detail));
+    } else if (is_replaced) {
+        log_event(EVENT_KEYS_REFUSED, LOG_TEXT("path", a->path),
+                  LOG_TEXT("reason", "the key file is mounted by itself and was replaced outside, so the old one is "
+                                     "still read: restart the gateway, and mount its folder instead"));
     } else {
         log_event(EVENT_KEYS_READ, LOG_TEXT("path", a->path), LOG_INT("keys", a->count));
     }

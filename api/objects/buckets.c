@@ -148,6 +148,7 @@ static void reload_if_changed(struct buckets *b)
 {
     struct stat  now = {0};
     struct fault why;
+    bool         had_name = b->seen.st_nlink;
 
     if (b->is_stopped || mono_ms() - b->checked_ms < CHECK_MS)
         return;
@@ -159,6 +160,10 @@ static void reload_if_changed(struct buckets *b)
         return;
     if (load(b, &why))
         log_event(EVENT_BUCKETS_REFUSED, LOG_TEXT("reason", why.detail));
+    else if (had_name && !now.st_nlink) /* only a mount still leads to it */
+        log_event(EVENT_BUCKETS_REFUSED,
+                  LOG_TEXT("reason", "the buckets file is mounted by itself and was replaced outside, so the old one "
+                                     "is still read: restart the gateway, and mount its folder instead"));
     else
         log_event(EVENT_BUCKETS_READ, LOG_TEXT("path", b->settings->buckets_file),
                   LOG_INT("entries", (int64_t)b->rules.count));

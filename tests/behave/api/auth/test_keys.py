@@ -43,7 +43,7 @@ def reload_keys(fleet, keys, *lines):
 def test_a_file_that_is_mounted_by_itself_and_then_replaced_is_reported(start_fleet, tmp_path, setting, text):
     def is_reported():
         fleet.call("POST", "/jobs/hash?input=s3://other/a")  # the buckets file is checked when it is used
-        return fleet.events("file-replaced", path=str(inside))
+        return any("mount its folder" in one["reason"] for one in fleet.events("keys-refused", "buckets-refused"))
 
     outside, inside, new = (tmp_path / name for name in ("outside", "inside", "new"))
     for file in outside, inside, new:
