@@ -10,7 +10,7 @@ import sys
 
 import pytest
 from cli import environment
-from harness import BUILD, REPOSITORY, patience
+from harness import BUILD, IS_SANITIZED, REPOSITORY, patience
 from local import FLEET, Local
 
 MAP = "python3 -c 'import millrace; pool = millrace.Executor(); {}'"
@@ -67,6 +67,7 @@ def friday(tmp_path):
             f"runpy.run_path('{FLEET}', run_name='__main__')"]
 
 
+@pytest.mark.skipif(IS_SANITIZED, reason="a sanitizer must be the first library")
 def test_fridays_work_is_there_on_monday_until_its_space_is_needed(desk, friday, tmp_path):
     desk.up(friday)
     assert "if space runs short" in desk("millrace sweep --name big --detach -- head -c {1} /dev/zero ::: 3000000")

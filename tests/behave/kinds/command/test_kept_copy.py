@@ -245,13 +245,13 @@ def test_what_a_cleaner_takes_from_an_idle_copy_is_restored(fleet):
 @pytest.mark.not_core
 def test_a_file_is_not_restored_from_a_damaged_cache(fleet):
     program = upload(fleet, {"anchor": b"", **{f"in/{number}": b"right" for number in range(3000)}}, "/programs")
-    first = start(fleet, "until [ -e go ]; do sleep 0.1; done; rm in/7", program=program)
+    first = start(fleet, "touch started; until [ -e go ]; do sleep 0.1; done; rm in/7", program=program)
     second = start(fleet, "cat in/7", program=program)
-    eventually(lambda: descendants_called("sleep", psutil.Process(fleet.worker.pid)), 120)
+    [started] = eventually(lambda: list(fleet.scratch.glob("millrace-run-*/work/started")), 120)
     [original] = fleet.scratch.glob(f"millrace-programs-*/{program}*/files/in/7")
     original.chmod(0o600)
     original.write_text("bad")
-    kept(fleet.scratch)[0].with_name("go").touch()
+    started.with_name("go").touch()
     assert (text_of(fleet, first), text_of(fleet, second)) == ("", "right")
 
 

@@ -3,6 +3,7 @@
 
 import pytest
 import run_jobs
+from harness import IS_SANITIZED
 
 PRODUCT = "import numpy; a = numpy.ones((500, 500)); print((a @ a)[0, 0])\n"
 REFUSED = "try: bytearray({} << 20)\nexcept MemoryError: print('refused')\n"
@@ -65,6 +66,7 @@ def test_reserved_memory_counts_once_it_is_used(fleet):
     run_jobs.failed(fleet, "out-of-memory", arguments=["python3", "-c", code], memory="64M", attempts=1)
 
 
+@pytest.mark.skipif(IS_SANITIZED, reason="sanitizers take memory of their own")
 def test_sort_still_adapts_to_the_limit(fleet):
     line = "yes $(seq 300) | head -n 100000 | LC_ALL=C sort -S 1G | wc -l; ulimit -d"
     assert run_jobs.output(fleet, "sh", "-c", line, memory="60M").text.split() == ["100000", str(60 << 10)]
