@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A slot keeps its copy of a large program for the next job, which finds nothing of the last one in it."""
 
+import contextlib
 import hashlib
 import io
 import json
@@ -244,14 +245,21 @@ def test_what_a_cleaner_takes_from_an_idle_copy_is_restored(fleet):
 
 @pytest.mark.not_core
 def test_a_file_is_not_restored_from_a_damaged_cache(fleet):
+    def let_first_end():
+        """If a periodic check finds the damage first, that job starts again in another folder."""
+        for started in fleet.scratch.glob("millrace-run-*/work/started"):
+            with contextlib.suppress(FileNotFoundError):
+                started.with_name("go").touch()
+        return fleet.call("GET", f"/jobs/{first}", headers=run_jobs.KEY).json()["state"] == "completed"
+
     program = upload(fleet, {"anchor": b"", **{f"in/{number}": b"right" for number in range(3000)}}, "/programs")
     first = start(fleet, "touch started; until [ -e go ]; do sleep 0.1; done; rm in/7", program=program)
     second = start(fleet, "cat in/7", program=program)
-    [started] = eventually(lambda: list(fleet.scratch.glob("millrace-run-*/work/started")), 120)
+    eventually(lambda: list(fleet.scratch.glob("millrace-run-*/work/started")), 120)
     [original] = fleet.scratch.glob(f"millrace-programs-*/{program}*/files/in/7")
     original.chmod(0o600)
     original.write_text("bad")
-    started.with_name("go").touch()
+    eventually(let_first_end, 120)
     assert (text_of(fleet, first), text_of(fleet, second)) == ("", "right")
 
 
