@@ -9,12 +9,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <sys/stat.h>
 
 #include "api/auth/keyfile.h"
 #include "common/buf.h"
 #include "common/hex.h"
 #include "common/log.h"
+#include "common/sys/file_watch.h"
 
 #define HEX_BYTES KEY_HASH_DIGITS
 #define DIGEST_BYTES 32
@@ -22,13 +22,12 @@
 #define POSTPONED_MAX 3 /* so that a file that is rewritten all the time is read, too */
 
 struct auth {
-    int         count;
-    struct key *keys; /* owned */
-    const char *setting, *path;
-    struct stat seen;      /* the file as it was last read; zero: it was none */
-    struct stat last;      /* the file at the last look */
-    int         postponed; /* looks in a row that found the file still changing */
-    unsigned    flags;     /* for keyfile_read */
+    int               count;
+    struct key       *keys; /* owned */
+    const char       *setting, *path;
+    struct file_watch file;
+    int               postponed; /* looks in a row that found the file still changing */
+    unsigned          flags;     /* for keyfile_read */
 };
 
 static void digest(const struct digest_part *parts, int count, unsigned char raw[static DIGEST_BYTES])
@@ -70,11 +69,8 @@ static enum err read_keys(struct auth *a, struct fault *why)
 {
     struct key *keys;
     int         count;
-    enum err    e;
+    enum err    e = keyfile_read(a->setting, a->path, a->flags, &keys, &count, why);
 
-    if (stat(a->path, &a->seen))
-        memset(&a->seen, 0, sizeof a->seen);
-    e = keyfile_read(a->setting, a->path, a->flags, &keys, &count, why);
     if (e)
         return e;
     for (int i = 0; i < count; i++)
@@ -93,6 +89,7 @@ enum err auth_load(const char *setting, const char *path, unsigned flags, struct
     a->setting = setting;
     a->path = path;
     a->flags = flags;
+    file_watch_poll(&a->file, path);
     e = read_keys(a, why);
     a->flags |= KEYFILE_MAY_BE_EMPTY; /* the last key can be revoked, too */
     if (e)
@@ -110,34 +107,22 @@ void auth_free(struct auth *a)
     free(a);
 }
 
-static bool is_same(const struct stat *a, const struct stat *b)
-{
-    return a->st_ino == b->st_ino && a->st_dev == b->st_dev && a->st_size == b->st_size &&
-           a->st_mtim.tv_sec == b->st_mtim.tv_sec && a->st_mtim.tv_nsec == b->st_mtim.tv_nsec &&
-           a->st_ctim.tv_sec == b->st_ctim.tv_sec && a->st_ctim.tv_nsec == b->st_ctim.tv_nsec;
-}
-
 void auth_look(struct auth *a)
 {
-    struct stat  now = {0};
     struct fault why;
-    bool         is_replaced;
 
-    if (!a || (!stat(a->path, &now) && !S_ISREG(now.st_mode)) || is_same(&now, &a->seen)) /* a pipe is read once */
+    if (!a)
         return;
-    if (!is_same(&now, &a->last) && a->postponed++ < POSTPONED_MAX) {
-        a->last = now; /* it may be half written, and a line that is cut after its hash is an admin key */
+    /* A file that has just changed may be half written, and a line that is cut after its hash is an admin key. */
+    if (file_watch_poll(&a->file, a->path) ? a->postponed++ < POSTPONED_MAX : !a->postponed)
         return;
-    }
     a->postponed = 0;
-    is_replaced = a->seen.st_nlink && !now.st_nlink; /* only a mount still leads to it */
     if (read_keys(a, &why)) {
         keyfile_drop_revoked(a->path, a->keys, &a->count);
         log_event(EVENT_KEYS_REFUSED, LOG_TEXT("reason", why.detail));
-    } else if (is_replaced) {
+    } else if (a->file.is_replaced) {
         log_event(EVENT_KEYS_REFUSED, LOG_TEXT("path", a->path),
-                  LOG_TEXT("reason", "the key file is mounted by itself and was replaced outside, so the old one is "
-                                     "still read: restart the gateway, and mount its folder instead"));
+                  LOG_TEXT("reason", "the key file" FILE_WATCH_REPLACED));
     } else {
         log_event(EVENT_KEYS_READ, LOG_TEXT("path", a->path), LOG_INT("keys", a->count));
     }

@@ -1,21 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* certificate.c - loads certificates with GnuTLS, and watches their files by ctime. */
+/* certificate.c - loads certificates with GnuTLS, and watches their files. */
 #include "api/http/certificate.h"
 
 #include <errno.h>
 #include <gnutls/x509.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/log.h"
+#include "common/sys/file_watch.h"
 
 struct pem_files {
-    const char         *paths[2];    /* certificate and key */
-    struct timespec     ctimes[2];   /* 0: the file is missing */
+    const char         *paths[2]; /* certificate and key */
+    struct file_watch   watches[2];
     bool                has_changed; /* at the last poll */
     struct certificate *current;
 };
@@ -113,19 +113,11 @@ static enum err read_certificate(const char *const paths[2], struct certificate 
 }
 
 /* Returns true if a file has changed since the last call. */
-static bool update_ctimes(struct pem_files *f)
+static bool poll_files(struct pem_files *f)
 {
-    bool has_changed = false;
+    bool is_new_certificate = file_watch_poll(&f->watches[0], f->paths[0]);
 
-    for (int i = 0; i < 2; i++) {
-        struct stat s;
-
-        if (stat(f->paths[i], &s))
-            s.st_ctim = (struct timespec){0};
-        has_changed |= s.st_ctim.tv_sec != f->ctimes[i].tv_sec || s.st_ctim.tv_nsec != f->ctimes[i].tv_nsec;
-        f->ctimes[i] = s.st_ctim;
-    }
-    return has_changed;
+    return file_watch_poll(&f->watches[1], f->paths[1]) || is_new_certificate;
 }
 
 enum err pem_files_open(const char *certificate, const char *key, struct pem_files **out, struct fault *why)
@@ -135,7 +127,7 @@ enum err pem_files_open(const char *certificate, const char *key, struct pem_fil
 
     f->paths[0] = certificate;
     f->paths[1] = key && *key ? key : certificate;
-    update_ctimes(f);
+    poll_files(f);
     e = read_certificate(f->paths, &f->current, why);
     if (e)
         pem_files_close(f);
@@ -154,15 +146,24 @@ void pem_files_close(struct pem_files *f)
 
 struct certificate *pem_files_current(const struct pem_files *f) { return f->current; }
 
+static void report_replaced(const struct pem_files *f)
+{
+    if (f->watches[0].is_replaced)
+        log_event(EVENT_CERTIFICATE_REFUSED, LOG_TEXT("reason", "the certificate's file" FILE_WATCH_REPLACED));
+    else if (f->watches[1].is_replaced)
+        log_event(EVENT_CERTIFICATE_REFUSED, LOG_TEXT("reason", "the key's file" FILE_WATCH_REPLACED));
+}
+
 void pem_files_poll(struct pem_files *f)
 {
     bool                had_changed = f->has_changed;
     struct certificate *renewed;
     struct fault        why;
 
-    f->has_changed = update_ctimes(f);
+    f->has_changed = poll_files(f);
     if (f->has_changed || !had_changed)
         return; /* waits for a poll without a change: the second file may still be written */
+    report_replaced(f);
     if (read_certificate(f->paths, &renewed, &why)) {
         log_event(EVENT_CERTIFICATE_REFUSED, LOG_TEXT("reason", why.detail));
         return;

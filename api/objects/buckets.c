@@ -6,11 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
-#include <sys/stat.h>
 
 #include "api/gateway.h"
 #include "common/clock.h"
 #include "common/log.h"
+#include "common/sys/file_watch.h"
 #include "common/textfile.h"
 
 #define FILE_BYTES_MAX (4u << 20)
@@ -35,7 +35,7 @@ struct buckets {
     const struct settings *settings;
     struct rules           rules;
     struct shared         *credentials, *threads, *clients;
-    struct stat            seen;       /* the file when it was last read */
+    struct file_watch      file;
     int64_t                checked_ms; /* mono */
     bool                   is_stopped;
 };
@@ -133,8 +133,6 @@ static enum err load(struct buckets *b, struct fault *why)
 {
     struct rules rules = {0};
 
-    if (stat(b->settings->buckets_file, &b->seen))
-        memset(&b->seen, 0, sizeof b->seen);
     if (read_rules(b, &rules, why)) {
         rules_free(&rules);
         return ERR_CONFIG;
@@ -146,24 +144,17 @@ static enum err load(struct buckets *b, struct fault *why)
 
 static void reload_if_changed(struct buckets *b)
 {
-    struct stat  now = {0};
     struct fault why;
-    bool         had_name = b->seen.st_nlink;
 
     if (b->is_stopped || mono_ms() - b->checked_ms < CHECK_MS)
         return;
     b->checked_ms = mono_ms();
-    if (!stat(b->settings->buckets_file, &now) && !S_ISREG(now.st_mode)) /* a pipe is read once */
-        return;
-    if (now.st_ino == b->seen.st_ino && now.st_size == b->seen.st_size && now.st_ctime == b->seen.st_ctime &&
-        now.st_ctim.tv_nsec == b->seen.st_ctim.tv_nsec)
+    if (!file_watch_poll(&b->file, b->settings->buckets_file))
         return;
     if (load(b, &why))
         log_event(EVENT_BUCKETS_REFUSED, LOG_TEXT("reason", why.detail));
-    else if (had_name && !now.st_nlink) /* only a mount still leads to it */
-        log_event(EVENT_BUCKETS_REFUSED,
-                  LOG_TEXT("reason", "the buckets file is mounted by itself and was replaced outside, so the old one "
-                                     "is still read: restart the gateway, and mount its folder instead"));
+    else if (b->file.is_replaced)
+        log_event(EVENT_BUCKETS_REFUSED, LOG_TEXT("reason", "the buckets file" FILE_WATCH_REPLACED));
     else
         log_event(EVENT_BUCKETS_READ, LOG_TEXT("path", b->settings->buckets_file),
                   LOG_INT("entries", (int64_t)b->rules.count));
@@ -177,6 +168,7 @@ enum err buckets_open(struct gateway *gw, struct fault *why)
     gw->buckets = xcalloc(1, sizeof *gw->buckets);
     gw->buckets->settings = &gw->settings;
     gw->buckets->loop = gw->loop;
+    file_watch_poll(&gw->buckets->file, gw->settings.buckets_file);
     return load(gw->buckets, why);
 }
 

@@ -3,13 +3,13 @@
 
 import datetime
 import hashlib
-import subprocess
 
 import pytest
 import requests
 
 from harness import eventually, refused
 from callers import KeyFile
+from mounted_file import mounted_file
 
 
 @pytest.fixture
@@ -45,18 +45,11 @@ def test_a_file_that_is_mounted_by_itself_and_then_replaced_is_reported(start_fl
         fleet.call("POST", "/jobs/hash?input=s3://other/a")  # the buckets file is checked when it is used
         return any("mount its folder" in one["reason"] for one in fleet.events("keys-refused", "buckets-refused"))
 
-    outside, inside, new = (tmp_path / name for name in ("outside", "inside", "new"))
-    for file in outside, inside, new:
-        file.write_text(text)
-    if subprocess.run(["mount", "--bind", outside, inside], check=False).returncode:
-        pytest.skip("nothing can be mounted here")
-    try:
+    with mounted_file(tmp_path, text) as (inside, replace):
         fleet = start_fleet(**{setting: inside}, AWS_ACCESS_KEY_ID="id", AWS_SECRET_ACCESS_KEY="secret")
         assert not is_reported()
-        new.replace(outside)
+        replace()
         eventually(is_reported)
-    finally:
-        subprocess.run(["umount", "--lazy", inside], check=True)
 
 
 def test_a_changed_file_takes_effect_without_a_restart(fleet, keys):

@@ -6,6 +6,7 @@ import contextlib
 import hashlib
 import io
 import os
+import pathlib
 import shutil
 import socket
 import ssl
@@ -20,6 +21,7 @@ import requests
 from certificates import Authority
 from cli import AWAY, LOCAL, REFUSED, Client
 from harness import eventually, free_port, refused
+from mounted_file import mounted_file
 from python_client import millrace
 
 LIMIT = 200_000  # the largest body, in bytes
@@ -305,6 +307,18 @@ def test_a_renewed_certificate_is_loaded_without_closing_connections(standing_se
         idle.sendall(b"GET /healthz HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
         assert read_all(idle).startswith(b"HTTP/1.1 200 ")
     assert len(gateway.events("certificate-read")) == 2
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize("setting", ["MILLRACE_TLS_CERT_FILE", "MILLRACE_TLS_KEY_FILE"])
+def test_a_file_renewed_outside_its_mount_is_reported(standing_servers, make_fleet, authority, tmp_path, setting):
+    settings = tls_settings(authority.issue("gateway"))
+    with mounted_file(tmp_path, pathlib.Path(settings[setting]).read_text()) as (inside, replace):
+        fleet = make_fleet(standing_servers, **settings | {setting: inside})
+        gateway = fleet.start_gateway()
+        replace()
+        assert "mount its folder" in eventually(lambda: gateway.events("certificate-refused"))[0]["reason"]
+        assert fleet.call("GET", "/healthz").ok
 
 
 # ---- clients ---------------------------------------------------------------------------------

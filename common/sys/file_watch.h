@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* file_watch.h - notices by stat that a daemon should read a file again. */
+#ifndef MILLRACE_FILE_WATCH_H
+#define MILLRACE_FILE_WATCH_H
+
+#include <stdbool.h>
+#include <sys/stat.h>
+
+/* Zeroed at first. */
+struct file_watch {
+    struct stat seen;        /* at the last poll; zero if the file was missing */
+    bool        is_replaced; /* the file has lost its name, and only a mount still leads to it */
+};
+
+/* For the log, after the name of a file that is_replaced. */
+#define FILE_WATCH_REPLACED                                                                                            \
+    " is mounted by itself and was replaced outside, so the old one is still read: restart the gateway, and mount "    \
+    "its folder instead"
+
+/* Returns whether the file has changed, appeared or disappeared since the last call. Call it before the first read,
+ * too. A pipe never changes, because it can be read only once. */
+bool file_watch_poll(struct file_watch *w, const char *path);
+
+#endif
