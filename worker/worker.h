@@ -128,7 +128,8 @@ struct output {
 
 /* output.c: bytes of all slots' output on the way to the store. */
 struct output_window {
-    size_t size, in_flight;
+    size_t  size, in_flight;
+    int64_t used_ms; /* mono: the last answer to an append that counted */
 };
 
 /* attempt.c: what store_renew_all last sent for the attempt. */

@@ -18,6 +18,7 @@ UPLOADING_SWEEPS = {  # printed results also go to Redis, as the jobs' output
                       f"-- sh -c 'head -c {UPLOAD_BYTES} /dev/urandom > out' {{index}}",
     "beside_printed": f"millrace sweep --array 1-{UPLOADS} -- sh -c 'yes | head -c {UPLOAD_BYTES}' {{index}} | wc -c",
 }
+WINDOW_IDLE_SECONDS = 5  # until worker/slot/output.c forgets how fast the link was
 STEPS, STEP_BYTES = 8, 10_000_000
 
 CHAIN = f"""
@@ -55,11 +56,11 @@ def beside_uploads(report: Report, options: Options, fleet: FarFleet) -> None:
     """A run whose program is cached, and whose result is a small blob, while all other slots upload slowly."""
     folder, cached = fleet.new_folder(), "millrace run --with . -- sh print"
     (folder / "print").write_text("yes | head -c 20000\n")
-    for name, uploads in [*UPLOADING_SWEEPS.items()] * options.rounds:
-        # A new worker each time: one that has seen the link without its limit would overrate it for one sweep.
-        with fleet.worker(UPLOADS + 1), concurrent.futures.ThreadPoolExecutor() as threads:
-            fleet.client(cached, folder)
+    with fleet.worker(UPLOADS + 1), concurrent.futures.ThreadPoolExecutor() as threads:
+        fleet.client(cached, folder)
+        for name, uploads in [*UPLOADING_SWEEPS.items()] * options.rounds:
             _, alone, _ = fleet.timed(cached, folder, fleet.worker_link)
+            time.sleep(WINDOW_IDLE_SECONDS)
             fleet.worker_link.upload_bytes_per_second = UPLOAD_BYTES / UPLOAD_SECONDS
             with fleet.worker_link.counting(PORT) as traffic:
                 sweep = threads.submit(fleet.client, uploads, fleet.new_folder())

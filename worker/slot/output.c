@@ -21,6 +21,7 @@
 #define SMALL_BYTES 4096            /* an append up to this size is outside the window */
 #define WINDOW_MIN 16384
 #define WINDOW_START 65536
+#define IDLE_MS 5000 /* the window then starts anew, because the link may have become slower */
 #define SLOW_MS 1000 /* of an append. The window may double after it, and three silent seconds end the connection */
 
 /* An append in flight. */
@@ -32,8 +33,10 @@ struct append {
     int64_t      sent_ms;
 };
 
-static size_t room_in(const struct output_window *window)
+static size_t room_in(struct output_window *window)
 {
+    if (!window->in_flight && window->size > WINDOW_START && mono_ms() - window->used_ms > IDLE_MS)
+        window->size = WINDOW_START;
     return window->in_flight + SMALL_BYTES <= window->size ? window->size - window->in_flight : 0;
 }
 
@@ -43,6 +46,8 @@ static void adapt(struct output_window *window, const struct append *call, enum 
         window->size = window->size / 2 > WINDOW_MIN ? window->size / 2 : WINDOW_MIN;
     else if (window->in_flight > window->size / 2)
         window->size += call->counted;
+    if (call->counted)
+        window->used_ms = mono_ms();
 }
 
 static void send_new(struct slot *s, size_t room);

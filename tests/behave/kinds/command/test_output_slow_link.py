@@ -3,6 +3,7 @@
 
 import contextlib
 import json
+import re
 import time
 
 import pytest
@@ -13,6 +14,7 @@ from proxy import Proxy
 JOBS, NUMBERS = 12, 40_000
 PRINTED = b"".join(b"%d\n" % number for number in range(1, NUMBERS + 1))
 SLOW_BYTES_PER_S = 50_000  # the output of all jobs would take almost a minute
+WINDOW_START, IDLE_SECONDS = 65536, 5  # worker/slot/output.c
 LOUD = shell(f"seq {NUMBERS} >&2; touch {{gate}}; case {{gate}} in *[13579]) exit 1; esac")
 
 
@@ -66,6 +68,20 @@ def test_a_quiet_job_passes_the_loud_ones_and_their_time_limit_does_not_count_th
     eventually(lambda: time.monotonic() > overdue, deadline=limit + 2)
     link.edit_request = bytes
     assert_whole(fleet, jobs)
+
+
+@pytest.mark.not_core
+def test_the_window_grows_on_a_fast_link_and_starts_anew_after_an_idle_time(fleet, link, tmp_path):
+    def sizes_of_appends():
+        sent = bytearray()
+        link.edit_request = lambda data: sent.extend(data) or data
+        assert_whole(fleet, [fleet.submit("command", command="loud", gate=tmp_path / "0")])
+        return [int(size) for size in re.findall(rb"\$(\d+)\r\n[\d\n]{100}", sent)]
+
+    eventually(lambda: max(sizes_of_appends()) > WINDOW_START, deadline=120)
+    idle = time.monotonic() + IDLE_SECONDS + 0.1
+    eventually(lambda: time.monotonic() > idle, deadline=IDLE_SECONDS + 2)
+    assert sizes_of_appends()[0] <= WINDOW_START
 
 
 @pytest.mark.not_core
