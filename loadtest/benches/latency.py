@@ -10,7 +10,7 @@ from benches import bare, floor
 from rig import QUEUE_TYPES, Rig
 
 JOBS = floor.IDLE_JOBS
-TO_BARE = {"p50_ms": 1.5}
+P50_TO_BARE = 1.5
 TAIL = 5  # p99 over p50: the job's own, and, stricter, the floor's
 
 
@@ -27,9 +27,9 @@ def run(report, options):
                 with bare.fleet(rig) as (port, meter):
                     report.measured(f"bare_{queue_type}",
                                     **drive.flat(drive.run("load_latency", port, JOBS, meter=meter)))
-        for field in ("p50_ms", "p99_ms"):
+        for field, at_most in ("p50_ms", P50_TO_BARE), ("p99_ms", None):
             report.paired_ratio(f"{field}_to_bare_{queue_type}", product, f"bare_{queue_type}", field,
-                                at_most=TO_BARE.get(field))
+                                at_most=at_most)
         p50_ms, confirm_ms = report.median(product, "p50_ms"), report.median(confirm, "p50_ms")
         report.fact(f"p50_ms_{queue_type}", p50_ms, floor=confirm_ms)
         p99_ms = report.median(product, "p99_ms")

@@ -2,6 +2,7 @@
 """What busy workers cost Redis and RabbitMQ. Their jobs sleep, and no gateway runs during a measurement."""
 
 import contextlib
+import functools
 import hashlib
 import json
 import os
@@ -14,6 +15,7 @@ import redis
 import released
 from bench import Options
 from benches import leases
+from distant import replay
 from report import Report
 from rig import BUILD, QUEUE_TYPES, Failed, Rig, built, wait_for
 
@@ -22,6 +24,7 @@ LIMIT_RATIO_MAX = 1.5
 BUSY_WORKERS = 24
 BROKER_RATIO_MAX = 0.25
 SIMULATED_WORKERS = 500
+CYCLE_SECONDS = 3  # the shortest time in which each release makes all its calls evenly
 REDIS_RATIO_MAX = {"always": 0.5, "everysec": 0.5}  # by appendfsync
 LARGE_FLEET = 128  # worker/inbox/lanes.c
 SETTLE_SECONDS, SECONDS = 2, 5
@@ -126,28 +129,39 @@ def busy_workers(report: Report, options: Options) -> None:
 
 
 def many_workers(report: Report, options: Options) -> None:
-    """Redis's CPU for simulated workers of one slot, more than a machine could run; the releases take turns."""
+    """Redis's CPU for simulated workers of one slot, more than a machine could run. The releases take turns with the
+    floor, which is today's commands without the scripts' logic."""
     with Rig(options.queue_types(QUEUE_TYPES)[0]) as rig, contextlib.ExitStack() as stack:
         programs = {"release": leases.build_for_release(rig.path, "0.4.0"), "now": built("load_workers")}
         leases.write_sample(rig, SIMULATED_WORKERS)
         rig.gateway.stop(20)
         fleets = {name: stack.enter_context(leases.simulated(rig, path, SIMULATED_WORKERS, 1))
                   for name, path in programs.items()}
-        fleets["now"]("steady")  # the first renewal adds fields to each record
+        turns = {name: functools.partial(_run_cycle, command) for name, command in fleets.items()}
+        turns["now"]()  # the first renewal adds fields to each record
+        calls = replay.record(rig.redis_port, turns["now"])
+        report.measured("commands_by_key", calls=len(calls), **replay.commands_by_key(calls))
+        floor = stack.enter_context(replay.replaying(rig.redis_port, calls, SIMULATED_WORKERS))
+        turns["floor"] = functools.partial(floor, CYCLE_SECONDS)
         for sync, at_most in REDIS_RATIO_MAX.items():
             rig.configure_redis("appendfsync", sync)
             for _ in range(options.rounds):
-                for name, command in fleets.items():
-                    report.measured(f"{sync}_{name}", **_cost_of_a_worker(rig, command))
+                for name, turn in turns.items():
+                    report.measured(f"{sync}_{name}", **_cost_of_a_worker(rig, turn))
+                turns["now"]()  # the floor has written old times, so the next reports would cost more than usual
             report.paired_ratio(f"many_workers_redis_ms_{sync}", f"{sync}_now", f"{sync}_release", "redis_ms",
                                 at_most=at_most)
+            report.paired_ratio(f"many_workers_floor_ms_{sync}", f"{sync}_floor", f"{sync}_release", "redis_ms")
 
 
-def _cost_of_a_worker(rig: Rig, command: Callable[[str], None]) -> dict[str, float]:
-    seconds = 3  # the shortest time in which each release makes all its calls evenly
-    command("beat")
-    cpu, commands = measure.on_cpu_seconds(rig.redis.pid), rig.redis_info("total_commands_processed")
-    for _ in range(seconds):
+def _run_cycle(command: Callable[[str], None]) -> None:
+    for _ in range(CYCLE_SECONDS):
         command("steady")
-    return {"redis_ms": 1000 * (measure.on_cpu_seconds(rig.redis.pid) - cpu) / (seconds * SIMULATED_WORKERS),
-            "commands": (rig.redis_info("total_commands_processed") - commands) / (seconds * SIMULATED_WORKERS)}
+
+
+def _cost_of_a_worker(rig: Rig, turn: Callable[[], None]) -> dict[str, float]:
+    cpu, commands = measure.on_cpu_seconds(rig.redis.pid), rig.redis_info("total_commands_processed")
+    turn()
+    worker_seconds = CYCLE_SECONDS * SIMULATED_WORKERS
+    return {"redis_ms": 1000 * (measure.on_cpu_seconds(rig.redis.pid) - cpu) / worker_seconds,
+            "commands": (rig.redis_info("total_commands_processed") - commands) / worker_seconds}
