@@ -64,7 +64,7 @@ class Disk:
             for victim in victims:
                 with contextlib.suppress(psutil.NoSuchProcess):
                     victim.kill()
-        eventually(lambda: not any(start_time_of(victim.pid) for victim in victims), what="all processes dead")
+        eventually(lambda: _assert_dead(victims), what="all processes dead")
         for disk in self, *others:
             disk._remount()
 
@@ -118,6 +118,17 @@ def _freeze(pids):
                 one.suspend()
         frozen |= found
     return frozen
+
+
+def _assert_dead(processes):
+    """Names each survivor and where it waits in the kernel. is_running() notices a pid that was used again."""
+    survivors = []
+    for one in processes:
+        with contextlib.suppress(psutil.NoSuchProcess, FileNotFoundError, ProcessLookupError):
+            if start_time_of(one.pid) and one.is_running():
+                survivors.append((one.pid, one.name(), one.status(), Path(f"/proc/{one.pid}/wchan").read_text()))
+    assert not survivors, survivors
+    return True
 
 
 class LocalOnDisk(Local):
