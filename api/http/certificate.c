@@ -164,6 +164,8 @@ void pem_files_poll(struct pem_files *f)
     if (f->has_changed || !had_changed)
         return; /* waits for a poll without a change: the second file may still be written */
     report_replaced(f);
+    if (f->watches[0].is_replaced)
+        return; /* reading the old certificate again would be logged as a renewal */
     if (read_certificate(f->paths, &renewed, &why)) {
         log_event(EVENT_CERTIFICATE_REFUSED, LOG_TEXT("reason", why.detail));
         return;

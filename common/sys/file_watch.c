@@ -14,7 +14,7 @@ bool file_watch_poll(struct file_watch *w, const char *path)
     struct stat now = {0};
     bool        exists = !stat(path, &now);
 
-    if ((exists && !S_ISREG(now.st_mode)) || is_same(&now, &w->seen))
+    if ((exists && !S_ISREG(now.st_mode) && !S_ISDIR(now.st_mode)) || is_same(&now, &w->seen))
         return false;
     /* A file that never had a name, as behind /dev/fd, was not replaced. */
     w->is_replaced = exists && !now.st_nlink && (w->seen.st_nlink || w->is_replaced);

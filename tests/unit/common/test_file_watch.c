@@ -44,6 +44,14 @@ static void a_file__is_replaced_only_if_it_was_seen_with_a_name(void **state)
     close(fd);
 }
 
+static void a_folder__is_a_change(void **state)
+{
+    struct file_watch watch = {0};
+
+    (void)state;
+    assert_true(file_watch_poll(&watch, "/"));
+}
+
 static void a_pipe__never_changes(void **state)
 {
     char              link[64];
@@ -63,6 +71,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_write_and_a_removal__are_reported_once_each),
         cmocka_unit_test(a_file__is_replaced_only_if_it_was_seen_with_a_name),
+        cmocka_unit_test(a_folder__is_a_change),
         cmocka_unit_test(a_pipe__never_changes),
     };
 
