@@ -110,11 +110,17 @@ void auth_free(struct auth *a)
 void auth_look(struct auth *a)
 {
     struct fault why;
+    bool         has_changed;
 
     if (!a)
         return;
     /* A file that has just changed may be half written, and a line that is cut after its hash is an admin key. */
-    if (file_watch_poll(&a->file, a->path) ? a->postponed++ < POSTPONED_MAX : !a->postponed)
+    has_changed = file_watch_poll(&a->file, a->path);
+    if (has_changed && a->postponed < POSTPONED_MAX) {
+        a->postponed++;
+        return;
+    }
+    if (!has_changed && !a->postponed)
         return;
     a->postponed = 0;
     if (read_keys(a, &why)) {

@@ -33,11 +33,15 @@ struct append {
     int64_t      sent_ms;
 };
 
-static size_t room_in(struct output_window *window)
+static size_t room_in(const struct output_window *window)
+{
+    return window->in_flight + SMALL_BYTES <= window->size ? window->size - window->in_flight : 0;
+}
+
+static void restart_if_idle(struct output_window *window)
 {
     if (!window->in_flight && window->size > WINDOW_START && mono_ms() - window->used_ms > IDLE_MS)
         window->size = WINDOW_START;
-    return window->in_flight + SMALL_BYTES <= window->size ? window->size - window->in_flight : 0;
 }
 
 static void adapt(struct output_window *window, const struct append *call, enum store_answer answer)
@@ -84,8 +88,8 @@ static void send_rest(struct slot *s)
 
 static void send_within_window(struct slot *s)
 {
+    restart_if_idle(&s->worker->output_window);
     send_new(s, room_in(&s->worker->output_window));
-    settle_if_sent(s);
 }
 
 static void take_answer(struct slot *s, enum store_answer answer, uint64_t end)
@@ -121,8 +125,10 @@ static void on_appended(void *ctx, const struct store_reply *reply)
     if (w->phase == PHASE_ENDED)
         return;
     settle_if_sent(s);
-    while (reply->answer == STORE_OK && room_in(&w->output_window) && (s = next_waiting(w)))
+    while (reply->answer == STORE_OK && room_in(&w->output_window) && (s = next_waiting(w))) {
         send_within_window(s);
+        settle_if_sent(s);
+    }
 }
 
 static void append(struct slot *s, uint64_t from, size_t len)
@@ -183,7 +189,7 @@ void output_end(struct slot *s)
     if (!s->output.child || s->output.has_ended)
         return;
     s->output.has_ended = true;
-    send_new(s, room_in(&s->worker->output_window));
+    send_within_window(s);
 }
 
 /* A connection that breaks takes the last append and the settle with it, so they are repeated in that order. Only once:
@@ -225,6 +231,8 @@ void output_settle_now(struct slot *s)
 
 void output_tick(struct slot *s, int64_t now_ms)
 {
-    if (s->output.child && !s->output.is_pending && now_ms >= s->output.due_ms)
+    if (s->output.child && !s->output.is_pending && now_ms >= s->output.due_ms) {
         send_within_window(s);
+        settle_if_sent(s);
+    }
 }
