@@ -41,6 +41,7 @@ def pack_in_python(paths, limits=(), collects=False):
     data = Data(split.Limits(*limits))
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
+        warnings.simplefilter("ignore", ResourceWarning)  # the collector may free a socket of an earlier test
         try:
             packed = program.archive(map(Path, paths), (), data, collects)
             for archive in data.archives:
