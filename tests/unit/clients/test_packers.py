@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Which files are sent with a program. One table of cases tests the packers of both the C and the Python client.
 test_ignore.py compares their .gitignore rules with git's."""
+import gc
 import io
 import os
 import subprocess
@@ -39,9 +40,9 @@ def pack_in_c(paths, limits=(), collects=False):
 
 def pack_in_python(paths, limits=(), collects=False):
     data = Data(split.Limits(*limits))
+    gc.collect()  # or a socket that an earlier test left open could add its ResourceWarning to the notice
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
-        warnings.simplefilter("ignore", ResourceWarning)  # the collector may free a socket of an earlier test
         try:
             packed = program.archive(map(Path, paths), (), data, collects)
             for archive in data.archives:
