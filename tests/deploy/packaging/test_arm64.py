@@ -21,6 +21,9 @@ pytestmark = [pytest.mark.part("systems"), pytest.mark.timeout(rootfs.BUILD_SECO
 
 TRIPLET = "aarch64-linux-gnu"
 QEMU = "qemu-aarch64"
+# Each has its own time limit: under qemu on a busy machine, all of them and the build take longer than one.
+C_TESTS = sorted(re.sub("^fuzz_", "replay_", source.stem) for pattern in ("unit/**/test_*.c", "fuzz/fuzz_*.c")
+                 for source in Path(REPOSITORY, "tests").glob(pattern))
 
 
 def output_of(*words, **options):
@@ -69,13 +72,21 @@ def build(sysroot):
     return folder
 
 
-def test_unit_tests_and_fuzz_corpora_pass(build):
-    """Runs the commands directly, because ctest's time limits are meant for native programs."""
+@pytest.fixture(scope="module")
+def commands(build):
+    """The command of each unit test and each replay of a fuzz corpus, by its name in ctest."""
     tests = json.loads(output_of("ctest", "--test-dir", build, "--show-only=json-v1"))["tests"]
-    commands = {test["name"]: test["command"] for test in tests if test["name"].startswith(("test_", "replay_"))}
-    assert {source.stem for source in Path(REPOSITORY, "tests/unit").glob("test_*.c")} < set(commands)
-    for command in commands.values():
-        output_of(*command, cwd=build)
+    return {test["name"]: test["command"] for test in tests if test["name"].startswith(("test_", "replay_"))}
+
+
+def test_the_cross_build_has_each_unit_test_and_fuzz_corpus(commands):
+    assert sorted(commands) == C_TESTS
+
+
+@pytest.mark.parametrize("name", C_TESTS)
+def test_a_unit_test_or_fuzz_corpus_passes(build, commands, name):
+    """Runs the command directly, because ctest's time limits are meant for native programs."""
+    output_of(*commands[name], cwd=build)
 
 
 # ---- seccomp
