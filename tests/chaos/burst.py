@@ -5,7 +5,7 @@ import threading
 import time
 from dataclasses import dataclass
 
-from check import LOST_SECONDS, STALL_SECONDS, Check
+from check import LOST_SECONDS, STALL_SECONDS, Check, scaled_stall
 from client import Client
 from harness import patience
 from program_faults import Busy, Unexpected
@@ -72,7 +72,8 @@ class Burst:
         return Client(self.testbed.urls, rng, self._should_give_up)
 
     def _should_give_up(self):
-        return time.monotonic() > self._waiting_since + (GIVE_UP_SECONDS + self._stall_seconds()) * patience()
+        seconds = scaled_stall(self._stall_seconds()) + GIVE_UP_SECONDS * patience()
+        return time.monotonic() > self._waiting_since + seconds
 
     def _user(self, name):
         return User(self._client(name), self.seed.rng(self.number, "user", name), self.ledger, self.testbed)

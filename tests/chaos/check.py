@@ -81,6 +81,11 @@ def was_in_queue(loss, job):
     return loss.queue in (job.kind, f"run-{job.pool}") and job.sent < loss.at
 
 
+def scaled_stall(seconds):
+    """How long nothing may change at the machine's present load."""
+    return seconds * min(patience(), PATIENCE_MAX)
+
+
 class Check:
     def __init__(self, testbed, ledger, rng, before, stall_seconds):
         """`before` is the store's counters before the burst, or None if they cannot be compared."""
@@ -130,7 +135,7 @@ class Check:
 
     def _is_stalled(self):
         """Whether nothing has changed for so long that nothing will."""
-        return time.monotonic() > self._changed + self._stall_seconds * min(patience(), PATIENCE_MAX)
+        return time.monotonic() > self._changed + scaled_stall(self._stall_seconds)
 
     def _request(self, method, path, **headers):
         """Makes a request with a fresh deadline, however long the check has taken so far."""

@@ -124,6 +124,7 @@ def test_a_minute_with_losses_of_data_finds_only_what_they_excuse(tmp_path):
 
 
 @pytest.mark.part("long")
+@pytest.mark.timeout(3600)  # it may have to build that release
 def test_two_minutes_beside_the_last_release_find_no_problem(tmp_path):
     ended = chaos(BUILD, tmp_path, "--minutes", "2", "--seed", FIXED_SEED, "--last-release")
     assert_no_problem(ended)
@@ -268,6 +269,7 @@ def planted(source, bug):
 
 
 @pytest.mark.part("long")
+@pytest.mark.timeout(3600)  # the first one compiles the gateway and the worker
 @pytest.mark.parametrize("name", BUGS)
 def test_a_planted_bug_is_found_by_the_problem_that_it_causes(name, copy, tmp_path):
     """A run ends with the first burst that has a problem, usually one of the first three."""
