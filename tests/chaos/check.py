@@ -258,7 +258,8 @@ class Check:
         known = sum(job.kind == "hash" for job in self.ledger.jobs.values())
         if not known <= accepted <= known + self.ledger.unanswered:
             detail = f"{accepted} accepted; the clients know {known}, {self.ledger.unanswered} submits had no answer"
-            self._add(Finding("hashes are miscounted", detail, self.testbed.store_lost_data()))
+            what = "too few hashes are counted" if accepted < known else "too many hashes are counted"
+            self._add(Finding(what, detail, self.testbed.store_lost_data()))
 
     def _audit(self):
         audit = self._request("GET", "/audit").json()

@@ -59,8 +59,8 @@ BUGS = {
         "link-half-open", "spin", LOST + r"\tspin \S+ attempt=0",  # a job never reaches a worker
         (("api/submit/commit.c", "s->is_confirmed = outcome == BROKER_CONFIRMED;",
           "s->is_confirmed = outcome != BROKER_RETURNED;"), NO_COPIES)),
-    "replica-not-awaited": Bug(
-        "host-dies", "hashes", r"gone\thash",
+    "replica-not-awaited": Bug(  # if the lost job's result had been pulled, only the count shows the loss
+        "host-dies", "hashes", r"(gone\thash|too few hashes are counted\t)",
         (("common/store/wait.c", "&& !c->store->config.is_relaxed;", "&& c->store->config.is_relaxed;"),)),
     "outbox-not-relayed": Bug(
         "none", "tiles,followed", r"messages stay in the outbox\t",
