@@ -49,6 +49,7 @@ class Api:
     def prepare(self, broker):
         """broker: fleet.servers.RabbitMQ, whose files are written. With our clocks, and with the plugin."""
         env = broker.node.env
+        env.pop("RABBITMQ_PLUGINS_DIR", None)  # the launcher's folder of plugins lacks this one
         with open(env["RABBITMQ_ENABLED_PLUGINS_FILE"], "w", encoding="utf-8") as file:
             file.write("[rabbitmq_management].\n")
         conf = os.path.join(env["HOME"], "clocks.conf")

@@ -59,11 +59,12 @@ def _submit(rig: Rig, count: int) -> None:
 
 def _copy_worker(rig: Rig) -> None:
     worker = json.loads(rig.call("GET", "/stats")[1])["workers"][0]
+    last_beat_ms = int(time.time() + 3600) * 1000  # in the future, since the copies send no heartbeats
     with redis.Redis.from_url(rig.redis_url) as store:
         for number in range(1, WORKERS):
             name = f"copy-{number}"
             store.set(f"worker:{name}", json.dumps(worker | {"id": name, "host": name}, separators=(",", ":")))
-            store.zadd("workers", {name: float("inf")})
+            store.zadd("workers", {name: last_beat_ms})
 
 
 def _open(rig: Rig, browser: Browser, view: str) -> float:
