@@ -18,7 +18,7 @@ from pool_loads import change_pool, pool_growing
 USERS = 10
 PULL_SECONDS = 0.2
 POOL_CHANGE_SECONDS = 4
-GIVE_UP_SECONDS = 45  # clients wait this much longer than the check does; longer on a busy machine
+GIVE_UP_SECONDS = 45  # clients wait for the time of a stall and this much more; longer on a busy machine
 SERVER_FAULTS = ("broker-", "queue-", "store-", "redis-", "host-", "power-")  # after these, messages may be missing
 
 

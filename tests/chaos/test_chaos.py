@@ -11,16 +11,17 @@ import subprocess
 import sys
 from dataclasses import dataclass
 from pathlib import Path
+from types import SimpleNamespace
 
 import bucket_server
 import network
 import pika
 import pytest
 from brokers import Brokers
-from check import EXCUSES
+from check import EXCUSES, Check
 from faults import choose_faults
 from harness import BUILD, REPOSITORY
-from ledger import Job
+from ledger import Job, Ledger
 from losses import Failover
 from plan import Seed, plan
 from power import CAN_CUT
@@ -107,6 +108,14 @@ def test_the_fixed_seed_plans_the_main_faults():
     assert first >= {"power-cut", "host-dies", "kept-process-killed", "joiner-drained", "joiner-cancelled",
                      "cache-cleaned"}
     assert "queue-deleted" not in first | second
+
+
+def test_a_job_that_the_gateway_does_not_know_is_gone(fleet):
+    """The planted bug that loses jobs may be found by their count alone."""
+    check = Check(SimpleNamespace(urls=[fleet.start_gateway().url]), Ledger(), random.Random(0), None, 10)
+    with contextlib.closing(check.client):
+        assert check._verdict(Job(fleet.submit_hash(b"x"), "hash"))[0] == "stuck: pending"
+        assert check._verdict(Job("00000000-0000-7000-8000-000000000000", "hash"))[0] == "gone"
 
 
 def test_two_minutes_with_a_fixed_seed_find_no_problem(tmp_path):

@@ -21,7 +21,7 @@ pytestmark = [pytest.mark.part("systems"), pytest.mark.timeout(rootfs.BUILD_SECO
 
 TRIPLET = "aarch64-linux-gnu"
 QEMU = "qemu-aarch64"
-# Each has its own time limit: under qemu on a busy machine, all of them and the build would exceed a shared one.
+# Each C test has its own time limit: under qemu on a busy machine, they and the build would exceed a shared one.
 C_TESTS = sorted(re.sub("^fuzz_", "replay_", source.stem) for pattern in ("unit/**/test_*.c", "fuzz/fuzz_*.c")
                  for source in Path(REPOSITORY, "tests").glob(pattern))
 
