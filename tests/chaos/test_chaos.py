@@ -24,7 +24,7 @@ from harness import BUILD, REPOSITORY
 from ledger import Job, Ledger
 from losses import Failover
 from plan import Seed, plan
-from power import CAN_CUT
+from power import CAN_CUT, cuts_power
 
 CHAOS = os.path.join(REPOSITORY, "tests", "chaos")
 FIXED_SEED = "13499"
@@ -116,6 +116,23 @@ def test_a_job_that_the_gateway_does_not_know_is_gone(fleet):
     with contextlib.closing(check.client):
         assert check._verdict(Job(fleet.submit_hash(b"x"), "hash"))[0] == "stuck: pending"
         assert check._verdict(Job("00000000-0000-7000-8000-000000000000", "hash"))[0] == "gone"
+
+
+@cuts_power
+def test_a_power_cut_ends_a_pid_namespace_whose_processes_chaos_has_adopted():
+    """Like the fork of a preloaded Python, the second sleep is in the namespace and its parent is not."""
+    ended = run(sys.executable, "-c", """if True:
+        import subprocess
+        from harness import eventually
+        from fleet.process import adopt_orphans, children_of
+        from power import Disk
+        adopt_orphans()
+        parent = subprocess.Popen(["unshare", "--pid", "sh", "-c", "sleep 600 & sleep 600 & wait"])
+        eventually(lambda: len(children_of(parent.pid)) == 2)
+        with Disk(16) as disk:
+            disk.cut(parent.pid)
+        print(parent.wait())""", PYTHONPATH=os.pathsep.join(sys.path))
+    assert ended.stdout == "-9\n"
 
 
 def test_two_minutes_with_a_fixed_seed_find_no_problem(tmp_path):

@@ -18,6 +18,7 @@ import psutil
 import pytest
 
 from harness import eventually, start_time_of
+from fleet.process import children_of
 from local import Local
 from users import IS_ROOT, after_mount
 
@@ -64,7 +65,12 @@ class Disk:
             for victim in victims:
                 with contextlib.suppress(psutil.NoSuchProcess):
                     victim.kill()
-        eventually(lambda: _assert_dead(victims), what="all processes dead")
+
+        def are_dead():
+            _reap_sandboxed()
+            return _assert_dead(victims)
+
+        eventually(are_dead, what="all processes dead")
         for disk in self, *others:
             disk._remount()
 
@@ -118,6 +124,14 @@ def _freeze(pids):
                 one.suspend()
         frozen |= found
     return frozen
+
+
+def _reap_sandboxed():
+    """Reaps the processes of sandboxes that this one has adopted. Until then, PID 1 of their namespace cannot end."""
+    for pid in children_of(os.getpid()):
+        with contextlib.suppress(FileNotFoundError, ChildProcessError):
+            if not os.path.samefile(f"/proc/{pid}/ns/pid", "/proc/self/ns/pid"):
+                os.waitpid(pid, os.WNOHANG)
 
 
 def _assert_dead(processes):
