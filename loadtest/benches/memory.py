@@ -11,6 +11,7 @@ import time
 
 import drive
 import measure
+import redis
 from benches import floor, sweep
 from rig import QUEUE_TYPES, Rig, wait_for
 
@@ -50,19 +51,21 @@ def _idle(report, rig, worker, queue_type):
 def _queued(report, rig, queue_type):
     """The gateway's memory may not depend on how many jobs wait. Bundled jobs would have smaller records."""
     rig.prevent_bundles()
-    used = []
+    used, copies = [], []
     for more, queued in ((FIRST_JOBS, FIRST_JOBS), (QUEUED_JOBS - FIRST_JOBS, QUEUED_JOBS)):
         _submit(rig, more)
-        used.append(rig.redis_info("used_memory"))
-        report.measured(f"gateway_{queued}_queued_{queue_type}", redis_bytes=used[-1],
-                        **measure.memory_mb(rig.gateway.pid))
+        gateway = measure.memory_mb(rig.gateway.pid)
+        used.append(_data_bytes(rig))
+        copies.append(_spare_copy_bytes(rig))
+        report.measured(f"gateway_{queued}_queued_{queue_type}", redis_bytes=used[-1], **gateway)
     idle_mb = report.median(f"gateway_idle_{queue_type}", "rss_mb")
     first_mb, last_mb = (report.median(f"gateway_{queued}_queued_{queue_type}", "rss_mb")
                          for queued in (FIRST_JOBS, QUEUED_JOBS))
     report.ratio(f"gateway_rss_mb_queued_{queue_type}", last_mb, first_mb, at_most=FLAT)
     report.fact(f"gateway_rss_mb_under_load_{queue_type}", last_mb, idle_mb)
-    report.bounded(f"redis_bytes_per_pending_job_{queue_type}", (used[1] - used[0]) / (QUEUED_JOBS - FIRST_JOBS),
-                   at_most=REDIS_BYTES)
+    job_bytes, copy_bytes = ((last - first) / (QUEUED_JOBS - FIRST_JOBS) for first, last in (used, copies))
+    report.fact(f"redis_bytes_per_pending_job_{queue_type}", job_bytes)
+    report.bounded(f"redis_bytes_per_pending_record_{queue_type}", job_bytes - copy_bytes, at_most=REDIS_BYTES)
 
 
 def _records(report):
@@ -102,9 +105,17 @@ def _run_bytes(report, rig, count):
 
 
 def _data_bytes(rig):
-    """Without the buffers of clients and of the append-only file, whose sizes Redis updates once a second."""
+    """Without the buffers of clients and of the append-only file, whose sizes Redis updates once a second.
+    Also without the batches of spare copies, which last some seconds even if their jobs have ended."""
+    with redis.Redis.from_url(rig.redis_url) as store:
+        wait_for(lambda: not store.exists("work:spares:fresh"), 120, "the split of the batches of spare copies")
     time.sleep(1.2)
     return rig.redis_info("used_memory") - rig.redis_info("mem_clients_normal") - rig.redis_info("mem_aof_buffer")
+
+
+def _spare_copy_bytes(rig):
+    with redis.Redis.from_url(rig.redis_url) as store:
+        return sum(store.memory_usage(key, samples=0) or 0 for key in ("work:spares", "work:spares:sizes"))
 
 
 def _submit(rig, jobs):
