@@ -28,8 +28,10 @@ def run(report: Report, options: Any) -> None:
             report.measured("alone", **_chains(rig, 1, digest))
             report.measured("together", **_chains(rig, CHAINS, digest))
             report.measured("bare", **drive.run("cost_chains", BARE_TURNS))
-    report.paired_ratio("iterations_per_second", "together", "alone", "per_second", at_least=SPEEDUP)
     one, wide, additions = (report.median("bare", f"{name}_ns") for name in ("one", "wide", "additions"))
+    has_avx512 = additions > 0  # cost_chains times the additions only on such a CPU
+    report.paired_ratio("iterations_per_second", "together", "alone", "per_second",
+                        at_least=SPEEDUP if has_avx512 else None)
     report.fact("bare_one_ns_to_wide", one, wide)
     report.fact("bare_one_ns_to_additions", one, additions)
     report.fact("together_ns_to_bare", 1e9 / report.median("together", "per_second"), wide)

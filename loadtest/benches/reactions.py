@@ -382,7 +382,7 @@ REACTIONS: tuple[tuple[Callable[[Rig], float], float], ...] = (
     (frozen_broker_given_up, 2 * HEARTBEAT_SECONDS),
     (submit_without_broker, 0),
     (stop_with_frozen_broker, 0.4),  # GOODBYE_MS in common/broker/conn.c
-    (read_with_frozen_redis, 3),  # SILENCE_MS in common/store/store.c
+    (read_with_frozen_redis, 3 + 15),  # SILENCE_MS in common/store/store.c, then MILLRACE_HOLD_SECONDS
     (reads_beside_late_replica, 0),
     (restart_by_run_up, 0),
     (spin_of_200_ms, 0.2),
