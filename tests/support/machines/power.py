@@ -129,7 +129,7 @@ def _freeze(pids):
 def _reap_sandboxed():
     """Reaps the processes of sandboxes that this one has adopted. Until then, PID 1 of their namespace cannot end."""
     for pid in children_of(os.getpid()):
-        with contextlib.suppress(FileNotFoundError, ChildProcessError):
+        with contextlib.suppress(FileNotFoundError, PermissionError, ChildProcessError):
             if not os.path.samefile(f"/proc/{pid}/ns/pid", "/proc/self/ns/pid"):
                 os.waitpid(pid, os.WNOHANG)
 
