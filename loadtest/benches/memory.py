@@ -18,7 +18,7 @@ from rig import QUEUE_TYPES, Rig, wait_for
 QUEUED_JOBS = 400_000
 FIRST_JOBS = 200_000
 LIMITS_MB = {"gateway": 10, "worker": 8, "executor": 16}
-REDIS_BYTES = 600
+REDIS_BYTES, REDIS_BYTES_WITH_COPY = 600, 1200
 RUNS, TINY_JOBS = 2000, 20_000
 FLAT = 1.1  # what is left to the allocator
 
@@ -64,7 +64,7 @@ def _queued(report, rig, queue_type):
     report.ratio(f"gateway_rss_mb_queued_{queue_type}", last_mb, first_mb, at_most=FLAT)
     report.fact(f"gateway_rss_mb_under_load_{queue_type}", last_mb, idle_mb)
     job_bytes, copy_bytes = ((last - first) / (QUEUED_JOBS - FIRST_JOBS) for first, last in (used, copies))
-    report.fact(f"redis_bytes_per_pending_job_{queue_type}", job_bytes)
+    report.bounded(f"redis_bytes_per_pending_job_{queue_type}", job_bytes, at_most=REDIS_BYTES_WITH_COPY)
     report.bounded(f"redis_bytes_per_pending_record_{queue_type}", job_bytes - copy_bytes, at_most=REDIS_BYTES)
 
 

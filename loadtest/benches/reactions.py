@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
 SLACK_SECONDS = 1.0  # a reaction may take this much longer than configured
 LONG_SECONDS = 30  # reactions that are configured to take longer are measured once, and not with --quick
-CONFIRM_SECONDS, HEARTBEAT_SECONDS = 1, 2
+CONFIRM_SECONDS, HEARTBEAT_SECONDS, HOLD_SECONDS = 1, 2, 2
 COMMANDS = {"steps": {"argv": ["/bin/sh", "-c", "echo one; read word < {fifo}; echo two; exec sleep 600"],
                       "input": "none", "parameters": {"fifo": {"pattern": ".*"}}}}
 
@@ -58,7 +58,7 @@ def fresh_programs(rig: Rig) -> Iterator[None]:
     """A gateway and a worker that no earlier fault has touched."""
     commands = os.path.join(rig.path, "commands.json")
     rig.start_gateway(confirm_deadline_ms=CONFIRM_SECONDS * 1000, heartbeat_seconds=HEARTBEAT_SECONDS,
-                      commands_file=commands)
+                      hold_seconds=HOLD_SECONDS, commands_file=commands)
     wait_for(lambda: accepts_by(rig) == "broker", 60, "a gateway that publishes")
     worker = rig.start_worker(1, kinds="spin,matrix,command", commands_file=commands, grace_seconds=0)
     try:
@@ -382,7 +382,7 @@ REACTIONS: tuple[tuple[Callable[[Rig], float], float], ...] = (
     (frozen_broker_given_up, 2 * HEARTBEAT_SECONDS),
     (submit_without_broker, 0),
     (stop_with_frozen_broker, 0.4),  # GOODBYE_MS in common/broker/conn.c
-    (read_with_frozen_redis, 3 + 15),  # SILENCE_MS in common/store/store.c, then MILLRACE_HOLD_SECONDS
+    (read_with_frozen_redis, 3 + HOLD_SECONDS),  # SILENCE_MS in common/store/store.c
     (reads_beside_late_replica, 0),
     (restart_by_run_up, 0),
     (spin_of_200_ms, 0.2),
