@@ -10,6 +10,6 @@ from .named_ends import MapIncomplete
 from .named_results import CallResult
 from .pool import Pool
 
-__version__ = "0.5.0"
+__version__ = "0.6.0"
 __all__ = ["CallResult", "Client", "Executor", "GatewayAway", "Group", "Job", "JobCancelled", "JobFailed",
            "MapIncomplete", "MillraceError", "NamedMap", "Pool", "Refused", "ResultInBucket", "WrongPython"]
