@@ -102,3 +102,16 @@ def test_a_job_that_meets_an_error_on_every_disk_ends(store, error, runs):
         name = next(one for one in "abcde" if ask(store, one) == [CONTINUE])
         advice = ask(store, name, disk_error=IO_ERROR | {"claimed": run, "is_of_program": True} | error)
         assert (advice == [CONTINUE]) == (run == runs)
+
+
+def test_why_a_job_was_passed_on_applies_to_all_jobs_of_its_listed_command(store):
+    """The command's parameters are named like those of the kind run."""
+    for name in "job", "next":
+        add_job(store, name, "command")
+        params = {"command": "blast", "build": name, "packages": name, "program": name}
+        store.r.hset(f"job:{name}", "params0", json.dumps(params))
+    question = {"offer": offer({}) | {"kinds": {"command": True}}, "learned": {"is_certain": True}, "slots": 4,
+                "unfit_ms": DAY, "disks": SOUND}
+    sentence = store.call("unfit", "job", '{"command":"blast"}', "w", "w", json.dumps(question))[3]
+    assert "blast" in sentence
+    assert json.loads(store.call("why", "next")[2])["unfit"] == sentence

@@ -105,10 +105,21 @@ def test_kind_and_retain__decide_the_time(store, monkeypatch, kind, retain, days
     assert days_left(store, f"job:{job.id}", f"set:{group}") == {days}
 
 
-def test_build_of_packages__has_the_regular_time(store):
-    job = make_pending(store)
-    store.r.hset(f"job:{job.id}", "params0", '{"env":"python3","build":"requirements"}')
-    assert days_left(store, f"job:{complete(store, job).id}") == {1}
+@pytest.mark.parametrize("has_failed", [False, True])
+@pytest.mark.parametrize("kind, params, days", [
+    ("run", {"env": "python3", "build": "requirements"}, 1),
+    ("run", {"env": "e" * 64, "build": "requirements", "attempts": 3, "timeout_seconds": 86400}, 1),
+    ("run", {"env": "sh", "arg": ["build", '{"build":"lock"}']}, 30),
+    ("command", {"command": "align", "build": "hg38"}, 30)])
+def test_only_a_build_of_packages__has_the_regular_time(store, monkeypatch, kind, params, days, has_failed):
+    monkeypatch.setattr(store_scripts, "KIND", kind)
+    job, text = make_pending(store), json.dumps(params, separators=",:")
+    store.r.hset(f"job:{job.id}", mapping={f"params{at // 64}": text[at:at + 64] for at in range(0, len(text), 64)})
+    if has_failed:
+        store.fail(store.leased(job), why="permanent")
+    else:
+        complete(store, job)
+    assert days_left(store, f"job:{job.id}") == {days}
 
 
 @pytest.mark.parametrize("mark", [(), (1 << 20,)])

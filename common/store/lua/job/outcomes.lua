@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: find
+-- uses: find own_params
 -- outcomes(epoch, chunk, filter, score, id, kind): one step of reading where the ended jobs of a kind ran, and whether
 -- they failed. Returns ok, 1 if there may be more (else 0), the next score and id, and a line for each job, newest
 -- first, as api/jobs/host_counts.h describes it. A kind without any failure has no lines.
@@ -14,18 +14,10 @@ end
 
 -- Jobs are comparable if they run the same code and fit the same workers. The arguments of a group's jobs may differ in
 -- any way, those of other jobs only in numbers (`history`).
-local function program_of(key)
-    local r = call('HMGET', key, 'group', 'history', 'cores', 'memory', 'params0', 'params1', 'params2', 'params3',
-                   'params4', 'params5', 'params6', 'params7', 'params8', 'params9')
-    local parts, params = {kind, r[1] or r[2] or '', r[3] or '', r[4] or ''}, ''
-    for i = 5, #r do
-        params = params .. (r[i] or '')
-    end
-    for _, name in ipairs({'"program":', '"command":', '"env":', '"packages":'}) do
-        local _, to = string.find(params, name, 1, true)
-        parts[#parts + 1] = to and string.match(params, '^[^,}]*', to + 1) or ''
-    end
-    return redis.sha1hex(table.concat(parts, ' '))
+local function program_of(id)
+    local r, own = call('HMGET', 'job:' .. id, 'group', 'history', 'cores', 'memory'), own_params(id)
+    return redis.sha1hex(table.concat({kind, r[1] or r[2] or '', r[3] or '', r[4] or '', own.program or '',
+                                       own.command or '', own.env or '', own.packages or ''}, ' '))
 end
 
 -- Returns nil for a job whose end says nothing about a host.
@@ -33,7 +25,7 @@ local function line_of(id)
     local r = call('HMGET', 'job:' .. id, 'state', 'owner', 'raised', 'code', 'replaced-by', 'total')
     local host = r[2] and string.match(r[2], '^(%C+)%-%d+%-%d+%-%d+$') -- then pid, start and slot
     if host and r[1] ~= 'cancelled' and r[4] ~= 'expired' and not r[5] and not r[6] then
-        return table.concat({program_of('job:' .. id), id, (r[1] == 'failed' or r[3]) and '1' or '0', r[3] or '0',
+        return table.concat({program_of(id), id, (r[1] == 'failed' or r[3]) and '1' or '0', r[3] or '0',
                              host .. '\n'}, ' ')
     end
 end

@@ -1,4 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: own_params
 -- unfetched.lua - decides which jobs and groups are kept beyond their regular time, because nobody has fetched their
 -- results (docs/reference/retention.md). needs.lua sets the TTLs, in the script that ends the job: the fleet may be
 -- down when the regular time comes. From then on they are surplus, which surplus.lua deletes when space is short.
@@ -27,8 +28,7 @@ unfetched = function()
 
     -- The result of a build is large, and its client stores a copy as packages.
     local function is_build(id)
-        local r = call('HMGET', 'job:' .. id, 'params0', 'params1')
-        return string.find((r[1] or '') .. (r[2] or ''), '"build":', 1, true)
+        return own_params(id).build
     end
 
     -- Returns the extended expiry of an ended job or nil, and whether it is the first such member of its group.

@@ -1,4 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: own_params
 -- Returns what a job of a program wants of its worker, from its record. params: its JSON, if the caller has the message.
 --   entry, is_build, has_modules, sender, abi, cores, memory, attempts   from the request
 --   in_place     for a job in place: its group or else its id, which stands for its folder
@@ -8,27 +9,21 @@
 --   is_queued    its message should be in a work queue
 local function wants(id, params)
     local r = call('HMGET', 'job:' .. id, 'state', 'kind', 'sender', 'abi', 'cores', 'memory', 'unfit', 'waits', 'placed',
-                   'params0', 'params1', 'params2', 'params3', 'params4', 'params5', 'params6', 'params7', 'params8',
-                   'params9', 'group', 'max')
-    local shown = '' -- may be cut short, so it is searched, not decoded
-    for i = 10, 19 do
-        shown = shown .. (r[i] or '')
-    end
-    local function param(name, text)
-        return string.match(text or params or shown, '"' .. name .. '": ?"([^"]*)"')
-    end
+                   'group', 'max')
+    local recorded = own_params(id) -- `like` must be the same for callers without the message
+    local own = params and own_params(id, params) or recorded
     local is_run, queue = r[2] == 'run', queue_of(r[2], r[9])
-    local name = param(is_run and 'env' or 'command')
-    local in_place = is_run and name == 'in place' and (r[20] or id)
-    local like = table.concat({name or '', in_place or param('program', shown) or '', param('packages', shown) or '',
-                               param('build', shown) or '', queue or '', r[3] or '', r[4] or '', r[5] or '', r[6] or ''}, ' ')
+    local name = own[is_run and 'env' or 'command']
+    local in_place = is_run and name == 'in place' and (r[10] or id)
+    local like = table.concat({name or '', in_place or recorded.program or '', recorded.packages or '',
+                               recorded.build or '', queue or '', r[3] or '', r[4] or '', r[5] or '', r[6] or ''}, ' ')
     return {
         state = r[1], kind = r[2], queue = queue, sender = r[3], abi = r[4], cores = r[5] or nil, memory = r[6],
         entry = name and (is_run and 'environment ' or 'command ') .. name,
         in_place = in_place,
-        attempts = tonumber(r[21]),
-        is_build = is_run and param('build'),
-        has_modules = is_run and not param('build') and not param('packages'),
+        attempts = tonumber(r[11]),
+        is_build = is_run and own.build,
+        has_modules = is_run and not own.build and not own.packages,
         learned = r[7] and cjson.decode(r[7]) or nil,
         like = 'work:unfit:' .. redis.sha1hex(like),
         is_queued = r[1] == 'pending' and not r[8],
