@@ -114,11 +114,12 @@ def test_a_host_is_found_among_thousands_and_only_by_comparable_jobs(fleet):
 def test_jobs_of_a_listed_command_are_comparable_whatever_it_calls_its_parameters(fleet):
     with fleet.servers.store().pipeline() as pipe:
         for n in range(50):
-            job, (host, state, base) = uuid.uuid4(), ("broken", "failed", 2e13) if n < 5 else ("sound", "completed", 1e13)
+            job = str(uuid.uuid4())
+            host, state, base = ("broken", "failed", 2e13) if n < 5 else ("sound", "completed", 1e13)
             params = f'{{"command":"blast","env":"e{n}","packages":"p{n}","program":"blast{n}"}}'
             pipe.hset(f"job:{job}", mapping={"state": state, "kind": "command", "owner": f"{host}-1-2-0",
                                              "params0": params})
-            pipe.zadd("jobs", {str(job): 1000 + n}).zadd("listed:command", {str(job): base + 1000 + n})
+            pipe.zadd("jobs", {job: 1000 + n}).zadd("listed:command", {job: base + 1000 + n})
             pipe.hincrby("count", f"{state}:command").hincrby("count", "accepted:command")
         pipe.execute()
     assert [(host["host"], host["failed"]) for host in failing_hosts(fleet, kind="command")["hosts"]] == [("broken", 5)]
