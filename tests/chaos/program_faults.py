@@ -174,8 +174,7 @@ def kept_processes(testbed):
 
 @contextlib.contextmanager
 def cache_cleaned(testbed, rng):
-    """Removes a third of the files that this run's workers have cached. It excuses nothing. Release 0.4.0 checks no
-    entry, so its entries, whose names lack the suffix of the boot, are left alone."""
+    """Removes a third of the files that this run's workers have cached. It excuses nothing."""
     for entry in glob.glob(f"{testbed.scratch}/millrace-*-{os.geteuid()}/?*.*"):
         for folder, _, names in os.walk(entry):
             for name in names:

@@ -232,7 +232,7 @@ class TestNewInstallation:
             wait_for_pods(0)
 
 
-def check_upgrade(fleet, restarts_redis):
+def check_upgrade(fleet):
     def program_versions():
         return {fleet.kubectl("exec", pod, "--", program, "--version").stdout
                 for component, program in (("gateway", "millrace-api"), ("hash", "millrace-worker"))
@@ -242,7 +242,7 @@ def check_upgrade(fleet, restarts_redis):
     with keeping_results(fleet.client), under_load(fleet.client):
         fleet.roll_out(ONE_REDIS)
     assert not program_versions() & before
-    assert (fleet.get("pod", "millrace-redis-0")["metadata"]["uid"] != redis) == restarts_redis
+    assert fleet.get("pod", "millrace-redis-0")["metadata"]["uid"] == redis
 
 
 class TestLastRelease:
@@ -251,8 +251,8 @@ class TestLastRelease:
         with installed(server, "last", ONE_REDIS, last_tree / "deploy/helm/millrace") as fleet:
             yield fleet
 
-    def test_an_upgrade_under_load_replaces_the_programs_and_redis(self, fleet):
-        check_upgrade(fleet, restarts_redis=True)
+    def test_an_upgrade_under_load_replaces_the_programs_and_not_redis(self, fleet):
+        check_upgrade(fleet)
 
 
 class TestOlderInstallation:
@@ -268,7 +268,7 @@ class TestOlderInstallation:
             fleet.roll_out(THREE_REDIS)
 
     def test_an_upgrade_under_load_replaces_the_programs_and_not_redis(self, fleet):
-        check_upgrade(fleet, restarts_redis=False)
+        check_upgrade(fleet)
 
     def test_one_redis_becomes_three_under_load(self, fleet):
         fleet.roll_out(ONE_REDIS)

@@ -29,8 +29,10 @@ KEYS = {
     "root": "root:{}:admin", "plain": "plain:{}", "piped": "piped:{}  -", "summed": "{}  summed",
     "ann": "ann:{}:submit:weight=3:rate=10000/s:bytes=1M", "bob": "bob:{}:submit:expires=9999-12-30",
     "carl": "carl:{}:submit:slots=1:waiting=2", "dora": "dora:{}:submit", "reader": "reader:{}:read",
-    "host": "host:{}:worker", "expired": "expired:{}:admin:expires=2020-01-01", "erik": "erik:{}:submit:pools=default"}
-ENVIRONMENTS = {"sh": {"interpreter": "/bin/sh"}, "python3": {"interpreter": "/usr/bin/python3"}}
+    "host": "host:{}:worker", "expired": "expired:{}:admin:expires=2020-01-01", "erik": "erik:{}:submit:pools=default",
+    "fay": "fay:{}:submit:environments=private:commands=none"}
+ENVIRONMENTS = {"sh": {"interpreter": "/bin/sh"}, "python3": {"interpreter": "/usr/bin/python3"},
+                "private": {"interpreter": "/bin/sh", "keys": ["root"]}}
 # The first run of this script saves a checkpoint and waits to be killed. Only a run that resumes has a result.
 RESUMING = ('cd "$MILLRACE_STATE"; if [ -e half ]; then cat half -; else '
             'echo first half > new; mv new half; exec sleep 3600; fi')
@@ -171,6 +173,7 @@ class Features:
             self._add_question(name, "/dead/019b0000-0000-7000-8000-000000000000/replay", "POST")
         for path in ("/jobs?sender=ann", "/jobs?label=small", "/jobs/counts?sender=carl", "/groups"):
             self._add_question("reader", path)
+        self._add_question("fay", "/jobs/command?command=upper", "POST")
 
     def _schedule(self, name: str, cron: str, **more: str) -> Dict[str, Any]:
         job = {"kind": "hash", "params": {"iterations": 4, "label": stored.SCHEDULED}, "input": name}

@@ -9,7 +9,8 @@ so an older version cannot be recorded again.
 
 For each unfinished job, this version completes an identical one. Later versions must compute the same result.
 features.py has the steps for keys, bundles, lanes, delayed jobs, schedules, programs and checkpoints. user_steps.py has
-those for sweeps, Python, buckets, pools, data and collected files; they need `garage` in PATH, and network namespaces.
+those for sweeps, Python, buckets, pools, data, collected files, spare copies and unfetched results; they need `garage`
+in PATH, and network namespaces.
 """
 
 import contextlib
@@ -292,7 +293,8 @@ def record_scenarios(recorder: Recorder, sources: str) -> None:
     with contextlib.closing(Garage()) as s3:
         record_bucket = functools.partial(user_steps.record_bucket, s3=s3)
         for step in (user_steps.record_sweep, user_steps.record_python, record_bucket, user_steps.record_data,
-                     user_steps.record_files, user_steps.record_pools):
+                     user_steps.record_files, user_steps.record_spares, user_steps.record_unfetched,
+                     user_steps.record_pools):
             recorder.kill_all()
             recorder.servers.clear()
             recorder.fleet = recorder.new_fleet(tempfile.mkdtemp(dir=recorder.folder))

@@ -3,6 +3,7 @@
 
 import hashlib
 import os
+from pathlib import Path
 
 import pytest
 
@@ -13,6 +14,8 @@ import user_steps
 import stored
 import versions
 from harness import REPOSITORY, eventually
+from lost_jobs import hurry
+from queue_tools import audit, purge
 
 RERUN = """
 import os, millrace
@@ -171,3 +174,56 @@ def test_the_files_of_a_named_map_replace_what_either_client_had_collected_but_n
     assert user.python("-c", ATTACH) == "6 6 6 6"
     written = dict.fromkeys(["python-3.run-1", "python-2", "c-2", "new"], "second")
     assert collected.texts(user.folder) == before | written
+
+
+@since(5)
+@pytest.mark.parametrize("are_lost", [True, pytest.param(False, marks=pytest.mark.not_core)], ids=["lost", "kept"])
+def test_jobs_run_from_their_spare_copies_and_leave_none_behind(user, version, are_lost):
+    fleet, inputs = user.fleet, read(version, "spares", "about.json")["inputs"]
+    load(fleet, version, "spares")
+    if are_lost:
+        purge(fleet.servers, "hash")
+    stored.start_gateways(fleet, version.folder)
+    assert_same_answers(fleet, version, "spares")
+    assert audit(fleet)["without_copy"] == 0
+    if are_lost:
+        hurry(fleet, lambda: {line["job_id"] for line in fleet.events("message-lost")} == set(inputs))
+    fleet.start_worker(MILLRACE_KINDS="hash", MILLRACE_INLINE_MAX=user_steps.INLINE_MAX_OF_SPARES)
+    for job, text in inputs.items():
+        assert fleet.wait_end(job)["state"] == "completed"
+        assert fleet.result(job).json()["value"] == hashlib.sha512(text.encode()).hexdigest()
+    eventually(lambda: not fleet.servers.store().keys("work:spares*") and not list(Path(fleet.blob_dir).glob("??/*")),
+               30, every=0.3)
+    fleet.assert_adds_up()
+
+
+@since(5)
+def test_unfetched_results_keep_their_time_and_failed_runs_can_be_retried(user, version):
+    fleet, about = user.fleet, read(version, "unfetched", "about.json")
+    load(fleet, version, "unfetched")
+    stored.start_gateways(fleet, version.folder, **user_steps.UNFETCHED)
+    assert_same_answers(fleet, version, "unfetched")
+    fleet.start_worker(MILLRACE_KINDS="run")
+    rows = [f"{value} {row + 1}" for value, count in user_steps.ROWS.items() for row in range(count)]
+    for name, single in about["singles"].items():
+        user.millrace("retry", name, "--set", "BAD=none")
+        assert user.millrace("results", name, "--wait").splitlines() == rows
+        assert fleet.result(single).text == name.upper()
+    completed = stored.listed(fleet, "&state=completed")["jobs"]
+    assert [round(fleet.servers.store().ttl(f"job:{job['id']}") / 86400) for job in completed] == [30] * 8
+    fleet.assert_adds_up()
+
+
+@since(5)
+def test_only_what_is_past_its_regular_time_is_deleted_for_space(user, version):
+    """The limit is for the inputs of failed jobs."""
+    def failed(name):
+        return stored.listed(fleet, f"&group={name}&state=failed")["jobs"]
+
+    fleet = user.fleet
+    load(fleet, version, "unfetched")
+    stored.start_gateways(fleet, version.folder, **user_steps.UNFETCHED, MILLRACE_KEPT_MAX=1)
+    eventually(lambda: fleet.call("GET", "/groups/old").json().get("evicted") == 1, 60, every=0.3)
+    assert (len(failed("old")), len(failed("new"))) == (0, 1)
+    assert len(stored.listed(fleet, "&state=completed")["jobs"]) == 6
+    assert audit(fleet)["ok"]

@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A shared fleet of a released version is upgraded, and keeps its folder, its token and its joined machines.
+"""A shared fleet of a released version is upgraded, and keeps its folder, token, invitations and joined machines.
 
-The folder has keys, so it is not recorded: the version's own `up --share` makes it here.
+The folder and an invitation have keys, and a job in place belongs to its machine. So they are not recorded: the
+version's own programs make them here.
 """
 
 import json
@@ -11,8 +12,9 @@ import psutil
 import pytest
 
 import versions
+from cli import REFUSED
 from harness import eventually
-from lab import CHECKOUT, open_lab
+from lab import CHECKOUT, HOME, open_lab
 
 DATA = ".millrace/fleet"
 UP = "millrace up --workers 0 --detach --pools default,spare"
@@ -21,20 +23,26 @@ SWEEP = "millrace sweep --with table --with count.sh --collect out {} -- sh coun
 SMALL_PROGRAMS = {"MILLRACE_PROGRAM_MAX": "8192"}  # so that the table is sent as data
 
 
-@pytest.fixture(params=[one for one in versions.versions() if one.is_since(4)], ids=lambda one: f"v{one.name}")
-def lab(request, tmp_path):
-    with open_lab(["desk", "node"], tmp_path, opt={"old": os.path.dirname(versions.programs(request.param))}) as lab:
+def since(number):
+    return pytest.mark.parametrize("version", [one for one in versions.versions() if one.is_since(number)],
+                                   ids=lambda one: f"v{one.name}")
+
+
+@pytest.fixture
+def lab(version, tmp_path):
+    with open_lab(["desk", "node"], tmp_path, opt={"old": os.path.dirname(versions.programs(version))}) as lab:
         yield lab
 
 
 def old(line):
     """The same line for the released programs. They are built outside their sources, and find no launcher."""
-    is_launcher = line.split()[1] in ("up", "join")
+    is_launcher = line.split()[1] in ("up", "join", "invite")
     program = "python3 -X millrace=/opt/old/bin /opt/old/source/tools/fleet"
     return line.replace("millrace", program if is_launcher else "/opt/old/bin/millrace", 1)
 
 
 @pytest.mark.part("packages")
+@since(4)
 def test_folder_and_token_outlast_an_upgrade_and_a_rollback(lab):
     desk, node = lab.machines
     desk.sh(old(f"{UP} --share={desk.address}"), **SMALL_PROGRAMS)
@@ -75,6 +83,7 @@ def test_folder_and_token_outlast_an_upgrade_and_a_rollback(lab):
 
 
 @pytest.mark.part("packages")
+@since(4)
 def test_released_workers_run_the_job_of_a_colleague_only_in_a_sandbox(lab):
     """Both join before the upgrade, since `join` of 0.4.0 refuses a newer fleet. The one with a sandbox is paused."""
     desk, node = lab.machines
@@ -95,3 +104,31 @@ def test_released_workers_run_the_job_of_a_colleague_only_in_a_sandbox(lab):
     assert desk.sh(f"millrace run -- {peek}") == "0\n"
     with_sandbox.resume()
     assert desk.sh("millrace results peek --wait", **ann) == "1\n"
+
+
+@pytest.mark.part("packages")
+@since(5)
+def test_an_invitation_and_a_waiting_job_in_place_outlast_an_upgrade(lab):
+    desk, node = lab.machines
+    ann = {"MILLRACE_API_KEY": "@ann.invitation"}
+    desk.sh(old(f"millrace up --workers 0 --detach --in-place --share={desk.address}"))
+    desk.sh(old("millrace invite ann"))
+    node.write("ann.invitation", (desk.home / "ann.invitation").read_text())
+    node.sh(old("millrace sweep --name hers --detach -- echo {1} ::: invited"), **ann)
+    desk.write("job.sbatch", 'echo "$SLURM_ARRAY_TASK_ID $UNIT" > "$SLURM_ARRAY_TASK_ID.txt"; pwd\n')
+    desk.sh("mkdir study && cd study && umask 027 && " +
+            old("millrace sweep --in-place --name mine --detach --array 1-2 -- bash ../job.sbatch"), UNIT="kg")
+    private_files = desk.home / ".local/state/millrace/in-place"
+    assert list(private_files.glob("*/voucher")) and not list(desk.home.glob("study/*"))
+
+    desk.sh(f"millrace down && millrace up --workers 1 --detach --in-place --share={desk.address}")
+    assert desk.sh("millrace results mine --wait") == f"{HOME}/study\n" * 2
+    assert desk.sh("cat study/*; stat -c %a study/1.txt") == "1 kg\n2 kg\n640\n"
+    assert not list(private_files.glob("*/voucher"))
+
+    assert node.sh("millrace results hers --wait", **ann) == "invited\n"
+    assert node.sh(old("millrace run -- echo again"), **ann) == "again\n"
+    assert node.try_sh("millrace run --in-place -- true", **ann).returncode == REFUSED
+    desk.sh("millrace invite ann --revoke")
+    eventually(lambda: "401" in node.try_sh("millrace ls", **ann).stderr, 60, every=0.5)
+    desk.sh("millrace audit")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Steps of record.py for what versions 3 and 4 added. Each scenario is a recording of its own, in a folder of the
+"""Steps of record.py for what versions 3 to 5 added. Each scenario is a recording of its own, in a folder of the
 version's, so that a machine without an S3 server or with another Python can load the others. test_scenarios.py
 continues them.
 
@@ -9,6 +9,8 @@ continues them.
     pools    since 4: jobs that have grown, and jobs that wait in the queues of pools
     data     since 4: a completed and a pending sweep with large data
     files    since 4: files that each client has collected, their ledger, and newer ones that wait in the fleet
+    spares   since 5: pending jobs with spare copies in Redis and in blobs
+    unfetched  since 5: results and failed runs that wait for their owner, before and after their regular time
 
 All jobs are dora's. In about.json, `jobs` lists them, and `abi` names the Python that made the pickles and packages.
 """
@@ -66,6 +68,10 @@ with millrace.Executor(env="python3", collect="out") as fleet:
 with millrace.Executor(env="python3", collect="out") as fleet:
     fleet.map(write, ["python-3", "python-2", "c-2", "new"], ["second"] * 4, name="calls", detach=True, retain="7d")
 """
+INLINE_MAX_OF_SPARES = 32768  # a message must have over 16 KiB for its copy to be a blob
+UNFETCHED = {"MILLRACE_UNFETCHED_SECONDS": 30 * 86400}
+REPORT = 'echo "began $1" >&2; [ "$1" != "$BAD" ] && seq -f "$1 %g" "$2"\n'
+ROWS = {"small": 2, "large": 200, "bad": 3}  # of each run's result; the large one is a blob
 
 
 class User:
@@ -251,3 +257,43 @@ def record_files(user: User, draft: str) -> None:
             _drop_program(fleet, job["params"]["program"])
     assert list(collected.texts(user.folder).values()) == ["first"] * 6
     _save(fleet, os.path.join(draft, "files"), abi=ABI, collected=collected.dump(user.folder))
+
+
+def record_spares(user: User, draft: str) -> None:
+    """The tiny jobs of the last request still share one entry. `inputs` has the input of each job."""
+    fleet, inputs = user.fleet, {}
+    stored.start_gateways(fleet, draft, MILLRACE_INLINE_MAX=INLINE_MAX_OF_SPARES)
+    for text in "", "in Redis\n", "in a blob\n" * 1700:
+        inputs[stored.call_as(fleet, "dora", "POST", "/jobs/hash?iterations=1", data=text).json()["id"]] = text
+    tiny = {"kind": "hash", "params": {"iterations": 1}, "input": "{index}", "array": "0-9"}
+    answers = stored.call_as(fleet, "dora", "POST", "/jobs", data=json.dumps(tiny)).text.splitlines()
+    inputs |= {json.loads(answer)["id"]: str(number) for number, answer in enumerate(answers)}
+    _save(fleet, os.path.join(draft, "spares"), inputs=inputs)
+    rows = {row["key"]: row["value"] for row in recording.read_json(os.path.join(draft, "spares", "store.json"))}
+    assert {"redis", "disk"} <= rows["work:spares:sums"].keys()
+    assert "work:spares:batches" in rows, "the shared entry was split before it was recorded: record again"
+
+
+def record_unfetched(user: User, draft: str) -> None:
+    """The sweep and the single job `old` are past their regular time, and those called `new` are not. Each sweep has a
+    result in Redis, one in a blob, and a failed run."""
+    def leave_results(name: str, **settings: Any) -> None:
+        stored.start_gateways(fleet, draft, **UNFETCHED, **settings)
+        worker = fleet.start_worker(**settings)
+        user.millrace("sweep", "--name", name, "--detach", "--env", "sh", "--with", "report.sh", "--set", "BAD=bad",
+                      "--", "sh", "report.sh", ":::", *ROWS, ":::+", *map(str, ROWS.values()))
+        singles[name] = stored.call_as(fleet, "dora", "POST", "/jobs/command?command=upper", data=name).json()["id"]
+        assert fleet.call("GET", f"/groups/{name}?wait=50").json()["jobs"]["failed"] == 1
+        assert "kept_until" in fleet.wait_end(singles[name])
+        worker.stop()
+
+    fleet, store = user.fleet, user.fleet.servers.store()
+    singles: Dict[str, str] = {}
+    (user.folder / "report.sh").write_text(REPORT)
+    leave_results("old", MILLRACE_RETENTION_SECONDS=120)  # the least
+    eventually(lambda: store.hlen("work:surplus") == len(ROWS) + 2, 300, every=1, what="the end of the regular time")
+    while fleet.gateways:
+        fleet.gateways.pop().stop()
+    leave_results("new")
+    _save(fleet, os.path.join(draft, "unfetched"), singles=singles,
+          questions=[["dora", "GET", f"/jobs/{job['id']}/output"] for job in stored.listed(fleet)["jobs"]])

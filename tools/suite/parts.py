@@ -46,6 +46,8 @@ CI = ("deploy/packaging/test_package.py", "deploy/packaging/test_python_package.
       "deploy/kubernetes/test_scaling.py", "deploy/chart/test_helm.py", "deploy/chart/test_helm_drift.py",
       f"compat/test_upgrade.py::test_upgrade_and_rollback_under_load_lose_no_job[v{LAST_VERSION}]",
       f"compat/test_shared_versions.py::test_folder_and_token_outlast_an_upgrade_and_a_rollback[v{LAST_VERSION}]",
+      "compat/test_shared_versions.py::test_an_invitation_and_a_waiting_job_in_place_outlast_an_upgrade"
+      f"[v{LAST_VERSION}]",
       "docs", "behave/page",
       "behave/api/objects/test_objects.py::test_each_kind_reads_and_writes_objects_without_a_blob_directory[garage]")
 

@@ -3,6 +3,8 @@
 
 import json
 
+import pytest
+from harness import eventually
 from store_scripts import DAY, KIND, make_pending
 
 MINUTE = 60_000
@@ -30,6 +32,19 @@ move('work:lost:' .. queue, 1, 'looked', 'since', 'till', 'shown', 'upto', 'scor
 def pass_time(client, ms, queue=KIND):
     """For a queue in which no job runs, since leases end and fences change."""
     client.eval(MOVE_BACK, 0, queue, ms)
+
+
+def hurry(fleet, condition):
+    """Lets half a minute pass after each look of the gateway, until the condition holds."""
+    store = fleet.servers.store()
+    for _ in range(6):
+        pass_time(store, 31_000)
+        looked = store.hget("work:lost:hash", "looked")
+        eventually(lambda at=looked: store.hget("work:lost:hash", "looked") != at, 30, every=0.3)
+        eventually(lambda: not store.hexists("work:lost:hash", "upto") and not store.exists("outbox"), 30)
+        if condition():
+            return
+    pytest.fail("three minutes have passed")
 
 
 def look(store, singles=0, bundles=0, lanes=None, **more):

@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from callers import Caller, KeyFile
-from lost_jobs import pass_time
+from lost_jobs import hurry, pass_time
 from queue_tools import audit, purge, queue_length
 
 from harness import eventually
@@ -30,19 +30,6 @@ def assert_hashed(fleet, jobs):
     for job, data in jobs.items():
         assert fleet.wait_end(job)["state"] == "completed"
         assert fleet.result(job).json()["value"] == hashlib.sha512(data).hexdigest()
-
-
-def hurry(fleet, condition):
-    """Lets half a minute pass after each look of the gateway, until the condition holds."""
-    store = fleet.servers.store()
-    for _ in range(6):
-        pass_time(store, 31_000)
-        looked = store.hget("work:lost:hash", "looked")
-        eventually(lambda at=looked: store.hget("work:lost:hash", "looked") != at, 30, every=0.3)
-        eventually(lambda: not store.hexists("work:lost:hash", "upto") and not store.exists("outbox"), 30)
-        if condition():
-            return
-    pytest.fail("three minutes have passed")
 
 
 def republished(fleet):
