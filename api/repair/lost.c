@@ -16,6 +16,7 @@
 #include "common/blob/reading.h"
 #include "common/broker/browse.h"
 #include "common/clock.h"
+#include "common/job/bundle.h"
 #include "common/log.h"
 #include "common/member.h"
 #include "common/ticker.h"
@@ -144,11 +145,32 @@ static bool is_kind_empty(const struct gateway *gw, const int64_t *ready, int ki
     return !ready[gw->due_queue];
 }
 
+/* Returns how many jobs of this kind may have a waiting message, or -1 if a queue has not answered. */
+static int64_t count_jobs_max(const struct gateway *gw, const struct browsed *seen, int kind)
+{
+    int64_t jobs = seen->delayed + seen->ready[gw->due_queue];
+
+    if (seen->delayed < 0 || seen->ready[gw->due_queue] < 0)
+        return -1;
+    for (int queue = 0; queue < gw->work_queue_count; queue++) {
+        int64_t singles = lanes_sum(gw, seen->ready, queue), bundles = lanes_sum_bundles(gw, seen->ready, queue);
+
+        if (queues_kind(queue) != kind)
+            continue;
+        if (singles < 0 || bundles < 0)
+            return -1;
+        jobs += singles + bundles * BUNDLE_JOBS_MAX;
+    }
+    return jobs;
+}
+
 /* Returns the argument `counted` of lost.lua; owned. An unknown length is negative, and counts as no message. */
-static char *describe(const struct losses *l, const int64_t *ready, int queue)
+static char *describe(const struct losses *l, const struct browsed *seen, int queue)
 {
     const struct gateway *gw = l->gw;
+    const int64_t        *ready = seen->ready;
     int                   kind = queues_kind(queue);
+    int64_t               jobs_max = count_jobs_max(gw, seen, kind);
     const char           *comma = "";
     struct buf            out = {0};
 
@@ -164,7 +186,10 @@ static char *describe(const struct losses *l, const int64_t *ready, int queue)
                    (long long)bundles);
         comma = ",";
     }
-    buf_printf(&out, "]}");
+    buf_text(&out, "]");
+    if (jobs_max >= 0)
+        buf_printf(&out, ",\"jobs_max\":%lld", (long long)jobs_max);
+    buf_text(&out, "}");
     return buf_detach(&out);
 }
 
@@ -173,7 +198,7 @@ static void on_counted(void *ctx, const struct browsed *queues)
     struct losses *l = ctx;
 
     for (int queue = 0; queue < l->gw->work_queue_count && queues->outcome == BROWSE_OK; queue++) {
-        char *counted = describe(l, queues->ready, queue);
+        char *counted = describe(l, queues, queue);
 
         store_lost_look(l->gw->store, l->gw->queue_names[queue], counted, on_answer, step_new(l, queue));
         free(counted);

@@ -172,13 +172,14 @@ static bool may_repeat_differ(const struct submit *s)
 static void adopt(struct submit *s, const struct store_reply *reply)
 {
     struct msg *m = s->msg;
+    bool        has_other_id = strcmp(m->id, reply->record->id) != 0;
 
-    if (strcmp(m->id, reply->record->id) != 0) /* both submits may have reserved quota */
+    if (has_other_id) /* both submits may have reserved quota */
         quota_release(s->gw, &s->caller, m->id);
     memcpy(m->id, reply->record->id, JOB_ID_BYTES);
     m->epoch = reply->epoch;
     if (reply->record->state == JOB_UNCONFIRMED) {
-        s->go(s, RECORD);
+        s->go(s, has_other_id && !s->fn ? QUOTA : RECORD); /* the first submit's quota may have expired */
         return;
     }
     s->outcome.state = job_state_name(reply->record->state);

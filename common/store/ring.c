@@ -131,8 +131,8 @@ static void add(struct store *s, const struct call *c, enum known known)
     store_trim_later(s);
 }
 
-/* Transitions whose replay says more than the call did. */
-static void add_cancel(struct store *s, const struct call *c, const char *kind)
+/* Transitions whose replay says more than the call did. created_ms: the job's, or 0 if it is not known. */
+static void add_cancel(struct store *s, const struct call *c, const char *kind, int64_t created_ms)
 {
     struct call *replay = call_new(s, SCRIPT_cancel, NULL, NULL);
 
@@ -140,6 +140,8 @@ static void add_cancel(struct store *s, const struct call *c, const char *kind)
     call_int(replay, s->config.retention_ms);
     call_text(replay, s->epoch_text);
     call_text(replay, kind);
+    if (created_ms)
+        call_int(replay, created_ms);
     add(s, replay, KNOWN_NONE);
     call_free(replay);
 }
@@ -215,7 +217,7 @@ static void keep_group_close(struct store *s, const struct call *c, const struct
 static void keep_claim(struct store *s, const struct call *c, const struct reply_parts *parts)
 {
     if (parts->reply.code && strcmp(parts->reply.code, "cancelled") == 0)
-        add_cancel(s, c, c->kind);
+        add_cancel(s, c, c->kind, 0);
     else if (parts->reply.code)
         add_ended(s, c, parts);
 }
@@ -224,7 +226,7 @@ static void keep_claim(struct store *s, const struct call *c, const struct reply
 static void keep_renew(struct store *s, const struct call *c, const struct reply_parts *parts)
 {
     if (parts->reply.answer == STORE_CANCELLED && *c->kind)
-        add_cancel(s, c, c->kind);
+        add_cancel(s, c, c->kind, 0);
 }
 
 /* The parent's message comes back, but may be acked before this is safe. */
@@ -259,7 +261,7 @@ static void keep_fail(struct store *s, const struct call *c, const struct reply_
 static void keep_cancel(struct store *s, const struct call *c, const struct reply_parts *parts)
 {
     if (parts->reply.answer == STORE_OK)
-        add_cancel(s, c, parts->reply.record->kind);
+        add_cancel(s, c, parts->reply.record->kind, parts->reply.record->created_ms);
 }
 
 static void keep_retry(struct store *s, const struct call *c, const struct reply_parts *parts)

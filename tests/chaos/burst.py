@@ -11,13 +11,14 @@ from harness import patience
 from program_faults import Busy, Unexpected
 from ledger import Ledger
 from light_traffic import LightTraffic
-from loads import User
+from loads import User, removals
 from plan import BURST_SECONDS, plan
 from pool_loads import change_pool, pool_growing
 
 USERS = 10
 PULL_SECONDS = 0.2
-POOL_CHANGE_SECONDS = 4
+# If the first load is chosen, the second runs at this interval. So each restart meets the messages of removed jobs.
+REPEATED = ((pool_growing, change_pool, 4), (removals, removals, 1))
 GIVE_UP_SECONDS = 45  # clients wait for the time of a stall and this much more; longer on a busy machine
 SERVER_FAULTS = ("broker-", "queue-", "store-", "redis-", "host-", "power-")  # after these, messages may be missing
 
@@ -46,8 +47,9 @@ class Burst:
         self.testbed.forget_losses()
         threads = [threading.Thread(target=self._run_user, args=(number,), daemon=True) for number in range(USERS)]
         threads.append(threading.Thread(target=self._pull, daemon=True))
-        if pool_growing in dict(self._loads):
-            threads.append(threading.Thread(target=self._change_pools, daemon=True))
+        for chosen, load, seconds in REPEATED:
+            if chosen in dict(self._loads):
+                threads.append(threading.Thread(target=self._repeat, args=(load, seconds), daemon=True))
         for thread in threads:
             thread.start()
         self._inject_all()
@@ -85,11 +87,11 @@ class Burst:
             user.run(*user.rng.choices(functions, weights))
         user.client.close()
 
-    def _change_pools(self):
+    def _repeat(self, load, seconds):
         """The other users may wait for long jobs most of the time, and never draw this load."""
-        user = self._user("pool changes")
-        while not self._over.wait(POOL_CHANGE_SECONDS):
-            user.run(change_pool)
+        user = self._user(load.__name__)
+        while not self._over.wait(seconds):
+            user.run(load)
         user.client.close()
 
     def _pull(self):

@@ -41,6 +41,7 @@ EXCUSES = (
     ("gone", FAILOVER, lambda loss, job, lost: was_accept_lost(loss, job) and (job.in_outbox or job.id in loss.jobs)),
     ("handed out twice", FAILOVER, lambda loss, job, lost: was_live(loss, job) and "gateway" in loss.dead),
     ("completed: None", FAILOVER, lambda loss, job, lost: was_live(loss, job) and "gateway" in loss.dead),
+    ("returned after its removal", FAILOVER, lambda loss, job, lost: was_live(loss, job) and "gateway" in loss.dead),
     *((f"call failed: {code}", FAILOVER, ran_during) for code in STORE_ERRORS),
 
     # The rest needs a fault of --data-loss.
@@ -50,6 +51,7 @@ EXCUSES = (
     ("object of another attempt", "store-emptied", lambda loss, job, lost: job.sent < loss.at),
     ("failed: message-lost", "store-emptied", lambda loss, job, lost: job.id in loss.jobs),
     ("completed: None", "store-emptied", lambda loss, job, lost: job.sent < loss.at),  # it had been cancelled
+    ("returned after its removal", "store-emptied", lambda loss, job, lost: job.sent < loss.at),
     *((f"call failed: {code}", "store-emptied", ran_during) for code in STORE_ERRORS),
     *((what, "queue-deleted", lambda loss, job, lost: was_in_queue(loss, job) and was_store_emptied(lost))
       for what in ("gone", "failed: message-lost")),
@@ -195,6 +197,8 @@ class Check:
 
     def _verdict(self, job):
         """Returns what is wrong with the job (empty if nothing), and its record."""
+        if job.is_removed:
+            return "" if self._request("GET", f"/jobs/{job.id}").status == 404 else "returned after its removal", None
         if job.id in self.ledger.pulled and not job.output:
             return "" if self.ledger.pulled[job.id] == job.value else "wrong result", None
         answer = self._request("GET", f"/jobs/{job.id}")

@@ -26,6 +26,7 @@ class Job:
     changes_pool: bool = False  # it begins in another
     judge: object = None  # a function that checks its record
     has_grown: bool = False  # according to its completed record
+    is_removed: bool = False  # a client has deleted it
 
 
 class Ledger:

@@ -231,6 +231,19 @@ def cancelled(user):
     user.cancel(job)
 
 
+def removals(user):
+    """Cancels and deletes jobs. The delayed one's message is still in the broker then, and the others' may be."""
+    label = user.name()
+    jobs = [user.submit("spin", b"", None, ("completed", "cancelled"), seconds=0, label=label, **delay)
+            for delay in ({"delay": user.rng.randrange(2, 7)}, {})]
+    jobs.append(user.hash(label=label))
+    for job in jobs:
+        user.cancel(job)
+    user.client.request("POST", f"/jobs/forget?label={label}")
+    for job in jobs:
+        job.is_removed = True
+
+
 def retried(user):
     job = user.submit("command", b"", None, ("failed",), command="fail", attempts=1)
     if user.watch(job):
@@ -342,5 +355,6 @@ def python_calls(user, *sizes, pool=""):
 LOADS = (  # function, relative frequency
     (hashes, 90), (hash_without_key, 10), (large_hash, 5), (long_hash, 0.3), (passing_hashes, 0.5),
     (product, 20), (tiles, 1), (image, 3),
-    (command, 3), (followed, 30), (spin, 3), (cancelled, 2), (retried, 2), (group, 3), (files, 0.3),
+    (command, 3), (followed, 30), (spin, 3), (cancelled, 2), (removals, 2),
+    (retried, 2), (group, 3), (files, 0.3),
     (sent_program, 2), (trapping_script, 1.5), (sent_packages, 0.5), (python_calls, 1), (sweep, 0.5))

@@ -63,6 +63,10 @@ BUGS = {
     "replica-not-awaited": Bug(  # if the lost job's result had been pulled, only the count shows the loss
         "host-dies", "hashes", r"(gone\thash|too few hashes are counted\t)",
         (("common/store/wait.c", "&& !c->store->config.is_relaxed;", "&& c->store->config.is_relaxed;"),)),
+    "removal-not-remembered": Bug(
+        "store-killed", "removals", r"returned after its removal\t",
+        (("common/store/lua/lib/rare.lua", "removed().add(kind, ids, scores)", "removed()"),
+         ("common/store/lua/lib/removed.lua", "'forgotten') == 1\n        end", "'forgotten') == 2\n        end"))),
     "outbox-not-relayed": Bug(
         "none", "tiles,followed", r"messages stay in the outbox\t",
         (("api/queue/relay.c", "if (r->ticker.is_closed ||", "if (!r->ticker.is_closed ||"),)),

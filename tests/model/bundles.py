@@ -8,7 +8,7 @@ bundles. An unbundled job ("alone") has its own message from then on, and follow
 The jobs of a bundle are independent, so a redo ring stores and replays a call job by job.
 """
 
-from contract import TERMINAL, Record, move
+from contract import TERMINAL, Record, is_removed, move
 from world import (AGAIN, BUNDLE, OVER, Message, can, foul, mark, pay, publish, remember, set_gateway, set_worker, take,
                    write)
 
@@ -19,11 +19,11 @@ def jobs_of(world):
 
 # ---- the store -------------------------------------------------------------
 
-def is_new(redis, rules, bundle, message):
+def is_new(redis, rules, bundle, message, job):
     """Whether a job without a record gets one. If not, it ended long ago, or its client never got a 202."""
     if message.epoch != redis.epoch:
-        return 'older_bundle_recreates' in rules
-    if bundle.keyed and 'first_record_is_gone' in rules:
+        return 'older_bundle_recreates' in rules and not is_removed(redis, rules, job)
+    if job in redis.marked or bundle.keyed and 'first_record_is_gone' in rules:
         return False
     return bundle.young or 'old_bundle_is_gone' not in rules
 
@@ -33,7 +33,7 @@ def accept(redis, rules, bundle, message, jobs):
     accepted = ()
     for job in jobs:
         record = redis.records[job]
-        if record is None and not is_new(redis, rules, bundle, message):
+        if record is None and not is_new(redis, rules, bundle, message, job):
             continue
         accepted += (job,)
         if record is None or record.state == 'unconfirmed':
@@ -49,7 +49,7 @@ def complete(redis, job, fence):
 def finish(redis, rules, bundle, message, job, fence):
     """Stores a result that has no claim. It counts unless the job has ended, even if another worker is running it."""
     record = redis.records[job]
-    if record is None and not ('finish_makes_new' in rules and is_new(redis, rules, bundle, message)):
+    if record is None and not ('finish_makes_new' in rules and is_new(redis, rules, bundle, message, job)):
         return redis
     if record is not None and record.state in TERMINAL and 'finish_spares_ended' in rules:
         return redis
@@ -59,7 +59,7 @@ def finish(redis, rules, bundle, message, job, fence):
 def finish_replayed(redis, rules, job, fence):
     """Replays a finish in a new epoch. As for a single job, it overrides a claim and an older failure."""
     record = redis.records[job]
-    if record and record.state in ('completed', 'cancelled'):
+    if record.state in ('completed', 'cancelled') if record else is_removed(redis, rules, job):
         return redis
     if record and record.state == 'failed' and record.fence > fence and 'replay_keeps_fence' in rules:
         return redis

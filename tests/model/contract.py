@@ -24,6 +24,9 @@ RULES = {
     'epoch_from_time': 'a new epoch is above the server time, not just above the old epoch',
     'older_epoch_recreates': 'a claim makes a missing record anew when the message is of an older epoch',
     'same_epoch_is_gone': 'a claim that misses a record of its own epoch answers gone',
+    'removed_stays_gone': 'so does every script of another epoch, if the job has ended and its record was removed',
+    'removal_outlives_messages': 'the store remembers that until no message of the job is left',
+    'only_ended_are_removed': 'an unconfirmed record that expires is not remembered',
     'later_not_run': 'a claim of a retrying job that is not due answers later',
     'claim_knows_itself': 'a claim repeated by the same owner with the same copy answers mine',
     'ask_twice': 'the same copy in other hands is asked a second time before the job is taken over',
@@ -188,6 +191,9 @@ class Redis(NamedTuple):
     group: Optional[Group] = None
     late: frozenset = frozenset()    # jobs whose deadline has passed: no loss turns time back
     begun: bool = False              # the bundle came again, and somebody began it; bundles.py
+    removed: frozenset = frozenset()     # jobs that had ended when their records went, as far as the store remembers
+    marked: frozenset = frozenset()      # jobs that a client has deleted while their bundle was young
+    gone: frozenset = frozenset()        # for the witness: all removals that Redis has not lost
 
 
 def empty(jobs: int, epoch: int = 1, clock: int = 0) -> Redis:
@@ -220,6 +226,10 @@ def move(redis: Redis, job: int, after: Record) -> Redis:
     return redis._replace(records=put(redis.records, job, after), counts=tuple(counts))
 
 
+def is_removed(redis, rules, job):
+    return job in redis.removed and 'removed_stays_gone' in rules
+
+
 # ---- gateway ---------------------------------------------------------------
 
 def create(redis, rules, job):
@@ -238,6 +248,8 @@ def accept(redis, rules, job, epoch):
             return move(redis, job, Record('pending', True)), 'ok'
         if epoch == redis.epoch:
             return redis, 'gone'
+        if is_removed(redis, rules, job):
+            return redis, 'ok'
         return move(redis, job, Record('pending', True)), 'ok'     # lost, perhaps with the worker that has run it
     if record.state == 'unconfirmed':
         redis = move(redis, job, record._replace(state='pending', counted=True))
@@ -253,6 +265,8 @@ def outbox(redis, rules, job, epoch):
     record = redis.records[job]
     if record is None and epoch == redis.epoch:
         return redis, 'gone'
+    if record is None and is_removed(redis, rules, job):
+        return redis, 'ok'
     if record is None or record.state == 'unconfirmed':
         redis = enter(move(redis, job, (record or Record())._replace(state='pending', counted=True)), job)
     return redis, 'ok'                  # counted already: it has a message
@@ -267,7 +281,7 @@ def outbox_done(redis, rules, job, entry):
 def cancel(redis, rules, job, replayed=False):
     record = redis.records[job]
     if record is None:
-        if replayed and 'cancel_leaves_tombstone' in rules:
+        if replayed and 'cancel_leaves_tombstone' in rules and not is_removed(redis, rules, job):
             return move(redis, job, Record('cancelled', True)), 'ok'
         return redis, 'gone'
     if record.state in TERMINAL:
@@ -292,7 +306,8 @@ def claim(redis, rules, message, owner, second):
     job, record = message.job, redis.records[message.job]
     if record is None:
         same = message.epoch == redis.epoch and 'same_epoch_is_gone' in rules
-        if same or 'older_epoch_recreates' not in rules:
+        has_ended = message.epoch != redis.epoch and is_removed(redis, rules, job)
+        if same or has_ended or 'older_epoch_recreates' not in rules:
             return redis, 'gone', 0
         record = Record('pending', True)
     if record.state in TERMINAL:
@@ -329,7 +344,8 @@ def hold(redis, rules, job, fence, claimed, owner, copy):
     record, older = redis.records[job], claimed < redis.epoch
     ours = Record('in-progress', True, fence, copy, owner, remade=redis.group is not None)
     if record is None:
-        return (ours, '') if older and 'hold_recreates' in rules else (None, 'gone')
+        may_be_lost = older and not is_removed(redis, rules, job)
+        return (ours, '') if may_be_lost and 'hold_recreates' in rules else (None, 'gone')
     if record.state == 'cancelled' and 'terminal_stays' in rules:
         return None, 'cancelled'
     if record.fence == fence or 'settle_checks_fence' not in rules and record.state == 'in-progress':
@@ -386,9 +402,12 @@ def expire(redis, job):
     return move(redis, job, redis.records[job]._replace(state='failed', kept=False))
 
 
-def vanish(redis, job):
-    """A TTL ran out: no script runs, no counter moves."""
-    return redis._replace(records=put(redis.records, job, None))
+def vanish(redis, rules, job):
+    """A TTL ran out, or a client deleted the record: no counter moves."""
+    has_ended = redis.records[job].state in TERMINAL
+    if has_ended or 'only_ended_are_removed' not in rules:
+        redis = redis._replace(removed=redis.removed | {job})
+    return redis._replace(records=put(redis.records, job, None), gone=redis.gone | {job} if has_ended else redis.gone)
 
 
 def lose(redis, rules, snapshot):

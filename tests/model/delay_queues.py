@@ -5,7 +5,7 @@ The model's broker may deliver at any time, so it does not matter how many delay
 message returns once, when it is due.
 """
 
-from contract import TERMINAL, Record, move
+from contract import TERMINAL, Record, is_removed, move
 from world import Message, publish, set_gateway, take, write
 
 
@@ -14,7 +14,7 @@ def due(redis, rules, message):
     record = redis.records[message.job]
     if record is not None:
         return redis, 'terminal' if record.state in TERMINAL else 'ok'
-    if message.epoch == redis.epoch or 'room_keeps_lost' not in rules:
+    if message.epoch == redis.epoch or 'room_keeps_lost' not in rules or is_removed(redis, rules, message.job):
         return redis, 'gone'
     return move(redis, message.job, Record('pending', True)), 'ok'
 

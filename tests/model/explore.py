@@ -8,6 +8,7 @@ The search is breadth first, so the first violation has a shortest history.
   E  accepted = pending + in-progress + retrying + completed + failed + cancelled,
      and the live columns equal the records
   C  a job whose cancel was confirmed does not complete
+  D  a job that has ended and was removed does not return, unless Redis loses the removal
   L  a live owner with a live lease keeps its job
   B  a retrying job does not run before it is due
   M  a job that has a message is not given up as lost
@@ -61,6 +62,8 @@ def judge(world: World, scenario: Scenario) -> str:
     for job, record in enumerate(redis.records):
         if ghost.cancelled[job] and record and record.state == 'completed':
             return f'C: job {job} was cancelled and completed'
+        if record and job in redis.gone:
+            return f'D: job {job} was removed, and has a record again'
         if not ghost.accepted[job] or ghost.excused[job]:
             continue
         if len(ghost.results[job]) > 1:

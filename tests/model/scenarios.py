@@ -13,8 +13,7 @@ Not shown by this model, and so not claimed by it:
 - `relay skips what has ended`: a copy too many is harmless, its claim says terminal.
 - `a settle knows its own fence` when its reply was lost: the repeat is told stale, claims again and
   is told terminal or later. (What the rule saves is the executor's output, which is not modelled.)
-- `each publish carries the newest epoch`: its use lies in retention after a Redis loss, which LIMITS
-  breaks anyway.
+- `each publish carries the newest epoch`: it only saves the lookup of a removed job.
 - `accept makes a record again that an older epoch lost`: it saves no job, but one that was lost with its worker is known,
   and ends.
 - clients' groups: their scripts take no part in who may claim, settle or ack, but that a cancelled group cancels its
@@ -36,6 +35,8 @@ from world import Bundle, Scenario
 
 ROLLBACK = {'roll back redis': 1}
 HOST = {**ROLLBACK, 'crash gateway': 1, 'crash worker': 1}
+RESTART = {'restart redis': 1}
+REMOVAL = {**RESTART, 'forget': 1, 'expire record': 1, 'cancel': 1}
 FLUSH = {'flush redis': 1}
 LOSS = {'lose message': 1}
 BUNDLE = Bundle()
@@ -74,6 +75,13 @@ STANDARD = {
     'rollback, backoff': Scenario({**ROLLBACK, 'transient error': 1}, 2),
     'rollback, drain': Scenario({**ROLLBACK, 'drain': 1, 'lose channel': 1}, 3),
     'rollback, deadline': Scenario({**ROLLBACK, 'pass deadline': 1}, 2),
+    'removed, restart': Scenario({**REMOVAL, 'lose confirm': 1, 'pass deadline': 1, 'lose channel': 1}, 4, workers=1),
+    'removed, restart, delayed': Scenario(REMOVAL, 3, workers=1, waits=True),
+    'removed, restart, bundle': Scenario({**REMOVAL, 'age bundle': 1, 'lose channel': 1, 'lose executor': 1}, 4,
+                                         workers=1, bundle=BUNDLE),
+    'removed, rollback': Scenario({**ROLLBACK, 'expire record': 1, 'cancel': 1, 'lose confirm': 1}, 3, workers=1),
+    'removed, rollback, bundle': Scenario({**ROLLBACK, 'expire record': 1, 'age bundle': 1, 'lose channel': 1}, 4,
+                                          workers=1, bundle=BUNDLE),
     'host dies': Replicated({**HOST, 'lose reply': 1, 'cancel': 1, 'refuse publish': 1}, 4, workers=1),
     'host dies, bundle': Replicated({**HOST, 'cancel': 1}, 4, workers=1, bundle=BUNDLE),
     'total loss, workers': Scenario({**FLUSH, 'crash worker': 1, 'lose channel': 1}, 2),
@@ -156,7 +164,7 @@ STANDARD = {
 }
 
 NEEDED = {
-    'accept_never_creates': ('N', Scenario({'expire record': 1}, 1)),
+    'accept_never_creates': ('D', Scenario({'expire record': 1}, 1)),
     'unconfirmed_not_counted': ('E', Scenario({'expire unconfirmed': 1}, 1)),
     'claim_counts_unconfirmed': ('N', Scenario({'expire unconfirmed': 1}, 1)),
     'idempotency_waits': ('N', Scenario({'refuse publish': 1, 'crash gateway': 1}, 1, requests=(0, 0))),
@@ -164,7 +172,10 @@ NEEDED = {
     'fence_from_time': ('1', Scenario({**FLUSH, 'lose confirm': 1}, 2)),
     'epoch_from_time': ('N', Scenario(FLUSH, 1)),
     'older_epoch_recreates': ('N', Scenario(FLUSH, 1)),
-    'same_epoch_is_gone': ('1', Scenario({'expire record': 1, 'lose confirm': 1}, 2)),
+    'same_epoch_is_gone': ('D', Scenario({'expire record': 1, 'lose confirm': 1}, 2)),
+    'removed_stays_gone': ('D', Scenario(REMOVAL, 3, workers=1)),
+    'removal_outlives_messages': ('D', Scenario(REMOVAL, 3, workers=1)),
+    'only_ended_are_removed': ('N', Scenario({**RESTART, **LOSS, 'expire unconfirmed': 1}, 2, workers=1)),
     'later_not_run': ('B', Scenario({'transient error': 1}, 1)),
     'claim_knows_itself': ('L', Scenario({'lose reply': 1}, 1)),
     'ask_twice': ('L', Scenario({'lose channel': 1}, 1)),
@@ -205,8 +216,8 @@ NEEDED = {
     'split_in_ring': ('N', Scenario(ROLLBACK, 1, members=1, workers=1)),
     'member_cancel_in_ring': ('N', Scenario({**ROLLBACK, 'cancel': 1}, 2, members=1, workers=1)),
     'finish_makes_new': ('N', Scenario({}, 0, bundle=BUNDLE)),
-    'old_bundle_is_gone': ('1', Scenario({'expire record': 1, 'age bundle': 1, 'lose channel': 1}, 3, bundle=BUNDLE)),
-    'records_outlive_youth': ('N', Scenario({'expire record': 1}, 1, bundle=BUNDLE)),
+    'old_bundle_is_gone': ('D', Scenario({'expire record': 1, 'age bundle': 1, 'lose channel': 1}, 3, bundle=BUNDLE)),
+    'records_outlive_youth': ('D', Scenario({'expire record': 1}, 1, bundle=BUNDLE)),
     'first_record_is_gone': ('K', Scenario({'expire unconfirmed': 1}, 1, bundle=KEYED)),
     'older_bundle_recreates': ('N', Scenario(FLUSH, 1, bundle=BUNDLE)),
     'finish_spares_ended': ('C', Scenario({'cancel': 1}, 1, bundle=BUNDLE)),
@@ -293,12 +304,6 @@ LARGE = {
 }
 
 LIMITS = {
-    'an accept, or a copy, outlives the retention of its ended job and a restart of Redis': (
-        'N', Scenario({**ROLLBACK, 'expire record': 1, 'lose confirm': 1}, 3)),
-    'a message outlives the retention of its cancelled job and a restart of Redis': (
-        'C', Scenario({**ROLLBACK, 'expire record': 1, 'cancel': 1}, 3)),
-    'a bundle outlives the retention of its ended job and a restart of Redis': (
-        '1', Scenario({**ROLLBACK, 'expire record': 1, 'age bundle': 1, 'lose channel': 1}, 4, bundle=BUNDLE)),
     'each count of an audit meets another delivery, and a job waits behind a long one': (
         'A', Counts('audit', ((0,), (1,), (2,)), {'meet delivery': 2, 'give back': 1}, 3)),
     'a stranger keeps the delivery of a job without a copy for ten minutes': (

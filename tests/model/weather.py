@@ -35,6 +35,7 @@ def all_steps(world, rules):
         if record is not None:
             yield from time_steps(world, rules, job, record)
             yield from reconciler_steps(world, rules, job, record)
+    yield from removal_steps(world, rules)
     yield from reconciler.steps(world, rules)
     yield from bundles.time_steps(world)
     yield from process_faults(world)
@@ -69,7 +70,7 @@ def time_steps(world, rules, job, record):
     if record.state in TERMINAL:
         has_ttl, fault = may_expire(world, rules, job), 'expire record'
     if has_ttl and can(world, fault):
-        after = pay(write(world, store.vanish(redis, job)), fault)
+        after = pay(write(world, store.vanish(redis, rules, job)), fault)
         if world.bundle and record.state == 'unconfirmed':
             after = after._replace(bundle=world.bundle._replace(freed=True))
         yield f'time: the record of job {job} expires', True, after
@@ -84,6 +85,22 @@ def may_expire(world, rules, job):
         entries += (entry for entry in worker.ring + worker.redo if entry[0] == 'finish')
     return not (any(entry[1] == job for entry in entries)
                 or any(is_for(worker.message, job) and worker.fence for worker in world.workers))
+
+
+def removal_steps(world, rules):
+    """A client may delete an ended job at any time. The store remembers a removal for ten minutes at least: longer than
+    a ring keeps an entry, a submit takes, or an owner needs to hear of the end."""
+    redis = world.redis
+    for job, record in enumerate(redis.records):
+        if record and record.state in TERMINAL and can(world, 'forget'):
+            after = store.vanish(redis, rules, job)._replace(marked=redis.marked | {job})
+            yield f'client: deletes job {job}', True, pay(write(world, after), 'forget')
+    for job in redis.removed:
+        others = world if 'removal_outlives_messages' in rules else world._replace(broker=())
+        is_in_ring = any(entry[1] == job for actor in (world.gateway, *world.workers) for entry in actor.ring)
+        if not is_in_ring and not carried(others, job):
+            yield (f'gateway: forgets that job {job} was removed', False,
+                   write(world, redis._replace(removed=redis.removed - {job})))
 
 
 def reconciler_steps(world, rules, job, record):
@@ -145,6 +162,10 @@ def lose_channel(world, rules, w):
 def redis_faults(world, rules):
     if can(world, 'flush redis'):
         yield 'redis: comes back empty', True, lose_redis(pay(world, 'flush redis'), rules, None)
+    if can(world, 'restart redis'):
+        yield 'redis: restarts with all its data', True, lose_redis(pay(world, 'restart redis'), rules, world.redis)
+        if forget(world, rules) != world:
+            yield 'time: the rings forget', False, forget(world, rules)
     if not can(world, 'roll back redis'):
         return
     if world.snapshot is not None:

@@ -17,7 +17,7 @@ FAULTS = (
     'crash worker', 'crash gateway', 'lose channel', 'crash broker', 'lose confirm', 'refuse publish',
     'lose reply', 'roll back redis', 'flush redis', 'run lease over', 'expire record', 'expire unconfirmed',
     'lose ladder copy', 'lose message', 'cancel', 'retry', 'drain', 'pass deadline', 'transient error', 'permanent error',
-    'lose executor', 'age bundle', 'cut replay', 'replace primary',
+    'lose executor', 'age bundle', 'cut replay', 'replace primary', 'forget', 'restart redis',
 )
 
 
@@ -197,7 +197,7 @@ def new_life(world):
 
 
 def can_lose_redis(world):
-    return can(world, 'roll back redis') or can(world, 'flush redis')
+    return can(world, 'roll back redis') or can(world, 'flush redis') or can(world, 'restart redis')
 
 
 def remember(world, rules, actor, *entry):

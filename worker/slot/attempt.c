@@ -130,8 +130,7 @@ static void on_renewed(void *ctx, const struct store_reply *reply)
         checkpoints_end(s);
         s->claimed_ms = 0;
         slot_go(s, STEP_AWAIT);
-    } else if (reply->answer == STORE_CANCELLED ||
-               (reply->answer == STORE_GONE && reply->epoch == s->lease.claim_epoch)) {
+    } else if (reply->answer == STORE_CANCELLED || reply->answer == STORE_GONE) {
         log_event(reply->answer == STORE_GONE ? EVENT_JOB_GONE : EVENT_JOB_STOPPED, SLOT_JOB(s),
                   LOG_INT("run_ms", mono_ms() - s->claimed_ms));
         attempt_stop(s, KILL_JOB);

@@ -6,42 +6,11 @@ import uuid
 
 import pytest
 
+from store_bundles import Bundle
 from store_scripts import (  # noqa: F401  (some are fixtures)
     DAY, KEPT_MAX, KIND, LEASE, Job, Lease, decoded, pending, server, store)
 
 YOUNG = 60_000
-
-
-def born(job):
-    extras = {name: value for name in ("idem", "digest", "group") if (value := getattr(job, name))}
-    return json.dumps(extras) if extras else ""
-
-
-class Bundle:
-    """Jobs in one message that was published `age` ms ago."""
-
-    def __init__(self, store, *jobs, age=0, sender=""):
-        self.store, self.jobs, self.epoch, self.sent = store, jobs, store.epoch, store.now() - age
-        self.sender = sender
-
-    def create(self, options=""):
-        jobs = [part for job in self.jobs
-                for part in (job.id, job.created, 3, job.idem, job.digest, job.group or "", options)]
-        return self.store.call("bundle_create", KIND, self.sender, *jobs)[1]
-
-    def accept(self, *known):
-        jobs = [part for job in self.jobs for part in (job.id, job.created, 3, born(job))]
-        return self._call("accept", *jobs, *known)
-
-    def finish(self, *known, result="r" * 64, turn=None):
-        jobs = [part for job in self.jobs for part in (job.id, job.created, 3, born(job), result, "")]
-        return self._call(f"finish {turn}" if turn else "finish", DAY, "w1", 1, "text/plain", 1, *jobs, *known)
-
-    def _call(self, what, *more):
-        """Returns the status codes and the fence, which a replay passes back."""
-        word, *known = self.store.call("bundle", what, self.epoch, self.sent, KIND, self.sender, *more)
-        assert word == "ok"
-        return known
 
 
 def states(store, *jobs):
@@ -214,51 +183,79 @@ def pass_a_day(store):
             store.r.delete(key)
 
 
+def submit_again(store, first, digest="d"):
+    """Returns the repeat, which has the first job's id if the store says so."""
+    repeat = Job(store, idem=first.idem, digest=digest)
+    repeat.created = first.created + 61_000
+    if (answer := store.create(repeat)) != "ok":
+        assert answer == ["exists", first.id, KIND, "unconfirmed"]
+        repeat.id = first.id
+        assert store.create(repeat) == "ok"
+    return repeat
+
+
 def jobs_after_a_repeat(store, first, way="claim", digest="d"):
     deliver = {"claim": lambda: store.claim(first), "bundle": Bundle(store, first).finish,
                "due": lambda: store.call("due", first.id, first.epoch, first.born())}[way]
     store.new_epoch()
-    repeat = Job(store, idem=first.idem, digest=digest)
-    repeat.created = first.created + 61_000
-    store.create(repeat)
+    repeat = submit_again(store, first, digest)
     store.accept(repeat)
     deliver()
-    assert states(store, repeat) == ["pending"] and store.r.get(f"idem:{first.idem}").decode() == repeat.id
+    assert all(states(store, first, repeat)), "a client may have either id"
+    assert store.r.get(f"idem:{first.idem}").decode() == repeat.id
     return store.stats()["jobs"]["accepted"]
 
 
 @pytest.mark.parametrize("way", ["claim", "due", "bundle"])
 @pytest.mark.parametrize("key, digest, jobs", [("a", "d", 1), ("a", "other", 2), ("reuse:d.0", "d", 2)])
 def test_a_submit_that_is_repeated_after_a_long_outage_makes_one_job(store, way, key, digest, jobs):
+    """Or after a backup is restored that was taken just before the job was accepted."""
     first = Job(store, idem=key, digest="d")
-    if way == "bundle":
+    if way == "bundle" and key == "a":
         Bundle(store, first).create()
     else:
         store.create(first)
     pass_a_day(store)
     assert jobs_after_a_repeat(store, first, way, digest) == jobs
+    assert not store.r.keys("work:request:*")
 
 
-def test_repeats_after_two_long_outages_make_one_job(store):
-    first, second = Job(store, idem="a", digest="d"), Job(store, idem="a", digest="d")
-    for job in first, second:
-        store.create(job)
+def test_repeats_after_two_long_outages_make_one_job_that_keeps_all_their_blobs(store):
+    job = Job(store, idem="a", digest="d")
+    for blob in "one", "two", "three":
         pass_a_day(store)
-    assert jobs_after_a_repeat(store, first) == 1 and store.claim(second) == "gone"
+        assert store.call("create", job.id, KIND, job.created, 0, 3, "", "a", "d", json.dumps({"blobs": [blob]}),
+                          "", "", blob) == "ok"
+    store.accept(job)
+    assert store.record(job)["own"] == "one two three"
+    assert [store.r.zscore(f"blob:{blob}", job.id) for blob in ("one", "two", "three")] == [float("inf")] * 3
 
 
-@pytest.mark.parametrize("delivered", [0, 1])
-def test_a_message_that_precedes_the_repeat_keeps_the_key(store, delivered):
-    jobs = [Job(store, idem="a", digest="d") for _ in range(2)]
-    for job in jobs:
-        store.create(job)
-        pass_a_day(store)
-    store.new_epoch()
-    store.claim(jobs[delivered])
+@pytest.mark.parametrize("step", ["accept", "finish"])
+def test_an_accepted_bundle_leaves_nothing_for_a_repeat(store, step):
+    bundle = Bundle(store, Job(store, idem="a", digest="d"))
+    bundle.create()
+    assert store.r.keys("work:request:*")
+    getattr(bundle, step)()
+    assert not store.r.keys("work:request:*")
+
+
+def test_a_message_that_precedes_the_repeat_keeps_the_key(store):
+    job = Job(store, idem="a", digest="d")
+    store.create(job)
     pass_a_day(store)
+    store.new_epoch()
+    store.claim(job)
     assert store.ttl("idem:a") == -1
-    assert store.create(Job(store, idem="a", digest="d"))[:2] == ["exists", jobs[delivered].id]
-    assert store.claim(jobs[1 - delivered]) == "gone"
+    assert store.create(Job(store, idem="a", digest="d")) == ["exists", job.id, KIND, "in-progress"]
+
+
+def test_a_job_that_release_0_5_0_has_replaced_by_its_repeat_is_dropped(store):
+    first, repeat = Job(store, idem="a", digest="d"), Job(store, idem="a", digest="d")
+    store.create(repeat), store.accept(repeat)
+    store.r.set(f"work:repeated:{first.id}", 1)
+    store.new_epoch()
+    assert store.claim(first) == "gone"
 
 
 def test_a_repeated_key_drops_no_job_whose_record_was_lost_with_all_data(store):

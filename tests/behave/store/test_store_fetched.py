@@ -122,7 +122,7 @@ def test_reclaim_of_memory_drops_only_fetched_results(store):
     inline = fetched(store, 5000)
     assert store.call("reclaim", "redis") == ["ok", 1]
     assert kept(store, inline, old) == [False, True]
-    assert [store.call("reclaim", "redis")[1] for _ in range(3)] == [1, 1, 0]
+    assert [store.call("reclaim", "redis")[1] for _ in range(4)] == [1, 1, 1, 0]  # result, record, id
     assert not store.record(old) and spent(store) == {old.blob}
     assert kept(store, unmarked, young) == [True, True] and store.state(inline) == "completed"
 

@@ -152,11 +152,11 @@ def test_idempotency_key_leads_to_the_first_job(store):
     assert store.create(first) == ["exists", first.id, KIND, "pending"]
 
 
-def test_idempotency_key_of_a_vanished_record_is_free(store):
+def test_idempotency_key_of_a_vanished_record_is_free_for_another_request(store):
     first = Job(store, idem="key", digest="d")
     store.create(first)
     store.r.delete(f"job:{first.id}")
-    again = Job(store, idem="key", digest="d")
+    again = Job(store, idem="key", digest="other")
     assert store.create(again) == "ok"
     assert store.r.get("idem:key").decode() == again.id
 

@@ -14,7 +14,8 @@ local KEYS_USED = 'act: after: batch: begun: blob: callbacks count deadlines don
     'slot-limits slots: spent unlisted work: account: account:added: quota: quota:kept: quota:owners work:audit ' ..
     'quota:bytes: quota:waiting: work:cancel: work:found work:list worker: workers works ' ..
     'work:spares work:spares:sizes work:spares:sums work:spares:fresh work:spares:batches work:lengths work:gaps:blobs ' ..
-    'work:enqueued: work:enqueued-was: work:lost: work:repeated: ' ..
+    'work:enqueued: work:enqueued-was: work:lost: work:repeated: work:request: ' ..
+    'work:removed: work:removed-created work:removed-watch: work:resubmitted ' ..
     'work:unfetched work:unfetched:due work:surplus work:surplus:bytes work:surplus:in: blob:rerun- ' ..
     'group:idem: blob:result- work:needed work:needed: work:uploads listed:raised history:hist: work:backlog: ' ..
     'listed:handed-back work:length: work:ended: work:gaps work:drain: work:gateways work:pools ' ..

@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: groups merged needs tiles transition
+-- uses: groups merged needs removed tiles transition
 -- accept(epoch, id, msg_epoch[, born]): counts a job whose message the broker has confirmed, unless a claim was first.
 -- A record that was lost with an older epoch is recreated: a worker may have run the job and acked its message, and
 -- then nothing else would restore it. Calls may be merged.
@@ -35,8 +35,9 @@ local function accept(id, msg_epoch, born)
         if msg_epoch == ARGV[1] then
             return 'gone'
         end
-        if born and call('EXISTS', key) == 0 then -- a hash without a state marks a job that has ended
-            transition.recreate(id, cjson.decode(born))
+        local b = born and call('EXISTS', key) == 0 and cjson.decode(born) -- a hash without a state marks an ended job
+        if b and not removed().has(id, b) then
+            transition.recreate(id, b)
         end
     elseif r[1] == 'unconfirmed' then
         accept_unconfirmed(key, id, unpack(r, 2))

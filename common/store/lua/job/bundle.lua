@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: members rare tiles transition
+-- uses: members rare removed tiles transition
 -- bundle - accepts or completes all jobs of one bundle (common/job/bundle.h). sent: its publish time, by Redis' clock.
 --
 -- bundle(epoch, 'accept', msg_epoch, sent, kind, sender, id, created, max, born, ..): counts the jobs after the
@@ -55,8 +55,16 @@ local function accept_new(key, id, created, max)
     return 'a'
 end
 
+-- A hash without a state marks a job that has ended.
+local function is_unused(key, id, created)
+    return call('EXISTS', key) == 0 or removed().release_id(id, kind, created)
+end
+
 local function accept(key, id, created, max, born)
     local r = call('HMGET', key, 'state', 'created', 'idem', 'ties', 'group')
+    if r[1] and r[2] ~= created then
+        removed().note_repeat(id, created)
+    end
     if r[1] == 'unconfirmed' and r[4] and r[4] ~= GROUP_ONLY then
         transition.accept(id, kind, r[2], r[3], r[4])
     elseif r[1] == 'unconfirmed' then
@@ -65,11 +73,15 @@ local function accept(key, id, created, max, born)
         if sender then -- an older worker may have finished the job first, without recording the sender
             call('HSETNX', key, 'sender', sender)
         end
-    elseif call('EXISTS', key) == 0 then -- a hash without a state marks a job that has ended
+    elseif is_unused(key, id, created) then
         if not is_lost then
             return born == '' and is_young and accept_new(key, id, created, max) or 'g'
         end
-        transition.recreate(id, read_born(created, max, born))
+        local b = read_born(created, max, born)
+        if not rare().may_be_lost(id, ARGV[3], b) then
+            return 'g'
+        end
+        transition.recreate(id, b)
     end
     return 'a'
 end
@@ -109,8 +121,7 @@ end
 local function finish_alone(key, id, created, max, born, result, verified, wins)
     local job = transition.read(id)
     local state = job.state
-    if not state and (not is_lost or call('HEXISTS', key, 'forgotten') == 1 or
-        not wins and rare().was_submitted_again(id, read_born(created, max, born))) then
+    if not state and not (is_lost and rare().may_be_lost(id, ARGV[3], read_born(created, max, born))) then
         return 'g'
     end
     if is_end(state) and not (wins and state == 'failed') then
@@ -147,7 +158,7 @@ local function finish_common(key, id, created, max, born, result, verified)
     if group and is_cancelled[group] == nil then
         is_cancelled[group] = members().is_cancelled(group)
     end
-    if not state and born == '' and is_young and call('EXISTS', key) == 0 then
+    if not state and born == '' and is_young and is_unused(key, id, created) then
         batch.complete(key, id, state, created, nil, nil,
                        outcome(result, verified, '1', 'kind', kind, 'created', created, 'max', max, unpack(sent_by)))
     elseif (state == 'pending' or state == 'unconfirmed') and not r[3] and not r[7] and

@@ -25,6 +25,7 @@ local function create(key, id, created, max, idem, digest, group, options)
         if not call('SET', 'idem:' .. idem, id, 'NX', 'PX', UNCONFIRMED_KEY_MS) then
             return false
         end
+        call('SET', 'work:request:' .. id, digest, 'PX', UNCONFIRMED_KEY_MS)
         fields[n + 1], fields[n + 2], fields[n + 3], fields[n + 4], n = 'idem', idem, 'digest', digest, n + 4
     end
     create_record(key, ARGV[2], created, max, unpack(fields, 1, n))

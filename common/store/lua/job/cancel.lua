@@ -1,13 +1,18 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: tiles transition
--- cancel(epoch, id, retention[, seen, kind]): cancels a live job. A single tile is refused, because its parent would
+-- uses: removed tiles transition
+-- cancel(epoch, id, retention[, seen, kind[, created]]): cancels a live job. A single tile is refused, because its parent would
 -- never end. A replay passes the epoch of the first call as `seen`: if the record was lost since, a cancelled one is
--- created, so that the job's message does not run. Returns ok or refused with the record, or gone.
+-- created, so that the job's message does not run. created: the job's; a later submit of a removed job's id is spared.
+-- Returns ok or refused with the record, or gone.
 local id = ARGV[2]
 local key = 'job:' .. id
 local job = transition.read(id)
-if not job.state and ARGV[4] and ARGV[4] ~= ARGV[1] then
+local is_replay, created = ARGV[4] and ARGV[4] ~= ARGV[1], tonumber(ARGV[6] or nil)
+local may_be_removed = is_replay and (not job.state or created and tonumber(call('HGET', key, 'created')) > created)
+if may_be_removed and removed().has(id, {kind = ARGV[5], created = created or 0}) then
+    return 'gone'
+elseif is_replay and not job.state then
     transition.create(key, ARGV[5], (clock()), 1)
     job = transition.read(id)
 elseif not job.state or job.state == 'unconfirmed' then

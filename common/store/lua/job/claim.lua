@@ -34,7 +34,7 @@ end
 local now, us = clock()
 if not state then
     local b = ARGV[5] ~= ARGV[1] and cjson.decode(ARGV[9])
-    if not b or rare().was_submitted_again(id, b) then
+    if not b or not rare().may_be_lost(id, ARGV[5], b) then
         return 'gone'
     end
     ties, placed = transition.recreate(id, b)

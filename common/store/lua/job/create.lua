@@ -1,11 +1,13 @@
 #!lua
 -- SPDX-License-Identifier: Apache-2.0
--- uses: groups links members merged needs needs_ties rare transition
+-- uses: groups links members merged needs needs_ties removed transition
 -- create(epoch, id, kind, created, deadline, max, sender[, idem, digest[, refs[, group[, packed[, own[, options
 -- [, params..]]]]]]]): creates the unconfirmed record. packed: the message, if the record is to keep it or
 -- the job waits for others. own: the blobs uploaded with the job. options, params (in pieces): JSON.
 -- A repeated request that finds the job unconfirmed calls again with that id. Both messages may be delivered, so the
--- blobs of both are kept. Calls may be merged. Refused when memory is full. Answers other than ok:
+-- blobs of both are kept. That holds also after the first record has expired: Redis cannot tell a power cut, after
+-- which no client has that id, from a restored backup, after which one may have it. Calls may be merged.
+-- Refused when memory is full. Answers other than ok:
 --   exists id kind state   the Idempotency-Key or the id has a job; publish nothing. mismatch: it has another digest
 --   closed, no-group       the group accepts no member
 --   refused                the option `replaces` names no ended member of the group, one of another sender, or one that
@@ -29,20 +31,40 @@ local function put(field, value)
     end
 end
 
--- Returns the answer if the Idempotency-Key has a job, other than this one while it is unconfirmed.
-local function find_by_key(id, idem, digest)
+-- Returns the digest and the own blobs of a job whose unconfirmed record has expired.
+local function read_request(id)
+    return string.match(call('GET', 'work:request:' .. id) or '', '^(%S+) ?(.*)$')
+end
+
+-- Returns the answer if the Idempotency-Key has a job, other than this one while it is unconfirmed. Otherwise returns
+-- nil, and the job's own blobs if this call repeats it after its record has expired.
+local function find_by_key(id, kind, idem, digest)
     local other = call('GET', 'idem:' .. idem)
     local r = other and call('HMGET', 'job:' .. other, 'state', 'kind', 'digest') or NONE
     if r[1] and (other ~= id or r[1] ~= 'unconfirmed') then
         return r[3] ~= digest and 'mismatch' or {'exists', other, r[2], r[1]}
+    elseif other and not r[1] then
+        local first_digest, own = read_request(other)
+        if first_digest == digest then
+            return other ~= id and {'exists', other, kind, 'unconfirmed'}, given(own)
+        end
     end
 end
 
-local function take_key(id, idem)
-    local expired = call('SET', 'idem:' .. idem, id, 'PX', UNCONFIRMED_KEY_MS, 'GET')
-    if expired and expired ~= id then
-        rare().mark_repeated(expired)
+-- A key of reuse.lua is shared by different submits, and a derived id is the same for each repeat anyway.
+local function take_key(id, idem, digest, own)
+    call('SET', 'idem:' .. idem, id, 'PX', UNCONFIRMED_KEY_MS)
+    if idem ~= id and string.sub(idem, 1, 6) ~= 'reuse:' then
+        call('SET', 'work:request:' .. id, own and digest .. ' ' .. own or digest, 'PX', UNCONFIRMED_KEY_MS)
     end
+end
+
+local function add_expired_blobs(id, names)
+    local blobs = {}
+    for name in string.gmatch(names, '%S+') do
+        blobs[#blobs + 1] = name
+    end
+    links().add_blobs(id, cjson.encode({blobs = blobs}), clock() + UNCONFIRMED_MS)
 end
 
 local function group_refuses(group, replaced, sender)
@@ -86,15 +108,18 @@ local function create(id, kind, created, deadline, max, sender, idem, digest, re
     options = given(options) and cjson.decode(options) or NONE
     local key, others = 'job:' .. id, options.after
     local old = call('EXISTS', key) == 1 and call('HMGET', key, 'state', 'kind', 'created', 'ties', 'own') or NONE
-    local state = old[1]
-    local refusal = idem and idem ~= id and find_by_key(id, idem, digest) or
-        state and state ~= 'unconfirmed' and {'exists', id, old[2], state} or
+    local state, refusal, expired_own = old[1], nil, nil
+    if idem and idem ~= id then
+        refusal, expired_own = find_by_key(id, kind, idem, digest)
+    end
+    refusal = refusal or state and state ~= 'unconfirmed' and {'exists', id, old[2], state} or
         group and not state and group_refuses(group, options.replaces, sender) or
         others and groups().refuses_after(others)
     if refusal then
         return refusal
     end
-    count = 0
+    local first_own = old[5] or expired_own
+    count, own = 0, own and first_own and first_own .. ' ' .. own or own or first_own
     put('group', group)
     local blobs = not state and put_first(id, refs, group, options.replaces, ...)
     put('ties', (blobs or needs_ties(options)) and '1' or old[4] or group and GROUP_ONLY)
@@ -109,19 +134,24 @@ local function create(id, kind, created, deadline, max, sender, idem, digest, re
     if idem then
         put('idem', idem)
         fields[count + 1], fields[count + 2], count = 'digest', digest, count + 2
-        take_key(id, idem)
+        take_key(id, idem, digest, own)
     end
     if others then
         put('waits', others)
         put('input', '1')
         call('SET', 'in:' .. id, packed, 'PX', UNCONFIRMED_MS)
     end
-    put('own', own and old[5] and old[5] .. ' ' .. own or own)
+    put('own', own)
     put('message', (not others or refs) and packed)
     -- A resubmitted member keeps its place in its group's order, because later members may already be counted.
     create_record(key, kind, state and group and old[3] or created, max, unpack(fields, 1, count))
+    if state then
+        removed().note_repeat(id, math.max(created, old[3]))
+    end
     if state and refs then
         links().add_blobs(id, refs, clock() + UNCONFIRMED_MS)
+    elseif expired_own then
+        add_expired_blobs(id, expired_own)
     end
     if others then
         links().need_predecessors(id, clock() + UNCONFIRMED_MS)

@@ -16,7 +16,7 @@ if is_end(state) then
     return 'terminal'
 elseif not state then
     local b = ARGV[3] ~= ARGV[1] and cjson.decode(ARGV[4])
-    if not b or rare().was_submitted_again(id, b) then
+    if not b or not rare().may_be_lost(id, ARGV[3], b) then
         return 'gone'
     end
     placed = select(2, transition.recreate(id, b))

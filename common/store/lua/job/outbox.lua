@@ -1,6 +1,6 @@
 #!lua
 -- SPDX-License-Identifier: Apache-2.0
--- uses: rare tiles transition
+-- uses: rare removed tiles transition
 -- outbox(epoch, id, msg_epoch, born, bound, packed[, 'new'][, 'ok']): accepts a job without the broker's confirm, and
 -- keeps its message for the relay. If the job is already counted, its message is in the outbox or has reached the
 -- broker. 'new': the job had no record to create. Returns full above `bound` bytes, except to a replay ('ok'), whose
@@ -14,6 +14,9 @@ if not state and ARGV[3] == ARGV[1] and not ARGV[7] then
 end
 if state and state ~= 'unconfirmed' then
     tiles().fill_in(id, ARGV[4])
+    removed().note_repeat(id, cjson.decode(ARGV[4]).created)
+    return 'ok'
+elseif not state and ARGV[3] ~= ARGV[1] and removed().has(id, cjson.decode(ARGV[4])) then
     return 'ok'
 end
 if ARGV[#ARGV] ~= 'ok' and (tonumber(call('GET', 'outbox:bytes')) or 0) + #packed > tonumber(ARGV[5]) then

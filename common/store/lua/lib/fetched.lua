@@ -1,5 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
--- uses: needs rare
+-- uses: needs rare removed
 -- fetched.lua - results that a client has fetched, and their removal when space is short.
 --
 --   completed --mark--> fetched: readable, but in no quota --discard--> removed: only the record is left
@@ -243,7 +243,7 @@ fetched = function()
 
     -- Frees some Redis memory, with the cheapest loss first. Returns false if nothing is left to free.
     function t.free_memory()
-        return forget_records() or drop_from_redis() or drop_for_records()
+        return forget_records() or drop_from_redis() or drop_for_records() or removed().free_memory(rare().kinds())
     end
 
     local function is_input(names)

@@ -60,7 +60,8 @@
 --   kept            zset of ID|BYTES of failed jobs' in:ID, by expiry; kept:bytes is their sum
 --   out:ID          a result of more than 64 bytes
 --   idem:KEY        id of the job with this Idempotency-Key
---   work:repeated:ID  a mark: the job's unconfirmed record has expired, and another job has taken its Idempotency-Key
+--   work:request:ID   `DIGEST BLOB ..` of a job with such a key until it is accepted, 1 week: its digest and own blobs
+--   work:repeated:ID  from release 0.5.0: the job's unconfirmed record has expired, and another job has its key
 --   ix:KIND         zset of live jobs, so that a transition is one ZADD and a state is a range of scores.
 --                   pending: `queued`, or the earliest start. in-progress: RUNNING + started.
 --                   retrying: WAITING + next, or + the time when overdue.lua last put the job into the outbox
@@ -105,13 +106,13 @@
 -- with cause, remarks and peak, of one with a result.
 --
 -- job:, out:, in: and idem: expire after 60 s while the job is unconfirmed, never while it is live, and after the
--- retention once it has ended. But idem: outlasts an unconfirmed record, whose message may still arrive.
+-- retention once it has ended. But idem: and work:request: outlast an unconfirmed record, whose message may still arrive.
 -- needs.lua may keep an ended job for longer, but not its idem:.
 local UNCONFIRMED_KEY_MS = '604800000'
 local call = redis.call
 -- Each is set by its library.
 local fetched, find, groups, lengths, links, needs, offers, rare, repin, replace, rewrite, supply, tiles, transition
-local archives, census, copies, endings, enqueued, members, reconcile, surplus, unfetched
+local archives, census, copies, endings, enqueued, members, reconcile, removed, surplus, unfetched
 local RUNNING, WAITING = 1e13, 2e13
 local GROUP_ONLY = '2'
 local SOON_MS = 1000 -- a pending job whose score in ix: is further ahead than this may not start yet

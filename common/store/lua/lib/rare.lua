@@ -1,5 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
--- uses: needs_ties
+-- uses: needs_ties removed
 -- rare.lua - helpers that a job's common path does not need: kept inputs, pools, job lists, attempt history, delayed
 -- starts, the outbox.
 rare = function()
@@ -190,9 +190,11 @@ rare = function()
         call('ZREM', 'listed:raised', unpack(ids))
         call('ZREM', 'listed:handed-back', unpack(ids))
         for _, kind in ipairs(t.kinds()) do
-            for _, score in ipairs(call('ZMSCORE', 'listed:' .. kind, unpack(ids))) do
+            local scores = call('ZMSCORE', 'listed:' .. kind, unpack(ids))
+            for _, score in ipairs(scores) do
                 adjust_unlisted(kind, score, 1)
             end
+            removed().add(kind, ids, scores)
             call('ZREM', 'listed:' .. kind, unpack(ids))
         end
     end
@@ -418,17 +420,17 @@ rare = function()
         end
     end
 
-    function t.mark_repeated(id)
-        call('SET', 'work:repeated:' .. id, 1, 'PX', UNCONFIRMED_KEY_MS)
-    end
-
-    -- For a message without a record, whose decoded `born` is b: returns whether its submit was repeated after its
-    -- unconfirmed record had expired, as in a power cut. The repeat's job is then the only one for that Idempotency-Key.
-    -- If Redis lost the record instead, a client may have its id. A key of reuse.lua is shared by different submits.
-    function t.was_submitted_again(id, b)
+    -- Returns whether a gateway of release 0.5.0 has made another job for a repeat of this job's submit.
+    local function was_submitted_again(id, b)
         local other = b.idem ~= '' and string.sub(b.idem, 1, 6) ~= 'reuse:' and call('GET', 'idem:' .. b.idem)
         return other and call('EXISTS', 'work:repeated:' .. id) == 1 and
             call('HGET', 'job:' .. other, 'digest') == b.digest
+    end
+
+    -- For a message of another epoch whose job has no record: returns whether Redis may have lost the record. A foreign
+    -- or replayed dead message has the epoch 0, and is always a new job. b: the message's decoded `born`.
+    function t.may_be_lost(id, msg_epoch, b)
+        return (msg_epoch == '0' or not removed().has(id, b)) and not was_submitted_again(id, b)
     end
 
     -- Returns the key under which a pull's answer is kept for a repeat of its Idempotency-Key, and for how many ms.
@@ -440,14 +442,11 @@ rare = function()
     function t.restore_key(id, b)
         if b.idem ~= '' then
             call('HSET', 'job:' .. id, 'idem', b.idem, 'digest', b.digest)
+            call('DEL', 'work:request:' .. id)
             local other = call('GET', 'idem:' .. b.idem)
-            if other and other ~= id then
-                if call('EXISTS', 'job:' .. other) == 1 then
-                    return
-                end
-                t.mark_repeated(other)
+            if not other or other == id or call('EXISTS', 'job:' .. other) == 0 then
+                call('SET', 'idem:' .. b.idem, id)
             end
-            call('SET', 'idem:' .. b.idem, id)
         end
     end
 

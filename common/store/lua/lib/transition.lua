@@ -1,5 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
--- uses: copies endings groups links members needs rare tiles unfetched
+-- uses: copies endings groups links members needs rare removed tiles unfetched
 -- transition.lua - the only code that writes a job's `state`, together with the counters and indexes that depend on it.
 -- The calling script decides whether a transition is allowed.
 --
@@ -46,6 +46,9 @@ local function define(t, name)
             call('PERSIST', 'job:' .. id)
             call('ZADD', 'jobs', created, id)
             call('HINCRBY', 'count', 'accepted:' .. kind, '1')
+            if idem and idem ~= id then
+                call('DEL', 'work:request:' .. id)
+            end
             if idem then
                 call('PERSIST', 'idem:' .. idem)
             end
@@ -104,6 +107,7 @@ local function define(t, name)
             if job.state == 'unconfirmed' then
                 call('HINCRBY', 'count', 'accepted:' .. kind, '1')
                 call('ZADD', 'jobs', call('HGET', 'job:' .. id, 'created'), id)
+                call('DEL', 'work:request:' .. id)
             else
                 call('ZREM', 'ix:' .. kind, id)
             end
@@ -206,6 +210,8 @@ local function define(t, name)
                 return nil, state and 'stale' or 'gone'
             elseif is_newer and not wins then
                 return nil, 'stale'
+            elseif not state and removed().has(id, cjson.decode(born)) then
+                return nil, 'gone'
             end
             transition.restore_claim(job, fence, born, wins)
             return transition.read(id)
@@ -247,6 +253,9 @@ local function define(t, name)
                 if idem then
                     call('PERSIST', 'idem:' .. idem)
                 end
+                if idem and idem ~= id then
+                    call('DEL', 'work:request:' .. id)
+                end
                 add(counted, created, id)
                 if group then
                     table.insert(lists_of(group).counted, id)
@@ -262,6 +271,9 @@ local function define(t, name)
                     unindexed[#unindexed + 1] = id
                 else
                     add(counted, created, id)
+                    if idem then
+                        call('DEL', 'work:request:' .. id)
+                    end
                     if lists then
                         lists.counted[#lists.counted + 1] = id
                     end

@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: copies enqueued in_place rare shortfall tiles transition
+-- uses: copies enqueued in_place rare removed shortfall tiles transition
 -- lost - publishes jobs again whose message may be lost. docs/internals/delivery.md has the rules.
 --
 -- lost(epoch, 'look', queue, counted): finds the suspects of a work queue. counted: JSON of what the broker has said:
@@ -8,6 +8,7 @@
 --   lanes           lane, singles and bundles: the ready messages of each lane that has any
 --   due             the ready messages of millrace.due
 --   is_empty        all queues of the kind have answered, and have no message
+--   jobs_max        how many jobs those queues and the delay queues can hold messages of; absent if one has not answered
 -- lost(epoch, 'settle', queue, retention, outbox_max): one step through the jobs that were suspects twice.
 -- lost(epoch, 'restore', id[, packed]): the message from a blob that `settle` has named; none: the blob is unreadable.
 --
@@ -174,6 +175,9 @@ local function has_old_jobs()
 end
 
 local function look(counted)
+    if queue == counted.kind then
+        removed().observe(counted)
+    end
     if s.stepped and now - s.stepped >= RECHECK_MS then -- the broker takes nothing, so the suspicion is out of date
         s.upto, s.last, s.stepped = nil, nil, nil
     end

@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: copies fetched rare surplus
+-- uses: copies fetched rare removed surplus
 -- overdue(epoch, name, retention[, is_short[, fetched_max]]): periodic cleanup, done by one leading
 -- gateway. A retrying job that is over 60 s late is put into the outbox, again every 60 s, unless lost.lua has found
 -- enough messages in its queue. Expired jobs leave the indexes. is_short 1: Redis is short of memory, so surplus, fetched
@@ -42,7 +42,9 @@ local has_more = ARGV[5] and fetched().trim(tonumber(ARGV[5]))
 has_more = ARGV[4] == '1' and (surplus().free_memory() or fetched().free_memory() or copies().free_memory(NEARLY_FULL)) or
     has_more
 rare().kept_trim(now, 1000)
-for _, kind in ipairs(rare().kinds()) do
+local kinds = rare().kinds()
+has_more = removed().trim(kinds) or has_more
+for _, kind in ipairs(kinds) do
     republish_late(kind, kind)
     call('ZREMRANGEBYSCORE', 'done:' .. kind, '-inf', now - ARGV[3])
 end

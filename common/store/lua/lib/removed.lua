@@ -1,0 +1,153 @@
+-- SPDX-License-Identifier: Apache-2.0
+-- removed.lua - remembers jobs that have ended and lost their records, for as long as a message of theirs may be left.
+--
+-- After a restart of Redis, a message without a record makes its job again, because the record may have been lost. Only
+-- an entry here prevents that. Redis loses an entry together with the end that it stands for, and an entry that is
+-- deleted too early lets a job run again, so neither can lose a job.
+--
+--   live --end--> in listed:KIND --forgotten, evicted or expired--> in work:removed:KIND --no message left--> unknown
+--
+-- A batch with an Idempotency-Key derives its ids from that key, so the same id can be submitted again after its removal.
+-- The submits are told apart by their `created`.
+--
+--   work:removed:KIND        zset of ids, by LISTED[state] + the time of the removal
+--   work:removed-created     hash ID -> `created` of the last submit, for the derived ids among them
+--   work:resubmitted         zset of derived ids by that time, if it is not the record's
+--   work:removed-watch:KIND  hash, while gateways count the kind's messages without a break
+--     since   when this round began
+--     till    the jobs that were removed until then have no message left
+--     most    entries to keep of each state
+removed = function()
+    local SET, CREATED, RESUBMITTED = 'work:removed:', 'work:removed-created', 'work:resubmitted'
+    local WATCH, BREAK_MS = 'work:removed-watch:', 60000
+    local ROUND_MS = 600000 -- longer than the longest delay queue, whose messages are not counted by kind
+    local RECORD_MS = 120000 -- the shortest retention
+    local SPARE_ENTRIES = 100000 -- beyond the jobs that the waiting messages can hold, if a queue never gets empty
+    local STEP, SPAN = 1000, 1e13
+    local t = {}
+    removed = function()
+        return t
+    end
+
+    local function is_derived(id)
+        return string.sub(id, 15, 15) == '8'
+    end
+
+    local function last_submit(id, listed)
+        return math.max(listed % SPAN, call('ZSCORE', RESUBMITTED, id) or 0)
+    end
+
+    -- Notes a submit that has found the record of an earlier one, and may have published a message all the same.
+    function t.note_repeat(id, created)
+        if is_derived(id) then
+            call('ZADD', RESUBMITTED, 'GT', created, id)
+        end
+    end
+
+    -- Adds those of these jobs that have ended, just before they leave listed:KIND. scores: theirs there, or false.
+    function t.add(kind, ids, scores)
+        local now, entries = (clock()), {}
+        for i, id in ipairs(ids) do
+            local listed = tonumber(scores[i] or 0)
+            if listed >= SPAN then
+                entries[#entries + 1], entries[#entries + 2] = string.format('%d', listed - listed % SPAN + now), id
+                if is_derived(id) then
+                    call('HSET', CREATED, id, string.format('%d', last_submit(id, listed)))
+                    call('ZREM', RESUBMITTED, id)
+                end
+            end
+        end
+        if entries[1] then
+            call('ZADD', SET .. kind, unpack(entries))
+        end
+    end
+
+    -- Returns when the job was removed at the latest, and `created` of its last submit; nil if no end is known.
+    local function look_up(kind, id)
+        local listed = tonumber(call('ZSCORE', 'listed:' .. kind, id) or 0)
+        if listed >= SPAN and call('HEXISTS', 'job:' .. id, 'state') == 0 then -- no gateway has seen the expiry yet
+            return clock() - RECORD_MS, last_submit(id, listed)
+        end
+        local score = call('ZSCORE', SET .. kind, id)
+        if score then
+            return score % SPAN, tonumber(call('HGET', CREATED, id) or 0)
+        end
+    end
+
+    -- Returns whether a message is of a job that has ended and was removed. b: its decoded `born`, of which kind and
+    -- created are needed. With `started` it is that of a claim, which is of another job if it came after the removal.
+    function t.has(id, b)
+        local at, created = look_up(b.kind, id)
+        if not at then -- release 0.5.0 leaves only a mark
+            return not is_derived(id) and not b.started and call('HEXISTS', 'job:' .. id, 'forgotten') == 1
+        end
+        -- A tile's message is as new as its last publish, and a live parent makes a missing tile again.
+        local is_same_submit = not is_derived(id) or b.parent or b.created <= created
+        return is_same_submit and (b.started or 0) <= at
+    end
+
+    -- Deletes the mark of a forgotten job if a later submit has the same id. Returns whether it did.
+    function t.release_id(id, kind, created)
+        return is_derived(id) and call('HEXISTS', 'job:' .. id, 'forgotten') == 1 and look_up(kind, id) and
+            not t.has(id, {kind = kind, created = tonumber(created)}) and call('DEL', 'job:' .. id) == 1
+    end
+
+    -- ---- deleting entries ----
+
+    -- Takes a gateway's count of the kind's messages (lost.lua). A round must outlast the delay queues, and ends when
+    -- all other queues are empty: every message from before the round has then been delivered, and was dropped.
+    function t.observe(counted)
+        local key, now = WATCH .. counted.kind, (clock())
+        if not counted.jobs_max or call('EXISTS', SET .. counted.kind) == 0 then
+            return
+        end
+        local since = tonumber(call('HGET', key, 'since')) or now
+        if counted.is_empty and now - since >= ROUND_MS then
+            call('HSET', key, 'till', since)
+            since = now
+        end
+        call('HSET', key, 'since', since, 'most', string.format('%d', SPARE_ENTRIES + counted.jobs_max))
+        call('PEXPIRE', key, BREAK_MS)
+    end
+
+    -- Deletes up to `count` of the oldest entries of one state. Returns whether there were any.
+    local function delete(kind, base, count)
+        local ids = count > 0 and
+            call('ZRANGEBYSCORE', SET .. kind, base, base + SPAN - 1, 'LIMIT', 0, math.min(STEP, count)) or {}
+        if ids[1] then
+            call('ZREM', SET .. kind, unpack(ids))
+            call('HDEL', CREATED, unpack(ids))
+        end
+        return #ids > 0
+    end
+
+    -- Deletes one step of entries that are no longer needed. Returns whether another call may find more.
+    function t.trim(kinds)
+        local has_more = false
+        for _, kind in ipairs(kinds) do
+            local till, most = unpack(call('HMGET', WATCH .. kind, 'till', 'most'))
+            for _, base in pairs(most and LISTED or {}) do
+                local count = math.max(call('ZCOUNT', SET .. kind, base, base + (till or 0)),
+                                       call('ZCOUNT', SET .. kind, base, base + SPAN - 1) - most)
+                has_more = delete(kind, base, count) and count > STEP or has_more
+            end
+        end
+        if call('EXISTS', RESUBMITTED) == 1 then -- a job that was never accepted is never removed
+            local oldest = call('ZRANGE', 'jobs', 0, 0, 'WITHSCORES')[2] or math.huge
+            call('ZREMRANGEBYSCORE', RESUBMITTED, '-inf', math.min(oldest - 1, clock() - RECORD_MS))
+        end
+        return has_more
+    end
+
+    -- Gives up one step of completed jobs, which at worst run a second time. Returns whether there were any.
+    function t.free_memory(kinds)
+        for _, kind in ipairs(kinds) do
+            if delete(kind, LISTED.completed, STEP) then
+                return true
+            end
+        end
+        return false
+    end
+
+    return t
+end
