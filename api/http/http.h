@@ -184,6 +184,10 @@ const char *request_prefix(const struct request *r);
 /* Whether the client has closed his side by now. */
 bool request_has_left(const struct request *r);
 
+/* Whether it has left after waiting for the answer, as when the gateway stood still or had no connection free. False
+ * for a client that closed its side together with the request: that one may still read. */
+bool request_was_given_up(const struct request *r);
+
 /* Undoes %-escapes in place, but for %00: an escaped NUL would cut the text short. Returns the new length. */
 size_t http_unescape(char *text);
 

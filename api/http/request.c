@@ -2,6 +2,7 @@
 /* request.c - what a handler may ask of its request, and how it answers it. */
 #include <fcntl.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,6 +19,7 @@
 #include "common/text.h"
 
 #define BLOCK_BYTES (128u << 10) /* of a streamed answer: what one client gets in one round of the loop */
+#define GIVEN_UP_MS 200 /* a client that closes sooner after its request has not waited for the answer */
 
 /* ---- counting ---------------------------------------------------------- */
 
@@ -51,6 +53,19 @@ bool request_has_left(const struct request *r)
     struct pollfd end = {.fd = r->link->fd, .events = POLLRDHUP};
 
     return poll(&end, 1, 0) > 0;
+}
+
+/* The kernel knows when the last data came, and when the last segment, which is the close. TLS sends data with its
+ * close, so there only the age of the data tells that the request has waited. */
+bool request_was_given_up(const struct request *r)
+{
+    struct tcp_info info;
+    int64_t         closed_ago_ms;
+
+    if (!request_has_left(r) || getsockopt(r->link->fd, IPPROTO_TCP, TCP_INFO, &info, &(socklen_t){sizeof info}))
+        return false;
+    closed_ago_ms = r->link->https ? 0 : info.tcpi_last_ack_recv;
+    return info.tcpi_state == TCP_CLOSE || info.tcpi_last_data_recv - closed_ago_ms >= GIVEN_UP_MS;
 }
 
 /* ---- behind proxies ----------------------------------------------------- */

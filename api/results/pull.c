@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* pull.c - POST /pullCompleted?top=N: finished hash jobs, newest first, each handed out once. */
+/* pull.c - POST /pullCompleted?top=N: finished hash jobs, newest first, each handed out once.
+ *
+ * The answer is the only notice of what a pull has removed. So a pull that has waited, for the gateway or for Redis, is
+ * not sent once its client has left. */
 #include "api/results/pull.h"
 
 #include <stdio.h>
@@ -54,6 +57,8 @@ static int64_t read_top(const char *text)
     return top;
 }
 
+static bool is_wanted(void *request) { return !request_has_left(request); }
+
 static void pull_end(struct request *r)
 {
     const char   *given = request_header(r, "Idempotency-Key");
@@ -65,9 +70,12 @@ static void pull_end(struct request *r)
         request_fail(r, ERR_PARAM, "top is required: how many results at most, a plain decimal from 1");
     else if (given && strlen(given) >= IDEMPOTENCY_BYTES)
         request_fail(r, ERR_REQUEST, "the Idempotency-Key takes at most 255 bytes");
+    else if (request_was_given_up(r))
+        request_fail(r, ERR_BUSY, "the client closed the connection while this pull waited; nothing was taken");
     else {
         snprintf(key, sizeof key, "%s", given ? given : "");
         access_own_key(request_caller(r), key);
+        store = store_while_wanted(store, is_wanted);
         store_pull(*key ? store_held(store) : store_held_until_sent(store), "hash", top, key, on_pulled, r);
     }
 }

@@ -47,7 +47,9 @@ struct call *call_new(struct store *s, enum script script, store_fn *fn, void *c
     c->fn = fn;
     c->ctx = ctx;
     c->held_rule = s->held.next_rule;
+    c->is_wanted = s->held.next_is_wanted;
     s->held.next_rule = HELD_NEVER;
+    s->held.next_is_wanted = NULL;
     buf_reserve(&c->bytes, 512);
     c->bytes.len = CALL_HEAD;
     return c;
@@ -381,6 +383,11 @@ void call_run(struct call *c)
 {
     struct store *s = c->store;
 
+    if (c->has_begun && c->is_wanted && !c->is_wanted(c->ctx)) {
+        call_down(c);
+        return;
+    }
+    c->has_begun = true;
     if (held_keep(c))
         return;
     switch (s->phase) {

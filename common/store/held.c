@@ -25,6 +25,12 @@ struct store *store_held_until_sent(struct store *s)
     return s;
 }
 
+struct store *store_while_wanted(struct store *s, bool (*is_wanted)(void *ctx))
+{
+    s->held.next_is_wanted = is_wanted;
+    return s;
+}
+
 bool store_is_holding(const struct store *s)
 {
     if (!s->config.hold_ms || s->phase == PHASE_CLOSED)

@@ -97,6 +97,8 @@ struct call {
     enum held_rule held_rule;
     uint64_t       held_until_ms; /* loop clock; 0: it has not been held */
     bool           may_have_run;
+    bool           has_begun;     /* call_run has had it */
+    bool (*is_wanted)(void *ctx); /* NULL: always */
 
     redisReply    *answer; /* owned by wait.c, while that withholds it */
     enum wait_need wait_need;
@@ -179,6 +181,7 @@ void merge_abort(struct store *s);
 struct held {
     struct call_list calls;
     enum held_rule   next_rule; /* for the next call_new */
+    bool (*next_is_wanted)(void *ctx); /* likewise */
     uv_timer_t       timer;
     uint64_t         until_ms;   /* loop time at which the current outage is too long */
     int64_t          lost_epoch; /* before the current outage; 0: there is none */

@@ -220,6 +220,10 @@ struct store *store_held(struct store *s);
 /* The same for a call that would answer differently the second time. Once it was sent, an outage ends it with DOWN. */
 struct store *store_held_until_sent(struct store *s);
 
+/* Marks the next call as one whose answer must not be dropped, and returns s. Whenever the call has had to wait, or is
+ * to be repeated, is_wanted gets its ctx first. If that returns false, the call is not sent and answers DOWN. */
+struct store *store_while_wanted(struct store *s, bool (*is_wanted)(void *ctx));
+
 /* True during the first hold_ms of an outage, and after a restart or failover until the other programs have replayed
  * their rings (STORE_RECONNECT_MS at most). The event `state` reports the end of that. */
 bool store_is_holding(const struct store *s);

@@ -67,12 +67,13 @@ class Outage:
         eventually(lambda: f"\nmillrace_http_held_requests {count}\n" in self.call("GET", "/metrics").text,
                    what=f"{count} held requests")
 
-    def send_raw(self, start, body):
+    def send_raw(self, start, body, headers=""):
         """Returns the open connection."""
         client = socket.socket()
         client.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 1 << 20)
         client.connect(("127.0.0.1", int(self.gateway.url.rsplit(":", 1)[1])))
-        client.sendall(f"{start} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {len(body)}\r\n\r\n".encode() + body)
+        head = f"{start} HTTP/1.1\r\nHost: localhost\r\n{headers}Content-Length: {len(body)}\r\n\r\n"
+        client.sendall(head.encode() + body)
         return client
 
 
@@ -171,6 +172,45 @@ def test_a_pull_is_sent_twice_only_with_an_idempotency_key(fleet, outage):
     outage.await_begin()
     outage.end()
     refused(pull.result(), 503, "store-down")
+
+
+@pytest.mark.not_core(but=["False"])
+@pytest.mark.parametrize("is_run", [False, True])
+def test_a_pull_in_flight_is_not_sent_again_for_a_client_that_has_left(fleet, outage, is_run):
+    """If Redis has run it, only its key gets the result."""
+    outage.start_gateway()
+    fleet.start_worker()
+    job = fleet.wait_end(fleet.submit_hash(b"x"))["id"]
+    outage.begin_at("pull", is_run)
+    with outage.send_raw("POST /pullCompleted?top=1", b"", "Idempotency-Key: k\r\n"):
+        outage.await_begin()
+    eventually(lambda: 'route="/pullCompleted",code="503"} 1' in fleet.call("GET", "/metrics").text)
+    outage.end()
+    pulled = fleet.call("POST", "/pullCompleted?top=1", headers={"Idempotency-Key": "k" if is_run else "other"})
+    assert [each["id"] for each in pulled.json()] == [job]
+
+
+@pytest.mark.not_core
+def test_a_held_request_removes_nothing_for_a_client_that_has_left(fleet, outage):
+    outage.start_gateway()
+    fleet.start_worker()
+    group = Group(fleet)
+    done, waiting = fleet.wait_end(group.hash())["id"], group.hash(delay=3600)
+    blob = fleet.call("PUT", "/blobs", data=b"x").json()["id"]
+    starts = ["POST /pullCompleted?top=9", f"GET /jobs/{done}/result?wait=9", f"GET /groups/{group.id}/results",
+              f"DELETE /jobs/{done}/result", f"DELETE /jobs/{done}/result?fetched=1",
+              f"DELETE /groups/{group.id}/results?ids={done}", f"DELETE /jobs/{waiting}", "DELETE /jobs?state=pending",
+              f"DELETE /groups/{group.id}", f"POST /groups/{group.id}/close", f"DELETE /blobs/{blob}"]
+    before = fleet.job(done)
+    outage.begin()
+    with contextlib.ExitStack() as clients:
+        for start in starts:
+            clients.enter_context(outage.send_raw(start, b""))
+        outage.await_held(len(starts))
+    outage.await_held(0)
+    outage.end()
+    assert fleet.job(done) == before and fleet.job(waiting)["state"] == "pending" and group.hash()
+    assert fleet.call("GET", f"/blobs/{blob}").ok and done in [each["id"] for each in fleet.pull()]
 
 
 @pytest.mark.parametrize("seconds", [0, 1])
