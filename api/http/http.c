@@ -21,6 +21,7 @@
 #include "common/hex.h"
 #include "common/inflate.h"
 #include "api/http/origin.h"
+#include "api/http/target.h"
 #include "common/net/address.h"
 #include "common/net/evictor.h"
 #include "common/clock.h"
@@ -30,6 +31,9 @@
 #define CONNECTION_BYTES 32768 /* per connection: the head, and of a body as much as is left of it at one time */
 #define HEAD_SLACK_MS 30000    /* a head takes at most this and the idle time, a body this and its length at */
 #define BODY_BYTES_PER_MS 16
+#define HEADER_BYTES 64 /* of CONNECTION_BYTES, that libmicrohttpd needs for each header besides its text */
+#define ANSWER_HEAD_BYTES 1024
+#define SHORT_ANSWER_BYTES 8192 /* a socket takes so much at once */
 #define HOST_BYTES 256 /* a name of DNS has fewer */
 
 /* ---- routing ----------------------------------------------------------- */
@@ -141,6 +145,7 @@ static void on_connection(void *ctx, struct MHD_Connection *connection, void **l
         *(c->before ? &c->before->next : &h->connections) = c->next;
         evictor_remove(h->evictor, c->entry);
         https_free(c->https);
+        buf_free(&c->query);
         free(c);
         *link = NULL;
     }
@@ -196,6 +201,18 @@ static void cut_connections(struct http *h)
 }
 
 /* ---- the head of a request ----------------------------------------------- */
+
+/* The library passes its own buffer, and parses what is left of the query afterwards. */
+static void *on_target(void *ctx, const char *target, struct MHD_Connection *connection)
+{
+    struct connection *c = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
+
+    (void)ctx;
+    buf_free(&c->query);
+    if (target)
+        target_take_query((char *)target, &c->query);
+    return NULL;
+}
 
 /* What a head says about where its body ends. */
 struct framing {
@@ -350,12 +367,25 @@ static struct request *request_new(struct http *h, struct MHD_Connection *connec
     return r;
 }
 
+/* Without room for the head of the answer, libmicrohttpd closes the connection without a word. */
+static bool has_full_head(const struct request *r)
+{
+    size_t bytes = MHD_get_connection_info(r->connection, MHD_CONNECTION_INFO_REQUEST_HEADER_SIZE)->header_size;
+    int    count = MHD_get_connection_values(r->connection, MHD_HEADER_KIND, NULL, NULL);
+
+    return bytes + (size_t)count * HEADER_BYTES > CONNECTION_BYTES - ANSWER_HEAD_BYTES;
+}
+
 static enum MHD_Result request_queue(struct request *r)
 {
     if (r->is_queued)
         return MHD_YES;
     r->is_queued = true;
     log_flush(); /* also a line that was written in this very run */
+    if (r->text && r->text_len <= SHORT_ANSWER_BYTES && has_full_head(r)) {
+        request_send_early(r);
+        return MHD_NO;
+    }
     return MHD_queue_response(r->connection, (unsigned)r->status, r->response);
 }
 
@@ -484,6 +514,7 @@ static void on_completed(void *ctx, struct MHD_Connection *connection, void **st
         free(r->headers[i].value);
     if (r->client.caller)
         r->http->config.hooks.release(r->client.caller);
+    buf_free(&r->link->query);
     free(r->segment);
     free(r->replaced_value);
     free(r->prefix);
@@ -579,6 +610,7 @@ static struct MHD_Daemon *start_daemon(struct http *h, struct sockaddr_storage *
                             (unsigned)c->connections_max, MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_BYTES,
                             MHD_OPTION_CONNECTION_MEMORY_INCREMENT, (size_t)CONNECTION_BYTES,
                             MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)c->idle_s, MHD_OPTION_LISTEN_BACKLOG_SIZE, 1024u,
+                            MHD_OPTION_URI_LOG_CALLBACK, on_target, NULL,
                             MHD_OPTION_SIGPIPE_HANDLED_BY_APP, 1 /* else it would not sendfile */,
                             /* without TLS these two are passed over */
                             MHD_OPTION_HTTPS_PRIORITIES, HTTPS_PRIORITIES, MHD_OPTION_HTTPS_CERT_CALLBACK,

@@ -54,6 +54,7 @@ struct connection {
     struct http           *http;
     struct MHD_Connection *connection;
     struct request        *request; /* the present one, NULL in a head */
+    struct buf             query;   /* owned: of the present request, from its first line on (target.h) */
     struct evictor_entry  *entry;
     int                    fd;
     struct https          *https;     /* NULL: plain HTTP */

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "api/http/http_impl.h"
+#include "api/http/target.h"
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/metrics.h"
@@ -528,9 +529,14 @@ void request_replace(struct request *r, const char *name, const char *value)
 
 const char *request_query(const struct request *r, const char *name)
 {
+    struct target_param param;
+
     if (r->replaced_name && strcmp(name, r->replaced_name) == 0)
         return r->replaced_value;
-    return MHD_lookup_connection_value(r->connection, MHD_GET_ARGUMENT_KIND, name);
+    for (size_t at = 0; target_next_param(&r->link->query, &at, &param);)
+        if (!strcasecmp(param.name, name))
+            return param.value;
+    return NULL;
 }
 
 const char *request_cookie(const struct request *r, const char *name)
@@ -549,13 +555,6 @@ int64_t request_wire_length(const struct request *r)
 
 int64_t request_body_length(const struct request *r) { return r->unpacker ? -1 : request_wire_length(r); }
 
-struct each_query {
-    enum err (*fn)(void *ctx, const char *name, const char *value, struct fault *why);
-    void         *ctx;
-    struct fault *why;
-    enum err      err;
-};
-
 /* What is kept comes back in JSON, which is UTF-8. */
 static enum err check_text(const char *name, const char *text, struct fault *why)
 {
@@ -570,24 +569,19 @@ static enum err check_text(const char *name, const char *text, struct fault *why
     return ERR_OK;
 }
 
-static enum MHD_Result each_query(void *ctx, enum MHD_ValueKind kind, const char *name, const char *value)
-{
-    struct each_query *each = ctx;
-
-    (void)kind;
-    value = value ? value : "";
-    each->err = check_text(name, value, each->why);
-    if (!each->err)
-        each->err = each->fn(each->ctx, name, value, each->why);
-    return each->err ? MHD_NO : MHD_YES;
-}
-
 enum err request_each_query(struct request *r,
                             enum err (*fn)(void *ctx, const char *name, const char *value, struct fault *why),
                             void *ctx, struct fault *why)
 {
-    struct each_query each = {fn, ctx, why, ERR_OK};
+    struct target_param param;
+    enum err            e = ERR_OK;
 
-    MHD_get_connection_values(r->connection, MHD_GET_ARGUMENT_KIND, each_query, &each);
-    return each.err;
+    for (size_t at = 0; !e && target_next_param(&r->link->query, &at, &param);) {
+        const char *value = param.value ? param.value : "";
+
+        e = check_text(param.name, value, why);
+        if (!e)
+            e = fn(ctx, param.name, value, why);
+    }
+    return e;
 }

@@ -27,6 +27,8 @@
 #define BUFFER_BYTES (256L * 1024)
 #define PIPED_BYTES_MAX (4u << 20)
 #define ANSWER_BYTES_MAX (16u * 1024 * 1024)
+#define TARGET_BYTES_MAX 32000 /* with the headers, more exceeds the 32 KiB of a gateway */
+#define TEXTS_LIMIT "the texts of one job have at most 4096 bytes in all; send long ones in a file or as the input"
 
 /* ---- reasons ------------------------------------------------------------------- */
 
@@ -406,6 +408,20 @@ static int on_connected(void *ctx, char *peer, char *local, int peer_port, int l
     return CURL_PREREQFUNC_OK;
 }
 
+/* A gateway would close the connection in the middle of such a request, which can look like an outage. */
+static bool refuse_long_target(struct transfer *t)
+{
+    size_t bytes = t->path.len + t->variables.len;
+
+    if (bytes <= TARGET_BYTES_MAX)
+        return false;
+    t->error = ERR_TEXT_LENGTH;
+    snprintf(t->code, sizeof t->code, "%s", err_code(t->error));
+    t->detail_at = 0;
+    set_outcome(t, EXIT_REFUSED, "the parameters take %zu bytes, too many for a request of 32 KiB; " TEXTS_LIMIT, bytes);
+    return true;
+}
+
 bool exchange_begin(struct exchange *x, const char *url, const char *bearer)
 {
     struct transfer *t = x->t;
@@ -418,6 +434,8 @@ bool exchange_begin(struct exchange *x, const char *url, const char *bearer)
     x->received_before = t->received;
     x->retry_after_ms = -1;
     x->is_unsent = x->has_connected = false;
+    if (refuse_long_target(t))
+        return false;
     buf_printf(&whole, "%s%s", url, t->path.data);
     if (t->variables.data)
         query_put(&whole, "set", "-"); /* stands for the header */
@@ -497,6 +515,10 @@ static bool read_problem(struct exchange *x, const char *url)
         t->error = error_of(code, json_string_value(json_object_get(doc, "subject")), detail);
         t->detail_at = (size_t)snprintf(head, sizeof head, "%d %s: ", t->status, t->code);
         set_outcome(t, t->outcome, "%s%s%s", head, detail, http_upgrade_advice(detail));
+    } else if (t->status == 414 || t->status == 431) {
+        set_outcome(t, t->outcome,
+                    "%s answered %d: the request is too long for the gateway (32 KiB), or for a proxy before it; " TEXTS_LIMIT,
+                    url, t->status);
     } else {
         set_outcome(t, t->outcome, "%s answered %d, and not as a gateway does", url, t->status);
     }

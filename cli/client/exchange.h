@@ -66,7 +66,7 @@ struct exchange {
     bool     is_running;       /* in the multi handle */
 };
 
-/* Tells x->easy (reset) what to do. False: a file cannot be opened, and outcome and reason are set. */
+/* Tells x->easy (reset) what to do. False: a file cannot be opened or the URL is too long; outcome and reason are set. */
 bool exchange_begin(struct exchange *x, const char *url, const char *bearer);
 
 /* Judges the attempt and closes what belongs to it alone. */

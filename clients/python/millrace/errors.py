@@ -37,6 +37,7 @@ OLD_TEXTS = (  # (code, subject, detail): gateways up to 0.3.0 give no subject, 
     ("bad-parameter", "twice", r"the variable \w+ is set twice"),  # also 0.4.0
 )
 IPYTHON_WITH_NOTES = 8, 15
+TEXTS_LIMIT = "the texts of one job have at most 4096 bytes in all; send long ones in a file or as the input"
 
 
 class MillraceError(Exception):
@@ -137,4 +138,7 @@ def refusal(url: str, status: int, body: bytes) -> Refused:
     try:
         return Refused.from_problem(status, json.loads(body))
     except (ValueError, KeyError, TypeError):
+        if status in (414, 431):
+            return Refused(status, "unknown", f"the request is too long for {url} (32 KiB), or for a proxy before it; "
+                           f"{TEXTS_LIMIT}")
         return Refused(status, "unknown", f"{url} does not answer as a gateway does. Is this its address?")

@@ -16,7 +16,7 @@ from email.message import Message
 from email.utils import mktime_tz, parsedate_tz
 from typing import Any, NamedTuple
 
-from ..errors import GatewayAway, Refused, refusal
+from ..errors import TEXTS_LIMIT, GatewayAway, Refused, refusal
 from .connections import Connections, Lost, NotSent, ProxyRefused, Request, read
 from .download import Receiver
 from .patience import Patience, Retries, raise_if_abandoned
@@ -29,6 +29,7 @@ AGAIN = (502, 503, 504)
 NOTICE_SECONDS = 60  # minimum interval between warnings about a 429
 CONNECT_SECONDS, CONNECT_SOON_SECONDS = 10, 3  # the shorter one applies if there are several gateways
 RETRY_AFTER_MAX_SECONDS = 86400
+TARGET_BYTES_MAX = 32000  # with the headers, more exceeds the 32 KiB of a gateway
 CLOCK_ERRORS = (9, 10)  # of OpenSSL: not yet valid, expired
 NAME_ERRORS = (62, 64)  # host name mismatch, IP address mismatch
 
@@ -70,6 +71,9 @@ class Gateways:
 
         check   returns a Failure if a successful response must be retried anyway
         """
+        if len(request.path) > TARGET_BYTES_MAX:  # the gateway would close the connection, as in an outage
+            raise Refused(400, "bad-parameter", f"the parameters take {len(request.path)} bytes, too many for a "
+                          f"request of 32 KiB; {TEXTS_LIMIT}", "length")
         request = request._replace(headers={**self._headers, **request.headers})
         retries = Retries(self._patience, len(self._gateways))
         failures: dict[int, Failure] = {}  # the last of each gateway

@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* target.c - keeps the parameters in one buffer. Each is a mark, the name and a NUL; after HAS_VALUE, also the value and
+ * a NUL. */
+#include "api/http/target.h"
+
+#include <string.h>
+
+#include "api/http/http.h"
+
+#define HAS_VALUE "="
+#define NO_VALUE "&"
+
+/* Changes text. */
+static void put_unescaped(struct buf *list, char *text)
+{
+    for (char *plus = text; (plus = strchr(plus, '+'));)
+        *plus = ' ';
+    buf_append(list, text, http_unescape(text) + 1);
+}
+
+void target_take_query(char *target, struct buf *list)
+{
+    char *mark = strchr(target, '?');
+
+    if (!mark)
+        return;
+    for (char *rest = mark + 1; rest && *rest;) {
+        char *value = strsep(&rest, "&"), *name = strsep(&value, "=");
+
+        buf_append(list, value ? HAS_VALUE : NO_VALUE, 1);
+        put_unescaped(list, name);
+        if (value)
+            put_unescaped(list, value);
+    }
+    mark[1] = 0;
+}
+
+bool target_next_param(const struct buf *list, size_t *at, struct target_param *out)
+{
+    bool has_value;
+
+    if (*at == list->len)
+        return false;
+    has_value = list->data[(*at)++] == *HAS_VALUE;
+    out->name = list->data + *at;
+    *at += strlen(out->name) + 1;
+    out->value = has_value ? list->data + *at : NULL;
+    *at += has_value ? strlen(out->value) + 1 : 0;
+    return true;
+}
