@@ -169,10 +169,10 @@ static void put_body(struct request *r, const char *bytes, size_t len)
     struct upload *u = request_state(r);
     struct fault   why;
 
-    if (!form_feed(u->form, bytes, len, &why))
-        return;
-    spill_drop(u->spill);
-    request_fail_why(r, &why);
+    if (form_feed(u->form, bytes, len, &why))
+        request_fail_why(r, &why);
+    else
+        request_set_memory(r, spill_memory(u->spill), ERR_BUSY);
 }
 
 static void answer_created(struct upload *u, const char *name, const struct blob_info *info)

@@ -10,7 +10,8 @@
 #include "api/gateway.h"
 #include "common/blob/reading.h"
 
-#define PATCH_BYTES_MAX ((size_t)8 << 20) /* the clients have the same limit */
+#define PATCH_BYTES_MAX ((size_t)8 << 20)    /* the clients have the same limit */
+#define BUDGET_BYTES (BODIES_MEMORY_MAX / 4) /* patches give way early, since a whole tar needs less */
 #define SLICE_BYTES ((size_t)256 << 10)
 #define SLICE_STEPS 512 /* each may read another part of the base */
 
@@ -32,11 +33,23 @@ struct patch *patch_new(struct request *r, const char *base)
     return xmemdup(&(struct patch){.request = r, .gw = request_gateway(r), .base = base}, sizeof(struct patch));
 }
 
+/* Not a 503: released clients would repeat the patch, whereas after a 4xx they send the whole tar. */
+enum err patch_check_budget(const struct patch *p, size_t more_bytes, struct fault *why)
+{
+    if (http_body_memory(p->gw->http) + more_bytes <= BUDGET_BYTES)
+        return ERR_OK;
+    return fault_set(why, ERR_TOO_LARGE, "this gateway has no memory left for patches now; send the whole program");
+}
+
+size_t patch_memory(const struct patch *p) { return p->body.len + SLICE_BYTES; }
+
 enum err patch_add(struct patch *p, const char *bytes, size_t len, struct fault *why)
 {
     if (len > PATCH_BYTES_MAX - p->body.len)
         return fault_set(why, ERR_TOO_LARGE, "the patch is larger than %zu bytes; send the whole program",
                          PATCH_BYTES_MAX);
+    if (patch_check_budget(p, len, why))
+        return why->err;
     buf_append(&p->body, bytes, len);
     return ERR_OK;
 }

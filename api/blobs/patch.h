@@ -22,7 +22,12 @@ struct patch_target {
 /* base: the id of a program; borrowed, like the request. */
 struct patch *patch_new(struct request *r, const char *base);
 
-/* Takes a piece of the body. ERR_TOO_LARGE. */
+/* ERR_TOO_LARGE if the gateway's bodies, with more_bytes, hold more memory than patches may use. */
+enum err patch_check_budget(const struct patch *p, size_t more_bytes, struct fault *why) MUST_CHECK;
+
+size_t patch_memory(const struct patch *p); /* bytes */
+
+/* Takes a piece of the body. ERR_TOO_LARGE: by itself, or for the budget. */
 enum err patch_add(struct patch *p, const char *bytes, size_t len, struct fault *why) MUST_CHECK;
 
 /* *bytes: the size of the result. ERR_BODY: it is no patch. */

@@ -100,6 +100,15 @@ static enum err add_to_head(struct upload *u, const char *bytes, size_t len, str
     return missing && len >= missing ? read_manifest(u, why) : ERR_OK;
 }
 
+static void report_memory(const struct upload *u)
+{
+    size_t bytes = spill_memory(u->spill) + u->head.len;
+
+    bytes += u->check ? untar_memory(u->check) : 0;
+    bytes += u->patch ? patch_memory(u->patch) : 0;
+    request_set_memory(u->request, bytes, ERR_BUSY);
+}
+
 static enum err append(void *ctx, const char *bytes, size_t len, struct fault *why)
 {
     struct upload *u = ctx;
@@ -188,11 +197,11 @@ static void put_body(struct request *r, const char *bytes, size_t len)
     struct fault   why;
 
     if (u->result)
-        fault_set(&why, ERR_BODY, "with result, the archive is that job's result; send no body");
-    else if (!form_feed(u->form, bytes, len, &why))
-        return;
-    spill_drop(u->spill);
-    request_fail_why(r, &why);
+        request_fail(r, ERR_BODY, "with result, the archive is that job's result; send no body");
+    else if (form_feed(u->form, bytes, len, &why))
+        request_fail_why(r, &why);
+    else
+        report_memory(u);
 }
 
 static enum err put_in_blob(void *ctx, const void *bytes, size_t len)
@@ -294,6 +303,16 @@ static void on_admitted(void *ctx, const struct denial *denial)
     }
 }
 
+/* A short patch can make a tar with very many names, which the check keeps. */
+static enum err append_patched(void *ctx, const char *bytes, size_t len, struct fault *why)
+{
+    struct upload *u = ctx;
+    enum err       e = append(u, bytes, len, why);
+
+    report_memory(u);
+    return e ? e : patch_check_budget(u->patch, 0, why);
+}
+
 /* All of the archive has been appended, unless there is an error. */
 static void on_appended(void *ctx, enum err e, const struct fault *why)
 {
@@ -338,7 +357,7 @@ static void put_end(struct request *r)
     if (!e && u->patch)
         e = check_patch(u, &why);
     if (!e && u->patch)
-        patch_apply(u->patch, (struct patch_target){append, on_appended, u});
+        patch_apply(u->patch, (struct patch_target){append_patched, on_appended, u});
     else
         on_appended(u, e, &why);
 }

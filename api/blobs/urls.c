@@ -40,6 +40,7 @@ static void on_body(struct request *r, const char *bytes, size_t len)
         request_fail(r, ERR_TOO_LARGE, "this call takes a JSON object of at most 2 MiB");
     else
         buf_append(&s->body, bytes, len);
+    request_set_memory(r, s->body.len, ERR_BUSY);
 }
 
 static void on_granted(void *ctx, enum err e, const struct fault *why)

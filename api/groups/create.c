@@ -47,6 +47,7 @@ static void on_body(struct request *r, const char *bytes, size_t len)
         request_fail(r, ERR_TOO_LARGE, "a group takes a small body: {\"name\":TEXT,\"on_fail\":TEXT}");
     else
         buf_append(&c->body, bytes, len);
+    request_set_memory(r, c->body.len, ERR_BUSY);
 }
 
 static enum err read_member(struct creation *c, enum setting setting, struct fault *why)

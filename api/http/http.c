@@ -418,6 +418,7 @@ static void start_handler(struct request *r)
         request_fail_why(r, &why);
     } else {
         r->has_started = true;
+        r->progress_ms = mono_ms();
         if (r->space)
             r->http->config.hooks.space_start(r->space);
         else if (r->route->handler->start)
@@ -502,8 +503,7 @@ static void on_completed(void *ctx, struct MHD_Connection *connection, void **st
     connection_enter(r->link, IN_HEAD);
     r->link->request = NULL;
     duplex_free(r);
-    if (r->has_started && r->route->handler->gone)
-        r->route->handler->gone(r);
+    request_end_handler(r);
     incoming_free(r);
     if (r->space)
         r->http->config.hooks.space_release(r->space);

@@ -212,6 +212,18 @@ void request_pause(struct request *r);
 void request_resume(struct request *r);
 bool request_wants_body(const struct request *r); /* false after an answer, or if the server stops */
 
+/* The budget for the memory that handlers hold for bodies, on one server. With the connections and the other buffers it
+ * fits the 512 MiB of the manifests' pod. */
+#define BODIES_MEMORY_MAX ((size_t)256 << 20)
+
+/* Reports the bytes that the handler now holds for this request; they count until gone. If the budget is exceeded, a
+ * request whose body is incomplete may be answered with `refusal`, a 503. It then gets gone at once, though never inside
+ * this call. */
+void request_set_memory(struct request *r, size_t bytes, enum err refusal);
+
+/* What all requests hold. A use of memory that has an alternative takes only a part of the budget. */
+size_t http_body_memory(const struct http *h);
+
 /* The handler's own state, NULL at start. */
 void  request_set_state(struct request *r, void *state);
 void *request_state(const struct request *r);

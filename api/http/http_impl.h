@@ -13,6 +13,7 @@
 #define HEADERS_MAX 16
 #define ROUTES_MAX 96
 #define STATUS_SLOTS 12
+#define PROGRESS_BYTES (16 << 10)
 
 struct series;
 
@@ -39,6 +40,7 @@ struct http {
     int                 open_handles;
     int                 streams; /* answers under way that are streamed or sent from a file */
     int                 backlogs; /* requests with has_backlog */
+    size_t              body_memory; /* bytes: the sum of the requests' memory */
     int                 epoll_fd;
     struct connection  *connections;
     struct evictor     *evictor;
@@ -99,6 +101,9 @@ struct request {
     const char            *content_type, *text; /* of a response that is in memory: what it has, borrowed; or NULL */
     size_t                 text_len;
     uint64_t               dropped_bytes;
+    size_t                 memory;         /* bytes, from request_set_memory */
+    enum err               memory_refusal; /* likewise */
+    int64_t                progress_ms;    /* mono: when the body began, was let go on, or passed PROGRESS_BYTES again */
     int64_t                start_us;
     int                    header_count;
     struct {
@@ -122,6 +127,13 @@ void request_count(const struct request *r);
 
 /* Whether there may be one more answer that is streamed; else it is refused. */
 bool request_stream_begin(struct request *r);
+
+/* Calls the handler's gone if that is owed, and takes its memory out of the budget. */
+void request_end_handler(struct request *r);
+
+/* budget.c. The first is for a request whose memory has just grown; it may refuse that one, or others. */
+void budget_enforce(struct request *growing);
+void budget_release(struct request *r);
 
 /* duplex.c; the first two need r->duplex. */
 void duplex_pump(struct request *r);

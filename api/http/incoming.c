@@ -27,10 +27,16 @@ static void answer_early(struct request *r)
 
 static void feed(struct request *r, const char *bytes, size_t len)
 {
+    size_t memory = r->memory;
+
     if (r->space)
         r->http->config.hooks.space_body(r->space, bytes, len);
     else
         r->route->handler->body(r, bytes, len);
+    if (request_is_done(r))
+        request_end_handler(r); /* now: the rest of the body may never arrive */
+    else if (r->memory > memory)
+        budget_enforce(r);
 }
 
 enum err incoming_begin(struct request *r, struct fault *why)
@@ -111,6 +117,8 @@ static bool drop(struct request *r, size_t len)
 
 bool incoming_receive(struct request *r, const char *bytes, size_t len)
 {
+    if (r->link->bytes % PROGRESS_BYTES + (int64_t)len >= PROGRESS_BYTES)
+        r->progress_ms = mono_ms();
     r->link->bytes += (int64_t)len;
     if (request_is_done(r) || !r->route->handler->body)
         return drop(r, len);

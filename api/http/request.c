@@ -204,7 +204,8 @@ void request_release(struct request *r)
     if (!r->is_held)
         return;
     r->is_held = false;
-    r->link->since_ms += mono_ms() - r->held_ms;
+    r->progress_ms = mono_ms();
+    r->link->since_ms += r->progress_ms - r->held_ms;
     if (r->has_backlog)
         http_mark_dirty(r->http);
     else
@@ -216,10 +217,19 @@ void request_pause(struct request *r) { r->is_paused = true; }
 void request_resume(struct request *r)
 {
     r->is_paused = false;
+    r->progress_ms = mono_ms();
     if (r->has_backlog)
         http_mark_dirty(r->http);
     else if (!r->is_held)
         request_wake(r);
+}
+
+void request_end_handler(struct request *r)
+{
+    if (r->has_started && r->route->handler->gone)
+        r->route->handler->gone(r);
+    r->has_started = false;
+    budget_release(r);
 }
 
 /* Gives the response (taken) to the request, which has none yet. content_type NULL: no body. */

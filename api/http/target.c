@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* target.c - keeps the parameters in one buffer. Each is a mark, the name and a NUL; after HAS_VALUE, also the value and
- * a NUL. */
+/* target.c - keeps the parameters in one buffer. Each is a mark, the name and a NUL; after HAS_VALUE, also the value
+ * and a NUL. */
 #include "api/http/target.h"
 
 #include <string.h>

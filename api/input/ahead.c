@@ -20,6 +20,7 @@
 
 #define PIECE_SLACK (64u << 10) /* what arrives at one time may begin below AHEAD_MOST and end above it */
 #define SLICE (256u << 10)      /* the pool looks that often whether the log is long enough */
+#define POOL_MEMORY ((size_t)AHEAD_MOST * 5) /* two pieces, and two logs that may each end a slice beyond that */
 
 /* A blob as the intake knows it. */
 struct ahead_blob {
@@ -256,10 +257,11 @@ struct ahead *ahead_new(struct gateway *gw, const struct intake *intake, struct 
     return a;
 }
 
-/* From here on the pool reads, if it has a place for one more body. */
+/* From here on the pool reads, if it has a place for one more body. The loop needs less memory, so the pool takes
+ * only half of the budget. */
 static void enter_pool(struct ahead *a)
 {
-    if (a->gw->aheads == AHEADS_MAX)
+    if (a->gw->aheads == AHEADS_MAX || http_body_memory(a->gw->http) + POOL_MEMORY > BODIES_MEMORY_MAX / 2)
         return;
     a->gw->aheads++;
     a->is_on_pool = true;
@@ -288,6 +290,8 @@ enum err ahead_feed(struct ahead *a, const char *part, bool is_first, const char
         step_start(a);
     return ERR_OK;
 }
+
+size_t ahead_memory(const struct ahead *a) { return a->is_on_pool ? POOL_MEMORY : 0; }
 
 bool ahead_is_busy(const struct ahead *a) { return a->is_reading; }
 

@@ -21,7 +21,7 @@
 #define AHEAD_FROM (256u << 10)
 #define AHEAD_LEAST (512u << 10) /* less would be read in less time than it takes to wake a thread */
 #define AHEAD_MOST (2u << 20)
-#define AHEADS_MAX 32 /* bodies that are read so at one time; others are read on the loop */
+#define AHEADS_MAX 32 /* bodies that are read so at one time, memory permitting; others are read on the loop */
 
 struct ahead;
 
@@ -33,6 +33,9 @@ struct ahead *ahead_new(struct gateway *gw, const struct intake *intake, struct 
 /* part, is_first: as struct intake has them. */
 enum err ahead_feed(struct ahead *a, const char *part, bool is_first, const char *bytes, size_t len,
                     struct fault *why) MUST_CHECK;
+
+/* The bytes that its pieces and their numbers may take; 0 while it reads on the loop. */
+size_t ahead_memory(const struct ahead *a);
 
 /* The pool reads: ahead_end has to wait for on_read. */
 bool ahead_is_busy(const struct ahead *a);

@@ -5,12 +5,16 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/param.h>
 
 #include "api/input/ahead.h"
 #include "api/http/form.h"
 #include "api/gateway.h"
 #include "api/http/query.h"
 #include "common/job/blobname.h"
+
+#define GROWTH 4               /* "1," in JSON is eight bytes of numbers */
+#define NAMES_BYTES (1u << 20) /* that a table's reader may keep of the lines above its numbers */
 
 struct body {
     struct body_head        head;
@@ -272,6 +276,18 @@ enum err body_feed(struct body *b, const char *bytes, size_t len, struct fault *
     if (b->intake)
         return take_document(b, bytes, len, why);
     return append_raw(b, bytes, len, why);
+}
+
+/* An intake keeps numbers up to inline_max. A form may have compressed files, so its size does not bound those. */
+size_t body_memory(const struct body *b)
+{
+    size_t bytes = b->input.len + spill_memory(b->spill), most = b->limits->inline_max;
+
+    if (!b->intake)
+        return bytes;
+    if (b->form)
+        return bytes + most + MIN(b->arrived, NAMES_BYTES);
+    return bytes + ahead_memory(b->ahead) + MIN(b->arrived * GROWTH, most);
 }
 
 /* ---- the end ------------------------------------------------------------------------- */

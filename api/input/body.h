@@ -46,6 +46,9 @@ enum err body_want_blobs(struct body *b, const struct args *args, struct fault *
 /* May hold the request until what has come is read. */
 enum err body_feed(struct body *b, const char *bytes, size_t len, struct fault *why) MUST_CHECK;
 
+/* The bytes that it holds, with the buffers of its blobs; for an intake, an estimate. */
+size_t body_memory(const struct body *b);
+
 /* Whether some of the body is still being read; then the request is held until it may be, and asked again. */
 bool body_wait(struct body *b);
 

@@ -125,6 +125,15 @@ enum err spill_append(struct spilled *b, const void *bytes, size_t len, struct f
     return blob_append(b->writer, bytes, len, why);
 }
 
+size_t spill_memory(const struct spill *s)
+{
+    size_t bytes = 0;
+
+    for (const struct spilled *b = s->first; b; b = b->next)
+        bytes += b->writer ? blob_writer_memory(b->writer) : 0;
+    return bytes;
+}
+
 const char *spilled_name(const struct spilled *b) { return b->name; }
 
 size_t spill_count(const struct spill *s) { return s->count; }

@@ -32,6 +32,9 @@ enum err spill_create(struct spill *s, const char *name, int64_t size, size_t he
                       struct fault *why) MUST_CHECK;
 enum err spill_append(struct spilled *b, const void *bytes, size_t len, struct fault *why) MUST_CHECK;
 
+/* The bytes of memory that its unsealed blobs hold between two appends. */
+size_t spill_memory(const struct spill *s);
+
 const char *spilled_name(const struct spilled *b);
 
 /* The bytes for the place that spill_create left free in front; copied. */

@@ -343,6 +343,7 @@ static void on_body(struct request *r, const char *bytes, size_t len)
         request_fail(r, ERR_TOO_LARGE, "the body is larger than any action needs");
     else
         buf_append(&s->body, bytes, len);
+    request_set_memory(r, s->body.len, ERR_BUSY);
 }
 
 static void on_end(struct request *r)

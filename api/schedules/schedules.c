@@ -130,6 +130,7 @@ static void post_body(struct request *r, const char *bytes, size_t len)
         request_fail_why(r, &why);
     else
         buf_append(&p->body, bytes, len);
+    request_set_memory(r, p->body.len, ERR_BUSY);
 }
 
 static void answer_created(struct request *r, const struct store_reply *reply)

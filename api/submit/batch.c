@@ -16,6 +16,10 @@
 #include "common/str.h"
 
 #define IN_FLIGHT_MAX 1000       /* jobs: enough for several unconfirmed bundles */
+#define INPUTS_MAX (16u << 20)   /* bytes of the inputs of those */
+#define JOB_MEMORY 4096          /* bytes of a job in flight, besides its input */
+#define INPUT_COPIES 3           /* the message, its frames for the broker, and the spare copy */
+#define OUTPUT_MEMORY 128        /* bytes of a remembered address, besides its text */
 #define ANSWERS_MAX (256u << 10) /* unsent bytes */
 #define EARLY_BYTES (64u << 10)  /* of answers that start the response before the body ends */
 #define LINE_SLACK (64u << 10)   /* bytes of a line besides its input in base64 */
@@ -30,6 +34,7 @@ struct answer {
     struct answer *next;
     struct batch  *batch;
     int64_t        number;
+    size_t         input_bytes;
     char          *text; /* owned; NULL while the job is in flight */
 };
 
@@ -42,6 +47,9 @@ struct batch {
     char                 key[BATCH_KEY_BYTES + 1];
     int                  refs; /* the request, the response, and each job in flight */
     int                  in_flight;
+    size_t               input_bytes;    /* of the jobs in flight */
+    size_t               outputs_memory; /* bytes */
+    bool                 has_submitted;
     int64_t              number; /* of the next job */
     struct answer       *first, **last;
     struct buf           ready; /* answers that can be sent */
@@ -73,8 +81,10 @@ static void warn_of_shared_output(struct batch *b, const char *output, struct bu
     char *text;
 
     if (!json_object_get(b->outputs, output)) {
-        if (json_object_size(b->outputs) < OUTPUTS_MAX)
+        if (json_object_size(b->outputs) < OUTPUTS_MAX) {
             json_object_set_new(b->outputs, output, json_true());
+            b->outputs_memory += strlen(output) + OUTPUT_MEMORY;
+        }
         return;
     }
     text = xprintf("several jobs write %s, so only one result stays; give each job an address of its own, in an array "
@@ -85,6 +95,7 @@ static void warn_of_shared_output(struct batch *b, const char *output, struct bu
     free(text);
     json_decref(b->outputs);
     b->outputs = NULL;
+    b->outputs_memory = 0;
 }
 
 static void set_answer(struct answer *a, const struct outcome *o)
@@ -194,6 +205,7 @@ static void on_outcome(void *ctx, const struct outcome *outcome)
     if (!outcome->err && store_ring_percent_full(b->gw->store) >= RING_PAUSE_PERCENT)
         uv_timer_start(&b->pause, on_pause_end, PAUSE_MS, 0);
     b->in_flight--;
+    b->input_bytes -= a->input_bytes;
     pump(b);
     unref(b);
 }
@@ -215,6 +227,9 @@ static void submit_next(struct batch *b)
         return;
     }
     b->in_flight++;
+    a->input_bytes = spec.len;
+    b->input_bytes += spec.len;
+    b->has_submitted = true;
     b->refs++;
     if (*b->key)
         snprintf(key, sizeof key, "%s:%" PRId64, b->key, a->number);
@@ -245,10 +260,25 @@ static int in_flight_max(const struct batch *b)
     return store_is_holding(store) || store_ring_percent_full(store) >= RING_SERIAL_PERCENT ? 1 : IN_FLIGHT_MAX;
 }
 
+/* One job at a time needs little memory, so more than that take only half of the budget. */
+static bool has_memory(const struct batch *b)
+{
+    return !b->in_flight || (b->input_bytes < INPUTS_MAX && http_body_memory(b->gw->http) < BODIES_MEMORY_MAX / 2);
+}
+
+/* A plain 503 would say that no job was accepted. */
+static void report_memory(struct batch *b)
+{
+    size_t jobs = (size_t)b->in_flight * JOB_MEMORY + b->input_bytes * INPUT_COPIES;
+
+    request_set_memory(b->request, batch_parser_trim(b->parser) + jobs + b->ready.cap + b->outputs_memory,
+                       b->has_submitted ? ERR_UNKNOWN_OUTCOME : ERR_BUSY);
+}
+
 static bool may_submit(const struct batch *b)
 {
     return b->request && !b->is_closed && !b->gw->is_stopping && b->in_flight < in_flight_max(b) &&
-           b->ready.len - b->sent < ANSWERS_MAX && has_writers(b);
+           b->ready.len - b->sent < ANSWERS_MAX && has_writers(b) && has_memory(b);
 }
 
 /* Starts as many jobs as the bounds allow. Not reentrant: a submit may call on_outcome at once. */
@@ -265,6 +295,7 @@ static void pump(struct batch *b)
     b->is_pumping = false;
     if (!b->request || b->is_closed)
         return;
+    report_memory(b);
     if (!batch_parser_has_next(b->parser))
         request_release(b->request);
     if (b->is_answering)

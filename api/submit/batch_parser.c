@@ -14,6 +14,10 @@
 #include "common/verbatim.h"
 
 #define INDEX "{index}"
+#define KEPT_BYTES 4096          /* a buffer up to this size is kept for the next line */
+#define PARSED_SLACK (64u << 10) /* a line that grows by more is parsed again after each wait */
+#define VALUE_BYTES 128          /* that Jansson needs for a value and its place, roughly */
+#define OBJECT_BYTES 256         /* likewise */
 
 struct batch_parser {
     size_t     line_max;
@@ -27,6 +31,8 @@ struct batch_parser {
     json_t    *line;        /* owned: the current job's line, or NULL */
     int64_t    index, last; /* current and last number of its range; both 0 without one */
     bool       is_array;
+    size_t     line_memory; /* bytes of an array's line, parsed */
+    struct buf source;      /* the text of that line, if it is much smaller; then line may be NULL between two jobs */
     struct buf input, value, printed; /* scratch space for the current job */
 
     struct encoding encoding;
@@ -46,6 +52,7 @@ void batch_parser_free(struct batch_parser *p)
         return;
     json_decref(p->line);
     buf_free(&p->text);
+    buf_free(&p->source);
     buf_free(&p->input);
     buf_free(&p->value);
     buf_free(&p->printed);
@@ -178,6 +185,18 @@ static enum err check_members(const json_t *line, struct fault *why)
     return ERR_OK;
 }
 
+/* A parsed line can take eighty times the memory of its text. */
+static size_t memory_of(json_t *value) /* NOLINT(misc-no-recursion): Jansson limits the depth */
+{
+    size_t bytes = (json_is_object(value) ? OBJECT_BYTES : VALUE_BYTES) + json_string_length(value);
+
+    for (size_t i = 0; i < json_array_size(value); i++)
+        bytes += memory_of(json_array_get(value, i));
+    for (void *at = json_object_iter(value); at; at = json_object_iter_next(value, at))
+        bytes += strlen(json_object_iter_key(at)) + memory_of(json_object_iter_value(at));
+    return bytes;
+}
+
 static enum err read_line(struct batch_parser *p, struct fault *why)
 {
     const char  *text = p->text.data + p->at, *range;
@@ -198,6 +217,9 @@ static enum err read_line(struct batch_parser *p, struct fault *why)
     e = check_members(p->line, why);
     range = json_string_value(json_object_get(p->line, "array"));
     p->is_array = range;
+    p->line_memory = range ? memory_of(p->line) : 0;
+    if (p->line_memory > p->line_len + PARSED_SLACK)
+        buf_append(&p->source, text + mark, p->line_len - mark);
     if (!e && range && !amount_read_range(range, &p->index, &p->last))
         e = fault_set(why, ERR_PARAM, "array is '%.60s'; use a range such as 1-1000, up to %d", range, ARRAY_MAX);
     if (e)
@@ -310,9 +332,11 @@ enum err batch_parser_next(struct batch_parser *p, struct job_spec *out, struct 
 
     if (p->index < p->last) {
         p->index++;
+        p->line = p->line ? p->line : verbatim_load(p->source.data, p->source.len, NULL);
     } else {
         json_decref(p->line);
         p->line = NULL;
+        buf_free(&p->source);
         p->index = p->last = 0;
         e = read_line(p, why);
         p->is_read = true;
@@ -325,4 +349,29 @@ enum err batch_parser_next(struct batch_parser *p, struct job_spec *out, struct 
         e = read_input(p, out, why);
     }
     return e;
+}
+
+static size_t trim_buffer(struct buf *b)
+{
+    if (b->cap > KEPT_BYTES)
+        buf_free(b);
+    return b->cap;
+}
+
+size_t batch_parser_trim(struct batch_parser *p)
+{
+    size_t bytes = trim_buffer(&p->input) + trim_buffer(&p->value) + trim_buffer(&p->printed);
+
+    if (p->index >= p->last || p->source.len) {
+        json_decref(p->line);
+        p->line = NULL;
+        p->line_memory = 0;
+    }
+    if (p->index >= p->last)
+        buf_free(&p->source);
+    if (p->at == p->text.len) {
+        p->at = p->text.len = 0;
+        (void)trim_buffer(&p->text);
+    }
+    return bytes + p->line_memory + p->source.len + p->text.cap;
 }

@@ -21,4 +21,7 @@ bool batch_parser_has_next(const struct batch_parser *p);
  * ERR_TOO_LARGE) takes the place of one job. */
 enum err batch_parser_next(struct batch_parser *p, struct job_spec *out, struct fault *why) MUST_CHECK;
 
+/* Frees what no further job needs; the last job spec is no longer valid. Returns the bytes that it still holds. */
+size_t batch_parser_trim(struct batch_parser *p);
+
 #endif

@@ -255,12 +255,10 @@ static void on_body(struct request *r, const char *bytes, size_t len)
     struct submit *s = request_state(r);
     struct fault   why;
 
-    if (!message_feed(s, bytes, len, &why))
-        return;
-    body_free(s->body);
-    s->body = NULL;
-    spill_drop(s->spill); /* now: the rest of the body may take long to arrive */
-    request_fail_why(r, &why);
+    if (message_feed(s, bytes, len, &why))
+        request_fail_why(r, &why);
+    else
+        request_set_memory(r, body_memory(s->body), ERR_BUSY);
 }
 
 static void on_end(struct request *r)

@@ -95,6 +95,9 @@ enum err blob_create(struct blob_store *b, const char *name, int64_t size, size_
  * then. */
 enum err blob_append(struct blob_writer *w, const void *bytes, size_t len, struct fault *why) MUST_CHECK;
 
+/* The bytes of its buffer, without those that are on their way to the disk. */
+size_t blob_writer_memory(const struct blob_writer *w);
+
 const char *blob_writer_name(const struct blob_writer *w);
 
 /* Borrowed descriptor, for an executor that writes all of the bytes itself, size of them if that was given to

@@ -323,6 +323,11 @@ enum err blob_append(struct blob_writer *w, const void *bytes, size_t len, struc
     return e;
 }
 
+size_t blob_writer_memory(const struct blob_writer *w)
+{
+    return w->size < BUFFER_BYTES ? (size_t)w->size : BUFFER_BYTES;
+}
+
 const char *blob_writer_name(const struct blob_writer *w) { return w->name; }
 int         blob_writer_fd(const struct blob_writer *w) { return w->draft.fd; }
 

@@ -48,6 +48,11 @@ struct untar *untar_new(const struct untar_callbacks *callbacks, void *ctx)
     return u;
 }
 
+size_t untar_memory(const struct untar *u)
+{
+    return u->tree.memory + u->meta.cap + (u->path ? META_MAX : 0) + (u->target ? META_MAX : 0);
+}
+
 void untar_free(struct untar *u)
 {
     if (!u)

@@ -47,6 +47,9 @@ enum err untar_feed(struct untar *u, const char *bytes, size_t len, struct fault
 /* Call at the end of the input. ERR_BODY: the archive is truncated or empty. */
 enum err untar_end(const struct untar *u, struct fault *why) MUST_CHECK;
 
+/* The bytes that it holds, roughly. They grow with the number of names. */
+size_t untar_memory(const struct untar *u);
+
 void untar_free(struct untar *u); /* accepts NULL */
 
 #endif

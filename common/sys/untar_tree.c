@@ -10,6 +10,7 @@
 #include "common/buf.h"
 
 #define NODES_MAX 300000 /* bounds the memory: one entry can imply 2,000 folders */
+#define NODE_OVERHEAD 56 /* bytes: the node of tsearch, and what malloc adds to both */
 #define LEADS_OUT INT_MAX
 
 struct node {
@@ -53,6 +54,7 @@ static struct node *add_child(struct untar_tree *t, struct node *parent, const c
     if (parent)
         parent->has_children = true;
     t->count++;
+    t->memory += sizeof *node + len + NODE_OVERHEAD;
     return node;
 }
 

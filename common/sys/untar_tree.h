@@ -12,6 +12,7 @@
 struct untar_tree {
     void  *nodes; /* owned: the root for tsearch */
     size_t count;
+    size_t memory; /* bytes of the nodes */
 };
 
 /* Adds the entry, whose path is not empty. Returns NULL, or why it is refused, as the end of the sentence "the archive

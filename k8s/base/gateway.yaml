@@ -48,7 +48,7 @@ spec:
             - configMapRef: {name: millrace-settings}
           env:
             - {name: MILLRACE_METRICS_PORT, value: "9090"}
-            # One that has sent half of an input holds up to 300 KB of the memory below (MILLRACE_INLINE_MAX).
+            # Each takes up to 32 KiB of the memory below, and more with TLS. All their bodies take at most 256 MiB.
             - {name: MILLRACE_CONNECTIONS_MAX, value: "1024"}
             - {name: MILLRACE_COMMANDS_FILE, value: /etc/millrace/commands/commands.json}
             - name: MILLRACE_AMQP_URL

@@ -168,6 +168,19 @@ def test_only_the_changes_are_uploaded(send):
         assert send() < 200_000
 
 
+@pytest.mark.not_core(but=["by_command"])
+def test_the_whole_program_is_uploaded_while_other_patches_fill_the_budget(fleet, send):
+    send()
+    Path("large").write_bytes(os.urandom(1_000_000))
+    address = urllib.parse.urlsplit(fleet.gateways[0].url).netloc
+    with contextlib.ExitStack() as stack:
+        for _ in range(8):
+            other = stack.enter_context(contextlib.closing(http.client.HTTPConnection(address)))
+            other.request("PUT", f"/programs?base={'0' * 64}", bytes(8_050_000), ANN | {"Content-Length": "8060000"})
+        eventually(lambda: put(fleet, b"0 0 0\n" * 150_000, base="0" * 64).status_code == 413)
+        assert send() > INPUT_BYTES
+
+
 def test_the_whole_program_is_uploaded_if_a_patch_is_refused_or_gives_another_one(send, study):
     def edit_index(change):
         [path] = (study / "cache/millrace/programs").iterdir()
