@@ -115,6 +115,7 @@ struct taken {
     struct buf body;
     struct buf refs; /* JSON text without a NUL; empty: none */
     char      *objects[INPUT_OBJECTS_MAX]; /* owned: addresses of the objects that refs stand for; NULL after the last */
+    char      *warning; /* owned: how the body may have been misread, valid as the option warning; or NULL */
 };
 
 /* Reads an input while it arrives, so that the gateway never holds its text.

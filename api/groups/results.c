@@ -174,7 +174,7 @@ static void put_head(struct page_entry *e, const struct record *record)
             buf_printf(&e->head, ",\"%s\":", job_options[shown[i]].name);
             job_option_put(&e->head, shown[i], record->options[shown[i]]);
         }
-    input_warning_put(&e->head, record->options[JOB_OPTION_input_versions]);
+    input_warning_put(&e->head, record);
     if (*record->replaced_by)
         buf_printf(&e->head, ",\"replaced_by\":\"%s\"", record->replaced_by);
     if (record->state == JOB_FAILED)

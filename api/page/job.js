@@ -346,6 +346,7 @@ class JobPage {
         setChildren(
             this.left,
             job.replaced_by && replacedNotice(job),
+            job.warning && notice("warn", "warn", "The input may not be what you meant.", job.warning),
             job.error && errorPanel(job),
             job.raised && raisedPanel(job.raised),
             job.state === "completed" && result(job),

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* input_warning.c - a job gets an object's stored bytes. That is a surprise if only Content-Encoding shows that they
- * are compressed. */
+/* input_warning.c - joins the warning of the submit and one about objects. A job gets an object's stored bytes, which
+ * is a surprise if only Content-Encoding shows that they are compressed. */
 #include "api/reply/input_warning.h"
 
 #include <stdlib.h>
@@ -20,14 +20,15 @@ static bool is_named_compressed(const char *address)
     return false;
 }
 
-void input_warning_put(struct buf *out, const char *input_versions)
+/* Returns an owned text, or NULL. */
+static char *warn_of_encoding(const char *input_versions)
 {
     const char *address;
     json_t     *all, *version;
     char       *text = NULL;
 
     if (!input_versions || !strstr(input_versions, "\"encoding\""))
-        return;
+        return NULL;
     all = json_loads(input_versions, 0, NULL);
     json_object_foreach(all, address, version)
     {
@@ -36,10 +37,20 @@ void input_warning_put(struct buf *out, const char *input_versions)
                            "program, or store the object uncompressed",
                            address, text_of(version, "encoding"));
     }
-    if (text) {
-        buf_text(out, ",\"warning\":");
-        buf_json(out, text);
-    }
-    free(text);
     json_decref(all);
+    return text;
+}
+
+void input_warning_put(struct buf *out, const struct record *r)
+{
+    const char *stored = r->options[JOB_OPTION_warning];
+    char       *encoding = warn_of_encoding(r->options[JOB_OPTION_input_versions]);
+    char       *both = stored && encoding ? xprintf("%s %s", stored, encoding) : NULL;
+
+    if (stored || encoding) {
+        buf_text(out, ",\"warning\":");
+        buf_json(out, both ? both : stored ? stored : encoding);
+    }
+    free(both);
+    free(encoding);
 }

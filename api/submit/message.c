@@ -241,6 +241,8 @@ static enum err build(struct submit *s, struct taken *input, struct fault *why)
     memset(s->options.values, 0, sizeof s->options.values);
     if (*s->sender && !job_option_check(JOB_OPTION_sender, s->sender, why)) /* an invalid name is left out */
         m->options[JOB_OPTION_sender] = xstrdup(s->sender);
+    m->options[JOB_OPTION_warning] = input->warning;
+    input->warning = NULL;
     args_to_json(s->kind, s->args, &params);
     free(m->params);
     m->params = buf_detach(&params);

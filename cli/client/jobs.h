@@ -70,7 +70,7 @@ void print_json(const json_t *doc);
 /* Prints a record for people: a line each for what it says. */
 void print_record(const json_t *record);
 
-/* Prints the `warning` of a record or of a line of results to stderr, unless the command has printed one. */
+/* Prints the `warning` of a job or of a line of results to stderr, unless the command has printed one. */
 void print_job_warning(const json_t *record);
 
 /* Prints "ID STATE", and of a failed job why. */

@@ -105,6 +105,7 @@ static enum outcome run(struct cli *cli)
     o = submit(cli, file, &job);
     if (o)
         return o;
+    print_job_warning(job); /* before the wait, which may be long */
     o = finish(cli, text_of(job, "id"), file);
     json_decref(job);
     return o;

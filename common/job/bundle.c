@@ -28,7 +28,7 @@ bool bundle_needs_record(const struct msg *job)
     bool has_options = false;
 
     for (int i = 0; i < JOB_OPTION_COUNT; i++)
-        has_options = has_options || (job->options[i] && !job_options[i].is_internal);
+        has_options = has_options || (job->options[i] && i != JOB_OPTION_sender);
     return *job->idempotency || *job->group || has_options;
 }
 

@@ -27,8 +27,8 @@ void bundle_queue(const char *kind, char out[KIND_BYTES]);
 /* Turns the name of a bundle queue into its kind. Returns false, and changes nothing, for any other name. */
 bool bundle_strip(char name[KIND_BYTES]);
 
-/* True if the job's record must be created before publishing: the job has an Idempotency-Key, a group or options from
- * its client. */
+/* True if the job's record must be created before publishing: the job has an Idempotency-Key, a group or any option
+ * but the sender. */
 bool bundle_needs_record(const struct msg *job);
 
 /* True if both jobs have the same sender, so that they may share a bundle. */

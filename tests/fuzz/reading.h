@@ -19,8 +19,7 @@ struct reading {
 
 static inline void forget(struct reading *got)
 {
-    buf_free(&got->taken.body);
-    buf_free(&got->taken.refs);
+    taken_free(&got->taken);
     face_free(&got->face);
 }
 

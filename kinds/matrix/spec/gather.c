@@ -28,6 +28,7 @@ void gather_fini(struct gather *g)
         buf_free(&g->parts[i].header);
         free(g->parts[i].object);
     }
+    buf_free(&g->warning);
 }
 
 uint64_t gather_side_max(const struct gather *g)
@@ -387,5 +388,9 @@ enum err gather_finish(struct gather *g, struct args *args, struct taken *out, s
     make_body(g, &out->body);
     if (!is_plain(g))
         make_refs(g, &out->refs);
+    if (g->warning.len) {
+        g->warning.len--; /* the last blank */
+        out->warning = buf_detach(&g->warning);
+    }
     return ERR_OK;
 }

@@ -151,3 +151,44 @@ bool lookalike_is_title(const char *p, const char *end)
     }
     return letters >= 3 || marks >= 2;
 }
+
+static bool is_one_of(const char *p, const char *end, const char *const *words, size_t count)
+{
+    cell_trim(&p, &end);
+    for (size_t i = 0; i < count; i++)
+        if ((size_t)(end - p) == strlen(words[i]) && !strncasecmp(p, words[i], (size_t)(end - p)))
+            return true;
+    return false;
+}
+
+bool lookalike_is_missing(const char *p, const char *end)
+{
+    static const char *const words[] = {"--", "..", "...", ":", "\u2013", "\u2014", "\u2026", "*", "n.d.", "n/d", "nd"};
+
+    return is_one_of(p, end, words, COUNT(words));
+}
+
+bool lookalike_is_index_name(const char *p, const char *end)
+{
+    static const char *const words[] = {"unnamed: 0", "index",   "level_0", "...1",
+                                        "row.names",  "rowname", "rowid",   "id"};
+
+    return is_one_of(p, end, words, COUNT(words));
+}
+
+bool lookalike_is_phrase(const char *p, const char *end)
+{
+    static const char *const words[] = {"matrix", "table", "data", "example", "the", "of", "for"};
+
+    cell_trim(&p, &end);
+    if (p < end && (end[-1] == ':' || end[-1] == '='))
+        return true;
+    while (p < end) {
+        const char *stop = cell_end(p, end, ' ');
+
+        if (is_one_of(p, stop, words, COUNT(words)))
+            return true;
+        p = stop + (stop < end);
+    }
+    return false;
+}

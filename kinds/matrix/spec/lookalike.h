@@ -13,4 +13,13 @@ bool lookalike_is_number(const char *p, const char *end);
 /* True if a line that starts like a number may still be a title: it contains a word, a date or a time. */
 bool lookalike_is_title(const char *p, const char *end);
 
+/* True if the field is a rarer marker of a missing value than those of cell.h, such as "--" or "..". */
+bool lookalike_is_missing(const char *p, const char *end);
+
+/* True if the field is a name that programs give to an index, such as "Unnamed: 0". */
+bool lookalike_is_index_name(const char *p, const char *end);
+
+/* True if the line has a word or an ending that titles have and column names lack, as in "Matrix A" or "A =". */
+bool lookalike_is_phrase(const char *p, const char *end);
+
 #endif

@@ -19,8 +19,9 @@ struct line {
     uint64_t    fields; /* including empty ones */
     uint64_t    width;  /* up to the last field that is not empty */
     uint64_t    numbers, words;
-    uint64_t    names; /* words that do not look like numbers */
-    uint64_t    bad;   /* position of the first field that is not a number */
+    uint64_t    names;   /* words that do not look like numbers */
+    uint64_t    markers; /* fields that stand for a missing value */
+    uint64_t    bad;     /* position of the first field that is not a number */
     enum cell   bad_cell;
     const char *bad_from, *bad_to;
     bool        begins_with_name;
@@ -36,6 +37,7 @@ static void count_field(struct line *l, enum cell cell, const char *p, const cha
     l->numbers += cell != CELL_WORD && cell != CELL_EMPTY && cell != CELL_MISSING;
     l->words += cell == CELL_WORD;
     l->names += is_name;
+    l->markers += cell == CELL_MISSING || (cell == CELL_WORD && lookalike_is_missing(p, end));
     if (l->fields == 1)
         l->begins_with_name = is_name;
     if (cell == CELL_NUMBER || l->bad)
@@ -295,4 +297,75 @@ bool preamble_lacks_name(const struct preamble *p)
     names = read_line(a.start, a.end, p->dialect.separator, true);
     return !names.numbers && (names.width > 1 || (names.width && *first == '"')) && /* one word may be a title */
            names.width + 1 == read_line(first, line_end(p), p->dialect.separator, true).width;
+}
+
+/* ---- evidence for warnings ---- */
+
+/* Judges a line that has one field less than `row`, the first row of numbers. */
+static enum names judge_short_names(const struct above *a, const struct line *l, const struct above *row,
+                                    char separator)
+{
+    size_t len = (size_t)(a->end - a->start);
+    bool   is_aligned = *a->start == ' ' && a->end - a->start == row->end - row->start; /* as R and pandas print */
+    bool   is_indented = len > 1 && *a->start == ' ' && a->start[1] != ' ' && *row->start != ' '; /* an empty name */
+    bool   has_blanks = memchr(a->start, ' ', len);
+
+    if (is_aligned || is_indented || (l->width > 1 && (*a->start == '"' || !has_blanks || separator == '\t')))
+        return NAMES_BUT_FIRST;
+    return l->numbers || lookalike_is_phrase(a->start, a->end) ? NAMES_NONE : NAMES_OR_TITLE;
+}
+
+/* cols: the width of `row`. A comment can name all columns, as those of NumPy and gnuplot do. */
+static enum names judge_names(const struct above *a, const struct above *row, uint64_t cols, char separator)
+{
+    const char *start = a->start + (is_comment(a) ? 2 : 0);
+    struct line l = read_line(start, a->end, separator, true);
+
+    if (l.numbers && is_comment(a))
+        return NAMES_NONE;
+    if (l.width + 1 == cols && l.fields == l.width && !is_comment(a))
+        return judge_short_names(a, &l, row, separator);
+    if (l.width != cols)
+        return NAMES_NONE;
+    if (l.bad == 1 && l.bad_cell == CELL_EMPTY)
+        return NAMES_BUT_FIRST;
+    return lookalike_is_index_name(start, cell_end(start, a->end, separator)) ? NAMES_OF_INDEX : NAMES_ALL;
+}
+
+/* In one column, a blank line below the name is what R and spreadsheets write for a missing value. */
+static bool is_missing_row(const struct above *a, const struct line *l, uint64_t cols, char separator, bool is_named)
+{
+    size_t            len = (size_t)(a->end - a->start);
+    struct empty_line empty = {l->fields, separator == ' ' ? len : 0, memchr(a->start, '"', len)};
+
+    return l->width ? l->markers == cols : empty_line_is_row(&empty, cols) || (cols == 1 && is_named);
+}
+
+enum names preamble_describe(const struct preamble *p, struct missing_rows *missing)
+{
+    const struct above row = {.start = p->text.data + p->line, .end = line_end(p)};
+    const char         separator = p->dialect.separator;
+    const uint64_t     cols = read_line(row.start, row.end, separator, true).width;
+    struct above       a = {0};
+    enum names         names = NAMES_NONE;
+    bool               has_title = false, is_below_name = false;
+
+    while (next_line(p, p->line, &a)) {
+        struct line l = read_line(a.start, a.end, separator, true);
+
+        if (is_missing_row(&a, &l, cols, separator, is_below_name)) {
+            missing_rows_add(missing, a.row);
+        } else if (l.width) {
+            enum names found = judge_names(&a, &row, cols, separator);
+
+            if (found != NAMES_NONE && (found != NAMES_OR_TITLE || names == NAMES_NONE)) /* names win over a title */
+                names = found;
+            is_below_name = !is_comment(&a) && !lookalike_is_phrase(a.start, a.end);
+            has_title = !is_comment(&a) && l.width < cols;
+            *missing = (struct missing_rows){0}; /* empty rows above text are layout */
+        }
+    }
+    if (has_title && names == NAMES_NONE) /* and so are those that set a title apart */
+        *missing = (struct missing_rows){0};
+    return names;
 }

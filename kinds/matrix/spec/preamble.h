@@ -13,6 +13,8 @@
 #include "common/buf.h"
 #include "common/err.h"
 #include "kinds/matrix/spec/cell.h"
+#include "kinds/matrix/spec/labels.h"
+#include "kinds/matrix/spec/missing_rows.h"
 
 #define PREAMBLE_MAX (1 << 20) /* bytes, including the start of the first row of numbers */
 
@@ -38,6 +40,10 @@ enum err preamble_check(const struct preamble *p, bool is_found, struct fault *w
 
 /* True if the line above the numbers seems to name all columns but the first. Call after preamble_check. */
 bool preamble_lacks_name(const struct preamble *p);
+
+/* Returns what the lines above the numbers say about the columns, and adds those that may be rows of missing values to
+ * `missing`, which must be empty. Call after preamble_check. */
+enum names preamble_describe(const struct preamble *p, struct missing_rows *missing);
 
 /* Reports why a field is not a number. ERR_BODY. */
 enum err cell_refuse(enum cell cell, const char *p, const char *end, uint64_t row, uint64_t col, struct fault *why);

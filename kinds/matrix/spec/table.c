@@ -57,6 +57,33 @@ static void track_numbering(struct table *t, double value, const char *text, con
     }
 }
 
+/* [p, end): the field. [text, text_end): its number, with a decimal point. */
+static void sample_field(struct table *t, double value, const char *p, const char *end, const char *text,
+                         const char *text_end)
+{
+    size_t         len = (size_t)(end - p);
+    struct sampled cell = {value, (int)(text_end - skip_digits(text + (*text == '-'), text_end)), QUOTES_NONE};
+
+    if (memchr(p, '"', len))
+        cell.quotes = t->dialect.separator == ',' && memchr(p, ',', len) ? QUOTES_NEEDED : QUOTES_TEXT;
+    sample_put(&t->sample, (int)t->rows, (int)t->numbers, cell);
+}
+
+static void note_empty_field(struct table *t, const char *p, const char *end)
+{
+    t->empty.fields += t->dialect.separator != ' ';
+    t->empty.blanks += t->dialect.separator == ' ' ? (uint64_t)(end - p) : 0;
+    t->empty.has_quotes |= memchr(p, '"', (size_t)(end - p)) != NULL;
+}
+
+static void warn(const struct table *t)
+{
+    const char operand = (char)('A' + t->operand);
+
+    labels_warn(&(struct labels){&t->sample, t->names, t->rows, t->first_line}, operand, &t->gather->warning);
+    missing_rows_warn(&t->missing, operand, &t->gather->warning);
+}
+
 static enum err check_numbering(const struct table *t, struct fault *why)
 {
     if (t->may_number_rows && t->rows > 1)
@@ -98,6 +125,8 @@ static enum err add_field(struct table *t, const char *p, const char *end, struc
         end = p + CELL_MAX + 1; /* the same length however the text was split */
     else
         cell = cell_read(p, end, &t->dialect, space, &text_end, &value);
+    if (cell == CELL_EMPTY)
+        note_empty_field(t, p, end);
     if (cell == CELL_EMPTY && t->dialect.separator == ' ')
         return ERR_OK;
     t->fields++;
@@ -115,6 +144,8 @@ static enum err add_field(struct table *t, const char *p, const char *end, struc
         return fault_set(why, ERR_BODY, "row %llu, column %llu: the rows above have %llu column%s", (ull)t->line,
                          (ull)t->fields, (ull)t->cols, t->cols == 1 ? "" : "s");
     track_numbering(t, value, space, text_end);
+    if (t->rows < SAMPLE_SIDE && t->numbers < SAMPLE_SIDE)
+        sample_field(t, value, p, end, space, text_end);
     return push(t, value, space, text_end, why);
 }
 
@@ -133,6 +164,9 @@ static enum err end_line(struct table *t, struct fault *why)
     } else if ((t->fields > 1 || t->cols == 1) && !t->gap_line) {
         t->gap_line = t->line;
     }
+    if (!t->numbers && empty_line_is_row(&t->empty, t->cols))
+        missing_rows_add(&t->missing, t->line);
+    t->empty = (struct empty_line){0};
     t->fields = t->numbers = t->gap = 0;
     t->line++;
     if (!e && t->rows > gather_side_max(t->gather))
@@ -213,6 +247,7 @@ static enum err begin_numbers(struct table *t, bool is_found, struct fault *why)
         return e;
     t->has_begun = true;
     t->may_number_rows = preamble_lacks_name(p);
+    t->names = preamble_describe(p, &t->missing);
     t->dialect = p->dialect;
     t->line = p->row;
     e = read_numbers(t, p->text.data + p->line, p->text.data + p->text.len, why);
@@ -249,5 +284,7 @@ enum err table_end(struct table *t, struct fault *why)
         e = check_commas(t, why);
     if (!e)
         e = gather_shape(t->gather, t->operand, t->rows, t->cols, why);
+    if (!e)
+        warn(t);
     return e ? e : gather_close(t->gather, t->operand, why);
 }

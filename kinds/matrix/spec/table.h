@@ -2,7 +2,8 @@
 /* table.h - reads CSV, TSV or any text with a row of numbers per line into float64, while it arrives.
  *
  * The separator and the decimal mark are detected (preamble.h, cell.h). Blank lines, and empty rows after the numbers,
- * are skipped. The outcome does not depend on how the text is split into pieces. At most PREAMBLE_MAX bytes at the
+ * are skipped. What may be a row of missing values (missing_rows.h) or names (labels.h) adds to the gather's warning.
+ * The outcome does not depend on how the text is split into pieces. At most PREAMBLE_MAX bytes at the
  * start, and later one field, are buffered.
  *
  * Call table_begin, table_feed any number of times, table_end, and table_free (also after an error). Besides the errors
@@ -34,6 +35,12 @@ struct table {
     bool            may_number_rows;          /* so far the unnamed first column counts up from 0 or 1 */
     double          first_number;             /* of that column */
     bool            may_number_columns;       /* so far the first row is 0,1,2.. and no other has an integer */
+
+    /* for the warning */
+    enum names          names;
+    struct sample       sample;
+    struct missing_rows missing;
+    struct empty_line   empty; /* the empty fields of the current line */
 };
 
 /* Opens the operand. g is borrowed. */

@@ -230,6 +230,13 @@ def test_a_tile_is_opened_from_the_map_of_its_product(fleet, browser, home):
     browser.sees("Tile of")
 
 
+def test_page_shows_the_warning_about_a_table(fleet, browser, home):
+    tables = {"A": b"x,y\n,\n0.5,1.5\n", "B": b"1\n2\n"}
+    job = fleet.call("POST", "/matrix_multiplication", files=tables).json()["id"]
+    browser.open(f"{home}/#/jobs/{job}")
+    browser.sees("part A: row 2 has no numbers and was skipped", ".notice")
+
+
 def test_page_shows_a_running_product_that_has_no_worker(fleet, browser, home):
     inner = 100_000  # so that the tiles last until the pause
     operands = {"A": {"random": {"rows": 400, "cols": inner, "seed": 1}},

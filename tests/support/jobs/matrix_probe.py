@@ -35,6 +35,7 @@ class Input:
     n: int
     refs: bytes
     body: bytes
+    warning: str
     made: dict  # blobs that the intake wrote
     blobs: dict  # and those that were there
 
@@ -85,10 +86,10 @@ class Probe:
         if error:
             return None, self.read_bytes().decode(errors="replace")
         sides = struct.unpack("=QQQ", self.process.stdout.read(24))
-        refs, body = self.read_bytes(), self.read_bytes()
+        refs, body, warning = self.read_bytes(), self.read_bytes(), self.read_bytes().decode()
         (count,) = struct.unpack("=I", self.process.stdout.read(4))
         made = {self.read_bytes().decode(): self.read_bytes() for _ in range(count)}
-        return Input(*sides, refs, body, made, blobs or {}), None
+        return Input(*sides, refs, body, warning, made, blobs or {}), None
 
     def read_bytes(self):
         (length,) = struct.unpack("=I", self.process.stdout.read(4))

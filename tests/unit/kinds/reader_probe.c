@@ -4,8 +4,8 @@
  * In, again and again, all uint32: intake (its row), inline_max, side_max, has_blobs, count of blobs, count of
  * parts; then the blobs that are there and the parts of the body, each as length of name, length, name, bytes.
  * The input is read with the parts whole, byte by byte, and in pieces of several sizes; the program aborts when
- * they differ. Out: uint32 error, then either the detail, or uint64 m, k, n, the refs, the body, uint32 count
- * and the blobs that were made. Texts and bytes have a uint32 length in front.
+ * they differ. Out: uint32 error, then either the detail, or uint64 m, k, n, the refs, the body, the warning,
+ * uint32 count and the blobs that were made. Texts and bytes have a uint32 length in front.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -64,6 +64,8 @@ static bool same_bytes(const struct buf *a, const struct buf *b)
     return a->len == b->len && (!a->len || memcmp(a->data, b->data, a->len) == 0);
 }
 
+static const char *warning_of(const struct reading *r) { return r->taken.warning ? r->taken.warning : ""; }
+
 static void expect_same(const struct reading *a, const struct reading *b, size_t piece)
 {
     bool same = a->err == b->err;
@@ -73,7 +75,7 @@ static void expect_same(const struct reading *a, const struct reading *b, size_t
     if (same && !a->err)
         same = memcmp(a->args.integer, b->args.integer, sizeof(a->args.integer)) == 0 &&
                same_bytes(&a->taken.body, &b->taken.body) && same_bytes(&a->taken.refs, &b->taken.refs) &&
-               face_same(&a->face, &b->face);
+               strcmp(warning_of(a), warning_of(b)) == 0 && face_same(&a->face, &b->face);
     if (same)
         return;
     fprintf(stderr, "pieces of %zu: error %d '%s', whole: error %d '%s'\n", piece, b->err, b->why.detail, a->err,
@@ -101,6 +103,7 @@ static void answer(const struct question *q, const struct reading *got)
         fwrite(got->args.integer, sizeof(uint64_t), MATRIX_SIDES, stdout);
         write_bytes(got->taken.refs.data, got->taken.refs.len);
         write_bytes(got->taken.body.data, got->taken.body.len);
+        write_bytes(warning_of(got), strlen(warning_of(got)));
         fwrite(&count, sizeof(count), 1, stdout);
         for (uint32_t i = q->blob_count; i < (uint32_t)got->face.count; i++) {
             write_bytes(got->face.blobs[i].name, strlen(got->face.blobs[i].name));
@@ -112,8 +115,7 @@ static void answer(const struct question *q, const struct reading *got)
 
 static void forget(struct reading *got)
 {
-    buf_free(&got->taken.body);
-    buf_free(&got->taken.refs);
+    taken_free(&got->taken);
     face_free(&got->face);
 }
 

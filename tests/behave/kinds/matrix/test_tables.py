@@ -5,6 +5,7 @@ import json
 import numpy
 import pytest
 from cli import REFUSED, Client
+from python_client import millrace
 
 
 @pytest.fixture(scope="module")
@@ -112,3 +113,62 @@ def test_table_error_is_printed_as_one_line(client, tmp_path):
     (tmp_path / "a.csv").write_bytes("1,5;2\r\n2,5;Größe\r\n".encode("cp1252"))
     refused = client.run("matmul", tmp_path / "a.csv", tmp_path / "a.csv", "-o", tmp_path / "c.csv", status=REFUSED)
     assert "part A: row 2, column 2: 'Gr" in refused.stderr and "is not a number" in refused.stderr
+
+
+# ---- warnings about tables -----------------------------------------------------------------
+
+YEARS = {"A": b"2021,2022\n1.5,2.5\n0.25,0.5\n", "B": b"1\n0\n"}
+WARNING = "part A: row 1 (2021, 2022) was read as the first row of the matrix"
+
+
+def send(fleet, parts, key=None, **params):
+    answer = fleet.call("POST", "/matrix_multiplication", files=parts, params=params, headers={"Idempotency-Key": key})
+    assert answer.status_code == 202, answer.text
+    return answer.json()
+
+
+@pytest.mark.parametrize("params, rows", [({}, 0), ({"deadline": 600}, 0), ({"tile_m": 2, "tile_n": 1}, 0),
+                                          ({"tile_m": 50000, "tile_n": 1}, 100000)],
+                         ids=["bundle", "message", "tiles", "blob"])
+def test_warning_is_in_the_answer_and_the_record(fleet, params, rows):
+    fleet.await_bundles()
+    answer = send(fleet, {**YEARS, "A": YEARS["A"] + b"0.5,1.5\n" * rows}, **params)
+    assert answer["warning"].startswith(WARNING)
+    record = fleet.wait_end(answer["id"])
+    assert record["warning"] == answer["warning"]
+    assert ("tiles" in record) == ("tile_m" in params)
+    assert params or "params" not in record  # the record of a bundled job has none
+    assert fleet.result(answer["id"]).json()["C"] == [[2021], [1.5], [0.25]] + [[0.5]] * rows
+
+
+def test_repeat_has_the_warning_of_its_own_table(fleet):
+    """The key's digest lacks the warning, so a repeat also matches what an earlier release has accepted."""
+    as_data = {**YEARS, "A": YEARS["A"].replace(b"2021", b"2021.0")}
+    first = send(fleet, as_data, "years")
+    assert "warning" not in first and "warning" not in fleet.wait_end(first["id"])
+    again = send(fleet, YEARS, "years")
+    assert again["id"] == first["id"] and again["warning"].startswith(WARNING)
+    first = send(fleet, YEARS, reuse=1)
+    assert fleet.wait_end(first["id"])["warning"] == first["warning"]
+    again = send(fleet, YEARS, reuse=1)
+    assert (again["id"], again["reused"], again["warning"]) == (first["id"], True, first["warning"])
+
+
+def test_command_prints_the_warning_once(client, fleet, tmp_path):
+    for name, content in YEARS.items():
+        (tmp_path / name).write_bytes(content)
+    done = client.run("matmul", tmp_path / "A", tmp_path / "B", "-o", tmp_path / "c.csv")
+    assert done.stderr.startswith("millrace: warning: " + WARNING) and done.stderr.count("\n") == 1
+    assert (tmp_path / "c.csv").read_text() == "2021\n1.5\n0.25\n"
+    assert WARNING in client.run("result", "-w", send(fleet, YEARS)["id"]).stderr
+
+
+def test_python_warns_once_at_the_callers_line(fleet):
+    with millrace.Client(fleet.gateways[0].url) as python:
+        with pytest.warns(RuntimeWarning) as seen:
+            job = python.submit("matrix", YEARS)
+            assert len(seen) == 1
+            assert job.wait().array().shape == (3, 1)
+        assert len(seen) == 1 and WARNING in str(seen[0].message) and seen[0].filename == __file__
+        with pytest.warns(RuntimeWarning, match="looks like column names"):
+            python.job(job.id).array()
