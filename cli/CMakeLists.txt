@@ -34,7 +34,7 @@ add_executable(millrace main.c line.c help.c interrupt.c messages.c patience.c $
     program/send.c program/patch.c program/variables.c program/venv.c packer_zip.c)
 target_link_libraries(millrace PRIVATE map_core place_core pack_core sweep_core ground sha256 voucher PkgConfig::libcurl)
 target_sources(millrace PRIVATE sweep/params.c sweep/runs.c sweep/sources.c sweep/submit.c sweep/sweep.c
-    sweep/braces.c sweep/warnings.c program/habits.c program/unsent.c)
+    sweep/braces.c sweep/unquoted.c sweep/warnings.c program/habits.c program/unsent.c)
 
 install_manual(millrace 1 man)
 # The program prints its own shell completion scripts.

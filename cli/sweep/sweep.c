@@ -137,13 +137,19 @@ static bool is_python(const char *program)
     return starts_with(basename(program), "python") || (extension && !strcmp(extension, ".py"));
 }
 
+static enum outcome check_run(struct sweep *s, int64_t number, const struct command_line *line)
+{
+    sweep_warn_of_unquoted(s, number, line);
+    return sweep_check_params(s, number, line);
+}
+
 static enum outcome start(struct sweep *s)
 {
     enum outcome o = check_size(s);
 
     patience_await(&s->cli->patience, "the fleet to accept the sweep");
     if (!o)
-        o = sweep_each_run(s, sweep_check_params);
+        o = sweep_each_run(s, check_run);
     if (!o && line_has(&s->cli->line, OUTPUT_COLLECT))
         o = sweep_each_run(s, read_collect);
     if (!o && !line_has(&s->cli->line, DETACH))

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #define ARGUMENT_MAX (128 << 10) /* bytes; the limit of execve */
+#define OUTERMOST ((struct level){0})
 
 static const struct literals python = {"#", "", true, BACKTICK_OTHER};
 static const struct literals javascript = {"//", "", false, BACKTICK_TEMPLATE};
@@ -127,13 +128,13 @@ bool quote_is_shell_line(const char *const *words, size_t at)
     return false;
 }
 
-static bool quote_for(const struct interpreter *in, const char *before, struct buf *path, int depth)
+static bool quote_for(const struct interpreter *in, const char *before, struct buf *path, struct level level)
 {
-    return in->literals ? quote_in_code(in->literals, before, path, depth) : quote_in_shell(before, path, depth);
+    return in->literals ? quote_in_code(in->literals, before, path, level) : quote_in_shell(before, path, level);
 }
 
 /* eval joins its arguments into one line. */
-static bool quote_in_eval(char *const *words, size_t count, const char *before, struct buf *path, int depth)
+static bool quote_in_eval(char *const *words, size_t count, const char *before, struct buf *path, struct level level)
 {
     struct buf line = {0};
     bool       is_quoted;
@@ -141,17 +142,19 @@ static bool quote_in_eval(char *const *words, size_t count, const char *before, 
     for (size_t i = 0; i < count; i++)
         buf_printf(&line, "%s ", words[i]);
     buf_text(&line, before);
-    is_quoted = quote_in_shell(quote_text(&line), path, depth);
+    is_quoted = quote_in_shell(quote_text(&line), path, level);
     buf_free(&line);
     return is_quoted;
 }
 
 /* An interpreter may follow any wrapper: env, timeout, xargs, a script. In that position the argument must have text
  * before the path, or `grep sh -c {in}` would be mistaken for a shell. */
-bool quote_in_argument(char *const *words, size_t count, const char *before, struct buf *path, int depth)
+bool quote_in_argument(char *const *words, size_t count, const char *before, struct buf *path, struct level level)
 {
-    if (depth && count && strcmp(words[0], "eval") == 0)
-        return quote_in_eval(words + 1, count - 1, before, path, depth);
+    if (level.visit)
+        level.visit(level.ctx, &(struct quote_place){words, count, before, false, level.depth});
+    if (level.depth && count && strcmp(words[0], "eval") == 0)
+        return quote_in_eval(words + 1, count - 1, before, path, level);
     for (size_t i = 0; i < count && (!i || *before); i++) {
         const struct interpreter *in = find_interpreter(words[i]);
         bool                      is_attached = *before == '-'; /* --eval=TEXT, -cTEXT */
@@ -163,17 +166,19 @@ bool quote_in_argument(char *const *words, size_t count, const char *before, str
             return true;
         }
         if (!is_attached && read_options(in, words + i + 1, count - i - 1) == NEXT_TEXT)
-            return quote_for(in, before, path, depth);
+            return quote_for(in, before, path, level);
         if (is_attached && in->literals && read_options(in, words + i + 1, count - i - 1) == NEXT_SCRIPT &&
             (is_listed(in->long_options, before, strcspn(before, "=")) ||
              (before[1] && strchr(in->letters, before[1]))))
-            return quote_for(in, before, path, depth);
+            return quote_for(in, before, path, level);
     }
     return true;
 }
 
-bool quote_in_stdin(char *const *words, size_t count, const char *before, struct buf *path, int depth)
+bool quote_in_stdin(char *const *words, size_t count, const char *before, struct buf *path, struct level level)
 {
+    if (level.visit)
+        level.visit(level.ctx, &(struct quote_place){words, count, before, true, level.depth});
     for (size_t i = 0; i < count && *before; i++) {
         const struct interpreter *in = find_interpreter(words[i]);
         size_t                    end = i + 1;
@@ -181,7 +186,7 @@ bool quote_in_stdin(char *const *words, size_t count, const char *before, struct
         while (end < count && strcmp(words[end], "-") != 0 && strcmp(words[end], "-s") != 0)
             end++;
         if (in && read_options(in, words + i + 1, end - i - 1) == NEXT_SCRIPT)
-            return quote_for(in, before, path, depth);
+            return quote_for(in, before, path, level);
     }
     return true;
 }
@@ -201,7 +206,7 @@ bool quote_path(char *const *words, size_t count, struct buf *arg, const char *p
 
     buf_text(&quoted, path);
     is_quoted = is_plain(path, "/._-") ||
-                (arg->len < ARGUMENT_MAX && quote_in_argument(words, count, quote_text(arg), &quoted, 0));
+                (arg->len < ARGUMENT_MAX && quote_in_argument(words, count, quote_text(arg), &quoted, OUTERMOST));
     buf_text(arg, is_quoted ? quote_text(&quoted) : path);
     buf_free(&quoted);
     return is_quoted;
@@ -219,7 +224,7 @@ static enum position position_after(char *const *words, size_t count, const char
     enum position     position = IN_CODE;
 
     buf_text(&quoted, probe);
-    if (quote_in_argument(words, count, before, &quoted, 0))
+    if (quote_in_argument(words, count, before, &quoted, OUTERMOST))
         position = strcmp(quote_text(&quoted), probe) ? IN_STRING : IN_DATA;
     buf_free(&quoted);
     return position;
@@ -267,10 +272,18 @@ bool quote_value(char *const *words, size_t count, struct buf *arg, const char *
     if (position == IN_CODE || (position == IN_STRING && is_in_arithmetic(before)))
         is_quoted = is_quoted && is_word;
     else if (is_quoted && (arg->len || *rest) && !(is_word && may_stay_bare(value, rest)))
-        is_quoted = quote_in_argument(words, count, before, &quoted, 0);
+        is_quoted = quote_in_argument(words, count, before, &quoted, OUTERMOST);
     buf_text(arg, is_quoted ? quote_text(&quoted) : value);
     buf_free(&quoted);
     return is_quoted;
+}
+
+void quote_trace(char *const *words, size_t count, const char *before, quote_visit_fn *visit, void *ctx)
+{
+    struct buf nothing = {0};
+
+    (void)quote_in_argument(words, count, before, &nothing, (struct level){0, visit, ctx});
+    buf_free(&nothing);
 }
 
 /* ---- command lines ---- */

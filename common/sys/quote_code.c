@@ -61,7 +61,7 @@ static bool is_shell_line(const char *text, const char *end)
     return false;
 }
 
-static bool quote_in_shell_literal(const char *contents, struct buf *path, int depth)
+static bool quote_in_shell_literal(const char *contents, struct buf *path, struct level level)
 {
     struct buf line = {0};
     bool       is_quoted;
@@ -70,7 +70,7 @@ static bool quote_in_shell_literal(const char *contents, struct buf *path, int d
         contents += *contents == '\\' && contents[1] && strchr("\\'\"", contents[1]);
         buf_append(&line, contents, 1);
     }
-    is_quoted = quote_in_shell(quote_text(&line), path, depth);
+    is_quoted = quote_in_shell(quote_text(&line), path, level);
     buf_free(&line);
     return is_quoted;
 }
@@ -80,7 +80,7 @@ static bool has_letter(const char *from, const char *to, char letter)
     return memchr(from, letter, (size_t)(to - from)) || memchr(from, toupper(letter), (size_t)(to - from));
 }
 
-bool quote_in_code(const struct literals *l, const char *before, struct buf *path, int depth)
+bool quote_in_code(const struct literals *l, const char *before, struct buf *path, struct level level)
 {
     struct literal open = find_open(l, before);
     const char    *prefix;
@@ -94,7 +94,7 @@ bool quote_in_code(const struct literals *l, const char *before, struct buf *pat
     prefix = l->has_prefixes ? find_prefix(before, open.quote) : open.quote;
     if (((*quote == '`' && l->backtick == BACKTICK_SHELL) ||
          (open.quote[open.width] && is_shell_line(before, prefix))) &&
-        !quote_in_shell_literal(open.quote + open.width, path, depth + 1))
+        !quote_in_shell_literal(open.quote + open.width, path, quote_deeper(level)))
         return false;
     if (has_letter(prefix, open.quote, 'f')) {
         quote_each(path, "{", "{", "");

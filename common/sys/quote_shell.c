@@ -13,11 +13,12 @@
 #define NESTING_MAX 64
 
 struct scan {
-    const char *at;
-    struct buf *path;
-    int         depth, nesting;
-    bool        is_done; /* the text has ended, and the path is quoted */
-    bool        has_failed;
+    const char  *at;
+    struct buf  *path;
+    struct level level;
+    int          nesting;
+    bool         is_done; /* the text has ended, and the path is quoted */
+    bool         has_failed;
 };
 
 /* A simple command, with its quotes removed. */
@@ -54,9 +55,9 @@ static bool ends_in(struct scan *s, struct words *w)
     if (*s->at || s->is_done)
         return false;
     if (w && w->role == ARGUMENT)
-        finish(s, quote_in_argument(w->list, w->count, quote_text(&w->word), s->path, s->depth + 1));
+        finish(s, quote_in_argument(w->list, w->count, quote_text(&w->word), s->path, quote_deeper(s->level)));
     else if (w && w->role == HERE_STRING)
-        finish(s, quote_in_stdin(w->list, w->count, quote_text(&w->word), s->path, s->depth + 1));
+        finish(s, quote_in_stdin(w->list, w->count, quote_text(&w->word), s->path, quote_deeper(s->level)));
     else
         finish(s, true);
     return true;
@@ -133,7 +134,7 @@ static void scan_backticks(struct scan *s, bool is_in_double)
     while (*s->at && *s->at != '`')
         scan_character(s, &line, is_in_double ? "\\`$\"" : "\\`$");
     if (!consume(s, "`")) {
-        finish(s, quote_in_shell(quote_text(&line.word), s->path, s->depth + 1));
+        finish(s, quote_in_shell(quote_text(&line.word), s->path, quote_deeper(s->level)));
         quote_each(s->path, "\\`$", "\\", "");
     }
     buf_free(&line.word);
@@ -383,11 +384,11 @@ static void scan_commands(struct scan *s, bool is_inner)
     free(c.documents);
 }
 
-bool quote_in_shell(const char *before, struct buf *path, int depth)
+bool quote_in_shell(const char *before, struct buf *path, struct level level)
 {
-    struct scan s = {.at = before, .path = path, .depth = depth};
+    struct scan s = {.at = before, .path = path, .level = level};
 
-    if (depth > QUOTE_DEPTH_MAX)
+    if (level.depth > QUOTE_DEPTH_MAX)
         return false;
     scan_commands(&s, false);
     return !s.has_failed;
