@@ -57,6 +57,20 @@ static enum outcome read_folder(struct voucher *v)
     return EXIT_OK;
 }
 
+/* Returns those of this process, and those of --set. Owned. */
+static char **read_variables(char *const *given)
+{
+    char **list = xcalloc(strings_count(environ) + strings_count(given) + 1, sizeof *list), **next = list;
+
+    for (char **own = environ; *own; own++)
+        if (!starts_with(*own, "MILLRACE_")) /* they may hold the key */
+            *next++ = xstrdup(*own);
+    for (; *given; given++)
+        *next++ = xstrdup(*given);
+    environment_merge(list);
+    return list;
+}
+
 static bool has_own_hostname(char *const *variables)
 {
     struct utsname host;
@@ -79,11 +93,7 @@ enum outcome in_place_read(const struct line *line, int first, int collect, stru
     v->umask = umask(0);
     umask(v->umask);
     v->limits = ulimits_read();
-    for (char **own = environ; *own; own++)
-        if (!starts_with(*own, "MILLRACE_")) /* they may hold the key */
-            environment_put(&v->variables, xstrdup(*own));
-    for (char **given = program->variables; *given; given++)
-        environment_put(&v->variables, xstrdup(*given));
+    v->variables = read_variables(program->variables);
     v->has_hostname = has_own_hostname(v->variables);
     return check_options(line, first, collect) ? EXIT_USAGE : read_folder(v);
 }

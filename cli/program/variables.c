@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/buf.h"
+#include "common/sys/environment.h"
 #include "common/textfile.h"
 
 #define NAME_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"
@@ -28,15 +29,6 @@ static enum outcome read_pair(const char *given, struct buf *pair)
     return EXIT_OK;
 }
 
-/* pair is taken. The list has room for it. */
-static void put(char **variables, char *pair)
-{
-    while (*variables && strncmp(*variables, pair, strcspn(pair, "=") + 1) != 0)
-        variables++;
-    free(*variables);
-    *variables = pair;
-}
-
 static int by_text(const void *a, const void *b) { return strcmp(*(char *const *)a, *(char *const *)b); }
 
 enum outcome variables_read(const struct line *line, int option, char ***variables)
@@ -51,10 +43,11 @@ enum outcome variables_read(const struct line *line, int option, char ***variabl
 
         o = read_pair(given, &pair);
         if (!o)
-            put(*variables, buf_detach(&pair));
+            (*variables)[count++] = buf_detach(&pair);
         buf_free(&pair);
     }
-    while ((*variables)[count])
+    environment_merge(*variables);
+    for (count = 0; (*variables)[count];)
         count++;
     qsort(*variables, count, sizeof **variables, by_text);
     return o;

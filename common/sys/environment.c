@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* environment.c - a list of variables is short enough for a linear search. */
+/* environment.c - a single variable is put by a linear search, and many at once with a hash table. */
 #include "common/sys/environment.h"
 
+#include <jansson.h>
 #include <stdlib.h>
 
 #include "common/str.h"
@@ -19,6 +20,28 @@ void environment_put(char ***list, char *pair)
     *list = xrealloc(*list, (at + 2) * sizeof **list);
     (*list)[at] = pair;
     (*list)[at + 1] = NULL;
+}
+
+void environment_merge(char **list)
+{
+    json_t *places = json_object();
+    size_t  count = 0;
+
+    for (char **pair = list; *pair; pair++) {
+        char   *name = xmemdup(*pair, strcspn(*pair, "=") + (strchr(*pair, '=') != NULL));
+        json_t *place = json_object_get(places, name);
+
+        if (place) {
+            free(list[json_integer_value(place)]);
+            list[json_integer_value(place)] = *pair;
+        } else {
+            json_object_set_new_nocheck(places, name, json_integer((json_int_t)count));
+            list[count++] = *pair;
+        }
+        free(name);
+    }
+    list[count] = NULL;
+    json_decref(places);
 }
 
 bool environment_is_allocation(const char *pair)

@@ -12,15 +12,16 @@
 
 enum { PATH_IN_SCRIPT = 1, PATH_IS_CREATED = 2 };
 
-/* Zeroed, it is empty. Each member is an owned set of names.h, or NULL. */
+/* Zeroed, it is empty. Each json_t is an owned set of names.h, or NULL. */
 struct mentions {
-    json_t *read;      /* variables that are read before they are assigned */
-    json_t *optional;  /* variables that have a default somewhere, or are tested */
-    json_t *assigned;  /* variables, with their last values */
-    json_t *tools;     /* the first words of commands */
-    json_t *functions; /* that a script defines */
-    json_t *paths;     /* starting with /, ~/ or ../, with the PATH_* flags of all their uses */
-    json_t *scripts;   /* files that are run, with their texts */
+    json_t *read;           /* variables that are read before they are assigned */
+    json_t *optional;       /* variables that have a default somewhere, or are tested */
+    json_t *assigned;       /* variables, with their last values */
+    json_t *tools;          /* the first words of commands */
+    json_t *functions;      /* that a script defines */
+    json_t *paths;          /* starting with /, ~/ or ../, with the PATH_* flags of all their uses */
+    json_t *scripts;        /* files that are run, with their texts */
+    size_t  expanded_bytes; /* of the values that have replaced variables */
 };
 
 /* words ends with NULL. Reads each script only once. */

@@ -8,7 +8,8 @@
 
 #include "common/str.h"
 
-#define WORDS_MAX 256 /* of a command; later ones are only expanded */
+#define WORDS_MAX 256          /* of a command; later ones are only expanded */
+#define EXPANDED_MAX (4 << 20) /* bytes */
 #define BLANKS " \t"
 #define WORD_ENDS BLANKS "\n;&|()<>"
 
@@ -79,6 +80,13 @@ static bool is_tested(const struct shell *sh)
            names_match("[ [[ test ! -a -o", sh->words[sh->count - 2]);
 }
 
+/* A small script can repeat a long variable very often. Beyond the limit, values count as unknown. */
+static void put_value(struct shell *sh, const char *value, struct buf *word)
+{
+    sh->scan.found->expanded_bytes += strlen(value);
+    buf_text(word, sh->scan.found->expanded_bytes > EXPANDED_MAX ? MENTIONS_UNKNOWN : value);
+}
+
 /* After "$" or "${". */
 static void read_variable(struct shell *sh, bool has_braces, struct buf *word)
 {
@@ -92,7 +100,7 @@ static void read_variable(struct shell *sh, bool has_braces, struct buf *word)
     if (!extends_search_path(word, name, len))
         value = scan_read(sh->scan, name, len, has_default || is_tested(sh));
     uses_default = has_default && len && !strcmp(value, MENTIONS_UNKNOWN);
-    buf_text(word, has_braces && *sh->at != '}' ? MENTIONS_UNKNOWN : value);
+    put_value(sh, has_braces && *sh->at != '}' ? MENTIONS_UNKNOWN : value, word);
     if (!has_braces || sh->scan.depth > SCAN_DEPTH_MAX)
         return;
     sh->at += strspn(sh->at, ":-=+");

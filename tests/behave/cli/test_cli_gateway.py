@@ -10,7 +10,7 @@ import subprocess
 import time
 
 import pytest
-from cli import AWAY, JOB, LOCAL, PROGRAM, REFUSED, Client
+from cli import AWAY, JOB, LOCAL, PROGRAM, REFUSED, Client, peak_memory
 from scripted_gateway import ID, PROBLEM, WHOLE, breaks_off, gateway, part, problem, rest, says  # noqa: F401 (fixtures)
 
 
@@ -182,15 +182,6 @@ def test_uploads_and_downloads_take_little_memory_and_tell_their_length(gateway,
     assert peak_memory(client, "submit", "hash", "iterations=1", "-f", tmp_path / "large") < 32 << 20
     assert peak_memory(client, "result", ID, "-o", tmp_path / "r") < 32 << 20
     assert os.path.getsize(tmp_path / "r") == size
-
-
-def peak_memory(client, *words):
-    """Resident bytes of a call that succeeds. Called by a small process: the peak counts what a fork began with."""
-    measure = ("import resource, subprocess, sys; subprocess.run(sys.argv[1:], check=True, stdout=subprocess.DEVNULL);"
-               "print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)")
-    told = subprocess.run(["/usr/bin/python3", "-ISc", measure, PROGRAM, *map(str, words)], env=client.env,
-                          stdout=subprocess.PIPE, check=True, timeout=120).stdout
-    return int(told) * 1024 if "asan" not in PROGRAM else 0
 
 
 def test_a_file_that_shrinks_while_it_is_sent_is_a_trouble_on_this_side(gateway, client, tmp_path):

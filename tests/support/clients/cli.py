@@ -66,6 +66,15 @@ class Client:
                                 stderr=subprocess.PIPE, text=True, **more)
 
 
+def peak_memory(client, *words):
+    """Resident bytes of a call that succeeds. Called by a small process: the peak counts what a fork began with."""
+    measure = ("import resource, subprocess, sys; subprocess.run(sys.argv[1:], check=True, stdout=subprocess.DEVNULL);"
+               "print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)")
+    told = subprocess.run(["/usr/bin/python3", "-ISc", measure, PROGRAM, *map(str, words)], env=client.env,
+                          stdout=subprocess.PIPE, check=True, timeout=120).stdout
+    return int(told) * 1024 if "asan" not in PROGRAM else 0
+
+
 class Terminal:
     """A pty with the client on it."""
 

@@ -9,7 +9,7 @@ import subprocess
 
 import pytest
 
-from cli import AWAY, LOCAL, PROGRAM, REFUSED, USAGE
+from cli import AWAY, LOCAL, PROGRAM, REFUSED, USAGE, peak_memory
 from sweeps import lines, offline_client
 
 FILES = {"seeds": "1\n2\n", "names": "ann\nbob\n", "runs": "seed\n7\n", "dots": "a,a.,dir\nx.y,z,d\n", "old.csv": "",
@@ -193,3 +193,12 @@ def test_repeated_option__is_reported_unless_all_values_count(client, line, igno
 def test_array_in_a_file_of_jobs__may_not_write_one_tar(client):
     job = {"kind": "run", "array": "1,3", "params": {"output": ["tar", "s3://b/k"]}}
     assert "put {index}" in client.run("submit", "--jobs", "-", input=json.dumps(job), status=LOCAL).stderr
+
+
+@pytest.mark.parametrize("use", ["$A", "a{}=$A\n", "cat /{}$A\n"])
+def test_a_script_that_repeats_a_long_variable_takes_little_memory(client, tmp_path, use):
+    def peak(value):
+        (tmp_path / "long.sh").write_text(f"A={value}\n" + "".join(use.format(i) for i in range(18000)))
+        return peak_memory(client, "sweep", "-n", "--", "sh", "long.sh", ":::", "1")
+
+    assert peak("x" * 4000) < peak("x") + 30_000_000
