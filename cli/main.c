@@ -45,11 +45,14 @@ static enum outcome open_http(struct cli *cli, const struct http_config *config)
     return o ? give_up(o, "%s", why.detail) : EXIT_OK;
 }
 
-static enum outcome connect_by_invitation(struct cli *cli, struct http_config config)
+/* source: the invitation's file, or else the option or variable. */
+static enum outcome connect_by_invitation(struct cli *cli, struct http_config config, const char *source)
 {
     struct invitation invitation;
-    enum outcome      o = invitation_read(config.key, &invitation) ? EXIT_OK : give_up(EXIT_LOCAL, INVITATION_DAMAGED);
+    enum outcome      o = EXIT_OK;
 
+    if (!invitation_read(config.key, &invitation))
+        o = give_up(EXIT_LOCAL, "%s: " INVITATION_DAMAGED, source);
     config.key = invitation.key;
     config.authority = invitation.authority;
     if (!config.url)
@@ -92,6 +95,7 @@ static enum outcome connect_by_key(struct cli *cli, struct http_config config)
 static enum outcome connect_gateway(struct cli *cli)
 {
     const char        *ca_file = variable("MILLRACE_TLS_GATEWAY_CA_FILE", variable("MILLRACE_TLS_CA_FILE", NULL));
+    const char        *file = NULL;
     char              *text = NULL;
     struct http_config config = {.patience = &cli->patience};
     struct fault       why;
@@ -105,13 +109,18 @@ static enum outcome connect_gateway(struct cli *cli)
     cli->patience.fixed_ms = line_count(&cli->line, OPTION_PATIENCE, -1) * 1000;
     cli->patience.is_terminal = isatty(STDERR_FILENO);
     if (config.key && config.key[0] == '@') {
-        if (textfile_read_key(config.key + 1, &text, &why))
+        file = config.key + 1;
+        if (textfile_read_key(file, &text, &why))
             return give_up(EXIT_LOCAL, "the file of the key, %s", why.detail);
         config.key = text;
     } else if (config.key && !fnmatch("*.invitation", config.key, 0) && !access(config.key, F_OK)) {
         return give_up(EXIT_USAGE, "%s names a file; write @%s", config.key_source, config.key);
     }
-    o = config.key && is_invitation(config.key) ? connect_by_invitation(cli, config) : connect_by_key(cli, config);
+    o = file ? invitation_check_file(file, text, config.url != NULL) : EXIT_OK;
+    if (!o && config.key && is_invitation(config.key))
+        o = connect_by_invitation(cli, config, file ? file : config.key_source);
+    else if (!o)
+        o = connect_by_key(cli, config);
     free(text);
     return o;
 }

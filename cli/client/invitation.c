@@ -2,13 +2,32 @@
 /* invitation.c - splits an invitation into its key and the fields of its JSON. */
 #include "cli/client/invitation.h"
 
+#include <fnmatch.h>
 #include <jansson.h>
 #include <stdlib.h>
 
 #include "common/base64.h"
 #include "common/str.h"
 
-bool is_invitation(const char *text) { return starts_with(text, "millrace-invitation-") && strchr(text, '.'); }
+#define PREFIX "millrace-invitation-"
+
+bool is_invitation(const char *text) { return starts_with(text, PREFIX) && strchr(text, '.'); }
+
+enum outcome invitation_check_file(const char *path, const char *text, bool has_url)
+{
+    bool is_named = !fnmatch("*.invitation", path, 0);
+    bool is_bare_key = starts_with(text, PREFIX) && !is_invitation(text);
+
+    if (is_named && !*text)
+        return give_up(EXIT_LOCAL, "%s: the invitation is empty; copy its file again, which has one line", path);
+    if (is_named && (starts_with(PREFIX, text) || (is_bare_key && !has_url)))
+        return give_up(EXIT_LOCAL, "%s: " INVITATION_DAMAGED, path);
+    if (!*text)
+        complain("%s: the file of the key is empty, so no key is sent; copy it again if it should have one", path);
+    else if (is_bare_key && (is_named || !has_url))
+        complain("%s: the invitation has no address, and may be cut off; copy its file again", path);
+    return EXIT_OK;
+}
 
 bool invitation_read(const char *text, struct invitation *out)
 {

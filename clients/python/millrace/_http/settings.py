@@ -11,7 +11,7 @@ from typing import NamedTuple
 from urllib.parse import unquote_to_bytes, urlsplit
 
 from ..packer.encoding import as_utf8
-from .invitation import read_invitation
+from .invitation import check_file, read_invitation
 
 DEFAULT_URL = "http://127.0.0.1:8080"
 GATEWAYS_MAX = 16
@@ -48,7 +48,10 @@ def find_access(url: str | None, key: str | None, ca_file: str | None) -> Access
     """Arguments come first, then variables, then an invitation or the files of this user's fleet on this machine."""
     url, key = url or os.environ.get("MILLRACE_URL"), key or os.environ.get("MILLRACE_API_KEY")
     text = _read_key(key or "")
-    if invitation := read_invitation(text):
+    path = key[1:] if key and key.startswith("@") else ""
+    if path:
+        check_file(path, text, bool(url))
+    if invitation := read_invitation(text, path):
         urls = _addresses(url or invitation.urls)
         if any(urlsplit(one).scheme != "https" for one in urls):
             raise ValueError("an invitation needs HTTPS, and has its fleet's address; unset MILLRACE_URL and omit "
@@ -131,5 +134,6 @@ def _trust(ca_file: str | None, urls: list[str]) -> ssl.SSLContext | None:
 
 def _first_line(path: str) -> str:
     with open(path, "rb") as file:
-        text = as_utf8(file.read(65536)).decode(errors="replace")
+        raw = file.read(65536)
+    text = as_utf8(raw).decode(errors="replace") if any(raw) else ""  # a power cut can leave a file of zeros
     return next((line.strip() for line in text.splitlines() if line.strip()), "")
