@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/replace.h"
 #include "common/str.h"
 
 #define FILES_MAX 1000 /* in a folder, as in the Python client; each version of a user's data adds one */
@@ -68,6 +69,16 @@ json_t *cache_load(const char *folder, const char *name)
     return value;
 }
 
+static void write_private(const char *path, const json_t *value)
+{
+    FILE *file = replace_create_stream(path, 0600);
+
+    if (file) {
+        (void)json_dumpf(value, file, JSON_COMPACT);
+        (void)fclose(file);
+    }
+}
+
 void cache_store(const char *folder, const char *name, const json_t *value)
 {
     char *path = path_of(folder, name);
@@ -81,7 +92,10 @@ void cache_store(const char *folder, const char *name, const json_t *value)
         (void)mkdir(path, 0700);
         *slash = '/';
     }
-    (void)(value ? json_dump_file(value, path, JSON_COMPACT) : unlink(path));
+    if (value)
+        write_private(path, value);
+    else
+        (void)unlink(path);
     *strrchr(path, '/') = '\0';
     if (is_new)
         remove_oldest(path);

@@ -14,6 +14,7 @@
 
 #include "cli/client/invitation.h"
 #include "cli/query.h"
+#include "cli/replace.h"
 #include "common/str.h"
 #include "common/sys/io.h"
 #include "common/text.h"
@@ -274,7 +275,7 @@ static size_t on_header(char *line, size_t size, size_t count, void *ctx)
 static bool open_into(struct exchange *x)
 {
     if (x->into_fd < 0)
-        x->into_fd = open(x->t->into, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
+        x->into_fd = replace_create(x->t->into, O_WRONLY, x->t->into_mode);
     if (x->into_fd < 0)
         local_fault(x, x->t->into, strerror(errno));
     return x->into_fd >= 0;

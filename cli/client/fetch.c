@@ -73,23 +73,13 @@ static char *place_of(const char *file)
     return real ? real : xstrdup(file);
 }
 
-/* Whoever may not read the file that is replaced may not read the new one either, from its first byte on. */
-static void make_private(const char *part, const char *place)
-{
-    struct stat st;
-    int         fd = stat(place, &st) ? -1 : open(part, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-
-    if (fd >= 0)
-        close(fd);
-}
-
 static enum outcome into_place(struct http *h, struct transfer *t, const char *file)
 {
     char *place = place_of(file);
-    char *part = xprintf("%s.part-%d", place, (int)getpid());
+    char *part = replace_draft_name(place);
 
     t->into = part;
-    make_private(part, place);
+    t->into_mode = replace_draft_mode(place);
     if (http_do(h, t) == EXIT_OK && (errno = replace_file(part, place)))
         local_fault(t, file);
     if (t->outcome != EXIT_OK)
@@ -111,6 +101,10 @@ enum outcome fetch_into(struct http *h, struct transfer *t, const char *file)
                  "%s: the client writes only local files; a job writes an object if its submit has --out s3://...",
                  file);
         return t->outcome = EXIT_USAGE;
+    }
+    if (file && replace_is_foreign_link(file)) {
+        snprintf(t->reason, sizeof t->reason, "%s " FOREIGN_LINK, file);
+        return t->outcome = EXIT_LOCAL;
     }
     if (file) {
         if (!stat(file, &st) && !S_ISREG(st.st_mode))

@@ -31,6 +31,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #include "cli/cli.h"
 #include "common/buf.h"
@@ -79,7 +80,8 @@ struct transfer {
     bool is_optional; /* the caller can do without it: one attempt, also after a 429, and no notice of a retry */
 
     /* ---- where an answer of 2xx goes: into answer, or */
-    const char *into;    /* a file that is made (or emptied) for it, and removed when the transfer fails; NULL */
+    const char *into;    /* a file that is made anew for it, and removed when the transfer fails; NULL */
+    mode_t      into_mode; /* of that file, before the umask */
     int         into_fd; /* or a descriptor; -1: none */
 
     const struct sink *sink; /* or this; if it wants no more, the outcome is EXIT_LOCAL without a reason. NULL */

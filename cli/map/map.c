@@ -30,6 +30,7 @@
 #include "cli/map/run/summary.h"
 #include "cli/map/run/types.h"
 #include "cli/map/core/walk.h"
+#include "cli/replace.h"
 #include "common/clock.h"
 #include "common/job/object.h"
 #include "common/sys/quote.h"
@@ -252,6 +253,8 @@ static enum err open_joblog(struct map *m)
 {
     const char *path = m->options.joblog;
 
+    if (path && replace_is_foreign_link(path))
+        return fault_set(&m->why, ERR_IO, "%.140s " FOREIGN_LINK, path);
     if (!path || (m->joblog = joblog_open(path, !m->is_new)))
         return ERR_OK;
     if (errno == EINTR && interrupt_count()) /* it is a pipe that nobody reads; nothing will be begun */

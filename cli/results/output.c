@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 
 #include "cli/client/job_objects.h"
+#include "cli/replace.h"
 #include "cli/results/writer.h"
 #include "common/base64.h"
 #include "common/sys/paths.h"
@@ -308,12 +309,16 @@ static enum outcome write_result(struct output *out, int64_t number, const json_
 
 static enum outcome deliver(struct output *out, int64_t number, const json_t *line, struct delivery *d)
 {
+    const char  *path;
     enum outcome o;
 
     if (!out->options.folder)
         return out->options.is_csv || out->cli->is_json ? read_result(out, number, line, d)
                                                         : write_result(out, number, line, NULL, d);
-    o = write_result(out, number, line, numbered_begin(&out->numbered, number, line), d);
+    path = numbered_begin(&out->numbered, number, line);
+    if (replace_is_foreign_link(path))
+        return give_up(EXIT_LOCAL, "%s " FOREIGN_LINK, path);
+    o = write_result(out, number, line, path, d);
     if (!o)
         numbered_end(&out->numbered);
     if (!o && !out->options.is_csv)

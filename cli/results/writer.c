@@ -4,12 +4,12 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/durable.h"
 #include "cli/replace.h"
-#include "common/str.h"
 
 void writer_open(struct writer *w, const char *path, const char *tag)
 {
@@ -19,12 +19,10 @@ void writer_open(struct writer *w, const char *path, const char *tag)
     *w = (struct writer){.path = path, .tag = tag, .file = stdout};
     if (!path)
         return;
-    if (!exists || S_ISREG(st.st_mode))
-        w->part = xprintf("%s.part-%d", path, (int)getpid());
-    w->file = fopen(w->part ? w->part : path, "wbe");
+    if (!exists || replace_is_foreign_link(path) || S_ISREG(st.st_mode))
+        w->part = replace_draft_name(path);
+    w->file = w->part ? replace_create_stream(w->part, replace_draft_mode(path)) : fopen(path, "wbe");
     w->error = w->file ? 0 : errno;
-    if (w->file && w->part && !lstat(path, &st) && S_ISREG(st.st_mode)) /* replace_file restores the mode */
-        (void)fchmod(fileno(w->file), 0600);
 }
 
 /* GNU parallel also tags what follows a carriage return. */

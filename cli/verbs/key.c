@@ -11,6 +11,7 @@
 
 #include "cli/client/jobs.h"
 #include "cli/durable.h"
+#include "cli/replace.h"
 #include "common/clock.h"
 #include "common/hex.h"
 #include "common/job/job_options.h"
@@ -18,6 +19,8 @@
 #include "common/sha256.h"
 #include "common/textfile.h"
 
+#define LOCK_TRIES 1000
+#define LOCK_PAUSE_US 10000
 #define RANDOM_BYTES 32
 #define PREFIX "mr-" /* bare hex digits, pasted into the key file by mistake, would be a valid line */
 #define DAY_MS INT64_C(86400000)
@@ -109,6 +112,17 @@ static int write_line(int fd, const struct buf *old, const char *line)
     return error;
 }
 
+/* Anyone who can read the file can hold its lock. Returns 0 or an errno: EWOULDBLOCK after some seconds. */
+static int lock(int fd)
+{
+    for (int tries = 1; flock(fd, LOCK_EX | LOCK_NB); tries++) {
+        if (errno != EWOULDBLOCK || tries == LOCK_TRIES)
+            return errno;
+        usleep(LOCK_PAUSE_US);
+    }
+    return 0;
+}
+
 static enum outcome append_to(int fd, const char *path, const char *line)
 {
     struct buf   old = {0};
@@ -118,7 +132,13 @@ static enum outcome append_to(int fd, const char *path, const char *line)
 
     if (fstat(fd, &file) || !S_ISREG(file.st_mode))
         return give_up(EXIT_LOCAL, "%s is not a regular file; without --append the line is printed", path);
-    error = flock(fd, LOCK_EX) ? errno : read_to_end(fd, FILE_BYTES_MAX, &old);
+    error = lock(fd);
+    if (error == EWOULDBLOCK)
+        return give_up(
+            EXIT_LOCAL,
+            "%s stays locked; end the process that `lslocks` shows, or omit --append and add the line yourself", path);
+    if (!error)
+        error = read_to_end(fd, FILE_BYTES_MAX, &old);
     if (!error && old.len && (memchr(old.data, 0, old.len) || (unsigned char)old.data[0] >= 0xfe))
         o = give_up(EXIT_LOCAL, "%s is not UTF-8 text; save it as UTF-8, or omit --append and add the line yourself",
                     path);
@@ -131,9 +151,13 @@ static enum outcome append_to(int fd, const char *path, const char *line)
 /* A new file is private: the gateway derives the secrets of sessions and callbacks from the hashes. */
 static enum outcome append_line(const char *path, const char *line)
 {
-    int          fd = open(path, O_RDWR | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
-    enum outcome o = fd < 0 ? give_up(EXIT_LOCAL, "%s: %s", path, strerror(errno)) : append_to(fd, path, line);
+    int          fd;
+    enum outcome o;
 
+    if (replace_is_foreign_link(path))
+        return give_up(EXIT_LOCAL, "%s " FOREIGN_LINK, path);
+    fd = open(path, O_RDWR | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
+    o = fd < 0 ? give_up(EXIT_LOCAL, "%s: %s", path, strerror(errno)) : append_to(fd, path, line);
     if (fd >= 0)
         close(fd);
     if (o)

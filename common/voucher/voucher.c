@@ -176,12 +176,15 @@ const char *voucher_read(const char *root, struct voucher *v)
 void voucher_remove(const char *root, const char *id)
 {
     char *path = xprintf("%s/%s", root, id);
-    DIR  *folder = opendir(path);
+    int   fd = open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC); /* others may be able to write the root */
+    DIR  *folder = fd < 0 ? NULL : fdopendir(fd);
 
     for (const struct dirent *entry; folder && (entry = readdir(folder));)
         (void)unlinkat(dirfd(folder), entry->d_name, 0);
     if (folder)
         closedir(folder);
+    else if (fd >= 0)
+        close(fd);
     (void)rmdir(path);
     free(path);
 }

@@ -59,6 +59,18 @@ static int make_parents(char *path, size_t from)
     return fault;
 }
 
+static bool has_foreign_parent(char *path, size_t from)
+{
+    bool is_found = false;
+
+    for (char *slash = strchr(path + from, '/'); slash && !is_found; slash = strchr(slash + 1, '/')) {
+        *slash = '\0';
+        is_found = replace_is_foreign_link(path);
+        *slash = '/';
+    }
+    return is_found;
+}
+
 /* What cannot be dated keeps its own time: no result is lost for that. */
 static void date_as(const char *temporary, const struct plan_file *file)
 {
@@ -66,11 +78,11 @@ static void date_as(const char *temporary, const struct plan_file *file)
     const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT},
                                       {.tv_sec = second - (rest < 0), .tv_nsec = rest + (rest < 0 ? SECOND_NS : 0)}};
 
-    if (utimensat(AT_FDCWD, temporary, times, 0) < 0) {
+    if (utimensat(AT_FDCWD, temporary, times, AT_SYMLINK_NOFOLLOW) < 0) {
     }
 }
 
-/* 0, or errno. */
+/* 0, or errno; EMLINK for a folder that is another user's link. */
 static int put_in_place(const struct state *st, const struct plan_file *file, const char *temporary, const char *name)
 {
     struct buf path = {0};
@@ -79,7 +91,7 @@ static int put_in_place(const struct state *st, const struct plan_file *file, co
     state_path_output(st, name, &path);
     if (st->choice && choice_keeps_times(st->choice))
         date_as(temporary, file);
-    fault = replace_file(temporary, path.data);
+    fault = has_foreign_parent(path.data, strlen(st->output) + 1) ? EMLINK : replace_file(temporary, path.data);
     if (fault == ENOENT) {
         fault = make_parents(path.data, strlen(st->output) + 1);
         if (!fault)
@@ -135,7 +147,8 @@ static int put_one(struct batch *b, const struct batch_item *item)
     fault = put_in_place(b->state, plan_at(b->plan, item->index), temporary.data, name.data);
     if (fault && !is_of_all(fault)) {
         unlink(temporary.data);
-        snprintf(detail, sizeof detail, "its output %.160s cannot be written: %s", name.data, strerror(fault));
+        snprintf(detail, sizeof detail, "its output %.160s cannot be written: %s", name.data,
+                 fault == EMLINK ? "its folder " FOREIGN_LINK : strerror(fault));
         end.is_done = false;
         end.code = "io";
         end.detail = detail;

@@ -33,6 +33,7 @@
 #include <unistd.h>
 
 #include "cli/map/core/journal.h"
+#include "cli/replace.h"
 #include "common/job/job.h"
 #include "common/str.h"
 #include "common/sys/paths.h"
@@ -74,6 +75,38 @@ static enum err make_folders(const char *path, mode_t mode, struct fault *why)
     }
     free(copy);
     return e;
+}
+
+/* Others may be able to write the output folder, and these names are known in advance. */
+static enum err check_links(const struct state *st, struct fault *why)
+{
+    static const char *const names[] = {"", "/tmp", "/lock", "/journal"};
+    enum err                 e = ERR_OK;
+
+    for (size_t i = 0; !e && i < sizeof names / sizeof *names; i++) {
+        char *path = xprintf("%s%s", st->home, names[i]);
+
+        if (replace_is_foreign_link(path))
+            e = fault_set(why, ERR_IO, "%.140s " FOREIGN_LINK, path);
+        free(path);
+    }
+    return e;
+}
+
+/* A reader could hold the lock, or test guesses against the digest of the variables. A group that may write the file
+ * shares the run, and keeps its access. */
+static void hide_from_readers(int fd)
+{
+    struct stat s;
+
+    if (!fstat(fd, &s))
+        (void)fchmod(fd, s.st_mode & 0777 & ~((~s.st_mode & (S_IWGRP | S_IWOTH)) << 1));
+}
+
+static void hide_values(const struct state *st)
+{
+    if (!st->is_dry && st->sources.values && *st->sources.values)
+        hide_from_readers(st->journal_fd);
 }
 
 /* ---- what follows from a line, whether it is read or written ------------------- */
@@ -280,6 +313,7 @@ static enum err load(struct state *st, bool is_dry, struct plan *p, struct fault
         e = fault_set(why, ERR_IO, "%.160s is no journal of this version of millrace", path);
     if (!e && !is_dry && ftruncate(st->journal_fd, (off_t)st->size))
         e = fault_set(why, ERR_IO, "%.180s cannot be cut: %s", path, strerror(errno));
+    hide_values(st);
     st->session_at = st->size;
     free(path);
     return e;
@@ -293,7 +327,9 @@ static enum err lock(struct state *st, struct fault *why)
     char     owner[24] = "";
     enum err e = ERR_OK;
 
-    st->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0666);
+    st->lock_fd = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0666);
+    if (st->lock_fd >= 0)
+        hide_from_readers(st->lock_fd);
     if (st->lock_fd < 0)
         e = fault_set(why, ERR_IO, "%.180s cannot be opened: %s", path, strerror(errno));
     else if (!flock(st->lock_fd, LOCK_EX | LOCK_NB)) {
@@ -329,14 +365,15 @@ enum err state_open(char *output, char *home, bool is_dry, struct state *st, str
 {
     struct buf inside = {0};
     char      *tmp;
-    enum err   e = ERR_OK;
+    enum err   e;
 
     if (!home)
         buf_printf(&inside, "%s/" STATE_FOLDER, output);
     *st = (struct state){
         .output = output, .home = home ? home : buf_detach(&inside), .is_dry = is_dry, .lock_fd = -1, .journal_fd = -1};
     tmp = path_in(st, "tmp");
-    if (!is_dry)
+    e = check_links(st, why);
+    if (!e && !is_dry)
         e = make_folders(tmp, home ? 0700 : 0777, why); /* the state directory is private */
     if (!e && !is_dry)
         e = lock(st, why);
@@ -382,6 +419,7 @@ static const char *or_empty(const char *text) { return text ? text : ""; }
 
 static void put_target(struct state *st)
 {
+    hide_values(st);
     journal_put(&st->gathered, "target", st->target, or_empty(st->choice), or_empty(st->sources.files),
                 or_empty(st->sources.packages), or_empty(st->sources.values), NULL);
 }
@@ -391,7 +429,7 @@ enum err state_begin(struct state *st, const struct plan *p, struct fault *why)
     char    *draft = path_in(st, "tmp/journal"), *path = path_in(st, "journal");
     enum err e = ERR_OK;
 
-    st->journal_fd = open(draft, O_RDWR | O_APPEND | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
+    st->journal_fd = replace_create(draft, O_RDWR | O_APPEND, 0666);
     if (st->journal_fd < 0)
         e = fault_set(why, ERR_IO, "%.180s cannot be made: %s", draft, strerror(errno));
     journal_put(&st->gathered, MAGIC, VERSION, NULL);

@@ -249,7 +249,7 @@ static enum err save(struct report *r, char **path, struct fault *why)
     FILE               *file;
 
     state_path_temporary(st, NAME, &draft);
-    file = fopen(draft.data, "we");
+    file = replace_create_stream(draft.data, replace_draft_mode(whole));
     if (!file || fwrite(r->out.data, 1, r->out.len, file) != r->out.len || fflush(file) || fsync(fileno(file)) ||
         replace_file(draft.data, whole))
         e = fault_set(why, ERR_IO, "the report %.160s cannot be written: %s", whole, strerror(errno));

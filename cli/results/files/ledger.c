@@ -110,7 +110,7 @@ static int open_file(void)
     buf_printf(&path, "%s%s/millrace", has_state ? state : home, has_state ? "" : "/.local/state");
     (void)folders_make(path.data, 0700);
     buf_printf(&path, "/collected-1");
-    fd = open(path.data, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    fd = open(path.data, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
     buf_free(&path);
     return fd;
 }

@@ -201,8 +201,9 @@ class Client:
                              "with output_object=")
         target = Path(file)
         partial = target.with_name(f".{target.name}.{uuid.uuid4().hex}")
+        old = target.stat().st_mode & 0o777 if target.is_file() else 0o666  # a private file stays private
         try:
-            with open(partial, "xb") as opened:
+            with open(partial, "xb", opener=lambda name, flags: os.open(name, flags, (old | 0o600) & 0o666)) as opened:
                 self.receive(path, Download(opened), headers=headers, **parameters)
             _durable.sync([partial])
             partial.replace(target)

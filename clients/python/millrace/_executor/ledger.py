@@ -15,6 +15,8 @@ from contextlib import contextmanager, suppress
 from enum import IntEnum
 from typing import IO, NamedTuple
 
+from ..packer import make_private_folder
+
 BUCKETS, BUCKET_BYTES = 32768, 1024
 DIGEST_BYTES = 16
 ENTRY = struct.Struct(">16s16s8s7sB8sII")  # the key, then an Entry
@@ -99,8 +101,8 @@ def _open() -> IO[bytes]:
     state = os.environ.get("XDG_STATE_HOME", "")
     folder = os.path.join(state if os.path.isabs(state) else os.path.expanduser("~/.local/state"), "millrace")
     try:
-        os.makedirs(folder, 0o700, exist_ok=True)
+        make_private_folder(folder)
         return open(os.path.join(folder, "collected-1"), "r+b", buffering=0,
-                    opener=lambda path, flags: os.open(path, flags | os.O_CREAT, 0o600))
+                    opener=lambda path, flags: os.open(path, flags | os.O_CREAT | getattr(os, "O_NOFOLLOW", 0), 0o600))
     except OSError:
         return tempfile.TemporaryFile(buffering=0)

@@ -93,6 +93,8 @@ class Folder:
         if not name:
             return Placed(folder.relative_to(self.path).as_posix(), CREATE, cause)
         new, mode = folder / f".millrace-{uuid.uuid4().hex}", 0o777 if file.is_executable else 0o666
+        with suppress(OSError):  # the new version of a private file is private from its first byte
+            mode &= (folder / name).lstat().st_mode | stat.S_IRWXU
         try:
             if not file.target:
                 with open(new, "xb", opener=lambda path, flags: os.open(path, flags, mode)) as target:

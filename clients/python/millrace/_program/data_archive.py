@@ -14,7 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from .._http.body import BLOCK_BYTES, Body
-from ..packer import cache_folder, trim_cache
+from ..packer import cache_folder, trim_cache, write_cache
 from ..packer.fleet_secrets import refuse_secret_text
 from ..progress import Progress
 from .split import BLOCK, END_BYTES, File, Stamp
@@ -53,9 +53,7 @@ class DataArchive(Body):
         for block in self.blocks():
             digest.update(block)
         self.id = digest.hexdigest()
-        with suppress(OSError):
-            self._cached.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-            self._cached.write_text(self.id, "ascii")
+        write_cache(self._cached, self.id)
         trim_cache("data")
         return self.id
 

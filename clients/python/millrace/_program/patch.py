@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from ..errors import Refused
-from ..packer import cache_folder, trim_cache
+from ..packer import cache_folder, trim_cache, write_cache
 from .split import BLOCK
 
 if TYPE_CHECKING:
@@ -37,9 +37,7 @@ def upload(client: Client, tar: bytes, digest: str) -> None:
     if not (base and len(patch) <= min(len(tar) // 2, PATCH_BYTES_MAX) and _put_patch(client, patch, base) == digest):
         client.call("PUT", "/programs", tar)
     with suppress(OSError):
-        path = _index_path()
-        path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-        path.write_text(json.dumps({"id": digest, "pieces": pieces}, separators=(",", ":")), "ascii")
+        write_cache(_index_path(), json.dumps({"id": digest, "pieces": pieces}, separators=(",", ":")))
     trim_cache("programs")
 
 

@@ -22,6 +22,8 @@ environment, 3.9 or later, from the zip file that bundle.py writes. So it import
     bytecode.py     compiles the sources
     cache.py        remembers the archive of each virtual environment
 """
+from __future__ import annotations
+
 import os
 from contextlib import suppress
 
@@ -40,6 +42,28 @@ def cache_folder(name: str) -> str:
     """Returns a folder for what the clients remember. It need not exist."""
     home = os.environ.get("XDG_CACHE_HOME", "")
     return os.path.join(home if os.path.isabs(home) else os.path.expanduser("~/.cache"), "millrace", name)
+
+
+def make_private_folder(path: str) -> None:
+    """Like os.makedirs(path, 0o700), which would leave the modes of new parents to the umask."""
+    if not os.path.isdir(path):
+        if (parent := os.path.dirname(path)) not in ("", path):
+            make_private_folder(parent)
+        with suppress(FileExistsError):
+            os.mkdir(path, 0o700)
+
+
+def write_cache(path: str | os.PathLike[str], text: str) -> None:
+    """Replaces a file of a cache folder with a private one. Errors are ignored."""
+    draft = f"{path}.{os.urandom(8).hex()}"
+    try:
+        make_private_folder(os.path.dirname(path))
+        with open(draft, "x", encoding="utf-8", opener=lambda name, flags: os.open(name, flags, 0o600)) as file:
+            file.write(text)
+        os.replace(draft, path)
+    except OSError:
+        with suppress(OSError):
+            os.unlink(draft)
 
 
 def trim_cache(name: str) -> None:

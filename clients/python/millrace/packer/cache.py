@@ -13,7 +13,7 @@ import sys
 from contextlib import suppress
 from typing import Any
 
-from . import cache_folder, trim_cache
+from . import cache_folder, trim_cache, write_cache
 from .contents import Contents
 
 REVISION = 2  # raise it when the same files give another archive
@@ -30,16 +30,7 @@ def recall(contents: Contents) -> dict[str, Any] | None:
 
 
 def remember(contents: Contents, packed: dict[str, Any]) -> None:
-    path = _path(contents)
-    temporary = f"{path}.{os.getpid()}"
-    try:
-        os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
-        with open(temporary, "w", encoding="utf-8") as file:
-            json.dump({"fingerprint": _fingerprint(contents), **packed}, file)
-        os.replace(temporary, path)
-    except OSError:
-        with suppress(OSError):
-            os.unlink(temporary)
+    write_cache(_path(contents), json.dumps({"fingerprint": _fingerprint(contents), **packed}))
     trim_cache("packages")
 
 
