@@ -10,7 +10,9 @@
 #include <string.h>
 
 #include "common/amount.h"
+#include "common/job/in_place.h"
 #include "common/numtext.h"
+#include "common/str.h"
 #include "common/text.h"
 #include "kinds/kind.h"
 #include "kinds/unknown.h"
@@ -118,6 +120,25 @@ const char *args_next(const struct args *args, const char *name, size_t *at)
     return NULL;
 }
 
+/* Returns the bytes that do not count towards the limit. first: the value of the first `set`, or NULL. */
+static size_t seal_bytes(const char *first)
+{
+    size_t bytes = first && starts_with(first, IN_PLACE_SEAL) ? sizeof "set" + strlen(first) + 1 : 0;
+
+    return bytes <= PARAMS_SEAL_BYTES ? bytes : 0;
+}
+
+static bool has_room(const struct args *args, const char *name, const char *text)
+{
+    size_t      bytes = args->rest_len + strlen(name) + 1 + strlen(text) + 1;
+    const char *first;
+
+    if (bytes <= PARAMS_REST_BYTES)
+        return true;
+    first = args_rest(args, "set");
+    return bytes <= PARAMS_REST_BYTES + seal_bytes(first || strcmp(name, "set") != 0 ? first : text);
+}
+
 /* Puts the pair where its name belongs, behind others of this name, so that the same names and values are the same
  * bytes.
  */
@@ -130,7 +151,7 @@ static enum err keep_rest(const struct param *p, struct args *args, const char *
 
     if (e)
         return e;
-    if (name_len + len > sizeof(args->rest) - args->rest_len)
+    if (!has_room(args, name, text))
         return refuse_room(name, PARAMS_REST_BYTES, why);
     for (start = 0; args_next_rest(args, &at, &other, &value) && strcmp(other, name) <= 0;)
         start = at;

@@ -43,6 +43,7 @@ struct param {
 #define PARAMS_MAX 16
 #define PARAMS_TEXT_BYTES 1024 /* of all texts of one job, NULs included */
 #define PARAMS_REST_BYTES 4096 /* of all that PARAM_LIST and PARAM_REST took, with their names */
+#define PARAMS_SEAL_BYTES 192  /* besides those, for the seal that the client adds to a job in place */
 
 /* Values in the order of kind_param: the kind's own rows, then the common ones. Texts are what JSON and a command
  * line can carry alike: UTF-8 without control characters. */
@@ -51,7 +52,8 @@ struct args {
     int64_t  integer[PARAMS_MAX]; /* of PARAM_INT rows; of PARAM_TEXT rows where in text it begins */
     uint32_t text_len, rest_len;
     char     text[PARAMS_TEXT_BYTES];
-    char     rest[PARAMS_REST_BYTES]; /* name NUL value NUL, ..., by name; of one name in the order of the list */
+    /* name NUL value NUL, ..., by name; of one name in the order of the list */
+    char rest[PARAMS_REST_BYTES + PARAMS_SEAL_BYTES];
 };
 
 /* Of a job with the option `process`: whose kept process may serve it, and what that is told about it. */

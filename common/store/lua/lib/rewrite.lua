@@ -12,6 +12,7 @@
 rewrite = function(message, change)
     local BLOBS_MAX, LISTS_BYTES, VERSIONS_BYTES = 16, 4096, 8192 -- INPUT_BLOBS_MAX, PARAMS_REST_BYTES, input_versions
     local MARK, POOL_MARK = 'job.output', 'job.pool' -- PARAMS_OUTPUT_MARK, PARAMS_POOL_MARK
+    local SEAL, SEAL_BYTES = 'MILLRACE_VOUCHER=', 192 -- IN_PLACE_SEAL, PARAMS_SEAL_BYTES
     local has_files = change.program or change.data
 
     -- ---- JSON objects as lists of names, with each value's text by its name: cjson loses order and digits ----
@@ -107,8 +108,10 @@ rewrite = function(message, change)
         local bytes = 0
         for _, name in ipairs(params) do
             local list = get(name)
-            for _, value in ipairs(type(list) == 'table' and list or {}) do
-                bytes = bytes + #name + #value + 2
+            for i, value in ipairs(type(list) == 'table' and list or {}) do
+                local size = #name + #value + 2
+                local is_seal = name == 'set' and i == 1 and size <= SEAL_BYTES and string.sub(value, 1, #SEAL) == SEAL
+                bytes = bytes + (is_seal and 0 or size)
             end
         end
         return bytes
