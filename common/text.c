@@ -92,6 +92,16 @@ void text_tame(char *text, size_t len)
     }
 }
 
+void text_tame_lines(char *text, size_t len)
+{
+    for (size_t start = 0, at = 0; at <= len; at++)
+        if (at == len || text[at] == '\n' || text[at] == '\t' ||
+            (text[at] == '\r' && at + 1 < len && text[at + 1] == '\n')) {
+            text_tame(text + start, at - start);
+            start = at + 1;
+        }
+}
+
 void text_write_json(FILE *to, const char *json, size_t len)
 {
     size_t written = 0;

@@ -32,6 +32,9 @@ enum err text_check(const char *name, const char *text, size_t most, const char 
  * bytes of those beyond ASCII, which some terminals obey, and of those that end a line or reverse its direction. */
 void text_tame(char *text, size_t len);
 
+/* Like text_tame, but keeps tabs and the ends of lines, LF and CRLF. */
+void text_tame_lines(char *text, size_t len);
+
 /* Returns an owned copy with "#" in place of each number. find.lua has the same rule. */
 char *text_without_numbers(const char *text);
 

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "cli/client/job_objects.h"
 #include "cli/replace.h"
@@ -46,6 +47,7 @@ void output_init(struct output *out, struct cli *cli, const struct output_option
                  int64_t count)
 {
     *out = (struct output){.cli = cli, .options = *options, .group = json_deep_copy(group)};
+    out->is_terminal = isatty(STDOUT_FILENO);
     out->numbered = (struct numbered){.patience = &cli->patience,
                                       .folder = options->folder,
                                       .command = text_of(out->group, "description"),
@@ -149,9 +151,14 @@ static void put_value(struct buf *row, const json_t *value)
     free(text);
 }
 
-static void end_row(struct buf *row)
+/* A file or a pipe gets values and outputs unchanged, because they are data. */
+static void end_row(struct output *out)
 {
+    struct buf *row = &out->row;
+
     row->data[row->len - 1] = '\n';
+    if (out->is_terminal)
+        text_tame_lines(row->data, row->len);
     fwrite(row->data, 1, row->len, stdout);
     row->len = 0;
 }
@@ -179,7 +186,7 @@ static void print_header(struct output *out)
             buf_printf(&name, "_");
         put_cell(&out->row, name.data);
     }
-    end_row(&out->row);
+    end_row(out);
     buf_free(&name);
 }
 
@@ -187,6 +194,7 @@ static void print_row(struct output *out, const json_t *line, const char *result
 {
     json_t     *values = values_of(line);
     const char *problem = output_problem(line);
+    char       *error = xstrdup(problem ? problem : "");
 
     if (!out->columns) {
         out->columns = json_incref(values);
@@ -196,8 +204,10 @@ static void print_row(struct output *out, const json_t *line, const char *result
         put_value(&out->row, json_object_get(values, json_object_iter_key(at)));
     put_cell(&out->row, text_of(line, "state"));
     put_cell(&out->row, result);
-    put_cell(&out->row, problem ? problem : "");
-    end_row(&out->row);
+    text_tame_lines(error, strlen(error));
+    put_cell(&out->row, error);
+    free(error);
+    end_row(out);
     json_decref(values);
 }
 
@@ -280,6 +290,8 @@ static char *tag_of(const struct output *out, const json_t *line)
     }
     if (!tag.len)
         buf_printf(&tag, "%s ", text_of(line, *text_of(line, "label") ? "label" : "id"));
+    if (out->is_terminal)
+        text_tame(tag.data, tag.len);
     tag.data[tag.len - 1] = '\t';
     return buf_detach(&tag);
 }

@@ -26,6 +26,7 @@ struct output_options {
 
 struct output {
     struct cli           *cli;
+    bool                  is_terminal; /* standard output */
     struct output_options options;
     json_t               *group; /* owned */
     struct numbered       numbered;

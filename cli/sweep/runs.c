@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* runs.c - walks through the runs, and prints them for --dry-run. */
 #include <stdio.h>
+#include <unistd.h>
 
 #include "cli/interrupt.h"
 #include "cli/sweep/sweep.h"
 #include "common/sys/quote.h"
+#include "common/text.h"
 
 enum outcome sweep_refuse_run(const struct sweep *s, int64_t number, const struct fault *why)
 {
@@ -53,11 +55,14 @@ enum outcome sweep_print_run(struct sweep *s, int64_t number, const struct comma
                    line->values.data);
         sweep_put_words(&text, line->words);
         buf_text(&text, "}");
+        text_write_json(stdout, text.data, text.len);
     } else {
         quote_words(&text, (const char *const *)line->words, s->template.count);
+        if (isatty(STDOUT_FILENO))
+            text_tame_lines(text.data, text.len);
+        fwrite(text.data, 1, text.len, stdout);
     }
-    buf_text(&text, "\n");
-    fwrite(text.data, 1, text.len, stdout);
+    putchar('\n');
     buf_free(&text);
     return ferror(stdout) ? EXIT_LOCAL : EXIT_OK;
 }

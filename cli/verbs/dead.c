@@ -4,6 +4,7 @@
 
 #include "cli/client/calls.h"
 #include "cli/client/listing.h"
+#include "common/text.h"
 
 static void put_kind(const json_t *message, struct buf *out)
 {
@@ -39,12 +40,15 @@ static enum outcome replay(struct cli *cli, const char *id)
 
     transfer_init_object(&t, "POST", "dead", id, "/replay");
     o = http_do(cli->http, &t);
-    if (o)
+    if (o) {
         complain("%s", t.reason);
-    else if (cli->is_json)
-        printf("%.*s\n", (int)strcspn(t.answer.data, "\r\n"), t.answer.data);
-    else
-        printf("%s replayed\n", id);
+    } else if (cli->is_json) {
+        text_write_json(stdout, t.answer.data, strcspn(t.answer.data, "\r\n"));
+        putchar('\n');
+    } else {
+        print_text(id);
+        puts(" replayed");
+    }
     transfer_free(&t);
     return o;
 }

@@ -38,6 +38,13 @@ OLD_TEXTS = (  # (code, subject, detail): gateways up to 0.3.0 give no subject, 
 )
 IPYTHON_WITH_NOTES = 8, 15
 TEXTS_LIMIT = "the texts of one job have at most 4096 bytes in all; send long ones in a file or as the input"
+# common/text.c masks the same characters.
+STEERING = re.compile(r"\r(?!\n)|[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069]")
+
+
+def printable(text: str) -> str:
+    """Masks what would steer a terminal, in a text that may be another sender's. Tabs and line ends stay."""
+    return STEERING.sub("?", text)
 
 
 class MillraceError(Exception):
@@ -68,7 +75,7 @@ class Refused(MillraceError):
 
     def __str__(self) -> str:
         advice = ADVICE.get(self.code)
-        return f"{self.status} {self.code}: {self.detail}" + (f" {advice}" if advice else "")
+        return printable(f"{self.status} {self.code}: {self.detail}") + (f" {advice}" if advice else "")
 
 
 class JobFailed(MillraceError):
@@ -89,7 +96,7 @@ class JobFailed(MillraceError):
 
     def __str__(self) -> str:
         lines = "" if self.output in ("", self.cause) else "\n" + textwrap.indent(self.output, "    ")
-        return f"{self.cause} (job {self.job} failed, {self.code}){lines}"
+        return printable(f"{self.cause} (job {self.job} failed, {self.code}){lines}")
 
 
 class JobCancelled(MillraceError):
@@ -111,8 +118,8 @@ class ResultInBucket(MillraceError):
         self.job, self.written = job, written
 
     def __str__(self) -> str:
-        return (f"job {self.job} wrote its result to {self.written['object']}, and the fleet has no copy. "
-                "Read it with an S3 client; job.wait().written describes it")
+        return printable(f"job {self.job} wrote its result to {self.written['object']}, and the fleet has no copy. "
+                         "Read it with an S3 client; job.wait().written describes it")
 
 
 class WrongPython(MillraceError):

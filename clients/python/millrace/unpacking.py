@@ -13,7 +13,7 @@ from typing import Any
 from . import rebuild
 from ._pickles.records import Outcome, Report, Snapshot, Span
 from ._worker.watching import FileUse
-from .errors import add_note
+from .errors import add_note, printable
 
 FRAME_WITHOUT_SOURCE = re.compile(r'^( *)File "(.+)", line (\d+), in .*\n(?!\1  )', re.MULTILINE)
 FIRST_LINE = re.compile(rb".*\n")
@@ -30,7 +30,7 @@ class RemoteTraceback(Exception):
         self.text = text
 
     def __str__(self) -> str:
-        return f'\n"""\n{self.text}"""'
+        return f'\n"""\n{printable(self.text)}"""'
 
 
 def unpack(result: memoryview, calls: Sequence[Snapshot], job: str) -> Report:

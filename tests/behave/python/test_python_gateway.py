@@ -163,3 +163,14 @@ def test_file_that_shrinks_during_upload_raises_a_local_error(gateway, client, t
         gateway.answers = [lambda call: call.rfile.read(10)]
         with pytest.raises(ValueError, match="became shorter while it was sent"):
             client.submit("hash", body, iterations=1)
+
+
+def test_messages_of_errors_do_not_steer_a_terminal(gateway, client):  # noqa: F811
+    odd = "a\x1b[2J\x9b\u202e\r\té"
+    gateway.answers = [problem(422, "no-blob", odd)]
+    with pytest.raises(millrace.Refused) as refused:
+        client.job("a")
+    for error in refused.value, millrace.JobFailed.from_error("a", {"detail": odd, "output": odd + "\nb"}):
+        assert error.detail == odd
+        assert "a?[2J???\té" in str(error)
+        assert not set(str(error)) & set("\x1b\x9b\u202e\r")

@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a run in place gets, and who may start one (docs/guide/in-place.md)."""
 
+import csv
 import json
+import os
+import subprocess
 
 import pytest
 
-from cli import JOB, LOCAL, REFUSED, USAGE
+from cli import JOB, LOCAL, PROGRAM, REFUSED, USAGE, Client
 from harness import refused
 from in_place import OTHER, OWNER, Shell, start_gateway, start_willing
 
@@ -59,6 +62,16 @@ def test_a_single_run(sh, line, output):
     done = sh(f"RUN='millrace run --in-place'; {line}")
     assert (done.stdout, done.stderr) == (output, "")
     assert not sh.vouchers()
+
+
+@pytest.mark.not_core
+def test_the_time_for_variables_grows_in_proportion(sh):
+    def seconds(count):
+        env = {**sh.env, **{f"V{i}": "" for i in range(count)}}
+        with subprocess.Popen([PROGRAM, "run", "--in-place", "--env", "refused", "--", "true"], env=env) as client:
+            return sum(os.wait4(client.pid, 0)[2][:2])
+
+    assert seconds(60000) < 12 * min(seconds(10000) for _ in range(3)) + 10 * seconds(0)
 
 
 def test_an_array_has_the_variables_of_slurm(sh):
@@ -154,6 +167,34 @@ def test_memory_grows_only_on_request(sh, fleet):
 
 
 @pytest.mark.not_core
+def test_another_senders_text_does_not_steer_a_terminal(sh):
+    odd = "a\x9b2J\u202eb"
+    words = ["--in-place", "--", "sh", "-c", 'echo "$1"; echo "$1" >&2; [ $2 = 0 ]', "sh", ":::", odd, ":::", "0", "1"]
+    client = Client(sh.fleet.gateways[0].url, MILLRACE_API_KEY="one", XDG_STATE_HOME=sh.fleet.state)
+    group = client.out("sweep", "--detach", *words, input="")
+    good, bad = csv.DictReader(client.run("results", group, "--wait", "--csv", status=JOB).stdout.splitlines())
+    assert (good["arg1"], good["output"]) == (odd, odd)
+    assert "a??2J???b" in bad["error"]
+    group = client.out("sweep", "--detach", *words[:-1], input="")
+    assert client.on_terminal("results", group, "--wait", "--csv").endswith(b"a??2J???b,0,completed,a??2J???b,\n")
+    assert client.on_terminal("results", group, "--tag").startswith(b"a??2J???b 0\t")
+    for options in ["-n"], ["-n", "--json"]:
+        assert client.on_terminal("sweep", *options, *words).isascii()
+    client.run("prune")
+
+
+def test_the_seal_does_not_count_towards_the_limit_of_a_command_line(sh):
+    line = "sh -c 'test -e fixed' "  # each word counts with 5 more bytes
+    most = "x" * (4096 - len("sh-ctest -e fixed") - 4 * 5)
+    group = sh(f"millrace sweep --in-place --detach --array 999999999 -- {line}{most}").stdout.strip()
+    sh(f"millrace wait {group}", JOB)
+    sh(f"touch fixed; millrace retry {group} --param cores=2; millrace wait {group}")
+    sh(f"millrace run --in-place -- {line}{most}")
+    refusal = sh(f"millrace run --in-place -- {line}{most}x 2>&1 || true").stdout
+    assert "4096" in refusal.replace(",", "")
+    assert "set:" not in refusal
+
+
 def test_a_retry_changes_limits_but_no_variables(sh):
     group = fail(sh)["group"]
     assert "keep their variables" in sh(f"millrace retry {group} --set A=private-value", REFUSED).stderr
