@@ -91,6 +91,8 @@ def test_gateways_remember_a_removed_job_until_its_message_is_gone(fleet):
     eventually(lambda: store.hexists(watch, "most"), deadline=30, what="another count")
     assert not store.hexists(watch, "till")
     fleet.start_worker()
+    eventually(lambda: store.hget(watch, "empty") != "0", deadline=30, what="empty queues")
+    store.hincrby(watch, "empty", -60_000)
     eventually(lambda: not store.exists("work:removed:spin"), deadline=60, what="no entry")
 
 

@@ -249,6 +249,8 @@ def watch_for(store, minutes, **counted):
         store.r.zincrby(REMOVED, -minutes * MINUTE, member)
     if store.r.exists(WATCH):
         store.r.hincrby(WATCH, "since", -minutes * MINUTE)
+    if int(store.r.hget(WATCH, "empty") or 0):
+        store.r.hincrby(WATCH, "empty", -minutes * MINUTE)
     look(store, **counted)
     tidy(store)
     return {member.decode() for member in store.r.zrange(REMOVED, 0, -1)}
@@ -260,15 +262,17 @@ def test_a_job_is_remembered_until_the_delay_queues_have_passed_and_its_queues_a
     assert watch_for(store, 100_000, singles=1, jobs_max=1) == {job.id}
     assert watch_for(store, 100_000) == {job.id}, "a queue has not answered"
     newer = removed_job(store)
-    assert watch_for(store, 0, jobs_max=0) == {newer.id}
+    assert watch_for(store, 0, jobs_max=0) == {job.id, newer.id}, "the queue may lack a leader"
+    assert watch_for(store, 1, jobs_max=0) == {newer.id}
     assert watch_for(store, 11, jobs_max=0) == set() and not store.r.exists("work:removed-created")
 
 
-def test_time_without_a_count_of_the_messages_does_not_count(store):
+@pytest.mark.parametrize("interruption", [lambda store: store.r.delete(WATCH), lambda store: store.new_epoch()])
+def test_a_break_in_the_counts_or_a_restart_begins_the_ten_minutes_again(store, interruption):
     job = removed_job(store)
     watch_for(store, 9, jobs_max=0)
     assert 0 < store.ttl(WATCH) <= MINUTE
-    store.r.delete(WATCH)
+    interruption(store)
     assert watch_for(store, 9, jobs_max=0) == {job.id}
 
 

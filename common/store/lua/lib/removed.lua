@@ -14,13 +14,15 @@
 --   work:removed-created     hash ID -> `created` of the last submit, for the derived ids among them
 --   work:resubmitted         zset of derived ids by that time, if it is not the record's
 --   work:removed-watch:KIND  hash, while gateways count the kind's messages without a break
---     since   when this round began
+--     epoch, since   when this round began; it starts over in a new epoch, since the broker may be starting too
+--     empty   since when each count has found the queues empty, or 0
 --     till    the jobs that were removed until then have no message left
 --     most    entries to keep of each state
 removed = function()
     local SET, CREATED, RESUBMITTED = 'work:removed:', 'work:removed-created', 'work:resubmitted'
     local WATCH, BREAK_MS = 'work:removed-watch:', 60000
     local ROUND_MS = 600000 -- longer than the longest delay queue, whose messages are not counted by kind
+    local EMPTY_MS = 30000 -- a queue seems empty while it has no leader
     local RECORD_MS = 120000 -- the shortest retention
     local SPARE_ENTRIES = 100000 -- beyond the jobs that the waiting messages can hold, if a queue never gets empty
     local STEP, SPAN = 1000, 1e13
@@ -101,12 +103,14 @@ removed = function()
         if not counted.jobs_max or call('EXISTS', SET .. counted.kind) == 0 then
             return
         end
-        local since = tonumber(call('HGET', key, 'since')) or now
-        if counted.is_empty and now - since >= ROUND_MS then
+        local w = call('HMGET', key, 'epoch', 'since', 'empty')
+        local since = w[1] == ARGV[1] and tonumber(w[2]) or now
+        local empty = counted.is_empty and (w[3] ~= '0' and tonumber(w[3]) or now)
+        if empty and now - empty >= EMPTY_MS and now - since >= ROUND_MS then
             call('HSET', key, 'till', since)
             since = now
         end
-        call('HSET', key, 'since', since, 'most', string.format('%d', SPARE_ENTRIES + counted.jobs_max))
+        call('HSET', key, 'epoch', ARGV[1], 'since', since, 'empty', empty or 0, 'most', SPARE_ENTRIES + counted.jobs_max)
         call('PEXPIRE', key, BREAK_MS)
     end
 
