@@ -43,6 +43,7 @@ DAMAGED = {
     "beyond the limit": b"\0".ljust(END + 1, b"x"),
     "a hole, and a torn end": SET[:9] + bytes(4096) + LARGE + bytes(600),
     "a hole early in a long write": MULTI + SET[:9] + bytes(4096) + LARGE + EXEC,
+    "a long hole before a long tail of zeros": bytes(3 * END) + SET + bytes(9 * END),
     "no zeros": b"garbage\r\n" + SET,
     "zeros only after the damage": b"garbage" + bytes(600),
     "zeros only in a sound value": command(b"SET", bytes(9), b"abc").replace(b"$3\r\na", b"?3\r\na"),
@@ -149,6 +150,17 @@ def test_a_transaction_may_be_torn_at_any_byte(data, rest):
 def test_a_large_file(data):
     data.sound = data.sound * 100 + SET * 200_000
     data.assert_cut(TORN["bytes follow"])
+
+
+@pytest.mark.parametrize("start", [b"", SET[:-7], MULTI + LARGE[:3 * END]], ids=["whole", "short", "long"])
+def test_a_long_tail_of_zeros_does_not_reach_awk(data, tmp_path, monkeypatch, start):
+    """mawk needs quadratic time for a long line."""
+    (tmp_path / "awk").write_text('#!/bin/sh\n[ "$1" = -v ] || exec /usr/bin/awk "$@"\n'
+                                  f'tee {tmp_path}/read | /usr/bin/awk "$@"\n')
+    (tmp_path / "awk").chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
+    data.assert_cut(start + bytes(50 * END + 7))
+    assert (tmp_path / "read").stat().st_size <= len(data.sound + start) + END + 3
 
 
 def test_an_older_file_is_cut_only_if_no_write_came_after_it(data):
