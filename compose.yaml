@@ -68,11 +68,16 @@ services:
       <<: *servers
       MILLRACE_INSECURE: 1 # only the door below reaches it
       MILLRACE_METRICS_PORT: 9090
-      # Programs are accepted only if PROGRAM_KEYS names a key file.
-      MILLRACE_ENVIRONMENTS_FILE: ${PROGRAM_KEYS:+/etc/millrace/environments.json}
-      MILLRACE_PROGRAM_KEY_FILE: ${PROGRAM_KEYS:+/etc/millrace/keys}
+      # Programs are accepted only with a key file. Set one of PROGRAM_KEYS_DIR, a folder with the file `keys`, and
+      # PROGRAM_KEYS, a single file, which stays the old one in the container when an editor replaces it.
+      MILLRACE_ENVIRONMENTS_FILE: ${PROGRAM_KEYS_DIR:+/etc/millrace/environments.json}${PROGRAM_KEYS:+/etc/millrace/environments.json}
+      MILLRACE_PROGRAM_KEY_FILE: ${PROGRAM_KEYS_DIR:+/etc/millrace/keys.d/keys}${PROGRAM_KEYS:+/etc/millrace/keys}
     stop_grace_period: 55s # for requests that wait for Redis
-    volumes: ["blobs:/var/lib/millrace/blobs", *environments, "${PROGRAM_KEYS:-/dev/null}:/etc/millrace/keys:ro"]
+    volumes:
+      - blobs:/var/lib/millrace/blobs
+      - *environments
+      - ${PROGRAM_KEYS_DIR:-/dev/null}:/etc/millrace/keys.d:ro
+      - ${PROGRAM_KEYS:-/dev/null}:/etc/millrace/keys:ro
     depends_on: *needs
 
   worker:

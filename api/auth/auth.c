@@ -89,7 +89,7 @@ enum err auth_load(const char *setting, const char *path, unsigned flags, struct
     a->setting = setting;
     a->path = path;
     a->flags = flags;
-    file_watch_poll(&a->file, path);
+    file_watch_start(&a->file, path);
     e = read_keys(a, why);
     a->flags |= KEYFILE_MAY_BE_EMPTY; /* the last key can be revoked, too */
     if (e)

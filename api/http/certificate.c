@@ -127,7 +127,8 @@ enum err pem_files_open(const char *certificate, const char *key, struct pem_fil
 
     f->paths[0] = certificate;
     f->paths[1] = key && *key ? key : certificate;
-    poll_files(f);
+    file_watch_start(&f->watches[0], f->paths[0]);
+    file_watch_start(&f->watches[1], f->paths[1]);
     e = read_certificate(f->paths, &f->current, why);
     if (e)
         pem_files_close(f);

@@ -168,7 +168,7 @@ enum err buckets_open(struct gateway *gw, struct fault *why)
     gw->buckets = xcalloc(1, sizeof *gw->buckets);
     gw->buckets->settings = &gw->settings;
     gw->buckets->loop = gw->loop;
-    file_watch_poll(&gw->buckets->file, gw->settings.buckets_file);
+    file_watch_start(&gw->buckets->file, gw->settings.buckets_file);
     return load(gw->buckets, why);
 }
 

@@ -3,6 +3,7 @@
 #ifndef MILLRACE_FILE_WATCH_H
 #define MILLRACE_FILE_WATCH_H
 
+#include <limits.h>
 #include <stdbool.h>
 #include <sys/stat.h>
 
@@ -10,6 +11,8 @@
 struct file_watch {
     struct stat seen;        /* at the last poll; zero if the file was missing */
     bool        is_replaced; /* the file has lost its name, and only a mount still leads to it */
+
+    char outer_name[NAME_MAX + 1]; /* if it is mounted by itself: its name outside the mount, at the start */
 };
 
 /* For the log, after the name of a file that is_replaced. */
@@ -17,8 +20,11 @@ struct file_watch {
     " is mounted by itself and was replaced outside, so the old one is still read: restart the gateway, and mount "    \
     "its folder instead"
 
-/* Returns whether the file has changed, appeared or disappeared since the last call. Call it before the first read,
- * too. A pipe never changes, because it can be read only once. */
+/* Call it before the first read. Logs a warning if a replacement of the file would not arrive at this path. */
+void file_watch_start(struct file_watch *w, const char *path);
+
+/* Returns whether the file has changed, appeared or disappeared since the last call. A pipe never changes, because it
+ * can be read only once. */
 bool file_watch_poll(struct file_watch *w, const char *path);
 
 #endif

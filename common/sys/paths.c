@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/stat.h>
 
 bool paths_are_same_file(const char *path, const char *other)
@@ -12,6 +13,13 @@ bool paths_are_same_file(const char *path, const char *other)
     struct stat a, b;
 
     return stat(path, &a) == 0 && stat(other, &b) == 0 && a.st_dev == b.st_dev && a.st_ino == b.st_ino;
+}
+
+bool paths_is_within(const char *folder, const char *path)
+{
+    size_t len = strlen(folder);
+
+    return !strncmp(path, folder, len) && (!path[len] || path[len] == '/');
 }
 
 int paths_rename_new(int from_dir, const char *from, int to_dir, const char *to)

@@ -9,6 +9,9 @@
 /* True if both paths lead to one file or folder. */
 bool paths_are_same_file(const char *path, const char *other);
 
+/* Whether the text of a path is that of the folder, or continues it with a slash. */
+bool paths_is_within(const char *folder, const char *path);
+
 /* Like renameat, but fails with EEXIST if the target exists. On NFS and Lustre that check is a separate step, so the
  * caller needs a lock against others who create the target. */
 int paths_rename_new(int from_dir, const char *from, int to_dir, const char *to);

@@ -9,6 +9,7 @@ import codecs
 import contextlib
 import hashlib
 import os
+import re
 import secrets
 from collections.abc import Callable
 from pathlib import Path
@@ -40,6 +41,9 @@ class KeyMirror:
             self._saved = Path(self._source).read_bytes()
         except OSError as error:
             raise Refused(f"MILLRACE_API_KEY_FILE: {error}") from None
+        if _is_pinned(self._source):
+            self._notices.append(f"warning: {self._source} is mounted by itself or is a systemd credential, so a "
+                                 "removed key can stay valid until a restart; mount its folder, or name the original")
         self._copy()
 
     def refresh(self, notify: Callable[[str], None]) -> None:
@@ -85,6 +89,15 @@ class KeyMirror:
         write_private(self.path, text + (self._guests.lines(guests, text, warnings.append) if self._guests else ""))
         self._copied = self._saved, guests
         self._notices += warnings
+
+
+def _is_pinned(path: str) -> bool:
+    """Whether a new file in its place would not arrive at this path; as in common/sys/file_watch.c."""
+    real, credentials = Path(path).resolve(), os.environ.get("CREDENTIALS_DIRECTORY")
+    escaped = re.sub(rb"[ \t\n\\]", lambda found: b"\\%03o" % found[0][0], bytes(real))
+    mounted = (line.split(b" ")[4] for line in Path("/proc/self/mountinfo").read_bytes().split(b"\n") if line)
+    is_credential = bool(credentials and real.is_relative_to(Path(credentials).resolve()))
+    return real.is_file() and (is_credential or escaped in mounted)
 
 
 def decode(saved: bytes) -> str:

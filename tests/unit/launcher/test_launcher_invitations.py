@@ -14,6 +14,7 @@ from fleet.access import invitations, token_file
 from fleet.access.authority import Authority
 from fleet.access.keys import KeyMirror
 from fleet.folder import Folder
+from mounted_file import mounted_file
 
 KEY = invitations.PREFIX + "0" * 40
 
@@ -51,3 +52,15 @@ def test_a_gateway_that_is_no_longer_shared_is_not_asked(tmp_path, monkeypatch, 
         assert "no shared fleet runs" in capsys.readouterr().err
         assert cli.main(["invite", "ann", "--revoke", "--data", "."]) == 0
         assert not select.select([gateway], [], [], 0)[0]
+
+
+def test_up_warns_of_a_key_file_that_would_go_stale(tmp_path, monkeypatch):
+    def warnings(path):
+        said = []
+        KeyMirror(str(path), str(tmp_path / "copy")).refresh(said.append)
+        return len(said)
+
+    with mounted_file(tmp_path, "") as (inside, _):
+        assert (warnings(inside), warnings(tmp_path / "outside"), warnings("/dev/null")) == (1, 0, 0)
+    monkeypatch.setenv("CREDENTIALS_DIRECTORY", str(tmp_path))
+    assert warnings(tmp_path / "outside") == 1

@@ -40,16 +40,30 @@ def reload_keys(fleet, keys, *lines):
     ("MILLRACE_PROGRAM_KEY_FILE", f"ann:{'0' * 64}\n"),
     ("MILLRACE_BUCKETS_FILE", '[{"prefix": "s3://photos/", "access": "read", "credentials": "environment", '
                               '"region": "none", "endpoint": "http://127.0.0.1:1"}]')], ids=["keys", "buckets"])
-def test_a_file_that_is_mounted_by_itself_and_then_replaced_is_reported(start_fleet, tmp_path, setting, text):
+@pytest.mark.parametrize("keeps_backup", [False, True])
+def test_a_file_that_is_mounted_by_itself_and_then_replaced_is_reported(start_fleet, tmp_path, setting, text,
+                                                                        keeps_backup):
     def is_reported():
         fleet.call("POST", "/jobs/hash?input=s3://other/a")  # the buckets file is checked when it is used
         return any("mount its folder" in one["reason"] for one in fleet.events("keys-refused", "buckets-refused"))
 
-    with mounted_file(tmp_path, text) as (inside, replace):
+    with mounted_file(tmp_path, text, keeps_backup) as (inside, replace):
         fleet = start_fleet(**{setting: inside}, AWS_ACCESS_KEY_ID="id", AWS_SECRET_ACCESS_KEY="secret")
+        assert [one["path"] for one in fleet.events("file-not-followed")] == [str(inside)]
         assert not is_reported()
         replace()
         eventually(is_reported)
+        assert not fleet.events("keys-read", "buckets-read")
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize("credentials, warnings", [("keys", 1), ("key", 0)])
+def test_a_credential_of_systemd_is_reported_at_the_start(start_fleet, tmp_path, credentials, warnings):
+    for name in "key", "keys":
+        (tmp_path / name).mkdir()
+    (tmp_path / "keys/file").write_text(f"ann:{'0' * 64}\n")
+    fleet = start_fleet(MILLRACE_PROGRAM_KEY_FILE=tmp_path / "keys/file", CREDENTIALS_DIRECTORY=tmp_path / credentials)
+    assert ["LoadCredential" in one["reason"] for one in fleet.events("file-not-followed")] == [True] * warnings
 
 
 def test_a_changed_file_takes_effect_without_a_restart(fleet, keys):

@@ -316,6 +316,7 @@ def test_a_file_renewed_outside_its_mount_is_reported(standing_servers, make_fle
     with mounted_file(tmp_path, pathlib.Path(settings[setting]).read_text()) as (inside, replace):
         fleet = make_fleet(standing_servers, **settings | {setting: inside})
         gateway = fleet.start_gateway()
+        assert [one["path"] for one in gateway.events("file-not-followed")] == [str(inside)]
         replace()
         assert "mount its folder" in eventually(lambda: gateway.events("certificate-refused"))[0]["reason"]
         assert fleet.call("GET", "/healthz").ok
