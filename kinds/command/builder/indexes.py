@@ -4,18 +4,26 @@
 import json
 import re
 from os.path import commonprefix
-from urllib.parse import unquote, urlsplit
+from urllib.parse import SplitResult, unquote, urlsplit
 
 from .errors import BuildError
 from .requirements import HASH, OWN_ENVIRONMENT, Request, name_of, quote
 
 HIDDEN = "***"
+PLAIN_WORD = re.compile(r"[a-z+_.-]{0,20}")  # as in PLAIN_INDEX of launcher/fleet/access/builder.py
+LONG_TOKEN = 8  # characters
 PYPI = "https://pypi.org/simple"  # uv's default index, which it searches even if a list calls it explicit
 
 
 def _address(url: str) -> str:
     """The URL without credentials and final slash."""
     return re.sub(r"(?<=://)[^/]*@", "", url, count=1).rstrip("/")
+
+
+def _possible_tokens(url: SplitResult) -> list[str]:
+    """The parts of the path that are not plain words, and the values of the query."""
+    values = [pair.partition("=")[2].strip("=") or pair for pair in url.query.split("&") if pair]
+    return [part for part in url.path.split("/") if not PLAIN_WORD.fullmatch(part)] + values
 
 
 class Indexes:
@@ -74,4 +82,9 @@ class Indexes:
             secret = parts.password or parts.username
             if secret:
                 text = text.replace(secret, HIDDEN).replace(unquote(secret), HIDDEN)
+        tokens = {token for parts in self._urls.values() for token in _possible_tokens(parts)}
+        for token in sorted(tokens | set(map(unquote, tokens)), key=len, reverse=True):
+            # A short one, such as cu121, may also be part of a version.
+            where = "{}" if len(token) >= LONG_TOKEN else r"(?<=[/?&=])(?<!==)(?<!//){}(?![\w.%+-])"
+            text = re.sub(where.format(re.escape(token)), HIDDEN, text)
         return text

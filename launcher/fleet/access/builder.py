@@ -7,12 +7,15 @@ import shutil
 import subprocess
 import sys
 from collections.abc import Mapping
+from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
 INDEX_VARIABLES = ("UV_DEFAULT_INDEX", "UV_INDEX_URL", "PIP_INDEX_URL")
 PYPI = "https://pypi.org/simple"
 INDEX = re.compile(r"(?:[\w.-]+=)?(https?://[^/?#]+[^@#]*)")  # uv allows NAME=URL; the daemons refuse other forms
+# Any other URL may have the owner's credentials, in its login, path or query.
+PLAIN_INDEX = re.compile(r"https?://[^/@?]+(/[a-z+_.-]{0,20})*")
 PROXY_VARIABLES = ("HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "NO_PROXY")
 CERTIFICATE_VARIABLES = ("SSL_CERT_FILE", "SSL_CERT_DIR")
 PROBE_SECONDS = 20
@@ -39,7 +42,17 @@ def adapted(listed: Mapping[str, Any], environ: Mapping[str, str]) -> dict[str, 
 def _network(environ: Mapping[str, str]) -> dict[str, Any]:
     certificates = {name: environ[name] for name in CERTIFICATE_VARIABLES if re.match("/.", environ.get(name, ""))}
     proxies = {name: value for name, value in environ.items() if name.upper() in PROXY_VARIABLES}
-    return {"environment": proxies | certificates, "folders": list(certificates.values())}
+    return {"environment": proxies | certificates,
+            "folders": [path for value in certificates.values() for path in _to_show(value)]}
+
+
+def _to_show(certificates: str) -> list[str]:
+    """Of a folder that has the user's own files, only those that may be certificates."""
+    folder, home = Path(certificates), Path(os.path.expanduser("~"))
+    if not any(own.resolve().is_relative_to(folder.resolve()) for own in (home, home / ".local")):
+        return [certificates]
+    return sorted(str(path) for pattern in ("*.pem", "*.crt", "*.[0-9]") for path in folder.glob(pattern)
+                  if path.is_file())
 
 
 def find_uv(environ: Mapping[str, str]) -> str | None:
@@ -57,6 +70,8 @@ def find_uv(environ: Mapping[str, str]) -> str | None:
 
 
 def describe(listed: Mapping[str, Any]) -> str:
-    """One line for the user, without the credentials of the index."""
+    """One line for the user, without the credentials of the index, or a path that may have them."""
     index = re.sub(r"(?<=://)[^/]*@", "", listed["indexes"][0])
+    if not PLAIN_INDEX.fullmatch(index):
+        index = re.sub(r"(://[^/?]*).*", r"\1/***", index)
     return f"--packages requirements.txt is built by {listed['uv']} from {index}"

@@ -16,6 +16,7 @@ from typing import NamedTuple
 
 from fleet import layout
 from fleet.access import token_file
+from fleet.access.builder import PLAIN_INDEX
 from fleet.access.program_access import ENVIRONMENTS, SENDER, write_private
 from fleet.access.token_file import Token
 from fleet.folder import Folder
@@ -24,8 +25,6 @@ FILE = "invitations"
 PREFIX = "millrace-invitation-"  # the clients recognise it, as they do a token
 NAME = "[A-Za-z0-9][A-Za-z0-9._@-]{0,63}"  # the characters of `millrace key new`
 LINE = re.compile(rf"^({NAME}) ({PREFIX}\w+) ?((?:[\w.-]+(?:,[\w.-]+)*)?)$", re.MULTILINE | re.ASCII)
-# Any other URL may have the owner's credentials. uv's errors would show those in a path or query to the colleague.
-PLAIN_INDEX = re.compile(r"https?://[^/@?]+(/[a-z+_.-]{0,20})*")
 MARK = " # by millrace invite"  # ends our lines of the key file
 REVOKED = "# revoked by millrace invite: "  # api/auth/keyfile.c heeds it even if the user's lines have an error
 

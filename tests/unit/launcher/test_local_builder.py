@@ -30,3 +30,19 @@ def test_only_proxies_and_certificates_are_passed_on():
     passed = {"https_proxy": "http://localhost:3128", "SSL_CERT_FILE": "/srv/ca.pem"}
     entry = builder.entry({"PATH": os.path.dirname(UV), "TOKEN": "secret", **passed})
     assert (entry["environment"], entry["folders"]) == (passed, ["/srv/ca.pem"])
+
+
+@pytest.mark.parametrize("index, shown", [
+    (builder.PYPI, builder.PYPI), ("http://me:pw@localhost/simple/", "http://localhost/simple/"),
+    ("http://localhost:1/T0ken/simple", "http://localhost:1/***"), ("http://localhost?key=a", "http://localhost/***")])
+def test_up_prints_no_credentials_of_the_index(index, shown):
+    assert builder.describe({"uv": "uv", "indexes": [index]}).endswith(f" from {shown}")
+
+
+@needs_uv
+def test_a_home_with_certificates_is_not_shown_whole(tmp_path, monkeypatch):
+    monkeypatch.setenv("HOME", str(tmp_path))
+    for name in "ca.pem", "notes":
+        (tmp_path / name).touch()
+    entry = builder.entry({"PATH": os.path.dirname(UV), "SSL_CERT_DIR": str(tmp_path)})
+    assert entry["folders"] == [f"{tmp_path}/ca.pem"]

@@ -17,6 +17,7 @@ from builds import ENCODED_PASSWORD, PASSWORD, archive_of, built, fails, key, ru
 
 from harness import eventually, refused
 from lacking import LANDLOCK, lacking
+from wheels import Index
 from local import Local
 from wheels import Index, make_venv, make_wheel
 
@@ -48,6 +49,20 @@ def other_list(fleet, folder, **builder):
     entry = listed.pop("wheels")
     (folder / "other.json").write_text(json.dumps({**listed, **({"wheels": entry | builder} if builder else {})}))
     return {"MILLRACE_ENVIRONMENTS_FILE": folder / "other.json"}
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize("rest", ["/t/T0ken-4711/simple", "/T0k/simple/", "/T0k%2Ben/simple", "/simple?key=T0ken-4711"])
+def test_a_token_in_the_path_of_an_index_appears_nowhere(no_workers, tmp_path, rest):
+    with Index(login="nobody:knows") as index:
+        listed = other_list(no_workers, tmp_path, indexes=[index.url.replace("/simple/", rest)])
+        worker = no_workers.start_worker(MILLRACE_KINDS="run", **listed)
+        try:
+            record = fails(no_workers, "greet", f"127.0.0.1:{index.port}/", "***")
+        finally:
+            worker.stop()
+    output = no_workers.call("GET", f"/jobs/{record['id']}/output").text
+    assert "T0k" not in repr([record, output, list(no_workers.logs())])
 
 
 class TestRefusedAtTheGateway:
