@@ -82,7 +82,7 @@ LAYERS = {
         "*",
         "access/",
         "flags settings folder machine",
-        "disk host_file layout lines process",
+        "disk host_file layout lines modes process",
     ],
 }
 

@@ -79,7 +79,7 @@ def _list_commands():
     example = os.path.join(ROOT, "examples", "process")
     path = os.path.join(PICTURES, "commands.json")
     shutil.rmtree(PICTURES, ignore_errors=True)
-    os.makedirs(PICTURES)
+    os.makedirs(PICTURES, mode=0o700)  # its list of commands decides what runs as this user
     with open(os.path.join(example, "commands.json"), encoding="utf-8") as listed, open(path, "w", encoding="utf-8") as file:
         file.write(listed.read().replace("/opt/process/", example + "/").replace("/usr/bin/python3", sys.executable))
     return path

@@ -4,6 +4,7 @@
 import contextlib
 import errno
 import os
+import secrets
 import shutil
 import tempfile
 from pathlib import Path
@@ -16,14 +17,17 @@ RESERVE_BYTES = 16 << 20
 
 def replace(path: str, content: bytes, is_private: bool = False) -> None:
     """A reader, and the next boot, find the old or the new content. is_private: only this user can read it."""
-    descriptor = os.open(path + ".new", os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600 if is_private else 0o666)
-    with open(descriptor, "wb") as file:
-        if is_private:
-            os.fchmod(descriptor, 0o600)
-        file.write(content)
-        file.flush()
-        os.fsync(descriptor)
-    os.replace(path + ".new", path)
+    draft = f"{path}.{secrets.token_hex(8)}.new"  # others who can write to the folder must not guess it
+    descriptor = os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600 if is_private else 0o644)
+    try:
+        with open(descriptor, "wb") as file:
+            file.write(content)
+            file.flush()
+            os.fsync(descriptor)
+        os.replace(draft, path)
+    except BaseException:
+        Path(draft).unlink(missing_ok=True)
+        raise
     sync(os.path.dirname(path))
 
 

@@ -23,6 +23,7 @@ def _down(options: argparse.Namespace) -> int:
     if not os.path.exists(folder.file("state.json")):
         print(f"nothing runs on {folder.path}")
         return 0
+    folder.refuse_planted()
     state = folder.read()
     pid, start = state.get("supervisor", (0, None))
     if folder.try_lock():

@@ -22,7 +22,7 @@ import re
 import secrets
 import socket
 
-from fleet import disk, host_file, layout, process
+from fleet import disk, host_file, layout, modes, process
 
 # Below the range from which Linux takes ports for outgoing connections: one of
 # those could otherwise sit on our port while a server restarts.
@@ -44,13 +44,17 @@ class Folder:
         self.has_old_password = False  # RabbitMQ keeps one in its data, and it is not that of password()
 
     def open(self):
-        """Creates what is missing and takes the lock; leftovers of a dead supervisor are killed."""
-        for name in ("", "rabbitmq", "redis", "log", "ready"):
-            os.makedirs(self.file(name), mode=0o700, exist_ok=True)
+        """Creates what is missing and takes the lock; leftovers of a dead supervisor are killed.
+        Returns warnings about the modes that it has found."""
+        modes.make_private_folder(self.path)
+        self.refuse_planted()
+        for name in ("rabbitmq", "redis", "log", "ready"):
+            modes.make_private_folder(self.file(name))
         if not self.try_lock():
             holder = self.read().get("supervisor", [0])[0]
             raise Refused(f"a fleet already runs on {self.path} (process {holder}); "
                           f"stop it by {layout.COMMAND} down --data {self.path}, or choose another --data")
+        warnings = modes.mend(self.path)
         host_file.write(self.file("host"))
         self.state = self.read()
         kill_leftovers(self.state)
@@ -62,6 +66,12 @@ class Folder:
         self.state["supervisor"] = supervisor
         self._choose_addresses()
         self.write()
+        return warnings
+
+    def refuse_planted(self) -> None:
+        if path := modes.planted(self.path):
+            raise Refused(f"{path} belongs to another user, and others can write to its folder; remove it, or choose "
+                          "another --data")
 
     def try_lock(self):
         """False if the fleet runs on this host. Raises Refused if it may run on another."""
@@ -115,7 +125,7 @@ class Folder:
 
     def write(self):
         """A reader sees the old or the new state, never half of one."""
-        disk.replace(self.file("state.json"), json.dumps(self.state, indent=1).encode())
+        disk.replace(self.file("state.json"), json.dumps(self.state, indent=1).encode(), is_private=True)
 
     def ready_url(self, pid: int) -> str | None:
         """The gateway's URL, if this process supervises the folder, and its fleet has become ready."""

@@ -15,7 +15,8 @@ BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 
 
 def write(path: str) -> None:
-    with open(path, "w", encoding="utf-8") as file:
+    remove(path)  # it may be a link
+    with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w", encoding="utf-8") as file:
         json.dump({**_this_host(), "inode": os.fstat(file.fileno()).st_ino}, file)
 
 

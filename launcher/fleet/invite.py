@@ -10,7 +10,7 @@ import re
 import secrets
 from pathlib import Path
 
-from fleet import flags, last_start, layout
+from fleet import flags, last_start, layout, modes
 from fleet.access import exposure, invitations
 from fleet.access.invitations import Guest
 from fleet.access.key_check import KeyCheck
@@ -45,8 +45,9 @@ def _run(options: argparse.Namespace) -> int:
         raise Refused(f"name the colleague; `{layout.COMMAND} invite` lists them")
     if not os.path.exists(folder.file("token")):
         raise _not_shared(folder)
+    folder.refuse_planted()
     token = invitations.token_of(folder)
-    with open(folder.file("invite.lock"), "wb") as lock:
+    with open(modes.open_lock(folder.file("invite.lock")), "wb") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not options.name:
             _list(folder, token)

@@ -41,6 +41,7 @@ def of(options: argparse.Namespace) -> Start:
 def warn_of_changes(now: Start, options: argparse.Namespace) -> None:
     """Also writes to the log, since nobody may watch this start, and the next one is compared with it."""
     folder = Folder(options.data)
+    folder.refuse_planted()
     state = folder.read()
     pid, started = state.get("supervisor", (0, None))
     is_running = started is not None and process.start_time_of(pid) == started

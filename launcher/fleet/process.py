@@ -31,6 +31,7 @@ class Program:
     log: str
     cwd: str | None = None
     wrapper: tuple = ()  # a command that gets argv as further arguments, and becomes it
+    umask: int = -1  # -1: the user's, which a blob folder that is shared by group needs
 
 
 class Process:
@@ -40,10 +41,10 @@ class Process:
         self.program = program
         self.name = program.name
         parent = os.getpid()
-        with open(program.log, "ab") as log:
+        with open(os.open(program.log, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600), "ab") as log:
             self._popen = subprocess.Popen(
                 [*program.wrapper, *program.argv], env=program.env, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                cwd=program.cwd, start_new_session=True, preexec_fn=lambda: die_with(parent))
+                cwd=program.cwd, umask=program.umask, start_new_session=True, preexec_fn=lambda: die_with(parent))
         self.pid = self._popen.pid
         self.start_time = start_time_of(self.pid)
         self.started = time.monotonic()

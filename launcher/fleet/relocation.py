@@ -7,13 +7,13 @@ that path instead of its own setting. So a moved queue does not start, and a cop
 
 import contextlib
 import json
-import os
 import re
 import stat
 import subprocess
 from collections.abc import Mapping
 from pathlib import Path
 
+from fleet import disk
 from fleet.folder import Refused
 
 # Erlang prints a path as a string, or as a list of numbers if it has characters beyond Latin-1.
@@ -60,9 +60,5 @@ def _store_path(config: Path, term: bytes) -> None:
     if reason := why_unsafe(str(config)):
         old = outdated.pop().rpartition("/rabbitmq/data/")[0]
         raise Refused(f"the data folder was at {old}. {reason}; move the folder back, or to a path without it")
-    draft = config.with_suffix(".new")
-    with draft.open("wb") as file:
-        file.write(STORED_PATH.sub(lambda found: found[1] + term, text))
-        file.flush()
-        os.fsync(file.fileno())  # a queue whose file is empty after a power cut never starts again
-    draft.replace(config)
+    # A queue whose file is empty after a power cut never starts again.
+    disk.replace(str(config), STORED_PATH.sub(lambda found: found[1] + term, text), is_private=True)

@@ -15,7 +15,7 @@ import ssl
 import subprocess
 import urllib.parse
 
-from fleet import amqp_login, layout, machine, relocation, settings
+from fleet import amqp_login, disk, layout, machine, modes, relocation, settings
 from fleet.folder import Refused
 from fleet.process import Program
 
@@ -95,7 +95,8 @@ class RabbitMQ:
             env.update(_needed_plugins(server, folder.file("rabbitmq", "plugins")))
         self.epmd = Program("epmd", [_find("epmd")], env, folder.file("log", "epmd.log"))
         # Erlang loads code from its working directory, and ours may hold files that jobs have sent back.
-        self.node = Program("rabbitmq", [server], env, folder.file("log", "rabbitmq.log"), cwd="/")
+        self.node = Program("rabbitmq", [server], env, folder.file("log", "rabbitmq.log"), cwd="/",
+                            umask=modes.OTHERS)
         self._shared = "" if not listener else RABBITMQ_SHARED.format(
             address=listener.address, port=listener.port,
             certificate=relocation.erlang_term(listener.certificate.path, env).decode(),
@@ -193,7 +194,7 @@ def _needed_plugins(server, links):
     It loads every plugin that it finds at each start, to look for feature flags, enabled or not: a third of its CPU time.
     """
     shutil.rmtree(links, ignore_errors=True)  # of an older RabbitMQ, perhaps
-    os.makedirs(links)
+    modes.make_private_folder(links)
     for path in glob.glob(os.path.join(os.path.dirname(os.path.dirname(server)), "plugins", "*")):
         name = os.path.basename(path)
         if name.startswith("rabbitmq_prelaunch") or not name.startswith("rabbitmq_"):
@@ -238,14 +239,13 @@ class Redis:
         if password:  # not among the arguments, which all users see
             config = folder.file("redis", "password.conf")
             argv.append(glob.escape(config))  # Redis reads it as a pattern, and starts without a password if none matches
-            with open(os.open(config, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w", encoding="utf-8") as file:
-                file.write(f"requirepass {password}\n")
+            _write(config, f"requirepass {password}\n")
         for name, value in options.items():
             argv += [f"--{name}", str(value)]
         if options["bind"] == "::":  # for Redis that is only IPv6
             argv.insert(argv.index("::"), "0.0.0.0")
         self.node = Program("redis", argv, clean_environment(), folder.file("log", "redis.log"),
-                            wrapper=("/bin/sh", REDIS_REPAIR, folder.file("redis")))
+                            wrapper=("/bin/sh", REDIS_REPAIR, folder.file("redis")), umask=modes.OTHERS)
 
     def is_ready(self):
         return b"+PONG" in self._ping(1)  # -LOADING while it reads its file
@@ -303,5 +303,4 @@ def _find(*names):
 
 
 def _write(path, text):
-    with open(path, "w", encoding="utf-8") as file:
-        file.write(text)
+    disk.replace(path, text.encode(), is_private=True)

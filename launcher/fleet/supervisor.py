@@ -66,7 +66,8 @@ class Supervisor:
     def run(self, on_ready):
         """Returns when all is down again. on_ready(url) is called once it serves."""
         grace_seconds = round(settings.grace_seconds()) + HAND_BACK_SECONDS
-        self._folder.open()
+        for warning in self._folder.open():
+            self._say(f"warning: {warning}")
         self._folder.state["grace_seconds"] = grace_seconds  # `down` is as patient
         self._log_sizes = logs.sizes(self._folder.file("log"))
         process.adopt_orphans()

@@ -14,6 +14,7 @@ import subprocess
 import urllib.parse
 from collections.abc import Mapping
 
+from fleet import modes
 from fleet.access.program_access import write_private
 from fleet.folder import Folder
 
@@ -36,6 +37,7 @@ def worker_environment(gateway: Mapping[str, str], url: str, folder: Folder, key
     defaults["MILLRACE_GATEWAY_URL"] = gateway.get("MILLRACE_BLOB_URL") or url
     if is_blob_store(gateway):
         env["MILLRACE_BLOB_DIR"] = folder.file("cache")
+        modes.make_private_folder(folder.file("cache"))
         defaults["MILLRACE_BLOB_URL"] = gateway.get("MILLRACE_GATEWAY_URL") or url
         if key:
             write_private(folder.file("worker-key"), key + "\n")

@@ -20,7 +20,7 @@ import subprocess
 from collections.abc import Mapping
 from pathlib import Path
 
-from fleet import disk
+from fleet import disk, modes
 from fleet.access import builder
 from fleet.folder import Folder
 
@@ -71,7 +71,7 @@ def offer_key(port: int, environ: Mapping[str, str], key: str, authority: str | 
     if not path:
         return False
     try:
-        os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
+        modes.make_private_folder(os.path.dirname(path))
         if authority:
             write_private(path.removesuffix("key") + "pem", Path(authority).read_text("ascii"))
         write_private(path, key + "\n")
