@@ -39,7 +39,7 @@ files_of(command_run command/run run sent build kept integrity launch memory fai
     kept_copy disk_fault buffers oom_victim in_place in_place_variables)
 files_of(command_guard command/run/guard guard permit grace tree exec warm leftovers handover)
 files_of(command_sandbox command/run/sandbox sandbox root root_cache userns host_paths landlock walls
-    syscall_proxy descriptors process)
+    syscall_proxy descriptors process installation homes)
 files_of(command_output command/run/output tail cause signs hint progress answer)
 files_of(command_files command/run/files copy filelist data collect state venv platform
     written written_tar lost temporary snapshot)

@@ -133,7 +133,7 @@ RULES = [
     (r"cli/client/(http|exchange)\.[ch]", rf"{GROUND}|cli/.*", r"curl/.*|jansson\.h"),
     (r"cli/map/core/.*", rf"{GROUND}|cli/(markers|messages|progress|query|replace|scratch)\.h|cli/map/core/.*", r"jansson\.h"),
     (r"cli/.*", rf"{GROUND}|{VOUCHER}|cli/.*", r"jansson\.h"),
-    (r"worker/executor/.*", rf"{GROUND}|{SPECS}|kinds/(task|crew|checkpoint_files|matrix/run/kernel|image/run/prepare|command/run/(launch|files/folder|guard/tree|sandbox/(host_paths|sandbox)))\.h|worker/frame\.h|worker/executor/.*",
+    (r"worker/executor/.*", rf"{GROUND}|{SPECS}|kinds/(task|crew|checkpoint_files|matrix/run/kernel|image/run/prepare|command/run/(launch|files/folder|guard/tree|sandbox/(installation|sandbox)))\.h|worker/frame\.h|worker/executor/.*",
      r"(?!)"),
     (r"worker/objects/.*", rf"{GROUND}|common/s3/(transfer|threads|retry)\.h|{SPECS}|kinds/command/run/files/(cache|shared|unpack)\.h|worker/(?!executor).*",
      r"uv\.h|jansson\.h"),

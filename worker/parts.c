@@ -13,7 +13,9 @@
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/job/bundle.h"
+#include "common/str.h"
 #include "common/textfile.h"
+#include "common/sys/environment.h"
 #include "common/sys/pids.h"
 #include "worker/environments.h"
 #include "worker/inbox/channel.h"
@@ -129,7 +131,10 @@ enum err parts_open_slots(struct worker *w, struct fault *why)
 {
     const struct settings *settings = w->settings;
     int                    cpus = cpus_usable("");
+    const char            *home = getenv("HOME");
 
+    if (home) /* which no sandbox may show */
+        environment_put(&w->command_variables, xprintf("HOME=%s", home));
     w->slot_count = w->is_once ? 1 : settings->slots > 0 ? (int)settings->slots : cpus;
     w->slot_bytes = size_slot_bytes(settings, w->slot_count);
     size_warn_of_excess(settings, w->slot_count, cpus);
@@ -139,7 +144,7 @@ enum err parts_open_slots(struct worker *w, struct fault *why)
             .loop = w->loop,
             .path = w->programs.path[i],
             .variable = i == PROGRAM_command ? sandbox_mode_variable(w->programs.sandbox) : "",
-            .more_variables = i == PROGRAM_command ? w->in_place_variables : NULL,
+            .more_variables = i == PROGRAM_command ? w->command_variables : NULL,
             .lists = i == PROGRAM_command ? w->list_copies : NULL,
             .has_kernel = i == PROGRAM_exec,
             .threads = cpus > w->slot_count ? cpus / w->slot_count : 1,
@@ -268,6 +273,7 @@ void parts_free(struct worker *w)
 {
     environments_free(w);
     in_place_free(w);
+    strings_free(w->command_variables);
     free(w->lacks);
     simd_free(w);
     free(w->slots);

@@ -431,7 +431,7 @@ struct worker {
     struct pod          *pod;          /* NULL outside a cluster */
 
     char  *voucher_root;       /* owned; NULL: it runs no jobs in place */
-    char **in_place_variables; /* owned: what the executor needs for those */
+    char **command_variables; /* owned: what the executor of programs needs for those, and HOME */
 };
 
 double worker_random(struct worker *w);     /* in [0, 1) */

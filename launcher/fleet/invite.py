@@ -120,6 +120,8 @@ def _invite(folder: Folder, token: Token, name: str, env: str | None) -> None:
           f"only this, for millrace and Python:\n    export MILLRACE_API_KEY=@$PWD/{path}")
     if not allowed:
         print(f"warning: {name} can send no programs, since no environment allows it; repeat this with --env NAME")
+    if shown := exposure.readable_in_home({one: entry for one, entry in token.environments.items() if one in allowed}):
+        print(f"{name}'s programs can read these parts of your home:", *shown, sep="\n    ")
 
 
 def _text(key: str, token: Token) -> str:

@@ -163,7 +163,7 @@ def _lists(token: Token) -> dict[str, Entries]:
 def _refuse_readable(token: Token, path: str, environments: Entries) -> None:
     exposure.refuse_readable({path: "move the token", tempfile.gettempdir(): "set TMPDIR to another folder"},
                              environments)
-    in_place.refuse_readable_if_used(environments)
+    in_place.refuse_readable(environments)
     for data in map(Folder, {layout.DEFAULT_DATA, os.path.dirname(os.path.realpath(path))}):
         if os.path.exists(data.file("owner-key")):  # the home is shared with the fleet's machine
             share.refuse_readable(data, token.port, environments)

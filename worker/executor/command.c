@@ -16,12 +16,13 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "common/buf.h"
 #include "common/sys/proctree.h"
 #include "kinds/command/run/files/folder.h"
 #include "kinds/command/spec/list.h"
 #include "kinds/command/run/guard/tree.h"
 #include "kinds/command/run/launch.h"
-#include "kinds/command/run/sandbox/host_paths.h"
+#include "kinds/command/run/sandbox/installation.h"
 #include "kinds/command/run/sandbox/sandbox.h"
 #include "worker/executor/serve.h"
 
@@ -55,9 +56,11 @@ static int print_readable(char **interpreters)
     for (const char *const *path = sandbox_system(); *path; path++)
         printf("%s%c", *path, '\0');
     for (; *interpreters; interpreters++) {
-        struct prefixes prefixes = prefixes_of(*interpreters);
+        char **paths = installation_paths(*interpreters);
 
-        printf("%s%c%s%c", prefixes.called, '\0', prefixes.base, '\0');
+        for (char **path = paths; path && *path; path++)
+            printf("%s%c", *path, '\0');
+        strings_free(paths);
     }
     return fflush(stdout) != 0;
 }

@@ -29,18 +29,14 @@ enum err in_place_open(struct worker *w, struct fault *why)
     w->voucher_root = voucher_root();
     if (!w->voucher_root)
         return fault_set(why, ERR_CONFIG, "MILLRACE_IN_PLACE needs an absolute path in " VOUCHER_ROOT_VARIABLE);
-    environment_put(&w->in_place_variables, xprintf(VOUCHER_ROOT_VARIABLE "=%s", w->voucher_root));
+    environment_put(&w->command_variables, xprintf(VOUCHER_ROOT_VARIABLE "=%s", w->voucher_root));
     for (char **own = environ; *own; own++)
         if (environment_is_allocation(*own))
-            environment_put(&w->in_place_variables, xstrdup(*own));
+            environment_put(&w->command_variables, xstrdup(*own));
     return ERR_OK;
 }
 
-void in_place_free(struct worker *w)
-{
-    free(w->voucher_root);
-    strings_free(w->in_place_variables);
-}
+void in_place_free(struct worker *w) { free(w->voucher_root); }
 
 bool in_place_is_allowed(const struct worker *w, const struct msg *m)
 {

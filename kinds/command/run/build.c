@@ -10,7 +10,9 @@
 #include <sysexits.h>
 
 #include "common/buf.h"
+#include "common/str.h"
 #include "kinds/command/run/launch.h"
+#include "kinds/command/run/sandbox/homes.h"
 #include "kinds/command/spec/build.h"
 
 #define PROGRAM_FILE "builder.zip"
@@ -91,11 +93,13 @@ static char **make_folders(const struct build *b, const struct command *environm
 {
     struct strings folders = {0};
     const char    *bin = strstr(b->uv, "/bin/uv");
+    char          *library = bin ? xprintf("%.*s/lib", (int)(bin - b->uv), b->uv) : NULL;
 
     add_all(&folders, environment->folders);
     add_all(&folders, b->builder->folders);
-    if (bin)
-        add(&folders, "%.*s/lib", (int)(bin - b->uv), b->uv);
+    if (library && !homes_are_within(library))
+        add(&folders, "%s", library);
+    free(library);
     add(&folders, "%s", b->uv);
     return folders.items;
 }

@@ -25,6 +25,7 @@
 #include "kinds/command/run/kept_copy.h"
 #include "kinds/command/run/launch_impl.h"
 #include "kinds/command/run/output/signs.h"
+#include "kinds/command/run/sandbox/installation.h"
 #include "kinds/command/run/sandbox/root_cache.h"
 #include "kinds/command/spec/fill.h"
 
@@ -222,6 +223,7 @@ static enum err start(struct run *r, int jobs)
     r->has_data = sandbox.data != NULL;
     sandbox.folder = &r->folder;
     sandbox.memory_max = memory_of_shm(r);
+    sandbox.installation = l->sandbox ? installation_paths(sandbox.interpreter) : NULL;
     if (l->environment)
         order.warm = r->warm = warm_find(l->environment, argv);
     /* A warm fork has no right to join a cached root, and nothing would expire it while a process is kept. */
@@ -241,6 +243,7 @@ static enum err start(struct run *r, int jobs)
         e = start_guard(r, &order, &sandbox);
     r->proxy.ancestors[0] = r->guard.pid;
     r->proxy.ancestors[1] = r->warm ? r->warm->pid : 0;
+    strings_free(sandbox.installation);
     strings_free(argv);
     strings_free(environment);
     return e;

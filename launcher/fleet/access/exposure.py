@@ -27,6 +27,19 @@ def refuse_readable(secrets: Mapping[str, str], environments: Entries) -> None:
                               f"as part of the system, of an interpreter or of an environment's folders; {remedy}")
 
 
+def readable_in_home(environments: Entries) -> list[str]:
+    """The real paths below this user's home that programs can read, or one that contains it."""
+    home = Path(os.path.expanduser("~"))
+    if not environments or home == home.parent:
+        return []
+    found, real_home = set(), home.resolve()
+    for path in map(Path, filter(os.path.exists, _readable(environments))):
+        real = path.resolve()
+        if path.is_relative_to(home) or real.is_relative_to(real_home) or real_home.is_relative_to(real):
+            found.add(real)
+    return sorted(str(path) for path in found if found.isdisjoint(path.parents))
+
+
 def _readable(environments: Entries) -> list[str]:
     interpreters = [entry["interpreter"] for entry in environments.values() if "interpreter" in entry]
     executor = os.environ.get("MILLRACE_EXEC_COMMAND") or layout.program("millrace-exec-command")

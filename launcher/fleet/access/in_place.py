@@ -37,14 +37,13 @@ def configure(env: dict[str, str], has_flag: bool, environments: Entries) -> Non
     if not environments:
         raise Refused("--in-place needs an environment for programs, and this machine has none; list one in "
                       "MILLRACE_ENVIRONMENTS_FILE")
-    exposure.refuse_readable(secret_places(), environments)
+    refuse_readable(environments)
     env.update({SWITCH: "1", FOLDER: vouchers()})
 
 
-def refuse_readable_if_used(environments: Entries) -> None:
-    """For a shared fleet. A worker without the flag may see the vouchers of another machine."""
-    if os.path.isdir(vouchers()):
-        exposure.refuse_readable(secret_places(), environments)
+def refuse_readable(environments: Entries) -> None:
+    """For a shared fleet, even without the flag or the folder: a client can write a voucher at any time."""
+    exposure.refuse_readable(secret_places(), environments)
 
 
 def secret_places() -> dict[str, str]:

@@ -157,7 +157,7 @@ class Share:
         self._environments = (lists.read(lists.ENVIRONMENTS, os.environ) if lists.ENVIRONMENTS in os.environ
                               else program_access.entries(os.environ))
         refuse_readable(folder, self.port, self._environments)
-        in_place.refuse_readable_if_used(self._environments)
+        in_place.refuse_readable(self._environments)
 
     def _choose_port(self, wanted: int) -> int:
         if wanted:

@@ -134,6 +134,20 @@ def test_revoking_works_without_the_key_file_and_with_a_broken_one(lab):
     eventually(lambda: desk.try_sh("millrace invite di").returncode == 0)
 
 
+def test_a_colleague_reads_only_the_parts_of_the_home_that_invite_prints(lab):
+    desk, laptop = lab.machines
+    desk.sh("mkdir -p .local/bin .local/lib .local/share mine; ln -s /usr/bin/python3 .local/bin; "
+            "echo library > .local/lib/a; echo secret > .local/share/a")
+    desk.sh("umask 0; PATH=$HOME/.local/bin:$PATH millrace up --detach --share --data mine --port 8090 --slots 1")
+    said = desk.sh("umask 0; millrace invite fay --data mine")
+    assert said.partition("parts of your home:")[2].split() == [f"{HOME}/.local/bin", f"{HOME}/.local/lib"]
+    laptop.write("fay.invitation", (desk.home / "fay.invitation").read_text())
+    assert laptop.sh(f"millrace run --key @fay.invitation -- sh -c 'cat {HOME}/.local/*/a'") == "library\n"
+    assert desk.sh("find mine/* .config/millrace fay.invitation -maxdepth 0 -perm /077") == ""
+    assert desk.sh("find mine/log mine/redis mine/rabbitmq ! -type l -perm /077") == ""
+    desk.sh("millrace down --data mine; rm -r .local/bin")
+
+
 def test_an_invitation_outlasts_a_restart_but_not_a_new_token(lab):
     desk, laptop = lab.machines
     boss, gone = invite(lab, "boss"), invite(lab, "gone")

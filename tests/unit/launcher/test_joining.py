@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 
 from fleet import join
-from fleet.access import exposure, share, token_file
+from fleet.access import exposure, in_place, share, token_file
 from fleet.access.authority import Authority
 from fleet.folder import Folder, Refused
 from fleet.joining import adapt, time_limit, reach
@@ -204,6 +204,13 @@ def test_a_secret_may_not_be_where_jobs_read(tmp_path, monkeypatch, path):
     exposure.refuse_readable(dict.fromkeys(["/opt/token", "/etc/millrace/token", f"{tmp_path}/shown2"], ""), listed)
     with pytest.raises(Refused, match="move it"):
         exposure.refuse_readable({str(tmp_path / path): "move it"}, listed)
+
+
+def test_a_shared_fleet_refuses_to_show_the_folder_of_vouchers_before_it_exists(tmp_path, monkeypatch):
+    monkeypatch.setenv("MILLRACE_EXEC_COMMAND", f"{BUILD}/millrace-exec-command")
+    monkeypatch.setenv("MILLRACE_IN_PLACE_DIR", str(tmp_path / "vouchers"))
+    with pytest.raises(Refused, match="set MILLRACE_IN_PLACE_DIR"):
+        in_place.refuse_readable({"own": {"interpreter": "/bin/sh", "folders": [str(tmp_path)]}})
 
 
 def test_a_fleet_that_is_not_shared_warns_of_readable_vouchers(tmp_path, monkeypatch):

@@ -1,71 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* host_paths.c - installation prefixes, and path resolution step by step. */
+/* host_paths.c - path resolution step by step. */
 #include "kinds/command/run/sandbox/host_paths.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "common/str.h"
-
 #define LINKS_MAX 40 /* as in the kernel */
-#define HOME_KEY "home = "
 
 static void cut_last_name(char *path)
 {
     char *slash = strrchr(path, '/');
 
     *(slash ? slash : path) = '\0';
-}
-
-/* Shortens a folder "bin" to its parent, if that contains "lib". */
-static void cut_bin(char *folder)
-{
-    char  library[PATH_MAX + sizeof "/lib"];
-    char *slash = strrchr(folder, '/');
-
-    if (!slash || slash == folder || strcmp(slash, "/bin") != 0)
-        return;
-    *slash = '\0';
-    snprintf(library, sizeof library, "%s/lib", folder);
-    if (access(library, F_OK))
-        *slash = '/';
-}
-
-/* The Python of `venv --copies` is no link, and finds its library through pyvenv.cfg. */
-static void follow_venv(char prefix[PATH_MAX])
-{
-    char  line[PATH_MAX + sizeof "/pyvenv.cfg"];
-    FILE *file;
-
-    snprintf(line, sizeof line, "%s/pyvenv.cfg", prefix);
-    file = fopen(line, "re");
-    if (!file)
-        return;
-    while (fgets(line, PATH_MAX, file))
-        if (starts_with(line, HOME_KEY "/")) {
-            const char *home = line + strlen(HOME_KEY);
-
-            snprintf(prefix, PATH_MAX, "%.*s", (int)strcspn(home, "\r\n"), home);
-            cut_bin(prefix);
-        }
-    fclose(file);
-}
-
-struct prefixes prefixes_of(const char *interpreter)
-{
-    struct prefixes prefixes;
-
-    snprintf(prefixes.called, sizeof prefixes.called, "%s", interpreter);
-    if (!realpath(interpreter, prefixes.base))
-        *prefixes.base = '\0';
-    cut_last_name(prefixes.called);
-    cut_last_name(prefixes.base);
-    cut_bin(prefixes.called);
-    cut_bin(prefixes.base);
-    follow_venv(prefixes.base);
-    return prefixes;
 }
 
 void link_walk_start(struct link_walk *walk, const char *path)

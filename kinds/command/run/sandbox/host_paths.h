@@ -6,12 +6,6 @@
 #include <limits.h>
 #include <stdbool.h>
 
-/* An interpreter's installation prefixes; "": none. They differ for a virtual environment, which uses another. */
-struct prefixes {
-    char called[PATH_MAX], base[PATH_MAX];
-};
-struct prefixes prefixes_of(const char *interpreter);
-
 /* Visits each symlink that the kernel follows when it resolves an absolute path. */
 struct link_walk {
     char link[PATH_MAX]; /* its folder is a real path */

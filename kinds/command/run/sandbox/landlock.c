@@ -11,7 +11,6 @@
 #include <unistd.h>
 
 #include "common/sys/compat.h"
-#include "kinds/command/run/sandbox/host_paths.h"
 
 /* The kernel's interface; older systems have no linux/landlock.h, or only a part of it. */
 #define FS_EXECUTE (1ULL << 0)
@@ -74,14 +73,14 @@ static enum err allow(int ruleset, const char *path, uint64_t rights, struct fau
 
 static enum err allow_all(int ruleset, const struct sandbox *box, uint64_t everything, struct fault *why)
 {
-    struct prefixes   prefixes = prefixes_of(box->interpreter);
-    const char *const own[] = {prefixes.called, prefixes.base, box->packages, NULL};
+    const char *const packages[] = {box->packages, NULL};
     const struct {
         const char *const *paths;
         uint64_t           rights;
     } lists[] = {{sandbox_system(), READ},
                  {machine_info, READ},
-                 {own, READ},
+                 {packages, READ},
+                 {(const char *const *)box->installation, READ},
                  {(const char *const *)box->folders, READ},
                  {sandbox_devices, DEVICE}};
     enum err e = allow(ruleset, box->folder->path, everything, why);

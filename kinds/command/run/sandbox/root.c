@@ -123,17 +123,14 @@ static void expose_links(const char *from, bool is_in_tmp)
 /* Exposes the interpreter and box->folders. Paths below /tmp need a second call, once /tmp is mounted. */
 static enum err expose_extras(const struct sandbox *box, bool is_in_tmp, struct fault *why)
 {
-    struct prefixes prefixes = prefixes_of(box->interpreter);
-    enum err        e = expose_target(prefixes.called, is_in_tmp, why);
+    char *const *const lists[] = {box->installation, box->folders};
+    enum err           e = ERR_OK;
 
-    if (!e && strcmp(prefixes.base, prefixes.called) != 0) {
-        e = expose_target(prefixes.base, is_in_tmp, why);
-        expose_links(prefixes.base, is_in_tmp);
-    }
-    for (char *const *folder = box->folders; folder && *folder && !e; folder++) {
-        e = expose_target(*folder, is_in_tmp, why);
-        expose_links(*folder, is_in_tmp);
-    }
+    for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
+        for (char *const *path = lists[i]; path && *path && !e; path++) {
+            e = expose_target(*path, is_in_tmp, why);
+            expose_links(*path, is_in_tmp);
+        }
     expose_links(box->interpreter, is_in_tmp);
     return e;
 }
@@ -265,15 +262,13 @@ static void describe_with_links(const char *path, struct buf *out)
 
 void root_describe(const struct sandbox *box, struct buf *out)
 {
-    struct prefixes prefixes = prefixes_of(box->interpreter);
-
     for (const char *const *path = sandbox_system(); *path; path++)
         describe_file(*path, stat_system, out);
     for (const char *const *path = sandbox_devices; *path; path++)
         describe_file(*path, stat, out);
     describe_with_links(box->interpreter, out);
-    describe_with_links(prefixes.called, out);
-    describe_with_links(prefixes.base, out);
+    for (char *const *path = box->installation; path && *path; path++)
+        describe_with_links(*path, out);
     for (char *const *folder = box->folders; folder && *folder; folder++)
         describe_with_links(*folder, out);
     if (box->packages) {

@@ -32,12 +32,13 @@ struct sandbox {
     const char          *program;     /* folder whose files are copied to SANDBOX_WORK; NULL: none */
     const char          *packages;    /* folder of a virtual environment, shown read-only; NULL: none */
     struct data_view    *data;        /* shown read-only in SANDBOX_WORK; NULL: none */
-    const char          *interpreter; /* absolute path; its whole installation is visible */
+    const char          *interpreter; /* absolute path */
     char *const         *folders;     /* more absolute paths to show read-only; NULL-terminated, or NULL */
     uint64_t             memory_max;  /* size of /dev/shm in bytes, whose files count for no process; > 0 */
     int                  shm_socket;  /* init sends a descriptor of /dev/shm here, which outlasts it; -1: none */
 
-    const struct cached_root *root; /* from root_cache_find, only for sandbox_start; NULL: build one */
+    char                    **installation; /* from installation_paths */
+    const struct cached_root *root;         /* from root_cache_find, only for sandbox_start; NULL: build one */
 };
 
 /* Returns the paths that every program may read, NULL-terminated and borrowed; some may not exist. */
