@@ -134,3 +134,22 @@ def test_a_batch_that_gives_way_does_not_deny_the_jobs_that_it_has_made(fleet, s
             return has_answer(batch)
         eventually(is_refused, 60)
         assert b'"code":"outcome-unknown"' in batch.recv(4096)
+
+
+@pytest.mark.not_core
+def test_the_answer_of_a_batch_that_gives_way_breaks_off(fleet, start_gateway):
+    gateway = start_gateway(MILLRACE_INLINE_MAX=4 << 20)
+    with contextlib.ExitStack() as stack:
+        batch = send_half(stack, gateway, "POST /jobs", "", line(kind="x", array="1-900") + b"{" + b" " * 5_000_000)
+        received = bytearray()
+
+        def has_ended():
+            send_half(stack, gateway, "PUT /enqueue?iterations=1", "", bytes(4_000_000))
+            while has_answer(batch):
+                if not (piece := batch.recv(1 << 20)):
+                    return True
+                received.extend(piece)
+            return False
+        eventually(has_ended, 60)
+    assert received.startswith(b"HTTP/1.1 200") and not received.endswith(b"0\r\n\r\n")
+    assert fleet.submit_hash(b"small", headers=KEY)
