@@ -35,7 +35,7 @@ LIMITS = (
     Limit("redis begun:ID keys", "seconds", 300),  # bundle.lua
     Limit("redis work:removed:.*", "members", 3 * 100_000),  # removed.lua: for each final state
     Limit("redis work:removed-created .*", "members", 6 * 3 * 100_000),  # and for each kind
-    Limit("redis work:removed-watch:.*", "seconds", 60),
+    Limit("redis work:removed-watch:.*", "members", 6),
     Limit("redis account:added:ID keys", "seconds", 600),  # accounts.lua
     Limit("redis account:ID .*", "seconds", 1100 * DAY),
     Limit("redis account:ID keys", "keys", 4),  # a run may touch two days and two months

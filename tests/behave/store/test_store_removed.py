@@ -164,7 +164,48 @@ def test_a_member_whose_unconfirmed_submit_was_repeated_does_not_return(store):
     assert not returns(store, repeat, None, "claim")
 
 
+def test_a_replayed_repeat_does_not_restore_a_removed_job(store):
+    job = make_pending(store, id=DERIVED)
+    repeat = later_submit(store, job)
+    assert store.create(repeat)[0] == "exists"
+    store.cancel(job)
+    REMOVALS["forgotten long ago"](store)
+    assert not returns(store, repeat, None, "replayed accept")
+
+
+def test_a_restored_job_of_a_gateway_whose_clock_is_ahead_does_not_return(store):
+    job = Job(store, id=DERIVED)
+    job.created += MINUTE
+    assert returns(store, job, None, "due")
+    store.cancel(job)
+    forget(store)
+    assert not returns(store, job, None, "claim")
+
+
 # ---- jobs that must run
+
+
+@pytest.mark.parametrize("removal", REMOVALS)
+def test_a_retry_that_a_restored_backup_lacks_runs_unless_a_client_has_deleted_the_job(store, removal):
+    job = make_pending(store)
+    store.fail(store.leased(job), "permanent", kept_max=0)
+    REMOVALS[removal](store)
+    job.attempt = 1
+    assert returns(store, job, None, "claim") == removal.startswith("expired")
+    run_tasks(store)
+
+
+def test_a_replayed_accept_is_no_repeat_of_an_earlier_job_with_its_id(store):
+    job = make_pending(store, id=DERIVED)
+    store.cancel(job)
+    before, again = store.snapshot(), Bundle(store, later_submit(store, job))
+    forget(store)
+    known = again.accept()
+    store.roll_back(before)
+    store.new_epoch()
+    again.accept(*known)
+    forget(store)
+    assert again.finish()[0] == "a"
 
 
 @pytest.mark.parametrize("way", MESSAGES)
@@ -245,12 +286,11 @@ def test_a_replayed_cancel_spares_a_later_submit_of_the_same_id(store):
 def watch_for(store, minutes, **counted):
     """Gateways count the messages for so long, and then tidy up."""
     look(store, **counted)
-    for member in store.r.zrange(REMOVED, 0, -1):
-        store.r.zincrby(REMOVED, -minutes * MINUTE, member)
-    if store.r.exists(WATCH):
-        store.r.hincrby(WATCH, "since", -minutes * MINUTE)
-    if int(store.r.hget(WATCH, "empty") or 0):
-        store.r.hincrby(WATCH, "empty", -minutes * MINUTE)
+    store.r.eval("for _, id in ipairs(redis.call('ZRANGE', KEYS[1], 0, -1)) do "
+                 "redis.call('ZINCRBY', KEYS[1], ARGV[1], id) end", 1, REMOVED, -minutes * MINUTE)
+    for field in "since", "empty":
+        if int(store.r.hget(WATCH, field) or 0):
+            store.r.hincrby(WATCH, field, -minutes * MINUTE)
     look(store, **counted)
     tidy(store)
     return {member.decode() for member in store.r.zrange(REMOVED, 0, -1)}
@@ -264,25 +304,23 @@ def test_a_job_is_remembered_until_the_delay_queues_have_passed_and_its_queues_a
     newer = removed_job(store)
     assert watch_for(store, 0, jobs_max=0) == {job.id, newer.id}, "the queue may lack a leader"
     assert watch_for(store, 1, jobs_max=0) == {newer.id}
-    assert watch_for(store, 11, jobs_max=0) == set() and not store.r.exists("work:removed-created")
+    assert watch_for(store, 11, jobs_max=0) == set() and not store.r.keys("work:removed*")
 
 
-@pytest.mark.parametrize("interruption", [lambda store: store.r.delete(WATCH), lambda store: store.new_epoch()])
+@pytest.mark.parametrize("interruption", [lambda store: store.r.hincrby(WATCH, "looked", -2 * MINUTE),
+                                          lambda store: store.new_epoch()], ids=["break", "restart"])
 def test_a_break_in_the_counts_or_a_restart_begins_the_ten_minutes_again(store, interruption):
     job = removed_job(store)
     watch_for(store, 9, jobs_max=0)
-    assert 0 < store.ttl(WATCH) <= MINUTE
     interruption(store)
     assert watch_for(store, 9, jobs_max=0) == {job.id}
 
 
 def test_a_queue_that_is_never_empty_keeps_the_newest_jobs_of_each_state(store):
     cancelled = removed_job(store)
-    store.r.eval("for i = 1, 102500 do redis.call('ZADD', KEYS[1], 1e13 + i, i) end", 1, REMOVED)
-    look(store, singles=7, jobs_max=7)
-    tidy(store)
-    assert store.r.zcard(REMOVED) == 100_008 and store.r.zrange(REMOVED, 0, 0) == [b"2494"]
-    assert store.r.zscore(REMOVED, cancelled.id)
+    store.r.eval("for i = 1, 102500 do redis.call('ZADD', KEYS[1], 1.1e13 + i, i) end", 1, REMOVED)
+    assert len(watch_for(store, 1, singles=7, jobs_max=7)) == 102_501, "their messages may just be draining"
+    assert watch_for(store, 10, singles=1, jobs_max=1) == {cancelled.id, *map(str, range(2494, 102_501))}
 
 
 def test_a_full_redis_gives_up_only_completed_jobs(store):

@@ -36,7 +36,7 @@ local is_lost = ARGV[3] ~= ARGV[1] -- Redis may have lost the jobs' records
 local is_young = now - ARGV[4] < YOUNG_MS
 local keys, codes = {}, {}
 local sent_by = sender and {'sender', sender} or {}
-local batch
+local batch, known -- known: the status codes that a replay passes
 
 -- The decoded `born`, from which a lost record is rebuilt.
 local function read_born(created, max, born)
@@ -62,7 +62,7 @@ end
 
 local function accept(key, id, created, max, born)
     local r = call('HMGET', key, 'state', 'created', 'idem', 'ties', 'group')
-    if r[1] and r[2] ~= created then
+    if r[1] and r[2] ~= created and not known then -- a replay may meet an earlier job with this id
         removed().note_repeat(id, created)
     end
     if r[1] == 'unconfirmed' and r[4] and r[4] ~= GROUP_ONLY then
@@ -176,7 +176,7 @@ end
 -- ---- all jobs ----
 
 local first, width = what == 'accept' and 7 or 12, what == 'accept' and 4 or 6
-local known = (#ARGV - first + 1) % width == 2 and ARGV[#ARGV - 1]
+known = (#ARGV - first + 1) % width == 2 and ARGV[#ARGV - 1]
 if known then
     fence = ARGV[#ARGV]
 end

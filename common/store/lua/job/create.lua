@@ -109,6 +109,9 @@ local function create(id, kind, created, deadline, max, sender, idem, digest, re
     local key, others = 'job:' .. id, options.after
     local old = call('EXISTS', key) == 1 and call('HMGET', key, 'state', 'kind', 'created', 'ties', 'own') or NONE
     local state, refusal, expired_own = old[1], nil, nil
+    if state then
+        removed().note_repeat(id, math.max(created, old[3]))
+    end
     if idem and idem ~= id then
         refusal, expired_own = find_by_key(id, kind, idem, digest)
     end
@@ -145,9 +148,6 @@ local function create(id, kind, created, deadline, max, sender, idem, digest, re
     put('message', (not others or refs) and packed)
     -- A resubmitted member keeps its place in its group's order, because later members may already be counted.
     create_record(key, kind, state and group and old[3] or created, max, unpack(fields, 1, count))
-    if state then
-        removed().note_repeat(id, math.max(created, old[3]))
-    end
     if state and refs then
         links().add_blobs(id, refs, clock() + UNCONFIRMED_MS)
     elseif expired_own then

@@ -14,7 +14,9 @@ if not state and ARGV[3] == ARGV[1] and not ARGV[7] then
 end
 if state and state ~= 'unconfirmed' then
     tiles().fill_in(id, ARGV[4])
-    removed().note_repeat(id, cjson.decode(ARGV[4]).created)
+    if ARGV[#ARGV] ~= 'ok' then -- a replay may meet an earlier job with this id
+        removed().note_repeat(id, cjson.decode(ARGV[4]).created)
+    end
     return 'ok'
 elseif not state and ARGV[3] ~= ARGV[1] and removed().has(id, cjson.decode(ARGV[4])) then
     return 'ok'

@@ -180,8 +180,8 @@ rare = function()
         end
     end
 
-    -- Removes jobs whose records are gone from all lists.
-    function t.unlist(ids)
+    -- Removes jobs whose records are gone from all lists. is_deleted: by a client.
+    function t.unlist(ids, is_deleted)
         if #ids == 0 then
             return
         end
@@ -194,7 +194,7 @@ rare = function()
             for _, score in ipairs(scores) do
                 adjust_unlisted(kind, score, 1)
             end
-            removed().add(kind, ids, scores)
+            removed().add(kind, ids, scores, is_deleted)
             call('ZREM', 'listed:' .. kind, unpack(ids))
         end
     end
@@ -428,7 +428,7 @@ rare = function()
     end
 
     -- For a message of another epoch whose job has no record: returns whether Redis may have lost the record. A foreign
-    -- or replayed dead message has the epoch 0, and is always a new job. b: the message's decoded `born`.
+    -- or replayed dead message has the epoch 0, and is a new job. b: the message's decoded `born`.
     function t.may_be_lost(id, msg_epoch, b)
         return (msg_epoch == '0' or not removed().has(id, b)) and not was_submitted_again(id, b)
     end

@@ -3,28 +3,30 @@
 --
 -- After a restart of Redis, a message without a record makes its job again, because the record may have been lost. Only
 -- an entry here prevents that. Redis loses an entry together with the end that it stands for, and an entry that is
--- deleted too early lets a job run again, so neither can lose a job.
+-- deleted too early lets a job run again. So only an id that has a second life needs care.
 --
 --   live --end--> in listed:KIND --forgotten, evicted or expired--> in work:removed:KIND --no message left--> unknown
 --
 -- A batch with an Idempotency-Key derives its ids from that key, so the same id can be submitted again after its removal.
--- The submits are told apart by their `created`.
+-- The submits are told apart by their `created`. A failed job that has expired may have been retried in writes that Redis
+-- has lost, so its entry counts only against messages from before its first attempt.
 --
 --   work:removed:KIND        zset of ids, by LISTED[state] + the time of the removal
 --   work:removed-created     hash ID -> `created` of the last submit, for the derived ids among them
 --   work:resubmitted         zset of derived ids by that time, if it is not the record's
---   work:removed-watch:KIND  hash, while gateways count the kind's messages without a break
---     epoch, since   when this round began; it starts over in a new epoch, since the broker may be starting too
+--   work:removed-watch:KIND  hash about the gateways' counts of the kind's messages
+--     epoch, looked   of the last count
+--     since   when this round began. It starts over after a break and in a new epoch, when the broker may be starting
 --     empty   since when each count has found the queues empty, or 0
 --     till    the jobs that were removed until then have no message left
---     most    entries to keep of each state
+--     peak    the most jobs that the waiting messages could hold, since the queues were last empty
 removed = function()
     local SET, CREATED, RESUBMITTED = 'work:removed:', 'work:removed-created', 'work:resubmitted'
     local WATCH, BREAK_MS = 'work:removed-watch:', 60000
     local ROUND_MS = 600000 -- longer than the longest delay queue, whose messages are not counted by kind
     local EMPTY_MS = 30000 -- a queue seems empty while it has no leader
     local RECORD_MS = 120000 -- the shortest retention
-    local SPARE_ENTRIES = 100000 -- beyond the jobs that the waiting messages can hold, if a queue never gets empty
+    local SPARE_ENTRIES = 100000 -- of each state beyond `peak`, if a queue never gets empty
     local STEP, SPAN = 1000, 1e13
     local t = {}
     removed = function()
@@ -39,7 +41,7 @@ removed = function()
         return math.max(listed % SPAN, call('ZSCORE', RESUBMITTED, id) or 0)
     end
 
-    -- Notes a submit that has found the record of an earlier one, and may have published a message all the same.
+    -- Notes a `created` that the job's score in `jobs` may not show, mostly that of a repeat which has found its record.
     function t.note_repeat(id, created)
         if is_derived(id) then
             call('ZADD', RESUBMITTED, 'GT', created, id)
@@ -47,12 +49,15 @@ removed = function()
     end
 
     -- Adds those of these jobs that have ended, just before they leave listed:KIND. scores: theirs there, or false.
-    function t.add(kind, ids, scores)
+    -- is_deleted: by a client, which is as final as a cancel.
+    function t.add(kind, ids, scores, is_deleted)
         local now, entries = (clock()), {}
         for i, id in ipairs(ids) do
             local listed = tonumber(scores[i] or 0)
-            if listed >= SPAN then
-                entries[#entries + 1], entries[#entries + 2] = string.format('%d', listed - listed % SPAN + now), id
+            local base = listed - listed % SPAN
+            if base > 0 then
+                base = is_deleted and base == LISTED.failed and LISTED.cancelled or base
+                entries[#entries + 1], entries[#entries + 2] = string.format('%d', base + now), id
                 if is_derived(id) then
                     call('HSET', CREATED, id, string.format('%d', last_submit(id, listed)))
                     call('ZREM', RESUBMITTED, id)
@@ -64,28 +69,29 @@ removed = function()
         end
     end
 
-    -- Returns when the job was removed at the latest, and `created` of its last submit; nil if no end is known.
+    -- Returns when the job ended at the latest, `created` of its last submit, and its state's value in LISTED; nil if no
+    -- end is known.
     local function look_up(kind, id)
         local listed = tonumber(call('ZSCORE', 'listed:' .. kind, id) or 0)
         if listed >= SPAN and call('HEXISTS', 'job:' .. id, 'state') == 0 then -- no gateway has seen the expiry yet
-            return clock() - RECORD_MS, last_submit(id, listed)
+            return clock() - RECORD_MS, last_submit(id, listed), listed - listed % SPAN
         end
         local score = call('ZSCORE', SET .. kind, id)
         if score then
-            return score % SPAN, tonumber(call('HGET', CREATED, id) or 0)
+            return score % SPAN, tonumber(call('HGET', CREATED, id) or 0), score - score % SPAN
         end
     end
 
     -- Returns whether a message is of a job that has ended and was removed. b: its decoded `born`, of which kind and
-    -- created are needed. With `started` it is that of a claim, which is of another job if it came after the removal.
+    -- created are needed. With `started` it is that of a claim, which is of another job if it came after the end.
     function t.has(id, b)
-        local at, created = look_up(b.kind, id)
+        local at, created, base = look_up(b.kind, id)
         if not at then -- release 0.5.0 leaves only a mark
             return not is_derived(id) and not b.started and call('HEXISTS', 'job:' .. id, 'forgotten') == 1
         end
         -- A tile's message is as new as its last publish, and a live parent makes a missing tile again.
         local is_same_submit = not is_derived(id) or b.parent or b.created <= created
-        return is_same_submit and (b.started or 0) <= at
+        return is_same_submit and (b.started or 0) <= at and (base ~= LISTED.failed or (b.attempt or 0) == 0)
     end
 
     -- Deletes the mark of a forgotten job if a later submit has the same id. Returns whether it did.
@@ -98,20 +104,21 @@ removed = function()
 
     -- Takes a gateway's count of the kind's messages (lost.lua). A round must outlast the delay queues, and ends when
     -- all other queues are empty: every message from before the round has then been delivered, and was dropped.
+    -- The order of the entries is not that of the messages, so a queue that is draining must not lower their limit.
     function t.observe(counted)
         local key, now = WATCH .. counted.kind, (clock())
         if not counted.jobs_max or call('EXISTS', SET .. counted.kind) == 0 then
             return
         end
-        local w = call('HMGET', key, 'epoch', 'since', 'empty')
-        local since = w[1] == ARGV[1] and tonumber(w[2]) or now
-        local empty = counted.is_empty and (w[3] ~= '0' and tonumber(w[3]) or now)
+        local w = call('HMGET', key, 'epoch', 'looked', 'since', 'empty', 'peak')
+        local has_break = w[1] ~= ARGV[1] or now - w[2] > BREAK_MS
+        local since, peak = has_break and now or tonumber(w[3]), math.max(w[5] or 0, counted.jobs_max)
+        local empty = counted.is_empty and (not has_break and w[4] ~= '0' and tonumber(w[4]) or now)
         if empty and now - empty >= EMPTY_MS and now - since >= ROUND_MS then
             call('HSET', key, 'till', since)
-            since = now
+            since, peak = now, counted.jobs_max
         end
-        call('HSET', key, 'epoch', ARGV[1], 'since', since, 'empty', empty or 0, 'most', SPARE_ENTRIES + counted.jobs_max)
-        call('PEXPIRE', key, BREAK_MS)
+        call('HSET', key, 'epoch', ARGV[1], 'looked', now, 'since', since, 'empty', empty or 0, 'peak', peak)
     end
 
     -- Deletes up to `count` of the oldest entries of one state. Returns whether there were any.
@@ -129,11 +136,15 @@ removed = function()
     function t.trim(kinds)
         local has_more = false
         for _, kind in ipairs(kinds) do
-            local till, most = unpack(call('HMGET', WATCH .. kind, 'till', 'most'))
-            for _, base in pairs(most and LISTED or {}) do
+            local till, looked, since, peak = unpack(call('HMGET', WATCH .. kind, 'till', 'looked', 'since', 'peak'))
+            local most = peak and looked - since >= ROUND_MS and SPARE_ENTRIES + peak or math.huge
+            for _, base in pairs(peak and LISTED or {}) do
                 local count = math.max(call('ZCOUNT', SET .. kind, base, base + (till or 0)),
                                        call('ZCOUNT', SET .. kind, base, base + SPAN - 1) - most)
                 has_more = delete(kind, base, count) and count > STEP or has_more
+            end
+            if peak and call('EXISTS', SET .. kind) == 0 then
+                call('DEL', WATCH .. kind)
             end
         end
         if call('EXISTS', RESUBMITTED) == 1 then -- a job that was never accepted is never removed

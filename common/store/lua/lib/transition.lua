@@ -475,6 +475,9 @@ local function define(t, name)
         end
         local option_ties = b.options and not b.parent and rare().save_options(key, b.options)
         t.count(id, b.kind, math.min(b.created, (clock()))) -- a foreign producer may claim any time
+        if b.created > clock_ms then
+            removed().note_repeat(id, b.created)
+        end
         local ties = b.refs and links().add_blobs(id, b.refs, '+inf') or option_ties
         ties = b.parent and tiles().restore_tile(id, b) or ties
         ties = b.group and groups().restore_member(id, b.group) or ties

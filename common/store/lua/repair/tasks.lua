@@ -172,7 +172,7 @@ function verbs.forget(job, parent, is_dry)
     fetched().unmark(id)
     call('ZADD', 'quota:kept:' .. (call('HGET', 'job:' .. id, 'sender') or ''), 'XX', 0, id)
     call('DEL', 'job:' .. id, 'out:' .. id, 'group:' .. id, 'sealed:' .. id)
-    rare().unlist({id})
+    rare().unlist({id}, true)
     call('HSET', 'job:' .. id, 'forgotten', 1) -- otherwise a late bundle would take the job for new
     call('PEXPIRE', 'job:' .. id, FORGOTTEN_MS)
     return true
