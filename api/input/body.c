@@ -14,6 +14,7 @@
 #include "common/job/blobname.h"
 
 #define GROWTH 4               /* "1," in JSON is eight bytes of numbers */
+#define FORM_GROWTH 8          /* a NumPy file may have numbers of one byte */
 #define NAMES_BYTES (1u << 20) /* that a table's reader may keep of the lines above its numbers */
 
 struct body {
@@ -33,6 +34,8 @@ struct body {
     const char             *object; /* the address of the object that is the input, or NULL */
     uint64_t                raw_bytes;
     bool                    expects_results; /* of other jobs, as its input */
+    bool                    is_in_new_part;  /* of the form, and none of its bytes has come */
+    bool                    has_zip;         /* a part has begun like one */
 };
 
 /* ---- the head ------------------------------------------------------------------ */
@@ -200,8 +203,12 @@ static enum err append_raw(void *ctx, const char *bytes, size_t len, struct faul
 static enum err on_form_part(void *ctx, const char *name, const char *filename, const char *bytes, size_t len,
                              bool is_first, struct fault *why)
 {
+    struct body *b = ctx;
+
     (void)filename;
-    return ahead_feed(((struct body *)ctx)->ahead, name, is_first, bytes, len, why);
+    b->has_zip |= (is_first || b->is_in_new_part) && len && *bytes == 'P';
+    b->is_in_new_part = (is_first || b->is_in_new_part) && !len;
+    return ahead_feed(b->ahead, name, is_first, bytes, len, why);
 }
 
 /* Looks at the first character that is no blank, behind the marks that some editors write before UTF-8 and UTF-16. */
@@ -278,7 +285,7 @@ enum err body_feed(struct body *b, const char *bytes, size_t len, struct fault *
     return append_raw(b, bytes, len, why);
 }
 
-/* An intake keeps numbers up to inline_max. A form may have compressed files, so its size does not bound those. */
+/* An intake keeps numbers up to inline_max. The size of a form bounds those only if it has no compressed file. */
 size_t body_memory(const struct body *b)
 {
     size_t bytes = b->input.len + spill_memory(b->spill), most = b->limits->inline_max;
@@ -286,7 +293,7 @@ size_t body_memory(const struct body *b)
     if (!b->intake)
         return bytes;
     if (b->form)
-        return bytes + most + MIN(b->arrived, NAMES_BYTES);
+        return bytes + (b->has_zip ? most : MIN(b->arrived * FORM_GROWTH, most)) + MIN(b->arrived, NAMES_BYTES);
     return bytes + ahead_memory(b->ahead) + MIN(b->arrived * GROWTH, most);
 }
 

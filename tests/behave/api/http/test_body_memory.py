@@ -70,11 +70,11 @@ def has_read_all(gateway):
                if row[3] == "01" and (row[1].endswith(port) or row[2].endswith(port)))
 
 
-def send_half(stack, gateway, start, headers, body):
+def send_half(stack, gateway, start, headers, body, missing=10):
     client = stack.enter_context(socket.create_connection(("127.0.0.1", port_of(gateway)), 60))
     with contextlib.suppress(ConnectionError):  # it was refused
         client.sendall(f"{start} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer ann\r\n{headers}"
-                       f"Content-Length: {len(body) + 10}\r\n\r\n".encode() + body)
+                       f"Content-Length: {len(body) + missing}\r\n\r\n".encode() + body)
     return client
 
 
@@ -82,6 +82,16 @@ def has_answer(client):
     poll = select.poll()
     poll.register(client, select.POLLIN)
     return bool(poll.poll(0))
+
+
+def is_closed(client):
+    """Reads what has arrived."""
+    with contextlib.suppress(ConnectionError):
+        while has_answer(client):
+            if not client.recv(1 << 20):
+                return True
+        return False
+    return True
 
 
 @pytest.mark.skipif(IS_SANITIZED, reason="the sanitizers keep freed memory")
@@ -121,6 +131,37 @@ def test_stalled_bodies_give_way_to_one_that_moves_and_the_budget_is_free_afterw
         assert answer.startswith(b"HTTP/1.1 503") and b"Retry-After" in answer and b'"code":"busy"' in answer
         assert fleet.call("PUT", "/programs?base=" + "0" * 64, data=b"0 0 0\n", headers=KEY).status_code == 413
     eventually(lambda: fleet.call("PUT", "/programs?base=" + "0" * 64, data=b"0 0 0\n", headers=KEY).status_code == 422)
+
+
+@pytest.mark.not_core
+def test_small_forms_count_for_what_they_hold(fleet, start_gateway):
+    gateway = start_gateway(MILLRACE_INLINE_MAX=4 << 20)
+    with contextlib.ExitStack() as stack:
+        for _ in range(80):
+            send_half(stack, gateway, "POST /matrix_multiplication", FORM, PART + b"1,2\n" * 30)
+        eventually(lambda: has_read_all(gateway), 60)
+        assert fleet.call("PUT", "/programs?base=" + "0" * 64, data=b"0 0 0\n", headers=KEY).status_code == 422
+
+
+@pytest.mark.not_core
+def test_a_batch_that_is_refused_while_it_waits_for_its_jobs_leaves_no_stream(fleet, start_gateway):
+    gateway = start_gateway(MILLRACE_INLINE_MAX=4 << 20)
+    first, rest = line(kind="x", array="1-900"), line(params={"seconds": 0, "label": "x" * 100}) * 450
+
+    def is_refused():
+        with contextlib.ExitStack() as stack:
+            batch = send_half(stack, gateway, "POST /jobs", "", first, missing=len(rest))
+            eventually(lambda: has_answer(batch), 60)
+            for size in [4_000_000] * 67 + [100_000] * 5 + [17_000] * 8:  # they fill the budget to its last bytes
+                send_half(stack, gateway, "PUT /enqueue?iterations=1", "", bytes(size))
+                is_closed(batch)
+            with contextlib.suppress(ConnectionError):
+                batch.sendall(rest[:-1])
+            assert fleet.call("GET", "/healthz").ok
+            return is_closed(batch)
+    any(is_refused() for _ in range(4))  # on a slow machine the uploads stall, and are refused instead
+    gateway.stop()
+    assert gateway.events("gateway-stops")[0]["streams"] == 0
 
 
 @pytest.mark.not_core
