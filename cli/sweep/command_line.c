@@ -153,8 +153,9 @@ static enum err check_limits(const struct command_line *line, struct fault *why)
         e = text_check("an argument", *word, SIZE_MAX, "\n\r\t", why);
     }
     if (!e && bytes > ARGUMENTS_MAX)
-        e = fault_set(why, ERR_PARAM, "the command line has more than %d bytes; send long texts in files, with --with",
-                      ARGUMENTS_MAX);
+        e = fault_set(why, ERR_PARAM,
+                      "the command line has more than %d bytes, with %d for each argument; put long texts into files",
+                      ARGUMENTS_MAX, ARGUMENT_OVERHEAD);
     if (!e && line->values.len > (size_t)job_options[JOB_OPTION_values].most)
         e = fault_set(why, ERR_PARAM, "the values have more than %d bytes with their names; remove long columns",
                       (int)job_options[JOB_OPTION_values].most);

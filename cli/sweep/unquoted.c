@@ -23,6 +23,7 @@
 #define WRAPPERS                                                                                                       \
     "env time nice ionice chrt nohup setsid timeout stdbuf taskset numactl flock xargs srun mpirun mpiexec xvfb-run "  \
     "sshpass sudo exec command conda mamba micromamba uv pixi"
+#define REMOTE_SHELLS "ssh rsh autossh"
 #define PRINTERS "echo printf"
 #define TAKE_TEXT PRINTERS " grep egrep fgrep zgrep rg cp mv ln mkdir touch cat"
 #define TEXT_OPTIONS "-m --message* --title* --label* --name* --comment* --caption* --desc* -title -label -comment"
@@ -34,7 +35,7 @@ static const struct runner {
     const char *options;  /* before that text; NULL: it joins its arguments */
     size_t      operands; /* how many may come before the text */
 } runners[] = {
-    {"ssh rsh autossh sg", NULL, 1},
+    {REMOTE_SHELLS " sg", NULL, 1}, /* first, for check_wrapped_ssh */
     {"watch parallel sem bsub qsub qrsh pdsh clush pssh parallel-ssh tmux hyperfine", NULL, 0},
     {"flock script", "-c --command", 1},
     {"su runuser", "-c --command --session-command", ANY},
@@ -52,7 +53,8 @@ struct search {
     const char *rest;        /* the argument's text after the placeholder */
     bool        is_expanded; /* it comes from a variable, so nothing has quoted it */
     int         nesting;
-    char       *program; /* owned: the one that may run it, or NULL */
+    bool        is_traced; /* into the text of a program that the command runs */
+    char       *program;   /* owned: the one that may run it, or NULL */
 };
 
 static char *const shell[] = {"sh", "-c", NULL};
@@ -67,6 +69,8 @@ static bool has_syntax(const char *value)
 {
     return strpbrk(value, SYNTAX) || (strpbrk(value, SPLITTING) && names_file(value));
 }
+
+static bool has_operator(const char *value) { return strpbrk(value, OPERATORS) || strstr(value, "$("); }
 
 static bool needs_quotes(char *const *words, size_t count, const char *before, const char *value)
 {
@@ -134,7 +138,8 @@ static size_t count_operands(const struct quote_place *p, size_t at)
     return count;
 }
 
-static void check_joined(struct search *s, const struct quote_place *p, size_t at)
+/* The runner gets the words after word `at` as one line. */
+static void check_joined(struct search *s, const struct quote_place *p, size_t at, const char *runner)
 {
     struct buf line = {0};
 
@@ -142,7 +147,7 @@ static void check_joined(struct search *s, const struct quote_place *p, size_t a
         buf_printf(&line, "%s ", p->words[i]);
     buf_printf(&line, "%s", p->before);
     if (!strstr(line.data, " ::: ")) /* GNU parallel quotes its own values */
-        check_line(s, p->words[at], line.data);
+        check_line(s, runner, line.data);
     buf_free(&line);
 }
 
@@ -177,7 +182,7 @@ static bool check_runner(struct search *s, const struct quote_place *p, size_t a
     else if (r->options)
         check_line(s, p->words[at], text);
     else
-        check_joined(s, p, at);
+        check_joined(s, p, at, p->words[at]);
     return true;
 }
 
@@ -194,24 +199,47 @@ static bool check_runners(struct search *s, const struct quote_place *p, bool is
     return false;
 }
 
+/* Any program may start ssh, as strace and find do. It needs a host before the value, unlike in `grep ssh {}`. */
+static bool check_wrapped_ssh(struct search *s, const struct quote_place *p)
+{
+    if (names_match(TAKE_TEXT, basename(p->words[find_program(p)])))
+        return false;
+    for (size_t at = 1; at < p->count; at++)
+        if (names_match(REMOTE_SHELLS, basename(p->words[at])) && count_operands(p, at) > 0)
+            return check_runner(s, p, at, runners);
+    return false;
+}
+
 static bool is_piped_to_shell(const char *rest)
 {
     const char *end = rest + strcspn(rest, "|;\n");
     const char *next = *end == '|' ? end + 1 + strspn(end + 1, " ") : "";
     char       *word = xmemdup(next, strcspn(next, " ;)\n"));
-    bool        is_shell = names_match(READ_SCRIPTS, basename(word));
+    bool        is_shell = names_match(READ_SCRIPTS, basename(word)) ||
+                    (!strcmp(word, "xargs") && (strstr(next, " -I") || strstr(next, " -i")) && strstr(next, " -c "));
 
     free(word);
     return is_shell;
 }
 
+static bool begins_with_folder(const char *text)
+{
+    const char *slash = strrchr(text, '/');
+    char       *folder = xmemdup(text, slash ? (size_t)(slash - text) : 0);
+    bool        is_folder = slash && names_file(folder) && !strpbrk(slash, " \t");
+
+    free(folder);
+    return is_folder;
+}
+
 /* Any program may pass an argument to a shell. One that has several words of its own may be meant for that. */
 static void check_unknown(struct search *s, const struct quote_place *p, const char *program)
 {
-    bool has_blank = strpbrk(p->before, " \t") || (!p->depth && strpbrk(s->rest, " \t"));
+    bool has_blank =
+        (strpbrk(p->before, " \t") && !begins_with_folder(p->before)) || (!p->depth && strpbrk(s->rest, " \t"));
 
     if (has_blank && !p->is_stdin && !names_match(TAKE_TEXT, program) && !text_of_option(p, TEXT_OPTIONS) &&
-        (strpbrk(s->value, OPERATORS) || strstr(s->value, "$(")))
+        has_operator(s->value))
         check_line(s, program, p->before);
 }
 
@@ -223,20 +251,21 @@ static void inspect(void *ctx, const struct quote_place *p)
 
     if (!p->count || (s->nesting && !p->depth)) /* the latter is the shell of check_line */
         return;
+    s->is_traced |= p->depth > 0;
     program = basename(p->words[find_program(p)]);
     is_quoted = !p->is_stdin && needs_quotes(p->words, p->count, *p->before ? p->before : " ", "\\");
-    if (check_runners(s, p, is_quoted))
+    if (check_runners(s, p, is_quoted) || check_wrapped_ssh(s, p))
         return;
     if (!strcmp(program, "eval")) {
         if (s->is_expanded)
-            check_joined(s, p, find_program(p));
+            check_joined(s, p, find_program(p), program);
     } else if (is_quoted) {
         if (!p->depth && is_whole_word(s, p))
             check_command(s, program);
         else if (p->depth && s->is_expanded && names_match(READ_SCRIPTS, program))
             check_line(s, program, p->before);
     } else if (p->depth && names_match(PRINTERS, program) && is_piped_to_shell(s->rest)) {
-        check_joined(s, p, find_program(p));
+        check_joined(s, p, find_program(p), "sh");
     } else if (!strcmp(program, "make") && strchr(p->before, '=')) {
         check_line(s, program, "");
     } else {
@@ -295,6 +324,18 @@ static void trace_expansions(struct search *s, const struct template *t, char *c
         }
 }
 
+/* A string of Python or the like is quoted for a shell only directly in a known call. Others may reach one too. */
+static void check_code(struct search *s, char *const *words, size_t at, const char *before)
+{
+    static const char *const calls[] = {"shell=True", "system(", "system2(", "popen(", "getoutput(", "exec(", NULL};
+
+    if (s->is_traced || !has_operator(s->value) || !needs_quotes(words, at, before, "\\"))
+        return;
+    for (const char *const *call = calls; *call; call++)
+        if (strstr(before, *call) || strstr(s->rest, *call))
+            blame(s, "the shell that this code starts");
+}
+
 /* Returns the word's own text from piece `from` up to the placeholder of `last`, with an x for each other. Owned. */
 static char *own_text(const struct piece *from, const struct piece *last)
 {
@@ -314,6 +355,7 @@ static char *find_runner(const struct template *t, char *const *words, size_t at
     struct search      s = {.value = value, .rest = rest};
 
     quote_trace(words, at, before, inspect, &s);
+    check_code(&s, words, at, before);
     trace_expansions(&s, t, words, at, before);
     free(before);
     free(rest);

@@ -21,6 +21,7 @@ def client(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     for name in ODD_NAMES:
         (tmp_path / name).touch()
+    (tmp_path / "my data").mkdir()
     (tmp_path / "wrap").write_text('eval "$1"\n')
     yield from offline_client()
 
@@ -43,6 +44,9 @@ def runs_code(commands, folder):
     "flock lock -c \"sh -c 'cat {}'\"", "flock lock -c \"flock other -c 'cat {}'\"",
     "sh -c 'flock lock -c \"cat {}\"'", "sh -c 'echo cat {} | sh'", "sh -c 'eval \"cat $1\"' sh {}",
     "sh -c 'f={}; eval cat $f'", "env F={} sh -c 'flock lock -c \"cat ${F}\"'",
+    "python3 -c 'from subprocess import run; run(\"cat {}\", shell=True)'",
+    "sh -c 'echo {} | xargs -d , -I@ sh -c \"cat @\"'",
+    "python3 -c 'import os; c = \"cat {}\"; os.system(c)'", "python3 -c 'import os; os.system(\"cat \" + \"{}\")'",
     "sh -c 'sh -c \"cat $*\"' sh {}", "python3 -c 'import os; os.system(\"flock lock -c \\\"cat {}\\\"\")'"])
 def test_a_line_that_runs_a_name_gets_one_warning_and_stays_as_it_is(client, tmp_path, line):
     commands, warnings = plan(client, line, "plain", CODE, CODE)
@@ -58,7 +62,8 @@ def test_a_line_that_runs_a_name_gets_one_warning_and_stays_as_it_is(client, tmp
     "sh -c 'eval \"$(echo true)\"; echo \"file {}\" | wc'", "true --title 'Plot of {}'", "true {} 'a b'",
     "sh -c 'awk \"{print \\$1}\" \"$1\"' sh {}", "python3 -c 'print(\"file {}\")'", "make -n -f {}",
     "env F={} sh -c \"flock lock -c 'cat \\\"$F\\\"'\"", "sh -c 'f={}; cat \"$f\"; eval \"echo $g\"'",
-    "bash -c 'flock lock -c \"cat ${1@Q}\"' bash {}"])
+    "bash -c 'flock lock -c \"cat ${1@Q}\"' bash {}", "true 'my data/{}'", "true --via ssh {}",
+    "python3 -c 'import os; os.system(\"cat {}\")'", "sh -c 'echo {} | xargs -d , -I@ echo @'"])
 def test_a_safe_line_gets_none(client, tmp_path, line):
     commands, warnings = plan(client, line, *ODD_NAMES)
     assert warnings == 0
@@ -69,6 +74,7 @@ def test_a_safe_line_gets_none(client, tmp_path, line):
     *[(line, "x;y", 1) for line in (
         "ssh host 'cat {}'", "ssh -p 22 host cat {}", "env A=1 ssh host cat d/{}", "sh -c 'A=1 ssh host cat {}'",
         "sh -c 'ssh host cat \"$1\"' sh {}", "sh -c 'ssh host <<E\ncat {}\nE'", "tcsh -fc 'cat {}'", "watch cat {}",
+        "./wrap ssh host cat {}", "find . -exec ssh host cat {} ';'",
         "su ann -c 'cat {}'", "sbatch -p big --wrap 'cat {}'", "sbatch --wrap=./{}", "sh -c 'sbatch <<E\ncat {}\nE'")],
     ("julia -e 'f(\"{}\")'", 'x");run("', 1), ("ssh host \"cat '{}'\"", "it's", 1), ("ssh host cat {}", "c d.txt", 1),
     ("ssh host \"cat '{}'\"", CODE, 0), ("ssh host 'fit {}'", "-a 1", 0), ("ssh host {}", "ls | wc", 0),
