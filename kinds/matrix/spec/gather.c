@@ -284,8 +284,10 @@ static enum err set_sides(const struct gather *g, struct args *args, struct faul
     enum err              e = ERR_OK;
 
     if (has_a && has_b && a->cols != b->rows)
-        return fault_set(why, ERR_SHAPE, "A is %llu x %llu and B is %llu x %llu: A must have as many columns as B rows",
-                         (ull)a->rows, (ull)a->cols, (ull)b->rows, (ull)b->cols);
+        return fault_set(why, ERR_SHAPE,
+                         "A is %llu x %llu and B is %llu x %llu: A must have as many columns as B rows%s%.*s",
+                         (ull)a->rows, (ull)a->cols, (ull)b->rows, (ull)b->cols, g->warning.len ? "; " : "",
+                         g->warning.len ? (int)g->warning.len - 1 : 0, g->warning.len ? g->warning.data : "");
     if (has_a)
         e = set_side(args, MATRIX_M, a->rows, why);
     if (!e && (has_a || has_b))

@@ -176,6 +176,8 @@ static bool has_other_places(const struct split *s)
         is_rest_whole &= !series_places(&s->rest[i]);
     if (s->rest_count == 1)
         return is_ordered(first) && finer_share(s) == 1 && (first->count > 3 || is_far_above(s) || is_round(first, 5));
+    if (series_counts_from(first, 0) && s->rest_count > 2 && finer_share(s) >= 0.3) /* some columns may be integers */
+        return true;
     if (is_ordered(first))
         return finer_share(s) >= 0.75 || (is_rest_whole && series_places(first));
     return series_is_distinct(first) && !series_places(first) && finer_share(s) == 1;

@@ -170,8 +170,8 @@ bool lookalike_is_missing(const char *p, const char *end)
 
 bool lookalike_is_index_name(const char *p, const char *end)
 {
-    static const char *const words[] = {"unnamed: 0", "index",   "level_0", "...1",
-                                        "row.names",  "rowname", "rowid",   "id"};
+    static const char *const words[] = {"unnamed: 0", "index", "level_0", "...1", "row.names",
+                                        "rowname",    "rowid", "id",      "idx"};
 
     return is_one_of(p, end, words, COUNT(words));
 }

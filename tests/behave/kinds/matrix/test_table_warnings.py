@@ -58,6 +58,11 @@ def test_row_of_missing_values(probe, text, row, operand):
     assert read(probe, text, operand).warning.startswith(f"part {operand}: row {row} has no numbers")
 
 
+def test_a_wrong_shape_is_explained_by_the_warning(probe):
+    _, detail = probe.ask(FORM, [("A", b'"x"\n"7" 0.5\n"4" 1.5\n'), ("B", b"2.5")])
+    assert detail.startswith("A is 2 x 2 and B is 1 x 1") and "; part A: column 1 (7, 4)" in detail
+
+
 def numbered(index, row="{},0.5,1.5\n"):
     return "".join(row.format(i) for i in index)
 
@@ -83,6 +88,7 @@ def test_row_names(probe, text, operand):
         "202411,202412,202501", "400,450,500", "400.5,401.0,401.5", "0,10,50", "1,2,3", '"7","3","5"')),
     "7,3,5\n" + DECIMALS, "1,2,5\n0.5,2,2.5\n3.25,0.75,1.5\n", "0.1,0.3,1\n0.52,1.57,2.51\n3.25,0.75,1.53\n",
     "0,1,2,3\n5,2,8,1\n3,9,0,4\n", "2021;2022\r\n1,5;2\r\n", "a,a,b\n2021,2022,2021\n" + DECIMALS,
+    "0,1,2\n3,0.5,1.25\n7,2.5,0.75\n2,1.5,3.5\n",
     "Sales\n\n2021,2022,2023\n" + DECIMALS,
 ])
 def test_column_names(probe, text, operand):
