@@ -60,6 +60,10 @@ def mend(data: str) -> list[str]:
         else:
             unwanted[blobs] = OTHERS
     found = {path: bits for path, bits in unwanted.items() if _has_any(path, bits) and not _is_operators(path, data)}
+    for path in [path for path in found if not Path(path).resolve().is_relative_to(Path(data).resolve())]:
+        del found[path]  # a link to a folder that others may need, such as /tmp
+        warnings.append(f"{path} leads to {Path(path).resolve()}, to which other users have access. Take that away "
+                        "with chmod go-rwx, or link to a private folder")
     for path, bits in found.items():
         with contextlib.suppress(OSError):  # it is another user's, or its file system has no modes
             os.chmod(path, stat.S_IMODE(os.stat(path).st_mode) & ~bits)

@@ -55,6 +55,14 @@ def test_an_existing_folder_is_mended_once_and_other_files_stay(data):
     assert start(data) == ""
 
 
+@pytest.mark.parametrize("name", ["log", "blobs"])
+def test_a_linked_folder_outside_keeps_its_mode_and_is_named(data, name):
+    (data / "scratch").mkdir(0o777)
+    (data / "fleet").mkdir(0o755)
+    (data / "fleet" / name).symlink_to("../scratch")
+    assert f"leads to {data}/scratch" in start(data / "fleet") and mode(data / "scratch") == 0o777
+
+
 @pytest.mark.parametrize(("top", "before", "after"), [(0o755, 0o750, 0o700), (0o755, 0o770, 0o700),
                                                       (0o2755, 0o2750, 0o2700), (0o755, 0o2750, 0o2750),
                                                       (0o2755, 0o2770, 0o2770)], ids=oct)
