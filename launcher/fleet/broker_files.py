@@ -20,6 +20,8 @@ from fleet.servers import RabbitMQ
 # RabbitMQ makes these again if they are missing.
 REMADE = ("data/*/msg_stores/vhosts/*/.config", "data/*/msg_stores/vhosts/*/.vhost",
           "data/*/msg_stores/vhosts/*/recovery.dets", "data/*/*/*/*.dets", "data/*/*/*/*.wal")
+# A queue that restarts on a full disk empties this file, and cannot start without it. So each has a copy.
+QUEUE_CONFIGS, SAVED = "data/*/quorum/*/*/config", ".saved"
 # Adds to names.dets the quorum queues that it lacks (RabbitMQ.unsaved_queues). A queue's file `config` has its name.
 REGISTER = ('{ok, Names} = dets:open_file(names, [{file, os:getenv("QUEUES") ++ "/names.dets"}]), '
             '[dets:insert_new(Names, {Name, Id}) || Config <- filelib:wildcard("*/config", os:getenv("QUEUES")), '
@@ -42,6 +44,8 @@ def begin_start(folder: Folder, say: Callable[[str], None]) -> None:
 
 def complete_start(folder: Folder) -> None:
     """Call when RabbitMQ has saved its queues."""
+    for config in Path(folder.file("rabbitmq")).glob(QUEUE_CONFIGS):
+        _copy_if_blank(config, config.with_suffix(SAVED))
     disk.sync_tree(folder.file("rabbitmq"))
     folder.state.pop(FIRST_START, None)
     folder.write()
@@ -54,11 +58,19 @@ def repair(folder: Folder, broker: RabbitMQ) -> None:
     for pattern in REMADE:
         for path in filter(disk.is_blank, Path(folder.file("rabbitmq")).glob(pattern)):
             path.unlink()
+    for saved in Path(folder.file("rabbitmq")).glob(QUEUE_CONFIGS + SAVED):
+        _copy_if_blank(saved, saved.with_suffix(""))
     if broker.unsaved_queues():
         # If this fails, the other queues still work.
         with contextlib.suppress(OSError, subprocess.TimeoutExpired), open(broker.node.log, "ab") as log:
             subprocess.run(["erl", "-noinput", "-eval", REGISTER], cwd="/", stdout=log, stderr=log, check=False,
                            env={**broker.node.env, "QUEUES": broker.quorum_data()}, timeout=REGISTER_SECONDS)
+
+
+def _copy_if_blank(source: Path, target: Path) -> None:
+    with contextlib.suppress(OSError):  # the disk may be full, or the queue deleted
+        if disk.is_blank(target) and (text := source.read_bytes()).rstrip().endswith(b"}."):
+            disk.replace(str(target), text, is_private=True)
 
 
 def _make_cookie(path: str) -> None:

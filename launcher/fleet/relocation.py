@@ -36,7 +36,7 @@ def adopt(env: Mapping[str, str]) -> None:
     node = env["RABBITMQ_NODENAME"]
     for queues in Path(env["RABBITMQ_MNESIA_BASE"], node).glob(f"*/{node}"):
         term = erlang_term(str(queues), env)
-        for config in queues.glob("*/config"):
+        for config in queues.glob("*/config*"):  # with the copies of broker_files.py
             _store_path(config, term)
 
 

@@ -77,6 +77,8 @@ def test_empty_files_and_a_queue_that_was_just_declared(local):
     index.write_bytes(earlier)
     for name in "password", "state.json", "host", ".erlang.cookie", ".config", ".vhost", "recovery.dets":
         next(data.rglob(name)).write_bytes(b"")
+    spin, = (path for path in data.glob("rabbitmq/data/*/quorum/*/*/config") if '"millrace.spin"' in path.read_text())
+    spin.write_bytes(b"")  # as a full disk can leave it
     local.up()
     local.completes(local.submit(0))
     assert channel_of(local).basic_get("new")[2] == b"confirmed"
