@@ -55,7 +55,7 @@
 /* An upgrade replaces the programs of a host while a worker runs, so an executor may be of another version than its
  * worker. Give FRAME_HELLO a new number when a frame changes, or a number in it (the rows of kinds.def and err.def):
  * the executor then ends before the worker claims a job for it. tests/compat/test_upgrade.py checks this. */
-enum frame_type { FRAME_HELLO = 18, FRAME_READY = 2, FRAME_JOB, FRAME_DONE, FRAME_ROOM, FRAME_KEPT, FRAME_RELEASE };
+enum frame_type { FRAME_HELLO = 19, FRAME_READY = 2, FRAME_JOB, FRAME_DONE, FRAME_ROOM, FRAME_KEPT, FRAME_RELEASE };
 
 #define HELLO_FDS_MAX (1 + LISTS)
 

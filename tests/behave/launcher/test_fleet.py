@@ -267,21 +267,22 @@ def test_supervision__a_queued_job_survives_the_death_of_both_servers(make_local
 
 def test_supervision__what_cannot_be_written_ends_nothing(steady):
     """A disk that is full: neither who runs can be noted, nor a log be opened, for a while."""
-    log, note = (os.path.join(steady.data, *names) for names in (("log", "worker-1.log"), ("state.json.new",)))
+    log, note = (os.path.join(steady.data, *names) for names in (("log", "worker-1.log"), ("state.json",)))
     old = steady.pid_of("worker-1")
-    os.unlink(log)
     for path in (log, note):
+        os.unlink(path)
         os.mkdir(path)
     try:
         os.kill(old, signal.SIGKILL)
         eventually(lambda: "worker-1 cannot be started" in steady.output())
         os.rmdir(log)
         steady.completes(steady.submit(0.01))
-        assert "who runs cannot be noted" in steady.output() and steady.pid_of("worker-1") == old
+        assert "who runs cannot be noted" in steady.output()
     finally:
         for path in (log, note):
             if os.path.isdir(path):
                 os.rmdir(path)
+    eventually(lambda: os.path.exists(note), what="the state")
     eventually(lambda: steady.state()["processes"].get("worker-1", [old])[0] != old, what="worker-1 is noted")
     assert steady.process.poll() is None
 

@@ -21,7 +21,7 @@ EXECUTOR = os.path.join(BUILD, "millrace-exec")
 PAGE = 4096
 INLINE_MAX = 262144
 MEMORY_MAX = 1 << 30
-HELLO, READY, JOB, DONE = 18, 2, 3, 4
+HELLO, READY, JOB, DONE = 19, 2, 3, 4
 HASH, MATRIX, SPIN = 0, 1, 2
 PARAMS_MAX = 16
 BLOBS_MAX = 16
@@ -48,7 +48,7 @@ class Job(ctypes.Structure):
                 ("memory", ctypes.c_uint64), ("state_bytes", ctypes.c_uint64), ("state_sum", ctypes.c_char * 33),
                 ("real", ctypes.c_double * PARAMS_MAX), ("integer", ctypes.c_int64 * PARAMS_MAX),
                 ("text_len", ctypes.c_uint32), ("rest_len", ctypes.c_uint32),
-                ("text", ctypes.c_char * 1024), ("rest", ctypes.c_char * 4096),
+                ("text", ctypes.c_char * 1024), ("rest", ctypes.c_char * (4096 + 192)),
                 ("refs", ctypes.c_char * 2048), ("attempt", ctypes.c_int64), ("process", ctypes.c_char * 231),
                 ("memory_ceiling", ctypes.c_uint64)]
 

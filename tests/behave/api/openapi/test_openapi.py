@@ -142,6 +142,7 @@ def submit_calls(client):
         submit(415, data=body or b"x", Content_Encoding="br")
     form = {"A": ("A.csv", "1,2\n"), "B": ("B.csv", "3\n4\n")}
     client("POST", "/jobs/matrix", 202, files=form)
+    client("POST", "/jobs/matrix", 202, files={**form, "A": ("A.csv", "x,y\n,\n1,2\n")})  # with a warning
     client.contract.check_body("POST", "/jobs/matrix", "multipart/form-data", {name: form[name][1] for name in form})
 
 
