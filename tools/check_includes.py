@@ -72,7 +72,7 @@ LAYERS = {
         "_pickles/",
         "client job group many matmul parameters",
         "_http/",
-        "errors durations futures progress rebuild _memory _durable",
+        "errors durations futures progress rebuild _memory _durable _warn",
         "packer/",
     ],
     LAUNCHER: [

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* environment.c - a single variable is put by a linear search, and many at once with a hash table. */
+/* environment.c - a single variable is put by a linear search, and many at once with a tree. */
 #include "common/sys/environment.h"
 
-#include <jansson.h>
+#include <search.h>
 #include <stdlib.h>
 
 #include "common/str.h"
@@ -22,26 +22,36 @@ void environment_put(char ***list, char *pair)
     (*list)[at + 1] = NULL;
 }
 
+/* a, b: places in a list. */
+static int compare_names(const void *a, const void *b)
+{
+    const char *one = *(char *const *)a, *other = *(char *const *)b;
+
+    return strncmp(one, other, strcspn(one, "=") + 1);
+}
+
+static void keep_place(void *place) { (void)place; }
+
 void environment_merge(char **list)
 {
-    json_t *places = json_object();
-    size_t  count = 0;
+    void  *places = NULL;
+    size_t count = 0;
 
     for (char **pair = list; *pair; pair++) {
-        char   *name = xmemdup(*pair, strcspn(*pair, "=") + (strchr(*pair, '=') != NULL));
-        json_t *place = json_object_get(places, name);
+        char ***first;
 
-        if (place) {
-            free(list[json_integer_value(place)]);
-            list[json_integer_value(place)] = *pair;
+        list[count] = *pair;
+        if (!(first = (char ***)tsearch((void *)&list[count], &places, compare_names)))
+            abort();
+        if (*first == &list[count]) {
+            count++;
         } else {
-            json_object_set_new_nocheck(places, name, json_integer((json_int_t)count));
-            list[count++] = *pair;
+            free(**first);
+            **first = *pair;
         }
-        free(name);
     }
     list[count] = NULL;
-    json_decref(places);
+    tdestroy(places, keep_place);
 }
 
 bool environment_is_allocation(const char *pair)

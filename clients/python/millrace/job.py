@@ -7,6 +7,7 @@ import os
 from typing import TYPE_CHECKING, Any
 
 from ._http.patience import Wait
+from ._warn import warn
 from .durations import Duration
 from .errors import JobCancelled, JobFailed, Refused, ResultInBucket
 
@@ -80,7 +81,6 @@ class Job:
     def _warn_of_table(self) -> None:
         """Gives the fleet's warning about an operand, once for this object."""
         if self.record.get("kind") == "matrix" and "warning" in self.record and not self._has_warned:
-            from ._pickles.hazards import warn  # slow to import, and rarely needed
             self._has_warned = True
             warn(f"job {self.id}: {self.record['warning']}")
 

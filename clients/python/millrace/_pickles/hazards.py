@@ -4,38 +4,21 @@ from __future__ import annotations
 
 import io
 import mmap
-import os
 import random
-import sys
 import types
-import warnings
 from collections.abc import Collection, Sequence
 from typing import Any
 
 from .._memory import PrivatePages
+from .._warn import warn
 from . import versions
 from .records import Pinned, Report, State
 from .state import Place, fingerprint, hidden_generator, variables_of
 
-PACKAGE = os.path.dirname(os.path.dirname(__file__)) + os.sep
 SHARED = ("multiprocessing.shared_memory", "multiprocessing.managers")  # modules whose objects are handles
 OWN_GENERATOR = ("Make the generator inside the function, from a seed that is an argument, or call random.random() or "
                  "numpy.random.random() there.")
 RETURN_INSTEAD = "Return the values instead."
-
-_shown: dict[Any, Any] = {}  # the registry of the warnings that have no line
-
-
-def warn(text: str) -> None:
-    """Attributes the warning to the user's code, so that Python shows it once per calling line."""
-    level, frame = 1, sys._getframe()
-    while frame.f_back and (frame.f_code.co_filename.startswith(PACKAGE)
-                            or frame.f_globals.get("__name__", "").startswith(("cloudpickle", "joblib"))):
-        level, frame = level + 1, frame.f_back
-    if frame.f_globals.get("__name__") in ("threading", "concurrent.futures._base"):  # no line of the user's is running
-        warnings.warn_explicit(text, RuntimeWarning, "<millrace>", 0, "millrace", _shown)
-    else:
-        warnings.warn(text, RuntimeWarning, stacklevel=level)
 
 
 def check_argument(thing: Any) -> None:
