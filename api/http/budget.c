@@ -48,15 +48,12 @@ static struct request *find_stalled(const struct http *h)
 
 static void refuse(struct request *r)
 {
-    if (r->duplex) {
-        r->is_held = false; /* the handler that would release it is about to end */
-        incoming_set_backlog(r, false);
+    if (r->duplex)
         duplex_abort(r);
-    } else {
+    else
         request_fail(r, r->memory_refusal,
                      "the bodies that this gateway is receiving have filled its memory for them; try again, with "
                      "fewer uploads at a time");
-    }
     request_end_handler(r);
 }
 

@@ -10,6 +10,7 @@ import select
 import socket
 import tarfile
 
+import psutil
 import pytest
 
 from harness import IS_SANITIZED, eventually
@@ -68,6 +69,16 @@ def has_read_all(gateway):
     port = f":{port_of(gateway):04X}"
     return all(row[4] == "00000000:00000000" for row in sockets
                if row[3] == "01" and (row[1].endswith(port) or row[2].endswith(port)))
+
+
+def has_client_sockets(gateway):
+    """The kernel does not list a connection that both sides have shut down, but its descriptor stays."""
+    listed = {one.fd for one in psutil.Process(gateway.pid).connections("all")
+              if one.status == "LISTEN" or one.laddr[1:] != (port_of(gateway),)}
+    with contextlib.suppress(FileNotFoundError):  # one was closed meanwhile
+        return any(link.readlink().name.startswith("socket:") and int(link.name) not in listed
+                   for link in pathlib.Path(f"/proc/{gateway.pid}/fd").iterdir())
+    return True
 
 
 def send_half(stack, gateway, start, headers, body, missing=10):
@@ -144,7 +155,7 @@ def test_small_forms_count_for_what_they_hold(fleet, start_gateway):
 
 
 @pytest.mark.not_core
-def test_a_batch_that_is_refused_while_it_waits_for_its_jobs_leaves_no_stream(fleet, start_gateway):
+def test_a_batch_that_is_refused_while_it_waits_for_its_jobs_leaves_no_connection(fleet, start_gateway):
     gateway = start_gateway(MILLRACE_INLINE_MAX=4 << 20)
     first, rest = line(kind="x", array="1-900"), line(params={"seconds": 0, "label": "x" * 100}) * 450
 
@@ -160,8 +171,7 @@ def test_a_batch_that_is_refused_while_it_waits_for_its_jobs_leaves_no_stream(fl
             assert fleet.call("GET", "/healthz").ok
             return is_closed(batch)
     any(is_refused() for _ in range(4))  # on a slow machine the uploads stall, and are refused instead
-    gateway.stop()
-    assert gateway.events("gateway-stops")[0]["streams"] == 0
+    eventually(lambda: not has_client_sockets(gateway), 20)
 
 
 @pytest.mark.not_core
