@@ -15,6 +15,7 @@
     start_fleet      makes one more beside it, with a gateway: for other settings,
                      and for programs that a test stops
     small_disk       a folder that is full soon
+    slow_folder      a folder whose calls can be delayed or hung, and are recorded (slow_folder.py)
     s3               an S3 server (s3.py): the test runs once on Garage and once on SeaweedFS
     garage           Garage alone
 """
@@ -30,6 +31,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "sup
 
 from harness import Fleet, Gateway, Servers, Worker  # noqa: E402 - first: it puts the other modules on the path
 from cluster import start_cluster, stop_cluster  # noqa: E402
+from slow_folder import CAN_MOUNT, SlowFolder  # noqa: E402
 import cpu_times  # noqa: E402
 import selection  # noqa: E402
 import watchdog  # noqa: E402
@@ -187,6 +189,14 @@ def small_disk(tmp_path):
         pytest.skip(f"no tmpfs can be mounted here: {mounted.stderr.strip()}")
     yield str(folder)
     subprocess.run(["umount", "--lazy", folder], check=True)
+
+
+@pytest.fixture
+def slow_folder(tmp_path):
+    if not CAN_MOUNT:
+        pytest.skip("needs root and FUSE")
+    with SlowFolder(tmp_path / "backing", tmp_path / "slow") as folder:
+        yield folder
 
 
 def _s3_server(name):
