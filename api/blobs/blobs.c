@@ -335,7 +335,7 @@ static void get_from_bucket(struct request *r, struct blob_store *blobs)
     *d = (struct download){.request = r, .blobs = blobs, .is_whole = !request_is_head(r)};
     snprintf(d->name, sizeof d->name, "%s", request_segment(r));
     request_gateway(r)->submits++;
-    blob_run(blobs, open_download, on_download, d);
+    blob_try(blobs, open_download, on_download, d);
 }
 
 static void get_end(struct request *r)

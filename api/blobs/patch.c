@@ -148,7 +148,7 @@ static void on_idle(uv_idle_t *idle)
     if (p->gw->is_stopping || request_has_left(p->request))
         finish(p, ERR_BUSY, &(struct fault){ERR_BUSY, "this gateway is stopping, or the client has left; try again"});
     else
-        blob_run(p->gw->blobs, read_slice, on_slice, p);
+        blob_try(p->gw->blobs, read_slice, on_slice, p);
 }
 
 static void on_base(void *ctx, enum err e, const struct fault *why, const struct blob_info *info)

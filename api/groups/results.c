@@ -265,7 +265,7 @@ static void put_ended(struct page_entry *e, const struct store_reply *reply)
     snprintf(e->type, sizeof e->type, "%s", *e->form->content_type ? e->form->content_type : record->content_type);
     if (e->pieces && pieces_may_block(e->pieces)) { /* the requests of a whole page run at the same time */
         wait_begin(e->results);
-        blob_run(e->results->gw->blobs, open_ahead, on_opened_ahead, e);
+        blob_try(e->results->gw->blobs, open_ahead, on_opened_ahead, e);
     }
 }
 

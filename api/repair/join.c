@@ -157,7 +157,7 @@ static void on_step(void *ctx, enum err e, const struct fault *why)
         store_join(j->gw->store, (const char *const[]){"read", j->id, j->cursor, NULL}, on_read, j);
 }
 
-static void copy_batch(struct joiner *j) { blob_run(j->gw->blobs, read_step, on_step, j); }
+static void copy_batch(struct joiner *j) { blob_try(j->gw->blobs, read_step, on_step, j); }
 
 static void on_reclaimed(void *ctx, bool has_dropped)
 {

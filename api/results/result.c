@@ -316,7 +316,7 @@ static void answer_pieces(struct request *r, const struct wanted *w, struct piec
     }
     pieces_set_wanted(pieces, s->verified, (uint64_t)w->side);
     gw->submits++;
-    blob_run(gw->blobs, open_sending, on_opened, s);
+    blob_try(gw->blobs, open_sending, on_opened, s);
 }
 
 /* ---- the call ------------------------------------------------------------------------ */

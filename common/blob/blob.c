@@ -145,8 +145,7 @@ enum err blob_store_open(uv_loop_t *loop, const struct blob_config *config, stru
         e = bucket_open(&config->bucket, &b->is_closing, &b->bucket, why);
     if (e)
         goto out;
-    if (b->bucket)
-        b->calls = s3_threads_new(loop, CALLS_MAX);
+    b->calls = s3_threads_new(loop, CALLS_MAX);
     if (b->bucket || b->remote)
         b->transfers = pool_threads_new(loop);
     if (b->remote && config->cache_bytes)

@@ -358,7 +358,7 @@ struct blob_store {
     char               *cache_path; /* owned, never changes: of dir, if there is a remote */
     struct remote      *remote;     /* never changes; NULL: the directory is shared */
     struct bucket      *bucket;     /* never changes; NULL: none, or this is a worker */
-    struct s3_threads  *calls;      /* for blob_run; NULL without a bucket */
+    struct s3_threads  *calls;      /* for blob_run */
     struct s3_threads  *transfers;  /* for long jobs; NULL without a remote or a bucket */
     struct lookup      *lookups;
     struct renewal      renewals[RENEWALS];

@@ -102,7 +102,7 @@ void blob_list_sizes(struct blob_store *b, const char *prefix, blob_rows_fn *don
     s->done = done;
     s->ctx = ctx;
     if (b->bucket)
-        blob_run(b, list, on_listed, s);
+        blob_try(b, list, on_listed, s);
     else
         pool_start(b, &s->job, list_run, list_end);
 }

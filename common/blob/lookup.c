@@ -164,7 +164,7 @@ static void begin_round(struct lookup *l)
     l->is_renewed = !strcmp(last->name, l->name) && l->begun_ms - last->at_ms < RENEWED_MS;
     l->has_marked = false;
     l->bytes.len = 0;
-    blob_run(l->store, find, end_round, l);
+    blob_try(l->store, find, end_round, l);
 }
 
 static bool is_equal(const struct blob_query *a, const struct blob_query *b)

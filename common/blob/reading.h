@@ -45,9 +45,12 @@ void blob_look_up(struct blob_store *b, const struct blob_query *query, blob_fou
 typedef enum err blob_work_fn(void *ctx, struct fault *why);
 typedef void     blob_worked_fn(void *ctx, enum err e, const struct fault *why);
 
-/* Runs work, which may use readers, and passes its result to done. If the bucket is down or the store is closing, work
- * may be skipped, and done gets an error. */
+/* Runs work on a thread of the store, where it may block, and passes its result to done. If the bucket is down or the
+ * store is closing, work may be skipped, and done gets an error. */
 void blob_run(struct blob_store *b, blob_work_fn *work, blob_worked_fn *done, void *ctx);
+
+/* The same for a gateway's reads. Without a bucket, work and done run inside the call. */
+void blob_try(struct blob_store *b, blob_work_fn *work, blob_worked_fn *done, void *ctx);
 
 /* Reads one blob through a buffer that grows while the reads follow each other. It holds no descriptor. Open and read
  * block, so they belong in the work of blob_run or of a stream. */

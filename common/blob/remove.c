@@ -84,5 +84,5 @@ void blob_remove(struct blob_store *b, const char *name, int64_t min_age_ms, blo
 
     *r = (struct removal){.store = b, .min_age_ms = min_age_ms, .file = {.fd = -1}, .done = done, .ctx = ctx};
     snprintf(r->name, sizeof r->name, "%s", name); /* an overlong name stays invalid */
-    blob_run(b, remove_both, on_removed, r);
+    blob_try(b, remove_both, on_removed, r);
 }

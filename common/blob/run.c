@@ -25,7 +25,8 @@ static void run_task(struct s3_task *task)
 
     if (atomic_load(&r->store->is_closing))
         return;
-    r->e = bucket_check_wait(r->store->bucket, r->queued_ms, &r->why);
+    if (r->store->bucket)
+        r->e = bucket_check_wait(r->store->bucket, r->queued_ms, &r->why);
     if (!r->e)
         r->e = r->work(r->ctx, &r->why);
 }
@@ -42,16 +43,8 @@ static void end_task(struct s3_task *task)
 
 void blob_run(struct blob_store *b, blob_work_fn *work, blob_worked_fn *done, void *ctx)
 {
-    struct running *r;
-    struct fault    why;
+    struct running *r = xcalloc(1, sizeof *r);
 
-    if (!b->bucket) {
-        enum err e = work(ctx, &why);
-
-        done(ctx, e, e ? &why : NULL);
-        return;
-    }
-    r = xcalloc(1, sizeof *r);
     r->task.run = run_task;
     r->task.end = end_task;
     r->store = b;
@@ -60,4 +53,17 @@ void blob_run(struct blob_store *b, blob_work_fn *work, blob_worked_fn *done, vo
     r->ctx = ctx;
     r->queued_ms = mono_ms();
     s3_threads_start(b->calls, &r->task);
+}
+
+void blob_try(struct blob_store *b, blob_work_fn *work, blob_worked_fn *done, void *ctx)
+{
+    struct fault why;
+    enum err     e;
+
+    if (b->bucket) {
+        blob_run(b, work, done, ctx);
+        return;
+    }
+    e = work(ctx, &why);
+    done(ctx, e, e ? &why : NULL);
 }

@@ -106,5 +106,5 @@ void blob_add_sender(struct blob_store *b, const char *name, const char *sender,
 
     *n = (struct noting){.store = b, .sender = xstrdup(sender), .done = done, .ctx = ctx};
     snprintf(n->name, sizeof n->name, "%s", name);
-    blob_run(b, note, on_noted, n);
+    blob_try(b, note, on_noted, n);
 }

@@ -65,7 +65,7 @@ static void read_ahead(struct blob_stream *s)
     if (s->is_filling || s->has_ended || s->filled.len)
         return;
     s->is_filling = true;
-    blob_run(s->store, fill, on_filled, s);
+    blob_try(s->store, fill, on_filled, s);
 }
 
 struct blob_stream *blob_stream_new(struct blob_store *b, const struct blob_source *source, int64_t size,

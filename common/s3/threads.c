@@ -24,6 +24,7 @@ struct thread {
 struct s3_threads {
     uv_async_t     has_ended;
     int            limit;
+    int            unended; /* tasks; they keep the loop alive */
     struct thread *threads;
     uv_mutex_t     lock; /* guards the fields below, and each thread's state and task */
     uv_cond_t      has_work, is_empty;
@@ -102,6 +103,8 @@ static void end_tasks(uv_async_t *handle)
     while (ended.count) {
         struct s3_task *task = pop(&ended);
 
+        if (!--t->unended)
+            uv_unref((uv_handle_t *)handle);
         task->end(task);
     }
 }
@@ -144,6 +147,8 @@ void s3_threads_start(struct s3_threads *t, struct s3_task *task)
         task->end(task);
         return;
     }
+    t->unended++;
+    uv_ref((uv_handle_t *)&t->has_ended);
     uv_mutex_lock(&t->lock);
     push(&t->waiting, task);
     if (t->busy + t->waiting.count > t->serving && t->serving < t->limit)
