@@ -250,6 +250,7 @@ struct slot {
     struct bundle     *bundle;      /* BUNDLE: borrowed from the worker's list */
     struct slot       *reserved_by; /* RESERVED; NULL: released */
     int64_t            requeue_ms;  /* AWAIT, mono: when to give up reserving slots */
+    bool               is_alone;    /* the job takes all slots, because its next loss fails it */
     bool               is_detached; /* the delivery's channel or queue is gone; renewals report that */
     bool               is_dead;     /* the message must go to the dead queue before its ack */
     bool               is_completed; /* the store has accepted the result */

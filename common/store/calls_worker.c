@@ -117,6 +117,7 @@ void call_born(struct call *c, const struct msg *m, const struct lease *l)
         put_number(&b, ",\"retention\":", config->retention_ms);
         put_number(&b, ",\"kept_max\":", config->kept_max);
         put_guard(&b, c->lease);
+        buf_text(&b, c->lease->is_alone ? ",\"alone\":true" : ",\"alone\":false");
         if (m->options[JOB_OPTION_memory_max])
             buf_text(&b, ",\"grows\":1");
         if (c->lease->contact)

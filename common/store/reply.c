@@ -615,6 +615,7 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
         reply->is_limited = reply->answer == STORE_LATER && integer_at(r, 2) == 2;
         reply->was_passed_on = reply->answer == STORE_LATER && integer_at(r, 2) == 3;
         reply->may_move = reply->answer == STORE_LATER && integer_at(r, 2) == 4;
+        reply->must_run_alone = reply->answer == STORE_LATER && integer_at(r, 2) == 5;
         reply->awaited = reply->answer == STORE_HELD && r->elements > 3 ? text_at(r, 3) : NULL;
         return reply->wait_ms >= 0;
     case STORE_EXISTS:

@@ -117,6 +117,7 @@ struct store_reply {
     bool        is_paused;       /* LATER: only because the job's kind is paused */
     bool        is_drained;      /* store_beat: the worker must finish its jobs and exit */
     bool        is_limited;      /* LATER: the sender is at its slot limit */
+    bool        must_run_alone;  /* LATER: claim again with the lease's is_alone */
     bool        is_other_tiling; /* split: the job already has another tiling */
     bool        has_forgotten;   /* group_results: ends that followed the given position are no longer kept */
     bool        has_no_output;   /* output_read: the job's worker sends no output */

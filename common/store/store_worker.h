@@ -37,6 +37,7 @@ struct lease {
     const char       *report;             /* JSON of how the attempt ended (`ended` in lib.lua), borrowed, or NULL */
     bool              is_last;            /* set by the caller: store_fail treats the error as permanent */
     bool              is_loss;            /* likewise, as a loss */
+    bool              is_alone;           /* set by the caller for the claim: no other job runs on its worker */
     int64_t           guard_ms;           /* set by the caller for a job in place (in_place.lua); else 0 */
     const char       *killed;             /* likewise, borrowed: an attempt that is known to have ended, or "" */
 

@@ -8,6 +8,8 @@
  * them sooner than this one, so the message is requeued now and then. That interval grows with the job's age, because
  * the job must be able to outwait long jobs here.
  *
+ * A job whose next loss would fail it reserves all slots, so that no other job can cause that loss.
+ *
  * A worker that can never run the job claims with CLAIM_CANNOT_RUN. It then passes the message on, or acks it if the
  * job has ended.
  */
@@ -25,12 +27,16 @@
 #define REQUEUE_MS 5000 /* plus the job's age */
 #define POLL_MS 3000    /* for a free worker, and for a cancel, which nothing reports before the claim */
 
-static int slots_needed(const struct worker *w, const struct msg *m)
+static int slots_needed(const struct slot *s)
 {
-    const char *cores = m->options[JOB_OPTION_cores], *memory = m->options[JOB_OPTION_memory];
-    int64_t     count = cores || memory ? job_options_slots(cores, memory, w->slot_bytes) : 1;
+    const struct worker *w = s->worker;
+    const struct msg    *m = s->delivery->msg;
+    const char          *cores = m->options[JOB_OPTION_cores], *memory = m->options[JOB_OPTION_memory];
+    int64_t              count = cores || memory ? job_options_slots(cores, memory, w->slot_bytes) : 1;
 
-    return count > w->slot_count ? w->slot_count + 1 : (int)count;
+    if (count > w->slot_count)
+        return w->slot_count + 1;
+    return s->is_alone ? w->slot_count : (int)count;
 }
 
 static int count_reserved(const struct slot *s)
@@ -99,11 +105,11 @@ static void on_polled(void *ctx, const struct store_reply *reply)
 enum step multislot_reserve(struct slot *s)
 {
     struct worker *w = s->worker;
-    int            count = slots_needed(w, s->delivery->msg), missing;
+    int            count = slots_needed(s), missing;
     int64_t        now_ms, age_ms;
-    bool           has_begun = w->reserver == s;
+    bool           has_begun = w->reserver == s, runs_programs = attempt_kind(s)->runs_programs;
 
-    if (!attempt_kind(s)->runs_programs)
+    if (!runs_programs && !s->is_alone)
         return STEP_CLAIM;
     s->claim_mode = fits_here(s, count) ? CLAIM_UNLESS_PASSED : CLAIM_CANNOT_RUN;
     if (s->claim_mode == CLAIM_CANNOT_RUN || count == 1)
@@ -114,7 +120,7 @@ enum step multislot_reserve(struct slot *s)
     w->reserver = NULL; /* or reserve_free would re-enter this step */
     if (reserve_free(s, reserve_free(s, missing, false), true) <= 0)
         return STEP_CLAIM;
-    if (!s->fit.may_try) /* waiting is useless on a worker that will pass the job on */
+    if (runs_programs && !s->fit.may_try) /* waiting is useless on a worker that will pass the job on */
         return fit_before_claim(s, STEP_AWAIT);
     now_ms = mono_ms();
     if (has_begun && now_ms >= s->requeue_ms)
@@ -125,10 +131,18 @@ enum step multislot_reserve(struct slot *s)
     }
     w->reserver = s;
     s->again_ms = now_ms + POLL_MS < s->requeue_ms ? now_ms + POLL_MS : s->requeue_ms;
-    if (has_begun) {
+    if (has_begun)
         store_get(w->store, s->delivery->msg->id, false, on_polled, s);
+    if (has_begun && runs_programs)
         fit_poll(s);
-    }
+    return STEP_AWAIT;
+}
+
+enum step multislot_run_alone(struct slot *s)
+{
+    log_event(EVENT_JOB_RUNS_ALONE, LOG_JOB(s->delivery->msg->id, attempt_kind(s)->name, 0),
+              LOG_TEXT("worker", s->worker->id));
+    s->is_alone = true;
     return STEP_AWAIT;
 }
 
@@ -142,7 +156,7 @@ void multislot_on_reserved(struct worker *w)
 {
     struct slot *s = w->reserver;
 
-    if (s && count_reserved(s) >= slots_needed(w, s->delivery->msg))
+    if (s && count_reserved(s) >= slots_needed(s))
         slot_go(s, STEP_AWAIT);
 }
 

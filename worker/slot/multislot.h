@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* multislot.h - reserves further slots for a job whose options cores or memory need several. */
+/* multislot.h - reserves further slots for a job whose options cores or memory need several, or that must
+ * run alone. */
 #ifndef MILLRACE_MULTISLOT_H
 #define MILLRACE_MULTISLOT_H
 
@@ -7,6 +8,7 @@
 
 /* For a message whose executor is ready. Returns CLAIM once the job has all its slots, else AWAIT, RETURN or FIT. */
 enum step multislot_reserve(struct slot *s);
+enum step multislot_run_alone(struct slot *s);       /* after a claim's answer must_run_alone */
 bool      multislot_offer(struct slot *s);           /* s becomes free; true if a waiting job reserves it */
 void      multislot_on_reserved(struct worker *w);   /* that job continues if it has enough slots now */
 void      multislot_release(struct slot *s);         /* the job of s has ended */

@@ -115,7 +115,8 @@ static bool can_carry(struct slot *s, bool is_needed)
 {
     const struct child *c = executor_of(s);
 
-    if (!child_is_up(c) || s->simd->joined > s->worker->simd->capacity || get_channel(s)->state == CHANNEL_AWAY)
+    if (!child_is_up(c) || s->is_alone || s->simd->joined > s->worker->simd->capacity ||
+        get_channel(s)->state == CHANNEL_AWAY)
         return false;
     return has_long_job(s) ||
            (s->step == STEP_CARRY && !is_needed && s->channel->is_served && c->jobs < c->config->recycle_jobs);

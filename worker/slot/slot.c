@@ -178,6 +178,10 @@ static void on_answer(void *ctx, const struct store_reply *reply)
         slot_go(s, STEP_RETURN);
         return;
     }
+    if (reply->must_run_alone && !simd_is_virtual(s)) {
+        slot_go(s, multislot_run_alone(s));
+        return;
+    }
     if (reply->is_limited) {
         slot_go(s, after_limit(s, reply->epoch));
         return;
@@ -254,6 +258,7 @@ static enum step enter_free(struct slot *s)
     delivery_free(s->delivery);
     s->delivery = NULL;
     s->is_detached = s->is_dead = s->is_completed = s->may_move = s->fit.may_try = s->in_place.has_permit = false;
+    s->is_alone = false;
     s->claim_mode = CLAIM_FIRST;
     s->copy_reason = COPY_DELAY;
     s->claimed_ms = 0;
@@ -317,6 +322,7 @@ static enum step enter_claim(struct slot *s)
     if (s->claim_mode == CLAIM_UNLESS_PASSED && attempt_kind(s)->runs_programs && disks_have_fault(s->worker))
         return fit_before_claim(s, STEP_CLAIM);
     s->lease = (struct lease){.msg = s->delivery->msg, .owner = s->owner, .contact = &s->worker->contact};
+    s->lease.is_alone = s->is_alone;
     in_place_on_claim(s);
     s->is_asked = true;
     store_claim(s->worker->store, &s->lease, is_barred(s->delivery) ? CLAIM_CANNOT_RUN : s->claim_mode, on_answer, s);

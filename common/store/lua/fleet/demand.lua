@@ -77,10 +77,11 @@ end
 -- Returns what the sums need of a job. k: its queue. `seconds` is nil if its length is unknown or is not to be used.
 local function read_job(k, id)
     local r = call('HMGET', 'job:' .. id, 'estimate', 'history', 'cores', 'memory', 'sender', 'group', 'created',
-                   'owner', 'total', 'parent', 'params0', 'errors')
+                   'owner', 'total', 'parent', 'params0', 'errors', 'alone')
     local job = {seconds = lengths().expected(r[1], r[2]), class = r[2] or '', sender = r[5] or '', owner = r[8],
                  slots = supply().slots_on(k.worker, r[3], r[4]), created = tonumber(r[7]) or 0,
                  total = tonumber(r[9]), is_tile = r[10]}
+    job.slots = r[13] and math.max(job.slots, tonumber(k.worker.slots) or 1) or job.slots
     job.padding = padding_of(k, job.slots)
     if k.bundles and not (r[1] or r[2] or r[10] or r[11] or r[12]) then -- only bundled jobs have none of these
         job.seconds = k.small_seconds

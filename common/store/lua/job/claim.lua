@@ -4,7 +4,8 @@
 -- claim(epoch, id, copy, owner, msg_epoch, jitter, lease_ms, second, born[, packed]): decides whether the worker that
 -- holds this copy of the message may run the job. jitter: 0 to 15, the fence's low bits; Redis seeds math.random alike
 -- in each script. `born` also has losses_max, retention, kept_max, `slots` if the job needs several, and may have
--- `contact` (await_owner.lua), and `guard` and `killed` (in_place.lua).
+-- `contact` (await_owner.lua), `guard` and `killed` (in_place.lua), and `alone`: whether the worker has reserved all its
+-- slots for the job.
 -- second: 1 after the answer `ask`; 2 from a worker that cannot run the job, and only needs to know if it is still live;
 -- 3 from one that asks unfit.lua before it runs a job that has been passed on.
 -- docs/reference/protocol.md lists the answers and how to replay them. Details:
@@ -13,16 +14,17 @@
 --               split parent, which gets a new fence but spends no attempt. marked, mark: the checkpoint to resume from.
 --               If `born` has `grows`, they are 0 and '' without one. Then follow the lost owner's last peak or 0, and
 --               1 if the job's memory counts only for its slots
---   later       ms, then 1 if the kind is paused, 2 if the sender is at its slot limit, 3 for `second` 3, or
---               4 for `second` 2 if a gateway may find another pool for the job
+--   later       ms, then 1 if the kind is paused, 2 if the sender is at its slot limit, 3 for `second` 3,
+--               4 for `second` 2 if a gateway may find another pool for the job, or 5 if the job must run alone
 --   held        ms; for a job in place then 0, and the name of the attempt that may still run
 --   mismatch    placed, pool, memory, memory_max: the message is in another pool's queue, or has other options
 local PAUSED_MS = 8000 -- for a worker that ignores the reason and delays the message
-local LIMITED_MS, CANNOT_RUN_MS = 1000, 1000
+local LIMITED_MS, CANNOT_RUN_MS, ALONE_MS = 1000, 1000, 1000
+local ALONE_LOSSES_MIN = 2 -- a single loss is common, and no reason to leave a worker's other slots idle
 local id, copy, owner = ARGV[2], ARGV[3], ARGV[4]
 local key = 'job:' .. id
 local r = call('HMGET', key, 'state', 'kind', 'fence', 'attempt', 'errors', 'deadline', 'input', 'ties', 'sender',
-               'unfit', 'placed', 'memory_max')
+               'unfit', 'placed', 'memory_max', 'alone')
 local state, kind, old, attempt, errors, deadline = r[1], r[2], tonumber(r[3]) or 0, r[4], r[5], r[6]
 local ties, sender, placed, may_grow = r[8], r[9], r[11], r[12]
 if is_end(state) then
@@ -126,19 +128,26 @@ if held and held[2] then -- a parent has no owner between two visits
     if left > 0 and (not is_same or copy == '' or held[4] == '1') then
         return {'held', left}
     end
-    local contact = cjson.decode(ARGV[9]).contact
-    local wait = contact and await_owner(key, now, owner, tonumber(ARGV[7]), contact)
+    local b = cjson.decode(ARGV[9])
+    local wait = b.contact and await_owner(key, now, owner, tonumber(ARGV[7]), b.contact)
     if wait then
         return {'held', wait}
     elseif left > 0 and ARGV[8] ~= '1' then
         return 'ask'
     end
+    local losses, has_advanced = tonumber(held[5]) or 0, held[7] == r[3]
+    losses = has_advanced and losses or losses + 1
+    local is_last = not has_advanced and losses > b.losses_max
+    -- The jobs of a lost worker are redelivered together, so each would share all losses of the one that causes them.
+    if losses == b.losses_max and losses >= ALONE_LOSSES_MIN and not is_split then
+        call('HSET', key, 'alone', 1)
+        if b.alone == false then
+            return {'later', ALONE_MS, 5}
+        end
+    end
     if limit and not take_slots() then
         return {'later', LIMITED_MS, 2}
     end
-    local losses, has_advanced = tonumber(held[5]) or 0, held[7] == r[3]
-    losses = has_advanced and losses or losses + 1
-    local is_last = not has_advanced and losses > cjson.decode(ARGV[9]).losses_max
     if is_last and not ARGV[10] and not parent then
         return 'pack'
     end
@@ -167,6 +176,8 @@ elseif not held then
     local refusal = guarded and in_place().await_end(id, guarded, now, false)
     if refusal then
         return refusal
+    elseif r[13] and cjson.decode(ARGV[9]).alone == false then
+        return {'later', ALONE_MS, 5}
     end
     if limit and not take_slots() then
         return {'later', LIMITED_MS, 2}

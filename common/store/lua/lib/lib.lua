@@ -52,6 +52,7 @@
 --     input         1: in:ID exists
 --     message       the packed message of a job whose input is in blobs, or of a `run` job without input. Other
 --                   jobs have a spare copy (copies.lua)
+--     alone         1: the next loss fails the job, so it runs alone on its worker (claim.lua)
 --     unfit, blocked   of a job that a worker has passed on (unfit.lua)
 --     watch         1: publish the end on millrace:ended
 --     pulled        1: pull.lua returned the result before Redis lost data, and must not return it again
