@@ -29,6 +29,7 @@ struct demand {
     json_int_t slots, running, waiting, unknown, limited, too_large;
     json_int_t workers;  /* 0: the size of a worker is unknown */
     json_int_t replaced; /* slots of workers with a broken disk; only for the explanation */
+    json_int_t stale;    /* messages of ended jobs; likewise */
     double     arriving, backlog_seconds, within_seconds;
     bool       is_paused, is_standby;
 };
@@ -45,6 +46,7 @@ static struct demand demand_read(const json_t *doc)
                            .too_large = llround(number(doc, "too_large")),
                            .workers = llround(number(doc, "workers")),
                            .replaced = llround(number(doc, "replaced")),
+                           .stale = llround(number(doc, "stale")),
                            .arriving = number(doc, "arriving"),
                            .backlog_seconds = number(doc, "backlog_seconds"),
                            .within_seconds = number(doc, "within_seconds"),
@@ -80,6 +82,11 @@ static void put_reasons(struct buf *out, const struct demand *d)
     }
     if (d->is_standby)
         buf_text(out, " Jobs have just run, so a slot stays ready for the next one.");
+    if (d->stale) {
+        buf_text(out, " No job waits, but a worker must drop ");
+        put_count(out, d->stale, "message");
+        buf_text(out, " of cancelled or expired jobs.");
+    }
     if (d->arriving >= 1)
         buf_printf(out, " New jobs keep %.0f busy.", d->arriving);
     if (d->backlog_seconds > 0) {

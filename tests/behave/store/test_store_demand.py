@@ -185,6 +185,44 @@ def test_messages_just_ahead_of_their_records_do_not_count(records):
 
 # ---- what is no work for more workers ----
 
+def cancel_waiting(store, count, is_retrying=False):  # noqa: F811
+    for job in [make_pending(store) for _ in range(count)]:
+        if is_retrying:
+            store.fail(store.leased(job), wait=100_000)
+        store.cancel(job)
+
+
+def slots_for(store, ready, **more):  # noqa: F811
+    _, answer = store.call("demand", HORIZON, json.dumps({KIND: {"ready": ready, "bundles": True, **more}}))
+    return json.loads(answer)[KIND]["slots"]
+
+
+def test_stale_messages_hide_no_others_and_no_later_ones(store):  # noqa: F811
+    cancel_waiting(store, 20)
+    assert [slots_for(store, ready) for ready in (20, 50, 5, 50, 0, 50)] == [1, 30, 1, 45, 0, 50]
+
+
+def test_stale_messages_are_awaited_from_a_delay_queue(store):  # noqa: F811
+    cancel_waiting(store, 20, is_retrying=True)
+    assert [slots_for(store, ready) for ready in (0, 20)] == [0, 1]
+
+
+def test_stale_messages_are_awaited_after_an_outage_of_the_broker(store):  # noqa: F811
+    cancel_waiting(store, 20)
+    assert [slots_for(store, ready) for ready in (-1, 0, 20)] == [0, 0, 1]
+
+
+def test_stale_messages_of_a_pool_start_no_worker(store):  # noqa: F811
+    cancel_waiting(store, 20)
+    assert slots_for(store, 20, pool="default") == 0
+
+
+def test_a_job_that_runs_alone_needs_a_whole_worker(records):
+    records.worker()
+    records.running(2, 1000, alone=1)
+    assert records.slots() == 8
+
+
 def test_a_paused_kind_needs_only_the_slots_of_its_running_jobs(records):
     records.running(2, 1000)
     records.waiting(500, 1000)

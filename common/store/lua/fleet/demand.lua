@@ -1,13 +1,14 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: lengths supply
+-- uses: lengths stale supply
 -- demand(epoch, horizon, queues): how many slots each work queue needs. docs/reference/scaling.md explains the
 -- rules; hpa/simulator/demand.py has the same ones, and a test compares the two.
 -- horizon: seconds in which a backlog is to be worked off. queues: JSON, QUEUE -> ready (messages in its lanes; -1 while
 -- the broker is away), bundles (whether it has any); for a pool also pool (its name) and size (slots and slot_memory of
 -- a worker), if declared.
--- Returns ok and JSON, QUEUE -> the fields of `Demand` in api/openapi/schemas.c, and `replaced` if `slots`
--- includes some in place of workers with a broken disk. The simulator has no such workers.
+-- Returns ok and JSON, QUEUE -> the fields of `Demand` in api/openapi/schemas.c, `replaced` if `slots`
+-- includes some in place of workers with a broken disk, and `stale` if its one slot is only for so many stale messages.
+-- The simulator has neither.
 --
 -- Sums are extrapolated from samples of the records, so that no transition has to keep them.
 --
@@ -253,6 +254,7 @@ end
 
 -- Adds pending jobs, retries that are due, and messages without such a record: those of lost workers, of other
 -- producers, and all after Redis has lost its data. A few messages are always ahead of their records, and are ignored.
+-- So are the stale ones.
 local function add_waiting_jobs(k)
     local function visit(id, weight)
         local job = read_job(k, id)
@@ -261,8 +263,9 @@ local function add_waiting_jobs(k)
     end
     local count = sample(k.index, 0, recent, visit) + sample(k.index, recent, now + SOON_MS, visit) +
         sample(k.index, WAITING, WAITING + now + SOON_MS, visit)
-    if k.ready > 2 * count then
-        add_waiting(k, {seconds = k.pace, class = '', slots = 1, padding = 0, sender = ''}, k.ready - count)
+    local live = k.ready - k.stale
+    if live > 2 * count then
+        add_waiting(k, {seconds = k.pace, class = '', slots = 1, padding = 0, sender = ''}, live - count)
     end
 end
 
@@ -374,6 +377,7 @@ local function demand_of(queue, k)
     k.all, k.by_sender, k.worker, k.too_large = {}, {}, k.size or {}, 0
     k.pace = tonumber(pace[1] or 0) > 0 and tonumber(pace[2] or 0) > 0 and pace[2] / pace[1] or nil
     k.small_seconds = k.pace and k.pace <= SMALL_S and k.pace or SMALL_USUAL_S
+    k.stale = stale().among(queue, k.ready, now)
     sums_of(k, '')
     if k.ready > 0 or call('EXISTS', k.index) == 1 then
         k.worker = k.size or supply().worker_of(queue)
@@ -394,6 +398,9 @@ local function demand_of(queue, k)
     replace_broken(queue, k, d)
     d.standby = was_active(queue, k) and d.slots == 0 and not k.is_paused
     d.slots = d.standby and 1 or d.slots
+    if d.slots == 0 and k.stale > 0 and not k.is_paused and not k.pool then -- gateways drop those of a pool
+        d.slots, d.stale = 1, k.stale
+    end
     d.within_seconds, d.paused = k.within, k.is_paused
     d.workers = tonumber(k.worker.slots) and math.ceil(d.slots / math.max(k.worker.slots, 1))
     return d

@@ -1,5 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
--- uses: copies endings groups links members needs rare removed tiles unfetched
+-- uses: copies endings groups links members needs rare removed stale tiles unfetched
 -- transition.lua - the only code that writes a job's `state`, together with the counters and indexes that depend on it.
 -- The calling script decides whether a transition is allowed.
 --
@@ -113,6 +113,9 @@ local function define(t, name)
             end
             if job.placed then
                 call('ZREM', 'ix:' .. queue_of(kind, job.placed), id)
+            end
+            if state ~= 'completed' and job.state ~= 'in-progress' then
+                stale().add(queue_of(kind, job.placed), job.state == 'retrying' and call('HGET', 'job:' .. id, 'next'))
             end
             call('HINCRBY', 'count', state .. ':' .. kind, '1')
             call('ZADD', 'listed:' .. kind, string.format('%d', LISTED[state] + (call('ZSCORE', 'jobs', id) or 0)), id)

@@ -60,6 +60,23 @@ def test_a_waiting_job_is_not_explained_with_an_earlier_standby(servers, fleet):
     assert (found["waiting"], found["standby"]) == (1, False)
 
 
+@pytest.mark.parametrize("end", ["cancel", pytest.param("forget", marks=pytest.mark.not_core),
+                                 pytest.param("deadline", marks=pytest.mark.not_core)])
+def test_the_messages_of_jobs_that_ended_while_they_waited_get_one_slot_until_they_are_dropped(fleet, end):
+    fleet.start_gateway()
+    submit_array(fleet, "spin", 50, params={"seconds": 0, **({"deadline": 2} if end == "deadline" else {})})
+    eventually(lambda: fleet.stats()["queues"]["spin"]["ready"] == 50)
+    if end != "deadline":
+        assert fleet.call("DELETE", "/jobs?kind=spin").json()["jobs"] == 50
+    if end == "forget":
+        assert fleet.call("POST", "/jobs/forget?kind=spin").json()["jobs"] == 50
+    eventually(lambda: not fleet.call("GET", "/jobs/counts").json()["states"]["pending"], deadline=120)
+    eventually(lambda: "must drop 50 messages" in demand(fleet, "spin")["says"], deadline=30)
+    assert (demand(fleet, "spin")["slots"], demand(fleet, "spin")["waiting"]) == (1, 0)
+    fleet.start_worker()
+    eventually(lambda: demand(fleet, "spin")["slots"] == 0, deadline=60)
+
+
 @pytest.mark.not_core
 def test_a_very_short_horizon_is_not_given_as_a_time(fleet):
     fleet.start_gateway(MILLRACE_SCALE_HORIZON_SECONDS=2)
