@@ -269,6 +269,7 @@ static void put_warnings(const struct gateway *gw, struct buf *out)
                                     store_is_durable(gw->store) ? NULL : "store-not-durable",
                                     store_is_guarded(gw->store) ? NULL : "store-not-guarded",
                                     store_is_synced(gw->store) ? NULL : "store-not-synced",
+                                    store_may_evict(gw->store) ? "store-evicts" : NULL,
                                     percent >= STORE_FULL_PERCENT  ? "store-full"
                                     : percent >= STORE_NEARLY_FULL ? "store-nearly-full"
                                                                    : NULL};

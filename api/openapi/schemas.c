@@ -482,7 +482,7 @@ const struct schema gateway_schemas[] = {
             {"no_worker_for_pools?", "text[]", "Pools with waiting jobs and no worker."},
             {"warnings?", "text[]",
              "`store-down` (requests are held), `store-not-durable`, `store-not-guarded`, `store-not-synced`, "
-             "`store-nearly-full`, `store-full`."},
+             "`store-evicts`, `store-nearly-full`, `store-full`."},
             {"store_needs?", "text[]", "With `store-not-guarded`: the settings for Redis."})},
     {0},
 };

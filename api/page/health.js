@@ -25,6 +25,7 @@ const WARNINGS = {
         "Redis may lose the latest jobs when its machine stops.",
         "Set appendfsync always; with replicas, allow the command WAIT. The gateway's log has the details.",
     ],
+    "store-evicts": ["Redis deletes jobs and results when it is full.", "Set maxmemory-policy noeviction."],
     "store-nearly-full": ["Redis is nearly full.", "Give it more memory, or remove results that nobody needs."],
     "store-full": ["Redis is full.", "Give it more memory, or remove results that nobody needs."],
 };

@@ -103,7 +103,9 @@ static void check_capacity(struct submit *s)
 {
     char *const *options = s->msg->options;
 
-    if (options[JOB_OPTION_cores] || options[JOB_OPTION_memory] || options[JOB_OPTION_memory_max])
+    if (store_may_evict(s->gw->store) && store_percent_full(s->gw->store) >= STORE_NEARLY_FULL)
+        submit_fail(s, ERR_STORE_FULL, "Redis is nearly full, and would evict jobs; set maxmemory-policy noeviction");
+    else if (options[JOB_OPTION_cores] || options[JOB_OPTION_memory] || options[JOB_OPTION_memory_max])
         capacity_ask(s->gw->capacity, on_capacity, s);
     else
         go(s, SEAL);
@@ -222,7 +224,7 @@ static void go(struct submit *s, enum step step)
         [READ] = read_input,              /* ends the body */
         [OBJECTS] = objects_find,         /* checks access to s3:// objects, and pins the versions of inputs */
         [BUILD] = build_job,              /* validates the job and builds its message */
-        [CAPACITY] = check_capacity,      /* 400 if no live worker has enough cores or memory */
+        [CAPACITY] = check_capacity,      /* 400 if no live worker is large enough; 503 if Redis would evict */
         [SEAL] = seal_blobs,              /* makes a large input durable */
         [ACCESS] = check_access,          /* the role submit cannot use other senders' groups, jobs or blobs */
         [IDENTITY] = identity_assign,     /* before QUOTA, which lets a repeat pass */

@@ -61,20 +61,27 @@ static void info_field(const char *info, const char *name, char *out, size_t roo
     out[n] = 0;
 }
 
+static bool evicts(const char *info)
+{
+    char limit[24], policy[32];
+
+    info_field(info, "maxmemory", limit, sizeof limit);
+    info_field(info, "maxmemory_policy", policy, sizeof policy);
+    return strcmp(limit, "0") != 0 && strcmp(policy, "noeviction") != 0;
+}
+
 /* A server that may throw records away, or cannot run the scripts, is none. */
 static const char *unfit(const char *info)
 {
-    char version[24], limit[24], policy[32], loading[2];
+    char version[24], loading[2];
 
     info_field(info, "redis_version", version, sizeof version);
-    info_field(info, "maxmemory", limit, sizeof limit);
-    info_field(info, "maxmemory_policy", policy, sizeof policy);
     info_field(info, "loading", loading, sizeof loading);
     if (atoi(version) < 7)
         return "this Redis is older than 7.0";
     if (*loading == '1') /* it reports aof_enabled:0 meanwhile, and may be ready by the next command */
         return "LOADING Redis is loading the dataset in memory";
-    if (strcmp(limit, "0") != 0 && strcmp(policy, "noeviction") != 0)
+    if (evicts(info))
         return "this Redis has a maxmemory with a policy that evicts records; set maxmemory-policy noeviction";
     return NULL;
 }
@@ -112,6 +119,19 @@ static void read_fullness(struct store *s, const char *info)
         log_event(EVENT_STORE_NEARLY_FULL, LOG_INT("percent", s->percent_full), LOG_TEXT("maxmemory", limit));
 }
 
+/* CONFIG SET changes these at any time. A Redis that now evicts stays in use, so that results can still be read. */
+static void read_changed_settings(struct store *s, const char *info)
+{
+    bool was_durable = s->is_durable, did_evict = s->may_evict;
+
+    s->is_durable = writes_file(info);
+    s->may_evict = evicts(info);
+    if (was_durable && !s->is_durable)
+        log_event(EVENT_STORE_NOT_DURABLE, LOG_TEXT("host", s->url.host), LOG_INT("port", s->url.port));
+    if (s->may_evict && !did_evict)
+        log_event(EVENT_STORE_EVICTS, LOG_TEXT("host", s->url.host), LOG_INT("port", s->url.port));
+}
+
 static void on_measured(redisAsyncContext *ac, void *reply, void *data)
 {
     const redisReply *r = reply;
@@ -120,6 +140,7 @@ static void on_measured(redisAsyncContext *ac, void *reply, void *data)
     if (!r || r->type != REDIS_REPLY_STRING)
         return;
     read_fullness(data, r->str);
+    read_changed_settings(data, r->str);
     wait_read_info(data, r->str);
     guard_check(data, r->str);
 }
@@ -129,7 +150,7 @@ void boot_measure(struct store *s)
     if (s->phase != PHASE_UP)
         return;
     store_expect(s);
-    redisAsyncCommand(link_context(s->link), on_measured, s, "INFO memory replication");
+    redisAsyncCommand(link_context(s->link), on_measured, s, "INFO memory persistence replication");
 }
 
 /* A replica that hears nothing tells what was true when it last did. */
@@ -219,6 +240,7 @@ static void on_info(redisAsyncContext *ac, void *reply, void *data)
     info_field(r->str, "run_id", s->run_id, sizeof s->run_id);
     s->follows_nobody = follows_nobody(r->str);
     s->is_durable = writes_file(r->str);
+    s->may_evict = false;
     read_fullness(s, r->str);
     wait_read_info(s, r->str);
 }

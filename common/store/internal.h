@@ -353,6 +353,7 @@ struct store {
     struct addrinfo *addresses, *address; /* of the name, owned, and the one being tried; NULL once it is up */
     bool             is_resolving, is_connected, was_up;
     bool             follows_nobody; /* the server of a replica's url */
+    bool             may_evict;      /* its maxmemory-policy has changed since the connect */
     bool             is_durable;     /* it writes each change to a file */
     bool             is_guarded;
     enum risk        risk;

@@ -406,6 +406,8 @@ bool store_is_late(const struct store *s, int64_t ms)
 
 bool store_is_durable(const struct store *s) { return s->is_durable; }
 
+bool store_may_evict(const struct store *s) { return s->may_evict; }
+
 int store_percent_full(const struct store *s) { return s->percent_full; }
 
 bool store_is_disk_full(const struct store *s)

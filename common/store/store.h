@@ -237,6 +237,9 @@ bool store_has_held_calls(const struct store *s);
 #define STORE_FULL_PERCENT 99
 int store_percent_full(const struct store *s);
 
+/* Whether Redis was set to evict keys after this connection had begun. Only a gateway notices that. */
+bool store_may_evict(const struct store *s);
+
 /* Known only for a Redis with a Unix socket, which `up` puts beside its data. */
 bool store_is_disk_full(const struct store *s);
 

@@ -51,18 +51,42 @@ def test_redis_user_without_channels_gets_an_error_that_names_the_missing_permis
 
 
 @pytest.mark.not_core
-def test_redis_without_persistence_causes_a_warning(fleet, standing_servers):
+@pytest.mark.parametrize("is_running", [False, True])
+def test_redis_without_persistence_causes_a_warning(fleet, standing_servers, is_running):
     store = standing_servers.store()
+    if is_running:
+        fleet.start_gateway()
     store.config_set("appendonly", "no")
     try:
-        gateway = fleet.start_gateway()
+        gateway = fleet.gateways[0] if is_running else fleet.start_gateway()
+        eventually(lambda: gateway.events("store-not-durable"), deadline=30)
+        assert readyz(fleet) == {"ready": True, "accepts_by": "broker", "warnings": ["store-not-durable"]}
+        assert fleet.stats()["store"] == {"durable": False}
     finally:
         store.config_set("appendonly", "yes")
-    assert gateway.events("store-not-durable")
-    assert readyz(fleet) == {"ready": True, "accepts_by": "broker", "warnings": ["store-not-durable"]}
-    assert fleet.stats()["store"] == {"durable": False}
-    other = fleet.start_gateway()
-    assert not other.events("store-not-durable") and fleet.stats(gateway=other)["store"] == {"durable": True}
+    eventually(lambda: fleet.stats()["store"] == {"durable": True}, deadline=30)
+    assert len(gateway.events("store-not-durable")) == 1
+
+
+@pytest.mark.not_core
+def test_redis_that_begins_to_evict_causes_a_warning_and_gets_no_job_when_nearly_full(fleet, standing_servers):
+    store, gateway = standing_servers.store(), fleet.start_gateway()
+    try:
+        store.config_set("maxmemory", "10gb", "maxmemory-policy", "allkeys-lru")
+        eventually(lambda: readyz(fleet).get("warnings") == ["store-evicts"], deadline=30)
+        job = fleet.submit_hash(b"x")
+        store.setrange("filler", 50_000_000, "x")  # so that 5 % are more than the use varies
+        store.config_set("maxmemory", int(store.info("memory")["used_memory"] * 1.05))
+        eventually(lambda: readyz(fleet)["warnings"] == ["store-evicts", "store-nearly-full"], deadline=30)
+        refused(fleet.call("PUT", "/enqueue?iterations=1", data=b"y"), 503, "store-full", "noeviction")
+        assert fleet.job(job)["state"] == "pending"
+        store.config_set("maxmemory-policy", "noeviction")
+        eventually(lambda: readyz(fleet)["warnings"] == ["store-nearly-full"], deadline=30)
+        fleet.submit_hash(b"y")
+    finally:
+        store.config_set("maxmemory", 0, "maxmemory-policy", "noeviction")
+        store.delete("filler")
+    assert len(gateway.events("store-evicts")) == 1
 
 
 @pytest.mark.not_core
