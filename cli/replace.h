@@ -16,8 +16,8 @@ bool replace_is_foreign_link(const char *path);
 /* Returns a random name beside target. Owned. */
 char *replace_draft_name(const char *target);
 
-/* Returns the mode to create the draft with. Whoever may not read target must not read its successor, from the first
- * byte on; replace_file restores the mode. */
+/* Returns the mode to create the draft with. It gives no user more rights than target does, also while the draft is
+ * being written; replace_file restores the mode. */
 mode_t replace_draft_mode(const char *target);
 
 /* Creates a new file in place of whatever has that name, so never through a link. flags: for open. Returns the

@@ -3,12 +3,12 @@
 --
 -- After a restart of Redis, a message without a record makes its job again, because the record may have been lost. Only
 -- an entry here prevents that. Redis loses an entry together with the end that it stands for, and an entry that is
--- deleted too early lets a job run again. So only an id that has a second life needs care.
+-- deleted too early lets a job run again. So only an id that is used again needs care.
 --
 --   live --end--> in listed:KIND --forgotten, evicted or expired--> in work:removed:KIND --no message left--> unknown
 --
 -- A batch with an Idempotency-Key derives its ids from that key, so the same id can be submitted again after its removal.
--- The submits are told apart by their `created`. A failed job that has expired may have been retried in writes that Redis
+-- The submits differ in their `created`. A failed job that has expired may have been retried in writes that Redis
 -- has lost, so its entry counts only against messages from before its first attempt.
 --
 --   work:removed:KIND        zset of ids, by LISTED[state] + the time of the removal
