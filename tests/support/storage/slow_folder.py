@@ -22,6 +22,7 @@ import json
 import os
 import subprocess
 import sys
+import threading
 
 CAN_MOUNT = os.geteuid() == 0 and os.path.exists("/dev/fuse")
 SERVER = os.path.join(os.path.dirname(os.path.abspath(__file__)), "slow_folder_server.py")
@@ -36,15 +37,26 @@ class SlowFolder:
         self.backing, self.path = str(backing), str(path)
         self._log = f"{self.path}.calls"
         self._server = None
+        self._lock = threading.RLock()
 
     def __enter__(self):
-        self.mount()
+        self._mount()
         return self
 
     def __exit__(self, *_):
-        self.unmount()
+        self._unmount()
 
-    def mount(self):
+    @property
+    def pid(self):
+        return self._server.pid
+
+    def remount(self):
+        """For a backing folder that has been replaced. Ends a delay and a hang."""
+        with self._lock:
+            self._unmount()
+            self._mount()
+
+    def _mount(self):
         for folder in self.backing, self.path:
             os.makedirs(folder, exist_ok=True)
         # In a session of its own it outlives a Ctrl-C, and unmounts when its stdin ends.
@@ -52,11 +64,9 @@ class SlowFolder:
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True)
         self.release()
 
-    def unmount(self):
+    def _unmount(self):
         """Calls that wait, and later calls on open files, fail with ENOTCONN."""
-        if self._server:
-            self._server.communicate()
-            self._server = None
+        self._server.communicate("\n")  # a fork of this process may keep the pipe open
 
     def delay(self, seconds):
         """Each later call takes this much longer. Calls wait concurrently, unless the kernel locks their folder."""
@@ -95,7 +105,8 @@ class SlowFolder:
         os.truncate(self._log, 0)
 
     def _ask(self, **settings):
-        print(json.dumps(settings), file=self._server.stdin, flush=True)
-        answer = self._server.stdout.readline()
+        with self._lock:
+            print(json.dumps(settings), file=self._server.stdin, flush=True)
+            answer = self._server.stdout.readline()
         assert answer, f"the server of {self.path} has ended; see stderr"
         return json.loads(answer)

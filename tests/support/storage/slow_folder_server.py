@@ -2,7 +2,8 @@
 """The FUSE server of slow_folder.py. Usage: BACKING MOUNT_POINT LOG
 
 It speaks the protocol of <linux/fuse.h> itself: libfuse needs a thread for each call that waits, and renames files that
-are removed while open. Each line of stdin has settings as JSON, and is answered with the calls that wait.
+are removed while open. Each line of stdin has settings as JSON, and is answered with the calls that wait; an empty
+line or the end of stdin unmounts.
 
 The kernel caches only the names of folders and mapped pages, so every system call arrives here. A call by name arrives
 as a lookup and a second request, and is delayed once. As with NFS, a killed process stops waiting, and close() waits
@@ -254,7 +255,7 @@ class Server:
                 with contextlib.suppress(BlockingIOError):  # its thread was killed meanwhile
                     self._receive(os.read(self._device, WRITE_MAX + 4096))
             if sys.stdin in readable:
-                if not (line := sys.stdin.readline()):
+                if not (line := sys.stdin.readline().strip()):
                     return
                 vars(self).update(json.loads(line))
                 print(json.dumps([call for _, _, call in self._waiting.values()]), flush=True)
