@@ -12,6 +12,7 @@ class Report:
     def __init__(self, bench):
         self._bench = bench
         self._series = {}
+        self.missed = []  # the names of the verdicts whose bound was not kept
 
     def measured(self, what, **fields):
         """One measurement. Its numbers are kept, by what and field name, for the medians."""
@@ -61,6 +62,7 @@ class Report:
         if at_least is not None or at_most is not None:
             is_ok = judged >= at_least if at_most is None else judged <= at_most
             bound = f"{what} >= {_number(at_least)}" if at_most is None else f"{what} <= {_number(at_most)}"
+            self.missed += [] if is_ok else [name]
         _print({"bench": self._bench, "summary": name, "value": value, "floor": floor, "ratio": ratio,
                 "bound": bound, "ok": is_ok})
 
