@@ -15,6 +15,7 @@
 #include "worker/inbox/prefetch.h"
 #include "worker/slot/bundle.h"
 #include "worker/slot/kept.h"
+#include "worker/slot/move.h"
 #include "worker/slot/multislot.h"
 #include "worker/slot/simd.h"
 #include "worker/slot/slot.h"
@@ -114,6 +115,8 @@ static void start_consumer(struct worker *w, struct channel *c)
 /* The broker cancels each consumer of a deleted queue separately. A get channel has none, and gets no such event. */
 static bool is_affected(const struct worker *w, const struct delivery *d, int queue, const struct channel *cancelled)
 {
+    if (w->channels[d->channel].role == CHANNEL_RUNNING)
+        return false; /* the message has left that queue */
     if (w->channels[d->channel].role == CHANNEL_GET)
         return delivery_queue(w, d) == queue;
     return cancelled ? d->channel == cancelled->number : d->kind == queue;
@@ -171,6 +174,8 @@ static void on_channel_lost(void *ctx, int channel)
     struct channel *c = begin_event(w, channel);
 
     channel_on_lost(w, c);
+    if (c->role == CHANNEL_RUNNING)
+        move_on_channel_lost(w);
     for (struct slot *s = w->slots; s; s = s->next) {
         if (s->delivery && s->delivery->channel == channel)
             slot_channel_lost(s);
@@ -199,6 +204,10 @@ static void on_idle(void *ctx, int channel, bool by_broker)
     struct channel *c = begin_event(w, channel);
     struct slot    *getter = c->role == CHANNEL_GET ? channel_on_got(w, c) : NULL;
 
+    if (c->role == CHANNEL_RUNNING) {
+        move_on_got(w, NULL);
+        return;
+    }
     if (getter) {
         w->depths[getter->get_queue] = 0;
         simd_schedule(getter);
@@ -220,6 +229,10 @@ static void on_delivery(void *ctx, struct delivery *taken)
     struct channel *c = begin_event(w, taken->channel);
     struct slot    *s = c->role == CHANNEL_GET ? channel_on_got(w, c) : c->slot;
 
+    if (c->role == CHANNEL_RUNNING) {
+        move_on_got(w, taken);
+        return;
+    }
     if (s && c->role == CHANNEL_GET)
         simd_schedule(s);
     worker_touch(w, delivery_kind(w, taken));

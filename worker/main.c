@@ -30,6 +30,7 @@
 #include "worker/slot/disks.h"
 #include "worker/slot/interrupt.h"
 #include "worker/slot/memory.h"
+#include "worker/slot/move.h"
 #include "worker/slot/outage.h"
 #include "worker/slot/output.h"
 #include "worker/slot/overcommit.h"
@@ -136,6 +137,7 @@ static void on_tick(uv_timer_t *timer)
     consumers_tick(w, now_ms);
     prefetch_tick(w);
     successor_tick(w);
+    move_tick(w);
     staging_tick(w, now_ms);
     environments_tick(w, now_ms);
     report(w, now_ms, with_beat);

@@ -278,6 +278,7 @@ void parts_free(struct worker *w)
     simd_free(w);
     free(w->slots);
     free(w->output_buffer);
+    buf_free(&w->mover.others);
     free(w->memory_cgroup);
     channels_free(w);
     lanes_free(w);

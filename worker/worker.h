@@ -43,6 +43,7 @@ enum channel_role {
     CHANNEL_SLOT,   /* a slot's own consumer (consume.c) */
     CHANNEL_BUNDLE, /* prefetches a bundle (prefetch.c) */
     CHANNEL_SINGLE, /* prefetches a single job */
+    CHANNEL_RUNNING, /* has no consumer: holds the moved messages of all long jobs (move.c) */
     CHANNEL_GET,    /* has no consumer: virtual slots send basic.get (simd.c) */
 };
 
@@ -277,6 +278,8 @@ struct slot {
     bool               is_preparing; /* FETCH, RUN: the job's packages or data are not unpacked yet */
     int64_t            renewed_ms;   /* mono */
     int                renewals;     /* in flight */
+    int64_t            move_fence;   /* the attempt that the next field is for */
+    int64_t            move_ms;      /* mono: when its message moves next */
     struct renewed     renewed;
     bool               is_resumed; /* the attempt began with a checkpoint */
     double             others_ms;  /* the part of the attempt's time that went to other jobs of a SIMD pass */
@@ -320,6 +323,29 @@ struct damage {
 struct oom_wait {
     char    job[JOB_ID_BYTES];
     int64_t program_ms; /* claimed_ms of that program */
+};
+
+enum move_step {
+    MOVE_IDLE,
+    MOVE_LANE,    /* asks the store for the lane */
+    MOVE_PUBLISH, /* waits for the successor's confirm */
+    MOVE_GET,     /* a basic.get is in flight */
+    MOVE_PAUSE,   /* another worker has the successor: gets again at the next tick */
+    MOVE_RECORD,  /* the slot has the successor; the store learns its copy header */
+};
+
+/* The state of slot/move.c. Times are mono. */
+struct mover {
+    enum move_step  step;
+    struct slot    *slot; /* whose message moves, unless its attempt with this fence has ended */
+    int64_t         fence;
+    int             kind, lane;
+    char            copy[COPY_BYTES]; /* the successor's header */
+    int64_t         expires_ms;       /* the successor has left the running queue by then */
+    struct buf      others;           /* owned; GET: struct delivery without msg, for each of other workers */
+    struct delivery old;              /* RECORD: without msg */
+    int             declared_lanes[KIND_COUNT]; /* of the last running queue that was declared, or 0 */
+    int64_t         declared_ms[KIND_COUNT];    /* when that was first done */
 };
 
 /* The state of slot/outage.c. Times are mono. */
@@ -381,6 +407,7 @@ struct worker {
 
     /* inbox/ */
     struct channel *channels; /* ordered by role */
+    struct channel *running_channel; /* the one with the role RUNNING */
     int             channel_count, served_count;
     bool            needs_dispatch; /* a slot or an executor may have become free */
     int64_t         broker_us;      /* the shortest time that a queue took to confirm a consumer; 0: not known */
@@ -419,6 +446,7 @@ struct worker {
     size_t          oom_wait_count;
 
     struct output_window output_window;
+    struct mover         mover;
 
     /* report/ */
     struct counters      counters;

@@ -149,7 +149,25 @@ void broker_consume(struct broker *b, int channel, int queue)
 
 void broker_get(struct broker *b, int channel, int queue)
 {
-    consume_get(b, channel, queue);
+    char name[QUEUE_NAME_BYTES];
+
+    topology_queue_name(b, queue, name);
+    consume_get(b, channel, queue, name);
+    loop_want_turn(b);
+}
+
+void broker_declare_running(struct broker *b, int queue)
+{
+    publish_declare_running(b, queue);
+    loop_want_turn(b);
+}
+
+void broker_get_running(struct broker *b, int channel, int queue)
+{
+    char name[QUEUE_NAME_BYTES];
+
+    topology_running_queue(b->config.kinds[queue % b->config.kind_count], queue / b->config.kind_count, name);
+    consume_get(b, channel, queue, name);
     loop_want_turn(b);
 }
 

@@ -51,6 +51,7 @@ enum broker_target {
     BROKER_TO_DELAY,    /* millrace.delay.<2^rung>, from there to the work queue */
     BROKER_TO_DUE,     /* the waiting room: millrace.due, after 2^rung seconds */
     BROKER_TO_DEAD,     /* millrace.dead; broker_bury alone says why */
+    BROKER_TO_RUNNING,  /* the running queue of the message's kind, pool and lane (broker_declare_running) */
     BROKER_FROM_OUTBOX, /* as BROKER_TO_WORK, and nobody waits for it: so it may try a queue that confirms nothing */
 };
 
@@ -138,6 +139,12 @@ void broker_consume(struct broker *b, int channel, int queue);
 /* Asks for one message on a channel that never consumes; several questions may be under way. Each has its answer, in
  * their order: a delivery, or the idle event if none waits. */
 void broker_get(struct broker *b, int channel, int queue);
+
+/* millrace.KIND.running.LANE has the messages of long jobs, which their workers hold. One that is ready, and older than
+ * this, is dead-lettered to the lane. queue: the number of that lane's queue. Only for quorum queues. */
+#define BROKER_RUNNING_TTL_MS 5000
+void broker_declare_running(struct broker *b, int queue); /* and the lane; does nothing unless the publisher is up */
+void broker_get_running(struct broker *b, int channel, int queue); /* as broker_get */
 
 /* Cancels the channel's consumer. A delivery that was under way may still
  * come before the idle event. The broker may keep the consumer until its delivery is settled. */

@@ -415,6 +415,8 @@ void topology_work_queue(const char *kind, int lane, char out[QUEUE_NAME_BYTES])
 void topology_queue_name(const struct broker *b, int queue, char out[QUEUE_NAME_BYTES]);
 void topology_declare(struct conn *c, int channel, int queue);
 void topology_declare_named(struct conn *c, int channel, const char *kind, int lane);
+void topology_running_queue(const char *kind, int lane, char out[QUEUE_NAME_BYTES]);
+void topology_declare_running(struct conn *c, int channel, int queue);
 /* Asks how many messages a queue has. A lane that is missing is made by this, as somebody may be about to use it. */
 void topology_ask(struct conn *c, int channel, int queue);
 int  topology_queue_count(const struct broker *b); /* all that there may be */
@@ -430,6 +432,7 @@ const char *topology_dead_queue(void);
 void publish_start(struct conn *c);  /* the topology stands: confirm.select */
 void publish_stop(struct broker *b); /* the connection is gone */
 void publish_take(struct broker *b, struct request *taken);
+void publish_declare_running(struct broker *b, int queue);
 void publish_expire(struct broker *b, struct request *r); /* its deadline was answered */
 void publish_set_blocked(struct conn *c, bool is_blocked);
 void publish_on_method(struct conn *c, const struct frame *f);
@@ -443,7 +446,7 @@ void    consume_topology_stands(struct conn *c);
 void    consume_on_method(struct conn *c, const struct frame *f);
 void    consume_on_content(struct conn *c, const struct frame *f);
 void    consume_begin(struct broker *b, int channel, int queue);
-void    consume_get(struct broker *b, int channel, int queue);
+void    consume_get(struct broker *b, int channel, int queue, const char *name);
 void    consume_end(struct broker *b, int channel);
 void    consume_ack(struct broker *b, const struct delivery *d);
 void    consume_nack(struct broker *b, const struct delivery *d, bool requeue);

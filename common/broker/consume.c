@@ -413,15 +413,13 @@ void consume_begin(struct broker *b, int channel, int queue)
     frames_method(conn_of(b), channel + 1, AMQP_BASIC_CONSUME_METHOD, &consume);
 }
 
-void consume_get(struct broker *b, int channel, int queue)
+void consume_get(struct broker *b, int channel, int queue, const char *name)
 {
     struct chan     *ch = &b->consumer.chans[channel];
-    char             name[QUEUE_NAME_BYTES];
     amqp_basic_get_t get = {0};
 
     if (ch->state != CHAN_IDLE)
         return; /* it was lost, and the caller will hear so in this turn */
-    topology_queue_name(b, queue, name);
     get.queue = bytes_of(name);
     buf_append(&ch->asked, &queue, sizeof queue);
     frames_method(conn_of(b), channel + 1, AMQP_BASIC_GET_METHOD, &get);

@@ -72,6 +72,8 @@ static void address(const struct request *r, char exchange[QUEUE_NAME_BYTES], ch
         topology_room(r->rung, key);
     else if (r->to == BROKER_TO_DEAD)
         snprintf(key, QUEUE_NAME_BYTES, "%s", topology_dead_queue());
+    else if (r->to == BROKER_TO_RUNNING)
+        topology_running_queue(queue_of(r->msg, room), r->msg->lane, key);
     else
         topology_work_queue(queue_of(r->msg, room), r->msg->lane, key);
 }
@@ -380,6 +382,14 @@ static void declare_lane(struct conn *c, struct outlet *l)
     topology_declare(c, PUBLISH_CHANNEL, queue);
     l->is_declared = true;
     c->b->are_open[queue] = true;
+}
+
+void publish_declare_running(struct broker *b, int queue)
+{
+    if (!b->publisher.is_announced)
+        return;
+    topology_declare(conn_of(b), PUBLISH_CHANNEL, queue);
+    topology_declare_running(conn_of(b), PUBLISH_CHANNEL, queue);
 }
 
 static void send_request(struct conn *c, struct request *r)

@@ -4,6 +4,8 @@
  *   millrace.<kind>       work, one per kind; rejected or over-delivered: to millrace.dead
  *   millrace.<kind>.lane.<n>  more of the same, for owners whose jobs shall not wait behind those of others; made when
  *                         first used. Where nobody has read one for a day, what it has goes to the one above
+ *   millrace.<kind>.running.<n>  the messages of long jobs, held by their workers; made when first used. One that
+ *                         nobody holds goes to lane n
  *   millrace.dead         what could not be run
  *   millrace.delay.<2^k>  k = 0..9: a queue with that many seconds of TTL behind a fanout
  *                         exchange of the same name. A message is published to the exchange
@@ -102,6 +104,25 @@ void topology_declare(struct conn *c, int channel, int queue)
     topology_declare_named(c, channel, config->kinds[queue % config->kind_count], queue / config->kind_count);
 }
 
+void topology_declare_running(struct conn *c, int channel, int queue)
+{
+    const struct broker_config *config = &c->b->config;
+    struct table                t = {.count = 0};
+    char                        name[QUEUE_NAME_BYTES], lane[QUEUE_NAME_BYTES];
+
+    topology_running_queue(config->kinds[queue % config->kind_count], queue / config->kind_count, name);
+    topology_queue_name(c->b, queue, lane);
+    add_type(&t, true);
+    add_int(&t, "x-consumer-timeout", CONSUMER_TIMEOUT_MS);
+    add_int(&t, "x-delivery-limit", DELIVERY_LIMIT);
+    add_int(&t, "x-message-ttl", BROKER_RUNNING_TTL_MS);
+    add_text(&t, "x-dead-letter-exchange", "");
+    add_text(&t, "x-dead-letter-routing-key", lane);
+    add_text(&t, "x-dead-letter-strategy", "at-least-once");
+    add_text(&t, "x-overflow", "reject-publish");
+    declare_queue(c, channel, name, &t);
+}
+
 /* key: what messages get as their routing key when their time is over; NULL: they keep theirs. */
 static void declare_delay(struct conn *c, int channel, const char *name, int rung, const char *key)
 {
@@ -192,6 +213,11 @@ void topology_work_queue(const char *kind, int lane, char out[QUEUE_NAME_BYTES])
 
     if (lane)
         snprintf(out + len, QUEUE_NAME_BYTES - (size_t)len, ".lane.%d", lane);
+}
+
+void topology_running_queue(const char *kind, int lane, char out[QUEUE_NAME_BYTES])
+{
+    snprintf(out, QUEUE_NAME_BYTES, "millrace.%s.running.%d", kind, lane);
 }
 
 void topology_queue_name(const struct broker *b, int queue, char out[QUEUE_NAME_BYTES])

@@ -38,6 +38,14 @@ void store_lanes_poll(struct store *s, const char *const *kinds, const int *dura
     call_run(c);
 }
 
+void store_takeover_lane(struct store *s, const char *kind, store_fn *fn, void *ctx)
+{
+    struct call *c = lanes_call(s, "takeover", fn, ctx);
+
+    call_text(c, kind);
+    call_run(c);
+}
+
 void store_slot_limits(struct store *s, const char *limits)
 {
     struct call *c = lanes_call(s, "limits", NULL, NULL);

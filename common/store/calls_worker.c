@@ -103,7 +103,7 @@ void call_born(struct call *c, const struct msg *m, const struct lease *l)
         put_number(&b, ",\"errors\":", l->errors);
         put_number(&b, ",\"started\":", l->started_ms);
         put_string(&b, ",\"owner\":", l->owner);
-        put_string(&b, ",\"copy\":", m->copy);
+        put_string(&b, ",\"copy\":", l->copy);
         put_guard(&b, l);
         if (l->report) {
             buf_text(&b, ",\"ended\":");
@@ -161,6 +161,7 @@ void store_claim(struct store *s, struct lease *l, enum claim_mode mode, store_f
     char              dice[COPY_BYTES];
 
     c->lease = l;
+    memcpy(l->copy, m->copy, COPY_BYTES);
     note(c, m);
     job_copy_new(dice);
     dice[1] = 0;
@@ -214,6 +215,14 @@ void store_renew(struct store *s, const struct lease *l, double progress, bool d
         call_int(c, l->checkpoint.done);
         call_bytes(c, l->checkpoint.bytes, sizeof l->checkpoint.bytes);
     }
+    call_run(c);
+}
+
+void store_move(struct store *s, const struct lease *l, store_fn *fn, void *ctx)
+{
+    struct call *c = call_of_owner(s, SCRIPT_move, l, fn, ctx);
+
+    call_text(c, l->msg->copy);
     call_run(c);
 }
 

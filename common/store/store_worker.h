@@ -28,6 +28,7 @@ struct sizing {
 struct lease {
     const struct msg *msg;   /* borrowed until the attempt ends */
     const char       *owner; /* "host-pid-start-slot", borrowed */
+    char              copy[COPY_BYTES]; /* the header of the claimed message; msg has another after a move */
     int64_t           fence, attempt, errors, claim_epoch, started_ms;
     int64_t           losses;             /* the job's losses if this claim replaced a lost owner, else -1 */
     bool              is_tiled;           /* the job is already split into tiles */
@@ -68,6 +69,9 @@ struct store_renewal {
     bool                is_same; /* but for cpu_ms, as in the lease's last renewal, which was DONE in this epoch */
 };
 void store_renew_all(struct store *s, const struct store_renewal *renewals, size_t count, store_fn *fn, void *ctx);
+
+/* Stores the copy header of the lease's message, which has replaced that of the claim. Answers OK. */
+void store_move(struct store *s, const struct lease *l, store_fn *fn, void *ctx);
 
 /* Completes the job; the result is copied. A tile also counts in its parent, releases the next tiles, and completes the
  * parent if it was the last one. Answers OK. */
@@ -182,5 +186,8 @@ struct store_lane {
 };
 void store_lanes_report(struct store *s, const char *worker, int slots, const struct store_lane *lanes, size_t count,
                         store_fn *fn, void *ctx);
+
+/* Answers OK with data: the number of the lane to which the moved messages of a lost worker shall go. */
+void store_takeover_lane(struct store *s, const char *kind, store_fn *fn, void *ctx);
 
 #endif

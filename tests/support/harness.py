@@ -209,6 +209,7 @@ class Broker(Server):
         super().__init__(rabbitmq.node, rabbitmq.is_ready)
         self._unsaved_queues = rabbitmq.unsaved_queues
         self.quorum_folders = rabbitmq.quorum_folders
+        self.quorum_data = rabbitmq.quorum_data
         self.deleted_folders = set()  # of quorum queues; RabbitMQ may fail to remove one
         self.is_disturbed = False  # its queues may differ from those that gateways and workers declare
 
@@ -380,7 +381,7 @@ def clear_broker(servers):
     time: deleting it at once is one of the ways to break it, and nothing would notice."""
     connection = servers.amqp()
     channel = connection.channel()
-    for queue in queues() + ["millrace.sample", TRIAL] + POOL_QUEUES + lanes():
+    for queue in queues() + ["millrace.sample", TRIAL] + POOL_QUEUES + running_queues() + lanes():
         channel.queue_delete(queue)  # deleting what does not exist is no error
     for exchange in ["millrace.dead"] + DELAYS:
         channel.exchange_delete(exchange)
@@ -406,6 +407,12 @@ def lanes():
     """The queues that there are only when several owners have had jobs."""
     return [f"{queue}.lane.{lane}" for queue in [f"millrace.{kind}" for kind in kinds()] + BUNDLES + POOL_QUEUES
             for lane in range(1, 32)]
+
+
+def running_queues():
+    """The queues that there are only when a job has run for long, for the lanes that tests reach."""
+    return [f"{queue}.running.{lane}" for queue in [f"millrace.{kind}" for kind in kinds()] + POOL_QUEUES
+            for lane in (2, 4, 8)]
 
 
 def kinds():

@@ -16,7 +16,7 @@ void channels_open(struct worker *w, int get_count)
     int             singles = w->is_once ? 0 : w->slot_count + SPARE_SINGLES;
     struct channel *c;
 
-    w->channel_count = w->slot_count + (w->queue_count - w->kind_count) * bundles + singles + get_count;
+    w->channel_count = w->slot_count + (w->queue_count - w->kind_count) * bundles + singles + 1 + get_count;
     c = w->channels = xcalloc((size_t)w->channel_count, sizeof *c);
     for (int i = 0; i < w->slot_count; i++, c++) {
         *c = (struct channel){.role = CHANNEL_SLOT, .kind = i % w->kind_count, .slot = &w->slots[i]};
@@ -25,8 +25,12 @@ void channels_open(struct worker *w, int get_count)
     for (int kind = 0; kind < w->kind_count; kind++)
         for (int rank = 0; w->kinds[kind]->work_us && rank < bundles; rank++)
             *c++ = (struct channel){.role = CHANNEL_BUNDLE, .kind = kind, .rank = rank};
-    for (int i = 0; i < singles + get_count; i++)
-        c++->role = i < singles ? CHANNEL_SINGLE : CHANNEL_GET;
+    for (int i = 0; i < singles; i++)
+        c++->role = CHANNEL_SINGLE;
+    w->running_channel = c;
+    c++->role = CHANNEL_RUNNING;
+    for (int i = 0; i < get_count; i++)
+        c++->role = CHANNEL_GET;
     for (int i = 0; i < w->channel_count; i++)
         w->channels[i].number = i;
 }

@@ -33,7 +33,7 @@ struct claim staging_claim(const struct slot *s)
     struct claim      claim = {.fence = s->lease.fence};
 
     memcpy(claim.id, m->id, sizeof claim.id);
-    memcpy(claim.copy, m->copy, sizeof claim.copy);
+    memcpy(claim.copy, s->lease.copy, sizeof claim.copy);
     memcpy(claim.parent, m->parent, sizeof claim.parent);
     return claim;
 }

@@ -20,11 +20,14 @@
 -- lanes(epoch, 'look', kind, durable, waiting, ..): returns for each kind `top`, `stands`, and 1 if a worker serves
 -- more than lane 0. waiting: bit mask of the lanes with messages; a late or delayed message may reach an unused lane,
 -- which workers do not poll.
+-- lanes(epoch, 'takeover', kind): a worker moves the message of a long job. Returns the lane to which the broker shall
+-- dead-letter it if that worker is lost.
 -- lanes(epoch, 'limits', json): sets the slot limits of all senders, by name.
 --
 --   lane-readers:KIND   zset of the workers that serve lanes, by last report, 5 s
 --   work:declared:KIND  exists while a gateway declares this pool, 5 s
 --   lanes:KIND   top      the highest lane ever used; stands: the highest that the broker surely has on disk
+--                moved    when a worker last called `takeover`
 --                slots    of all workers that serve lanes; counted: when
 --                owner:L  the lane's sender; priority:L, weight:L, admin:L: as picked; until:L: when it becomes free
 --                spent:L  slot ms of the lane's share, scaled by weight; inner:L: of the lane, scaled by priority.
@@ -35,6 +38,7 @@ local YOUNG_MS = 5000 -- and so much longer while gateways wait for the queue to
 local BEAT_MS = '5000'
 local LARGE_SLOTS, COUNT_MS = 128, 100 -- in such a fleet, reports within this time share counts of workers and jobs
 local LIMITS_MS = 86400000 -- limits outlast a gateway outage, but not a key file that is no longer used
+local REPLACE_MS = 180000 -- after a move, lanes keep their messages for so long without a worker: a new one may be starting
 local SOON_MS = 100 -- small jobs that start within this time need no lane: all senders' jobs share lane 0
 -- cost: of one ms. start: the offset from a normal lane, which gives the higher priority the first five seconds.
 local PRIORITIES = {high = {cost = 0.1, start = -500}, normal = {cost = 1, start = 0}, low = {cost = 10, start = 5000}}
@@ -233,9 +237,11 @@ local function note(lanes, seen, lines)
     end
 end
 
--- No gateway reports which lanes of a removed pool have messages, so its workers poll all of them.
-local function use_all_if_removed(lanes)
-    if is_pool(lanes) and call('EXISTS', 'work:declared:' .. lanes.kind) == 0 then
+-- No gateway reports which lanes of a removed pool have messages, so its workers poll all of them. So do workers that
+-- would miss a takeover because no gateway runs.
+local function use_all_if_unreported(lanes)
+    if is_pool(lanes) and call('EXISTS', 'work:declared:' .. lanes.kind) == 0 or
+        lanes.moved and call('ZCOUNT', 'work:gateways', string.format('%d', now - BEAT_MS), '+inf') == 0 then
         for lane = 1, lanes.highest do
             use(lanes, lane)
         end
@@ -256,7 +262,7 @@ if what == 'told' then
         if seen[0] and seen[0].waiting == -1 and not is_shared then
             seen[0].waiting = count_pending(kind)
         end
-        use_all_if_removed(lanes)
+        use_all_if_unreported(lanes)
         note(lanes, seen, lines)
         save(lanes)
     end
@@ -359,7 +365,16 @@ if what == 'pick' then
     return {'ok', lane .. ' ' .. (request.is_limited and 'limited' or word or 'own')}
 end
 
--- ---- limits, look ----
+-- ---- takeover, limits, look ----
+
+-- Senders take the lowest free lane, and gateways declare twice as many as are taken. So the highest has no backlog.
+if what == 'takeover' then
+    local lanes = read(ARGV[3])
+    write(lanes, 'top', math.max(lanes.highest, 2))
+    write(lanes, 'moved', now)
+    save(lanes)
+    return {'ok', tostring(lanes.top)}
+end
 
 if what == 'limits' then
     local sum = redis.sha1hex(ARGV[3])
@@ -389,7 +404,8 @@ for i = 3, #ARGV, 3 do
             use(lanes, lane)
         end
     end
-    local readers = call('EXISTS', 'lane-readers:' .. ARGV[i])
+    local is_awaited = not is_pool(lanes) and now - number(lanes, 'moved') < REPLACE_MS
+    local readers = is_awaited and 1 or call('EXISTS', 'lane-readers:' .. ARGV[i])
     if readers == 0 and not is_pool(lanes) and tonumber(ARGV[i + 2]) > 1 then -- gateways move these messages to lane 0
         disown_first(lanes)
     end

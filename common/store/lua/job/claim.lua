@@ -110,9 +110,9 @@ local function take_slots()
 end
 local lost = -1
 local held = state == 'in-progress' and
-    call('HMGET', key, 'copy', 'owner', 'lease', 'away', 'losses', 'started', 'marker')
+    call('HMGET', key, 'copy', 'owner', 'lease', 'away', 'losses', 'started', 'marker', 'moved')
 if held and held[2] then -- a parent has no owner between two visits
-    local is_same = copy == held[1]
+    local is_same = copy == (held[8] and string.match(held[8], '^' .. r[3] .. ' (.*)$') or held[1])
     if is_same and owner == held[2] then
         if guarded then -- the guard counts from this call
             call('HSET', key, 'lease', string.format('%d', now + ARGV[7]))
