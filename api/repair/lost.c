@@ -136,24 +136,16 @@ static void on_answer(void *ctx, const struct store_reply *reply)
     step_end(step);
 }
 
-/* Covers all pools, since a job's message can be in the queue of another: Redis may have lost a change of pool. */
-static bool is_kind_empty(const struct gateway *gw, const int64_t *ready, int kind)
+/* Returns how many jobs of this kind may have a ready message outside the delay queues, or -1 if a queue has not
+ * answered. Covers all pools: Redis may have lost a change of pool, so a job's message can be in another's queue. */
+static int64_t count_jobs_max(const struct gateway *gw, const int64_t *ready, int kind)
 {
-    for (int queue = 0; queue < gw->work_queue_count; queue++)
-        if (queues_kind(queue) == kind && (lanes_sum(gw, ready, queue) || lanes_sum_bundles(gw, ready, queue)))
-            return false;
-    return !ready[gw->due_queue];
-}
+    int64_t jobs = ready[gw->due_queue];
 
-/* Returns how many jobs of this kind may have a waiting message, or -1 if a queue has not answered. */
-static int64_t count_jobs_max(const struct gateway *gw, const struct browsed *seen, int kind)
-{
-    int64_t jobs = seen->delayed + seen->ready[gw->due_queue];
-
-    if (seen->delayed < 0 || seen->ready[gw->due_queue] < 0)
+    if (jobs < 0)
         return -1;
     for (int queue = 0; queue < gw->work_queue_count; queue++) {
-        int64_t singles = lanes_sum(gw, seen->ready, queue), bundles = lanes_sum_bundles(gw, seen->ready, queue);
+        int64_t singles = lanes_sum(gw, ready, queue), bundles = lanes_sum_bundles(gw, ready, queue);
 
         if (queues_kind(queue) != kind)
             continue;
@@ -170,13 +162,13 @@ static char *describe(const struct losses *l, const struct browsed *seen, int qu
     const struct gateway *gw = l->gw;
     const int64_t        *ready = seen->ready;
     int                   kind = queues_kind(queue);
-    int64_t               jobs_max = count_jobs_max(gw, seen, kind);
+    int64_t               jobs_max = count_jobs_max(gw, ready, kind);
     const char           *comma = "";
     struct buf            out = {0};
 
     buf_printf(&out, "{\"kind\":\"%s\",\"took_ms\":%lld,\"due\":%lld,\"is_empty\":%s,\"lanes\":[", kinds[kind]->name,
                (long long)(mono_ms() - l->counted_ms), (long long)ready[gw->due_queue],
-               is_kind_empty(gw, ready, kind) ? "true" : "false");
+               jobs_max == 0 ? "true" : "false");
     for (int lane = 0; lane < BROKER_LANES; lane++, ready += gw->queue_count) {
         int64_t bundles = kinds[kind]->work_us ? ready[gw->bundle_queues[kind]] : 0;
 
@@ -187,8 +179,8 @@ static char *describe(const struct losses *l, const struct browsed *seen, int qu
         comma = ",";
     }
     buf_text(&out, "]");
-    if (jobs_max >= 0)
-        buf_printf(&out, ",\"jobs_max\":%lld", (long long)jobs_max);
+    if (jobs_max >= 0 && seen->delayed >= 0)
+        buf_printf(&out, ",\"jobs_max\":%lld", (long long)(jobs_max + seen->delayed));
     buf_text(&out, "}");
     return buf_detach(&out);
 }
