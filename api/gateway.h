@@ -58,6 +58,7 @@ struct gateway {
     struct pool_check  *pool_check;  /* repair/pool_check.c */
     struct requeue     *requeue;     /* repair/requeue.c */
     struct sweep       *sweep;       /* repair/sweep.c; NULL without blobs */
+    struct evictions   *evictions;   /* repair/evictions.c */
     struct surplus     *surplus;     /* repair/surplus.c */
     struct tasks       *tasks;       /* repair/tasks.c */
     struct holds       *holds;       /* reply/hold.c */

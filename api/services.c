@@ -32,6 +32,7 @@
 #include "api/queue/relay.h"
 #include "api/queue/spares.h"
 #include "api/repair/audit.h"
+#include "api/repair/evictions.h"
 #include "api/repair/join.h"
 #include "api/repair/lost.h"
 #include "api/repair/pool_check.h"
@@ -95,6 +96,7 @@ static const struct service {
     {.open = callbacks_start, .stop = callbacks_stop},
     {.start = tasks_start, .stop = tasks_stop},
     {.start = surplus_start, .stop = surplus_stop},
+    {.start = evictions_start, .stop = evictions_stop},
     {.start = losses_start, .stop = losses_stop},
     {.start = pool_check_start, .stop = pool_check_stop},
     {.start = audits_start, .stop = audits_stop},

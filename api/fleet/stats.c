@@ -188,7 +188,7 @@ static double books_difference(json_t *jobs)
 
 static void set_space_metrics(struct gateway *gw, json_t *store)
 {
-    set_gauge(gw->metrics, METRIC_STORE_USED, "", store_percent_full(gw->store) / 100.0);
+    set_gauge(gw->metrics, METRIC_STORE_USED, "", store_percent_needed(gw->store) / 100.0);
     if (gw->blobs) {
         struct blob_fullness used = blob_fullness(gw->blobs, count_of(store, "reclaimable"));
 
@@ -264,7 +264,7 @@ static void put_unconfirmed(const struct gateway *gw, struct buf *out)
  * have to reach one to fetch their results, which makes room again. */
 static void put_warnings(const struct gateway *gw, struct buf *out)
 {
-    int               percent = store_percent_full(gw->store);
+    int               percent = store_percent_needed(gw->store);
     const char *const warnings[] = {store_is_holding(gw->store) ? "store-down" : NULL,
                                     store_is_durable(gw->store) ? NULL : "store-not-durable",
                                     store_is_guarded(gw->store) ? NULL : "store-not-guarded",

@@ -200,7 +200,7 @@ static void retry_end(struct request *r)
 {
     if (!replace_is_asked(r))
         begin(r, "retry", "failed", NULL);
-    else if (store_percent_full(request_gateway(r)->store) >= STORE_NEARLY_FULL) /* its steps ignore the limit */
+    else if (store_percent_needed(request_gateway(r)->store) >= STORE_NEARLY_FULL) /* its steps ignore the limit */
         answer_store_error(r, STORE_FULL);
     else
         check_change(r);

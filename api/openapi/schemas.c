@@ -245,7 +245,7 @@ const struct schema gateway_schemas[] = {
          {"retain_seconds?", "integer", "Its jobs are kept for so long after its end."},
          {"kept_seconds?", "integer", "How long an ended job is kept; with `retain_seconds`, after the group's end."},
          {"unfetched_seconds?", "integer", "The same for an unfetched result, while there is space."},
-         {"evicted?", "integer", "Jobs that were deleted between these two times, for lack of space."},
+         {"evicted?", "integer", "Jobs that were evicted for lack of space, other than fetched ones."},
          {"raised", "integer", "Python calls that raised an exception; their jobs are completed."},
          {"peak_memory?", "PeakMemory", ""},
          {"grown?", "integer", "Completed jobs that ran again with more memory (`memory_max`)."},

@@ -2,7 +2,10 @@
 /* errors.c - one wording for each error that several routes return. */
 #include "api/reply/errors.h"
 
+#include <stdlib.h>
+
 #include "api/gateway.h"
+#include "common/buf.h"
 
 void answer_store_error(struct request *r, enum store_answer answer)
 {
@@ -13,17 +16,36 @@ void answer_store_error(struct request *r, enum store_answer answer)
         request_fail(r, ERR_STORE_DOWN, "Redis does not answer");
 }
 
-void answer_no_job(struct request *r, const char *id)
-{
-    struct gateway *gw = request_gateway(r);
+/* A request for a job that has no record. */
+struct missing {
+    struct request *request;
+    bool            is_before_epoch;
+};
 
-    if (job_id_is_valid(id) && job_id_wall_ms(id) < store_epoch(gw->store) / 1000)
+static void on_why_gone(void *ctx, const struct store_reply *reply)
+{
+    struct missing *m = ctx;
+    struct request *r = m->request;
+
+    if (reply->answer == STORE_OK)
+        request_fail(r, ERR_NOT_FOUND, reply->data);
+    else if (m->is_before_epoch)
         request_fail(r, ERR_NOT_FOUND,
                      "there is no such job; Redis was restarted or lost its data after this id was made: a job that "
                      "is still queued will be known again as soon as a worker takes it, one that waits for a retry "
                      "or a later start within 512 s more");
     else
         request_fail(r, ERR_NOT_FOUND, "there is no such job, or its record has expired");
+    free(m);
+}
+
+void answer_no_job(struct request *r, const char *id)
+{
+    struct store   *store = request_gateway(r)->store;
+    struct missing *m = xmalloc(sizeof *m);
+
+    *m = (struct missing){r, job_id_is_valid(id) && job_id_wall_ms(id) < store_epoch(store) / 1000};
+    store_why_gone(store, id, on_why_gone, m);
 }
 
 void answer_no_group(struct request *r, const char *id)

@@ -380,8 +380,14 @@ static const char *accepted(const struct request *r)
     return accept ? accept : request_header(r, "Accept");
 }
 
-static const char *why_gone(const struct record *record)
+static const char *why_gone(const struct record *record, struct fault *why)
 {
+    if (record->evicted && *record->evicted) {
+        fault_set(why, ERR_RESULT_GONE,
+                  "the record is still there; its result was marked as fetched, and then evicted to make room, because %s",
+                  record->evicted);
+        return why->detail;
+    }
     if (!record->removed_ms)
         return "the record is still there, its result has expired or was lost";
     if (record->fetched_ms)
@@ -401,7 +407,7 @@ static void answer_result(struct request *r, const struct store_reply *reply)
     if (kind >= 0 && !reply->data)
         pieces = find_pieces(request_gateway(r), reply);
     if (kind < 0 || (!reply->data && !pieces)) {
-        request_fail(r, ERR_RESULT_GONE, why_gone(record));
+        request_fail(r, ERR_RESULT_GONE, why_gone(record, &why));
         return;
     }
     if (read_side(r, &w.side, &why) || (w.side && !kinds[kind]->picture)) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* reclaim.h - frees space in a shared blob directory by deleting results that their clients have fetched.
- * Unfetched results that are past their regular time (surplus.lua) count as such here, and go first.
+ * Unfetched results that are past their regular time (surplus.lua) count as such here, and go after them.
  *
  *   delete unused blobs -> measure -> the store releases the oldest results -> delete them -> measure -> ..
  *

@@ -168,29 +168,39 @@ static bool is_script_error(const char *text)
     return starts_with(text, "ERR ") || starts_with(text, "WRONGTYPE ");
 }
 
-/* Also if nothing was freed for this call, it is sent once more: the step of another call may have made room. */
+/* Also if nothing was freed, the calls are sent once more: the step of another program may have made room. */
 static void on_reclaimed(void *ctx, const struct store_reply *reply)
 {
-    struct call *c = ctx;
+    struct store    *s = ctx;
+    struct call_list refused = s->full;
+    struct call     *c;
 
-    if (reply->answer != STORE_OK) {
-        answer_bare(c, STORE_FULL);
-        return;
+    call_list_init(&s->full);
+    while ((c = call_list_take(&refused))) {
+        c->is_last_try = !reply->has_more;
+        if (reply->answer == STORE_OK)
+            call_run(c);
+        else
+            answer_bare(c, STORE_FULL);
     }
-    c->is_last_try = !reply->has_more;
-    call_run(c);
 }
 
-/* Takes c. Redis refuses a script for lack of memory before it begins, so it can be repeated. */
+/* Takes c. Redis refuses a script for lack of memory before it begins, so it can be repeated. Calls that are refused
+ * together share one step, since a step for each would evict far more than they need. */
 static void on_full(struct call *c)
 {
-    struct call *step;
+    struct store *s = c->store;
+    bool          is_reclaiming = s->full.first != NULL;
+    struct call  *step;
 
-    if (c->is_last_try || c->store->config.is_replica) {
+    if (c->is_last_try || s->config.is_replica) {
         answer_bare(c, STORE_FULL);
         return;
     }
-    step = call_new(c->store, SCRIPT_reclaim, on_reclaimed, c);
+    call_list_add(&s->full, c);
+    if (is_reclaiming)
+        return;
+    step = call_new(s, SCRIPT_reclaim, on_reclaimed, s);
     call_text(step, "redis");
     call_run(step);
 }

@@ -252,6 +252,11 @@ void store_why(struct store *s, const char *id, store_fn *fn, void *ctx)
     call_run(call_about(s, SCRIPT_why, id, fn, ctx));
 }
 
+void store_why_gone(struct store *s, const char *id, store_fn *fn, void *ctx)
+{
+    call_run(call_about(s, SCRIPT_why_gone, id, fn, ctx));
+}
+
 void store_retry(struct store *s, const char *id, store_fn *fn, void *ctx)
 {
     call_run(call_about(s, SCRIPT_retry, id, fn, ctx));
@@ -311,6 +316,17 @@ void store_trim_surplus(struct store *s, const struct store_surplus *limits, sto
 }
 
 int64_t store_memory_used(const struct store *s) { return s->memory_used; }
+
+void store_evictions(struct store *s, store_fn *fn, void *ctx) { call_run(call_new(s, SCRIPT_evictions, fn, ctx)); }
+
+void store_set_evictable(struct store *s, int64_t bytes) { s->memory_evictable = bytes; }
+
+int store_percent_needed(const struct store *s)
+{
+    int64_t needed = s->memory_used - s->memory_evictable;
+
+    return s->memory_max > 0 && needed > 0 ? (int)(100 * needed / s->memory_max) : 0;
+}
 
 void store_check_pools(struct store *s, const char *const *queues, int count, store_fn *fn, void *ctx)
 {

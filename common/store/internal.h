@@ -360,6 +360,7 @@ struct store {
     int              percent_full;   /* of its maxmemory, when last asked; 0 without */
     int64_t          memory_max;     /* that maxmemory */
     int64_t          memory_used;    /* bytes */
+    int64_t          memory_evictable;
     char             ip[256];        /* or the path */
     int64_t          epoch;
     int64_t          replayed_epoch; /* the last epoch in which the whole ring was replayed */
@@ -368,6 +369,7 @@ struct store {
 
     struct call_list sent;    /* on the connection, in order */
     struct call_list waiting; /* for the end of a boot */
+    struct call_list full;    /* refused for lack of memory; a reclaim is in flight if there are any */
     struct call_list refused; /* to be answered DOWN by the idle handle */
     int              replaying;
 

@@ -26,6 +26,7 @@ struct record {
     int64_t        cpu_ms, peak_bytes; /* that the last run has used; 0: not known */
     int64_t        fetched_ms;         /* the result was marked as fetched then */
     int64_t        removed_ms;         /* the result was discarded then, because somebody had it */
+    const char    *evicted;            /* the shortage for which it was discarded, if any */
     int64_t        kept_until_ms;      /* its expiry, if that is extended because the result is unfetched */
     double         progress;           /* 0 to 1 */
     const char    *worker;             /* owner of the last claim */

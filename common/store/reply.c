@@ -36,6 +36,7 @@ static const struct {
     {"handed-back", INTEGER, AT(handed_back)},
     {"spare", INTEGER, AT(fetched_ms)},
     {"fetched", INTEGER, AT(removed_ms)},
+    {"evicted", TEXT, AT(evicted)},
     {"kept-until", INTEGER, AT(kept_until_ms)},
     {"next", INTEGER, AT(next_attempt_ms)},
     {"deadline", INTEGER, AT(deadline_ms)},

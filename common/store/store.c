@@ -345,6 +345,7 @@ enum err store_open(uv_loop_t *loop, const struct store_config *config, const st
     s->is_durable = s->is_guarded = true;
     call_list_init(&s->sent);
     call_list_init(&s->waiting);
+    call_list_init(&s->full);
     call_list_init(&s->refused);
     call_list_init(&s->held.calls);
     call_list_init(&s->wait.calls);

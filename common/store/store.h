@@ -261,7 +261,7 @@ struct store_batch {
 /* store_accept for a bundle. OK with a store_status for each job; SKIPPED means GONE. */
 void store_accept_all(struct store *s, const struct store_batch *batch, store_fn *fn, void *ctx);
 
-/* Drops `wanted` bytes of surplus and fetched results that are blobs, or none if they total less than `needed`.
+/* Drops `wanted` bytes of fetched results and surplus that are blobs, or none if they total less than `needed`.
  * OK with items (id): blobs to delete, as "NAME", or as "NAME MS" if only at this age.
  * has_more: this call dropped them, and another may drop more; otherwise they were already spent. */
 void store_reclaim_disk(struct store *s, int64_t needed, int64_t wanted, store_fn *fn, void *ctx);

@@ -113,6 +113,9 @@ void store_demand(struct store *s, int64_t horizon_s, const char *kinds, store_f
 /* OK with record, and data: JSON that explains the job's state (why.lua). */
 void store_why(struct store *s, const char *id, store_fn *fn, void *ctx);
 
+/* For a job without a record. OK with data: a sentence, if it may have been evicted; else GONE. */
+void store_why_gone(struct store *s, const char *id, store_fn *fn, void *ctx);
+
 /* OK with record, has_no_output, and data: about max_bytes of output after the position `after` (output_read.lua). */
 void store_output_read(struct store *s, const char *id, int64_t after, int64_t max_bytes, store_fn *fn, void *ctx);
 
@@ -283,6 +286,13 @@ void store_trim_surplus(struct store *s, const struct store_surplus *limits, sto
 
 /* Redis' used_memory in bytes, as of the last store_overdue, or store_trim_surplus with is_memory_short. */
 int64_t store_memory_used(const struct store *s);
+
+/* OK with data (JSON, evictions.lua). No other call gets the same jobs. */
+void store_evictions(struct store *s, store_fn *fn, void *ctx);
+
+/* store_percent_full without the bytes of pulled results, which stay until Redis is full but refuse no job. */
+void store_set_evictable(struct store *s, int64_t bytes);
+int  store_percent_needed(const struct store *s);
 
 /* Finds pools in use besides those with these queues, and repairs some indexes. OK with data (JSON, pools.lua). */
 void store_check_pools(struct store *s, const char *const *queues, int count, store_fn *fn, void *ctx);

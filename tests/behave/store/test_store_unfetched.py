@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Unfetched results outlast their regular time, and are then the first to go when something is short."""
+"""Unfetched results outlast their regular time, and then go after fetched ones when something is short."""
 
 import json
 
@@ -141,7 +141,7 @@ def test_cancelled_job__keeps_its_program_from_expiring_but_not_from_a_delete(st
     assert store.call("blobs_needed", 0, "program") == ["ok"]
 
 
-def test_short_disk__evicts_the_oldest_surplus_then_fetched_results_and_nothing_else(store):
+def test_short_disk__evicts_fetched_results_then_the_oldest_surplus_and_nothing_else(store):
     first, small = done(store, is_blob=True), done(store)
     pass_weekend(store)
     second = done(store, is_blob=True)
@@ -149,7 +149,7 @@ def test_short_disk__evicts_the_oldest_surplus_then_fetched_results_and_nothing_
     fetched, young = done(store, is_blob=True), done(store, is_blob=True)
     store.call("discard", fetched.id, 1 << 20)
     assert store.call("reclaim", "disk", 4 * len(LONG), 4 * len(LONG)) == ["ok", 0]
-    for job in first, second, fetched:
+    for job in fetched, first, second:
         assert store.call("reclaim", "disk", 1, 1) == ["ok", 1, job.blob]
     assert store.call("reclaim", "disk", 1, 1)[1] == 0
     assert are_kept(store, first, second, small, young) == [False, False, True, True]
@@ -174,6 +174,29 @@ def test_short_memory__evicts_surplus_and_leaves_no_key(store, free):
     free(store)
     assert are_kept(store, *old, young) == [False, False, True]
     assert not [key for start in ("work:surplus", "set", "in:", "blob:", "kept") for key in store.r.keys(start + "*")]
+
+
+@pytest.mark.parametrize("step", [
+    ("reclaim", "redis"), ("overdue", "me", DAY, 1), ("trim_surplus", 30 * DAY, DAY, DAY, KEPT_MAX, 0, 0, 1),
+    ("reclaim", "disk", 1, 1), ("trim_surplus", 30 * DAY, DAY, DAY, KEPT_MAX, 1, 0, 0)])
+def test_each_shortage__takes_a_fetched_result_before_an_unfetched_one(store, step):
+    only_copy, saved = done(store, is_blob=True), done(store, is_blob=True)
+    pass_weekend(store)
+    store.call("discard", saved.id, 1 << 20)
+    store.call(*step)
+    assert "fetched" in store.record(saved) and are_kept(store, only_copy) == [True]
+    while store.state(only_copy):
+        assert store.call(*step)[1] == 1
+    logged = {job: result for job, result, _ in json.loads(store.call("evictions")[1])["jobs"]}
+    assert logged == {saved.id: "fetched", only_copy.id: "unfetched"}
+    assert "past its regular time" in store.call("why_gone", only_copy.id)[1]
+
+
+def test_nearly_full_disk__takes_spent_blobs_first(store):
+    job = done(store, is_blob=True)
+    pass_weekend(store)
+    store.r.zadd("spent", {"input": 1})
+    assert store.call("trim_surplus", 30 * DAY, DAY, DAY, KEPT_MAX, 1, 0, 0) == ["ok", 1, "input"] and store.state(job)
 
 
 def test_retry__protects_its_whole_group_from_eviction(store):

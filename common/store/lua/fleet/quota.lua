@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: needs surplus
+-- uses: evicted eviction needs surplus
 -- quota - counts what senders use of their limits. It is called only for keys that have a limit.
 --
 -- quota(epoch, 'rate', sender, max, window_ms, count): counts requests. Returns ALLOWED LEFT WAIT_MS: how many of them
@@ -194,7 +194,7 @@ end
 local function make_room(what, bytes)
     while evictions_left > 0 and is_eviction_useful(what, bytes) do
         call('HSET', sizes, 'sum', sum)
-        evictions_left = surplus().evict_first(account) and evictions_left - 1 or 0
+        evictions_left = eviction().free_account(evicted().KEY_BYTES, account) and evictions_left - 1 or 0
         sum = tonumber(call('HGET', sizes, 'sum'))
         checks_left = checks_left - check_kept(math.max(FEW, checks_left))
     end

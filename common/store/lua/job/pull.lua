@@ -1,9 +1,9 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: rare
--- pull(epoch, kind, top, idem): returns ok, then id and result of up to `top` completed jobs, newest first, and removes
--- them from done:KIND. The same Idempotency-Key gets the same batch. Returns later and ms just after a Redis restart,
--- while other gateways may still be replaying their pulls.
+-- pull(epoch, kind, top, idem): returns ok, then id and result of up to `top` completed jobs, newest first, and moves
+-- them from done:KIND to work:pulled (handed_out.lua). The same Idempotency-Key gets the same batch. Returns later and ms
+-- just after a Redis restart, while other gateways may still be replaying their pulls.
 local kind, idem = ARGV[2], ARGV[4]
 local batch_key, batch_ms
 if idem ~= '' then
@@ -18,6 +18,7 @@ if settling_ms > 0 then
     return {'later', settling_ms}
 end
 local answer, left = {'ok'}, math.min(tonumber(ARGV[3]), 1000)
+local now = string.format('%d', (clock()))
 while left > 0 do
     local ids = call('ZREVRANGE', 'done:' .. kind, 0, left - 1)
     if #ids == 0 then
@@ -29,6 +30,7 @@ while left > 0 do
             answer[#answer + 1] = id
             answer[#answer + 1] = value
             left = left - 1
+            call('ZADD', 'work:pulled', now, id)
         end
     end
     call('ZREMRANGEBYRANK', 'done:' .. kind, -#ids, -1)

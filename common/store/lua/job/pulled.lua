@@ -18,5 +18,6 @@ for i = 6, #ARGV, 2 do
         call('PEXPIRE', key, ARGV[5])
     end
     call('ZREM', 'done:' .. ARGV[2], ARGV[i])
+    call('ZADD', 'work:pulled', (clock()), ARGV[i])
 end
 return 'ok'

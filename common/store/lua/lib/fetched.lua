@@ -1,5 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
--- uses: needs rare removed
+-- uses: evicted needs rare
 -- fetched.lua - results that a client has fetched, and their removal when space is short.
 --
 --   completed --mark--> fetched: readable, but in no quota --discard--> removed: only the record is left
@@ -135,11 +135,16 @@ fetched = function()
     end
 
     -- Discards a listed result, whose record may have expired or been changed by release 0.2.0. Returns its size.
-    local function drop(id, at)
+    -- cause: the shortage (evicted.lua), if there is one.
+    local function drop(id, at, cause)
         local bytes, names = entry_of(id)
         local r = call('HMGET', 'job:' .. id, 'spare', 'fetched')
         if r[1] and not r[2] then
             t.discard(id, at)
+            if cause then
+                call('HSET', 'job:' .. id, 'evicted', evicted().CAUSES[cause])
+                evicted().note({id}, evicted().FETCHED, cause)
+            end
         else
             t.unmark(id)
             spend(names, at or now + SUBMIT_MS)
@@ -200,41 +205,45 @@ fetched = function()
 
     -- ---- freeing space ----
 
+    -- Returns whether a job, a schedule or the job's callback still needs the record.
+    function t.is_in_use(id)
+        return needs().record_till(id) > 0 or call('ZSCORE', 'callbacks', 'job:' .. id)
+    end
+
     -- Forgets the oldest jobs whose results were removed. Returns whether there were any.
-    local function forget_records()
+    local function forget_records(cause)
         local ids = call('ZRANGEBYSCORE', 'fetched', '-inf', now - YOUNG_MS, 'LIMIT', 0, RECORDS_STEP)
         local gone = {}
         for _, id in ipairs(ids) do
-            local r = call('HMGET', 'job:' .. id, 'fetched', 'idem')
-            if r[1] and needs().record_till(id) == 0 then
-                if r[2] and call('GET', 'idem:' .. r[2]) == id then
-                    call('DEL', 'idem:' .. r[2])
-                end
-                call('DEL', 'job:' .. id, 'group:' .. id, 'sealed:' .. id)
+            if call('HEXISTS', 'job:' .. id, 'fetched') == 0 then
+                call('ZREM', 'fetched', id)
+            elseif t.is_in_use(id) then
+                call('ZADD', 'fetched', now, id)
+            else
                 gone[#gone + 1] = id
             end
-            call('ZREM', 'fetched', id)
         end
-        rare().unlist(gone)
+        evicted().delete(gone)
+        evicted().note(gone, evicted().FETCHED, cause)
         return #ids > 0
     end
 
-    local function drop_from_redis()
+    local function drop_from_redis(cause)
         local ids, bytes = call('ZRANGE', INDEX.redis, 0, RESULTS_STEP - 1), 0
         for _, id in ipairs(ids) do
             if bytes < MEMORY_STEP_BYTES then
-                bytes = bytes + drop(id)
+                bytes = bytes + drop(id, nil, cause)
             end
         end
         return #ids > 0
     end
 
     -- A result on disk uses memory only for its record, so dropping it helps only if the record can be deleted next.
-    local function drop_for_records()
+    local function drop_for_records(cause)
         local has_dropped = false
         for _, id in ipairs(call('ZRANGE', INDEX.disk, 0, RESULTS_STEP - 1)) do
             if (tonumber(call('HGET', 'job:' .. id, 'finished')) or 0) <= now - YOUNG_MS then
-                drop(id)
+                drop(id, nil, cause)
                 has_dropped = true
             end
         end
@@ -242,8 +251,8 @@ fetched = function()
     end
 
     -- Frees some Redis memory, with the cheapest loss first. Returns false if nothing is left to free.
-    function t.free_memory()
-        return forget_records() or drop_from_redis() or drop_for_records() or removed().free_memory(rare().kinds())
+    function t.free_memory(cause)
+        return forget_records(cause) or drop_from_redis(cause) or drop_for_records(cause)
     end
 
     local function is_input(names)
@@ -255,9 +264,9 @@ fetched = function()
     end
 
     -- Drops the oldest results on disk that are no job's input, up to `wanted` bytes or one step; none if their total
-    -- is below `needed`. Returns their blobs, which can be deleted at once, and whether any result was dropped. Needed
+    -- is below `needed`. Returns whether any result was dropped, and their blobs, which can be deleted at once. Needed
     -- results free nothing but leave the list, or each call would read a whole group again.
-    function t.free_disk(needed, wanted)
+    function t.free_disk(needed, wanted, cause)
         local all, rank, count = {}, 0, 0
         while wanted > 0 and count < RESULTS_STEP and (all[1] or sum('disk') >= needed) do
             local id = at_rank('disk', rank)
@@ -268,16 +277,16 @@ fetched = function()
             if is_input(names) then
                 rank = rank + 1
             elseif needs().result_till(id) > 0 then
-                drop(id)
+                drop(id, nil, cause)
                 count = count + 1
             else
-                wanted, count = wanted - drop(id, now), count + 1
+                wanted, count = wanted - drop(id, now, cause), count + 1
                 for _, name in ipairs(names) do
                     all[#all + 1] = name
                 end
             end
         end
-        return all, count > 0
+        return count > 0, all
     end
 
     return t

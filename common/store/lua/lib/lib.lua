@@ -39,7 +39,8 @@
 --     finished, type, bytes   time of the end; content type and size of the result; verified: JSON of its check
 --     out           the result, if it has at most 64 bytes; blob: its name, if it is a blob
 --     written       JSON of the output object, if the result is one; upload: its multipart upload (objects.lua)
---     spare         when the result was marked as fetched; fetched: when it was removed (fetched.lua)
+--     spare         when the result was marked as fetched; fetched: when it was removed (fetched.lua);
+--                   evicted: the shortage for which it was
 --     ties          1: the job has blobs, parent, total, group, callback, delay, not_before, after or awaited, so
 --                   transitions must call links.lua. GROUP_ONLY: it has only a group, so a batch can move it
 --     delay, not_before   the earliest start, in seconds after `created` or as a time; not_before has the time in
@@ -114,6 +115,7 @@ local call = redis.call
 -- Each is set by its library.
 local fetched, find, groups, lengths, links, needs, offers, rare, repin, replace, rewrite, supply, tiles, transition
 local archives, census, copies, endings, enqueued, members, reconcile, removed, stale, surplus, unfetched
+local evicted, eviction, handed_out
 local RUNNING, WAITING = 1e13, 2e13
 local GROUP_ONLY = '2'
 local SOON_MS = 1000 -- a pending job whose score in ix: is further ahead than this may not start yet
@@ -137,6 +139,11 @@ end
 -- Returns the name of a job's work queue, which is also that of its index.
 local function queue_of(kind, placed)
     return placed and placed ~= 'default' and kind .. '-' .. placed or kind
+end
+
+-- For a job with an Idempotency-Key whose record now lasts, so that a repeat of its submit finds that.
+local function drop_request(id)
+    call('DEL', 'work:request:' .. id)
 end
 
 -- Ignores errors: the right to a channel can be revoked at any time, which must not abort a script half way.

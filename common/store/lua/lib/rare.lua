@@ -187,6 +187,7 @@ rare = function()
         end
         call('ZREM', 'jobs', unpack(ids))
         call('ZREM', 'deadlines', unpack(ids))
+        call('ZREM', 'work:pulled', unpack(ids))
         call('ZREM', 'listed:raised', unpack(ids))
         call('ZREM', 'listed:handed-back', unpack(ids))
         for _, kind in ipairs(t.kinds()) do
@@ -442,7 +443,7 @@ rare = function()
     function t.restore_key(id, b)
         if b.idem ~= '' then
             call('HSET', 'job:' .. id, 'idem', b.idem, 'digest', b.digest)
-            call('DEL', 'work:request:' .. id)
+            drop_request(id)
             local other = call('GET', 'idem:' .. b.idem)
             if not other or other == id or call('EXISTS', 'job:' .. other) == 0 then
                 call('SET', 'idem:' .. b.idem, id)

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: Apache-2.0
--- uses: archives fetched needs rare unfetched
+-- uses: archives evicted fetched needs unfetched
 -- surplus.lua - jobs and groups whose regular time has passed, and that exist only because nobody has fetched their
--- results (unfetched.lua). When a resource is short they go first, and whole, as if they had expired.
+-- results (unfetched.lua). When their turn comes (eviction.lua), they go whole, as if they had expired.
 --
 --   ended --regular time--> surplus --kept-until--> expired
 --     ^---needed again-------'   '----shortage----> evicted
@@ -129,20 +129,16 @@ surplus = function()
         end
     end
 
-    local function delete_job(id, freed)
+    local function delete_job(id, cause, freed)
         local r = call('HMGET', 'job:' .. id, 'blob', 'own', 'blobs', 'sender', 'group', 'state', 'raised')
         local has_inputs = r[6] ~= 'completed' or r[7]
-        rare().input_drop(id)
-        call('DEL', 'job:' .. id, 'out:' .. id)
-        rare().unlist({id})
-        call('ZADD', 'quota:kept:' .. (r[4] or ''), 'XX', 0, id)
+        evicted().delete({id})
+        evicted().note({id}, evicted().UNFETCHED, cause)
+        evicted().count_in(r[5])
         release_inputs(id, has_inputs and r[3] or '', r[4] or '', freed)
         for name in string.gmatch((r[1] or '') .. ' ' .. (r[6] == 'failed' and r[2] or ''), '%S+') do
             call('ZADD', 'spent', now, name)
             freed[#freed + 1] = call('EXISTS', 'blob:' .. name) == 0 and name or nil
-        end
-        if r[5] and call('EXISTS', 'set:' .. r[5]) == 1 then
-            call('HINCRBY', 'set:' .. r[5], 'evicted', 1)
         end
     end
 
@@ -154,11 +150,11 @@ surplus = function()
 
     -- Evicts the first of an account, or only unlists it if it must stay. Returns whether there was one.
     -- freed: gets the blobs that can be deleted at once, as reclaim.lua answers them; optional.
-    function t.evict_first(account, freed)
+    function t.evict_first(account, cause, freed)
         local id = t.first(account)
         local is_surplus = id and call('ZREM', INDEX .. account, id) and take(id)
         if is_surplus and call('EXISTS', 'job:' .. id) == 1 then
-            delete_job(id, freed or {})
+            delete_job(id, cause, freed or {})
         elseif is_surplus and may_have_unlisted_members(id) then
             call('ZADD', DUE, now + MEMBERS_MS, id)
         elseif is_surplus then
@@ -168,37 +164,26 @@ surplus = function()
     end
 
     -- Evicts up to one step, for as long as is_short(freed). Returns whether the account has shrunk, and `freed`.
-    local function evict(account, is_short)
+    local function evict(account, cause, is_short)
         local count, freed = 0, {}
-        while count < STEP and is_short(freed) and t.evict_first(account, freed) do
+        while count < STEP and is_short(freed) and t.evict_first(account, cause, freed) do
             count = count + 1
         end
         return count > 0, freed
     end
 
-    -- Evicts up to one step while the account has more than `max` bytes. Returns whether it has shrunk.
-    function t.trim(account, max)
-        return evict(account, function()
-            return t.sum(account) > max
-        end)
-    end
-
     -- Frees some of Redis' memory. Returns false if no surplus is left.
-    function t.free_memory()
+    function t.free_memory(cause)
         local bytes, has_more = 0, t.review()
-        return evict('all', function()
+        return evict('all', cause, function()
             local is_short, id = bytes < MEMORY_STEP_BYTES, t.first('all') or ''
             bytes = bytes + call('STRLEN', 'out:' .. id) + call('STRLEN', 'in:' .. id)
             return is_short
         end) or has_more
     end
 
-    -- Evicts up to one step of `disk` or `uploads` while the results on disk exceed `max` bytes. It stops after a blob
-    -- of unknown size, so that the caller measures again. Returns as evict() does.
-    function t.trim_disk(account, max)
-        return evict(account, function(freed)
-            return t.sum('disk') > max and not string.find(table.concat(freed), ' ')
-        end)
+    local function retention()
+        return call('HGET', unfetched().SETTINGS, 'retention')
     end
 
     local function drop_archives(till, wanted)
@@ -210,20 +195,29 @@ surplus = function()
         return #names > 0, names
     end
 
-    -- Frees up to `wanted` bytes of blobs; only those of unknown size if the others cannot amount to `needed`.
-    -- Returns whether to call again, and the blobs to delete.
-    function t.free_disk(needed, wanted)
-        local retention = call('HGET', unfetched().SETTINGS, 'retention')
-        if not retention or wanted <= 0 then
+    -- Returns the most that free_disk could free; math.huge if some sizes are unknown, or not listed yet.
+    function t.disk_bytes()
+        if not retention() then
+            return 0
+        end
+        return (t.review() or t.first('uploads')) and math.huge or t.sum('disk') + archives().sum()
+    end
+
+    -- Frees up to `wanted` bytes of blobs; only those of unknown size if the others cannot amount to `needed`. It stops
+    -- after one of those, so that the caller measures again. Returns whether to call again, and the blobs to delete.
+    function t.free_disk(needed, wanted, cause)
+        if not retention() then
             return false
         end
         local has_more = t.review()
         local may_suffice, max = t.sum('disk') + archives().sum() >= needed, t.sum('disk') - wanted
-        local has_evicted, names = t.trim_disk(may_suffice and 'disk' or 'uploads', max)
+        local has_evicted, names = evict(may_suffice and 'disk' or 'uploads', cause, function(freed)
+            return t.sum('disk') > max and not string.find(table.concat(freed), ' ')
+        end)
         if has_evicted or has_more or not may_suffice then
             return has_evicted or has_more, names
         end
-        return drop_archives(now - retention, wanted)
+        return drop_archives(now - retention(), wanted)
     end
 
     return t

@@ -47,7 +47,7 @@ local function define(t, name)
             call('ZADD', 'jobs', created, id)
             call('HINCRBY', 'count', 'accepted:' .. kind, '1')
             if idem and idem ~= id then
-                call('DEL', 'work:request:' .. id)
+                drop_request(id)
             end
             if idem then
                 call('PERSIST', 'idem:' .. idem)
@@ -107,7 +107,7 @@ local function define(t, name)
             if job.state == 'unconfirmed' then
                 call('HINCRBY', 'count', 'accepted:' .. kind, '1')
                 call('ZADD', 'jobs', call('HGET', 'job:' .. id, 'created'), id)
-                call('DEL', 'work:request:' .. id)
+                drop_request(id)
             else
                 call('ZREM', 'ix:' .. kind, id)
             end
@@ -257,7 +257,7 @@ local function define(t, name)
                     call('PERSIST', 'idem:' .. idem)
                 end
                 if idem and idem ~= id then
-                    call('DEL', 'work:request:' .. id)
+                    drop_request(id)
                 end
                 add(counted, created, id)
                 if group then
@@ -275,7 +275,7 @@ local function define(t, name)
                 else
                     add(counted, created, id)
                     if idem then
-                        call('DEL', 'work:request:' .. id)
+                        drop_request(id)
                     end
                     if lists then
                         lists.counted[#lists.counted + 1] = id

@@ -1,13 +1,12 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: copies fetched rare removed surplus
+-- uses: evicted eviction fetched handed_out rare removed
 -- overdue(epoch, name, retention[, is_short[, fetched_max]]): periodic cleanup, done by one leading
 -- gateway. A retrying job that is over 60 s late is put into the outbox, again every 60 s, unless lost.lua has found
--- enough messages in its queue. Expired jobs leave the indexes. is_short 1: Redis is short of memory, so surplus, fetched
--- results and records without a result are dropped, and then spare copies.
+-- enough messages in its queue. Expired jobs leave the indexes. is_short 1: Redis is nearly full, so
+-- eviction.lua takes a step.
 -- fetched_max: byte limit of all fetched results. Returns ok, with 1 if another call is worthwhile at once.
 local LATE_JOBS, OUTBOX_BYTES = 1000, 26214400
-local NEARLY_FULL = 0.9 -- as in store.h
 local now = clock()
 
 local function republish_late(kind, queue)
@@ -29,18 +28,19 @@ for _, queue in ipairs(rare().queues('run')) do
         republish_late('run', queue)
     end
 end
+local is_short = ARGV[4] == '1'
+local has_more = handed_out().scan(ARGV[3], is_short) -- a leader of release 0.5.0 does not scan
 if not call('SET', 'leader', ARGV[2], 'NX', 'PX', 3000) then
     if call('GET', 'leader') ~= ARGV[2] then
-        return 'ok'
+        return has_more and {'ok', 1} or 'ok'
     end
     call('PEXPIRE', 'leader', 3000)
 end
 call('ZREMRANGEBYSCORE', 'spent', '-inf', now - ARGV[3]) -- blobs that no gateway has deleted
 call('ZREMRANGEBYSCORE', 'fetched', '-inf', now - ARGV[3])
 
-local has_more = ARGV[5] and fetched().trim(tonumber(ARGV[5]))
-has_more = ARGV[4] == '1' and (surplus().free_memory() or fetched().free_memory() or copies().free_memory(NEARLY_FULL)) or
-    has_more
+has_more = ARGV[5] and fetched().trim(tonumber(ARGV[5])) or has_more
+has_more = is_short and eviction().free_memory(evicted().REDIS) or has_more
 rare().kept_trim(now, 1000)
 local kinds = rare().kinds()
 has_more = removed().trim(kinds) or has_more

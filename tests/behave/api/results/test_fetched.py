@@ -5,7 +5,7 @@ import hashlib
 import os
 
 import pytest
-from harness import REPOSITORY, refused
+from harness import REPOSITORY, eventually, refused
 from callers import Caller, KeyFile
 
 FETCHED_MAX = 2_000_000
@@ -124,11 +124,31 @@ def test_fetched_results_are_evicted_before_a_full_redis_causes_a_refusal(adam, 
         redis.config_set("maxmemory", lasting - 300_000)
         assert call(adam)
         assert statuses(adam, [unmarked, jobs[0]]) == [200, 410]
+        refused(adam("GET", f"/jobs/{jobs[0]}/result"), 410, "result-gone", "Redis was short of memory")
         redis.config_set("maxmemory", 1)
         refused(adam("POST", "/jobs/spin?seconds=0&delay=3000"), 503, "store-full")
         assert statuses(adam, [unmarked, *jobs]) == [200] + [410] * 8
     finally:
         redis.config_set("maxmemory", 0)
+
+
+def test_pulled_results_are_evicted_before_a_full_redis_causes_a_refusal(adam):
+    redis = adam.fleet.servers.store()
+    pulled = adam.job(b"pulled")
+    eventually(lambda: adam("POST", "/pullCompleted?top=9").status_code == 200)
+    unpulled = adam.job(b"unpulled")
+    redis.hincrby(f"job:{pulled}", "finished", -120_000)
+    redis.zincrby("work:pulled", -120_000, pulled)
+    redis.setrange(f"out:{pulled}", 4_000_000, "x")  # stands for thousands of records
+    try:
+        redis.config_set("maxmemory", redis.info("memory")["used_memory"] - 2_000_000)
+        assert submit_small(adam)
+    finally:
+        redis.config_set("maxmemory", 0)
+    assert statuses(adam, [unpulled]) == [200]
+    for path in "", "/result", "/output", "/why":
+        refused(adam("GET", f"/jobs/{pulled}{path}"), 404, "not-found", "evicted because Redis", "pulled")
+    eventually(lambda: adam.fleet.events("job-evicted", job_id=pulled, result="pulled"))
 
 
 def test_a_redis_user_limited_to_the_key_patterns_of_version_2_can_mark(adam, make_fleet):

@@ -1,0 +1,14 @@
+#!lua flags=no-writes
+-- SPDX-License-Identifier: Apache-2.0
+-- uses: evicted
+-- why_gone(epoch, id): for a job without a record, returns ok and the words of its 404 if it may have been evicted;
+-- otherwise gone.
+local RESULTS = {fetched = 'had been fetched or deleted', pulled = 'had been pulled',
+                 unfetched = 'was past its regular time'}
+local is_certain, class, cause = evicted().why(ARGV[2])
+if not class then
+    return 'gone'
+end
+return {'ok', string.format(is_certain and 'the job was evicted because %s; its result %s' or
+    'there is no such job, or its record has expired or was evicted: because %s, a job of this age went if its result %s',
+    cause, RESULTS[class])}
