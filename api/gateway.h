@@ -80,7 +80,7 @@ struct gateway {
     int     aheads;          /* bodies that the thread pool is parsing (input/ahead.h) */
     int64_t announced_bytes; /* that bodies in flight may yet write to blobs (input/space.h) */
     int     streams_max;     /* streamed responses at a time, as the descriptor limit allows */
-    int     extra_files;     /* open result files beyond one for each reader (results/pieces.h) */
+    _Atomic int extra_files; /* open result files beyond one for each reader (results/pieces.h) */
     int     submits;         /* submits, uploads and bulk operations in flight: shutdown waits for them */
 
     struct metrics *metrics;

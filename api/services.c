@@ -307,6 +307,7 @@ static enum err open_blobs(struct gateway *gw, struct fault *why)
     const struct blob_config config = {
         .dir = s->blob_dir,
         .quota_bytes = s->blob_quota,
+        .is_gateway = true,
         .bucket = {s->blob_bucket, s->blob_bucket_region, s->blob_bucket_endpoint, s->blob_bucket_credentials}};
 
     if (*s->blob_bucket && !*s->blob_dir)

@@ -14,7 +14,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "api/auth/access.h"
 #include "api/auth/caller.h"
@@ -162,6 +161,8 @@ static void put_start(struct request *r)
     request_set_state(r, u);
     if (begin_upload(u, &why))
         request_fail_why(r, &why);
+    else
+        spill_hold_head(u->spill, r);
 }
 
 static void put_body(struct request *r, const char *bytes, size_t len)
@@ -169,10 +170,12 @@ static void put_body(struct request *r, const char *bytes, size_t len)
     struct upload *u = request_state(r);
     struct fault   why;
 
-    if (form_feed(u->form, bytes, len, &why))
+    if (form_feed(u->form, bytes, len, &why)) {
         request_fail_why(r, &why);
-    else
-        request_set_memory(r, spill_memory(u->spill), ERR_BUSY);
+        return;
+    }
+    request_set_memory(r, spill_memory(u->spill), ERR_BUSY);
+    spill_pace_body(u->spill, r);
 }
 
 static void answer_created(struct upload *u, const char *name, const struct blob_info *info)
@@ -200,7 +203,7 @@ static void on_existing(void *ctx, enum err e, const struct fault *why, const st
     if (!e && found->info.size == u->size && !strcmp(found->info.sum, sum))
         answer_created(u, u->name, &found->info);
     else
-        request_fail_why(u->request, e == ERR_BUCKET_DOWN ? why : &taken);
+        request_fail_why(u->request, blob_is_unreachable(e) ? why : &taken);
 }
 
 static void on_uploaded(void *ctx, enum err e, const struct fault *why)
@@ -280,21 +283,29 @@ static bool choose_range(struct request *r, const struct blob_info *info, struct
     return request_range(r, (uint64_t)info->size, text, out);
 }
 
-/* A blob on its way from the bucket to a client. */
+/* A blob on its way to a client. */
 struct download {
-    struct request     *request;
+    struct request     *request; /* NULL: it has been refused */
     struct blob_store  *blobs;
     char                name[BLOB_NAME_BYTES + 1]; /* one spare byte, so that an overlong name stays invalid */
     bool                is_whole;
-    struct blob_reader *reader;
+    int                 fd;     /* owned: of a blob in the directory, else -1 */
+    struct blob_reader *reader; /* owned: of one in the bucket */
+    struct blob_info    info;
     struct range        range;
 };
 
 static enum err open_download(void *ctx, struct fault *why)
 {
     struct download *d = ctx;
+    enum err         e = blob_open(d->blobs, d->name, &d->fd, &d->info, why);
 
-    return blob_reader_open(d->blobs, d->name, d->is_whole, &d->reader, why);
+    if (e != ERR_NO_BLOB || !blob_has_bucket(d->blobs))
+        return e;
+    e = blob_reader_open(d->blobs, d->name, d->is_whole, &d->reader, why);
+    if (!e)
+        d->info = *blob_reader_info(d->reader);
+    return e;
 }
 
 static int64_t read_download(void *ctx, uint64_t offset, char *out, size_t len)
@@ -309,56 +320,54 @@ static void close_download(void *ctx)
 {
     struct download *d = ctx;
 
+    blob_close(d->blobs, d->fd);
     blob_reader_free(d->reader);
     free(d);
+}
+
+static void refuse_download(void *ctx, const struct fault *why)
+{
+    struct download *d = ctx;
+
+    if (!d->request)
+        return;
+    request_gateway(d->request)->submits--;
+    fail_blob(d->request, why);
+    d->request = NULL;
 }
 
 static void on_download(void *ctx, enum err e, const struct fault *why)
 {
     struct download *d = ctx;
 
-    request_gateway(d->request)->submits--;
     if (e)
-        fail_blob(d->request, why);
-    if (!e && choose_range(d->request, blob_reader_info(d->reader), &d->range))
+        refuse_download(d, why);
+    else
+        request_gateway(d->request)->submits--;
+    if (e || !choose_range(d->request, &d->info, &d->range)) {
+        close_download(d);
+    } else if (d->reader) {
         answer_blob_stream(d->request, d->range.status, "application/octet-stream",
                            (int64_t)(d->range.to - d->range.from),
                            &(struct blob_source){d, read_download, close_download});
-    else
-        close_download(d);
-}
-
-static void get_from_bucket(struct request *r, struct blob_store *blobs)
-{
-    struct download *d = xmalloc(sizeof *d);
-
-    *d = (struct download){.request = r, .blobs = blobs, .is_whole = !request_is_head(r)};
-    snprintf(d->name, sizeof d->name, "%s", request_segment(r));
-    request_gateway(r)->submits++;
-    blob_try(blobs, open_download, on_download, d);
+    } else {
+        answer_blob_file(d->request, &d->range, "application/octet-stream", d->fd);
+        free(d);
+    }
 }
 
 static void get_end(struct request *r)
 {
     struct blob_store *blobs = store_of(r);
-    struct blob_info   info;
-    struct range       range;
-    struct fault       why;
-    enum err           e;
-    int                fd;
+    struct download   *d;
 
     if (!blobs)
         return;
-    e = blob_open(blobs, request_segment(r), &fd, &info, &why);
-    if (e == ERR_NO_BLOB && blob_has_bucket(blobs))
-        get_from_bucket(r, blobs);
-    else if (e)
-        fail_blob(r, &why);
-    else if (choose_range(r, &info, &range))
-        request_answer_file(r, range.status, "application/octet-stream", fd, (int64_t)range.from,
-                            (int64_t)(range.to - range.from));
-    else
-        close(fd);
+    d = xmalloc(sizeof *d);
+    *d = (struct download){.request = r, .blobs = blobs, .is_whole = !request_is_head(r), .fd = -1};
+    snprintf(d->name, sizeof d->name, "%s", request_segment(r));
+    request_gateway(r)->submits++;
+    blob_try(blobs, open_download, refuse_download, on_download, d);
 }
 
 const struct handler blob_get_handler = {NULL, NULL, get_end, NULL};

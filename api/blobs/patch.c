@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* patch.c - keeps the patch in memory, and reads the base in slices, so that other requests are served meanwhile. */
+/* patch.c - keeps the patch in memory, and reads the base in slices, on a thread. */
 #include "api/blobs/patch.h"
 
 #include <stdlib.h>
@@ -8,6 +8,7 @@
 #include "api/blobs/patch_step.h"
 #include "api/blobs/programs.h"
 #include "api/gateway.h"
+#include "api/input/spill.h"
 #include "common/blob/reading.h"
 
 #define PATCH_BYTES_MAX ((size_t)8 << 20)    /* the clients have the same limit */
@@ -25,7 +26,9 @@ struct patch {
     size_t              at;   /* in the body */
     struct patch_step   step; /* what is left of the current one */
     struct patch_target target;
-    uv_idle_t          *idle; /* owned by the loop while it closes */
+    bool                is_reading; /* a thread has the reader, the body and the slice */
+    bool                is_overdue; /* and the target has been told so */
+    bool                is_freed;
 };
 
 struct patch *patch_new(struct request *r, const char *base)
@@ -97,7 +100,7 @@ static enum err continue_step(struct patch *p, struct fault *why)
     return e;
 }
 
-/* On a thread if the blobs are in a bucket. */
+/* On a thread. */
 static enum err read_slice(void *ctx, struct fault *why)
 {
     struct patch *p = ctx;
@@ -123,32 +126,49 @@ static void finish(struct patch *p, enum err e, const struct fault *why)
     p->target.done(p->target.ctx, e, why);
 }
 
-static void on_idle(uv_idle_t *idle);
+static void on_overdue(void *ctx, const struct fault *why)
+{
+    struct patch *p = ctx;
+
+    p->is_overdue = true;
+    finish(p, why->err, why);
+}
+
+static blob_worked_fn on_slice;
+
+static void read_next(void *ctx, enum err e, const struct fault *why)
+{
+    struct patch *p = ctx;
+
+    if (e) {
+        finish(p, e, why);
+    } else if (p->gw->is_stopping || request_has_left(p->request)) {
+        finish(p, ERR_BUSY, &(struct fault){ERR_BUSY, "this gateway is stopping, or the client has left; try again"});
+    } else {
+        p->is_reading = true;
+        blob_try(p->gw->blobs, read_slice, on_overdue, on_slice, p);
+    }
+}
 
 static void on_slice(void *ctx, enum err e, const struct fault *why)
 {
     struct patch *p = ctx;
     struct fault  own;
 
+    p->is_reading = false;
+    if (p->is_overdue) {
+        if (p->is_freed)
+            patch_free(p);
+        return;
+    }
     if (!e) {
         e = p->target.append(p->target.ctx, p->slice.data, p->slice.len, &own);
         why = &own;
     }
     if (e || (p->at == p->body.len && !is_in_step(p)))
         finish(p, e, e ? why : NULL);
-    else
-        uv_idle_start(p->idle, on_idle);
-}
-
-static void on_idle(uv_idle_t *idle)
-{
-    struct patch *p = idle->data;
-
-    uv_idle_stop(idle);
-    if (p->gw->is_stopping || request_has_left(p->request))
-        finish(p, ERR_BUSY, &(struct fault){ERR_BUSY, "this gateway is stopping, or the client has left; try again"});
-    else
-        blob_try(p->gw->blobs, read_slice, on_slice, p);
+    else if (!spill_await(p->target.spill, read_next, p))
+        read_next(p, ERR_OK, NULL);
 }
 
 static void on_base(void *ctx, enum err e, const struct fault *why, const struct blob_info *info)
@@ -160,10 +180,7 @@ static void on_base(void *ctx, enum err e, const struct fault *why, const struct
         return;
     }
     blob_name_digest(p->blob, info->sha256);
-    p->idle = xmalloc(sizeof *p->idle);
-    uv_idle_init(p->gw->loop, p->idle);
-    p->idle->data = p;
-    uv_idle_start(p->idle, on_idle);
+    read_next(p, ERR_OK, NULL);
 }
 
 void patch_apply(struct patch *p, struct patch_target target)
@@ -173,14 +190,13 @@ void patch_apply(struct patch *p, struct patch_target target)
     program_find(p->request, p->base, false, on_base, p);
 }
 
-static void free_idle(uv_handle_t *idle) { free(idle); }
-
 void patch_free(struct patch *p)
 {
     if (!p)
         return;
-    if (p->idle)
-        uv_close((uv_handle_t *)p->idle, free_idle);
+    p->is_freed = true;
+    if (p->is_reading)
+        return;
     blob_reader_free(p->reader);
     buf_free(&p->body);
     buf_free(&p->slice);

@@ -12,11 +12,13 @@
 #include "api/http/http.h"
 
 struct patch;
+struct spill;
 
 struct patch_target {
     enum err (*append)(void *ctx, const char *bytes, size_t len, struct fault *why);
     void (*done)(void *ctx, enum err e, const struct fault *why); /* once, perhaps inside patch_apply */
     void *ctx;
+    struct spill *spill; /* that append writes to; the next slice waits while it is behind */
 };
 
 /* base: the id of a program; borrowed, like the request. */
@@ -33,8 +35,8 @@ enum err patch_add(struct patch *p, const char *bytes, size_t len, struct fault 
 /* *bytes: the size of the result. ERR_BODY: it is no patch. */
 enum err patch_measure(const struct patch *p, uint64_t *bytes, struct fault *why) MUST_CHECK;
 
-/* Passes the result to the target, a slice in each round of the loop. The request must wait until done is called:
- * with ERR_NO_BLOB, ERR_BODY, ERR_BUCKET_DOWN, ERR_BUSY, ERR_IO or an error of append. */
+/* Passes the result to the target, a slice at a time. The request must wait until done is called:
+ * with ERR_NO_BLOB, ERR_BODY, ERR_BUCKET_DOWN, ERR_BLOB_DIR_HANGS, ERR_BUSY, ERR_IO or an error of append. */
 void patch_apply(struct patch *p, struct patch_target target);
 
 void patch_free(struct patch *p); /* accepts NULL */

@@ -185,6 +185,8 @@ static void start_upload(struct request *r, const struct archive_kind *kind)
     request_set_state(r, u);
     if (begin(u, &why))
         request_fail_why(r, &why);
+    else
+        spill_hold_head(u->spill, r);
 }
 
 static void put_start(struct request *r) { start_upload(r, &programs); }
@@ -196,12 +198,14 @@ static void put_body(struct request *r, const char *bytes, size_t len)
     struct upload *u = request_state(r);
     struct fault   why;
 
-    if (u->result)
+    if (u->result) {
         request_fail(r, ERR_BODY, "with result, the archive is that job's result; send no body");
-    else if (form_feed(u->form, bytes, len, &why))
+    } else if (form_feed(u->form, bytes, len, &why)) {
         request_fail_why(r, &why);
-    else
+    } else {
         report_memory(u);
+        spill_pace_body(u->spill, r);
+    }
 }
 
 static enum err put_in_blob(void *ctx, const void *bytes, size_t len)
@@ -357,7 +361,7 @@ static void put_end(struct request *r)
     if (!e && u->patch)
         e = check_patch(u, &why);
     if (!e && u->patch)
-        patch_apply(u->patch, (struct patch_target){append_patched, on_appended, u});
+        patch_apply(u->patch, (struct patch_target){append_patched, on_appended, u, u->spill});
     else
         on_appended(u, e, &why);
 }
@@ -398,7 +402,7 @@ static void on_found(void *ctx, enum err e, const struct fault *why, const struc
     struct search *s = ctx;
 
     s->gw->submits--;
-    if (e == ERR_BUCKET_DOWN)
+    if (blob_is_unreachable(e))
         s->done(s->ctx, e, why, NULL);
     else if (e || strcmp(found->info.sha256, s->id) != 0)
         report_missing(s->id, s->done, s->ctx);

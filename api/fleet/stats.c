@@ -238,6 +238,7 @@ static void answer_metrics(struct request *r, json_t *store)
         set_fleet_metrics(gw, store);
     set_gauge(gw->metrics, METRIC_STORE_UP, "", store_is_up(gw->store));
     set_gauge(gw->metrics, METRIC_BROKER_UP, "", broker_publisher_is_up(gw->broker));
+    set_gauge(gw->metrics, METRIC_BLOB_DIR_HANGS, "", blob_dir_hangs(gw->blobs));
     set_gauge(gw->metrics, METRIC_CONFIRMS, "", (double)broker_confirms_outstanding(gw->broker));
     set_gauge(gw->metrics, METRIC_BUILD_INFO, "version=\"" MILLRACE_VERSION "\"", 1);
     if (store && (gw->auth || gw->senders))

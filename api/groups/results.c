@@ -58,7 +58,8 @@ struct page_entry {
     struct buf              head;   /* the JSON line up to the result */
     struct pieces          *pieces; /* owned; NULL: there is no result */
     const struct rendering *form;
-    void                   *opened;                  /* the form's stream, if it was opened ahead, as with a bucket */
+    void                   *opened;                  /* the form's stream, if a thread has opened it */
+    bool                    is_opening;              /* or has */
     uint64_t                size;                    /* of that */
     char                    type[RESULT_TYPE_BYTES]; /* of the form */
     int64_t                 finished_ms;
@@ -95,7 +96,7 @@ struct results {
     bool                is_broken;
     void               *seen;   /* tsearch tree: "ID END_TIME" of jobs that may have several ends */
     void               *stream; /* of the current entry; NULL before it begins */
-    struct blob_stream *ahead;  /* reads that stream, and owns it, if it may wait for the bucket */
+    struct blob_stream *ahead;  /* reads that stream, and owns it, if it is of blobs */
     char                odd[2]; /* read, but not yet encoded: base64 needs multiples of 3 bytes */
     size_t              odd_len;
     uint64_t            read, size;
@@ -222,7 +223,7 @@ static enum err open_ahead(void *ctx, struct fault *why)
     return pieces_fault(e->pieces, why) ? why->err : opened;
 }
 
-/* A result is not reported as unreadable because the bucket is down. The response breaks off instead. */
+/* A result is not reported as unreadable because the bucket or the directory is down. The response breaks off instead. */
 static void on_opened_ahead(void *ctx, enum err err, const struct fault *why)
 {
     struct page_entry *e = ctx;
@@ -234,8 +235,29 @@ static void on_opened_ahead(void *ctx, enum err err, const struct fault *why)
         pieces_free(e->pieces);
         e->opened = e->pieces = NULL;
     }
-    e->results->is_broken |= err == ERR_BUCKET_DOWN;
+    e->results->is_broken |= blob_is_unreachable(err);
     wait_end(e->results);
+}
+
+static void on_overdue(void *ctx, const struct fault *why)
+{
+    struct results *s = ((struct page_entry *)ctx)->results;
+
+    (void)why;
+    s->is_broken = true;
+    if (s->request)
+        request_go_on(s->request);
+}
+
+/* Returns whether the entry has blobs that are now being opened. */
+static bool open_blobs(struct page_entry *e)
+{
+    if (!e->pieces || e->is_opening || !pieces_may_block(e->pieces))
+        return false;
+    e->is_opening = true;
+    wait_begin(e->results);
+    blob_try(e->results->gw->blobs, open_ahead, on_overdue, on_opened_ahead, e);
+    return true;
 }
 
 static void put_ended(struct page_entry *e, const struct store_reply *reply)
@@ -263,10 +285,9 @@ static void put_ended(struct page_entry *e, const struct store_reply *reply)
     }
     e->form = choose_form(kinds[kind], e->results->is_tar);
     snprintf(e->type, sizeof e->type, "%s", *e->form->content_type ? e->form->content_type : record->content_type);
-    if (e->pieces && pieces_may_block(e->pieces)) { /* the requests of a whole page run at the same time */
-        wait_begin(e->results);
-        blob_try(e->results->gw->blobs, open_ahead, on_opened_ahead, e);
-    }
+    /* A page's requests to a bucket run at the same time. Files are opened one by one, since each takes a descriptor. */
+    if (e->results->gw->blobs && blob_has_bucket(e->results->gw->blobs))
+        (void)open_blobs(e);
 }
 
 static void fill_entry(struct page_entry *e, const struct store_reply *reply)
@@ -653,6 +674,8 @@ static bool produce(struct results *s)
             end_answer(s);
         return false;
     }
+    if (open_blobs(e))
+        return false;
     if (!s->stream) {
         begin_entry(s, e);
         if (!s->stream)

@@ -440,8 +440,11 @@ static enum MHD_Result on_head(struct request *r)
     r->is_deferred = r->is_held || (!r->is_answered && r->is_paused);
     if (r->is_deferred)
         return suspend(r);
-    if (!r->is_answered)
+    if (!r->is_answered && !r->has_started)
         start_handler(r);
+    r->is_deferred = r->is_held;
+    if (r->is_deferred)
+        return suspend(r);
     if (!r->is_misframed && answers_at_once(r))
         return request_queue(r);
     if (r->is_misframed || (r->is_answered && r->text && incoming_is_too_long_to_drop(r)))

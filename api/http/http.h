@@ -17,7 +17,7 @@
  * A handler that is busy with what has come holds its request: until it is
  * released no more of the body is received (some small chunks that have been
  * may still come), nor its end told; one that is held by its end is told of the
- * end again. A stopping server releases all.
+ * end again; one that is held by its start gets no 100 Continue yet. A stopping server releases all.
  *
  * A body that comes compressed reaches the handler unpacked (inflate.h).
  *
@@ -201,7 +201,7 @@ enum err request_each_query(struct request *r,
  * with NULL for the segment. */
 void request_replace(struct request *r, const char *name, const char *value);
 
-/* From body or end only: holds the request, see above. */
+/* From start, body or end: holds the request, see above. */
 void request_hold(struct request *r);
 
 /* From any callback of the loop; nothing happens to a request that is not held. */
@@ -264,7 +264,7 @@ void request_answer_duplex(struct request *r, int status, const char *content_ty
 /* The source of this answer was idle and has something to say, or an end. */
 void request_go_on(struct request *r);
 
-/* Answers with size bytes of a file from offset on, without TLS straight from the kernel. fd is taken. */
+/* Answers with size bytes of a file from offset on, by sendfile; not for TLS. fd is taken. */
 void request_answer_file(struct request *r, int status, const char *content_type, int fd, int64_t offset, int64_t size);
 
 /* Answers with the headers added so far and no body: 204. */

@@ -377,46 +377,10 @@ void request_answer_stream(struct request *r, int status, const char *content_ty
     request_fail(r, ERR_MEMORY, "no memory for a block of the answer");
 }
 
-struct part {
-    int     fd;
-    int64_t offset;
-};
-
-static int64_t read_part(void *ctx, uint64_t offset, char *out, size_t len)
-{
-    const struct part *p = ctx;
-    ssize_t            got = pread(p->fd, out, len, p->offset + (int64_t)offset);
-
-    return got > 0 ? got : -1; /* all of it was promised */
-}
-
-static void close_part(void *ctx)
-{
-    struct part *p = ctx;
-
-    close(p->fd);
-    free(p);
-}
-
-/* libmicrohttpd would read 4 KiB at a time. */
-static void stream_file(struct request *r, int status, const char *content_type, int fd, int64_t offset, int64_t size)
-{
-    struct part *p = xcalloc(1, sizeof *p);
-
-    *p = (struct part){fd, offset};
-    request_answer_stream(r, status, content_type, size,
-                          &(struct http_source){.ctx = p, .read = read_part, .close = close_part});
-}
-
 void request_answer_file(struct request *r, int status, const char *content_type, int fd, int64_t offset, int64_t size)
 {
     struct MHD_Response *response = NULL;
 
-    if (r->link->https) { /* there is no sendfile */
-        posix_fadvise(fd, offset, size, POSIX_FADV_SEQUENTIAL);
-        stream_file(r, status, content_type, fd, offset, size);
-        return;
-    }
     if (request_stream_begin(r))
         response = MHD_create_response_from_fd_at_offset64((uint64_t)size, fd, (uint64_t)offset);
     if (response) {

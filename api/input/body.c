@@ -15,6 +15,7 @@
 
 #define GROWTH 4               /* "1," in JSON is eight bytes of numbers */
 #define FORM_GROWTH 8          /* a NumPy file may have numbers of one byte */
+#define ZIP_SLICE 512          /* of a form with a zip file, which may grow a thousandfold */
 #define NAMES_BYTES (1u << 20) /* that a table's reader may keep of the lines above its numbers */
 
 struct body {
@@ -36,6 +37,8 @@ struct body {
     bool                    expects_results; /* of other jobs, as its input */
     bool                    is_in_new_part;  /* of the form, and none of its bytes has come */
     bool                    has_zip;         /* a part has begun like one */
+    struct buf              unread;          /* of a form for an intake, while its blobs are behind */
+    struct fault            failed;          /* in reading that; err is 0 until then */
 };
 
 /* ---- the head ------------------------------------------------------------------ */
@@ -124,7 +127,54 @@ static enum err check_length(const struct body *b, struct fault *why)
 static form_part_fn on_form_part;
 static enum err     append_raw(void *ctx, const char *bytes, size_t len, struct fault *why);
 
-static void on_read(void *ctx) { request_release(((struct body *)ctx)->head.request); }
+/* Feeds as much of a form as its blobs can take. Returns that count. */
+static size_t feed_form(struct body *b, const char *bytes, size_t len)
+{
+    size_t at = 0;
+
+    for (size_t part; at < len && !b->failed.err; at += part) {
+        if (b->head.request && spill_is_behind(b->spill))
+            break;
+        part = b->has_zip || memmem(bytes + at, len - at, "PK\3", 3) ? MIN(len - at, ZIP_SLICE) : len - at;
+        b->failed.err = form_feed(b->form, bytes + at, part, &b->failed);
+    }
+    return b->failed.err ? len : at;
+}
+
+static spill_fn on_written;
+
+/* Whether no more of the body should come for now. If so, on_read follows. */
+static bool must_wait(struct body *b)
+{
+    return (b->ahead && ahead_is_full(b->ahead)) || spill_await(b->spill, on_written, b);
+}
+
+static void on_read(void *ctx)
+{
+    struct body *b = ctx;
+    size_t       fed = feed_form(b, b->unread.data, b->unread.len);
+
+    if (fed) {
+        b->unread.len -= fed;
+        memmove(b->unread.data, b->unread.data + fed, b->unread.len);
+    }
+    if (!must_wait(b))
+        request_release(b->head.request);
+}
+
+/* The next append or the seal reports an error. */
+static void on_written(void *ctx, enum err e, const struct fault *why)
+{
+    (void)e, (void)why;
+    on_read(ctx);
+}
+
+static enum err report_failure(const struct body *b, struct fault *why)
+{
+    if (b->failed.err)
+        *why = b->failed;
+    return b->failed.err;
+}
 
 static enum err begin(struct body *b, struct fault *why)
 {
@@ -227,12 +277,16 @@ static enum err take_document(struct body *b, const char *bytes, size_t len, str
 {
     enum err e = b->is_guessed ? check_guess(b, bytes, len, why) : ERR_OK;
 
-    if (!e)
-        e = ahead_feed(b->ahead, NULL, false, bytes, len, why);
+    return e ? e : ahead_feed(b->ahead, NULL, false, bytes, len, why);
+}
 
-    if (!e && ahead_is_full(b->ahead))
-        request_hold(b->head.request);
-    return e;
+static enum err take_parts(struct body *b, const char *bytes, size_t len, struct fault *why)
+{
+    size_t fed = b->unread.len ? 0 : feed_form(b, bytes, len);
+
+    if (fed < len)
+        buf_append(&b->unread, bytes + fed, len - fed);
+    return report_failure(b, why);
 }
 
 void body_expect_results(struct body *b) { b->expects_results = true; }
@@ -271,6 +325,8 @@ enum err body_refer(struct body *b, const char *blob, struct fault *why)
 
 enum err body_feed(struct body *b, const char *bytes, size_t len, struct fault *why)
 {
+    enum err e;
+
     if (b->object)
         return refuse_two_inputs(why);
     b->arrived += len;
@@ -279,16 +335,18 @@ enum err body_feed(struct body *b, const char *bytes, size_t len, struct fault *
     if (!b->intake && !b->kind->takes_body)
         return refuse_body(b, why);
     if (b->form)
-        return form_feed(b->form, bytes, len, why);
-    if (b->intake)
-        return take_document(b, bytes, len, why);
-    return append_raw(b, bytes, len, why);
+        e = b->intake ? take_parts(b, bytes, len, why) : form_feed(b->form, bytes, len, why);
+    else
+        e = b->intake ? take_document(b, bytes, len, why) : append_raw(b, bytes, len, why);
+    if (!e && b->head.request && must_wait(b))
+        request_hold(b->head.request);
+    return e;
 }
 
 /* An intake keeps numbers up to inline_max. The size of a form bounds those only if it has no compressed file. */
 size_t body_memory(const struct body *b)
 {
-    size_t bytes = b->input.len + spill_memory(b->spill), most = b->limits->inline_max;
+    size_t bytes = b->input.len + b->unread.len + spill_memory(b->spill), most = b->limits->inline_max;
 
     if (!b->intake)
         return bytes;
@@ -301,10 +359,12 @@ size_t body_memory(const struct body *b)
 
 bool body_wait(struct body *b)
 {
-    bool is_busy = b->ahead && ahead_is_busy(b->ahead);
+    bool is_busy = b->unread.len || (b->ahead && ahead_is_busy(b->ahead));
 
     if (is_busy)
         request_hold(b->head.request);
+    else
+        spill_cancel_await(b->spill); /* the body may be freed before its blobs are sealed */
     return is_busy;
 }
 
@@ -318,6 +378,11 @@ static enum err check_presence(const struct body *b, struct fault *why)
         return ERR_OK;
     return fault_set(why, ERR_BODY,
                      "the body is empty; if an empty file is meant, send it as Content-Type: application/octet-stream");
+}
+
+static enum err end_form(struct body *b, struct fault *why)
+{
+    return b->failed.err ? report_failure(b, why) : form_end(b->form, why);
 }
 
 static enum err peek(void *ctx, const char *name, void *bytes, size_t len, size_t *got, uint64_t *size,
@@ -350,7 +415,7 @@ enum err body_want_blobs(struct body *b, const struct args *args, struct fault *
 {
     const struct blobs_face face = {.ctx = b->spill, .peek = want, .resolve = resolve};
     struct taken            unused = {0};
-    enum err                e = b->form && b->intake ? form_end(b->form, why) : ERR_OK;
+    enum err                e = b->form && b->intake ? end_form(b, why) : ERR_OK;
 
     if (b->kind->refer) /* body_end meets the same error, in its turn */
         (void)b->kind->refer(args, &face, &unused, &(struct fault){0});
@@ -361,7 +426,7 @@ enum err body_want_blobs(struct body *b, const struct args *args, struct fault *
 enum err body_end(struct body *b, struct args *args, struct taken *out, struct fault *why)
 {
     struct taken taken = {0};
-    enum err     e = b->form ? form_end(b->form, why) : check_presence(b, why);
+    enum err     e = b->form ? end_form(b, why) : check_presence(b, why);
 
     if (!e && *b->named && !b->object)
         e = spill_peek(b->spill, b->named, NULL, 0, &(size_t){0}, &b->raw_bytes, why);
@@ -403,5 +468,6 @@ void body_free(struct body *b)
     ahead_free(b->ahead);
     form_free(b->form);
     buf_free(&b->input);
+    buf_free(&b->unread);
     free(b);
 }

@@ -43,7 +43,7 @@ enum err body_refer_object(struct body *b, const char *address, struct fault *wh
 /* Before body_end: passes each blob that it will look into to spill_want. Fails only as body_end would. */
 enum err body_want_blobs(struct body *b, const struct args *args, struct fault *why) MUST_CHECK;
 
-/* May hold the request until what has come is read. */
+/* May hold the request until what has come is read and written. */
 enum err body_feed(struct body *b, const char *bytes, size_t len, struct fault *why) MUST_CHECK;
 
 /* The bytes that it holds, with the buffers of its blobs; for an intake, an estimate. */

@@ -14,8 +14,8 @@
 
 struct space {
     struct gateway *gw;
-    struct request *request;       /* NULL: it has ended, and on_reclaimed frees this struct */
-    bool            is_reclaiming; /* the request is paused meanwhile */
+    struct request *request;       /* NULL: it has ended, and the pending callback frees this struct */
+    bool            is_reclaiming; /* or measuring; the request is paused meanwhile */
     int64_t         announced;     /* this request's part of gw->announced_bytes */
     int64_t         received;      /* bytes passed to the handler */
     int64_t         quiet_until;   /* after a reclaim that deleted nothing: no other before `received` reaches this */
@@ -57,6 +57,20 @@ static void free_space(struct space *s)
     reclaim(gw->store, gw->blobs, s->announced, wanted, on_reclaimed, s);
 }
 
+static void on_measured(void *ctx)
+{
+    struct space *s = ctx;
+
+    if (!s->request) {
+        free(s);
+        return;
+    }
+    s->is_reclaiming = false;
+    free_space(s);
+    if (!s->is_reclaiming)
+        request_resume(s->request);
+}
+
 /* length: -1 if it is not known. */
 static bool may_become_blob(const struct settings *s, enum space_use use, int64_t length)
 {
@@ -77,7 +91,13 @@ struct space *space_reserve(struct request *r)
     s = xmalloc(sizeof *s);
     *s = (struct space){.gw = gw, .request = r, .announced = length > 0 && use != SPACE_BATCH ? length : 0};
     gw->announced_bytes += s->announced;
-    free_space(s);
+    if (use == SPACE_BATCH || (use == SPACE_JOB && length <= gw->settings.inline_max)) {
+        free_space(s); /* it may need no blob, so it must not wait for the directory */
+    } else {
+        s->is_reclaiming = true;
+        request_pause(r);
+        blob_measure(gw->blobs, gw->announced_bytes, on_measured, s);
+    }
     return s;
 }
 

@@ -12,7 +12,6 @@
 #include "api/gateway.h"
 #include "common/blob/reading.h"
 #include "common/job/job.h"
-#include "common/log.h"
 
 struct spilled {
     struct spill       *spill;
@@ -49,8 +48,12 @@ struct spill {
     struct buf           unproven;
     struct named        *named;   /* owned */
     size_t               lookups; /* in flight */
-    struct spill        *shared;  /* borrowed, or NULL: see spill_share_lookups */
-    uint64_t             named_ms; /* of a shared spill: the loop time of its lookups */
+    struct spill        *line;    /* borrowed, or NULL: see spill_keep_order */
+    struct spill        *last;    /* of a line: the latest spill that waits for its lookups */
+    struct spill        *follower; /* in the line */
+    bool                 is_following;
+    spill_fn            *on_ready;
+    void                *ready_ctx;
     struct alias        *aliases; /* owned */
     size_t               alias_count;
     struct spilled      *first, **end;
@@ -102,7 +105,7 @@ enum err spill_create(struct spill *s, const char *name, int64_t size, size_t he
         memcpy(b->name, name, strlen(name) + 1); /* shorter than BLOB_NAME_BYTES, as every name */
     else
         job_id_new(b->name);
-    e = blob_create(s->gw->blobs, b->name, size, head, &b->writer, why);
+    e = blob_begin(s->gw->blobs, b->name, size, head, &b->writer, why);
     if (e) {
         free(b);
         return e;
@@ -123,6 +126,68 @@ enum err spill_append(struct spilled *b, const void *bytes, size_t len, struct f
     if (!b->writer)
         return fault_set(why, ERR_BUSY, "this gateway is stopping");
     return blob_append(b->writer, bytes, len, why);
+}
+
+static struct blob_writer *find_behind(const struct spill *s)
+{
+    for (const struct spilled *b = s->first; b; b = b->next)
+        if (b->writer && blob_writer_is_behind(b->writer))
+            return b->writer;
+    return NULL;
+}
+
+bool spill_is_behind(const struct spill *s) { return find_behind(s); }
+
+static void on_writer_ready(void *ctx, enum err e, const struct fault *why)
+{
+    struct spill *s = ctx;
+    spill_fn     *fn = s->on_ready;
+
+    if (!fn || (!e && spill_await(s, fn, s->ready_ctx)))
+        return;
+    s->on_ready = NULL;
+    fn(s->ready_ctx, e, why);
+}
+
+bool spill_await(struct spill *s, spill_fn *fn, void *ctx)
+{
+    struct blob_writer *w = find_behind(s);
+
+    if (!w)
+        return false;
+    s->on_ready = fn;
+    s->ready_ctx = ctx;
+    blob_await(w, on_writer_ready, s);
+    return true;
+}
+
+void spill_cancel_await(struct spill *s) { s->on_ready = NULL; }
+
+/* After an error too: the next append or the seal reports it. */
+static void release_body(void *request, enum err e, const struct fault *why)
+{
+    (void)e, (void)why;
+    request_release(request);
+}
+
+void spill_pace_body(struct spill *s, struct request *r)
+{
+    if (spill_await(s, release_body, r))
+        request_hold(r);
+}
+
+static void release_head(void *request, enum err e, const struct fault *why)
+{
+    if (e)
+        request_fail_why(request, why);
+    else
+        request_release(request);
+}
+
+void spill_hold_head(struct spill *s, struct request *r)
+{
+    if (spill_await(s, release_head, r))
+        request_hold(r);
 }
 
 size_t spill_memory(const struct spill *s)
@@ -188,17 +253,26 @@ static struct named *want(struct spill *s, const char *name, size_t len)
 
 void spill_want(struct spill *s, const char *name, size_t len) { want(s, name, len); }
 
+/* Also answers the followers that have only waited for this spill. A callback may free its spill. */
 static void end_lookup(struct spill *s)
 {
-    if (!--s->lookups && s->done)
+    s->lookups--;
+    for (struct spill *next; s && !s->lookups && !s->is_following; s = next) {
+        next = s->follower;
+        s->follower = NULL;
+        if (s->line && s->line->last == s)
+            s->line->last = NULL;
         s->done(s->ctx, s->err, s->err ? &s->why : NULL);
+        if (next)
+            next->is_following = false;
+    }
 }
 
 static void on_found(void *ctx, enum err e, const struct fault *why, const struct blob_found *found)
 {
     struct named *n = ctx;
 
-    if (e == ERR_BUCKET_DOWN) {
+    if (blob_is_unreachable(e)) {
         n->spill->err = e;
         n->spill->why = *why;
     }
@@ -233,6 +307,11 @@ void spill_look_up(struct spill *s, spill_fn *done, void *ctx)
     s->done = done;
     s->ctx = ctx;
     s->lookups++;
+    s->is_following = s->line && s->line->last;
+    if (s->is_following)
+        s->line->last->follower = s;
+    if (s->line)
+        s->line->last = s;
     for (struct named *n = s->named; n; n = n->next)
         if (!n->is_asked)
             ask(s, n);
@@ -249,22 +328,7 @@ static void forget_named(struct spill *s)
     }
 }
 
-void spill_share_lookups(struct spill *s, struct spill *shared) { s->shared = shared; }
-
-static const struct named *find_in_directory(struct spill *s, const char *name, size_t len)
-{
-    struct spill       *holder = s->shared && blob_name_is_program(name) ? s->shared : s;
-    const struct named *n;
-
-    if (holder != s && holder->named_ms != uv_now(s->gw->loop)) {
-        forget_named(holder);
-        holder->named_ms = uv_now(s->gw->loop);
-    }
-    holder->caller = s->caller;
-    n = want(holder, name, len);
-    spill_look_up(holder, NULL, NULL);
-    return n;
-}
+void spill_keep_order(struct spill *s, struct spill *line) { s->line = line; }
 
 enum err spill_peek(struct spill *s, const char *name, void *bytes, size_t len, size_t *got, uint64_t *size,
                     struct fault *why)
@@ -275,9 +339,9 @@ enum err spill_peek(struct spill *s, const char *name, void *bytes, size_t len, 
         return fault_set(why, ERR_NO_BLOB, "this gateway keeps no blobs: it has no MILLRACE_BLOB_DIR");
     if (s->caller && access_sole_sender(s->caller) && strlen(name) >= JOB_ID_BYTES && blob_name_is_valid(name))
         buf_printf(&s->unproven, "%.*s,", JOB_ID_BYTES - 1, name);
-    n = blob_has_bucket(s->gw->blobs) ? want(s, name, len) : find_in_directory(s, name, len);
+    n = want(s, name, len);
     if (!n->is_asked)
-        return fault_set(why, ERR_INTERNAL, "the blob %s was not looked up in the bucket", name);
+        return fault_set(why, ERR_INTERNAL, "the blob %s was not looked up", name);
     if (n->why)
         return fault_set(why, n->why->err, "%s", n->why->detail);
     *got = len < n->start.len ? len : n->start.len;
@@ -353,14 +417,12 @@ static void abort_writer(struct spilled *b)
 void spill_drop(struct spill *s)
 {
     struct spilled *b;
-    struct fault    why;
 
     while ((b = s->first)) {
         s->first = b->next;
         abort_writer(b);
-        if (b->is_sealed && blob_delete(s->gw->blobs, b->name, &why))
-            log_event(EVENT_BLOB_LEFT, LOG_TEXT("blob", b->name),
-                      LOG_TEXT("reason", why.detail)); /* a sweep will find it */
+        if (b->is_sealed)
+            blob_discard(s->gw->blobs, b->name);
         free(b->head);
         free(b);
     }

@@ -21,16 +21,34 @@
 
 struct caller;
 struct gateway;
+struct request;
 struct spill;
 struct spilled; /* one of its blobs */
 
+typedef void spill_fn(void *ctx, enum err e, const struct fault *why);
+
 struct spill *spill_new(struct gateway *gw);
 
-/* Begins a blob. name: NULL for a new one. size, head: as blob_create has them. *out lives as long as s.
- * ERR_TOO_LARGE: this gateway keeps no blobs. ERR_BUSY: too many are being written. ERR_DISK_FULL, ERR_IO. */
+/* Begins a blob. name: NULL for a new one. size, head: as blob_begin has them. *out lives as long as s.
+ * ERR_TOO_LARGE: this gateway keeps no blobs. ERR_BUSY: too many are being written. ERR_DISK_FULL,
+ * ERR_BLOB_DIR_HANGS. */
 enum err spill_create(struct spill *s, const char *name, int64_t size, size_t head, struct spilled **out,
                       struct fault *why) MUST_CHECK;
 enum err spill_append(struct spilled *b, const void *bytes, size_t len, struct fault *why) MUST_CHECK;
+
+/* Whether the writer of one of its blobs is behind. Appends are still taken, but stay in memory. */
+bool spill_is_behind(const struct spill *s);
+
+/* If s is behind, returns true, and calls fn once when it has caught up or failed. Dropping or sealing s cancels that. */
+bool spill_await(struct spill *s, spill_fn *fn, void *ctx);
+void spill_cancel_await(struct spill *s);
+
+/* After a piece of the body: holds the request while s is behind. */
+void spill_pace_body(struct spill *s, struct request *r);
+
+/* After spill_create in a handler's start: holds the request until the file is open, so that a full disk is refused
+ * before the body. */
+void spill_hold_head(struct spill *s, struct request *r);
 
 /* The bytes of memory that its unsealed blobs hold between two appends. */
 size_t spill_memory(const struct spill *s);
@@ -44,9 +62,9 @@ void spill_set_head(struct spilled *b, const void *head);
  * another one would tell what is in it. caller: borrowed while s lives. */
 void spill_confine(struct spill *s, const struct caller *caller);
 
-/* Spills with the same `shared` look a program up once in a round of the loop. They must be of one request.
- * shared: a spill without another use, borrowed until the last spill_peek; or NULL. */
-void spill_share_lookups(struct spill *s, struct spill *shared);
+/* Spills with the same `line` end spill_look_up in the order in which they began it, so that the jobs of a batch keep
+ * their order. line: a spill without another use, borrowed until then; or NULL. */
+void spill_keep_order(struct spill *s, struct spill *line);
 
 /* The name of a result does not tell its owner. These are the jobs whose results a confined spill_peek was asked for,
  * each with a comma; borrowed, NULL: none. Nothing of what it found may be told before they are known to be his. */
@@ -61,12 +79,11 @@ const char *spill_resolve(const struct spill *s, const char *id);
 /* Notes that spill_peek will be asked for the first len bytes of this blob. */
 void spill_want(struct spill *s, const char *name, size_t len);
 
-typedef void spill_fn(void *ctx, enum err e, const struct fault *why);
-
-/* Looks up all that is wanted; done may be called inside the call. ERR_BUCKET_DOWN; spill_peek reports the others. */
+/* Looks up all that is wanted; done may be called inside the call. ERR_BUCKET_DOWN, ERR_BLOB_DIR_HANGS; spill_peek
+ * reports the others. */
 void spill_look_up(struct spill *s, spill_fn *done, void *ctx);
 
-/* As the peek of struct blobs_face. With a bucket, the blob must have been looked up. */
+/* As the peek of struct blobs_face. The blob must have been looked up. */
 enum err spill_peek(struct spill *s, const char *name, void *bytes, size_t len, size_t *got, uint64_t *size,
                     struct fault *why) MUST_CHECK;
 

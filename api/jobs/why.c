@@ -18,6 +18,7 @@
 #include "api/reply/errors.h"
 #include "api/reply/job_error.h"
 #include "api/reply/record_json.h"
+#include "common/blob/blob.h"
 #include "common/member.h"
 
 #define SPREAD_LEAST 0.15 /* relative error of a forecast, in each direction */
@@ -514,6 +515,14 @@ static void send_answer(void *ctx, const json_t *scaling)
     free(a);
 }
 
+/* The record does not tell whether a job will need blobs, so this is added to any reason. */
+static void put_hung_directory(const struct gateway *gw, const struct record *job, struct buf *sentence)
+{
+    if (blob_dir_hangs(gw->blobs) && (!job_state_is_terminal(job->state) || *job->result_blob || *job->layout))
+        buf_printf(sentence, " The blob directory %s does not answer; large inputs and results wait for it.",
+                   gw->settings.blob_dir);
+}
+
 static void answer_reason(struct request *r, const struct record *job, const json_t *fleet)
 {
     struct buf      sentence = {0}, more = {0};
@@ -539,6 +548,7 @@ static void answer_reason(struct request *r, const struct record *job, const jso
                job_state_name(job->state), reasons[i].name);
     if (!sentence.len || sentence.data[sentence.len - 1] != '.')
         buf_text(&sentence, ".");
+    put_hung_directory(request_gateway(r), job, &sentence);
     buf_json_bytes(&a->body, sentence.data, sentence.len);
     buf_append(&a->body, more.data, more.len);
     job_handed_back_put(&a->body, job);

@@ -2,7 +2,7 @@
 /* spares.c - puts each spare copy into Redis (lua/lib/copies.lua) or into a blob.
  *
  *   small, or the blobs are in a bucket:  Redis -> no room: a blob -> no room: none
- *   large:                                a blob -> no room: Redis -> no room: none
+ *   large:                                a blob -> no room, or slow: Redis -> no room: the slow blob, or none
  *   MILLRACE_DURABILITY=relaxed:          Redis -> no room: none, because a blob costs syncs
  *
  * The copies of one loop iteration share a call. It leaves in the same write as the accepts of their jobs, so it costs
@@ -22,11 +22,11 @@
 
 #define CALL_JOBS 256
 #define CALL_BYTES (1u << 20)
-#define WRITERS_MAX 16 /* each has a descriptor */
+#define WRITERS_MAX 64 /* each has a descriptor */
+#define SLOW_MS 1000   /* for a blob, with its wait for a writer; then Redis is tried too */
 #define PAUSE_MS 10000 /* without blobs after one has failed, so that submits do not wait for a bucket that is down */
 #define TIDY_MS 5000
 #define WARN_MS 60000
-#define BLOB_MARK "-00" /* after the job's id; no number in another name has leading zeros */
 
 TAILQ_HEAD(spare_list, spare);
 
@@ -37,7 +37,10 @@ struct spare {
     struct msg        *msg;
     char               blob[BLOB_NAME_BYTES];
     int64_t            blob_bytes; /* 0 until the blob is sealed */
+    int64_t            slow_at_ms; /* mono */
     bool               has_tried_blob, has_tried_redis, is_abandoned;
+    bool               is_writing, is_slow; /* its blob */
+    bool               is_sent_whole;       /* the call in flight has the message, not the blob's name */
     spare_fn          *fn; /* NULL before spare_save */
     void              *ctx;
 };
@@ -45,10 +48,10 @@ struct spare {
 struct spares {
     struct gateway   *gw;
     struct spare_list unwritten, writing, unsent;
-    int               writers;
+    int               writers, slow_writers;
     int64_t           paused_until_ms, warn_at_ms; /* mono */
     uv_idle_t         idle;
-    uv_timer_t        timer;
+    uv_timer_t        timer, slow_timer;
     bool              is_stopped;
     char              cursor[24];
     struct series    *missing;
@@ -74,7 +77,10 @@ static void spare_free(struct spare *spare)
 static void finish(struct spare *spare, enum store_answer answer)
 {
     spare->fn(spare->ctx, answer);
-    spare_free(spare);
+    if (spare->is_sent_whole || spare->is_writing)
+        spare_abandon(spare); /* nothing names its blob */
+    else
+        spare_free(spare);
 }
 
 static void count_missing(struct spares *all, int64_t jobs)
@@ -105,6 +111,8 @@ static void advance(struct spare *spare)
         finish(spare, STORE_DOWN);
     } else if (spare->blob_bytes || !spare->has_tried_redis) {
         enqueue(spare, &all->unsent);
+    } else if (spare->is_writing) {
+        move(spare, &all->writing);
     } else if (!spare->has_tried_blob) {
         enqueue(spare, &all->unwritten);
     } else {
@@ -117,8 +125,12 @@ static void advance(struct spare *spare)
 
 static void after_blob(struct spare *spare)
 {
-    move(spare, NULL);
+    struct spares *all = spare->spares;
+
     spare->has_tried_blob = true;
+    if (spare->list && spare->list != &all->unwritten && spare->list != &all->writing)
+        return; /* it was slow, and the copy is on its way to Redis */
+    move(spare, NULL);
     if (spare->is_abandoned)
         spare_abandon(spare);
     else if (spare->fn)
@@ -132,9 +144,11 @@ static void on_sealed(void *ctx, enum err e, const struct fault *why, const stru
 
     (void)why;
     all->writers--;
-    if (e)
+    all->slow_writers -= spare->is_slow;
+    spare->is_writing = false;
+    if (e && e != ERR_BLOB_DIR_HANGS)
         all->paused_until_ms = mono_ms() + PAUSE_MS;
-    else
+    if (!e)
         spare->blob_bytes = info->size;
     if (!all->is_stopped)
         uv_idle_start(&all->idle, on_idle);
@@ -153,16 +167,17 @@ static bool begin_blob(struct spare *spare, const struct buf *packed)
 
     job_copy_new(random);
     random[15] = 0;
-    snprintf(spare->blob, sizeof spare->blob, "%s" BLOB_MARK "%lld", spare->msg->id, strtoll(random, NULL, 16));
+    snprintf(spare->blob, sizeof spare->blob, "%s" BLOB_SPARE_MARK "%lld", spare->msg->id, strtoll(random, NULL, 16));
     if (mono_ms() < all->paused_until_ms ||
         blob_lack(blobs, (int64_t)packed->len + all->gw->announced_bytes).with_reserve ||
-        blob_create(blobs, spare->blob, (int64_t)packed->len, 0, &writer, &why))
+        blob_begin(blobs, spare->blob, -1, 0, &writer, &why))
         return false;
     if (blob_append(writer, packed->data, packed->len, &why)) {
         blob_abort(writer);
         return false;
     }
     move(spare, &all->writing);
+    spare->is_writing = true;
     all->writers++;
     blob_seal(writer, NULL, NULL, NULL, on_sealed, spare);
     return true;
@@ -176,6 +191,46 @@ static void write_blob(struct spare *spare)
     if (!begin_blob(spare, &packed))
         after_blob(spare);
     buf_free(&packed);
+}
+
+/* Turns the slow ones of this list to Redis. Returns whether others may still become slow. */
+static bool divert_slow(struct spare_list *list)
+{
+    bool has_more = false;
+
+    for (struct spare *spare = TAILQ_FIRST(list), *next; spare; spare = next) {
+        next = TAILQ_NEXT(spare, link);
+        if (spare->has_tried_redis)
+            continue;
+        if (mono_ms() < spare->slow_at_ms) {
+            has_more = true;
+            continue;
+        }
+        spare->is_slow = spare->is_writing;
+        spare->spares->slow_writers += spare->is_slow;
+        move(spare, NULL);
+        if (spare->fn)
+            advance(spare);
+    }
+    return has_more;
+}
+
+static void on_slow_timer(uv_timer_t *timer)
+{
+    struct spares *all = timer->data;
+    bool           has_more = divert_slow(&all->unwritten);
+
+    if (!divert_slow(&all->writing) && !has_more)
+        uv_timer_stop(timer);
+}
+
+/* While one blob is slow, the next copies need not wait to find that out again. */
+static bool prefers_blob(const struct spares *all, const struct msg *m)
+{
+    const struct blob_store *blobs = all->gw->blobs;
+
+    return m->body_len > STORE_SPARE_BODY_MAX && !blob_has_bucket(blobs) && !blob_dir_hangs(blobs) &&
+           !all->slow_writers && !all->is_stopped;
 }
 
 /* ---- the store ---- */
@@ -209,6 +264,7 @@ static void send_some(struct spares *all)
     TAILQ_INIT(sent);
     while (count < CALL_JOBS && bytes < CALL_BYTES && (spare = TAILQ_FIRST(&all->unsent))) {
         copies[count++] = (struct store_spare){spare->msg, spare->blob, spare->blob_bytes};
+        spare->is_sent_whole = !spare->blob_bytes;
         bytes += spare->blob_bytes ? 0 : spare->msg->body_len;
         move(spare, sent);
     }
@@ -258,8 +314,12 @@ struct spare *spare_begin(struct gateway *gw, struct msg *m)
         return NULL;
     spare = xmalloc(sizeof *spare);
     *spare = (struct spare){.spares = gw->spares, .msg = msg_ref(m), .has_tried_blob = !may_use_blob};
-    if (m->body_len > STORE_SPARE_BODY_MAX && may_use_blob && !blob_has_bucket(gw->blobs) && !gw->spares->is_stopped)
-        enqueue(spare, &gw->spares->unwritten);
+    if (!may_use_blob || !prefers_blob(gw->spares, m))
+        return spare;
+    spare->slow_at_ms = mono_ms() + SLOW_MS;
+    enqueue(spare, &gw->spares->unwritten);
+    if (!uv_is_active((uv_handle_t *)&gw->spares->slow_timer))
+        uv_timer_start(&gw->spares->slow_timer, on_slow_timer, SLOW_MS / 10, SLOW_MS / 10);
     return spare;
 }
 
@@ -281,14 +341,18 @@ void spare_abandon(struct spare *spare)
     if (!spare)
         return;
     spare->is_abandoned = true;
-    if (spare->list == &spare->spares->writing)
+    move(spare, NULL);
+    if (spare->is_writing)
         return;                                          /* until on_sealed */
     if (spare->blob_bytes && !spare->spares->is_stopped) /* otherwise the sweep finds it */
-        blob_remove(spare->spares->gw->blobs, spare->blob, 0, NULL, NULL);
+        blob_discard(spare->spares->gw->blobs, spare->blob);
     spare_free(spare);
 }
 
-bool spare_is_blob_name(const char *name) { return !strncmp(name + JOB_ID_BYTES - 1, BLOB_MARK, strlen(BLOB_MARK)); }
+bool spare_is_blob_name(const char *name)
+{
+    return !strncmp(name + JOB_ID_BYTES - 1, BLOB_SPARE_MARK, strlen(BLOB_SPARE_MARK));
+}
 
 void spares_start(struct gateway *gw)
 {
@@ -300,7 +364,8 @@ void spares_start(struct gateway *gw)
     TAILQ_INIT(&all->unsent);
     uv_idle_init(gw->loop, &all->idle);
     uv_timer_init(gw->loop, &all->timer);
-    all->idle.data = all->timer.data = all;
+    uv_timer_init(gw->loop, &all->slow_timer);
+    all->idle.data = all->timer.data = all->slow_timer.data = all;
     uv_timer_start(&all->timer, on_timer, TIDY_MS, 0);
 }
 
@@ -325,6 +390,7 @@ void spares_stop(struct gateway *gw)
     fail_waiting(&all->unsent);
     uv_close((uv_handle_t *)&all->idle, NULL);
     uv_close((uv_handle_t *)&all->timer, NULL);
+    uv_close((uv_handle_t *)&all->slow_timer, NULL);
 }
 
 void spares_free(struct gateway *gw) { free(gw->spares); }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* join.c - concatenates many results in one blob: the input of a job with result_of, if a message cannot hold it.
  *
- *   take a job -> read a list of results -> copy them, STEP_BYTES in each loop iteration -> .. -> seal -> done
+ *   take a job -> read a list of results -> copy them, STEP_BYTES at a time -> .. -> seal -> done
  *
  * One job at a time. If the gateway dies or loses the store, any gateway starts over (lua/repair/join.lua).
  */
@@ -65,10 +65,10 @@ static void finish(struct joiner *j)
     ticker_rest(&j->ticker, PERIOD_MS);
 }
 
-/* Fails the job, unless the gateway is busy or stopping, or the bucket is down: then the join is retried later. */
+/* Fails the job, unless the gateway is busy or stopping, or the blobs are unreachable: then the join is retried later. */
 static void fail(struct joiner *j, const struct fault *why)
 {
-    if (why->err != ERR_BUSY && why->err != ERR_BUCKET_DOWN && !j->ticker.is_closed)
+    if (why->err != ERR_BUSY && !blob_is_unreachable(why->err) && !j->ticker.is_closed)
         store_join(j->gw->store, (const char *const[]){"fail", j->id, why->detail, NULL}, NULL, NULL);
     finish(j);
 }
@@ -140,6 +140,20 @@ static enum err read_step(void *ctx, struct fault *why)
 
 static store_fn on_read, on_held;
 
+static void on_written(void *ctx, enum err e, const struct fault *why)
+{
+    struct joiner *j = ctx;
+
+    if (e)
+        fail(j, why);
+    else if (j->at < j->count)
+        store_join(j->gw->store, (const char *const[]){"hold", j->id, NULL}, on_held, j);
+    else if (j->is_last)
+        spill_seal(j->spill, NULL, on_sealed, j);
+    else
+        store_join(j->gw->store, (const char *const[]){"read", j->id, j->cursor, NULL}, on_read, j);
+}
+
 static void on_step(void *ctx, enum err e, const struct fault *why)
 {
     struct joiner *j = ctx;
@@ -149,15 +163,11 @@ static void on_step(void *ctx, enum err e, const struct fault *why)
         fail(j, why);
     else if (spill_append(j->target, j->step.data, j->step.len, &own))
         fail(j, &own);
-    else if (j->at < j->count)
-        store_join(j->gw->store, (const char *const[]){"hold", j->id, NULL}, on_held, j);
-    else if (j->is_last)
-        spill_seal(j->spill, NULL, on_sealed, j);
-    else
-        store_join(j->gw->store, (const char *const[]){"read", j->id, j->cursor, NULL}, on_read, j);
+    else if (!spill_await(j->spill, on_written, j))
+        on_written(j, ERR_OK, NULL);
 }
 
-static void copy_batch(struct joiner *j) { blob_try(j->gw->blobs, read_step, on_step, j); }
+static void copy_batch(struct joiner *j) { blob_try(j->gw->blobs, read_step, NULL, on_step, j); }
 
 static void on_reclaimed(void *ctx, bool has_dropped)
 {
@@ -222,6 +232,10 @@ static void on_tick(void *ctx)
 {
     struct joiner *j = ctx;
 
+    if (blob_dir_hangs(j->gw->blobs)) { /* another gateway may be able to join */
+        ticker_after(&j->ticker, PERIOD_MS, on_tick);
+        return;
+    }
     j->ticker.is_busy = true;
     store_join(j->gw->store, (const char *const[]){"take", NULL}, on_taken, j);
 }

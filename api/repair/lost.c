@@ -86,7 +86,7 @@ static void on_blob(void *ctx, enum err e, const struct fault *why, const struct
     struct step    *step = ctx;
     struct gateway *gw = step->losses->gw;
 
-    if (gw->is_stopping || step->losses->ticker.is_closed || e == ERR_BUCKET_DOWN) {
+    if (gw->is_stopping || step->losses->ticker.is_closed || blob_is_unreachable(e)) {
         step_end(step); /* the job will be a suspect again */
     } else if (found && is_intact(found)) {
         store_lost_restore(gw->store, step->id, found->bytes, found->len, on_answer, step);

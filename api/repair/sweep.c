@@ -37,7 +37,7 @@ struct sweep {
     int64_t         removed, removed_bytes;
     size_t          removing;        /* calls of blob_remove in flight */
     void (*then)(struct sweep *s); /* follows them */
-    bool            is_bucket_down;
+    bool            is_unreachable;
     struct series  *blob_count, *blob_bytes;
 };
 
@@ -76,14 +76,14 @@ static void begin_removals(struct sweep *s, void (*then)(struct sweep *s))
 {
     s->removing = 1;
     s->then = then;
-    s->is_bucket_down = false;
+    s->is_unreachable = false;
 }
 
 static void end_removal(struct sweep *s)
 {
     if (--s->removing)
         return;
-    if (s->is_bucket_down || s->ticker.is_closed)
+    if (s->is_unreachable || s->ticker.is_closed)
         round_end(s);
     else
         s->then(s);
@@ -97,7 +97,7 @@ static void on_removed(void *ctx, enum err e, const struct fault *why, struct bl
     (void)why;
     s->removed += removed.count;
     s->removed_bytes += removed.bytes;
-    s->is_bucket_down |= e == ERR_BUCKET_DOWN;
+    s->is_unreachable |= blob_is_unreachable(e);
     if (removed.count)
         log_event(EVENT_BLOB_SWEPT, LOG_TEXT("blob", r->name), LOG_INT("bytes", removed.bytes));
     free(r->name);
@@ -189,7 +189,6 @@ static void on_spent(void *ctx, const struct store_reply *reply)
         end_removal(s);
     } else if (is_due) {
         s->walked_ms = mono_ms();
-        blob_serve(s->gw->blobs);
         store_blobs_age(s->gw->store, s->gw->settings.retention_s * 1000, on_age, s);
     } else {
         ticker_done(&s->ticker);
@@ -200,7 +199,7 @@ static void on_timer(void *ctx)
 {
     struct sweep *s = ctx;
 
-    if (!store_is_up(s->gw->store))
+    if (!store_is_up(s->gw->store) || blob_dir_hangs(s->gw->blobs))
         return;
     if (blob_lack(s->gw->blobs, 0).with_reserve) /* others fill the disk, too: programs of jobs, the broker */
         reclaim(s->gw->store, s->gw->blobs, 0, 0, NULL, NULL);
@@ -216,7 +215,6 @@ void sweep_start(struct gateway *gw)
         return;
     s = gw->sweep = xcalloc(1, sizeof *s);
     s->gw = gw;
-    blob_serve(gw->blobs);
     s->blob_count = metrics_series(gw->metrics, METRIC_BLOB_COUNT, "");
     s->blob_bytes = metrics_series(gw->metrics, METRIC_BLOB_BYTES, "");
     ticker_init(&s->ticker, gw->loop, s);

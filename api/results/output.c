@@ -216,7 +216,7 @@ static void send_pieces(struct reader *rd, const struct store_reply *reply, cons
 
 static void refuse_archive(struct reader *rd, enum err e, const struct fault *why)
 {
-    rd->is_broken = e == ERR_BUCKET_DOWN;
+    rd->is_broken = blob_is_unreachable(e);
     if (rd->is_stream)
         end_stream(rd);
     else if (rd->is_broken)

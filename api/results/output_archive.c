@@ -77,7 +77,7 @@ static void write_blob(struct archiver *a)
         return;
     }
     job_id_new(a->blob);
-    e = blob_create(a->gw->blobs, a->blob, (int64_t)a->text.len, 0, &writer, &why);
+    e = blob_begin(a->gw->blobs, a->blob, (int64_t)a->text.len, 0, &writer, &why);
     if (!e)
         e = blob_append(writer, a->text.data, a->text.len, &why);
     if (!e) {

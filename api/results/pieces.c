@@ -12,7 +12,7 @@
 #include "common/buf.h"
 #include "common/sys/io.h"
 
-#define AHEAD_BYTES (2 << 20) /* asked of the disk beyond what is read, so that the loop seldom waits for it */
+#define AHEAD_BYTES (2 << 20) /* asked of the disk beyond what is read */
 
 struct file {
     int64_t  piece;
@@ -34,7 +34,7 @@ struct source {
 struct pieces {
     struct result_face face;
     struct blob_store *blobs;
-    int               *extra;
+    _Atomic int       *extra;
     uint64_t           readings;
     int                open_count;
     struct file        files[PIECES_OPEN_MAX];
@@ -117,10 +117,21 @@ static bool read_source(void *ctx, int64_t piece, uint64_t offset, void *out, si
 
 /* ---- descriptors ------------------------------------------------------------------- */
 
-static void close_file(struct pieces *p, struct file *file)
+/* Takes the descriptor's place among the extra ones, unless it is the first. */
+static bool reserve_file(struct pieces *p)
 {
-    close(file->fd);
-    *file = p->files[--p->open_count];
+    if (!p->open_count)
+        return true;
+    if (p->open_count == PIECES_OPEN_MAX)
+        return false;
+    if (++*p->extra <= PIECES_EXTRA_MAX)
+        return true;
+    --*p->extra;
+    return false;
+}
+
+static void release_file(struct pieces *p)
+{
     if (p->open_count)
         --*p->extra;
 }
@@ -138,12 +149,13 @@ static void make_room(struct pieces *p)
 {
     struct file *oldest = p->files;
 
-    if (!p->open_count || (p->open_count < PIECES_OPEN_MAX && *p->extra < PIECES_EXTRA_MAX))
+    if (reserve_file(p))
         return;
     for (int i = 1; i < p->open_count; i++)
         if (p->files[i].last < oldest->last)
             oldest = &p->files[i];
-    close_file(p, oldest);
+    close(oldest->fd);
+    *oldest = p->files[--p->open_count];
 }
 
 /* NULL when the blob cannot be had. */
@@ -159,10 +171,10 @@ static struct file *open_file(struct pieces *p, int64_t piece)
     name_piece(p, piece, name);
     make_room(p);
     p->err = blob_open(p->blobs, name, &fd, &info, &p->why);
-    if (p->err)
+    if (p->err) {
+        release_file(p);
         return NULL;
-    if (p->open_count)
-        ++*p->extra;
+    }
     file = &p->files[p->open_count++];
     *file = (struct file){.piece = piece, .fd = fd, .size = (uint64_t)info.size, .last = ++p->readings};
     return file;
@@ -202,7 +214,7 @@ static bool read_piece(void *ctx, int64_t piece, uint64_t offset, void *out, siz
     return io_read_at(file->fd, out, len, (int64_t)offset) == len;
 }
 
-bool pieces_may_block(const struct pieces *p) { return p->sources; }
+bool pieces_may_block(const struct pieces *p) { return p->blobs; }
 
 const struct result_face *pieces_face(const struct pieces *p) { return &p->face; }
 
@@ -219,20 +231,17 @@ enum err pieces_fault(const struct pieces *p, struct fault *why)
     return p->err;
 }
 
-int pieces_detach(struct pieces *p, uint64_t *size)
+int pieces_detach(struct pieces *p)
 {
-    const struct file *file = open_file(p, 0);
-
-    if (!file)
+    if (!p->open_count)
         return -1;
     p->open_count = 0;
-    *size = file->size;
-    return file->fd;
+    return p->files->fd;
 }
 
 /* ---- life ----------------------------------------------------------------------------- */
 
-static struct pieces *pieces_new(struct blob_store *blobs, int *extra, const char *name, const char *layout,
+static struct pieces *pieces_new(struct blob_store *blobs, _Atomic int *extra, const char *name, const char *layout,
                                  size_t count)
 {
     struct pieces *p = xcalloc(1, sizeof *p + count * sizeof *p->fences);
@@ -250,12 +259,12 @@ static struct pieces *pieces_new(struct blob_store *blobs, int *extra, const cha
     return p;
 }
 
-struct pieces *pieces_new_single(struct blob_store *blobs, int *extra, const char *blob)
+struct pieces *pieces_new_single(struct blob_store *blobs, _Atomic int *extra, const char *blob)
 {
     return pieces_new(blobs, extra, blob, "", 1);
 }
 
-struct pieces *pieces_new_tiles(struct blob_store *blobs, int *extra, const char *parent, const char *layout,
+struct pieces *pieces_new_tiles(struct blob_store *blobs, _Atomic int *extra, const char *parent, const char *layout,
                                 const int64_t *fences, size_t count)
 {
     struct pieces *p = pieces_new(blobs, extra, parent, layout, count);
@@ -292,16 +301,35 @@ struct pieces *pieces_new_bytes(const void *bytes, size_t len)
     return p;
 }
 
-void pieces_free(struct pieces *p)
+static enum err close_files(void *ctx, struct fault *why)
 {
-    if (!p)
-        return;
+    struct pieces *p = ctx;
+
+    (void)why;
+    while (p->open_count) {
+        close(p->files[--p->open_count].fd);
+        release_file(p);
+    }
+    return ERR_OK;
+}
+
+static void destroy(void *ctx, enum err e, const struct fault *why)
+{
+    struct pieces *p = ctx;
+
+    (void)e, (void)why; /* only a gateway that exits leaves files open */
     free(p->bytes);
-    while (p->open_count)
-        close_file(p, p->files);
     for (int i = 0; i < p->source_count; i++)
         blob_reader_free(p->sources[i].reader);
     free(p->sources);
     free(p->layout);
     free(p);
+}
+
+void pieces_free(struct pieces *p)
+{
+    if (p && p->open_count)
+        blob_run(p->blobs, close_files, destroy, p);
+    else if (p)
+        destroy(p, ERR_OK, NULL);
 }

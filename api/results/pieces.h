@@ -6,8 +6,8 @@
  * that slow readers do not take the descriptors that the way to our servers
  * needs: those read longest ago are closed for others.
  *
- * With a bucket there are readers in place of descriptors, and the face blocks:
- * use it only in the work of blob_run or of a stream (common/blob/reading.h).
+ * With a bucket there are readers in place of descriptors. The face blocks:
+ * use it only in the work of blob_try or of a stream (common/blob/reading.h).
  */
 #ifndef MILLRACE_PIECES_H
 #define MILLRACE_PIECES_H
@@ -25,16 +25,16 @@ struct pieces;
 
 /* blob: the name of a result in one piece. blobs: borrowed, longer than the pieces live. extra: the count of
  * further descriptors, one variable for all readers. */
-struct pieces *pieces_new_single(struct blob_store *blobs, int *extra, const char *blob);
+struct pieces *pieces_new_single(struct blob_store *blobs, _Atomic int *extra, const char *blob);
 
 /* The results of a job's tiles; fences by their numbers. All is copied. */
-struct pieces *pieces_new_tiles(struct blob_store *blobs, int *extra, const char *parent, const char *layout,
+struct pieces *pieces_new_tiles(struct blob_store *blobs, _Atomic int *extra, const char *parent, const char *layout,
                                 const int64_t *fences, size_t count);
 
 /* A result that is in the record; copied. */
 struct pieces *pieces_new_bytes(const void *bytes, size_t len);
 
-/* Whether the face may wait for the bucket. */
+/* Whether the face may block: all but a result that is in the record. */
 bool pieces_may_block(const struct pieces *p);
 
 /* Borrowed; its size is 0 for a piece that is not there. */
@@ -46,9 +46,8 @@ void pieces_set_wanted(struct pieces *p, const char *verified, uint64_t side);
 /* What became of the last blob that was opened: ERR_NO_BLOB, ERR_IO, ERR_BUCKET_DOWN (why), or ERR_OK. */
 enum err pieces_fault(const struct pieces *p, struct fault *why);
 
-/* Gives the descriptor of a single piece away: owned, with its size; -1 when the blob is not there. Not with a
- * bucket. */
-int pieces_detach(struct pieces *p, uint64_t *size);
+/* Gives away the descriptor of a single piece that the face has opened: owned; -1 with a bucket. */
+int pieces_detach(struct pieces *p);
 
 void pieces_free(struct pieces *p); /* accepts NULL */
 

@@ -12,7 +12,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <unistd.h>
 
 #include "api/gateway.h"
 #include "api/http/query.h"
@@ -174,9 +173,9 @@ static void answer_inline(struct request *r, const struct wanted *w, const struc
 
 /* ---- results in blobs -------------------------------------------------------------- */
 
-/* One result on its way to one client. It has copies of what the record says, because a bucket answers later. */
+/* One result on its way to one client. It has copies of what the record says, because the blobs are opened later. */
 struct sending {
-    struct request *request;
+    struct request *request; /* NULL: it has been refused */
     struct wanted   wanted;
     struct pieces  *pieces;
     void           *stream;
@@ -230,24 +229,6 @@ static void fail_pieces(struct request *r, const struct pieces *pieces, const ch
         request_fail(r, ERR_RESULT_GONE, detail);
 }
 
-/* The blob as it lies. pieces is taken. */
-static void answer_raw(struct request *r, const struct wanted *w, struct pieces *pieces)
-{
-    struct range range;
-    uint64_t     size;
-    int          fd = pieces_detach(pieces, &size);
-
-    if (fd < 0)
-        fail_pieces(r, pieces, NO_FILE);
-    pieces_free(pieces);
-    if (fd >= 0 && request_range(r, size, w->etag, &range)) {
-        request_answer_file(r, range.status, w->type, fd, (int64_t)range.from, (int64_t)(range.to - range.from));
-        return;
-    }
-    if (fd >= 0)
-        close(fd);
-}
-
 static enum err open_sending(void *ctx, struct fault *why)
 {
     struct sending           *s = ctx;
@@ -267,9 +248,16 @@ static void answer_stream(struct sending *s)
 {
     const struct wanted *w = &s->wanted;
     struct range         range = {.status = 200};
+    int                  fd;
 
     if (w->form->is_seekable ? !request_range(s->request, s->size, w->etag, &range)
                              : !request_conditions(s->request, w->etag, -1)) {
+        send_end(s);
+        return;
+    }
+    fd = w->form == &as_stored ? pieces_detach(s->pieces) : -1;
+    if (fd >= 0) {
+        answer_blob_file(s->request, &range, w->type, fd);
         send_end(s);
         return;
     }
@@ -278,11 +266,24 @@ static void answer_stream(struct sending *s)
                        &(struct blob_source){s, send_more, send_end});
 }
 
+static void on_overdue(void *ctx, const struct fault *why)
+{
+    struct sending *s = ctx;
+
+    request_gateway(s->request)->submits--;
+    request_fail_why(s->request, why);
+    s->request = NULL;
+}
+
 static void on_opened(void *ctx, enum err e, const struct fault *why)
 {
     struct sending     *s = ctx;
     const struct record record = {.verified = s->verified};
 
+    if (!s->request) {
+        send_end(s);
+        return;
+    }
     request_gateway(s->request)->submits--;
     if (e == ERR_RESULT_GONE) {
         fail_pieces(s->request, s->pieces, why->detail);
@@ -316,7 +317,7 @@ static void answer_pieces(struct request *r, const struct wanted *w, struct piec
     }
     pieces_set_wanted(pieces, s->verified, (uint64_t)w->side);
     gw->submits++;
-    blob_try(gw->blobs, open_sending, on_opened, s);
+    blob_try(gw->blobs, open_sending, on_overdue, on_opened, s);
 }
 
 /* ---- the call ------------------------------------------------------------------------ */
@@ -431,8 +432,6 @@ static void answer_result(struct request *r, const struct store_reply *reply)
         w.form = &as_stored;
     if (reply->data)
         answer_inline(r, &w, reply);
-    else if (w.form == &as_stored && !pieces_may_block(pieces))
-        answer_raw(r, &w, pieces);
     else
         answer_pieces(r, &w, pieces, record);
 }

@@ -4,7 +4,6 @@
 
 #include "api/input/body.h"
 #include "api/input/spill.h"
-#include "common/blob/reading.h"
 
 static void on_found(void *ctx, enum err e, const struct fault *why)
 {
@@ -22,7 +21,7 @@ void named_blobs_find(struct submit *s)
 {
     struct fault why;
 
-    if (!s->gw->blobs || !blob_has_bucket(s->gw->blobs))
+    if (!s->gw->blobs)
         s->go(s, READ);
     else if (body_want_blobs(s->body, s->args, &why) || submit_leave_request(s, &why))
         submit_fail(s, why.err, why.detail);

@@ -220,7 +220,7 @@ static void go(struct submit *s, enum step step)
     static void (*const steps[])(struct submit *) = {
         [NAMES] = group_names_find,       /* turns the names of groups into ids */
         [RESULTS] = result_files_find,    /* finds the blobs for result= */
-        [BLOBS] = named_blobs_find,       /* looks up the blobs that the job names, if they are in a bucket */
+        [BLOBS] = named_blobs_find,       /* looks up the blobs that the job names */
         [READ] = read_input,              /* ends the body */
         [OBJECTS] = objects_find,         /* checks access to s3:// objects, and pins the versions of inputs */
         [BUILD] = build_job,              /* validates the job and builds its message */
@@ -295,7 +295,7 @@ static void start_spec(struct submit *s, const struct job_spec *spec, submit_fn 
     s->first_denial = spec->first_denial;
     s->client = spec->client;
     s->is_check = spec->is_check;
-    spill_share_lookups(s->spill, spec->lookups);
+    spill_keep_order(s->spill, spec->lookups);
     s->gw->submits++;
     if (message_read_spec(s, spec, &why))
         submit_fail(s, why.err, why.detail);

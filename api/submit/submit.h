@@ -27,7 +27,7 @@ struct job_spec {
 
     bool           is_check;     /* a dry run: no job is created, and no quota is reserved */
     struct denial *first_denial; /* see quota_admit_job; borrowed until the outcome. May be NULL */
-    struct spill  *lookups;      /* see spill_share_lookups; borrowed until the outcome. May be NULL */
+    struct spill  *lookups;      /* see spill_keep_order; borrowed until the outcome. May be NULL */
 
     /* Points to the request, or to NULL once that is gone; borrowed until the outcome. May be NULL. */
     struct request *const *client;

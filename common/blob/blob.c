@@ -16,7 +16,6 @@
 #include "common/clock.h"
 #include "common/log.h"
 
-#define CALLS_MAX 32 /* threads for blob_run */
 #define DOWNLOADS_MAX 5 /* of one fetch */
 #define TICK_MS 1000
 #define TOUCH_TICKS 600 /* well below STALE_MS */
@@ -63,15 +62,7 @@ struct blob_usage blob_usage(const struct blob_store *b) { return b->usage; }
 
 /* ---- who reads the directory ----------------------------------------------------- */
 
-#define SERVED "served" /* an empty folder: its time says when a gateway was last here */
 #define SERVED_MS 600000
-
-void blob_serve(struct blob_store *b)
-{
-    /* What fails here, on a full disk say, leaves results in the records. */
-    if (utimensat(b->dir.fd, SERVED, NULL, AT_SYMLINK_NOFOLLOW) && errno == ENOENT)
-        (void)mkdirat(b->dir.fd, SERVED, 0770);
-}
 
 bool dir_was_served(const struct dir *d) { return !dir_stat(d, SERVED, &(struct stat){0}) || errno != ENOENT; }
 
@@ -88,17 +79,16 @@ bool blob_is_served(const struct blob_store *b)
 struct tender {
     uv_timer_t         timer;
     struct blob_store *store;
-    unsigned           ticks;
 };
 
 static void on_tick(uv_timer_t *timer)
 {
-    struct tender *t = (struct tender *)timer;
+    struct blob_store *b = ((struct tender *)timer)->store;
 
-    if (t->store->writers)
-        writers_tend(t->store, ++t->ticks % TOUCH_TICKS == 0);
-    if (!pool_tick(t->store) && !t->store->writers)
-        uv_timer_stop(timer);
+    b->ticks++;
+    writers_tend(b, b->ticks % TOUCH_TICKS == 0);
+    pool_tick(b);
+    hang_tick(b);
 }
 
 static void on_tender_closed(uv_handle_t *handle) { free(handle); }
@@ -110,13 +100,8 @@ static struct tender *tender_new(struct blob_store *b)
     t->store = b;
     uv_timer_init(b->loop, &t->timer);
     uv_unref((uv_handle_t *)&t->timer);
+    uv_timer_start(&t->timer, on_tick, TICK_MS, TICK_MS);
     return t;
-}
-
-void tender_wake(struct blob_store *b)
-{
-    if (!uv_is_active((uv_handle_t *)&b->tender->timer))
-        uv_timer_start(&b->tender->timer, on_tick, TICK_MS, TICK_MS);
 }
 
 enum err blob_store_open(uv_loop_t *loop, const struct blob_config *config, struct blob_store **out, struct fault *why)
@@ -145,15 +130,16 @@ enum err blob_store_open(uv_loop_t *loop, const struct blob_config *config, stru
         e = bucket_open(&config->bucket, &b->is_closing, &b->bucket, why);
     if (e)
         goto out;
-    b->calls = s3_threads_new(loop, CALLS_MAX);
-    if (b->bucket || b->remote)
-        b->transfers = pool_threads_new(loop);
+    b->threads = pool_threads_new(loop);
+    b->path = xstrdup(config->dir);
+    b->disk = disk_measure(&b->dir);
+    b->is_gateway = config->is_gateway;
+    if (b->is_gateway)
+        dir_serve(&b->dir);
     if (b->remote && config->cache_bytes)
         b->dir.limit = cache_limit_new(config->cache_bytes, w.bytes + w.draft_bytes);
-    if (b->remote) {
-        b->cache_path = xstrdup(config->dir);
+    if (b->remote)
         b->kept = kept_results_new();
-    }
     b->tender = tender_new(b);
     *out = b;
     return ERR_OK;
@@ -173,6 +159,7 @@ void blob_store_stop(struct blob_store *b)
     if (!b)
         return;
     assert(!b->writers);
+    uv_timer_stop(&b->tender->timer);
     pool_close(b);
 }
 
@@ -182,12 +169,13 @@ void blob_store_close(struct blob_store *b)
         return;
     blob_store_stop(b);
     uv_close((uv_handle_t *)&b->tender->timer, on_tender_closed);
-    s3_threads_free(b->calls);
-    s3_threads_free(b->transfers);
+    if (b->is_abandoned)
+        return;
+    s3_threads_free(b->threads);
     bucket_close(b->bucket);
     remote_close(b->remote);
     kept_results_free(b->kept);
-    free(b->cache_path);
+    free(b->path);
     dir_close(&b->dir);
     free(b);
 }
@@ -201,6 +189,7 @@ enum err blob_open(struct blob_store *b, const char *name, int *fd, struct blob_
     if (e || !b->bucket || !info->is_copy)
         return e;
     close(*fd); /* a worker has its cache here; the bucket may have lost the blob since */
+    *fd = -1;
     return fault_set(why, ERR_NO_BLOB, "there is no blob %s", name);
 }
 
@@ -284,7 +273,7 @@ static void fetch_run(struct pool_job *job)
     f->e = b->remote ? open_copy(f) : open_fetched(b, f, &f->fd);
     if (!b->remote)
         return;
-    if (f->e == ERR_NO_BLOB && job->is_long) {
+    if (f->e == ERR_NO_BLOB && job->queue == QUEUE_DOWNLOADS) {
         f->e = download_and_open(f);
         f->is_new = !f->e;
     }
@@ -306,7 +295,7 @@ static void fetch_end(struct pool_job *job, bool is_closing, bool has_begun)
     struct fetch      *f = (struct fetch *)job;
     struct blob_store *b = job->store;
 
-    if (!is_closing && b->remote && !job->is_long && f->e == ERR_NO_BLOB) {
+    if (!is_closing && b->remote && job->queue != QUEUE_DOWNLOADS && f->e == ERR_NO_BLOB) {
         pool_move(job, QUEUE_DOWNLOADS);
         return;
     }
@@ -424,7 +413,7 @@ enum err blob_delete(struct blob_store *b, const char *name, struct fault *why)
     if (!(b->remote || b->bucket) || !blob_name_is_valid(name) || (e && e != ERR_NO_BLOB))
         return e;
     if (b->bucket) {
-        blob_remove(b, name, 0, NULL, NULL);
+        blob_discard(b, name);
         return ERR_OK;
     }
     r = xcalloc(1, sizeof *r);
@@ -541,8 +530,5 @@ void blob_sweep(struct blob_store *b, int64_t age_ms, size_t limit, blob_names_f
     l->removed = b->removed_here;
     l->done = done;
     l->ctx = ctx;
-    if (b->bucket)
-        pool_start_long(b, &l->job, sweep_run, sweep_end);
-    else
-        pool_start(b, &l->job, sweep_run, sweep_end);
+    pool_enqueue(b, b->bucket ? QUEUE_UPLOADS : QUEUE_SEALS, &l->job, sweep_run, sweep_end);
 }

@@ -6,16 +6,19 @@
  * gateways and workers share; a bucket, for gateways; and a gateway's /blobs over
  * HTTP, for workers that share no directory (theirs is then a cache).
  *
- *   writing:  blob_create -> blob_append*, or bytes written through blob_writer_fd
+ *   writing:  blob_begin -> blob_append*, or blob_await and bytes written through blob_writer_fd
  *             -> blob_seal (durable and named) or blob_abort
- *   reading:  blob_open (a directory, at once) or blob_fetch (a worker, later); a gateway uses reading.h
+ *   reading:  blob_open (a directory; blocks) or blob_fetch (a worker); a gateway uses reading.h
  *
  * What they are called: common/job/blobname.h. Beside each blob lies a small file NAME.sum: its size and checksum.
  *
  * All calls come from the loop's thread. What may wait for a disk or a network
- * runs on the loop's thread pool and answers by a callback, never from inside
+ * runs on the store's own threads and answers by a callback, never from inside
  * the call. Appended bytes are written behind the caller's back: what goes wrong
  * is told by a later append, or by the seal.
+ *
+ * While the directory hangs, a worker's calls wait. A gateway's fail with ERR_BLOB_DIR_HANGS, and may then answer inside
+ * the call; what a thread had begun may still take effect.
  *
  * A cache never fails for its own fill: where a copy or a result finds no room,
  * the copies go that were lent out longest ago.
@@ -52,6 +55,7 @@ struct blob_config {
     struct tls_files tls;    /* for a url with https. Authorities are trusted beside those of the system. The names live
                                 as long as the store */
     struct blob_bucket_config bucket; /* new blobs go there; dir holds them while they are written, and older ones */
+    bool is_gateway; /* marks dir as served, and does not wait while it hangs */
     const _Atomic int64_t *excused_ms; /* mono; time before it costs no patience. NULL, or lives as long as the store */
 };
 
@@ -65,6 +69,7 @@ struct blob_info {
     bool    is_copy;             /* in a worker's cache */
 };
 #define BLOB_HEAD_HEADER "Millrace-Blob-Head" /* HTTP: without it a receiver cannot check the sum of such a blob */
+#define BLOB_SPARE_MARK "-00" /* after the job's id in the name of a spare copy; no other number has leading zeros */
 #define BLOB_BUCKET_HEADER "Millrace-Blob-Bucket" /* HTTP: the gateway has a bucket, and signs URLs for it */
 
 /* ERR_CONFIG when the directory cannot be made or written to. Measures what is there for the quota. */
@@ -75,7 +80,7 @@ enum err blob_store_open(uv_loop_t *loop, const struct blob_config *config, stru
  * the first large job. Blocks for some seconds at most. ERR_CONFIG; ERR_OK also while the gateway cannot be asked. */
 enum err blob_store_try(struct blob_store *b, struct fault *why) MUST_CHECK;
 
-/* Waits for what runs on the pool; callbacks outstanding are made with ERR_IO, and what was being sealed is not
+/* Waits for what runs on its threads, unless that hangs; callbacks outstanding are made with ERR_IO, and what was being sealed is not
  * there. Writers have ended before. What is there can still be opened, nothing else be begun. Not from inside a
  * callback of this module. Accepts NULL. */
 void blob_store_stop(struct blob_store *b);
@@ -83,16 +88,37 @@ void blob_store_stop(struct blob_store *b);
 /* Stops it, if need be, and frees it; the loop runs once more behind it. Accepts NULL. */
 void blob_store_close(struct blob_store *b);
 
+/* Whether calls on the directory have not returned for some seconds. Accepts NULL. */
+bool blob_dir_hangs(const struct blob_store *b);
+
+/* Whether this error says nothing about the blob, so that a later call may succeed. */
+static inline bool blob_is_unreachable(enum err e) { return e == ERR_BUCKET_DOWN || e == ERR_BLOB_DIR_HANGS; }
+
 /* ---- writing -------------------------------------------------------------- */
 
-/* Begins a blob. size: bytes that will come, -1: not known; room for them is asked for at once, so that a
- * full disk is told here. head: that many bytes in front are left free and given to blob_seal (the header of
- * a format that says in front what only the end knows). ERR_DISK_FULL (disk or quota), ERR_PARAM (no name), ERR_IO. */
+/* Begins a blob; a thread creates its file. size: bytes that will come, -1: not known; space for them is allocated, so
+ * that blob_await reports a full disk. head: that many bytes in front are left free and given to blob_seal (the header of
+ * a format that says in front what only the end knows). ERR_DISK_FULL (the quota), ERR_PARAM (no name). */
+enum err blob_begin(struct blob_store *b, const char *name, int64_t size, size_t head, struct blob_writer **out,
+                    struct fault *why) MUST_CHECK;
+
+/* Whether the file is not open yet, or so many appended bytes are unwritten that no more should come. False after an
+ * error. */
+bool blob_writer_is_behind(const struct blob_writer *w);
+
+/* ERR_DISK_FULL, ERR_IO. */
+typedef void blob_ready_fn(void *ctx, enum err e, const struct fault *why);
+
+/* For a writer that is behind: calls fn once, when it no longer is. Another call replaces fn; a seal or an abort cancels
+ * it. */
+void blob_await(struct blob_writer *w, blob_ready_fn *fn, void *ctx);
+
+/* blob_begin, but it blocks until the file is open, and reports its errors. */
 enum err blob_create(struct blob_store *b, const char *name, int64_t size, size_t head, struct blob_writer **out,
                      struct fault *why) MUST_CHECK;
 
-/* Adds bytes behind those that are there. ERR_DISK_FULL, ERR_IO, also of earlier ones; the writer is to be aborted
- * then. */
+/* Copies bytes to the end, also if the writer is behind. ERR_DISK_FULL, ERR_IO, also of earlier calls; the writer is to
+ * be aborted then. */
 enum err blob_append(struct blob_writer *w, const void *bytes, size_t len, struct fault *why) MUST_CHECK;
 
 /* The bytes of its buffer, without those that are on their way to the disk. */
@@ -100,13 +126,13 @@ size_t blob_writer_memory(const struct blob_writer *w);
 
 const char *blob_writer_name(const struct blob_writer *w);
 
-/* Borrowed descriptor, for an executor that writes all of the bytes itself, size of them if that was given to
- * blob_create. Where it was not they take their part of the quota at the seal. */
+/* Borrowed descriptor, -1 until the file is open, for an executor that writes all of the bytes itself, size of them if
+ * that was given to blob_begin. Where it was not they take their part of the quota at the seal. */
 int blob_writer_fd(const struct blob_writer *w);
 
 typedef void blob_done_fn(void *ctx, enum err e, const struct fault *why, const struct blob_info *info);
 
-/* Takes w. Puts head (as many bytes as blob_create left free, NULL for none) in front, makes the bytes durable
+/* Takes w. Puts head (as many bytes as blob_begin left free, NULL for none) in front, makes the bytes durable
  * and gives them their name; done is told. sum: of bytes written through the descriptor, as the writer of them
  * computed it; NULL: of what was appended. wanted_sha256: hex that the bytes must have, NULL: not asked
  * (head must be 0 then). ERR_DIGEST, ERR_WRONG_STATE (the name exists), ERR_DISK_FULL, ERR_IO: nothing is left behind.
@@ -127,7 +153,7 @@ void blob_copy_by_digest(struct blob_store *b, const char *name, blob_done_fn *d
 typedef void blob_sender_fn(void *ctx, enum err e, const struct fault *why, bool was_known);
 
 /* Records that this sender has sent such a blob. The record lies beside the blob, so it does not depend on Redis.
- * Without a bucket, done is called inside the call. ERR_DISK_FULL, ERR_IO, ERR_BUCKET_DOWN. */
+ * ERR_DISK_FULL, ERR_IO, ERR_BUCKET_DOWN. */
 void blob_add_sender(struct blob_store *b, const char *name, const char *sender, blob_sender_fn *done, void *ctx);
 
 /* Takes w; nothing is left behind once what was being written is. Accepts NULL. */
@@ -135,9 +161,13 @@ void blob_abort(struct blob_writer *w);
 
 /* ---- reading --------------------------------------------------------------- */
 
-/* Opens a sealed blob of the directory, never one of the bucket; *fd is owned by the caller. ERR_NO_BLOB, ERR_IO. */
+/* Opens a sealed blob of the directory, never one of the bucket; *fd is owned by the caller. Blocks, so it belongs on a
+ * thread. ERR_NO_BLOB, ERR_IO. */
 enum err blob_open(struct blob_store *b, const char *name, int *fd, struct blob_info *info,
                    struct fault *why) MUST_CHECK;
+
+/* Closes a descriptor of a file in the directory on a thread, since that may wait too. Accepts -1. */
+void blob_close(struct blob_store *b, int fd);
 
 typedef void blob_opened_fn(void *ctx, enum err e, const struct fault *why, int fd, const struct blob_info *info);
 
@@ -169,10 +199,7 @@ void blob_list_sizes(struct blob_store *b, const char *prefix, blob_rows_fn *don
 
 /* ---- keeping house ----------------------------------------------------------- */
 
-/* A gateway says from time to time that it reads this directory. */
-void blob_serve(struct blob_store *b);
-
-/* Whether one has, in the last minutes; behind a url always. */
+/* Whether a gateway has read this directory in the last minutes; behind a url always. */
 bool blob_is_served(const struct blob_store *b);
 
 struct blob_usage {
@@ -182,12 +209,22 @@ struct blob_usage blob_usage(const struct blob_store *b);
 
 /* By how much the disk or the quota is too small for more bytes; 0: they fit. The reserve is room for writes that
  * nobody announces: an eighth of the disk or the quota, at least 1 MiB and at most 256 MiB. With a
- * bucket only the quota counts: deleting blobs would free no disk. */
+ * bucket only the quota counts: deleting blobs would free no disk. Nor would it while the directory hangs: then all is 0.
+ * The disk is measured each second, and after this store's own writes and blob_run unless the space is ample. */
 struct blob_lack {
     int64_t bytes, with_reserve;
     bool    is_hopeless; /* they exceed the whole disk or quota */
 };
 struct blob_lack blob_lack(struct blob_store *b, int64_t bytes);
+
+/* Whether so much is free beyond these bytes that the last measurement is recent enough. */
+bool blob_space_is_ample(const struct blob_store *b, int64_t bytes);
+
+typedef void blob_measured_fn(void *ctx);
+
+/* Measures the disk anew, for what other processes have just written. done is called inside the call if the space is
+ * ample for these bytes, or cannot be measured. */
+void blob_measure(struct blob_store *b, int64_t bytes, blob_measured_fn *done, void *ctx);
 
 /* The used shares of the directory's disk and of the quota, if blobs of `reclaimable` bytes were deleted. 0 where there
  * is no limit. */
@@ -196,7 +233,7 @@ struct blob_fullness {
 };
 struct blob_fullness blob_fullness(struct blob_store *b, int64_t reclaimable);
 
-/* The directory's disk, in bytes. */
+/* The directory's disk, in bytes; 0 while it hangs. */
 struct blob_disk {
     int64_t size, free;
 };
@@ -204,9 +241,11 @@ struct blob_disk blob_disk(struct blob_store *b);
 
 typedef void blob_removed_fn(void *ctx, enum err e, const struct fault *why, struct blob_usage removed);
 
-/* For a gateway: deletes a blob, unless it was renewed within min_age_ms. Without a bucket, done is called inside the
- * call; it may be NULL. ERR_NO_BLOB, ERR_IO, ERR_BUCKET_DOWN. */
+/* For a gateway: deletes a blob, unless it was renewed within min_age_ms. ERR_NO_BLOB, ERR_IO, ERR_BUCKET_DOWN. */
 void blob_remove(struct blob_store *b, const char *name, int64_t min_age_ms, blob_removed_fn *done, void *ctx);
+
+/* The same without an answer, and also after a hang. Behind a url it only leaves the cache. */
+void blob_discard(struct blob_store *b, const char *name);
 
 /* e: ERR_IO if the store is closing, or ERR_BUCKET_DOWN. */
 typedef void blob_purged_fn(void *ctx, enum err e, struct blob_usage removed);

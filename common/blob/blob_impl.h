@@ -3,7 +3,7 @@
  *
  *   blob.c    names, opening and closing, reading: the face that picks a backend
  *   writer.c  one blob while it is written: buffer, quota, seal
- *   pool.c    work on the loop's thread pool that a closing store can wait for, and that can be repeated
+ *   pool.c    work on the store's threads, which can be repeated     hang.c  notices that the directory hangs
  *   dir.c     sealed blobs of a directory        draft.c  files on their way there
  *   sum.c     what NAME.sum says                 sweep.c  walking through all of it
  *   space.c   how much room is left, and making more        senders.c  who has sent a program
@@ -36,12 +36,13 @@
 #define STALE_MS (INT64_C(3600) * 1000) /* a temporary file untouched for so long has lost its writer */
 #define SHA256_BYTES 65                 /* hex and NUL */
 #define SENDER_SUFFIX ".by-"
+#define SERVED "served" /* an empty folder: its time says when a gateway was last here */
 
 /* ---- any thread: the directory ---------------------------------------------- */
 
 struct dir {
     int  fd;       /* of DIR */
-    bool is_fuse;
+    bool is_fuse, is_local;
     char boot[40]; /* of this run of the kernel; "" when it cannot be had */
 
     struct cache_limit *limit; /* owned; NULL unless this is a cache with a limit */
@@ -75,6 +76,15 @@ enum err dir_find(const struct dir *d, const char *name, int *fd, struct blob_in
 
 /* Whether the sender is recorded, or none is. The blob need not exist. */
 bool dir_may_be_of(const struct dir *d, const char *name, const char *sender);
+
+struct disk {
+    int64_t size, free;  /* bytes */
+    int64_t measured_us; /* mono */
+};
+struct disk disk_measure(const struct dir *d);
+
+/* Notes that a gateway reads the directory. */
+void dir_serve(const struct dir *d);
 
 /* Whether a gateway has ever used the directory. Its blobs may then exist nowhere else, even if it is a cache now. */
 bool dir_was_served(const struct dir *d);
@@ -271,9 +281,13 @@ enum err remove_object(struct bucket *k, const char *name, int64_t min_age_ms, s
 
 /* ---- the loop's thread ------------------------------------------------------------- */
 
-/* The queues of long jobs. All but the first need the store's `transfers`. */
 enum queue_id {
-    QUEUE_DISK,
+    QUEUE_FILES, /* short calls on the directory */
+    QUEUE_SEALS, /* and other long ones */
+    QUEUE_DISCARDS,
+    QUEUE_READS, /* blob_try */
+    QUEUE_CALLS, /* blob_run */
+    QUEUE_PROBE,
     QUEUE_DOWNLOADS,
     QUEUE_SHORT,   /* a worker's small uploads, lists and deletions */
     QUEUE_UPLOADS, /* also a gateway's other long work with its bucket */
@@ -288,32 +302,32 @@ struct pool_queue {
 
 /* Work on the pool, first member of what it works on. Freed, with all of it, behind its last end. */
 struct pool_job {
-    union {
-        uv_work_t      work;
-        struct s3_task task; /* of a job that waits for a server */
-    };
-    struct blob_store *store; /* NULL once that has closed */
+    struct s3_task     task;
+    struct blob_store *store;
     struct pool_job   *next, *prev;
     struct pool_job   *later; /* of those that wait for a place, or for their time */
-    bool               is_long, is_waiting;
-    enum queue_id      queue;      /* of a long one */
-    int64_t            queued_ms;  /* mono: when a long one was started */
+    bool               is_waiting;
+    bool               measures; /* the free space, after its run */
+    struct disk        disk;
+    enum queue_id      queue;
+    unsigned           begun_tick;
+    int64_t            queued_ms;  /* mono */
     int64_t            failing_ms; /* mono, since when it is repeated; 0: it is not */
     int64_t            due_ms;     /* mono: not before; 0: as soon as there is a place */
-    uv_sem_t           has_run;
     void (*run)(struct pool_job *job); /* on the pool */
     /* On the loop: answers, and frees what hangs on it. is_closing: the answer is ERR_IO; has_begun: run ran. */
     void (*end)(struct pool_job *job, bool is_closing, bool has_begun);
+    /* Optional, on the loop, each second while a gateway's directory hangs: answers now, and keeps what run uses. */
+    void (*give_up)(struct pool_job *job, const struct fault *why);
 };
 
-/* Enough threads for all queues of a store with a remote or a bucket. They are started on demand. */
+/* Enough threads for all queues. They are started on demand. */
 struct s3_threads *pool_threads_new(uv_loop_t *loop);
 
+/* pool_enqueue with QUEUE_FILES. */
 void pool_start(struct blob_store *b, struct pool_job *job, void (*run)(struct pool_job *job),
                 void (*end)(struct pool_job *job, bool is_closing, bool has_begun));
 
-/* The same for what may take seconds: a few of them run at a time, so that the pool has threads for what is short,
- * also of others (names of hosts are looked up there). */
 void pool_enqueue(struct blob_store *b, enum queue_id queue, struct pool_job *job, void (*run)(struct pool_job *job),
                   void (*end)(struct pool_job *job, bool is_closing, bool has_begun));
 
@@ -321,21 +335,44 @@ void pool_enqueue(struct blob_store *b, enum queue_id queue, struct pool_job *jo
 void pool_start_long(struct blob_store *b, struct pool_job *job, void (*run)(struct pool_job *job),
                      void (*end)(struct pool_job *job, bool is_closing, bool has_begun));
 
-/* From inside the end of a long job whose store is not closing, in place of an answer: it runs once more, a little
+/* From inside the end of a job whose store is not closing, in place of an answer: it runs once more, a little
  * later, and ends once more. False: the store's patience is used up, it is to answer. why: for the log. */
 bool pool_repeat(struct pool_job *job, enum queue_id queue, const struct fault *why);
 
-/* Likewise for any job, and without a pause: it runs once more, as a long job of this queue. */
+/* Likewise for any job, and without a pause: it runs once more, in this queue. */
 void pool_move(struct pool_job *job, enum queue_id queue);
 
-/* Begins what is due. Whether some are still to come. */
-bool pool_tick(struct blob_store *b);
+/* Begins what is due. */
+void pool_tick(struct blob_store *b);
 
-/* Takes what f has. Its name goes at once, the file itself by the pool: that takes as long as the file is large. */
+/* Whether a job has waited for the directory for so many ticks. */
+bool pool_has_slow_call(const struct blob_store *b, unsigned ticks);
+
+/* Calls the give_up of all jobs. */
+void pool_give_up(struct blob_store *b);
+
+/* Takes what f has, and drops it on a thread. */
 void discard(struct blob_store *b, struct draft *f);
 
-/* Ends all jobs: cancels what has not begun, waits for the rest. */
+/* Removes a sealed blob of the directory on a thread, also if the store is closing. */
+void discard_blob(struct blob_store *b, const char *name);
+
+/* Ends all jobs: cancels what has not begun, and waits for the rest. If those hang, it abandons them. */
 void pool_close(struct blob_store *b);
+
+struct watch {
+    struct probe *probe; /* in flight, or NULL */
+    int           calls; /* of that probe, as last seen */
+    unsigned      progress_tick, served_tick;
+    bool          is_hung;
+};
+
+/* Once a second. */
+void hang_tick(struct blob_store *b);
+
+/* ERR_BLOB_DIR_HANGS: a gateway begins no work while its directory hangs, which bounds the queues. */
+enum err hang_check(const struct blob_store *b, struct fault *why) MUST_CHECK;
+enum err hang_fault(struct fault *why);
 
 /* What every answer says when the store closes. */
 enum err closing_fault(struct fault *why);
@@ -343,7 +380,7 @@ enum err closing_fault(struct fault *why);
 /* A fetch on its way, with all who wait for it. */
 struct fetch;
 
-struct tender; /* looks after what is being written, and what is to be repeated */
+struct tender; /* the timer that looks after the directory, the writers and what is to be repeated */
 
 #define RENEWALS 64
 
@@ -355,11 +392,16 @@ struct renewal {
 struct blob_store {
     uv_loop_t          *loop;       /* borrowed */
     struct dir          dir;        /* never changes */
-    char               *cache_path; /* owned, never changes: of dir, if there is a remote */
+    char               *path;       /* owned, never changes: of dir */
     struct remote      *remote;     /* never changes; NULL: the directory is shared */
     struct bucket      *bucket;     /* never changes; NULL: none, or this is a worker */
-    struct s3_threads  *calls;      /* for blob_run */
-    struct s3_threads  *transfers;  /* for long jobs; NULL without a remote or a bucket */
+    bool                is_gateway; /* as in blob_config */
+    struct s3_threads  *threads;
+    bool                is_abandoned; /* it has closed while jobs hung, which may still use it */
+    unsigned            ticks;
+    struct watch        watch;
+    int                 streams;
+    int                 queued_pieces; /* of all writers */
     struct lookup      *lookups;
     struct renewal      renewals[RENEWALS];
     _Atomic int64_t     buffered_bytes; /* of all readers */
@@ -377,10 +419,7 @@ struct blob_store {
     struct blob_usage   sealed_here;   /* since the store was opened: what a walk under way may have missed */
     struct blob_usage   removed_here;  /* likewise: what it may have counted nevertheless */
     int                 walk_from;
-    struct {
-        int64_t size, free;  /* bytes */
-        int64_t measured_ms; /* mono */
-    } disk;
+    struct disk         disk;
     const _Atomic int64_t *excused_ms; /* as in blob_config */
     struct kept_results   *kept;       /* owned, never changes; NULL without a remote */
 };
@@ -400,11 +439,8 @@ void usage_drop(struct blob_store *b, struct blob_usage gone);
 /* The part of writing_bytes that is being sealed, and so may be in the directory already. */
 int64_t writers_sealing(const struct blob_store *b);
 
-/* Bytes that were appended, and have no room on the disk yet. */
+/* Bytes that were announced or appended, and have no room on the disk yet. */
 int64_t writers_unwritten(const struct blob_store *b);
-
-/* There is a writer, or a job with a time of its own: they are looked after from now on. */
-void tender_wake(struct blob_store *b);
 
 /* Has what others write through descriptors handed to the disk, and with is_due keeps all that is being written
  * from looking stale. */

@@ -28,7 +28,7 @@ bool cache_restore_folders(const struct blob_store *b)
     struct stat before = {.st_uid = geteuid()}, now;
     bool        is_done;
 
-    if (dir_open(b->cache_path, &fresh, &(struct fault){0}))
+    if (dir_open(b->path, &fresh, &(struct fault){0}))
         return false;
     (void)fstat(b->dir.fd, &before);
     is_done = !fstat(fresh.fd, &now) && (now.st_uid == before.st_uid || now.st_uid == geteuid()) &&

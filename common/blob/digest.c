@@ -20,7 +20,7 @@ struct copy {
     struct pool_job  job;
     char             name[BLOB_NAME_BYTES]; /* of the source */
     int64_t          room;                  /* in the quota; -1: any */
-    blob_done_fn    *done;
+    blob_done_fn    *done;                  /* NULL once it is called */
     void            *ctx;
     struct blob_info info; /* of the copy */
     struct fault     why;
@@ -235,6 +235,16 @@ static void copy_run(struct pool_job *job)
     close(source);
 }
 
+static void copy_give_up(struct pool_job *job, const struct fault *why)
+{
+    struct copy  *c = (struct copy *)job;
+    blob_done_fn *done = c->done;
+
+    c->done = NULL;
+    if (done)
+        done(c->ctx, why->err, why, NULL);
+}
+
 static void copy_end(struct pool_job *job, bool is_closing, bool has_begun)
 {
     struct copy *c = (struct copy *)job;
@@ -243,7 +253,8 @@ static void copy_end(struct pool_job *job, bool is_closing, bool has_begun)
         usage_add(job->store, c->info.size);
     if (is_closing)
         c->e = closing_fault(&c->why);
-    c->done(c->ctx, c->e, c->e ? &c->why : NULL, c->e ? NULL : &c->info);
+    if (c->done)
+        c->done(c->ctx, c->e, c->e ? &c->why : NULL, c->e ? NULL : &c->info);
 }
 
 void blob_copy_by_digest(struct blob_store *b, const char *name, blob_done_fn *done, void *ctx)
@@ -254,5 +265,6 @@ void blob_copy_by_digest(struct blob_store *b, const char *name, blob_done_fn *d
     c->room = quota_room(b);
     c->done = done;
     c->ctx = ctx;
+    c->job.give_up = copy_give_up;
     pool_start_long(b, &c->job, copy_run, copy_end);
 }

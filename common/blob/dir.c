@@ -69,10 +69,21 @@ static enum err fill(const struct dir *d, struct fault *why)
     return ERR_OK;
 }
 
+/* ext4, XFS, Btrfs, ZFS, F2FS, tmpfs and overlayfs. */
+static bool is_local_type(uint32_t type)
+{
+    static const uint32_t types[] = {0xef53, 0x58465342, 0x9123683e, 0x2fc12fc1, 0xf2f52010, 0x01021994, 0x794c7630};
+
+    for (size_t i = 0; i < sizeof types / sizeof *types; i++)
+        if (types[i] == type)
+            return true;
+    return false;
+}
+
 enum err dir_open(const char *path, struct dir *out, struct fault *why)
 {
     struct dir d = {.fd = -1};
-    struct statfs disk;
+    struct statfs disk = {0};
     enum err   e;
 
     if (paths_ensure_folder(path, 0770))
@@ -87,6 +98,7 @@ enum err dir_open(const char *path, struct dir *out, struct fault *why)
     }
     read_boot(d.boot);
     d.is_fuse = fstatfs(d.fd, &disk) == 0 && disk.f_type == FUSE_TYPE;
+    d.is_local = is_local_type((uint32_t)disk.f_type);
     e = fill(&d, why);
     if (e)
         dir_close(&d);

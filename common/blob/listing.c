@@ -9,15 +9,12 @@
 #include "common/blob/reading.h"
 
 struct sizes {
-    struct pool_job    job; /* used without a bucket */
     struct blob_store *store;
     char               prefix[BLOB_NAME_BYTES + 1];
     struct buf         rows;   /* of struct blob_row */
     size_t             in_dir; /* so many rows come from the directory */
-    blob_rows_fn      *done;
+    blob_rows_fn      *done;   /* NULL once it is called */
     void              *ctx;
-    struct fault       why;
-    enum err           e;
 };
 
 static void add_row(struct sizes *s, const char *name, int64_t size)
@@ -66,31 +63,22 @@ static enum err list(void *ctx, struct fault *why)
     return e || !s->store->bucket ? e : bucket_each(s->store->bucket, s->prefix, add_object, s, why);
 }
 
-static void answer(struct sizes *s, enum err e, const struct fault *why)
+static void on_overdue(void *ctx, const struct fault *why)
 {
-    s->done(s->ctx, e, why, (const void *)s->rows.data, e ? 0 : s->rows.len / sizeof(struct blob_row));
-    buf_free(&s->rows);
+    struct sizes *s = ctx;
+
+    s->done(s->ctx, why->err, why, NULL, 0);
+    s->done = NULL;
 }
 
 static void on_listed(void *ctx, enum err e, const struct fault *why)
 {
-    answer(ctx, e, why);
-    free(ctx);
-}
+    struct sizes *s = ctx;
 
-static void list_run(struct pool_job *job)
-{
-    struct sizes *s = (struct sizes *)job;
-
-    s->e = list(s, &s->why);
-}
-
-static void list_end(struct pool_job *job, bool is_closing, bool has_begun)
-{
-    struct sizes *s = (struct sizes *)job;
-
-    (void)has_begun;
-    answer(s, is_closing ? closing_fault(&s->why) : s->e, &s->why);
+    if (s->done)
+        s->done(s->ctx, e, why, (const void *)s->rows.data, e ? 0 : s->rows.len / sizeof(struct blob_row));
+    buf_free(&s->rows);
+    free(s);
 }
 
 void blob_list_sizes(struct blob_store *b, const char *prefix, blob_rows_fn *done, void *ctx)
@@ -101,8 +89,5 @@ void blob_list_sizes(struct blob_store *b, const char *prefix, blob_rows_fn *don
     s->store = b;
     s->done = done;
     s->ctx = ctx;
-    if (b->bucket)
-        blob_try(b, list, on_listed, s);
-    else
-        pool_start(b, &s->job, list_run, list_end);
+    blob_try(b, list, on_overdue, on_listed, s);
 }

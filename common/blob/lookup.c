@@ -30,7 +30,7 @@ struct lookup {
     size_t             count, served; /* the running round answers the first `served` */
     int64_t            begun_ms;      /* mono: of that round */
     bool               is_renewed;    /* lately, so this round need not */
-    bool               has_marked;
+    bool               has_marked, is_overdue;
     struct blob_info   info;
     struct buf         bytes;
 };
@@ -136,6 +136,17 @@ static void lookup_free(struct lookup *l)
 
 static void begin_round(struct lookup *l);
 
+/* The round goes on without waiters. Later queries do not join it, but are refused while the directory hangs. */
+static void on_overdue(void *ctx, const struct fault *why)
+{
+    struct lookup *l = ctx;
+
+    l->is_overdue = true;
+    for (size_t i = 0; i < l->count; i++)
+        l->waiters[i].done(l->waiters[i].ctx, why->err, why, NULL);
+    l->count = l->served = 0;
+}
+
 static void end_round(void *ctx, enum err e, const struct fault *why)
 {
     struct lookup          *l = ctx;
@@ -164,7 +175,7 @@ static void begin_round(struct lookup *l)
     l->is_renewed = !strcmp(last->name, l->name) && l->begun_ms - last->at_ms < RENEWED_MS;
     l->has_marked = false;
     l->bytes.len = 0;
-    blob_try(l->store, find, end_round, l);
+    blob_try(l->store, find, on_overdue, end_round, l);
 }
 
 static bool is_equal(const struct blob_query *a, const struct blob_query *b)
@@ -192,9 +203,9 @@ static struct lookup *lookup_new(struct blob_store *b, const struct blob_query *
 
 void blob_look_up(struct blob_store *b, const struct blob_query *query, blob_found_fn *done, void *ctx)
 {
-    struct lookup *l = b->bucket ? b->lookups : NULL;
+    struct lookup *l = b->lookups;
 
-    while (l && !is_equal(&l->query, query))
+    while (l && (l->is_overdue || !is_equal(&l->query, query)))
         l = l->next;
     if (!l)
         l = lookup_new(b, query);

@@ -1,18 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* pool.c - work on the loop's thread pool that a closing store can wait for.
+/* pool.c - runs all work that may wait for the directory or a server on the store's own threads.
  *
- * libuv tells the end of work through the loop alone, and a store closes
- * without turning the loop: each job has a semaphore that its run posts. What
- * has ended by a closing is freed when the loop gets to it.
- *
- * A long job waits in a queue, first come, first served, and each queue runs a limited number at a time. The queues are
+ * A job waits in a queue, first come, first served, and each queue runs a limited number at a time. The queues are
  * independent, so that no number of uploads holds up a download or a small result. A job that is to be repeated
  * waits in its queue for its time, and does not count as running.
  *
- * Only jobs that wait for the disk run on libuv's pool. The others have threads of their own: most of their time is
- * latency, and a silent server must not occupy the pool, where cached blobs are opened and names are looked up. Such a
- * thread keeps its connections until it has been idle for some seconds, and then ends. */
-#include <assert.h>
+ * Nothing runs on libuv's pool: a directory or a server that hangs would occupy its four threads, which also look up
+ * names. A thread keeps its connections until it has been idle for some seconds, and then ends. */
 #include <stdlib.h>
 
 #include "common/blob/blob_impl.h"
@@ -20,9 +14,15 @@
 #include "common/log.h"
 
 #define REPEAT_MS 1000
+#define CLOSE_MS 5000 /* a closing store waits so long for each job */
 
 static const int running_max[QUEUE_COUNT] = {
-    [QUEUE_DISK] = 2, /* of the pool's 4 threads */
+    [QUEUE_FILES] = 32,
+    [QUEUE_SEALS] = 64, /* syncs that wait at the same time share a commit of the file system's journal */
+    [QUEUE_DISCARDS] = 16,
+    [QUEUE_READS] = 32,
+    [QUEUE_CALLS] = 32,
+    [QUEUE_PROBE] = 1,
     [QUEUE_DOWNLOADS] = 16,
     [QUEUE_SHORT] = 16,
     [QUEUE_UPLOADS] = 16,
@@ -34,21 +34,21 @@ struct s3_threads *pool_threads_new(uv_loop_t *loop)
 {
     int count = 0;
 
-    for (int queue = QUEUE_DISK + 1; queue < QUEUE_COUNT; queue++)
+    for (int queue = 0; queue < QUEUE_COUNT; queue++)
         count += running_max[queue];
     return s3_threads_new(loop, count);
 }
 
 enum err closing_fault(struct fault *why) { return fault_set(why, ERR_IO, "the blob store is closing"); }
 
-static void run_job(struct pool_job *job)
+static void on_thread(struct s3_task *task)
 {
-    job->run(job);
-    uv_sem_post(&job->has_run);
-}
+    struct pool_job *job = (struct pool_job *)task;
 
-static void on_pool(uv_work_t *work) { run_job((struct pool_job *)work); }
-static void on_thread(struct s3_task *task) { run_job((struct pool_job *)task); }
+    job->run(job);
+    if (job->measures)
+        job->disk = disk_measure(&job->store->dir);
+}
 
 static void unlink_job(struct pool_job *job)
 {
@@ -73,37 +73,25 @@ static void stop_waiting(struct pool_job *job)
         q->last = before;
 }
 
-static void job_free(struct pool_job *job)
+static void after_run(struct s3_task *task);
+
+/* Whatever may have changed the free space measures it, so that blob_lack need not. */
+static bool should_measure(const struct pool_job *job)
 {
-    uv_sem_destroy(&job->has_run);
-    free(job);
+    const struct blob_store *b = job->store;
+
+    if (job->queue == QUEUE_PROBE)
+        return true;
+    return job->queue != QUEUE_READS && !b->bucket && !blob_space_is_ample(b, 0);
 }
-
-static void after_run(struct pool_job *job);
-
-/* Only a closing store cancels. */
-static void after_pool(uv_work_t *work, int status)
-{
-    (void)status;
-    after_run((struct pool_job *)work);
-}
-
-static void after_thread(struct s3_task *task) { after_run((struct pool_job *)task); }
 
 static void begin(struct pool_job *job)
 {
-    struct blob_store *b = job->store;
-    int                rc = 0;
-
-    if (job->is_long && job->queue != QUEUE_DISK) {
-        job->task.run = on_thread;
-        job->task.end = after_thread;
-        s3_threads_start(b->transfers, &job->task);
-    } else {
-        rc = uv_queue_work(b->loop, &job->work, on_pool, after_pool);
-    }
-    assert(!rc);
-    (void)rc;
+    job->measures |= should_measure(job);
+    job->begun_tick = job->store->ticks;
+    job->task.run = on_thread;
+    job->task.end = after_run;
+    s3_threads_start(job->store->threads, &job->task);
 }
 
 static void wait_in_line(struct blob_store *b, struct pool_job *job)
@@ -134,7 +122,7 @@ static void begin_waiting(struct blob_store *b, enum queue_id queue)
     int64_t            now_ms = mono_ms();
     struct pool_job   *job;
 
-    if (atomic_load(&b->is_closing))
+    if (b->is_abandoned || (atomic_load(&b->is_closing) && queue != QUEUE_DISCARDS))
         return;
     while (q->running < running_max[queue] && (job = find_due(q, now_ms))) {
         stop_waiting(job);
@@ -145,16 +133,34 @@ static void begin_waiting(struct blob_store *b, enum queue_id queue)
     }
 }
 
-bool pool_tick(struct blob_store *b)
+void pool_tick(struct blob_store *b)
 {
-    bool has_more = false;
-
-    for (enum queue_id queue = 0; queue < QUEUE_COUNT; queue++) {
+    for (enum queue_id queue = 0; queue < QUEUE_COUNT; queue++)
         begin_waiting(b, queue);
-        for (const struct pool_job *job = b->queues[queue].first; job && !has_more; job = job->later)
-            has_more = job->due_ms;
-    }
-    return has_more;
+}
+
+static bool waits_only_for_dir(const struct pool_job *job)
+{
+    return job->queue <= QUEUE_DISCARDS || (job->queue <= QUEUE_CALLS && !job->store->bucket);
+}
+
+bool pool_has_slow_call(const struct blob_store *b, unsigned ticks)
+{
+    for (const struct pool_job *job = b->jobs; job; job = job->next)
+        if (!job->is_waiting && waits_only_for_dir(job) && b->ticks - job->begun_tick >= ticks)
+            return true;
+    return false;
+}
+
+/* The callbacks may add jobs, in front of this one, but end none. */
+void pool_give_up(struct blob_store *b)
+{
+    struct fault why;
+
+    hang_fault(&why);
+    for (struct pool_job *job = b->jobs; job; job = job->next)
+        if (job->give_up)
+            job->give_up(job, &why);
 }
 
 static void link_job(struct blob_store *b, struct pool_job *job)
@@ -168,7 +174,6 @@ static void link_job(struct blob_store *b, struct pool_job *job)
 
 static void run_again(struct pool_job *job, enum queue_id queue, int64_t due_ms)
 {
-    job->is_long = true;
     job->queue = queue;
     job->due_ms = due_ms;
 }
@@ -192,71 +197,51 @@ bool pool_repeat(struct pool_job *job, enum queue_id queue, const struct fault *
     return true;
 }
 
-/* It has run, and waits for the time of the next one. */
-static void rest(struct blob_store *b, struct pool_job *job)
+static void add(struct blob_store *b, struct pool_job *job)
 {
-    uv_sem_wait(&job->has_run); /* posted long ago */
     link_job(b, job);
     wait_in_line(b, job);
     begin_waiting(b, job->queue);
-    tender_wake(b);
 }
 
-static void after_run(struct pool_job *job)
+static void after_run(struct s3_task *task)
 {
+    struct pool_job   *job = (struct pool_job *)task;
     struct blob_store *b = job->store;
 
-    if (b) {
-        unlink_job(job);
-        if (job->is_long) {
-            b->queues[job->queue].running--;
-            begin_waiting(b, job->queue);
-        }
-        job->end(job, atomic_load(&b->is_closing), true);
-        if (job->due_ms) {
-            rest(b, job);
-            return;
-        }
-    }
-    job_free(job);
-}
-
-static void prepare(struct blob_store *b, struct pool_job *job, void (*run)(struct pool_job *job),
-                    void (*end)(struct pool_job *job, bool is_closing, bool has_begun))
-{
-    int rc;
-
-    job->store = b;
-    job->run = run;
-    job->end = end;
-    link_job(b, job);
-    rc = uv_sem_init(&job->has_run, 0);
-    assert(!rc);
-    (void)rc;
-}
-
-void pool_start(struct blob_store *b, struct pool_job *job, void (*run)(struct pool_job *job),
-                void (*end)(struct pool_job *job, bool is_closing, bool has_begun))
-{
-    prepare(b, job, run, end);
-    begin(job);
+    unlink_job(job);
+    if (job->disk.measured_us > b->disk.measured_us)
+        b->disk = job->disk;
+    b->queues[job->queue].running--;
+    begin_waiting(b, job->queue);
+    job->end(job, atomic_load(&b->is_closing), true);
+    if (job->due_ms)
+        add(b, job);
+    else
+        free(job);
 }
 
 void pool_enqueue(struct blob_store *b, enum queue_id queue, struct pool_job *job, void (*run)(struct pool_job *job),
                   void (*end)(struct pool_job *job, bool is_closing, bool has_begun))
 {
-    prepare(b, job, run, end);
-    job->is_long = true;
+    job->store = b;
+    job->run = run;
+    job->end = end;
     job->queue = queue;
     job->queued_ms = mono_ms();
-    wait_in_line(b, job);
-    begin_waiting(b, queue);
+    add(b, job);
+}
+
+void pool_start(struct blob_store *b, struct pool_job *job, void (*run)(struct pool_job *job),
+                void (*end)(struct pool_job *job, bool is_closing, bool has_begun))
+{
+    pool_enqueue(b, QUEUE_FILES, job, run, end);
 }
 
 void pool_start_long(struct blob_store *b, struct pool_job *job, void (*run)(struct pool_job *job),
                      void (*end)(struct pool_job *job, bool is_closing, bool has_begun))
 {
-    pool_enqueue(b, b->transfers ? QUEUE_UPLOADS : QUEUE_DISK, job, run, end);
+    pool_enqueue(b, b->remote || b->bucket ? QUEUE_UPLOADS : QUEUE_SEALS, job, run, end);
 }
 
 /* ---- discarded files ------------------------------------------------------------------ */
@@ -275,46 +260,54 @@ static void discard_run(struct pool_job *job)
 
 static void discard_end(struct pool_job *job, bool is_closing, bool has_begun)
 {
-    (void)is_closing;
-    if (!has_begun)
-        discard_run(job);
+    (void)job, (void)is_closing, (void)has_begun;
 }
 
 void discard(struct blob_store *b, struct draft *f)
 {
     struct discarding *g;
 
-    if (f->fd >= 0)
-        draft_unname(&b->dir, f);
     if (f->fd < 0 && !f->path[0])
         return;
     g = xcalloc(1, sizeof *g);
     g->file = *f;
     *f = (struct draft){.fd = -1};
-    pool_enqueue(b, QUEUE_DISK, &g->job, discard_run, discard_end);
+    pool_enqueue(b, QUEUE_DISCARDS, &g->job, discard_run, discard_end);
 }
+
+void blob_close(struct blob_store *b, int fd) { discard(b, &(struct draft){.fd = fd}); }
 
 /* ---- close ------------------------------------------------------------------------------ */
 
+/* Ends one job that has not begun, if there is one. Discards still run. */
+static bool cancel_one(struct blob_store *b)
+{
+    for (enum queue_id queue = 0; queue < QUEUE_COUNT; queue++) {
+        struct pool_job *job = b->queues[queue].first;
+
+        if (!job || queue == QUEUE_DISCARDS)
+            continue;
+        stop_waiting(job);
+        unlink_job(job);
+        job->end(job, true, false);
+        free(job);
+        return true;
+    }
+    return false;
+}
+
 void pool_close(struct blob_store *b)
 {
-    struct pool_job *job;
-
     atomic_store(&b->is_closing, true); /* whatever runs long looks at it now and then */
-    s3_threads_stop(b->calls);
-    s3_threads_stop(b->transfers);
-    while ((job = b->jobs)) {
-        bool is_waiting = job->is_waiting;
-        bool has_begun = !is_waiting && uv_cancel((uv_req_t *)&job->work) != 0;
-
-        if (has_begun)
-            uv_sem_wait(&job->has_run);
-        if (is_waiting)
-            stop_waiting(job);
-        unlink_job(job);
-        job->end(job, true, has_begun);
-        job->store = NULL;
-        if (is_waiting)
-            job_free(job); /* the loop knows nothing of it */
+    for (;;) {
+        while (cancel_one(b))
+            ;
+        if (!b->jobs || b->is_abandoned)
+            return;
+        if (s3_threads_wait(b->threads, b->watch.is_hung ? 0 : CLOSE_MS))
+            continue;
+        b->is_abandoned = true;
+        s3_threads_abandon(b->threads);
+        pool_give_up(b);
     }
 }

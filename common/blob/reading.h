@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* reading.h - how a gateway reads blobs that may be in a bucket.
+/* reading.h - how a gateway reads blobs, from the directory or the bucket.
  *
- * The loop never waits for the bucket. With a bucket, the work runs on a thread and the callback comes later; with a
- * directory alone, both run inside the call. A gateway keeps no copies, so it never finds a blob that another gateway
- * has deleted.
+ * The loop waits for neither: the work runs on a thread. The callback comes later, or inside the call if the work is
+ * refused. A gateway keeps no copies, so it never finds a blob that another gateway has deleted.
  *
  * ERR_NO_BLOB means that neither the directory nor the bucket has the blob. Whatever keeps the bucket from saying so is
- * ERR_BUCKET_DOWN.
+ * ERR_BUCKET_DOWN. Every call may also fail with ERR_BLOB_DIR_HANGS.
  */
 #ifndef MILLRACE_BLOB_READING_H
 #define MILLRACE_BLOB_READING_H
@@ -15,6 +14,9 @@
 
 /* Of a worker: whether its gateway has said so. */
 bool blob_has_bucket(const struct blob_store *b);
+
+/* Whether the directory is on a file system of this machine, so that the loop may use sendfile. */
+bool blob_dir_is_local(const struct blob_store *b);
 
 /* ---- one question about one blob ---- */
 
@@ -37,23 +39,26 @@ struct blob_found {
 /* found: NULL after an error. ERR_NO_BLOB, ERR_BUCKET_DOWN, ERR_IO. */
 typedef void blob_found_fn(void *ctx, enum err e, const struct fault *why, const struct blob_found *found);
 
-/* Equal queries that wait at the same time share their requests to the bucket, and are answered in order. */
+/* Equal queries that wait at the same time share their calls, and are answered in order. */
 void blob_look_up(struct blob_store *b, const struct blob_query *query, blob_found_fn *done, void *ctx);
 
 /* ---- any work that reads blobs ---- */
 
 typedef enum err blob_work_fn(void *ctx, struct fault *why);
 typedef void     blob_worked_fn(void *ctx, enum err e, const struct fault *why);
+typedef void     blob_overdue_fn(void *ctx, const struct fault *why);
 
 /* Runs work on a thread of the store, where it may block, and passes its result to done. If the bucket is down or the
  * store is closing, work may be skipped, and done gets an error. */
 void blob_run(struct blob_store *b, blob_work_fn *work, blob_worked_fn *done, void *ctx);
 
-/* The same for a gateway's reads. Without a bucket, work and done run inside the call. */
-void blob_try(struct blob_store *b, blob_work_fn *work, blob_worked_fn *done, void *ctx);
+/* The same for work that a client waits for. If the directory hangs, the work is refused. If it begins to hang, overdue
+ * is called once, unless it is NULL. The work may still be running then, so ctx must live until done, which gets the
+ * same error, perhaps never. */
+void blob_try(struct blob_store *b, blob_work_fn *work, blob_overdue_fn *overdue, blob_worked_fn *done, void *ctx);
 
 /* Reads one blob through a buffer that grows while the reads follow each other. It holds no descriptor. Open and read
- * block, so they belong in the work of blob_run or of a stream. */
+ * block, so they belong in the work of blob_try or of a stream. */
 struct blob_reader;
 
 /* is_whole: all of the blob will be read, so a small one comes with the first request. Errors as of blob_look_up. */
@@ -79,7 +84,7 @@ struct blob_source {
 
 #define BLOB_STREAM_IDLE (-2)
 
-/* Reads a source ahead, on a thread. Only for a store with a bucket. */
+/* Reads a source ahead, on a thread. */
 struct blob_stream;
 
 /* size: how much to read at most; -1: to the end. wake is called once after each BLOB_STREAM_IDLE. */

@@ -7,15 +7,17 @@
 #include "common/blob/bucket.h"
 #include "common/blob/reading.h"
 #include "common/clock.h"
+#include "common/log.h"
 
 struct removal {
+    struct pool_job    job; /* of discard_blob */
     struct blob_store *store;
     char               name[BLOB_NAME_BYTES + 1];
     int64_t            min_age_ms;
     struct blob_usage  removed;
-    struct draft       file; /* a large file, whose space the pool frees */
-    blob_removed_fn   *done;
+    blob_removed_fn   *done; /* NULL: none, or it has been called */
     void              *ctx;
+    struct fault       why; /* of discard_blob */
 };
 
 /* Reading the trailer shows that the object is a blob, and not somebody's file with such a name. */
@@ -48,10 +50,8 @@ static enum err remove_file(struct removal *r, struct fault *why)
         close(fd);
     if (e || (r->min_age_ms && wall_ms() - info.sealed_ms < r->min_age_ms))
         return e;
-    e = dir_take_away(&r->store->dir, r->name, &r->removed.bytes, &r->file, why);
+    e = dir_remove(&r->store->dir, r->name, &r->removed.bytes, why);
     r->removed.count = !e;
-    if (e)
-        r->file = (struct draft){.fd = -1};
     return e;
 }
 
@@ -67,22 +67,69 @@ static enum err remove_both(void *ctx, struct fault *why)
     return in_bucket == ERR_NO_BLOB ? in_dir : in_bucket;
 }
 
+static void on_overdue(void *ctx, const struct fault *why)
+{
+    struct removal *r = ctx;
+
+    r->done(r->ctx, why->err, why, (struct blob_usage){0});
+    r->done = NULL;
+}
+
 static void on_removed(void *ctx, enum err e, const struct fault *why)
 {
     struct removal *r = ctx;
 
     usage_drop(r->store, r->removed);
-    discard(r->store, &r->file);
     if (r->done)
         r->done(r->ctx, e, why, r->removed);
     free(r);
 }
 
+static struct removal *removal_new(struct blob_store *b, const char *name)
+{
+    struct removal *r = xcalloc(1, sizeof *r);
+
+    r->store = b;
+    snprintf(r->name, sizeof r->name, "%s", name); /* an overlong name stays invalid */
+    return r;
+}
+
+static void discard_run(struct pool_job *job)
+{
+    struct removal *r = (struct removal *)job;
+
+    r->why.err = remove_file(r, &r->why);
+}
+
+static void discard_end(struct pool_job *job, bool is_closing, bool has_begun)
+{
+    struct removal *r = (struct removal *)job;
+
+    (void)is_closing, (void)has_begun;
+    usage_drop(r->store, r->removed);
+    if (r->why.err == ERR_IO) /* a sweep will find it */
+        log_event(EVENT_BLOB_LEFT, LOG_TEXT("blob", r->name), LOG_TEXT("reason", r->why.detail));
+}
+
+void discard_blob(struct blob_store *b, const char *name)
+{
+    pool_enqueue(b, QUEUE_DISCARDS, &removal_new(b, name)->job, discard_run, discard_end);
+}
+
+void blob_discard(struct blob_store *b, const char *name)
+{
+    if (b->bucket)
+        blob_run(b, remove_both, on_removed, removal_new(b, name));
+    else
+        discard_blob(b, name);
+}
+
 void blob_remove(struct blob_store *b, const char *name, int64_t min_age_ms, blob_removed_fn *done, void *ctx)
 {
-    struct removal *r = xmalloc(sizeof *r);
+    struct removal *r = removal_new(b, name);
 
-    *r = (struct removal){.store = b, .min_age_ms = min_age_ms, .file = {.fd = -1}, .done = done, .ctx = ctx};
-    snprintf(r->name, sizeof r->name, "%s", name); /* an overlong name stays invalid */
-    blob_try(b, remove_both, on_removed, r);
+    r->min_age_ms = min_age_ms;
+    r->done = done;
+    r->ctx = ctx;
+    blob_try(b, remove_both, on_overdue, on_removed, r);
 }

@@ -1,69 +1,93 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* run.c - runs work that may wait for the bucket on the store's own threads. */
+/* run.c - runs a caller's work, which may wait for the directory or the bucket, on the store's threads. */
 #include <stdlib.h>
 
 #include "common/blob/bucket.h"
 #include "common/blob/reading.h"
-#include "common/clock.h"
 
 struct running {
-    struct s3_task     task;
-    struct blob_store *store;
-    blob_work_fn      *work;
-    blob_worked_fn    *done;
-    void              *ctx;
-    int64_t            queued_ms;
-    struct fault       why;
-    enum err           e;
+    struct pool_job  job;
+    blob_work_fn    *work;
+    blob_worked_fn  *done;
+    blob_overdue_fn *overdue; /* NULL: none, or it has been called */
+    void            *ctx;
+    atomic_bool      is_given_up;
+    struct fault     why;
+    enum err         e;
 };
 
 bool blob_has_bucket(const struct blob_store *b) { return b->bucket || (b->remote && remote_has_bucket(b->remote)); }
 
-static void run_task(struct s3_task *task)
-{
-    struct running *r = (struct running *)task;
+bool blob_dir_is_local(const struct blob_store *b) { return b->dir.is_local; }
 
-    if (atomic_load(&r->store->is_closing))
+static void run_job(struct pool_job *job)
+{
+    struct running    *r = (struct running *)job;
+    struct blob_store *b = job->store;
+
+    if (atomic_load(&b->is_closing))
         return;
-    if (r->store->bucket)
-        r->e = bucket_check_wait(r->store->bucket, r->queued_ms, &r->why);
+    if (r->is_given_up)
+        r->e = hang_fault(&r->why);
+    else if (b->bucket)
+        r->e = bucket_check_wait(b->bucket, job->queued_ms, &r->why);
     if (!r->e)
         r->e = r->work(r->ctx, &r->why);
 }
 
-static void end_task(struct s3_task *task)
+static enum err stopping_fault(const struct blob_store *b, struct fault *why)
 {
-    struct running *r = (struct running *)task;
+    return fault_set(why, b->bucket ? ERR_BUCKET_DOWN : ERR_BLOB_DIR_HANGS, "this process is stopping; try again");
+}
 
-    if (atomic_load(&r->store->is_closing))
-        r->e = fault_set(&r->why, ERR_BUCKET_DOWN, "this gateway is stopping; try again");
+static void end_job(struct pool_job *job, bool is_closing, bool has_begun)
+{
+    struct running *r = (struct running *)job;
+
+    (void)has_begun;
+    if (is_closing)
+        r->e = stopping_fault(job->store, &r->why);
+    else if (r->is_given_up)
+        r->e = hang_fault(&r->why);
     r->done(r->ctx, r->e, r->e ? &r->why : NULL);
-    free(r);
+}
+
+static void give_up(struct pool_job *job, const struct fault *why)
+{
+    struct running  *r = (struct running *)job;
+    blob_overdue_fn *overdue = r->overdue;
+
+    r->is_given_up = true;
+    r->overdue = NULL;
+    if (overdue)
+        overdue(r->ctx, why);
+}
+
+static void start(struct blob_store *b, enum queue_id queue, const struct running *order)
+{
+    struct running *r;
+    struct fault    why;
+
+    if (atomic_load(&b->is_closing)) {
+        order->done(order->ctx, stopping_fault(b, &why), &why);
+        return;
+    }
+    r = xmemdup(order, sizeof *order);
+    pool_enqueue(b, queue, &r->job, run_job, end_job);
 }
 
 void blob_run(struct blob_store *b, blob_work_fn *work, blob_worked_fn *done, void *ctx)
 {
-    struct running *r = xcalloc(1, sizeof *r);
-
-    r->task.run = run_task;
-    r->task.end = end_task;
-    r->store = b;
-    r->work = work;
-    r->done = done;
-    r->ctx = ctx;
-    r->queued_ms = mono_ms();
-    s3_threads_start(b->calls, &r->task);
+    start(b, QUEUE_CALLS, &(struct running){.work = work, .done = done, .ctx = ctx});
 }
 
-void blob_try(struct blob_store *b, blob_work_fn *work, blob_worked_fn *done, void *ctx)
+void blob_try(struct blob_store *b, blob_work_fn *work, blob_overdue_fn *overdue, blob_worked_fn *done, void *ctx)
 {
     struct fault why;
-    enum err     e;
 
-    if (b->bucket) {
-        blob_run(b, work, done, ctx);
-        return;
-    }
-    e = work(ctx, &why);
-    done(ctx, e, e ? &why : NULL);
+    if (hang_check(b, &why))
+        done(ctx, why.err, &why);
+    else
+        start(b, QUEUE_READS,
+              &(struct running){.job.give_up = give_up, .work = work, .done = done, .overdue = overdue, .ctx = ctx});
 }

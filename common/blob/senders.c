@@ -19,7 +19,7 @@ struct noting {
     char               name[BLOB_NAME_BYTES];
     char              *sender;
     bool               was_known;
-    blob_sender_fn    *done;
+    blob_sender_fn    *done; /* NULL once it is called */
     void              *ctx;
 };
 
@@ -91,11 +91,20 @@ static enum err note(void *ctx, struct fault *why)
     return n->store->bucket ? note_in_bucket(n, why) : note_in_dir(n, why);
 }
 
+static void on_overdue(void *ctx, const struct fault *why)
+{
+    struct noting *n = ctx;
+
+    n->done(n->ctx, why->err, why, false);
+    n->done = NULL;
+}
+
 static void on_noted(void *ctx, enum err e, const struct fault *why)
 {
     struct noting *n = ctx;
 
-    n->done(n->ctx, e, why, n->was_known);
+    if (n->done)
+        n->done(n->ctx, e, why, n->was_known);
     free(n->sender);
     free(n);
 }
@@ -106,5 +115,5 @@ void blob_add_sender(struct blob_store *b, const char *name, const char *sender,
 
     *n = (struct noting){.store = b, .sender = xstrdup(sender), .done = done, .ctx = ctx};
     snprintf(n->name, sizeof n->name, "%s", name);
-    blob_try(b, note, on_noted, n);
+    blob_try(b, note, on_overdue, on_noted, n);
 }

@@ -11,23 +11,61 @@
 #define RESERVE_SHARE 8 /* the reserve is 1/8 of the disk or quota, within these bounds */
 #define RESERVE_MIN (INT64_C(1) << 20)
 #define RESERVE_MAX (INT64_C(256) << 20)
-#define AMPLE_BYTES (INT64_C(8) << 30) /* more than is written within AMPLE_MS */
-#define AMPLE_MS 250
+#define AMPLE_BYTES (INT64_C(8) << 30) /* more than is written between two probes */
 
-/* statvfs on a network file system costs a round trip, so a result with ample free space is cached. */
-static void measure_disk(struct blob_store *b, int64_t bytes)
+struct disk disk_measure(const struct dir *d)
 {
+    struct disk    disk = {INT64_MAX / 2, INT64_MAX / 2, mono_us()}; /* assumed if the file system reports no size */
     struct statvfs st;
-    int64_t        now_ms = mono_ms();
 
-    if (now_ms - b->disk.measured_ms < AMPLE_MS && b->disk.free - AMPLE_BYTES > bytes)
+    if (fstatvfs(d->fd, &st) || !st.f_blocks || !st.f_frsize || st.f_blocks > (uint64_t)disk.size / st.f_frsize)
+        return disk;
+    disk.size = (int64_t)((st.f_blocks - st.f_bfree + st.f_bavail) * st.f_frsize); /* without reserved blocks */
+    disk.free = (int64_t)(st.f_bavail * st.f_frsize);
+    return disk;
+}
+
+bool blob_space_is_ample(const struct blob_store *b, int64_t bytes)
+{
+    return b->bucket || b->disk.free - AMPLE_BYTES > bytes + b->writing_bytes;
+}
+
+struct measuring {
+    struct pool_job   job;
+    blob_measured_fn *done; /* NULL once it is called */
+    void             *ctx;
+};
+
+static void measuring_run(struct pool_job *job) { (void)job; }
+
+static void measuring_answer(struct pool_job *job, const struct fault *why)
+{
+    struct measuring *m = (struct measuring *)job;
+    blob_measured_fn *done = m->done;
+
+    (void)why;
+    m->done = NULL;
+    if (done)
+        done(m->ctx);
+}
+
+static void measuring_end(struct pool_job *job, bool is_closing, bool has_begun)
+{
+    (void)is_closing, (void)has_begun;
+    measuring_answer(job, NULL);
+}
+
+void blob_measure(struct blob_store *b, int64_t bytes, blob_measured_fn *done, void *ctx)
+{
+    struct measuring *m;
+
+    if (blob_space_is_ample(b, bytes) || b->watch.is_hung || atomic_load(&b->is_closing)) {
+        done(ctx);
         return;
-    b->disk.measured_ms = now_ms;
-    b->disk.size = b->disk.free = INT64_MAX / 2; /* assumed if the file system reports no size */
-    if (fstatvfs(b->dir.fd, &st) || !st.f_blocks || !st.f_frsize || st.f_blocks > (uint64_t)b->disk.size / st.f_frsize)
-        return;
-    b->disk.size = (int64_t)((st.f_blocks - st.f_bfree + st.f_bavail) * st.f_frsize); /* without reserved blocks */
-    b->disk.free = (int64_t)(st.f_bavail * st.f_frsize);
+    }
+    m = xmalloc(sizeof *m);
+    *m = (struct measuring){.job = {.measures = true, .give_up = measuring_answer}, .done = done, .ctx = ctx};
+    pool_start(b, &m->job, measuring_run, measuring_end);
 }
 
 static int64_t reserve_of(int64_t size)
@@ -45,8 +83,9 @@ struct blob_lack blob_lack(struct blob_store *b, int64_t bytes)
 {
     struct blob_lack lack = {0};
 
+    if (b->watch.is_hung)
+        return lack;
     if (!b->bucket) {
-        measure_disk(b, bytes);
         lack.bytes = bytes + writers_unwritten(b) - b->disk.free;
         lack.with_reserve = lack.bytes + reserve_of(b->disk.size);
         lack.is_hopeless = bytes > b->disk.size;
@@ -65,7 +104,6 @@ static double share_of(int64_t used, int64_t size) { return size ? (double)large
 
 struct blob_fullness blob_fullness(struct blob_store *b, int64_t reclaimable)
 {
-    measure_disk(b, 0);
     return (struct blob_fullness){
         .disk = share_of(b->disk.size - b->disk.free - (b->bucket ? 0 : reclaimable), b->disk.size),
         .quota = share_of(b->usage.bytes + b->writing_bytes - reclaimable, b->quota_bytes)};
@@ -73,15 +111,14 @@ struct blob_fullness blob_fullness(struct blob_store *b, int64_t reclaimable)
 
 struct blob_disk blob_disk(struct blob_store *b)
 {
-    measure_disk(b, 0);
-    return (struct blob_disk){b->disk.size, b->disk.free};
+    return b->watch.is_hung ? (struct blob_disk){0} : (struct blob_disk){b->disk.size, b->disk.free};
 }
 
 struct purge {
     struct pool_job   job;
     struct names      names;
     struct blob_usage removed;
-    blob_purged_fn   *done;
+    blob_purged_fn   *done; /* NULL once it is called */
     void             *ctx;
     enum err          e;
 };
@@ -121,6 +158,16 @@ static void purge_run(struct pool_job *job)
     }
 }
 
+static void purge_give_up(struct pool_job *job, const struct fault *why)
+{
+    struct purge   *p = (struct purge *)job;
+    blob_purged_fn *done = p->done;
+
+    p->done = NULL;
+    if (done)
+        done(p->ctx, why->err, (struct blob_usage){0});
+}
+
 static void purge_end(struct pool_job *job, bool is_closing, bool has_begun)
 {
     struct purge *p = (struct purge *)job;
@@ -128,7 +175,8 @@ static void purge_end(struct pool_job *job, bool is_closing, bool has_begun)
     (void)has_begun;
     usage_drop(job->store, p->removed);
     names_free(&p->names);
-    p->done(p->ctx, is_closing ? ERR_IO : p->e, p->removed);
+    if (p->done)
+        p->done(p->ctx, is_closing ? ERR_IO : p->e, p->removed);
 }
 
 void blob_purge(struct blob_store *b, const char *const *names, size_t count, blob_purged_fn *done, void *ctx)
@@ -139,8 +187,7 @@ void blob_purge(struct blob_store *b, const char *const *names, size_t count, bl
         names_add(&p->names, names[i]);
     p->done = done;
     p->ctx = ctx;
-    if (b->bucket)
-        pool_start_long(b, &p->job, purge_run, purge_end);
-    else
-        pool_start(b, &p->job, purge_run, purge_end);
+    p->job.give_up = purge_give_up;
+    p->job.measures = !b->bucket;
+    pool_start_long(b, &p->job, purge_run, purge_end);
 }

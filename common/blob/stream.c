@@ -2,12 +2,14 @@
 /* stream.c - a thread fills one chunk from a source while the loop sends the other. */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/blob/blob_impl.h"
 #include "common/blob/reading.h"
 #include "common/clock.h"
 
 #define CHUNK_BYTES (512UL << 10)
+#define CHUNKS_BYTES (8UL << 20) /* shared by all streams, but each gets READ_BYTES */
 #define READ_BYTES (64UL << 10)
 #define CHUNK_MS 500 /* a slow source's bytes are sent after this time */
 
@@ -18,10 +20,11 @@ struct blob_stream {
     void      *ctx;
     struct buf sending;
     size_t     sent;
-    bool       is_filling, is_idle, is_freed;
+    bool       is_filling, is_idle, is_freed, is_overdue;
 
     /* These belong to the thread while is_filling. */
     struct buf filled;
+    size_t     chunk_bytes;
     uint64_t   offset, size;
     bool       has_ended, has_failed;
 };
@@ -40,8 +43,26 @@ static enum err fill(void *ctx, struct fault *why)
         s->has_ended = got <= 0;
         s->filled.len += got > 0 ? (size_t)got : 0;
         s->offset += got > 0 ? (uint64_t)got : 0;
-    } while (!s->has_ended && s->filled.len + READ_BYTES <= CHUNK_BYTES && mono_ms() < until_ms);
+        s->has_ended |= s->offset == s->size;
+    } while (!s->has_ended && s->filled.len + READ_BYTES <= s->chunk_bytes && mono_ms() < until_ms);
     return ERR_OK;
+}
+
+static void wake_if_idle(struct blob_stream *s)
+{
+    if (s->is_freed || !s->is_idle)
+        return;
+    s->is_idle = false;
+    s->wake(s->ctx);
+}
+
+static void on_overdue(void *ctx, const struct fault *why)
+{
+    struct blob_stream *s = ctx;
+
+    (void)why;
+    s->is_overdue = true;
+    wake_if_idle(s);
 }
 
 static void on_filled(void *ctx, enum err e, const struct fault *why)
@@ -52,12 +73,10 @@ static void on_filled(void *ctx, enum err e, const struct fault *why)
     s->is_filling = false;
     if (e)
         s->has_ended = s->has_failed = true;
-    if (s->is_freed) {
+    if (s->is_freed)
         blob_stream_free(s);
-    } else if (s->is_idle) {
-        s->is_idle = false;
-        s->wake(s->ctx);
-    }
+    else
+        wake_if_idle(s);
 }
 
 static void read_ahead(struct blob_stream *s)
@@ -65,7 +84,8 @@ static void read_ahead(struct blob_stream *s)
     if (s->is_filling || s->has_ended || s->filled.len)
         return;
     s->is_filling = true;
-    blob_try(s->store, fill, on_filled, s);
+    s->chunk_bytes = MIN(CHUNK_BYTES, CHUNKS_BYTES / (size_t)s->store->streams);
+    blob_try(s->store, fill, on_overdue, on_filled, s);
 }
 
 struct blob_stream *blob_stream_new(struct blob_store *b, const struct blob_source *source, int64_t size,
@@ -75,11 +95,14 @@ struct blob_stream *blob_stream_new(struct blob_store *b, const struct blob_sour
 
     *s = (struct blob_stream){
         .store = b, .source = *source, .wake = wake, .ctx = ctx, .size = size < 0 ? UINT64_MAX : (uint64_t)size};
+    b->streams++;
     return s;
 }
 
 int64_t blob_stream_read(struct blob_stream *s, char *out, size_t len)
 {
+    if (s->is_overdue)
+        return -1;
     if (s->sent == s->sending.len && !s->is_filling) {
         struct buf empty = s->sending;
 
@@ -107,6 +130,7 @@ void blob_stream_free(struct blob_stream *s)
     s->is_freed = true;
     if (s->is_filling)
         return;
+    s->store->streams--;
     s->source.close(s->source.ctx);
     buf_free(&s->sending);
     buf_free(&s->filled);

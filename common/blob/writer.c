@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* writer.c - one blob while it is written.
  *
- * Appends gather in a buffer; a full one is written on the pool while the next
- * one fills, and handed to the disk while more is coming, so that the sync of
- * the seal finds little left to do. Where the disk is slower than what comes,
- * the loop writes itself: that holds the sender back. */
+ * Appends gather in a buffer. Full ones wait in a list, which one flush at a time writes on a thread; the first flush
+ * creates the file. Written bytes are handed to the disk while more is coming, so that the sync of the seal finds little
+ * left to do. Nothing here limits the list: the caller pauses its source while the writer is behind. */
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -19,27 +18,40 @@
 #include "common/clock.h"
 
 #define BUFFER_BYTES (256 * 1024)
-#define PIECES_MAX 4                       /* buffers of one writer that may be under way */
+#define PIECES_MAX 4                       /* unwritten ones, from which a writer is behind */
+#define ALL_PIECES_MAX 128                 /* of all writers; from there on a single one is enough */
 #define WRITE_BACK_BYTES (4 * 1024 * 1024) /* handed to the disk at one time */
 #define SHORT_UPLOAD_BYTES (1024 * 1024)   /* a smaller one does not wait for larger ones */
+
+struct piece {
+    struct piece *next;
+    int64_t       offset;
+    char          bytes[BUFFER_BYTES];
+};
 
 struct blob_writer {
     struct blob_store  *store;
     struct blob_writer *next, *prev;
-    struct draft        draft;
+    struct draft        draft; /* the first flush's until is_open */
+    bool                is_open;
     char                name[BLOB_NAME_BYTES];
     int64_t             head, size; /* size: head and all that was appended */
     int64_t             taken;      /* of the quota */
-    bool                has_room;   /* the file was made as long as create said */
+    int64_t             room;       /* the length that the file gets when it is created */
     struct checksum    *sum;
-    char               *buffer; /* NULL until something is appended, and while all of it is under way */
+    struct piece       *buffer; /* NULL until something is appended, and while all of it is under way */
     size_t              buffered;
-    int                 pieces; /* under way on the pool: they use draft, and what ends the writer waits for them */
-    enum err            failed; /* of the first piece that could not be written, and why */
+    struct piece       *full, **full_end; /* those that wait for the next flush */
+    int                 pieces;           /* full ones that are not written yet */
+    int                 steps; /* under way on threads: they use draft, and what ends the writer waits for them */
+    bool                is_flushing;
+    enum err            failed; /* of the first step that failed, and why */
     struct fault        why;
-    struct seal        *seal; /* to begin behind the last piece */
+    blob_ready_fn      *on_ready;
+    void               *ready_ctx;
+    struct seal        *seal; /* to begin after the last step */
     bool                is_aborted;
-    bool                is_syncing;  /* one of the pieces is a sync */
+    bool                is_syncing;  /* one of the steps is a sync */
     int64_t             handed_over; /* bytes in front that the disk was given */
     struct write_back  *write_back;  /* under way, or NULL */
 };
@@ -51,6 +63,7 @@ struct write_back {
     struct blob_writer *writer; /* NULL: it has ended meanwhile */
     int                 fd;     /* own: the writer's may be closed first */
     int64_t             from, len;
+    bool                is_touching; /* so that the file does not look stale */
 };
 
 static void write_back_run(struct pool_job *job)
@@ -59,6 +72,8 @@ static void write_back_run(struct pool_job *job)
 
     /* A wish: what goes wrong with the bytes is told by the sync of the seal. */
     (void)sync_file_range(wb->fd, wb->from, wb->len, SYNC_FILE_RANGE_WRITE);
+    if (wb->is_touching)
+        (void)futimens(wb->fd, NULL);
     close(wb->fd); /* here: it may be the last of a large file that was dropped */
 }
 
@@ -70,12 +85,12 @@ static void write_back_end(struct pool_job *job, bool is_closing, bool has_begun
     if (wb->writer)
         wb->writer->write_back = NULL;
     if (!has_begun)
-        close(wb->fd);
+        blob_close(job->store, wb->fd);
 }
 
 /* On the pool, for it waits where the disk's queue is full. One at a time: a slow disk gets longer ranges.
  * len 0: up to the end. */
-static void write_back_start(struct blob_writer *w, int64_t from, int64_t len)
+static void write_back_start(struct blob_writer *w, int64_t from, int64_t len, bool is_touching)
 {
     int                fd = fcntl(w->draft.fd, F_DUPFD_CLOEXEC, 0);
     struct write_back *wb;
@@ -87,14 +102,15 @@ static void write_back_start(struct blob_writer *w, int64_t from, int64_t len)
     wb->fd = fd;
     wb->from = from;
     wb->len = len;
+    wb->is_touching = is_touching;
     w->write_back = wb;
-    pool_start(w->store, &wb->job, write_back_run, write_back_end);
+    pool_enqueue(w->store, QUEUE_SEALS, &wb->job, write_back_run, write_back_end);
 }
 
 static void sync_start(struct blob_writer *w);
 
-/* A sync also empties the disk's own cache, which takes half the time on some virtual disks. It occupies a thread of
- * the pool for longer, so only one writer at a time does that, and only if its file will be the blob. */
+/* A sync also empties the disk's own cache, which takes half the time on some virtual disks. That slows other
+ * writes, so only one writer at a time does it, and only if its file will be the blob. */
 static void hand_over(struct blob_writer *w)
 {
     int64_t written = w->size - (int64_t)w->buffered - (int64_t)w->pieces * BUFFER_BYTES;
@@ -104,11 +120,11 @@ static void hand_over(struct blob_writer *w)
     if (!w->store->is_syncing && !w->store->remote && !w->store->bucket)
         sync_start(w);
     else
-        write_back_start(w, w->handed_over, written - w->handed_over);
+        write_back_start(w, w->handed_over, written - w->handed_over, false);
     w->handed_over = written;
 }
 
-/* ---- create, append ------------------------------------------------------------- */
+/* ---- a writer's state ----------------------------------------------------------- */
 
 static void link_writer(struct blob_writer *w)
 {
@@ -131,19 +147,131 @@ static void unlink_writer(struct blob_writer *w)
         w->write_back->writer = NULL;
     w->next = w->prev = NULL;
     w->write_back = NULL;
+    w->on_ready = NULL;
+}
+
+/* Keeps one as the next buffer. */
+static void release_pieces(struct blob_writer *w, struct piece *p)
+{
+    for (struct piece *next; p; p = next) {
+        next = p->next;
+        w->pieces--;
+        w->store->queued_pieces--;
+        if (w->buffer)
+            free(p);
+        else
+            w->buffer = p;
+    }
+}
+
+static struct piece *take_full(struct blob_writer *w)
+{
+    struct piece *first = w->full;
+
+    w->full = NULL;
+    w->full_end = &w->full;
+    return first;
 }
 
 static void writer_free(struct blob_writer *w)
 {
     w->store->writing_bytes -= w->taken;
+    release_pieces(w, take_full(w));
     discard(w->store, &w->draft);
     checksum_free(w->sum);
     free(w->buffer);
     free(w);
 }
 
-/* Results lie beside the copies of a cache until they are at the gateway. The walks are the loop's: a host whose disk
- * is full has little else to do. */
+static void writer_fail(struct blob_writer *w, const struct fault *why)
+{
+    if (w->failed)
+        return;
+    w->failed = why->err;
+    w->why = *why;
+    release_pieces(w, take_full(w));
+}
+
+bool blob_writer_is_behind(const struct blob_writer *w)
+{
+    return !w->failed && (!w->is_open || w->pieces >= (w->store->queued_pieces < ALL_PIECES_MAX ? PIECES_MAX : 1));
+}
+
+void blob_await(struct blob_writer *w, blob_ready_fn *fn, void *ctx)
+{
+    assert(blob_writer_is_behind(w));
+    w->on_ready = fn;
+    w->ready_ctx = ctx;
+}
+
+/* The callback may end the writer. */
+static void report_ready(struct blob_writer *w)
+{
+    blob_ready_fn *fn = w->on_ready;
+    struct fault   why = w->why;
+
+    if (!fn || blob_writer_is_behind(w))
+        return;
+    w->on_ready = NULL;
+    fn(w->ready_ctx, w->failed, w->failed ? &why : NULL);
+}
+
+/* ---- steps: what a thread does with the file before the seal ------------------------ */
+
+struct step {
+    struct pool_job     job;
+    struct blob_writer *writer;
+    struct piece       *pieces; /* owned: of a flush */
+    int64_t             size;   /* that the file was found to have */
+    struct fault        why;
+    enum err            e;
+};
+
+static void seal_start(struct blob_writer *w);
+static void seal_give_up(struct pool_job *job, const struct fault *why);
+static void flush_start(struct blob_writer *w);
+
+static void step_give_up(struct pool_job *job, const struct fault *why)
+{
+    struct blob_writer *w = ((struct step *)job)->writer;
+
+    writer_fail(w, why);
+    if (w->seal)
+        seal_give_up((struct pool_job *)w->seal, why);
+    else
+        report_ready(w);
+}
+
+static struct step *step_new(struct blob_writer *w)
+{
+    struct step *s = xcalloc(1, sizeof *s);
+
+    s->job.give_up = step_give_up;
+    s->writer = w;
+    w->steps++;
+    return s;
+}
+
+static void step_end(struct step *s, bool has_begun)
+{
+    struct blob_writer *w = s->writer;
+
+    if (!has_begun)
+        s->e = closing_fault(&s->why);
+    if (s->e)
+        writer_fail(w, &s->why);
+    w->steps--;
+    if (w->full && !w->is_flushing && !w->is_aborted)
+        flush_start(w);
+    if (!w->steps && w->is_aborted)
+        writer_free(w);
+    else if (!w->steps && w->seal)
+        seal_start(w);
+    else
+        report_ready(w);
+}
+
+/* Results lie beside the copies of a cache until they are at the gateway. */
 static enum err take_room(struct blob_store *b, const struct draft *f, int64_t size, struct fault *why)
 {
     int64_t  idle_ms = CACHE_IDLE_MS;
@@ -154,130 +282,146 @@ static enum err take_room(struct blob_store *b, const struct draft *f, int64_t s
     return e;
 }
 
-enum err blob_create(struct blob_store *b, const char *name, int64_t size, size_t head, struct blob_writer **out,
-                     struct fault *why)
+static enum err create_file(struct blob_writer *w, struct fault *why)
 {
-    int64_t             wanted = size > (int64_t)head ? size : (int64_t)head;
-    struct blob_writer *w;
-    struct draft        draft;
-    enum err            e;
+    struct blob_store *b = w->store;
+    enum err           e;
 
-    if (!blob_name_is_valid(name))
-        return fault_set(why, ERR_PARAM, "a blob is named by a UUID, and a result by its job, member and fence");
-    e = quota_check(b, wanted, why);
+    (void)cache_repair(b, w->name);
+    e = draft_open(&b->dir, w->name, &w->draft, why);
+    if (!e)
+        e = take_room(b, &w->draft, w->room, why);
     if (e)
-        return e;
-    (void)cache_repair(b, name);
-    e = draft_open(&b->dir, name, &draft, why);
-    if (e)
-        return e;
-    if (size > 0)
-        e = take_room(b, &draft, wanted, why);
-    if (e) {
-        discard(b, &draft);
-        return e;
-    }
-    w = xcalloc(1, sizeof *w);
-    w->store = b;
-    w->draft = draft;
-    strcpy(w->name, name);
-    w->head = w->size = (int64_t)head;
-    w->handed_over = (int64_t)head;
-    w->taken = wanted;
-    w->has_room = size > 0;
-    w->sum = checksum_new();
-    b->writing_bytes += wanted;
-    link_writer(w);
-    tender_wake(b);
-    *out = w;
-    return ERR_OK;
+        draft_drop(&b->dir, &w->draft);
+    return e;
 }
 
-/* ---- full buffers -------------------------------------------------------------- */
-
-struct piece {
-    struct pool_job     job;
-    struct blob_writer *writer;
-    char               *bytes; /* owned, BUFFER_BYTES of them; NULL: a sync */
-    int64_t             offset;
-    struct fault        why;
-    enum err            e;
-};
-
-static void seal_start(struct blob_writer *w);
-
-static void piece_run(struct pool_job *job)
+static void flush_run(struct pool_job *job)
 {
-    struct piece *p = (struct piece *)job;
+    struct step        *s = (struct step *)job;
+    struct blob_writer *w = s->writer;
 
-    p->e = draft_write(&p->writer->draft, p->bytes, BUFFER_BYTES, p->offset, &p->why);
+    if (!w->is_open)
+        s->e = create_file(w, &s->why);
+    for (const struct piece *p = s->pieces; p && !s->e; p = p->next)
+        s->e = draft_write(&w->draft, p->bytes, BUFFER_BYTES, p->offset, &s->why);
 }
 
-/* One that a closing store has cancelled is missing in a file that nobody will seal. */
-static void piece_end(struct pool_job *job, bool is_closing, bool has_begun)
+static void flush_end(struct pool_job *job, bool is_closing, bool has_begun)
 {
-    struct piece       *p = (struct piece *)job;
-    struct blob_writer *w = p->writer;
+    struct step        *s = (struct step *)job;
+    struct blob_writer *w = s->writer;
 
-    (void)is_closing, (void)has_begun;
-    if (p->e && !w->failed) {
-        w->failed = p->e;
-        w->why = p->why;
-    }
-    if (!p->bytes)
-        w->is_syncing = w->store->is_syncing = false;
-    else if (w->buffer)
-        free(p->bytes);
-    else
-        w->buffer = p->bytes;
-    if (--w->pieces)
-        return;
-    if (w->is_aborted)
-        writer_free(w);
-    else if (w->seal)
-        seal_start(w);
+    (void)is_closing;
+    w->is_open = w->draft.fd >= 0;
+    w->is_flushing = false;
+    release_pieces(w, s->pieces);
+    if (has_begun && !s->e && !w->failed && !w->is_aborted && !w->seal)
+        hand_over(w);
+    step_end(s, has_begun);
+}
+
+static void flush_start(struct blob_writer *w)
+{
+    struct step *s = step_new(w);
+
+    s->pieces = take_full(w);
+    w->is_flushing = true;
+    pool_start(w->store, &s->job, flush_run, flush_end);
 }
 
 static void sync_run(struct pool_job *job)
 {
-    struct piece *p = (struct piece *)job;
+    struct step *s = (struct step *)job;
 
-    if (fdatasync(p->writer->draft.fd))
-        p->e = io_fault(&p->why, errno, "writing", p->writer->name);
+    if (fdatasync(s->writer->draft.fd))
+        s->e = io_fault(&s->why, errno, "writing", s->writer->name);
 }
 
-/* It counts as a piece, so that the seal waits for it: the kernel reports a write error to only one sync. */
+static void sync_end(struct pool_job *job, bool is_closing, bool has_begun)
+{
+    struct step *s = (struct step *)job;
+
+    (void)is_closing;
+    s->writer->is_syncing = job->store->is_syncing = false;
+    step_end(s, has_begun);
+}
+
+/* It is a step, so that the seal waits for it: the kernel reports a write error to only one sync. */
 static void sync_start(struct blob_writer *w)
 {
-    struct piece *p = xcalloc(1, sizeof *p);
-
-    p->writer = w;
     w->is_syncing = w->store->is_syncing = true;
-    w->pieces++;
-    pool_start(w->store, &p->job, sync_run, piece_end);
+    pool_enqueue(w->store, QUEUE_SEALS, &step_new(w)->job, sync_run, sync_end);
 }
 
-/* What has gathered goes to the file: by the pool, or by us where that has enough to do. */
-static enum err write_buffer(struct blob_writer *w, struct fault *why)
-{
-    int64_t       at = w->size - (int64_t)w->buffered;
-    struct piece *p;
-    enum err      e;
+/* ---- begin, append ------------------------------------------------------------------ */
 
-    if (w->buffered < BUFFER_BYTES || w->pieces - w->is_syncing == PIECES_MAX) {
-        e = draft_write(&w->draft, w->buffer, w->buffered, at, why);
-        w->buffered = 0;
+static enum err writer_new(struct blob_store *b, const char *name, int64_t size, size_t head, struct blob_writer **out,
+                           struct fault *why)
+{
+    int64_t             wanted = size > (int64_t)head ? size : (int64_t)head;
+    struct blob_writer *w;
+
+    if (!blob_name_is_valid(name))
+        return fault_set(why, ERR_PARAM, "a blob is named by a UUID, and a result by its job, member and fence");
+    if (hang_check(b, why))
+        return ERR_BLOB_DIR_HANGS;
+    if (quota_check(b, wanted, why))
+        return ERR_DISK_FULL;
+    w = xcalloc(1, sizeof *w);
+    w->store = b;
+    w->draft.fd = -1;
+    snprintf(w->name, sizeof w->name, "%s", name);
+    w->head = w->size = w->handed_over = (int64_t)head;
+    w->taken = wanted;
+    w->room = size > 0 ? wanted : 0;
+    w->sum = checksum_new();
+    w->full_end = &w->full;
+    b->writing_bytes += wanted;
+    link_writer(w);
+    *out = w;
+    return ERR_OK;
+}
+
+enum err blob_begin(struct blob_store *b, const char *name, int64_t size, size_t head, struct blob_writer **out,
+                    struct fault *why)
+{
+    enum err e = writer_new(b, name, size, head, out, why);
+
+    if (!e)
+        flush_start(*out);
+    return e;
+}
+
+enum err blob_create(struct blob_store *b, const char *name, int64_t size, size_t head, struct blob_writer **out,
+                     struct fault *why)
+{
+    struct blob_writer *w = NULL;
+    enum err            e = writer_new(b, name, size, head, &w, why);
+
+    if (!e)
+        e = create_file(w, why);
+    if (e) {
+        blob_abort(w);
         return e;
     }
-    p = xcalloc(1, sizeof *p);
-    p->writer = w;
-    p->bytes = w->buffer;
-    p->offset = at;
+    w->is_open = true;
+    *out = w;
+    return ERR_OK;
+}
+
+static void queue_buffer(struct blob_writer *w)
+{
+    struct piece *p = w->buffer;
+
+    p->next = NULL;
+    p->offset = w->size - BUFFER_BYTES;
+    *w->full_end = p;
+    w->full_end = &p->next;
     w->buffer = NULL;
     w->buffered = 0;
     w->pieces++;
-    pool_start(w->store, &p->job, piece_run, piece_end);
-    return ERR_OK;
+    w->store->queued_pieces++;
 }
 
 static enum err take_quota(struct blob_writer *w, size_t len, struct fault *why)
@@ -309,17 +453,17 @@ enum err blob_append(struct blob_writer *w, const void *bytes, size_t len, struc
         if (part > len)
             part = len;
         if (!w->buffer)
-            w->buffer = xmalloc(BUFFER_BYTES);
-        memcpy(w->buffer + w->buffered, at, part);
+            w->buffer = xmalloc(sizeof *w->buffer);
+        memcpy(w->buffer->bytes + w->buffered, at, part);
         w->buffered += part;
         w->size += (int64_t)part;
         at += part;
         len -= part;
         if (w->buffered == BUFFER_BYTES)
-            e = write_buffer(w, why);
+            queue_buffer(w);
     }
-    if (!e)
-        hand_over(w);
+    if (w->full && !w->is_flushing)
+        flush_start(w);
     return e;
 }
 
@@ -329,7 +473,7 @@ size_t blob_writer_memory(const struct blob_writer *w)
 }
 
 const char *blob_writer_name(const struct blob_writer *w) { return w->name; }
-int         blob_writer_fd(const struct blob_writer *w) { return w->draft.fd; }
+int         blob_writer_fd(const struct blob_writer *w) { return w->is_open ? w->draft.fd : -1; }
 
 int64_t writers_sealing(const struct blob_store *b)
 {
@@ -345,28 +489,20 @@ int64_t writers_unwritten(const struct blob_store *b)
     int64_t bytes = 0;
 
     for (const struct blob_writer *w = b->writers; w; w = w->next)
-        if (!w->has_room)
-            bytes += (int64_t)w->buffered + (int64_t)(w->pieces - w->is_syncing) * (int64_t)BUFFER_BYTES;
+        if (!w->room)
+            bytes += (int64_t)w->buffered + (int64_t)w->pieces * BUFFER_BYTES;
+        else if (!w->is_open && !w->failed)
+            bytes += w->room;
     return bytes;
-}
-
-/* On NFS, fstat would wait for the file's dirty pages. */
-static bool is_empty(int fd)
-{
-    struct statx file;
-
-    return statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_SIZE, &file) == 0 && !file.stx_size;
 }
 
 void writers_tend(struct blob_store *b, bool is_due)
 {
     for (struct blob_writer *w = b->writers; w; w = w->next) {
-        bool is_lent = w->size == w->head; /* somebody may write through the descriptor */
+        bool is_lent = !b->is_gateway && w->size == w->head; /* somebody may write through the descriptor */
 
-        if (is_lent && !w->write_back && !is_empty(w->draft.fd))
-            write_back_start(w, 0, 0);
-        if (is_due)
-            (void)futimens(w->draft.fd, NULL);
+        if (w->is_open && !w->write_back && (is_lent || is_due))
+            write_back_start(w, 0, 0, is_due);
     }
 }
 
@@ -384,7 +520,8 @@ struct seal {
     bool                is_cached; /* it is at the gateway, and a copy has stayed here */
     char                wanted[SHA256_BYTES];
     struct sum          sum;
-    blob_done_fn       *done;
+    atomic_bool         is_given_up;
+    blob_done_fn       *done; /* NULL once it is called */
     void               *ctx;
     struct blob_info    info;
     struct fault        why;
@@ -401,10 +538,10 @@ static enum err complete(struct seal *s)
     if (e)
         s->why = w->why;
     else if (w->buffered)
-        e = draft_write(&w->draft, w->buffer, w->buffered, w->size - (int64_t)w->buffered, &s->why);
+        e = draft_write(&w->draft, w->buffer->bytes, w->buffered, w->size - (int64_t)w->buffered, &s->why);
     if (!e && s->head)
         e = draft_write(&w->draft, s->head, (size_t)w->head, 0, &s->why);
-    if (!e && !s->is_given && w->has_room && ftruncate(w->draft.fd, w->size))
+    if (!e && !s->is_given && w->room > w->size && ftruncate(w->draft.fd, w->size))
         e = io_fault(&s->why, errno, "setting the size", w->name);
     if (!e && fstat(w->draft.fd, &st))
         e = io_fault(&s->why, errno, "the size", w->name);
@@ -467,6 +604,8 @@ static enum err store_blob(struct seal *s)
 
     if (b->bucket && bucket_check_wait(b->bucket, s->job.queued_ms, &s->why))
         return ERR_BUCKET_DOWN;
+    if (s->is_given_up)
+        return hang_fault(&s->why);
     if (s->is_by_digest)
         return seal_by_digest(s);
     if (b->bucket)
@@ -489,39 +628,66 @@ static void seal_run(struct pool_job *job)
         draft_drop(&job->store->dir, &s->writer->draft);
 }
 
+static void seal_give_up(struct pool_job *job, const struct fault *why)
+{
+    struct seal  *s = (struct seal *)job;
+    blob_done_fn *done = s->done;
+
+    s->is_given_up = true;
+    s->done = NULL;
+    if (done)
+        done(s->ctx, why->err, why, NULL);
+}
+
+/* Whether nobody else can have stored the same blob, and so rely on this one: a worker repeats a result's upload. */
+static bool has_random_name(const struct seal *s)
+{
+    const char *numbers = s->writer->name + JOB_ID_BYTES - 1;
+
+    return !s->is_by_digest && (!*numbers || !strncmp(numbers, BLOB_SPARE_MARK, strlen(BLOB_SPARE_MARK)));
+}
+
 static void seal_end(struct pool_job *job, bool is_closing, bool has_begun)
 {
     struct seal       *s = (struct seal *)job;
     struct blob_store *b = s->writer->store;
     bool               is_here = has_begun && !s->e && !b->remote && !s->info.was_there;
-    int64_t            size;
 
     if (!is_closing && s->is_away && pool_repeat(job, QUEUE_REPEATED_UPLOADS, &s->why))
         return;
-    if (is_here && is_closing && !b->bucket && dir_remove(&b->dir, s->writer->name, &size, NULL) == ERR_OK)
-        is_here = false; /* as the answer will say */
     if (is_here || s->is_cached)
         usage_add(b, s->info.size);
+    if (is_here && !b->bucket && (s->is_given_up ? has_random_name(s) : is_closing))
+        discard_blob(b, s->writer->name); /* the seal is reported as failed */
     if (is_closing)
         s->e = closing_fault(&s->why);
     writer_free(s->writer);
-    s->done(s->ctx, s->e, s->e ? &s->why : NULL, s->e ? NULL : &s->info);
+    if (s->done)
+        s->done(s->ctx, s->e, s->e ? &s->why : NULL, s->e ? NULL : &s->info);
     free(s->head);
 }
 
-/* A file that grew through the descriptor takes its part of the quota now. */
-static void take_grown(struct blob_writer *w)
+static void size_run(struct pool_job *job)
 {
-    struct stat st;
+    struct step *s = (struct step *)job;
+    struct stat  st;
 
-    if (fstat(w->draft.fd, &st))
-        w->failed = io_fault(&w->why, errno, "the size", w->name);
-    else if (st.st_size > w->taken)
-        w->failed = quota_check(w->store, st.st_size - w->taken, &w->why);
-    if (w->failed || st.st_size <= w->taken)
-        return;
-    w->store->writing_bytes += st.st_size - w->taken;
-    w->taken = st.st_size;
+    if (fstat(s->writer->draft.fd, &st))
+        s->e = io_fault(&s->why, errno, "the size", s->writer->name);
+    else
+        s->size = st.st_size;
+}
+
+/* A file that grew through the descriptor takes its part of the quota now. */
+static void size_end(struct pool_job *job, bool is_closing, bool has_begun)
+{
+    struct step        *s = (struct step *)job;
+    struct blob_writer *w = s->writer;
+
+    (void)is_closing;
+    if (s->size > w->taken)
+        s->e = take_quota(w, (size_t)(s->size - w->size), &s->why);
+    step_end(s, has_begun);
 }
 
 static void seal_start(struct blob_writer *w)
@@ -535,12 +701,13 @@ static void seal_start(struct blob_writer *w)
 static void begin_seal(struct blob_writer *w, struct seal *s, const void *head, blob_done_fn *done, void *ctx)
 {
     unlink_writer(w);
+    s->job.give_up = seal_give_up;
     s->writer = w;
     s->head = head ? xmemdup(head, (size_t)w->head) : NULL;
     s->done = done;
     s->ctx = ctx;
     w->seal = s;
-    if (!w->pieces)
+    if (!w->steps)
         seal_start(w);
 }
 
@@ -561,7 +728,7 @@ void blob_seal(struct blob_writer *w, const void *head, const char *sum, const c
     assert(sum || !head == (w->head == 0));
     assert(!wanted_sha256 || w->head == 0);
     if (sum)
-        take_grown(w);
+        pool_start(w->store, &step_new(w)->job, size_run, size_end);
     s->is_given = sum != NULL;
     if (sum)
         snprintf(s->sum.xxh3, sizeof s->sum.xxh3, "%s", sum);
@@ -577,6 +744,6 @@ void blob_abort(struct blob_writer *w)
         return;
     unlink_writer(w);
     w->is_aborted = true;
-    if (!w->pieces)
+    if (!w->steps)
         writer_free(w);
 }

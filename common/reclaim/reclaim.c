@@ -79,13 +79,20 @@ static void release_more(struct reclaiming *r)
     store_reclaim_disk(r->store, needed, missing, on_released, r);
 }
 
+static void on_measured(void *ctx)
+{
+    struct reclaiming *r = ctx;
+
+    store_reclaim_disk(r->store, 0, 0, on_released, r);
+}
+
 void reclaim(struct store *store, struct blob_store *blobs, int64_t needed, int64_t wanted, reclaim_fn *done, void *ctx)
 {
     struct reclaiming *r = xcalloc(1, sizeof *r);
 
     *r = (struct reclaiming){
         .store = store, .blobs = blobs, .needed = needed, .wanted = wanted, .done = done, .ctx = ctx};
-    store_reclaim_disk(store, 0, 0, on_released, r);
+    blob_measure(blobs, wanted, on_measured, r);
 }
 
 void reclaim_purge(struct blob_store *blobs, const struct store_reply *released, blob_purged_fn *done, void *ctx)

@@ -27,10 +27,10 @@ struct s3_threads {
     int            unended; /* tasks; they keep the loop alive */
     struct thread *threads;
     uv_mutex_t     lock; /* guards the fields below, and each thread's state and task */
-    uv_cond_t      has_work, is_empty;
+    uv_cond_t      has_work, has_changed;
     struct queue   waiting, ended;
     int            serving, busy;
-    bool           has_exited, is_stopped;
+    bool           has_exited, is_stopped, is_abandoned;
 };
 
 static void push(struct queue *q, struct s3_task *task)
@@ -47,6 +47,14 @@ static struct s3_task *pop(struct queue *q)
     q->first = task->next;
     q->count--;
     return task;
+}
+
+/* With the lock held. */
+static void notify(struct s3_threads *t)
+{
+    uv_cond_signal(&t->has_changed);
+    if (!t->is_abandoned)
+        uv_async_send(&t->has_ended);
 }
 
 static void serve(void *arg)
@@ -69,13 +77,12 @@ static void serve(void *arg)
         t->busy--;
         push(&t->ended, self->task);
         self->task = NULL;
-        uv_async_send(&t->has_ended);
+        notify(t);
     }
     self->state = EXITED;
     t->serving--;
     t->has_exited = true;
-    uv_cond_signal(&t->is_empty);
-    uv_async_send(&t->has_ended);
+    notify(t);
     uv_mutex_unlock(&t->lock);
 }
 
@@ -115,7 +122,7 @@ struct s3_threads *s3_threads_new(uv_loop_t *loop, int limit)
 
     t->limit = limit;
     t->threads = xcalloc((size_t)limit, sizeof *t->threads);
-    if (uv_mutex_init(&t->lock) || uv_cond_init(&t->has_work) || uv_cond_init(&t->is_empty) ||
+    if (uv_mutex_init(&t->lock) || uv_cond_init(&t->has_work) || uv_cond_init(&t->has_changed) ||
         uv_async_init(loop, &t->has_ended, end_tasks))
         abort(); /* out of memory */
     uv_unref((uv_handle_t *)&t->has_ended);
@@ -157,6 +164,27 @@ void s3_threads_start(struct s3_threads *t, struct s3_task *task)
     uv_mutex_unlock(&t->lock);
 }
 
+bool s3_threads_wait(struct s3_threads *t, int64_t timeout_ms)
+{
+    bool has_ended;
+
+    uv_mutex_lock(&t->lock);
+    while (!t->ended.count && !uv_cond_timedwait(&t->has_changed, &t->lock, (uint64_t)timeout_ms * 1000000))
+        ;
+    has_ended = t->ended.count;
+    uv_mutex_unlock(&t->lock);
+    end_tasks(&t->has_ended);
+    return has_ended;
+}
+
+void s3_threads_abandon(struct s3_threads *t)
+{
+    uv_mutex_lock(&t->lock);
+    t->is_abandoned = true;
+    uv_mutex_unlock(&t->lock);
+    uv_close((uv_handle_t *)&t->has_ended, NULL);
+}
+
 void s3_threads_stop(struct s3_threads *t)
 {
     if (!t || t->is_stopped)
@@ -170,7 +198,7 @@ void s3_threads_stop(struct s3_threads *t)
             atomic_store(&t->threads[i].task->is_cancelled, true);
     uv_cond_broadcast(&t->has_work);
     while (t->serving)
-        uv_cond_wait(&t->is_empty, &t->lock);
+        uv_cond_wait(&t->has_changed, &t->lock);
     uv_mutex_unlock(&t->lock);
     end_tasks(&t->has_ended);
 }
@@ -180,7 +208,7 @@ static void on_closed(uv_handle_t *handle)
     struct s3_threads *t = (struct s3_threads *)handle;
 
     uv_cond_destroy(&t->has_work);
-    uv_cond_destroy(&t->is_empty);
+    uv_cond_destroy(&t->has_changed);
     uv_mutex_destroy(&t->lock);
     free(t->threads);
     free(t);

@@ -7,6 +7,7 @@
 #define MILLRACE_S3_THREADS_H
 
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <uv.h>
 
 struct s3_threads;
@@ -24,6 +25,13 @@ struct s3_task {
 struct s3_threads *s3_threads_new(uv_loop_t *loop, int limit);
 
 void s3_threads_start(struct s3_threads *t, struct s3_task *task);
+
+/* Blocks until a task has run, and calls the `end` of all that have. False: none has within this time. */
+bool s3_threads_wait(struct s3_threads *t, int64_t timeout_ms);
+
+/* For a process that exits while a task hangs, in place of s3_threads_free: no more `end` is called, and nothing is
+ * freed. */
+void s3_threads_abandon(struct s3_threads *t);
 
 /* Cancels all tasks, waits for them and calls their `end`. A task that is started later is cancelled at once, and ends
  * inside s3_threads_start. Accepts NULL. */

@@ -148,13 +148,29 @@ static inline struct answer *wait_for(struct bench *t, struct answer *a)
     return a;
 }
 
+static inline void on_ready(void *ctx, enum err e, const struct fault *why)
+{
+    on_done(ctx, e, why, &(struct blob_info){0});
+}
+
+/* Waits until the writer has caught up, or failed. */
+static inline struct answer catch_up(struct bench *t, struct blob_writer *w)
+{
+    struct answer a = {0};
+
+    blob_await(w, on_ready, &a);
+    return *wait_for(t, &a);
+}
+
+/* A writer whose file is open. */
 static inline struct blob_writer *create(struct bench *t, const char *name, int64_t size, size_t head)
 {
     struct blob_writer *w = NULL;
     struct fault        why = {0};
 
-    if (blob_create(t->store, name, size, head, &w, &why))
+    if (blob_begin(t->store, name, size, head, &w, &why))
         fail_msg("%s", why.detail);
+    assert_int_equal(catch_up(t, w).e, ERR_OK);
     return w;
 }
 

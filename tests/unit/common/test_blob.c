@@ -53,7 +53,7 @@ static void blob__a_name_that_is_none_is_not_found(void **state)
     struct fault        why;
     int                 fd;
 
-    assert_int_equal(blob_create(t->store, "../" UUID, 1, 0, &none, &why), ERR_PARAM);
+    assert_int_equal(blob_begin(t->store, "../" UUID, 1, 0, &none, &why), ERR_PARAM);
     assert_int_equal(blob_open(t->store, "../tmp", &fd, &info, &why), ERR_NO_BLOB);
     assert_int_equal(blob_delete(t->store, "../tmp", &why), ERR_NO_BLOB);
     blob_fetch(t->store, "..", on_opened, &a);
@@ -264,12 +264,14 @@ static void blob__sha256_is_checked_where_it_is_wanted(void **state)
     assert_int_equal(seal(t, w, NULL, NULL, abc).e, ERR_OK);
 }
 
-static _Atomic int syncs, syncs_to_fail;
+static _Atomic int syncs, syncs_to_fail, is_sync_stalled;
 
 /* Replaces the C library's. Like the kernel, it reports an error only once. */
 int fdatasync(int fd)
 {
     syncs++;
+    while (is_sync_stalled)
+        usleep(1000);
     if (!syncs_to_fail)
         return fsync(fd);
     syncs_to_fail--;
@@ -279,18 +281,20 @@ int fdatasync(int fd)
 
 static void blob__a_failed_sync_during_the_upload_fails_the_seal(void **state)
 {
-    struct bench *t = *state;
-    size_t        len = 6 << 20;
-    char         *bytes = random_bytes(len);
+    struct bench       *t = *state;
+    size_t              len = 6 << 20;
+    char               *bytes = random_bytes(len);
+    struct blob_writer *w = create(t, UUID, (int64_t)len, 0);
 
     syncs_to_fail = 1;
-    assert_int_equal(put(t, UUID, bytes, len).e, ERR_IO);
+    append(w, bytes, len);
+    catch_up(t, w);
+    assert_int_equal(seal(t, w, NULL, NULL, NULL).e, ERR_IO);
     assert_int_equal(files_in(t), 0);
     assert_int_equal(put(t, UUID, bytes, len).e, ERR_OK);
     free(bytes);
 }
 
-/* Or a slow disk would leave the pool no thread for reads. */
 static void blob__one_upload_at_a_time_syncs_early(void **state)
 {
     struct bench       *t = *state;
@@ -300,9 +304,15 @@ static void blob__one_upload_at_a_time_syncs_early(void **state)
     struct answer       first = {0};
 
     syncs = 0;
+    is_sync_stalled = true;
     append(w, bytes, len);
+    catch_up(t, w);
     blob_seal(w, NULL, NULL, NULL, on_done, &first);
-    assert_int_equal(put(t, "0d9e3c52-6f1b-4a7e-8c40-5b2f7a91e6d3", bytes, len).e, ERR_OK);
+    w = create(t, "0d9e3c52-6f1b-4a7e-8c40-5b2f7a91e6d3", (int64_t)len, 0);
+    append(w, bytes, len);
+    catch_up(t, w);
+    assert_int_equal(seal(t, w, NULL, NULL, NULL).e, ERR_OK);
+    is_sync_stalled = false;
     assert_int_equal(wait_for(t, &first)->e, ERR_OK);
     assert_int_equal(syncs, 1);
     free(bytes);

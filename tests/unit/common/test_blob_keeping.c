@@ -2,6 +2,7 @@
 /* test_blob_keeping.c - blobs have bounds, and nothing is left behind: not by a full disk, a crash or a close. */
 #include <arpa/inet.h>
 #include <netinet/in.h>
+#include <poll.h>
 #include <sched.h>
 #include <signal.h>
 #include <sys/mount.h>
@@ -23,7 +24,7 @@ static void blob__quota_counts_what_is_there_and_what_is_coming(void **state)
     close_store(t);
     open_store(t, 1000);
     w = create(t, UUID, 600, 0);
-    assert_int_equal(blob_create(t->store, UUID "-1", 600, 0, &none, &why), ERR_DISK_FULL);
+    assert_int_equal(blob_begin(t->store, UUID "-1", 600, 0, &none, &why), ERR_DISK_FULL);
     assert_non_null(strstr(why.detail, "600 more bytes"));
     assert_non_null(strstr(why.detail, "600 of the 1000"));
     append(w, bytes, 600);
@@ -40,7 +41,7 @@ static void blob__quota_counts_what_is_there_and_what_is_coming(void **state)
     open_store(t, 1000); /* what was there before counts */
     assert_int_equal(blob_usage(t->store).bytes, 600);
     assert_int_equal(blob_usage(t->store).count, 1);
-    assert_int_equal(blob_create(t->store, UUID "-1", 401, 0, &none, &why), ERR_DISK_FULL);
+    assert_int_equal(blob_begin(t->store, UUID "-1", 401, 0, &none, &why), ERR_DISK_FULL);
     assert_int_equal(blob_delete(t->store, UUID, &why), ERR_OK);
     w = create(t, UUID "-1", 1000, 0);
     blob_abort(w);
@@ -70,8 +71,7 @@ static void blob__a_file_that_grew_through_its_descriptor_counts_at_the_seal(voi
     assert_non_null(strstr(a.detail, "600 more bytes"));
     w = create(t, UUID "-1", 400, 0); /* what it would have taken is free again */
     blob_abort(w);
-    for (int i = 0; i < 10000 && files_in(t) > 2; i++)
-        uv_run(&t->loop, UV_RUN_NOWAIT);
+    uv_run(&t->loop, UV_RUN_DEFAULT);
     assert_int_equal(files_in(t), 2); /* the first one and its sum */
 }
 
@@ -79,8 +79,8 @@ static void blob__longer_than_a_file_may_be_is_no_room(void **state)
 {
     struct bench       *t = *state;
     struct rlimit       old, small;
-    struct blob_writer *w = create(t, UUID, -1, 0), *none = NULL;
-    struct fault        why, early;
+    struct blob_writer *w = create(t, UUID, -1, 0), *other = NULL;
+    struct fault        why;
     char               *bytes = random_bytes(2u << 20);
     enum err            e, announced;
 
@@ -89,11 +89,15 @@ static void blob__longer_than_a_file_may_be_is_no_room(void **state)
     small = old;
     small.rlim_cur = 1 << 20;
     setrlimit(RLIMIT_FSIZE, &small);
-    e = blob_append(w, bytes, 2u << 20, &why);
-    announced = blob_create(t->store, UUID "-1", 2 << 20, 0, &none, &early);
+    append(w, bytes, 2u << 20);
+    e = catch_up(t, w).e;
+    assert_int_equal(blob_begin(t->store, UUID "-1", 2 << 20, 0, &other, &why), ERR_OK);
+    announced = catch_up(t, other).e;
     setrlimit(RLIMIT_FSIZE, &old);
     assert_int_equal(e, ERR_DISK_FULL);
     assert_int_equal(announced, ERR_DISK_FULL);
+    assert_int_equal(blob_append(w, bytes, 1, &why), ERR_DISK_FULL);
+    blob_abort(other);
     blob_abort(w);
     empties(t);
     assert_int_equal(files_in(t), 0);
@@ -132,7 +136,8 @@ static void blob__full_disk_is_told_and_nothing_is_left(void **state)
     struct blob_writer *w = NULL;
     struct fault        why;
     char               *bytes = random_bytes(3u << 20);
-    enum err            announced, appended, after;
+    struct answer       announced;
+    enum err            after;
 
     if (!mount_over(t, "tmpfs", "size=1m")) {
         free(bytes);
@@ -141,18 +146,19 @@ static void blob__full_disk_is_told_and_nothing_is_left(void **state)
     }
     close_store(t);
     open_store(t, 0);
-    announced = blob_create(t->store, UUID, 2 << 20, 0, &w, &why);
-    assert_int_equal(announced, ERR_DISK_FULL);
-    assert_non_null(strstr(why.detail, "2097152"));
+    assert_int_equal(blob_begin(t->store, UUID, 2 << 20, 0, &w, &why), ERR_OK);
+    announced = catch_up(t, w);
+    assert_int_equal(announced.e, ERR_DISK_FULL);
+    assert_non_null(strstr(announced.detail, "2097152"));
     assert_int_equal(files_in(t), 0);
+    blob_abort(w);
     w = create(t, UUID, -1, 0);
-    /* The pool writes the first MiB, and its errors show only later: the rest alone must be too much for the disk. */
-    appended = blob_append(w, bytes, 3u << 20, &why);
-    assert_int_equal(appended, ERR_DISK_FULL);
+    append(w, bytes, 3u << 20);
+    assert_int_equal(catch_up(t, w).e, ERR_DISK_FULL);
     blob_abort(w);
     empties(t);
     assert_int_equal(files_in(t), 0);
-    while (t->loop.active_reqs.count) /* the room is free only when the pool has closed the file too */
+    while (t->store->jobs) /* the room is free only when a thread has closed the file too */
         uv_run(&t->loop, UV_RUN_ONCE);
     after = put(t, UUID, bytes, 1 << 19).e; /* what still fits is taken */
     assert_int_equal(after, ERR_OK);
@@ -211,11 +217,10 @@ static void blob__sweep_names_the_old_up_to_a_limit(void **state)
     assert_string_not_equal(a.names[0], first);
 }
 
-/* Returns when the newest job has run on the pool, before the loop learns of it. */
+/* Returns when the only job has run on its thread, before the loop learns of it. */
 static void await_pool(struct bench *t)
 {
-    uv_sem_wait(&t->store->jobs->has_run);
-    uv_sem_post(&t->store->jobs->has_run);
+    assert_int_equal(poll(&(struct pollfd){.fd = uv_backend_fd(&t->loop), .events = POLLIN}, 1, 60000), 1);
 }
 
 static void blob__sweep_counts_changes_during_its_walk_once(void **state)
@@ -265,15 +270,17 @@ static void blob__sweep_removes_what_crashes_left(void **state)
 
 static void blob__closing_answers_everything_and_leaves_nothing(void **state)
 {
-    enum { MANY = 24 };
+    enum { MANY = 80 }; /* more than are sealed at a time */
     struct bench *t = *state;
     struct answer seals[MANY] = {0}, fetches[MANY] = {0}, names[2] = {0};
     char          name[BLOB_NAME_BYTES], *bytes = random_bytes(1u << 20);
 
     assert_int_equal(put(t, UUID, "there", 5).e, ERR_OK);
     for (int i = 0; i < MANY; i++) {
+        struct blob_writer *w;
+
         snprintf(name, sizeof name, UUID "-%d", i);
-        struct blob_writer *w = create(t, name, -1, 0);
+        assert_int_equal(blob_begin(t->store, name, -1, 0, &w, &(struct fault){0}), ERR_OK);
         append(w, bytes, 1u << 20);
         blob_seal(w, NULL, NULL, NULL, on_done, &seals[i]);
         blob_fetch(t->store, UUID, on_opened, &fetches[i]);

@@ -361,7 +361,7 @@ def test_many_readers_of_many_tiles_share_few_descriptors(results_alone):
             most = max(most, descriptors(gateway))
             reader.join(0.001)
     assert not failures, failures
-    assert most <= before + 2 * len(readers) + 128 + 2  # and the checksum beside a blob that is being opened
+    assert most <= before + 3 * len(readers) + 128 + 1  # a socket, a blob, and its checksum while it is opened
 
 
 def test_long_answers_are_bounded_by_the_descriptors(standing_servers, make_fleet):

@@ -44,6 +44,15 @@ tests:
     alert_rule_test:
       - {alertname: MillraceBlobsNearlyFull, eval_time: 14m, exp_alerts: []}
       - {alertname: MillraceBlobsNearlyFull, eval_time: 15m, exp_alerts: [{exp_labels: {severity: warning, limit: disk}}]}
+  - name: the blob directory of one gateway hangs
+    interval: 1m
+    input_series:
+      - {series: 'millrace_blob_dir_hangs{pod="a"}', values: '0x4 1x2 0x5'}
+      - {series: 'millrace_blob_dir_hangs{pod="b"}', values: '0x13'}
+    alert_rule_test:
+      - {alertname: MillraceBlobDirectoryHangs, eval_time: 5m, exp_alerts: []}
+      - {alertname: MillraceBlobDirectoryHangs, eval_time: 6m, exp_alerts: [{exp_labels: {severity: critical}}]}
+      - {alertname: MillraceBlobDirectoryHangs, eval_time: 8m, exp_alerts: []}
 
   - name: of run 30 % fail, of hash 20 %, and of image all nine, which two gateways report
     interval: 1m

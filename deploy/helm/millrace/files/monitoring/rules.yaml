@@ -104,6 +104,13 @@ spec:
           annotations:
             summary: 'the {{ $labels.limit }} for blobs is {{ $value | humanizePercentage }} full; at the limit, large inputs are refused'
             runbook: docs/operate/monitoring.md#millraceblobsnearlyfull
+        - alert: MillraceBlobDirectoryHangs
+          expr: max(millrace_blob_dir_hangs) > 0
+          for: 1m
+          labels: {severity: critical}
+          annotations:
+            summary: 'the blob directory (MILLRACE_BLOB_DIR) does not answer; requests that need blobs are refused'
+            runbook: docs/operate/monitoring.md#millraceblobdirectoryhangs
         - alert: MillraceRedisReplicaMissing # silent with a single Redis
           expr: |-
             (max(redis_connected_slaves) or vector(0)) < 2
