@@ -488,6 +488,7 @@ static void events_end(struct request *r)
     add_follower(gw->followers, f);
     request_add_header(r, "Cache-Control", "no-store");
     request_add_header(r, "X-Accel-Buffering", "no"); /* nginx must not buffer */
+    request_begin_following(r);
     request_answer_stream(r, 200, "text/event-stream", -1, &source);
 }
 

@@ -736,6 +736,8 @@ static void on_group(void *ctx, const struct store_reply *reply)
         }
         if (s->has_positions && s->is_following) /* libmicrohttpd holds the headers back until the body begins */
             buf_text(&s->out, "\n");
+        if (s->is_following)
+            request_begin_following(r);
         s->refs++;
         request_answer_stream(r, 200, s->is_tar ? "application/x-tar" : "application/x-ndjson", -1, &source);
     }

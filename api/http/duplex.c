@@ -57,9 +57,7 @@ static void finish(struct duplex *d, bool is_complete)
     else
         shutdown(r->link->fd, SHUT_RDWR);
     duplex_free(r);
-    r->is_held = false; /* no handler releases it after its answer has ended */
-    incoming_set_backlog(r, false);
-    request_wake(r);
+    request_unblock(r);
 }
 
 void duplex_abort(struct request *r) { finish(r->duplex, false); }

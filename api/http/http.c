@@ -34,6 +34,7 @@
 #define HEADER_BYTES 64 /* of CONNECTION_BYTES, that libmicrohttpd needs for each header besides its text */
 #define ANSWER_HEAD_BYTES 1024
 #define SHORT_ANSWER_BYTES 8192 /* a socket takes so much at once */
+#define ACCEPT_QUEUE_MAX 8192u /* or net.core.somaxconn. Beyond it clients repeat their SYN, after seconds */
 #define HOST_BYTES 256 /* a name of DNS has fewer */
 
 /* ---- routing ----------------------------------------------------------- */
@@ -139,7 +140,11 @@ static void on_connection(void *ctx, struct MHD_Connection *connection, void **l
         if (c->next)
             c->next->before = c;
         h->connections = c;
+        h->connection_count++;
+        waiting_on_connection(h->waiting);
     } else if (c) {
+        if (h->connection_count-- == h->config.connections_max)
+            http_mark_dirty(h); /* libmicrohttpd listens again only in its next run */
         if (c->next)
             c->next->before = c->before;
         *(c->before ? &c->before->next : &h->connections) = c->next;
@@ -197,6 +202,8 @@ static void cut_connections(struct http *h)
 
         if ((!is_our_turn && (is_slow(h, c, now) || has_gone(c))) || (c->request && duplex_is_stuck(c->request)))
             shutdown(c->fd, SHUT_RDWR);
+        if (c->request)
+            waiting_expire(c->request);
     }
 }
 
@@ -505,12 +512,14 @@ static void on_completed(void *ctx, struct MHD_Connection *connection, void **st
         return;
     connection_enter(r->link, IN_HEAD);
     r->link->request = NULL;
+    waiting_remove(r);
     duplex_free(r);
     request_end_handler(r);
     incoming_free(r);
     if (r->space)
         r->http->config.hooks.space_release(r->space);
     r->http->streams -= r->is_stream;
+    r->http->following -= r->is_stream && r->is_following;
     if (r->response)
         MHD_destroy_response(r->response);
     for (int i = 0; i < r->header_count; i++)
@@ -612,8 +621,8 @@ static struct MHD_Daemon *start_daemon(struct http *h, struct sockaddr_storage *
                             h, MHD_OPTION_UNESCAPE_CALLBACK, unescape, NULL, MHD_OPTION_CONNECTION_LIMIT,
                             (unsigned)c->connections_max, MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_BYTES,
                             MHD_OPTION_CONNECTION_MEMORY_INCREMENT, (size_t)CONNECTION_BYTES,
-                            MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)c->idle_s, MHD_OPTION_LISTEN_BACKLOG_SIZE, 1024u,
-                            MHD_OPTION_URI_LOG_CALLBACK, on_target, NULL,
+                            MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)c->idle_s, MHD_OPTION_LISTEN_BACKLOG_SIZE,
+                            ACCEPT_QUEUE_MAX, MHD_OPTION_URI_LOG_CALLBACK, on_target, NULL,
                             MHD_OPTION_SIGPIPE_HANDLED_BY_APP, 1 /* else it would not sendfile */,
                             /* without TLS these two are passed over */
                             MHD_OPTION_HTTPS_PRIORITIES, HTTPS_PRIORITIES, MHD_OPTION_HTTPS_CERT_CALLBACK,
@@ -645,6 +654,7 @@ enum err http_start(uv_loop_t *loop, const struct http_config *config, struct ht
         return e;
     }
     h->evictor = evictor_open(loop, &(struct evictor_config){config->connections_max, is_in_use, run_soon, h});
+    h->waiting = waiting_open(h, loop);
     h->epoll_fd = MHD_get_daemon_info(h->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
     uv_poll_init(loop, &h->poll, h->epoll_fd);
     uv_check_init(loop, &h->check);
@@ -704,6 +714,7 @@ void http_stop(struct http *h)
     uv_poll_stop(&h->poll);
     MHD_stop_daemon(h->daemon);
     evictor_close(h->evictor);
+    waiting_close(h->waiting);
     h->open_handles = 5;
     uv_close((uv_handle_t *)&h->voices, on_closed);
     uv_close((uv_handle_t *)&h->poll, on_closed);

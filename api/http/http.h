@@ -31,7 +31,7 @@
  * client in each round of the loop, and only as its socket takes them: a slow
  * reader costs a block and what its source holds, and delays nobody. He is cut
  * off when his socket took nothing for the idle time; of such answers there are
- * streams_max at one time, more are told to come later (503). A source that has
+ * a limited number at one time, more are told to come later (503). A source that has
  * nothing to say for now costs nothing until it is woken.
  */
 #ifndef MILLRACE_HTTP_H
@@ -207,6 +207,15 @@ void request_hold(struct request *r);
 /* From any callback of the loop; nothing happens to a request that is not held. */
 void request_release(struct request *r);
 
+/* Marks a request whose body has ended as a long poll; repeated calls do nothing. Until the request is answered, the
+ * loop may call answer_now once: if the client has closed its side, or if the connection is needed for another client.
+ * The handler then answers as if the time were over, and the connection closes. */
+void request_begin_poll(struct request *r, void (*answer_now)(void *ctx), void *ctx);
+
+/* Once, before request_answer_stream with a source that may be idle for long. The answer breaks off when its client
+ * leaves. */
+void request_begin_following(struct request *r);
+
 /* For the hook reserve and the space_ hooks: stops and continues the body, independently of the handler's hold. */
 void request_pause(struct request *r);
 void request_resume(struct request *r);
@@ -245,8 +254,8 @@ struct http_source {
     void *ctx;
     /* Up to len (> 0) bytes at offset of the answer, asked for in order; 0: the end, -1: it broke off, and so does
      * the answer: the connection is closed so that the client can tell. Called from the loop: it must not wait.
-     * HTTP_SOURCE_IDLE: there is nothing yet; it is asked again after request_go_on. A client that leaves meanwhile is
-     * noticed when something is sent to him. */
+     * HTTP_SOURCE_IDLE: there is nothing yet; it is asked again after request_go_on. Without request_begin_following,
+     * a client that leaves meanwhile is noticed only when something is sent. */
     int64_t (*read)(void *ctx, uint64_t offset, char *out, size_t len);
     void (*close)(void *ctx); /* once, whatever became of the answer and the client; may come after gone */
 };

@@ -5,6 +5,7 @@
 #define MILLRACE_HTTP_IMPL_H
 
 #include <microhttpd.h>
+#include <sys/queue.h>
 
 #include "api/http/http.h"
 #include "api/http/proxies.h"
@@ -14,6 +15,7 @@
 #define ROUTES_MAX 96
 #define STATUS_SLOTS 12
 #define PROGRESS_BYTES (16 << 10)
+#define GIVEN_UP_MS 200 /* a client that closes sooner after its request has not waited for the answer */
 
 struct series;
 
@@ -39,11 +41,14 @@ struct http {
     bool                is_refusing;
     int                 open_handles;
     int                 streams; /* answers under way that are streamed or sent from a file */
+    int                 following; /* of those, the ones with is_following */
     int                 backlogs; /* requests with has_backlog */
     size_t              body_memory; /* bytes: the sum of the requests' memory */
     int                 epoll_fd;
     struct connection  *connections;
+    int                 connection_count;
     struct evictor     *evictor;
+    struct waiting     *waiting;
     struct pem_files   *certificate;            /* NULL: plain HTTP */
     struct proxies     *proxies;                /* owned */
     bool                has_warned_of_prefix;
@@ -104,6 +109,13 @@ struct request {
     size_t                 memory;         /* bytes, from request_set_memory */
     enum err               memory_refusal; /* likewise */
     int64_t                progress_ms;    /* mono: when the body began, was let go on, or passed PROGRESS_BYTES again */
+    void (*answer_now)(void *ctx);         /* of a long poll; not NULL while it is in the list of polls */
+    void                  *poll_ctx;
+    TAILQ_ENTRY(request)   poll_link;
+    bool                   is_following;   /* its stream may be idle for any time */
+    int64_t                watched_ms;     /* mono: since when waiting.c watches its socket; 0: it does not */
+    bool                   is_half_closed; /* the client's FIN came with the request */
+    bool                   is_last;        /* waiting.c has ended it: its connection closes, a following stream breaks off */
     int64_t                start_us;
     int                    header_count;
     struct {
@@ -122,6 +134,9 @@ void request_put_head(const struct request *r, const char *content_type, struct 
 /* Sets r->prefix from X-Forwarded-Prefix. The first header that has to be ignored is logged. */
 void request_read_prefix(struct request *r);
 
+/* Ends a hold and a backlog, which no handler ends once the answer is complete, and resumes the request. */
+void request_unblock(struct request *r);
+
 /* Counts the answer in the metrics. */
 void request_count(const struct request *r);
 
@@ -134,6 +149,13 @@ void request_end_handler(struct request *r);
 /* budget.c. The first is for a request whose memory has just grown; it may refuse that one, or others. */
 void budget_enforce(struct request *growing);
 void budget_release(struct request *r);
+
+/* waiting.c. A later turn of the loop frees what waiting_close gets. */
+struct waiting *waiting_open(struct http *h, uv_loop_t *loop);
+void            waiting_close(struct waiting *w);
+void            waiting_on_connection(struct waiting *w); /* after connection_count has grown */
+void            waiting_expire(struct request *r);        /* for each request, about once a second */
+void            waiting_remove(struct request *r);        /* accepts a request that does not wait */
 
 /* duplex.c; the first two need r->duplex. */
 void duplex_pump(struct request *r);

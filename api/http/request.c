@@ -20,7 +20,7 @@
 #include "common/text.h"
 
 #define BLOCK_BYTES (128u << 10) /* of a streamed answer: what one client gets in one round of the loop */
-#define GIVEN_UP_MS 200 /* a client that closes sooner after its request has not waited for the answer */
+#define UNSIZED_BLOCK_BYTES (16u << 10) /* only HTTP/1.0 uses it: chunks are built in the connection's own memory */
 
 /* ---- counting ---------------------------------------------------------- */
 
@@ -232,6 +232,13 @@ void request_end_handler(struct request *r)
     budget_release(r);
 }
 
+void request_unblock(struct request *r)
+{
+    r->is_held = false;
+    incoming_set_backlog(r, false);
+    request_wake(r);
+}
+
 /* Gives the response (taken) to the request, which has none yet. content_type NULL: no body. */
 static void respond(struct request *r, int status, const char *content_type, struct MHD_Response *response)
 {
@@ -240,14 +247,14 @@ static void respond(struct request *r, int status, const char *content_type, str
         MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, content_type);
     for (int i = 0; i < r->header_count; i++)
         MHD_add_response_header(response, r->headers[i].name, r->headers[i].value);
-    if (r->http->is_quiet || r->http->config.closes_connections)
+    if (r->is_last || r->http->is_quiet || r->http->config.closes_connections)
         MHD_add_response_header(response, MHD_HTTP_HEADER_CONNECTION, "close");
     r->status = status;
     r->is_answered = true;
     request_count(r);
-    r->is_held = false;
-    incoming_set_backlog(r, false);
-    request_wake(r);
+    if (!r->is_following)
+        waiting_remove(r);
+    request_unblock(r);
 }
 
 void request_answer(struct request *r, int status, const char *content_type, struct buf *body)
@@ -316,7 +323,8 @@ struct sender {
 static ssize_t on_read(void *ctx, uint64_t offset, char *out, size_t len)
 {
     const struct sender *s = ctx;
-    int64_t              got = s->source.read(s->source.ctx, offset, out, len);
+    bool                 has_left = s->request->is_following && s->request->is_last;
+    int64_t              got = has_left ? -1 : s->source.read(s->source.ctx, offset, out, len);
 
     if (got == HTTP_SOURCE_IDLE) {
         request_suspend(s->request);
@@ -343,17 +351,31 @@ void request_go_on(struct request *r)
         request_wake(r);
 }
 
+/* A stream cannot be answered early, so streams get only a share of the connections, and those that follow leave room
+ * for downloads. The answer to a body is never refused, since it reports what was done already. */
+static bool has_room_for_stream(const struct request *r)
+{
+    const struct http *h = r->http;
+
+    if (r->route->handler->body)
+        return true;
+    if (r->is_following)
+        return h->streams < h->config.streams_max && h->streams < h->config.connections_max / 2;
+    return h->streams - h->following < h->config.streams_max && h->streams < h->config.connections_max * 3 / 4;
+}
+
 /* Whether there may be one more answer of this sort; a refusal is answered. */
 bool request_stream_begin(struct request *r)
 {
     if (r->is_answered)
         return false;
-    if (r->http->streams >= r->http->config.streams_max) {
+    if (!has_room_for_stream(r)) {
         request_fail(r, ERR_BUSY, "too many long answers are on their way; try again later");
         return false;
     }
     r->is_stream = true;
     r->http->streams++;
+    r->http->following += r->is_following;
     return true;
 }
 
@@ -365,8 +387,9 @@ void request_answer_stream(struct request *r, int status, const char *content_ty
 
     *own = (struct sender){*source, r};
     if (request_stream_begin(r))
-        response = MHD_create_response_from_callback(size < 0 ? MHD_SIZE_UNKNOWN : (uint64_t)size, BLOCK_BYTES, on_read,
-                                                     own, on_read_end);
+        response = MHD_create_response_from_callback(size < 0 ? MHD_SIZE_UNKNOWN : (uint64_t)size,
+                                                     size < 0 ? UNSIZED_BLOCK_BYTES : BLOCK_BYTES, on_read, own,
+                                                     on_read_end);
     if (response && size < 0 && r->is_head) /* else the last chunk of no chunks would follow the head */
         MHD_set_response_options(response, MHD_RF_HTTP_VERSION_1_0_ONLY, MHD_RO_END);
     if (response) {

@@ -112,6 +112,8 @@ static void on_begun(void *ctx, const struct store_reply *reply)
         store_bulk_get(store_held(b->gw->store), b->id, on_progress, b);
 }
 
+static void answer_now(void *ctx) { ((struct bulk *)ctx)->until_ms = 0; }
+
 /* Requires a condition, so that no request hits all jobs by accident. states: those that the verb applies to. */
 static enum err read_filter(struct request *r, const char *states, struct buf *filter, struct fault *why)
 {
@@ -176,6 +178,7 @@ static void begin(struct request *r, const char *verb, const char *states, json_
     snprintf(b->task, sizeof b->task, TASK_PREFIX "%s", b->id);
     ticker_init(&b->ticker, gw->loop, b);
     gw->submits++;
+    request_begin_poll(r, answer_now, b);
     store_bulk_begin(store_held(gw->store), b->id, verb, stored, is_dry == 1, on_begun, b);
     free(stored);
     buf_free(&filter);

@@ -222,8 +222,18 @@ static void on_timer(void *ctx)
     wake(ctx, NULL, true);
 }
 
+static void answer_now(void *ctx)
+{
+    struct waiter *w = ctx;
+
+    w->until_ms = 0; /* enough for one that asks or lingers */
+    if (w->is_in_tree && !w->is_asking)
+        on_timer(w);
+}
+
 static void wait_for_end(struct waiter *w)
 {
+    request_begin_poll(w->request, answer_now, w);
     ticker_after(&w->ticker, w->until_ms - mono_ms(), on_timer);
     count(w->set, 1);
 }

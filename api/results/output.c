@@ -8,6 +8,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/queue.h>
 
 #include "api/auth/admit.h"
@@ -23,6 +24,7 @@
 
 #define READ_BYTES 65536 /* approximate size of one read from the store */
 #define POLL_MS 250      /* after a read without new output */
+#define READER_MS 1      /* or this for each reader, if that is more: together they read 1,000 times a second */
 #define RETRY_MS 1000    /* while the store is down */
 #define WAIT_MAX_S 55    /* as for the other long polls */
 
@@ -52,7 +54,8 @@ struct reader {
 struct outputs {
     struct gateway *gw;
     LIST_HEAD(reader_list, reader) readers;
-    bool is_stopped;
+    int64_t count; /* of readers */
+    bool    is_stopped;
 };
 
 static void unref(struct reader *rd)
@@ -60,6 +63,7 @@ static void unref(struct reader *rd)
     if (--rd->refs)
         return;
     LIST_REMOVE(rd, link);
+    rd->all->count--;
     buf_free(&rd->text);
     ticker_close(&rd->ticker);
 }
@@ -96,6 +100,17 @@ static void on_timer(void *ctx)
     if (rd->is_stream && (!rd->request || request_has_left(rd->request)))
         end_stream(rd);
     else
+        read_store(rd);
+}
+
+static int64_t poll_ms(const struct outputs *all) { return MAX(POLL_MS, all->count * READER_MS); }
+
+static void answer_now(void *ctx)
+{
+    struct reader *rd = ctx;
+
+    rd->until_ms = 0;
+    if (!rd->is_reading)
         read_store(rd);
 }
 
@@ -153,6 +168,8 @@ static void start_stream(struct reader *rd)
     request_add_header(rd->request, "X-Accel-Buffering", "no");           /* nginx must not buffer */
     request_add_header(rd->request, "X-Content-Type-Options", "nosniff"); /* browsers must not render it as a page */
     request_add_header(rd->request, "Content-Security-Policy", "sandbox");
+    if (rd->is_following)
+        request_begin_following(rd->request);
     request_answer_stream(rd->request, 200, "text/plain; charset=utf-8", -1,
                           &(struct http_source){rd, read_text, close_text});
 }
@@ -171,7 +188,7 @@ static void send_text(struct reader *rd, const struct store_reply *reply, const 
     rd->has_no_output_note |= reply->has_no_output;
     rd->is_over = rd->all->is_stopped || (!has_news && (job_has_ended(reply) || !rd->is_following));
     if (!has_news && !rd->is_over)
-        ticker_after(&rd->ticker, POLL_MS, on_timer);
+        ticker_after(&rd->ticker, poll_ms(rd->all), on_timer);
     if (rd->is_stream)
         wake(rd);
     else
@@ -198,7 +215,8 @@ static void send_json(struct reader *rd, const struct store_reply *reply, const 
     }
     if (!count && !has_ended && left_ms > 0 && !rd->all->is_stopped) {
         buf_free(&body);
-        ticker_after(&rd->ticker, left_ms < POLL_MS ? left_ms : POLL_MS, on_timer);
+        request_begin_poll(rd->request, answer_now, rd);
+        ticker_after(&rd->ticker, MIN(left_ms, poll_ms(rd->all)), on_timer);
         return;
     }
     buf_printf(&body, "],\"next\":%lld,\"ended\":%s}\n", (long long)rd->cursor.next,
@@ -349,6 +367,7 @@ static void output_end(struct request *r)
     rd->request = r;
     rd->refs = 1;
     LIST_INSERT_HEAD(&all->readers, rd, link);
+    all->count++;
     ticker_init(&rd->ticker, all->gw->loop, rd);
     request_set_state(r, rd);
     read_store(rd);

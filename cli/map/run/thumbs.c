@@ -28,6 +28,8 @@ static void on_image(struct transfer *t)
 {
     struct making *m = t->ctx;
 
+    if (t->status == 409 && t->error == ERR_WRONG_STATE) /* a busy or stopping gateway answers early */
+        http_start(m->http, t);
     if (t->outcome != EXIT_OK || strcmp(t->type, "image/jpeg") != 0 || t->answer.len > IMAGE_MAX)
         return;
     html_data_uri(&m->thumb->image, t->type, t->answer.data, t->answer.len);

@@ -1,0 +1,153 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Long polls and streams end with their clients, and keep no submit out (api/http/waiting.c)."""
+
+import contextlib
+import http.client
+import json
+import os
+import re
+import selectors
+import socket
+import threading
+import time
+
+import psutil
+import pytest
+
+from harness import eventually
+
+CONNECTIONS = 16
+GIVING_UP_SECONDS = 0.5  # the gateway takes a close within 0.2 s of the request for a part of it
+POLLS = {"job": ("/jobs/{job}?wait=55", 200), "result": ("/jobs/{job}/result?wait=55", 409),
+         "group": ("/groups/{group}?wait=55", 200), "ends": ("/groups/{group}/ends?wait=55", 200),
+         "output": ("/jobs/{job}/output?wait=55", 200)}
+STREAMS = {"events": "/events?job={job}", "results": "/groups/{group}/results?follow=1",
+           "ordered": "/groups/{group}/results?follow=1&order=submitted", "text": "/jobs/{job}/output?follow=1"}
+
+
+@pytest.fixture(scope="module")
+def fleet(standing_servers, make_standing_fleet):
+    fleet = make_standing_fleet(standing_servers)
+    fleet.start_gateway(MILLRACE_CONNECTIONS_MAX=CONNECTIONS, MILLRACE_IDLE_SECONDS=3600)
+    return fleet
+
+
+@pytest.fixture(scope="module")
+def ids(fleet):
+    """No worker runs, so neither ends."""
+    return {"job": fleet.submit_hash(b"waits"), "group": fleet.call("POST", "/groups", json={}).json()["id"]}
+
+
+def port_of(fleet):
+    return int(fleet.gateways[0].url.rsplit(":", 1)[1])
+
+
+def ask(fleet, target):
+    """The timeout is shorter than the wait of the polls."""
+    client = socket.create_connection(("127.0.0.1", port_of(fleet)), 45)
+    accept = "application/json" if "wait=" in target else "*/*"
+    client.sendall(f"GET {target} HTTP/1.1\r\nHost: localhost\r\nAccept: {accept}\r\n\r\n".encode())
+    return client
+
+
+def read_answer(client):
+    with contextlib.closing(http.client.HTTPResponse(client)) as answer:
+        answer.begin()
+        return answer.status, answer.will_close, answer.read()
+
+
+def socket_of(fleet, client):
+    """Returns a function that tells whether the gateway still has its descriptor for this client."""
+    pid, address = fleet.gateways[0].pid, client.getsockname()
+    [fd] = eventually(lambda: [one.fd for one in psutil.Process(pid).connections() if one.raddr == address])
+    path = f"/proc/{pid}/fd/{fd}"
+    name = os.readlink(path)
+
+    def is_open():
+        with contextlib.suppress(FileNotFoundError):
+            return os.readlink(path) == name
+        return False
+    return is_open
+
+
+def count_polls(fleet):
+    return int(re.search(r"\nmillrace_http_long_polls (\d+)", fleet.call("GET", "/metrics").text)[1])
+
+
+def submit(fleet):
+    assert fleet.call("PUT", "/enqueue?iterations=1", data=b"x", timeout=45).status_code == 202
+
+
+@pytest.mark.not_core(but=["result"])
+@pytest.mark.parametrize("name", POLLS)
+def test_the_oldest_poll_gets_its_ordinary_answer_for_a_submit(fleet, ids, name):
+    target, status = POLLS[name]
+    with contextlib.ExitStack() as stack:
+        oldest = stack.enter_context(ask(fleet, target.format(**ids)))
+        fleet.job(ids["job"])  # Redis answers in order, so the poll waits by now
+        for _ in range(CONNECTIONS - 1):
+            stack.enter_context(ask(fleet, target.format(**ids)))
+        submit(fleet)
+        assert read_answer(oldest)[:2] == (status, True) and oldest.recv(1) == b""
+
+
+@pytest.mark.not_core(but=["job", "results"])
+@pytest.mark.parametrize("name", [*POLLS, *STREAMS])
+def test_a_request_ends_with_its_client(fleet, ids, name):
+    with ask(fleet, (STREAMS.get(name) or POLLS[name][0]).format(**ids)) as client:
+        is_open = socket_of(fleet, client)
+        time.sleep(GIVING_UP_SECONDS)
+    eventually(lambda: not is_open())
+
+
+@pytest.mark.not_core
+def test_a_client_that_has_only_closed_its_side_is_answered(fleet, ids):
+    job, group = fleet.submit_hash(b"is cancelled"), fleet.call("POST", "/groups", json={}).json()["id"]
+    with ask(fleet, f"/groups/{group}/results?follow=1") as stream:
+        stream.shutdown(socket.SHUT_WR)
+        with ask(fleet, f"/jobs/{job}?wait=55") as poll:
+            poll.shutdown(socket.SHUT_WR)
+            status, _, body = read_answer(poll)
+        assert (status, json.loads(body)["state"]) == (200, "pending")
+        fleet.call("DELETE", f"/groups/{group}").raise_for_status()
+        assert read_answer(stream)[0] == 200
+
+
+@pytest.mark.not_core(but=["events"])
+@pytest.mark.parametrize("name", STREAMS)
+def test_streams_leave_connections_for_submits_and_batches(fleet, ids, name):
+    with contextlib.ExitStack() as stack:
+        streams = [stack.enter_context(ask(fleet, STREAMS[name].format(**ids))) for _ in range(CONNECTIONS)]
+        submit(fleet)
+        batch = fleet.call("POST", "/jobs", data=b'{"kind":"spin","params":{"seconds":0},"array":"1-3"}\n')
+        assert batch.status_code == 200 and batch.text.count('"id"') == 3
+        assert read_answer(streams[-1])[0] == 503
+
+
+@pytest.mark.not_core
+def test_clients_that_ask_again_at_once_are_answered_at_a_bounded_rate(fleet, ids):
+    target, answers, is_over = f"/jobs/{ids['job']}?wait=55", [], threading.Event()
+
+    def keep_polling():
+        with selectors.DefaultSelector() as selector:
+            for _ in range(CONNECTIONS + 20):
+                selector.register(ask(fleet, target), selectors.EVENT_READ)
+            while not is_over.is_set():
+                for key, _ in selector.select(0.1):
+                    with selector.unregister(key.fileobj).fileobj as client:
+                        answers.append(read_answer(client)[0])
+                    selector.register(ask(fleet, target), selectors.EVENT_READ)
+            for key in list(selector.get_map().values()):
+                key.fileobj.close()
+
+    began, clients = time.monotonic(), threading.Thread(target=keep_polling)
+    clients.start()
+    try:
+        eventually(lambda: answers)
+        for _ in range(5):
+            submit(fleet)
+    finally:
+        is_over.set()
+        clients.join()
+    assert set(answers) == {200} and len(answers) <= 4 + 80 * (time.monotonic() - began)
+    eventually(lambda: not count_polls(fleet), 20)
