@@ -72,7 +72,7 @@ services:
       # PROGRAM_KEYS, a single file, which stays the old one in the container when an editor replaces it.
       MILLRACE_ENVIRONMENTS_FILE: ${PROGRAM_KEYS_DIR:+/etc/millrace/environments.json}${PROGRAM_KEYS:+/etc/millrace/environments.json}
       MILLRACE_PROGRAM_KEY_FILE: ${PROGRAM_KEYS_DIR:+/etc/millrace/keys.d/keys}${PROGRAM_KEYS:+/etc/millrace/keys}
-    stop_grace_period: 55s # for requests that wait for Redis
+    stop_grace_period: 55s # for uploads, and requests that wait for Redis
     volumes:
       - blobs:/var/lib/millrace/blobs
       - *environments

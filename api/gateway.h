@@ -27,7 +27,8 @@ struct gateway {
     char               *description;             /* owned: /openapi.json, built on the first request for it */
     struct json_t      *scaling;                 /* owned: the last document of /scaling */
     int64_t             scaling_ms;              /* mono: when it was computed */
-    bool                is_stopping;
+    bool                is_stopping;             /* since the signal */
+    bool                is_closing;              /* its time is over: requests in progress start no further work */
 
     struct store      *store;
     struct store      *replica; /* NULL without MILLRACE_REDIS_READ_URL */

@@ -2,12 +2,13 @@
 /* main.c - millrace-api, the HTTP gateway: starts the services (services.c) and runs the event loop.
  *
  * On SIGTERM or SIGINT the gateway accepts no new connections, answers long polls with the current state, and lets
- * submits, held requests and streamed responses finish. Then the services stop. A second signal ends it at once.
+ * uploads, held requests and streamed responses finish. Then the services stop. A second signal ends it at once.
  */
 #include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "api/auth/auth.h"
 #include "api/gateway.h"
@@ -18,7 +19,9 @@
 #include "common/net/health.h"
 #include "common/store/tally.h"
 
-#define STOP_MAX_MS 10000 /* for submits and long answers under way; beyond it they are cut */
+#define STOP_MAX_MS 50000 /* for uploads that make progress; the pod, the unit, compose and the launcher allow 55 s */
+#define STOP_MS 10000     /* for other requests and long answers under way; beyond it they are cut */
+#define CLOSING_MS 1000   /* the end of that time, in which batches answer for the jobs that they have started */
 #define KEYS_LOOK_MS 250  /* a change takes two to four looks */
 #define LARGE_BYTES (512 << 10) /* pieces of bodies are larger; the short-lived buffers of blobs are smaller */
 #define SPARE_BYTES (8 << 20) /* kept at the end of a heap for what comes next */
@@ -36,13 +39,18 @@ static void on_stop_poll(uv_timer_t *poll)
 {
     struct ending  *end = poll->data;
     struct gateway *gw = end->gw;
-    int64_t         hold_ms = gw->settings.hold_s * 1000;
+    int64_t         hold_ms = gw->settings.hold_s * 1000, elapsed_ms = mono_ms() - end->signalled_ms;
+    bool            has_uploads = http_has_uploads(gw->http);
 
     /* An upgrade may restart Redis while it replaces the gateways. */
     if (hold_ms > end->limit_ms && store_is_holding(gw->store) && holds_are_pending(gw))
         end->limit_ms = hold_ms;
-    if ((gw->submits || http_streams(gw->http) || holds_are_pending(gw) || store_tally_flush(gw->store)) &&
-        mono_ms() - end->signalled_ms < end->limit_ms)
+    if (has_uploads)
+        end->limit_ms = MIN(MAX(end->limit_ms, elapsed_ms + 2 * CLOSING_MS), STOP_MAX_MS);
+    gw->is_closing |= elapsed_ms >= end->limit_ms - CLOSING_MS;
+    if ((has_uploads || gw->submits || http_streams(gw->http) || holds_are_pending(gw) ||
+         store_tally_flush(gw->store)) &&
+        elapsed_ms < end->limit_ms)
         return;
     uv_timer_stop(poll);
     uv_stop(end->gw->loop);
@@ -59,7 +67,7 @@ static void on_signal(uv_signal_t *signal, int number)
     log_event(EVENT_GATEWAY_STOPS, LOG_INT("signal", number), LOG_INT("submits", end->gw->submits),
               LOG_INT("streams", http_streams(end->gw->http)));
     end->signalled_ms = mono_ms();
-    end->limit_ms = STOP_MAX_MS;
+    end->limit_ms = STOP_MS;
     services_drain(end->gw);
     uv_timer_start(&end->poll, on_stop_poll, 50, 20);
 }

@@ -153,6 +153,7 @@ void services_drain(struct gateway *gw)
 
 void services_stop(struct gateway *gw)
 {
+    gw->is_closing = true;
     for (size_t i = SERVICE_COUNT; i-- > 0;)
         if (services[i].stop)
             services[i].stop(gw);

@@ -61,7 +61,7 @@ static void on_space(void *ctx, bool has_dropped)
     struct package_result *p = ctx;
 
     (void)has_dropped;
-    if (p->gw->is_stopping) /* its blobs may be closed */
+    if (p->gw->is_closing) /* its blobs may be closed */
         on_stored(p, ERR_BUSY, &(struct fault){.err = ERR_BUSY, .detail = "this gateway is stopping; try again"}, NULL);
     else
         blob_copy_by_digest(p->gw->blobs, p->blob, on_stored, p);

@@ -29,9 +29,7 @@ void budget_release(struct request *r)
 
 static bool is_stalled(const struct request *r, int64_t now_ms)
 {
-    bool is_our_turn = r->is_held || r->is_paused || r->has_backlog;
-
-    return r->link->part == IN_BODY && !is_our_turn && now_ms - r->progress_ms >= STALLED_MS;
+    return r->link->part == IN_BODY && !request_is_our_turn(r) && now_ms - r->progress_ms >= STALLED_MS;
 }
 
 /* Returns the stalled request that holds the most, or NULL. */

@@ -105,7 +105,7 @@ static bool send_out(struct duplex *d)
 
     if (got >= 0) {
         d->sent += (size_t)got;
-        d->progress_ms = mono_ms();
+        d->progress_ms = d->request->moved_ms = mono_ms();
         return true;
     }
     if (errno == EAGAIN || errno == EINTR)

@@ -198,7 +198,7 @@ static void cut_connections(struct http *h)
     int64_t now = mono_ms();
 
     for (struct connection *c = h->connections; c; c = c->next) {
-        bool is_our_turn = c->request && (c->request->is_held || c->request->has_backlog || c->request->is_paused);
+        bool is_our_turn = c->request && request_is_our_turn(c->request);
 
         if ((!is_our_turn && (is_slow(h, c, now) || has_gone(c))) || (c->request && duplex_is_stuck(c->request)))
             shutdown(c->fd, SHUT_RDWR);
@@ -478,7 +478,7 @@ static enum MHD_Result on_access(void *ctx, struct MHD_Connection *connection, c
         bool is_wanted = incoming_receive(r, bytes, *len);
 
         *len = 0;
-        if (is_wanted && (r->is_held || r->has_backlog || r->is_paused))
+        if (is_wanted && request_is_our_turn(r))
             return suspend(r);
         return is_wanted ? MHD_YES : MHD_NO;
     }

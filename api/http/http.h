@@ -148,6 +148,9 @@ enum err http_start(uv_loop_t *loop, const struct http_config *config, struct ht
 int      http_port(const struct http *h);
 int      http_streams(const struct http *h); /* streamed answers under way */
 
+/* Whether some request with a body makes progress, or waits for the gateway. Walks all connections. */
+bool http_has_uploads(const struct http *h);
+
 /* No new connections; those that are there get one more answer each. */
 void http_quiesce(struct http *h);
 

@@ -109,6 +109,7 @@ struct request {
     size_t                 memory;         /* bytes, from request_set_memory */
     enum err               memory_refusal; /* likewise */
     int64_t                progress_ms;    /* mono: when the body began, was let go on, or passed PROGRESS_BYTES again */
+    int64_t                moved_ms;       /* mono: when any byte of the body last came, or one of a streamed answer left */
     void (*answer_now)(void *ctx);         /* of a long poll; not NULL while it is in the list of polls */
     void                  *poll_ctx;
     TAILQ_ENTRY(request)   poll_link;
@@ -165,6 +166,9 @@ bool duplex_is_stuck(const struct request *r); /* the client has read nothing fo
 
 /* Whether the handler gets no more of the body. */
 static inline bool request_is_done(const struct request *r) { return r->is_answered && !r->duplex; }
+
+/* Whether the body waits for the gateway, and not for the client. */
+static inline bool request_is_our_turn(const struct request *r) { return r->is_held || r->is_paused || r->has_backlog; }
 
 /* Content-Length as it came, -1: chunked; 0: no body. */
 int64_t request_wire_length(const struct request *r);

@@ -11,6 +11,7 @@
 #define REST_BYTES_MAX (1 << 20)      /* a response waits for the end of the body if no more remain */
 #define UNPACKED_BYTES (256u << 10)
 #define ROUND_MS 5
+#define SILENCE_MS 5000         /* after which a stopping gateway no longer waits for a body */
 #define PIECE_BYTES (32u << 10) /* passed to the handler at a time */
 
 /* Sends a response at once if much of the body is still to come. */
@@ -104,6 +105,28 @@ void incoming_free(struct request *r)
     unpacker_free(r->unpacker);
 }
 
+/* A batch that is being answered may be held because its client does not read, so only its bytes count. */
+static bool is_upload_in_progress(const struct request *r, int64_t now_ms)
+{
+    bool has_moved = now_ms - r->moved_ms < SILENCE_MS || now_ms - r->progress_ms < SILENCE_MS;
+
+    if (!r->route || !r->route->handler->body)
+        return false;
+    if (r->is_answered)
+        return r->is_stream && !r->is_early && has_moved;
+    return has_moved || request_is_our_turn(r) || r->link->part == IN_ANSWER;
+}
+
+bool http_has_uploads(const struct http *h)
+{
+    int64_t now_ms = mono_ms();
+
+    for (const struct connection *c = h->connections; c; c = c->next)
+        if (c->request && is_upload_in_progress(c->request, now_ms))
+            return true;
+    return false;
+}
+
 bool incoming_is_too_long_to_drop(const struct request *r) { return request_wire_length(r) > DROPPED_BYTES_MAX; }
 
 /* Returns false if the connection should be closed. A body of known length that the handler began to accept is read to
@@ -122,6 +145,7 @@ bool incoming_receive(struct request *r, const char *bytes, size_t len)
     r->link->bytes += (int64_t)len;
     if (request_is_done(r) || !r->route->handler->body)
         return drop(r, len);
+    r->moved_ms = mono_ms();
     if (!r->unpacker) {
         feed(r, bytes, len);
         answer_early(r);

@@ -330,6 +330,7 @@ static ssize_t on_read(void *ctx, uint64_t offset, char *out, size_t len)
         request_suspend(s->request);
         return 0;
     }
+    s->request->moved_ms = mono_ms();
     if (got < 0 && !s->request->http->certificate) /* MHD_USE_TURBO would keep the client waiting until the timeout */
         shutdown(s->request->link->fd, SHUT_WR);
     return got > 0 ? (ssize_t)got : got ? MHD_CONTENT_READER_END_WITH_ERROR : MHD_CONTENT_READER_END_OF_STREAM;

@@ -145,7 +145,7 @@ static bool is_done(const struct batch *b)
 
 static void pump(struct batch *b);
 
-/* A stopping gateway starts no more jobs, and aborts the response after the last answer. */
+/* At the end of its time a stopping gateway starts no more jobs, and aborts the response after the last answer. */
 static int64_t read_ready(void *ctx, uint64_t offset, char *out, size_t len)
 {
     struct batch *b = ctx;
@@ -155,7 +155,7 @@ static int64_t read_ready(void *ctx, uint64_t offset, char *out, size_t len)
     pump(b);
     left = b->ready.len - b->sent;
     if (!left)
-        return is_done(b) ? 0 : b->gw->is_stopping && !b->in_flight ? -1 : HTTP_SOURCE_IDLE;
+        return is_done(b) ? 0 : b->gw->is_closing && !b->in_flight ? -1 : HTTP_SOURCE_IDLE;
     len = len < left ? len : left;
     memcpy(out, b->ready.data + b->sent, len);
     b->sent += len;
@@ -277,7 +277,7 @@ static void report_memory(struct batch *b)
 
 static bool may_submit(const struct batch *b)
 {
-    return b->request && !b->is_closed && !b->gw->is_stopping && b->in_flight < in_flight_max(b) &&
+    return b->request && !b->is_closed && !b->gw->is_closing && b->in_flight < in_flight_max(b) &&
            b->ready.len - b->sent < ANSWERS_MAX && has_writers(b) && has_memory(b);
 }
 
