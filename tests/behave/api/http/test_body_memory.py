@@ -95,16 +95,6 @@ def has_answer(client):
     return bool(poll.poll(0))
 
 
-def is_closed(client):
-    """Reads what has arrived."""
-    with contextlib.suppress(ConnectionError):
-        while has_answer(client):
-            if not client.recv(1 << 20):
-                return True
-        return False
-    return True
-
-
 @pytest.mark.skipif(IS_SANITIZED, reason="the sanitizers keep freed memory")
 @pytest.mark.not_core(but=["patch", "parsed-line"])
 @pytest.mark.parametrize("name", BODIES)
@@ -155,23 +145,15 @@ def test_small_forms_count_for_what_they_hold(fleet, start_gateway):
 
 
 @pytest.mark.not_core
-def test_a_batch_that_is_refused_while_it_waits_for_its_jobs_leaves_no_connection(fleet, start_gateway):
-    gateway = start_gateway(MILLRACE_INLINE_MAX=4 << 20)
-    first, rest = line(kind="x", array="1-900"), line(params={"seconds": 0, "label": "x" * 100}) * 450
-
-    def is_refused():
-        with contextlib.ExitStack() as stack:
-            batch = send_half(stack, gateway, "POST /jobs", "", first, missing=len(rest))
-            eventually(lambda: has_answer(batch), 60)
-            for size in [4_000_000] * 67 + [100_000] * 5 + [17_000] * 8:  # they fill the budget to its last bytes
-                send_half(stack, gateway, "PUT /enqueue?iterations=1", "", bytes(size))
-                is_closed(batch)
-            with contextlib.suppress(ConnectionError):
-                batch.sendall(rest[:-1])
-            assert fleet.call("GET", "/healthz").ok
-            return is_closed(batch)
-    any(is_refused() for _ in range(4))  # on a slow machine the uploads stall, and are refused instead
-    eventually(lambda: not has_client_sockets(gateway), 20)
+def test_a_held_batch_whose_answer_breaks_off_leaves_no_connection(fleet, start_gateway):
+    """Its client reads nothing, so the batch is held with more of its body unread, until the idle time ends it."""
+    gateway = start_gateway(MILLRACE_IDLE_SECONDS=1)
+    with contextlib.ExitStack() as stack:
+        batch = send_half(stack, gateway, "POST /jobs", "", line(kind="x", array="1-100000") * 10, missing=100_000)
+        eventually(lambda: has_answer(batch), 60)
+        with contextlib.suppress(ConnectionError):
+            batch.sendall(b"\n" * 1000)
+        eventually(lambda: not has_client_sockets(gateway), 30)
 
 
 @pytest.mark.not_core
