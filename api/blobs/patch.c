@@ -11,8 +11,8 @@
 #include "api/input/spill.h"
 #include "common/blob/reading.h"
 
-#define PATCH_BYTES_MAX ((size_t)8 << 20)    /* the clients have the same limit */
-#define BUDGET_BYTES (BODIES_MEMORY_MAX / 4) /* patches give way early, since a whole tar needs less */
+#define PATCH_BYTES_MAX ((size_t)8 << 20) /* the clients have the same limit */
+#define BUDGET_SHARE 4                    /* patches give way early, since a whole tar needs less */
 #define SLICE_BYTES ((size_t)256 << 10)
 #define SLICE_STEPS 512 /* each may read another part of the base */
 
@@ -39,7 +39,7 @@ struct patch *patch_new(struct request *r, const char *base)
 /* Not a 503: released clients would repeat the patch, whereas after a 4xx they send the whole tar. */
 enum err patch_check_budget(const struct patch *p, size_t more_bytes, struct fault *why)
 {
-    if (http_body_memory(p->gw->http) + more_bytes <= BUDGET_BYTES)
+    if (http_body_memory(p->gw->http) + more_bytes <= http_body_budget(p->gw->http) / BUDGET_SHARE)
         return ERR_OK;
     return fault_set(why, ERR_TOO_LARGE, "this gateway has no memory left for patches now; send the whole program");
 }

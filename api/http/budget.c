@@ -1,11 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* budget.c - keeps the memory of all request bodies within BODIES_MEMORY_MAX.
+/* budget.c - keeps the memory of all request bodies within one budget, which leaves room for the open connections.
  *
  * Handlers report what they hold. When a body grows beyond the budget, stalled bodies are refused first, so that they
  * cannot lock out those that move. Only then is the growing one refused. To pause it would not do: bodies that are all
  * half received would wait for each other. */
+#include <malloc.h>
+#include <sys/param.h>
+
 #include "api/http/http_impl.h"
 #include "common/clock.h"
+
+#define TOTAL_BYTES ((int64_t)384 << 20) /* for bodies and connections; the rest of a pod's 512 MiB is for other uses */
+#define BUDGET_MAX_BYTES ((int64_t)256 << 20)
+#define BUDGET_MIN_BYTES ((int64_t)48 << 20)
+#define PLAIN_BYTES (36 << 10) /* of a connection, as `./run bench polls` measures it */
+#define TLS_BYTES (56 << 10)   /* likewise, and most of a half-received record */
+#define TRIM_CONNECTIONS 512   /* closed since the peak */
 
 #define SMALL_BYTES (16u << 10)    /* never refused: the limit on connections bounds these */
 #define UNPACKER_BYTES (72u << 10) /* zlib's state and window, and one piece of input */
@@ -20,6 +30,13 @@ void request_set_memory(struct request *r, size_t bytes, enum err refusal)
 }
 
 size_t http_body_memory(const struct http *h) { return h->body_memory; }
+
+size_t http_body_budget(const struct http *h)
+{
+    int64_t left = TOTAL_BYTES - (int64_t)h->connection_count * (h->certificate ? TLS_BYTES : PLAIN_BYTES);
+
+    return (size_t)MIN(MAX(left, BUDGET_MIN_BYTES), BUDGET_MAX_BYTES);
+}
 
 void budget_release(struct request *r)
 {
@@ -58,16 +75,38 @@ static void refuse(struct request *r)
 /* Its last piece has come, so a refusal would only waste what was received. */
 static bool is_complete(const struct request *r) { return !r->unpacker && r->link->bytes == request_wire_length(r); }
 
-void budget_enforce(struct request *growing)
-{
-    const struct http *h = growing->http;
-    struct request    *stalled;
+static bool is_exceeded(const struct http *h) { return h->body_memory > http_body_budget(h); }
 
-    while (h->body_memory > BODIES_MEMORY_MAX && (stalled = find_stalled(h))) {
+static void refuse_stalled(const struct http *h)
+{
+    struct request *stalled;
+
+    while (is_exceeded(h) && (stalled = find_stalled(h))) {
         refuse(stalled);
         if (stalled->text && !stalled->is_early)
             request_send_early(stalled);
     }
-    if (h->body_memory > BODIES_MEMORY_MAX && growing->memory > SMALL_BYTES && !is_complete(growing))
+}
+
+void budget_enforce(struct request *growing)
+{
+    refuse_stalled(growing->http);
+    if (is_exceeded(growing->http) && growing->memory > SMALL_BYTES && !is_complete(growing))
         refuse(growing);
+}
+
+void budget_on_connection(struct http *h)
+{
+    h->connection_peak = MAX(h->connection_peak, h->connection_count);
+    refuse_stalled(h);
+}
+
+/* The heap would keep the memory of closed connections, and large bodies, which are mapped, would come on top of it. */
+void budget_on_tick(struct http *h)
+{
+    refuse_stalled(h);
+    if (h->connection_peak - h->connection_count < TRIM_CONNECTIONS)
+        return;
+    h->connection_peak = h->connection_count;
+    malloc_trim(0);
 }

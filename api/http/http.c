@@ -141,6 +141,7 @@ static void on_connection(void *ctx, struct MHD_Connection *connection, void **l
             c->next->before = c;
         h->connections = c;
         h->connection_count++;
+        budget_on_connection(h);
         waiting_on_connection(h->waiting);
     } else if (c) {
         if (h->connection_count-- == h->config.connections_max)
@@ -575,6 +576,7 @@ static void on_tick(uv_timer_t *tick)
 
     run(h); /* first what has arrived: we may have stood still ourselves */
     cut_connections(h);
+    budget_on_tick(h);
     if (h->certificate)
         pem_files_poll(h->certificate);
 }

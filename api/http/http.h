@@ -224,9 +224,8 @@ void request_pause(struct request *r);
 void request_resume(struct request *r);
 bool request_wants_body(const struct request *r); /* false after an answer, or if the server stops */
 
-/* The budget for the memory that handlers hold for bodies, on one server. With the connections and the other buffers it
- * fits the 512 MiB of the manifests' pod. */
-#define BODIES_MEMORY_MAX ((size_t)256 << 20)
+/* The budget for the memory that handlers hold for bodies, in bytes. It shrinks while thousands of connections are open. */
+size_t http_body_budget(const struct http *h);
 
 /* Reports the bytes that the handler now holds for this request; they count until gone. If the budget is exceeded, a
  * request whose body is incomplete may be answered with `refusal`, a 503. It then gets gone at once, though never inside

@@ -46,7 +46,7 @@ struct http {
     size_t              body_memory; /* bytes: the sum of the requests' memory */
     int                 epoll_fd;
     struct connection  *connections;
-    int                 connection_count;
+    int                 connection_count, connection_peak; /* the peak since the last trim of the heap */
     struct evictor     *evictor;
     struct waiting     *waiting;
     struct pem_files   *certificate;            /* NULL: plain HTTP */
@@ -147,8 +147,10 @@ bool request_stream_begin(struct request *r);
 /* Calls the handler's gone if that is owed, and takes its memory out of the budget. */
 void request_end_handler(struct request *r);
 
-/* budget.c. The first is for a request whose memory has just grown; it may refuse that one, or others. */
-void budget_enforce(struct request *growing);
+/* budget.c */
+void budget_enforce(struct request *growing); /* after its memory has grown; may refuse this request, or others */
+void budget_on_connection(struct http *h);    /* after connection_count has grown; may refuse requests */
+void budget_on_tick(struct http *h);          /* about once a second; likewise */
 void budget_release(struct request *r);
 
 /* waiting.c. A later turn of the loop frees what waiting_close gets. */

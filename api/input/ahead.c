@@ -261,7 +261,7 @@ struct ahead *ahead_new(struct gateway *gw, const struct intake *intake, struct 
  * only half of the budget. */
 static void enter_pool(struct ahead *a)
 {
-    if (a->gw->aheads == AHEADS_MAX || http_body_memory(a->gw->http) + POOL_MEMORY > BODIES_MEMORY_MAX / 2)
+    if (a->gw->aheads == AHEADS_MAX || http_body_memory(a->gw->http) + POOL_MEMORY > http_body_budget(a->gw->http) / 2)
         return;
     a->gw->aheads++;
     a->is_on_pool = true;

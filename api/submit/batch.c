@@ -263,7 +263,9 @@ static int in_flight_max(const struct batch *b)
 /* One job at a time needs little memory, so more than that take only half of the budget. */
 static bool has_memory(const struct batch *b)
 {
-    return !b->in_flight || (b->input_bytes < INPUTS_MAX && http_body_memory(b->gw->http) < BODIES_MEMORY_MAX / 2);
+    const struct http *http = b->gw->http;
+
+    return !b->in_flight || (b->input_bytes < INPUTS_MAX && http_body_memory(http) < http_body_budget(http) / 2);
 }
 
 /* A plain 503 would say that no job was accepted. */

@@ -48,8 +48,8 @@ spec:
             - configMapRef: {name: millrace-settings}
           env:
             - {name: MILLRACE_METRICS_PORT, value: "9090"}
-            # Each takes up to 32 KiB of the memory below, and more with TLS. All their bodies take at most 256 MiB.
-            - {name: MILLRACE_CONNECTIONS_MAX, value: "1024"}
+            # Half of 10,000 long polls, and room for submits. Connections and bodies share 384 MiB of the memory below.
+            - {name: MILLRACE_CONNECTIONS_MAX, value: "6144"}
             - {name: MILLRACE_COMMANDS_FILE, value: /etc/millrace/commands/commands.json}
             - name: MILLRACE_AMQP_URL
               valueFrom: {secretKeyRef: {name: millrace-broker, key: amqp-url}}

@@ -275,7 +275,11 @@ def test_the_store_has_room_beside_what_is_kept_for_a_bad_day(cluster):
 def test_a_gateway_has_memory_for_all_its_connections(cluster):
     pod = cluster.pod("millrace-api")
     connections = int(pod.env(cluster)["MILLRACE_CONNECTIONS_MAX"])
-    assert connections * (256 + 64) * 1024 < 0.75 * pod.limit("memory"), "each may hold an input that travels in a message"
+    sizes = {name: int(number) << int(shift) for name, number, shift in
+             re.findall(r"#define (\w+)_BYTES \D*(\d+) << (\d+)",
+                        (ROOT / "api/http/budget.c").read_text().replace("int64_t", ""))}
+    assert connections * sizes["TLS"] + sizes["BUDGET_MIN"] <= sizes["TOTAL"] <= 0.75 * pod.limit("memory")
+    assert 2 * connections >= 1.2 * 10_000, "two gateways hold 10,000 long polls, and have room for submits"
 
 
 @each_rendering()

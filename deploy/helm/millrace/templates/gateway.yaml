@@ -60,7 +60,7 @@ spec:
             - {name: MILLRACE_COMMANDS_FILE, value: /etc/millrace/commands/commands.json}
             - {name: MILLRACE_SCALE_HORIZON_SECONDS, value: {{ quote .Values.scaling.horizonSeconds }}}
             {{- if not (hasKey .Values.settings "MILLRACE_CONNECTIONS_MAX") }}
-            - {name: MILLRACE_CONNECTIONS_MAX, value: "1024"}
+            - {name: MILLRACE_CONNECTIONS_MAX, value: "6144"}
             {{- end }}
             {{- if .Values.python.enabled }}
             - {name: MILLRACE_ENVIRONMENTS_FILE, value: /etc/millrace/environments/environments.json}
