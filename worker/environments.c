@@ -6,12 +6,16 @@
  * repeatedly while it is broken. */
 #include "worker/environments.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <gnu/libc-version.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/utsname.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 #include "common/buf.h"
 #include "common/clock.h"
@@ -26,7 +30,7 @@
 #define PAUSE_PROBES 20 /* the pause between the probes of a broken environment, in their own durations */
 
 struct query {
-    uv_process_t           process;
+    pid_t                  pid; /* of the interpreter until it is reaped; else 0 */
     uv_pipe_t              out, errors;
     struct environments   *all;
     const struct command  *environment;
@@ -36,7 +40,7 @@ struct query {
     struct installed       installed;
     struct buf             answer, error_text;
     int64_t                begun_ms, again_ms; /* mono: the last probe; the next one, or 0 */
-    int                    open;               /* handles: two pipes and the process */
+    int                    open;               /* of two pipes and the process */
     bool                   was_stopped;        /* by a signal to all of the worker's processes */
 };
 
@@ -108,13 +112,13 @@ static void conclude(struct query *q)
     json_decref(doc);
 }
 
-static void on_closed(uv_handle_t *handle)
+static void end_part(struct query *q)
 {
-    struct query *q = handle->data;
-
     if (--q->open == 0 && q->all->worker->phase != PHASE_ENDED)
         conclude(q);
 }
+
+static void on_closed(uv_handle_t *handle) { end_part(handle->data); }
 
 static void on_alloc(uv_handle_t *handle, size_t wanted, uv_buf_t *buffer)
 {
@@ -134,51 +138,54 @@ static void on_read(uv_stream_t *stream, ssize_t got, const uv_buf_t *bytes)
         uv_close((uv_handle_t *)stream, on_closed);
 }
 
-static void on_exited(uv_process_t *process, int64_t status, int signal)
+/* Returns the end for writing, or -1 with errno. The stream closes when that does. */
+static int open_pipe(struct query *q, uv_pipe_t *stream)
 {
-    (void)status;
-    ((struct query *)process->data)->was_stopped = signal == SIGTERM || signal == SIGINT;
-    uv_close((uv_handle_t *)process, on_closed);
+    int ends[2];
+
+    if (pipe2(ends, O_CLOEXEC))
+        return -1;
+    uv_pipe_init(q->all->worker->loop, stream, 0);
+    stream->data = q;
+    q->open++;
+    uv_pipe_open(stream, ends[0]);
+    uv_read_start((uv_stream_t *)stream, on_alloc, on_read);
+    return ends[1];
+}
+
+/* Returns 0 or an errno. */
+static int start_interpreter(struct query *q)
+{
+    const struct command *e = q->environment;
+    struct probe_call     call = language_probe_call(e, e->modules);
+    int                   out = open_pipe(q, &q->out), errors = out < 0 ? -1 : open_pipe(q, &q->errors);
+    struct spawn_order    order = {e->argv[0], call.argv, call.envp, call.folder, {-1, out, errors, -1}, false};
+    int                   error = errors < 0 ? errno : spawn(&q->all->worker->spawner, &order, &q->pid);
+
+    if (out >= 0)
+        close(out);
+    if (errors >= 0)
+        close(errors);
+    language_probe_fini(&call);
+    return error;
 }
 
 static void start_query(struct query *q)
 {
-    const struct command *e = q->environment;
-    uv_loop_t            *loop = q->all->worker->loop;
-    struct probe_call     call = language_probe_call(e, e->modules);
-    uv_stdio_container_t  stdio[3] = {
-         {.flags = UV_IGNORE},
-         {.flags = UV_CREATE_PIPE | UV_WRITABLE_PIPE, .data.stream = (uv_stream_t *)&q->out},
-         {.flags = UV_CREATE_PIPE | UV_WRITABLE_PIPE, .data.stream = (uv_stream_t *)&q->errors}};
-    uv_process_options_t options = {.file = e->argv[0],
-                                    .args = call.argv,
-                                    .env = call.envp,
-                                    .cwd = call.folder,
-                                    .stdio = stdio,
-                                    .stdio_count = 3,
-                                    .exit_cb = on_exited};
-    int                  rc;
+    int error;
 
-    uv_pipe_init(loop, &q->out, 0);
-    uv_pipe_init(loop, &q->errors, 0);
-    q->process.data = q->out.data = q->errors.data = q;
-    q->open = 3;
+    q->open = 1;
     q->answer.len = q->error_text.len = 0;
     q->begun_ms = mono_ms();
     q->condition.is_probing = true;
     installed_begin(&q->installed);
-    rc = uv_spawn(loop, &q->process, &options);
-    language_probe_fini(&call);
-    if (rc) {
-        buf_text(&q->error_text, uv_strerror(rc));
-        uv_close((uv_handle_t *)&q->process, on_closed);
-        uv_close((uv_handle_t *)&q->out, on_closed);
-        uv_close((uv_handle_t *)&q->errors, on_closed);
-        return;
+    error = start_interpreter(q);
+    if (error) {
+        buf_text(&q->error_text, uv_strerror(uv_translate_sys_error(error)));
+        end_part(q);
+    } else {
+        setpriority(PRIO_PROCESS, (id_t)q->pid, NICE);
     }
-    setpriority(PRIO_PROCESS, (id_t)q->process.pid, NICE);
-    uv_read_start((uv_stream_t *)&q->out, on_alloc, on_read);
-    uv_read_start((uv_stream_t *)&q->errors, on_alloc, on_read);
 }
 
 static void check(struct query *q, bool is_forced)
@@ -286,8 +293,8 @@ void environments_close(struct worker *w)
     struct environments *all = w->environments;
 
     for (size_t i = 0; all && i < all->count; i++)
-        if (all->queries[i].open && uv_is_active((uv_handle_t *)&all->queries[i].process))
-            uv_process_kill(&all->queries[i].process, SIGKILL);
+        if (all->queries[i].pid)
+            kill(all->queries[i].pid, SIGKILL);
 }
 
 void environments_free(struct worker *w)
@@ -307,12 +314,28 @@ void environments_free(struct worker *w)
     w->environments = NULL;
 }
 
+void environments_reap(struct worker *w)
+{
+    struct environments *all = w->environments;
+
+    for (size_t i = 0; all && i < all->count; i++) {
+        struct query *q = &all->queries[i];
+        int           status;
+
+        if (!q->pid || waitpid(q->pid, &status, WNOHANG) != q->pid)
+            continue;
+        q->pid = 0;
+        q->was_stopped = WIFSIGNALED(status) && (WTERMSIG(status) == SIGTERM || WTERMSIG(status) == SIGINT);
+        end_part(q);
+    }
+}
+
 bool environments_has_child(const struct worker *w, pid_t pid)
 {
     const struct environments *all = w->environments;
 
     for (size_t i = 0; all && i < all->count; i++)
-        if (all->queries[i].process.pid == pid && uv_is_active((const uv_handle_t *)&all->queries[i].process))
+        if (all->queries[i].pid == pid)
             return true;
     return false;
 }

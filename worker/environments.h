@@ -31,7 +31,9 @@ void environments_check(struct worker *w, const struct command *listed, bool is_
 /* Returns the worker's offer (offers.lua), borrowed. Only for a worker that runs programs. */
 json_t *environments_offer(const struct worker *w);
 
-/* True for an interpreter that libuv has yet to reap. If other code reaps it, its environment is never reported. */
+void environments_reap(struct worker *w); /* on SIGCHLD */
+
+/* True for an interpreter that has yet to be reaped. If other code reaps it, its environment is never reported. */
 bool environments_has_child(const struct worker *w, pid_t pid);
 
 #endif

@@ -82,6 +82,7 @@ static void on_signal(uv_signal_t *handle, int number)
     for (int i = 0; i < w->slot_count; i++)
         for (int program = 0; program < PROGRAM_COUNT; program++)
             child_reap(&w->slots[i].children[program], mono_ms());
+    environments_reap(w);
     reap_strangers(w);
 }
 
@@ -287,6 +288,8 @@ int main(int argc, char **argv)
     config_log(&settings, PROGRAM_WORKER);
     moved_use_file(settings.moved_file);
     w.is_once = found & 1;
+    if (*settings.blob_dir)
+        spawner_init(&w.spawner);
     uv_loop_init(&loop);
     if (start(&w, &why)) {
         log_event(EVENT_CANNOT_START, LOG_TEXT("reason", why.detail));

@@ -142,6 +142,7 @@ enum err parts_open_slots(struct worker *w, struct fault *why)
     for (int i = 0; i < PROGRAM_COUNT; i++)
         w->child_configs[i] = (struct child_config){
             .loop = w->loop,
+            .spawner = &w->spawner,
             .path = w->programs.path[i],
             .variable = i == PROGRAM_command ? sandbox_mode_variable(w->programs.sandbox) : "",
             .more_variables = i == PROGRAM_command ? w->command_variables : NULL,

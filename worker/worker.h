@@ -386,6 +386,7 @@ struct worker {
 
     /* Executors */
     struct programs      programs;
+    struct spawner       spawner;
     struct commands     *lists[LISTS];       /* owned: the operator's lists; NULL: the kind is not served */
     int                  list_copies[LISTS]; /* owned descriptors for the executors, or -1 */
     struct child_config  child_configs[PROGRAM_COUNT];

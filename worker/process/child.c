@@ -3,8 +3,7 @@
  *
  * The executor gets nothing it could betray: of our descriptors only its end
  * of the socket pair (and by it the shared memory), of our environment only a
- * few harmless names, none of our settings. posix_spawn runs on vfork, closes
- * all other descriptors, and tells "could not start" from "ran and failed".
+ * few harmless names, none of our settings.
  */
 #include "worker/process/child.h"
 
@@ -13,7 +12,6 @@
 #include <inttypes.h>
 #include <math.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -294,19 +292,16 @@ static bool send_hello(struct child *c)
 
 /* ---- start ---------------------------------------------------------------- */
 
-/* posix_spawn with the executor's descriptors, signals and environment; 0 or an errno. */
-static int spawn(struct child *c, int theirs)
+/* With the executor's descriptors and environment; 0 or an errno. */
+static int spawn_executor(struct child *c, int theirs)
 {
-    char                       threads[48];
-    char                      *argv[] = {(char *)c->config->path, NULL};
-    size_t                     more = strings_count(c->config->more_variables);
-    char                     **variables = xcalloc(more + PASSED_COUNT + 4, sizeof *variables);
-    char                     **environment = variables + more;
-    char                      *owned[PASSED_COUNT];
-    int                        count = 0, error;
-    sigset_t                   none, all;
-    posix_spawnattr_t          attributes;
-    posix_spawn_file_actions_t files;
+    char   threads[48];
+    char  *argv[] = {(char *)c->config->path, NULL};
+    size_t more = strings_count(c->config->more_variables);
+    char **variables = xcalloc(more + PASSED_COUNT + 4, sizeof *variables);
+    char **environment = variables + more;
+    char  *owned[PASSED_COUNT];
+    int    count = 0, error;
 
     for (size_t i = 0; i < more; i++)
         variables[i] = c->config->more_variables[i];
@@ -323,21 +318,15 @@ static int spawn(struct child *c, int theirs)
     environment[count + 2] = c->config->variable[0] ? (char *)c->config->variable : NULL;
     environment[count + 3] = NULL;
 
-    sigemptyset(&none);
-    sigfillset(&all);
-    posix_spawn_file_actions_init(&files);
-    posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-    posix_spawn_file_actions_adddup2(&files, STDERR_FILENO, STDOUT_FILENO);
-    posix_spawn_file_actions_adddup2(&files, theirs, EXECUTOR_FD);
-    posix_spawnattr_init(&attributes);
-    posix_spawnattr_setsigmask(&attributes, &none);
-    posix_spawnattr_setsigdefault(&attributes, &all);
     /* A session of its own: a Ctrl-C at the terminal is for the worker, which lets jobs finish. */
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-    error = posix_spawn(&c->pid, c->config->path, &files, &attributes, argv, variables);
+    error = spawn(c->config->spawner,
+                  &(struct spawn_order){.path = c->config->path,
+                                        .argv = argv,
+                                        .variables = variables,
+                                        .fds = {-1, STDERR_FILENO, STDERR_FILENO, [EXECUTOR_FD] = theirs},
+                                        .has_session = true},
+                  &c->pid);
     free(variables);
-    posix_spawnattr_destroy(&attributes);
-    posix_spawn_file_actions_destroy(&files);
     while (count > 0)
         free(owned[--count]);
     return error;
@@ -380,7 +369,7 @@ bool child_start(struct child *c, int64_t now_ms)
     c->fd = pair[0];
     (void)setsockopt(c->fd, SOL_SOCKET, SO_SNDBUF, &(int){2 * POSITIONS_MAX * sizeof(struct frame_job)}, sizeof(int));
     c->jobs = c->looked_jobs = 0;
-    error = send_hello(c) ? spawn(c, pair[1]) : errno;
+    error = send_hello(c) ? spawn_executor(c, pair[1]) : errno;
     close(pair[1]);
     if (error) {
         fail_start(c, "exec", error, now_ms);

@@ -25,6 +25,7 @@
 
 #include "worker/frame.h"
 #include "worker/process/outcome.h"
+#include "worker/process/spawn.h"
 
 enum child_state { CHILD_ASLEEP, CHILD_ABSENT, CHILD_STARTING, CHILD_READY, CHILD_BUSY, CHILD_LEAVING, CHILD_DYING };
 
@@ -50,6 +51,7 @@ struct child_config {
     int         positions;     /* jobs that it may have at once, 1 to POSITIONS_MAX */
     int64_t    *sweep_ms;      /* monotonic: from when a new executor sweeps the private folders; NULL: it makes none */
 
+    const struct spawner *spawner;
     struct package_limits packages;
 };
 

@@ -8,7 +8,7 @@
 #include "common/log.h"
 #include "common/sys/cgroup.h"
 
-#define OWN_FILES 512     /* half of them for transfers of blobs */
+#define OWN_FILES 576     /* 256 for transfers of blobs, 64 for spawn.c */
 #define FILES_PER_SLOT 24 /* for its executors, and the blobs of its job */
 
 static int64_t offered_bytes(const struct settings *s, int slots)
