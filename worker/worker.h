@@ -178,16 +178,10 @@ struct staging {
     char               *layout;
 };
 
-#define KEPT_ARCHIVES 2
-
 /* kept.c: what a slot remembers while it keeps a process. */
 struct kept {
-    int64_t  slots;         /* that its last job had */
-    int64_t  begun_ms;      /* monotonic: the start of its last job */
-    int      archive_count; /* open blobs: of its program, its packages or both */
-    char     archives[KEPT_ARCHIVES][BLOB_NAME_BYTES];
-    int      archive_fds[KEPT_ARCHIVES]; /* owned */
-    uint64_t archive_bytes[KEPT_ARCHIVES];
+    int64_t slots;    /* that its last job had */
+    int64_t begun_ms; /* monotonic: the start of its last job */
 };
 
 /* fit.c: whether the job stays on this worker. */

@@ -3,7 +3,6 @@
  * outlives the attempt that sent it, and knows when that is over. */
 #include "worker/process/goods.h"
 
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -85,7 +84,10 @@ static void on_state(void *ctx, enum err e, const struct fault *why, int fd, con
     come_back(r, e == ERR_NO_BLOB ? ERR_OK : e, why);
 }
 
-static bool is_blob(const char *name) { return *name && input_object_index(name) < 0; }
+static bool is_missing(const struct goods *g, int index, const char *name)
+{
+    return g->inputs[index] < 0 && *name && input_object_index(name) < 0;
+}
 
 bool goods_fetch(struct goods *g, struct blob_store *b, const char (*names)[BLOB_NAME_BYTES], int count,
                  const char *state, goods_fn *done, void *ctx)
@@ -93,17 +95,16 @@ bool goods_fetch(struct goods *g, struct blob_store *b, const char (*names)[BLOB
     int            awaited = *state != '\0';
     struct errand *r;
 
-    g->input_count = count;
-    for (int i = 0; i < count; i++) {
-        g->inputs[i] = -1;
-        awaited += is_blob(names[i]);
-    }
+    for (; g->input_count < count; g->input_count++)
+        g->inputs[g->input_count] = -1;
+    for (int i = 0; i < count; i++)
+        awaited += is_missing(g, i, names[i]);
     if (!awaited)
         return false;
     r = send_out(g, awaited, done, ctx);
     for (int i = 0; i < count; i++) {
         r->inputs[i] = (struct input_errand){r, i};
-        if (is_blob(names[i]))
+        if (is_missing(g, i, names[i]))
             blob_fetch(b, names[i], on_opened, &r->inputs[i]);
     }
     if (*state)
@@ -111,17 +112,14 @@ bool goods_fetch(struct goods *g, struct blob_store *b, const char (*names)[BLOB
     return true;
 }
 
-bool goods_reuse(struct goods *g, const int *fds, const uint64_t *bytes, int count)
+void goods_take_local(struct goods *g, int index, int fd, uint64_t bytes)
 {
-    for (g->input_count = 0; g->input_count < count; g->input_count++) {
-        g->inputs[g->input_count] = fcntl(fds[g->input_count], F_DUPFD_CLOEXEC, 0);
-        g->input_bytes[g->input_count] = bytes[g->input_count];
-        if (g->inputs[g->input_count] < 0) {
-            goods_drop(g);
-            return false;
-        }
-    }
-    return true;
+    for (; g->input_count <= index; g->input_count++)
+        g->inputs[g->input_count] = -1;
+    if (g->inputs[index] >= 0) /* two values of data may name one blob */
+        close(g->inputs[index]);
+    g->inputs[index] = fd;
+    g->input_bytes[index] = bytes;
 }
 
 /* ---- the result ----------------------------------------------------------------- */

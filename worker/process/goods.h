@@ -45,8 +45,8 @@ typedef void goods_fn(void *ctx, enum err e, const struct fault *why);
 bool goods_fetch(struct goods *g, struct blob_store *b, const char (*names)[BLOB_NAME_BYTES], int count,
                  const char *state, goods_fn *done, void *ctx);
 
-/* Instead of goods_fetch, for inputs that are open already; fds are borrowed. False: no descriptor is left. */
-bool goods_reuse(struct goods *g, const int *fds, const uint64_t *bytes, int count);
+/* Takes fd as an input that is not in the blob directory. goods_fetch then skips that one. */
+void goods_take_local(struct goods *g, int index, int fd, uint64_t bytes);
 
 /* Begins the result, of so many bytes; -1: as many as come. ERR_DISK_FULL, ERR_IO. */
 enum err goods_create(struct goods *g, struct blob_store *b, const char *name, int64_t bytes,

@@ -22,6 +22,7 @@
 #include "worker/inbox/consume.h"
 #include "worker/inbox/prefetch.h"
 #include "worker/process/outcome.h"
+#include "worker/slot/archives.h"
 #include "worker/slot/bundle.h"
 #include "worker/slot/checkpoint.h"
 #include "worker/slot/damage.h"
@@ -355,8 +356,8 @@ enum step attempt_fetch(struct slot *s)
     if (s->order.member_count > 1)
         return STEP_LIST;
     counters_wait(w, s->delivery->kind, (double)s->wait_ms / 1000);
-    if (kept_reuse_archives(s) ||
-        !goods_fetch(&s->goods, w->blobs, s->order.job.blobs, s->order.job.blob_count, checkpoints_blob(s), on_goods, s))
+    archives_take_cached(s);
+    if (!goods_fetch(&s->goods, w->blobs, s->order.job.blobs, s->order.job.blob_count, checkpoints_blob(s), on_goods, s))
         return STEP_DOWNLOAD;
     return STEP_FETCH;
 }

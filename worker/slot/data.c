@@ -187,11 +187,8 @@ static enum step start_fetching(struct slot *s)
 static void use_entry(struct slot *s, const struct cached *entry)
 {
     struct slot_data *d = s->data;
-    int              *fd = &s->goods.inputs[next_source(s)->blob];
 
-    if (*fd >= 0) /* two values may name one blob */
-        close(*fd);
-    *fd = entry->lock;
+    goods_take_local(&s->goods, next_source(s)->blob, entry->lock, 0);
     if (*d->blob[0])
         blob_drop_copy(s->worker->blobs, d->blob[0]);
     *d->blob[0] = '\0';

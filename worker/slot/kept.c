@@ -2,9 +2,7 @@
 /* kept.c - an idle process holds on to as many slots as its last job had, until other work needs them. */
 #include "worker/slot/kept.h"
 
-#include <fcntl.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "common/clock.h"
 
@@ -66,29 +64,6 @@ bool kept_make_room(struct slot *s, const struct child *c)
     return keeper_of(s)->keeping == KEEPING_NOTHING;
 }
 
-static void close_archives(struct kept *k)
-{
-    while (k->archive_count)
-        close(k->archive_fds[--k->archive_count]);
-}
-
-static bool has_only_archives(const struct slot *s)
-{
-    const struct decoded *job = &s->order.job;
-
-    return s->order.is_kept &&
-           job->blob_count == s->order.has_packages + !!args_text(&job->args, kind_param_find(&run_spec, "program"));
-}
-
-static bool has_its_archives_open(const struct slot *s)
-{
-    bool is_same = s->kept.archive_count == s->order.job.blob_count;
-
-    for (int i = 0; i < s->kept.archive_count && is_same; i++)
-        is_same = strcmp(s->kept.archives[i], s->order.job.blobs[i]) == 0;
-    return is_same;
-}
-
 void kept_begin(struct slot *s)
 {
     struct kept *k = &s->kept;
@@ -98,32 +73,12 @@ void kept_begin(struct slot *s)
         return;
     k->begun_ms = mono_ms();
     k->slots = job_options_slots(options[JOB_OPTION_cores], options[JOB_OPTION_memory], s->worker->slot_bytes);
-    if (!has_only_archives(s) || has_its_archives_open(s))
-        return;
-    close_archives(k);
-    for (int i = 0; i < s->order.job.blob_count; k->archive_count = ++i) {
-        k->archive_fds[i] = fcntl(s->goods.inputs[i], F_DUPFD_CLOEXEC, 0);
-        if (k->archive_fds[i] < 0)
-            return;
-        k->archive_bytes[i] = s->goods.input_bytes[i];
-        memcpy(k->archives[i], s->order.job.blobs[i], BLOB_NAME_BYTES);
-    }
-}
-
-bool kept_reuse_archives(struct slot *s)
-{
-    const struct kept *k = &s->kept;
-
-    return has_only_archives(s) && has_its_archives_open(s) &&
-           goods_reuse(&s->goods, k->archive_fds, k->archive_bytes, k->archive_count);
 }
 
 void kept_tick(struct slot *s)
 {
     if (s->worker->phase != PHASE_SERVING)
         child_release(keeper_of(s));
-    if (keeper_of(s)->keeping == KEEPING_NOTHING && keeper_of(s)->state != CHILD_BUSY)
-        close_archives(&s->kept);
 }
 
 bool kept_end_idle(struct worker *w)

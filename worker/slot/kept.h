@@ -20,13 +20,7 @@ struct slot *kept_choose(struct slot *s, const struct delivery *d);
  * whose CPUs and memory that work needs. Returns false while the slot's own is ending; events->released follows. */
 bool kept_make_room(struct slot *s, const struct child *c);
 
-/* Call just before the executor gets a job of any kind. Keeps the blobs of its program and packages open for the
- * following jobs. */
-void kept_begin(struct slot *s);
-
-/* Returns true if the job has no other blobs, and these are now among the goods. */
-bool kept_reuse_archives(struct slot *s);
-
+void kept_begin(struct slot *s); /* just before the executor gets a job of any kind */
 void kept_tick(struct slot *s);
 
 /* Ends the processes that have no job. Returns false if there are none. */

@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "common/buf.h"
 #include "common/clock.h"
@@ -134,6 +135,22 @@ static enum err unpack_program(const void *ctx, int root, int64_t *made, struct 
     return unpack_archive(ctx, &(struct unpack_order){.root = root, .made = made}, why);
 }
 
+/* The worker sends the locked folder of an entry in place of the blob, if the cache has one. */
+static bool is_cached(const struct archive *a)
+{
+    struct stat file;
+
+    return !a->bytes && !fstat(a->fd, &file) && S_ISDIR(file.st_mode);
+}
+
+static enum err find_cached(struct task *task, struct job *j, enum cache_kind kind, const char *name)
+{
+    if (cache_find(kind, name, &j->cached[kind]))
+        return ERR_OK;
+    task->is_damaged = true;
+    return fault_set(&task->why, ERR_IO, "the entry %s was removed from the worker's cache; " CACHE_REMEDY, name);
+}
+
 static enum err open_program(struct task *task, struct job *j)
 {
     int                blob = j->sent.program_blob;
@@ -144,10 +161,11 @@ static enum err open_program(struct task *task, struct job *j)
                                 .others_max = PROGRAM_CACHE_MAX,
                                 .fill = unpack_program,
                                 .ctx = &tar};
-    enum err           e = cache_open(&entry, &j->cached[CACHE_PROGRAMS], &task->why);
+    struct cached     *cached = &j->cached[CACHE_PROGRAMS];
+    enum err e = is_cached(&tar) ? find_cached(task, j, CACHE_PROGRAMS, tar.id) : cache_open(&entry, cached, &task->why);
 
     if (!e)
-        (void)cache_free_space(tar.bytes); /* for the job's own copy */
+        (void)cache_free_space(cache_entry_bytes(cached)); /* for the job's own copy */
     return e;
 }
 
@@ -155,7 +173,12 @@ static enum err open_packages(struct task *task, struct job *j, const struct com
 {
     int            blob = j->sent.packages_blob;
     struct archive packages = {j->sent.packages, task->blob_fds[blob], task->blob_bytes[blob]};
+    char           name[CACHE_NAME_BYTES];
 
+    if (is_cached(&packages)) {
+        cache_name_packages(packages.id, environment->argv[0], name);
+        return find_cached(task, j, CACHE_PACKAGES, name);
+    }
     return venv_open(&packages, environment, task->package_limits, &j->cached[CACHE_PACKAGES], &task->report,
                      &task->why);
 }

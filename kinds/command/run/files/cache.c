@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "common/sha256.h"
 #include "common/str.h"
 #include "common/sys/paths.h"
 #include "common/tempdir.h"
@@ -268,6 +269,41 @@ static const char *boot_id(void)
     return *id ? id : NO_BOOT;
 }
 
+static void name_entry(const char *key, char name[CACHE_NAME_BYTES])
+{
+    snprintf(name, CACHE_NAME_BYTES, "%.81s.%.13s", key, boot_id());
+}
+
+bool cache_find(enum cache_kind kind, const char *name, struct cached *out)
+{
+    char path[FOLDER_PATH_BYTES], entry[CACHE_NAME_BYTES];
+    int  cache;
+    bool is_found;
+
+    name_entry(name, entry);
+    name_cache(kind, path);
+    if (open_cache(path, &cache, &(struct fault){0}))
+        return false;
+    is_found = lock_entry(cache, path, entry, LOCK_NB, out);
+    close(cache);
+    return is_found;
+}
+
+void cache_name_packages(const char *id, const char *interpreter, char name[CACHE_NAME_BYTES])
+{
+    char           hex[SHA256_HEX_BYTES];
+    struct sha256 *sum = sha256_new();
+    char          *real = realpath(interpreter, NULL); /* changes when /usr/bin/python3 gets another version */
+
+    if (real)
+        sha256_add(sum, real, strlen(real) + 1);
+    free(real);
+    sha256_add(sum, strrchr(interpreter, '/'), strlen(strrchr(interpreter, '/')));
+    sha256_hex(sum, hex);
+    sha256_free(sum);
+    snprintf(name, CACHE_NAME_BYTES, "%.64s-%.16s", id, hex);
+}
+
 /* ---- adding an entry ---- */
 
 /* *is_complete is false, without an error, if a cleaner has removed something meanwhile. */
@@ -369,7 +405,7 @@ static enum err lock_either(enum cache_kind kind, const char *key, int wait, str
     enum err e;
 
     out->lock = draft->fd = -1;
-    snprintf(name, sizeof name, "%.81s.%.13s", key, boot_id());
+    name_entry(key, name);
     name_cache(kind, path);
     if (mkdir(path, S_IRWXU) && errno != EEXIST)
         return refuse(why, "making the folder", path);

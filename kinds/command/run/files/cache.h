@@ -48,6 +48,12 @@ struct cached {
  * errors of check and fill. */
 enum err cache_open(const struct cache_entry *entry, struct cached *out, struct fault *why) MUST_CHECK;
 
+/* Locks an entry, if it is there. Waits for nothing. */
+bool cache_find(enum cache_kind kind, const char *name, struct cached *out);
+
+/* The name of the entry with these packages for this listed interpreter. */
+void cache_name_packages(const char *id, const char *interpreter, char name[CACHE_NAME_BYTES]);
+
 /* The steps of cache_open, for an event loop. Locks the entry; or, if it is missing, its draft; or neither (both -1)
  * while another process has the draft. Pass a draft to cache_make or folder_leave. ERR_DISK_FULL, ERR_IO. */
 enum err cache_try(enum cache_kind kind, const char *name, struct cached *out, struct folder *draft,

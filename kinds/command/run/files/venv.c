@@ -10,7 +10,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/sha256.h"
 #include "kinds/command/run/files/platform.h"
 #include "kinds/command/spec/manifest.h"
 #include "kinds/command/spec/needs.h"
@@ -109,21 +108,6 @@ static enum err fill(const void *ctx, int root, int64_t *made, struct fault *why
     return e ? e : add_interpreter(o, root, made, why);
 }
 
-static void name_entry(const struct order *o, char name[CACHE_NAME_BYTES])
-{
-    char           hex[SHA256_HEX_BYTES];
-    struct sha256 *sum = sha256_new();
-    char          *real = realpath(o->listed, NULL); /* changes when /usr/bin/python3 gets another version */
-
-    if (real)
-        sha256_add(sum, real, strlen(real) + 1);
-    free(real);
-    sha256_add(sum, strrchr(o->listed, '/'), strlen(strrchr(o->listed, '/')));
-    sha256_hex(sum, hex);
-    sha256_free(sum);
-    snprintf(name, CACHE_NAME_BYTES, "%.64s-%.16s", o->packages->id, hex);
-}
-
 /* Refuses what can never fit. *bytes: what the packages take on the disk. */
 static enum err check_size(const struct order *o, const struct package_limits *limits, uint64_t *bytes,
                            struct fault *why)
@@ -167,7 +151,7 @@ enum err venv_open(const struct archive *packages, const struct command *environ
         e = check_size(&o, limits, &entry.bytes, why);
     if (e)
         return e;
-    name_entry(&o, name);
+    cache_name_packages(packages->id, o.listed, name);
     entry.others_max = limits->cache_max - entry.bytes;
     return open_without_file_limit(&entry, out, why);
 }

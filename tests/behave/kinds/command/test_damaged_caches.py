@@ -204,12 +204,14 @@ def test_removal_during_the_unpacking_is_noticed(no_workers, start_worker, tmp_p
 @pytest.mark.not_core
 def test_copies_of_blobs_are_fetched_again(no_workers, start_worker, tmp_path):
     copies = tmp_path / "copies"
-    worker = start_worker(MILLRACE_BLOB_DIR=copies, MILLRACE_BLOB_URL=no_workers.gateways[0].url)
+    worker = start_worker(MILLRACE_BLOB_DIR=copies, MILLRACE_BLOB_URL=no_workers.gateways[0].url,
+                          TMPDIR=scratch(tmp_path))
     program = upload(no_workers, {"part": b"4"}, "/programs")
     printed(no_workers, "true", [], program=program)
     for cleaner in ("-type f ! -name *.sum -delete", "-name *.sum -delete", "-type f -exec truncate -s 0 {} ;",
                     "-type d -empty -delete", "-delete"):
         eventually(lambda: not list(copies.glob("tmp/*")))
         clean(copies, cleaner)
+        clean(scratch(tmp_path), "-path */millrace-programs-* -delete")  # or the job would not need the blob
         assert printed(no_workers, "cat part", [], program=program, attempts=1) == "4", cleaner
     assert worker.events("cache-damaged")
