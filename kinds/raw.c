@@ -20,13 +20,13 @@ void outlet_open(struct outlet *o, struct task *task) { *o = (struct outlet){.ta
 
 enum err outlet_check_size(struct task *task, uint64_t len)
 {
-    bool has_file = task->output_fd >= 0;
-
     if (len > task->output_max)
         return fault_set(&task->why, ERR_RESULT_LARGE,
                          "the result has more than %llu bytes, which is the most that is kept",
                          (unsigned long long)task->output_max);
-    if (!has_file && len > task->room_max)
+    if (task->output_fd < 0 && len > task->room_max && task->create_output)
+        task->output_fd = task->create_output(task->ctx);
+    if (task->output_fd < 0 && len > task->room_max)
         return fault_set(&task->why, ERR_RESULT_LARGE,
                          "the result has more than %llu bytes, and this worker has no directory for larger ones",
                          (unsigned long long)task->room_max);
@@ -41,6 +41,7 @@ static enum err write_file(struct outlet *o, const char *bytes, size_t len)
 
     checksum_add(o->sum, bytes, len);
     o->len += io_write_at(task->output_fd, bytes, len, (int64_t)o->len);
+    task->output_len = o->len;
     if (o->len == end && task->is_synced)
         io_write_back(task->output_fd, end - len, end);
     if (o->len == end)

@@ -24,7 +24,7 @@ struct outlet {
 
 void outlet_open(struct outlet *o, struct task *task);
 
-/* ERR_RESULT_LARGE, in task->why too, unless the result may have so many bytes. */
+/* ERR_RESULT_LARGE, in task->why too, unless the result may have so many bytes. Gets the file, if they need one. */
 enum err outlet_check_size(struct task *task, uint64_t len) MUST_CHECK;
 
 /* Adds bytes. ERR_RESULT_LARGE, ERR_DISK_FULL, ERR_IO, in task->why too; no more is written then. */

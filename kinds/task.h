@@ -29,12 +29,12 @@ struct task {
     int      output_fd; /* borrowed: a file of output_max bytes, to be written from its start; -1: to output */
     uint64_t output_max;
     /* A kind that is_open_ended has output for room_max bytes, and for a larger result output_fd, empty, which grows
-     * (-1: there is no place for one); output_max bounds either. */
+     * (-1 until create_output); output_max bounds either. */
     uint64_t        room_max;
     bool            is_synced;                /* the worker will sync output_fd, rather than upload and delete it */
     bool            is_file;                  /* set by run of such a kind: the result is in output_fd */
     char            type[RESULT_TYPE_BYTES];  /* set by run of such a kind: content type; "": the kind's own */
-    uint64_t        output_len;               /* set by run */
+    uint64_t        output_len;               /* set by run; after an error, what it wrote to output_fd */
     char            sum[CHECKSUM_BYTES];      /* set by run when it wrote to output_fd: of all its bytes */
     char            verified[VERIFIED_BYTES]; /* set by run: JSON for the record, "" without a check */
     uint64_t        memory_max;               /* bytes that run may allocate */
@@ -69,9 +69,8 @@ struct task {
     const char *sender;
     /* NULL unless the worker lets this job run in place. */
     struct in_place_permit *permit;
-    /* For a job with the option `process`; else process is NULL. It has no output_fd until it calls create_output,
-     * which returns one, or -1. */
-    const struct process_order *process;
+    const struct process_order *process; /* NULL unless the job has the option `process` */
+    /* For an open-ended kind: returns an output_fd, or -1. NULL: there is no place for one. */
     int (*create_output)(void *ctx);
     void   *ctx;
     bool    is_kept;  /* set by run: the process waits for another job */

@@ -16,15 +16,16 @@
  * supervisor has raised the executor's limits of addresses and of file size,
  * which the jail set for inline jobs; with the answer that of file size is 0 again. Several small jobs may come with
  * one frame, and have one answer. A kind that is open-ended puts a
- * result of up to inline_max bytes into the map, and a larger one into the output file, if it comes with one.
+ * result of up to inline_max bytes into the map, and a larger one into the output file. If may_create_output is set,
+ * it asks for that file (FRAME_OUTPUT) when it needs one, and gets one or none with the answer.
  *
  * A program may leave a state in a folder, which is kept while it runs. After the supervisor has set is_wished, and
  * when the program has ended, the executor asks for a file (FRAME_ROOM), gets one or none with the answer, writes
  * a tar and says FRAME_KEPT; where nothing is new, it says that at once.
  *
- * A job with the option `process` comes without an output file; FRAME_ROOM then asks for one. If the answer says
- * is_kept, a process stays. The supervisor ends it with a frame_job of the type FRAME_RELEASE. If it ends between two
- * jobs, for whatever reason, the executor sends struct frame_release.
+ * If the answer to a job with the option `process` says is_kept, a process stays. The supervisor ends it with a
+ * frame_job of the type FRAME_RELEASE. If it ends between two jobs, for whatever reason, the executor sends struct
+ * frame_release.
  *
  * Jobs that share a pass (worker/slot/simd.c) may be sent while others of their kind are computed, each for a free
  * position. They are answered as they end.
@@ -55,7 +56,16 @@
 /* An upgrade replaces the programs of a host while a worker runs, so an executor may be of another version than its
  * worker. Give FRAME_HELLO a new number when a frame changes, or a number in it (the rows of kinds.def and err.def):
  * the executor then ends before the worker claims a job for it. tests/compat/test_upgrade.py checks this. */
-enum frame_type { FRAME_HELLO = 19, FRAME_READY = 2, FRAME_JOB, FRAME_DONE, FRAME_ROOM, FRAME_KEPT, FRAME_RELEASE };
+enum frame_type {
+    FRAME_HELLO = 20,
+    FRAME_READY = 2,
+    FRAME_JOB,
+    FRAME_DONE,
+    FRAME_ROOM,
+    FRAME_KEPT,
+    FRAME_RELEASE,
+    FRAME_OUTPUT
+};
 
 #define HELLO_FDS_MAX (1 + LISTS)
 
@@ -103,7 +113,7 @@ struct frame_job {
 
 /* Of the executor: it wants a file. Of the supervisor: it comes with one, or there is no place. */
 struct frame_room {
-    uint32_t type; /* FRAME_ROOM */
+    uint32_t type; /* FRAME_ROOM or FRAME_OUTPUT */
 };
 
 struct frame_release {
@@ -144,6 +154,7 @@ struct frame_shared {
     _Atomic int64_t        asleep_ms;  /* as in struct task */
     _Atomic int64_t        overdue_s;  /* as in struct task */
     _Atomic uint32_t       is_synced;  /* as in struct task */
+    _Atomic uint32_t       may_create_output; /* 1: the worker has a place for a large result */
     struct proctree_totals own_usage;  /* from an executor of programs, if /proc hides it */
     struct memory_use      memory_use; /* as in struct task */
     struct in_place_permit permit;

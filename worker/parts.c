@@ -32,6 +32,8 @@
 #include "worker/slot/simd.h"
 #include "worker/slot/staging.h"
 
+#define CLOSE_MS 3000 /* for the executors to exit; one that has a blob open may hang */
+
 /* The queues of the kinds, then those of the bundles of kinds that have small jobs. */
 static void name_queues(struct worker *w)
 {
@@ -254,10 +256,12 @@ enum err parts_connect_broker(struct worker *w, const struct broker_events *even
 
 void parts_close_slots(struct worker *w)
 {
+    int64_t deadline_ms = mono_ms() + CLOSE_MS;
+
     for (struct slot *s = w->slots; s; s = s->next) {
         for (int program = 0; program < PROGRAM_COUNT; program++)
             if (s->children[program].config && !simd_is_virtual(s))
-                child_close(&s->children[program]);
+                child_close(&s->children[program], deadline_ms);
         goods_drop(&s->goods);
         staging_drop(s);
         data_drop(s);

@@ -100,6 +100,7 @@ enum step {
     STEP_CARRY,     /* its own job has ended, but its executor still has shared jobs */
     STEP_GROW,      /* makes the job pending, with more memory */
     STEP_OUTPUT,    /* the outcome waits until the rest of the printed output has been sent */
+    STEP_CREATE,    /* creates the result blob, if its size is known */
     STEP_COUNT
 };
 
@@ -145,7 +146,7 @@ struct checkpoints {
     int64_t             fence;   /* of the attempt; 0: it makes no such checkpoints */
     int64_t             number;  /* of the last one that was started */
     int64_t             sealing; /* the number of the one that is being sealed, or 0 */
-    struct blob_writer *writer;  /* owned, or NULL; the executor writes to it */
+    struct goods        draft;   /* the executor writes to its result */
     bool                is_requested;
     int64_t             requested_ms, took_ms;             /* of the last one; the first is mono */
     char stored[CHECKPOINT_BYTES], sent[CHECKPOINT_BYTES]; /* blob names: in the record, in the last renewal */
@@ -182,6 +183,15 @@ struct staging {
 struct kept {
     int64_t slots;    /* that its last job had */
     int64_t begun_ms; /* monotonic: the start of its last job */
+};
+
+/* blob_wait.c: the attempt and a blob directory that hangs. Times are mono, or 0. */
+struct blob_wait {
+    int64_t run_ms;                 /* when the executor got the job */
+    int64_t since_ms, tick_ms;      /* since when it waits for the directory; its last tick */
+    int64_t spare_ms;               /* when the worker last had a free slot during the hang */
+    int64_t cpu_ms, cpu_changed_ms; /* its CPU time, and since when it has that */
+    bool    has_given_up;           /* its error is the hang, which must not cost an attempt */
 };
 
 /* fit.c: whether the job stays on this worker. */
@@ -280,6 +290,7 @@ struct slot {
     int                ended_by;   /* waitpid status of the process whose end failed the attempt, or 0 */
     struct kept        kept;
     struct fit         fit;
+    struct blob_wait   blob_wait;
     struct growth      growth;
     struct shortage    shortage;
     struct output      output;

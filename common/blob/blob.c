@@ -66,12 +66,14 @@ struct blob_usage blob_usage(const struct blob_store *b) { return b->usage; }
 
 bool dir_was_served(const struct dir *d) { return !dir_stat(d, SERVED, &(struct stat){0}) || errno != ENOENT; }
 
-bool blob_is_served(const struct blob_store *b)
+bool dir_is_served(const struct dir *d)
 {
     struct stat st;
 
-    return b->remote || (!dir_stat(&b->dir, SERVED, &st) && wall_ms() - (int64_t)st.st_mtim.tv_sec * 1000 < SERVED_MS);
+    return !dir_stat(d, SERVED, &st) && wall_ms() - (int64_t)st.st_mtim.tv_sec * 1000 < SERVED_MS;
 }
+
+bool blob_is_served(const struct blob_store *b) { return b->remote || b->is_served; }
 
 /* ---- open and close ------------------------------------------------------------------ */
 
@@ -136,6 +138,7 @@ enum err blob_store_open(uv_loop_t *loop, const struct blob_config *config, stru
     b->is_gateway = config->is_gateway;
     if (b->is_gateway)
         dir_serve(&b->dir);
+    b->is_served = dir_is_served(&b->dir);
     if (b->remote && config->cache_bytes)
         b->dir.limit = cache_limit_new(config->cache_bytes, w.bytes + w.draft_bytes);
     if (b->remote)
@@ -227,12 +230,12 @@ static enum err download(struct fetch *f)
     return e;
 }
 
-static enum err open_fetched(struct blob_store *b, struct fetch *f, int *fd)
+static enum err open_fetched(struct blob_store *b, struct fetch *f)
 {
-    enum err e = dir_find(&b->dir, f->name, fd, &f->info, &f->why);
+    enum err e = dir_find(&b->dir, f->name, &f->fd, &f->info, &f->why);
 
     if (!e && b->remote)
-        cache_mark_open(*fd);
+        cache_mark_open(f->fd);
     return e;
 }
 
@@ -240,7 +243,7 @@ static enum err open_fetched(struct blob_store *b, struct fetch *f, int *fd)
 static enum err open_copy(struct fetch *f)
 {
     struct blob_store *b = f->job.store;
-    enum err           e = open_fetched(b, f, &f->fd);
+    enum err           e = open_fetched(b, f);
 
     if (!e || e == ERR_NO_BLOB || dir_remove(&b->dir, f->name, &(int64_t){0}, NULL) == ERR_IO)
         return e;
@@ -270,7 +273,7 @@ static void fetch_run(struct pool_job *job)
     struct blob_store *b = job->store;
 
     f->is_away = false;
-    f->e = b->remote ? open_copy(f) : open_fetched(b, f, &f->fd);
+    f->e = b->remote ? open_copy(f) : open_fetched(b, f);
     if (!b->remote)
         return;
     if (f->e == ERR_NO_BLOB && job->queue == QUEUE_DOWNLOADS) {
@@ -313,15 +316,14 @@ static void fetch_end(struct pool_job *job, bool is_closing, bool has_begun)
         f->e = closing_fault(&f->why);
     }
     for (size_t i = 0; i < f->waiter_count; i++) {
-        enum err e = f->e;
-        int      fd = f->fd;
+        const struct fetch_waiter *w = &f->waiters[i];
 
-        if (!e && i > 0) /* a descriptor of its own: offsets are not shared */
-            e = open_fetched(b, f, &fd);
-        if (b->remote && !f->e && e == ERR_NO_BLOB) /* evicted meanwhile */
-            blob_fetch(b, f->name, f->waiters[i].done, f->waiters[i].ctx);
-        else
-            f->waiters[i].done(f->waiters[i].ctx, e, e ? &f->why : NULL, e ? -1 : fd, e ? NULL : &f->info);
+        if (f->e)
+            w->done(w->ctx, f->e, &f->why, -1, NULL);
+        else if (i == 0)
+            w->done(w->ctx, ERR_OK, NULL, f->fd, &f->info);
+        else /* it needs a descriptor of its own, since offsets are not shared */
+            blob_fetch(b, f->name, w->done, w->ctx);
     }
     free(f->waiters);
 }
@@ -354,72 +356,6 @@ void blob_fetch(struct blob_store *b, const char *name, blob_opened_fn *done, vo
     f->waiters[f->waiter_count++] = (struct fetch_waiter){done, ctx};
     if (is_first)
         pool_start(b, &f->job, fetch_run, fetch_end);
-}
-
-/* ---- delete ------------------------------------------------------------------------------- */
-
-struct removal {
-    struct pool_job job;
-    char            name[BLOB_NAME_BYTES];
-};
-
-static void removal_run(struct pool_job *job)
-{
-    struct removal    *r = (struct removal *)job;
-    struct blob_store *b = job->store;
-
-    if (!remote_has_bucket(b->remote) || direct_delete(b->remote, r->name, &b->is_closing) == ERR_NO_BLOBS)
-        remote_delete(b->remote, r->name, &b->is_closing);
-}
-
-static void removal_end(struct pool_job *job, bool is_closing, bool has_begun)
-{
-    (void)job;
-    (void)is_closing;
-    (void)has_begun;
-}
-
-static enum err delete_here(struct blob_store *b, const char *name, struct fault *why)
-{
-    int64_t      size = 0;
-    struct draft gone;
-    enum err     e = dir_take_away(&b->dir, name, &size, &gone, why);
-
-    if (!e) {
-        usage_drop(b, (struct blob_usage){.bytes = size, .count = 1});
-        discard(b, &gone);
-    }
-    return e;
-}
-
-void blob_drop_copy(struct blob_store *b, const char *name)
-{
-    struct blob_info info;
-    struct fault     why;
-    int              fd;
-
-    if (!b->remote || blob_open(b, name, &fd, &info, &why))
-        return;
-    close(fd);
-    if (info.is_copy)
-        (void)delete_here(b, name, &why);
-}
-
-enum err blob_delete(struct blob_store *b, const char *name, struct fault *why)
-{
-    enum err        e = delete_here(b, name, why);
-    struct removal *r;
-
-    if (!(b->remote || b->bucket) || !blob_name_is_valid(name) || (e && e != ERR_NO_BLOB))
-        return e;
-    if (b->bucket) {
-        blob_discard(b, name);
-        return ERR_OK;
-    }
-    r = xcalloc(1, sizeof *r);
-    strcpy(r->name, name);
-    pool_enqueue(b, QUEUE_SHORT, &r->job, removal_run, removal_end);
-    return ERR_OK;
 }
 
 /* ---- list and sweep -------------------------------------------------------------------------- */

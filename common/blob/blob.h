@@ -174,12 +174,7 @@ typedef void blob_opened_fn(void *ctx, enum err e, const struct fault *why, int 
 /* The same with either backend, later; fd is taken by the callback. */
 void blob_fetch(struct blob_store *b, const char *name, blob_opened_fn *done, void *ctx);
 
-/* Removes a sealed blob. ERR_NO_BLOB, ERR_IO. Readers that have it open read on, and a large one gives its room back
- * a little later. Behind a url: from the cache at once, at the gateway later and without a word about how that went:
- * its sweep finds what is left. Likewise with a bucket. */
-enum err blob_delete(struct blob_store *b, const char *name, struct fault *why) MUST_CHECK;
-
-/* Removes a blob from a worker's cache if it is only a copy. */
+/* Removes a blob from a worker's cache, later, if it is only a copy. */
 void blob_drop_copy(struct blob_store *b, const char *name);
 
 /* names: NUL-terminated, borrowed for the callback. */
@@ -225,6 +220,7 @@ typedef void blob_measured_fn(void *ctx);
 /* Measures the disk anew, for what other processes have just written. done is called inside the call if the space is
  * ample for these bytes, or cannot be measured. */
 void blob_measure(struct blob_store *b, int64_t bytes, blob_measured_fn *done, void *ctx);
+void blob_measure_later(struct blob_store *b, blob_measured_fn *done, void *ctx); /* always, and never inside the call */
 
 /* The used shares of the directory's disk and of the quota, if blobs of `reclaimable` bytes were deleted. 0 where there
  * is no limit. */
@@ -244,7 +240,7 @@ typedef void blob_removed_fn(void *ctx, enum err e, const struct fault *why, str
 /* For a gateway: deletes a blob, unless it was renewed within min_age_ms. ERR_NO_BLOB, ERR_IO, ERR_BUCKET_DOWN. */
 void blob_remove(struct blob_store *b, const char *name, int64_t min_age_ms, blob_removed_fn *done, void *ctx);
 
-/* The same without an answer, and also after a hang. Behind a url it only leaves the cache. */
+/* The same without an answer, and also after a hang. Behind a url it leaves the cache and the gateway. */
 void blob_discard(struct blob_store *b, const char *name);
 
 /* e: ERR_IO if the store is closing, or ERR_BUCKET_DOWN. */

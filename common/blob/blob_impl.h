@@ -88,14 +88,10 @@ void dir_serve(const struct dir *d);
 
 /* Whether a gateway has ever used the directory. Its blobs may then exist nowhere else, even if it is a cache now. */
 bool dir_was_served(const struct dir *d);
+bool dir_is_served(const struct dir *d); /* in the last minutes */
 
 /* Removes a sealed blob; *size: what it had. ERR_NO_BLOB, ERR_IO. Waits until the disk has its room back. */
 enum err dir_remove(const struct dir *d, const char *name, int64_t *size, struct fault *why) MUST_CHECK;
-
-/* The same, at once: of a large one the file lies in tmp then, in *out, and is still to be dropped. */
-struct draft;
-enum err dir_take_away(const struct dir *d, const char *name, int64_t *size, struct draft *out,
-                       struct fault *why) MUST_CHECK;
 
 /* A set of names that grows. */
 struct names {
@@ -107,6 +103,8 @@ void names_free(struct names *n);
 
 /* Adds the names that begin with prefix, a whole UUID or more. ERR_IO. */
 enum err dir_list(const struct dir *d, const char *prefix, struct names *out, struct fault *why) MUST_CHECK;
+
+struct draft;
 
 struct cached_copy {
     char    name[BLOB_NAME_BYTES];
@@ -396,6 +394,7 @@ struct blob_store {
     struct remote      *remote;     /* never changes; NULL: the directory is shared */
     struct bucket      *bucket;     /* never changes; NULL: none, or this is a worker */
     bool                is_gateway; /* as in blob_config */
+    bool                is_served; /* dir_is_served, at the last probe */
     struct s3_threads  *threads;
     bool                is_abandoned; /* it has closed while jobs hung, which may still use it */
     unsigned            ticks;

@@ -23,7 +23,7 @@
 
 struct probe {
     struct pool_job job;
-    bool            is_thorough, is_serving;
+    bool            is_thorough, is_serving, is_served;
     atomic_int      calls; /* that have returned */
     atomic_bool     is_syncing;
 };
@@ -64,6 +64,7 @@ static void probe_run(struct pool_job *job)
 
     if (p->is_serving)
         dir_serve(&job->store->dir);
+    p->is_served = job->store->is_gateway || job->store->remote || dir_is_served(&job->store->dir);
     p->calls++;
     if (p->is_thorough)
         try_a_file(p, &job->store->dir);
@@ -74,7 +75,8 @@ static void probe_end(struct pool_job *job, bool is_closing, bool has_begun)
 {
     struct blob_store *b = job->store;
 
-    (void)has_begun;
+    if (has_begun)
+        b->is_served = ((struct probe *)job)->is_served;
     if (b->watch.is_hung && !is_closing)
         log_event(EVENT_BLOB_DIR_BACK, LOG_TEXT("dir", b->path));
     b->watch.is_hung = false;

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* remove.c - deletes a blob wherever a gateway has it: in the directory, the bucket or both. */
+/* remove.c - deletes a blob wherever it is: in the directory, the bucket, or at a worker's gateway. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -14,6 +14,7 @@ struct removal {
     struct blob_store *store;
     char               name[BLOB_NAME_BYTES + 1];
     int64_t            min_age_ms;
+    bool               is_copy_only; /* an original stays */
     struct blob_usage  removed;
     blob_removed_fn   *done; /* NULL: none, or it has been called */
     void              *ctx;
@@ -44,11 +45,12 @@ static enum err remove_file(struct removal *r, struct fault *why)
 {
     struct blob_info info = {0};
     int              fd;
-    enum err         e = r->min_age_ms ? dir_find(&r->store->dir, r->name, &fd, &info, why) : ERR_OK;
+    bool             is_checked = r->min_age_ms || r->is_copy_only;
+    enum err         e = is_checked ? dir_find(&r->store->dir, r->name, &fd, &info, why) : ERR_OK;
 
-    if (!e && r->min_age_ms)
+    if (!e && is_checked)
         close(fd);
-    if (e || (r->min_age_ms && wall_ms() - info.sealed_ms < r->min_age_ms))
+    if (e || (r->min_age_ms && wall_ms() - info.sealed_ms < r->min_age_ms) || (r->is_copy_only && !info.is_copy))
         return e;
     e = dir_remove(&r->store->dir, r->name, &r->removed.bytes, why);
     r->removed.count = !e;
@@ -116,10 +118,34 @@ void discard_blob(struct blob_store *b, const char *name)
     pool_enqueue(b, QUEUE_DISCARDS, &removal_new(b, name)->job, discard_run, discard_end);
 }
 
+void blob_drop_copy(struct blob_store *b, const char *name)
+{
+    struct removal *r;
+
+    if (!b->remote)
+        return;
+    r = removal_new(b, name);
+    r->is_copy_only = true;
+    pool_enqueue(b, QUEUE_DISCARDS, &r->job, discard_run, discard_end);
+}
+
+/* The gateway's own sweep finds what is left. */
+static void discard_at_gateway(struct pool_job *job)
+{
+    struct removal    *r = (struct removal *)job;
+    struct blob_store *b = job->store;
+
+    discard_run(job);
+    if (!remote_has_bucket(b->remote) || direct_delete(b->remote, r->name, &b->is_closing) == ERR_NO_BLOBS)
+        remote_delete(b->remote, r->name, &b->is_closing);
+}
+
 void blob_discard(struct blob_store *b, const char *name)
 {
     if (b->bucket)
         blob_run(b, remove_both, on_removed, removal_new(b, name));
+    else if (b->remote && blob_name_is_valid(name))
+        pool_enqueue(b, QUEUE_SHORT, &removal_new(b, name)->job, discard_at_gateway, discard_end);
     else
         discard_blob(b, name);
 }

@@ -55,17 +55,20 @@ static void measuring_end(struct pool_job *job, bool is_closing, bool has_begun)
     measuring_answer(job, NULL);
 }
 
-void blob_measure(struct blob_store *b, int64_t bytes, blob_measured_fn *done, void *ctx)
+void blob_measure_later(struct blob_store *b, blob_measured_fn *done, void *ctx)
 {
-    struct measuring *m;
+    struct measuring *m = xmalloc(sizeof *m);
 
-    if (blob_space_is_ample(b, bytes) || b->watch.is_hung || atomic_load(&b->is_closing)) {
-        done(ctx);
-        return;
-    }
-    m = xmalloc(sizeof *m);
     *m = (struct measuring){.job = {.measures = true, .give_up = measuring_answer}, .done = done, .ctx = ctx};
     pool_start(b, &m->job, measuring_run, measuring_end);
+}
+
+void blob_measure(struct blob_store *b, int64_t bytes, blob_measured_fn *done, void *ctx)
+{
+    if (blob_space_is_ample(b, bytes) || b->watch.is_hung || atomic_load(&b->is_closing))
+        done(ctx);
+    else
+        blob_measure_later(b, done, ctx);
 }
 
 static int64_t reserve_of(int64_t size)

@@ -145,18 +145,20 @@ void serve_greet(struct server *x, const char *program)
 
 /* ---- what a program leaves ------------------------------------------------- */
 
-static int ask_for_room(void *ctx)
+static int ask_for_file(const struct server *x, enum frame_type type)
 {
-    const struct server *x = ctx;
-    struct frame_room    room = {.type = FRAME_ROOM};
-    int                  fds[FRAME_FDS], fd_count;
+    struct frame_room room = {.type = type};
+    int               fds[FRAME_FDS], fd_count;
 
     send_frame(x, &room, sizeof(room));
     fd_count = receive(x, &room, sizeof(room), fds);
-    if (room.type != FRAME_ROOM || fd_count > 1)
-        serve_die(x->program, "protocol", "expected a file for the state of a program");
+    if (room.type != type || fd_count > 1)
+        serve_die(x->program, "protocol", "expected a file for a result, or for the state of a program");
     return fd_count ? fds[0] : -1;
 }
+
+static int ask_for_room(void *ctx) { return ask_for_file(ctx, FRAME_ROOM); }
+static int ask_for_output(void *ctx) { return ask_for_file(ctx, FRAME_OUTPUT); }
 
 static void tell_kept(void *ctx, uint64_t bytes, const char *sum)
 {
@@ -251,6 +253,7 @@ void serve_answer(const struct server *x, const struct frame_job *job, const str
 {
     struct frame_done done = {.type = FRAME_DONE, .err = e, .position = job->position, .report = task->report};
 
+    done.output_len = task->output_len;
     if (e) {
         done.why = task->why;
         done.is_damaged = task->is_damaged;
@@ -258,7 +261,6 @@ void serve_answer(const struct server *x, const struct frame_job *job, const str
     } else if (task->is_continued) {
         done.is_continued = 1;
     } else {
-        done.output_len = task->output_len;
         done.is_file = task->is_file;
         done.is_kept = task->is_kept;
         done.start_ms = task->start_ms > 0 ? (uint32_t)task->start_ms : 0;
@@ -276,13 +278,12 @@ static void run_job(struct server *x, const struct frame_job *job, const int *fd
     enum err                e;
 
     task.sender = job->process.sender;
-    if (*job->process.token) {
+    task.create_output = atomic_load_explicit(&x->shared->may_create_output, memory_order_relaxed) ? ask_for_output : NULL;
+    task.ctx = x;
+    if (*job->process.token)
         task.process = &job->process;
-        task.create_output = ask_for_room;
-        task.ctx = x;
-    } else {
+    else
         task.checkpoint_files = &checkpoint_files;
-    }
     if (x->is_keeping && !task.process)
         x->keeper->end();
     atomic_store_explicit(task.progress, 0.0, memory_order_relaxed);

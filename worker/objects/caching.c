@@ -87,6 +87,7 @@ struct object_work *caching_fill(struct objects *o, const struct claim *claim, c
     struct filling *f = xcalloc(1, sizeof *f);
 
     f->download.work.run = fill;
+    f->download.work.reads_blob = order->tar >= 0;
     f->download.inputs = *inputs;
     f->download.index = order->index;
     f->order = *order;

@@ -7,7 +7,8 @@
 
 #include "worker/objects/objects_impl.h"
 
-#define THREADS 512 /* only a bound: a slot has one piece of work at a time */
+#define THREADS 512   /* only a bound: a slot has one piece of work at a time */
+#define CLOSE_MS 2000 /* for cancelled work that reads the blob directory, which may hang */
 
 struct objects *objects_new(uv_loop_t *loop, const struct settings *settings, const _Atomic int64_t *excused_ms)
 {
@@ -44,6 +45,11 @@ void objects_close(struct objects *o)
 {
     if (!o)
         return;
+    while (o->blob_readers)
+        if (!s3_threads_wait(o->threads, CLOSE_MS)) {
+            s3_threads_abandon(o->threads);
+            return;
+        }
     s3_threads_free(o->threads);
     objects_expire(o, INT64_MAX);
     uv_cond_destroy(&o->has_arrived);
@@ -62,6 +68,7 @@ static void end_work(struct s3_task *task)
 {
     struct object_work *w = (struct object_work *)task;
 
+    w->objects->blob_readers -= w->reads_blob;
     if (w->done)
         w->done(w->ctx, &w->outcome);
     for (int i = 0; i < INPUT_OBJECTS_MAX; i++)
@@ -83,6 +90,7 @@ struct object_work *work_start(struct object_work *w, struct objects *o, const s
         w->outcome.fds[i] = -1;
     w->done = done;
     w->ctx = ctx;
+    o->blob_readers += w->reads_blob;
     s3_threads_start(o->threads, &w->task);
     return w;
 }

@@ -45,7 +45,7 @@ struct object_work *objects_pin(struct objects *o, const struct claim *claim, ob
 struct object_work *objects_download(struct objects *o, const struct claim *claim, const struct input_objects *inputs,
                                      objects_fn *done, void *ctx);
 
-/* Copies `size` bytes from the start of `from` to the offset `at` of `to`. */
+/* Takes `from`, a blob, and copies `size` bytes from its start to the offset `at` of `to`. */
 struct object_work *objects_copy(struct objects *o, int from, int64_t size, int to, int64_t at, objects_fn *done,
                                  void *ctx);
 

@@ -12,6 +12,7 @@ struct objects {
     const char            *gateway; /* its URL */
     struct s3_threads     *threads;
     const _Atomic int64_t *excused_ms;
+    int                    blob_readers; /* pieces of work with reads_blob; only for the loop */
 
     uv_mutex_t      lock;        /* guards the rest */
     struct operand *operands;    /* download.c */
@@ -28,6 +29,7 @@ struct object_work {
     struct object_outcome outcome;
     objects_fn           *done; /* NULL after a cancel */
     void                 *ctx;
+    bool                  reads_blob;
 };
 
 /* Starts w, whose `run` is set, and returns it. claim may be NULL. */

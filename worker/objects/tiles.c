@@ -44,7 +44,8 @@ struct object_work *objects_copy(struct objects *o, int from, int64_t size, int 
     struct copy *c = xcalloc(1, sizeof *c);
 
     c->work.run = copy_file;
-    c->from = fcntl(from, F_DUPFD_CLOEXEC, 0);
+    c->work.reads_blob = true;
+    c->from = from;
     c->to = fcntl(to, F_DUPFD_CLOEXEC, 0);
     c->size = size;
     c->at = at;

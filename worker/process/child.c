@@ -25,9 +25,12 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/str.h"
+#include "common/sys/io.h"
 #include "common/sys/proctree.h"
 
 #define READY_DEADLINE_MS 10000
+#define DYING_MS 1000
+#define REAP_US 200
 #define SWEEP_MS 10000
 #define MAPPINGS_PER_BLOB 2               /* both operands may lie in the same one */
 #define LOOK_JOBS 1000                    /* the size of a READY executor is looked at after so many jobs */
@@ -49,16 +52,25 @@ static size_t position_bytes(const struct child_config *config)
     return frame_map_bytes(config->inline_max, config->ringbuf_bytes);
 }
 
+/* Sealed in size: an executor that shrank it could kill us by SIGBUS. Returns -1 with errno. */
+static int create_memory(size_t bytes)
+{
+    int fd = memfd_create("millrace-job", MFD_CLOEXEC | MFD_ALLOW_SEALING);
+
+    if (fd < 0 || (!ftruncate(fd, (off_t)bytes) && !fcntl(fd, F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL)))
+        return fd;
+    close(fd);
+    return -1;
+}
+
 enum err child_open(struct child *c, const struct child_config *config, const struct child_events *events, void *ctx,
                     struct fault *why)
 {
     size_t bytes = (size_t)config->positions * position_bytes(config);
 
     *c = (struct child){.config = config, .events = events, .ctx = ctx, .fd = -1, .memfd = -1};
-    c->memfd = memfd_create("millrace-job", MFD_CLOEXEC | MFD_ALLOW_SEALING);
-    /* Sealed in size: an executor that shrank it could kill us by SIGBUS. */
-    if (c->memfd < 0 || ftruncate(c->memfd, (off_t)bytes) != 0 ||
-        fcntl(c->memfd, F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL) != 0)
+    c->memfd = create_memory(bytes);
+    if (c->memfd < 0)
         return fault_set(why, ERR_IO, "shared memory of %zu bytes: %s", bytes, strerror(errno));
     c->shared = mmap(NULL, bytes, PROT_READ | PROT_WRITE, MAP_SHARED, c->memfd, 0);
     if (c->shared == MAP_FAILED) {
@@ -81,12 +93,12 @@ static void disconnect(struct child *c)
     c->fd = -1;
 }
 
-void child_close(struct child *c)
+void child_close(struct child *c, int64_t deadline_ms)
 {
     if (c->pid > 0) {
         kill(c->pid, SIGKILL);
-        while (waitpid(c->pid, NULL, 0) < 0 && errno == EINTR)
-            continue;
+        while (waitpid(c->pid, NULL, WNOHANG) == 0 && mono_ms() < deadline_ms)
+            usleep(REAP_US);
     }
     c->pid = 0;
     disconnect(c);
@@ -155,12 +167,22 @@ static void end_writing(struct child *c)
 
 static bool send_frame(struct child *c, const void *frame, size_t len, const int *fds, int fd_count);
 
-static void give_room(struct child *c)
+void child_give_file(struct child *c, int fd)
 {
-    int fd = c->events->room(c->ctx, c);
+    struct frame_room answer = {c->asked};
 
-    if (!send_frame(c, &(struct frame_room){FRAME_ROOM}, sizeof(struct frame_room), &fd, fd >= 0))
+    c->asked = 0;
+    if (answer.type && c->state == CHILD_BUSY && !send_frame(c, &answer, sizeof answer, &fd, fd >= 0))
         kill(c->pid, SIGKILL); /* its end is noticed */
+}
+
+static void take_request(struct child *c, enum frame_type type)
+{
+    c->asked = type;
+    if (type == FRAME_ROOM)
+        c->events->room(c->ctx, c);
+    else
+        c->events->output(c->ctx, c);
 }
 
 static bool has_job(const struct child *c) { return c && (c->state == CHILD_BUSY || c->state == CHILD_LEAVING); }
@@ -198,8 +220,9 @@ static void take_frame(struct child *c, union frame *frame, size_t len)
         take_ready(c, &frame->ready);
     } else if (len == sizeof frame->done && frame->type == FRAME_DONE) {
         take_done(c, &frame->done);
-    } else if (c->state == CHILD_BUSY && len == sizeof frame->room && frame->type == FRAME_ROOM) {
-        give_room(c);
+    } else if (c->state == CHILD_BUSY && !c->asked && len == sizeof frame->room &&
+               (frame->type == FRAME_ROOM || frame->type == FRAME_OUTPUT)) {
+        take_request(c, frame->type);
     } else if (c->state == CHILD_BUSY && len == sizeof frame->kept && frame->type == FRAME_KEPT) {
         c->events->kept(c->ctx, c, &frame->kept);
     } else if (c->keeping && len == sizeof(struct frame_release) && frame->type == FRAME_RELEASE) {
@@ -441,7 +464,8 @@ static void end_sharers(const struct child *carrier, int status)
  * and writes a file; the limits are lent to it for the job, from out here, for it cannot change them itself. */
 static bool lend_limits(struct child *c, const struct child_job *job)
 {
-    bool     is_lent = job->blob_count > 0 || job->output_fd >= 0;
+    bool     may_write = job->output_fd >= 0 || job->may_create_output;
+    bool     is_lent = job->blob_count > 0 || may_write;
     uint64_t mapped = 0;
 
     if (*job->process.token) { /* that executor has no jail, and sets its limit once for each process */
@@ -456,7 +480,7 @@ static bool lend_limits(struct child *c, const struct child_job *job)
         return true; /* one that was sent before may not have read its input yet */
     c->is_lent = is_lent;
     c->mapped = mapped;
-    return set_limit(c, RLIMIT_FSIZE, job->output_fd >= 0 ? job->output_max : 0) &&
+    return set_limit(c, RLIMIT_FSIZE, may_write ? job->output_max : 0) &&
            (c->space == RLIM_INFINITY || set_limit(c, RLIMIT_AS, c->space + mapped));
 }
 
@@ -472,6 +496,7 @@ static void set_busy(struct child *c, int64_t jobs, int64_t limit_s)
     c->state = CHILD_BUSY;
     c->needed_ms = mono_ms();
     c->given = jobs;
+    c->asked = 0;
     c->limit_s = limit_s;
 }
 
@@ -520,6 +545,7 @@ void child_run(struct child *c, const struct child_job *job)
     atomic_store_explicit(&shared->is_dropped, 0, memory_order_relaxed);
     atomic_store_explicit(&shared->ready_ms, 0, memory_order_relaxed);
     atomic_store_explicit(&shared->is_synced, job->is_synced, memory_order_relaxed);
+    atomic_store_explicit(&shared->may_create_output, job->may_create_output, memory_order_relaxed);
     atomic_store_explicit(&shared->memory_use.has_oom_kill, false, memory_order_relaxed);
     if (!c->keeping)
         atomic_store_explicit(&shared->memory_use.bytes, 0, memory_order_relaxed);
@@ -640,6 +666,7 @@ void child_kill(struct child *c, enum kill_reason reason)
         return;
     c->state = CHILD_DYING;
     c->killed = reason;
+    c->start_ms = mono_ms();
     disconnect(c);
     kill(c->pid, SIGKILL);
 }
@@ -689,16 +716,13 @@ void child_rest(struct child *c, int64_t now_ms)
     child_kill(c, KILL_REST);
 }
 
-void child_reap(struct child *c, int64_t now_ms)
+static void take_end(struct child *c, int status, int64_t now_ms)
 {
-    int          status;
     struct fault why;
     bool         was_starting = c->state == CHILD_STARTING;
     bool         is_abnormal;
     int64_t      restart_ms;
 
-    if (c->pid == 0 || waitpid(c->pid, &status, WNOHANG) != c->pid)
-        return;
     if (c->state == CHILD_BUSY)
         read_frame(c); /* it may have answered just before its end */
     outcome_of_end(status, c->killed, c->limit_s, &why);
@@ -713,6 +737,38 @@ void child_reap(struct child *c, int64_t now_ms)
     c->keeping = KEEPING_NOTHING;
     end_sharers(c, status);
     c->events->ended(c->ctx, c, &why, restart_ms);
+}
+
+void child_reap(struct child *c, int64_t now_ms)
+{
+    int status;
+
+    if (c->pid && waitpid(c->pid, &status, WNOHANG) == c->pid)
+        take_end(c, status, now_ms);
+}
+
+/* Moves the shared memory to a copy at the same address: a system call of the old process may still write to it. */
+static bool renew_memory(struct child *c)
+{
+    size_t bytes = (size_t)c->config->positions * position_bytes(c->config);
+    int    fd = create_memory(bytes);
+
+    if (fd < 0)
+        return false;
+    if (io_write_at(fd, c->shared, bytes, 0) < bytes ||
+        mmap(c->shared, bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_FIXED, fd, 0) == MAP_FAILED) {
+        close(fd);
+        return false;
+    }
+    close(c->memfd);
+    c->memfd = fd;
+    return true;
+}
+
+void child_abandon(struct child *c, int64_t now_ms)
+{
+    if (c->pid && c->state == CHILD_DYING && now_ms - c->start_ms >= DYING_MS && renew_memory(c))
+        take_end(c, W_EXITCODE(0, SIGKILL), now_ms);
 }
 
 void child_tick(struct child *c, int64_t now_ms)

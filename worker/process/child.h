@@ -68,8 +68,8 @@ struct child_job {
     int                state_fd; /* read only: what an earlier attempt has left; -1: nothing */
     uint64_t           state_bytes;
     const char        *state_sum; /* CHECKSUM_BYTES */
-    int                output_fd; /* of a file of output_max bytes; -1: the result goes to child_output. A kind that is
-                                   * open-ended may use either, and the file grows to output_max at most */
+    int                output_fd; /* of a file of output_max bytes; -1: the result goes to child_output */
+    bool may_create_output; /* an open-ended kind may ask for a file instead, which grows to output_max at most */
     bool                     is_synced; /* as in struct task */
     uint64_t                 output_max;
     int64_t                  limit_s; /* for the sentence when it is over */
@@ -81,10 +81,10 @@ struct child_job {
 };
 
 struct child_events {
-    /* A program's state, or the result of a kept process, is about to be written. Returns a borrowed descriptor for
-     * it, -1: there is no place. */
-    int (*room)(void *ctx, struct child *c);
-    /* It was written there, or nothing was. Borrowed. */
+    /* It waits for child_give_file: for a large result, or for a program's state. */
+    void (*output)(void *ctx, struct child *c);
+    void (*room)(void *ctx, struct child *c);
+    /* The state was written there, or nothing was. Borrowed. */
     void (*kept)(void *ctx, struct child *c, const struct frame_kept *kept);
     void (*ready)(void *ctx, struct child *c, const char *kernel); /* kernel: what the matrix library calls it, "" */
     /* The answer to the job; borrowed. The result, if any, lies at child_output or in the output file. */
@@ -108,7 +108,7 @@ struct child {
     void                      *shared;    /* the mapped memfd, frame_map_bytes long */
     int                        status;    /* of the last one that ended by itself, as of waitpid; else 0 */
     int                        failures;  /* abnormal ends in a row */
-    int64_t                    start_ms;  /* ABSENT: not before; STARTING, LEAVING: since */
+    int64_t                    start_ms;  /* ABSENT: not before; STARTING, LEAVING, DYING: since */
     int64_t                    limit_s;   /* of the job under way, for the sentence */
     int64_t                    jobs;      /* since the start */
     int64_t                    given;     /* jobs under way */
@@ -122,6 +122,7 @@ struct child {
     int                        position;           /* of a sharer, from 1 */
     struct child              *sharers[POSITIONS_MAX]; /* borrowed, by position; NULL: free */
     int                        sharer_count;
+    enum frame_type            asked; /* the request for a file that its job waits on, or 0 */
     enum keeping               keeping;
     struct process_order       process; /* of the last job */
     int64_t                    process_start_ms; /* while it is kept: about how long it took to start */
@@ -131,8 +132,8 @@ struct child {
 enum err child_open(struct child *c, const struct child_config *config, const struct child_events *events, void *ctx,
                     struct fault *why) MUST_CHECK;
 
-/* Kills what still runs and waits for it; frees. */
-void child_close(struct child *c);
+/* Kills what still runs, and waits for it until deadline_ms (monotonic); frees. */
+void child_close(struct child *c, int64_t deadline_ms);
 
 /* Starts a process, unless there is one or it is too early. False: it could not be started, which is tried again in
  * a while; no event says so. */
@@ -159,6 +160,9 @@ pid_t child_pid(const struct child *c);
 
 /* Hands over a job; only while READY. */
 void child_run(struct child *c, const struct child_job *job);
+
+/* Answers events->output or events->room, unless the job is over. fd is borrowed; -1: there is no place. */
+void child_give_file(struct child *c, int fd);
 
 /* Ends the kept process, if there is one and it has no job; events->released or events->ended follows. */
 void child_release(struct child *c);
@@ -214,6 +218,10 @@ void child_rest(struct child *c, int64_t now_ms);
 
 /* On SIGCHLD: looks whether it ended. */
 void child_reap(struct child *c, int64_t now_ms);
+
+/* Treats a killed process as ended if it is still there after a second: its exit waits for a file system that hangs.
+ * The caller reaps it later, as a stranger. */
+void child_abandon(struct child *c, int64_t now_ms);
 
 /* Now and then, and after an end: starts one that is absent, ends a start that takes too long. */
 void child_tick(struct child *c, int64_t now_ms);

@@ -13,11 +13,13 @@
 #include "common/buf.h"
 
 struct errand {
-    struct goods *goods; /* NULL: over, whatever comes is thrown away */
-    goods_fn     *done;
-    void         *ctx;
-    char          parent[JOB_ID_BYTES]; /* of a listing */
-    int           awaited;              /* answers that are still to come */
+    struct goods      *goods; /* NULL: over, whatever comes is thrown away */
+    struct blob_store *store;
+    goods_fn          *done;
+    void              *ctx;
+    char               parent[JOB_ID_BYTES]; /* of a listing */
+    int64_t            bytes;                /* of a seal: the size that the result must have */
+    int                awaited;              /* answers that are still to come */
     struct input_errand {
         struct errand *errand;
         int            index;
@@ -28,7 +30,7 @@ static struct errand *send_out(struct goods *g, int awaited, goods_fn *done, voi
 {
     struct errand *r = xcalloc(1, sizeof *r);
 
-    *r = (struct errand){.goods = g, .done = done, .ctx = ctx, .awaited = awaited};
+    *r = (struct errand){.goods = g, .store = g->store, .done = done, .ctx = ctx, .awaited = awaited};
     g->errand = r;
     return r;
 }
@@ -63,8 +65,9 @@ static void on_opened(void *ctx, enum err e, const struct fault *why, int fd, co
     if (!e && g) {
         g->inputs[input->index] = fd;
         g->input_bytes[input->index] = (uint64_t)info->size;
+        g->is_blob[input->index] = true;
     } else if (!e) {
-        close(fd);
+        blob_close(input->errand->store, fd);
     }
     come_back(input->errand, e, why);
 }
@@ -79,7 +82,7 @@ static void on_state(void *ctx, enum err e, const struct fault *why, int fd, con
         g->state = fd;
         g->state_info = *info;
     } else if (!e) {
-        close(fd);
+        blob_close(r->store, fd);
     }
     come_back(r, e == ERR_NO_BLOB ? ERR_OK : e, why);
 }
@@ -89,19 +92,29 @@ static bool is_missing(const struct goods *g, int index, const char *name)
     return g->inputs[index] < 0 && *name && input_object_index(name) < 0;
 }
 
-bool goods_fetch(struct goods *g, struct blob_store *b, const char (*names)[BLOB_NAME_BYTES], int count,
-                 const char *state, goods_fn *done, void *ctx)
+static void add_inputs(struct goods *g, int count)
 {
-    int            awaited = *state != '\0';
-    struct errand *r;
-
     for (; g->input_count < count; g->input_count++)
         g->inputs[g->input_count] = -1;
+}
+
+int goods_expect(struct goods *g, const char (*names)[BLOB_NAME_BYTES], int count)
+{
+    int missing = 0;
+
+    add_inputs(g, count);
     for (int i = 0; i < count; i++)
-        awaited += is_missing(g, i, names[i]);
-    if (!awaited)
-        return false;
-    r = send_out(g, awaited, done, ctx);
+        missing += is_missing(g, i, names[i]);
+    return missing;
+}
+
+void goods_fetch(struct goods *g, struct blob_store *b, const char (*names)[BLOB_NAME_BYTES], int count,
+                 const char *state, goods_fn *done, void *ctx)
+{
+    struct errand *r;
+
+    g->store = b;
+    r = send_out(g, goods_expect(g, names, count) + (*state != '\0'), done, ctx);
     for (int i = 0; i < count; i++) {
         r->inputs[i] = (struct input_errand){r, i};
         if (is_missing(g, i, names[i]))
@@ -109,72 +122,123 @@ bool goods_fetch(struct goods *g, struct blob_store *b, const char (*names)[BLOB
     }
     if (*state)
         blob_fetch(b, state, on_state, r);
-    return true;
+}
+
+int goods_detach_input(struct goods *g, int index)
+{
+    int fd = g->inputs[index];
+
+    g->inputs[index] = -1;
+    g->is_blob[index] = false;
+    return fd;
+}
+
+static void close_input(struct goods *g, int index)
+{
+    if (g->is_blob[index])
+        blob_close(g->store, goods_detach_input(g, index));
+    else if (g->inputs[index] >= 0)
+        close(goods_detach_input(g, index));
 }
 
 void goods_take_local(struct goods *g, int index, int fd, uint64_t bytes)
 {
-    for (; g->input_count <= index; g->input_count++)
-        g->inputs[g->input_count] = -1;
-    if (g->inputs[index] >= 0) /* two values of data may name one blob */
-        close(g->inputs[index]);
+    add_inputs(g, index + 1);
+    close_input(g, index); /* two values of data may name one blob */
     g->inputs[index] = fd;
     g->input_bytes[index] = bytes;
 }
 
 /* ---- the result ----------------------------------------------------------------- */
 
-enum err goods_create(struct goods *g, struct blob_store *b, const char *name, int64_t bytes, struct fault *why)
+static enum err begin_result(struct goods *g, struct blob_store *b, const char *name, int64_t bytes, struct fault *why)
 {
-    enum err e = blob_create(b, name, bytes, 0, &g->writer, why);
+    enum err e = blob_begin(b, name, bytes, 0, &g->writer, why);
 
     if (!e)
         snprintf(g->result, sizeof g->result, "%s", name);
     return e;
 }
 
+/* An abort cancels this call, so it needs no errand. */
+static void on_created(void *ctx, enum err e, const struct fault *why)
+{
+    struct goods *g = ctx;
+    struct fault  copy = e ? *why : (struct fault){0};
+
+    if (e)
+        blob_abort(goods_detach_result(g));
+    g->created(g->created_ctx, e, &copy);
+}
+
+enum err goods_create(struct goods *g, struct blob_store *b, const char *name, int64_t bytes, goods_fn *done, void *ctx,
+                      struct fault *why)
+{
+    enum err e = begin_result(g, b, name, bytes, why);
+
+    if (e)
+        return e;
+    g->created = done;
+    g->created_ctx = ctx;
+    blob_await(g->writer, on_created, g);
+    return ERR_OK;
+}
+
 enum err goods_put(struct goods *g, struct blob_store *b, const char *name, const void *bytes, size_t len,
                    struct fault *why)
 {
-    enum err e = ERR_OK;
+    enum err e;
 
-    if (goods_output_bytes(g) > 0)
-        return fault_set(why, ERR_WRONG_STATE, "the executor wrote into a file that it does not speak of");
-    if (!g->writer)
-        e = goods_create(g, b, name, (int64_t)len, why);
+    blob_abort(goods_detach_result(g));
+    e = begin_result(g, b, name, (int64_t)len, why);
     if (!e)
         e = blob_append(g->writer, bytes, len, why);
-    if (e) {
-        blob_abort(g->writer);
-        g->writer = NULL;
-    }
+    if (e)
+        blob_abort(goods_detach_result(g));
     return e;
 }
 
-int goods_output(const struct goods *g) 
-{
-    return g->has_scratch ? g->scratch : g->writer ? blob_writer_fd(g->writer) : -1;
-}
-
-int64_t goods_output_bytes(const struct goods *g)
-{
-    struct stat st;
-
-    return goods_output(g) >= 0 && fstat(goods_output(g), &st) == 0 ? st.st_size : -1;
-}
-
-static void on_sealed(void *ctx, enum err e, const struct fault *why, const struct blob_info *info)
-{
-    (void)info;
-    come_back(ctx, e, why);
-}
-
-void goods_seal(struct goods *g, const char *sum, goods_fn *done, void *ctx)
+struct blob_writer *goods_detach_result(struct goods *g)
 {
     struct blob_writer *writer = g->writer;
 
     g->writer = NULL;
-    blob_seal(writer, NULL, sum, NULL, on_sealed, send_out(g, 1, done, ctx));
+    return writer;
+}
+
+int goods_output(const struct goods *g)
+{
+    return g->has_scratch ? g->scratch : g->writer ? blob_writer_fd(g->writer) : -1;
+}
+
+int64_t goods_output_bytes(const struct goods *g, uint64_t reported)
+{
+    struct stat st;
+
+    if (g->has_scratch)
+        return fstat(g->scratch, &st) ? -1 : st.st_size;
+    return goods_output(g) < 0 ? -1 : (int64_t)reported;
+}
+
+static void on_sealed(void *ctx, enum err e, const struct fault *why, const struct blob_info *info)
+{
+    struct errand *r = ctx;
+    struct fault   mismatch;
+
+    if (!e && info->size != r->bytes) {
+        e = fault_set(&mismatch, ERR_INTERNAL, "the result has %" PRId64 " bytes, and its file %" PRId64, r->bytes,
+                      info->size);
+        why = &mismatch;
+    }
+    come_back(r, e, why);
+}
+
+void goods_seal(struct goods *g, const char *sum, int64_t bytes, goods_fn *done, void *ctx)
+{
+    struct errand *r = send_out(g, 1, done, ctx);
+
+    r->bytes = bytes;
+    blob_seal(goods_detach_result(g), NULL, sum, NULL, on_sealed, r);
 }
 
 /* ---- results of members --------------------------------------------------------- */
@@ -227,6 +291,14 @@ void goods_list(struct goods *g, struct blob_store *b, const char *parent, goods
     blob_list(b, parent, on_listed, r);
 }
 
+bool goods_use_directory(const struct goods *g)
+{
+    for (int i = 0; i < g->input_count; i++)
+        if (g->is_blob[i])
+            return true;
+    return g->errand || g->writer || g->has_state;
+}
+
 /* ---- the end ---------------------------------------------------------------------- */
 
 void goods_drop(struct goods *g)
@@ -234,10 +306,9 @@ void goods_drop(struct goods *g)
     if (g->errand)
         g->errand->goods = NULL;
     for (int i = 0; i < g->input_count; i++)
-        if (g->inputs[i] >= 0)
-            close(g->inputs[i]);
+        close_input(g, i);
     if (g->has_state)
-        close(g->state);
+        blob_close(g->store, g->state);
     if (g->has_scratch)
         close(g->scratch);
     blob_abort(g->writer);

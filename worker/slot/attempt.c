@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* attempt.c - what is done for a job between its claim and its settle.
  *
- *   FETCH -+---------------> RUN -> CONCLUDE -+---------> FINISH
+ *   FETCH -+-> [CREATE] ---> RUN -> CONCLUDE -+---------> FINISH
  *          | blobs fetched                    +-> SEAL ---/  the result is a blob
  *          |                                  +-> PAUSE      the program has left a state
  *          |                                  +-> HAND_BACK  it got the worker's SIGTERM, or its cached files were damaged
@@ -10,7 +10,8 @@
  * All the while the lease is renewed, and the time limit, a cancel and a
  * takeover are obeyed: fetching and sealing may take longer than computing.
  * Whatever goes wrong leads to FAIL, and slot.c lets go of the goods. Where the disk is
- * short, RECLAIM comes before RUN or FAIL (space.c). staging.c has the further steps of jobs with objects.
+ * short, RECLAIM comes before RUN or FAIL (space.c). staging.c has the further steps of jobs with objects,
+ * and blob_wait.c the rules for a blob directory that hangs.
  */
 #include "worker/slot/attempt.h"
 
@@ -23,9 +24,11 @@
 #include "worker/inbox/prefetch.h"
 #include "worker/process/outcome.h"
 #include "worker/slot/archives.h"
+#include "worker/slot/blob_wait.h"
 #include "worker/slot/bundle.h"
 #include "worker/slot/checkpoint.h"
 #include "worker/slot/damage.h"
+#include "worker/slot/disks.h"
 #include "worker/slot/fit.h"
 #include "worker/slot/growth.h"
 #include "worker/slot/in_place.h"
@@ -247,6 +250,8 @@ void attempt_tick(struct slot *s, int64_t now_ms)
     if (s->step == STEP_OUTPUT)
         return; /* the outcome is known, so the time limit no longer applies */
     check_prepared(s);
+    if (blob_wait_tick(s, now_ms))
+        return;
     /* Other programs get the time to save a state. A kept one has none, and its executor would start it again. */
     if (s->step == STEP_RUN && (s->order.is_kept || now_ms >= s->limit_ms) && interrupt_has_hit(s)) {
         log_event(EVENT_JOB_INTERRUPTED, SLOT_JOB(s), LOG_TEXT("worker", s->worker->id));
@@ -266,9 +271,9 @@ void attempt_tick(struct slot *s, int64_t now_ms)
 /* ---- steps -------------------------------------------------------------------- */
 
 /* Who writes a file computes its checksum. */
-static bool is_in_memory(const struct slot *s) { return !s->done.sum[0]; }
+bool attempt_has_result_in_memory(const struct slot *s) { return !s->done.sum[0]; }
 
-/* Fetched, sealed or listed. */
+/* Fetched, created, sealed or listed. */
 static void on_goods(void *ctx, enum err e, const struct fault *why)
 {
     struct slot *s = ctx;
@@ -279,13 +284,13 @@ static void on_goods(void *ctx, enum err e, const struct fault *why)
         if (e) /* what is there already would only have saved work */
             log_event(EVENT_BLOBS_NOT_LISTED, SLOT_JOB(s), LOG_TEXT("reason", why->detail));
         slot_go(s, STEP_SPLIT);
-    } else if (e && s->step == STEP_SEAL && is_in_memory(s)) {
+    } else if (e && s->step == STEP_SEAL && attempt_has_result_in_memory(s)) {
         s->order.is_blob = false; /* the record takes it as well */
         slot_go(s, STEP_FINISH);
     } else if (e) {
         slot_go(s, attempt_fail(s, why));
     } else {
-        slot_go(s, s->step == STEP_FETCH ? STEP_DOWNLOAD : STEP_FINISH);
+        slot_go(s, s->step == STEP_FETCH ? STEP_DOWNLOAD : s->step == STEP_CREATE ? STEP_RUN : STEP_FINISH);
     }
 }
 
@@ -312,6 +317,7 @@ enum step attempt_begin(struct slot *s)
     s->ended_by = 0;
     s->renewed.epoch = 0;
     s->fit = (struct fit){0};
+    s->blob_wait = (struct blob_wait){0};
     s->growth = (struct growth){0};
     s->shortage = (struct shortage){0};
     s->others_ms = 0;
@@ -326,6 +332,18 @@ enum step attempt_begin(struct slot *s)
     if (s->worker->phase != PHASE_SERVING)
         return STEP_HAND_BACK; /* the claim was under way when the end was asked for */
     return staging_pin(s);
+}
+
+static enum step fetch_blobs(struct slot *s)
+{
+    const struct decoded *job = &s->order.job;
+
+    if (!goods_expect(&s->goods, job->blobs, job->blob_count) && !*checkpoints_blob(s))
+        return STEP_DOWNLOAD;
+    if (disks_blob_hang(s->worker))
+        return blob_wait_refuse(s);
+    goods_fetch(&s->goods, s->worker->blobs, job->blobs, job->blob_count, checkpoints_blob(s), on_goods, s);
+    return STEP_FETCH;
 }
 
 enum step attempt_fetch(struct slot *s)
@@ -357,9 +375,7 @@ enum step attempt_fetch(struct slot *s)
         return STEP_LIST;
     counters_wait(w, s->delivery->kind, (double)s->wait_ms / 1000);
     archives_take_cached(s);
-    if (!goods_fetch(&s->goods, w->blobs, s->order.job.blobs, s->order.job.blob_count, checkpoints_blob(s), on_goods, s))
-        return STEP_DOWNLOAD;
-    return STEP_FETCH;
+    return fetch_blobs(s);
 }
 
 static void name_result(const struct slot *s, char name[BLOB_NAME_BYTES])
@@ -370,18 +386,20 @@ static void name_result(const struct slot *s, char name[BLOB_NAME_BYTES])
     blob_name_result(name, is_member ? m->parent : m->id, is_member ? m->member : -1, s->lease.fence);
 }
 
-/* Room for the result is taken before the work, not missed after it: as far as one knows how much it will be. */
-static enum err create_result(struct slot *s, struct fault *why)
+/* Space for a result of known size is taken before the work. */
+enum step attempt_create(struct slot *s)
 {
-    bool may_be_blob = attempt_kind(s)->is_open_ended && (s->worker->blobs || s->order.has_output);
-    char name[BLOB_NAME_BYTES];
+    char         name[BLOB_NAME_BYTES];
+    struct fault why;
 
-    if (!s->order.is_blob && !may_be_blob)
-        return ERR_OK;
     if (s->order.has_output)
-        return staging_create_output(s, s->order.is_blob ? (int64_t)s->order.result_max : 0, why);
+        return staging_create_output(s, (int64_t)s->order.result_max, &why) ? attempt_fail(s, &why) : STEP_RUN;
+    if (disks_blob_hang(s->worker))
+        return blob_wait_refuse(s);
     name_result(s, name);
-    return goods_create(&s->goods, s->worker->blobs, name, s->order.is_blob ? (int64_t)s->order.result_max : -1, why);
+    if (goods_create(&s->goods, s->worker->blobs, name, (int64_t)s->order.result_max, on_goods, s, &why))
+        return attempt_fail(s, &why);
+    return STEP_CREATE;
 }
 
 static struct process_order describe_process(const struct slot *s)
@@ -403,15 +421,15 @@ enum step attempt_run(struct slot *s)
 {
     const struct msg *m = s->delivery->msg;
     struct child     *c = slot_child(s, s->delivery->kind);
-    struct fault      why = {0};
     bool              has_state = attempt_kind(s)->runs_programs; /* then the checkpoint is the name of that */
 
     if (c->state != CHILD_READY) /* ended since the claim */
         return attempt_fail(s, &(struct fault){ERR_EXECUTOR, "the executor ended before the job reached it"});
     if (space_is_short(s))
         return STEP_RECLAIM;
-    if (!s->order.is_kept && create_result(s, &why)) /* a kept process asks for it when its result is large */
-        return attempt_fail(s, &why);
+    if (s->order.is_blob && goods_output(&s->goods) < 0)
+        return STEP_CREATE;
+    s->blob_wait.run_ms = mono_ms();
     kept_begin(s);
     growth_begin(s);
     oom_begin(s);
@@ -430,6 +448,8 @@ enum step attempt_run(struct slot *s)
                                      .state_bytes = (uint64_t)s->goods.state_info.size,
                                      .state_sum = s->goods.state_info.sum,
                                      .output_fd = goods_output(&s->goods),
+                                     .may_create_output =
+                                         attempt_kind(s)->is_open_ended && (s->worker->blobs || s->order.has_output),
                                      .is_synced = !s->order.has_output && !*s->worker->settings->blob_url,
                                      .output_max = s->order.result_max,
                                      .limit_s = s->order.limit_s,
@@ -467,7 +487,8 @@ enum step attempt_conclude(struct slot *s)
 
 enum step attempt_seal(struct slot *s)
 {
-    goods_seal(&s->goods, is_in_memory(s) ? NULL : s->done.sum, on_goods, s);
+    goods_seal(&s->goods, attempt_has_result_in_memory(s) ? NULL : s->done.sum, (int64_t)s->done.output_len, on_goods,
+               s);
     return STEP_SEAL;
 }
 
@@ -475,7 +496,7 @@ enum step attempt_seal(struct slot *s)
  * say how the job is cut, they may be those of another cut, by a worker of another size: they do not count. */
 enum step attempt_list(struct slot *s)
 {
-    if (s->order.is_recut)
+    if (s->order.is_recut || disks_blob_hang(s->worker))
         return STEP_SPLIT;
     goods_list(&s->goods, s->worker->blobs, s->delivery->msg->id, on_goods, s);
     return STEP_LIST;
@@ -511,7 +532,8 @@ static void move_to_blob(struct slot *s, const struct child *c)
     char               name[BLOB_NAME_BYTES];
     struct fault       why;
 
-    if (!blobs || s->done.output_len <= RECORD_RESULT_MAX || attempt_kind(s)->is_pulled || !blob_is_served(blobs))
+    if (!blobs || s->done.output_len <= RECORD_RESULT_MAX || attempt_kind(s)->is_pulled || !blob_is_served(blobs) ||
+        disks_blob_hang(s->worker))
         return;
     name_result(s, name);
     s->order.is_blob = !goods_put(&s->goods, blobs, name, child_output(c), (size_t)s->done.output_len, &why);
@@ -520,7 +542,7 @@ static void move_to_blob(struct slot *s, const struct child *c)
 static enum step take_answer(struct slot *s)
 {
     struct child        *c = slot_child(s, s->delivery->kind);
-    struct result_bounds bounds = {.file_bytes = goods_output_bytes(&s->goods),
+    struct result_bounds bounds = {.file_bytes = goods_output_bytes(&s->goods, s->done.output_len),
                                    .file_max = s->order.result_max,
                                    .is_open_ended = attempt_kind(s)->is_open_ended};
     struct fault         why = {0};
@@ -572,21 +594,47 @@ static void on_child_done(void *ctx, struct child *c, const struct frame_done *d
     slot_go(s, attempt_conclude(s));
 }
 
-/* ---- the state of its program ------------------------------------------------------ */
+/* ---- files that it asks for ---- */
 
-static int on_child_room(void *ctx, struct child *c)
+static void on_output_created(void *ctx, enum err e, const struct fault *why)
 {
     struct slot *s = ctx;
+
+    if (s->worker->phase == PHASE_ENDED || s->step != STEP_RUN)
+        return;
+    check_prepared(s);
+    if (e)
+        attempt_give_up(s, why);
+    else
+        child_give_file(slot_child(s, s->delivery->kind), goods_output(&s->goods));
+}
+
+/* Most results are small, so one of unknown size gets its file only now. */
+static void on_child_output(void *ctx, struct child *c)
+{
+    struct slot *s = ctx;
+    char         name[BLOB_NAME_BYTES];
     struct fault why;
 
-    if (s->step != STEP_RUN || !is_concerned(s, c))
-        return -1;
-    if (!s->order.is_kept)
-        return checkpoints_create(s);
-    if (goods_output(&s->goods) >= 0 || !create_result(s, &why))
-        return goods_output(&s->goods);
-    attempt_give_up(s, &why);
-    return -1;
+    if (s->step != STEP_RUN || !is_concerned(s, c) || goods_output(&s->goods) >= 0) {
+        child_kill(c, KILL_GARBLED);
+    } else if (s->order.has_output) {
+        on_output_created(s, staging_create_output(s, 0, &why), &why);
+    } else if (!s->worker->blobs) {
+        child_give_file(c, -1);
+    } else {
+        name_result(s, name);
+        if (goods_create(&s->goods, s->worker->blobs, name, -1, on_output_created, s, &why))
+            on_output_created(s, why.err, &why);
+    }
+}
+
+static void on_child_room(void *ctx, struct child *c)
+{
+    struct slot *s = ctx;
+
+    if (s->step != STEP_RUN || !is_concerned(s, c) || !checkpoints_create(s))
+        child_give_file(c, -1);
 }
 
 static void on_child_kept(void *ctx, struct child *c, const struct frame_kept *kept)
@@ -636,5 +684,5 @@ static void on_child_ended(void *ctx, struct child *c, const struct fault *why, 
         s->worker->needs_dispatch = true;
 }
 
-const struct child_events attempt_child_events = {on_child_room, on_child_kept,  on_child_ready,
-                                                  on_child_done, on_child_ended, on_child_released};
+const struct child_events attempt_child_events = {on_child_output, on_child_room,  on_child_kept,    on_child_ready,
+                                                  on_child_done,   on_child_ended, on_child_released};

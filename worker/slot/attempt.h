@@ -15,10 +15,13 @@ const struct kind_spec *attempt_kind(const struct slot *s);
 /* Steps: each returns the next step, or its own to wait. */
 enum step attempt_begin(struct slot *s);
 enum step attempt_fetch(struct slot *s);
+enum step attempt_create(struct slot *s);
 enum step attempt_run(struct slot *s);
 enum step attempt_conclude(struct slot *s);
 enum step attempt_seal(struct slot *s);
 enum step attempt_list(struct slot *s);
+
+bool attempt_has_result_in_memory(const struct slot *s); /* in SEAL */
 
 /* Ends the attempt without a result. Returns the next step. */
 enum step attempt_fail(struct slot *s, const struct fault *why);
@@ -35,6 +38,6 @@ void attempts_renew(struct worker *w, int64_t now_ms, bool is_early);
 /* These end the work at once. */
 void attempt_hand_back(struct slot *s); /* the job is pending again, its message is requeued */
 void attempt_pass_on(struct slot *s);   /* the same with a successor, in case the queue was deleted */
-void attempt_give_up(struct slot *s, const struct fault *why); /* in RUN: the attempt fails */
+void attempt_give_up(struct slot *s, const struct fault *why); /* the attempt fails */
 
 #endif

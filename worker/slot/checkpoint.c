@@ -15,6 +15,7 @@
 
 #include "common/clock.h"
 #include "worker/slot/attempt.h"
+#include "worker/slot/disks.h"
 #include "worker/slot/slot.h"
 
 #define EVERY_MS 5000  /* bounds the work that is lost with a worker */
@@ -47,11 +48,8 @@ const char *checkpoints_blob(const struct slot *s)
 
 static void remove_blob(struct slot *s, const char *name)
 {
-    struct fault why;
-    enum err     e = *name ? blob_delete(blobs_of(s), name, &why) : ERR_OK;
-
-    if (e && e != ERR_NO_BLOB)
-        log_event(EVENT_BLOB_LEFT, LOG_TEXT("blob", name), LOG_TEXT("reason", why.detail));
+    if (*name)
+        blob_discard(blobs_of(s), name);
 }
 
 /* ---- when ---- */
@@ -92,25 +90,49 @@ void checkpoints_on_outage(struct slot *s, int64_t lost_ms)
 
 /* ---- a new checkpoint ---- */
 
-int checkpoints_create(struct slot *s)
+static void refuse(struct slot *s, const struct fault *why)
+{
+    log_event(EVENT_STATE_NOT_KEPT, SLOT_JOB(s), LOG_TEXT("reason", why->detail));
+    goods_drop(&s->checkpoints.draft);
+    child_give_file(slot_child(s, s->delivery->kind), -1);
+}
+
+static void on_created(void *ctx, enum err e, const struct fault *why)
+{
+    struct slot *s = ctx;
+
+    if (s->worker->phase == PHASE_ENDED || s->step != STEP_RUN)
+        return;
+    if (e)
+        refuse(s, why);
+    else
+        child_give_file(slot_child(s, s->delivery->kind), goods_output(&s->checkpoints.draft));
+}
+
+bool checkpoints_create(struct slot *s)
 {
     struct checkpoints *k = &s->checkpoints;
     struct fault        why;
     char                name[BLOB_NAME_BYTES];
 
-    if (!k->fence || s->step != STEP_RUN)
-        return -1;
-    blob_abort(k->writer);
-    k->writer = NULL;
+    if (!k->fence)
+        return false;
+    goods_drop(&k->draft);
     k->number++;
     blob_name_result(name, s->delivery->msg->id, k->number, k->fence);
     if (strlen(name) >= CHECKPOINT_BYTES)
-        return -1;
-    if (blob_create(blobs_of(s), name, -1, 0, &k->writer, &why)) {
-        log_event(EVENT_STATE_NOT_KEPT, LOG_TEXT("blob", name), LOG_TEXT("reason", why.detail));
-        return -1;
-    }
-    return blob_writer_fd(k->writer);
+        return false;
+    if (disks_blob_hang(s->worker))
+        refuse(s, disks_blob_hang(s->worker));
+    else if (goods_create(&k->draft, blobs_of(s), name, -1, on_created, s, &why))
+        refuse(s, &why);
+    return true;
+}
+
+void checkpoints_refuse(struct slot *s, const struct fault *why)
+{
+    if (s->step == STEP_RUN && slot_child(s, s->delivery->kind)->asked == FRAME_ROOM)
+        refuse(s, why);
 }
 
 static void on_sealed(void *ctx, enum err e, const struct fault *why, const struct blob_info *info)
@@ -145,11 +167,10 @@ static void on_sealed(void *ctx, enum err e, const struct fault *why, const stru
 void checkpoints_on_written(struct slot *s, const struct frame_kept *kept)
 {
     struct checkpoints *k = &s->checkpoints;
-    struct blob_writer *writer = k->writer;
+    struct blob_writer *writer = goods_detach_result(&k->draft);
     struct seal_call   *call;
 
     k->is_requested = false;
-    k->writer = NULL;
     if (writer && !kept->is_new)
         log_event(
             EVENT_STATE_NOT_KEPT, LOG_TEXT("blob", blob_writer_name(writer)),
@@ -166,6 +187,11 @@ void checkpoints_on_written(struct slot *s, const struct frame_kept *kept)
 }
 
 bool checkpoints_is_sealing(const struct slot *s) { return s->checkpoints.sealing > 0; }
+
+bool checkpoints_use_directory(const struct slot *s)
+{
+    return checkpoints_is_sealing(s) || goods_use_directory(&s->checkpoints.draft);
+}
 
 bool checkpoints_is_sealed(const struct slot *s)
 {
@@ -203,6 +229,6 @@ void checkpoints_delete(struct slot *s)
 
 void checkpoints_end(struct slot *s)
 {
-    blob_abort(s->checkpoints.writer);
+    goods_drop(&s->checkpoints.draft);
     s->checkpoints = (struct checkpoints){0};
 }

@@ -13,14 +13,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "common/clock.h"
 #include "common/sha256.h"
-#include "common/tempdir.h"
 #include "worker/objects/caching.h"
 #include "worker/slot/attempt.h"
+#include "worker/slot/blob_wait.h"
+#include "worker/slot/disks.h"
 #include "worker/slot/slot.h"
 #include "worker/slot/staging.h"
 
@@ -79,13 +78,6 @@ static enum err describe_next(struct slot *s, struct fault *why)
     return source->address ? objects_check(staging_objects(s->worker), why) : ERR_OK;
 }
 
-static bool blobs_share_disk(const struct settings *settings)
-{
-    struct stat blobs, cache;
-
-    return !stat(settings->blob_dir, &blobs) && !stat(tempdir(), &cache) && blobs.st_dev == cache.st_dev;
-}
-
 /* Refuses what can never fit, since a job waits for space. */
 static enum err check_size(const struct slot *s, struct fault *why)
 {
@@ -93,7 +85,7 @@ static enum err check_size(const struct slot *s, struct fault *why)
     uint64_t               bytes = s->data->done_bytes + s->data->order.bytes;
     bool                   is_beyond_limit = bytes > (uint64_t)settings->data_cache_max;
 
-    if (!is_beyond_limit && next_source(s)->id && blobs_share_disk(settings))
+    if (!is_beyond_limit && next_source(s)->id && disks_are_one(s->worker))
         bytes += s->data->order.bytes;
     if (!is_beyond_limit && bytes <= cache_capacity())
         return ERR_OK;
@@ -141,6 +133,8 @@ static enum err start_filling(struct slot *s, struct fault *why)
 
     if (check_size(s, why))
         return why->err;
+    if (next_source(s)->id)
+        d->order.tar = goods_detach_input(&d->tar, 0);
     log_event(EVENT_DATA_FETCHED, SLOT_JOB(s), LOG_TEXT("entry", d->order.name),
               LOG_INT("bytes", (int64_t)d->order.bytes));
     s->staging.work =
@@ -157,15 +151,13 @@ static void on_fetched(void *ctx, enum err e, const struct fault *why)
 
     if (s->worker->phase == PHASE_ENDED)
         return;
-    if (e == ERR_DISK_FULL && blobs_share_disk(s->worker->settings)) {
+    if (e == ERR_DISK_FULL && disks_are_one(s->worker)) {
         folder_leave(&d->order.draft);
         s->staging.work = caching_evict(staging_objects(s->worker), why, on_evicted, s);
     } else if (e) {
         slot_go(s, fail_fetch(s, why));
     } else {
-        d->order.tar = d->tar.inputs[0];
         d->order.bytes = d->tar.input_bytes[0];
-        d->tar.inputs[0] = -1;
         if (start_filling(s, &refusal))
             slot_go(s, attempt_fail(s, &refusal));
     }
@@ -178,6 +170,8 @@ static enum step start_fetching(struct slot *s)
 
     if (!next_source(s)->id)
         return start_filling(s, &why) ? attempt_fail(s, &why) : STEP_DOWNLOAD;
+    if (disks_blob_hang(s->worker))
+        return blob_wait_refuse(s);
     blob_name_digest(d->blob[0], next_source(s)->id);
     goods_fetch(&d->tar, s->worker->blobs, (const char(*)[BLOB_NAME_BYTES])d->blob, 1, "", on_fetched, s);
     return STEP_DOWNLOAD;
@@ -237,14 +231,17 @@ enum step data_download(struct slot *s)
     return STEP_DOWNLOAD;
 }
 
+bool data_needs_blob(const struct slot *s)
+{
+    return s->data && s->data->done < s->order.data.count && next_source(s)->id;
+}
+
 void data_drop(struct slot *s)
 {
     if (!s->data)
         return;
     goods_drop(&s->data->tar);
     folder_leave(&s->data->order.draft);
-    if (s->data->order.tar >= 0)
-        close(s->data->order.tar);
     free(s->data);
     s->data = NULL;
 }

@@ -12,4 +12,7 @@ enum step data_download(struct slot *s);
 /* Releases what is being fetched. */
 void data_drop(struct slot *s);
 
+/* Whether the source that is next is a blob. */
+bool data_needs_blob(const struct slot *s);
+
 #endif

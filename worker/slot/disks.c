@@ -2,12 +2,13 @@
 /* disks.c - probes the disks every two seconds, and after a job's error that may be theirs. The store decides from the
  * findings which jobs this worker gets (disks.lua).
  *
- * A probe has a thread of its own: a disk may hang, and libuv's threads may all be busy with blobs. */
+ * A probe has a thread of its own: a disk may hang. The blob store notices a hang of its directory sooner. */
 #include "worker/slot/disks.h"
 
 #include <pthread.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <time.h>
 
 #include "common/clock.h"
@@ -41,6 +42,8 @@ struct disks {
     int64_t     wanted, begun, ended; /* numbers of checks */
     int         ticks;                /* since the last one began */
     int64_t     due_ms;               /* mono */
+    atomic_bool are_one;              /* file system */
+    bool        blobs_hang;
 };
 
 /* Returns what the worker lacks on this disk, owned; or NULL. */
@@ -76,13 +79,30 @@ static void publish(struct worker *w, int disk, const struct disk_finding *found
     free(lack);
 }
 
+static void publish_hang(struct worker *w, int disk)
+{
+    struct disk_finding found = {0};
+
+    fault_set(&found.fault, ERR_IO, "the folder %.200s does not answer", w->disks->each[disk].path);
+    publish(w, disk, &found);
+}
+
 /* ---- one check ---- */
+
+static bool are_on_one_disk(const char *one, const char *other)
+{
+    struct stat a, b;
+
+    return !stat(one, &a) && !stat(other, &b) && a.st_dev == b.st_dev;
+}
 
 static void *probe_all(void *ctx)
 {
     struct disks *all = ctx;
 
     for (struct disk *d = all->each; d < all->each + DISKS; d++) {
+        if (d == &all->each[BLOBS] && d->use != DISK_UNUSED && all->each[TMP].use == DISK_PROGRAMS)
+            all->are_one = are_on_one_disk(d->path, all->each[TMP].path);
         d->found = disk_probe(d->path, d->use, d->is_thorough);
         all->at++;
     }
@@ -131,8 +151,9 @@ static void end_check(struct worker *w, int64_t now_ms)
     }
     all->ended = all->begun;
     all->due_ms = now_ms + CHECK_MS;
-    for (int i = 0; i < DISKS; i++)
-        publish(w, i, &all->each[i].found);
+    publish(w, TMP, &all->each[TMP].found);
+    if (!all->blobs_hang)
+        publish(w, BLOBS, &all->each[BLOBS].found);
     if (all->each[TMP].known.fault.err)
         (void)kept_end_idle(w); /* their files may be what fills the disk */
 }
@@ -154,13 +175,19 @@ void disks_tick(struct worker *w, int64_t now_ms)
     struct disks *all = w->disks;
     int           at = all->at;
 
+    if (all->blobs_hang != blob_dir_hangs(w->blobs)) {
+        all->blobs_hang = !all->blobs_hang;
+        if (all->blobs_hang)
+            publish_hang(w, BLOBS);
+        all->due_ms = now_ms;
+    }
     if (all->begun == all->ended) {
         if (now_ms >= all->due_ms || all->wanted > all->begun)
             begin_check(w);
     } else if (at == DISKS) {
         end_check(w, now_ms);
     } else if (all->ticks < HANG_TICKS && ++all->ticks == HANG_TICKS) {
-        publish(w, at, &(struct disk_finding){.fault = {ERR_IO, "it does not answer"}});
+        publish_hang(w, at);
     }
 }
 
@@ -169,7 +196,8 @@ void disks_close(struct worker *w)
 {
     struct disks *all = w->disks;
 
-    if (all && all->has_thread && pthread_timedjoin_np(all->thread, NULL, &(struct timespec){time(NULL) + 2, 0}))
+    if (all && all->has_thread &&
+        (all->blobs_hang || pthread_timedjoin_np(all->thread, NULL, &(struct timespec){time(NULL) + 2, 0})))
         return;
     free(all);
     w->disks = NULL;
@@ -179,12 +207,23 @@ int64_t disks_request_check(struct worker *w) { return w->disks->wanted = w->dis
 
 bool disks_are_checked(const struct worker *w, int64_t number)
 {
-    return w->disks->ended >= number || (w->disks->has_thread && w->disks->ticks == HANG_TICKS);
+    const struct disks *all = w->disks;
+
+    return all->ended >= number || all->blobs_hang || (all->has_thread && all->ticks == HANG_TICKS);
 }
+
+bool disks_have_tmp_fault(const struct worker *w) { return w->disks->each[TMP].known.fault.err; }
 
 bool disks_have_fault(const struct worker *w)
 {
-    return w->disks->each[TMP].known.fault.err || w->disks->each[BLOBS].known.fault.err;
+    return disks_have_tmp_fault(w) || w->disks->each[BLOBS].known.fault.err;
+}
+
+bool disks_are_one(const struct worker *w) { return w->disks->are_one; }
+
+const struct fault *disks_blob_hang(const struct worker *w)
+{
+    return w->disks->blobs_hang ? &w->disks->each[BLOBS].known.fault : NULL;
 }
 
 json_t *disks_describe(const struct worker *w)

@@ -16,6 +16,11 @@ int64_t disks_request_check(struct worker *w);
 bool    disks_are_checked(const struct worker *w, int64_t number); /* also if a check hangs */
 
 bool disks_have_fault(const struct worker *w);
+bool disks_have_tmp_fault(const struct worker *w);
+bool disks_are_one(const struct worker *w); /* both folders are on one file system */
+
+/* NULL unless the blob directory hangs. The error names it, and is borrowed. */
+const struct fault *disks_blob_hang(const struct worker *w);
 
 json_t *disks_describe(const struct worker *w);                 /* the beat's `disks`; owned */
 void    disks_add_lacks(const struct worker *w, json_t *lacks); /* appends phrases to the beat's array */

@@ -25,6 +25,7 @@
 #include "worker/inbox/consume.h"
 #include "worker/inbox/lanes.h"
 #include "worker/slot/attempt.h"
+#include "worker/slot/blob_wait.h"
 #include "worker/slot/disks.h"
 #include "worker/slot/slot.h"
 #include "worker/slot/space.h"
@@ -148,7 +149,7 @@ static void suspect_disks(struct slot *s)
     s->fit.blames_disk = disk_report_of(s).is_suspect || (e && space_blames_host(s));
     s->fit.disk_check = 0;
     if (s->fit.blames_disk || misses_exec(s) || e == ERR_DISK_FULL || e == ERR_IO || e == ERR_NO_BLOB ||
-        (e == ERR_TIMEOUT && disks_have_fault(s->worker)))
+        (e == ERR_TIMEOUT && (disks_have_tmp_fault(s->worker) || blob_wait_is_possible(s))))
         s->fit.disk_check = disks_request_check(s->worker);
 }
 
@@ -271,7 +272,7 @@ enum step fit_probe(struct slot *s)
 
 static enum step resume(struct slot *s)
 {
-    if (is_misplaced(s)) /* the record has changed meanwhile */
+    if (is_misplaced(s) || (has_failed(s) && s->blob_wait.has_given_up)) /* the record or the disk has changed since */
         return STEP_HAND_BACK;
     if (s->fit.next != STEP_CLAIM) {
         s->fit.may_try = true;

@@ -541,6 +541,7 @@ static const struct {
     [STEP_BEGIN] = {attempt_begin, STEP_BEGIN, IS_LISTED | HAS_FILES | IS_AT_WORK},
     [STEP_FETCH] = {attempt_fetch, STEP_FETCH, IS_LISTED | HAS_FILES | IS_AT_WORK},
     [STEP_DOWNLOAD] = {data_download, STEP_DOWNLOAD, IS_LISTED | HAS_FILES | IS_AT_WORK},
+    [STEP_CREATE] = {attempt_create, STEP_CREATE, IS_LISTED | HAS_FILES | IS_AT_WORK},
     [STEP_RUN] = {attempt_run, STEP_RUN, IS_LISTED | HAS_FILES | IS_AT_WORK | IS_ACTIVE | HAS_PROGRESS},
     [STEP_CONCLUDE] = {attempt_conclude, STEP_CONCLUDE, IS_LISTED | HAS_FILES | IS_AT_WORK | IS_ACTIVE | HAS_PROGRESS},
     [STEP_PAUSE] = {enter_pause, STEP_PAUSE, IS_LISTED | HAS_FILES},
@@ -697,6 +698,8 @@ void slot_tick(struct slot *s, int64_t now_ms)
         tick_children(s, now_ms);
     account_tick(s, now_ms);
     kept_tick(s);
+    for (int program = 0; program < PROGRAM_COUNT && disks_blob_hang(s->worker); program++)
+        child_abandon(&s->children[program], now_ms);
     if (s->again_ms > 0 && now_ms >= s->again_ms && !s->is_asked)
         slot_go(s, steps[s->step].again);
     if (!attempt_is_at_work(s))

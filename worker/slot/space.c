@@ -39,11 +39,17 @@ static bool shares_directory(const struct worker *w) { return w->blobs && !w->se
 
 static int64_t known_bytes(const struct slot *s) { return s->order.is_blob ? (int64_t)s->order.result_max : 0; }
 
+/* The last measurement may be a second old. That will do for a result of unknown size, which most jobs never write. */
 bool space_is_short(const struct slot *s)
 {
-    return s->space == SPACE_UNCHECKED && shares_directory(s->worker) && !s->order.has_output &&
-           (s->order.is_blob || attempt_kind(s)->is_open_ended) &&
-           blob_lack(s->worker->blobs, known_bytes(s)).with_reserve;
+    struct blob_store *blobs = s->worker->blobs;
+
+    if (s->space != SPACE_UNCHECKED || !shares_directory(s->worker) || s->order.has_output ||
+        disks_blob_hang(s->worker) || goods_output(&s->goods) >= 0)
+        return false;
+    if (s->order.is_blob)
+        return !blob_space_is_ample(blobs, known_bytes(s)) || blob_lack(blobs, known_bytes(s)).with_reserve;
+    return attempt_kind(s)->is_open_ended && blob_lack(blobs, 0).with_reserve;
 }
 
 /* The executor refuses packages that can never fit. A download that fails on a disk with free space may be such a case,
@@ -85,6 +91,13 @@ bool space_blames_host(const struct slot *s)
            (is_of_program && !blob_lack(s->worker->blobs, 0).with_reserve);
 }
 
+static bool is_current(const struct reclaim_call *call)
+{
+    const struct slot *s = call->slot;
+
+    return s->worker->phase != PHASE_ENDED && s->step == STEP_RECLAIM && s->lease.fence == call->fence;
+}
+
 static void on_reclaimed(void *ctx, bool has_dropped)
 {
     struct reclaim_call call = *(struct reclaim_call *)ctx;
@@ -92,7 +105,7 @@ static void on_reclaimed(void *ctx, bool has_dropped)
     bool                fits;
 
     free(ctx);
-    if (s->worker->phase == PHASE_ENDED || s->step != STEP_RECLAIM || s->lease.fence != call.fence)
+    if (!is_current(&call))
         return;
     fits = !blob_lack(s->worker->blobs, call.needed).bytes;
     if (s->space == SPACE_MISSED) {
@@ -103,17 +116,40 @@ static void on_reclaimed(void *ctx, bool has_dropped)
     }
 }
 
+static int64_t written_bytes(const struct slot *s)
+{
+    if (goods_output(&s->goods) < 0)
+        return 0;
+    if (s->order.is_blob || (s->fit.has_report && s->done.output_len > s->order.result_max))
+        return (int64_t)s->order.result_max;
+    return s->fit.has_report ? (int64_t)s->done.output_len : 0;
+}
+
+static void on_measured(void *ctx)
+{
+    struct reclaim_call *call = ctx;
+    struct slot         *s = call->slot;
+    struct worker       *w = s->worker;
+    int64_t              written;
+
+    if (!is_current(call)) {
+        free(call);
+        return;
+    }
+    written = written_bytes(s); /* still on the disk; aim for as much again */
+    call->needed = written ? written / GAIN_SHARE : known_bytes(s);
+    call->was_short = blob_lack(w->blobs, call->needed).bytes > 0;
+    if (s->space != SPACE_MISSED && !blob_lack(w->blobs, call->needed).with_reserve)
+        on_reclaimed(call, false);
+    else
+        reclaim(w->store, w->blobs, written ? 0 : call->needed, written ? written : call->needed, on_reclaimed, call);
+}
+
 enum step space_reclaim(struct slot *s)
 {
-    struct worker       *w = s->worker;
     struct reclaim_call *call = xcalloc(1, sizeof *call);
-    int64_t              written = goods_output_bytes(&s->goods); /* still on the disk; aim for as much again */
-    int64_t              needed = written > 0 ? written / GAIN_SHARE : known_bytes(s);
 
-    *call = (struct reclaim_call){s, s->lease.fence, needed, blob_lack(w->blobs, needed).bytes > 0};
-    if (written > 0)
-        reclaim(w->store, w->blobs, 0, written, on_reclaimed, call);
-    else
-        reclaim(w->store, w->blobs, needed, needed, on_reclaimed, call);
+    *call = (struct reclaim_call){.slot = s, .fence = s->lease.fence};
+    blob_measure_later(s->worker->blobs, on_measured, call);
     return STEP_RECLAIM;
 }

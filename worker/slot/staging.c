@@ -10,12 +10,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "common/base64.h"
 #include "kinds/bind.h"
 #include "worker/objects/scratch.h"
 #include "worker/slot/attempt.h"
+#include "worker/slot/blob_wait.h"
+#include "worker/slot/disks.h"
 #include "worker/slot/slot.h"
 
 struct objects *staging_objects(struct worker *w)
@@ -115,8 +116,7 @@ static void on_downloaded(void *ctx, const struct object_outcome *outcome)
 
         if (index < 0)
             continue;
-        g->inputs[i] = fcntl(outcome->fds[index], F_DUPFD_CLOEXEC, 0);
-        g->input_bytes[i] = (uint64_t)s->staging.input_bytes[index];
+        goods_take_local(g, i, fcntl(outcome->fds[index], F_DUPFD_CLOEXEC, 0), (uint64_t)s->staging.input_bytes[index]);
         if (g->inputs[i] < 0) {
             slot_go(s, attempt_fail(s, &(struct fault){ERR_IO, "the worker has no descriptor left for an object"}));
             return;
@@ -236,9 +236,8 @@ static void on_tile_fetched(void *ctx, enum err e, const struct fault *why)
         return;
     }
     t->ends[t->joined++] = at + size;
-    t->work = objects_copy(s->worker->objects, s->goods.inputs[0], size, s->goods.scratch, at, on_tile_copied, s);
-    close(s->goods.inputs[0]);
-    s->goods.inputs[0] = -1;
+    t->work = objects_copy(s->worker->objects, goods_detach_input(&s->goods, 0), size, s->goods.scratch, at,
+                           on_tile_copied, s);
 }
 
 static void join_next(struct slot *s)
@@ -261,6 +260,8 @@ enum step staging_join(struct slot *s)
 {
     struct fault why;
 
+    if (disks_blob_hang(s->worker))
+        return blob_wait_refuse(s);
     if (open_objects(s->worker, &why) || staging_create_output(s, (int64_t)s->order.result_max, &why))
         return attempt_fail(s, &why);
     join_next(s);

@@ -21,7 +21,9 @@
 
 static uint64_t result_max(const struct task *task)
 {
-    return task->output_fd < 0 && task->room_max < task->output_max ? task->room_max : task->output_max;
+    bool may_have_file = task->output_fd >= 0 || task->create_output;
+
+    return !may_have_file && task->room_max < task->output_max ? task->room_max : task->output_max;
 }
 
 static enum err refuse_size(struct task *task)

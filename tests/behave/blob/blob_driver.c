@@ -186,7 +186,6 @@ static void finish(struct driver *d)
 static void obey(struct driver *d, char *line)
 {
     char         verb[16] = "", one[512] = "", two[512] = "", three[128] = "", four[128] = "";
-    struct fault why = {0};
 
     sscanf(line, "%15s %511s %511s %127s %127s", verb, one, two, three, four);
     if (!strcmp(verb, "put")) {
@@ -206,7 +205,8 @@ static void obey(struct driver *d, char *line)
     } else if (!strcmp(verb, "delete")) {
         struct asked *a = ask(verb, one, "");
 
-        say(a, blob_delete(d->blobs, one, &why), why.detail, "");
+        blob_discard(d->blobs, one);
+        say(a, ERR_OK, "", "");
         free(a);
     }
 }

@@ -72,16 +72,17 @@ class SlowFolder:
         """Each later call takes this much longer. Calls wait concurrently, unless the kernel locks their folder."""
         self._ask(delay=seconds)
 
-    def hang(self):
-        """No call returns until release(), or until its process is killed."""
-        self._ask(is_hung=True)
+    def hang(self, is_strict=False):
+        """No call returns until release(), or until its process is killed. is_strict: not even then, and nor does the
+        close of an inherited descriptor, as with any other FUSE server."""
+        self._ask(is_hung=True, is_strict=is_strict)
 
     def release(self):
-        self._ask(is_hung=False)
+        self._ask(is_hung=False, is_strict=False)
 
     @contextlib.contextmanager
-    def hanging(self):
-        self.hang()
+    def hanging(self, is_strict=False):
+        self.hang(is_strict)
         try:
             yield
         finally:

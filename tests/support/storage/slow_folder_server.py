@@ -242,7 +242,7 @@ class Server:
     """Records the requests, and answers each when it is due."""
 
     def __init__(self, device, files, log):
-        self.delay, self.is_hung = 0, False
+        self.delay, self.is_hung, self.is_strict = 0, False, False
         self._device, self._files, self._log = device, files, log
         self._waiting = {}  # by the request's number: when it is due, the request, and its line of the log
         self._pids = {}  # by thread
@@ -281,7 +281,7 @@ class Server:
             self._waiting[unique] = time.monotonic() + self._delay_of(request), request, call
 
     def _closes_inherited(self, request):
-        if request.operation != "flush":
+        if request.operation != "flush" or self.is_strict:
             return False
         opener = self._files.openers[struct.unpack_from("Q", request.body)[0]]
         return self._pid_of(opener) != self._pid_of(request.tid)
@@ -303,7 +303,7 @@ class Server:
     def _answer_due(self):
         now = time.monotonic()
         for due, request, _ in list(self._waiting.values()):
-            if self.is_hung and is_dying(request.tid):
+            if self.is_hung and not self.is_strict and is_dying(request.tid):
                 self._reply(request, errno.EINTR)
             elif self.is_hung or due > now:
                 continue

@@ -148,6 +148,20 @@ static inline struct answer *wait_for(struct bench *t, struct answer *a)
     return a;
 }
 
+static inline void on_blob_removed(void *ctx, enum err e, const struct fault *why, struct blob_usage removed)
+{
+    (void)removed;
+    on_done(ctx, e, why, &(struct blob_info){0});
+}
+
+static inline enum err remove_blob(struct bench *t, const char *name)
+{
+    struct answer a = {0};
+
+    blob_remove(t->store, name, 0, on_blob_removed, &a);
+    return wait_for(t, &a)->e;
+}
+
 static inline void on_ready(void *ctx, enum err e, const struct fault *why)
 {
     on_done(ctx, e, why, &(struct blob_info){0});

@@ -55,7 +55,7 @@ static void blob__a_name_that_is_none_is_not_found(void **state)
 
     assert_int_equal(blob_begin(t->store, "../" UUID, 1, 0, &none, &why), ERR_PARAM);
     assert_int_equal(blob_open(t->store, "../tmp", &fd, &info, &why), ERR_NO_BLOB);
-    assert_int_equal(blob_delete(t->store, "../tmp", &why), ERR_NO_BLOB);
+    assert_int_equal(remove_blob(t, "../tmp"), ERR_NO_BLOB);
     blob_fetch(t->store, "..", on_opened, &a);
     assert_int_equal(wait_for(t, &a)->e, ERR_NO_BLOB);
     a = (struct answer){0};
@@ -232,7 +232,6 @@ static void blob__a_sum_left_by_a_crash_does_not_keep_the_name(void **state)
 {
     struct bench *t = *state;
     char          from[200], to[300];
-    struct fault  why;
 
     assert_int_equal(put(t, UUID, "x", 1).e, ERR_OK);
     path_of(from, UUID, "");
@@ -242,7 +241,7 @@ static void blob__a_sum_left_by_a_crash_does_not_keep_the_name(void **state)
     path_of(from, UUID, ".sum");
     age(t, from, 120);
     assert_int_equal(put(t, UUID, "y", 1).e, ERR_OK);
-    assert_int_equal(blob_delete(t->store, UUID, &why), ERR_OK);
+    assert_int_equal(remove_blob(t, UUID), ERR_OK);
     assert_int_equal(files_in(t), 0);
 }
 
@@ -365,8 +364,8 @@ static void blob__deleted_is_gone_but_readers_read_on(void **state)
 
     assert_int_equal(put(t, UUID, "bytes", 5).e, ERR_OK);
     assert_int_equal(blob_open(t->store, UUID, &fd, &info, &why), ERR_OK);
-    assert_int_equal(blob_delete(t->store, UUID, &why), ERR_OK);
-    assert_int_equal(blob_delete(t->store, UUID, &why), ERR_NO_BLOB);
+    assert_int_equal(remove_blob(t, UUID), ERR_OK);
+    assert_int_equal(remove_blob(t, UUID), ERR_NO_BLOB);
     assert_int_equal(blob_open(t->store, UUID, &other, &info, &why), ERR_NO_BLOB);
     assert_bytes(fd, "bytes", 5);
     close(fd);

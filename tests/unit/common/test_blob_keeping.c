@@ -42,7 +42,7 @@ static void blob__quota_counts_what_is_there_and_what_is_coming(void **state)
     assert_int_equal(blob_usage(t->store).bytes, 600);
     assert_int_equal(blob_usage(t->store).count, 1);
     assert_int_equal(blob_begin(t->store, UUID "-1", 401, 0, &none, &why), ERR_DISK_FULL);
-    assert_int_equal(blob_delete(t->store, UUID, &why), ERR_OK);
+    assert_int_equal(remove_blob(t, UUID), ERR_OK);
     w = create(t, UUID "-1", 1000, 0);
     blob_abort(w);
 }
@@ -237,7 +237,7 @@ static void blob__sweep_counts_changes_during_its_walk_once(void **state)
 
     blob_sweep(t->store, 0, 0, on_names, &second);
     await_pool(t);
-    assert_int_equal(blob_delete(t->store, UUID, &(struct fault){0}), ERR_OK);
+    assert_int_equal(remove_blob(t, UUID), ERR_OK);
     wait_for(t, &second);
     assert_int_equal(blob_usage(t->store).bytes, 0);
 }
@@ -329,12 +329,12 @@ static void blob__large_files_are_removed_later_and_by_a_closing_store(void **st
     int              fd;
 
     put_large(t, UUID);
-    assert_int_equal(blob_delete(t->store, UUID, &why), ERR_OK);
-    assert_int_equal(blob_delete(t->store, UUID, &why), ERR_NO_BLOB);
+    assert_int_equal(remove_blob(t, UUID), ERR_OK);
+    assert_int_equal(remove_blob(t, UUID), ERR_NO_BLOB);
     assert_int_equal(blob_open(t->store, UUID, &fd, &info, &why), ERR_NO_BLOB);
     assert_int_equal(blob_usage(t->store).bytes, 0);
     put_large(t, UUID); /* its name is free at once */
-    assert_int_equal(blob_delete(t->store, UUID, &why), ERR_OK);
+    assert_int_equal(remove_blob(t, UUID), ERR_OK);
     empties(t);
     assert_int_equal(files_in(t), 0);
     for (int i = 0; i < MANY; i++) {
@@ -343,7 +343,7 @@ static void blob__large_files_are_removed_later_and_by_a_closing_store(void **st
     }
     for (int i = 0; i < MANY; i++) {
         snprintf(name, sizeof name, UUID "-%d", i);
-        assert_int_equal(blob_delete(t->store, name, &why), ERR_OK);
+        assert_int_equal(remove_blob(t, name), ERR_OK);
         blob_abort(create(t, UUID, 32 << 20, 0));
     }
     close_store(t);

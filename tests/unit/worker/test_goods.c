@@ -39,6 +39,15 @@ static int open_files(void)
     return count;
 }
 
+static void create_result(struct bench *t, struct goods *g)
+{
+    struct report r = {0};
+    struct fault  why;
+
+    assert_int_equal(goods_create(g, t->store, UUID "-17", 6, on_goods, &r, &why), ERR_OK);
+    assert_int_equal(wait_for_goods(t, &r).e, ERR_OK);
+}
+
 static const char both[2][BLOB_NAME_BYTES] = {UUID, OTHER};
 
 static void goods__all_inputs_are_opened_in_their_order(void **state)
@@ -60,6 +69,7 @@ static void goods__all_inputs_are_opened_in_their_order(void **state)
     assert_int_equal(pread(g.inputs[1], &byte, 1, 0), 1);
     assert_int_equal(byte, 's');
     goods_drop(&g);
+    settle(t);
     assert_int_equal(open_files(), before);
 }
 
@@ -99,6 +109,7 @@ static void goods__what_was_dropped_comes_back_to_nobody(void **state)
     assert_int_equal(first.count, 0);
     assert_int_equal(g.input_count, 1);
     goods_drop(&g);
+    settle(t);
     assert_int_equal(open_files(), before);
 }
 
@@ -107,16 +118,15 @@ static void goods__a_result_is_there_when_it_is_sealed(void **state)
     struct bench *t = *state;
     struct goods  g = {0};
     struct report r = {0};
-    struct fault  why;
     struct answer a = {0};
     char          sum[CHECKSUM_BYTES];
 
     sum_of("result", 6, "", 0, sum);
     assert_int_equal(goods_output(&g), -1);
-    assert_int_equal(goods_create(&g, t->store, UUID "-17", 6, &why), ERR_OK);
+    create_result(t, &g);
     assert_string_equal(g.result, UUID "-17");
     assert_int_equal(pwrite(goods_output(&g), "result", 6, 0), 6);
-    goods_seal(&g, sum, on_goods, &r);
+    goods_seal(&g, sum, 6, on_goods, &r);
     assert_int_equal(goods_output(&g), -1);
     assert_int_equal(wait_for_goods(t, &r).e, ERR_OK);
     goods_drop(&g);
@@ -126,14 +136,29 @@ static void goods__a_result_is_there_when_it_is_sealed(void **state)
     close(a.fd);
 }
 
+static void goods__a_result_of_another_size_than_reported_is_an_error(void **state)
+{
+    struct bench *t = *state;
+    struct goods  g = {0};
+    struct report r = {0};
+    char          sum[CHECKSUM_BYTES];
+
+    sum_of("result", 6, "", 0, sum);
+    create_result(t, &g);
+    assert_int_equal(pwrite(goods_output(&g), "result", 6, 0), 6);
+    goods_seal(&g, sum, 7, on_goods, &r);
+    assert_int_equal(wait_for_goods(t, &r).e, ERR_INTERNAL);
+    goods_drop(&g);
+}
+
 static void goods__a_result_that_is_dropped_leaves_nothing(void **state)
 {
     struct bench *t = *state;
     struct goods  g = {0};
-    struct fault  why;
 
-    assert_int_equal(goods_create(&g, t->store, UUID "-17", 6, &why), ERR_OK);
+    create_result(t, &g);
     goods_drop(&g);
+    settle(t);
     assert_int_equal(files_in(t), 0);
     assert_string_equal(g.result, "");
     goods_drop(&g);
@@ -144,13 +169,12 @@ static void goods__a_seal_goes_on_without_the_attempt(void **state)
     struct bench *t = *state;
     struct goods  g = {0};
     struct report r = {0};
-    struct fault  why;
     char          sum[CHECKSUM_BYTES];
 
     sum_of("result", 6, "", 0, sum);
-    assert_int_equal(goods_create(&g, t->store, UUID "-17", 6, &why), ERR_OK);
+    create_result(t, &g);
     assert_int_equal(pwrite(goods_output(&g), "result", 6, 0), 6);
-    goods_seal(&g, sum, on_goods, &r);
+    goods_seal(&g, sum, 6, on_goods, &r);
     goods_drop(&g);
     settle(t);
     assert_int_equal(r.count, 0);
@@ -202,6 +226,7 @@ int main(void)
         CASE(what_was_dropped_comes_back_to_nobody),      CASE(a_result_is_there_when_it_is_sealed),
         CASE(a_result_that_is_dropped_leaves_nothing),    CASE(a_seal_goes_on_without_the_attempt),
         CASE(of_the_results_of_members_each_counts_once), CASE(a_store_that_closes_tells_who_still_waits),
+        CASE(a_result_of_another_size_than_reported_is_an_error),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

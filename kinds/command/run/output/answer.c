@@ -32,8 +32,6 @@ static enum err read_line(struct answer *a)
         return refuse_line(a);
     a->has_length = true;
     a->length = strtoull(a->line, NULL, 10);
-    if (a->length > task->room_max && task->output_fd < 0)
-        task->output_fd = task->create_output(task->ctx);
     return outlet_check_size(task, a->length);
 }
 
