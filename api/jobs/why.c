@@ -115,11 +115,28 @@ static bool has_silent_worker(struct question *q)
     return true;
 }
 
+/* The owner of a claim begins with its worker's id. */
+static void put_blob_error(struct question *q)
+{
+    const json_t *worker;
+    size_t        i;
+
+    json_array_foreach(json_object_get(q->fleet, "workers"), i, worker)
+    {
+        const char *id = text_of(worker, "id");
+        const char *error = text_of(json_object_get(json_object_get(worker, "disks"), "blobs"), "error");
+
+        if (*error && strncmp(q->job->worker, id, strlen(id)) == 0)
+            buf_printf(q->sentence, ". It waits if it needs a blob, because that worker lacks a working disk (%s)", error);
+    }
+}
+
 static bool is_running(struct question *q)
 {
     if (q->job->state != JOB_IN_PROGRESS)
         return false;
     buf_printf(q->sentence, "It runs on %s", q->job->worker);
+    put_blob_error(q);
     json_put_time(q->more, "since", q->job->started_ms);
     return true;
 }
