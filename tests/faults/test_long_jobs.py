@@ -140,3 +140,28 @@ def test_a_move_waits_for_the_end_of_an_alarm_and_is_repeated(fleet):
     wait_moved(fleet, job)
     wait_moved(fleet, job, times=2)
     wait_attempt(fleet, job, 1)
+
+
+def test_moved_jobs_that_shared_a_slot_are_taken_over(fleet):
+    jobs = [fleet.submit_hash(b"x", iterations=10 ** 12) for _ in range(3)]
+    owner = fleet.start_worker(MILLRACE_KINDS="hash", MILLRACE_PASS_JOBS=4)
+    for job in jobs:
+        wait_moved(fleet, job)
+    fleet.start_worker(MILLRACE_KINDS="hash", MILLRACE_PASS_JOBS=4)
+    owner.kill9()
+    for job in jobs:
+        wait_attempt(fleet, job, 2)
+
+
+@pytest.mark.part("long")
+def test_a_moved_job_is_taken_over_if_its_worker_dies_with_a_broker_of_three(servers, make_fleet, broker_nodes):
+    fleet = make_fleet(servers, MILLRACE_AMQP_URL=broker_nodes[0].url, MILLRACE_KINDS="spin", **LOGS_MOVES)
+    fleet.start_gateway()
+    owner = fleet.start_worker(MILLRACE_AMQP_URL=broker_nodes[1].url)
+    job = start_moved_job(fleet)
+    fleet.start_worker()
+    owner.sigstop()
+    broker_nodes[1].kill9()
+    owner.kill9()
+    wait_attempt(fleet, job, 2)
+    assert not fleet.events("message-lost")
