@@ -40,11 +40,11 @@ enum channel_state {
 };
 
 enum channel_role {
-    CHANNEL_SLOT,   /* a slot's own consumer (consume.c) */
-    CHANNEL_BUNDLE, /* prefetches a bundle (prefetch.c) */
-    CHANNEL_SINGLE, /* prefetches a single job */
+    CHANNEL_SLOT,    /* a slot's own consumer (consume.c) */
+    CHANNEL_BUNDLE,  /* prefetches a bundle (prefetch.c) */
+    CHANNEL_SINGLE,  /* prefetches a single job */
     CHANNEL_RUNNING, /* has no consumer: holds the moved messages of all long jobs (move.c) */
-    CHANNEL_GET,    /* has no consumer: virtual slots send basic.get (simd.c) */
+    CHANNEL_GET,     /* has no consumer: virtual slots send basic.get (simd.c) */
 };
 
 struct channel {

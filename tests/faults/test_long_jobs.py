@@ -101,7 +101,7 @@ def test_a_moved_job_is_taken_over_without_a_gateway(fleet):
 
 def test_a_moved_job_keeps_its_turn_while_its_only_worker_is_replaced(fleet):
     owner = fleet.start_worker()
-    job = start_moved_job(fleet)
+    start_moved_job(fleet)
     submit_many(fleet, None, 300, seconds=1)
     owner.kill9()
     store = fleet.servers.store()

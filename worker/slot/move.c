@@ -149,7 +149,7 @@ static void on_published(void *ctx, enum broker_outcome outcome)
 
 static void publish(struct worker *w)
 {
-    struct mover *m = &w->mover;
+    struct mover     *m = &w->mover;
     const struct msg *old = m->slot->delivery->msg;
     struct msg       *successor = successor_new(old, old->epoch, 0);
 
