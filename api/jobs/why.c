@@ -127,7 +127,8 @@ static void put_blob_error(struct question *q)
         const char *error = text_of(json_object_get(json_object_get(worker, "disks"), "blobs"), "error");
 
         if (*error && strncmp(q->job->worker, id, strlen(id)) == 0)
-            buf_printf(q->sentence, ". It waits if it needs a blob, because that worker lacks a working disk (%s)", error);
+            buf_printf(q->sentence, ". It waits if it needs a blob, because that worker lacks a working disk (%s)",
+                       error);
     }
 }
 

@@ -278,7 +278,8 @@ static void run_job(struct server *x, const struct frame_job *job, const int *fd
     enum err                e;
 
     task.sender = job->process.sender;
-    task.create_output = atomic_load_explicit(&x->shared->may_create_output, memory_order_relaxed) ? ask_for_output : NULL;
+    if (atomic_load_explicit(&x->shared->may_create_output, memory_order_relaxed))
+        task.create_output = ask_for_output;
     task.ctx = x;
     if (*job->process.token)
         task.process = &job->process;

@@ -71,7 +71,7 @@ struct blob_writer *goods_detach_result(struct goods *g); /* owned, or NULL */
 /* Borrowed descriptor of the result, -1 when there is none. */
 int goods_output(const struct goods *g);
 
-/* The size of that file; -1 when there is none. For a blob it is what the executor has reported, which the seal checks. */
+/* The size of that file; -1 when there is none. Of a blob: what the executor has reported; the seal checks it. */
 int64_t goods_output_bytes(const struct goods *g, uint64_t reported);
 
 /* Makes the result durable; sum: of its bytes, by who wrote them; NULL behind goods_put. ERR_DISK_FULL, ERR_IO,

@@ -15,9 +15,9 @@
 
 #include "common/sys/compat.h"
 
-#define COPIED_FDS 64     /* the kernel's smallest table */
-#define FILES_MIN 512     /* with a lower limit, none can be spared */
-#define RANGE_UNSHARE 2U  /* CLOSE_RANGE_UNSHARE */
+#define COPIED_FDS 64      /* the kernel's smallest table */
+#define FILES_MIN 512      /* with a lower limit, none can be spared */
+#define RANGE_UNSHARE 2U   /* CLOSE_RANGE_UNSHARE */
 #define KERNEL_SET_BYTES 8 /* of its sigset_t */
 
 void spawner_init(struct spawner *s)

@@ -23,9 +23,9 @@ void spawner_init(struct spawner *s);
 struct spawn_order {
     const char  *path;
     char *const *argv, *const *variables;
-    const char  *folder;         /* its working directory; NULL: ours */
-    int          fds[SPAWN_FDS]; /* borrowed: its descriptors 0 to 3; -1: /dev/null */
-    bool         has_session;    /* of its own */
+    const char *folder;         /* its working directory; NULL: ours */
+    int         fds[SPAWN_FDS]; /* borrowed: its descriptors 0 to 3; -1: /dev/null */
+    bool        has_session;    /* of its own */
 };
 
 /* The child has default signal actions, and no signal blocked. Returns 0 after its exec, or an errno. */

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* space.c - the step RECLAIM.
  *
- *   too little space before RUN  -> RECLAIM -> RUN
- *   the disk became full in RUN  -> RECLAIM -> HAND_BACK if that helped, else FAIL
+ *   perhaps too little before RUN -> RECLAIM -> RUN
+ *   the disk became full in RUN   -> RECLAIM -> HAND_BACK if that helped, else FAIL
  *   no space for packages or data -> PAUSE, and a copy through a delay queue
  *
  * The second path is for results of unknown size. The executor's write cannot be repeated, so the job runs again,

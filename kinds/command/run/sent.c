@@ -162,7 +162,8 @@ static enum err open_program(struct task *task, struct job *j)
                                 .fill = unpack_program,
                                 .ctx = &tar};
     struct cached     *cached = &j->cached[CACHE_PROGRAMS];
-    enum err e = is_cached(&tar) ? find_cached(task, j, CACHE_PROGRAMS, tar.id) : cache_open(&entry, cached, &task->why);
+    enum err           e =
+        is_cached(&tar) ? find_cached(task, j, CACHE_PROGRAMS, tar.id) : cache_open(&entry, cached, &task->why);
 
     if (!e)
         (void)cache_free_space(cache_entry_bytes(cached)); /* for the job's own copy */

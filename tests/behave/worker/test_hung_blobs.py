@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A worker whose blob directory is slow or hangs (docs/reference/disks.md). The gateway uses the same files directly."""
+"""A worker whose blob directory is slow or hangs (docs/reference/disks.md). The gateway has the files directly."""
 
 import contextlib
 import os
