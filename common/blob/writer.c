@@ -628,6 +628,15 @@ static void seal_run(struct pool_job *job)
         draft_drop(&job->store->dir, &s->writer->draft);
 }
 
+/* After the last try, so that nothing is left when the error is reported. */
+static void drop_run(struct pool_job *job)
+{
+    struct seal *s = (struct seal *)job;
+
+    s->is_away = false;
+    draft_drop(&job->store->dir, &s->writer->draft);
+}
+
 static void seal_give_up(struct pool_job *job, const struct fault *why)
 {
     struct seal  *s = (struct seal *)job;
@@ -653,8 +662,13 @@ static void seal_end(struct pool_job *job, bool is_closing, bool has_begun)
     struct blob_store *b = s->writer->store;
     bool               is_here = has_begun && !s->e && !b->remote && !s->info.was_there;
 
-    if (!is_closing && s->is_away && pool_repeat(job, QUEUE_REPEATED_UPLOADS, &s->why))
+    if (!is_closing && s->is_away) {
+        if (!pool_repeat(job, QUEUE_REPEATED_UPLOADS, &s->why)) {
+            job->run = drop_run;
+            pool_move(job, QUEUE_FILES);
+        }
         return;
+    }
     if (is_here || s->is_cached)
         usage_add(b, s->info.size);
     if (is_here && !b->bucket && (s->is_given_up ? has_random_name(s) : is_closing))
