@@ -9,7 +9,6 @@
  * Time is counted in ticks, so that a process that was stopped does not blame the directory. */
 #include <errno.h>
 #include <fcntl.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -87,6 +86,7 @@ static void probe_start(struct blob_store *b)
 {
     struct probe *p = xcalloc(1, sizeof *p);
 
+    p->job.task.is_periodic = true;
     p->is_thorough = pool_has_slow_call(b, SLOW_TICKS);
     p->is_serving = b->is_gateway && b->ticks - b->watch.served_tick >= SERVE_TICKS;
     if (p->is_serving)

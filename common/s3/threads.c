@@ -61,18 +61,24 @@ static void serve(void *arg)
 {
     struct thread     *self = arg;
     struct s3_threads *t = self->all;
+    uint64_t           end_ns = uv_hrtime() + IDLE_NS;
 
     uv_mutex_lock(&t->lock);
     while (t->waiting.count || !t->is_stopped) {
         if (!t->waiting.count) {
-            if (uv_cond_timedwait(&t->has_work, &t->lock, IDLE_NS) && !t->waiting.count)
+            uint64_t now_ns = uv_hrtime();
+
+            if (now_ns >= end_ns)
                 break;
+            (void)uv_cond_timedwait(&t->has_work, &t->lock, end_ns - now_ns);
             continue;
         }
         self->task = pop(&t->waiting);
         t->busy++;
         uv_mutex_unlock(&t->lock);
         self->task->run(self->task);
+        if (!self->task->is_periodic)
+            end_ns = uv_hrtime() + IDLE_NS;
         uv_mutex_lock(&t->lock);
         t->busy--;
         push(&t->ended, self->task);

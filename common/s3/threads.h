@@ -17,6 +17,7 @@ struct s3_task {
     void (*run)(struct s3_task *task); /* on a thread; also after a cancel, when it returns soon */
     void (*end)(struct s3_task *task); /* afterwards, on the loop */
     atomic_bool     is_cancelled;      /* for struct s3_call */
+    bool            is_periodic;       /* its thread still counts as idle, or it would keep its connections for ever */
     struct s3_task *next;
 };
 

@@ -819,8 +819,8 @@ def test_connections__are_kept_and_only_large_uploads_ask_first(blobs, driver, f
 
 
 def test_connections__an_idle_store_gives_up_them_and_their_threads(blobs, driver, file):
-    driver.ask("sweep", 60_000)  # starts libuv's threads
-    before = count_entries(driver, "fd"), count_entries(driver, "task")
+    driver.ask("sweep", 60_000)
+    before = count_entries(driver, "fd"), 2  # the threads of the loop and of the directory's probe
     hold_uploads(blobs, driver, file(b"x"), 16, running=16)
     blobs.released.set()
     assert [driver.hear()["err"] for _ in range(16)] == ["ok"] * 16
