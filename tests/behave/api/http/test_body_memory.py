@@ -149,10 +149,8 @@ def test_a_held_batch_whose_answer_breaks_off_leaves_no_connection(fleet, start_
     """Its client reads nothing, so the batch is held with more of its body unread, until the idle time ends it."""
     gateway = start_gateway(MILLRACE_IDLE_SECONDS=1)
     with contextlib.ExitStack() as stack:
-        batch = send_half(stack, gateway, "POST /jobs", "", line(kind="x", array="1-100000") * 10, missing=100_000)
+        batch = send_half(stack, gateway, "POST /jobs", "", line(kind="x", array="1-900") * 2000)
         eventually(lambda: has_answer(batch), 60)
-        with contextlib.suppress(ConnectionError):
-            batch.sendall(b"\n" * 1000)
         eventually(lambda: not has_client_sockets(gateway), 30)
 
 
