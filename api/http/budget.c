@@ -10,7 +10,7 @@
 #include "api/http/http_impl.h"
 #include "common/clock.h"
 
-#define TOTAL_BYTES ((int64_t)384 << 20) /* for bodies and connections; the rest of a pod's 512 MiB is for other uses */
+#define TOTAL_BYTES ((int64_t)384 << 20) /* for bodies and connections, of the 512 MiB of the pod */
 #define BUDGET_MAX_BYTES ((int64_t)256 << 20)
 #define BUDGET_MIN_BYTES ((int64_t)48 << 20)
 #define PLAIN_BYTES (36 << 10) /* of a connection, as `./run bench polls` measures it */
