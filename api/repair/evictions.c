@@ -17,7 +17,10 @@ struct evictions {
     struct ticker   ticker;
 };
 
-static const char *text_at(const json_t *array, size_t index) { return json_string_value(json_array_get(array, index)); }
+static const char *text_at(const json_t *array, size_t index)
+{
+    return json_string_value(json_array_get(array, index));
+}
 
 static void on_taken(void *ctx, const struct store_reply *reply)
 {

@@ -385,7 +385,8 @@ static const char *why_gone(const struct record *record, struct fault *why)
 {
     if (record->evicted && *record->evicted) {
         fault_set(why, ERR_RESULT_GONE,
-                  "the record is still there; its result was marked as fetched, and then evicted to make room, because %s",
+                  "the record is still there; its result was marked as fetched, and then evicted to make room, "
+                  "because %s",
                   record->evicted);
         return why->detail;
     }

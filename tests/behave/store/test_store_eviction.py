@@ -121,6 +121,17 @@ def test_pulled_job__stays_while_it_is_in_use(store, use):
     assert not store.state(job) and (not group or store.r.hget(f"set:{group}", "evicted") == b"1")
 
 
+def test_deleted_result__keeps_its_record_for_the_callback(store):
+    job = done(store)
+    store.call("discard", job.id)
+    store.r.zadd("callbacks", {f"job:{job.id}": 1})
+    for is_kept in True, False:
+        pass_time(store)
+        refuse(store)
+        assert are_kept(store, job) == [is_kept]
+        store.r.delete("callbacks")
+
+
 def test_pull_of_release_0_5_0__counts_from_when_a_gateway_finds_it(store):
     ids = many_done(store, 1100)
     pass_time(store, 60 * MINUTE)

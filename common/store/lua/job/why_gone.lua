@@ -9,6 +9,7 @@ local is_certain, class, cause = evicted().why(ARGV[2])
 if not class then
     return 'gone'
 end
-return {'ok', string.format(is_certain and 'the job was evicted because %s; its result %s' or
-    'there is no such job, or its record has expired or was evicted: because %s, a job of this age went if its result %s',
-    cause, RESULTS[class])}
+local CERTAIN = 'the job was evicted because %s; its result %s'
+local POSSIBLE = 'there is no such job, or its record has expired or was evicted: because %s, a job of this age was ' ..
+    'deleted if its result %s'
+return {'ok', string.format(is_certain and CERTAIN or POSSIBLE, cause, RESULTS[class])}

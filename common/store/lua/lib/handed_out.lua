@@ -72,7 +72,8 @@ handed_out = function()
 
     -- Adds those of these completed jobs that were pulled. Returns whether there were any.
     local function add_pulled(ids, trimmed)
-        local waiting, known, has_found = call('ZMSCORE', DONE, unpack(ids)), call('ZMSCORE', PULLED, unpack(ids)), false
+        local waiting, known = call('ZMSCORE', DONE, unpack(ids)), call('ZMSCORE', PULLED, unpack(ids))
+        local has_found = false
         for i, id in ipairs(ids) do
             local r = not waiting[i] and not known[i] and call('HMGET', 'job:' .. id, 'finished', 'written', 'expires')
             if r and tonumber(r[1] or 0) > trimmed and not r[2] and tonumber(r[3] or math.huge) > now then

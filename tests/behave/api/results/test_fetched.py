@@ -151,6 +151,24 @@ def test_pulled_results_are_evicted_before_a_full_redis_causes_a_refusal(adam):
     eventually(lambda: adam.fleet.events("job-evicted", job_id=pulled, result="pulled"))
 
 
+@pytest.mark.not_core
+def test_pulled_results_that_could_be_evicted_count_as_free_memory(adam):
+    def warnings():
+        return {"store-nearly-full", "store-full"} & set(adam("GET", "/readyz").json().get("warnings", []))
+
+    redis = adam.fleet.servers.store()
+    redis.zadd("work:pulled", {str(number): 1e14 for number in range(5000)})
+    try:
+        redis.config_set("maxmemory", redis.info("memory")["used_memory"])
+        eventually(warnings, 60)
+        redis.eval("#!lua flags=allow-oom\nfor i = 0, 4999 do redis.call('ZADD', 'work:pulled', ARGV[1], i) end", 0,
+                   redis.time()[0] * 1000 - 120_000)
+        eventually(lambda: not warnings(), 60)
+    finally:
+        redis.config_set("maxmemory", 0)
+        redis.delete("work:pulled")
+
+
 def test_a_redis_user_limited_to_the_key_patterns_of_version_2_can_mark(adam, make_fleet):
     """The user's ACL allows only the key prefixes that the programs check when they connect."""
     redis = adam.fleet.servers.store()
