@@ -113,10 +113,6 @@ typedef void blob_ready_fn(void *ctx, enum err e, const struct fault *why);
  * it. */
 void blob_await(struct blob_writer *w, blob_ready_fn *fn, void *ctx);
 
-/* blob_begin, but it blocks until the file is open, and reports its errors. */
-enum err blob_create(struct blob_store *b, const char *name, int64_t size, size_t head, struct blob_writer **out,
-                     struct fault *why) MUST_CHECK;
-
 /* Copies bytes to the end, also if the writer is behind. ERR_DISK_FULL, ERR_IO, also of earlier calls; the writer is to
  * be aborted then. */
 enum err blob_append(struct blob_writer *w, const void *bytes, size_t len, struct fault *why) MUST_CHECK;

@@ -356,8 +356,8 @@ static void sync_start(struct blob_writer *w)
 
 /* ---- begin, append ------------------------------------------------------------------ */
 
-static enum err writer_new(struct blob_store *b, const char *name, int64_t size, size_t head, struct blob_writer **out,
-                           struct fault *why)
+enum err blob_begin(struct blob_store *b, const char *name, int64_t size, size_t head, struct blob_writer **out,
+                    struct fault *why)
 {
     int64_t             wanted = size > (int64_t)head ? size : (int64_t)head;
     struct blob_writer *w;
@@ -379,33 +379,7 @@ static enum err writer_new(struct blob_store *b, const char *name, int64_t size,
     w->full_end = &w->full;
     b->writing_bytes += wanted;
     link_writer(w);
-    *out = w;
-    return ERR_OK;
-}
-
-enum err blob_begin(struct blob_store *b, const char *name, int64_t size, size_t head, struct blob_writer **out,
-                    struct fault *why)
-{
-    enum err e = writer_new(b, name, size, head, out, why);
-
-    if (!e)
-        flush_start(*out);
-    return e;
-}
-
-enum err blob_create(struct blob_store *b, const char *name, int64_t size, size_t head, struct blob_writer **out,
-                     struct fault *why)
-{
-    struct blob_writer *w = NULL;
-    enum err            e = writer_new(b, name, size, head, &w, why);
-
-    if (!e)
-        e = create_file(w, why);
-    if (e) {
-        blob_abort(w);
-        return e;
-    }
-    w->is_open = true;
+    flush_start(w);
     *out = w;
     return ERR_OK;
 }

@@ -39,6 +39,9 @@ struct asked {
     char    name[BLOB_NAME_BYTES];
     char    file[512];
     int64_t since_us;
+
+    struct blob_writer *writer; /* of `given` */
+    char                sum[CHECKSUM_BYTES];
 };
 
 static struct asked *ask(const char *verb, const char *name, const char *file)
@@ -130,7 +133,7 @@ static void put(struct driver *d, const char *name, const char *file, size_t hea
     struct filemap      m = map(file);
     struct blob_writer *w = NULL;
     struct fault        why;
-    enum err            e = blob_create(d->blobs, name, (int64_t)m.len, head, &w, &why);
+    enum err            e = blob_begin(d->blobs, name, (int64_t)m.len, head, &w, &why);
 
     if (!e)
         e = blob_append(w, (const char *)m.bytes + head, m.len - head, &why);
@@ -143,22 +146,36 @@ static void put(struct driver *d, const char *name, const char *file, size_t hea
     filemap_close(&m);
 }
 
+static void write_given(void *ctx, enum err e, const struct fault *why)
+{
+    struct asked  *a = ctx;
+    struct filemap m = map(a->file);
+    struct fault   own;
+
+    if (!e && pwrite(blob_writer_fd(a->writer), m.bytes, m.len, 0) != (ssize_t)m.len) {
+        e = fault_set(&own, ERR_IO, "short write");
+        why = &own;
+    }
+    if (e) {
+        blob_abort(a->writer);
+        on_done(a, e, why, NULL);
+    } else {
+        blob_seal(a->writer, NULL, a->sum, NULL, on_done, a);
+    }
+    filemap_close(&m);
+}
+
 static void put_given(struct driver *d, const char *name, const char *file, const char *sum)
 {
-    struct asked       *a = ask("given", name, file);
-    struct filemap      m = map(file);
-    struct blob_writer *w = NULL;
-    struct fault        why;
-    enum err            e = blob_create(d->blobs, name, (int64_t)m.len, 0, &w, &why);
+    struct asked  *a = ask("given", name, file);
+    struct filemap m = map(file);
+    struct fault   why;
 
-    if (!e && pwrite(blob_writer_fd(w), m.bytes, m.len, 0) != (ssize_t)m.len)
-        e = fault_set(&why, ERR_IO, "short write");
-    if (e) {
-        blob_abort(w);
-        on_done(a, e, &why, NULL);
-    } else {
-        blob_seal(w, NULL, sum, NULL, on_done, a);
-    }
+    snprintf(a->sum, sizeof a->sum, "%.*s", CHECKSUM_BYTES - 1, sum);
+    if (blob_begin(d->blobs, name, (int64_t)m.len, 0, &a->writer, &why))
+        on_done(a, why.err, &why, NULL);
+    else
+        blob_await(a->writer, write_given, a);
     filemap_close(&m);
 }
 
