@@ -22,7 +22,6 @@
 
 import os
 import signal
-import subprocess
 import sys
 
 import pytest
@@ -32,6 +31,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "sup
 from harness import Fleet, Gateway, Servers, Worker  # noqa: E402 - first: it puts the other modules on the path
 from cluster import start_cluster, stop_cluster  # noqa: E402
 from slow_folder import CAN_MOUNT, SlowFolder  # noqa: E402
+from tmpfs import tmpfs  # noqa: E402
 import cpu_times  # noqa: E402
 import selection  # noqa: E402
 import watchdog  # noqa: E402
@@ -181,14 +181,8 @@ def pytest_runtest_makereport(item):
 @pytest.fixture
 def small_disk(tmp_path):
     """A folder of 4 MB."""
-    folder = tmp_path / "disk"
-    folder.mkdir()
-    mounted = subprocess.run(["mount", "-t", "tmpfs", "-o", "size=4m", "tmpfs", folder], check=False,
-                             capture_output=True, text=True)
-    if mounted.returncode:
-        pytest.skip(f"no tmpfs can be mounted here: {mounted.stderr.strip()}")
-    yield str(folder)
-    subprocess.run(["umount", "--lazy", folder], check=True)
+    with tmpfs(tmp_path / "disk", 4) as folder:
+        yield str(folder)
 
 
 @pytest.fixture
