@@ -15,6 +15,7 @@
 #include "worker/slot/give_up.h"
 #include "worker/slot/interrupt.h"
 #include "worker/slot/slot.h"
+#include "worker/slot/successor.h"
 
 #define HANDBACK_MS 5000 /* IN_PLACE_GRACE_MS, and the 3 s within which the store answers or gives up */
 #define LEAVE_MS 3500
@@ -38,7 +39,7 @@ void leave_if_done(struct worker *w)
 {
     if (w->phase != PHASE_GRACE && w->phase != PHASE_HANDBACK)
         return;
-    if (worker_busy(w) || w->rescues || w->bundles)
+    if (worker_busy(w) || successor_delays_exit(w) || w->bundles)
         return;
     w->phase = PHASE_LEAVING;
     w->phase_end_ms = mono_ms() + LEAVE_MS;

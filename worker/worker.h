@@ -9,6 +9,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/queue.h>
 #include <uv.h>
 
 #include "common/broker/broker.h"
@@ -92,7 +93,7 @@ enum step {
     STEP_PASS,      /* makes the job pending, for a worker that fits it */
     STEP_COPY,      /* publishes a successor */
     STEP_BURY,      /* publishes the message to the dead queue */
-    STEP_ACK,       /* acks the message */
+    STEP_ACK,       /* acks the message, or leaves that to successor.c */
     STEP_HAND_BACK, /* makes the job pending, without counting the attempt */
     STEP_RETURN,    /* requeues the message */
     STEP_BUNDLE,    /* the executor computes a bundle */
@@ -258,6 +259,7 @@ struct slot {
     bool               is_alone;    /* the job takes all slots, because its next loss fails it */
     bool               is_detached; /* the delivery's channel or queue is gone; renewals report that */
     bool               is_dead;     /* the message must go to the dead queue before its ack */
+    bool               is_deferred; /* successor.c settles the message */
     bool               is_completed; /* the store has accepted the result */
     enum claim_mode    claim_mode;
     enum copy_reason   copy_reason;
@@ -438,7 +440,6 @@ struct worker {
     struct simd   *simd;          /* owned; NULL: jobs do not share slots here */
     struct bundle *bundles;       /* owned: the unsettled ones */
     int64_t        bundle_turns;  /* bundles so far */
-    struct rescue *rescues;       /* owned: unconfirmed successors of messages whose queue was deleted */
     char          *output_buffer; /* owned; NULL until output.c needs it */
     int64_t        slot_bytes;    /* of a job's option memory, for each slot that it takes */
     int64_t        memory_limit;  /* bytes of the container; <= 0: none */
@@ -447,6 +448,9 @@ struct worker {
     int64_t        jobs_bytes;             /* what it offers, or what it can use if that is less */
     int64_t        overcommit_ms;          /* mono: no check before then */
     int64_t        oom_kills, oom_read_ms; /* of the cgroup; mono: when that was read */
+
+    LIST_HEAD(, successor) successors; /* owned: those that wait for the broker or the outbox */
+    size_t successor_bytes;            /* of their messages */
 
     struct oom_wait oom_waits[OOM_WAITS]; /* a ring of the last ones */
     size_t          oom_wait_count;

@@ -186,7 +186,7 @@ void requeue_on_delivery(struct gateway *gw, struct delivery *taken)
     }
     batch.jobs = r->jobs;
     batch.count = r->count;
-    unbundle(gw->store, gw->broker, &batch, gw->settings.confirm_ms, on_sent, r);
+    unbundle(gw->store, gw->broker, &batch, gw->settings.confirm_ms, 0, on_sent, r);
 }
 
 /* Requests the depths if a queue is orphaned. Stops consuming when the queue is empty or has workers again. */

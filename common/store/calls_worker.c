@@ -7,6 +7,8 @@
 
 #include "common/store/internal.h"
 
+#define RING_NEARLY_FULL_PERCENT 75
+
 static const char *const class_names[] = {
     [ERR_CLASS_NONE] = "transient",
     [ERR_CLASS_PERMANENT] = "permanent",
@@ -368,6 +370,23 @@ void store_grow(struct store *s, const struct lease *l, int64_t from, int64_t to
     call_text(c, detail);
     if (l->sizing.is_for_slots)
         call_text(c, "for-slots");
+    call_run(c);
+}
+
+void store_successor(struct store *s, const struct msg *m, int64_t wait_ms, int64_t bound, store_fn *fn, void *ctx)
+{
+    struct call *c = call_new(s, SCRIPT_successor, fn, ctx);
+    struct msg   entry = *m;
+    bool         is_safe = store_is_durable(s) && store_ring_percent_full(s) < RING_NEARLY_FULL_PERCENT;
+
+    entry.options[JOB_OPTION_after] = NULL; /* the relay would take it for a job that still waits, and never release it */
+    note(c, m);
+    call_text(c, m->id);
+    call_int(c, m->epoch);
+    call_born(c, &entry, NULL);
+    call_int(c, is_safe ? bound : 0);
+    call_int(c, wait_ms);
+    call_msg(c, &entry);
     call_run(c);
 }
 

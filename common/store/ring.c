@@ -3,7 +3,7 @@
  *
  * Redis may forget its last writes (a crash before the fsync, a failover); who
  * made them says them again on the new epoch. Every script allows that. Kept:
- * the worker's finish (also of a bundle), fail, split, and claim or renew that ended its job; the
+ * the worker's finish (also of a bundle), fail, split, successor, and claim or renew that ended its job; the
  * gateway's accept, outbox, place, cancel, retry, pull, acts on many jobs, pauses, and what it did to groups. A replayed
  * finish or fail names the answer that it got: that stands, whatever the server knows by then. A drain is not kept: its
  * message is back in the broker and takes over the old claim at the price of one loss. An entry is forgotten once the

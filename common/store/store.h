@@ -261,6 +261,10 @@ struct store_batch {
 /* store_accept for a bundle. OK with a store_status for each job; SKIPPED means GONE. */
 void store_accept_all(struct store *s, const struct store_batch *batch, store_fn *fn, void *ctx);
 
+/* Puts m, the successor of a message, into the outbox, to be published after wait_ms. bound: bytes of all entries.
+ * After OK, TERMINAL or GONE that message may be acked. FULL also if a restart of Redis could lose the entry. */
+void store_successor(struct store *s, const struct msg *m, int64_t wait_ms, int64_t bound, store_fn *fn, void *ctx);
+
 /* Drops `wanted` bytes of fetched results and surplus that are blobs, or none if they total less than `needed`.
  * OK with items (id): blobs to delete, as "NAME", or as "NAME MS" if only at this age.
  * has_more: this call dropped them, and another may drop more; otherwise they were already spent. */

@@ -23,6 +23,7 @@
 #include "worker/slot/disks.h"
 #include "worker/slot/multislot.h"
 #include "worker/slot/slot.h"
+#include "worker/slot/successor.h"
 
 #define BEAT_MS 1000
 #define WORKERS_MAX 10000 /* more slots would make no other tiles */
@@ -84,8 +85,8 @@ static void write_samples(const struct worker *w, const struct counters *n, stru
  * many jobs wait here or are in bundles, without a claim. */
 static void write_queue(const struct worker *w, int kind, struct buf *out)
 {
-    int64_t quiet_ms = w->rescues ? 0 : mono_ms() - w->active_ms[kind];
-    int     consumers = 0, held = bundles_count_held(w, kind);
+    int64_t quiet_ms = successor_has_rescues(w) ? 0 : mono_ms() - w->active_ms[kind];
+    int     consumers = 0, held = bundles_count_held(w, kind) + successor_count_held(w, kind);
 
     for (const struct channel *c = w->channels; c < w->channels + w->channel_count; c++) {
         consumers += c->state == CHANNEL_CONSUMING && c->kind == kind;

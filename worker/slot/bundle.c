@@ -6,7 +6,8 @@
  *
  * The steps up to RUN occupy a slot. A job that fails, crashes the executor, takes too long or is not small continues
  * alone: in a message of its own, which is claimed, counted and retried like any other. A bundle is acked when the
- * store has its results and the broker has confirmed these messages. If it is redelivered, ended jobs stay as they are.
+ * store has its results, and these messages are confirmed or in the outbox. If it is redelivered, ended jobs stay as
+ * they are.
  */
 #include "worker/slot/bundle_impl.h"
 
@@ -36,7 +37,7 @@ static void bundle_release(struct bundle *b)
     free(b);
 }
 
-static void bundle_drop(struct bundle *b)
+void bundle_drop(struct bundle *b)
 {
     struct bundle **at = &b->worker->bundles;
 

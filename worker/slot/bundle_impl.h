@@ -29,6 +29,7 @@ struct bundle {
 };
 
 void bundle_ack(struct bundle *b);       /* also frees b */
+void bundle_drop(struct bundle *b);      /* frees b without settling its message */
 void bundle_skip_rest(struct bundle *b); /* the jobs from next_job on continue alone */
 void bundle_stall(struct bundle *b);     /* the step cannot go on now: repeats it later, or requeues b */
 void bundle_round(struct bundle *b);     /* runs the next jobs; after the last, leaves the slot and settles */

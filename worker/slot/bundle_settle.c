@@ -5,6 +5,7 @@
 #include "common/clock.h"
 #include "common/faultpoint.h"
 #include "common/unbundle/unbundle.h"
+#include "worker/slot/successor.h"
 #include "worker/slot/usage.h"
 
 /* ---- ALONE and BURY ---- */
@@ -15,10 +16,14 @@ static void on_sent(void *ctx, bool is_done)
 
     if (b->worker->phase == PHASE_ENDED)
         return;
-    if (is_done)
+    if (is_done) {
         bundle_ack(b);
-    else
+    } else if (broker_publisher_is_up(b->worker->broker)) {
         bundle_stall(b);
+    } else { /* an alarm may last, and the bundle would keep its channel's prefetch */
+        successor_defer_requeue(b->worker, b->delivery, (int)b->alone_count);
+        bundle_drop(b);
+    }
 }
 
 static struct store_batch batch_of(const struct bundle *b, struct msg *const *jobs, size_t count)
@@ -41,24 +46,23 @@ void bundle_send_alone(struct bundle *b)
         return;
     }
     FAULT_POINT("bundle-alone", 0);
-    unbundle(b->worker->store, b->worker->broker, &batch, CONFIRM_MS, on_sent, b);
+    unbundle(b->worker->store, b->worker->broker, &batch, CONFIRM_MS, successor_outbox_bytes(b->worker), on_sent,
+             b);
 }
 
 static void on_buried(void *ctx, enum broker_outcome outcome)
 {
-    struct bundle    *b = ctx;
-    const struct msg *m = b->delivery->msg;
+    struct bundle *b = ctx;
 
     if (b->worker->phase == PHASE_ENDED)
         return;
-    if (outcome != BROKER_CONFIRMED) {
-        bundle_stall(b);
-        return;
+    if (outcome == BROKER_CONFIRMED) {
+        successor_note_burial(b->worker, b->delivery, b->delivery->bad.detail, 0);
+        bundle_ack(b);
+    } else {
+        successor_defer_burial(b->worker, b->delivery, b->delivery->bad.detail, 0);
+        bundle_drop(b);
     }
-    b->worker->counters.dead++;
-    log_event(EVENT_MESSAGE_DEAD, LOG_JOB(m->id, m->kind, 0), LOG_TEXT("worker", b->worker->id),
-              LOG_TEXT("reason", b->delivery->bad.detail));
-    bundle_ack(b);
 }
 
 void bundle_bury(struct bundle *b)

@@ -4,6 +4,7 @@
 
 #include "worker/slot/attempt.h"
 #include "worker/slot/bundle_impl.h"
+#include "worker/slot/successor.h"
 
 /* A redelivery counts as a loss. Only the store knows the earlier losses, but each of them has cost an attempt, unless
  * the job was split into tiles. */
@@ -27,7 +28,7 @@ bool worker_may_give_up(const struct worker *w)
 {
     if (store_is_up(w->store) && broker_publisher_is_up(w->broker))
         return false;
-    if (w->rescues)
+    if (successor_has_rescues(w))
         return false; /* their queue was deleted, so nothing would be redelivered */
     for (const struct slot *s = w->slots; s; s = s->next)
         if (!can_drop_slot(s))

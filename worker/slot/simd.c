@@ -295,7 +295,7 @@ void simd_tick(struct worker *w, int64_t now_ms)
         return;
     }
     broker_ask_depths(w->broker);
-    if (can_shed && !simd->backlog_ms && now_ms >= simd->idle_ms) {
+    if (can_shed && !simd->backlog_ms && now_ms >= simd->idle_ms && broker_publisher_is_up(w->broker)) {
         simd->idle_ms = now_ms + STAY_MS;
         store_idle_slots(w->store, w->kind_names[simd->kind], on_idle_slots, w);
     }

@@ -12,9 +12,9 @@
  *
  * A step starts something and waits, or returns the next step. The steps of the work itself are in attempt.c,
  * and those for a job that this worker does not fit in fit.c.
- * A message is acked only in ACK, and ACK is reached only after the store reported that the job has ended, or the
- * broker confirmed a successor. While either server is down a step stalls: the slot keeps result and message, and
- * repeats the step later.
+ * ACK is reached after the store reported that the job has ended, or the broker confirmed a successor. If the broker does
+ * not, successor.c takes over the message and its ack, so no slot waits for the broker. While the store is down a step
+ * stalls: the slot keeps result and message, and repeats the step later.
  */
 #include "worker/slot/slot.h"
 
@@ -258,7 +258,7 @@ static enum step enter_free(struct slot *s)
     delivery_free(s->delivery);
     s->delivery = NULL;
     s->is_detached = s->is_dead = s->is_completed = s->may_move = s->fit.may_try = s->in_place.has_permit = false;
-    s->is_alone = false;
+    s->is_alone = s->is_deferred = false;
     s->claim_mode = CLAIM_FIRST;
     s->copy_reason = COPY_DELAY;
     s->claimed_ms = 0;
@@ -403,12 +403,36 @@ static const char *death(const struct slot *s)
     return s->claimed_ms ? s->fault.detail : "no message-id";
 }
 
-static void log_death(const struct slot *s)
+static int64_t claimed_attempt(const struct slot *s) { return s->claimed_ms ? s->lease.attempt : 0; }
+
+/* Returns the successor; owned. */
+static struct msg *make_copy(const struct slot *s)
 {
-    log_event(EVENT_MESSAGE_DEAD,
-              LOG_JOB(s->delivery->msg->id, attempt_kind(s)->name, s->claimed_ms ? s->lease.attempt : 0),
-              LOG_TEXT("worker", s->worker->id), LOG_TEXT("reason", death(s)));
+    struct msg *copy = successor_new(s->delivery->msg, s->lease_epoch, claimed_attempt(s));
+
+    if (s->copy_reason == COPY_TILED)
+        put_tiling(s, copy);
+    if (s->copy_reason == COPY_CORRECT)
+        msg_apply_placing(copy, &s->placing);
+    if (s->copy_reason == COPY_GROWN)
+        growth_update(s, copy);
+    return copy;
 }
+
+static enum broker_target target_of(const struct slot *s)
+{
+    static const enum broker_target targets[] = {[COPY_DELAY] = BROKER_TO_DELAY,
+                                                 [COPY_TILED] = BROKER_TO_DELAY,
+                                                 [COPY_RESUME] = BROKER_TO_WORK,
+                                                 [COPY_CORRECT] = BROKER_TO_WORK,
+                                                 [COPY_GROWN] = BROKER_TO_DUE,
+                                                 [COPY_REROUTE] = BROKER_TO_DUE};
+
+    return targets[s->copy_reason == COPY_DELAY && s->may_move ? COPY_REROUTE : s->copy_reason];
+}
+
+/* An unclaimed message whose channel is lost is not ours, and the broker delivers it again anyway. */
+static bool needs_successor(const struct slot *s) { return s->claimed_ms || can_ack(s); }
 
 static void on_copied(void *ctx, enum broker_outcome outcome)
 {
@@ -417,41 +441,22 @@ static void on_copied(void *ctx, enum broker_outcome outcome)
     s->is_asked = false;
     if (s->worker->phase == PHASE_ENDED)
         return;
-    if (outcome != BROKER_CONFIRMED) {
-        slot_stall(s);
-        return;
-    }
-    if (s->step == STEP_BURY) {
-        s->worker->counters.dead++;
-        log_death(s);
-    }
-    s->is_dead = false;
+    s->is_deferred = outcome != BROKER_CONFIRMED && needs_successor(s);
+    if (s->step == STEP_BURY && outcome == BROKER_CONFIRMED)
+        successor_note_burial(s->worker, s->delivery, death(s), claimed_attempt(s));
+    s->is_dead = s->step == STEP_BURY && s->is_deferred;
     slot_go(s, STEP_ACK);
 }
 
 static enum step enter_copy(struct slot *s)
 {
-    static const enum broker_target targets[] = {[COPY_DELAY] = BROKER_TO_DELAY,
-                                                 [COPY_TILED] = BROKER_TO_DELAY,
-                                                 [COPY_RESUME] = BROKER_TO_WORK,
-                                                 [COPY_CORRECT] = BROKER_TO_WORK,
-                                                 [COPY_GROWN] = BROKER_TO_DUE,
-                                                 [COPY_REROUTE] = BROKER_TO_DUE};
-    struct msg                     *copy;
+    struct msg *copy;
 
-    if (!s->claimed_ms && !can_ack(s))
-        return STEP_FREE; /* not ours, and the broker delivers it again anyway */
-    copy = successor_new(s->delivery->msg, s->lease_epoch, s->claimed_ms ? s->lease.attempt : 0);
-    if (s->copy_reason == COPY_TILED)
-        put_tiling(s, copy);
-    if (s->copy_reason == COPY_CORRECT)
-        msg_apply_placing(copy, &s->placing);
-    if (s->copy_reason == COPY_DELAY && s->may_move)
-        s->copy_reason = COPY_REROUTE;
-    if (s->copy_reason == COPY_GROWN)
-        growth_update(s, copy);
+    if (!needs_successor(s))
+        return STEP_FREE;
+    copy = make_copy(s);
     s->is_asked = true;
-    broker_publish(s->worker->broker, copy, targets[s->copy_reason], s->rung, CONFIRM_MS, on_copied, s);
+    broker_publish(s->worker->broker, copy, target_of(s), s->rung, CONFIRM_MS, on_copied, s);
     msg_free(copy);
     return STEP_COPY;
 }
@@ -463,9 +468,20 @@ static enum step enter_bury(struct slot *s)
     return STEP_BURY;
 }
 
+static void defer_ack(struct slot *s)
+{
+    struct msg *copy = s->is_dead ? NULL : make_copy(s);
+
+    if (copy)
+        successor_defer(s->worker, s->delivery, copy, target_of(s), s->rung);
+    else
+        successor_defer_burial(s->worker, s->delivery, death(s), claimed_attempt(s));
+    msg_free(copy);
+}
+
 static enum step enter_ack(struct slot *s)
 {
-    if (s->is_dead)
+    if (s->is_dead && !s->is_deferred)
         return STEP_BURY;
     if (in_place_awaits_guard(s) || consumers_await_depths(s->worker))
         return STEP_ACK;
@@ -475,7 +491,9 @@ static enum step enter_ack(struct slot *s)
     if (s->worker->is_once && s->claimed_ms)
         slots_start_grace(s->worker);
     consumers_after(s, simd_is_carrying(s)); /* first: after the ack the next message comes at once */
-    if (s->is_completed)
+    if (s->is_deferred)
+        defer_ack(s);
+    else if (s->is_completed)
         prefetch_ack(s->worker, s->delivery);
     else
         broker_ack(s->worker->broker, s->delivery);
@@ -666,8 +684,8 @@ void slot_queue_gone(struct slot *s)
 {
     bool is_claimed = s->claimed_ms > 0;
 
-    if (s->step == STEP_BURY || s->is_detached || (s->step == STEP_COPY && is_claimed))
-        return; /* nothing to save, or a successor is in flight already */
+    if (s->step == STEP_BURY || s->is_detached)
+        return; /* nothing to save */
     s->is_detached = true;
     /* Not the store's current epoch: if the record was lost since, a message of an older epoch recreates it. */
     successor_rescue(s->worker, s->delivery->msg, is_claimed ? s->lease.claim_epoch : s->delivery->msg->epoch,
