@@ -30,7 +30,7 @@ struct question {
     const struct record *job;
     const char          *pool;       /* as record_pool returns it */
     bool                 is_removed; /* the gateway does not declare that pool */
-    bool                 has_broker;
+    const char          *broker;     /* "blocked", "silent", or NULL if it works */
     const json_t        *fleet;    /* from why.lua */
     struct buf          *sentence; /* without its full stop */
     struct buf          *more;     /* further JSON members, each with a leading comma */
@@ -406,8 +406,6 @@ static void put_reserved(struct question *q, const struct supply *supply)
 /* Returns why run times do not predict the start, or NULL. */
 static const char *find_uncertainty(const struct question *q, const struct supply *supply)
 {
-    if (!q->has_broker)
-        return "RabbitMQ does not answer this gateway, and no job starts without RabbitMQ";
     if (supply->idle > count_of(q->fleet, "ahead"))
         return NULL;
     if (2 * supply->overdue > supply->slots)
@@ -466,7 +464,9 @@ static bool is_queued(struct question *q)
         put_reserved(q, &supply);
     read_queues(q, kind, &f);
     seconds = supply.idle > ahead ? 0 : f.seconds[kind] > 0 ? forecast_start(&f, kind) : -1;
-    if (uncertainty)
+    if (q->broker)
+        buf_text(q->sentence, "When it starts is not known");
+    else if (uncertainty)
         buf_printf(q->sentence, "When it starts is not known: %s", uncertainty);
     else if (seconds >= 0)
         put_range(q, seconds);
@@ -541,6 +541,30 @@ static void put_hung_directory(const struct gateway *gw, const struct record *jo
                    gw->settings.blob_dir);
 }
 
+static const char *find_broker_fault(const struct gateway *gw)
+{
+    if (broker_alarm(gw->broker))
+        return "blocked";
+    return broker_is_silent(gw->broker) ? "silent" : NULL;
+}
+
+/* This applies beside any reason. A job that runs needs no broker, unless it has tiles. */
+static void put_broker_fault(struct question *q, const struct gateway *gw)
+{
+    const struct record *job = q->job;
+
+    if (!q->broker || job_state_is_terminal(job->state) || (job->state == JOB_IN_PROGRESS && !job->members_total))
+        return;
+    if (broker_alarm(gw->broker))
+        buf_printf(q->sentence,
+                   " RabbitMQ has an alarm (%s) and blocks publishers. Jobs in its queues still run; new jobs, retries "
+                   "and tiles wait until the alarm ends.",
+                   broker_alarm(gw->broker));
+    else
+        buf_text(q->sentence, " RabbitMQ does not answer this gateway, and no job starts without RabbitMQ.");
+    buf_printf(q->more, ",\"broker\":\"%s\"", q->broker);
+}
+
 static void answer_reason(struct request *r, const struct record *job, const json_t *fleet)
 {
     struct buf      sentence = {0}, more = {0};
@@ -549,7 +573,7 @@ static void answer_reason(struct request *r, const struct record *job, const jso
                          job,
                          pool,
                          queues_find(request_gateway(r), POOL_KIND, pool) < 0,
-                         broker_publisher_is_up(request_gateway(r)->broker),
+                         find_broker_fault(request_gateway(r)),
                          fleet,
                          &sentence,
                          &more};
@@ -567,6 +591,7 @@ static void answer_reason(struct request *r, const struct record *job, const jso
     if (!sentence.len || sentence.data[sentence.len - 1] != '.')
         buf_text(&sentence, ".");
     put_hung_directory(request_gateway(r), job, &sentence);
+    put_broker_fault(&q, request_gateway(r));
     buf_json_bytes(&a->body, sentence.data, sentence.len);
     buf_append(&a->body, more.data, more.len);
     job_handed_back_put(&a->body, job);

@@ -186,6 +186,7 @@ const struct schema gateway_schemas[] = {
             {"says", "text", "A sentence for people."}, {"ahead?", "integer", "Earlier jobs of its kind and pool."},
             {"slots?", "integer", "Slots that accept its kind and pool; for `limited`, its sender's limit."},
             {"reserved?", "integer", "Idle slots that are reserved for it, or else for other large jobs."},
+            {"broker?", "text", "`blocked` by an alarm, or `silent`: RabbitMQ may delay the job beyond any forecast."},
             {"starts_in?", "Seconds", ""}, {"tiles?", "Tiles", ""}, {"error?", "JobError", "Why it failed."},
             {"since?", "time", "When it started or ended, or its kind was paused."},
             {"until?", "time", "The earliest time of its next attempt."},

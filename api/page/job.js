@@ -27,7 +27,7 @@ import { tiles } from "./cells.js";
 /** Describes the job's state in one sentence. why: the response of /why, if there is one. */
 function sentence(job, why) {
     if (why?.scaling) return `${why.says} ${why.scaling.says}`;
-    if (why) return why.until ? `${why.says} It waits until ${timeOfDay(why.until)}.` : why.says;
+    if (why) return why.until && !why.broker ? `${why.says} It waits until ${timeOfDay(why.until)}.` : why.says;
     const ran = duration(job.run_seconds ?? 0),
         waited = duration(job.wait_seconds ?? 0),
         where = job.worker ? ` on ${host(job.worker)}` : ""; // a tiled product has no worker; its tiles have

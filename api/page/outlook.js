@@ -33,9 +33,9 @@ async function obstacle({ id, jobs }) {
     if (!jobs.pending && !jobs.retrying) return "";
     const [job] = (await get(`/jobs?group=${id}&state=${jobs.pending ? "pending" : "retrying"}&limit=1`)).jobs;
     if (!job) return "";
-    const { reason, says } = await get(`/jobs/${job.id}/why`),
+    const { reason, says, broker } = await get(`/jobs/${job.id}/why`),
         usual = ["running", "ended", ...(jobs["in-progress"] ? ["queued", "limited", "retrying"] : [])];
-    return usual.includes(reason) ? "" : `Its last job waits: ${says}`;
+    return usual.includes(reason) && !broker ? "" : `Its last job waits: ${says}`;
 }
 
 /** Returns a sentence about a group with live jobs, or "". */

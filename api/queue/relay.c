@@ -4,7 +4,8 @@
  * One round at a time: take a batch (the store reserves it for 10 s, so that
  * two gateways rarely send the same), publish each as a new copy, forget those
  * that were confirmed. What was not stays in the outbox and comes again. The
- * same clock asks now and then for retrying jobs whose message was lost.
+ * same clock probes the broker, and asks now and then for retrying jobs whose
+ * message was lost.
  */
 #include "api/queue/relay.h"
 
@@ -142,6 +143,7 @@ static void on_timer(void *ctx)
 {
     struct relay *r = ctx;
 
+    broker_probe(r->gw->broker);
     if (!r->is_busy)
         round_start(r);
     if (mono_ms() >= r->overdue_at_ms && store_is_up(r->gw->store)) {

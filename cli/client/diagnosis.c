@@ -320,8 +320,12 @@ static void print_remaining(struct cli *cli, const json_t *group, int64_t runnin
 }
 
 /* While other jobs of the group run, waiting for a slot or for the next attempt is no news. */
-static bool is_obstacle(const char *reason, bool has_running)
+static bool is_obstacle(const json_t *why, bool has_running)
 {
+    const char *reason = text_of(why, "reason");
+
+    if (*text_of(why, "broker"))
+        return true;
     if (!*reason || !strcmp(reason, "running") || !strcmp(reason, "ended"))
         return false;
     return !has_running ||
@@ -338,7 +342,7 @@ void diagnose_progress(struct cli *cli, const json_t *group, FILE *to)
     const char *id = text_of(json_array_get(newest, 0), "id");
     json_t     *why = *id ? ask(cli, "/jobs/%s/why", id) : NULL;
 
-    if (is_obstacle(text_of(why, "reason"), running > 0)) {
+    if (is_obstacle(why, running > 0)) {
         fprintf(to, "Job %s waits: ", id);
         print_finding(NULL, why, to);
     } else if (running > 0) {

@@ -18,7 +18,7 @@ static enum outcome show(struct cli *cli, const char *id)
     if (cli->line.operand_count > 1 && isatty(STDOUT_FILENO)) /* scripts compare the sentences */
         buf_printf(&line, "%s: ", text_of(why, "id"));
     buf_text(&line, text_of(why, "says"));
-    if (*text_of(why, "until"))
+    if (*text_of(why, "until") && !*text_of(why, "broker"))
         buf_printf(&line, " It waits until %s.", text_of(why, "until"));
     buf_append(&line, "", 1);
     if (cli->is_json) {

@@ -161,6 +161,11 @@ void broker_nack(struct broker *b, const struct delivery *d, bool requeue);
  * the broker is away. */
 void broker_ask_depths(struct broker *b);
 
+/* Keeps the next two current while nothing is published; call it about once a second. */
+void        broker_probe(struct broker *b);
+const char *broker_alarm(const struct broker *b);     /* why it blocks publishers, as "low on memory"; or NULL */
+bool        broker_is_silent(const struct broker *b); /* not connected, or a probe has had no answer */
+
 /* For metrics and readiness. */
 bool    broker_publisher_is_up(const struct broker *b);
 bool    broker_queue_confirms(const struct broker *b, int queue); /* false: silent when it was last tried, lately */

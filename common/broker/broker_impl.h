@@ -38,6 +38,7 @@
 #define PUBLISH_CHANNEL 1
 #define CONTROL_CHANNEL 2 /* of the publishing connection */
 #define BROWSE_CHANNEL 3
+#define PROBE_CHANNEL 4
 #define FRAME_MAX 131072
 #define PARAMS_MAX 65536 /* of a message's params; with the room below they fit one frame again when republished */
 #define HEADER_ROOM 6144 /* all of a message's properties but params and options */
@@ -174,6 +175,7 @@ struct conn {
     int              watched; /* and what poll is set to */
     struct lookup   *lookup;  /* while CONN_RESOLVE */
     bool             is_up, is_blocked;
+    char             alarm[64]; /* the broker's reason for is_blocked */
     int              failures;
     int64_t          wake_ms; /* end of this state's patience; INT64_MAX: none */
     int64_t          heard_ms, spoke_ms, up_ms;
@@ -308,6 +310,11 @@ struct browser {
     uint64_t            taken_tag; /* of the message that is taken out, 0: none */
 };
 
+struct prober {
+    bool    is_open; /* its channel */
+    int64_t sent_ms; /* of the unanswered probe, or 0 */
+};
+
 struct broker {
     struct broker_config        config; /* strings borrowed */
     const struct broker_events *events;
@@ -334,6 +341,7 @@ struct broker {
     struct publisher publisher;
     struct consumer  consumer;
     struct browser   browser;
+    struct prober    probe;
 };
 
 /* loop.c */
@@ -453,6 +461,10 @@ void    consume_nack(struct broker *b, const struct delivery *d, bool requeue);
 void    consume_on_time(struct conn *c);
 void    consume_on_depths(struct conn *c, const int64_t *ready);
 int64_t consume_wake_ms(const struct broker *b);
+
+/* probe.c */
+void probe_on_method(struct conn *c, const struct frame *f);
+void probe_stop(struct broker *b); /* its channel is gone */
 
 /* browse.c */
 void    browse_stop(struct broker *b); /* the connection is gone */

@@ -129,6 +129,7 @@ void conn_fail(struct conn *c, const char *fmt, ...)
     control_stop(c);
     if (c->role == CONN_PUBLISH) {
         browse_stop(c->b);
+        probe_stop(c->b);
         publish_stop(c->b);
     } else {
         consume_stop(c->b);
@@ -362,6 +363,7 @@ static void on_connection_method(struct conn *c, const struct frame *f)
 
         log_event(EVENT_BROKER_BLOCKED, LOG_TEXT("connection", conn_role_name(c)),
                   LOG_BYTES("reason", blocked->reason.bytes, blocked->reason.len));
+        snprintf(c->alarm, sizeof c->alarm, "%.*s", (int)blocked->reason.len, (const char *)blocked->reason.bytes);
         if (c->role == CONN_PUBLISH)
             publish_set_blocked(c, true);
         break;
@@ -390,6 +392,9 @@ void conn_on_frame(struct conn *c, const struct frame *f)
             control_on_method(c, f);
     } else if (c->role == CONN_PUBLISH && f->channel == BROWSE_CHANNEL) {
         browse_on_frame(c, f);
+    } else if (c->role == CONN_PUBLISH && f->channel == PROBE_CHANNEL) {
+        if (is_method)
+            probe_on_method(c, f);
     } else if (c->role == CONN_PUBLISH) {
         (is_method ? publish_on_method : publish_on_content)(c, f);
     } else {

@@ -65,7 +65,7 @@ class Job:
     def why(self) -> str:
         """Returns what the job waits for, or how it ended, in sentences for people."""
         answer = self._client.call("GET", f"/jobs/{self.id}/why").json()
-        until = [f"It waits until {answer['until']}."] if "until" in answer else []
+        until = [f"It waits until {answer['until']}."] if "until" in answer and "broker" not in answer else []
         remarks = [answer[name]["says"] for name in ("scaling", "handed_back") if name in answer]
         return " ".join([answer["says"], *until, *remarks])
 
