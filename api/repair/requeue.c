@@ -73,6 +73,8 @@ static bool must_move(const struct gateway *gw, int queue)
 {
     if (keeps_jobs(gw, queue))
         return gw->requeue->has_strays[target_of(gw, queue)] && lanes_are_orphaned(gw->lanes, target_of(gw, queue));
+    if (!broker_publisher_is_up(gw->broker))
+        return false; /* during an alarm, each try would only requeue the message */
     return is_orphaned(gw, queue) && (queue >= gw->queue_count || !bundles_may_wait(gw->bundler, target_of(gw, queue)));
 }
 
