@@ -171,6 +171,10 @@ def slot_steps(world, rules, w, me, life):
             yield f'publishes a copy to a rung ({me.step})', False, set_worker(sent, w, **ACK)
         else:
             yield 'acks before its copy is out', False, set_worker(world, w, held=False)
+        if can(world, 'block publish'):
+            yield 'publish -> blocked', True, set_worker(pay(world, 'block publish'), w, step='blocked')
+    elif me.step == 'blocked':
+        yield from blocked_steps(world, rules, w, me)
     elif me.step == 'ack':
         yield 'acks' if me.held else 'forgets the job', False, set_worker(world, w, **IDLE)
     elif me.step == 'leaving':
@@ -187,6 +191,22 @@ def slot_steps(world, rules, w, me, life):
         if me.step == 'computing':
             yield from owner_steps(world, rules, w, me)
         yield from (split_steps if is_visit(world, me) else settle_steps)(world, rules, w, me)
+
+
+def blocked_steps(world, rules, w, me):
+    """The successor goes into the outbox. If that is full, the delivery is kept until the alarm ends."""
+    if me.held and 'stored_before_ack' not in rules:
+        yield 'acks before its copy is stored', False, set_worker(world, w, held=False)
+        return
+    yield 'the alarm ends', False, set_worker(world, w, step='publish')
+    if me.held:
+        yield 'has kept only the tag, nack', False, set_worker(requeue(world, w), w, **IDLE)
+    if me.redo:
+        return
+    job = me.message.job
+    redis, answer = store.successor(world.redis, rules, job, me.epoch)
+    ring = remember(world, rules, me, 'successor', job) if answer == 'ok' and 'successor_in_ring' in rules else me.ring
+    yield f'successor -> {answer}', False, set_worker(write(world, redis), w, **dict(ACK, ring=ring))
 
 
 def is_visit(world, me):

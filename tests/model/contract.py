@@ -41,6 +41,9 @@ RULES = {
     # the clients
     'ack_after_settle': 'a delivery is acked after the job is settled, not when it is claimed',
     'successor_before_ack': 'a successor copy is confirmed before the delivery is acked',
+    'stored_before_ack': 'if the broker is blocked, the delivery is kept until the outbox has its successor',
+    'successor_in_ring': 'a successor in the outbox is replayed, since its delivery is acked',
+    'successor_renews_entry': 'a successor that finds an outbox entry of its job makes it a new one for the relay',
     'transition_before_publish': 'a retry is written to the store before its copy is published',
     'defer_duplicates': 'a delivery of a job that others hold is deferred, not dropped',
     'stale_claims_again': 'a worker that is told stale claims again, it does not ack',
@@ -272,6 +275,18 @@ def outbox(redis, rules, job, epoch):
     return redis, 'ok'                  # counted already: it has a message
 
 
+def successor(redis, rules, job, epoch):
+    """A worker's copy of a message, which a blocked broker does not take."""
+    record = redis.records[job]
+    if record is None and (epoch == redis.epoch or is_removed(redis, rules, job)):
+        return redis, 'gone'
+    if record and record.state in TERMINAL:
+        return redis, 'terminal'
+    if record is None or record.state == 'unconfirmed':
+        redis = move(redis, job, (record or Record())._replace(state='pending', counted=True))
+    return (redis if redis.outbox[job] and 'successor_renews_entry' not in rules else enter(redis, job)), 'ok'
+
+
 def outbox_done(redis, rules, job, entry):
     if redis.outbox[job] == entry or 'outbox_done_by_entry' not in rules:
         redis = redis._replace(outbox=put(redis.outbox, job, 0))
@@ -426,4 +441,4 @@ def replay(redis, rules, entry):
         return cancel(redis, rules, job, replayed=True)[0]
     if script == 'retry':
         return retry(redis, rules, job)[0]
-    return {'accept': accept, 'outbox': outbox}[script](redis, rules, job, 0)[0]
+    return {'accept': accept, 'outbox': outbox, 'successor': successor}[script](redis, rules, job, 0)[0]

@@ -12,7 +12,8 @@ left out on purpose: without it everything must hold as well.
 
 import contract
 from contract import (  # noqa: F401  (some for those who import them from here)
-    LIVE, TERMINAL, Group, Record, accept, create, empty, enter, expire, move, outbox, outbox_done, put, vanish)
+    LIVE, TERMINAL, Group, Record, accept, create, empty, enter, expire, move, outbox, outbox_done, put,
+    successor, vanish)
 
 PARENT = 0
 CANCELLED = -1      # in the place of a fence: the claim has cancelled a member

@@ -37,6 +37,7 @@ ROLLBACK = {'roll back redis': 1}
 HOST = {**ROLLBACK, 'crash gateway': 1, 'crash worker': 1}
 RESTART = {'restart redis': 1}
 REMOVAL = {**RESTART, 'forget': 1, 'expire record': 1, 'cancel': 1}
+ALARM = {'block publish': 1, 'transient error': 1}
 FLUSH = {'flush redis': 1}
 LOSS = {'lose message': 1}
 BUNDLE = Bundle()
@@ -61,6 +62,10 @@ STANDARD = {
     'client': Scenario({'cancel': 1, 'retry': 1, 'permanent error': 1, 'expire record': 1, 'lose confirm': 1,
                         'pass deadline': 1}, 3),
     'errors': Scenario({'transient error': 2, 'lose executor': 1, 'lose reply': 1, 'crash worker': 1}, 2),
+    'an alarm': Scenario({**ALARM, 'crash worker': 1}, 3),
+    'an alarm, a lost channel': Scenario({**ALARM, 'lose channel': 1}, 3, workers=1),
+    'an alarm, rollback': Scenario({**ALARM, **ROLLBACK}, 3, workers=1),
+    'an alarm, Redis is emptied': Scenario({**ALARM, **FLUSH}, 3, workers=1),
     'drain': Scenario({'drain': 2, 'run lease over': 1, 'lose confirm': 1}, 3),
     'ladder of classic queues': Scenario({'transient error': 2, 'lose ladder copy': 1, 'crash worker': 1}, 3),
     'a message is lost': Scenario({'lose message': 1, 'crash worker': 1, 'lose channel': 1, 'lose confirm': 1}, 2),
@@ -188,6 +193,9 @@ NEEDED = {
     'outbox_done_by_entry': ('N', Scenario({'lose confirm': 1, 'permanent error': 1, 'retry': 1}, 3)),
     'ack_after_settle': ('N', Scenario({'crash worker': 1}, 1)),
     'successor_before_ack': ('N', Scenario({'crash worker': 1, 'transient error': 1}, 2)),
+    'stored_before_ack': ('N', Scenario({**ALARM, 'crash worker': 1}, 3, workers=1)),
+    'successor_in_ring': ('N', Scenario({**ALARM, **ROLLBACK}, 3, workers=1)),
+    'successor_renews_entry': ('N', Scenario({**ALARM, 'refuse publish': 1}, 3, workers=1)),
     'defer_duplicates': ('N', Scenario({'lose channel': 1, 'crash worker': 1}, 2)),
     'copy_new_per_publish': ('L', Scenario({'lose confirm': 1}, 1)),
     'detach': ('L', Scenario({'lose channel': 1}, 1)),

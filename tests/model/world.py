@@ -17,7 +17,7 @@ FAULTS = (
     'crash worker', 'crash gateway', 'lose channel', 'crash broker', 'lose confirm', 'refuse publish',
     'lose reply', 'roll back redis', 'flush redis', 'run lease over', 'expire record', 'expire unconfirmed',
     'lose ladder copy', 'lose message', 'cancel', 'retry', 'drain', 'pass deadline', 'transient error', 'permanent error',
-    'lose executor', 'age bundle', 'cut replay', 'replace primary', 'forget', 'restart redis',
+    'lose executor', 'age bundle', 'cut replay', 'replace primary', 'forget', 'restart redis', 'block publish',
 )
 
 
@@ -47,7 +47,7 @@ class Worker(NamedTuple):
     life: int = 0            # the owner's name, given at the first delivery; a restarted process has a new one
     ring: tuple = ()
     redo: tuple = ()         # what of the ring is still to be replayed
-    step: str = 'idle'       # idle got asked defer computing settle publish ack leaving
+    step: str = 'idle'       # idle got asked defer computing settle publish blocked ack leaving
     message: Message = NOTHING
     held: bool = False       # the delivery of message is unacked here
     epoch: int = 0           # of the last script that answered
