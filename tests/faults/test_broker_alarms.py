@@ -3,6 +3,7 @@
 
 import contextlib
 
+import numpy
 import pytest
 
 import large_products
@@ -136,12 +137,14 @@ def test_bundles_with_jobs_that_continue_alone_do_not_use_up_the_prefetch(server
     eventually(is_bundling)
     blocker = fleet.submit("spin", seconds=600)
     fleet.wait_state(blocker, "in-progress")
-    overflowing = [fleet.submit_matrix([[2**62]], [[4]]) for _ in range(6)]
+    huge = large_products.npy(numpy.array([[2**62]]))
+    overflowing = [large_products.submit(fleet, huge, huge) for _ in range(6)]
     good = fleet.submit_matrix([[2]], [[3]])
     with alarm(fleet):
         assert fleet.call("DELETE", f"/jobs/{blocker}").ok
         assert_end(fleet, [good], "completed", 1)
         assert "bundle" in eventually(lambda: fleet.events("job-completed", job_id=good))[0]
+        assert bool(fleet.stats()["outbox"]["count"]) == (settings != NO_OUTBOX)
     assert_end(fleet, overflowing, "failed", 1)
 
 
