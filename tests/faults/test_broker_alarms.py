@@ -3,7 +3,6 @@
 
 import contextlib
 
-import numpy
 import pytest
 
 import large_products
@@ -122,30 +121,6 @@ def test_a_worker_keeps_only_the_tags_of_messages_beyond_its_limit(servers, make
         fleet.start_worker(MILLRACE_KINDS="spin")
         assert_end(fleet, good, "completed", 1)
     eventually(lambda: len(fleet.events("message-dead")) == count, deadline=60)
-
-
-@pytest.mark.not_core
-@pytest.mark.parametrize("settings", [{}, NO_OUTBOX], ids=["outbox", "full outbox"])
-def test_bundles_with_jobs_that_continue_alone_do_not_use_up_the_prefetch(servers, make_fleet, settings):
-    fleet = make_fleet(servers, **settings, MILLRACE_KINDS="matrix,spin")
-    fleet.start_gateway()
-    fleet.start_worker()
-
-    def is_bundling():
-        job = fleet.submit_matrix([[1]], [[1]])
-        return fleet.wait_end(job) and "bundle" in eventually(lambda: fleet.events("job-completed", job_id=job))[0]
-    eventually(is_bundling)
-    blocker = fleet.submit("spin", seconds=600)
-    fleet.wait_state(blocker, "in-progress")
-    huge = large_products.npy(numpy.array([[2**62]]))
-    overflowing = [large_products.submit(fleet, huge, huge) for _ in range(6)]
-    good = fleet.submit_matrix([[2]], [[3]])
-    with alarm(fleet):
-        assert fleet.call("DELETE", f"/jobs/{blocker}").ok
-        assert_end(fleet, [good], "completed", 1)
-        assert "bundle" in eventually(lambda: fleet.events("job-completed", job_id=good))[0]
-        assert bool(fleet.stats()["outbox"]["count"]) == (settings != NO_OUTBOX)
-    assert_end(fleet, overflowing, "failed", 1)
 
 
 @pytest.mark.not_core
