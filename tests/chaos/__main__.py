@@ -34,6 +34,7 @@ from plan import Seed  # noqa: E402
 from pool_loads import POOL_LOADS  # noqa: E402
 from power import CAN_CUT  # noqa: E402
 from report import Report  # noqa: E402
+from slow_folder import CAN_MOUNT  # noqa: E402
 from testbed import Testbed  # noqa: E402
 
 CLUSTER_MINUTES = 20  # a run of this length or longer has three brokers
@@ -48,7 +49,9 @@ def main():
         sys.exit(f"chaos: {reason}; --sentinel needs root for network namespaces")
     if not CAN_CUT:
         print("chaos: no power cut, full disk or drain, because they need root and loop devices", file=sys.stderr)
-    modes = options.modes + ["root"] * CAN_CUT + ["cluster"] * (brokers > 1)
+    if not CAN_MOUNT:
+        print("chaos: the blob folder never hangs, because that needs root and FUSE", file=sys.stderr)
+    modes = options.modes + ["root"] * CAN_CUT + ["fuse"] * CAN_MOUNT + ["cluster"] * (brokers > 1)
     faults = choose_faults(modes, options.faults, options.without)
     if not faults and options.faults != "none":
         sys.exit(f"chaos: no fault is left of: {', '.join(fault.name for fault in choose_faults(modes))}")
@@ -60,7 +63,7 @@ def main():
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the disks are unmounted
     adopt_orphans()
     folder = tempfile.mkdtemp(prefix="millrace-chaos-")
-    with Machine(folder) as machine, \
+    with Machine(folder, may_hang=any(fault.needs == "fuse" for fault in faults)) as machine, \
             closing(Testbed(folder, machine, brokers, "buckets" in modes, "sentinel" in modes)) as testbed:
         problems = run(testbed, options, faults)
     if problems:

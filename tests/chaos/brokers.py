@@ -2,6 +2,7 @@
 """The brokers of a chaos run: one RabbitMQ, or a cluster of three."""
 
 import os
+from collections import namedtuple
 
 import pika
 
@@ -11,7 +12,9 @@ from fleet.folder import Folder
 from fleet.servers import RabbitMQ
 from harness import Broker, Running, eventually, patience, rabbitmqctl
 
-WATERMARK = 0.6  # RabbitMQ blocks publishers when it uses this share of the machine's memory
+Alarm = namedtuple("Alarm", "command exceeded usual")  # of rabbitmqctl, and its limits during the alarm and after it
+MEMORY_ALARM = Alarm("set_vm_memory_high_watermark", "0.00001", "0.6")
+DISK_ALARM = Alarm("set_disk_free_limit", "1000000GB", "64MB")
 QUEUE_COLUMNS = ("name", "messages_ready", "messages_unacknowledged", "consumers", "state")
 
 # Gateways declare lanes at any time. RabbitMQ 3.10 never elects a leader for a queue whose declaration a kill has
@@ -76,10 +79,9 @@ class Brokers:
         with pika.BlockingConnection(address) as connection:
             connection.channel().queue_delete(queue)
 
-    def set_memory(self, node, watermark=WATERMARK):
-        """Sets the share of the machine's memory at which the node blocks publishers."""
-        eventually(lambda: rabbitmqctl(node, "set_vm_memory_high_watermark", str(watermark)).returncode == 0,
-                   deadline=90, what=f"the broker's memory limit set to {watermark}")
+    def set_limit(self, node, command, limit):
+        """Beyond the limit of one node, all block their publishers."""
+        eventually(lambda: rabbitmqctl(node, command, limit).returncode == 0, deadline=90, what=f"{command} {limit}")
 
     def describe_queues(self):
         """Returns a header and a line for each queue, except running queues without messages and consumers."""

@@ -5,12 +5,15 @@ from dataclasses import dataclass
 from signal import SIGKILL, SIGSTOP
 from typing import Callable
 
+import alarm_faults
+import folder_faults
 import joining_faults
 import link_faults
 import machine_faults
 import program_faults
 import sentinel_faults
 import server_faults
+from brokers import DISK_ALARM, MEMORY_ALARM
 
 
 @dataclass(frozen=True)
@@ -20,7 +23,7 @@ class Fault:
     shortest: float  # duration in seconds
     longest: float
     inject: Callable
-    needs: str = ""  # only in a run that has this mode, or "root", or "cluster" (of three brokers)
+    needs: str = ""  # only in a run that has this mode, or "root", "fuse", or "cluster" (of three brokers)
     unless: tuple = ()  # not in a run that has one of these modes
 
 
@@ -60,7 +63,8 @@ FAULTS = (
     Fault("link-slow", 3, 1, 5, link_faults.degraded("lag_s", 0.05)),
     Fault("broker-killed", 1.5, 0, 2, server_faults.broker_killed),
     Fault("broker-frozen", 1.5, 0.5, 5, server_faults.broker_frozen),
-    Fault("broker-out-of-memory", 0.7, 1, 4, server_faults.broker_out_of_memory),
+    Fault("broker-memory-alarm", 1, 1, 8, alarm_faults.alarm(MEMORY_ALARM)),
+    Fault("broker-disk-alarm", 1, 1, 8, alarm_faults.alarm(DISK_ALARM)),
     Fault("broker-in-the-minority", 1, 2, 5, server_faults.broker_in_the_minority, "cluster"),
     Fault("queue-deleted", 0.5, 0, 0, server_faults.queue_deleted),
     Fault("store-killed", 2, 0, 2, server_faults.store_killed, unless=SENTINEL),
@@ -72,6 +76,7 @@ FAULTS = (
     Fault("host-dies", 4, 0, 3, machine_faults.host_dies),
     Fault("power-cut", 1.5, 0, 2, machine_faults.power_cut, "root", unless=SENTINEL),
     Fault("disk-full", 1, 0.5, 4, server_faults.disk_full, "root"),
+    Fault("blob-folder-hangs", 2, 1, 20, folder_faults.hangs, "fuse"),
     Fault("blob-truncated", 1, 0, 0, server_faults.blob_truncated, "data-loss", unless=("buckets",)),
     Fault("s3-killed", 4, 0, 3, server_faults.s3_killed, "buckets"),
     Fault("s3-frozen", 3, 0.5, 9, server_faults.s3_frozen, "buckets"),

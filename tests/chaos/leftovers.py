@@ -51,6 +51,8 @@ class Leftovers:
     def _orphans(self):
         """This process adopts orphans, so they are among its children."""
         known = {self._testbed.proxies.pid, *(running.pid for running in self._testbed.running)}
+        if slow_folder := self._testbed.machine.slow_folder:
+            known.add(slow_folder.pid)
         if buckets := self._testbed.buckets:
             known |= {buckets.server.pid, buckets.server.machine.holder.pid}
         for pid in set(children_of(os.getpid())) - known:

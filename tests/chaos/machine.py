@@ -6,14 +6,17 @@ import os
 import subprocess
 
 from power import CAN_CUT, Disk
+from slow_folder import SlowFolder
 
 DATA_MB, BLOB_MB = 2048, 112  # blobs have a disk of their own, which a fault fills
 
 
 class Machine(contextlib.ExitStack):
-    """`data` is for the servers and the workers' caches. A command after the prefix `booted` sees its boot id."""
+    """`data` is for the servers and the workers' caches. A command after the prefix `booted` sees its boot id.
 
-    def __init__(self, folder):
+    Gateways and workers see the folder `blobs` at `shared`. If it `may_hang`, that is the mount `slow_folder`."""
+
+    def __init__(self, folder, may_hang=False):
         super().__init__()
         self.data, self.blobs, self.booted = folder, os.path.join(folder, "blobs"), ()
         if CAN_CUT:
@@ -21,6 +24,10 @@ class Machine(contextlib.ExitStack):
             self.data, self.blobs = str(self._data_disk.path), str(self.blob_disk.path / "blobs")
             self.booted = self._data_disk.booted
         os.makedirs(self.blobs)
+        self.shared, self.slow_folder = self.blobs, None
+        if may_hang:
+            self.slow_folder = self.enter_context(SlowFolder(self.blobs, os.path.join(folder, "shared")))
+            self.shared = self.slow_folder.path
 
     def sync(self):
         subprocess.run(["sync", "--file-system", self.data], check=True)
@@ -29,3 +36,5 @@ class Machine(contextlib.ExitStack):
         self.blob_disk.cut(*(running.pid for running in programs if running.is_alive()), others=[self._data_disk])
         for running in programs:
             running.process.kill()  # reaps it
+        if self.slow_folder:
+            self.slow_folder.remount()

@@ -56,14 +56,6 @@ def broker_frozen(testbed, rng):
 
 
 @on("broker")
-def broker_out_of_memory(testbed, rng):
-    node = rng.choice(testbed.broker.nodes)
-    testbed.broker.set_memory(node, "0.00001")
-    yield
-    testbed.broker.set_memory(node)
-
-
-@on("broker")
 def broker_in_the_minority(testbed, rng):
     """Kills two of the three nodes."""
     killed = rng.sample(testbed.broker.nodes, 2)

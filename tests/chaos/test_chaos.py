@@ -27,7 +27,7 @@ from plan import Seed, plan
 from power import CAN_CUT, cuts_power
 
 CHAOS = os.path.join(REPOSITORY, "tests", "chaos")
-FIXED_SEED = "13499"
+FIXED_SEED = "13692"
 PLANTED_SEED = "8"
 UNCHANGED = ("millrace", "millrace-exec", "millrace-exec-image", "millrace-exec-command")  # no bug is planted in these
 LOST = r"(stuck: \S+|failed: message-lost)"  # before and after a gateway has noticed that the job has no message
@@ -107,10 +107,11 @@ def assert_no_problem(ended):
 
 def test_the_fixed_seed_plans_the_main_faults():
     """Each new row of FAULTS changes all plans, and may need another seed. A deleted queue would add a minute."""
-    faults = choose_faults(["root"])
+    faults = choose_faults(["root", "fuse"])
     first, second = ({each.fault for each in plan(Seed.read(FIXED_SEED), burst, faults)} for burst in (0, 1))
     assert first >= {"power-cut", "host-dies", "kept-process-killed", "joiner-drained", "joiner-cancelled",
                      "cache-cleaned"}
+    assert first | second >= {"broker-memory-alarm", "broker-disk-alarm", "blob-folder-hangs"}
     assert "queue-deleted" not in first | second
 
 

@@ -99,7 +99,7 @@ class Testbed:
             self.store = self._closing.enter_context(contextlib.closing(PairedStores(folder, data, self.proxies)))
         self.broker = Brokers(folder, data, brokers)
         self.buckets = Buckets(Garage()) if has_buckets else None
-        self.busy = {name: threading.Lock() for name in ("store", "broker", "disk", "s3", "power")}
+        self.busy = {name: threading.Lock() for name in ("store", "broker", "alarm", "disk", "folder", "s3", "power")}
         self.forget_losses()
         self._read = {}  # log path -> offset read so far
         self.scratch = os.path.join(data, "scratch")  # the commands' TMPDIR
@@ -108,7 +108,7 @@ class Testbed:
         self.fleet = Fleet(self, folder, MILLRACE_COMMANDS_FILE=self.write("commands.json", COMMANDS),
                            MILLRACE_ENVIRONMENTS_FILE=self.write("environments.json", environments()),
                            TMPDIR=self.scratch, **SETTINGS, **executors())
-        self.fleet.build, self.fleet.blob_dir = os.path.join(BUILD, "chaos"), self.machine.blobs
+        self.fleet.build, self.fleet.blob_dir = os.path.join(BUILD, "chaos"), self.machine.shared
         self._start_programs()
         machine.sync()  # as `up` does before it prints `ready`
 
@@ -161,7 +161,8 @@ class Testbed:
 
     def _blob_settings(self, role, number, own):
         """For a program without the shared directory. Also adds its link to the S3 server or a gateway to `own`."""
-        cache = {"MILLRACE_BLOB_DIR": os.path.join(self.machine.blobs, f"{role}-{number}")}
+        parent = self.machine.blobs if role == "joiner" else self.machine.shared
+        cache = {"MILLRACE_BLOB_DIR": os.path.join(parent, f"{role}-{number}")}
         if role == "gateway":
             own["s3"] = self.proxies.open(self.buckets.server.relay.port)
             endpoint = f"http://127.0.0.1:{own['s3'].port}"
