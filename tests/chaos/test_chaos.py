@@ -27,7 +27,7 @@ from plan import Seed, plan
 from power import CAN_CUT, cuts_power
 
 CHAOS = os.path.join(REPOSITORY, "tests", "chaos")
-FIXED_SEED = "13692"
+FIXED_SEED = "13827"
 PLANTED_SEED = "8"
 UNCHANGED = ("millrace", "millrace-exec", "millrace-exec-image", "millrace-exec-command")  # no bug is planted in these
 LOST = r"(stuck: \S+|failed: message-lost)"  # before and after a gateway has noticed that the job has no message
