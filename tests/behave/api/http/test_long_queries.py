@@ -76,4 +76,4 @@ def test_a_query_is_read_as_a_form_is(fleet):
 def test_a_head_near_its_limit_gets_an_answer(fleet):
     statuses = {status_of(fleet, f"GET /healthz?{'a' * length} HTTP/1.1\r\nHost: localhost\r\n\r\n")
                 for length in range(31_000, 32_720, 8)}
-    assert statuses == {b"200", b"431"}
+    assert statuses in ({b"200", b"431"}, {b"200", b"414"})  # libmicrohttpd 0.9, and 1.0
