@@ -157,6 +157,7 @@ void budget_release(struct request *r);
 struct waiting *waiting_open(struct http *h, uv_loop_t *loop);
 void            waiting_close(struct waiting *w);
 void            waiting_on_connection(struct waiting *w); /* after connection_count has grown */
+bool            waiting_take_close(struct waiting *w);    /* whether this answer must free its connection */
 void            waiting_expire(struct request *r);        /* for each request, about once a second */
 void            waiting_remove(struct request *r);        /* accepts a request that does not wait */
 

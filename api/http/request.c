@@ -247,7 +247,7 @@ static void respond(struct request *r, int status, const char *content_type, str
         MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, content_type);
     for (int i = 0; i < r->header_count; i++)
         MHD_add_response_header(response, r->headers[i].name, r->headers[i].value);
-    if (r->is_last || r->http->is_quiet || r->http->config.closes_connections)
+    if (r->is_last || r->http->is_quiet || r->http->config.closes_connections || waiting_take_close(r->http->waiting))
         MHD_add_response_header(response, MHD_HTTP_HEADER_CONNECTION, "close");
     r->status = status;
     r->is_answered = true;

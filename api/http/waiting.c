@@ -6,7 +6,8 @@
  * for certain, so a poll is always answered.
  *
  * While all connections are taken, the oldest polls are answered for the clients in the kernel's accept queue. Their
- * own clients join that queue at once, so the rate follows its length: just enough to pass it in half a second. */
+ * own clients join that queue at once, so the rate follows its length: just enough to pass it in half a second.
+ * If there are too few polls, other answers close their connections, or clients that ask often would keep them all. */
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdlib.h>
@@ -20,6 +21,7 @@
 #include "common/ticker.h"
 
 #define HALF_CLOSED_MS 5000 /* the longest wait of a poll whose FIN came with its request */
+#define KEEPALIVE_S 5       /* between TCP's probes of a stream whose FIN came with its request */
 #define ROUND_MS 50
 #define QUEUE_ROUNDS 10 /* in which a client should pass the accept queue */
 #define ROUND_MIN 4     /* polls answered in a round, if as many clients are queued */
@@ -31,6 +33,7 @@ struct waiting {
     struct http        *http;
     struct request_list polls; /* oldest first */
     struct ticker       rounds;
+    int                 closes_left; /* in this round, for answers that are not early */
     int                 epoll_fd;
     uv_poll_t          *hangups; /* owned: polls epoll_fd */
 };
@@ -83,6 +86,15 @@ static void end_early(struct request *r)
 
 /* ---- clients that leave ---- */
 
+/* A stream may have nothing to write for days. The kernel of a client that has left forgets the socket after about a
+ * minute, and then answers a probe with a reset. */
+static void start_keepalive(int fd)
+{
+    setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &(int){KEEPALIVE_S}, sizeof(int));
+    setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &(int){KEEPALIVE_S}, sizeof(int));
+    setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &(int){1}, sizeof(int));
+}
+
 static void on_hangups(uv_poll_t *poll, int status, int events)
 {
     const struct waiting *w = poll->data;
@@ -96,10 +108,11 @@ static void on_hangups(uv_poll_t *poll, int status, int events)
         r->is_half_closed |= mono_ms() - r->watched_ms < GIVEN_UP_MS;
         if (!r->is_half_closed || hangups[i].events & (EPOLLHUP | EPOLLERR))
             end_early(r);
+        else if (r->is_following)
+            start_keepalive(r->link->fd);
     }
 }
 
-/* A stream needs no such limit: a client that has left answers its next bytes with a reset. */
 void waiting_expire(struct request *r)
 {
     if (r->answer_now && r->is_half_closed && mono_ms() - r->watched_ms >= HALF_CLOSED_MS)
@@ -127,7 +140,16 @@ static void on_round(void *ctx)
 
     for (; count && !TAILQ_EMPTY(&w->polls); count--)
         end_early(TAILQ_FIRST(&w->polls));
+    w->closes_left = count;
     waiting_on_connection(w);
+}
+
+bool waiting_take_close(struct waiting *w)
+{
+    if (!w->closes_left)
+        return false;
+    w->closes_left--;
+    return true;
 }
 
 void waiting_on_connection(struct waiting *w)

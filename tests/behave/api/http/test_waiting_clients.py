@@ -6,6 +6,7 @@ import http.client
 import json
 import os
 import re
+import select
 import selectors
 import socket
 import threading
@@ -42,11 +43,15 @@ def port_of(fleet):
     return int(fleet.gateways[0].url.rsplit(":", 1)[1])
 
 
-def ask(fleet, target):
+def send(client, target, method="GET"):
+    accept = "application/json" if "wait=" in target else "*/*"
+    client.sendall(f"{method} {target} HTTP/1.1\r\nHost: localhost\r\nAccept: {accept}\r\n\r\n".encode())
+
+
+def ask(fleet, target, method="GET"):
     """The timeout is shorter than the wait of the polls."""
     client = socket.create_connection(("127.0.0.1", port_of(fleet)), 45)
-    accept = "application/json" if "wait=" in target else "*/*"
-    client.sendall(f"GET {target} HTTP/1.1\r\nHost: localhost\r\nAccept: {accept}\r\n\r\n".encode())
+    send(client, target, method)
     return client
 
 
@@ -91,6 +96,25 @@ def test_the_oldest_poll_gets_its_ordinary_answer_for_a_submit(fleet, ids, name)
         assert read_answer(oldest)[:2] == (status, True) and oldest.recv(1) == b""
 
 
+@pytest.mark.not_core
+def test_clients_that_keep_asking_without_wait_keep_no_submit_out(fleet, ids):
+    """Their connections are never idle for long, and have no poll to answer early."""
+    target = f"/jobs/{ids['job']}"
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(ask(fleet, target)) for _ in range(CONNECTIONS)]
+        submitter = stack.enter_context(ask(fleet, "/enqueue?iterations=1", "PUT"))
+
+        def is_submit_answered():
+            for client in select.select(clients, [], [], 0)[0]:
+                if client.recv(1, socket.MSG_PEEK) and not read_answer(client)[1]:
+                    send(client, target)
+                else:
+                    clients.remove(client)
+            return select.select([submitter], [], [], 0)[0]
+        eventually(is_submit_answered)
+        assert read_answer(submitter)[0] == 202
+
+
 @pytest.mark.not_core(but=["job", "results"])
 @pytest.mark.parametrize("name", [*POLLS, *STREAMS])
 def test_a_request_ends_with_its_client(fleet, ids, name):
@@ -98,6 +122,18 @@ def test_a_request_ends_with_its_client(fleet, ids, name):
         is_open = socket_of(fleet, client)
         time.sleep(GIVING_UP_SECONDS)
     eventually(lambda: not is_open())
+
+
+@pytest.mark.not_core
+def test_a_silent_stream_ends_with_a_client_that_has_left_at_once(fleet, ids):
+    with ask(fleet, STREAMS["results"].format(**ids)) as client:
+        client.shutdown(socket.SHUT_WR)
+        client.setsockopt(socket.IPPROTO_TCP, socket.TCP_LINGER2, 1)  # else its kernel keeps the socket for a minute
+        is_open = socket_of(fleet, client)
+        client.setblocking(False)
+        with contextlib.suppress(BlockingIOError):
+            client.recv(4096)  # unread bytes would make the close a reset
+    eventually(lambda: not is_open(), 30)
 
 
 @pytest.mark.not_core
