@@ -176,9 +176,14 @@ void access_use_dependencies(const struct gateway *gw, const struct caller *c, c
     check_next(k, true);
 }
 
+static void answer_no_own_job(struct request *r, const char *id)
+{
+    answer_no_job_of(r, id, access_sole_sender(request_caller(r)));
+}
+
 static void refuse(struct request *r)
 {
-    static void (*const answers[])(struct request * r, const char *id) = {[JOB] = answer_no_job,
+    static void (*const answers[])(struct request * r, const char *id) = {[JOB] = answer_no_own_job,
                                                                           [GROUP] = answer_no_group,
                                                                           [BULK] = answer_no_act,
                                                                           [SCHEDULE] = answer_no_schedule,

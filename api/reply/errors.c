@@ -39,14 +39,16 @@ static void on_why_gone(void *ctx, const struct store_reply *reply)
     free(m);
 }
 
-void answer_no_job(struct request *r, const char *id)
+void answer_no_job_of(struct request *r, const char *id, const char *sender)
 {
     struct store   *store = request_gateway(r)->store;
     struct missing *m = xmalloc(sizeof *m);
 
     *m = (struct missing){r, job_id_is_valid(id) && job_id_wall_ms(id) < store_epoch(store) / 1000};
-    store_why_gone(store, id, on_why_gone, m);
+    store_why_gone(store, id, sender, on_why_gone, m);
 }
+
+void answer_no_job(struct request *r, const char *id) { answer_no_job_of(r, id, NULL); }
 
 void answer_no_group(struct request *r, const char *id)
 {

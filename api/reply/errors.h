@@ -15,6 +15,7 @@ void answer_store_error(struct request *r, enum store_answer answer);
 /* Each answers 404. access.c uses the same functions for what belongs to another sender, so a client cannot tell the
  * two cases apart. answer_no_job first asks the store for a cause, so nothing else may answer the request after it. */
 void answer_no_job(struct request *r, const char *id);
+void answer_no_job_of(struct request *r, const char *id, const char *sender); /* names no cause of another's job */
 void answer_no_group(struct request *r, const char *id);
 void answer_no_act(struct request *r, const char *id);
 void answer_no_schedule(struct request *r, const char *id);

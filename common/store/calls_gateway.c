@@ -252,9 +252,12 @@ void store_why(struct store *s, const char *id, store_fn *fn, void *ctx)
     call_run(call_about(s, SCRIPT_why, id, fn, ctx));
 }
 
-void store_why_gone(struct store *s, const char *id, store_fn *fn, void *ctx)
+void store_why_gone(struct store *s, const char *id, const char *sender, store_fn *fn, void *ctx)
 {
-    call_run(call_about(s, SCRIPT_why_gone, id, fn, ctx));
+    struct call *c = call_about(s, SCRIPT_why_gone, id, fn, ctx);
+
+    call_text(c, sender ? sender : "");
+    call_run(c);
 }
 
 void store_retry(struct store *s, const char *id, store_fn *fn, void *ctx)

@@ -113,8 +113,9 @@ void store_demand(struct store *s, int64_t horizon_s, const char *kinds, store_f
 /* OK with record, and data: JSON that explains the job's state (why.lua). */
 void store_why(struct store *s, const char *id, store_fn *fn, void *ctx);
 
-/* For a job without a record. OK with data: a sentence, if it may have been evicted; else GONE. */
-void store_why_gone(struct store *s, const char *id, store_fn *fn, void *ctx);
+/* For a job without a record. OK with data: a sentence, if it may have been evicted; else GONE.
+ * sender: the only one whose jobs the caller may see, or NULL. */
+void store_why_gone(struct store *s, const char *id, const char *sender, store_fn *fn, void *ctx);
 
 /* OK with record, has_no_output, and data: about max_bytes of output after the position `after` (output_read.lua). */
 void store_output_read(struct store *s, const char *id, int64_t after, int64_t max_bytes, store_fn *fn, void *ctx);

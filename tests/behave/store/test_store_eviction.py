@@ -86,6 +86,19 @@ def test_pulled_result__goes_only_for_a_refusal_and_two_minutes_after_the_pull(s
     assert store.call("why_gone", timed_id(store.now())) == "gone"
 
 
+def test_cause__is_told_to_no_other_sender(store):
+    job = done(store)
+    store.r.hset(f"job:{job.id}", "sender", "ann")
+    store.pull()
+    pass_time(store)
+    refuse(store)
+    assert "was evicted because Redis" in store.call("why_gone", job.id, "ann")[1]
+    assert store.call("why_gone", job.id, "bob") == "gone"
+    take_log(store)
+    refuse(store)
+    assert not store.r.exists("work:evicted:senders")
+
+
 def test_pull_with_a_key__can_be_repeated_after_the_eviction(store):
     job = done(store)
     answer = store.pull(idem="key")

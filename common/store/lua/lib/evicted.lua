@@ -5,11 +5,12 @@
 -- Millions of jobs may be evicted, so only the newest have an entry. Of the others the time in the latest id remains.
 --
 --   work:evicted        zset of ids by CODES * a serial number + a code, which stands for the class and the cause
+--   work:evicted:senders  hash ID -> the sender, for the entries that have one
 --   work:evicted:state  hash: serial: the last one; logged: the score up to which gateways have logged the entries;
 --                       CODE: the latest time in the ids whose entries were deleted; derived: the code of the last such
 --                       id that has no time
 evicted = function()
-    local ENTRIES, STATE = 'work:evicted', 'work:evicted:state'
+    local ENTRIES, SENDERS, STATE = 'work:evicted', 'work:evicted:senders', 'work:evicted:state'
     local KEPT, UNLOGGED_MAX, STEP, CODES = 10000, 100000, 500, 32
     local CLASSES = {'fetched', 'pulled', 'unfetched'}
     local t = {FETCHED = 1, PULLED = 2, UNFETCHED = 3}
@@ -64,6 +65,7 @@ evicted = function()
         local entries, latest = count > 0 and call('ZRANGE', ENTRIES, 0, count - 1, 'WITHSCORES') or {}, {}
         for i = 1, #entries, 2 do
             local code, time = entries[i + 1] % CODES, time_of(entries[i])
+            call('HDEL', SENDERS, entries[i])
             if time then
                 latest[code] = math.max(time, latest[code] or call('HGET', STATE, code) or 0)
             else
@@ -76,7 +78,7 @@ evicted = function()
         return #entries > 0 and call('ZREMRANGEBYRANK', ENTRIES, 0, count - 1) > 0
     end
 
-    -- Notes that these jobs, or their results, were evicted.
+    -- Notes that these jobs, or their results, are evicted. Their records must still exist.
     function t.note(ids, class, cause)
         if not ids[1] then
             return
@@ -84,6 +86,10 @@ evicted = function()
         local entries, before = {}, call('HINCRBY', STATE, 'serial', #ids) - #ids
         for i, id in ipairs(ids) do
             entries[2 * i - 1], entries[2 * i] = string.format('%d', (before + i) * CODES + class * 8 + cause), id
+            local sender = call('HGET', 'job:' .. id, 'sender')
+            if sender then
+                call('HSET', SENDERS, id, sender)
+            end
         end
         call('ZADD', ENTRIES, unpack(entries))
         forget(call('ZCARD', ENTRIES) - UNLOGGED_MAX)
@@ -110,9 +116,10 @@ evicted = function()
 
     -- Returns whether it is certain that the job was evicted, and the class and the cause. If it is not, they are those
     -- of the jobs that came next after it and were evicted; nil if there are none.
-    function t.why(id)
+    -- sender: unless it is '', the job of any other is like an id that never existed.
+    function t.why(id, sender)
         local score, time = call('ZSCORE', ENTRIES, id), time_of(id)
-        if score then
+        if score and (sender == '' or call('HGET', SENDERS, id) == sender) then
             return true, describe(score % CODES)
         end
         local state, nearest, code = call('HGETALL', STATE), math.huge, nil

@@ -223,8 +223,8 @@ fetched = function()
                 gone[#gone + 1] = id
             end
         end
-        evicted().delete(gone)
         evicted().note(gone, evicted().FETCHED, cause)
+        evicted().delete(gone)
         return #ids > 0
     end
 

@@ -54,8 +54,8 @@ handed_out = function()
                 gone[#gone + 1] = id
             end
         end
-        evicted().delete(gone)
         evicted().note(gone, evicted().PULLED, cause)
+        evicted().delete(gone)
         return #entries > 0
     end
 

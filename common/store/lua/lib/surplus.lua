@@ -132,8 +132,8 @@ surplus = function()
     local function delete_job(id, cause, freed)
         local r = call('HMGET', 'job:' .. id, 'blob', 'own', 'blobs', 'sender', 'group', 'state', 'raised')
         local has_inputs = r[6] ~= 'completed' or r[7]
-        evicted().delete({id})
         evicted().note({id}, evicted().UNFETCHED, cause)
+        evicted().delete({id})
         evicted().count_in(r[5])
         release_inputs(id, has_inputs and r[3] or '', r[4] or '', freed)
         for name in string.gmatch((r[1] or '') .. ' ' .. (r[6] == 'failed' and r[2] or ''), '%S+') do

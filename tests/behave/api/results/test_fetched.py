@@ -134,7 +134,8 @@ def test_fetched_results_are_evicted_before_a_full_redis_causes_a_refusal(adam, 
 
 def test_pulled_results_are_evicted_before_a_full_redis_causes_a_refusal(adam):
     redis = adam.fleet.servers.store()
-    pulled = adam.job(b"pulled")
+    owner, other = Caller(adam.fleet, "bob"), Caller(adam.fleet, "ann")
+    pulled = owner.job(b"pulled")
     eventually(lambda: adam("POST", "/pullCompleted?top=9").status_code == 200)
     unpulled = adam.job(b"unpulled")
     redis.hincrby(f"job:{pulled}", "finished", -120_000)
@@ -148,6 +149,8 @@ def test_pulled_results_are_evicted_before_a_full_redis_causes_a_refusal(adam):
     assert statuses(adam, [unpulled]) == [200]
     for path in "", "/result", "/output", "/why":
         refused(adam("GET", f"/jobs/{pulled}{path}"), 404, "not-found", "evicted because Redis", "pulled")
+    refused(owner("GET", f"/jobs/{pulled}"), 404, "not-found", "evicted because Redis")
+    refused(other("GET", f"/jobs/{pulled}"), 404, "not-found", "no such job")
     eventually(lambda: adam.fleet.events("job-evicted", job_id=pulled, result="pulled"))
 
 
