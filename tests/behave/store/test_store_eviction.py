@@ -169,6 +169,17 @@ def test_result_that_became_too_old_for_a_pull__is_not_taken_for_pulled(store):
     assert not store.r.exists(f"done:{KIND}", "work:pulled")
 
 
+@pytest.mark.parametrize("is_bundled", [False, True])
+def test_result_that_its_worker_did_not_offer__is_not_taken_for_pulled(store, is_bundled):
+    if is_bundled:
+        store.call("bundle", "finish", store.epoch, store.now(), KIND, "", DAY, "w1", 1, "text/plain", 0,
+                   timed_id(store.now()), store.now(), 3, "", RESULT, "")
+    else:
+        assert store.finish(store.leased(make_pending(store)), with_pull=0) == "ok"
+    tidy(store)
+    assert store.r.zcard("jobs") == 1 and not store.r.exists("work:pulled")
+
+
 def test_replayed_pull__lets_its_results_go_too(store):
     job = done(store)
     before = store.snapshot()

@@ -10,7 +10,7 @@
 --
 --   work:pulled       zset of ids, by the time of the pull; a later time if the job was still in use at the last look
 --   work:pulled:scan  hash: rank: the next one in listed:KIND; next: when it may go on; trimmed: jobs that ended until
---                     then may have left done:KIND without a pull
+--                     then may be absent from done:KIND without a pull
 handed_out = function()
     local KIND = 'hash' -- no other is pulled
     local PULLED, SCAN, DONE, LIST = 'work:pulled', 'work:pulled:scan', 'done:' .. KIND, 'listed:' .. KIND
