@@ -110,7 +110,7 @@ static void answer_now(void *ctx)
     struct reader *rd = ctx;
 
     rd->until_ms = 0;
-    if (!rd->is_reading)
+    if (ticker_is_scheduled(&rd->ticker)) /* else a read or the 404 is under way */
         read_store(rd);
 }
 

@@ -16,6 +16,7 @@ import psutil
 import pytest
 
 from harness import eventually
+from proxy import Proxy
 
 CONNECTIONS = 16
 GIVING_UP_SECONDS = 0.5  # the gateway takes a close within 0.2 s of the request for a part of it
@@ -39,8 +40,8 @@ def ids(fleet):
     return {"job": fleet.submit_hash(b"waits"), "group": fleet.call("POST", "/groups", json={}).json()["id"]}
 
 
-def port_of(fleet):
-    return int(fleet.gateways[0].url.rsplit(":", 1)[1])
+def port_of(fleet, gateway=0):
+    return int(fleet.gateways[gateway].url.rsplit(":", 1)[1])
 
 
 def send(client, target, method="GET"):
@@ -48,9 +49,9 @@ def send(client, target, method="GET"):
     client.sendall(f"{method} {target} HTTP/1.1\r\nHost: localhost\r\nAccept: {accept}\r\n\r\n".encode())
 
 
-def ask(fleet, target, method="GET"):
+def ask(fleet, target, method="GET", gateway=0):
     """The timeout is shorter than the wait of the polls."""
-    client = socket.create_connection(("127.0.0.1", port_of(fleet)), 45)
+    client = socket.create_connection(("127.0.0.1", port_of(fleet, gateway)), 45)
     send(client, target, method)
     return client
 
@@ -134,6 +135,41 @@ def test_a_silent_stream_ends_with_a_client_that_has_left_at_once(fleet, ids):
         with contextlib.suppress(BlockingIOError):
             client.recv(4096)  # unread bytes would make the close a reset
     eventually(lambda: not is_open(), 30)
+
+
+@pytest.mark.not_core
+def test_a_poll_whose_client_leaves_while_its_404_is_prepared_asks_no_more(fleet, standing_servers):
+    job, redis, late = fleet.submit_hash(b"is evicted"), standing_servers.store(), []
+    has_left = threading.Event()
+
+    def leave_before_the_cause(answer):
+        if b"was evicted because" in answer and not has_left.is_set():
+            client.shutdown(socket.SHUT_WR)
+            for _ in range(2):  # the loop has seen the close by the second
+                fleet.call("GET", "/healthz", gateway=gateway)
+            has_left.set()
+        return answer
+
+    def note_late(request):
+        if has_left.is_set() and job.encode() in request:
+            late.append(request)
+        return request
+
+    with contextlib.ExitStack() as stack:
+        proxy = stack.enter_context(contextlib.closing(Proxy(standing_servers.redis_port)))
+        gateway = fleet.start_gateway(MILLRACE_REDIS_URL=proxy.url(standing_servers.redis_url))
+        stack.callback(fleet.gateways.remove, gateway)
+        stack.callback(gateway.stop)
+        proxy.edit, proxy.edit_request = leave_before_the_cause, note_late
+        client = stack.enter_context(ask(fleet, f"/jobs/{job}/output?wait=55", gateway=-1))
+        time.sleep(GIVING_UP_SECONDS)
+        fleet.job(job, gateway=gateway)  # Redis answers in order, so the poll waits by now
+        redis.zadd("work:evicted", {job: 17})
+        redis.rename(f"job:{job}", "aside")
+        stack.callback(redis.rename, "aside", f"job:{job}")
+        eventually(has_left.is_set, 30)
+        fleet.stats(gateway=gateway)  # likewise
+    assert not late
 
 
 @pytest.mark.not_core
