@@ -46,6 +46,8 @@ struct dir {
     char boot[40]; /* of this run of the kernel; "" when it cannot be had */
 
     struct cache_limit *limit; /* owned; NULL unless this is a cache with a limit */
+
+    atomic_uint *namings; /* owned: how many calls to create, rename or remove a file in tmp have returned */
 };
 
 /* What NAME.sum says. */
@@ -361,6 +363,7 @@ void pool_close(struct blob_store *b);
 struct watch {
     struct probe *probe; /* in flight, or NULL */
     int           calls; /* of that probe, as last seen */
+    unsigned      namings; /* of the directory, as last seen */
     unsigned      progress_tick, served_tick;
     bool          is_hung;
 };

@@ -98,6 +98,7 @@ enum err dir_open(const char *path, struct dir *out, struct fault *why)
     read_boot(d.boot);
     d.is_fuse = fstatfs(d.fd, &disk) == 0 && disk.f_type == FUSE_TYPE;
     d.is_local = is_local_type((uint32_t)disk.f_type);
+    d.namings = xcalloc(1, sizeof *d.namings);
     e = fill(&d, why);
     if (e)
         dir_close(&d);
@@ -113,6 +114,8 @@ void dir_close(struct dir *d)
     d->fd = -1;
     cache_limit_free(d->limit);
     d->limit = NULL;
+    free(d->namings);
+    d->namings = NULL;
 }
 
 void dir_path(char out[PATH_BYTES], const char *name, const char *suffix)

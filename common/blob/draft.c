@@ -33,6 +33,13 @@ enum err draft_name(const char *name, char out[PATH_BYTES], struct fault *why)
     return ERR_OK;
 }
 
+/* Passes on the result of a call that changes the names in tmp, and keeps errno. */
+static int count_naming(const struct dir *d, int result)
+{
+    ++*d->namings;
+    return result;
+}
+
 enum err draft_open(const struct dir *d, const char *name, struct draft *out, struct fault *why)
 {
     struct draft f = {.fd = -1};
@@ -40,7 +47,7 @@ enum err draft_open(const struct dir *d, const char *name, struct draft *out, st
 
     if (e)
         return e;
-    f.fd = openat(d->fd, f.path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0660);
+    f.fd = count_naming(d, openat(d->fd, f.path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0660));
     if (f.fd < 0)
         return io_fault(why, errno, "making the file", name);
     *out = f;
@@ -149,13 +156,13 @@ enum err file_checksum(int fd, const char *name, const struct sum *s, const atom
 /* Gives a file a name that nothing has yet: 0, or errno, EEXIST where something has it. */
 static int rename_new(const struct dir *d, const char *from, const char *to)
 {
-    if (!renameat2(d->fd, from, d->fd, to, RENAME_NOREPLACE))
+    if (!count_naming(d, renameat2(d->fd, from, d->fd, to, RENAME_NOREPLACE)))
         return 0;
     if (errno != EINVAL && errno != ENOSYS)
         return errno;
     if (linkat(d->fd, from, d->fd, to, 0)) /* file systems over a network often have only this */
         return errno;
-    (void)unlinkat(d->fd, from, 0); /* a second name in tmp harms nobody; a walk removes it */
+    (void)count_naming(d, unlinkat(d->fd, from, 0)); /* a second name in tmp harms nobody; a walk removes it */
     return 0;
 }
 
@@ -184,7 +191,7 @@ static enum err place_sum(const struct dir *d, const struct draft *f, const char
     enum err     e;
 
     snprintf(file.path, sizeof file.path, "%.*s.sum", (int)sizeof file.path - 5, f->path);
-    file.fd = openat(d->fd, file.path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0660);
+    file.fd = count_naming(d, openat(d->fd, file.path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0660));
     if (file.fd < 0)
         return io_fault(why, errno, "the checksum", name);
     sum_write(s, &text);
@@ -265,7 +272,7 @@ enum err draft_seal(const struct dir *d, const struct draft *f, const char *name
 void draft_unname(const struct dir *d, struct draft *f)
 {
     if (f->path[0])
-        (void)unlinkat(d->fd, f->path, 0); /* not there any more once it is sealed */
+        (void)count_naming(d, unlinkat(d->fd, f->path, 0)); /* not there any more once it is sealed */
     f->path[0] = '\0';
 }
 

@@ -4,7 +4,8 @@
  * A call's duration proves nothing, since the seal of a large blob may take minutes. So a thread probes the directory
  * each second with calls that are always short, and the directory hangs if one of these does not return. The probe
  * measures the free space. If other work is slow, it also writes, syncs and reads a file: a frozen file system or a
- * stalled disk still reports its size.
+ * stalled disk still reports its size. The kernel changes the names in one folder one at a time, so the probe may wait
+ * behind a hundred threads to create or remove that file. That is no hang while their calls return.
  *
  * Time is counted in ticks, so that a process that was stopped does not blame the directory. */
 #include <errno.h>
@@ -24,7 +25,7 @@ struct probe {
     struct pool_job job;
     bool            is_thorough, is_serving, is_served;
     atomic_int      calls; /* that have returned */
-    atomic_bool     is_syncing;
+    atomic_bool     is_naming, is_syncing;
 };
 
 void dir_serve(const struct dir *d)
@@ -40,8 +41,12 @@ static void try_a_file(struct probe *p, const struct dir *d)
     struct draft file;
     struct fault why;
     char         byte = 0;
+    enum err     e;
 
-    if (draft_open(d, "probe", &file, &why))
+    p->is_naming = true;
+    e = draft_open(d, "probe", &file, &why);
+    p->is_naming = false;
+    if (e)
         return;
     p->calls++;
     (void)!draft_write(&file, &byte, 1, 0, &why);
@@ -52,7 +57,9 @@ static void try_a_file(struct probe *p, const struct dir *d)
     p->is_syncing = false;
     (void)!pread(file.fd, &byte, 1, 0);
     p->calls++;
+    p->is_naming = true;
     draft_unname(d, &file);
+    p->is_naming = false;
     p->calls++;
     draft_drop(d, &file);
 }
@@ -93,6 +100,7 @@ static void probe_start(struct blob_store *b)
         b->watch.served_tick = b->ticks;
     b->watch.probe = p;
     b->watch.calls = 0;
+    b->watch.namings = *b->dir.namings;
     b->watch.progress_tick = b->ticks;
     pool_enqueue(b, QUEUE_PROBE, &p->job, probe_run, probe_end);
 }
@@ -101,11 +109,12 @@ static void check_probe(struct blob_store *b)
 {
     struct watch *w = &b->watch;
     int           calls = w->probe->calls;
+    unsigned      namings = *b->dir.namings;
 
-    if (calls != w->calls) {
-        w->calls = calls;
+    if (calls != w->calls || (w->probe->is_naming && namings != w->namings))
         w->progress_tick = b->ticks - 1;
-    }
+    w->calls = calls;
+    w->namings = namings;
     if (w->is_hung || b->ticks - w->progress_tick < (w->probe->is_syncing ? SYNC_HANG_TICKS : HANG_TICKS))
         return;
     w->is_hung = true;

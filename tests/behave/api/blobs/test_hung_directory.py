@@ -167,6 +167,20 @@ def test_a_copy_goes_to_redis_only_while_its_blob_is_slow(fleet):
 
 
 @pytest.mark.not_core
+def test_calls_that_wait_for_each_other_are_no_hang(fleet):
+    """The kernel creates, renames and removes the files of one folder one at a time, also that of the probe."""
+    before = len(fleet.gateways[0].events("blob-dir-hangs"))
+    fleet.slow.forget_calls()
+    fleet.slow.delay(0.15)
+    with ThreadPoolExecutor(48) as pool:
+        answers = [pool.submit(fleet.call, "PUT", "/blobs", data=b"x") for _ in range(48)]
+        eventually(lambda: any(c.operation == "read" and "probe" in c.name for c in fleet.slow.calls()), 60, every=0.2)
+        fleet.slow.delay(0)
+    assert [answer.result().status_code for answer in answers] == [201] * 48
+    assert len(fleet.gateways[0].events("blob-dir-hangs")) == before
+
+
+@pytest.mark.not_core
 def test_a_body_waits_for_its_writer(fleet):
     """The client's sends block long before the gateway has taken 64 MiB into its memory."""
     address = urllib.parse.urlsplit(fleet.gateways[0].url)
