@@ -13,6 +13,7 @@
 #include "api/gateway.h"
 #include "api/http/query.h"
 #include "api/reply/errors.h"
+#include "common/blob/reading.h"
 #include "common/clock.h"
 
 #define AT_ONCE_SECONDS 10 /* a shorter time for a backlog only means that each job should get a slot */
@@ -200,10 +201,11 @@ static json_t *describe_queue(const struct gateway *gw, int queue)
 {
     const char        *name = queues_pool(gw, queue);
     const struct pool *pool = name ? pools_find(&gw->pools, name) : NULL;
+    bool               blobs_hang = blob_dir_hangs(gw->blobs) && !blob_has_bucket(gw->blobs);
 
-    return json_pack("{s:I, s:b, s:s*, s:o*}", "ready", (json_int_t)depths_messages(gw->depths, queue), "bundles",
-                     kinds[queues_kind(queue)]->work_us != NULL, "pool", pool ? name : NULL, "size",
-                     pools_size_to_json(pool));
+    return json_pack("{s:I, s:b, s:b, s:s*, s:o*}", "ready", (json_int_t)depths_messages(gw->depths, queue), "bundles",
+                     kinds[queues_kind(queue)]->work_us != NULL, "blobs_hang", blobs_hang, "pool", pool ? name : NULL,
+                     "size", pools_size_to_json(pool));
 }
 
 static void on_depths(void *ctx)

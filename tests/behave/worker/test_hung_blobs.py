@@ -154,6 +154,21 @@ def test_a_large_result_waits_in_its_slot_unless_that_is_the_last_one(fleet, slo
 
 
 @pytest.mark.not_core
+def test_scaling_replaces_the_worker_only_if_the_gateway_can_use_the_directory(fleet):
+    def is_replacing(gateway):
+        return "broken disk" in fleet.call("GET", "/scaling", gateway).json()["kinds"]["hash"]["says"]
+
+    start(fleet)
+    sound, hung = fleet.gateways[0], fleet.start_gateway(MILLRACE_BLOB_DIR=fleet.slow.path)
+    with fleet.slow.hanging():
+        job = hash_of_blob(fleet)
+        eventually(lambda: hung.events("blob-dir-hangs"), 60, every=0.2)
+        eventually(lambda: [is_replacing(sound), is_replacing(hung)] == [True, False], 60, every=0.2)
+    fleet.gateways.pop().stop()
+    result(fleet, job)
+
+
+@pytest.mark.not_core
 def test_a_program_goes_on_without_its_checkpoint(fleet):
     worker = start(fleet)
     with fleet.slow.hanging():

@@ -4,8 +4,8 @@
 -- demand(epoch, horizon, queues): how many slots each work queue needs. docs/reference/scaling.md explains the
 -- rules; hpa/simulator/demand.py has the same ones, and a test compares the two.
 -- horizon: seconds in which a backlog is to be worked off. queues: JSON, QUEUE -> ready (messages in its lanes; -1 while
--- the broker is away), bundles (whether it has any); for a pool also pool (its name) and size (slots and slot_memory of
--- a worker), if declared.
+-- the broker is away), bundles (whether it has any), blobs_hang (whether the gateway's blob directory does, unless it
+-- has a bucket); for a pool also pool (its name) and size (slots and slot_memory of a worker), if declared.
 -- Returns ok and JSON, QUEUE -> the fields of `Demand` in api/openapi/schemas.c, `replaced` if `slots`
 -- includes some in place of workers with a broken disk, and `stale` if its one slot is only for so many stale messages.
 -- The simulator has neither.
@@ -360,9 +360,10 @@ local function was_active(queue, k)
 end
 
 -- An autoscaler counts a worker with a broken disk like any other, so it would start none for the jobs that this one
--- passes on. The addition is bounded, because new workers may have the same fault.
+-- passes on. The addition is bounded, because new workers may have the same fault. While the blob directory hangs for
+-- the gateway too, they would have it.
 local function replace_broken(queue, k, d)
-    local broken = d.running + d.waiting > 0 and supply().broken_slots(queue, k.kind) or 0
+    local broken = d.running + d.waiting > 0 and not k.blobs_hang and supply().broken_slots(queue, k.kind) or 0
     if broken > 0 then
         d.replaced = math.min(broken, math.max(d.slots, REPLACED_WORKERS * (tonumber(k.worker.slots) or 1)))
         d.slots = d.slots + d.replaced
