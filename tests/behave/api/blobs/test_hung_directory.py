@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A gateway whose blob directory is slow or hangs (docs/operate/failure-modes.md). Workers use the files directly."""
 
+import contextlib
 import hashlib
 import io
 import json
@@ -105,8 +106,11 @@ def spare_copies(fleet):
 
 
 def open_blobs(fleet):
-    links = pathlib.Path(f"/proc/{fleet.gateways[0].pid}/fd")
-    return [link for link in links.iterdir() if os.readlink(link).startswith(fleet.slow.path + "/")]
+    targets = []
+    for link in pathlib.Path(f"/proc/{fleet.gateways[0].pid}/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):  # closed meanwhile
+            targets.append(os.readlink(link))
+    return [target for target in targets if target.startswith(fleet.slow.path + "/")]
 
 
 def test_the_loop_makes_no_call_on_the_directory(fleet):
