@@ -114,6 +114,8 @@ int spawn(const struct spawner *s, const struct spawn_order *order, pid_t *pid)
     }
     if (!error)
         error = start(order, fds, is_reserved, pid);
+    if (error == EINVAL && is_reserved) /* qemu-user shares the table only between threads */
+        error = start(order, fds, false, pid);
     for (int i = 0; i < SPAWN_FDS && is_reserved; i++)
         (void)dup3(nowhere, s->reserved[i], O_CLOEXEC); /* or the child's end of a pipe would stay open here */
     close(nowhere);
