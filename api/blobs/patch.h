@@ -17,7 +17,7 @@ struct spill;
 struct patch_target {
     enum err (*append)(void *ctx, const char *bytes, size_t len, struct fault *why);
     void (*done)(void *ctx, enum err e, const struct fault *why); /* once, perhaps inside patch_apply */
-    void *ctx;
+    void         *ctx;
     struct spill *spill; /* that append writes to; the next slice waits while it is behind */
 };
 

@@ -31,9 +31,9 @@ struct question {
     const char          *pool;       /* as record_pool returns it */
     bool                 is_removed; /* the gateway does not declare that pool */
     const char          *broker;     /* "blocked", "silent", or NULL if it works */
-    const json_t        *fleet;    /* from why.lua */
-    struct buf          *sentence; /* without its full stop */
-    struct buf          *more;     /* further JSON members, each with a leading comma */
+    const json_t        *fleet;      /* from why.lua */
+    struct buf          *sentence;   /* without its full stop */
+    struct buf          *more;       /* further JSON members, each with a leading comma */
 };
 
 /* Returns the numbers of a kind's work queue; for the kind run, that of the job's pool. */

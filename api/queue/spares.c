@@ -41,7 +41,7 @@ struct spare {
     bool               has_tried_blob, has_tried_redis, is_abandoned;
     bool               is_writing, is_slow; /* its blob */
     bool               is_sent_whole;       /* the call in flight has the message, not the blob's name */
-    spare_fn          *fn; /* NULL before spare_save */
+    spare_fn          *fn;                  /* NULL before spare_save */
     void              *ctx;
 };
 

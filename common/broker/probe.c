@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* probe.c - finds an alarm or a silent broker while there is nothing to publish.
  *
- * RabbitMQ reports an alarm only to a connection that publishes. So a probe publishes an empty message in a transaction,
- * and rolls it back: no queue gets it, and it does not count as unroutable, which operators have alerts for.
+ * RabbitMQ reports an alarm only to a connection that publishes. So a probe publishes an empty message in a
+ * transaction, and rolls it back: no queue gets it, and it does not count as unroutable, which operators have alerts
+ * for.
  */
 #include "common/broker/broker_impl.h"
 

@@ -26,8 +26,8 @@ struct sizing {
 
 /* The caller sets msg and owner before the claim. With RUN or MINE the store sets the fields up to checkpoint. */
 struct lease {
-    const struct msg *msg;   /* borrowed until the attempt ends */
-    const char       *owner; /* "host-pid-start-slot", borrowed */
+    const struct msg *msg;              /* borrowed until the attempt ends */
+    const char       *owner;            /* "host-pid-start-slot", borrowed */
     char              copy[COPY_BYTES]; /* the header of the claimed message; msg has another after a move */
     int64_t           fence, attempt, errors, claim_epoch, started_ms;
     int64_t           losses;             /* the job's losses if this claim replaced a lost owner, else -1 */

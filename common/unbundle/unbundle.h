@@ -16,8 +16,8 @@
 typedef void unbundle_fn(void *ctx, bool is_done);
 
 /* fn is called once, possibly from store_close or broker_stop. Whatever batch points to is borrowed until then.
- * confirm_ms: the timeout for publisher confirms. outbox_bytes: if the broker takes no messages, they go into the outbox
- * until it has this size. */
+ * confirm_ms: the timeout for publisher confirms. outbox_bytes: if the broker takes no messages, they go into the
+ * outbox until it has this size. */
 void unbundle(struct store *store, struct broker *broker, const struct store_batch *batch, int64_t confirm_ms,
               int64_t outbox_bytes, unbundle_fn *fn, void *ctx);
 

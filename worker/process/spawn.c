@@ -103,7 +103,7 @@ static int start(const struct spawn_order *order, const int fds[SPAWN_FDS], bool
 int spawn(const struct spawner *s, const struct spawn_order *order, pid_t *pid)
 {
     bool is_reserved = s->count == SPAWN_FDS;
-    int  nowhere = open("/dev/null", O_RDWR | O_CLOEXEC), fds[SPAWN_FDS], error = 0;
+    int  nowhere = open("/dev/null", O_RDWR | O_CLOEXEC), fds[SPAWN_FDS] = {0}, error = 0;
 
     if (nowhere < 0)
         return errno;

@@ -46,8 +46,7 @@ void bundle_send_alone(struct bundle *b)
         return;
     }
     FAULT_POINT("bundle-alone", 0);
-    unbundle(b->worker->store, b->worker->broker, &batch, CONFIRM_MS, successor_outbox_bytes(b->worker), on_sent,
-             b);
+    unbundle(b->worker->store, b->worker->broker, &batch, CONFIRM_MS, successor_outbox_bytes(b->worker), on_sent, b);
 }
 
 static void on_buried(void *ctx, enum broker_outcome outcome)

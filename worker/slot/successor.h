@@ -8,8 +8,8 @@
 /* Returns an owned copy with a new copy header. epoch: of a store that had the record. attempt: 0 keeps m's. */
 struct msg *successor_new(const struct msg *m, int64_t epoch, int64_t attempt);
 
-/* The next three take over a message whose successor the broker has not confirmed, and settle it later. Its channel gets
- * a new consumer meanwhile. All arguments are borrowed. */
+/* The next three take over a message whose successor the broker has not confirmed, and settle it later. Its channel
+ * gets a new consumer meanwhile. All arguments are borrowed. */
 void successor_defer(struct worker *w, const struct delivery *d, struct msg *copy, enum broker_target to, int rung);
 void successor_defer_burial(struct worker *w, const struct delivery *d, const char *reason, int64_t attempt);
 /* Requeues d when the broker takes messages again. jobs: those in it that still wait. */

@@ -29,7 +29,7 @@ RARE = {"Verified.unchecked", "Ready.unconfirmed", "Ready.warnings", "Job.next_a
         "AuditException.kind", "AuditException.suspected", "Why.until", "Why.tiles", "JobResult.output",
         "Job.process", "Ready.store_needs", "Job.warning", "JobResult.warning", "JobAnswer.warning",
         "Job.oom_kill", "JobResult.oom_kill", "Job.overcommitted", "JobResult.overcommitted", "Overcommitted.used",
-        "Overcommitted.worker_memory", "AuditException.pool", "Group.evicted"}
+        "Overcommitted.worker_memory", "AuditException.pool", "Group.evicted", "Why.broker"}
 # These need an S3 server, and have a test of their own.
 OBJECT_PATHS = ("/objects", "/jobs/{id}/objects", "/blobs/{id}/urls")
 OBJECT_FIELDS = re.compile(r"(Written|Blob(Step|Url)|Object(Page|Entry|Operand))\."
