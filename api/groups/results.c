@@ -223,8 +223,7 @@ static enum err open_ahead(void *ctx, struct fault *why)
     return pieces_fault(e->pieces, why) ? why->err : opened;
 }
 
-/* A result is not reported as unreadable because the bucket or the directory is down. The response breaks off instead.
- */
+/* If the bucket or the directory is down, the response breaks off; no result is reported as unreadable. */
 static void on_opened_ahead(void *ctx, enum err err, const struct fault *why)
 {
     struct page_entry *e = ctx;
@@ -286,8 +285,7 @@ static void put_ended(struct page_entry *e, const struct store_reply *reply)
     }
     e->form = choose_form(kinds[kind], e->results->is_tar);
     snprintf(e->type, sizeof e->type, "%s", *e->form->content_type ? e->form->content_type : record->content_type);
-    /* A page's requests to a bucket run at the same time. Files are opened one by one, since each takes a descriptor.
-     */
+    /* A page's requests to a bucket run at the same time. Files are opened one by one, to save descriptors. */
     if (e->results->gw->blobs && blob_has_bucket(e->results->gw->blobs))
         (void)open_blobs(e);
 }

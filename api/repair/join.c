@@ -65,8 +65,7 @@ static void finish(struct joiner *j)
     ticker_rest(&j->ticker, PERIOD_MS);
 }
 
-/* Fails the job, unless the gateway is busy or stopping, or the blobs are unreachable: then the join is retried later.
- */
+/* Fails the job, unless the gateway is busy or stopping, or the blobs are unreachable: then the join is retried. */
 static void fail(struct joiner *j, const struct fault *why)
 {
     if (why->err != ERR_BUSY && !blob_is_unreachable(why->err) && !j->ticker.is_closed)
