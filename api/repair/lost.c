@@ -180,7 +180,7 @@ static char *describe(const struct losses *l, const struct browsed *seen, int qu
     }
     buf_text(&out, "]");
     if (jobs_max >= 0 && seen->delayed >= 0)
-        buf_printf(&out, ",\"jobs_max\":%lld", (long long)(jobs_max + seen->delayed));
+        buf_printf(&out, ",\"jobs_max\":%lld", (long long)jobs_max + seen->delayed);
     buf_text(&out, "}");
     return buf_detach(&out);
 }
