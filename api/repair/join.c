@@ -140,18 +140,22 @@ static enum err read_step(void *ctx, struct fault *why)
 
 static store_fn on_read, on_held;
 
-static void on_written(void *ctx, enum err e, const struct fault *why)
+static void continue_join(struct joiner *j)
 {
-    struct joiner *j = ctx;
-
-    if (e)
-        fail(j, why);
-    else if (j->at < j->count)
+    if (j->at < j->count)
         store_join(j->gw->store, (const char *const[]){"hold", j->id, NULL}, on_held, j);
     else if (j->is_last)
         spill_seal(j->spill, NULL, on_sealed, j);
     else
         store_join(j->gw->store, (const char *const[]){"read", j->id, j->cursor, NULL}, on_read, j);
+}
+
+static void on_written(void *ctx, enum err e, const struct fault *why)
+{
+    if (e)
+        fail(ctx, why);
+    else
+        continue_join(ctx);
 }
 
 static void on_step(void *ctx, enum err e, const struct fault *why)
@@ -164,7 +168,7 @@ static void on_step(void *ctx, enum err e, const struct fault *why)
     else if (spill_append(j->target, j->step.data, j->step.len, &own))
         fail(j, &own);
     else if (!spill_await(j->spill, on_written, j))
-        on_written(j, ERR_OK, NULL);
+        continue_join(j);
 }
 
 static void copy_batch(struct joiner *j) { blob_try(j->gw->blobs, read_step, NULL, on_step, j); }

@@ -114,7 +114,9 @@ struct blob_fullness blob_fullness(struct blob_store *b, int64_t reclaimable)
 
 struct blob_disk blob_disk(struct blob_store *b)
 {
-    return b->watch.is_hung ? (struct blob_disk){0} : (struct blob_disk){b->disk.size, b->disk.free};
+    if (b->watch.is_hung)
+        return (struct blob_disk){0};
+    return (struct blob_disk){b->disk.size, b->disk.free};
 }
 
 struct purge {
