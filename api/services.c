@@ -342,7 +342,7 @@ static void on_store(void *ctx, bool is_up)
 {
     struct gateway *gw = ctx;
 
-    spares_on_store(gw->spares);
+    spares_send_waiting(gw->spares);
     if (!is_up)
         return;
     surplus_on_store(gw->surplus);

@@ -25,9 +25,9 @@
 
 #define CALL_JOBS 256
 #define CALL_BYTES (1u << 20)
-#define SMALL_BYTES 2048
-#define SLOW_MS 1000   /* for a blob, with its wait for a writer; then Redis is tried too */
-#define PAUSE_MS 10000 /* without blobs after one has failed, so that submits do not wait for a bucket that is down */
+#define SMALL_BYTES 2048 /* such copies delay other calls by little */
+#define SLOW_MS 1000     /* for a blob, with its wait for a writer; then Redis is tried too */
+#define PAUSE_MS 10000   /* without blobs after one has failed, so that submits do not wait for a bucket that is down */
 #define TIDY_MS 5000
 #define WARN_MS 60000
 
@@ -264,7 +264,7 @@ static void on_large_saved(void *ctx, const struct store_reply *reply)
 
     all->large_calls--;
     on_saved(ctx, reply);
-    spares_on_store(all);
+    spares_send_waiting(all);
 }
 
 static void send_some(struct spares *all, struct spare_list *list, store_fn *fn)
@@ -372,7 +372,7 @@ void spare_abandon(struct spare *spare)
     spare_free(spare);
 }
 
-void spares_on_store(struct spares *all)
+void spares_send_waiting(struct spares *all)
 {
     if (!all->is_stopped && !TAILQ_EMPTY(&all->unsent_large))
         uv_idle_start(&all->idle, on_idle);

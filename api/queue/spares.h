@@ -18,7 +18,7 @@ struct spares;
 void spares_start(struct gateway *gw);
 void spares_stop(struct gateway *gw); /* copies that have not reached the store end with STORE_DOWN */
 void spares_free(struct gateway *gw);
-void spares_on_store(struct spares *all); /* after Redis was lost, or has answered */
+void spares_send_waiting(struct spares *all); /* call it after Redis was lost, or has answered */
 
 /* Takes a reference to m, and starts to write a large message to a blob. NULL if the job's record has the message. */
 struct spare *spare_begin(struct gateway *gw, struct msg *m);

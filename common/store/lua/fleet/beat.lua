@@ -14,7 +14,7 @@ call('SET', 'worker:' .. ARGV[2], ARGV[3], 'PX', '5000')
 if ARGV[5] then
     call('SET', 'slots:' .. ARGV[2], ARGV[5], 'PX', '5000')
 end
--- Released workers set this key to 1 and write nothing else, so whoever overwrites a 1 remembers it for them.
+-- A worker that states no size only sets readers:KIND to 1. A worker that overwrites this 1 sets work:small-bundles.
 for kind, bytes in string.gmatch(ARGV[6] or '', '([^%s=]+)=?(%d*)') do
     local size = (tonumber(bytes) or 0) >= 1048576 and 'large' or '1' -- BUNDLE_LARGE_BYTES
     if call('SET', 'readers:' .. kind, size, 'PX', '5000', 'GET') == '1' and size == 'large' then
