@@ -3,7 +3,7 @@
  *
  *   add -> [linger.h] -> [create records] -> publish -> confirm -> accept all -> callbacks
  *
- * Only jobs with a key, a group or options get records before the publish. On an idle gateway a job is published at
+ * Only large jobs and those with a key, a group or options get records before the publish. An idle gateway publishes at
  * once. Bundling stops while Redis is nearly full, because a bundled job may be published before it has a record.
  *
  * Bundles have their own queue, which older workers do not consume and older scalers do not count. So a job gets its

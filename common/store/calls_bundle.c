@@ -58,30 +58,19 @@ static void call_job(struct call *c, const struct msg *m)
         call_text(c, "");
 }
 
-/* A job that is too large for a small bundle keeps the fields that it would have with a message of its own. Only its
- * gateway knows the estimate. */
-static bool has_details(const struct msg *m) { return m->estimate_us && !bundle_takes(BUNDLE_BYTES_MAX, m); }
-
-/* Appends the fields that bundle_create.lua copies into the record. The details are among them, since the gateway may
- * die before the accept. */
+/* Appends the fields that bundle_create.lua copies into the record. A tiny job has only its options, to save memory. */
 static void call_fields(struct call *c, const struct msg *m)
 {
     struct buf fields = {0};
 
-    if (job_options_pack(&fields, m->options))
-        fields.len--; /* the brace */
-    else
-        fields.len = 0;
-    if (has_details(m)) {
-        char *params = recorded_params(m), estimate[24];
+    if (bundle_takes(BUNDLE_BYTES_MAX, m)) {
+        job_options_pack(&fields, m->options);
+    } else {
+        char *params = recorded_params(m);
 
-        snprintf(estimate, sizeof estimate, "%lld", (long long)m->estimate_us);
-        put_member(&fields, "\"params0\":", params);
-        put_member(&fields, "\"estimate\":", estimate);
+        put_record_fields(&fields, m, params);
         free(params);
     }
-    if (fields.len)
-        buf_text(&fields, "}");
     call_bytes(c, fields.data, fields.len);
     buf_free(&fields);
 }
@@ -107,28 +96,12 @@ void store_create_all(struct store *s, struct msg *const *jobs, size_t count, st
     call_run(c);
 }
 
-static void call_details(struct call *c, const struct msg *m)
-{
-    char *params = has_details(m) ? recorded_params(m) : NULL;
-
-    call_text(c, params ? params : "");
-    call_int(c, m->estimate_us);
-    free(params);
-}
-
 void store_accept_all(struct store *s, const struct store_batch *batch, store_fn *fn, void *ctx)
 {
-    bool         is_detailed = false;
-    struct call *c;
+    struct call *c = bundle_call(s, "accept", batch, fn, ctx);
 
     for (size_t i = 0; i < batch->count; i++)
-        is_detailed |= has_details(batch->jobs[i]);
-    c = bundle_call(s, is_detailed ? "accept details" : "accept", batch, fn, ctx);
-    for (size_t i = 0; i < batch->count; i++) {
         call_job(c, batch->jobs[i]);
-        if (is_detailed)
-            call_details(c, batch->jobs[i]);
-    }
     call_run(c);
 }
 

@@ -39,8 +39,7 @@ static void call_params(struct call *c, const char *params)
     }
 }
 
-/* Appends the fields that create.lua copies into the record, as a JSON object; nothing if there are none. */
-static void put_fields(struct buf *out, const struct msg *m)
+void put_record_fields(struct buf *out, const struct msg *m, const char *params)
 {
     size_t start = out->len;
 
@@ -52,6 +51,10 @@ static void put_fields(struct buf *out, const struct msg *m)
         buf_printf(out, "%s\"history\":\"%s\"", out->len > start ? "," : "{", m->history);
     if (*m->pool)
         buf_printf(out, "%s\"placed\":\"%s\"", out->len > start ? "," : "{", m->pool);
+    if (*params) {
+        buf_text(out, out->len > start ? ",\"params0\":" : "{\"params0\":");
+        buf_json(out, params);
+    }
     if (out->len > start)
         buf_text(out, "}");
 }
@@ -75,7 +78,7 @@ void store_create(struct store *s, const struct msg *m, const char *own, store_f
         msg_pack(m, &packed);
     call_bytes(c, packed.data, packed.len);
     call_text(c, own);
-    put_fields(&options, m);
+    put_record_fields(&options, m, "");
     call_bytes(c, options.data, options.len);
     call_params(c, shown);
     free(shown);

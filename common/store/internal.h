@@ -132,6 +132,10 @@ const char *sender_of(const struct msg *m);
 /* The parameters that the job's record shows, or "". The caller frees them. */
 char *recorded_params(const struct msg *m);
 
+/* Appends the fields that a script copies into a new record, as a JSON object; nothing if there are none. params: ""
+ * if they are other arguments of the script. */
+void put_record_fields(struct buf *out, const struct msg *m, const char *params);
+
 #define ATTEMPTS_MAX 100 /* that a message may ask for */
 
 /* Runs that this job may spend on errors. */

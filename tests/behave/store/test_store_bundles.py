@@ -282,29 +282,6 @@ def test_a_replayed_accept_does_not_create_a_job_that_it_had_refused(store):
     assert bundle.accept(*known)[0] == "g" and states(store, job) == [None]
 
 
-@pytest.mark.not_core
-def test_an_accept_records_the_given_parameters_also_after_the_finish_and_in_a_replay(store):
-    waiting, finished, plain = jobs = Job(store), Job(store), Job(store)
-    params, bundle = {waiting.id: '{"iterations":2}', finished.id: '{"iterations":3}'}, Bundle(store, *jobs)
-
-    def recorded():
-        return [decoded(store.r.hget(f"job:{job.id}", "params0")) for job in jobs]
-    Bundle(store, finished).finish()
-    known = bundle.accept(params=params)
-    assert known[0] == "aaa" and recorded() == [*params.values(), None]
-    store.lose_all()
-    assert bundle.accept(*known, params=params) == known and recorded() == [*params.values(), None]
-    assert states(store, waiting, plain) == ["pending"] * 2
-    assert [store.r.hget(f"job:{job.id}", "estimate") for job in (waiting, plain)] == [b"70", None]
-
-
-@pytest.mark.not_core
-def test_parameters_make_no_record_for_a_job_that_is_gone(store):
-    job = Job(store)
-    assert Bundle(store, job, age=YOUNG + 1000).accept(params={job.id: '{"iterations":2}'})[0] == "g"
-    assert not store.r.exists(f"job:{job.id}")
-
-
 LARGE = f"hash={1 << 20}"
 
 

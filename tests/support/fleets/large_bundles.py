@@ -24,9 +24,9 @@ def submit_together(fleet, *sizes, gateway=None):
         return dict(zip(threads.map(lambda data: fleet.submit_hash(data, gateway=gateway), inputs), inputs))
 
 
-def submit_batch(fleet, *sizes):
+def submit_batch(fleet, *sizes, iterations=1):
     inputs = [_text(size) for size in sizes]
-    lines = [json.dumps({"kind": "hash", "params": {"iterations": 1}, "input": text}) for text in inputs]
+    lines = [json.dumps({"kind": "hash", "params": {"iterations": iterations}, "input": text}) for text in inputs]
     answers = fleet.call("POST", "/jobs", data="\n".join(lines)).text.splitlines()
     return {json.loads(answer)["id"]: text.encode() for answer, text in zip(answers, inputs, strict=True)}
 

@@ -23,11 +23,9 @@ class Bundle:
                 for part in (job.id, job.created, 3, job.idem, job.digest, job.group or "", options)]
         return self.store.call("bundle_create", KIND, self.sender, *jobs)[1]
 
-    def accept(self, *known, params=None):
-        """params: {id: JSON}; these jobs also get an estimate of 70 us."""
-        jobs = [part for job in self.jobs
-                for part in (job.id, job.created, 3, born(job), *([params.get(job.id, ""), 70] if params else []))]
-        return self._call("accept details" if params else "accept", *jobs, *known)
+    def accept(self, *known):
+        jobs = [part for job in self.jobs for part in (job.id, job.created, 3, born(job))]
+        return self._call("accept", *jobs, *known)
 
     def finish(self, *known, result="r" * 64, turn=None):
         jobs = [part for job in self.jobs for part in (job.id, job.created, 3, born(job), result, "")]

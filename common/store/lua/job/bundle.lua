@@ -4,8 +4,7 @@
 -- bundle - accepts or completes all jobs of one bundle (common/job/bundle.h). sent: its publish time, by Redis' clock.
 --
 -- bundle(epoch, 'accept', msg_epoch, sent, kind, sender, id, created, max, born, ..): counts the jobs after the
--- broker's confirm. Status codes: a accepted (and possibly ended since), g gone. With 'accept details', params
--- and estimate follow each born. They go into the record unless params is ''.
+-- broker's confirm. Status codes: a accepted (and possibly ended since), g gone.
 -- bundle(epoch, 'finish', msg_epoch, sent, kind, sender, retention, owner, run_ms, type, with_pull, id, created, max,
 -- born, result, verified, ..): completes jobs that were computed without a claim, even if another worker has claimed
 -- them. Jobs that have ended stay as they are. Status codes: a completed now, o completed before by this owner, b by
@@ -85,11 +84,6 @@ local function accept(key, id, created, max, born)
         transition.recreate(id, b)
     end
     return 'a'
-end
-
-local function has_no_details(key, created)
-    local r = call('HMGET', key, 'state', 'created', 'params0')
-    return r[1] and r[2] == created and not r[3]
 end
 
 -- ---- finish ----
@@ -181,8 +175,7 @@ end
 
 -- ---- all jobs ----
 
-local has_details = ARGV[2] == 'accept details'
-local first, width = what == 'accept' and 7 or 12, ARGV[2] == 'accept' and 4 or 6
+local first, width = what == 'accept' and 7 or 12, what == 'accept' and 4 or 6
 known = (#ARGV - first + 1) % width == 2 and ARGV[#ARGV - 1]
 if known then
     fence = ARGV[#ARGV]
@@ -203,9 +196,6 @@ for n = 1, #keys do
         codes[n] = 'g'
     elseif what == 'accept' then
         codes[n] = (are_new and born == '' and accept_new or accept)(key, id, created, max, born)
-        if has_details and ARGV[i + 4] ~= '' and has_no_details(key, created) then
-            call('HSET', key, 'params0', ARGV[i + 4], 'estimate', ARGV[i + 5])
-        end
     else
         codes[n] = not is_lost and finish_common(key, id, created, max, born, ARGV[i + 4], ARGV[i + 5]) or
             finish_alone(key, id, created, max, born, ARGV[i + 4], ARGV[i + 5], known)

@@ -10,6 +10,7 @@ import signal
 import threading
 import uuid
 
+import large_bundles
 import pika
 import pytest
 import requests
@@ -134,11 +135,7 @@ def depth(fleet, queue):
 
 
 def submit_batch(fleet, count, iterations=2):
-    """Returns {id: input}."""
-    inputs = [str(uuid.uuid4()) for _ in range(count)]
-    lines = [json.dumps({"kind": "hash", "params": {"iterations": iterations}, "input": text}) for text in inputs]
-    answers = fleet.call("POST", "/jobs", data="\n".join(lines) + "\n").text.splitlines()
-    return {json.loads(answer)["id"]: text.encode() for answer, text in zip(answers, inputs, strict=True)}
+    return large_bundles.submit_batch(fleet, *[32] * count, iterations=iterations)
 
 
 def backlog_without_a_worker(fleet, count=20):

@@ -106,3 +106,17 @@ def test_a_repeated_request_finds_its_parameters_although_the_first_gateway_died
     job = fleet.submit_hash(data, headers=key)
     assert_hashed(fleet, {job: data})
     assert f"job:{job}" == created and fleet.job(job)["params"] == {"iterations": 1}
+
+
+@pytest.mark.not_core
+def test_a_job_without_a_key_has_its_parameters_although_it_was_never_accepted(servers, fleet):
+    fleet.start_gateway()
+    fleet.start_worker()
+    with contextlib.closing(Proxy(servers.amqp_port)) as broker, ThreadPoolExecutor() as threads:
+        first = fleet.start_gateway(MILLRACE_AMQP_URL=broker.url(servers.amqp_url), MILLRACE_CONFIRM_DEADLINE_MS=30_000)
+        eventually(lambda: all(bundles_of(fleet, submit_together(fleet, 20 * KIB, gateway=first))), 30, every=0.2)
+        before, broker.edit = len(fleet.events("job-completed")), lambda confirm: b""
+        threads.submit(submit_together, fleet, 20 * KIB, gateway=first)
+        completed, = eventually(lambda: fleet.events("job-completed")[before:], what="the job's end")
+        first.kill9()
+    assert completed["bundle"] and fleet.job(completed["job_id"])["params"] == {"iterations": 1}
