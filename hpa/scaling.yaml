@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# What all ScaledObjects have in common: a patch of each. hpa/README.md explains every line.
+# What all ScaledObjects have in common: a patch of each. hpa/README.md has further reasons.
 apiVersion: keda.sh/v1alpha1
 kind: ScaledObject
 metadata:
