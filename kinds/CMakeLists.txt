@@ -30,7 +30,7 @@ add_library(kind_raw STATIC raw.c)
 target_link_libraries(kind_raw PUBLIC ground)
 
 # The host's cache, which the worker fills with data, and the executor with programs and packages.
-files_of(command_cache command/run/files folder unpack cache inventory shared disk_space)
+files_of(command_cache command/run/files folder unpack cache inventory shared)
 add_library(kind_cache STATIC ${command_cache})
 target_link_libraries(kind_cache PUBLIC ground sha256)
 

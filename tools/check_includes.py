@@ -139,7 +139,7 @@ RULES = [
      r"uv\.h|jansson\.h"),
     (r"worker/report/probe\.c", rf"{GROUND}|worker/report/probe\.h", r"microhttpd\.h|uv\.h"),
     (r"worker/report/pod\.c", rf"{GROUND}|worker/report/pod\.h", r"uv\.h"),
-    (r"worker/slot/disk_probe\.c", rf"{GROUND}|kinds/command/run/files/(cache|disk_space)\.h|worker/slot/.*", r"(?!)"),
+    (r"worker/slot/disk_probe\.c", rf"{GROUND}|kinds/command/run/files/cache\.h|worker/slot/.*", r"(?!)"),
     (r"worker/slot/in_place\.c", rf"{GROUND}|{VOUCHER}|worker/slot/.*", r"(?!)"),
     (r"worker/.*", rf"{GROUND}|common/(store|broker|blob|unbundle|reclaim)/(store|store_worker|record|tally|broker|blob|unbundle|reclaim)\.h|common/s3/(transfer|threads|retry)\.h|{SPECS}|worker/(?!executor).*",
      r"uv\.h|jansson\.h"),

@@ -2,9 +2,7 @@
 /* shortage.c - the thresholds of docs/reference/retention.md. */
 #include "api/repair/shortage.h"
 
-#include <sys/param.h>
-
-#define FREE_SHARE 10       /* with less than 1/10 free, the memory or the disk is short */
+#define FREE_SHARE 10       /* with less than 1/10 free, the memory is short */
 #define REDIS_SHARE_MAX 4   /* Redis may need as much again to rewrite its file, and jobs need the rest */
 #define REDIS_SHARE_MIN 100 /* below 1/100 of the memory, deleting results would not end a shortage */
 
@@ -14,5 +12,3 @@ bool shortage_of_memory(int64_t redis, int64_t usable, int64_t available)
 
     return usable > 0 && redis > usable / (is_low ? REDIS_SHARE_MIN : REDIS_SHARE_MAX);
 }
-
-int64_t shortage_of_disk(int64_t size, int64_t available) { return MAX(size / FREE_SHARE - available, 0); }

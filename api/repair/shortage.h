@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* shortage.h - when a machine is too short of memory or disk space to keep old results. All sizes are bytes. */
+/* shortage.h - when a machine is too short of memory to keep old results. All sizes are bytes. */
 #ifndef MILLRACE_REPAIR_SHORTAGE_H
 #define MILLRACE_REPAIR_SHORTAGE_H
 
@@ -9,8 +9,5 @@
 /* redis: what Redis uses. usable: the memory of the machine or control group. available: on the machine; negative if
  * it is not known. */
 bool shortage_of_memory(int64_t redis, int64_t usable, int64_t available);
-
-/* Returns how much more of the disk should be free, or 0. */
-int64_t shortage_of_disk(int64_t size, int64_t available);
 
 #endif

@@ -16,6 +16,7 @@
 #include "common/clock.h"
 #include "common/reclaim/reclaim.h"
 #include "common/sys/cgroup.h"
+#include "common/sys/disk_space.h"
 #include "common/ticker.h"
 
 #define PERIOD_MS 2000
@@ -69,7 +70,7 @@ static void on_tick(void *ctx)
     struct blob_disk           disk = has_disk ? blob_disk(s->gw->blobs) : (struct blob_disk){0};
     const struct store_surplus limits = {.keep_ms = keep_s > set->retention_s ? keep_s * 1000 : 0,
                                          .blob_ttl_ms = set->blob_ttl_s * 1000,
-                                         .disk_lack = shortage_of_disk(disk.size, disk.free),
+                                         .disk_lack = MAX(disk_level(DISK_SHORT, disk.size) - disk.free, 0),
                                          .disk_free = disk.free,
                                          .is_memory_short = is_memory_short(s->gw)};
 

@@ -199,7 +199,7 @@ struct blob_usage {
 struct blob_usage blob_usage(const struct blob_store *b);
 
 /* By how much the disk or the quota is too small for more bytes; 0: they fit. The reserve is room for writes that
- * nobody announces: an eighth of the disk or the quota, at least 1 MiB and at most 256 MiB. With a
+ * nobody announces: DISK_RESERVE of the disk or the quota (disk_space.h). With a
  * bucket only the quota counts: deleting blobs would free no disk. Nor would it while the directory hangs: then all is 0.
  * The disk is measured each second, and after this store's own writes and blob_run unless the space is ample. */
 struct blob_lack {

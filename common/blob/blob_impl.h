@@ -160,6 +160,7 @@ enum err cache_reserve(const struct dir *d, const struct draft *f, int64_t size,
 
 /* By how many bytes the cache would exceed its limit with size more; 0 or less if they fit. */
 int64_t cache_excess(const struct dir *d, int64_t size);
+int64_t cache_used(const struct dir *d); /* bytes; a cache without a limit does not count them */
 
 /* Counts a copy that was added, or removed, without cache_reserve or a trim. */
 void cache_count(const struct dir *d, int64_t change_bytes);

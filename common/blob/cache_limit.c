@@ -122,16 +122,21 @@ enum err cache_reserve(const struct dir *d, const struct draft *f, int64_t size,
     return e;
 }
 
-int64_t cache_excess(const struct dir *d, int64_t size)
+int64_t cache_used(const struct dir *d)
 {
-    int64_t excess;
+    int64_t used;
 
     if (!d->limit)
         return 0;
     pthread_mutex_lock(&d->limit->lock);
-    excess = d->limit->used_bytes + size - d->limit->max_bytes;
+    used = d->limit->used_bytes;
     pthread_mutex_unlock(&d->limit->lock);
-    return excess;
+    return used;
+}
+
+int64_t cache_excess(const struct dir *d, int64_t size)
+{
+    return d->limit ? cache_used(d) + size - d->limit->max_bytes : 0;
 }
 
 void cache_count(const struct dir *d, int64_t change_bytes)

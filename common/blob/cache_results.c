@@ -12,12 +12,12 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "common/blob/blob_impl.h"
 #include "common/clock.h"
+#include "common/sys/disk_space.h"
 
 #define RESULT_MIN_BYTES (INT64_C(64) << 10) /* the Python package passes smaller ones on by itself */
 #define RESULTS_MAX 1024
@@ -84,16 +84,9 @@ static void drop_oldest(const struct dir *d, struct kept_results *kept)
     kept->count--;
 }
 
-static int64_t allowed_bytes(const struct dir *d)
-{
-    struct statvfs st;
-
-    return fstatvfs(d->fd, &st) ? 0 : (int64_t)(st.f_bavail * st.f_frsize / FREE_SHARE);
-}
-
 static bool make_space(const struct dir *d, struct kept_results *kept, int64_t size)
 {
-    int64_t allowed = allowed_bytes(d);
+    int64_t allowed = disk_space_of_fd(d->fd).free_bytes / FREE_SHARE;
 
     if (size > allowed)
         return false;

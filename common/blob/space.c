@@ -2,27 +2,22 @@
 /* space.c - measures the free space of a shared blob directory, and deletes blobs to gain more. */
 #include <stdlib.h>
 #include <string.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "common/blob/blob_impl.h"
 #include "common/clock.h"
+#include "common/sys/disk_space.h"
 
-#define RESERVE_SHARE 8 /* the reserve is 1/8 of the disk or quota, within these bounds */
-#define RESERVE_MIN (INT64_C(1) << 20)
-#define RESERVE_MAX (INT64_C(256) << 20)
 #define AMPLE_BYTES (INT64_C(8) << 30) /* more than is written between two probes */
 
 struct disk disk_measure(const struct dir *d)
 {
-    struct disk    disk = {INT64_MAX / 2, INT64_MAX / 2, mono_us()}; /* assumed if the file system reports no size */
-    struct statvfs st;
+    int64_t           now_us = mono_us();
+    struct disk_space space = disk_space_of_fd(d->fd);
 
-    if (fstatvfs(d->fd, &st) || !st.f_blocks || !st.f_frsize || st.f_blocks > (uint64_t)disk.size / st.f_frsize)
-        return disk;
-    disk.size = (int64_t)((st.f_blocks - st.f_bfree + st.f_bavail) * st.f_frsize); /* without reserved blocks */
-    disk.free = (int64_t)(st.f_bavail * st.f_frsize);
-    return disk;
+    if (!space.size_bytes)
+        return (struct disk){INT64_MAX / 2, INT64_MAX / 2, now_us};
+    return (struct disk){space.usable_bytes, space.free_bytes, now_us};
 }
 
 bool blob_space_is_ample(const struct blob_store *b, int64_t bytes)
@@ -71,15 +66,6 @@ void blob_measure(struct blob_store *b, int64_t bytes, blob_measured_fn *done, v
         blob_measure_later(b, done, ctx);
 }
 
-static int64_t reserve_of(int64_t size)
-{
-    int64_t share = size / RESERVE_SHARE;
-
-    if (share < RESERVE_MIN)
-        return RESERVE_MIN;
-    return share < RESERVE_MAX ? share : RESERVE_MAX;
-}
-
 static int64_t larger(int64_t a, int64_t b) { return a > b ? a : b; }
 
 struct blob_lack blob_lack(struct blob_store *b, int64_t bytes)
@@ -90,14 +76,14 @@ struct blob_lack blob_lack(struct blob_store *b, int64_t bytes)
         return lack;
     if (!b->bucket) {
         lack.bytes = bytes + writers_unwritten(b) - b->disk.free;
-        lack.with_reserve = lack.bytes + reserve_of(b->disk.size);
+        lack.with_reserve = lack.bytes + disk_level(DISK_RESERVE, b->disk.size);
         lack.is_hopeless = bytes > b->disk.size;
     }
     if (b->quota_bytes) {
         int64_t over = bytes + b->usage.bytes + b->writing_bytes - b->quota_bytes;
 
         lack.bytes = larger(lack.bytes, over);
-        lack.with_reserve = larger(lack.with_reserve, over + reserve_of(b->quota_bytes));
+        lack.with_reserve = larger(lack.with_reserve, over + disk_level(DISK_RESERVE, b->quota_bytes));
         lack.is_hopeless |= bytes > b->quota_bytes;
     }
     return (struct blob_lack){larger(lack.bytes, 0), larger(lack.with_reserve, 0), lack.is_hopeless};

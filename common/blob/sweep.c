@@ -8,14 +8,12 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "common/blob/blob_impl.h"
 #include "common/clock.h"
+#include "common/sys/disk_space.h"
 #include "common/sys/io.h"
-
-#define KEPT_FREE_MAX (UINT64_C(4) << 30) /* for results, and for others; of a smaller disk a tenth */
 
 static int64_t modified_ms(const struct stat *st)
 {
@@ -201,24 +199,13 @@ enum err cache_seal_copy(const struct dir *d, const struct draft *f, const char 
     return e == ERR_WRONG_STATE ? ERR_OK : e; /* another process that shares the cache was faster */
 }
 
-static bool is_tight(const struct dir *d)
-{
-    struct statvfs st;
-    uint64_t       wanted;
-
-    if (fstatvfs(d->fd, &st))
-        return false;
-    wanted = (uint64_t)st.f_blocks * st.f_frsize / 10;
-    if (wanted > KEPT_FREE_MAX)
-        wanted = KEPT_FREE_MAX;
-    return (uint64_t)st.f_bavail * st.f_frsize < wanted;
-}
-
 void cache_leave_room(const struct dir *d, const atomic_bool *is_closing)
 {
-    int64_t idle_ms = CACHE_IDLE_MS;
+    struct disk_space space = disk_space_of_fd(d->fd);
+    int64_t           room = disk_cache_room(space.size_bytes, space.free_bytes + cache_used(d));
+    int64_t           idle_ms = CACHE_IDLE_MS;
 
     cache_trim(d, is_closing);
-    while (is_tight(d) && cache_give_up(d, &idle_ms, is_closing))
+    while (disk_space_of_fd(d->fd).free_bytes < room && cache_give_up(d, &idle_ms, is_closing))
         ;
 }

@@ -13,7 +13,7 @@
 #include "common/str.h"
 #include "common/sys/io.h"
 #include "kinds/command/run/files/cache.h"
-#include "kinds/command/run/files/disk_space.h"
+#include "common/sys/disk_space.h"
 
 #define TEST_BYTES 65536
 
@@ -76,6 +76,8 @@ struct disk_finding disk_probe(const char *path, enum disk_use use, bool is_thor
     if (use == DISK_UNUSED || (use == DISK_SHARED_BLOBS && !is_thorough))
         return found;
     folder = choose_folder(path, use);
+    if (use == DISK_PROGRAMS)
+        cache_shrink();
     space = disk_space_of(folder);
     if (is_thorough && use == DISK_PROGRAMS)
         (void)cache_free_space((uint64_t)space.low_bytes);

@@ -7,7 +7,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "kinds/command/run/files/disk_space.h"
+#include "common/sys/disk_space.h"
 #include "kinds/command/run/launch_impl.h"
 #include "kinds/command/run/output/signs.h"
 

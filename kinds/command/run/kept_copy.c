@@ -16,7 +16,7 @@
 #include "common/clock.h"
 #include "common/sys/compat.h"
 #include "common/tempdir.h"
-#include "kinds/command/run/files/disk_space.h"
+#include "common/sys/disk_space.h"
 #include "kinds/command/run/files/state.h"
 #include "kinds/command/run/sandbox/sandbox.h"
 
@@ -132,12 +132,11 @@ bool kept_copy_fits(const struct task *task, const struct cached cached[JOB_CACH
     return fits;
 }
 
-/* Other jobs must not miss the space, so there has to be twice as much as a worker wants. */
 static bool has_disk_space(void)
 {
     struct disk_space space = disk_space_of(tempdir());
 
-    return !space.is_low && space.free_bytes / 2 >= space.low_bytes;
+    return !space.is_low && space.free_bytes >= disk_cache_room(space.size_bytes, space.free_bytes);
 }
 
 /* ---- before a job ---- */

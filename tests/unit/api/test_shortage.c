@@ -24,21 +24,12 @@ static void shortage__unknown_memory_is_not_short(void **state)
     assert_false(shortage_of_memory(250, 0, 0));
 }
 
-static void shortage__disk_lacks_the_rest_of_a_tenth(void **state)
-{
-    (void)state;
-    assert_int_equal(shortage_of_disk(1000, 500), 0);
-    assert_int_equal(shortage_of_disk(1000, 100), 0);
-    assert_int_equal(shortage_of_disk(1000, 99), 1);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(shortage__redis_may_use_a_quarter_of_the_memory),
         cmocka_unit_test(shortage__low_memory_counts_unless_redis_is_small),
         cmocka_unit_test(shortage__unknown_memory_is_not_short),
-        cmocka_unit_test(shortage__disk_lacks_the_rest_of_a_tenth),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

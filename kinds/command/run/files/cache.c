@@ -9,22 +9,21 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/param.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "common/buf.h"
 #include "common/sha256.h"
 #include "common/str.h"
+#include "common/sys/disk_space.h"
 #include "common/sys/paths.h"
 #include "common/tempdir.h"
 
-#define ORPHAN_S 60   /* age of an abandoned temporary folder; a live one is locked sooner */
-#define SPARE_SHARE 8 /* of the disk: unused entries leave it free for downloads and the jobs' folders */
-#define SPARE_MAX (UINT64_C(2) << 30)
-#define JOBS_SHARE 16 /* the jobs' own folders need a share of the disk too */
-#define JOBS_MAX (UINT64_C(256) << 20)
+#define ORPHAN_S 60 /* age of an abandoned temporary folder; a live one is locked sooner */
+#define IDLE_S 600  /* an entry that was used since then may be between two jobs of a sweep */
+#define NS_PER_S INT64_C(1000000000)
 #define BYTES "bytes"
 #define INVENTORY "inventory"
 #define DAMAGED ".damaged-"
@@ -118,7 +117,7 @@ struct listing {
     char           path[FOLDER_PATH_BYTES];
     DIR           *cache;   /* owned; NULL: it cannot be read */
     struct listed *entries; /* owned; the least recently used is last */
-    size_t         count;   /* that evict_next has not tried */
+    size_t         count;   /* that evict_oldest has not tried */
     uint64_t       bytes;   /* of all entries that are left */
 };
 
@@ -149,7 +148,7 @@ static void listing_add(struct listing *l, const char *name)
     }
     l->entries = xrealloc(l->entries, (l->count + 1) * sizeof *l->entries);
     l->entries[l->count].bytes = (uint64_t)sum.st_size;
-    l->entries[l->count].used_ns = folder.st_mtim.tv_sec * INT64_C(1000000000) + folder.st_mtim.tv_nsec;
+    l->entries[l->count].used_ns = folder.st_mtim.tv_sec * NS_PER_S + folder.st_mtim.tv_nsec;
     snprintf(l->entries[l->count++].name, CACHE_NAME_BYTES, "%.95s", name);
     l->bytes += (uint64_t)sum.st_size;
 }
@@ -175,19 +174,24 @@ static void listing_close(struct listing *l)
     free(l->entries);
 }
 
-/* Returns false if all entries are in use. One that another process has evicted since the listing counts too. */
+/* Returns false if the entry is in use. One that another process has evicted since the listing counts too. */
+static bool evict_oldest(struct listing *l)
+{
+    const struct listed *oldest = &l->entries[--l->count];
+    int                  cache = dirfd(l->cache);
+
+    if (!remove_entry(cache, l->path, oldest->name) && !(faccessat(cache, oldest->name, F_OK, 0) && errno == ENOENT))
+        return false;
+    l->bytes -= oldest->bytes;
+    return true;
+}
+
+/* Returns false if all entries are in use. */
 static bool evict_next(struct listing *l)
 {
-    while (l->count) {
-        const struct listed *oldest = &l->entries[--l->count];
-        int                  cache = dirfd(l->cache);
-
-        if (remove_entry(cache, l->path, oldest->name) ||
-            (faccessat(cache, oldest->name, F_OK, 0) && errno == ENOENT)) {
-            l->bytes -= oldest->bytes;
+    while (l->count)
+        if (evict_oldest(l))
             return true;
-        }
-    }
     return false;
 }
 
@@ -213,47 +217,68 @@ bool cache_evict(void)
     return false;
 }
 
-static uint64_t missing_bytes(uint64_t wanted)
+static int64_t missing_bytes(int64_t wanted)
 {
-    struct statvfs disk;
+    struct disk_space space = disk_space_of(tempdir());
 
-    if (statvfs(tempdir(), &disk) || !disk.f_blocks || (uint64_t)disk.f_bavail * disk.f_frsize >= wanted)
-        return 0;
-    return wanted - (uint64_t)disk.f_bavail * disk.f_frsize;
+    return space.size_bytes ? MAX(wanted - space.free_bytes, 0) : 0;
+}
+
+/* Returns the bytes of all entries. */
+static int64_t list_all(struct listing all[CACHE_KINDS])
+{
+    int64_t bytes = 0;
+
+    for (enum cache_kind kind = 0; kind < CACHE_KINDS; kind++) {
+        listing_open(&all[kind], kind);
+        bytes += (int64_t)all[kind].bytes;
+    }
+    return bytes;
 }
 
 bool cache_free_space(uint64_t bytes)
 {
     struct listing all[CACHE_KINDS];
-    uint64_t       missing = missing_bytes(bytes), later = 0; /* bytes of the caches after the current one */
+    int64_t        missing = missing_bytes((int64_t)bytes), later; /* bytes of the caches after the current one */
 
     if (!missing)
         return true;
-    for (enum cache_kind kind = 0; kind < CACHE_KINDS; kind++) {
-        listing_open(&all[kind], kind);
-        later += all[kind].bytes;
-    }
+    later = list_all(all);
     for (struct listing *l = all; l < all + CACHE_KINDS; l++) {
-        later -= l->bytes;
-        while (missing && missing <= l->bytes + later && evict_next(l))
-            missing = missing_bytes(bytes);
+        later -= (int64_t)l->bytes;
+        while (missing && missing <= (int64_t)l->bytes + later && evict_next(l))
+            missing = missing_bytes((int64_t)bytes);
         listing_close(l);
     }
     return !missing;
 }
 
-static uint64_t disk_bytes(void)
+/* Evicts entries that were last used before used_s, until the disk has disk_cache_room free after a write of `bytes`.
+ * Evicts none if the disk would be nearly full even without them all. */
+static void leave_room(int64_t bytes, int64_t used_s)
 {
-    struct statvfs disk;
+    struct listing    all[CACHE_KINDS];
+    struct disk_space space = disk_space_of(tempdir());
+    int64_t           shared, wanted;
 
-    return statvfs(tempdir(), &disk) == 0 && disk.f_blocks ? (uint64_t)disk.f_blocks * disk.f_frsize : UINT64_MAX;
+    if (!space.size_bytes || space.free_bytes - bytes >= disk_level(DISK_TIGHT, space.size_bytes))
+        return;
+    shared = space.free_bytes - bytes + list_all(all);
+    wanted = shared < space.low_bytes ? 0 : bytes + disk_cache_room(space.size_bytes, shared);
+    for (struct listing *l = all; l < all + CACHE_KINDS; l++) {
+        while (l->count && l->entries[l->count - 1].used_ns / NS_PER_S < used_s && missing_bytes(wanted))
+            (void)evict_oldest(l);
+        listing_close(l);
+    }
 }
+
+void cache_shrink(void) { leave_room(0, time(NULL) - IDLE_S); }
 
 uint64_t cache_capacity(void)
 {
-    uint64_t disk = disk_bytes();
+    int64_t size = disk_space_of(tempdir()).size_bytes;
 
-    return disk - (disk / JOBS_SHARE < JOBS_MAX ? disk / JOBS_SHARE : JOBS_MAX);
+    return size ? (uint64_t)MAX(size - disk_level(DISK_RESERVE, size) / 2, 0) : UINT64_MAX;
 }
 
 /* Not for threads. */
@@ -357,13 +382,13 @@ static enum err fill(int cache, const struct cache_entry *entry, struct folder *
 static enum err make_entry(int cache, const char *path, const struct cache_entry *entry, struct folder *f,
                            struct fault *why)
 {
-    uint64_t share = disk_bytes() / SPARE_SHARE;
     enum err e = entry->check ? entry->check(entry->ctx, why) : ERR_OK;
 
     if (e)
         return e;
     (void)evict(entry->kind, entry->others_max, false);
-    if (!cache_free_space(entry->bytes + (share < SPARE_MAX ? share : SPARE_MAX)) && !cache_free_space(entry->bytes))
+    leave_room((int64_t)entry->bytes, INT64_MAX);
+    if (!cache_free_space(entry->bytes))
         return fault_set(why, ERR_DISK_FULL, "the disk of %.200s lacks %llu free bytes", path,
                          (unsigned long long)entry->bytes);
     e = fill(cache, entry, f, why);

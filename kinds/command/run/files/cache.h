@@ -83,6 +83,9 @@ bool cache_evict(void);
  * caches hold: then nothing is evicted. */
 bool cache_free_space(uint64_t bytes);
 
+/* Evicts entries that have been idle for some minutes, if the disk is tight (disk_cache_room). */
+void cache_shrink(void);
+
 /* The most that the entries of one job can take: the size of the disk, less some room for the jobs' folders. */
 uint64_t cache_capacity(void);
 

@@ -5,6 +5,8 @@ import hashlib
 import io
 import json
 import os
+import pathlib
+import shutil
 import tarfile
 
 import pytest
@@ -80,6 +82,18 @@ def test_unused_programs_are_evicted_to_make_space_for_new_ones(start, small_dis
         record = fleet.wait_end(job)
         assert record["state"] == "completed" and record["attempt"] == 1, record
         assert fleet.result(job).text == text[5:] + "\n"
+
+
+def test_an_idle_program_is_evicted_before_the_disk_is_short_enough_to_cost_results(start, small_disk):
+    fleet, disk = start(TMPDIR=small_disk), pathlib.Path(small_disk)
+    for text in "echo one", "echo two":
+        assert fleet.wait_end(submit(fleet, send(fleet, program(text, ballast=100_000))))["state"] == "completed"
+    idle, recent = disk.glob("millrace-programs-*/[!.]*")
+    os.utime(idle, (0, 0))
+    usage = shutil.disk_usage(disk)
+    (disk / "ballast").write_bytes(b"x" * (usage.free - usage.total // 9))
+    eventually(lambda: not idle.exists())
+    assert recent.exists()
 
 
 def test_a_job_is_retried_if_its_input_does_not_fit_beside_cached_programs(start, small_disk):
