@@ -16,7 +16,8 @@
 struct pem_files {
     const char         *paths[2]; /* certificate and key */
     struct file_watch   watches[2];
-    bool                has_changed; /* at the last poll */
+    bool                has_changed;         /* at the last poll */
+    bool                has_new_certificate; /* its file has changed, and was not read since */
     struct certificate *current;
 };
 
@@ -117,6 +118,7 @@ static bool poll_files(struct pem_files *f)
 {
     bool is_new_certificate = file_watch_poll(&f->watches[0], f->paths[0]);
 
+    f->has_new_certificate |= is_new_certificate;
     return file_watch_poll(&f->watches[1], f->paths[1]) || is_new_certificate;
 }
 
@@ -147,12 +149,17 @@ void pem_files_close(struct pem_files *f)
 
 struct certificate *pem_files_current(const struct pem_files *f) { return f->current; }
 
-static void report_replaced(const struct pem_files *f)
+/* Logs a file that was replaced outside its mount. Returns true if only the old certificate could be read, which would
+ * be logged as a renewal. */
+static bool report_replaced(const struct pem_files *f)
 {
-    if (f->watches[0].is_replaced)
+    if (f->watches[0].is_replaced) {
         log_event(EVENT_CERTIFICATE_REFUSED, LOG_TEXT("reason", "the certificate's file" FILE_WATCH_REPLACED));
-    else if (f->watches[1].is_replaced)
+        return true;
+    }
+    if (f->watches[1].is_replaced)
         log_event(EVENT_CERTIFICATE_REFUSED, LOG_TEXT("reason", "the key's file" FILE_WATCH_REPLACED));
+    return f->watches[1].is_replaced && !f->has_new_certificate;
 }
 
 void pem_files_poll(struct pem_files *f)
@@ -164,9 +171,9 @@ void pem_files_poll(struct pem_files *f)
     f->has_changed = poll_files(f);
     if (f->has_changed || !had_changed)
         return; /* waits for a poll without a change: the second file may still be written */
-    report_replaced(f);
-    if (f->watches[0].is_replaced)
-        return; /* reading the old certificate again would be logged as a renewal */
+    if (report_replaced(f))
+        return;
+    f->has_new_certificate = false;
     if (read_certificate(f->paths, &renewed, &why)) {
         log_event(EVENT_CERTIFICATE_REFUSED, LOG_TEXT("reason", why.detail));
         return;

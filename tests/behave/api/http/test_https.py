@@ -321,8 +321,7 @@ def test_a_file_renewed_outside_its_mount_is_reported(standing_servers, make_fle
         assert "mount its folder" in eventually(lambda: gateway.events("certificate-refused"))[0]["reason"]
         assert fleet.call("GET", "/healthz").ok
         gateway.stop()
-        if setting == "MILLRACE_TLS_CERT_FILE":
-            assert len(gateway.events("certificate-read")) == 1, "the old certificate was logged as a renewal"
+        assert len(gateway.events("certificate-read")) == 1, "the old certificate was logged as a renewal"
 
 
 # ---- clients ---------------------------------------------------------------------------------
