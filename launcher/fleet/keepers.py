@@ -130,6 +130,8 @@ class WorkerSet:
             name = self._free_name()
             ready_file = self._folder.file("ready", name)
             env = {**self._program.env, "MILLRACE_READY_FILE": ready_file}
+            if name != "worker-1":  # only one process can listen there
+                env.pop("MILLRACE_PROBE_PORT", None)
             program = replace(self._program, name=name, env=env, log=self._folder.file("log", f"{name}.log"))
             self.workers.append(Keeper(program, ready_file))
 

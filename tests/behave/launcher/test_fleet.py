@@ -265,6 +265,13 @@ def test_supervision__a_queued_job_survives_the_death_of_both_servers(make_local
     local.completes(first, deadline=60)
 
 
+def test_supervision__only_the_first_worker_takes_the_probe_port(make_local, servers):
+    port = free_port()
+    local = make_local("--workers", "2", MILLRACE_PROBE_PORT=str(port), **servers_of(servers)).up()
+    eventually(lambda: len(local.workers()) == 2)
+    assert requests.get(f"http://127.0.0.1:{port}/healthz", timeout=60).ok
+
+
 def test_supervision__what_cannot_be_written_ends_nothing(steady):
     """A disk that is full: neither who runs can be noted, nor a log be opened, for a while."""
     log, note = (os.path.join(steady.data, *names) for names in (("log", "worker-1.log"), ("state.json",)))
