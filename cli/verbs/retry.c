@@ -71,9 +71,10 @@ static enum outcome find_job(struct cli *cli, const char *conditions, const char
     return o;
 }
 
+/* A parameter of the kind run, or "". A listed command may have one of the same name. */
 static const char *param_of(const json_t *job, const char *name)
 {
-    return text_of(json_object_get(job, "params"), name);
+    return strcmp(text_of(job, "kind"), "run") == 0 ? text_of(json_object_get(job, "params"), name) : "";
 }
 
 /* The old program had the editable installs of the jobs' packages, so the new one needs them too. */

@@ -233,3 +233,15 @@ def test_data__stays_with_new_limits_and_is_replaced_with_the_program(ann):
     for query, expected in ("timeout=1h", "a!"), (f"{program}&{b}&{c}", "bc!"), (program, "!"):
         job, seen = seen_after(job, query)
         assert seen == expected
+
+
+@pytest.mark.not_core
+def test_a_listed_command_with_a_parameter_env_is_no_sent_program(standing_servers, make_fleet, tmp_path):
+    entry = {"argv": ["/bin/echo", "{env}"], "parameters": {"env": {"pattern": "[a-z]+"}}}
+    (tmp_path / "commands").write_text(json.dumps({"say": entry}))
+    (tmp_path / "requirements.txt").write_text("six\n")
+    fleet = make_fleet(standing_servers, MILLRACE_COMMANDS_FILE=tmp_path / "commands")
+    client = Client(fleet.start_gateway().url)
+    client.run("cancel", client.out("submit", "command", "command=say", "env=test").strip())
+    refusal = client.run("retry", "--state", "cancelled", "--packages", tmp_path / "requirements.txt", status=REFUSED)
+    assert "--packages is for jobs of the kind run" in refusal.stderr
