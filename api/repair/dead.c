@@ -30,10 +30,13 @@
 #include "common/log.h"
 #include "kinds/decode.h"
 
-static void set_trouble(enum browse_outcome outcome, struct fault *why)
+static void set_trouble(const struct gateway *gw, enum browse_outcome outcome, struct fault *why)
 {
     if (outcome == BROWSE_BUSY)
         (void)fault_set(why, ERR_BUSY, "another gateway is reading the dead messages; try again");
+    else if (broker_alarm(gw->broker))
+        (void)fault_set(why, ERR_BROKER_AWAY, "RabbitMQ has an alarm (%s); try again when it has ended",
+                        broker_alarm(gw->broker));
     else
         (void)fault_set(why, ERR_BROKER_AWAY, "the dead messages are in the broker, and it does not answer");
 }
@@ -67,7 +70,7 @@ static void on_listed(void *ctx, const struct browsed *seen)
     struct fault    why;
 
     if (seen->outcome != BROWSE_OK) {
-        set_trouble(seen->outcome, &why);
+        set_trouble(request_gateway(r), seen->outcome, &why);
         request_fail_why(r, &why);
         return;
     }
@@ -300,7 +303,7 @@ static void on_found(void *ctx, const struct browsed *seen)
     else if (seen->outcome == BROWSE_NOT_FOUND)
         (void)fault_set(&p->why, ERR_NOT_FOUND, "there is no such dead message");
     else if (seen->outcome != BROWSE_OK)
-        set_trouble(seen->outcome, &p->why);
+        set_trouble(p->gw, seen->outcome, &p->why);
     if (p->why.err) {
         replay_answer(p);
         return;

@@ -13,6 +13,7 @@
 #include "common/clock.h"
 #include "common/str.h"
 #include "common/job/job.h"
+#include "common/job/short_id.h"
 #include "common/sys/quote.h"
 #include "common/text.h"
 
@@ -207,16 +208,20 @@ static enum outcome for_name(struct cli *cli, const char *name, job_fn *each_job
     json_t         *group = NULL;
     char           *job = NULL;
     enum outcome    o = EXIT_OK;
+    bool            is_unknown;
 
     if (!*name)
         return give_up(EXIT_REFUSED, EMPTY_NAME);
     group_transfer(&t, "GET", name, "");
     if (http_do(cli->http, &t) == EXIT_REFUSED && t.status == 404)
         o = short_id_expand(cli, name, &job);
+    is_unknown = !o && !job && t.status == 404;
     if (o || job)
         transfer_free(&t);
     else
         o = call_read(cli, &t, &group);
+    if (is_unknown && short_id_is_valid(name))
+        complain("nor was a job found whose id ends in %s", name);
     if (!o)
         o = job ? each_job(cli, job) : each_group(cli, group);
     json_decref(group);

@@ -8,7 +8,7 @@ import pytest
 
 import large_products
 from cli import Client
-from harness import eventually
+from harness import eventually, refused
 from queue_tools import HURRY, QUICK, dead, publish, publish_products, queue_length
 
 ALARMS = {"memory": ("set_vm_memory_high_watermark", "0.00001", "0.6"),
@@ -64,6 +64,7 @@ def test_queued_jobs_run_while_retries_wait(servers, make_fleet, resource, setti
         answer = why(fleet, waiting)
         assert answer["broker"] == "blocked" and f"alarm (low on {resource})" in answer["says"], answer
         assert "starts_in" not in answer
+        refused(fleet.call("GET", "/dead"), 503, "broker-away", f"alarm (low on {resource})")
     assert_end(fleet, failing, "failed", 2)
     eventually(lambda: fleet.stats()["outbox"] == {"count": 0, "bytes": 0})
     fleet.assert_adds_up()

@@ -93,7 +93,8 @@ enum err environment_choose(const struct commands *list, const char *name, struc
                             const struct command **out, struct fault *why) MUST_CHECK;
 
 /* The end of a refusal; the format takes the entry's name. */
-#define HOW_TO_GRANT "ask the operator to add the key to the \"keys\" of '%.64s', or to invite you with --env"
+#define HOW_TO_GRANT                                                                                                   \
+    "ask the operator to add the key to the \"keys\" of '%.64s', to give it environments=, or to invite you with --env"
 
 /* Its parameter of this name, or NULL. */
 const struct command_param *command_param_find(const struct command *c, const char *name);

@@ -38,7 +38,8 @@ def test_a_short_id_stands_for_its_job(fleet, ann):
         assert ann.out(verb, job[-8:]) == ann.out(verb, job)
     assert job in ann.out("watch", job[-8:]) and job in ann.out("discard", job[-8:])
     for other in job[-7:], job[-9:], job[:8]:
-        assert f"no group called '{other}'" in ann.run("status", other, status=REFUSED).stderr
+        refusal = ann.run("status", other, status=REFUSED).stderr
+        assert f"no group called '{other}'" in refusal and (f"ends in {other}" in refusal) == (len(other) == 8)
 
 
 def test_a_name_comes_before_a_short_id(fleet, ann):

@@ -134,7 +134,7 @@ def test_invalid_submits_are_rejected(fleet):
     refused(submit(fleet), 400, "bad-parameter", "arg is missing")
     refused(submit(fleet, ""), 400, "bad-parameter", "the first arg")
     refused(submit(fleet, "true", env="no"), 400, "bad-parameter", "no environment 'no'")
-    refused(submit(fleet, "true", env="bob"), 403, "not-allowed", "'ann'", "'bob'")
+    refused(submit(fleet, "true", env="bob"), 403, "not-allowed", "'ann'", "'bob'", "environments=")
     refused(submit(fleet, "true", program="0" * 64), 422, "no-blob", "PUT /programs")
     refused(submit(fleet, "true", program="x" * 64), 400, "bad-parameter", "PUT /programs")
     refused(submit(fleet, "true", name="../x"), 400, "bad-parameter", "name must be")
