@@ -9,6 +9,7 @@
 
 #include "cli/replace.h"
 #include "common/str.h"
+#include "common/sys/paths.h"
 
 #define FILES_MAX 1000 /* in a folder, as in the Python client; each version of a user's data adds one */
 
@@ -87,11 +88,7 @@ void cache_store(const char *folder, const char *name, const json_t *value)
     if (!path)
         return;
     is_new = access(path, F_OK) != 0;
-    for (char *slash = strchr(path + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
-        *slash = '\0';
-        (void)mkdir(path, 0700);
-        *slash = '/';
-    }
+    (void)paths_ensure_parents(path, 0, 0700);
     if (value)
         write_private(path, value);
     else

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -37,4 +38,18 @@ int paths_rename_new(int from_dir, const char *from, int to_dir, const char *to)
 int paths_ensure_folder(const char *path, mode_t mode)
 {
     return stat(path, &(struct stat){0}) == 0 || mkdir(path, mode) == 0 || errno == EEXIST ? 0 : -1;
+}
+
+int paths_ensure_parents(const char *path, size_t from, mode_t mode)
+{
+    char folder[PATH_MAX];
+
+    for (const char *slash = strchr(path + from, '/'); slash; slash = strchr(slash + 1, '/')) {
+        if (slash - path >= PATH_MAX)
+            return ENAMETOOLONG;
+        snprintf(folder, sizeof folder, "%.*s", (int)(slash - path), path);
+        if (*folder && paths_ensure_folder(folder, mode))
+            return errno;
+    }
+    return 0;
 }

@@ -20,4 +20,7 @@ int paths_rename_new(int from_dir, const char *from, int to_dir, const char *to)
  * mkdir with EACCES or EROFS instead of EEXIST if the parent cannot be written. */
 int paths_ensure_folder(const char *path, mode_t mode);
 
+/* Ensures the folder that ends at each slash of path, from the offset `from` on. Returns 0 or an errno. */
+int paths_ensure_parents(const char *path, size_t from, mode_t mode);
+
 #endif

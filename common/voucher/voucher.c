@@ -63,16 +63,10 @@ static bool write_fields(int fd, const struct voucher *v)
     return is_written;
 }
 
-static int create_with_parents(char *path)
+static int create_with_parents(const char *path)
 {
-    int failed = 0;
-
-    for (char *slash = strchr(path + 1, '/'); slash && !failed; slash = strchr(slash + 1, '/')) {
-        *slash = '\0';
-        failed = paths_ensure_folder(path, S_IRWXU);
-        *slash = '/';
-    }
-    return failed ? -1 : open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
+    errno = paths_ensure_parents(path, 0, S_IRWXU);
+    return errno ? -1 : open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
 }
 
 /* Shortens path to its parent. Some network file systems cannot sync a folder, and do not need it. */

@@ -46,19 +46,6 @@ enum err batch_sync(const struct state *st, struct fault *why)
                                   : ERR_OK;
 }
 
-/* The folders above the file at path, below the output folder. 0, or errno. */
-static int make_parents(char *path, size_t from)
-{
-    int fault = 0;
-
-    for (char *slash = strchr(path + from, '/'); slash && !fault; slash = strchr(slash + 1, '/')) {
-        *slash = '\0';
-        fault = paths_ensure_folder(path, 0777) ? errno : 0;
-        *slash = '/';
-    }
-    return fault;
-}
-
 static bool has_foreign_parent(char *path, size_t from)
 {
     bool is_found = false;
@@ -93,7 +80,7 @@ static int put_in_place(const struct state *st, const struct plan_file *file, co
         date_as(temporary, file);
     fault = has_foreign_parent(path.data, strlen(st->output) + 1) ? EMLINK : replace_file(temporary, path.data);
     if (fault == ENOENT) {
-        fault = make_parents(path.data, strlen(st->output) + 1);
+        fault = paths_ensure_parents(path.data, strlen(st->output) + 1, 0777);
         if (!fault)
             fault = replace_file(temporary, path.data);
     }

@@ -58,23 +58,12 @@ void state_path_output(const struct state *st, const char *name, struct buf *out
     buf_append(out, "", 1);
 }
 
-/* mkdir -p. */
+/* mkdir -p. path ends with a slash. */
 static enum err make_folders(const char *path, mode_t mode, struct fault *why)
 {
-    char    *copy = xstrdup(path);
-    enum err e = ERR_OK;
+    int error = paths_ensure_parents(path, 0, mode);
 
-    for (char *slash = copy; !e && slash;) {
-        slash = strchr(slash + 1, '/');
-        if (slash)
-            *slash = '\0';
-        if (paths_ensure_folder(copy, mode))
-            e = fault_set(why, ERR_IO, "the folder %.160s cannot be made: %s", copy, strerror(errno));
-        if (slash)
-            *slash = '/';
-    }
-    free(copy);
-    return e;
+    return error ? fault_set(why, ERR_IO, "the folder %.160s cannot be made: %s", path, strerror(error)) : ERR_OK;
 }
 
 /* Others may be able to write the output folder, and these names are known in advance. */
@@ -371,7 +360,7 @@ enum err state_open(char *output, char *home, bool is_dry, struct state *st, str
         buf_printf(&inside, "%s/" STATE_FOLDER, output);
     *st = (struct state){
         .output = output, .home = home ? home : buf_detach(&inside), .is_dry = is_dry, .lock_fd = -1, .journal_fd = -1};
-    tmp = path_in(st, "tmp");
+    tmp = path_in(st, "tmp/");
     e = check_links(st, why);
     if (!e && !is_dry)
         e = make_folders(tmp, home ? 0700 : 0777, why); /* the state directory is private */

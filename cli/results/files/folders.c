@@ -12,13 +12,8 @@
 int folders_make(const char *path, mode_t mode)
 {
     char *copy = xprintf("%s/", path);
-    int   error = 0;
+    int   error = paths_ensure_parents(copy, 0, mode);
 
-    for (char *slash = copy; !error && (slash = strchr(slash + 1, '/'));) {
-        *slash = '\0';
-        error = paths_ensure_folder(copy, mode) ? errno : 0;
-        *slash = '/';
-    }
     free(copy);
     return error;
 }
