@@ -73,10 +73,11 @@ def test_a_user_with_only_the_keys_of_release_0_2_0_still_has_enough(store):
 
 def test_boot_tries_whatever_the_scripts_do(store):
     texts = {path.stem: path.read_text() for path in LUA.glob("*/*.lua")}
-    used = re.findall(r"\bp?call\('([A-Z]+)'(?:, *'([a-z_:-]+))?", "".join(texts.values()))
+    code = "".join(texts.values()).replace("redis.pcall('INFO'", "")  # it may be refused
+    used = re.findall(r"\bp?call\('([A-Z]+)'(?:, *'([a-z_:-]+))?", code)
     tried = " ".join(re.findall(r"'([^'\n]*)'", texts["boot"].split("local function")[0])).split()
-    assert {command for command, _ in used} <= {*tried, "PUBLISH", "INFO"}  # a program calls INFO before boot
-    assert {key for command, key in used if key and command not in ("PUBLISH", "INFO")} <= set(tried)
+    assert {command for command, _ in used} <= {*tried, "PUBLISH"}
+    assert {key for command, key in used if key and command != "PUBLISH"} <= set(tried)
 
 
 def test_an_end_that_may_not_be_told_is_whole_all_the_same(store):

@@ -3,6 +3,7 @@
 
 import fcntl
 import os
+import resource
 import stat
 import tempfile
 from pathlib import Path
@@ -111,6 +112,18 @@ def test_a_replaced_file_follows_no_link_and_leaves_no_draft(data):
     with pytest.raises(IsADirectoryError):
         disk.replace(str(data / "folder"), b"key")
     assert sorted(os.listdir(data)) == ["file", "file.new", "folder", "thesis"]
+
+
+def test_a_file_that_cannot_be_written_whole_keeps_its_old_content(data):
+    disk.replace(str(data / "state.json"), b"old")
+    limits = resource.getrlimit(resource.RLIMIT_FSIZE)
+    resource.setrlimit(resource.RLIMIT_FSIZE, (2, limits[1]))  # the write stops half way, as on a full disk
+    try:
+        with pytest.raises(OSError, match="too large"):
+            disk.replace(str(data / "state.json"), b"new")
+    finally:
+        resource.setrlimit(resource.RLIMIT_FSIZE, limits)
+    assert {path.name: path.read_bytes() for path in data.iterdir()} == {"state.json": b"old"}
 
 
 def test_a_lock_that_others_may_hold_is_replaced(data):

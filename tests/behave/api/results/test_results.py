@@ -3,6 +3,7 @@
 
 No worker: a test writes the blobs and the record of a completed job itself, as a worker would have left them."""
 
+import contextlib
 import io
 import json
 import os
@@ -280,6 +281,14 @@ def descriptors(gateway):
     return len(os.listdir(f"/proc/{gateway.pid}/fd"))
 
 
+def open_paths(gateway):
+    paths = []
+    for number in os.listdir(f"/proc/{gateway.pid}/fd"):
+        with contextlib.suppress(FileNotFoundError):  # it was closed meanwhile
+            paths.append(os.readlink(f"/proc/{gateway.pid}/fd/{number}"))
+    return paths
+
+
 def connections(gateway):
     """The clients' connections at the gateway's own port, as the kernel counts them."""
     port = int(gateway.url.rsplit(":", 1)[1])
@@ -343,7 +352,7 @@ def test_many_readers_of_many_tiles_share_few_descriptors(results_alone):
     c = random(60, 1000)
     job = results.group(c, 20, 10)  # 100 tiles side by side: more than one reader may have open
     gateway = results.fleet.gateways[0]
-    most, failures = 0, []
+    most, most_sums, failures = 0, 0, []
 
     def read():
         try:
@@ -358,10 +367,12 @@ def test_many_readers_of_many_tiles_share_few_descriptors(results_alone):
         reader.start()
     for reader in readers:
         while reader.is_alive():
-            most = max(most, descriptors(gateway))
+            paths = open_paths(gateway)
+            sums = sum(path.endswith(".sum") for path in paths)  # each is open only while its blob is being opened
+            most, most_sums = max(most, len(paths) - sums), max(most_sums, sums)
             reader.join(0.001)
     assert not failures, failures
-    assert most <= before + 3 * len(readers) + 128 + 1  # a socket, a blob, and its checksum while it is opened
+    assert most <= before + 2 * len(readers) + 128 + 1 and most_sums <= len(readers)
 
 
 def test_long_answers_are_bounded_by_the_descriptors(standing_servers, make_fleet):
