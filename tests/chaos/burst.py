@@ -7,7 +7,6 @@ from dataclasses import dataclass
 
 from check import LOST_SECONDS, STALL_SECONDS, Check, scaled_stall
 from client import Client
-from harness import patience
 from program_faults import Busy, Unexpected
 from ledger import Ledger
 from light_traffic import LightTraffic
@@ -74,8 +73,7 @@ class Burst:
         return Client(self.testbed.urls, rng, self._should_give_up)
 
     def _should_give_up(self):
-        seconds = scaled_stall(self._stall_seconds()) + GIVE_UP_SECONDS * patience()
-        return time.monotonic() > self._waiting_since + seconds
+        return time.monotonic() > self._waiting_since + scaled_stall(self._stall_seconds() + GIVE_UP_SECONDS)
 
     def _user(self, name):
         return User(self._client(name), self.seed.rng(self.number, "user", name), self.ledger, self.testbed)
