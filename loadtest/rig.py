@@ -253,6 +253,9 @@ class Rig:
         finally:
             connection.close()
 
+    def stats(self):
+        return json.loads(self.call("GET", "/stats")[1])
+
     def submit(self, method, path, body, headers=None):
         """The id of an accepted job."""
         status, answer = self.call(method, path, body, headers)

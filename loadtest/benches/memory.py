@@ -6,7 +6,6 @@ Both are taken after more than 5 s of load, since the redo ring (what was
 accepted in the last 5 s) grows with the rate until then, and no further.
 """
 
-import json
 import time
 
 import drive
@@ -91,10 +90,10 @@ def _run_bytes(report, rig, count):
     """For each run of a sweep that sends a file, by state."""
     def have_ended():
         time.sleep(0.2)
-        jobs = json.loads(rig.call("GET", "/stats")[1])["jobs"]
+        jobs = rig.stats()["jobs"]
         return jobs["completed"] == completed + count
 
-    completed = json.loads(rig.call("GET", "/stats")[1])["jobs"]["completed"]
+    completed = rig.stats()["jobs"]["completed"]
     before = _data_bytes(rig)
     sweep.submit_paused(report, "sweep", rig, [*sweep.SWEEP, "--with", __file__], count)
     waiting = _data_bytes(rig)

@@ -54,11 +54,11 @@ def _submit(rig: Rig, count: int) -> None:
     subprocess.run([built("millrace"), "--url", f"http://127.0.0.1:{rig.port}", "submit", "hash", "iterations=1",
                     "--array", f"1-{count}"], env=clean_environment(), stdin=subprocess.DEVNULL,
                    stdout=subprocess.DEVNULL, check=True)
-    wait_for(lambda: not json.loads(rig.call("GET", "/stats")[1])["jobs"]["pending"], 120, "all jobs completed")
+    wait_for(lambda: not rig.stats()["jobs"]["pending"], 120, "all jobs completed")
 
 
 def _copy_worker(rig: Rig) -> None:
-    worker = json.loads(rig.call("GET", "/stats")[1])["workers"][0]
+    worker = rig.stats()["workers"][0]
     last_beat_ms = int(time.time() + 3600) * 1000  # in the future, since the copies send no heartbeats
     with redis.Redis.from_url(rig.redis_url) as store:
         for number in range(1, WORKERS):
