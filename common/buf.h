@@ -24,7 +24,7 @@ struct buf {
 char *buf_reserve(struct buf *b, size_t more_bytes);
 
 void buf_append(struct buf *b, const void *bytes, size_t len);
-void buf_text(struct buf *b, const char *text);
+void buf_text(struct buf *b, const char *text); /* unless it is empty, a NUL follows it, not counted in len */
 void buf_int(struct buf *b, int64_t value); /* in decimal, and much faster than by printf */
 void buf_printf(struct buf *b, const char *fmt, ...) PRINTF_LIKE(2, 3); /* a NUL is behind it, not counted in len */
 void buf_vprintf(struct buf *b, const char *fmt, va_list args);

@@ -29,9 +29,9 @@
  *
  * Answers of any length are produced while they are sent, one block for each
  * client in each round of the loop, and only as its socket takes them: a slow
- * reader costs a block and what its source holds, and delays nobody. He is cut
- * off when his socket took nothing for the idle time; of such answers there are
- * a limited number at one time, more are told to come later (503). A source that has
+ * reader costs a block and what its source holds, and delays nobody. It is cut
+ * off when its socket has taken nothing for the idle time. The number of such
+ * answers is limited; further requests get 503. A source that has
  * nothing to say for now costs nothing until it is woken.
  */
 #ifndef MILLRACE_HTTP_H
