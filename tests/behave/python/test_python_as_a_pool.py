@@ -127,6 +127,35 @@ with millrace.Executor() as fleet:
 """)
 
     @pytest.mark.not_core
+    def test_one_changed_item_of_an_array_inside_the_pickle_resets_the_globals(self, run):
+        run("""
+import numpy, millrace
+STRIDED, known = numpy.zeros((300, 300))[:, 1:], {}
+MANY = [numpy.full(40_000, float(number)) for number in range(14)]  # more than a job has files
+def total():
+    return known.setdefault(0, float(STRIDED.sum() + MANY[-1].sum()))
+with millrace.Executor() as fleet:
+    for changed in STRIDED[0], STRIDED[1], MANY[-1]:
+        changed[1] += 1
+        assert fleet.submit(total).result() == STRIDED.sum() + MANY[-1].sum()
+""")
+
+    @pytest.mark.not_core
+    def test_a_time_zone_that_the_user_has_chosen_gets_no_warning(self, run):
+        run("""
+import os, time, millrace
+def set_zone(zone):
+    os.environ["TZ"] = zone
+    time.tzset()
+def hour():
+    return time.localtime(0).tm_hour
+set_zone("FAR-13:37")
+for options in {"variables": {"TZ": "ABC-3"}}, {"initializer": set_zone, "initargs": ["ABC-3"]}:
+    with millrace.Executor(**options) as fleet:
+        assert fleet.submit(hour).result() == 3
+""")
+
+    @pytest.mark.not_core
     def test_a_function_that_was_not_edited_resets_nothing(self, run):
         run("""
 import contextlib, dataclasses, functools, os, random, re, sys, numpy, millrace

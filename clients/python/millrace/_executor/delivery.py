@@ -86,7 +86,7 @@ class Delivery:
         self.environment.check_variables()
         self.sources = Sources(options.files, self.environment.editable, self.environment.data, bool(options.collect))
         from .._pickles.snapshots import Snapshots  # needs cloudpickle; Sources reports if it is missing
-        self.snapshots = Snapshots(options.initializer)
+        self.snapshots = Snapshots(options.initializer, has_zone="TZ" in options.variables.names())
         self.collector, self.is_collecting = None, options.collect is not None
         if options.collect:
             from .collecting import Collector  # most programs do not need tempfile

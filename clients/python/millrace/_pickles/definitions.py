@@ -69,6 +69,7 @@ class DefinitionPickler(Pickler):
     found     the definitions that were written, the roots first
     own       the functions and classes of own modules that they refer to
     imports   the modules that they import at run time
+    arrays    the NumPy arrays that were written, without those of subclasses
     """
 
     def __init__(self, file: Any, buffer_callback: Callable[[pickle.PickleBuffer], bool] | None,
@@ -86,6 +87,8 @@ class DefinitionPickler(Pickler):
         self.found: dict[int, Any] = {}  # by id()
         self.own: list[Any] = []
         self.imports: set[str] = set()
+        self.arrays: list[Any] = []
+        self._array_kind = getattr(sys.modules.get("numpy"), "ndarray", None)
 
     def write(self, roots: Sequence[Any], initializer: Callable[[], Any] | None, settings: Settings,
               pinned: Pinned | None = None, after_initializer: Callable[[], None] = lambda: None) -> None:
@@ -125,9 +128,9 @@ class DefinitionPickler(Pickler):
                 if name in self._variables or id(value) in written and not isinstance(value, (str, bytes, tuple))
                 and not name.startswith("__")}
 
-    def variables(self) -> list[Any]:
-        """The values of the main file's variables that were written."""
-        return [self._main.get(name) for name in sorted(self._variables)]
+    def kinds(self) -> Collection[type]:
+        """The classes of the ordinary objects that were written."""
+        return self._named.keys()
 
     def _aliases(self) -> Iterator[tuple[str, str]]:
         """After `from module import TABLE`, the module's functions and those of __main__ must see one object."""
@@ -143,6 +146,8 @@ class DefinitionPickler(Pickler):
             return self._reduce_definition(thing)
         if is_in_modules(thing, self._own_modules):
             self.own.append(thing)
+        if kind is self._array_kind:
+            self.arrays.append(thing)
         if thing is os.environ or thing is getattr(os, "environb", os.environ):  # may hold secrets, so never copied
             return getattr, (os, "environ" if thing is os.environ else "environb")
         if kind is MainVariables:

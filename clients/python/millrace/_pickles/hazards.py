@@ -13,7 +13,7 @@ from .._memory import PrivatePages
 from .._warn import warn
 from . import versions
 from .records import Pinned, Report, State
-from .state import Place, fingerprint, hidden_generator, variables_of
+from .state import ZONE, Place, fingerprint, hidden_generator, variables_of
 
 SHARED = ("multiprocessing.shared_memory", "multiprocessing.managers")  # modules whose objects are handles
 OWN_GENERATOR = ("Make the generator inside the function, from a seed that is an argument, or call random.random() or "
@@ -50,8 +50,13 @@ def check_state(report: Report, submitted: Sequence[State]) -> None:
     if not report.variables and not report.missing:
         return
     states = {id(state): state for state in submitted}.values()
-    if places := sorted({place for state in states for place, here in state.variables.items()
-                         if report.variables.get(place, here) != here}):
+    differing = {place for state in states for place, here in state.variables.items()
+                 if report.variables.get(place, here) != here}
+    if ZONE in differing:
+        warn("a call uses local time, and its worker has another time zone than the program that sent it, so dates and "
+             "times may differ. Name the zone, as in Executor(variables={'TZ': 'Europe/Berlin'}), or pass tz= in the "
+             "function.")
+    if places := sorted(differing - {ZONE}):
         warn(f"the fleet has other values than this process in {', '.join(map('.'.join, places))}: a worker imports "
              "the modules anew, without what the program has set in them. If the calls need these values, set them in "
              "Executor(initializer=), or pass them as arguments. If a module reads them from a file, the worker may "

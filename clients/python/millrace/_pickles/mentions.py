@@ -1,27 +1,29 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Finds what the code that a call can reach mentions: variables of own modules, and modules that it imports."""
+"""Finds what the code that a call can reach mentions: variables of own modules, local time, and imports."""
 from __future__ import annotations
 
 import dis
 import gc
 import types
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterator
 from typing import Any, NamedTuple
 
-from .state import ITEMS_MAX, Place, variables_of
+from . import local_time
+from .state import ITEMS_MAX, ZONE, Place, variables_of
 
 OBJECTS_MAX = 20_000  # limit for the objects searched for functions
 ARGV_NAMES = {"argv", "parse_args", "parse_known_args", "parse_intermixed_args", "parse_known_intermixed_args"}
 
 
 class Mentions(NamedTuple):
-    variables: list[Place]
+    variables: list[Place]  # with ZONE, if the call uses local time
     has_argv: bool  # whether the call may read the command line
 
 
-def mentioned(things: Iterable[Any], own_modules: Collection[str]) -> Mentions:
+def mentioned(things: Collection[Any], own_modules: Collection[str]) -> Mentions:
     """things: the functions and classes of a call. A name counts for every own module that has it."""
     names: set[str] = set()
+    codes: list[types.CodeType] = []
     seen: dict[int, Any] = {}
     found: dict[Place, Any] = {}
     waiting = list(things)
@@ -31,17 +33,18 @@ def mentioned(things: Iterable[Any], own_modules: Collection[str]) -> Mentions:
                 continue
             seen[id(thing)] = thing
             if issubclass(type(thing), types.FunctionType) and _is_own(thing, own_modules):
-                names.update(name for code in all_code(thing.__code__) for name in code.co_names)
+                codes += all_code(thing.__code__)
             if len(seen) < OBJECTS_MAX:
                 waiting += _parts(thing, own_modules)
-        names = {name for name in names if not name.startswith("__")}
+        names = {name for code in codes for name in code.co_names if not name.startswith("__")}
         found = {(module, name): variables_of(module)[name]
                  for module in own_modules for name in names.intersection(variables_of(module))}
         waiting = [value for value in found.values() if id(value) not in seen]
     classes = [kind for kind in seen.values() if issubclass(type(kind), type) and kind.__module__ in own_modules]
     attributes = [(kind.__module__, kind.__qualname__, name) for kind in classes
                   for name in names.intersection(vars(kind))]
-    return Mentions(sorted({*found, *attributes}), not ARGV_NAMES.isdisjoint(names))
+    zone = [ZONE] if any(map(local_time.is_local, things)) or local_time.is_used(codes, names) else []
+    return Mentions(sorted({*found, *attributes, *zone}), not ARGV_NAMES.isdisjoint(names))
 
 
 def imports_of(code: types.CodeType) -> Iterator[str]:

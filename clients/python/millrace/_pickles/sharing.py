@@ -6,77 +6,134 @@ Both are rare and can be detected only after pickling, so such definitions are p
 """
 from __future__ import annotations
 
+import functools
 import math
 import pickle
 import sys
+import types
+import weakref
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable
-from itertools import combinations
+from collections.abc import Callable, Collection
+from itertools import combinations, pairwise
 from typing import Any
 
 from .. import rebuild
 from . import hazards
 from .definitions import DefinitionPickler
-from .state import SAMPLE_ITEMS
+from .pickling import is_definition
+from .state import SAMPLE_ITEMS, is_library
 
 NAN = pickle.BINFLOAT + bytes.fromhex("7ff8000000000000")
 SPARE_BYTES = 1024 ** 2  # a base array is sent if it exceeds twice its views' size by no more than this
+OVERLAP_WORK = 1000  # steps after which NumPy gives up, and says that two arrays may overlap
+
+Views = dict[int, Any]  # by their id(). The values keep the ids valid
 
 
-class SharingPickler(DefinitionPickler):
-    """views: the result of shared_views()."""
+class ViewPickler(DefinitionPickler):
+    """Writes these views as references to the arrays that own their memory."""
 
     def __init__(self, file: Any, buffer_callback: Callable[[pickle.PickleBuffer], bool],
-                 own_modules: Collection[str], views: dict[int, Any]) -> None:
+                 own_modules: Collection[str], views: Views) -> None:
         super().__init__(file, buffer_callback, own_modules)
         self._views = views
-        self._nans = {id(getattr(sys.modules.get("numpy"), "nan", math.nan)): "numpy", id(math.nan): "math"}
+
+    def reducer_override(self, thing: Any) -> Any:
+        if id(thing) not in self._views:
+            return super().reducer_override(thing)
+        owner = owner_of(thing)
+        offset = _address(thing) - _address(owner)
+        return rebuild.view, (owner, thing.shape, thing.dtype, offset, thing.strides, thing.flags.writeable)
+
+
+class NanPickler(ViewPickler):
+    """Is much slower for large containers, because pickle calls persistent_id() for every item."""
+
+    @functools.cached_property
+    def _nans(self) -> dict[int, str]:
+        return {id(getattr(sys.modules.get("numpy"), "nan", math.nan)): "numpy", id(math.nan): "math"}
 
     def persistent_id(self, thing: Any) -> str | None:
         """Returns the module whose nan this is. No other pickle hook is called for floats."""
         return self._nans.get(id(thing))
 
+
+class OwnArraysPickler(DefinitionPickler):
+    """Only lists the arrays that are not inside a library's object."""
+
+    def __init__(self) -> None:
+        super().__init__(types.SimpleNamespace(write=id), lambda _: False, ())
+
     def reducer_override(self, thing: Any) -> Any:
-        if (owner := self._views.get(id(thing))) is None:
-            return super().reducer_override(thing)
-        offset = thing.__array_interface__["data"][0] - owner.__array_interface__["data"][0]
-        return rebuild.view, (owner, thing.shape, thing.dtype, offset, thing.strides, thing.flags.writeable)
+        if _is_of_library(type(thing).__module__) and not is_definition(thing):
+            return tuple, ()
+        return super().reducer_override(thing)
 
 
-def shared_views(variables: Iterable[Any]) -> dict[int, Any]:
-    """Maps the id() of each view that overlaps another array in these variables to the array that owns its memory.
+class ViewFinder:
+    """Finds the views that overlap another array of the definitions, wherever the program keeps them.
 
-    Other objects are not searched: pandas shares memory between frames that must not see each other's changes.
+    Arrays inside a library's object are left out: pandas shares memory between frames that must not see each other's
+    changes. Telling them apart takes another pass, so they are remembered.
     """
-    if not hasattr(numpy := sys.modules.get("numpy"), "ndarray"):
-        return {}
-    kind, may_share = getattr(numpy, "ndarray"), getattr(numpy, "may_share_memory")
-    families: dict[int, dict[int, Any]] = defaultdict(dict)
-    for array in (one for value in variables for one in _items(value) if type(one) is kind):
-        families[id(owner_of(array))][id(array)] = array
-    views = {}
-    for family in families.values():
-        arrays = list(family.values())
-        if any(may_share(*pair) for pair in combinations(arrays, 2)):
+
+    def __init__(self) -> None:
+        self._of_libraries: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()
+
+    def find(self, pickler: DefinitionPickler, write: Callable[[DefinitionPickler], None]) -> Views:
+        """pickler: has written the definitions. write: has another pickler write them."""
+        families = _overlapping([one for one in pickler.arrays if id(one) not in self._of_libraries])
+        if families and any(_is_of_library(kind.__module__) for kind in pickler.kinds()):
+            write(own := OwnArraysPickler())
+            ids = set(map(id, own.arrays))
+            self._of_libraries.update((id(one), one) for family in families for one in family if id(one) not in ids)
+            families = _overlapping(own.arrays)
+        views: Views = {}
+        for arrays in families:
             owner = owner_of(arrays[0])
             if (owner.flags.forc and not owner.dtype.hasobject
                     and owner.nbytes <= 2 * sum(one.nbytes for one in arrays) + SPARE_BYTES):
-                views.update({key: owner for key in family if key != id(owner)})
+                views.update((id(one), one) for one in arrays if one is not owner)
             elif any(one.flags.writeable for one in arrays):
                 hazards.warn("NumPy arrays in global variables share memory, but reach the fleet as separate copies: a "
                              "change to one does not show in the other. Take the views inside the function, or make "
                              "them with .copy() if they are only read.")
-    return views
+        return views
 
 
-def _items(value: Any) -> Iterable[Any]:
-    if type(value) in (list, tuple, dict) and len(value) <= SAMPLE_ITEMS:
-        return list(value.values() if type(value) is dict else value)
-    return [value]
+@functools.cache
+def _is_of_library(module: str) -> bool:
+    """NumPy and the standard library do not count."""
+    package = str(module).partition(".")[0]
+    return package not in ("numpy", "millrace", *sys.stdlib_module_names) and is_library(str(module))
+
+
+def _overlapping(arrays: list[Any]) -> list[list[Any]]:
+    """Groups the arrays by the owner of their memory, and returns the groups in which two overlap."""
+    families = defaultdict(list)
+    for view in arrays:
+        if view.base is not None and view.size and (owner := owner_of(view)) is not view:
+            families[id(owner)].append(view)
+    for owner in [one for one in arrays if id(one) in families]:
+        families[id(owner)].append(owner)
+    return [family for family in families.values() if len(family) > 1 and _has_overlap(family)]
+
+
+def _has_overlap(arrays: list[Any]) -> bool:
+    """Sorted by address, only neighbours need to be compared. But that sees only bounds, and the columns of a table
+    lie within each other's, so a few arrays are also compared exactly."""
+    may_share = sys.modules["numpy"].may_share_memory
+    return (any(may_share(*pair) for pair in pairwise(sorted(arrays, key=_address)))
+            and (len(arrays) > SAMPLE_ITEMS or any(may_share(*pair, OVERLAP_WORK) for pair in combinations(arrays, 2))))
+
+
+def _address(array: Any) -> int:
+    return int(array.__array_interface__["data"][0])
 
 
 def owner_of(array: Any) -> Any:
     """Returns the array that owns a view's memory, or the array itself if it is not a view."""
-    while type(array.base) is type(array):
-        array = array.base
-    return array
+    base = array.base
+    if type(base).__name__ == "DummyArray":  # as_strided() and sliding_window_view() put it in between
+        base = base.base
+    return owner_of(base) if type(base) is type(array) else array

@@ -25,12 +25,12 @@ from typing import Any, NamedTuple
 from .. import rebuild
 from .._memory import frozen
 from ..futures import Future
-from . import hazards, plain, sharing
+from . import hazards, local_time, plain, sharing
 from .definitions import DefinitionPickler, uses_of
 from .mentions import Mentions, mentioned
 from .pickling import Pickler, ResultPickler, dump_result, is_closure, is_definition, is_in_modules
 from .records import LARGE_BYTES, Call, Definitions, Pickled, Piece, Pinned, Reach, Series, Snapshot, State
-from .state import Settings, fingerprint, fingerprints, settings
+from .state import ZONE, Settings, fingerprint, fingerprints, settings
 
 BULKY_ITEMS = 1000  # from this size on, OutlinePickler represents a container or an array by its identity
 SAMPLE_ITEMS = 100
@@ -40,7 +40,7 @@ SERIES_MAX = 100  # entries per cache
 
 class CallPickler(Pickler):
     """Pickles a call. Collects the definitions (roots) and futures that the pickle refers to by index, and the
-    functions and classes of own modules (own)."""
+    functions and classes of own modules, and the functions that use local time (own)."""
 
     def __init__(self, file: Writer, own_modules: Collection[str]) -> None:
         super().__init__(file, file.keep_inside)
@@ -65,7 +65,7 @@ class CallPickler(Pickler):
         if is_definition(thing):
             self.roots.append(thing)
             return rebuild.definition, (len(self.roots) - 1,)
-        if is_in_modules(thing, self._own_modules):
+        if is_in_modules(thing, self._own_modules) or local_time.is_local(thing):
             self.own.append(thing)
         hazards.check_argument(thing)
         return super().reducer_override(thing)
@@ -116,10 +116,12 @@ class Large(NamedTuple):
 
 
 class Snapshots:
-    """Takes the snapshots of one executor. Thread-safe. initializer: runs on a worker before the first call."""
+    """Takes the snapshots of one executor. Thread-safe. initializer: runs on a worker before the first call.
+    has_zone: the user has chosen the time zone of the calls."""
 
-    def __init__(self, initializer: functools.partial[Any] | None = None) -> None:
-        self.initializer = initializer
+    def __init__(self, initializer: functools.partial[Any] | None = None, has_zone: bool = False) -> None:
+        self.initializer, self._has_zone = initializer, has_zone
+        self._views = sharing.ViewFinder()
         self._initializer_parts = [initializer.func, initializer.args,
                                    *initializer.keywords.values()] if initializer else []
         self._plain: dict[tuple[int, ...], tuple[Definitions, Settings, Any]] = {}  # keeps the key's objects alive
@@ -224,7 +226,8 @@ class Snapshots:
             known = mentioned(things, own_modules), kept
             _remember(self._mentioned, key, known)
         modules = frozenset(thing.__module__ for thing in things if is_in_modules(thing, own_modules))
-        return Reach(modules, *known[0], key, kept)
+        variables = [place for place in known[0].variables if place != ZONE or not self._has_zone]
+        return Reach(modules, variables, known[0].has_argv, key, kept)
 
     def _environment(self) -> frozenset[str]:
         """Returns the names in os.environ, as the same object while they do not change."""
@@ -267,11 +270,12 @@ class Snapshots:
         file, pinned = Writer(self.pieces, series), series.pinned if series else None
         pickler = DefinitionPickler(file, file.keep_inside, own_modules)
         pickler.write(roots, self.initializer, now, pinned, file.end_first)
-        views = sharing.shared_views(pickler.variables())
-        if views or any(sharing.NAN in part.data for part in file.pickled().parts):
+        views = self._views.find(pickler, lambda other: other.write(roots, self.initializer, now, pinned))
+        has_nan = any(sharing.NAN in part.data for part in file.pickled().parts)
+        if views or has_nan:
             del file, pickler  # else their pieces would count as those of another snapshot
-            file = Writer(self.pieces, series)
-            pickler = sharing.SharingPickler(file, file.keep_inside, own_modules, views)
+            file, kind = Writer(self.pieces, series), sharing.NanPickler if has_nan else sharing.ViewPickler
+            pickler = kind(file, file.keep_inside, own_modules, views)
             pickler.write(roots, self.initializer, now, pinned, file.end_first)
         return file, pickler
 

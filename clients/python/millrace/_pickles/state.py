@@ -2,8 +2,8 @@
 """Process state that a local pool inherits through fork, but a job starts without. Used in the client and on workers.
 
 Settings of libraries are sent. Variables of own modules and environment variables are not: they may hold secrets, local
-paths, or flags for work that only the client has done. A job reports those that its calls depend on, and the client
-warns if its own values differ.
+paths, or flags for work that only the client has done. Nor is the time zone, which has no portable name. A job reports
+those that its calls depend on, and the client warns if its own values differ.
 """
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ import functools
 import importlib
 import os
 import sys
+import time
 import types
 import zlib
 from collections import deque
@@ -19,8 +20,12 @@ from collections.abc import Collection, Iterable
 from contextlib import suppress
 from typing import Any, NamedTuple
 
+from . import tables
+
 Place = tuple[str, ...]  # a module, a variable in it, and perhaps an attribute of that class
 
+ZONE: Place = "time", "timezone"  # stands for the offsets from UTC at ZONE_TIMES
+ZONE_TIMES = 1_768_478_400, 1_784_116_800  # in January and July 2026
 ITEMS_MAX = 1000  # items that a fingerprint covers
 SAMPLE_ITEMS = 100  # sampled from a longer list or array
 DECIMAL_FIELDS = "prec", "rounding", "Emin", "Emax", "capitals", "clamp"
@@ -29,7 +34,9 @@ NUMPY_DEFAULT = {"divide": "warn", "over": "warn", "under": "ignore", "invalid":
 NUMPY_CALLING = {"call", "log"}  # the modes that use the object of seterrcall()
 ENVIRON_MODULES = "os", "collections.abc", "_collections_abc", "posixpath"  # implement getenv(), expandvars() etc.
 HIDDEN_GENERATORS = (("random", "_inst"), ("numpy.random.mtrand", "_rand"))  # used by random(), numpy.random.rand()
-VALUE_MODULES = "datetime", "decimal", "fractions", "re"  # repr() of their objects shows the value
+VALUE_MODULES = "datetime", "decimal", "fractions", "re", "uuid", "ipaddress"  # repr() shows an object's value
+PANDAS_VALUES = "Timestamp", "Timedelta", "Period", "Interval"  # str() shows the value
+PLAIN_MODULES = "argparse", "types", "collections"  # the attributes of their objects are the value
 
 
 # -- settings of libraries
@@ -101,7 +108,9 @@ def fingerprints(places: Iterable[Place]) -> dict[Place, int]:
     found = {}
     for place in places:
         module, name, *attribute = place
-        if variables := variables_of(module):
+        if place == ZONE:
+            found[place] = zlib.crc32(ascii([time.localtime(when).tm_gmtoff for when in ZONE_TIMES]).encode())
+        elif variables := variables_of(module):
             with suppress(Exception):  # a descriptor of the class may raise
                 value = getattr(variables.get(name), attribute[0], None) if attribute else variables.get(name)
                 if (number := fingerprint(value)) is not None:
@@ -132,21 +141,32 @@ def _summary(value: Any, budget: int) -> Any:
         return hex(value) if issubclass(kind, int) else f"{value:.12g}"
     if kind is range or kind.__module__ in VALUE_MODULES:
         return repr(value)
+    if kind.__name__ in PANDAS_VALUES and kind.__module__.startswith("pandas"):
+        return str(value)
     if issubclass(kind, (type, types.FunctionType, types.BuiltinFunctionType)):
         return value.__qualname__
     if not budget or issubclass(kind, types.ModuleType):
         return kind.__name__
-    if kind.__module__ == "numpy" and hasattr(value, "flat"):
-        return value.shape, _items(value.flat[::_step(value.size, budget)].tolist(), budget)
-    if issubclass(kind, (list, tuple, deque)):
+    return _summary_of_parts(value, budget)
+
+
+def _summary_of_parts(value: Any, budget: int) -> Any:
+    kind = type(value)
+    if issubclass(kind, (list, tuple, deque, bytearray)) or kind.__module__ == "array":
         items = list(value) if issubclass(kind, deque) else value
         return len(items), _items(items[::_step(len(items), budget)], budget)
     if kind is functools.partial:
         return _items([value.func, value.args, value.keywords], budget)
-    if issubclass(kind, (dict, set, frozenset)):
-        items = [] if len(value) > budget else list(value.items() if issubclass(kind, dict) else value)
+    if issubclass(kind, (dict, types.MappingProxyType, set, frozenset)):
+        items = [] if len(value) > budget else list(value if issubclass(kind, (set, frozenset)) else value.items())
         return len(value), sorted(map(ascii, _items(items, 2 * budget)))
-    if kind.__module__ in ("argparse", "types") or not is_library(kind.__module__):
+    if kind.__module__.partition(".")[0] == "numpy" and hasattr(value, "flat"):
+        return value.shape, _items(value.flat[::_step(value.size, budget)].ravel().tolist(), budget)
+    if kind.__module__.startswith("scipy.sparse") and hasattr(value, "nnz"):
+        return value.shape, _summary(value.data, min(budget, SAMPLE_ITEMS))
+    if tables.is_table(kind):
+        return _tables.of(value, budget)
+    if kind.__module__ in PLAIN_MODULES or not is_library(kind.__module__):
         state = getattr(object, "__getstate__")(value)  # its __dict__ and slots
         return kind.__name__, _summary(state, budget // 2)
     return kind.__name__
@@ -158,6 +178,9 @@ def _step(size: int, budget: int) -> int:
 
 def _items(items: Any, budget: int) -> list[Any]:
     return [_summary(item, budget // max(len(items), 2)) for item in items]
+
+
+_tables = tables.Summaries(_items)
 
 
 def is_library(module: str) -> bool:
@@ -182,7 +205,7 @@ class Observer:
         self._modules: Collection[str] = ()
         self._places: Collection[Place] = ()
         self._known_modules: set[str] | None = None  # None before the first definitions
-        self._imported: dict[Place, int] = {}  # the fingerprints before a call could change them
+        self._imported = fingerprints([ZONE])  # the fingerprints before a call could change them
         self._has_initializer = False
         self._missing: set[str] = set()
         self._watch_environment()

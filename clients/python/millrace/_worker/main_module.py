@@ -13,6 +13,7 @@ from __future__ import annotations
 import copyreg
 import enum
 import importlib.machinery
+import mmap
 import pickle
 import struct
 import sys
@@ -29,7 +30,7 @@ from .memos import without_memos
 
 Key = tuple[str, str]  # the qualified name of a class or function ("" for the module), and a name in it
 
-SAMPLE_BYTES = 256 * 1024  # a checksum covers this much of a large array; the client sends those as files
+SAMPLE_BYTES = 256 * 1024  # from this size on, a checksum covers only a sample of an array that was sent as a file
 OPAQUE = (type, types.FunctionType, pickling.CACHE, types.ModuleType, property, staticmethod, classmethod,
           type(threading.Lock()), type(threading.RLock()), threading.local, struct.Struct, types.GetSetDescriptorType)
 MISSING = object()
@@ -207,10 +208,17 @@ class Checksum:
 
     def _add_buffer(self, buffer: pickle.PickleBuffer) -> None:
         data = buffer.raw()
-        if len(data) >= SAMPLE_BYTES and not rebuild.is_spawned:  # a spawned call has no files that identify arrays
+        if len(data) >= SAMPLE_BYTES and _is_mapped(data):  # the file's name changes with its contents
             self.has_sample = True
             data = memoryview(bytes(data[::len(data) // 1000 | 1]))
         self.write(data)
+
+
+def _is_mapped(data: Any) -> bool:
+    """An array is inside the pickle if it is not contiguous, if the job has no room for its file, or with spawn()."""
+    while data is not None and not isinstance(data, mmap.mmap):
+        data = data.obj if isinstance(data, memoryview) else getattr(data, "base", None)
+    return data is not None
 
 
 class _DataPickler(pickle.Pickler):

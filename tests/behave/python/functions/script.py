@@ -41,6 +41,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 import traceback
 import typing
 import urllib.error
@@ -754,6 +755,67 @@ def a_variable_that_is_set_only_during_submit(pool):
     return future.result()
 
 
+INCOMES = """
+import pandas
+TABLE = pandas.DataFrame({"income": [10, 20, 9999], "day": pandas.date_range("2024-01-01", periods=3)})
+def mean():
+    return float(TABLE.income.mean())
+"""
+
+
+@differs(r"incomes.TABLE: .*initializer=")
+def a_data_frame_that_was_filtered_in_a_module(pool):
+    with own_module("incomes", INCOMES) as incomes:
+        incomes.TABLE = incomes.TABLE[incomes.TABLE.income < 9999]
+        return pool.submit(incomes.mean).result()
+
+
+@same
+def a_data_frame_that_was_only_read_in_a_module(pool):
+    with own_module("same_incomes", INCOMES) as incomes:
+        return incomes.mean(), pool.submit(incomes.mean).result()
+
+
+@contextlib.contextmanager
+def far_time_zone():
+    before = os.environ.get("TZ")
+    os.environ["TZ"] = "FAR-13:37"
+    time.tzset()
+    try:
+        yield
+    finally:
+        os.environ.pop("TZ")
+        os.environ.update({"TZ": before} if before is not None else {})
+        time.tzset()
+
+
+def day_of(stamp):
+    return datetime.date.fromtimestamp(stamp)
+
+
+@differs("local time.*another time zone.*TZ")
+def local_time(pool):
+    with far_time_zone():
+        return pool.submit(day_of, 1_700_000_000).result()
+
+
+@differs("local time.*another time zone.*TZ")
+def local_time_without_own_code(pool):
+    with far_time_zone():
+        return pool.submit(datetime.datetime.fromtimestamp, 1_700_000_000).result()
+
+
+def day_in_utc(stamp):
+    time.sleep(0)
+    return datetime.datetime.fromtimestamp(stamp, datetime.UTC).strftime("%F")
+
+
+@same
+def times_that_need_no_zone(pool):
+    with far_time_zone():
+        return pool.submit(day_in_utc, 1_700_000_000).result()
+
+
 @same
 def variables_of_a_module_that_make_no_difference(pool):
     with own_module("same_units", UNITS) as units:
@@ -866,6 +928,41 @@ def views_among_global_variables():
     return FIRST_WEIGHTS.tolist(), LAYERS["corner"].tolist()
 
 
+class Layer:
+    __slots__ = "weights", "model"
+
+
+class Model:
+    scales = numpy.zeros(2)
+    last_scale = scales[1:]
+
+    def __init__(self):
+        self.theta = theta = numpy.zeros(300)
+        self.layer, self.nested = Layer(), {"deep": [collections.deque([(theta[5:7],)])]}
+        self.layer.weights, self.layer.model = theta[:2], self
+        self.singles = [theta[place:place + 1] for place in range(300)]
+        self.windows = numpy.lib.stride_tricks.sliding_window_view(theta, 2)
+        self.bias = (lambda enclosed: lambda default=theta[8:9]: [enclosed, default])(theta[7:8])
+
+
+MODEL = Model()
+
+
+@call
+def views_in_a_global_object():
+    MODEL.theta[:], Model.scales[:] = numpy.arange(300), 3
+    views = MODEL.layer.weights, MODEL.nested["deep"][0][0][0], MODEL.singles[-1], MODEL.windows[9], Model.last_scale
+    return [one.tolist() for one in (*views, *MODEL.bias())]
+
+
+COLUMNS = argparse.Namespace(**dict(zip("xy", numpy.ones((10_000, 30)).T)))
+
+
+@call
+def columns_of_a_wide_array_do_not_overlap():
+    return float(COLUMNS.x @ COLUMNS.y)
+
+
 @call
 def nan_in_global_containers():
     return numpy.nan in NO_VALUE, MARKS.get(math.nan), float("nan") in NO_VALUE
@@ -898,7 +995,8 @@ def a_data_frame(pool):
 
 
 if not importlib.util.find_spec("pandas"):  # it takes months to reach the newest Python
-    del SAME["a_data_frame"]
+    del SAME["a_data_frame"], SAME["a_data_frame_that_was_only_read_in_a_module"]
+    del DIFFERENT["a_data_frame_that_was_filtered_in_a_module"]
 
 
 def fill(table):

@@ -1,0 +1,127 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What clients/python notices of the state that a local pool inherits: local time, changed values, and views.
+test_python_as_a_pool.py compares whole calls with a pool."""
+import importlib
+import io
+import mmap
+import types
+
+import numpy
+import pytest
+
+import python_client  # noqa: F401 (puts the package on the path)
+from millrace import rebuild
+from millrace._pickles import sharing, tables
+from millrace._pickles.mentions import mentioned
+from millrace._pickles.records import Call
+from millrace._pickles.snapshots import Snapshots
+from millrace._pickles.state import ZONE, fingerprint
+from millrace._worker.main_module import Checksum
+
+pytestmark = pytest.mark.filterwarnings("error::RuntimeWarning")
+
+LOCAL = [
+    "datetime.fromtimestamp(x)", "date.fromtimestamp(int(x) + y(1, 2))", "datetime.now().hour", "date.today()",
+    "datetime.now() - x", "x.astimezone()", "datetime.strptime(x, y).timestamp()", "time.mktime(x)", "time.ctime()",
+    "time.strftime('%H')", "strftime('%H')", "time.tzname", "[time.localtime(one) for one in x]",
+    "map(datetime.fromtimestamp, x)", "import time; time.asctime()", "from time import localtime as at; at(x)",
+    "datetime.now(timezone.utc), datetime.now()"]
+NOT_LOCAL = [
+    "time.sleep(1), time.time(), time.perf_counter()", "datetime.fromtimestamp(x, timezone.utc)",
+    "datetime.fromtimestamp(y(x, 1), tz=BERLIN)", "datetime.now(BERLIN)", "x.astimezone(y)", "x.strftime('%F')",
+    "x.time.strftime('%F')", "time = x; time.strftime('%F')", "time.strftime('%F', time.gmtime(x))", "x.ctime()",
+    "y(x.timestamp, x.now, today)", "x.timestamp.isoformat()", "datetime.now(timezone.utc).timestamp()",
+    "start = datetime.now(); y(x); datetime.now() - start", "datetime.strptime(x, y) + timedelta(1)",
+    "x.now()\n class Clock:\n  def now(self): pass"]
+
+
+@pytest.mark.parametrize("body", LOCAL + NOT_LOCAL)
+def test_only_code_that_uses_local_time_depends_on_the_zone(body):
+    space = {"__name__": "__main__"}
+    exec(f"def function(x, y):\n {body}", space)
+    assert (ZONE in mentioned([space["function"]], ()).variables) == (body in LOCAL)
+
+
+def run(text, space):
+    """Imports the modules that the text names."""
+    for name in "array", "collections", "numpy", "pandas", "scipy.sparse", "types", "uuid":
+        if f"{name}." in text:
+            pytest.importorskip(name)
+            space[name.partition(".")[0]] = importlib.import_module(name.partition(".")[0])
+    exec(text, space)
+    return space
+
+
+FRAME = "pandas.DataFrame({'n': [1., 2, None], 'key': [*'abc'], 'day': pandas.date_range('2024', periods=3)})"
+
+
+@pytest.mark.parametrize("value, change", [
+    *((FRAME, change) for change in (
+        "x = x.dropna()", "x.loc[1, 'n'] = 5", "x['key'] = x.key.str.upper()", "x.columns = [*'xyz']", "x = x[::-1]",
+        "x.index += 1", "x['day'] = x.day.dt.tz_localize('UTC')", "x = x.set_index(['key', 'day'])")),
+    ("pandas.DataFrame(numpy.ones((10_000, 50)))", "x[37] *= 2"),
+    ("pandas.DataFrame(numpy.ones((2, 5000)))", "x *= 2"),
+    ("pandas.DataFrame()", "x['a'] = []"),
+    ("{'tables': [pandas.Series([1, 2])]}", "x['tables'][0][1] = 3"),
+    ("pandas.Index([*'ab'])", "x = x[::-1]"),
+    ("pandas.MultiIndex.from_product([[1], [2, 3]])", "x = x.swaplevel()"),
+    ("pandas.Categorical([*'ab'])", "x[0] = 'b'"),
+    ("pandas.Timestamp('2024')", "x = x.replace(day=2)"),
+    ("numpy.ma.array([1, 2])", "x[0] = numpy.ma.masked"),
+    ("numpy.rec.array([(1, 2.)])", "x.f0 = 3"),
+    ("scipy.sparse.csr_matrix([[1, 0]])", "x *= 2"),
+    ("array.array('d', [1])", "x[0] = 2"),
+    ("bytearray(2)", "x[0] = 2"),
+    ("collections.ChainMap({'a': 1})", "x['a'] = 2"),
+    ("types.MappingProxyType(inner := {'a': 1})", "inner['a'] = 2"),
+    ("uuid.UUID(int=1)", "x = uuid.UUID(int=2)")])
+def test_a_fingerprint_follows_the_value(value, change, monkeypatch):
+    monkeypatch.setattr(tables, "BURST_SECONDS", float("inf"))
+    one, other = run(f"x = {value}", {}), run(f"x = {value}", {})
+    assert fingerprint(one["x"]) == fingerprint(other["x"]) is not None
+    assert fingerprint(run(change, one)["x"]) not in (None, fingerprint(other["x"]))
+
+
+def test_a_tight_loop_samples_a_table_again_only_if_it_is_another_or_has_another_shape(monkeypatch):
+    monkeypatch.setattr(tables, "BURST_SECONDS", -1)
+    frame = run(f"x = {FRAME}", {})["x"]
+    first = fingerprint(frame)
+    frame.loc[0, "n"] = 9
+    assert fingerprint(frame) == first != fingerprint(frame.copy())
+    frame["more"] = 1
+    assert fingerprint(frame) == fingerprint(frame.copy())
+
+
+def sent(value, snapshots):
+    """Returns the copy of a function's default that a worker gets."""
+    function = types.FunctionType((lambda value: value).__code__, {"__name__": "__main__"}, argdefs=(value,))
+    parts, buffers = snapshots.take(Call(function, (), {}), ()).definitions.pickled
+    file = rebuild.Unpickler(io.BytesIO(b"".join(one.data for one in parts)), (),
+                             [bytearray(one.data) for one in buffers])
+    file.load()
+    return file.load()[0][0]()
+
+
+def test_tables_that_share_memory_come_apart_beside_views_that_stay(monkeypatch):
+    pandas, snapshots = pytest.importorskip("pandas"), Snapshots()
+    series, large, array = pandas.Series(numpy.zeros(4)), pandas.Series(numpy.zeros(10 ** 6)), numpy.zeros(4)
+    values = [series, series[:2], large[:2], large[:3], array, array[:2]]
+    for _ in range(2):
+        whole, part, _, _, owner, view = sent(values, snapshots)
+        assert numpy.shares_memory(owner, view) and not numpy.shares_memory(whole.values, part.values)
+    monkeypatch.delattr(sharing, "OwnArraysPickler")
+    monkeypatch.delattr(sharing, "ViewPickler")
+    sent(values[:4], snapshots)  # in one pass
+
+
+def test_views_are_found_without_comparing_all_pairs(monkeypatch):
+    rows, pairs, may_share = list(numpy.zeros((1000, 2))), [], numpy.may_share_memory
+    monkeypatch.setattr(numpy, "may_share_memory", lambda *pair: pairs.append(1) or may_share(*pair))
+    assert not numpy.shares_memory(*sent(rows, Snapshots())[:2]) and len(pairs) < len(rows)
+    copies = sent([rows[500][::-1], *rows], Snapshots())
+    assert numpy.shares_memory(copies[0], copies[501])
+
+
+def test_a_worker_samples_only_an_array_that_came_as_a_file():
+    mapped = numpy.frombuffer(memoryview(mmap.mmap(-1, 800_000))[8:]).reshape(3, -1)
+    assert Checksum(mapped).has_sample and not Checksum(mapped.copy()).has_sample
