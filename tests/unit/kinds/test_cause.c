@@ -54,10 +54,11 @@ static void cause__of_python_is_the_last_exception(void **state)
                  "KeyError: 'a'\n\nDuring handling of the above exception, another exception occurred:\n\n" TRACEBACK
                  "ValueError: b\n",
                  "ValueError: b");
-    expect_cause(TRACEBACK "ValueError: first\nError: second\n  third\n", "ValueError: first");
+    expect_cause(TRACEBACK "ValueError: first\nError: second\n  third\n",
+                 "ValueError: first; last message: Error: second");
     expect_cause(TRACEBACK "AssertionError: \nArrays are not equal\n\n x: 1\n", "AssertionError: Arrays are not equal");
     expect_cause(TRACEBACK "KeyboardInterrupt\nmake: *** [Makefile:2: all] Error 1\n", "KeyboardInterrupt");
-    expect_cause("  File \"a.py\", line 1\n    x = (1\n        ^\nSyntaxError: '(' was never closed\nbye\n",
+    expect_cause("  File \"a.py\", line 1\n    x = (1\n        ^\nSyntaxError: '(' was never closed\n",
                  "SyntaxError: '(' was never closed");
     expect_cause(TRACEBACK "OSError: real\nException ignored in: <function A.__del__ at 0x7f>\n" TRACEBACK
                            "AttributeError: late\n",
@@ -91,6 +92,35 @@ static void cause__of_other_runtimes_precedes_their_stack(void **state)
                  "ERROR: LoadError: no");
     expect_cause("terminate called after throwing an instance of 'std::out_of_range'\n  what():  stoi\n",
                  "what():  stoi");
+}
+
+static void cause__has_the_last_message_after_an_error_that_may_have_been_handled(void **state)
+{
+    (void)state;
+    expect_cause(TRACEBACK "OSError: no cache\nstep 1\nno fit\nmake: *** [all] Error 1\n",
+                 "OSError: no cache; last message: no fit");
+    expect_cause(TRACEBACK "OSError: a\nError in f() : no data\nCalls: g -> f\nExecution halted\n",
+                 "OSError: a; last message: Error in f() : no data");
+    expect_cause("java.io.IOException: a\n\tat A.main(A.java:1)\nno fit\n",
+                 "java.io.IOException: a; last message: no fit");
+    expect_cause("panic: a\n\ngoroutine 1 [running]:\nmain.main()\n\t/a.go:2 +0x25\nexit status 2\nno fit\n",
+                 "panic: a; last message: no fit");
+    expect_cause(TRACEBACK "OSError: a\nno fit\n" DASHES "mpirun detected\n" DASHES,
+                 "OSError: a; last message: no fit");
+    expect_cause(TRACEBACK "OSError: a\n" DASHES "mpirun detected\n" DASHES, "OSError: a");
+    expect_cause(TRACEBACK "OSError: a\nt.py:2: UserWarning: leaked semaphore\n  warnings.warn(\n", "OSError: a");
+}
+
+static void cause__keeps_the_beginning_of_two_long_messages(void **state)
+{
+    char              output[CAUSE_LINE_BYTES * 3];
+    struct cause_line found;
+
+    (void)state;
+    snprintf(output, sizeof output, TRACEBACK "OSError: %0*d\nno fit %0*d", CAUSE_LINE_BYTES, 0, CAUSE_LINE_BYTES, 0);
+    cause_find(output, &found);
+    assert_int_equal(strlen(found.text), CAUSE_LINE_BYTES - 1);
+    assert_non_null(strstr(found.text, "0...; last message: no fit 0"));
 }
 
 static void cause__is_otherwise_the_last_line_that_is_not_indented(void **state)
@@ -138,6 +168,8 @@ static void cause__is_memory_after_a_failed_allocation(void **state)
 {
     static const char *const outputs[] = {
         "MemoryError",
+        "  File \"a.py\", line 1\nMemoryError\ngiving up",
+        "  File \"a.py\", line 1\nKeyError: 'a'\nxz: Cannot allocate memory",
         "OpenBLAS error: Memory allocation still failed after 10 retries, giving up.",
         "MemoryError: the answer of the server is too large",
         "numpy.core._exceptions._ArrayMemoryError: Unable to allocate 745. GiB for an array with shape (100000000000,)",
@@ -276,6 +308,8 @@ int main(void)
         cmocka_unit_test(cause__is_the_first_line_only_in_a_frame_of_mpi),
         cmocka_unit_test(cause__of_python_is_the_last_exception),
         cmocka_unit_test(cause__of_other_runtimes_precedes_their_stack),
+        cmocka_unit_test(cause__has_the_last_message_after_an_error_that_may_have_been_handled),
+        cmocka_unit_test(cause__keeps_the_beginning_of_two_long_messages),
         cmocka_unit_test(cause__is_otherwise_the_last_line_that_is_not_indented),
         cmocka_unit_test(cause__is_cut_between_characters),
         cmocka_unit_test(cause__is_memory_after_a_failed_allocation),

@@ -6,18 +6,25 @@
  *   3. the first line of a final message of Open MPI, between two rows of dashes
  *   4. the last line that is not indented, because indented lines are usually stack frames or source code
  *
- * A line that ends with a colon is continued with the next one. */
+ * A line that ends with a colon is continued with the next one.
+ *
+ * An error of rule 1 or 2 looks the same whether the program handled it or not, and a later message looks like the last
+ * line of a long exception. So if a message follows, the cause has both. */
 #include "kinds/command/run/output/cause.h"
 
 #include <regex.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/buf.h"
 #include "common/str.h"
 #include "common/text.h"
 
 #define ELLIPSIS "..."
+#define LATER "; last message: "
+#define LATER_BYTES_MIN 90 /* of the cause, for a long message after a long error */
 #define RUST_PREFIX "thread '"
 #define RUST_PANIC "panicked at "
 #define JAVA_PREFIX "Exception in thread \""
@@ -28,24 +35,33 @@
 
 #define DASHES "^-{74}$" /* Open MPI's width; in other frames the first line is often a heading */
 
+/* What follows an error and adds nothing: the rest of its report, warnings, and the lines of what ran the program. */
+#define AFTERMATH                                                                                                      \
+    "^[]}]$|^Caused by: |^note: |^stack backtrace:|^in expression starting |Warning: |^exit status [0-9]|"             \
+    "^g?make(\\[[0-9]+])?: |^srun: |^millrace: "
+#define IGNORED "Exception ignored "
+
 /* The lines that are not blank, without trailing blanks. */
 struct lines {
     char **at; /* owned; the lines point into a copy of the output */
     int    count;
 };
 
-/* `error` matches the line with the cause. It counts only if some later line matches `later`. */
+/* `error` matches the line with the cause. It counts only if some later line matches `later`. The last such line ends
+ * the report. Without has_end it does not, or the shell adds a line for the signal. */
 static const struct {
     const char *error, *later;
+    bool        has_end;
 } runtimes[] = {
-    {"^Error( in |:)", "^Execution halted$"},                                                 /* R */
-    {"^" JAVA_PREFIX, "^ +at "},                                                              /* Java */
-    {"^FATAL ERROR: ", "^ *[0-9]+: 0x"},                                                      /* V8 */
-    {"^([[:alnum:]_.$]*(Error|Exception))( \\[[[:alnum:]_]+])?(:|$)", "^ +at |^Node\\.js v"}, /* node */
-    {"^" RUST_PREFIX ".*" RUST_PANIC, "."},                                                   /* Rust */
-    {"^(panic|fatal error): ", "^goroutine [0-9]+ "},                                         /* Go */
-    {"^ERROR: ", "^Stacktrace:$"},                                                            /* Julia */
-    {"^ +what\\(\\): |^terminate called ", NULL},                                             /* C++ */
+    {"^Error( in |:)", "^Execution halted$", true},                                                 /* R */
+    {"^" JAVA_PREFIX, "^ +at ", true},                                                              /* Java */
+    {"^FATAL ERROR: ", "^ *[0-9]+: 0x", false},                                                     /* V8 */
+    {"^([[:alnum:]_.$]*(Error|Exception))( \\[[[:alnum:]_]+])?(:|$)", "^ +at |^Node\\.js v", true}, /* node, Java */
+    {"^" RUST_PREFIX ".*" RUST_PANIC, "^note: .*RUST_BACKTRACE", true},                             /* Rust */
+    {"^" RUST_PREFIX ".*" RUST_PANIC, ".", false},
+    {"^(panic|fatal error): ", "^goroutine [0-9]+ |^ +[^ ]+\\.(go|s):[0-9]", true}, /* Go */
+    {"^ERROR: ", "^Stacktrace:$", true},                                            /* Julia */
+    {"^ +what\\(\\): |^terminate called ", NULL, false},                            /* C++ */
 };
 
 #define NOT_ALLOCATED "(unable to|cannot|can't|could not|couldn't|failed to) allocate "
@@ -129,7 +145,7 @@ static int find_python(const struct lines *lines)
 
         if (starts_with(line, "  File \"") && strstr(line, "\", line ")) {
             is_in_frames = true;
-        } else if (starts_with(line, "Exception ignored ")) {
+        } else if (starts_with(line, IGNORED)) {
             is_ignored = true;
         } else if (*line != ' ' && !starts_with(line, "Traceback ")) {
             found = is_in_frames && !is_ignored ? i : found;
@@ -139,12 +155,14 @@ static int find_python(const struct lines *lines)
     return found;
 }
 
-static int find_runtime(const struct lines *lines)
+/* *last: the last line of its report. */
+static int find_runtime(const struct lines *lines, int *last)
 {
     for (size_t i = 0; i < sizeof runtimes / sizeof *runtimes; i++) {
         int end = runtimes[i].later ? last_match(lines, lines->count, runtimes[i].later) : lines->count;
         int found = end > 0 ? last_match(lines, end, runtimes[i].error) : -1;
 
+        *last = runtimes[i].has_end ? end : lines->count - 1;
         if (found >= 0)
             return found;
     }
@@ -159,10 +177,12 @@ static int find_framed(const struct lines *lines)
     return top < 0 ? -1 : top + 1;
 }
 
+static bool matches(char *line, const char *pattern) { return last_match(&(struct lines){&line, 1}, 1, pattern) == 0; }
+
 /* A synopsis at the very end is often a script's whole message. */
 static bool is_trailer(char *line, bool is_followed)
 {
-    return last_match(&(struct lines){&line, 1}, 1, is_followed ? TRAILER "|^[Uu]sage: " : TRAILER) == 0;
+    return matches(line, is_followed ? TRAILER "|^[Uu]sage: " : TRAILER);
 }
 
 static int find_last(const struct lines *lines)
@@ -179,6 +199,25 @@ static int find_last(const struct lines *lines)
         is_followed = true;
     }
     return found;
+}
+
+/* Returns the last message after the line `last`, or -1. Python and mpirun add their own after the program's. */
+static int find_later(const struct lines *lines, int last)
+{
+    struct lines rest = {lines->at + last + 1, lines->count - last - 1};
+    int          at;
+
+    while ((at = last_match(&rest, rest.count, DASHES "|^" IGNORED)) >= 0)
+        rest.count = at;
+    at = find_runtime(&rest, &(int){0});
+    while (at < 0 && rest.count) {
+        at = find_last(&rest);
+        if (*rest.at[at] == ' ' || matches(rest.at[at], TRAILER "|" AFTERMATH)) {
+            rest.count = at;
+            at = -1;
+        }
+    }
+    return at < 0 ? -1 : last + 1 + at;
 }
 
 /* Leaves out the thread that Java and Rust name, because it differs between runs that failed alike. */
@@ -207,38 +246,62 @@ static bool is_lack_of_memory(const char *line)
     return false;
 }
 
-static void read_cause(const struct lines *lines, int at, struct cause_line *out)
+static bool is_continued(const struct lines *lines, int at)
 {
-    struct buf text = {0};
+    return lines->at[at][strlen(lines->at[at]) - 1] == ':' && at + 1 < lines->count;
+}
 
-    buf_printf(&text, "%s", message_of(lines->at[at]));
-    if (text.len && text.data[text.len - 1] == ':' && at + 1 < lines->count)
-        buf_printf(&text, " %s", message_of(lines->at[at + 1]));
-    out->is_memory = is_lack_of_memory(text.data); /* before the cut, which may remove the deciding words */
-    if (text.len >= CAUSE_LINE_BYTES) {
-        text.len = CAUSE_LINE_BYTES - sizeof ELLIPSIS;
-        text.len -= text_unfinished(text.data, text.len);
-        buf_printf(&text, ELLIPSIS);
+/* The result is owned. */
+static char *read_message(const struct lines *lines, int at)
+{
+    const char *first = message_of(lines->at[at]);
+
+    return is_continued(lines, at) ? xprintf("%s %s", first, message_of(lines->at[at + 1])) : xstrdup(first);
+}
+
+/* Appends the message, so that the text has at most `bytes` with its NUL. */
+static void add_message(struct cause_line *out, const char *prefix, const char *message, size_t bytes)
+{
+    size_t at = strlen(out->text), len = strlen(message);
+    bool   is_cut = at + strlen(prefix) + len >= bytes;
+
+    out->is_memory |= is_lack_of_memory(message); /* before the cut, which may remove the deciding words */
+    if (is_cut) {
+        len = bytes - at - strlen(prefix) - sizeof ELLIPSIS;
+        len -= text_unfinished(message, len);
     }
-    memcpy(out->text, text.data, text.len + 1);
-    buf_free(&text);
+    snprintf(out->text + at, sizeof out->text - at, "%s%.*s%s", prefix, (int)len, message, is_cut ? ELLIPSIS : "");
+}
+
+static void read_cause(const struct lines *lines, int at, int later, struct cause_line *out)
+{
+    char  *first = read_message(lines, at), *second = later < 0 ? NULL : read_message(lines, later);
+    size_t kept = second ? MIN(strlen(LATER) + strlen(second), LATER_BYTES_MIN) : 0;
+
+    add_message(out, "", first, CAUSE_LINE_BYTES - kept);
+    if (second)
+        add_message(out, LATER, second, CAUSE_LINE_BYTES);
+    free(first);
+    free(second);
 }
 
 void cause_find(const char *output, struct cause_line *out)
 {
     char        *copy = xstrdup(output);
     struct lines lines = split_lines(copy);
-    int          at = find_python(&lines);
+    int          at = find_python(&lines), last = at, later = -1;
 
     if (at < 0)
-        at = find_runtime(&lines);
+        at = find_runtime(&lines, &last);
+    if (at >= 0)
+        later = find_later(&lines, MAX(last, at + is_continued(&lines, at)));
     if (at < 0)
         at = find_framed(&lines);
     if (at < 0)
         at = find_last(&lines);
     *out = (struct cause_line){0};
     if (at >= 0)
-        read_cause(&lines, at, out);
+        read_cause(&lines, at, later, out);
     free((void *)lines.at);
     free(copy);
 }
