@@ -65,6 +65,8 @@ struct task {
     struct memory_use *memory_use;
     /* Or NULL. The worker sets it to the time limit, once that has passed, if run is to fail by itself; else 0. */
     _Atomic int64_t *overdue_s;
+    /* Set by run, unless NULL: the program has ended, and run waits for its other processes until overdue_s. */
+    _Atomic bool *has_leftovers;
     /* The name of the job's key, "" without one. Only a job of the same sender may get what this one has used. */
     const char *sender;
     /* NULL unless the worker lets this job run in place. */

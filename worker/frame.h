@@ -57,7 +57,7 @@
  * worker. Give FRAME_HELLO a new number when a frame changes, or a number in it (the rows of kinds.def and err.def):
  * the executor then ends before the worker claims a job for it. tests/compat/test_upgrade.py checks this. */
 enum frame_type {
-    FRAME_HELLO = 20,
+    FRAME_HELLO = 21,
     FRAME_READY = 2,
     FRAME_JOB,
     FRAME_DONE,
@@ -153,6 +153,7 @@ struct frame_shared {
     _Atomic int64_t        sigterm_ms; /* monotonic, at position 0: when the executor last got SIGTERM; 0: never */
     _Atomic int64_t        asleep_ms;  /* as in struct task */
     _Atomic int64_t        overdue_s;  /* as in struct task */
+    _Atomic bool           has_leftovers; /* as in struct task */
     _Atomic uint32_t       is_synced;  /* as in struct task */
     _Atomic uint32_t       may_create_output; /* 1: the worker has a place for a large result */
     struct proctree_totals own_usage;  /* from an executor of programs, if /proc hides it */

@@ -57,6 +57,7 @@ struct program_report {
     struct program_need need;
     uint32_t            blames_environment; /* 1: its interpreter or a listed module may be broken */
     uint32_t            is_unstarted;       /* 1: the program is known not to have started */
+    uint32_t            is_final;           /* 1: another attempt would fail in the same way */
     struct disk_report  disk;
 
     /* Of a sent program that completed. */

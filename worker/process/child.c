@@ -551,6 +551,7 @@ void child_run(struct child *c, const struct child_job *job)
         atomic_store_explicit(&shared->memory_use.bytes, 0, memory_order_relaxed);
     atomic_store_explicit(&shared->asleep_ms, 0, memory_order_relaxed);
     atomic_store_explicit(&shared->overdue_s, 0, memory_order_relaxed);
+    atomic_store_explicit(&shared->has_leftovers, false, memory_order_relaxed);
     checkpoint_write(&shared->checkpoint, job->from);
     if (c->config->ringbuf_bytes)
         ringbuf_clear(ringbuf_of(c));
@@ -584,6 +585,13 @@ void child_set_overdue(struct child *c)
     struct frame_shared *shared = c->shared;
 
     atomic_store(&shared->overdue_s, c->limit_s);
+}
+
+bool child_has_leftovers(const struct child *c)
+{
+    const struct frame_shared *shared = c->shared;
+
+    return atomic_load(&shared->has_leftovers);
 }
 
 const void *child_output(const struct child *c)

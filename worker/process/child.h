@@ -172,6 +172,7 @@ void child_wish(struct child *c);
 
 /* Asks the executor of a program to fail its job for the time limit. */
 void child_set_overdue(struct child *c);
+bool child_has_leftovers(const struct child *c); /* as in struct task */
 
 /* Hands over several small jobs, which the caller has written to child_input (kinds/batch.h); only while READY. */
 void *child_input(const struct child *c);

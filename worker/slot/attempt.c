@@ -45,7 +45,7 @@
 #define RENEW_MS 1000
 #define CHECKPOINT_MS 3000     /* a shorter attempt leaves none: it would cost more than to begin again */
 #define PREPARE_MS 3600000     /* beyond the time limit, to fetch and unpack packages and data */
-#define OVERDUE_MS 2000        /* beyond the time limit, for an executor to show the logs of its program */
+#define OVERDUE_MS 2000        /* beyond the time limit, for an executor to say what its program was doing */
 #define RECORD_RESULT_MAX 8192 /* beyond that a result lies in a blob, if the gateways have them */
 
 const struct kind_spec *attempt_kind(const struct slot *s) { return s->worker->kinds[s->delivery->kind]; }
@@ -235,9 +235,10 @@ void attempts_renew(struct worker *w, int64_t now_ms, bool is_early)
 static void end_overdue(struct slot *s, int64_t now_ms)
 {
     struct child *executor = slot_child(s, s->delivery->kind);
+    bool          has_logs = attempt_kind(s) == &run_spec && sent_collects(&s->order.job.args);
 
     usage_sample(s);
-    if (attempt_kind(s) == &run_spec && sent_collects(&s->order.job.args) && now_ms - s->limit_ms < OVERDUE_MS)
+    if ((has_logs || child_has_leftovers(executor)) && now_ms - s->limit_ms < OVERDUE_MS)
         child_set_overdue(executor);
     else
         child_end_job(executor, KILL_TIMEOUT); /* its end fails the attempt */
@@ -590,6 +591,7 @@ static void on_child_done(void *ctx, struct child *c, const struct frame_done *d
     s->done_ms = mono_ms();
     fit_take_report(s);
     s->ended_by = done->status;
+    s->lease.is_last |= done->report.is_final;
     s->usage.failure = done->err ? &s->done.report : NULL;
     slot_go(s, attempt_conclude(s));
 }

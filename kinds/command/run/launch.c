@@ -377,6 +377,8 @@ static void begin_leftovers(struct run *r, const struct guard_report *report)
         l->pipe = pipe.st_ino;
     }
     l->ancestor = l->pipe || l->folder >= 0 ? report->top : 0;
+    if (l->ancestor && r->task->has_leftovers)
+        atomic_store(r->task->has_leftovers, true);
 }
 
 static void check_leftovers(struct run *r)
@@ -412,8 +414,24 @@ static void check_leftovers(struct run *r)
 
 static int64_t overdue_s(const struct run *r) { return r->task->overdue_s ? atomic_load(r->task->overdue_s) : 0; }
 
+/* Another attempt would repeat the program's work. It cannot help if the leftovers only sleep, have had more time than
+ * the program, and have saved no state to go on from. */
+static enum err fail_for_leftovers(struct run *r, int64_t limit_s)
+{
+    const struct leftovers *l = &r->leftovers;
+
+    r->task->report.is_final =
+        leftovers_only_sleep(l) && mono_ms() - l->start_ms > l->start_ms - r->start_ms && !r->state.is_new;
+    return failure_explain(r, ERR_TIMEOUT,
+                           "the program had ended, but '%s' was still running at the time limit of %" PRId64
+                           " s; stop background processes at the end of the script, or raise the limit",
+                           l->name, limit_s);
+}
+
 static enum err supervise(struct run *r)
 {
+    if (r->leftovers.ancestor && *r->leftovers.name && (overdue_s(r) || mono_ms() >= r->deadline_ms))
+        return fail_for_leftovers(r, overdue_s(r) ? overdue_s(r) : r->command->timeout_s);
     if (overdue_s(r))
         return fault_set(&r->task->why, ERR_TIMEOUT, REPORT_TIME_LIMIT, overdue_s(r));
     if (mono_ms() >= r->deadline_ms)
@@ -630,8 +648,9 @@ enum err launch_start(struct run *r, struct task *task, const struct launch *lau
     if (kept_copy_prepare(task, launch->cached, launch->is_checked, &r->origin.copy_times))
         return ERR_IO;
     memory_begin(r);
+    r->start_ms = mono_ms();
     if (r->command->timeout_s)
-        r->deadline_ms = mono_ms() + r->command->timeout_s * 1000;
+        r->deadline_ms = r->start_ms + r->command->timeout_s * 1000;
     sandbox_find_system();
     e = folder_make(&r->folder, &task->why);
     if (e) {

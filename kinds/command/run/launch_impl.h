@@ -56,6 +56,7 @@ struct run {
     struct progress       progress;
     struct state          state;
     bool                  is_binary;       /* the result on stdout has contained a NUL */
+    int64_t               start_ms;        /* monotonic */
     int64_t               deadline_ms;     /* monotonic; INT64_MAX: only the worker's limit applies */
     uint64_t              memory_max;      /* bytes of all its processes together */
     int64_t               memory_check_ms; /* monotonic time of the next check */

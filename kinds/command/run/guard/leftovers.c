@@ -23,11 +23,13 @@
 #define IDLE_MS (LEFTOVERS_IDLE_S * INT64_C(1000))
 #define TOO_MANY_MS 1000
 #define PAUSE_MAX_S 60 /* a longer `sleep` is assumed to be a watchdog */
+#define AWAKE_SHARE 5  /* a loop that sleeps is found awake in at most 1/5 of the checks */
 #define BUSY_CHECKS 3  /* a shorter streak may be a monitor that wakes up periodically */
 
 /* What one check found. */
 struct findings {
     bool    can_write, is_writing, is_busy, are_too_many;
+    int     sleeps, childless; /* processes; those that are no `sleep` and have no child do some work of their own */
     int64_t pause_ms;
 };
 
@@ -135,6 +137,7 @@ static bool examine(struct leftovers *l, pid_t pid, struct findings *found)
         int64_t pause_ms = process.parent == l->ancestor ? 0 : pause_ms_of(pid);
 
         found->pause_ms = pause_ms > found->pause_ms ? pause_ms : found->pause_ms;
+        found->sleeps++;
     } else if (read_descriptors(l, pid, found)) {
         found->can_write = true;
         memcpy(l->name, process.name, sizeof l->name);
@@ -151,9 +154,14 @@ static void examine_all(struct leftovers *l, struct buf *pids, struct findings *
 
     proctree_children(pids, l->ancestor);
     for (size_t at = 0; at < pids->len && alive <= LEFTOVERS_MAX; at += sizeof pid) {
+        size_t listed = pids->len;
+        bool   is_alive;
+
         memcpy(&pid, pids->data + at, sizeof pid);
-        alive += examine(l, pid, found);
+        is_alive = examine(l, pid, found);
         proctree_children(pids, pid);
+        alive += is_alive;
+        found->childless += is_alive && pids->len == listed;
     }
     found->are_too_many = alive > LEFTOVERS_MAX;
 }
@@ -217,6 +225,8 @@ enum leftovers_verdict leftovers_check(struct leftovers *l, uint64_t printed)
         l->start_ms = now_ms;
         (void)has_result_changed(l, printed);
     }
+    l->checks++;
+    l->paused_checks += found.childless == found.sleeps && !found.is_busy && !found.are_too_many;
     if (found.are_too_many)
         return judge_too_many(l, &found, printed, now_ms);
     l->busy_checks = found.is_busy ? l->busy_checks + 1 : 0;
@@ -224,4 +234,9 @@ enum leftovers_verdict leftovers_check(struct leftovers *l, uint64_t printed)
     if (found.is_writing || l->busy_checks >= BUSY_CHECKS || (now_ms >= l->idle_ms && has_result_changed(l, printed)))
         wait_until(l, now_ms + IDLE_MS);
     return now_ms < l->idle_ms || found.is_busy ? LEFTOVERS_WAIT : LEFTOVERS_IDLE;
+}
+
+bool leftovers_only_sleep(const struct leftovers *l)
+{
+    return (l->checks - l->paused_checks) * AWAKE_SHARE < l->checks;
 }

@@ -14,6 +14,7 @@
 #define MILLRACE_COMMAND_LEFTOVERS_H
 
 #include <limits.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 
@@ -37,14 +38,19 @@ struct leftovers {
     char  path[PATH_MAX]; /* that folder's path as the processes see it, with a trailing slash */
     int   work;           /* the working directory if its files are collected, else -1; borrowed */
 
-    char    name[16];          /* of a process that we wait for */
-    int64_t start_ms, idle_ms; /* monotonic: the first check; when the processes count as idle */
-    int64_t too_many_ms;       /* monotonic: the deadline while there are too many; 0: not set */
-    int     busy_checks;       /* consecutive checks that found a process computing */
+    char    name[16];              /* of a process that we wait for */
+    int64_t start_ms, idle_ms;     /* monotonic: the first check; when the processes count as idle */
+    int64_t too_many_ms;           /* monotonic: the deadline while there are too many; 0: not set */
+    int     busy_checks;           /* consecutive checks that found a process computing */
+    int64_t checks, paused_checks; /* all; those that found only scripts that wait for a `sleep` */
     char    fingerprint[CHECKSUM_BYTES];
 };
 
 /* Call about every 50 ms while it returns LEFTOVERS_WAIT. printed: the bytes read from the pipe so far. */
 enum leftovers_verdict leftovers_check(struct leftovers *l, uint64_t printed);
+
+/* Whether they have been scripts in a `sleep` nearly all the time, like a monitor's loop. No worker runs those faster.
+ */
+bool leftovers_only_sleep(const struct leftovers *l);
 
 #endif

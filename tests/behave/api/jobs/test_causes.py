@@ -69,7 +69,7 @@ def test_the_exception_is_the_cause_wherever_the_error_appears(fleet):
 
 def test_the_exception_is_found_before_a_long_message(fleet):
     error = error_of(fleet, "python3", "-c", "raise ValueError('bad rows\\n' + 'row\\n' * 3000)")
-    assert error["cause"] == "ValueError: bad rows"
+    assert error["cause"] == "ValueError: bad rows; last message: row"
     assert error["output"] == "\n".join(["row"] * 1024)
 
 
@@ -131,6 +131,23 @@ def test_the_time_limit_is_named_with_its_value(fleet):
     error = error_of(fleet, "sh", "-c", "echo step 1; sleep 600", timeout=limit)
     assert error["cause"] == error["detail"] == f"the attempt took longer than its time limit of {limit} s"
     assert error["output"] == "step 1"
+
+
+MONITOR = "while :; do echo load >> {out}; sleep 0.5; done &"
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize(("line", "name", "attempts"), [
+    (MONITOR, "sh", 1),
+    ("tail -f /dev/null > {out} &", "tail", 2),  # as a download might, which can be faster the next time
+    ("echo step > $MILLRACE_STATE/a; " + MONITOR, "sh", 2),
+], ids=["monitor", "writer", "checkpoint"])
+def test_a_process_that_outlasts_the_time_limit_is_named_and_only_a_monitor_is_not_retried(fleet, line, name, attempts):
+    limit = max(8, seconds_to_start())  # longer than the pause between two checkpoints
+    record = run(fleet, "sh", "-c", line, timeout=limit, attempts=2)
+    assert (record["error"]["code"], len(record["attempts"])) == ("timeout", attempts)
+    assert record["error"]["cause"].startswith(
+        f"the program had ended, but '{name}' was still running at the time limit of {limit} s; stop background")
 
 
 def test_failures_are_counted_and_filtered_by_cause(fleet):

@@ -9,7 +9,7 @@ import subprocess
 import pytest
 
 from cli import JOB, LOCAL, PROGRAM, REFUSED, USAGE, Client
-from harness import refused
+from harness import refused, seconds_to_start
 from in_place import OTHER, OWNER, Shell, start_gateway, start_willing
 
 
@@ -156,6 +156,14 @@ def test_a_trap_runs_at_the_time_limit_and_cannot_make_it_a_success(sh, fleet):
     job = sh.detach("trap 'echo TERM > trapped; exit 0' TERM; sleep 600", "--param timeout=3")
     assert fleet.wait_end(job["id"])["error"]["code"] == "timeout"
     assert sh.words("trapped") == ["TERM"]
+
+
+@pytest.mark.not_core
+def test_a_monitor_that_holds_a_finished_run_is_named_and_ended(sh, fleet):
+    monitor = "exec 9> lock; flock 9; while :; do echo load; sleep 0.5; done &"
+    error = fleet.wait_end(sh.detach(monitor, f"--param timeout={seconds_to_start()}")["id"])["error"]
+    assert error["code"] == "timeout" and error["cause"].startswith("the program had ended, but")
+    sh("flock -w 30 lock true")
 
 
 @pytest.mark.not_core
