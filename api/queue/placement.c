@@ -14,7 +14,10 @@
 #include "api/gateway.h"
 #include "api/queue/lane_router.h"
 #include "common/amount.h"
+#include "common/clock.h"
 #include "common/faultpoint.h"
+
+#define KEY_SPREAD_MS 300000 /* by then every gateway has read a new key; a kubelet may take two minutes */
 
 struct sending { /* a message that waits for store_place */
     struct gateway    *gw;
@@ -206,6 +209,24 @@ static bool is_forbidden(const struct gateway *gw, const struct msg *m, struct f
            refuse(&gw->pools, key, m, JOB_OPTION_memory, why) == ERR_NOT_ALLOWED;
 }
 
+/* Whether the job has outgrown its pool, and no key is left that could permit another. */
+static bool is_stranded(const struct gateway *gw, const struct msg *m, struct fault *why)
+{
+    const char        *sender = m->options[JOB_OPTION_sender];
+    const struct pool *own = pools_find(&gw->pools, *m->pool ? m->pool : POOL_DEFAULT);
+
+    if (!sender || (!gw->auth && !gw->senders) || key_of(gw, m) || wall_ms() - m->created_ms < KEY_SPREAD_MS)
+        return false;
+    if (m->options[JOB_OPTION_pool] || !own || fits(own, m, JOB_OPTION_memory) ||
+        !choose(&gw->pools, NULL, m, JOB_OPTION_memory))
+        return false;
+    (void)fault_set(why, ERR_NOT_ALLOWED,
+                    "the job needs a larger pool than %s, but its sender '%s' is no longer in the key file; add the "
+                    "name again and retry the job",
+                    own->name, sender);
+    return true;
+}
+
 void placement_guess(const struct gateway *gw, struct msg *m)
 {
     const struct pool *pool = gw->pools.count && has_pools(m) ? choose_again(gw, m) : NULL;
@@ -220,7 +241,8 @@ static void ask_store(struct sending *s)
 {
     const struct pool *pool = choose_again(s->gw, s->msg);
     struct fault       why;
-    const char        *refusal = !pool && is_forbidden(s->gw, s->msg, &why) ? why.detail : NULL;
+    const char        *refusal =
+        !pool && (is_forbidden(s->gw, s->msg, &why) || is_stranded(s->gw, s->msg, &why)) ? why.detail : NULL;
 
     if (pool)
         set_pool(s->msg, pool);

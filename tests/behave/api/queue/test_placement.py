@@ -2,6 +2,7 @@
 """Which pool a job gets, and how it gets there (docs/operate/pools.md)."""
 
 import json
+import time
 import uuid
 
 import pool_fleet
@@ -216,9 +217,22 @@ def test_a_job_does_not_grow_into_a_pool_that_its_key_has_lost(limited):
 
 
 @pytest.mark.not_core
-def test_a_job_whose_key_is_gone_stays_in_its_pool(limited):
+def test_a_new_job_whose_key_is_unknown_waits_for_the_key_file(limited):
     job = grow_after_a_change_of_the_key(limited, None, "bob")
     eventually(lambda: len(limited.events("job-too-large-here", job_id=job)) > 1, 60)
     assert indexed_in(limited, job) == ["default"]
     limit_key(limited, None)
+    assert completed_in(limited, job) == "large"
+
+
+@pytest.mark.not_core
+def test_a_job_whose_key_is_gone_fails_only_if_it_outgrows_its_pool(limited):
+    limit_key(limited, None, "bob")
+    old = {"created": int(time.time() - 3600) * 1000, "memory": 256 << 20, "memory_max": 1 << 30}
+    assert completed_in(limited, foreign(limited, "due", **old)) == "default"
+    job = foreign(limited, "run", params=json.dumps({"env": "python3", "arg": NEEDS_512M}), **old)
+    error = eventually(lambda: (limited.job(job) or {}).get("state") == "failed" and limited.job(job)["error"], 60)
+    assert error["code"] == "not-allowed" and "'ann' is no longer in the key file" in error["detail"]
+    limit_key(limited, None)
+    retry(limited, job)
     assert completed_in(limited, job) == "large"
