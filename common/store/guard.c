@@ -14,30 +14,34 @@
 /* Redis compares whole seconds once a second, so writes go on for up to 4 s. The ring keeps 5 s. */
 #define LAG_MAX_S 2
 
+#define SET_GUARD "min-replicas-to-write 1 and min-replicas-max-lag 2 on all nodes"
 #define OR_RELAX "; or accept the risk with MILLRACE_DURABILITY=relaxed"
 
 static void set_guarded(struct store *s, bool is_guarded)
 {
     if (s->is_guarded && !is_guarded)
-        log_event(
-            EVENT_STORE_NOT_GUARDED, LOG_TEXT("host", s->url.host), LOG_INT("port", s->url.port),
-            LOG_TEXT("remedy",
-                     "run two replicas, and set min-replicas-to-write 1 and min-replicas-max-lag 2 on all nodes"));
+        log_event(EVENT_STORE_NOT_GUARDED, LOG_TEXT("host", s->url.host), LOG_INT("port", s->url.port),
+                  LOG_TEXT("remedy", "run two replicas, and set " SET_GUARD));
     s->is_guarded = is_guarded;
 }
 
-/* Managed services refuse CONFIG. The lag is then unknown, and a warning could never be cleared. */
+/* Managed services refuse CONFIG. A warning of /readyz could then never be cleared, so only the log has one. */
 static void on_lag(redisAsyncContext *ac, void *reply, void *data)
 {
     const redisReply *r = reply;
+    struct store     *s = data;
+    bool              is_known;
 
     (void)ac;
     if (!r)
         return;
-    if (r->type == REDIS_REPLY_ARRAY && r->elements == 2 && r->element[1]->type == REDIS_REPLY_STRING)
-        set_guarded(data, strtol(r->element[1]->str, NULL, 10) <= LAG_MAX_S);
-    else
-        set_guarded(data, true);
+    is_known = r->type == REDIS_REPLY_ARRAY && r->elements == 2 && r->element[1]->type == REDIS_REPLY_STRING;
+    if (!is_known && !s->is_lag_unknown)
+        log_event(EVENT_STORE_NOT_GUARDED, LOG_TEXT("host", s->url.host), LOG_INT("port", s->url.port),
+                  LOG_TEXT("reason", "it refuses CONFIG GET, so its min-replicas-max-lag is unknown"),
+                  LOG_TEXT("remedy", "ACL SETUSER its-name +config|get; or check yourself that it has " SET_GUARD));
+    s->is_lag_unknown = !is_known;
+    set_guarded(s, !is_known || strtol(r->element[1]->str, NULL, 10) <= LAG_MAX_S);
 }
 
 static const struct {

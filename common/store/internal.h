@@ -362,7 +362,7 @@ struct store {
     bool             follows_nobody; /* the server of a replica's url */
     bool             may_evict;      /* its maxmemory-policy has changed since the connect */
     bool             is_durable;     /* it writes each change to a file */
-    bool             is_guarded;
+    bool             is_guarded, is_lag_unknown;
     enum risk        risk;
     int              percent_full;   /* of its maxmemory, when last asked; 0 without */
     int64_t          memory_max;     /* that maxmemory */

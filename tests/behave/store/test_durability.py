@@ -174,6 +174,22 @@ def test_relaxed_programs_wait_for_no_replica(pair, fleet):
 
 
 @pytest.mark.not_core
+def test_a_lag_that_cannot_be_read_is_logged_once(pair, fleet):
+    pair.primary.client.execute_command("ACL SETUSER default -config")
+    gateway = fleet.start_gateway()
+
+    def refusals():
+        return pair.primary.client.info("commandstats").get("cmdstat_config|get", {}).get("rejected_calls", 0)
+
+    eventually(lambda: gateway.events("store-not-guarded"), 30)
+    before = refusals()
+    eventually(lambda: refusals() > before, 30)
+    assert "store-not-guarded" not in warnings(fleet) and fleet.submit_hash(b"x")
+    line, = gateway.events("store-not-guarded")
+    assert "min-replicas-max-lag is unknown" in line["reason"] and "+config|get" in line["remedy"]
+
+
+@pytest.mark.not_core
 def test_a_user_that_may_not_wait_gets_one_warning_and_works(pair, fleet):
     pair.primary.client.execute_command("ACL SETUSER default -wait -config -script|exists")
     programs = fleet.start_gateway(), fleet.start_worker()
