@@ -61,14 +61,18 @@ struct disk_space disk_space_of(const char *path)
 {
     struct statvfs disk;
 
-    return statvfs(path, &disk) ? (struct disk_space){0} : describe(&disk);
+    if (statvfs(path, &disk))
+        return (struct disk_space){0};
+    return describe(&disk);
 }
 
 struct disk_space disk_space_of_fd(int fd)
 {
     struct statvfs disk;
 
-    return fstatvfs(fd, &disk) ? (struct disk_space){0} : describe(&disk);
+    if (fstatvfs(fd, &disk))
+        return (struct disk_space){0};
+    return describe(&disk);
 }
 
 /* A large disk that others have filled is tight for good, and emptying the cache would not change that. So beyond

@@ -29,8 +29,9 @@ static int64_t next_size(int64_t size) { return size == LARGEST ? 0 : MIN(size *
 
 static struct disk_space measure(int64_t size, int64_t left)
 {
-    reported = (struct statvfs){
-        .f_frsize = BLOCK, .f_blocks = size / BLOCK, .f_bfree = left / BLOCK, .f_bavail = left / BLOCK};
+    fsblkcnt_t all = (fsblkcnt_t)size / BLOCK, unused = (fsblkcnt_t)left / BLOCK;
+
+    reported = (struct statvfs){.f_frsize = BLOCK, .f_blocks = all, .f_bfree = unused, .f_bavail = unused};
     return disk_space_of("/");
 }
 
