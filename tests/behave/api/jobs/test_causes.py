@@ -133,7 +133,7 @@ def test_the_time_limit_is_named_with_its_value(fleet):
     assert error["output"] == "step 1"
 
 
-MONITOR = "while :; do echo load >> {out}; sleep 0.5; done &"
+MONITOR = "while :; do echo load >> {out}; sleep 2; done &"
 
 
 @pytest.mark.not_core
