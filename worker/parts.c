@@ -162,7 +162,7 @@ enum err parts_open_slots(struct worker *w, struct fault *why)
             .packages = {(uint64_t)settings->packages_max, (uint64_t)settings->packages_unpacked_max,
                          (uint64_t)settings->packages_files_max, (uint64_t)settings->packages_cache_max},
         };
-    damage_init(&w->damage);
+    damage_init(w);
     w->slots = xcalloc((size_t)w->slot_count, sizeof *w->slots);
     consumers_open(w);
     channels_open(w, simd_open(w));

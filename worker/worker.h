@@ -207,6 +207,7 @@ struct fit {
     struct program_need need; /* that the attempt has shown */
     int64_t             disk_check;  /* the number of the check that the attempt has asked for, or 0 */
     bool                blames_disk; /* of this host, even if that check finds no fault */
+    bool                is_counted;  /* passing the job on counts as a rerun, as of the last question */
 };
 
 /* Of a job in place (slot/in_place.h). */
@@ -266,6 +267,7 @@ struct slot {
     struct placing     placing;  /* for COPY_CORRECT */
     bool               may_move; /* this worker cannot run the job, and a gateway may find it another pool */
     struct lease       lease;
+    char               incident[OWNER_BYTES + 40]; /* for the lease */
     int64_t            lease_epoch;  /* for the successor: of the store that last had the record */
     int                rung;         /* for the successor: its delay level */
     struct fault       fault;        /* FAIL: why */
@@ -313,23 +315,6 @@ enum phase {
     PHASE_HANDBACK, /* running jobs are requeued */
     PHASE_LEAVING,  /* all slots are free; the worker deregisters from the store */
     PHASE_ENDED
-};
-
-#define DAMAGE_REMEMBERED 512
-
-/* The state of slot/damage.c. */
-struct damage {
-    mode_t tempdir_mode;                          /* at the start; 0: TMPDIR was missing, or another user's */
-    char   jobs[DAMAGE_REMEMBERED][JOB_ID_BYTES]; /* a ring of those that were requeued last */
-    size_t count;
-};
-
-#define OOM_WAITS 512
-
-/* slot/oom.c: a killed job that has waited for the end of another program. */
-struct oom_wait {
-    char    job[JOB_ID_BYTES];
-    int64_t program_ms; /* claimed_ms of that program */
 };
 
 enum move_step {
@@ -398,7 +383,7 @@ struct worker {
     int                  list_copies[LISTS]; /* owned descriptors for the executors, or -1 */
     struct child_config  child_configs[PROGRAM_COUNT];
     int64_t              folder_sweep_ms; /* for child_config.sweep_ms */
-    struct damage        damage;
+    mode_t               tempdir_mode;    /* at the start; 0: TMPDIR was missing, or another user's */
     struct disks        *disks; /* owned */
     bool                 has_seen_kernel;
     struct kernel_choice kernel;
@@ -451,9 +436,6 @@ struct worker {
 
     LIST_HEAD(, successor) successors; /* owned: those that wait for the broker or the outbox */
     size_t successor_bytes;            /* of their messages */
-
-    struct oom_wait oom_waits[OOM_WAITS]; /* a ring of the last ones */
-    size_t          oom_wait_count;
 
     struct output_window output_window;
     struct mover         mover;

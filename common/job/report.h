@@ -42,9 +42,10 @@ static inline void need_set(struct program_need *need, enum need_of what, const 
 
 /* The disk of the private folder, at the end of a run. */
 struct disk_report {
-    uint32_t is_suspect; /* 1: it may have caused the program's error */
-    uint32_t is_crowded; /* 1: it was full, and others have taken much of the space that the job found at its start */
-    int64_t  room_bytes; /* if it was full: what the job's files could take; else 0 */
+    uint32_t is_suspect;    /* 1: it may have caused the program's error */
+    uint16_t is_text_alone; /* 1: only the program's output says so */
+    uint16_t is_crowded;    /* 1: it was full, and others have taken much of the space that the job had at its start */
+    int64_t  room_bytes;    /* if it was full: what the job's files could take; else 0 */
 };
 
 /* The texts are UTF-8 with a NUL, and "" if there is nothing to report. */

@@ -248,6 +248,7 @@ static void answer_caller(struct call *c, struct reply_parts *parts)
         c->lease->errors = parts->reply.errors;
         c->lease->started_ms = parts->started_ms;
         c->lease->losses = parts->losses;
+        c->lease->reruns = parts->reruns;
         c->lease->is_tiled = parts->is_tiled;
         c->lease->sizing = parts->sizing;
         c->lease->checkpoint = parts->checkpoint;

@@ -107,6 +107,8 @@ void call_born(struct call *c, const struct msg *m, const struct lease *l)
         put_string(&b, ",\"owner\":", l->owner);
         put_string(&b, ",\"copy\":", l->copy);
         put_guard(&b, l);
+        if (l->incident)
+            put_string(&b, ",\"incident\":", l->incident);
         if (l->report) {
             buf_text(&b, ",\"ended\":");
             buf_text(&b, l->report);
@@ -120,6 +122,7 @@ void call_born(struct call *c, const struct msg *m, const struct lease *l)
         put_number(&b, ",\"kept_max\":", config->kept_max);
         put_guard(&b, c->lease);
         buf_text(&b, c->lease->is_alone ? ",\"alone\":true" : ",\"alone\":false");
+        buf_text(&b, ",\"reruns\":1"); /* asks for their count */
         if (m->options[JOB_OPTION_memory_max])
             buf_text(&b, ",\"grows\":1");
         if (c->lease->contact)
@@ -351,11 +354,24 @@ void store_fail(struct store *s, const struct lease *l, const struct fault *why,
 
 void store_drain(struct store *s, const struct lease *l, enum drain_reason reason, store_fn *fn, void *ctx)
 {
-    static const char *const words[] = {[DRAIN_PAUSED] = "paused", [DRAIN_STOPPED] = "stopped", [DRAIN_UNFIT] = "unfit"};
+    static const char *const words[] = {[DRAIN_PAUSED] = "paused", [DRAIN_STOPPED] = "stopped"};
     struct call             *c = call_of_owner(s, SCRIPT_drain, l, fn, ctx);
 
     if (words[reason])
         call_text(c, words[reason]);
+    call_run(c);
+}
+
+void store_pass_on(struct store *s, const struct lease *l, bool has_started, const struct fault *why, store_fn *fn,
+                   void *ctx)
+{
+    struct call *c = call_of_owner(s, SCRIPT_drain, l, fn, ctx);
+
+    call_text(c, "unfit");
+    if (has_started) {
+        call_text(c, why ? err_code(why->err) : "drained");
+        call_text(c, why ? why->detail : "");
+    }
     call_run(c);
 }
 

@@ -254,6 +254,7 @@ struct reply_parts {
     int64_t             started_ms, until_ms;
     int64_t             losses;     /* RUN: as in the lease */
     bool                is_tiled;   /* RUN: as in the lease */
+    int64_t             reruns;     /* RUN, MINE: as in the lease */
     struct sizing       sizing;     /* RUN, MINE: as in the lease */
     struct checkpoint   checkpoint; /* RUN, MINE: as in the lease */
 };

@@ -233,6 +233,7 @@ static bool read_attempt(const redisReply *r, struct reply_parts *out)
     out->is_tiled = integer_at(r, 6) == 1;
     read_checkpoint(r, 7, &out->checkpoint);
     out->sizing = (struct sizing){integer_at(r, 9), integer_at(r, 10) == 1};
+    out->reruns = integer_at(r, 11) > 0 ? integer_at(r, 11) : 0;
     return out->started_ms >= 0;
 }
 

@@ -31,11 +31,13 @@ struct lease {
     char              copy[COPY_BYTES]; /* the header of the claimed message; msg has another after a move */
     int64_t           fence, attempt, errors, claim_epoch, started_ms;
     int64_t           losses;             /* the job's losses if this claim replaced a lost owner, else -1 */
+    int64_t           reruns;             /* how many incidents the record has counted */
     bool              is_tiled;           /* the job is already split into tiles */
     struct sizing     sizing;             /* the caller sets is_for_slots anew for store_grow */
     struct checkpoint checkpoint;         /* where the job resumes; the caller then keeps it current */
     int64_t           cpu_ms, peak_bytes; /* used so far, set by the caller; 0: unknown */
     const char       *report;             /* JSON of how the attempt ended (`ended` in lib.lua), borrowed, or NULL */
+    const char       *incident;           /* set by the caller, borrowed: a name for drain.lua to count; or NULL */
     bool              is_last;            /* set by the caller: store_fail treats the error as permanent */
     bool              is_loss;            /* likewise, as a loss */
     bool              is_alone;           /* set by the caller for the claim: no other job runs on its worker */
@@ -109,11 +111,14 @@ enum drain_reason {
     DRAIN_RETURNED, /* the job cannot run here now */
     DRAIN_PAUSED,   /* it yielded at a checkpoint, so its deadline no longer applies */
     DRAIN_STOPPED,  /* the worker stops, and has interrupted it */
-    DRAIN_UNFIT,    /* the worker does not fit it; its list of attempts gets no entry */
 };
 
 /* Makes the job pending again without counting the attempt. Answers OK. */
 void store_drain(struct store *s, const struct lease *l, enum drain_reason reason, store_fn *fn, void *ctx);
+
+/* The same for a job that this worker does not fit. If it has started, its run is listed, with `why` unless NULL. */
+void store_pass_on(struct store *s, const struct lease *l, bool has_started, const struct fault *why, store_fn *fn,
+                   void *ctx);
 
 /* The same for a job that ran out of memory at `from` bytes, as detail says; its size becomes `to`. */
 void store_grow(struct store *s, const struct lease *l, int64_t from, int64_t to, const char *detail, store_fn *fn,

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A worker of release 0.3.0 counts as fitting (docs/reference/mixed-workers.md)."""
+"""Jobs are passed on to released workers. One of 0.3.0 counts as fitting (docs/reference/mixed-workers.md)."""
 
+import contextlib
 import json
 
 import pytest
@@ -46,3 +47,22 @@ def test_a_job_waits_for_its_busy_worker(busy, tmp_path):
     fleet.call("DELETE", f"/jobs/{blocker}", headers=KEY)
     record = fleet.wait_end(job, 120)
     assert (record["state"], record["attempt"]) == ("completed", 1)
+
+
+def test_release_5_continues_and_shows_a_rerun(servers, make_fleet, tmp_path):
+    """The job tries three sound disks. Only the new worker lists a run that it passes on."""
+    def make_released(*arguments, **settings):
+        fleet = make_fleet(*arguments, **settings)
+        stack.enter_context(released(fleet, 5))
+        return fleet
+
+    with contextlib.ExitStack() as stack:
+        fleet = start_gateway(servers, make_released, tmp_path)
+        workers = [fleet.start_worker(MILLRACE_KINDS="run") for _ in range(2)]
+    workers.append(fleet.start_worker(MILLRACE_KINDS="run"))
+    eventually(lambda: sum(bool(one.get("disks")) for one in fleet.call("GET", "/workers").json()["workers"]) == 3, 60)
+    record = fleet.wait_end(submit(fleet, "sh", "-c", "echo Input/output error >&2; exit 1").json()["id"], 120)
+    assert (record["state"], record["attempt"]) == ("failed", 1)
+    assert [len(one.events("job-started")) for one in workers] == [1, 1, 1]
+    assert [run["exit_code"] for run in record["attempts"] if f"-{workers[2].pid}-" in run["worker"]] == [1]
+    assert not any(one.events("store-script-failed") for one in workers)

@@ -367,7 +367,7 @@ enum step attempt_fetch(struct slot *s)
     if (growth_before_run(s, &why))
         return attempt_fail(s, &why);
     if (attempt_kind(s)->runs_programs || s->order.object_count || s->order.has_output)
-        damage_restore_tempdir(&w->damage);
+        damage_restore_tempdir(w);
     s->is_preparing = s->order.has_packages || s->order.data.count;
     s->limit_ms = now_ms + s->order.limit_s * 1000 + (s->is_preparing ? PREPARE_MS : 0);
     if (s->is_detached)

@@ -5,8 +5,6 @@
  *   the job has not run     pass it on (fit.c), which costs no attempt
  *   it has run              keep its work and stop its clock. Pass it on only when the worker has had no free slot for
  *                           as long as the job has worked
- *
- * A job in place that has run is never passed on, because another run would repeat its side effects.
  */
 #include "worker/slot/blob_wait.h"
 
@@ -16,6 +14,7 @@
 #include "worker/slot/checkpoint.h"
 #include "worker/slot/data.h"
 #include "worker/slot/disks.h"
+#include "worker/slot/rerun.h"
 #include "worker/slot/slot.h"
 
 #define STILL_MS 3000 /* without CPU time, which is read once a second */
@@ -82,7 +81,8 @@ static bool keeps_slot(struct slot *s, int64_t now_ms)
 
     if (!b->spare_ms || worker_busy(s->worker) < s->worker->slot_count)
         b->spare_ms = now_ms;
-    return b->run_ms && (s->in_place.has_permit || now_ms - b->spare_ms < MAX(b->since_ms - b->run_ms, FULL_MS));
+    return b->run_ms &&
+           (!rerun_is_allowed(s, RERUN_NEED) || now_ms - b->spare_ms < MAX(b->since_ms - b->run_ms, FULL_MS));
 }
 
 enum step blob_wait_refuse(struct slot *s)

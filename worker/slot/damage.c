@@ -1,47 +1,41 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* damage.c - restores TMPDIR, and counts how often a job has met a damaged cache. */
+/* damage.c - restores TMPDIR, and requeues a job that has met a damaged cache. */
 #include "worker/slot/damage.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/tempdir.h"
 #include "worker/slot/attempt.h"
+#include "worker/slot/rerun.h"
 #include "worker/slot/slot.h"
 
-#define EXCUSES_MAX 5 /* or a job that takes longer than a cleaner's interval would never end */
-
-void damage_init(struct damage *d)
+void damage_init(struct worker *w)
 {
     struct stat s;
 
-    d->tempdir_mode = !stat(tempdir(), &s) && s.st_uid == geteuid() ? s.st_mode & ALLPERMS : 0;
+    w->tempdir_mode = !stat(tempdir(), &s) && s.st_uid == geteuid() ? s.st_mode & ALLPERMS : 0;
 }
 
-bool damage_restore_tempdir(const struct damage *d)
+bool damage_restore_tempdir(const struct worker *w)
 {
-    if (!d->tempdir_mode || !access(tempdir(), F_OK) || errno != ENOENT || mkdir(tempdir(), S_IRWXU))
+    if (!w->tempdir_mode || !access(tempdir(), F_OK) || errno != ENOENT || mkdir(tempdir(), S_IRWXU))
         return false;
-    (void)!chmod(tempdir(), d->tempdir_mode);
+    (void)!chmod(tempdir(), w->tempdir_mode);
     log_event(EVENT_CACHE_DAMAGED, LOG_TEXT("reason", "TMPDIR was removed"));
     return true;
 }
 
 bool damage_excuses(struct slot *s)
 {
-    struct damage *d = &s->worker->damage;
-    const char    *id = s->delivery->msg->id, *reason = s->done.why.detail;
-    int            excuses = 0;
+    const char *reason = s->done.why.detail;
 
     log_event(EVENT_CACHE_DAMAGED, SLOT_JOB(s),
               LOG_BYTES("reason", reason, strnlen(reason, sizeof s->done.why.detail)));
-    for (size_t i = 0; i < DAMAGE_REMEMBERED; i++)
-        excuses += strcmp(d->jobs[i], id) == 0;
-    if (excuses >= EXCUSES_MAX)
+    if (!rerun_is_allowed(s, RERUN_FAULT))
         return false;
-    snprintf(d->jobs[d->count++ % DAMAGE_REMEMBERED], JOB_ID_BYTES, "%s", id);
+    rerun_count(s, s);
     return true;
 }

@@ -5,10 +5,10 @@
 
 #include "worker/worker.h"
 
-void damage_init(struct damage *d);
+void damage_init(struct worker *w);
 
 /* Makes TMPDIR again if it was ours and has been removed. Returns true if it did. */
-bool damage_restore_tempdir(const struct damage *d);
+bool damage_restore_tempdir(const struct worker *w);
 
 /* Logs the damage that the slot's executor has reported. Returns true if the job is to be requeued without spending an
  * attempt, and false if that has happened too often. */

@@ -144,7 +144,7 @@ static void end_check(struct worker *w, int64_t now_ms)
     if (all->has_thread)
         pthread_join(all->thread, NULL);
     all->has_thread = false;
-    if (all->each[TMP].found.is_missing && damage_restore_tempdir(&w->damage)) {
+    if (all->each[TMP].found.is_missing && damage_restore_tempdir(w)) {
         (void)disks_request_check(w);
         begin_check(w);
         return;

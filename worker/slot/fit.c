@@ -27,6 +27,7 @@
 #include "worker/slot/attempt.h"
 #include "worker/slot/blob_wait.h"
 #include "worker/slot/disks.h"
+#include "worker/slot/rerun.h"
 #include "worker/slot/slot.h"
 #include "worker/slot/space.h"
 #include "worker/slot/usage.h"
@@ -144,11 +145,13 @@ static bool misses_exec(const struct slot *s)
 
 static void suspect_disks(struct slot *s)
 {
-    enum err e = has_failed(s) ? s->fault.err : ERR_OK;
+    struct disk_report report = disk_report_of(s);
+    enum err           e = has_failed(s) ? s->fault.err : ERR_OK;
+    bool               is_suspect = report.is_suspect || (e && space_blames_host(s));
 
-    s->fit.blames_disk = disk_report_of(s).is_suspect || (e && space_blames_host(s));
+    s->fit.blames_disk = is_suspect && (!report.is_text_alone || rerun_is_allowed(s, RERUN_TEXT));
     s->fit.disk_check = 0;
-    if (s->fit.blames_disk || misses_exec(s) || e == ERR_DISK_FULL || e == ERR_IO || e == ERR_NO_BLOB ||
+    if (is_suspect || misses_exec(s) || e == ERR_DISK_FULL || e == ERR_IO || e == ERR_NO_BLOB ||
         (e == ERR_TIMEOUT && (disks_have_tmp_fault(s->worker) || blob_wait_is_possible(s))))
         s->fit.disk_check = disks_request_check(s->worker);
 }
@@ -158,17 +161,24 @@ static bool has_disk_error(const struct slot *s)
     return s->fit.disk_check && (s->fit.blames_disk || misses_exec(s) || disks_have_fault(s->worker));
 }
 
+/* A job that a broken disk has kept from starting only waits for a sound one. */
+static bool is_disk_error_counted(const struct slot *s)
+{
+    return has_disk_error(s) && (rerun_has_started(s) || !disks_have_fault(s->worker));
+}
+
 /* Returns `disk_error` of disks.lua; owned. */
 static json_t *describe_disk_error(const struct slot *s)
 {
     struct disk_report report = disk_report_of(s);
     bool               uses_tmp = attempt_kind(s)->runs_programs || s->order.object_count || s->order.has_output;
     const char        *exec = s->fit.need.what == NEED_EXEC ? "certain" : "perhaps";
+    bool               is_own = s->fit.is_counted && !rerun_is_allowed(s, RERUN_FAULT);
 
-    return json_pack("{s:I, s:b, s:b, s:b, s:b, s:I, s:s*}", "claimed", (json_int_t)s->claimed_ms, "uses_tmp", uses_tmp,
-                     "blames_disk", s->fit.blames_disk, "is_of_program", report.is_suspect != 0, "is_crowded",
+    return json_pack("{s:I, s:b, s:b, s:b, s:b, s:I, s:s*, s:b}", "claimed", (json_int_t)s->claimed_ms, "uses_tmp",
+                     uses_tmp, "blames_disk", s->fit.blames_disk, "is_of_program", report.is_suspect != 0, "is_crowded",
                      report.is_crowded != 0, "room", (json_int_t)report.room_bytes, "exec",
-                     misses_exec(s) ? exec : NULL);
+                     misses_exec(s) ? exec : NULL, "is_own", is_own);
 }
 
 /* ---- when to ask ---- */
@@ -198,12 +208,6 @@ static void check_environment(struct slot *s)
         environments_check(s->worker, find_builder(s), false);
     environments_check(s->worker, listed,
                        !environments_condition(s->worker, listed)->is_broken && blames_environment(s));
-}
-
-/* Another run of a job in place would repeat its side effects. */
-static bool may_run_again(const struct slot *s)
-{
-    return !s->in_place.has_permit || is_misplaced(s) || (s->fit.has_report && s->done.report.is_unstarted);
 }
 
 static enum step ask_if_suspect(const struct slot *s)
@@ -251,7 +255,7 @@ enum step fit_after_run(struct slot *s, enum step next)
     bool has_error = next == STEP_FAIL || s->done.report.raised || disk_report_of(s).is_suspect || misses_exec(s);
 
     s->fit.next = next;
-    if (!has_error || !s->fit.is_decoded || !may_run_again(s))
+    if (!has_error || !s->fit.is_decoded || !rerun_is_allowed(s, RERUN_NEED))
         return next;
     suspect_disks(s);
     if (has_failed(s)) /* the disks are checked without them, and no transfer may end in PROBE or FIT */
@@ -299,6 +303,8 @@ static void on_advice(void *ctx, const struct store_reply *reply)
         s->fit.advice = reply->advice;
         s->fit.wait_ms = reply->wait_ms;
         s->lease_epoch = reply->epoch;
+        if (s->claimed_ms && s->fit.is_counted)
+            rerun_count(s, s);
         if (s->claimed_ms)
             log_event(EVENT_JOB_PASSED_ON, SLOT_JOB(s), LOG_TEXT("worker", s->worker->id),
                       LOG_TEXT("reason", reply->detail));
@@ -319,6 +325,7 @@ static void ask(struct slot *s, store_fn *answer)
 
     if (attempt_kind(s)->runs_programs)
         json_object_set(question, "offer", environments_offer(w));
+    s->fit.is_counted = has_run && is_disk_error_counted(s);
     if (has_run && has_disk_error(s))
         json_object_set_new(question, "disk_error", describe_disk_error(s));
     text = json_dumps(question, JSON_COMPACT);

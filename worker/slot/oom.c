@@ -5,7 +5,6 @@
 
 #include <signal.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/wait.h>
 
 #include "common/clock.h"
@@ -15,10 +14,10 @@
 #include "worker/slot/attempt.h"
 #include "worker/slot/growth.h"
 #include "worker/slot/overcommit.h"
+#include "worker/slot/rerun.h"
 
 #define FRESH_MS 1000 /* a reading costs as much as a short job, so one serves for this long */
 #define FILES_SHARE 4 /* files count as a cause from 1/4 of the memory on */
-#define AWAITED_MAX 5 /* programs that one job waits for */
 #define KILLED "out of memory: the kernel killed a process of the job, because its worker's machine or cgroup was full"
 
 static int64_t read_kills(struct worker *w)
@@ -83,29 +82,6 @@ static const struct slot *find_earlier_program(const struct slot *s)
     return oldest == s ? NULL : oldest;
 }
 
-/* Returns false if the job has waited for too many other programs. A busy worker always has an earlier one, and the
- * files may be caches or the job's own. */
-static bool note_wait(const struct slot *s, const struct slot *earlier)
-{
-    struct worker   *w = s->worker;
-    struct oom_wait *entry;
-    int              count = 0;
-
-    for (entry = w->oom_waits; entry < w->oom_waits + OOM_WAITS; entry++) {
-        if (strcmp(entry->job, s->delivery->msg->id) != 0)
-            continue;
-        if (entry->program_ms == earlier->claimed_ms)
-            return true;
-        count++;
-    }
-    if (count >= AWAITED_MAX)
-        return false;
-    entry = &w->oom_waits[w->oom_wait_count++ % OOM_WAITS];
-    snprintf(entry->job, sizeof entry->job, "%s", s->delivery->msg->id);
-    entry->program_ms = earlier->claimed_ms;
-    return true;
-}
-
 void oom_begin(struct slot *s)
 {
     struct worker *w = s->worker;
@@ -129,9 +105,10 @@ enum step oom_after_failure(struct slot *s)
 
     if (has_failed_by_kill(s))
         explain_kill(s);
-    earlier = s->shortage.is_killed && !s->in_place.has_permit ? find_earlier_program(s) : NULL;
-    if (!earlier || !is_full_of_files(s) || !note_wait(s, earlier))
+    earlier = s->shortage.is_killed && rerun_is_allowed(s, RERUN_FAULT) ? find_earlier_program(s) : NULL;
+    if (!earlier || !is_full_of_files(s))
         return growth_after_failure(s);
+    rerun_count(s, earlier); /* a busy worker always has an earlier program, and the files may be the job's own */
     s->shortage.is_awaited = true;
     s->rung = retry_rung_within((mono_ms() - earlier->claimed_ms) / 2);
     return STEP_PAUSE;

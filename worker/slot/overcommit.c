@@ -12,6 +12,7 @@
 #include "common/clock.h"
 #include "worker/slot/attempt.h"
 #include "worker/slot/growth.h"
+#include "worker/slot/rerun.h"
 #include "worker/slot/usage.h"
 
 #define BACKOFF 20 /* a pause has this multiple of the exact measurement's CPU time */
@@ -56,16 +57,15 @@ static int64_t measure(struct worker *w, bool is_exact)
     return sum;
 }
 
-/* A second start could fail a job in place, and would not help one that exceeds the worker by itself. A job at half of
- * its share counts too: it is often still growing, and an earlier one would lose more work. That guess
- * is made only once for a job. */
+/* A second start would not help a job that exceeds the worker by itself. A job at half of its share counts too, unless
+ * it has got its size in this way: it is often still growing, and an earlier one would lose more work. */
 static bool can_restart(const struct slot *s)
 {
     int64_t most = MIN(s->worker->jobs_bytes, (int64_t)s->order.memory_ceiling);
     int64_t share = growth_slots(s) * s->worker->slot_bytes;
     bool    may_be_growing = !s->shortage.excess_bytes && s->shortage.bytes > share / 2;
 
-    return !s->order.memory && !s->in_place.has_permit && MAX(s->shortage.bytes, share) < most &&
+    return !s->order.memory && rerun_is_allowed(s, RERUN_NEED) && MAX(s->shortage.bytes, share) < most &&
            (lacks_slots(s) || (may_be_growing && !s->lease.sizing.is_for_slots));
 }
 

@@ -38,6 +38,7 @@
 #include "worker/slot/multislot.h"
 #include "worker/slot/output.h"
 #include "worker/slot/overcommit.h"
+#include "worker/slot/rerun.h"
 #include "worker/slot/simd.h"
 #include "worker/slot/space.h"
 #include "worker/slot/staging.h"
@@ -536,8 +537,10 @@ static enum step enter_grow(struct slot *s)
 
 static enum step enter_pass(struct slot *s)
 {
+    const struct fault *why = s->fit.next == STEP_FAIL ? &s->fault : NULL;
+
     s->is_asked = true;
-    store_drain(s->worker->store, &s->lease, DRAIN_UNFIT, on_answer, s);
+    store_pass_on(s->worker->store, &s->lease, rerun_has_started(s), why, on_answer, s);
     return STEP_PASS;
 }
 

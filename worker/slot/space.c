@@ -22,9 +22,10 @@
 #include "worker/slot/disks.h"
 #include "worker/slot/fit.h"
 #include "worker/slot/kept.h"
+#include "worker/slot/rerun.h"
 #include "worker/slot/slot.h"
 
-#define GAIN_SHARE 8 /* a job runs again only with 1/8 more space, so it cannot repeat for ever */
+#define GAIN_SHARE 8 /* another run is worthwhile with 1/8 more space */
 #define AWAIT_RUNG 2 /* 4 s */
 
 /* A reclaim in flight. It may outlive its attempt. */
@@ -73,7 +74,7 @@ enum step space_after_failure(struct slot *s)
         return STEP_PAUSE;
     }
     if (s->fault.err != ERR_DISK_FULL || s->space == SPACE_HOPELESS || !shares_directory(s->worker) ||
-        s->order.has_output || s->in_place.has_permit) /* another run would repeat its side effects */
+        s->order.has_output || !rerun_is_allowed(s, rerun_has_started(s) ? RERUN_FAULT : RERUN_NEED))
         return STEP_FAIL;
     s->space = SPACE_MISSED;
     return STEP_RECLAIM;
@@ -108,11 +109,15 @@ static void on_reclaimed(void *ctx, bool has_dropped)
     if (!is_current(&call))
         return;
     fits = !blob_lack(s->worker->blobs, call.needed).bytes;
-    if (s->space == SPACE_MISSED) {
-        slot_go(s, fits && (has_dropped || call.was_short) ? STEP_HAND_BACK : fit_after_run(s, STEP_FAIL));
-    } else {
+    if (s->space != SPACE_MISSED) {
         s->space = fits ? SPACE_CHECKED : SPACE_HOPELESS;
         slot_go(s, STEP_RUN);
+    } else if (fits && (has_dropped || call.was_short)) {
+        if (rerun_has_started(s))
+            rerun_count(s, s);
+        slot_go(s, STEP_HAND_BACK);
+    } else {
+        slot_go(s, fit_after_run(s, STEP_FAIL));
     }
 }
 

@@ -40,6 +40,7 @@ static void inspect(struct run *r, const char *output, bool has_failed)
     bool                is_broken = space.is_full || refuses_writes(r->folder.fd), is_blamed = signs_blame_disk(output);
 
     report->is_suspect = has_failed ? is_blamed || is_broken : is_blamed && (is_broken || space.is_low);
+    report->is_text_alone = report->is_suspect && !is_broken && !space.is_low;
     if (report->is_suspect && space.is_full) {
         report->room_bytes = disk_space_used(r->folder.fd) + space.free_bytes + 1;
         report->is_crowded = report->room_bytes < r->free_bytes - r->free_bytes / CROWDED_SHARE;

@@ -93,15 +93,28 @@ def test_a_job_in_place_names_the_broken_disk_of_another_worker(store):
     assert "b lacks a working disk (full)" in ask(store, "a", env="in place")[1]
 
 
-@pytest.mark.parametrize(("error", "runs"), [({}, 3), ({"room": 1 << 30}, 1), ({"room": 1, "is_crowded": True}, 11)])
+@pytest.mark.parametrize(("error", "runs"), [({}, 3), ({"room": 1 << 30}, 1), ({"room": 1, "is_crowded": True}, 21)])
 def test_a_job_that_meets_an_error_on_every_disk_ends(store, error, runs):
+    """The worker sets is_own when the job has had its 20 reruns."""
     add_job(store)
     for name in "abcde":
         join(store, name, SOUND)
     for run in range(1, runs + 1):
         name = next(one for one in "abcde" if ask(store, one) == [CONTINUE])
-        advice = ask(store, name, disk_error=IO_ERROR | {"claimed": run, "is_of_program": True} | error)
-        assert (advice == [CONTINUE]) == (run == runs)
+        disk_error = IO_ERROR | {"claimed": run, "is_of_program": True, "is_own": run > 20} | error
+        assert (ask(store, name, disk_error=disk_error) == [CONTINUE]) == (run == runs)
+
+
+def test_after_three_sound_disks_a_job_goes_only_to_a_larger_one(store):
+    """On each of many equal workers it would otherwise spend a rerun."""
+    add_job(store)
+    larger = {"tmp": {"free": 1 << 40}}
+    for name in "abcd":
+        join(store, name, SOUND)
+    join(store, "large", larger)
+    for name in "abc":
+        assert ask(store, name, disk_error=IO_ERROR | {"is_of_program": True}) != [CONTINUE]
+    assert ask(store, "d") != [CONTINUE] and ask(store, "large", disks=larger) == [CONTINUE]
 
 
 def test_why_a_job_was_passed_on_applies_to_all_jobs_of_its_listed_command(store):

@@ -13,7 +13,8 @@
 --               found its owner lost, else -1; an owner that saved a new checkpoint does not count. is_tiled: 1 for a
 --               split parent, which gets a new fence but spends no attempt. marked, mark: the checkpoint to resume from.
 --               If `born` has `grows`, they are 0 and '' without one. Then follow the lost owner's last peak or 0, and
---               1 if the job's memory counts only for its slots
+--               1 if the job's memory counts only for its slots. If `born` has `reruns` and the job has had some,
+--               all of these are present, and then the number of its reruns (drain.lua)
 --   later       ms, then 1 if the kind is paused, 2 if the sender is at its slot limit, 3 for `second` 3,
 --               4 for `second` 2 if a gateway may find another pool for the job, or 5 if the job must run alone
 --   held        ms; for a job in place then 0, and the name of the attempt that may still run
@@ -91,16 +92,18 @@ end
 local lost_peak
 -- Builds the answer `run` or `mine`.
 local function grant(word, with, started, losses, is_tiled)
-    local from = old > 0 and call('HMGET', key, 'marked', 'mark', 'marked_at') or {}
+    local from = old > 0 and call('HMGET', key, 'marked', 'mark', 'marked_at', 'reruns') or {}
     if from[1] then
         call('HSET', key, 'resumed', from[3])
     end
     local answer = {word, with, tonumber(attempt) or 0, tonumber(errors) or 0, tonumber(started) or 0, losses,
                     is_tiled and 1 or 0, tonumber(from[1]), from[2] or nil}
-    if may_grow and string.find(ARGV[9], '"grows":', 1, true) then
+    local reruns = from[4] and string.find(ARGV[9], '"reruns":', 1, true) and select(2, string.gsub(from[4], '\n', ''))
+    if reruns or may_grow and string.find(ARGV[9], '"grows":', 1, true) then
         local memory, for_slots = unpack(call('HMGET', key, 'memory', 'for-slots'))
         answer[8], answer[9] = answer[8] or 0, answer[9] or ''
         answer[10], answer[11] = lost_peak or 0, memory and memory == for_slots and 1 or 0
+        answer[12] = reruns or nil
     end
     return answer
 end

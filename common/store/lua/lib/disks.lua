@@ -14,9 +14,11 @@
 --
 -- A question's disk_error has `claimed` (differs between a worker's runs), uses_tmp, blames_disk (even if the worker
 -- finds no fault), is_of_program (the program's error, not ours), room (0: not seen), is_crowded (others took space
--- during the run), and exec ('certain' or 'perhaps': noexec was the cause).
+-- during the run), exec ('certain' or 'perhaps': noexec was the cause), and is_own (the job may not run again:
+-- worker/slot/rerun.c).
 local function disks()
-    local RUNS_MAX, STRIKES_MAX, FILLED_MAX = 10, 3, 2
+    local STRIKES_MAX = 3 -- then only a larger disk is tried, so that the job has reruns left for it
+    local FILLED_MAX = 2 -- each leaves a worker unable to run programs
     local GAIN, GAIN_BYTES = 9 / 8, 65536 -- another run is worthwhile with so much more space
     local t = {}
 
@@ -93,7 +95,7 @@ local function disks()
                 note_room(name, q, job, now)
             end
         end
-        met.is_own = met.runs > RUNS_MAX or met.filled >= FILLED_MAX
+        met.is_own = e.is_own or met.filled >= FILLED_MAX
         return not met.is_own
     end
 
@@ -101,7 +103,7 @@ local function disks()
     -- Our own errors are retried anyway.
     function t.deserves_repeat(q, job)
         local met = met_by(job)
-        return q.disk_error.is_of_program and not met.is_measured and met.strikes == 1 and met.runs <= STRIKES_MAX
+        return q.disk_error.is_of_program and not met.is_measured and met.strikes == 1
     end
 
     return t

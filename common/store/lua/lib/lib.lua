@@ -25,6 +25,7 @@
 --     marker, marked_at   the fence of the claim that saved the checkpoint, and when
 --     resumed       marked_at of the checkpoint from which the last claim started
 --     handed-back   attempts since the last checkpoint that a stopping worker interrupted
+--     reruns        a line for each incident after which the job ran again without spending an attempt (drain.lua)
 --     cpu, peak     CPU ms and peak bytes of an attempt that took a second or more; cpu-before: of earlier attempts.
 --                   A program has its peak however short it was
 --     grown         `STARTED BYTES ` for each attempt after which the job got more memory, oldest first

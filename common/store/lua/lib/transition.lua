@@ -343,6 +343,7 @@ local function define(t, name)
         rare().input_drop(job.id)
         call('HSET', 'job:' .. job.id, 'state', 'failed', 'finished', now, 'code', code, 'detail', detail, 'input',
              packed and rare().input_keep(job.id, packed, now, retention, kept_max) or 0, ...)
+        call('HDEL', 'job:' .. job.id, 'reruns') -- a retry by release 0.5.0 would keep them
         t.count_end(job, 'failed', retention)
     end
 
@@ -408,7 +409,7 @@ local function define(t, name)
             copies().keep(id, packed)
         end
         call('HDEL', key, 'finished', 'away', 'progress', 'code', 'detail', 'next', 'deadline', 'cpu-before', 'expires',
-             'tail', 'unfit', 'blocked', 'alone')
+             'tail', 'unfit', 'blocked', 'alone', 'reruns')
         unfetched().withdraw(id)
         call('PERSIST', key)
         if job.idem and call('GET', 'idem:' .. job.idem) == id then

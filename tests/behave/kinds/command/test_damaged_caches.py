@@ -161,7 +161,7 @@ def test_entry_is_replaced_while_another_job_uses_it(no_workers, worker, tmp_pat
 def test_job_whose_folder_is_always_removed_fails_with_the_remedy(no_workers, start_worker, tmp_path):
     start_worker(TMPDIR=scratch(tmp_path))
     job = submit(no_workers, WAIT, [], attempts=1)
-    for _ in range(6):
+    for _ in range(21):
         moved = started(scratch(tmp_path)).parents[1].rename(tmp_path / str(uuid.uuid4()))
         shutil.rmtree(moved, ignore_errors=True)
     error = no_workers.wait_end(job)["error"]
