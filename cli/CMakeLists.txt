@@ -18,6 +18,11 @@ target_link_libraries(pack_core PUBLIC ground)
 add_library(sweep_core STATIC sweep/command_line.c sweep/csv.c sweep/grid.c sweep/placeholder.c sweep/template.c
     ranges.c values.c)
 target_link_libraries(sweep_core PUBLIC scratch ground PkgConfig::jansson)
+# Likewise the scanners of commands and scripts.
+file(GLOB scanners CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} program/preflight/scan_*.c)
+list(APPEND scanners program/preflight/mentions.c program/preflight/names.c)
+add_library(scan_core STATIC ${scanners})
+target_link_libraries(scan_core PUBLIC ground PkgConfig::jansson)
 # The packer of virtual environments is written in Python, and embedded as a zip file.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(packer ${CMAKE_SOURCE_DIR}/clients/python/millrace/packer)
@@ -28,13 +33,15 @@ add_custom_command(OUTPUT packer_zip.c
     DEPENDS ${packer_sources} ${PROJECT_SOURCE_DIR}/tools/embed.cmake VERBATIM)
 file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} client/*.c results/*.c
     results/files/*.c verbs/*.c map/run/*.c program/preflight/*.c)
+list(REMOVE_ITEM sources ${scanners})
 add_executable(millrace main.c line.c help.c interrupt.c messages.c patience.c ${sources} map/map.c place/place.c
     place/kubectl.c program/build.c program/job_spec.c program/package_list.c program/packages.c program/packer.c
     cache.c durable.c program/addresses.c program/data.c program/package_python.c program/in_place.c sweep/in_place.c
     program/send.c program/patch.c program/variables.c program/venv.c packer_zip.c)
-target_link_libraries(millrace PRIVATE map_core place_core pack_core sweep_core ground sha256 voucher PkgConfig::libcurl)
+target_link_libraries(millrace PRIVATE map_core place_core pack_core scan_core sweep_core ground sha256 voucher
+    PkgConfig::libcurl)
 target_sources(millrace PRIVATE sweep/params.c sweep/runs.c sweep/sources.c sweep/submit.c sweep/sweep.c
-    sweep/braces.c sweep/unquoted.c sweep/warnings.c program/habits.c program/unsent.c)
+    sweep/braces.c sweep/unquoted.c sweep/warnings.c program/habits.c)
 
 install_manual(millrace 1 man)
 # The program prints its own shell completion scripts.

@@ -126,9 +126,10 @@ static const char *python_of(const json_t *variants, size_t i)
     return text_of(json_object_get(json_array_get(variants, i), "versions"), "python");
 }
 
-static void warn_of_pythons(const json_t *variants)
+void diagnose_pythons(const json_t *environment)
 {
-    const char *usual = python_of(variants, 0), *patch = strrchr(usual, '.');
+    const json_t *variants = json_object_get(environment, "variants");
+    const char   *usual = python_of(variants, 0), *patch = strrchr(usual, '.');
 
     for (size_t i = 1; patch && i < json_array_size(variants); i++)
         if (*python_of(variants, i) && strncmp(usual, python_of(variants, i), (size_t)(patch - usual) + 1) != 0) {
@@ -152,14 +153,6 @@ json_t *diagnose_environment(struct cli *cli, const char *name)
     }
     json_decref(answer);
     return found;
-}
-
-void diagnose_pythons(struct cli *cli, const char *environment)
-{
-    json_t *found = diagnose_environment(cli, environment);
-
-    warn_of_pythons(json_object_get(found, "variants"));
-    json_decref(found);
 }
 
 static void print_note(const json_t *finding)

@@ -28,7 +28,7 @@ char *diagnose_host(struct cli *cli, const char *id);
 /* Returns (owned) this entry of GET /environments, or NULL. name NULL: the first that the key may use. */
 json_t *diagnose_environment(struct cli *cli, const char *name);
 
-/* Warns if live workers have several minor versions of Python in this environment; NULL: the first one. */
-void diagnose_pythons(struct cli *cli, const char *environment);
+/* Warns if live workers have several minor versions of Python in this entry of GET /environments. */
+void diagnose_pythons(const json_t *environment);
 
 #endif

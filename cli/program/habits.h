@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* habits.h - warns of commands that were written for a shell, GNU parallel or Slurm, and mean something else here.
+/* habits.h - warns of commands that were written for a shell or GNU parallel, and mean something else here.
  *
  * Each may be intended, so none is refused. A list of words ends with NULL. */
 #ifndef MILLRACE_CLI_HABITS_H
@@ -9,10 +9,6 @@
 
 /* Warns of an operator such as | among the first `count` words, or of a whole line in the first one. */
 void habits_shell_syntax(const char *const *words, size_t count);
-
-/* Warns if the command, or a script that it names, reads SLURM_ARRAY_TASK_ID or the like, and nothing sets that.
- * placeholder: the one that has the job's number. */
-void habits_task_variable(const struct line *line, const char *placeholder);
 
 /* Warns of {} or {1} in a verb that has only `placeholder`. */
 void habits_sweep_placeholder(const char *const *words, const char *placeholder);

@@ -13,7 +13,6 @@
 #include "cli/client/job_objects.h"
 #include "cli/program/habits.h"
 #include "cli/program/preflight/preflight.h"
-#include "cli/program/unsent.h"
 #include "common/base64.h"
 #include "common/str.h"
 #include "common/textfile.h"
@@ -147,7 +146,6 @@ void job_spec_warn(struct cli *cli, const struct sent_program *program)
     struct mentions    mentions = {0};
 
     habits_shell_syntax(words, strings_count((char *const *)words));
-    unsent_warn(program, words);
     mentions_add(&mentions, words);
     preflight_warn(cli, program, &mentions);
     mentions_fini(&mentions);

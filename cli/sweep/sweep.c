@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/client/diagnosis.h"
 #include "cli/client/group_status.h"
 #include "cli/client/groups.h"
 #include "cli/results/collect.h"
@@ -130,13 +129,6 @@ static void report_detached(const struct sweep *s)
     buf_free(&runs);
 }
 
-static bool is_python(const char *program)
-{
-    const char *extension = strrchr(program, '.');
-
-    return starts_with(basename(program), "python") || (extension && !strcmp(extension, ".py"));
-}
-
 static enum outcome check_run(struct sweep *s, int64_t number, const struct command_line *line)
 {
     sweep_warn_of_unquoted(s, number, line);
@@ -158,9 +150,6 @@ static enum outcome start(struct sweep *s)
         o = s->program.is_in_place ? sweep_vouch(s) : send_program(s);
     if (!o)
         o = sweep_submit(s);
-    if (!o && !s->program.is_in_place && s->word_count && is_python(s->cli->line.program[0]) &&
-        !json_object_get(s->params, "packages"))
-        diagnose_pythons(s->cli, s->program.environment);
     return o;
 }
 

@@ -33,7 +33,6 @@ struct sweep {
     json_t               *params;  /* owned: those that all jobs have */
     json_t               *varying; /* owned: those that are filled for each run */
     bool                  has_varying_address;
-    bool                  has_named_unsent;   /* the one warning about files is given */
     bool                  has_named_unquoted; /* likewise about a value that may run as code */
     json_t               *outputs;            /* owned: the number of the run that writes each object */
     struct sent_program   program;
@@ -83,7 +82,7 @@ json_t *sweep_fill_params(const struct sweep *s, int64_t number);
 void sweep_warn(struct sweep *s);
 void sweep_warn_of_unread_input(const struct sweep *s);
 
-/* Warns of files that are not sent, and adds to s->mentions. Call it after program_send, or in a dry run. */
+/* Adds what the run names to s->mentions. */
 void sweep_inspect_run(struct sweep *s, int64_t number, const struct command_line *line);
 
 /* ---- braces.c ---- */

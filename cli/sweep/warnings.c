@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "cli/program/habits.h"
-#include "cli/program/unsent.h"
 #include "cli/sweep/sweep.h"
 #include "common/str.h"
 #include "common/sys/paths.h"
@@ -116,8 +115,6 @@ void sweep_warn(struct sweep *s)
     warn_of_missing_names(s);
     sweep_warn_of_braces(s);
     habits_shell_syntax(line->program, s->word_count);
-    if (!s->program.is_in_place || !line_has(line, ARRAY))
-        habits_task_variable(line, line_has(line, ARRAY) || line_has(line, TABLE) ? "{index}" : "{1}");
     for (size_t i = s->word_count; line->program[i]; i++)
         if (is_own_option(line->program[i]))
             complain("%s is taken as a value; the options of sweep come before the \"--\"", line->program[i]);
@@ -136,9 +133,6 @@ void sweep_warn_of_unread_input(const struct sweep *s)
 
 void sweep_inspect_run(struct sweep *s, int64_t number, const struct command_line *line)
 {
-    if (number > RUNS_SEARCHED)
-        return;
-    mentions_add(&s->mentions, (const char *const *)line->words);
-    if (!s->has_named_unsent && !(s->program.is_dry && *s->program.with)) /* only packing tells what is sent */
-        s->has_named_unsent = unsent_warn(&s->program, (const char *const *)line->words);
+    if (number <= RUNS_SEARCHED)
+        mentions_add(&s->mentions, (const char *const *)line->words);
 }

@@ -234,7 +234,6 @@ static enum outcome run_line(struct cli *cli, const struct job_spec *spec)
     if (!o)
         o = job_check_array_output(job, ranges_size(&ranges));
     if (!o && range && cli->line.program) {
-        habits_task_variable(&cli->line, "{index}");
         habits_sweep_placeholder(cli->line.program, "{index}");
         habits_unread_input("for a job with each line, use `millrace sweep`");
     }

@@ -6,6 +6,9 @@
 #include "cli/program/preflight/names.h"
 #include "cli/program/preflight/preflight.h"
 
+/* Tools that are Python, or run in it. */
+#define PYTHON_TOOLS "python* pypy* ipython* jupyter* pytest snakemake"
+
 /* All is borrowed. */
 struct preflight {
     const struct line         *line;
@@ -27,10 +30,17 @@ bool preflight_is_set(const struct preflight *p, const char *name);
 /* True if the command or one of its scripts contains the text. */
 bool preflight_has_text(const struct preflight *p, const char *text);
 
+/* True if the command or one of its scripts runs one of the tools, which are patterns of names_match. */
+bool preflight_runs(const struct preflight *p, const char *tools);
+
 /* batch.c */
 bool is_batch_variable(const char *name);
 void check_batch_variables(const struct preflight *p);
 void check_batch_limits(const struct preflight *p);
+
+/* unsent.c. unsent_other_name returns the end of a local path under which that file is sent, or NULL. */
+const char *unsent_other_name(const struct sent_program *program, const char *path);
+void        check_unsent(const struct preflight *p);
 
 /* data_times.c */
 void check_data_times(const struct preflight *p);
@@ -45,6 +55,7 @@ void check_locale(const struct preflight *p);
 void check_functions(const struct preflight *p);
 void check_tools(const struct preflight *p);
 void check_startup_files(const struct preflight *p);
+void check_git(const struct preflight *p);
 
 /* hidden.c */
 bool is_hidden_path(const struct preflight *p, const char *text); /* it is here, and not in a job's sandbox */

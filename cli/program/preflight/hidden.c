@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include "cli/program/editable.h"
-#include "cli/program/unsent.h"
 #include "common/member.h"
 #include "common/str.h"
 
@@ -159,7 +158,7 @@ static bool is_own_scratch(const struct preflight *p, const char *path)
 /* unsent.c reports these words of the line. */
 static bool is_reported(const struct preflight *p, const char *path)
 {
-    return *path == '.' ? exists(path) : unsent_other_name(p->program, path) != NULL;
+    return (count_of(p->mentions->files, path) & FILE_OF_LINE) && (*path == '.' || unsent_other_name(p->program, path));
 }
 
 /* Returns an owned set, or NULL. */

@@ -6,6 +6,7 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "common/member.h"
 #include "common/str.h"
@@ -28,27 +29,42 @@ static scan_fn *scan_first_line(struct scan s, const char *text)
     return language ? language : scan_code;
 }
 
-bool scan_file(struct scan s, const char *path, scan_fn *language)
+/* A script may have binary data after its text. */
+static bool read_text(const char *path, struct buf *text)
+{
+    return !textfile_read(path, SCRIPT_MAX, text, &(struct fault){0}) ||
+           (text->len && memchr(text->data, 0, text->len) && starts_with(text->data, "#!"));
+}
+
+/* Returns false if there is no such file. */
+static bool read_script(struct scan s, const char *path, scan_fn *language)
 {
     struct stat st;
     struct buf  text = {0};
 
-    if (names_has(s.found->scripts, path))
-        return true;
     if (stat(path, &st) || !S_ISREG(st.st_mode))
         return false;
-    if (json_object_size(s.found->scripts) == SCRIPTS_MAX || names_match("/usr/* /bin/* /dev/* /proc/*", path))
+    if (json_object_size(s.found->scripts) == SCRIPTS_MAX)
         return true;
     names_add(&s.found->scripts, path);
-    if (st.st_size <= SCRIPT_MAX && !textfile_read(path, SCRIPT_MAX, &text, &(struct fault){0})) {
+    if (st.st_size <= SCRIPT_MAX && read_text(path, &text)) {
         names_put(&s.found->scripts, path, json_string_nocheck(text.data));
         s.is_in_script = true;
+        s.script = path;
+        s.knows_its_folder = names_occur("__file__ dirname ${0%", text.data);
         if (!language)
             language = starts_with(text.data, "#!") ? scan_first_line(s, text.data) : scan_shell;
         language(s, text.data);
     }
     buf_free(&text);
     return true;
+}
+
+bool scan_file(struct scan s, const char *path, scan_fn *language)
+{
+    if (names_match("/usr/* /bin/* /dev/* /proc/*", path))
+        return !access(path, F_OK);
+    return names_has(s.found->scripts, path) || read_script(s, path, language);
 }
 
 const char *scan_read(struct scan s, const char *name, size_t len, bool is_optional)
@@ -59,11 +75,19 @@ const char *scan_read(struct scan s, const char *name, size_t len, bool is_optio
     if (len && !value)
         names_add(&s.found->read, key);
     if (is_optional)
-        names_add(&s.found->optional, key);
+        scan_optional(s, name, len);
     free(key);
     if (value)
         return value;
     return span_is(name, len, "HOME") ? "~" : MENTIONS_UNKNOWN;
+}
+
+void scan_optional(struct scan s, const char *name, size_t len)
+{
+    char *key = xmemdup(name, len);
+
+    names_add(&s.found->optional, key);
+    free(key);
 }
 
 void scan_assign(struct scan s, const char *name, size_t len, const char *value)
@@ -92,15 +116,26 @@ void scan_paths(struct scan s, const char *word, bool is_created)
     free(copy);
 }
 
-void mentions_add(struct mentions *m, const char *const *words) { scan_command((struct scan){.found = m}, words); }
+void mentions_add(struct mentions *m, const char *const *words)
+{
+    json_object_clear(m->written);
+    m->has_run_program = false;
+    scan_files_of_command((struct scan){.found = m}, words);
+    scan_command((struct scan){.found = m}, words);
+}
+
+void mentions_add_file(struct mentions *m, const char *path) { read_script((struct scan){.found = m}, path, NULL); }
 
 void mentions_fini(const struct mentions *m)
 {
     json_decref(m->read);
     json_decref(m->optional);
     json_decref(m->assigned);
+    json_decref(m->from_argument);
     json_decref(m->tools);
     json_decref(m->functions);
     json_decref(m->paths);
+    json_decref(m->files);
     json_decref(m->scripts);
+    json_decref(m->written);
 }

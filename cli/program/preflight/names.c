@@ -39,6 +39,14 @@ bool names_match(const char *patterns, const char *name)
     return false;
 }
 
+bool names_occur(const char *parts, const char *text)
+{
+    for (size_t len; (len = strcspn(parts, " ")); parts += len + (parts[len] == ' '))
+        if (memmem(text, strlen(text), parts, len))
+            return true;
+    return false;
+}
+
 void names_append(struct buf *list, const char *name) { buf_printf(list, "%s%s", list->len ? ", " : "", name); }
 
 size_t names_length(const char *text)

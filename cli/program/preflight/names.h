@@ -25,6 +25,9 @@ const char *names_at(const json_t *array, size_t i);
 /* patterns: separated by blanks. A star at the end of one matches any rest. */
 bool names_match(const char *patterns, const char *name);
 
+/* True if the text contains one of the parts, which are separated by blanks. */
+bool names_occur(const char *parts, const char *text);
+
 /* Appends to a list for a message: "a, b". */
 void names_append(struct buf *list, const char *name);
 

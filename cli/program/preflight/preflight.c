@@ -66,35 +66,67 @@ bool preflight_has_text(const struct preflight *p, const char *text)
     return false;
 }
 
+bool preflight_runs(const struct preflight *p, const char *tools)
+{
+    NAMES_EACH (tool, p->mentions->tools)
+        if (names_match(tools, basename(tool)))
+            return true;
+    return false;
+}
+
 /* Asks only once, so that a gateway that is away does not cost the user's patience twice. Owned, or NULL. */
-static json_t *ask_environment(struct cli *cli, const struct sent_program *program)
+static json_t *ask_environment(struct cli *cli, const char *name)
 {
     struct patience before = cli->patience;
     json_t         *environment;
 
     cli->patience.fixed_ms = 0;
-    environment =
-        diagnose_environment(cli, program->environment ? program->environment : program->packages.environment);
+    environment = diagnose_environment(cli, name);
     cli->patience.fixed_ms = before.fixed_ms;
     cli->patience.has_run_out = before.has_run_out;
     return environment;
 }
 
+/* The results of a single job cannot differ from each other, and packages tie jobs to one version. */
+static bool may_mix_pythons(const struct preflight *p)
+{
+    const char *extension = strrchr(*p->line->program, '.');
+
+    return (names_match("sweep map", p->line->verb->name) || preflight_has_option(p, "array")) &&
+           !p->program->packages.path && !preflight_has_param(p, "packages=") &&
+           (preflight_runs(p, PYTHON_TOOLS) || (extension && !strcmp(extension, ".py")));
+}
+
+/* The environment of a shell reports no Python, so the default one stands in for the workers' own. */
+static void check_pythons(struct cli *cli, const struct preflight *p)
+{
+    bool    is_python = json_object_get(json_object_get(p->environment, "versions"), "python");
+    json_t *other = is_python ? NULL : ask_environment(cli, NULL);
+
+    diagnose_pythons(other ? other : p->environment);
+    json_decref(other);
+}
+
 void preflight_warn(struct cli *cli, const struct sent_program *program, const struct mentions *mentions)
 {
-    bool    has_names = mentions->tools || mentions->read || mentions->paths;
-    json_t *environment = !has_names || program->is_dry || program->is_in_place ? NULL : ask_environment(cli, program);
-    bool    has_choice = !program->is_in_place && find_option(&cli->line, "in-place") >= 0;
+    bool        has_names = mentions->tools || mentions->read || mentions->paths;
+    const char *name = program->environment ? program->environment : program->packages.environment;
+    json_t     *environment = !has_names || program->is_dry || program->is_in_place ? NULL : ask_environment(cli, name);
+    bool        has_choice = !program->is_in_place && find_option(&cli->line, "in-place") >= 0;
     struct preflight p = {&cli->line, program, mentions, environment, has_choice ? "run with --in-place, or " : ""};
 
+    check_unsent(&p);
     check_batch_limits(&p);
     check_batch_variables(&p);
+    if (environment && may_mix_pythons(&p))
+        check_pythons(cli, &p);
     if (json_object_get(environment, "folders")) { /* a gateway of 0.4.0 does not tell what the operator has added */
         check_variables(&p);
         check_locale(&p);
         check_functions(&p);
         check_tools(&p);
         check_startup_files(&p);
+        check_git(&p);
         check_paths(&p);
         check_data_times(&p);
     }

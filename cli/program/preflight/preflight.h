@@ -7,7 +7,7 @@
 #include "cli/program/send.h"
 
 /* Prints at most one line for each cause. Call it after program_send. It asks the gateway what jobs have; without an
- * answer, in a dry run, or in place, it checks only what concerns batch systems. */
+ * answer, in a dry run, or in place, it checks only the files that are named and what concerns batch systems. */
 void preflight_warn(struct cli *cli, const struct sent_program *program, const struct mentions *mentions);
 
 #endif

@@ -125,11 +125,15 @@ static bool scan_variable(struct scan s, const char *reader, const char *at)
 void scan_code(struct scan s, const char *text)
 {
     json_t *strings = NULL;
-    bool    computes_names = false;
+    bool    computes_names = false, had_run_program = s.found->has_run_program;
     char   *code;
 
     s.is_in_script = true;
     code = scan_strings(s, text, &strings);
+    s.found->has_run_program = had_run_program; /* each file is judged by its own place in the code */
+    NAMES_EACH (string, strings)
+        scan_files_of_code(s, code, string);
+    s.found->has_run_program = true;
     for (const char *at = code; *at; at++)
         for (const char *const *reader = variable_readers; *reader; reader++)
             if (*at == **reader && starts_with(at, *reader))

@@ -7,6 +7,7 @@
 
 #include "common/member.h"
 #include "common/str.h"
+#include "common/sys/quote.h"
 
 #define KEYWORDS "if then elif else do while until ! { } time exec command"
 #define BUILTINS                                                                                                       \
@@ -18,6 +19,9 @@
 #define TAKE_PATTERN "sed grep egrep fgrep zgrep rg jq"
 #define CREATE "mkdir mktemp tee touch rm"
 #define OUTPUT_OPTIONS "-o -out --out --output --outdir"
+#define FILE_TESTS "-d -e -f -r -s -x"
+#define READ ". source cat head tail cut wc ls " TAKE_PATTERN
+#define MAKE_NO_FILES BUILTINS " " READ " " TAKE_TEXT " " CREATE " date hostname git module nproc seq sleep uname which"
 #define AWK "awk gawk mawk"
 
 static const struct interpreter {
@@ -43,13 +47,26 @@ static bool scan_assignment(struct scan s, const char *word)
     return true;
 }
 
+/* Any program may pass a shell line on, as in `flock a.lock sh -c LINE`. */
+static void scan_argument(struct scan s, const char *const *words, size_t i, bool is_created)
+{
+    bool is_read = names_match("[ [[ test", *words) ? names_match(FILE_TESTS, words[i - 1]) : names_match(READ, *words);
+
+    if (!s.is_in_script && quote_is_shell_line(words, i))
+        scan_shell(s, words[i]);
+    scan_paths(s, words[i], is_created);
+    scan_file_use(s, words[i], is_created ? USE_WRITES : is_read ? USE_READS : USE_NAMES);
+}
+
 /* An unknown start is mostly the script's own folder, as in "$(dirname "$0")/setup.sh". */
 static bool scan_script(struct scan s, const char *word, scan_fn *language)
 {
     const char *path = starts_with(word, MENTIONS_UNKNOWN "/") ? word + 2 : word;
     char       *below = xprintf("%s/%s", text_or(s.found->assigned, SCAN_FOLDER, "."), path);
-    bool        is_found = scan_file(s, path, language) || scan_file(s, below, language);
+    bool        is_found;
 
+    scan_file_use(s, word, USE_READS);
+    is_found = scan_file(s, path, language) || scan_file(s, below, language);
     free(below);
     return is_found;
 }
@@ -90,7 +107,7 @@ static bool scan_interpreter(struct scan s, const struct interpreter *in, const 
             has_program = is_text = true;
             continue;
         }
-        scan_paths(s, word, names_match(OUTPUT_OPTIONS, words[i - 1]));
+        scan_argument(s, words, i, names_match(OUTPUT_OPTIONS, words[i - 1]));
         if (!has_program && !strcmp(words[i - 1], "-m")) {
             scan_module(s, word);
             has_program = true;
@@ -129,7 +146,7 @@ static void scan_arguments(struct scan s, const char *tool, const char *const *w
 
         needs_pattern &= !is_pattern;
         if (is_pattern ? !strcmp(words[i - 1], "-f") : !names_match(TAKE_TEXT, tool) || strchr(words[i], '*'))
-            scan_paths(s, words[i], is_created);
+            scan_argument(s, words, i, is_created);
     }
 }
 
@@ -141,12 +158,14 @@ static bool scan_variable_command(struct scan s, const char *const *words)
     if (!is_loop && !names_match(DECLARATIONS " read mapfile getopts unset printenv", *words))
         return false;
     for (size_t i = 1; words[i]; i++)
-        if (is_loop && i > 1)
+        if (is_loop && i > 1) {
             scan_paths(s, words[i], false);
-        else if (!strcmp(*words, "printenv"))
+            scan_file_use(s, words[i], USE_READS);
+        } else if (!strcmp(*words, "printenv")) {
             scan_read(s, words[i], names_length(words[i]), false);
-        else if (!scan_assignment(s, words[i]) && !names_match("export readonly", *words))
+        } else if (!scan_assignment(s, words[i]) && !names_match("export readonly", *words)) {
             scan_assign(s, words[i], names_length(words[i]), MENTIONS_UNKNOWN);
+        }
     return true;
 }
 
@@ -183,17 +202,12 @@ static const char *const *skip_prefixes(struct scan s, const char *const *words)
     return words;
 }
 
-scan_fn *scan_command(struct scan s, const char *const *words)
+/* words: from the real command on. */
+static scan_fn *scan_call(struct scan s, const char *const *words)
 {
-    const char *tool;
+    const char *tool = basename(*words);
 
-    if (++s.depth > SCAN_DEPTH_MAX)
-        return NULL;
-    words = skip_prefixes(s, words);
-    if (!*words || scan_variable_command(s, words))
-        return NULL;
     scan_tool(s, *words);
-    tool = basename(*words);
     for (size_t i = 0; i < sizeof interpreters / sizeof *interpreters; i++)
         if (names_match(interpreters[i].names, tool))
             return scan_interpreter(s, &interpreters[i], words) ? NULL : interpreters[i].language;
@@ -207,4 +221,18 @@ scan_fn *scan_command(struct scan s, const char *const *words)
     else if (words[1] && !strcmp(tool, "cd"))
         scan_assign(s, SCAN_FOLDER, strlen(SCAN_FOLDER), words[1]);
     return NULL;
+}
+
+scan_fn *scan_command(struct scan s, const char *const *words)
+{
+    scan_fn *language;
+
+    if (++s.depth > SCAN_DEPTH_MAX)
+        return NULL;
+    words = skip_prefixes(s, words);
+    if (!*words || scan_variable_command(s, words))
+        return NULL;
+    language = scan_call(s, words);
+    s.found->has_run_program |= !language && !names_match(MAKE_NO_FILES, basename(*words));
+    return language;
 }

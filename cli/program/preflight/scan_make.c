@@ -89,6 +89,8 @@ void scan_makefile(struct scan s, const char *text)
     scan_assignments(s, text, "=*");
     for (const char *at = text; (at = strpbrk(at, "$#"));) {
         at += *at == '#' ? strcspn(at, "\n") : strspn(at, "$({");
+        if (starts_with(at, "shell git "))
+            names_add(&s.found->tools, "git");
         scan_read(s, at, names_length(at), false);
     }
     scan_assignments(s, text, "?=*");

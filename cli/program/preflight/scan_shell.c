@@ -87,6 +87,24 @@ static void put_value(struct shell *sh, const char *value, struct buf *word)
     buf_text(word, sh->scan.found->expanded_bytes > EXPANDED_MAX ? MENTIONS_UNKNOWN : value);
 }
 
+/* Notes NAME in NAME=$1, ${NAME:-$1} and ${1:-$NAME}. The expanded name ends at sh->at. */
+static void note_argument(struct shell *sh, const char *name, const struct buf *word)
+{
+    size_t      len = (size_t)(sh->at - name);
+    const char *other = starts_with(sh->at, ":-$") ? sh->at + strlen(":-$") : "";
+    char       *taker = NULL;
+
+    if (*other == '1')
+        taker = xmemdup(name, len);
+    else if (span_is(name, len, "1") && *other)
+        taker = xmemdup(other, names_length(other));
+    else if (span_is(name, len, "1") && *sh->at != ':' && word->len && word->data[word->len - 1] == '=')
+        taker = xmemdup(word->data, word->len - 1);
+    if (taker)
+        names_add(&sh->scan.found->from_argument, taker);
+    free(taker);
+}
+
 /* After "$" or "${". */
 static void read_variable(struct shell *sh, bool has_braces, struct buf *word)
 {
@@ -97,7 +115,10 @@ static void read_variable(struct shell *sh, bool has_braces, struct buf *word)
 
     sh->at = name + (len ? len : strspn(name, "0123456789$#?@*!"));
     has_default = has_braces && names_match(":-* :=* :+* -* =* +*", sh->at);
-    if (!extends_search_path(word, name, len))
+    note_argument(sh, name, word);
+    if (extends_search_path(word, name, len))
+        scan_optional(sh->scan, name, len);
+    else
         value = scan_read(sh->scan, name, len, has_default || is_tested(sh));
     uses_default = has_default && len && !strcmp(value, MENTIONS_UNKNOWN);
     put_value(sh, has_braces && *sh->at != '}' ? MENTIONS_UNKNOWN : value, word);
@@ -184,8 +205,11 @@ static void read_redirection(struct shell *sh)
     word = read_word(sh);
     if (is_document)
         sh->is_document_quoted = sign + strcspn(sign, "'\"\\") < sh->at;
-    if (!starts_with(sign, "<<"))
+    scan_files_of_text(sh->scan, word, memchr(sign, '>', len));
+    if (!starts_with(sign, "<<")) {
         scan_paths(sh->scan, word, *sign == '>');
+        scan_file_use(sh->scan, word, *sign == '>' ? USE_WRITES : USE_READS);
+    }
     if (is_document || span_is(sign, len, "<")) {
         free(*kept);
         *kept = word;
@@ -211,6 +235,8 @@ static void read_document(struct shell *sh)
     }
     if (sh->document_language && text.len)
         sh->document_language(sh->scan, text.data);
+    if (text.len)
+        scan_files_of_text(sh->scan, text.data, false);
     buf_free(&text);
     free(sh->document_end);
     sh->document_end = NULL;
@@ -245,8 +271,10 @@ static void read_array(struct shell *sh)
         bool  is_comment = *sh->at == '#';
         char *word = is_comment ? take_until(sh, "\n") : read_word(sh);
 
-        if (!is_comment)
+        if (!is_comment) {
             scan_paths(sh->scan, word, false);
+            scan_files_of_text(sh->scan, word, false);
+        }
         free(word);
     }
     skip(sh, ")");
@@ -259,6 +287,7 @@ static void add_word(struct shell *sh)
     if (sh->count == WORDS_MAX)
         free(sh->words[--sh->count]);
     sh->words[sh->count++] = word;
+    scan_files_of_word(sh->scan, (const char *const *)sh->words, sh->count - 1);
     if (skip(sh, "()") || skip(sh, " ()") || (sh->count == 2 && !strcmp(*sh->words, "function"))) {
         names_add(&sh->scan.found->functions, word);
         drop_words(sh);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* tools.c - warns of commands that mean something else in a job: exported functions, programs that the user's PATH
- * finds elsewhere, and programs with a start-up file. The workers are assumed to have this machine's system. */
+ * finds elsewhere, programs with a start-up file, and git. The workers are assumed to have this machine's system. */
 #include "cli/program/preflight/checks.h"
 
 #include <glob.h>
@@ -26,6 +26,7 @@ static const struct startup_file {
     {".Rprofile", "R Rscript", NULL, ".Rprofile", "--vanilla"},
     {".Renviron", "R Rscript", NULL, ".Renviron", "--vanilla"},
     {".config/matplotlib/matplotlibrc", PYTHONS, "matplotlib", "matplotlibrc", NULL},
+    {".env", PYTHONS, "load_dotenv()", ".env", NULL},
     {".octaverc", "octave*", NULL, ".octaverc", "--norc"},
     {".ncbirc", "blastn blastp blastx tblastn tblastx", NULL, ".ncbirc", NULL},
     {".latexmkrc", "latexmk", NULL, ".latexmkrc", "-norc"},
@@ -214,11 +215,8 @@ void check_tools(const struct preflight *p)
 
 static bool is_read(const struct preflight *p, const struct startup_file *row)
 {
-    NAMES_EACH (tool, p->mentions->tools)
-        if (names_match(row->tools, basename(tool)))
-            return (!row->word || preflight_has_text(p, row->word)) &&
-                   !(row->skipped && preflight_has_text(p, row->skipped));
-    return false;
+    return preflight_runs(p, row->tools) && (!row->word || preflight_has_text(p, row->word)) &&
+           !(row->skipped && preflight_has_text(p, row->skipped));
 }
 
 static bool has_content(const char *folder, const char *name)
@@ -254,4 +252,42 @@ void check_startup_files(const struct preflight *p)
                  can_send ? options.data : "move the settings into the script");
     buf_free(&files);
     buf_free(&options);
+}
+
+/* ---- git ---- */
+
+static bool is_in_repository(void)
+{
+    char *folder = getcwd(NULL, 0);
+    bool  is_found = false;
+
+    for (char *slash; !is_found && folder && (slash = strrchr(folder, '/')); *slash = '\0') {
+        char *mark = xprintf("%s/.git", folder);
+
+        is_found = !access(mark, F_OK);
+        free(mark);
+    }
+    free(folder);
+    return is_found;
+}
+
+/* A script that makes a repository of its own does not mean the user's. */
+static bool asks_for_commit(const struct preflight *p)
+{
+    static const char *const questions[] = {"describe", "rev-parse", "rev-list", "git log",
+                                            "git show", "\"log\"",   "'log'"};
+    bool                     asks = false;
+
+    for (size_t i = 0; i < sizeof questions / sizeof *questions; i++)
+        asks |= preflight_has_text(p, questions[i]);
+    return ((asks && preflight_runs(p, "git")) || preflight_has_text(p, "git.Repo(")) &&
+           !preflight_has_text(p, "git init") && !preflight_has_text(p, "git clone");
+}
+
+void check_git(const struct preflight *p)
+{
+    if (asks_for_commit(p) && !program_has(p->program, ".git") && is_in_repository())
+        complain("the program asks git for the commit, but a job's files are in no repository; %spass the commit as an "
+                 "argument or with --set",
+                 p->or_in_place);
 }

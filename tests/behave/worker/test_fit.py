@@ -212,8 +212,9 @@ def test_a_large_job_goes_to_the_only_large_worker_although_that_lacks_a_module(
 
 @pytest.mark.not_core
 def test_a_sweep_names_differing_pythons_and_the_host_of_its_standard_error(fleet, tmp_path):
-    def sweep(*command):
-        return subprocess.run([f"{BUILD}/millrace", "sweep", "--", *command, ":::", "1", "2"], check=True, text=True,
+    def sweep(*command, options=()):
+        line = f"{BUILD}/millrace", "sweep", *options, "--", *command, ":::", "1", "2"
+        return subprocess.run(line, check=True, text=True,
                               env={"MILLRACE_URL": fleet.gateways[0].url, "MILLRACE_API_KEY": "one"}, cwd=tmp_path,
                               stdin=subprocess.DEVNULL, capture_output=True).stderr
     start(fleet)
@@ -221,6 +222,8 @@ def test_a_sweep_names_differing_pythons_and_the_host_of_its_standard_error(flee
     start(fleet, with_python_3_99(tmp_path))
     eventually(lambda: len(variants(fleet)) == 2, 60)
     assert sweep("python3", "-c", "{1}").count("may differ") == 1
+    for options in (), ("--env", "sh"):
+        assert sweep("sh", "-c", "cd . && python3 -c {1}", options=options).count("may differ") == 1
     said = sweep("sh", "-c", "echo {1} >&2")
     assert f"From the host {os.uname().nodename}:" in said and "may differ" not in said
 

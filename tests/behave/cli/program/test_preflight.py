@@ -12,6 +12,7 @@ import pytest
 
 from callers import KeyFile
 from cli import Client
+from python_client import PACKAGE
 
 SECRET = "5000123"
 ZONE = "LAB-7:13"  # no system has it
@@ -106,6 +107,29 @@ def test_the_number_of_the_task_is_named_for_a_script_that_another_starts(warnin
     write(Path("a.R"), 'Sys.getenv("SLURM_ARRAY_TASK_ID", "1")')
     assert "reads SLURM_ARRAY_TASK_ID" in warnings("sh job", "Rscript a.R")[0]
     assert warnings("env SLURM_ARRAY_TASK_ID={1} sh job", "Rscript a.R") == []
+
+
+def test_a_slurm_script_gets_one_piece_of_advice_that_works(client, warnings):
+    script = "echo $SLURM_ARRAY_TASK_ID of $SLURM_ARRAY_TASK_COUNT"
+    [told] = warnings("--array 1-2 -- sh job", script)
+    assert told.endswith("run with --in-place, or add --set SLURM_ARRAY_TASK_COUNT=VALUE and start the command with "
+                         "`-- env SLURM_ARRAY_TASK_ID={index} ...`")
+    ended = client.run("sweep", "--with", "job", "--array", "1-2", "--set", "SLURM_ARRAY_TASK_COUNT=2", "--", "env",
+                       "SLURM_ARRAY_TASK_ID={index}", "sh", "job", input="")
+    assert (ended.stdout, ended.stderr) == ("1 of 2\n2 of 2\n", "2 of 2 done.\n")
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize("line, script, is_lost", [
+    ("stata -b do job", "local n : env SLURM_ARRAY_TASK_ID", True), ("sh -c 'f job'", "$PBS_ARRAYID", True),
+    ("python3 job", "dict(os.environ)['SGE_TASK_ID']", True), ("./job", "#!/bin/sh\nf $SGE_TASK_ID\n\0\0", True),
+    ("sh job", "SGE_TASK_ID=${SGE_TASK_ID:-1}", True), ("env SGE_TASK_ID=1 sh job", "f $SGE_TASK_ID", True),
+    ("--in-place --array 1 -- sh job", "f $SGE_TASK_ID", True),
+    ("sh job", 'export SGE_TASK_ID="$1"; f $SGE_TASK_ID', False), ("conda run sh job", "SGE_TASK_ID=${1}", False)])
+def test_the_number_of_the_task_is_named_in_any_language_unless_an_argument_gives_it(client, line, script, is_lost):
+    write(Path("job"), script)
+    words = shlex.split(line if "-- " in line else f"--with . -- {line} ::: 1")
+    assert ("start the command with" in client.run("sweep", "--dry-run", *words, input="").stderr) == is_lost
 
 
 def test_in_place_only_limits_and_unset_variables_of_slurm_are_named(client):
@@ -208,6 +232,95 @@ def test_a_right_line_gets_no_warning(warnings, line, script):
 def test_path_zone_and_locale_are_named_only_if_they_differ(warnings, line, variables, named):
     told = warnings(line, **variables)
     assert len(told) == bool(named) and all(named in one for one in told), told
+
+
+def test_an_exported_search_path_gets_advice_that_works(client):
+    write(Path("lib/gain.py"), "GAIN = 2")
+    write(Path("job"), "try:\n from gain import GAIN\nexcept ImportError:\n GAIN = 1\nprint(GAIN)")
+    line = "--with", ".", "--", "python3", "job"
+    first = client.run("run", *line, input="")
+    second = client.run("run", *advised(first.stderr).split(), *line, input="")
+    assert (first.stdout, second.stdout, second.stderr) == ("1\n", "2\n", "")
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize("line, script, name, value, advice", [
+    ("sh job", "python3 -m f", "PYTHONPATH", f"{PACKAGE}:DISK/data", "--set PYTHONPATH=PATH"),
+    ("sh job", "PYTHONPATH=a:$PYTHONPATH python3 -m f", "PYTHONPATH", "DISK/listed", "--set PYTHONPATH"),
+    ("./job", "#!/usr/bin/Rscript", "R_LIBS_USER", "DISK/data", "--set R_LIBS_USER=PATH"),
+    ("f", "", "LD_LIBRARY_PATH", "/no/such:DISK/data", "--set LD_LIBRARY_PATH=PATH"),
+    ("python3 job", "", "PYTHONHASHSEED", "0", "--set PYTHONHASHSEED"),
+    ("python3 job", "", "PYTHONPATH", f":{PACKAGE}:/no/such:.", ""), ("perl job", "", "PYTHONPATH", "DISK/data", ""),
+    ("sh job", "PYTHONPATH=a python3 -m f", "PYTHONPATH", "DISK/data", ""),
+    ("gzip", "", "LD_LIBRARY_PATH", "DISK/data", "")], ids=lambda text: text.replace(PACKAGE, "PACKAGE"))
+def test_a_variable_that_only_a_tool_reads_is_named_if_it_has_an_effect(warnings, line, script, name, value, advice):
+    assert advised("".join(warnings(line, script, **{name: value})).partition(" (a relative")[0]) == advice
+
+
+@pytest.fixture
+def unsent(client):
+    """The files that a sweep is told to send besides its script."""
+    def of(line, script):
+        for name in "config.json", "old.csv", "data/a.csv", "sub/own.txt":
+            write(Path(name), "")
+        [job] = re.findall(r"[\w/]*job", line)
+        write(Path(job), script)
+        told = client.run("sweep", "--detach", "-p", "delay=1h", "--with", job, "--", *shlex.split(line), ":::", 1)
+        return re.findall("will not find (.*?),", told.stderr)
+    return of
+
+
+def test_an_optional_file_of_a_script_is_named_until_it_is_sent(unsent, warnings):
+    script = 'settings = json.load(open("config.json")) if os.path.exists("config.json") else {}'
+    assert unsent("python3 job", script) == ["config.json"]
+    assert warnings("python3 job", script) == []
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize("line, script, named", [
+    ("python3 job", "if Path('in.txt').exists(): f()", "in.txt"), ("python3 job", "glob('data/*.csv')", "data/"),
+    ("python3 job", "NAME = 'in.txt'\ndef f():\n return isfile(NAME)", "in.txt"),
+    ("python3 job", "for n in ('a', 'in.txt'):\n parser.read(n)", "in.txt"),
+    ("python3 job", "pd.read_csv('in.txt').to_csv('old.csv')", "in.txt"),
+    ("python3 sub/job", "open(os.path.join(os.path.dirname(__file__), 'own.txt'))", "sub/own.txt"),
+    ("python3 sub/job", "OWN = Path(__file__).parent / 'own.txt'\nOWN.read_text()", "sub/own.txt"),
+    ("python3 job", "subprocess.run(a)\nf(default='config.json')", "config.json"),
+    ("Rscript job", 'name <- "in.txt"\nif (file.exists(name)) f()', "in.txt"),
+    ("sh job", "date; F=in.txt; [ -f $F ] && f", "in.txt"), ("sh job", "cd sub; n=$(cat own.txt)", "sub/own.txt"),
+    ("sh sub/job", '. "$(dirname "$0")/own.txt"', "sub/own.txt"), ("sh job", "f; g -c config.json", "config.json"),
+    ("sh -c 'sh job; flock a sh -c \"f in.txt\"'", "cat config.json", "in.txt"),
+    ("sh -c 'f --output=a in.txt job'", "", "in.txt"), ("sh -c \"job; f -e 'g(\\\"in.txt\\\")'\"", "", "in.txt"),
+    ("python3 job", "plt.savefig('old.csv'); print('in.txt')  # open('in.txt')", None),
+    ("python3 job", "OUT = 'old.csv'\nif exists(OUT): load(OUT)\nopen(OUT, mode='a')", None),
+    ("python3 job", "Path('config.json').open('w')\nopen(join(folder, 'in.txt'))", None),
+    ("python3 job", "subprocess.run(a)\nopen('old.csv')", None), ("perl job", "open(my $f, '>', 'old.csv')", None),
+    ("sh job", "simulate; cat old.csv; f in.txt", None), ("sh job", "echo {} > config.json; f config.json", None),
+    ("sh job", '[ "$1" = in.txt ]', None), ("sh job", "rm -f old.csv; [ -f old.csv ]; cd sub; cat in.txt", None),
+    ("sh -c 'f; python3 job --out=old.csv'", "open('in.txt')", None)])
+def test_a_file_that_is_not_sent_is_named_unless_it_may_be_an_output(unsent, line, script, named):
+    assert unsent(line, script) == [named] * bool(named)
+
+
+@pytest.mark.not_core
+def test_a_file_of_variables_is_named_if_the_script_loads_it(warnings):
+    write(Path(".gitignore"), ".env")
+    write(Path(".env"), "A=1")
+    assert "add --with .env" in warnings("python3 job", "load_dotenv()")[-1]
+
+
+@pytest.mark.parametrize("line, script, asks", [
+    ("sh job", 'echo "$(git describe --always 2>/dev/null || echo unknown)"', True),
+    *(pytest.param(*case, marks=pytest.mark.not_core) for case in [
+        ("python3 job", "subprocess.check_output(['git', 'rev-parse', 'HEAD'])", True),
+        ("python3 job", "git.Repo().head", True), ("make -f job", "V := $(shell git describe)\na:;f $(V)", True),
+        ("python3 job", "table.describe()  # git", False), ("sh job", "git diff --no-index a b", False),
+        ("sh job", "git init; git commit; git log", False), ("--with .git -- sh job", "git describe", False)])])
+def test_a_question_to_git_is_named_in_a_repository(warnings, line, script, asks):
+    Path(".git").mkdir()
+    write(Path(".git/HEAD"), "ref: refs/heads/main\n")
+    assert ["asks git for the commit" in told for told in warnings(line, script)] == [True] * asks
+    shutil.rmtree(".git")
+    assert not asks or warnings(line, script) == []
 
 
 @pytest.mark.not_core
