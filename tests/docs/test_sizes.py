@@ -33,7 +33,7 @@ def test_guide__has_at_most_12_kb_unless_it_is_the_failure_guide():
     assert {name: size for name, size in BYTES_OF_GUIDES.items() if size > 12_000 and name != FAILURE_GUIDE} == {}
 
 
-def test_manual__has_at_most_1022_kb_without_generated_lists_and_release_notes():
+def test_manual__has_at_most_940_kb_without_generated_lists_and_release_notes():
     counted = set(markdown_files()) - GENERATED_LISTS - {"CHANGELOG.md"}
     assert {"README.md", "api/README.md", *BYTES_OF_GUIDES} <= counted
-    assert sum((ROOT / name).stat().st_size for name in counted) <= 1_022_000
+    assert sum((ROOT / name).stat().st_size for name in counted) <= 940_000
