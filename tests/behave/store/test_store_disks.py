@@ -105,6 +105,14 @@ def test_a_job_that_meets_an_error_on_every_disk_ends(store, error, runs):
         assert (ask(store, name, disk_error=disk_error) == [CONTINUE]) == (run == runs)
 
 
+def test_a_job_is_not_repeated_again_and_again_on_a_disk_that_has_become_nearly_full(store):
+    add_job(store)
+    low = {"tmp": {"free": 1 << 20, "nearly_full": True}}
+    for run, disks in enumerate([SOUND, low, low, low], 1):
+        advice = ask(store, "a", disks=disks, disk_error=IO_ERROR | {"claimed": run, "is_of_program": True})
+        assert (advice == [CONTINUE]) == (run == 4)
+
+
 def test_after_three_sound_disks_a_job_goes_only_to_a_larger_one(store):
     """On each of many equal workers it would otherwise spend a rerun."""
     add_job(store)

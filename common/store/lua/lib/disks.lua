@@ -103,7 +103,7 @@ local function disks()
     -- Our own errors are retried anyway.
     function t.deserves_repeat(q, job)
         local met = met_by(job)
-        return q.disk_error.is_of_program and not met.is_measured and met.strikes == 1
+        return q.disk_error.is_of_program and not met.is_measured and met.strikes == 1 and met.runs <= STRIKES_MAX
     end
 
     return t
