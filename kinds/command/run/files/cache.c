@@ -544,7 +544,9 @@ uint64_t cache_entry_bytes(const struct cached *c)
 
 void cache_close(struct cached *c)
 {
-    if (c->lock >= 0)
-        close(c->lock);
+    if (c->lock < 0)
+        return;
+    (void)futimens(c->lock, NULL); /* or cache_shrink would take it for idle as soon as a long job ends */
+    close(c->lock);
     c->lock = -1;
 }

@@ -96,6 +96,17 @@ def test_an_idle_program_is_evicted_before_the_disk_is_short_enough_to_cost_resu
     assert recent.exists()
 
 
+@pytest.mark.not_core
+def test_a_program_is_idle_only_from_the_end_of_its_last_job(start, tmp_path):
+    fleet = start(TMPDIR=tmp_path)
+    job = submit(fleet, send(fleet, program("touch waits; while [ -e waits ]; do sleep 0.05; done; echo")))
+    gate = eventually(lambda: next(tmp_path.glob("millrace-run-*/work/waits"), None), 60)
+    entry, = tmp_path.glob("millrace-programs-*/[!.]*")
+    os.utime(entry, (0, 0))
+    gate.unlink()
+    assert fleet.wait_end(job)["state"] == "completed" and entry.stat().st_mtime > 0
+
+
 def test_a_job_is_retried_if_its_input_does_not_fit_beside_cached_programs(start, small_disk):
     fleet = start(TMPDIR=small_disk)
     old = send(fleet, program("true", ballast=3 * MEGABYTE // 2))
