@@ -107,22 +107,18 @@ def test_a_job_spends_no_attempt_on_the_files_of_another(fleet, cgroup):
 
 
 def test_files_that_stay_do_not_excuse_a_job_for_ever_on_a_busy_worker(fleet, cgroup):
-    running = []
-
-    def replace_neighbour():
-        running.append(run_jobs.submit(fleet, "sleep", "600").json()["id"])
-        fleet.wait_state(running[-1], "in-progress")
-        if len(running) > 1:
-            fleet.call("DELETE", f"/jobs/{running.pop(0)}", headers=run_jobs.KEY)
-
+    store = fleet.servers.store()
     with tempfile.TemporaryFile(dir="/dev/shm") as file:
         subprocess.run(["sh", "-c", 'echo $$ >"$0" && head -c 120M /dev/zero', cgroup / "cgroup.procs"], stdout=file,
                        check=True)
-        replace_neighbour()
+        neighbour = run_jobs.submit(fleet, "sleep", "600").json()["id"]
+        fleet.wait_state(neighbour, "in-progress")
         job = run_jobs.submit(fleet, *HOG.split(), attempts=1).json()["id"]
-        eventually(lambda: len(ends(fleet.job(job))) > 1)
-        eventually(lambda: fleet.job(job)["state"] == "failed" or replace_neighbour(), 180, every=1)
-    fleet.call("DELETE", f"/jobs/{running[0]}", headers=run_jobs.KEY)
+        eventually(lambda: ends(fleet.job(job)).count("drain") > 1, 60)
+        assert len(store.hget(f"job:{job}", "reruns").splitlines()) == 1, "each awaited program counts once"
+        store.hset(f"job:{job}", "reruns", "".join(f"{number}\n" for number in range(20)))
+        fleet.wait_end(job, 180)
+    fleet.call("DELETE", f"/jobs/{neighbour}", headers=run_jobs.KEY)
     assert fleet.job(job)["error"]["code"] == "out-of-memory"
 
 
