@@ -83,7 +83,11 @@ def array(from_buffer: Callable[..., Any], buffer: Any, dtype: Any, shape: Any, 
 
 
 def view(owner: Any, shape: Any, dtype: Any, offset: int, strides: Any, is_writable: bool) -> Any:
-    made = type(owner)(shape, dtype, owner.ravel("K").view("u1"), offset, strides)
+    flat = owner.ravel("K")
+    if dtype.hasobject:  # NumPy does not show references as bytes
+        from numpy.lib.stride_tricks import as_strided
+        return as_strided(flat[offset // flat.itemsize:], shape, strides, writeable=is_writable)
+    made = type(owner)(shape, dtype, flat.view("u1"), offset, strides)
     made.flags.writeable &= is_writable
     return made
 

@@ -25,13 +25,15 @@ LOCAL = [
     "datetime.now() - x", "x.astimezone()", "datetime.strptime(x, y).timestamp()", "time.mktime(x)", "time.ctime()",
     "time.strftime('%H')", "strftime('%H')", "time.tzname", "[time.localtime(one) for one in x]",
     "map(datetime.fromtimestamp, x)", "import time; time.asctime()", "from time import localtime as at; at(x)",
-    "datetime.now(timezone.utc), datetime.now()"]
+    "datetime.now(timezone.utc), datetime.now()", "print(x); date.today()", "y(x.info, date.today())"]
 NOT_LOCAL = [
     "time.sleep(1), time.time(), time.perf_counter()", "datetime.fromtimestamp(x, timezone.utc)",
     "datetime.fromtimestamp(y(x, 1), tz=BERLIN)", "datetime.now(BERLIN)", "x.astimezone(y)", "x.strftime('%F')",
     "x.time.strftime('%F')", "time = x; time.strftime('%F')", "time.strftime('%F', time.gmtime(x))", "x.ctime()",
     "y(x.timestamp, x.now, today)", "x.timestamp.isoformat()", "datetime.now(timezone.utc).timestamp()",
     "start = datetime.now(); y(x); datetime.now() - start", "datetime.strptime(x, y) + timedelta(1)",
+    "print(f'{datetime.now():%T} {x}', flush=True)", "y.info('%s', time.strftime('%T'))",
+    "start = datetime.now(); print(time.ctime(), datetime.now() - start)",
     "x.now()\n class Clock:\n  def now(self): pass"]
 
 
@@ -76,20 +78,25 @@ FRAME = "pandas.DataFrame({'n': [1., 2, None], 'key': [*'abc'], 'day': pandas.da
     ("types.MappingProxyType(inner := {'a': 1})", "inner['a'] = 2"),
     ("uuid.UUID(int=1)", "x = uuid.UUID(int=2)")])
 def test_a_fingerprint_follows_the_value(value, change, monkeypatch):
-    monkeypatch.setattr(tables, "BURST_SECONDS", float("inf"))
+    is_tight_loop = "DataFrame" in value or "Series" in value
+    monkeypatch.setattr(tables, "BURST_SECONDS", -1 if is_tight_loop else float("inf"))
     one, other = run(f"x = {value}", {}), run(f"x = {value}", {})
     assert fingerprint(one["x"]) == fingerprint(other["x"]) is not None
     assert fingerprint(run(change, one)["x"]) not in (None, fingerprint(other["x"]))
 
 
-def test_a_tight_loop_samples_a_table_again_only_if_it_is_another_or_has_another_shape(monkeypatch):
+def test_a_tight_loop_does_not_slice_an_unchanged_table_again(monkeypatch):
     monkeypatch.setattr(tables, "BURST_SECONDS", -1)
     frame = run(f"x = {FRAME}", {})["x"]
     first = fingerprint(frame)
-    frame.loc[0, "n"] = 9
-    assert fingerprint(frame) == first != fingerprint(frame.copy())
-    frame["more"] = 1
-    assert fingerprint(frame) == fingerprint(frame.copy())
+    monkeypatch.delattr(tables, "_sample")
+    assert fingerprint(frame) == first is not None
+
+
+def test_reading_a_sparse_matrix_keeps_its_fingerprint():
+    matrix = run("x = scipy.sparse.csr_matrix(numpy.arange(900.).reshape(30, 30)); x = x @ x", {})["x"]
+    first = fingerprint(matrix)
+    assert not matrix.has_sorted_indices and matrix.max() and fingerprint(matrix) == first is not None
 
 
 def sent(value, snapshots):
@@ -114,6 +121,29 @@ def test_tables_that_share_memory_come_apart_beside_views_that_stay(monkeypatch)
     sent(values[:4], snapshots)  # in one pass
 
 
+def test_an_array_of_a_table_gets_views_after_an_earlier_submit():
+    pandas, snapshots, array = pytest.importorskip("pandas"), Snapshots(), numpy.zeros(4)
+    sent([pandas.Series(array, copy=False), pandas.Series(array[:2], copy=False)], snapshots)
+    assert numpy.shares_memory(*sent([array, array[:2]], snapshots))
+
+
+@pytest.mark.parametrize("kind", [float, object, "M8[s]"])
+def test_views_bring_only_the_part_of_their_owner_that_they_span(kind):
+    owner = numpy.arange(300_000).astype(kind).reshape((3, -1), order="F")
+    views = [owner[1:, 500:510], owner[::-1, 512:505:-2]]
+    copies = sent(views, Snapshots())
+    assert numpy.shares_memory(*copies) and all(map(numpy.array_equal, views, copies))
+
+
+def test_arrays_that_cannot_be_views_arrive_as_copies():
+    owner, cycle = numpy.arange(20.), numpy.array([1, None, 3])
+    cycle[1] = [cycle[1:]]
+    beyond = numpy.lib.stride_tricks.as_strided(owner, (2, 20), (1, 8))  # by one byte
+    with pytest.warns(RuntimeWarning, match="separate copies"):
+        copies = sent([owner, beyond, cycle], Snapshots())
+    assert (copies[1][0] == owner).all() and copies[2][1][0][1] == 3
+
+
 def test_views_are_found_without_comparing_all_pairs(monkeypatch):
     rows, pairs, may_share = list(numpy.zeros((1000, 2))), [], numpy.may_share_memory
     monkeypatch.setattr(numpy, "may_share_memory", lambda *pair: pairs.append(1) or may_share(*pair))
@@ -122,6 +152,8 @@ def test_views_are_found_without_comparing_all_pairs(monkeypatch):
     assert numpy.shares_memory(copies[0], copies[501])
 
 
-def test_a_worker_samples_only_an_array_that_came_as_a_file():
+def test_a_worker_reads_a_large_array_whole_once_unless_it_came_as_a_file():
     mapped = numpy.frombuffer(memoryview(mmap.mmap(-1, 800_000))[8:]).reshape(3, -1)
-    assert Checksum(mapped).has_sample and not Checksum(mapped.copy()).has_sample
+    copy = mapped.copy()
+    assert Checksum(copy).has_sample and Checksum(copy[:, 1:]).has_sample
+    assert Checksum(mapped, is_exact=True).has_sample and not Checksum(copy, is_exact=True).has_sample

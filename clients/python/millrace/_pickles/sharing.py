@@ -20,18 +20,18 @@ from typing import Any
 from .. import rebuild
 from . import hazards
 from .definitions import DefinitionPickler
-from .pickling import is_definition
+from .pickling import PLAIN, is_definition
 from .state import SAMPLE_ITEMS, is_library
 
 NAN = pickle.BINFLOAT + bytes.fromhex("7ff8000000000000")
 SPARE_BYTES = 1024 ** 2  # a base array is sent if it exceeds twice its views' size by no more than this
 OVERLAP_WORK = 1000  # steps after which NumPy gives up, and says that two arrays may overlap
 
-Views = dict[int, Any]  # by their id(). The values keep the ids valid
+Views = dict[int, tuple[Any, Any]]  # by id(): the view, which keeps the id valid, and its base array
 
 
 class ViewPickler(DefinitionPickler):
-    """Writes these views as references to the arrays that own their memory."""
+    """Writes these views as references to their base arrays."""
 
     def __init__(self, file: Any, buffer_callback: Callable[[pickle.PickleBuffer], bool],
                  own_modules: Collection[str], views: Views) -> None:
@@ -41,9 +41,9 @@ class ViewPickler(DefinitionPickler):
     def reducer_override(self, thing: Any) -> Any:
         if id(thing) not in self._views:
             return super().reducer_override(thing)
-        owner = owner_of(thing)
-        offset = _address(thing) - _address(owner)
-        return rebuild.view, (owner, thing.shape, thing.dtype, offset, thing.strides, thing.flags.writeable)
+        base = self._views[id(thing)][1]
+        offset = _address(thing) - _address(base)
+        return rebuild.view, (base, thing.shape, thing.dtype, offset, thing.strides, thing.flags.writeable)
 
 
 class NanPickler(ViewPickler):
@@ -78,22 +78,22 @@ class ViewFinder:
     """
 
     def __init__(self) -> None:
-        self._of_libraries: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()
+        self._apart: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()
 
     def find(self, pickler: DefinitionPickler, write: Callable[[DefinitionPickler], None]) -> Views:
         """pickler: has written the definitions. write: has another pickler write them."""
-        families = _overlapping([one for one in pickler.arrays if id(one) not in self._of_libraries])
-        if families and any(_is_of_library(kind.__module__) for kind in pickler.kinds()):
+        families = shared = _overlapping(pickler.arrays)
+        if all(id(one) in self._apart for family in shared for one in family):
+            return {}
+        if any(_is_of_library(kind.__module__) for kind in pickler.kinds()):
             write(own := OwnArraysPickler())
-            ids = set(map(id, own.arrays))
-            self._of_libraries.update((id(one), one) for family in families for one in family if id(one) not in ids)
             families = _overlapping(own.arrays)
+            ids = {id(one) for family in families for one in family}
+            self._apart.update((id(one), one) for family in shared for one in family if id(one) not in ids)
         views: Views = {}
         for arrays in families:
-            owner = owner_of(arrays[0])
-            if (owner.flags.forc and not owner.dtype.hasobject
-                    and owner.nbytes <= 2 * sum(one.nbytes for one in arrays) + SPARE_BYTES):
-                views.update((id(one), one) for one in arrays if one is not owner)
+            if (base := _base_for(arrays)) is not None:
+                views.update((id(one), (one, base)) for one in arrays if one is not base)
             elif any(one.flags.writeable for one in arrays):
                 hazards.warn("NumPy arrays in global variables share memory, but reach the fleet as separate copies: a "
                              "change to one does not show in the other. Take the views inside the function, or make "
@@ -125,6 +125,26 @@ def _has_overlap(arrays: list[Any]) -> bool:
     may_share = sys.modules["numpy"].may_share_memory
     return (any(may_share(*pair) for pair in pairwise(sorted(arrays, key=_address)))
             and (len(arrays) > SAMPLE_ITEMS or any(may_share(*pair, OVERLAP_WORK) for pair in combinations(arrays, 2))))
+
+
+def _base_for(arrays: list[Any]) -> Any:
+    """Returns the part of their owner that these arrays span, or None if they cannot be sent as its views."""
+    base = owner_of(arrays[0])
+    ends: list[int] = []
+    for one in arrays:
+        start = _address(one) - _address(base)
+        spans = [stride * (length - 1) for stride, length in zip(one.strides, one.shape)]
+        ends += start + sum(min(span, 0) for span in spans), start + sum(max(span, 0) for span in spans) + one.itemsize
+    low, high = min(ends), max(ends)
+    if not base.flags.forc or high - low > 2 * sum(one.nbytes for one in arrays) + SPARE_BYTES:
+        return None
+    if low < 0 or high > base.nbytes:  # as_strided() allows it
+        return None
+    if high - low < base.nbytes:
+        base = base.ravel("K")[low // base.itemsize:math.ceil(high / base.itemsize)]
+    # Another object may refer to a view, which would be made while its base is still empty.
+    is_plain = not base.dtype.hasobject or base.dtype == object and set(map(type, base.flat)) <= set(PLAIN)
+    return base if is_plain else None
 
 
 def _address(array: Any) -> int:

@@ -163,7 +163,11 @@ def _summary_of_parts(value: Any, budget: int) -> Any:
     if kind.__module__.partition(".")[0] == "numpy" and hasattr(value, "flat"):
         return value.shape, _items(value.flat[::_step(value.size, budget)].ravel().tolist(), budget)
     if kind.__module__.startswith("scipy.sparse") and hasattr(value, "nnz"):
-        return value.shape, _summary(value.data, min(budget, SAMPLE_ITEMS))
+        data = value.data
+        if (ends := getattr(value, "indptr", None)) is not None:  # reading may reorder the items within a row
+            data = data[:ends[ends.searchsorted(ends[-1].clip(max=SAMPLE_ITEMS))]].flatten()
+            data.sort()
+        return value.shape, value.data.size, _summary(data, min(budget, SAMPLE_ITEMS))
     if tables.is_table(kind):
         return _tables.of(value, budget)
     if kind.__module__ in PLAIN_MODULES or not is_library(kind.__module__):

@@ -2,10 +2,11 @@
 """Summarises a DataFrame, Series, Index or array of pandas for its fingerprint (state.py).
 
 Slicing one takes several times as long as a whole submit(). So a tight loop reuses the last summary of an object whose
-shape is the same, and a change in place is seen by a later submit.
+_outline() is the same. A change that the outline misses is seen by a later submit.
 """
 from __future__ import annotations
 
+import math
 import sys
 import time
 import weakref
@@ -27,11 +28,11 @@ class Summaries:
 
     def __init__(self, summarise: Callable[[list[Any], int], Any]) -> None:
         self._summarise = summarise
-        self._last: dict[int, tuple[Any, int, weakref.ref[Any]]] = {}  # by id(): shape and budget, and the summary
+        self._last: dict[int, tuple[Any, int, weakref.ref[Any]]] = {}  # by id(): the outline, and the summary
         self._paid_until = 0.0  # the time at which the summaries so far will be within their share
 
     def of(self, table: Any, budget: int) -> int:
-        key, form, now = id(table), (table.shape, budget), time.monotonic()
+        key, form, now = id(table), _outline(table, budget), time.monotonic()
         last = self._last.get(key)
         if not last or last[0] != form or self._paid_until < now + BURST_SECONDS * SHARE:
             start = time.thread_time()
@@ -42,10 +43,22 @@ class Summaries:
         return last[1]
 
 
+def _rows(table: Any, budget: int) -> slice:
+    return slice(0, len(table), len(table) // max(budget // (math.prod(table.shape[1:]) or 1), ROWS_MIN) + 1)
+
+
+def _outline(table: Any, budget: int) -> Any:
+    """Is cheap, and follows new labels, replaced columns and the sampled rows of NumPy columns. pandas has no public
+    way to its arrays that is as fast."""
+    rows, manager = _rows(table, budget), getattr(table, "_mgr", None)
+    arrays = [block.values for block in getattr(manager, "blocks", ())]
+    return (table.shape, budget, [*map(id, getattr(manager, "axes", ()))],
+            [hash(one[..., rows].tobytes()) if hasattr(one, "tobytes") else id(one) for one in arrays])
+
+
 def _sample(table: Any, budget: int) -> list[list[Any]]:
     """Returns the labels and values of some rows. Their types are left out: they depend on the version of pandas."""
-    columns = table.shape[1] if table.ndim > 1 else 1
-    rows = slice(0, len(table), len(table) // max(budget // (columns or 1), ROWS_MIN) + 1)
+    rows, columns = _rows(table, budget), math.prod(table.shape[1:])
     if not hasattr(table, "iloc"):
         return [_values(table[rows])]
     part = table.iloc[rows] if columns <= budget else table.iloc[rows, ::columns // budget + 1]

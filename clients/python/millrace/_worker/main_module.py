@@ -30,7 +30,7 @@ from .memos import without_memos
 
 Key = tuple[str, str]  # the qualified name of a class or function ("" for the module), and a name in it
 
-SAMPLE_BYTES = 256 * 1024  # from this size on, a checksum covers only a sample of an array that was sent as a file
+SAMPLE_BYTES = 256 * 1024  # from this size on, a checksum may cover only a sample of an array
 OPAQUE = (type, types.FunctionType, pickling.CACHE, types.ModuleType, property, staticmethod, classmethod,
           type(threading.Lock()), type(threading.RLock()), threading.local, struct.Struct, types.GetSetDescriptorType)
 MISSING = object()
@@ -41,7 +41,7 @@ class Sent(NamedTuple):
 
     value: Any
     checksum: Checksum
-    with_code: Checksum  # also covers all that its functions hold, to detect an edit in the client
+    with_code: Checksum  # is exact, and covers all that its functions hold, to detect an edit in the client
     files: object  # those of the definitions, if the value has a large array
 
 
@@ -153,7 +153,9 @@ class MainModule:
             if before.get(key, MISSING) is value and (key not in self._changed or self._changed[key] is value):
                 continue  # not sent, or the same constant
             old, checksum = self._sent.get(key), Checksum(value)
-            with_code = Checksum(value, pickler=_CodePickler) if checksum.has_code else checksum
+            with_code = checksum
+            if checksum.has_code or checksum.has_sample:
+                with_code = Checksum(value, pickler=_CodePickler if checksum.has_code else None, is_exact=True)
             with_code = with_code if with_code.is_whole else checksum
             self._sent[key] = new = Sent(value, checksum, with_code, files if with_code.has_sample else None)
             if old and not (with_code.equals(old.with_code) and old.files == new.files):
@@ -183,10 +185,12 @@ def _contents(cell: types.CellType) -> Any:
 
 
 class Checksum:
-    """The checksum of a value's pickle. It stops after `limit` bytes."""
+    """The checksum of a value's pickle. It stops after `limit` bytes.
+    is_exact: samples only the arrays that came as files, whose names change with their contents."""
 
-    def __init__(self, value: Any, limit: float = float("inf"), pickler: type[_DataPickler] | None = None) -> None:
-        self._crc, self._length, self._limit = 0, 0, limit
+    def __init__(self, value: Any, limit: float = float("inf"), pickler: type[_DataPickler] | None = None,
+                 is_exact: bool = False) -> None:
+        self._crc, self._length, self._limit, self._is_exact = 0, 0, limit, is_exact
         self.has_sample, self.is_whole = False, True
         writer = (pickler or _DataPickler)(self, protocol=5, buffer_callback=self._add_buffer)
         try:
@@ -208,7 +212,7 @@ class Checksum:
 
     def _add_buffer(self, buffer: pickle.PickleBuffer) -> None:
         data = buffer.raw()
-        if len(data) >= SAMPLE_BYTES and _is_mapped(data):  # the file's name changes with its contents
+        if len(data) >= SAMPLE_BYTES and (_is_mapped(data) if self._is_exact else not rebuild.is_spawned):
             self.has_sample = True
             data = memoryview(bytes(data[::len(data) // 1000 | 1]))
         self.write(data)
@@ -230,6 +234,10 @@ class _DataPickler(pickle.Pickler):
         if isinstance(thing, OPAQUE) and thing is not str:
             self.has_code |= not isinstance(thing, (type, types.ModuleType))
             return str, (_mark(thing),)
+        is_view = type(thing) is getattr(sys.modules.get("numpy"), "ndarray", None) and type(thing.base) is type(thing)
+        if is_view and thing.nbytes >= SAMPLE_BYTES and not thing.flags.forc:  # NumPy would copy it whole
+            offset = thing.ctypes.data - thing.base.ctypes.data
+            return tuple, ((thing.base, thing.dtype, thing.shape, thing.strides, offset),)
         return NotImplemented
 
 

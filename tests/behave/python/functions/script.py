@@ -968,7 +968,7 @@ def nan_in_global_containers():
     return numpy.nan in NO_VALUE, MARKS.get(math.nan), float("nan") in NO_VALUE
 
 
-HEAD, NECK = (lambda large: (large[:4], large[2:6]))(numpy.zeros(1_000_000))
+HEAD, NECK = (lambda large: (large[::250_000], large[::250_000][::-1]))(numpy.zeros(1_000_000))
 
 
 @differs("share memory.*separate copies")
