@@ -99,6 +99,8 @@ static void cause__has_the_last_message_after_an_error_that_may_have_been_handle
     (void)state;
     expect_cause(TRACEBACK "OSError: no cache\nstep 1\nno fit\nmake: *** [all] Error 1\n",
                  "OSError: no cache; last message: no fit");
+    expect_cause(TRACEBACK "OSError: a\nERROR:root:no rows\nINFO:root:cleaning up\n12:00 [DEBUG] bye\n",
+                 "OSError: a; last message: ERROR:root:no rows");
     expect_cause(TRACEBACK "OSError: a\nError in f() : no data\nCalls: g -> f\nExecution halted\n",
                  "OSError: a; last message: Error in f() : no data");
     expect_cause("java.io.IOException: a\n\tat A.main(A.java:1)\nno fit\n",

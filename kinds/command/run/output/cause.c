@@ -35,10 +35,10 @@
 
 #define DASHES "^-{74}$" /* Open MPI's width; in other frames the first line is often a heading */
 
-/* What follows an error and adds nothing: the rest of its report, warnings, and the lines of what ran the program. */
+/* What follows an error and adds nothing: the rest of its report, harmless logs, and what ran the program. */
 #define AFTERMATH                                                                                                      \
     "^[]}]$|^Caused by: |^note: |^stack backtrace:|^in expression starting |Warning: |^exit status [0-9]|"             \
-    "^g?make(\\[[0-9]+])?: |^srun: |^millrace: "
+    "^g?make(\\[[0-9]+])?: |^srun: |^millrace: |(^|[[ ])(INFO|DEBUG)[]: ]"
 #define IGNORED "Exception ignored "
 
 /* The lines that are not blank, without trailing blanks. */
