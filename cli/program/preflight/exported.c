@@ -102,7 +102,7 @@ static const struct tool_variable *find_reader(const struct preflight *p, const 
         const struct tool_variable *row = &tool_variables[i];
 
         if (names_match(row->names, name))
-            return (row->tools ? preflight_runs(p, row->tools) : !runs_only(p, TIMELESS)) ? row : NULL;
+            return (row->tools ? preflight_runs(p, row->tools) : !runs_only(p, TIMELESS " awk")) ? row : NULL;
     }
     return NULL;
 }

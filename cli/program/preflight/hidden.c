@@ -143,6 +143,18 @@ bool is_hidden_path(const struct preflight *p, const char *text)
     return is_found;
 }
 
+/* The value of a variable may be a search path. */
+static bool has_hidden_path(const struct preflight *p, const char *value)
+{
+    char *copy = xstrdup(names_match("/* :* .*", value) ? value : ""), *rest = copy;
+    bool  is_found = false;
+
+    for (const char *path; !is_found && (path = strsep(&rest, ":"));)
+        is_found = is_hidden_path(p, path);
+    free(copy);
+    return is_found;
+}
+
 /* A local trial may have left what the command creates below /tmp. */
 static bool is_own_scratch(const struct preflight *p, const char *path)
 {
@@ -170,7 +182,7 @@ static json_t *find_hidden(const struct preflight *p)
         int   len = (int)strcspn(*pair, "=");
         char *shown = xprintf("the path in %.*s", len, *pair);
 
-        if (is_hidden_path(p, *pair + len + 1))
+        if (has_hidden_path(p, *pair + len + 1))
             names_add(&found, shown);
         free(shown);
     }

@@ -94,5 +94,6 @@ void scan_makefile(struct scan s, const char *text)
         scan_read(s, at, names_length(at), false);
     }
     scan_assignments(s, text, "?=*");
+    s.found->has_run_program = true; /* another rule may make any file that a recipe reads */
     scan_recipes(s, text);
 }

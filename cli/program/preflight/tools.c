@@ -284,9 +284,18 @@ static bool asks_for_commit(const struct preflight *p)
            !preflight_has_text(p, "git init") && !preflight_has_text(p, "git clone");
 }
 
+/* A script may ask git only for a default. */
+static bool gets_commit(const struct preflight *p)
+{
+    NAMES_EACH (name, p->mentions->optional)
+        if (names_occur("COMMIT GIT REV VERSION", name) && preflight_is_set(p, name))
+            return true;
+    return false;
+}
+
 void check_git(const struct preflight *p)
 {
-    if (asks_for_commit(p) && !program_has(p->program, ".git") && is_in_repository())
+    if (asks_for_commit(p) && !gets_commit(p) && !program_has(p->program, ".git") && is_in_repository())
         complain("the program asks git for the commit, but a job's files are in no repository; %spass the commit as an "
                  "argument or with --set",
                  p->or_in_place);

@@ -157,7 +157,7 @@ LACKING = {
         ("sh job", "python3 - <<'E'\nos.environ['STEPS']\nE"),
         ("sh -c 'R --no-save {1} < job'", "Sys.getenv('STEPS')")],
     "--set DATA=PATH": [("sh job", "ls $DATA")],
-    "show the path in DATA;": [("--set DATA -- sh job", "ls $DATA")],
+    "show the path in DATA;": [("--set DATA -- sh job", "ls $DATA"), ("--set DATA=/usr/lib:DISK/data -- f", "")],
     "show DISK/data;": [
         ("f --in=DISK/data/", ""), ("f -IDISK/data", ""), ("f DISK/data/index{1}", ""), ("grep -r x DISK/data", ""),
         ("sh job", "for f in DISK/data/*.fq; do :; done"), ("sh job", "D=DISK/data\nf $D/$1"),
@@ -252,7 +252,7 @@ def test_an_exported_search_path_gets_advice_that_works(client):
     ("python3 job", "", "PYTHONHASHSEED", "0", "--set PYTHONHASHSEED"),
     ("python3 job", "", "PYTHONPATH", f":{PACKAGE}:/no/such:.", ""), ("perl job", "", "PYTHONPATH", "DISK/data", ""),
     ("sh job", "PYTHONPATH=a python3 -m f", "PYTHONPATH", "DISK/data", ""),
-    ("gzip", "", "LD_LIBRARY_PATH", "DISK/data", "")], ids=lambda text: text.replace(PACKAGE, "PACKAGE"))
+    ("sh job", "gzip | awk 1", "LD_LIBRARY_PATH", "DISK/data", "")], ids=lambda text: text.replace(PACKAGE, "PACKAGE"))
 def test_a_variable_that_only_a_tool_reads_is_named_if_it_has_an_effect(warnings, line, script, name, value, advice):
     assert advised("".join(warnings(line, script, **{name: value})).partition(" (a relative")[0]) == advice
 
@@ -296,6 +296,7 @@ def test_an_optional_file_of_a_script_is_named_until_it_is_sent(unsent, warnings
     ("python3 job", "subprocess.run(a)\nopen('old.csv')", None), ("perl job", "open(my $f, '>', 'old.csv')", None),
     ("sh job", "simulate; cat old.csv; f in.txt", None), ("sh job", "echo {} > config.json; f config.json", None),
     ("sh job", '[ "$1" = in.txt ]', None), ("sh job", "rm -f old.csv; [ -f old.csv ]; cd sub; cat in.txt", None),
+    ("make -f job", "run: old.csv\n\tcat old.csv\nold.csv:\n\tsimulate", None),
     ("sh -c 'f; python3 job --out=old.csv'", "open('in.txt')", None)])
 def test_a_file_that_is_not_sent_is_named_unless_it_may_be_an_output(unsent, line, script, named):
     assert unsent(line, script) == [named] * bool(named)
@@ -314,6 +315,8 @@ def test_a_file_of_variables_is_named_if_the_script_loads_it(warnings):
         ("python3 job", "subprocess.check_output(['git', 'rev-parse', 'HEAD'])", True),
         ("python3 job", "git.Repo().head", True), ("make -f job", "V := $(shell git describe)\na:;f $(V)", True),
         ("python3 job", "table.describe()  # git", False), ("sh job", "git diff --no-index a b", False),
+        ("--set COMMIT=a -- sh job", "f ${COMMIT:-$(git describe)}", False),
+        ("--set N=1 -- sh job", "f ${N:-2} ${COMMIT:-$(git describe)}", True),
         ("sh job", "git init; git commit; git log", False), ("--with .git -- sh job", "git describe", False)])])
 def test_a_question_to_git_is_named_in_a_repository(warnings, line, script, asks):
     Path(".git").mkdir()
