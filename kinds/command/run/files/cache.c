@@ -253,13 +253,13 @@ bool cache_free_space(uint64_t bytes)
     return !missing;
 }
 
-/* Evicts entries that were last used before used_s, until the disk has disk_cache_room free after a write of `bytes`.
+/* Evicts idle entries until the disk has disk_cache_room free after a write of `bytes`.
  * Evicts none if the disk would be nearly full even without them all. */
-static void leave_room(int64_t bytes, int64_t used_s)
+static void leave_room(int64_t bytes)
 {
     struct listing    all[CACHE_KINDS];
     struct disk_space space = disk_space_of(tempdir());
-    int64_t           shared, wanted;
+    int64_t           shared, wanted, used_s = time(NULL) - IDLE_S;
 
     if (!space.size_bytes || space.free_bytes - bytes >= disk_level(DISK_TIGHT, space.size_bytes))
         return;
@@ -272,7 +272,7 @@ static void leave_room(int64_t bytes, int64_t used_s)
     }
 }
 
-void cache_shrink(void) { leave_room(0, time(NULL) - IDLE_S); }
+void cache_shrink(void) { leave_room(0); }
 
 uint64_t cache_capacity(void)
 {
@@ -382,13 +382,14 @@ static enum err fill(int cache, const struct cache_entry *entry, struct folder *
 static enum err make_entry(int cache, const char *path, const struct cache_entry *entry, struct folder *f,
                            struct fault *why)
 {
+    uint64_t spare = (uint64_t)disk_cache_room(disk_space_of(tempdir()).size_bytes, 0); /* for the jobs' folders */
     enum err e = entry->check ? entry->check(entry->ctx, why) : ERR_OK;
 
     if (e)
         return e;
     (void)evict(entry->kind, entry->others_max, false);
-    leave_room((int64_t)entry->bytes, INT64_MAX);
-    if (!cache_free_space(entry->bytes))
+    leave_room((int64_t)entry->bytes);
+    if (!cache_free_space(entry->bytes + spare) && !cache_free_space(entry->bytes))
         return fault_set(why, ERR_DISK_FULL, "the disk of %.200s lacks %llu free bytes", path,
                          (unsigned long long)entry->bytes);
     e = fill(cache, entry, f, why);

@@ -12,6 +12,7 @@ import tarfile
 import pytest
 
 from harness import eventually, refused
+from power import Disk, cuts_power
 
 KEY = {"Authorization": "Bearer one"}
 MEGABYTE = 1 << 20
@@ -94,6 +95,26 @@ def test_an_idle_program_is_evicted_before_the_disk_is_short_enough_to_cost_resu
     (disk / "ballast").write_bytes(b"x" * (usage.free - usage.total // 9))
     eventually(lambda: not idle.exists())
     assert recent.exists()
+
+
+@pytest.mark.not_core
+@cuts_power
+def test_a_new_program_evicts_only_idle_data_from_a_large_disk_that_is_tight(start):
+    with Disk(64 << 10) as disk:
+        idle, recent = entries = [disk.path / f"millrace-data-{os.geteuid()}" / (digit * 64) for digit in "01"]
+        idle.parent.mkdir(0o700)
+        for entry in entries:
+            entry.mkdir()
+            with open(entry / "bytes", "wb") as size:  # the cache takes an entry's size from this sparse file
+                size.truncate(20 << 30)
+        os.utime(idle, (0, 0))
+        with open(disk.path / "ballast", "wb") as ballast:
+            os.posix_fallocate(ballast.fileno(), 0, shutil.disk_usage(disk.path).free - (8 << 30))
+        fleet = start(TMPDIR=disk.path)
+        assert fleet.wait_end(submit(fleet, send(fleet, program("echo"))))["state"] == "completed"
+        eventually(lambda: not idle.exists())
+        assert recent.exists()
+        fleet.stop()
 
 
 @pytest.mark.not_core
