@@ -21,7 +21,7 @@ EXECUTOR = os.path.join(BUILD, "millrace-exec")
 PAGE = 4096
 INLINE_MAX = 262144
 MEMORY_MAX = 1 << 30
-HELLO, READY, JOB, DONE = 20, 2, 3, 4
+HELLO, READY, JOB, DONE = 21, 2, 3, 4
 HASH, MATRIX, SPIN = 0, 1, 2
 PARAMS_MAX = 16
 BLOBS_MAX = 16
@@ -63,7 +63,7 @@ class Done(ctypes.Structure):
                 ("raised", ctypes.c_int64), ("cause", ctypes.c_char * 400), ("last_lines", ctypes.c_char * 4096),
                 ("need", ctypes.c_uint32), ("need_value", ctypes.c_char * 512),
                 ("blames_environment", ctypes.c_uint32), ("is_unstarted", ctypes.c_uint32),
-                ("disk", ctypes.c_int64 * 2),
+                ("is_final", ctypes.c_uint32), ("disk", ctypes.c_int64 * 2),
                 ("stderr_bytes", ctypes.c_int64), ("lost", ctypes.c_int64), ("collectable", ctypes.c_int64),
                 ("lost_names", ctypes.c_char * 128 * 3), ("temporary", ctypes.c_int64),
                 ("temporary_names", ctypes.c_char * 128 * 3), ("peak_bytes", ctypes.c_int64),
