@@ -303,10 +303,11 @@ import executor_process as t
 ours = socket.socket(fileno=3)
 socket.recv_fds(ours, 4096, 1)
 ours.send(bytes(t.Ready(t.READY, os.getpid(), b"")))
-while True:
-    output = socket.recv_fds(ours, 16384, 8)[1][-1]
+while ours.recv(16384):
+    ours.send(t.OUTPUT.to_bytes(4, sys.byteorder))
+    output, = socket.recv_fds(ours, 16384, 1)[1]
     at = os.pwrite(output, b"a" * 400000, 0)
-    done = t.Done(t.DONE, 0, at, 1)
+    done = t.Done(t.DONE, 0, at, is_file=1)
     done.sum = b"0" * 32
     ours.send(bytes(done))
     try:
@@ -324,9 +325,11 @@ def test_a_program_that_writes_on_behind_its_answer_spoils_no_completed_job(flee
     program.chmod(0o755)
     fleet.start_worker(MILLRACE_KINDS="sample", MILLRACE_EXEC_SAMPLE=program)
     for job in [fleet.submit("sample", b"x", attempts=1) for _ in range(8)]:
-        if fleet.wait_end(job)["state"] == "completed":
+        if (record := fleet.wait_end(job))["state"] == "completed":
             answer = fleet.result(job)
             assert answer.status_code == 200 and answer.content == b"a" * 400000
+        else:
+            assert "the result has 400000 bytes, and its file" in record["error"]["detail"]
 
 
 def test_kinds_whose_program_is_absent_are_not_served(fleet):
