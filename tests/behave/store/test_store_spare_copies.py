@@ -109,6 +109,7 @@ def test_a_retried_or_restored_job_has_a_copy_again(store):
 def test_a_full_redis_gives_up_the_largest_copies_if_that_can_help(store, call):
     small, large, blob = make_spared(store), make_spared(store, "x" * 4_000_000), make_spared(store, "blob", -9_000_000)
     store.r.setrange("ballast", 10_000_000, "x")
+    store.r.connection_pool.disconnect()  # or Redis frees this client's buffer of 4 MB after used_memory was read
     try:
         store.r.config_set("maxmemory", 1)
         store.call(*call)
