@@ -102,7 +102,7 @@ def test_a_repeated_request_finds_its_parameters_although_the_first_gateway_died
         threads.submit(fleet.submit_hash, data, gateway=first, headers=key)
         created, = eventually(lambda: set(store.keys("job:*")) - before, what="the record")
         first.kill9()
-        assert store.hget(created, "params0") == '{"iterations":1}'
+        assert store.hget(created, "params0") == '{"iterations":1}' and int(store.hget(created, "estimate")) > 0
     job = fleet.submit_hash(data, headers=key)
     assert_hashed(fleet, {job: data})
     assert f"job:{job}" == created and fleet.job(job)["params"] == {"iterations": 1}
