@@ -259,7 +259,7 @@ def test_a_variable_that_only_a_tool_reads_is_named_if_it_has_an_effect(warnings
 
 @pytest.fixture
 def unsent(client):
-    """The files that a sweep is told to send besides its script."""
+    """The files that the warnings ask to send besides the sweep's script."""
     def of(line, script):
         for name in "config.json", "old.csv", "data/a.csv", "sub/own.txt":
             write(Path(name), "")
