@@ -14,7 +14,7 @@ HOME = Path(__file__).resolve().parents[2] / "build" / "conda"
 # version of deploy/aws/versions.tf; tests/deploy/aws/terraform.py finds it in plugins/, beside the folder on PATH.
 PACKAGES = {"kubectl": "kubernetes-client", "terraform": "terraform", "moto_server": "moto", "uv": "uv",
             "garage": "garage", "weed": "seaweedfs", "rclone": "rclone", "helm": "kubernetes-helm", "etcd": "etcd",
-            "kube-apiserver": "kubernetes-server", "tofu": "opentofu",
+            "kube-apiserver": "kubernetes-server", "tofu": "opentofu", "docker-compose": "docker-compose",
             "terraform-provider-aws": "terraform-provider-aws=5.100.0"}
 
 

@@ -53,14 +53,14 @@ CI = ("deploy/packaging/test_package.py", "deploy/packaging/test_python_package.
 
 QUICK = [Run(marks=("core",), places=("unit", "model", *EACH_KIND), has_c_tests=True, packages=())]
 PRODUCT_AND_PACKAGES = [Run(marks=("product", "packages"), has_c_tests=True, packages=FOR_PACKAGES,
-                            programs=(*CLOUD_TOOLS, *KUBERNETES, *S3_SERVERS, "uv"))]
+                            programs=(*CLOUD_TOOLS, *KUBERNETES, *S3_SERVERS, "docker-compose", "uv"))]
 PARTS = {
     "core": [Run(marks=("core",), has_c_tests=True, packages=(), programs=("garage", "uv"))],
     "ci": [Run(marks=("product", "packages"), places=CI, packages=("product", "packages"),
                programs=("kubectl", "helm", "garage", "uv"))],
     "product": [Run(has_c_tests=True, programs=(*S3_SERVERS, "uv"))],
     "packages": [Run(marks=("packages",), packages=FOR_PACKAGES,
-                     programs=(*CLOUD_TOOLS, *KUBERNETES, "garage", "uv")),
+                     programs=(*CLOUD_TOOLS, *KUBERNETES, "docker-compose", "garage", "uv")),
                  *on_newest_servers(EACH_KIND)],
     "servers": on_newest_servers(BROKER_AND_STORE),
     # The other folders break servers, or start no Millrace program.

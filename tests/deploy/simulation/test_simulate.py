@@ -179,7 +179,7 @@ CHANGES = [  # file, what it says, what it is to say, what the simulator makes o
     ("api/queue/bundler.c", "#define WORK_US_MAX 5000", "#define WORK_US_MAX 7000", "bundles.work = 0.007"),
     ("api/repair/requeue.c", "#define POLL_MS 1000", "#define POLL_MS 2000", "bundles.look = 2.0"),
     ("common/job/bundle.h", "JOBS_MAX 256", "JOBS_MAX 99", "bundles.jobs = 99"),
-    ("common/store/lua/fleet/beat.lua", "'1', 'PX', '5000'", "'1', 'PX', '6000'", "bundles.read_for = 6.0"),
+    ("common/store/lua/fleet/beat.lua", "size, 'PX', '5000'", "size, 'PX', '6000'", "bundles.read_for = 6.0"),
     ("kinds/hash/spec.c", ".work_us = work_us,", "", "bundles.kinds = ('matrix',)"),
     ("hpa/scaledobjects.yaml", r"(\..*)?$", "$", "scale.counts_bundles = False"),
     (FLAGS, "unneeded-time=1m", "unneeded-time=3m", "autoscaler.unneeded = 180.0"),
