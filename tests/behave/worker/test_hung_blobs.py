@@ -111,7 +111,7 @@ def test_the_loop_makes_no_call_on_the_directory(fleet, use, tmp_path):
         assert (large_products.result(fleet, product) == a @ b).all()
         cancelled, _ = start_waiting(fleet, "", data=LARGE)
         fleet.call("DELETE", f"/jobs/{cancelled}", headers=run_jobs.KEY)
-        eventually(lambda: worker.events("job-stopped") and not fleet.runs())
+        eventually(lambda: worker.events("job-stopped") and not any(fleet.scratch.rglob("waits")))
         assert slow.calls(worker.pid) and slow.loop_calls(worker.pid) == []
 
 
@@ -202,7 +202,8 @@ def test_a_slot_gives_up_an_executor_that_hangs_in_the_directory(fleet):
 
 @pytest.mark.not_core
 def test_sigterm_ends_the_worker_during_a_hang(fleet):
-    worker = start(fleet, MILLRACE_SLOTS=2, MILLRACE_GRACE_SECONDS=1)
+    # At the exit, LeakSanitizer would wait for the thread that hangs.
+    worker = start(fleet, MILLRACE_SLOTS=2, MILLRACE_GRACE_SECONDS=1, LSAN_OPTIONS="detect_leaks=0")
     with fleet.slow.hanging():
         jobs = [hash_of_blob(fleet), shell(fleet, f"head -c {MIB} /dev/zero")]
         eventually(lambda: all(count_runs(fleet, job) for job in jobs) and fleet.slow.waiting(worker.pid))
