@@ -118,7 +118,7 @@ def deleted(changes):
     return {address for address, actions in changes.items() if "delete" in actions}
 
 
-def offer(cloud, zones, types):
+def offer(cloud, zones, types, wanted="local.instance_types"):
     """Makes the root see only these zones (letters) and instance types. moto's own offerings are fixed."""
     def block(name, asked):
         return f"""data "aws_ec2_instance_type_offerings" "{name}" {{
@@ -132,7 +132,7 @@ def offer(cloud, zones, types):
           }}
         }}\n"""
 
-    (cloud.tree / "deploy/aws/offers_override.tf").write_text(block("here", "local.instance_types") + block("pool", "[each.key]"))
+    (cloud.tree / "deploy/aws/offers_override.tf").write_text(block("here", wanted) + block("pool", "[each.key]"))
 
 
 def node_groups(account):
@@ -173,7 +173,7 @@ def test_a_cluster_of_release_4_keeps_its_subnets_and_nodes_whatever_aws_offers(
     with open(cloud.tree / f"deploy/aws/{REGION}-mill.tfvars", "a", encoding="utf-8") as settings:
         # The names of this pool's groups begin like those of the ordinary workers.
         settings.write('\nspot = true\npools = { worker = { instance_types = ["r6i.xlarge", "r5.xlarge"], max_nodes = 1 } }\n')
-    offer(cloud, "bc", ["m5.xlarge", "r5.xlarge"])
+    offer(cloud, "bc", ["m5.xlarge", "r5.xlarge"], wanted="var.instance_types")  # that release has no such local
     apply_release("4", cloud, account, tmp_path / "earlier")
     groups, contents = node_groups(account), account.contents()
     assert sorted(group["instanceTypes"] for group in groups) == [["m5.xlarge"]] * 3 + [["r5.xlarge"]] * 2
