@@ -12,6 +12,9 @@ from pathlib import Path
 import rootfs
 
 BASE = "debian:bookworm-slim"
+# What makes that image slim: its dpkg does not unpack manuals and translations, also of packages that are added later.
+SLIM = (*(f"--dpkgopt=path-exclude=/usr/share/{name}/*" for name in ("doc", "info", "locale", "man")),
+        "--dpkgopt=path-include=/usr/share/doc/*/copyright")
 # image: Dockerfile, target
 IMAGES = {
     "millrace-api": ("Dockerfile.api", None),
@@ -54,7 +57,7 @@ class Buildah:
     def _make_base(self):
         with tempfile.TemporaryDirectory(dir=self._folder) as folder:
             root = Path(folder, "root")
-            rootfs.bootstrap("bookworm", root, "--variant=minbase", "--dpkgopt=force-unsafe-io")
+            rootfs.bootstrap("bookworm", root, "--variant=minbase", "--dpkgopt=force-unsafe-io", *SLIM)
             self._make_image(BASE, root, "/")
 
     def _make_image(self, image, source, destination):
