@@ -25,8 +25,8 @@ DOCKER = Path(REPOSITORY, "docker")
 BLOB_DIR = "/var/lib/millrace/blobs"
 MB = 1_000_000
 # The most that an image may add to the base.
-ADDED_MAX = {"millrace-api": 60 * MB, "millrace-worker": 80 * MB, "millrace-worker-image": 230 * MB,
-             "millrace-worker-python": 250 * MB}
+ADDED_MAX = {"millrace-api": 30 * MB, "millrace-worker": 75 * MB, "millrace-worker-image": 215 * MB,
+             "millrace-worker-python": 215 * MB}
 
 
 @pytest.fixture(scope="module")
