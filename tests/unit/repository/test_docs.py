@@ -40,6 +40,14 @@ def test_links_lead_somewhere(page):
             assert anchor in anchors(file), f"{page.name} links to {target}"
 
 
+def test_the_readmes_that_the_manual_links_to_are_installed():
+    listed = re.search(r"foreach\(folder IN ITEMS ([^)]*)\)", (ROOT / "deploy/CMakeLists.txt").read_text())[1].split()
+    pages = [page for layer in ("start", "guide", "operate", "reference") for page in ROOT.glob(f"docs/{layer}/*.md")]
+    linked = {(page.parent / folder).resolve().relative_to(ROOT).as_posix()
+              for page in pages for folder in re.findall(r"\]\((\.\./\.\./[\w/-]+)/README\.md", page.read_text())}
+    assert linked and linked - set(listed) == set(), "add these folders to the list in deploy/CMakeLists.txt"
+
+
 @pytest.mark.parametrize("page", [*PAGES, *sorted((ROOT / "examples").rglob("*.md"))], ids=lambda page: page.name)
 def test_a_call_that_writes_a_file_fails_with_its_answer(page):
     """Else the file has the error in it, and the next command takes it for the result."""
