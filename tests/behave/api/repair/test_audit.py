@@ -238,7 +238,8 @@ def cpu_seconds(store):
 
 def test_a_hundred_thousand_live_jobs_are_walked_without_holding_anybody_up(fleet, store):
     """Made by hand, as their submits would take minutes: all of them without a message."""
-    fleet.submit_hash(b"x" * 262_144)  # too large for a bundle, which would leave it open whose messages are lost
+    # A job above a quarter of the largest bundle gets its own message. A bundle would hide whose messages are lost.
+    fleet.submit_hash(b"x" * (256 << 10))
     count, now = 100_000, int(time.time() * 1000) - 100_000  # all of them may start
     for first in range(0, count, 5000):
         store.eval(PENDING, 0, first, 5000, now)

@@ -31,7 +31,8 @@ def test_status_shows_the_peaks_of_short_runs(client):
     shown = client.run("status", "peaks")
     line = re.fullmatch(r"Unfetched results are kept until [-\d]{10} \d\d:\d\d \S+\.\n"
                         r"Peak memory of 5 completed jobs: median (\d+)M, largest (\d+)M\.\n", shown.stderr)
-    slack = 25 if IS_SANITIZED else 10  # a run that lasts until a sample includes its guard, which ASan enlarges
+    # A sampled peak includes the memory of the run's guard, which is about 20 MiB larger under ASan.
+    slack = 25 if IS_SANITIZED else 10
     assert shown.stdout == "5 of 5 done.\n" and 25 <= int(line[1]) < 30 + slack and 95 <= int(line[2]) < 100 + slack
     peaks = json.loads(client.out("--json", "status", "peaks"))["peak_memory"]
     assert peaks == pytest.approx({"jobs": 5, "median": int(line[1]) << 20, "max": int(line[2]) << 20}, rel=0.05)
