@@ -203,8 +203,10 @@ static void cut_connections(struct http *h)
 
         if ((!is_our_turn && (is_slow(h, c, now) || has_gone(c))) || (c->request && duplex_is_stuck(c->request)))
             shutdown(c->fd, SHUT_RDWR);
-        if (c->request)
+        if (c->request) {
+            resume_finish(c->request); /* of an upload whose client has sent nothing since */
             waiting_expire(c->request);
+        }
     }
 }
 
@@ -411,6 +413,7 @@ static bool answers_at_once(const struct request *r)
 
 static enum MHD_Result suspend(struct request *r)
 {
+    resume_prepare(r);
     request_suspend(r);
     return MHD_YES;
 }
@@ -471,6 +474,7 @@ static enum MHD_Result on_access(void *ctx, struct MHD_Connection *connection, c
         *state = request_new(ctx, connection, method, path);
         return on_head(*state);
     }
+    resume_finish(r);
     if (r->is_deferred)
         return on_head(r);
     if (r->http->is_refusing && !r->is_answered && !r->has_ended)

@@ -97,6 +97,7 @@ struct request {
     bool                   is_held;
     int64_t                held_ms; /* mono; since when */
     bool                   is_suspended;
+    bool                   has_own_timeout;  /* see resume.c */
     bool                   is_stream;        /* counts in streams */
     bool                   is_queued;        /* response was handed to libmicrohttpd */
     bool                   is_early;         /* it was sent past libmicrohttpd, which may only drop the body yet */
@@ -185,6 +186,10 @@ void request_suspend(struct request *r);
 
 /* Resumes a suspended request. */
 void request_wake(struct request *r);
+
+/* resume.c: before a request is suspended on its way to a response; and at any time after that. */
+void resume_prepare(struct request *r);
+void resume_finish(struct request *r);
 
 /* incoming.c: finds out whether the body is compressed; ERR_MEDIA: in a way that is not taken. */
 enum err incoming_begin(struct request *r, struct fault *why) MUST_CHECK;
