@@ -177,7 +177,8 @@ def test_the_whole_program_is_uploaded_while_other_patches_fill_the_budget(fleet
         for _ in range(8):
             other = stack.enter_context(contextlib.closing(http.client.HTTPConnection(address)))
             other.request("PUT", f"/programs?base={'0' * 64}", bytes(8_050_000), ANN | {"Content-Length": "8060000"})
-        eventually(lambda: put(fleet, b"0 0 0\n" * 150_000, base="0" * 64).status_code == 413)
+        eventually(fleet.gateways[0].has_read_all)  # else the next patch could take the memory of one of these
+        assert put(fleet, b"0 0 0\n" * 150_000, base="0" * 64).status_code == 413
         assert send() > INPUT_BYTES
 
 
