@@ -335,8 +335,7 @@ static void on_published(void *ctx, enum broker_outcome outcome)
 void commit_publish(struct submit *s)
 {
     /* A large job's record shows its parameters, as if it had its own message. Only the create writes them. */
-    bool is_large = !bundle_takes(BUNDLE_BYTES_MAX, s->msg);
-    bool needs_record = s->is_bundled && !s->has_record && (is_large || bundle_needs_record(s->msg));
+    bool needs_record = s->is_bundled && !s->has_record && (bundle_is_large_job(s->msg) || bundle_needs_record(s->msg));
 
     s->has_record = s->has_record || needs_record;
     s->published_us = mono_us();

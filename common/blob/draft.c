@@ -12,10 +12,10 @@
 #include <string.h>
 #include <sys/random.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "common/blob/blob_impl.h"
+#include "common/sys/disk_space.h"
 #include "common/clock.h"
 #include "common/hex.h"
 #include "common/sys/io.h"
@@ -57,11 +57,11 @@ enum err draft_open(const struct dir *d, const char *name, struct draft *out, st
 /* For file systems that cannot set room aside: there must at least be some now. */
 static enum err check_room(const struct draft *f, int64_t size, struct fault *why)
 {
-    struct statvfs st;
+    struct disk_space space = disk_space_of_fd(f->fd);
 
-    if (!fstatvfs(f->fd, &st) && st.f_blocks > 0 && st.f_bavail < (uint64_t)size / st.f_frsize)
-        return fault_set(why, ERR_DISK_FULL, "the disk for blobs has %llu bytes left, not the %lld that are needed",
-                         (unsigned long long)(st.f_bavail * st.f_frsize), (long long)size);
+    if (space.size_bytes && space.free_bytes < size)
+        return fault_set(why, ERR_DISK_FULL, "the disk for blobs has %lld bytes left, not the %lld that are needed",
+                         (long long)space.free_bytes, (long long)size);
     if (ftruncate(f->fd, size))
         return io_fault(why, errno, "setting the size", f->path + 4);
     return ERR_OK;

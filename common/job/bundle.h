@@ -28,6 +28,9 @@ static inline bool bundle_takes(size_t bytes, const struct msg *m)
     return m->body_len + BUNDLE_JOB_BYTES <= bytes / 4;
 }
 
+/* Whether m fits only into the bundles of BUNDLE_LARGE_BYTES. */
+static inline bool bundle_is_large_job(const struct msg *m) { return !bundle_takes(BUNDLE_BYTES_MAX, m); }
+
 /* Writes the name of a kind's bundle queue, without the prefix of all queues. */
 void bundle_queue(const char *kind, char out[KIND_BYTES]);
 

@@ -63,13 +63,13 @@ static void call_fields(struct call *c, const struct msg *m)
 {
     struct buf fields = {0};
 
-    if (bundle_takes(BUNDLE_BYTES_MAX, m)) {
-        job_options_pack(&fields, m->options);
-    } else {
+    if (bundle_is_large_job(m)) {
         char *params = recorded_params(m);
 
         put_record_fields(&fields, m, params);
         free(params);
+    } else {
+        job_options_pack(&fields, m->options);
     }
     call_bytes(c, fields.data, fields.len);
     buf_free(&fields);
