@@ -142,7 +142,7 @@ static void read_next(void *ctx, enum err e, const struct fault *why)
 
     if (e) {
         finish(p, e, why);
-    } else if (p->gw->is_closing || request_has_left(p->request)) {
+    } else if (p->gw->is_closing || request_was_given_up(p->request)) {
         finish(p, ERR_BUSY, &(struct fault){ERR_BUSY, "this gateway is stopping, or the client has left; try again"});
     } else {
         p->is_reading = true;

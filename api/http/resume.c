@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* resume.c - lets a resumed request continue before libmicrohttpd reads from its socket.
  *
- * Version 0.9.75, which Debian 12 has, reads first, and closes the connection if it finds a FIN. A client that has only
+ * Version 0.9.75 (not 1.0.10) reads first, and closes the connection if it finds a FIN. A client that has only
  * shut down its sending side would get no answer. But before any read, the library runs the handlers of all
  * connections that have a timeout of their own. So a request gets one while it is suspended. It keeps it no longer
  * than needed, since each MHD_run walks these connections. */

@@ -93,15 +93,7 @@ static void end_stream(struct reader *rd)
     wake(rd);
 }
 
-static void on_timer(void *ctx)
-{
-    struct reader *rd = ctx;
-
-    if (rd->is_stream && (!rd->request || request_has_left(rd->request)))
-        end_stream(rd);
-    else
-        read_store(rd);
-}
+static void on_timer(void *rd) { read_store(rd); }
 
 static int64_t poll_ms(const struct outputs *all) { return MAX(POLL_MS, all->count * READER_MS); }
 
@@ -139,8 +131,10 @@ static int64_t read_text(void *ctx, uint64_t offset, char *out, size_t len)
         return -1;
     if (rd->sent == rd->text.len) {
         rd->sent = rd->text.len = 0;
-        if (rd->is_broken || rd->is_over || rd->all->is_stopped)
-            return rd->is_broken ? -1 : 0;
+        if (rd->is_over && !rd->is_broken)
+            return 0;
+        if (rd->is_broken || rd->all->gw->is_closing)
+            return -1;
         rd->is_idle = true;
         if (!rd->is_reading && !ticker_is_scheduled(&rd->ticker))
             read_store(rd);
@@ -177,7 +171,7 @@ static void start_stream(struct reader *rd)
 static void send_text(struct reader *rd, const struct store_reply *reply, const char *text, const char *end)
 {
     struct output_piece piece;
-    bool                has_news = false;
+    bool                has_news = false, may_wait = rd->is_following && !job_has_ended(reply);
 
     for (; next_unread(rd, &text, end, &piece); has_news = true)
         output_put_text(&rd->cursor, &piece, &rd->text);
@@ -186,8 +180,9 @@ static void send_text(struct reader *rd, const struct store_reply *reply, const 
                         "the worker that runs the job shows no output: it is an older release, or has "
                         "MILLRACE_OUTPUT_MAX=0");
     rd->has_no_output_note |= reply->has_no_output;
-    rd->is_over = rd->all->is_stopped || (!has_news && (job_has_ended(reply) || !rd->is_following));
-    if (!has_news && !rd->is_over)
+    rd->is_over = !has_news && !may_wait;
+    rd->is_broken = may_wait && rd->all->is_stopped; /* a normal end would tell the client that the job has ended */
+    if (!has_news && may_wait && !rd->is_broken)
         ticker_after(&rd->ticker, poll_ms(rd->all), on_timer);
     if (rd->is_stream)
         wake(rd);
@@ -288,9 +283,9 @@ static void handle_error(struct reader *rd, enum store_answer answer)
         answer_no_job(rd->request, rd->id);
     } else if (!rd->is_stream) {
         answer_store_error(rd->request, answer);
-    } else if (answer == STORE_GONE || rd->all->is_stopped) {
+    } else if (answer == STORE_GONE) {
         end_stream(rd);
-    } else if (rd->is_following) {
+    } else if (rd->is_following && !rd->all->is_stopped) {
         ticker_after(&rd->ticker, RETRY_MS, on_timer);
     } else {
         rd->is_broken = true;

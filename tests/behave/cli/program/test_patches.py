@@ -8,6 +8,7 @@ import json
 import os
 import random
 import subprocess
+import time
 import urllib.parse
 from pathlib import Path
 
@@ -100,6 +101,7 @@ def test_a_patch_that_skips_through_its_base_does_not_hold_the_loop(fleet):
     with contextlib.closing(http.client.HTTPConnection(urllib.parse.urlsplit(fleet.gateways[0].url).netloc)) as client:
         client.request("PUT", f"/programs?base={base}", patch, ANN)
         eventually(lambda: gateway.io_counters().read_chars > before + (20 << 20), 60)
+        time.sleep(0.5)  # the gateway takes a close within 0.2 s of the request for a part of it
     before = gateway.io_counters().read_chars
     assert fleet.call("GET", f"/programs/{base}", headers=ANN).ok
     assert gateway.io_counters().read_chars < before + (100 << 20)

@@ -6,6 +6,7 @@ import socket
 import time
 
 import pytest
+import requests
 from cli import Client
 from harness import TERMINAL, eventually, refused, seconds_to_start
 from output_jobs import JSON, is_archived, output, pieces, submit, write_commands
@@ -130,6 +131,22 @@ def test_silent_job_has_empty_output_and_bad_requests_are_rejected(fleet):
     refused(fleet.call("GET", f"/jobs/{job}/output?follow=1", headers=JSON), 400, "bad-parameter", "wait and after")
     refused(fleet.call("GET", f"/jobs/{job}/output?wait=1"), 400, "bad-parameter", "application/json")
     refused(fleet.call("GET", f"/jobs/{job}/output?encoding=hex", headers=JSON), 400, "bad-parameter", "base64")
+
+
+def test_followed_output_breaks_off_when_its_gateway_stops(fleet):
+    job, gateway = submit(fleet, "forever"), fleet.start_gateway()
+    fleet.gateways.remove(gateway)
+    with fleet.call("GET", f"/jobs/{job}/output?follow=1", gateway, stream=True) as answer:
+        lines = answer.iter_lines(chunk_size=1)
+        assert next(lines) == b"here"
+        gateway.sigterm()
+        try:
+            with pytest.raises(requests.exceptions.ChunkedEncodingError):
+                next(lines)
+        finally:
+            fleet.call("DELETE", f"/jobs/{job}")
+    assert gateway.wait() == 0
+    fleet.wait_end(job)
 
 
 def test_gateway_drops_followers_that_disconnect(fleet):
