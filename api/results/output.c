@@ -87,8 +87,11 @@ static void wake(struct reader *rd)
     request_go_on(rd->request);
 }
 
-static void end_stream(struct reader *rd)
+/* Ends a stream whose job or archive has gone, or that breaks off. */
+static void end_early(struct reader *rd)
 {
+    if (!rd->is_broken)
+        output_put_note(&rd->cursor, &rd->text, "any further output is missing: it has expired or was deleted");
     rd->is_over = true;
     wake(rd);
 }
@@ -180,7 +183,7 @@ static void send_text(struct reader *rd, const struct store_reply *reply, const 
                         "the worker that runs the job shows no output: it is an older release, or has "
                         "MILLRACE_OUTPUT_MAX=0");
     rd->has_no_output_note |= reply->has_no_output;
-    rd->is_over = !has_news && !may_wait;
+    rd->is_over = !may_wait && reply->data_len < READ_BYTES; /* a short read has reached the end, as has an archive */
     rd->is_broken = may_wait && rd->all->is_stopped; /* a normal end would tell the client that the job has ended */
     if (!has_news && may_wait && !rd->is_broken)
         ticker_after(&rd->ticker, poll_ms(rd->all), on_timer);
@@ -231,7 +234,7 @@ static void refuse_archive(struct reader *rd, enum err e, const struct fault *wh
 {
     rd->is_broken = blob_is_unreachable(e);
     if (rd->is_stream)
-        end_stream(rd);
+        end_early(rd);
     else if (rd->is_broken)
         request_fail_why(rd->request, why);
     else
@@ -283,13 +286,11 @@ static void handle_error(struct reader *rd, enum store_answer answer)
         answer_no_job(rd->request, rd->id);
     } else if (!rd->is_stream) {
         answer_store_error(rd->request, answer);
-    } else if (answer == STORE_GONE) {
-        end_stream(rd);
-    } else if (rd->is_following && !rd->all->is_stopped) {
+    } else if (answer != STORE_GONE && rd->is_following && !rd->all->is_stopped) {
         ticker_after(&rd->ticker, RETRY_MS, on_timer);
     } else {
-        rd->is_broken = true;
-        wake(rd);
+        rd->is_broken = answer != STORE_GONE;
+        end_early(rd);
     }
 }
 

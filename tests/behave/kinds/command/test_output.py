@@ -149,6 +149,13 @@ def test_followed_output_breaks_off_when_its_gateway_stops(fleet):
     fleet.wait_end(job)
 
 
+def test_followed_output_says_that_its_job_is_gone(fleet):
+    job = fleet.submit_hash(b"no worker takes it")
+    with fleet.call("GET", f"/jobs/{job}/output?follow=1", stream=True) as answer:
+        assert fleet.servers.store().delete(f"job:{job}") == 1
+        assert answer.content == b"--- any further output is missing: it has expired or was deleted ---\n"
+
+
 def test_gateway_drops_followers_that_disconnect(fleet):
     job = submit(fleet, "forever")
     address = fleet.gateways[0].url.removeprefix("http://").split(":")
