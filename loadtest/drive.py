@@ -128,6 +128,10 @@ def wrk(port, what, seconds, meter, scheme="http"):
     if result["refused"] or result["broken"]:
         raise Failed(f"wrk: {result['refused']} of {result['jobs']} requests were refused, "
                      f"{result['broken']} connections broke")
+    if not result["jobs"]:  # on a busy machine, the TLS handshakes alone can fill a short run
+        if seconds >= 10:
+            raise Failed(f"wrk: no request was answered in {seconds} s")
+        return wrk(port, what, 2 * seconds, meter, scheme)
     result["client_cpu_seconds"] = (after.ru_utime - before.ru_utime) + (after.ru_stime - before.ru_stime)
     result["cpu"] = cpu
     return result
