@@ -1,5 +1,5 @@
 # Millrace. docs/internals/design.md describes the folders and their dependencies.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 if(NOT CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
     message(FATAL_ERROR "Millrace is a set of programs and has no library to link, so FetchContent and add_subdirectory "
         "do not build it. Build and install it by itself:\n"
@@ -16,11 +16,22 @@ endif()
 # The version of all programs, packages and images: docs/internals/releasing.md.
 project(millrace VERSION 0.6.0 LANGUAGES C CXX)
 
-set(CMAKE_C_STANDARD 17)
+set(oldest_GNU 16)
+set(oldest_Clang 22)
+foreach(language IN ITEMS C CXX)
+    if(CMAKE_${language}_COMPILER_VERSION VERSION_LESS "${oldest_${CMAKE_${language}_COMPILER_ID}}")
+        message(FATAL_ERROR "Millrace needs GCC ${oldest_GNU} or Clang ${oldest_Clang}, or newer, and "
+            "${CMAKE_${language}_COMPILER} is ${CMAKE_${language}_COMPILER_VERSION}. Set CC and CXX, and configure with "
+            "--fresh. `./run install build` puts a newer GCC into build/toolchain/bin.")
+    endif()
+endforeach()
+
+set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)
 set(CMAKE_C_EXTENSIONS OFF)
-set(CMAKE_CXX_STANDARD 17)
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 
@@ -38,13 +49,15 @@ set_property(CACHE MILLRACE_BLAS PROPERTY STRINGS openblas blis)
 set(MILLRACE_SANITIZE "" CACHE STRING "Value for -fsanitize, e.g. address,undefined")
 
 add_compile_options(-Wall -Wextra -Wno-format-zero-length -fno-omit-frame-pointer)
+# Otherwise `= {0}` clears only the first member of a union, and no padding. Some structs are compared or sent as bytes.
+add_compile_options($<$<C_COMPILER_ID:GNU>:-fzero-init-padding-bits=all>)
 if(MILLRACE_WERROR)
     add_compile_options(-Werror)
 endif()
 if(MILLRACE_SANITIZE)
     add_compile_options(-fsanitize=${MILLRACE_SANITIZE} -fno-sanitize-recover=all)
     add_link_options(-fsanitize=${MILLRACE_SANITIZE})
-    # clang reports NULL + 0, which is the end of each empty buffer, and which the next C standard defines.
+    # clang reports NULL + 0, which is the end of each empty buffer, and which the standard after C23 defines.
     add_compile_options($<$<C_COMPILER_ID:Clang>:-fno-sanitize=pointer-overflow>)
 endif()
 add_compile_definitions(_GNU_SOURCE MILLRACE_VERSION="${PROJECT_VERSION}")
@@ -62,6 +75,9 @@ if(MILLRACE_CONDA)
     link_libraries(Threads::Threads rt ${CMAKE_DL_LIBS}) # separate libraries before glibc 2.34
 else()
     pkg_check_modules(librabbitmq REQUIRED IMPORTED_TARGET librabbitmq)
+    if(NOT MILLRACE_SANITIZE) # the hosts and images have the older runtime of Debian's compiler
+        add_link_options(-static-libstdc++ -static-libgcc LINKER:--exclude-libs,libstdc++.a)
+    endif()
 endif()
 # Debian 13 deprecates the old path of librabbitmq's headers with a warning, but Debian 12 has only that path.
 target_compile_options(PkgConfig::librabbitmq INTERFACE -Wno-cpp)
@@ -95,6 +111,12 @@ function(install_manual program section)
     add_custom_command(OUTPUT ${page} COMMAND ${program} ${ARGN} > ${page} DEPENDS ${program} VERBATIM)
     add_custom_target(${program}-manual ALL DEPENDS ${page})
     install(FILES ${page} DESTINATION ${CMAKE_INSTALL_MANDIR}/man${section})
+endfunction()
+
+# Lets a source #embed a file that the build of the current folder generates.
+function(embed_in source file)
+    set_source_files_properties(${source} PROPERTIES OBJECT_DEPENDS ${CMAKE_CURRENT_BINARY_DIR}/${file}
+        COMPILE_OPTIONS --embed-dir=${CMAKE_CURRENT_BINARY_DIR})
 endfunction()
 
 set(folders common kinds api worker cli deploy)

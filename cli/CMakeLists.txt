@@ -27,17 +27,16 @@ target_link_libraries(scan_core PUBLIC ground PkgConfig::jansson)
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(packer ${CMAKE_SOURCE_DIR}/clients/python/millrace/packer)
 file(GLOB packer_sources CONFIGURE_DEPENDS ${packer}/*.py)
-add_custom_command(OUTPUT packer_zip.c
-    COMMAND Python3::Interpreter -I ${packer}/bundle.py packer.zip
-    COMMAND ${CMAKE_COMMAND} -DIN=packer.zip -DNAME=packer_zip -P ${PROJECT_SOURCE_DIR}/tools/embed.cmake
-    DEPENDS ${packer_sources} ${PROJECT_SOURCE_DIR}/tools/embed.cmake VERBATIM)
+add_custom_command(OUTPUT packer.zip DEPENDS ${packer_sources} VERBATIM
+    COMMAND Python3::Interpreter -I ${packer}/bundle.py packer.zip)
+embed_in(program/packer.c packer.zip)
 file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} client/*.c results/*.c
     results/files/*.c verbs/*.c map/run/*.c program/preflight/*.c)
 list(REMOVE_ITEM sources ${scanners})
 add_executable(millrace main.c line.c help.c interrupt.c messages.c patience.c ${sources} map/map.c place/place.c
     place/kubectl.c program/build.c program/job_spec.c program/package_list.c program/packages.c program/packer.c
     cache.c durable.c program/addresses.c program/data.c program/package_python.c program/in_place.c sweep/in_place.c
-    program/send.c program/patch.c program/variables.c program/venv.c packer_zip.c)
+    program/send.c program/patch.c program/variables.c program/venv.c)
 target_link_libraries(millrace PRIVATE map_core place_core pack_core scan_core sweep_core ground sha256 voucher
     PkgConfig::libcurl)
 target_sources(millrace PRIVATE sweep/params.c sweep/runs.c sweep/sources.c sweep/submit.c sweep/sweep.c

@@ -47,12 +47,11 @@ files_of(command_files command/run/files copy filelist data collect state venv p
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 set(packer_folder ${PROJECT_SOURCE_DIR}/clients/python/millrace/packer)
 file(GLOB builder_sources CONFIGURE_DEPENDS command/builder/*.py ${packer_folder}/*.py)
-add_custom_command(OUTPUT builder_zip.c DEPENDS ${builder_sources} VERBATIM
+add_custom_command(OUTPUT builder.zip DEPENDS ${builder_sources} VERBATIM
     COMMAND Python3::Interpreter -I ${packer_folder}/bundle.py packer.zip
-    COMMAND Python3::Interpreter -I ${CMAKE_CURRENT_SOURCE_DIR}/command/builder/bundle.py packer.zip builder.zip
-    COMMAND ${CMAKE_COMMAND} -DIN=builder.zip -DNAME=builder_zip -P ${PROJECT_SOURCE_DIR}/tools/embed.cmake)
-add_library(kind_command STATIC ${command_run} ${command_guard} ${command_sandbox} ${command_output} ${command_files}
-    ${CMAKE_CURRENT_BINARY_DIR}/builder_zip.c)
+    COMMAND Python3::Interpreter -I ${CMAKE_CURRENT_SOURCE_DIR}/command/builder/bundle.py packer.zip builder.zip)
+embed_in(command/run/build.c builder.zip)
+add_library(kind_command STATIC ${command_run} ${command_guard} ${command_sandbox} ${command_output} ${command_files})
 target_link_libraries(kind_command PUBLIC kind_cache kind_raw kind_specs PRIVATE sha256 voucher PkgConfig::libseccomp)
 
 files_of(matrix_run matrix/run

@@ -6,6 +6,7 @@
 #   --strict  fails if the compiler or linker warns. It changes no flag, so other builds use the same objects
 set -eu
 cd "$(dirname "$0")/.."
+PATH=$PWD/build/toolchain/bin:$PATH # see toolchain.sh
 is_conda=OFF is_strict='' options=
 if [ "$1" = --strict ]; then
     shift
@@ -26,34 +27,22 @@ log=$PWD/build/$preset.log
 success="the build succeeded" # the last line of the output, since sh has no pipefail
 warned=build/$preset/has-warnings # objects that are up to date do not repeat their warnings
 
-# Prints the first CMake on PATH that is new enough. An old one of pip, conda or a module may hide the system's.
-find_cmake() (
-    needed=$(sed -n 's/^cmake_minimum_required(VERSION \(.*\))/\1/p' CMakeLists.txt)
-    IFS=: too_old=
-    for folder in $PATH; do
-        version=$("$folder/cmake" --version 2>/dev/null | sed -n 's/^cmake.* version //p')
-        if printf '%s\n' "$needed" "$version" | sort -C -V; then
-            echo "$folder/cmake"
-            return
-        fi
-        [ -z "$version" ] || too_old="$too_old; $folder/cmake is $version"
-    done
-    echo "run: the build needs CMake $needed or newer on PATH$too_old. deploy/conda/environment installs one" >&2
-    exit 1
-)
-
 warnings() { grep ': warning: ' "$log" | grep -v '^ninja: '; }
 
 build() {
     was_conda=OFF
     if grep -qs '^MILLRACE_CONDA:.*=ON' "build/$preset/CMakeCache.txt"; then was_conda=ON; fi
-    [ "$was_conda" = "$is_conda" ] || options="--fresh $options" # the cache has the paths of compilers and libraries
-    # shellcheck disable=SC2086 # a list of words
-    "$cmake" --preset "$preset" $options || return
-    if [ -n "$is_strict" ] && [ -e "$warned" ]; then
-        "$cmake" --build --preset "$preset" --target clean && rm "$warned" || return
+    # The cache has the paths of compilers and libraries, perhaps of those that an earlier release was built with.
+    if [ "$was_conda" != "$is_conda" ] ||
+        grep -qs 'C_COMPILER_VERSION "1[0-5]\.' "build/$preset"/CMakeFiles/*/CMakeCCompiler.cmake; then
+        options="--fresh $options"
     fi
-    NINJA_STATUS='step %f of %t ' "$cmake" --build --preset "$preset" ${1:+--target} "$@" &&
+    # shellcheck disable=SC2086 # a list of words
+    cmake --preset "$preset" $options || return
+    if [ -n "$is_strict" ] && [ -e "$warned" ]; then
+        cmake --build --preset "$preset" --target clean && rm "$warned" || return
+    fi
+    NINJA_STATUS='step %f of %t ' cmake --build --preset "$preset" ${1:+--target} "$@" &&
         echo "$success"
 }
 
@@ -77,7 +66,6 @@ show_progress() {
     [ "$last" = "$success" ]
 }
 
-cmake=$(find_cmake)
 mkdir -p build
 has_failed=
 build "$@" 2>&1 | tee "$log" | show_progress >&2 || has_failed=yes

@@ -1,9 +1,9 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# install.sh SECTION..: installs the missing packages of these sections of packages.txt. apt's output goes to
-# build/apt.log, and is shown if apt fails. Servers that Debian may start with the packages do no harm: a fleet has its
-# own, on other ports. The exit status is 3 if apt cannot provide the packages: one is too old or unknown, or this user
-# cannot run apt. That is checked before they are installed.
+# install.sh SECTION..: installs the missing packages of these sections of packages.txt, and their toolchain. apt's
+# output goes to build/apt.log, and is shown if apt fails. Servers that Debian may start with the packages do no harm: a
+# fleet has its own, on other ports. The exit status is 3 if apt cannot provide the packages: one is too old or unknown,
+# or this user cannot run apt. That is checked before they are installed.
 set -eu
 cd "$(dirname "$0")/.."
 log=$PWD/build/apt.log
@@ -12,8 +12,6 @@ log=$PWD/build/apt.log
 list_installed() {
     dpkg-query -W -f '${db:Status-Status} ${Package} ${Version},${Provides}\n' 2>/dev/null |
         sed -n 's/ ([^)]*)//g; s/, */\n/g; s/^installed //p'
-    # NodeSource's nodejs includes npm, and conflicts with Debian's package.
-    if command -v npm >/dev/null; then echo npm; fi
 }
 
 apt_get() {
@@ -106,3 +104,4 @@ case $wanted in
 esac
 # shellcheck disable=SC2086 # a list of words
 install_missing $wanted
+exec tools/toolchain.sh "$@"

@@ -207,7 +207,7 @@ def sources_of(files: list[Path]) -> list[Path]:
 # A row for each linter: what it checks, how the files are spread over commands, the command.
 CHECKS: list[tuple[str, Callable[[list[str], list[Path]], Iterator[Command]], list[str]]] = [
     ("C", by_source, [
-        "clang-tidy", f"--config-file={ROOT}/.clang-tidy", "--header-filter=.*", "--quiet", "-p", str(BUILD)]),
+        "clang-tidy-22", f"--config-file={ROOT}/.clang-tidy", "--header-filter=.*", "--quiet", "-p", str(BUILD)]),
     # The warnings of gcc that find bugs and that the old sources rarely trigger.
     ("C", by_compiler, [
         "-Wshadow", "-Wconversion", "-Wsign-conversion", "-Wstrict-prototypes", "-Wmissing-prototypes", "-Wformat=2",

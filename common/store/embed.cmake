@@ -5,7 +5,7 @@
 # Each script that a line `-- runs:` names is included before the rest, with its libraries, as scripts.NAME(ARGV).
 # A script gets only what it declares: all scripts stay in the memory of Redis' Lua, whose garbage collector walks
 # through them, and every job pays for that.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 file(GLOB paths ${LUA}/*/*.lua)
 list(FILTER paths EXCLUDE REGEX "/lib/[^/]*$")
 

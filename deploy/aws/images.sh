@@ -6,8 +6,8 @@
 image_tag() (
     cd "$here" || exit
     printf %s- "$version"
-    find CMakeLists.txt CMakePresets.json api cli clients/python/millrace/packer common docker kinds tools/embed.cmake \
-        tools/packages.txt worker -type f ! -name '*.pyc' |
+    find CMakeLists.txt CMakePresets.json api cli clients/python/millrace/packer common docker kinds deploy/conda/client.sh \
+        tools/packages.txt tools/toolchain.sh worker -type f ! -name '*.pyc' |
         LC_ALL=C sort | xargs cksum | { sha256sum 2>/dev/null || shasum -a 256; } | cut -c1-12
 )
 

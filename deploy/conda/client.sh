@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # shellcheck shell=sh
-# Creates environments with the user's conda client. The scripts of this folder source it, in the top folder of the checkout.
+# Creates environments with the user's conda client. Scripts source it in the top folder of the checkout.
 
 fail() {
     printf '%s\n' "$@" >&2
@@ -17,6 +17,10 @@ find_client() {
         "  a cluster may have one as a module: module avail conda miniforge"
 }
 
+require_x86_64() {
+    [ "$(uname -sm)" = "Linux x86_64" ] || fail "the build with conda needs Linux on x86-64, and this is $(uname -sm)"
+}
+
 # provide NAME PACKAGE..: makes sure that the environment build/NAME has these packages. Its list is written last, so an
 # interrupted installation starts again. If the list has changed, the packages that the user has added stay.
 provide() {
@@ -24,7 +28,6 @@ provide() {
     list=$prefix/millrace-packages.txt
     shift
     [ "$(cat "$list" 2>/dev/null)" != "$prefix $*" ] || return 0
-    [ "$(uname -sm)" = "Linux x86_64" ] || fail "the build with conda needs Linux on x86-64, and this is $(uname -sm)"
     case $PWD in *[[:space:]]*) fail "conda's compilers fail in a path with spaces: move the checkout from '$PWD'" ;; esac
     client=$(find_client)
     verb=install
@@ -34,7 +37,7 @@ provide() {
     fi
     echo "installing packages of conda-forge into $prefix" >&2
     echo "this may take some minutes; the output of ${client##*/} is in $log" >&2
-    mkdir -p build
+    mkdir -p "${log%/*}"
     if ! "$client" "$verb" --yes --prefix "$prefix" --override-channels --channel conda-forge "$@" >"$log" 2>&1 </dev/null; then
         [ "$verb" = install ] || rm -rf "$prefix"
         cat "$log" >&2

@@ -29,10 +29,10 @@ build:
 # `environment` in this folder reads these lists too: one package per line, and spaces only in NAME VERSION BUILD.
 requirements:
   build:
-    - gcc_linux-64
-    - gxx_linux-64
+    - gcc_linux-64>=16
+    - gxx_linux-64>=16
     - sysroot_linux-64=2.28  # the oldest glibc that the programs run on
-    - cmake>=3.28
+    - cmake>=4.4
     - ninja
     - pkg-config
   host:

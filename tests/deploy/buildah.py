@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Builds the images of docker/ with buildah, which needs no daemon. No registry is asked: the images that the
-Dockerfiles name are made here, Debian's by mmdebstrap and uv's from the uv that is installed."""
+Dockerfiles name are made here, Debian's by mmdebstrap, and those of uv and micromamba from the installed programs."""
 
 import os
 import re
@@ -44,10 +44,12 @@ class Buildah:
     def build(self, image, context, dockerfile, target=None, *options):
         if not self._has(BASE):
             self._make_base()
-        for uv_image in re.findall(r"--from=(\S+) /uv ", dockerfile.read_text()):
-            if not self._has(uv_image):
-                self._make_image(uv_image, os.path.realpath(shutil.which("uv")), "/uv")
+        for other, program in re.findall(r"--from=(\S+:\S+) (\S+) ", dockerfile.read_text()):
+            if not self._has(other):
+                self._make_image(other, os.path.realpath(shutil.which(Path(program).name)), program)
+        rootfs.write_conda_settings(self._folder / "conda")
         self("bud", "--isolation", "chroot", "--pull-never", "--layers", "--force-rm", "-f", dockerfile,
+             f"--volume={self._folder}/conda:{rootfs.CONDA_SETTINGS}",
              *(["--target", target] if target else []), *options, "-t", image, context,
              within=("unshare", "--mount"))  # an interrupted build would leave its mounts behind
 

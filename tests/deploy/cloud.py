@@ -75,7 +75,7 @@ class Cloud(Scripts):
             shutil.copytree(ROOT / name, self.tree / name,
                             ignore=shutil.ignore_patterns("state", ".terraform*", "*_override.tf", "__pycache__"))
         (self.tree / "tools").mkdir()
-        for name in ("CMakeLists.txt", "CMakePresets.json", "tools/packages.txt", "tools/embed.cmake"):
+        for name in ("CMakeLists.txt", "CMakePresets.json", "tools/packages.txt", "tools/toolchain.sh"):
             shutil.copy(ROOT / name, self.tree / name)
         for name in PROGRAMS:
             install_mock(programs, name)

@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Creates minimal Debian root file systems, for tests that build or install something in one."""
 
+import os
 import platform
 import re
+import shutil
+import ssl
 import subprocess
 from pathlib import Path
 
@@ -11,6 +14,7 @@ import pytest
 import host
 from checkout import clone
 from harness import IS_SANITIZED, REPOSITORY
+from suite import conda
 
 RELEASES = ("bookworm", "trixie")  # the releases for which packages are built
 OWN = platform.freedesktop_os_release().get("VERSION_CODENAME", "")
@@ -20,6 +24,8 @@ NO_DEBUG_INFO = ("-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O2", "-DCMAKE_CXX_FLAGS_RELWIT
 # What tests install after the demo.
 FOR_CPACK = ("dpkg-dev", "file")
 FOR_PYTEST = ("python3-pytest", "python3-requests", "python3-numpy", "python3-pika", "python3-redis", "python3-psutil")
+CONDA_SETTINGS = "/etc/conda"
+USE_TOOLCHAIN = "PATH=/src/build/toolchain/bin:$PATH"  # for a script that calls cmake, ctest or cpack itself
 
 
 def mirror():
@@ -55,22 +61,34 @@ def make(release, folder, *packages, download=()):
               "--dpkgopt=force-unsafe-io", "--skip=cleanup/apt", *([f"--customize-hook={fetch}"] if download else []))
 
 
+def write_conda_settings(folder):
+    """Fills the folder that a root has as CONDA_SETTINGS, so that it trusts the same certificates as this machine."""
+    folder.mkdir(parents=True, exist_ok=True)
+    shutil.copyfile(ssl.get_default_verify_paths().cafile, folder / "certificates.pem")
+    (folder / ".condarc").write_text(f"ssl_verify: {CONDA_SETTINGS}/certificates.pem\n")
+
+
 def make_with_checkout(release, folder, *packages, download=()):
-    """Like make(), with a clone of this repository in /src. Packages that are installed later start no daemons."""
+    """Like make(), with a clone of this repository in /src, which has fetched GCC and CMake. Packages that are
+    installed later start no daemons."""
     reason = "no sanitized build runs there" if IS_SANITIZED else host.why_not_here("mmdebstrap")
     if reason:
         pytest.skip(f"cannot create a Debian root: {reason}")
+    if not conda.is_available():
+        pytest.skip("micromamba is not installed")
     make(release, folder, *packages, download=download)
     policy = folder / "usr/sbin/policy-rc.d"
     policy.write_text("#!/bin/sh\nexit 101\n", encoding="ascii")
     policy.chmod(0o755)
     clone(folder / "src")
+    shutil.copy(shutil.which("micromamba"), folder / "usr/bin")
+    write_conda_settings(folder / CONDA_SETTINGS[1:])
+    run(folder, "tools/toolchain.sh build", is_online=True)
 
 
 # The folder is moved onto / first: after chroot alone, the kernel would refuse user namespaces to the workers.
 INSIDE = """\
 set -e
-ip link set lo up
 mount --bind "$0" "$0"
 cd "$0"
 mount -t proc proc proc
@@ -82,12 +100,16 @@ exec chroot . sh -ec "cd /src; $1"
 """
 
 
-def run(root, script):
-    """Runs a shell script in the root's /src and returns its output. There is no systemd and only a private loopback
-    network. All processes end with the script."""
-    done = subprocess.run(["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child=KILL", "sh", "-c", INSIDE,
+def run(root, script, is_online=False):
+    """Runs a shell script in the root's /src and returns its output. There is no systemd and, unless is_online, only a
+    private loopback network. All processes end with the script."""
+    env = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "LANG": "C.UTF-8"}
+    if is_online:
+        env |= {name: value for name, value in os.environ.items() if name.lower().endswith("_proxy")}
+    network, setup = ([], INSIDE) if is_online else (["--net"], "ip link set lo up\n" + INSIDE)
+    done = subprocess.run(["unshare", "--mount", *network, "--pid", "--fork", "--kill-child=KILL", "sh", "-c", setup,
                            root, script], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False,
-                          env={"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "LANG": "C.UTF-8"})
+                          env=env)
     assert done.returncode == 0, f"{script}: {done.returncode}\n{done.stdout[-12000:]}"
     return done.stdout
 

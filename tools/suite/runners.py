@@ -82,7 +82,7 @@ def _ctest(run: Run, choice: Choice, env: dict[str, str], junit: Path) -> list[O
     command = [*ctest, "--output-on-failure", "--output-junit", str(junit), "--parallel", str(CPUS),
                "--test-output-size-passed", OUTPUT_BYTES, "--test-output-size-failed", OUTPUT_BYTES,
                "--tests-regex", "^(" + "|".join(map(re.escape, programs)) + ")$"]
-    if run.preset == "tsan":  # gcc 12's ThreadSanitizer fails with the address randomisation of Linux 6.x
+    if run.preset == "tsan":  # ThreadSanitizer can fail with the address randomisation of Linux 6.x
         command = ["setarch", "--addr-no-randomize", *command]
     subprocess.run(command, env=env, check=False)
     return list(outcomes.of_ctest(junit, programs))

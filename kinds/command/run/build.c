@@ -18,8 +18,9 @@
 #define PROGRAM_FILE "builder.zip"
 #define LIST_FILE "list"
 
-extern const unsigned char builder_zip[]; /* from builder/bundle.py */
-extern const size_t        builder_zip_bytes;
+static const unsigned char builder_zip[] = {
+#embed "builder.zip" /* from builder/bundle.py */
+};
 
 struct build {
     const struct package_limits *limits;
@@ -108,7 +109,7 @@ static enum err launch(struct task *task, const struct build *b, const struct co
                        const struct guard_file *list)
 {
     struct guard_file files[] = {*list,
-                                 {.name = PROGRAM_FILE, .bytes = builder_zip, .fd = -1, .size = builder_zip_bytes}};
+                                 {.name = PROGRAM_FILE, .bytes = builder_zip, .fd = -1, .size = sizeof builder_zip}};
     char            **folders = make_folders(b, environment);
     struct sandbox    sandbox = {.mode = sandbox_mode_chosen(), .interpreter = b->interpreter, .folders = folders};
     struct command    command = {.name = "the builder",

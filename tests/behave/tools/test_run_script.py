@@ -17,7 +17,7 @@ from suite import conda
 
 FILES = {
     "CMakeLists.txt": """\
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(tiny NONE)
 function(program name)
     add_custom_command(OUTPUT ${name}.built COMMAND compile ${name}.built)
@@ -48,7 +48,7 @@ chmod +x "$4/bin/python3"
 """,
 }
 # PATH has only these programs of this machine, so that its apt and conda are not found.
-TOOLS = "cat chmod cmake cut dirname env grep mkdir ninja rm sed sort tee touch tr uname".split()
+TOOLS = "c++ cat cc chmod cmake cut dirname env grep ln mkdir ninja rm sed sort tee touch tr uname".split()
 on_x86_64 = pytest.mark.skipif(os.uname().machine != "x86_64", reason="the build with conda needs x86-64")
 
 
@@ -59,7 +59,7 @@ def run(tmp_path):
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_text(text)
         path.chmod(0o755)
-    for name in "run", "CMakePresets.json", "tools/build.sh", "tools/install.sh":
+    for name in "run", "CMakePresets.json", "tools/build.sh", "tools/install.sh", "tools/toolchain.sh":
         shutil.copy(Path(REPOSITORY, name), tmp_path / name)
     shutil.copytree(Path(REPOSITORY, "deploy/conda"), tmp_path / "deploy/conda")
     for name in TOOLS:
@@ -163,7 +163,7 @@ def test_a_checkout_with_data_of_debians_servers_does_not_switch_to_conda(run, t
     assert not (tmp_path / "conda-calls").exists()
 
 
-# ---- warnings and CMake
+# ---- warnings
 
 
 def test_a_warning_fails_only_the_strict_build_even_if_nothing_is_left_to_compile(run):
@@ -188,19 +188,71 @@ def test_a_build_folder_keeps_werror_only_if_no_earlier_preset_has_set_it(tmp_pa
     assert ("-Werror" in (tmp_path / "compile_commands.json").read_text()) == has_werror
 
 
+# ---- the toolchain
+
+
+def make_programs(folder, version, *names):
+    """Programs that only print their version."""
+    folder.mkdir(exist_ok=True)
+    for name in names:
+        (folder / name).write_text(f'#!/bin/sh\necho "{name} (Debian 1.0.0-1) {version}"\n')
+        (folder / name).chmod(0o755)
+    return folder
+
+
+def test_tools_that_are_new_enough_are_used_as_they_are(run, tmp_path):
+    run("build")
+    assert not (tmp_path / "build/toolchain").exists()
+
+
+def test_old_tools_first_on_path_are_passed_over(run, tmp_path):
+    make_programs(tmp_path / "old", "4.3.9", "cmake")
+    old = make_programs(tmp_path / "old", "15.2.0", "cc", "c++", "gcc", "g++")
+    new = make_programs(tmp_path / "new", "16.1.0", "gcc", "g++")
+    assert run("build", PATH=f"{old}:{new}:{tmp_path}/bin").stdout == "built build/release\n"
+    assert (tmp_path / "build/toolchain/bin/cc").resolve() == new / "gcc"
+
+
+@pytest.mark.parametrize("section, program, version, needed", [
+    ("build", "cc", "12.2.0", "gcc 16"), ("build", "cmake", "3.25.1", "cmake 4.4"), ("lint", "node", "18.19.0", "node 26")])
+def test_an_old_tool_is_named_if_there_is_no_conda_client(run, tmp_path, section, program, version, needed):
+    (tmp_path / "bin" / program).unlink(missing_ok=True)
+    make_programs(tmp_path / "bin", version, program)
+    errors = run("install", section, status=1).stderr
+    assert f"needs {needed} or newer" in errors and "micromamba is a single program" in errors
+
+
+def test_a_build_folder_of_an_old_compiler_is_configured_again(run, tmp_path):
+    run("build")
+    found, = (tmp_path / "build/release/CMakeFiles").glob("[0-9]*")
+    (found / "CMakeCCompiler.cmake").write_text('set(CMAKE_C_COMPILER_VERSION "12.2.0")\n')
+    run("build")
+    assert not (found / "CMakeCCompiler.cmake").exists()
+
+
 @pytest.mark.not_core
 @pytest.mark.skipif(not conda.is_available(), reason="micromamba is not installed")
-def test_an_old_cmake_first_on_path_is_passed_over(run, tmp_path):
-    path = f"{conda.install('cmake=3.22')}/bin:{tmp_path}/bin"
-    assert run("build", PATH=path).stdout == "built build/release\n"
-    (tmp_path / "bin/cmake").unlink()
-    errors = run("build", PATH=path, status=1).stderr
-    assert "needs CMake 3.25 or newer" in errors and "cmake is 3.22" in errors
+def test_tools_from_conda_make_programs_that_need_only_the_system(run, tmp_path):
+    for name in "cc", "cmake":
+        (tmp_path / "bin" / name).unlink()
+    (tmp_path / "bin/micromamba").symlink_to(shutil.which("micromamba"))
+    variables = {name: value for name, value in os.environ.items() if name != "PATH"}
+    try:
+        run("install", "build", "lint", **variables)
+        assert run("install", "build", "lint").stderr == ""
+        assert run("build").stdout == "built build/release\n"
+        (tmp_path / "a.c").write_text('#include <zlib.h>\nint main() { return zlibVersion() == nullptr; }\n')
+        script = "cc a.c -lz && ./a.out && npm --version && readelf --dynamic a.out"
+        shown = subprocess.check_output(["sh", "-c", script], cwd=tmp_path, text=True,
+                                        env={"PATH": f"{tmp_path}/build/toolchain/bin:/usr/bin:/bin"})
+        assert "libz.so" in shown and str(tmp_path) not in shown
+    finally:
+        shutil.rmtree(tmp_path / "build")  # over 1 GB
 
 
 # ---- versions and names of packages
 
-NEW_ENOUGH = {"cmake": "3.28.3-1build7", "python3": "3.12.3-0ubuntu2", "redis-server": "5:7.0.15-1build2",
+NEW_ENOUGH = {"python3": "3.12.3-0ubuntu2", "redis-server": "5:7.0.15-1build2",
               "rabbitmq-server": "3.12.1-1ubuntu1", "libx-dev": "1"}
 
 
@@ -235,7 +287,7 @@ def system(run, tmp_path):
 
 @on_x86_64
 @pytest.mark.parametrize("offered, installed, message", [
-    ({"cmake": "3.22.1-1ubuntu1"}, {}, "cmake is 3.22.1-1ubuntu1, and Millrace needs 3.25 or newer"),
+    ({"python3": "3.10.6-1~22.04"}, {}, "python3 is 3.10.6-1~22.04, and Millrace needs 3.11 or newer"),
     ({"redis-server": "5:6.0.16-1"}, {}, "redis-server is 6.0.16-1, and Millrace needs 7 or newer"),
     ({"libx-dev": None}, {}, "libx-dev is unknown"),
     ({"libx-dev": None, "other": "1\nSuggests: libx-dev"}, {}, "libx-dev is unknown"),

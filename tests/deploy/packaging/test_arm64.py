@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tests arm64 on an x86-64 machine: a cross build against Debian's libraries, whose programs run under qemu-user."""
+"""Tests arm64 on an x86-64 machine: a cross build against Debian's libraries, whose programs run under qemu-user.
+Clang compiles it, because Debian's cross GCC is too old; the linker and the C++ library are that GCC's."""
 
 import json
 import os
@@ -38,7 +39,7 @@ def sysroot(tmp_path_factory):
     """A folder with the arm64 libraries of this machine's Debian release."""
     if platform.machine() != "x86_64" or IS_SANITIZED:
         pytest.skip("the cross build is compared with the release build of an x86-64 machine")
-    for program in ("mmdebstrap", f"{TRIPLET}-g++", QEMU):
+    for program in ("mmdebstrap", "clang-22", f"{TRIPLET}-g++", QEMU):
         if not shutil.which(program):
             pytest.skip(f"{program} is not installed")
     root = tmp_path_factory.mktemp("arm64") / "root"
@@ -61,7 +62,8 @@ def build(sysroot):
     folder, libraries = sysroot.parent / "build", sysroot / "usr/lib" / TRIPLET
     settings = {
         "SYSTEM_NAME": "Linux", "SYSTEM_PROCESSOR": "aarch64", "SYSROOT": sysroot,
-        "C_COMPILER": f"{TRIPLET}-gcc", "CXX_COMPILER": f"{TRIPLET}-g++", "FIND_ROOT_PATH_MODE_PROGRAM": "NEVER",
+        "C_COMPILER": "clang-22", "CXX_COMPILER": "clang++-22",
+        "C_COMPILER_TARGET": TRIPLET, "CXX_COMPILER_TARGET": TRIPLET, "FIND_ROOT_PATH_MODE_PROGRAM": "NEVER",
         "EXE_LINKER_FLAGS": f"-Wl,-rpath-link,{libraries}:{sysroot}/lib/{TRIPLET}",
         "CROSSCOMPILING_EMULATOR": f"{QEMU};-L;{sysroot}"}
     pkg_config_path = f"{libraries}/pkgconfig:{libraries}/openblas-pthread/pkgconfig:{sysroot}/usr/share/pkgconfig"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The fleet builds and works on Debian 13's compiler, libraries, servers and Python, whatever this machine runs."""
+"""The fleet builds and works on Debian 13's libraries, servers and Python, whatever this machine runs."""
 
 import shutil
 
@@ -23,7 +23,7 @@ def test_everything_compiles_without_warnings(tmp_path):
     try:
         rootfs.make_with_checkout(RELEASE, root, *rootfs.listed("build"))
         options = " ".join(("-DMILLRACE_WERROR=ON", *rootfs.NO_DEBUG_INFO))
-        rootfs.run(root, f"cmake --preset release {options}; cmake --build --preset release")
+        rootfs.run(root, f"{rootfs.USE_TOOLCHAIN}; cmake --preset release {options}; cmake --build --preset release")
     finally:
         shutil.rmtree(root, ignore_errors=True)
 
@@ -32,7 +32,7 @@ def test_everything_compiles_without_warnings(tmp_path):
 def test_the_demo_installs_what_it_needs_and_passes(after_demo):
     _, output = after_demo(RELEASE)
     installed = [name for line in output.splitlines() if line.startswith("installing ") for name in line.split()]
-    assert {"gcc", "python3", "libhiredis-dev", "rabbitmq-server", "redis-server"} <= set(installed)
+    assert {"libc6-dev", "python3", "libhiredis-dev", "rabbitmq-server", "redis-server"} <= set(installed)
     assert "All results are right." in output
 
 
@@ -58,7 +58,8 @@ def test_the_python_client_trusts_a_fleet_with_tls(after_demo):
 @in_systems
 def test_the_unit_tests_and_the_store_client_tests_pass(after_demo):
     root, _ = after_demo(RELEASE)
-    rootfs.run(root, "./run build; ctest --test-dir build/release --output-on-failure --no-tests=error")
+    rootfs.run(root, f"./run build; {rootfs.USE_TOOLCHAIN}; "
+                     "ctest --test-dir build/release --output-on-failure --no-tests=error")
 
 
 @in_systems

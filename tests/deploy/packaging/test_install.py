@@ -85,6 +85,6 @@ def test_a_relative_prefix_gives_absolute_paths_in_the_units(tmp_path):
     "add_subdirectory({source} millrace)"])
 def test_use_as_a_cmake_subproject_fails_and_names_the_alternative(how, tmp_path):
     (tmp_path / "CMakeLists.txt").write_text(
-        "cmake_minimum_required(VERSION 3.25)\nproject(other LANGUAGES NONE)\n" + how.format(source=REPOSITORY))
+        "cmake_minimum_required(VERSION 4.4)\nproject(other LANGUAGES NONE)\n" + how.format(source=REPOSITORY))
     done = subprocess.run(["cmake", "-S", tmp_path, "-B", tmp_path / "build"], capture_output=True, text=True)
     assert done.returncode and "has no library to link" in done.stderr and "ExternalProject_Add" in done.stderr

@@ -40,7 +40,7 @@ def package(request, tmp_path_factory, after_demo):
     else:
         root, _ = after_demo(request.param)
         rootfs.install(root, rootfs.FOR_CPACK)
-        rootfs.run(root, "./run build; cd build/release; cpack -G DEB -B /packages")
+        rootfs.run(root, f"./run build; {rootfs.USE_TOOLCHAIN}; cd build/release; cpack -G DEB -B /packages")
         shutil.copy(*(root / "packages").glob("*.deb"), folder)
     made, = folder.glob("millrace_*.deb")
     return made, request.param

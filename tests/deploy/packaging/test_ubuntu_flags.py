@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A build by conda-forge's newest gcc with the flags that Ubuntu's gcc sets by default, against this machine's
-libraries. Such programs abort where a buffer is smaller than a call claims, and call other functions of glibc."""
+"""A build with the flags that Ubuntu's gcc sets by default. Such programs abort where a buffer is smaller than a call
+claims, and call other functions of glibc."""
 
 import os
 import subprocess
@@ -11,7 +11,6 @@ import pytest
 
 import rootfs
 from harness import IS_SANITIZED, REPOSITORY
-from suite import conda
 
 pytestmark = [pytest.mark.part("systems"), pytest.mark.xdist_group("ubuntu_flags"),
               pytest.mark.timeout(rootfs.BUILD_SECONDS)]
@@ -20,8 +19,6 @@ BUILD = Path(REPOSITORY, "build/ubuntu-flags")  # kept, so that the next run com
 COMPILER_FLAGS = ("-D_FORTIFY_SOURCE=3 -D_GLIBCXX_ASSERTIONS -fstack-protector-strong -fstack-clash-protection "
                   "-fcf-protection -fPIE -Wformat -Wformat-security")
 LINKER_FLAGS = "-pie -Wl,--as-needed,-z,relro,-z,now"
-LIBRARIES = "/usr/lib/x86_64-linux-gnu"
-THIS_SYSTEM = f"--sysroot=/ -B{LIBRARIES} -idirafter /usr/include/x86_64-linux-gnu"
 
 
 def call(*words, **variables):
@@ -35,12 +32,9 @@ def call(*words, **variables):
 @pytest.fixture(scope="module")
 def build():
     """Builds the programs, tests and benchmarks, and fails on a warning."""
-    if not conda.is_available() or os.uname().machine != "x86_64" or IS_SANITIZED:
-        pytest.skip("the newest gcc needs micromamba and x86-64, and this build has no sanitizers")
-    tools = conda.install("gxx_impl_linux-64") / "bin/x86_64-conda-linux-gnu"
-    settings = {"C_COMPILER": f"{tools}-gcc", "C_FLAGS": f"{THIS_SYSTEM} {COMPILER_FLAGS}",
-                "CXX_COMPILER": f"{tools}-g++", "CXX_FLAGS": f"{THIS_SYSTEM} {COMPILER_FLAGS}",
-                "EXE_LINKER_FLAGS": f"{LINKER_FLAGS} -Wl,-rpath-link,{LIBRARIES}"}
+    if os.uname().machine != "x86_64" or IS_SANITIZED:
+        pytest.skip("these flags are for x86-64, and this build has no sanitizers")
+    settings = {"C_FLAGS": COMPILER_FLAGS, "CXX_FLAGS": COMPILER_FLAGS, "EXE_LINKER_FLAGS": LINKER_FLAGS}
     call("cmake", "--preset", "release", "-B", BUILD, "-DMILLRACE_WERROR=ON", *rootfs.NO_DEBUG_INFO,
          *(f"-DCMAKE_{name}={value}" for name, value in settings.items()))
     call("ninja", "-C", BUILD, "--quiet", "-k", "0")

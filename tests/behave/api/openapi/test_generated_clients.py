@@ -3,7 +3,6 @@
 
 The programs are in tests/typescript. The set-up of openapi-fetch is taken from the guide."""
 
-import functools
 import hashlib
 import io
 import json
@@ -20,30 +19,14 @@ import pages
 from harness import REPOSITORY
 from openapi_contract import Contract
 from package_uploads import archive
-from suite import conda
 
-NODE_MIN = (20, 19)  # for @hey-api/openapi-ts
 DATA = bytes(range(256)) * 4  # no UTF-8
 PIXELS = Image.frombytes("L", (32, 32), DATA)
 GUIDE_FILES = {"js": "generate.js", "ts": "connect.ts"}
 
 
-@functools.cache
-def find_node():
-    """That of Debian 12 is too old."""
-    version = subprocess.check_output(["node", "-p", "process.versions.node"], text=True)
-    if tuple(map(int, version.split(".")[:2])) >= NODE_MIN:
-        return "node"
-    if not conda.is_available():
-        pytest.skip("Node.js is too old, and micromamba is not installed")
-    try:
-        return conda.install("nodejs=22") / "bin" / "node"
-    except conda.Unavailable as reason:
-        pytest.skip(f"no newer Node.js: {reason}")
-
-
 def node(folder, *arguments):
-    done = subprocess.run([find_node(), *arguments], cwd=folder, capture_output=True, text=True, check=False)
+    done = subprocess.run(["node", *arguments], cwd=folder, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
 

@@ -11,6 +11,7 @@
   ansible.builtin.command: cmake --install {{ build }} --prefix /usr/local
   environment:
     DESTDIR: "{{ staging }}"
+    PATH: "{{ repository }}/build/toolchain/bin:{{ lookup('env', 'PATH') }}"
   when: build_here | bool
   changed_when: false
 - name: They are packed, each file as root's; folders stay as each host has them
