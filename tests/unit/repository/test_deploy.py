@@ -112,7 +112,7 @@ def test_the_playbook_installs_every_library_that_the_programs_load(installed):
         table = subprocess.run(["readelf", "--dynamic", program], capture_output=True, text=True, check=True).stdout
         needed |= set(re.findall(r"\(NEEDED\).*\[(.*)\]", table))
     brought = set(re.findall(r"lib\S+", subprocess.run(
-        ["dpkg-query", "--show", "--showformat=${Depends}\n", "libvips42", "gcc"], capture_output=True, text=True,
+        ["dpkg-query", "--show", "--showformat=${Depends}\n", "libvips42"], capture_output=True, text=True,
         check=True).stdout)) | {"libc6", "libstdc++6", "libgcc-s1"}
     for library, owners in packages_of(needed).items():
         assert owners & (listed | brought), f"{library} is of {owners}"
