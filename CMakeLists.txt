@@ -21,8 +21,8 @@ set(oldest_Clang 22)
 foreach(language IN ITEMS C CXX)
     if(CMAKE_${language}_COMPILER_VERSION VERSION_LESS "${oldest_${CMAKE_${language}_COMPILER_ID}}")
         message(FATAL_ERROR "Millrace needs GCC ${oldest_GNU} or Clang ${oldest_Clang}, or newer, and "
-            "${CMAKE_${language}_COMPILER} is ${CMAKE_${language}_COMPILER_VERSION}. Set CC and CXX, and configure with "
-            "--fresh. `./run install build` puts a newer GCC into build/toolchain/bin.")
+            "${CMAKE_${language}_COMPILER} is ${CMAKE_${language}_COMPILER_VERSION}. Set CC and CXX to newer ones, and "
+            "configure with --fresh. Or unset them and use ./run, which provides GCC.")
     endif()
 endforeach()
 

@@ -10,6 +10,8 @@ cd -P "$(dirname "$0")/.."
 bin=$PWD/build/toolchain/bin
 PATH=$bin:$PATH
 machine=$(uname -m)
+exec 9<tools/toolchain.sh
+flock 9 # a second call would delete what the first is installing
 
 is_at_least() { # PROGRAM VERSION
     found=$("$1" --version 2>/dev/null | sed -nE '1s/.*[ v]([0-9]+\.[0-9]+)\.[0-9]+.*/\1/p')
@@ -32,30 +34,33 @@ fetch() {
     provide "toolchain/$1" "$3>=$2"
 }
 
-link_programs() { # FOLDER NAME..
-    folder=$1
-    shift
+link_programs() { # FOLDER SUFFIX NAME..
+    folder=$1 suffix=$2
+    shift 2
     mkdir -p "$bin"
-    for name; do ln -sf "$folder/$name" "$bin/$name"; done
+    for name; do ln -sf "$folder/$name$suffix" "$bin/$name"; done
 }
 
 # Conda's compiler is made for conda's libraries. This one uses the system's, and its programs run without the folder of
 # the compiler, except those that need its sanitizers.
 wrap_compiler() { # NAME
-    home=$PWD/build/toolchain/gcc
     rm -f "$bin/$1"
     cat >"$bin/$1" <<END
 #!/bin/sh
 case "\$*" in *-fsanitize=*) ;; *) set -- -specs=builtin.specs "\$@" ;; esac
-exec '$home/bin/$machine-conda-linux-gnu-$1' --sysroot=/ -Wl,-rpath-link,/usr/lib/$machine-linux-gnu "\$@"
+exec "$PWD/build/toolchain/gcc/bin/$machine-conda-linux-gnu-$1" --sysroot=/ \\
+    -Wl,-rpath-link,/usr/lib/$machine-linux-gnu "\$@"
 END
     chmod +x "$bin/$1"
 }
 
 provide_gcc() { # VERSION
-    if is_at_least cc "$1" && is_at_least c++ "$1"; then return; fi
+    [ -z "${CC-}" ] || [ -z "${CXX-}" ] || return 0 # the user's choice, which CMake checks
+    if is_at_least cc "$1" && is_at_least c++ "$1" && ! cc --version | grep -q clang; then return; fi
     if folder=$(find_folder g++ "$1"); then
-        link_programs "$folder" gcc g++ gcov
+        link_programs "$folder" "" gcc g++ gcov
+    elif folder=$(find_folder "g++-$1" "$1"); then
+        link_programs "$folder" "-$1" gcc g++ gcov
     else
         fetch gcc "$1" "gxx_impl_linux-${machine#x86_}"
         mkdir -p "$bin"
@@ -75,7 +80,7 @@ provide_programs() { # PACKAGE VERSION PROGRAM..
         fetch "$1" "$version" "$package"
         folder=$PWD/build/toolchain/$1/bin
     fi
-    link_programs "$folder" "$@"
+    link_programs "$folder" "" "$@"
 }
 
 for section; do

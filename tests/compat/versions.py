@@ -22,6 +22,8 @@ TARGETS = ("millrace", "millrace-api", "millrace-worker", "millrace-exec", "mill
 LEFT_OUT = ("tests", "docs", "deploy", "loadtest", "k8s", "hpa")  # not needed for the build
 # Compiles quickly: no optimisation and no debug information. An empty build type would mean -O2 -g.
 OPTIONS = ("-DCMAKE_BUILD_TYPE=None", "-DCMAKE_C_FLAGS=-O0", "-DCMAKE_CXX_FLAGS=-O0")
+# The releases were built with a GCC whose `= {0}` cleared whole unions, and padding.
+AS_WITH_GCC_12 = ("-DCMAKE_C_COMPILER=cc;-fzero-init-padding-bits=all",)
 
 
 class NoHistory(Exception):
@@ -78,8 +80,9 @@ def extract(commit: str, folder: str, left_out: Sequence[str] = LEFT_OUT) -> Non
 
 
 def _home(version: Version, options: Sequence[str]) -> str:
-    """Systems may share a home directory, and the programs run only with the libraries of the one that built them."""
-    recipe = repr((platform.freedesktop_os_release(), platform.machine(), options, TARGETS))
+    """Systems may share a home directory, and the programs run only with the libraries of the one that built them.
+    A build folder also keeps the path of its compiler, which may be in a checkout."""
+    recipe = repr((platform.freedesktop_os_release(), platform.machine(), shutil.which("cc"), options, TARGETS))
     return os.path.join(CACHE, f"{version.commit}-{hashlib.sha256(recipe.encode()).hexdigest()[:12]}")
 
 
@@ -100,7 +103,7 @@ def programs(version: Version, targets: Sequence[str] = TARGETS, options: Sequen
             shutil.rmtree(home)
             os.makedirs(source)
             extract(version.commit, source)
-            _run("cmake", "-G", "Ninja", "-S", source, "-B", folder, *options)
+            _run("cmake", "-G", "Ninja", "-S", source, "-B", folder, *options, *AS_WITH_GCC_12)
         _run("cmake", "--build", folder, "--target", *targets)
     return folder
 

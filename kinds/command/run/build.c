@@ -18,6 +18,7 @@
 #define PROGRAM_FILE "builder.zip"
 #define LIST_FILE "list"
 
+/* ccache:disable, since it would not notice a change of the embedded file */
 static const unsigned char builder_zip[] = {
 #embed "builder.zip" /* from builder/bundle.py */
 };

@@ -48,7 +48,7 @@ chmod +x "$4/bin/python3"
 """,
 }
 # PATH has only these programs of this machine, so that its apt and conda are not found.
-TOOLS = "c++ cat cc chmod cmake cut dirname env grep ln mkdir ninja rm sed sort tee touch tr uname".split()
+TOOLS = "c++ cat cc chmod cmake cut dirname env flock grep ln mkdir ninja rm sed sort tee touch tr uname".split()
 on_x86_64 = pytest.mark.skipif(os.uname().machine != "x86_64", reason="the build with conda needs x86-64")
 
 
@@ -205,16 +205,29 @@ def test_tools_that_are_new_enough_are_used_as_they_are(run, tmp_path):
     assert not (tmp_path / "build/toolchain").exists()
 
 
-def test_old_tools_first_on_path_are_passed_over(run, tmp_path):
+@pytest.mark.parametrize("suffix", ["", "-16"])
+def test_old_tools_first_on_path_are_passed_over(run, tmp_path, suffix):
     make_programs(tmp_path / "old", "4.3.9", "cmake")
     old = make_programs(tmp_path / "old", "15.2.0", "cc", "c++", "gcc", "g++")
-    new = make_programs(tmp_path / "new", "16.1.0", "gcc", "g++")
+    new = make_programs(tmp_path / "new", "16.1.0", f"gcc{suffix}", f"g++{suffix}")
     assert run("build", PATH=f"{old}:{new}:{tmp_path}/bin").stdout == "built build/release\n"
-    assert (tmp_path / "build/toolchain/bin/cc").resolve() == new / "gcc"
+    assert (tmp_path / "build/toolchain/bin/cc").resolve() == new / f"gcc{suffix}"
+
+
+def test_compilers_that_the_user_names_are_not_replaced(run, tmp_path):
+    (tmp_path / "bin/cc").unlink()
+    run("build", CC="clang-22", CXX="clang++-22")
+    assert not (tmp_path / "build/toolchain").exists()
+
+
+def test_a_fleet_keeps_the_users_path(run, tmp_path):
+    (tmp_path / "launcher/fleet/__main__.py").write_text("import os; print(os.environ['PATH'])")
+    assert run("up").stdout.splitlines()[-1] == f"{tmp_path}/bin"
 
 
 @pytest.mark.parametrize("section, program, version, needed", [
-    ("build", "cc", "12.2.0", "gcc 16"), ("build", "cmake", "3.25.1", "cmake 4.4"), ("lint", "node", "18.19.0", "node 26")])
+    ("build", "cc", "12.2.0", "gcc 16"), ("build", "cmake", "3.25.1", "cmake 4.4"),
+    ("lint", "node", "18.19.0", "node 26")])
 def test_an_old_tool_is_named_if_there_is_no_conda_client(run, tmp_path, section, program, version, needed):
     (tmp_path / "bin" / program).unlink(missing_ok=True)
     make_programs(tmp_path / "bin", version, program)
