@@ -18,7 +18,7 @@
 static void drop(struct handover *h, struct handover_copy *copy)
 {
     close(copy->fd);
-    free(copy->blob);
+    free(copy->blob); /* NOLINT(clang-analyzer-unix.Malloc): a dropped copy is overwritten, or beyond `count` */
     h->bytes -= copy->bytes;
     *copy = h->copies[--h->count];
 }

@@ -35,7 +35,7 @@ static void add(char ***list, const char *path)
     size_t count = strings_count(*list);
 
     for (size_t i = 0; i < count; i++)
-        if (!strcmp((*list)[i], path))
+        if (!strcmp((*list)[i], path)) /* NOLINT(clang-analyzer-core.NullDereference): NULL has the count 0 */
             return;
     *list = (char **)xrealloc((void *)*list, (count + 2) * sizeof **list);
     (*list)[count] = xstrdup(path);
