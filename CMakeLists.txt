@@ -76,7 +76,7 @@ if(MILLRACE_CONDA)
 else()
     pkg_check_modules(librabbitmq REQUIRED IMPORTED_TARGET librabbitmq)
     if(NOT MILLRACE_SANITIZE) # the hosts and images have the older runtime of Debian's compiler
-        add_link_options(-static-libstdc++ -static-libgcc LINKER:--exclude-libs,libstdc++.a)
+        add_link_options($<$<LINK_LANGUAGE:CXX>:-static-libstdc++> -static-libgcc LINKER:--exclude-libs,libstdc++.a)
     endif()
 endif()
 # Debian 13 deprecates the old path of librabbitmq's headers with a warning, but Debian 12 has only that path.

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Tests arm64 on an x86-64 machine: a cross build against Debian's libraries, whose programs run under qemu-user.
-Clang compiles it, because Debian's cross GCC is too old; the linker and the C++ library are that GCC's."""
+Clang compiles it, because Debian's cross GCC is too old."""
 
 import json
 import os
@@ -39,11 +39,11 @@ def sysroot(tmp_path_factory):
     """A folder with the arm64 libraries of this machine's Debian release."""
     if platform.machine() != "x86_64" or IS_SANITIZED:
         pytest.skip("the cross build is compared with the release build of an x86-64 machine")
-    for program in ("mmdebstrap", "clang-22", f"{TRIPLET}-g++", QEMU):
+    for program in ("mmdebstrap", "clang-22", f"{TRIPLET}-ld", QEMU):
         if not shutil.which(program):
             pytest.skip(f"{program} is not installed")
     root = tmp_path_factory.mktemp("arm64") / "root"
-    libraries = [name for name in rootfs.listed("build") if name.endswith("-dev")]
+    libraries = [name for name in rootfs.listed("build") if name.endswith("-dev")] + ["g++"]  # for its libraries
     rootfs.bootstrap(rootfs.OWN, root, "--variant=extract", "--architectures=arm64", "--include=" + ",".join(libraries))
     for link in [path for path in root.rglob("*") if path.is_symlink() and path.readlink().is_absolute()]:
         target = f"{root}{link.readlink()}"

@@ -42,6 +42,9 @@ find etc/systemd/system '(' -path '*/multi-user.target.wants/*' -o -path '*/time
 for unit in $DISABLED; do rm -f etc/systemd/system/*.wants/"$unit".*; done
 mkdir -p etc/systemd/system.conf.d # for the rabbitmqctl in ExecStop of RabbitMQ's unit
 printf '[Manager]\\nDefaultEnvironment="ERL_AFLAGS=%s"\\n' "$NO_BUSY_WAITING" >etc/systemd/system.conf.d/erlang.conf
+# Only Debian's libraries: Redis's unit may not load the libstdc++ of a newer GCC that is installed elsewhere.
+: >etc/ld.so.conf
+chroot . ldconfig -X
 echo "127.0.0.1 localhost $2" >etc/hosts
 shift 3
 exec systemd-nspawn --quiet --directory=. --boot --register=no --keep-unit --private-network --resolv-conf=off \\
