@@ -10,8 +10,7 @@ cd -P "$(dirname "$0")/.."
 bin=$PWD/build/toolchain/bin
 PATH=$bin:$PATH
 machine=$(uname -m)
-exec 9<tools/toolchain.sh
-flock 9 # a second call would delete what the first is installing
+lock toolchain
 
 is_at_least() { # PROGRAM VERSION
     found=$("$1" --version 2>/dev/null | sed -nE '1s/.*[ v]([0-9]+\.[0-9]+)\.[0-9]+.*/\1/p')

@@ -21,6 +21,17 @@ require_x86_64() {
     [ "$(uname -sm)" = "Linux x86_64" ] || fail "the build with conda needs Linux on x86-64, and this is $(uname -sm)"
 }
 
+# lock NAME: locks build/NAME until the script ends, since a second call would delete what the first is installing. The
+# script runs unlocked if the system has no flock, or the file system no locks.
+lock() {
+    mkdir -p build
+    exec 9>"build/$1.lock" # NFS locks only a file that is open for writing
+    flock -n -E 75 9 2>/dev/null || if [ $? = 75 ]; then
+        echo "waiting for another command that writes build/$1" >&2
+        flock 9
+    fi
+}
+
 # provide NAME PACKAGE..: makes sure that the environment build/NAME has these packages. Its list is written last, so an
 # interrupted installation starts again. If the list has changed, the packages that the user has added stay.
 provide() {

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What ./run installs, builds and prints. It runs in a tiny CMake project, with stand-ins for apt, sudo and conda."""
 
+import fcntl
 import os
 import pty
 import re
@@ -8,11 +9,13 @@ import shutil
 import socket
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import psutil
 import pytest
 
-from harness import REPOSITORY
+from harness import REPOSITORY, eventually
 from suite import conda
 
 FILES = {
@@ -156,6 +159,35 @@ def test_the_environment_follows_the_recipe_and_the_build_follows_the_environmen
     assert "MILLRACE_CONDA" not in cache.read_text()
 
 
+@on_x86_64
+@pytest.mark.parametrize("command", ["deploy/conda/environment", "tools/toolchain.sh lint"])
+def test_a_second_call_waits_for_the_installation_of_the_first(run, tmp_path, command):
+    script, *words = command.split()
+    client = tmp_path / "slow-client"
+    client.write_text('#!/bin/sh\n./conda-client "$@"\nflock gate cat\n')
+    client.chmod(0o755)
+    with ThreadPoolExecutor() as pool, open(tmp_path / "gate", "wb") as gate:
+        fcntl.flock(gate, fcntl.LOCK_EX)
+        both = [pool.submit(run, *words, script=script, CONDA_EXE=client) for _ in range(2)]
+        eventually(lambda: count_waiting(tmp_path) == 2)
+    assert sum("waiting for another command" in call.result().stderr for call in both) == 1
+    assert len((tmp_path / "conda-calls").read_text().splitlines()) == 1
+
+
+def count_waiting(folder):
+    """The number of blocking calls of flock in a folder."""
+    processes = [process.info for process in psutil.process_iter(["cmdline", "cwd"])]
+    return sum(one["cwd"] == str(folder) and one["cmdline"] in (["flock", "9"], ["flock", "gate", "cat"])
+               for one in processes)
+
+
+@on_x86_64
+def test_conda_works_without_flock(run, tmp_path):
+    (tmp_path / "bin/flock").unlink()
+    run(script="deploy/conda/environment", CONDA_EXE=tmp_path / "conda-client")
+    assert run("up").stdout.endswith("python of conda: up\n")
+
+
 def test_a_checkout_with_data_of_debians_servers_does_not_switch_to_conda(run, tmp_path):
     (tmp_path / "bin/sudo").unlink()
     (tmp_path / ".millrace").mkdir()
@@ -218,6 +250,19 @@ def test_compilers_that_the_user_names_are_not_replaced(run, tmp_path):
     (tmp_path / "bin/cc").unlink()
     run("build", CC="clang-22", CXX="clang++-22")
     assert not (tmp_path / "build/toolchain").exists()
+
+
+def test_all_files_require_the_same_versions():
+    def found(pattern, *names):
+        return {version for name in names for version in re.findall(pattern, Path(REPOSITORY, name).read_text())}
+
+    fetched = dict(found(r"provide_(?:programs )?(\w+) ([\d.]+)", "tools/toolchain.sh"))
+    recipe = "deploy/conda/recipe.yaml"
+    assert found(r"oldest_GNU (\d+)", "CMakeLists.txt") == found(r"_linux-64>=(\d+)", recipe) == {fetched["gcc"]}
+    assert found(r"required\(VERSION ([\d.]+)", "CMakeLists.txt", "common/store/embed.cmake") == {fetched["cmake"]}
+    assert found(r"cmake>=([\d.]+)", recipe) == {fetched["cmake"]}
+    for folder in "loadtest/peers/bullmq", "tests/deploy/monitoring/logql", "tests/page", "tests/typescript":
+        assert found(r'"node": ">=(\d+)"', f"{folder}/package.json") == {fetched["nodejs"]}
 
 
 def test_a_fleet_keeps_the_users_path(run, tmp_path):
