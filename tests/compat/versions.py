@@ -5,9 +5,11 @@
 """
 
 import fcntl
+import functools
 import hashlib
 import os
 import platform
+import shlex
 import shutil
 import subprocess
 from dataclasses import dataclass
@@ -22,8 +24,8 @@ TARGETS = ("millrace", "millrace-api", "millrace-worker", "millrace-exec", "mill
 LEFT_OUT = ("tests", "docs", "deploy", "loadtest", "k8s", "hpa")  # not needed for the build
 # Compiles quickly: no optimisation and no debug information. An empty build type would mean -O2 -g.
 OPTIONS = ("-DCMAKE_BUILD_TYPE=None", "-DCMAKE_C_FLAGS=-O0", "-DCMAKE_CXX_FLAGS=-O0")
-# The releases were built with a GCC whose `= {0}` cleared whole unions, and padding.
-AS_WITH_GCC_12 = ("-DCMAKE_C_COMPILER=cc;-fzero-init-padding-bits=all",)
+# The releases were built with a GCC whose `= {0}` cleared whole unions, and padding. Since GCC 15 that needs this flag.
+CLEAR_PADDING = "-fzero-init-padding-bits=all"
 
 
 class NoHistory(Exception):
@@ -79,10 +81,19 @@ def extract(commit: str, folder: str, left_out: Sequence[str] = LEFT_OUT) -> Non
     subprocess.run(["tar", "-x", "--touch", "-C", folder], input=archive.stdout, check=True)
 
 
+@functools.cache
+def c_compiler() -> List[str]:
+    """The command that builds the releases: that of CC, or else cc, with CLEAR_PADDING if it has that flag."""
+    name, *flags = shlex.split(os.environ.get("CC") or "cc")
+    words = [shutil.which(name) or name, *flags]
+    probe = subprocess.run([*words, CLEAR_PADDING, "-E", "-xc", os.devnull], capture_output=True, check=False)
+    return words if probe.returncode else [*words, CLEAR_PADDING]
+
+
 def _home(version: Version, options: Sequence[str]) -> str:
     """Systems may share a home directory, and the programs run only with the libraries of the one that built them.
     A build folder also keeps the path of its compiler, which may be in a checkout."""
-    recipe = repr((platform.freedesktop_os_release(), platform.machine(), shutil.which("cc"), options, TARGETS))
+    recipe = repr((platform.freedesktop_os_release(), platform.machine(), c_compiler(), options, TARGETS))
     return os.path.join(CACHE, f"{version.commit}-{hashlib.sha256(recipe.encode()).hexdigest()[:12]}")
 
 
@@ -103,7 +114,8 @@ def programs(version: Version, targets: Sequence[str] = TARGETS, options: Sequen
             shutil.rmtree(home)
             os.makedirs(source)
             extract(version.commit, source)
-            _run("cmake", "-G", "Ninja", "-S", source, "-B", folder, *options, *AS_WITH_GCC_12)
+            _run("cmake", "-G", "Ninja", "-S", source, "-B", folder, *options,
+                 f"-DCMAKE_C_COMPILER={';'.join(c_compiler())}")
         _run("cmake", "--build", folder, "--target", *targets)
     return folder
 
