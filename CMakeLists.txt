@@ -51,9 +51,6 @@ set(MILLRACE_SANITIZE "" CACHE STRING "Value for -fsanitize, e.g. address,undefi
 add_compile_options(-Wall -Wextra -Wno-format-zero-length -fno-omit-frame-pointer)
 # Otherwise `= {0}` clears only the first member of a union, and no padding. Some structs are compared or sent as bytes.
 add_compile_options($<$<C_COMPILER_ID:GNU>:-fzero-init-padding-bits=all>)
-if(CMAKE_C_COMPILER_ID STREQUAL Clang) # it objects to libseccomp's macros, and to the tests' string literals
-    add_compile_options(-Wno-missing-field-initializers -Wno-string-concatenation -Wno-string-plus-int)
-endif()
 if(MILLRACE_WERROR)
     add_compile_options(-Werror)
 endif()

@@ -40,6 +40,8 @@ files_of(command_run command/run run sent build kept integrity launch memory fai
 files_of(command_guard command/run/guard guard permit grace tree exec warm leftovers handover)
 files_of(command_sandbox command/run/sandbox sandbox root root_cache userns host_paths landlock walls
     syscall_proxy descriptors process installation homes)
+set_source_files_properties(command/run/sandbox/walls.c PROPERTIES # libseccomp's macros leave a field out
+    COMPILE_OPTIONS $<$<C_COMPILER_ID:Clang>:-Wno-missing-field-initializers>)
 files_of(command_output command/run/output tail cause signs hint progress answer)
 files_of(command_files command/run/files copy filelist data collect state venv platform
     written written_tar lost temporary snapshot)

@@ -5,6 +5,9 @@ if(NOT cmocka_FOUND)
     return()
 endif()
 
+# The tests' tables join string literals, and point into them.
+add_compile_options("$<$<C_COMPILER_ID:Clang>:-Wno-string-concatenation;-Wno-string-plus-int>")
+
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/test_*.c)
 foreach(source IN LISTS sources)
     get_filename_component(name ${source} NAME_WE)
