@@ -113,7 +113,8 @@ def test_the_playbook_installs_every_library_that_the_programs_load(installed):
         needed |= set(re.findall(r"\(NEEDED\).*\[(.*)\]", table))
     brought = set(re.findall(r"lib\S+", subprocess.run(
         ["dpkg-query", "--show", "--showformat=${Depends}\n", "libvips42"], capture_output=True, text=True,
-        check=True).stdout)) | {"libc6", "libstdc++6", "libgcc-s1"}
+        check=True).stdout)) | {"libc6"}
+    assert not needed & {"libstdc++.so.6", "libgcc_s.so.1"}, "link them statically: Debian's are too old"
     for library, owners in packages_of(needed).items():
         assert owners & (listed | brought), f"{library} is of {owners}"
 
