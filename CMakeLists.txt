@@ -101,6 +101,12 @@ if(MILLRACE_BLAS STREQUAL "blis")
     target_link_libraries(matrix_library INTERFACE ${BLIS_LIBRARY})
 elseif(MILLRACE_BLAS STREQUAL "openblas")
     target_link_libraries(matrix_library INTERFACE PkgConfig::openblas)
+    # The loader finds Debian's OpenBLAS through its alternatives, so its folder needs no RPATH. In the build folder,
+    # CMake would end that RPATH with a colon, and the executor would load libraries from the working directory.
+    if(openblas_LIBRARY_DIRS MATCHES "^/usr/lib/[^/]+/openblas-[a-z]+")
+        list(APPEND CMAKE_C_IMPLICIT_LINK_DIRECTORIES ${CMAKE_MATCH_0})
+        list(APPEND CMAKE_CXX_IMPLICIT_LINK_DIRECTORIES ${CMAKE_MATCH_0})
+    endif()
 else()
     message(FATAL_ERROR "MILLRACE_BLAS is openblas or blis, not ${MILLRACE_BLAS}")
 endif()

@@ -29,9 +29,10 @@ JOIN = "millrace join --token @~/token"
 PROXIES = dict.fromkeys(("http_proxy", "https_proxy", "HTTPS_PROXY", "ALL_PROXY"), "http://127.0.0.1:9")
 HASH = "millrace wait $(millrace submit hash iterations=1 -f /etc/hosts)"
 
-# Files that Python and Erlang would load from their working directory. Each would break the program that loads it.
+# Files that Python, Erlang or the loader could take from the working directory. Each would break its program.
 STRAY = {**dict.fromkeys(("json.py", "random.py", "os.py", "linecache.py"), "open('loaded', 'w'); raise SystemExit(2)"),
-         **dict.fromkeys(("start_sasl.boot", "no_dot_erlang.boot", "mnesia.beam"), "not Erlang")}
+         **dict.fromkeys(("start_sasl.boot", "no_dot_erlang.boot", "mnesia.beam"), "not Erlang"),
+         "libc.so.6": "not a library"}
 
 
 @pytest.fixture(scope="module")
@@ -149,6 +150,7 @@ def assert_probed_without_stray_files(client, *hosts):
     eventually(lambda: has_loaded() or "numpy" in client.sh("millrace environments"), 120)
     assert not has_loaded()
     assert "status 127" in client.try_sh("millrace run -- sh -c 'exit 127'").stderr  # the worker probes again
+    client.sh(HASH)  # in another executor
     assert not has_loaded()
 
 
