@@ -40,14 +40,16 @@ def test_the_idle_pod_goes_after_a_restart_of_the_broker(fleet, scaler):
     short = client.submit("spin", seconds=1500)
     idle = pod_of(fleet, short)["metadata"]["name"]
     long = client.submit("spin", seconds=1500)
-    busy = pod_of(fleet, long)  # the younger pod, which Kubernetes would delete first
+    busy = pod_of(fleet, long)["metadata"]["name"]  # the younger pod, which Kubernetes would delete first
     try:
+        # A job may start before the kubelet has reported its pod's address.
+        address = eventually(lambda: fleet.pods("spin")[busy]["status"].get("podIP"), deadline=60, every=1)
         fleet.replace_pod("millrace-rabbitmq-0")
-        probe = Client(f"http://{busy['status']['podIP']}:9090", key="")  # the kubelet would take a minute to notice
+        probe = Client(f"http://{address}:9090", key="")  # the kubelet would take a minute to notice
         eventually(lambda: probe.call("GET", "/readyz").ok, deadline=60, every=1, what="the busy worker is ready")
         client.call("DELETE", f"/jobs/{short}").raise_for_status()
         eventually(lambda: idle not in fleet.pods("spin"), deadline=180, every=2, what="the idle pod is gone")
-        assert is_ready(fleet.pods("spin")[busy["metadata"]["name"]])
+        assert is_ready(fleet.pods("spin")[busy])
         assert [attempt.get("ended_by") for attempt in client.job(long)["attempts"]] == [None]
     finally:
         for job in short, long:
