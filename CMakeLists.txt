@@ -14,7 +14,7 @@ if(MILLRACE_WERROR AND CMAKE_PROJECT_VERSION AND CMAKE_PROJECT_VERSION VERSION_L
     unset(MILLRACE_WERROR CACHE)
 endif()
 # The version of all programs, packages and images: docs/internals/releasing.md.
-project(millrace VERSION 0.6.0 LANGUAGES C CXX)
+project(millrace VERSION 0.7.0 LANGUAGES C CXX)
 
 set(oldest_GNU 16)
 set(oldest_Clang 22)

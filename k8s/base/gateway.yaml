@@ -39,7 +39,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: api
-          image: millrace-api:0.6.0
+          image: millrace-api:0.7.0
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -19,7 +19,7 @@ spec:
     spec:
       containers:
         - name: worker
-          image: millrace-worker:0.6.0
+          image: millrace-worker:0.7.0
           env:
             - {name: MILLRACE_KINDS, value: matrix}
             - {name: MILLRACE_MEMORY_MAX, value: 2560M}
@@ -39,7 +39,7 @@ spec:
     spec:
       containers:
         - name: worker
-          image: millrace-worker:0.6.0
+          image: millrace-worker:0.7.0
           env:
             - {name: MILLRACE_KINDS, value: hash}
             - {name: MILLRACE_MEMORY_MAX, value: 256M}
@@ -59,7 +59,7 @@ spec:
     spec:
       containers:
         - name: worker
-          image: millrace-worker:0.6.0
+          image: millrace-worker:0.7.0
           env:
             - {name: MILLRACE_KINDS, value: spin}
             - {name: MILLRACE_MEMORY_MAX, value: 128M}
@@ -79,7 +79,7 @@ spec:
     spec:
       containers:
         - name: worker
-          image: millrace-worker-image:0.6.0
+          image: millrace-worker-image:0.7.0
           env:
             - {name: MILLRACE_KINDS, value: image}
             - {name: MILLRACE_MEMORY_MAX, value: 1536M}
@@ -99,7 +99,7 @@ spec:
     spec:
       containers:
         - name: worker
-          image: millrace-worker:0.6.0
+          image: millrace-worker:0.7.0
           env:
             - {name: MILLRACE_KINDS, value: command}
             - {name: MILLRACE_MEMORY_MAX, value: 1024M}

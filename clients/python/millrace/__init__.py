@@ -13,7 +13,7 @@ from .pool import Pool
 from .progress import report_progress
 from .spawned import SpawnedCall, SpawnOptions
 
-__version__ = "0.6.0"
+__version__ = "0.7.0"
 __all__ = ["CallResult", "Client", "Executor", "GatewayAway", "Group", "Job", "JobCancelled", "JobFailed",
            "MapIncomplete", "MillraceError", "NamedMap", "Pool", "Refused", "ResultInBucket", "SpawnOptions",
            "SpawnedCall", "UnknownCall", "WrongPython", "report_progress"]

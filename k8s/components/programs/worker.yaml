@@ -17,7 +17,7 @@ spec:
       automountServiceAccountToken: false
       containers:
         - name: worker
-          image: millrace-worker-python:0.6.0
+          image: millrace-worker-python:0.7.0
           env:
             - {name: MILLRACE_KINDS, value: run}
             - {name: MILLRACE_MEMORY_MAX, value: 2560M}

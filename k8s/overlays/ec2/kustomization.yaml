@@ -13,9 +13,9 @@ resources:
 components:
   - ../../components/rabbitmq-cluster
 images:
-  - {name: millrace-api, newTag: 0.6.0}
-  - {name: millrace-worker, newTag: 0.6.0}
-  - {name: millrace-worker-image, newTag: 0.6.0}
+  - {name: millrace-api, newTag: 0.7.0}
+  - {name: millrace-worker, newTag: 0.7.0}
+  - {name: millrace-worker-image, newTag: 0.7.0}
   - {name: registry.k8s.io/autoscaling/cluster-autoscaler, newTag: v1.34.0} # of the minor version of the cluster
 patches:
   - path: gateway.yaml

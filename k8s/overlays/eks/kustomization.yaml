@@ -12,9 +12,9 @@ components:
   - ../../components/rabbitmq-cluster
   - ../../components/monitoring
 images: # newName: where the nodes pull them from; better by digest: sha256:.. than by newTag
-  - {name: millrace-api, newTag: 0.6.0}
-  - {name: millrace-worker, newTag: 0.6.0}
-  - {name: millrace-worker-image, newTag: 0.6.0}
+  - {name: millrace-api, newTag: 0.7.0}
+  - {name: millrace-worker, newTag: 0.7.0}
+  - {name: millrace-worker-image, newTag: 0.7.0}
   - {name: registry.k8s.io/autoscaling/cluster-autoscaler, newTag: v1.34.4} # of the minor version of the cluster
 patches:
   - path: gateway.yaml
