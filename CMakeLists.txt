@@ -34,6 +34,10 @@ set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+# CMake ends the RPATH of the build folder with a colon, to leave room for that of the installation. The loader then
+# searches the working directory, into which jobs send files. So both get the same RPATH: the folders of the libraries.
+set(CMAKE_BUILD_WITH_INSTALL_RPATH ON)
+set(CMAKE_INSTALL_RPATH_USE_LINK_PATH ON)
 
 if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES)
     set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "Debug, Release, RelWithDebInfo or MinSizeRel" FORCE)
@@ -59,6 +63,13 @@ if(MILLRACE_SANITIZE)
     add_link_options(-fsanitize=${MILLRACE_SANITIZE})
     # clang reports NULL + 0, which is the end of each empty buffer, and which the standard after C23 defines.
     add_compile_options($<$<C_COMPILER_ID:Clang>:-fno-sanitize=pointer-overflow>)
+else()
+    # -fhardened leaves out, with a warning, what a distribution's flags have set already, and what needs optimisation.
+    set(hardening_GNU -fhardened -Wno-hardened)
+    set(hardening_Clang -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3 -D_GLIBCXX_ASSERTIONS -ftrivial-auto-var-init=zero
+        -fstack-protector-strong -fstack-clash-protection)
+    add_compile_options(${hardening_${CMAKE_C_COMPILER_ID}})
+    add_link_options($<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:-pie> LINKER:-z,now,-z,relro)
 endif()
 add_compile_definitions(_GNU_SOURCE MILLRACE_VERSION="${PROJECT_VERSION}")
 include_directories(${CMAKE_SOURCE_DIR})
@@ -101,8 +112,7 @@ if(MILLRACE_BLAS STREQUAL "blis")
     target_link_libraries(matrix_library INTERFACE ${BLIS_LIBRARY})
 elseif(MILLRACE_BLAS STREQUAL "openblas")
     target_link_libraries(matrix_library INTERFACE PkgConfig::openblas)
-    # The loader finds Debian's OpenBLAS through its alternatives, so its folder needs no RPATH. In the build folder,
-    # CMake would end that RPATH with a colon, and the executor would load libraries from the working directory.
+    # The loader finds Debian's OpenBLAS through its alternatives, which an RPATH would override.
     if(openblas_LIBRARY_DIRS MATCHES "^/usr/lib/[^/]+/openblas-[a-z]+")
         list(APPEND CMAKE_C_IMPLICIT_LINK_DIRECTORIES ${CMAKE_MATCH_0})
         list(APPEND CMAKE_CXX_IMPLICIT_LINK_DIRECTORIES ${CMAKE_MATCH_0})
