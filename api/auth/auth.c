@@ -27,6 +27,7 @@ struct auth {
     const char       *setting, *path;
     struct file_watch file;
     int               postponed; /* looks in a row that found the file still changing */
+    bool              is_unread; /* the last read failed, perhaps for a cause that passes without a change of the file */
     unsigned          flags;     /* for keyfile_read */
 };
 
@@ -64,6 +65,12 @@ static void session_mark(const char *hash, unsigned char out[static MARK_BYTES])
     memcpy(out, raw, MARK_BYTES);
 }
 
+static void mark_keys(struct auth *a)
+{
+    for (int i = 0; i < a->count; i++)
+        session_mark(a->keys[i].hash, a->keys[i].mark);
+}
+
 /* Reads the file; what was there before stays where that fails. */
 static enum err read_keys(struct auth *a, struct fault *why)
 {
@@ -73,11 +80,10 @@ static enum err read_keys(struct auth *a, struct fault *why)
 
     if (e)
         return e;
-    for (int i = 0; i < count; i++)
-        session_mark(keys[i].hash, keys[i].mark);
     keys_free(a->keys, a->count);
     a->keys = keys;
     a->count = count;
+    mark_keys(a);
     return ERR_OK;
 }
 
@@ -89,8 +95,9 @@ enum err auth_load(const char *setting, const char *path, unsigned flags, struct
     a->setting = setting;
     a->path = path;
     a->flags = flags;
-    file_watch_start(&a->file, path);
-    e = read_keys(a, why);
+    e = file_watch_require(&a->file, setting, path, why);
+    if (!e)
+        e = read_keys(a, why);
     a->flags |= KEYFILE_MAY_BE_EMPTY; /* the last key can be revoked, too */
     if (e)
         auth_free(a);
@@ -110,7 +117,7 @@ void auth_free(struct auth *a)
 void auth_look(struct auth *a)
 {
     struct fault why;
-    bool         has_changed;
+    bool         has_changed, is_new;
 
     if (!a)
         return;
@@ -120,18 +127,19 @@ void auth_look(struct auth *a)
         a->postponed++;
         return;
     }
-    if (!has_changed && !a->postponed)
+    is_new = has_changed || a->postponed;
+    if (!is_new && !a->is_unread)
         return;
     a->postponed = 0;
-    if (read_keys(a, &why)) {
-        keyfile_drop_revoked(a->path, a->keys, &a->count);
-        log_event(EVENT_KEYS_REFUSED, LOG_TEXT("reason", why.detail));
-    } else if (a->file.is_replaced) {
-        log_event(EVENT_KEYS_REFUSED, LOG_TEXT("path", a->path),
-                  LOG_TEXT("reason", "the key file" FILE_WATCH_REPLACED));
-    } else {
+    a->is_unread = false;
+    if (!read_keys(a, &why)) {
         log_event(EVENT_KEYS_READ, LOG_TEXT("path", a->path), LOG_INT("keys", a->count));
+        return;
     }
+    a->is_unread = !keyfile_keep_listed(a->path, a->flags, a->keys, &a->count);
+    mark_keys(a);
+    if (is_new)
+        log_event(EVENT_KEYS_REFUSED, LOG_TEXT("reason", why.detail), LOG_INT("keys", a->count));
 }
 
 const struct key *auth_named(const struct auth *a, const char *name)

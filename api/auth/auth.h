@@ -21,8 +21,8 @@ enum err auth_load(const char *setting, const char *path, unsigned flags, struct
 void     auth_free(struct auth *a); /* accepts NULL */
 
 /* Reads the file again once it has changed and then stayed the same from one call to the next. A file without keys
- * revokes all of them. If it cannot be read, the previous keys stay, except revoked invitations, and the log says so.
- * Accepts NULL. */
+ * revokes all of them, and so does one that is missing. If it has an error, only those previous keys stay that still
+ * have a valid line, and the log says so. Accepts NULL. */
 void auth_look(struct auth *a);
 
 /* The key that a request shows, also one that has expired; borrowed until auth_look, NULL: none of ours. authorization:

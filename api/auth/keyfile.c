@@ -9,9 +9,11 @@
  * mistyped restriction is an error and is never skipped. */
 #include "api/auth/keyfile.h"
 
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <unistd.h>
 
 #include "common/amount.h"
 #include "common/buf.h"
@@ -27,7 +29,6 @@
 #define DAY_MS INT64_C(86400000)
 #define WEIGHT_MAX 1000
 #define SLOTS_MAX 10000
-#define REVOKED "\n# revoked by millrace invite: " /* launcher/fleet/access/invitations.py writes it */
 #define BLANKS " \t"
 #define NO_BREAK_SPACE "\xc2\xa0"
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
@@ -297,7 +298,7 @@ static enum err read_line(struct key *key, char *line, struct fault *why)
     return read_rights(key, rest, why);
 }
 
-/* A gateway that is open to all enforces no role and no limit, so a line that asks for one cannot be honoured. */
+/* A gateway without a key file enforces no limit, so a line that asks for one cannot be honoured. */
 static enum err check_program_key(const struct key *key, struct fault *why)
 {
     if (key->role == ROLE_READ || key->role == ROLE_WORKER)
@@ -439,26 +440,29 @@ static enum err share_pools(struct key *keys, int count, int *line, struct fault
 
 /* ---- the file ---------------------------------------------------------------------- */
 
-/* Appends to *keys, even on error. *number: the last line that was read. */
-static enum err read_lines(char *text, unsigned flags, struct key **keys, int *count, int *number, struct fault *why)
+static void key_fini(struct key *key)
 {
-    enum err e = ERR_OK;
-    char    *line;
+    free(key->name);
+    free(key->environments);
+}
 
-    while (!e && (line = text_next_line(&text, number))) {
-        struct key *key;
+/* Appends to *keys until the end of *text, or until a line with an error. *number: the last line that was read. */
+static enum err read_lines(char **text, unsigned flags, struct key **keys, int *count, int *number, struct fault *why)
+{
+    for (char *line; (line = text_next_line(text, number));) {
+        struct key key = {.line = *number};
 
         line = skip_invisible(line);
         if (!*line || *line == '#')
             continue;
+        if (read_line(&key, line, why) || (flags & KEYFILE_PROGRAMS_ONLY && check_program_key(&key, why))) {
+            key_fini(&key);
+            return ERR_CONFIG;
+        }
         *keys = xrealloc(*keys, (size_t)(*count + 1) * sizeof **keys);
-        key = &(*keys)[(*count)++];
-        *key = (struct key){.line = *number};
-        e = read_line(key, line, why);
-        if (!e && flags & KEYFILE_PROGRAMS_ONLY)
-            e = check_program_key(key, why);
+        (*keys)[(*count)++] = key;
     }
-    return e;
+    return ERR_OK;
 }
 
 enum err keyfile_read(const char *setting, const char *path, unsigned flags, struct key **keys, int *count,
@@ -469,10 +473,11 @@ enum err keyfile_read(const char *setting, const char *path, unsigned flags, str
     struct fault inner;
     int          number = 0, n = 0;
     enum err     e = textfile_read(path, FILE_BYTES_MAX, &text, &inner);
+    char        *rest = text.data;
 
     if (e)
         fault_set(why, e, "%s %s", setting, inner.detail);
-    else if (read_lines(text.data, flags, &all, &n, &number, &inner) || check_repeats(all, n, &number, &inner) ||
+    else if (read_lines(&rest, flags, &all, &n, &number, &inner) || check_repeats(all, n, &number, &inner) ||
              share_pools(all, n, &number, &inner))
         e = fault_set(why, ERR_CONFIG, "%s %.120s, line %d: %s", setting, path, number, inner.detail);
     else if (!n && !(flags & KEYFILE_MAY_BE_EMPTY))
@@ -489,12 +494,6 @@ enum err keyfile_read(const char *setting, const char *path, unsigned flags, str
     return ERR_OK;
 }
 
-static void key_fini(struct key *key)
-{
-    free(key->name);
-    free(key->environments);
-}
-
 void keys_free(struct key *keys, int count)
 {
     for (int i = 0; i < count; i++)
@@ -502,23 +501,70 @@ void keys_free(struct key *keys, int count)
     free(keys);
 }
 
-void keyfile_drop_revoked(const char *path, struct key *keys, int *count)
+/* ---- a file with errors ------------------------------------------------------------- */
+
+static int hash_to_key(const void *hash, const void *key) { return strcmp(hash, ((const struct key *)key)->hash); }
+
+/* The line of this hash among lines sorted by hash. NULL if it has none, or several that differ. */
+static const struct key *find_line(const char *hash, const struct key *lines, int count)
 {
-    struct buf  text = {0};
-    const char *first;
-    int         kept = 0;
+    const struct key *first = bsearch(hash, lines, (size_t)count, sizeof *lines, hash_to_key);
 
-    (void)!textfile_read(path, FILE_BYTES_MAX, &text, NULL); /* a text with a NUL is searched too */
-    first = text.len ? memmem(text.data, text.len, REVOKED, strlen(REVOKED)) : NULL;
+    while (first && first > lines && !hash_to_key(hash, first - 1))
+        first--;
+    for (const struct key *other = first; first && other < lines + count && !hash_to_key(hash, other); other++)
+        if (!has_same_rights(first, other))
+            return NULL;
+    return first;
+}
+
+/* A limit of the whole name may stand in a line that has an error now, so the earlier limits still apply. */
+static struct key with_earlier_limits(struct key key, const struct key *earlier)
+{
+    key.name = xstrdup(key.name);
+    key.environments = key.environments ? xstrdup(key.environments) : NULL;
+    key.has_no_commands |= earlier->has_no_commands;
+    key.slots = lowest(key.slots, earlier->slots);
+    key.weight = lowest(key.weight, earlier->weight);
+    if (earlier->pool_count) {
+        memcpy(key.pools, earlier->pools, sizeof key.pools);
+        key.pool_count = earlier->pool_count;
+    }
+    return key;
+}
+
+bool keyfile_keep_listed(const char *path, unsigned flags, struct key *keys, int *count)
+{
+    struct buf   text = {0};
+    struct key  *lines = xcalloc(1, sizeof *lines);
+    struct fault ignored;
+    int          number = 0, line_count = 0, kept = 0;
+    int          fd = open(path, O_RDONLY | O_CLOEXEC);
+    bool         is_read = fd >= 0 && !read_to_end(fd, FILE_BYTES_MAX, &text);
+    char        *rest;
+
+    if (fd >= 0)
+        close(fd);
+    textfile_plain(&text);
+    rest = text.data;
+    for (size_t i = 0; i < text.len; i++)
+        if (!text.data[i])
+            text.data[i] = '?'; /* spoils only its own line */
+    while (is_read && read_lines(&rest, flags, &lines, &line_count, &number, &ignored))
+        continue;
+    qsort(lines, (size_t)line_count, sizeof *lines, by_hash);
     for (int i = 0; i < *count; i++) {
-        char *line = xprintf(REVOKED "%s", keys[i].hash);
+        struct key        earlier = keys[i];
+        const struct key *line = find_line(earlier.hash, lines, line_count);
 
-        if (first && memmem(first, text.len - (size_t)(first - text.data), line, strlen(line)))
-            key_fini(&keys[i]);
-        else
-            keys[kept++] = keys[i];
-        free(line);
+        if (line)
+            keys[kept++] = with_earlier_limits(*line, &earlier);
+        key_fini(&earlier);
     }
     *count = kept;
+    share_by_name(keys, kept);
+    qsort(keys, (size_t)kept, sizeof *keys, by_line);
+    keys_free(lines, line_count);
     buf_free(&text);
+    return is_read;
 }

@@ -60,7 +60,8 @@ enum err keyfile_read(const char *setting, const char *path, unsigned flags, str
                       struct fault *why) MUST_CHECK;
 void     keys_free(struct key *keys, int count);
 
-/* Removes the keys for which the file has "# revoked by millrace invite: HASH", whatever errors it has elsewhere. */
-void keyfile_drop_revoked(const char *path, struct key *keys, int *count);
+/* For a file that keyfile_read has refused: keeps those of the keys that still have a valid line, with that line's
+ * rights, and frees the others. Adds no key. Returns false, and keeps none, if the file cannot be read at all. */
+bool keyfile_keep_listed(const char *path, unsigned flags, struct key *keys, int *count);
 
 #endif

@@ -37,6 +37,7 @@ struct buckets {
     struct shared         *credentials, *threads, *clients;
     struct file_watch      file;
     int64_t                checked_ms; /* mono */
+    bool                   has_error;  /* the file, so some of its entries are not in use */
     bool                   is_stopped;
 };
 
@@ -110,54 +111,53 @@ static enum err connect_rule(struct buckets *b, struct rule *rule, struct fault 
     return ERR_OK;
 }
 
-static enum err read_rules(struct buckets *b, struct rules *out, struct fault *why)
+/* Replaces the entries with the valid ones of the file. Entries only add access, so leaving one out never grants any.
+ * ERR_CONFIG names the first error. */
+static enum err load(struct buckets *b, struct fault *why)
 {
+    const char  *path = b->settings->buckets_file;
     struct buf   text = {0};
     struct fault inner;
-    enum err     e = textfile_read(b->settings->buckets_file, FILE_BYTES_MAX, &text, &inner);
+    size_t       kept = 0;
+    enum err     e = textfile_read(path, FILE_BYTES_MAX, &text, &inner);
 
+    rules_free(&b->rules);
     if (e)
         fault_set(why, e, "MILLRACE_BUCKETS_FILE %s", inner.detail);
-    else if ((e = rules_read(text.data, text.len, b->settings->blob_bucket, out, &inner)))
-        fault_set(why, e, "MILLRACE_BUCKETS_FILE %.200s: %s", b->settings->buckets_file, inner.detail);
+    else if ((e = rules_read(text.data, text.len, b->settings->blob_bucket, &b->rules, &inner)))
+        fault_set(why, e, "MILLRACE_BUCKETS_FILE %.200s: %s", path, inner.detail);
     buf_free(&text);
-    for (size_t i = 0; !e && i < out->count; i++)
-        if ((e = connect_rule(b, &out->all[i], &inner)))
-            fault_set(why, e, "MILLRACE_BUCKETS_FILE %.200s: entry %zu: %s", b->settings->buckets_file, i + 1,
-                      inner.detail);
+    for (struct rule *rule = b->rules.all; rule < b->rules.all + b->rules.count; rule++) {
+        if (!connect_rule(b, rule, &inner))
+            b->rules.all[kept++] = *rule;
+        else if (!e)
+            e = fault_set(why, ERR_CONFIG, "MILLRACE_BUCKETS_FILE %.200s: entry %zu: %s", path, rule->number,
+                          inner.detail);
+    }
+    b->rules.count = kept;
+    b->has_error = e;
     return e;
 }
 
-/* If the file is invalid, the entries stay as they were. */
-static enum err load(struct buckets *b, struct fault *why)
-{
-    struct rules rules = {0};
-
-    if (read_rules(b, &rules, why)) {
-        rules_free(&rules);
-        return ERR_CONFIG;
-    }
-    rules_free(&b->rules);
-    b->rules = rules;
-    return ERR_OK;
-}
-
+/* An error may be that of a half-written file, or pass without a change of it. So such a file is looked at for every
+ * call, and read again when a check is due. */
 static void reload_if_changed(struct buckets *b)
 {
     struct fault why;
+    bool         is_due = mono_ms() - b->checked_ms >= CHECK_MS, has_changed;
 
-    if (b->is_stopped || mono_ms() - b->checked_ms < CHECK_MS)
+    if (b->is_stopped || !(is_due || b->has_error))
         return;
-    b->checked_ms = mono_ms();
-    if (!file_watch_poll(&b->file, b->settings->buckets_file))
+    if (is_due)
+        b->checked_ms = mono_ms();
+    has_changed = file_watch_poll(&b->file, b->settings->buckets_file);
+    if (!has_changed && !(is_due && b->has_error))
         return;
-    if (load(b, &why))
-        log_event(EVENT_BUCKETS_REFUSED, LOG_TEXT("reason", why.detail));
-    else if (b->file.is_replaced)
-        log_event(EVENT_BUCKETS_REFUSED, LOG_TEXT("reason", "the buckets file" FILE_WATCH_REPLACED));
-    else
+    if (!load(b, &why))
         log_event(EVENT_BUCKETS_READ, LOG_TEXT("path", b->settings->buckets_file),
                   LOG_INT("entries", (int64_t)b->rules.count));
+    else if (has_changed)
+        log_event(EVENT_BUCKETS_REFUSED, LOG_TEXT("reason", why.detail), LOG_INT("entries", (int64_t)b->rules.count));
 }
 
 enum err buckets_open(struct gateway *gw, struct fault *why)
@@ -168,7 +168,8 @@ enum err buckets_open(struct gateway *gw, struct fault *why)
     gw->buckets = xcalloc(1, sizeof *gw->buckets);
     gw->buckets->settings = &gw->settings;
     gw->buckets->loop = gw->loop;
-    file_watch_start(&gw->buckets->file, gw->settings.buckets_file);
+    if (file_watch_require(&gw->buckets->file, "MILLRACE_BUCKETS_FILE", gw->settings.buckets_file, why))
+        return ERR_CONFIG;
     return load(gw->buckets, why);
 }
 
@@ -209,6 +210,12 @@ enum err buckets_find(struct gateway *gw, const char *sender, const char *addres
             "this gateway reaches no buckets; the fleet's operator can list %.500s in MILLRACE_BUCKETS_FILE", address);
     reload_if_changed(gw->buckets);
     rule = rules_find(&gw->buckets->rules, sender, &parsed, access, why);
+    if (!rule && gw->buckets->has_error)
+        return fault_set(
+            why, ERR_BUCKET_UNLISTED,
+            "MILLRACE_BUCKETS_FILE has an error, and no valid entry allows this use of %.500s; the fleet's "
+            "operator finds the error as buckets-refused in the gateway's log",
+            address);
     if (!rule)
         return ERR_BUCKET_UNLISTED;
     out->bucket = rule->client->bucket;
@@ -216,6 +223,8 @@ enum err buckets_find(struct gateway *gw, const char *sender, const char *addres
     snprintf(out->key, sizeof out->key, "%s", parsed.key);
     return ERR_OK;
 }
+
+bool buckets_has_error(const struct gateway *gw) { return gw->buckets && gw->buckets->has_error; }
 
 static void run_task(struct s3_task *task)
 {

@@ -24,6 +24,9 @@ struct located {
 enum err buckets_find(struct gateway *gw, const char *sender, const char *address, enum bucket_access access,
                       struct located *out, struct fault *why) MUST_CHECK;
 
+/* Whether the file had an error at the last buckets_find, which may then have refused what is meant to be allowed. */
+bool buckets_has_error(const struct gateway *gw);
+
 #define BUCKET_PATIENCE_MS 10000 /* while a client waits */
 
 /* The first member of the caller's own struct. */

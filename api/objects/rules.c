@@ -140,19 +140,23 @@ enum err rules_read(const char *text, size_t len, const char *blob_bucket, struc
 {
     json_error_t error;
     struct fault inner;
+    enum err     e = ERR_OK;
 
     *out = (struct rules){.document = json_loadb(text, len, JSON_REJECT_DUPLICATES, &error)};
     if (!out->document)
         return fault_set(why, ERR_CONFIG, "line %d: %s", error.line, error.text);
     if (!json_is_array(out->document))
         return fault_set(why, ERR_CONFIG, "it must be a JSON list of entries; put [ and ] around them");
-    out->count = json_array_size(out->document);
-    out->all = xcalloc(out->count + 1, sizeof *out->all);
-    for (size_t i = 0; i < out->count; i++)
-        if (read_rule(json_array_get(out->document, i), &out->all[i], &inner) ||
-            check_overlap(&out->all[i], blob_bucket, &inner))
-            return fault_set(why, ERR_CONFIG, "entry %zu: %s", i + 1, inner.detail);
-    return ERR_OK;
+    out->all = xcalloc(json_array_size(out->document) + 1, sizeof *out->all);
+    for (size_t i = 0; i < json_array_size(out->document); i++) {
+        struct rule rule = {.number = i + 1};
+
+        if (!read_rule(json_array_get(out->document, i), &rule, &inner) && !check_overlap(&rule, blob_bucket, &inner))
+            out->all[out->count++] = rule;
+        else if (!e)
+            e = fault_set(why, ERR_CONFIG, "entry %zu: %s", rule.number, inner.detail);
+    }
+    return e;
 }
 
 void rules_free(struct rules *rules)

@@ -11,6 +11,7 @@ enum bucket_access { BUCKET_READ, BUCKET_WRITE }; /* writing includes reading */
 
 /* The texts are borrowed from the document. */
 struct rule {
+    size_t                number; /* in the file, from 1 */
     struct object_address prefix;
     enum bucket_access    access;
     const json_t         *keys; /* names of API keys; NULL: everyone */
@@ -25,7 +26,8 @@ struct rules {
     size_t       count;
 };
 
-/* blob_bucket: the address of the blob store, which no entry may overlap, or "". ERR_CONFIG; free out either way. */
+/* blob_bucket: the address of the blob store, which no entry may overlap, or "". ERR_CONFIG names the first
+ * error; out then has the valid entries. Free it either way. */
 enum err rules_read(const char *text, size_t len, const char *blob_bucket, struct rules *out,
                     struct fault *why) MUST_CHECK;
 void     rules_free(struct rules *rules);

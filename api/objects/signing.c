@@ -299,6 +299,14 @@ static void settle(void *ctx, enum err e, const struct fault *why)
 
 static void on_worked(struct bucket_task *t) { settle(t, t->why.err, &t->why); }
 
+/* A typo in the buckets file must not fail the jobs that have been accepted, so their workers try again. */
+static void refuse_prepared(const struct signing *s, struct fault *why)
+{
+    if (why->err == ERR_BUCKET_UNLISTED && buckets_has_error(s->gw))
+        why->err = ERR_BUCKET_DOWN;
+    request_fail_why(s->request, why);
+}
+
 static void on_record(void *ctx, const struct store_reply *reply)
 {
     struct signing *s = ctx;
@@ -315,7 +323,7 @@ static void on_record(void *ctx, const struct store_reply *reply)
     if (!s->gw->buckets) /* not final: the gateways may be restarting with the setting */
         request_fail(s->request, ERR_BUCKET_DOWN, "the gateway that the worker asks has no MILLRACE_BUCKETS_FILE");
     else if (s->action->prepare(s, &why))
-        request_fail_why(s->request, &why);
+        refuse_prepared(s, &why);
     else if (s->action->work)
         buckets_run(s->lookup ? s->lookup->located : &s->output, &s->task);
     else if (s->lookup->inputs.is_pinned && !s->lookup->start_bytes &&

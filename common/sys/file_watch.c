@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "common/buf.h"
-#include "common/log.h"
 #include "common/sys/paths.h"
 
 /* Sets out to the last name of what is mounted at path, or to "". The table follows a rename of a mount's source. */
@@ -79,18 +78,23 @@ bool file_watch_poll(struct file_watch *w, const char *path)
 
 void file_watch_start(struct file_watch *w, const char *path)
 {
-    const char *reason = NULL;
-
     file_watch_poll(w, path);
-    if (!S_ISREG(w->seen.st_mode))
-        return;
-    find_outer_name(path, w->outer_name);
-    if (is_credential(path))
-        reason = "systemd has copied it for LoadCredential=, so a change takes effect only after a restart: name the "
-                 "original instead, or mount its folder with BindReadOnlyPaths=";
-    else if (*w->outer_name)
-        reason = "it is mounted by itself, so a new file in its place takes effect only after a restart: mount its "
-                 "folder instead";
-    if (reason)
-        log_event(EVENT_FILE_NOT_FOLLOWED, LOG_TEXT("path", path), LOG_TEXT("reason", reason));
+    if (S_ISREG(w->seen.st_mode))
+        find_outer_name(path, w->outer_name);
+}
+
+enum err file_watch_require(struct file_watch *w, const char *setting, const char *path, struct fault *why)
+{
+    file_watch_start(w, path);
+    if (S_ISREG(w->seen.st_mode) && is_credential(path))
+        return fault_set(why, ERR_CONFIG,
+                         "%s %.200s is a copy that systemd made for LoadCredential=, so what you revoke would stay "
+                         "valid: name the original instead, or mount its folder with BindReadOnlyPaths=",
+                         setting, path);
+    if (*w->outer_name)
+        return fault_set(why, ERR_CONFIG,
+                         "%s %.200s is mounted by itself, so what you revoke would stay valid when an editor replaces "
+                         "the file: mount its folder instead",
+                         setting, path);
+    return ERR_OK;
 }

@@ -7,6 +7,8 @@
 #include <stdbool.h>
 #include <sys/stat.h>
 
+#include "common/err.h"
+
 /* Zeroed at first. */
 struct file_watch {
     struct stat seen;        /* at the last poll; zero if the file was missing */
@@ -20,8 +22,12 @@ struct file_watch {
     " is mounted by itself and was replaced outside, so the old one is still read: restart the gateway, and mount "    \
     "its folder instead"
 
-/* Call it before the first read. Logs a warning if a replacement of the file would not arrive at this path. */
+/* Call it before the first read. */
 void file_watch_start(struct file_watch *w, const char *path);
+
+/* The same for a file that grants access. ERR_CONFIG, with the setting's name, if a replacement of the file would not
+ * arrive at this path. */
+enum err file_watch_require(struct file_watch *w, const char *setting, const char *path, struct fault *why) MUST_CHECK;
 
 /* Returns whether the file has changed, appeared or disappeared since the last call. A pipe never changes, because it
  * can be read only once. */

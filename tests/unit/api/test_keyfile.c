@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_keyfile.c - each form of a line, and what is said of a wrong one. */
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -323,26 +324,57 @@ static void a_file__is_read_again_when_it_has_stopped_changing(void **state)
     unlink(path);
 }
 
-static void an_invitation__is_revoked_by_a_file_with_errors(void **state)
+static void rewrite(struct auth *auth, int fd, const char *text, size_t len)
+{
+    assert_int_equal(ftruncate(fd, 0), 0);
+    assert_int_equal(pwrite(fd, text, len, 0), len);
+    auth_look(auth);
+    auth_look(auth);
+}
+
+/* The keys after the file has changed from `before` to `after`, which may contain NULs. */
+#define RELOADED(before, after) reloaded(before, after, sizeof(after) - 1)
+static struct auth *reloaded(const char *before, const char *after, size_t len)
 {
     char         path[] = "/tmp/millrace-keys-XXXXXX";
     int          fd = mkstemp(path);
     struct auth *auth;
 
-    (void)state;
-    append(fd, "ann:" HASH ":submit:environments=a\nbob:" OTHER "\n");
+    append(fd, before);
     assert_int_equal(auth_load("KEYS", path, 0, &auth, NULL), ERR_OK);
-    assert_int_equal(ftruncate(fd, 0), 0); /* the next write leaves NULs before it */
-    append(fd, "nonsense\n# revoked by millrace invite: " LOWER "\n");
-    auth_look(auth);
-    auth_look(auth);
-    assert_null(auth_named(auth, "ann"));
-    unlink(path);
-    auth_look(auth);
-    auth_look(auth);
-    assert_non_null(auth_named(auth, "bob"));
-    auth_free(auth);
+    rewrite(auth, fd, after, len);
     close(fd);
+    unlink(path);
+    return auth;
+}
+
+static void a_file_with_errors__keeps_only_old_keys_that_have_a_valid_line(void **)
+{
+    const char  *both = "ann:" HASH ":admin\nbob:" OTHER "\n";
+    struct auth *without_ann[] = {
+        RELOADED(both, "nonsense\nbob:" OTHER "\n"),
+        RELOADED(both, "bob:" OTHER "\n// ann:" HASH ":admin\n"),
+        RELOADED(both, "ann:" HASH ":raed\nbob:" OTHER "\n"),
+        RELOADED(both, "ann:" HASH "\0\0\0\nbob:" OTHER "\n"),
+        RELOADED(both, "ann:" HASH ":admin\nbob:" OTHER "\nann:" HASH ":read\n"),
+        RELOADED("bob:" OTHER "\n", "ann:" HASH ":admin\nbob:" OTHER "\nnonsense\n"),
+    };
+
+    for (size_t i = 0; i < countof(without_ann); i++) {
+        assert_null(auth_named(without_ann[i], "ann"));
+        assert_int_equal(auth_named(without_ann[i], "bob")->role, ROLE_ADMIN);
+        auth_free(without_ann[i]);
+    }
+}
+
+static void a_file_with_errors__lowers_rights_and_lifts_no_limit_of_a_name(void **)
+{
+    struct auth      *auth = RELOADED("ann:" HASH ":admin\nann:" OTHER ":submit:commands=none:slots=2:pools=large\n",
+                                      "ann:" HASH ":submit\nann:" OTHER ":submit:comands=none:slots=2:pools=large\n");
+    const struct key *ann = auth_named(auth, "ann");
+
+    assert_true(ann->role == ROLE_SUBMIT && ann->has_no_commands && ann->slots == 2 && ann->pool_count == 1);
+    auth_free(auth);
 }
 
 int main(void)
@@ -360,7 +392,8 @@ int main(void)
         cmocka_unit_test(keys__of_one_name_have_the_same_pools),
         cmocka_unit_test(program_keys__have_no_rights_that_nothing_enforces),
         cmocka_unit_test(a_file__is_read_again_when_it_has_stopped_changing),
-        cmocka_unit_test(an_invitation__is_revoked_by_a_file_with_errors),
+        cmocka_unit_test(a_file_with_errors__keeps_only_old_keys_that_have_a_valid_line),
+        cmocka_unit_test(a_file_with_errors__lowers_rights_and_lifts_no_limit_of_a_name),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -10,6 +10,7 @@ import requests
 from harness import eventually, refused
 from callers import KeyFile
 from mounted_file import mounted_file
+from refused_start import start_refused
 
 
 @pytest.fixture
@@ -40,30 +41,20 @@ def reload_keys(fleet, keys, *lines):
     ("MILLRACE_PROGRAM_KEY_FILE", f"ann:{'0' * 64}\n"),
     ("MILLRACE_BUCKETS_FILE", '[{"prefix": "s3://photos/", "access": "read", "credentials": "environment", '
                               '"region": "none", "endpoint": "http://127.0.0.1:1"}]')], ids=["keys", "buckets"])
-@pytest.mark.parametrize("keeps_backup", [False, True])
-def test_a_file_that_is_mounted_by_itself_and_then_replaced_is_reported(start_fleet, tmp_path, setting, text,
-                                                                        keeps_backup):
-    def is_reported():
-        fleet.call("POST", "/jobs/hash?input=s3://other/a")  # the buckets file is checked when it is used
-        return any("mount its folder" in one["reason"] for one in fleet.events("keys-refused", "buckets-refused"))
-
-    with mounted_file(tmp_path, text, keeps_backup) as (inside, replace):
-        fleet = start_fleet(**{setting: inside}, AWS_ACCESS_KEY_ID="id", AWS_SECRET_ACCESS_KEY="secret")
-        assert [one["path"] for one in fleet.events("file-not-followed")] == [str(inside)]
-        assert not is_reported()
-        replace()
-        eventually(is_reported)
-        assert not fleet.events("keys-read", "buckets-read")
+def test_a_file_that_is_mounted_by_itself_is_refused(tmp_path, setting, text):
+    with mounted_file(tmp_path, text) as (inside, _):
+        said = start_refused("millrace-api", **{setting: str(inside)})
+    assert f"{setting} {inside} is mounted by itself" in said and "mount its folder" in said
 
 
 @pytest.mark.not_core
-@pytest.mark.parametrize("credentials, warnings", [("keys", 1), ("key", 0)])
-def test_a_credential_of_systemd_is_reported_at_the_start(start_fleet, tmp_path, credentials, warnings):
+def test_a_credential_of_systemd_is_refused(start_fleet, tmp_path):
     for name in "key", "keys":
         (tmp_path / name).mkdir()
     (tmp_path / "keys/file").write_text(f"ann:{'0' * 64}\n")
-    fleet = start_fleet(MILLRACE_PROGRAM_KEY_FILE=tmp_path / "keys/file", CREDENTIALS_DIRECTORY=tmp_path / credentials)
-    assert ["LoadCredential" in one["reason"] for one in fleet.events("file-not-followed")] == [True] * warnings
+    settings = {"MILLRACE_PROGRAM_KEY_FILE": str(tmp_path / "keys/file")}
+    assert "LoadCredential" in start_refused("millrace-api", **settings, CREDENTIALS_DIRECTORY=str(tmp_path / "keys"))
+    assert start_fleet(**settings, CREDENTIALS_DIRECTORY=tmp_path / "key").call("GET", "/stats").ok
 
 
 def test_a_changed_file_takes_effect_without_a_restart(fleet, keys):
@@ -100,15 +91,31 @@ def test_streams_and_batches_end_when_their_key_is_revoked(fleet, keys):
     assert job in admin_stream.text
 
 
-def test_a_broken_file_keeps_the_old_keys(fleet, keys):
-    keys.write(keys.line("bob", "boss"))
+def test_a_key_is_revoked_whatever_else_is_wrong_with_the_file(fleet, keys):
+    cookie = {"Cookie": call(fleet, "adam", "POST", "/session").headers["Set-Cookie"].split(";")[0]}
+    keys.write(keys.line("bob", "boss"), keys.line("adam"))
     event = eventually(lambda: fleet.events("keys-refused"), what="the event keys-refused")[0]
-    assert "line 1: there is no role 'boss'" in event["reason"] and call(fleet, "ann").status_code == 200
+    assert "line 1: there is no role 'boss'" in event["reason"] and event["keys"] == 1
+    refused(call(fleet, "ann"), 401, "no-key")
+    assert call(fleet, "adam").ok and fleet.call("GET", "/stats", headers=cookie).ok
     keys.path.unlink()
     eventually(lambda: len(fleet.events("keys-refused")) == 2, what="the event keys-refused")
-    assert call(fleet, "ann").status_code == 200
+    refused(call(fleet, "adam"), 401, "no-key")
     reload_keys(fleet, keys, keys.line("bob"))
-    refused(call(fleet, "ann"), 401, "no-key")
+    assert call(fleet, "bob").ok
+
+
+@pytest.mark.not_core
+def test_a_revoked_key_for_programs_runs_no_schedule(start_fleet, keys):
+    keys.write(keys.line("ann", "submit"), keys.line("adam", "admin"))
+    fleet = start_fleet(MILLRACE_PROGRAM_KEY_FILE=keys.path)
+    made = call(fleet, "ann", "POST", "/schedules", json={"cron": "0 0 1 1 *",
+                                                          "job": {"kind": "spin", "params": {"seconds": 0}}})
+    assert made.ok, made.text
+    run = f"/schedules/{made.json()['id']}/run"
+    assert fleet.call("POST", run).ok
+    reload_keys(fleet, keys, keys.line("adam", "admin"))
+    refused(fleet.call("POST", run), 409, "wrong-state", "no key")
 
 
 def test_the_last_key_can_be_revoked(fleet, keys):

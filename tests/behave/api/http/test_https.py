@@ -311,12 +311,13 @@ def test_a_renewed_certificate_is_loaded_without_closing_connections(standing_se
 
 @pytest.mark.not_core
 @pytest.mark.parametrize("setting", ["MILLRACE_TLS_CERT_FILE", "MILLRACE_TLS_KEY_FILE"])
-def test_a_file_renewed_outside_its_mount_is_reported(standing_servers, make_fleet, authority, tmp_path, setting):
+@pytest.mark.parametrize("keeps_backup", [False, True])
+def test_a_file_renewed_outside_its_mount_is_reported(standing_servers, make_fleet, authority, tmp_path, setting,
+                                                      keeps_backup):
     settings = tls_settings(authority.issue("gateway"))
-    with mounted_file(tmp_path, pathlib.Path(settings[setting]).read_text()) as (inside, replace):
+    with mounted_file(tmp_path, pathlib.Path(settings[setting]).read_text(), keeps_backup) as (inside, replace):
         fleet = make_fleet(standing_servers, **settings | {setting: inside})
         gateway = fleet.start_gateway()
-        assert [one["path"] for one in gateway.events("file-not-followed")] == [str(inside)]
         replace()
         assert "mount its folder" in eventually(lambda: gateway.events("certificate-refused"))[0]["reason"]
         assert fleet.call("GET", "/healthz").ok

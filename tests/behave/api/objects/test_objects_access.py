@@ -78,14 +78,36 @@ def test_access_is_checked_again_when_a_url_is_signed(b):
     b.put("in/a", b"a")
     reader = b.submit("hash", iterations=1, input="in/a")
     writer = b.submit("hash", b"x", iterations=1, output="out/a")
-    b.file.write_text("[{")
-    eventually(lambda: b.submit("hash", iterations=1, input="in/a", delay=600) and b.gateway.events("buckets-refused"))
     b.allow(("out/", "read"))
     eventually(lambda: is_refused(b.post("hash", iterations=1, input="in/a", delay=600)))
     b.start_worker()
     b.failed(reader, "not-allowed", "MILLRACE_BUCKETS_FILE")
     b.failed(writer, "not-allowed", "MILLRACE_BUCKETS_FILE")
     assert b.get("out/a") is None
+
+
+@pytest.mark.not_core
+def test_an_entry_is_revoked_whatever_else_is_wrong_with_the_file(b):
+    b.put("in/a", b"a")
+    b.allow(("out/", "write"), ("other/", "raed"))
+    eventually(lambda: is_refused(b.post("hash", iterations=1, input="in/a", delay=600)))
+    assert "entry 2" in b.gateway.events("buckets-refused")[0]["reason"]
+    assert b.submit("hash", b"x", iterations=1, output="out/a")
+    b.file.unlink()
+    eventually(lambda: is_refused(b.post("hash", b"x", iterations=1, output="out/a", delay=600)))
+
+
+@pytest.mark.not_core
+def test_a_broken_file_fails_no_accepted_job(b):
+    b.put("in/a", b"a")
+    job = b.submit("hash", iterations=1, input="in/a")
+    text = b.file.read_text()
+    b.file.write_text(text[:-1])
+    eventually(lambda: is_refused(b.post("hash", iterations=1, input="in/a", delay=600)))
+    b.start_worker()
+    eventually(lambda: 'route="/jobs/*/objects",code="503"' in b.fleet.call("GET", "/metrics").text)
+    b.file.write_text(text)
+    b.completed(job)
 
 
 @pytest.mark.not_core
