@@ -38,6 +38,7 @@ struct gateway {
     struct http       *metrics_http; /* NULL without a port of its own */
 
     /* The private state of each service, and where it is defined. */
+    struct local_users *local_users; /* auth/local_users.c; NULL with keys or MILLRACE_INSECURE */
     struct quotas      *quotas;      /* auth/quota.c; NULL without keys */
     struct callbacks   *callbacks;   /* callbacks/callbacks.c; NULL without MILLRACE_CALLBACK_HOSTS */
     struct followers   *followers;   /* fleet/events.c */

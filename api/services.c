@@ -13,6 +13,7 @@
 #include "api/auth/group_name.h"
 #include "api/auth/auth.h"
 #include "api/auth/keyfile.h"
+#include "api/auth/local_users.h"
 #include "api/auth/quota.h"
 #include "api/callbacks/callbacks.h"
 #include "api/fleet/depths.h"
@@ -77,6 +78,7 @@ static const struct service {
     {.open = read_settings},
     {.open = queues_open},
     {.open = read_keys, .free = free_keys_and_lists},
+    {.open = local_users_open, .free = local_users_free},
     {.open = check_origins},
     {.open = read_lists},
     {.start = fit_file_limit},
@@ -170,25 +172,32 @@ void services_free(struct gateway *gw)
 
 /* ---- settings and files ---- */
 
-/* An address that other hosts can reach requires keys or MILLRACE_INSECURE. */
+/* An address that other hosts can reach requires keys or MILLRACE_INSECURE, and keys there require TLS or the word
+ * that something else protects them. */
 static enum err check_exposure(const struct settings *s, struct fault *why)
 {
     struct sockaddr_storage address;
 
     if (address_read(s->listen, (int)s->port, &address, why))
         return ERR_CONFIG;
-    if (address_is_loopback(&address) || *s->api_key_file)
+    if (address_is_loopback(&address))
         return ERR_OK;
-    if (s->insecure) {
+    if (!*s->api_key_file && !s->insecure)
+        return fault_set(why, ERR_CONFIG,
+                         "MILLRACE_LISTEN is %s, which others can reach: set MILLRACE_API_KEY_FILE, or "
+                         "MILLRACE_INSECURE=1 if anyone may submit jobs here",
+                         s->listen);
+    if ((*s->api_key_file || *s->program_key_file) && !*s->tls_cert_file && !*s->trusted_proxies && !s->plain_http)
+        return fault_set(
+            why, ERR_CONFIG,
+            "MILLRACE_LISTEN is %s, so keys would cross the network unencrypted: set "
+            "MILLRACE_TLS_CERT_FILE, or MILLRACE_PLAIN_HTTP=1 if the network is private or a proxy adds TLS",
+            s->listen);
+    if (!*s->api_key_file)
         log_event(EVENT_OPEN_TO_ANYONE, LOG_TEXT("address", s->listen),
                   LOG_TEXT("reason",
                            "MILLRACE_INSECURE=1: anyone who can reach this address may submit, read and cancel jobs"));
-        return ERR_OK;
-    }
-    return fault_set(why, ERR_CONFIG,
-                     "MILLRACE_LISTEN is %s, which others can reach: set MILLRACE_API_KEY_FILE, or MILLRACE_INSECURE=1 "
-                     "if anyone may submit jobs here",
-                     s->listen);
+    return ERR_OK;
 }
 
 static enum err read_settings(struct gateway *gw, struct fault *why)
@@ -492,6 +501,7 @@ static enum err open_http(struct gateway *gw, struct fault *why)
                                    .gateway = gw,
                                    .metrics = gw->metrics,
                                    .auth = gw->auth,
+                                   .has_uids = gw->local_users,
                                    .proxies = s->trusted_proxies,
                                    .origin_rules = {s->origins, s->host_names, gw->auth || s->insecure},
                                    .hooks = {.identify = admit_identify,
@@ -518,6 +528,7 @@ static enum err open_http(struct gateway *gw, struct fault *why)
     metrics.routes = metrics_routes;
     metrics.metrics = NULL;
     metrics.auth = NULL;
+    metrics.has_uids = false;
     metrics.origin_rules = (struct origin_rules){0};
     return http_start(gw->loop, &metrics, &gw->metrics_http, why);
 }

@@ -9,6 +9,7 @@
 #include "api/auth/access.h"
 #include "api/auth/auth.h"
 #include "api/auth/caller.h"
+#include "api/auth/local_users.h"
 #include "api/auth/quota.h"
 #include "api/auth/session.h"
 #include "api/gateway.h"
@@ -35,7 +36,7 @@ static struct caller find_caller(const struct request *r, const struct auth *key
         return c;
     c.name = xstrdup(key->name);
     c.is_plain = key->is_plain;
-    if (keys) {
+    if (keys || local_users_check(r, NULL)) { /* another user gets in by a key for programs, but only with its role */
         c.role = key->role;
         c.quota = key->quota;
     }
@@ -124,7 +125,7 @@ void admit_request(struct request *r)
         request_fail(r, c->has_expired ? ERR_KEY : ERR_KEY_UNKNOWN,
                      c->has_expired ? "this key has expired"
                                     : "send a key that the gateway knows: Authorization: Bearer KEY");
-    else if (access_check(r, &why))
+    else if ((!c->name && local_users_check(r, &why)) || access_check(r, &why))
         request_fail_why(r, &why);
     else if (store_is_holding(request_gateway(r)->store) && needs_store(r))
         hold_for_store(r);
@@ -146,7 +147,7 @@ bool request_has_lost_key(struct request *r)
     struct caller     *c = request_caller(r), now;
     bool               is_same;
 
-    if (!keys || mono_ms() - c->checked_ms < RECHECK_MS)
+    if (!c->name || mono_ms() - c->checked_ms < RECHECK_MS)
         return false;
     now = find_caller(r, keys);
     is_same = now.name && !strcmp(now.name, c->name) && now.role == c->role;
@@ -156,14 +157,15 @@ bool request_has_lost_key(struct request *r)
     return !is_same;
 }
 
-bool caller_recall(const char *name, const struct auth *keys, struct caller *out)
+bool caller_recall(const char *name, const struct gateway *gw, struct caller *out)
 {
-    const struct key *key = keys && *name ? auth_sender(keys, name, wall_ms()) : NULL;
+    const struct auth *keys = gw->auth ? gw->auth : gw->senders;
+    const struct key  *key = keys && *name ? auth_sender(keys, name, wall_ms()) : NULL;
 
     if (keys && *name && !key)
         return false;
     *out = (struct caller){.name = xstrdup(name), .role = ROLE_ADMIN, .is_plain = true, .is_recalled = true};
-    if (key) {
+    if (key && gw->auth) {
         out->role = key->role;
         out->is_plain = key->is_plain;
         out->quota = key->quota;

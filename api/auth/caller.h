@@ -5,11 +5,11 @@
 
 #include "api/auth/keyfile.h"
 
-struct auth;
+struct gateway;
 
 struct caller {
     char        *name;        /* of the key, owned; "": the key has no name. NULL: the request has no valid key */
-    enum role    role;        /* admin if no key is needed */
+    enum role    role;        /* admin if the caller needs no key */
     bool         is_plain;    /* the key's line has no role, or the request has no key */
     bool         by_session;  /* the key came from a session cookie */
     bool         has_expired; /* the key has, so name is NULL */
@@ -19,9 +19,9 @@ struct caller {
     int         *released_bodies; /* the gateway's counter, if it includes this request; else NULL */
 };
 
-/* Rebuilds the caller of an earlier request, such as a schedule's, from its name. keys may be NULL. Returns false and
- * leaves out untouched if no key of that name may submit jobs any more. */
-bool caller_recall(const char *name, const struct auth *keys, struct caller *out);
+/* Rebuilds the caller of an earlier request, such as a schedule's, from its name. Returns false and leaves out
+ * untouched if no key of that name may submit jobs any more. */
+bool caller_recall(const char *name, const struct gateway *gw, struct caller *out);
 
 void caller_copy(const struct caller *from, struct caller *out);
 void caller_free(struct caller *c); /* frees the name, not c */

@@ -10,6 +10,7 @@
 
 #include "api/auth/auth.h"
 #include "api/auth/caller.h"
+#include "api/auth/local_users.h"
 #include "api/gateway.h"
 #include "common/net/address.h"
 #include "common/clock.h"
@@ -27,20 +28,22 @@ const struct key *session_key(const struct request *r, const struct auth *auth)
     return session_find(auth, request_cookie(r, COOKIE), wall_ms());
 }
 
-/* Without keys, the page is available only if the gateway listens on loopback. */
-static bool is_closed(const struct settings *s)
+/* Without keys, the page is available only if the gateway listens on loopback, and only to the users that it admits. */
+static bool is_closed(const struct request *r)
 {
+    const struct settings  *s = &request_gateway(r)->settings;
     struct sockaddr_storage address;
     struct fault            why;
 
-    return address_read(s->listen, (int)s->port, &address, &why) || !address_is_loopback(&address);
+    return address_read(s->listen, (int)s->port, &address, &why) || !address_is_loopback(&address) ||
+           local_users_check(r, &why);
 }
 
 /* The field access is "open", "closed", "key" (one is needed), or "signed-in" with the key's name and role. */
 static void answer_access(struct request *r, const char *name, enum role role)
 {
     struct gateway *gw = request_gateway(r);
-    const char     *open = is_closed(&gw->settings) ? "closed" : "open";
+    const char     *open = is_closed(r) ? "closed" : "open";
     struct buf      body = {0};
 
     buf_printf(&body, "{\"access\":\"%s\"", name ? "signed-in" : gw->auth ? "key" : open);

@@ -24,6 +24,7 @@
 #include "api/http/target.h"
 #include "common/net/address.h"
 #include "common/net/evictor.h"
+#include "common/net/peer.h"
 #include "common/clock.h"
 #include "common/job/job.h"
 #include "common/log.h"
@@ -129,6 +130,8 @@ static void on_connection(void *ctx, struct MHD_Connection *connection, void **l
     if (code == MHD_CONNECTION_NOTIFY_STARTED) {
         c = *link = xcalloc(1, sizeof *c);
         c->fd = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+        if (!h->config.has_uids || !peer_uid(c->fd, &c->uid)) /* at once: a socket that is closed has no owner */
+            c->uid = NO_UID;
         if (h->certificate)
             c->https = https_new(MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session,
                                  c->fd, pem_files_current(h->certificate), on_silence, c);

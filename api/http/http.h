@@ -133,6 +133,7 @@ struct http_config {
     int                  connections_max;
     int                  streams_max; /* streamed answers at one time: each holds a descriptor or a block */
     int                  idle_s;
+    bool                 has_uids;           /* ask the kernel for the user behind each connection */
     bool                 closes_connections; /* after each answer: no keep-alive */
     const struct route  *routes;   /* ends with method NULL, borrowed */
     struct gateway      *gateway;  /* handed to handlers by request_gateway */
@@ -177,6 +178,10 @@ int64_t     request_arrival_ms(const struct request *r); /* mono: when its head 
 /* The address of the client, as trusted proxies tell it. */
 #define PEER_BYTES ADDRESS_TEXT_BYTES
 void request_peer(const struct request *r, char out[PEER_BYTES]);
+
+/* The user of this host who has the other end of the connection, or NO_UID. */
+#define NO_UID ((uid_t)-1)
+uid_t request_uid(const struct request *r);
 
 /* Whether it came over TLS, to us or to a trusted proxy in front. */
 bool request_is_secure(const struct request *r);

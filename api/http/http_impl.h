@@ -64,6 +64,7 @@ struct connection {
     struct buf             query;   /* owned: of the present request, from its first line on (target.h) */
     struct evictor_entry  *entry;
     int                    fd;
+    uid_t                  uid;       /* of the client, if the config has_uids; else NO_UID */
     struct https          *https;     /* NULL: plain HTTP */
     bool                   is_silent; /* in its handshake: suspended until something comes */
     int64_t                since_ms; /* mono; when it was opened, or its last request ended, or the present head came */

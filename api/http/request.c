@@ -128,6 +128,8 @@ void request_peer(const struct request *r, char out[PEER_BYTES])
     free(forwarded);
 }
 
+uid_t request_uid(const struct request *r) { return r->link->uid; }
+
 static void warn_of_prefix(struct request *r, const struct address *peer, const char *reason)
 {
     char text[PEER_BYTES];

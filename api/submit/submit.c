@@ -318,7 +318,7 @@ void submit_for(struct gateway *gw, struct request *r, const char *sender, const
 {
     struct caller caller;
 
-    if (!caller_recall(sender, gw->auth, &caller)) {
+    if (!caller_recall(sender, gw, &caller)) {
         fn(ctx, &(struct outcome){.err = ERR_WRONG_STATE,
                                   .detail = "its sender now has no key that may send jobs; give that name a key "
                                             "with the role submit, or make the schedule again with another key"});

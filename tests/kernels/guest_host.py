@@ -68,6 +68,7 @@ class GuestHost(VirtualMachine):
             "MILLRACE_REDIS_URL": f"rediss://:{login}:{ports['Redis']}/0",
             "MILLRACE_COMMANDS_FILE": f"{ETC}/commands.json", **SETTINGS})
         self._write_settings("api", {
+            "MILLRACE_PLAIN_HTTP": 1,
             "MILLRACE_LISTEN": self.address, "MILLRACE_PORT": GATEWAY_PORT, "MILLRACE_API_KEY_FILE": f"{ETC}/keys",
             "MILLRACE_BLOB_DIR": "/var/lib/millrace/blobs", "MILLRACE_UNFETCHED_SECONDS": "30d"})  # as under `up`
         self.sh(f"chown {USER} {HOME}/*; chmod 600 {HOME}/*; millrace-enable-python")

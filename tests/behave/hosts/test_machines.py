@@ -60,7 +60,7 @@ def start_programs(fleet, network, tmp_path):
     keys, key = tmp_path / "keys", tmp_path / "key"
     keys.write_text(f"everybody:{hashlib.sha256(KEY.encode()).hexdigest()}\n")
     key.write_text(KEY + "\n")
-    gateway = fleet.start_gateway(MILLRACE_LISTEN=network.head.address, MILLRACE_API_KEY_FILE=keys)
+    gateway = fleet.start_gateway(MILLRACE_LISTEN=network.head.address, MILLRACE_API_KEY_FILE=keys, MILLRACE_PLAIN_HTTP=1)
     for machine in network.machines[1:]:
         machine.hide(fleet.blob_dir)
         fleet.start_worker(within=machine.within, wait=False, MILLRACE_SLOTS=2, MILLRACE_BLOB_URL=gateway.url,

@@ -42,7 +42,7 @@ def daemons_settings(text):
                          ids=lambda path: path.name)
 def test_every_setting_exists_and_is_read_there(path):
     names = daemons_settings(path.read_text())
-    assert names or path.name == "millrace-api.service.in"
+    assert names
     reader = {"api": {"API", "BOTH"}, "millrace-api": {"API", "BOTH"}, "common": {"BOTH"}}.get(
         path.name.split(".")[0], {"WORKER", "BOTH"})
     known = settings()

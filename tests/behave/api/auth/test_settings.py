@@ -10,14 +10,7 @@ import pytest
 import requests
 
 from harness import BUILD, free_port
-
-
-def start_refused(program, **env):
-    clean = {key: value for key, value in os.environ.items() if not key.startswith("MILLRACE_")}
-    ended = subprocess.run([os.path.join(BUILD, program)], env={**clean, **env}, capture_output=True, text=True,
-                           timeout=20)
-    assert ended.returncode == 2, ended
-    return ended.stderr
+from refused_start import start_refused
 
 
 @pytest.mark.parametrize("program", ["millrace-api", "millrace-worker"])
@@ -94,6 +87,17 @@ def test_beyond_loopback_only_with_keys_or_a_word(tmp_path):
     for content in ("", "# nothing\n", "name-without-hash\n", "name:abc\n", ":" + "0" * 64 + "\n"):
         keys.write_text(content)
         assert "MILLRACE_API_KEY_FILE" in start_refused("millrace-api", MILLRACE_API_KEY_FILE=str(keys))
+
+
+@pytest.mark.parametrize("keys", [{"MILLRACE_API_KEY_FILE"}, {"MILLRACE_PROGRAM_KEY_FILE", "MILLRACE_INSECURE"}], ids=["api", "programs"])
+def test_keys_beyond_loopback_need_tls_or_a_word(tmp_path, keys):
+    (tmp_path / "keys").write_text(f"ann:{'0' * 64}:admin\n")
+    env = {name: "1" if name == "MILLRACE_INSECURE" else str(tmp_path / "keys") for name in keys}
+    env["MILLRACE_LISTEN"] = "192.0.2.1"  # no address of this host, so a start that is allowed ends at the bind
+    said = start_refused("millrace-api", **env)
+    assert "MILLRACE_TLS_CERT_FILE" in said and "MILLRACE_PLAIN_HTTP=1" in said
+    for word in {"MILLRACE_PLAIN_HTTP": "1"}, {"MILLRACE_TRUSTED_PROXIES": "192.0.2.2"}:
+        assert "cannot listen" in first_event("millrace-api", **env, **word)["reason"]
 
 
 def test_keys_guard_every_call_but_the_probes(servers, make_fleet, tmp_path):
