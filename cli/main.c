@@ -79,6 +79,7 @@ static enum outcome connect_by_key(struct cli *cli, struct http_config config)
         local = local_access(config.url);
     if (!config.key && !config.proxy) {
         config.key = local.key;
+        config.is_key_found = local.key;
         config.key_source = "the file that `up` wrote into ~/.config/millrace";
     }
     if (local.authority)

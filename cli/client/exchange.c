@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "cli/client/invitation.h"
+#include "cli/client/localkey.h"
 #include "cli/query.h"
 #include "cli/replace.h"
 #include "common/str.h"
@@ -399,12 +400,33 @@ static void set_trust(struct exchange *x)
     }
 }
 
+/* For localhost, libcurl may try both families at once. */
+static int on_new_socket(void *ctx, curl_socket_t fd, curlsocktype)
+{
+    struct exchange *x = ctx;
+    int              family = AF_INET;
+
+    getsockopt(fd, SOL_SOCKET, SO_DOMAIN, &family, &(socklen_t){sizeof family});
+    x->new_fds[family == AF_INET6] = fd;
+    return CURL_SOCKOPT_OK;
+}
+
 /* NOLINTNEXTLINE(readability-non-const-parameter): libcurl prescribes the types */
 static int on_connected(void *ctx, char *peer, char *local, int peer_port, int local_port)
 {
     struct exchange *x = ctx;
+    int              fd = x->new_fds[strchr(peer, ':') != NULL];
+    uid_t            uid;
 
-    (void)peer, (void)local, (void)peer_port, (void)local_port;
+    (void)local, (void)local_port;
+    if (x->refuses_other_users && fd >= 0 && local_is_other_user(fd, &uid)) {
+        x->is_settled = true;
+        set_outcome(x->t, EXIT_AWAY,
+                    "another user of this machine (uid %u) listens on port %d, and does not get your fleet's key. Start "
+                    "your own fleet with `millrace up --port PORT`; to use theirs, ask them for `millrace invite`",
+                    uid, peer_port);
+        return CURL_PREREQFUNC_ABORT;
+    }
     x->has_connected = true;
     return CURL_PREREQFUNC_OK;
 }
@@ -435,6 +457,7 @@ bool exchange_begin(struct exchange *x, const char *url, const char *bearer)
     x->received_before = t->received;
     x->retry_after_ms = -1;
     x->is_unsent = x->has_connected = false;
+    x->new_fds[0] = x->new_fds[1] = -1;
     if (refuse_long_target(t))
         return false;
     buf_printf(&whole, "%s%s", url, t->path.data);
@@ -464,6 +487,8 @@ bool exchange_begin(struct exchange *x, const char *url, const char *bearer)
     if (t->into || t->into_fd >= 0 || t->sink)
         curl_easy_setopt(x->easy, CURLOPT_BUFFERSIZE, BUFFER_BYTES);
     curl_easy_setopt(x->easy, CURLOPT_ERRORBUFFER, x->error);
+    curl_easy_setopt(x->easy, CURLOPT_SOCKOPTFUNCTION, on_new_socket);
+    curl_easy_setopt(x->easy, CURLOPT_SOCKOPTDATA, x);
     curl_easy_setopt(x->easy, CURLOPT_PREREQFUNCTION, on_connected);
     curl_easy_setopt(x->easy, CURLOPT_PREREQDATA, x);
     curl_easy_setopt(x->easy, CURLOPT_HEADERFUNCTION, on_header);

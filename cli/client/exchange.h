@@ -39,6 +39,8 @@ struct exchange {
     const char        *proxy;       /* borrowed; NULL: none */
     const char        *ca_file;     /* likewise */
     char              *authority;   /* likewise */
+    bool               refuses_other_users; /* of this machine, as the other end of a new connection */
+    int                new_fds[2];          /* this attempt's sockets for IPv4 and IPv6; -1: none */
     CURL              *easy;
     struct curl_slist *headers;
     curl_mime         *mime;

@@ -40,6 +40,7 @@ struct http {
     bool    has_reached; /* a gateway has answered */
     char   *proxy; /* NULL: none */
     const char *key_source;
+    bool        refuses_other_users;
     struct patience *patience;
     struct probe     probe;
     struct exchange *waiting, *running;
@@ -150,6 +151,7 @@ static void begin(struct http *h, struct exchange *x)
     x->ca_file = h->ca_file;
     x->authority = h->authority;
     x->proxy = h->proxy;
+    x->refuses_other_users = h->refuses_other_users;
     x->gateway = h->current;
     x->has_others = h->url_count > 1;
     if (!exchange_begin(x, h->urls[x->gateway], h->bearer)) {
@@ -445,12 +447,14 @@ enum outcome http_new(const struct http_config *config, struct http **out, struc
     if (config->key && *config->key)
         h->bearer = xprintf("Authorization: Bearer %s", config->key);
     h->key_source = config->key_source;
+    h->refuses_other_users = config->is_key_found && starts_with(config->url, "http://");
     h->ca_file = config->ca_file ? xstrdup(config->ca_file) : NULL;
     h->authority = config->authority ? xstrdup(config->authority) : NULL;
     h->proxy = config->proxy ? xstrdup(config->proxy) : NULL;
     h->patience = config->patience;
     probe_init(&h->probe, h->multi, h->patience, h->proxy, h->ca_file);
     h->probe.exchange.authority = h->authority;
+    h->probe.exchange.refuses_other_users = h->refuses_other_users; /* calls reuse its connections */
     h->watched = -1;
     curl_multi_setopt(h->multi, CURLMOPT_MAXCONNECTS, CONNECTIONS_KEPT);
     *out = h;

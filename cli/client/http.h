@@ -44,6 +44,7 @@ struct http_config {
     const char *url;         /* http://host:port, or https; or several gateways of one fleet, with commas; copied */
     const char *key;         /* bearer key, NULL: none; copied, and in no message */
     const char *key_source;  /* where the key is from, for the advice after a 401: "--key"; static */
+    bool        is_key_found; /* in the file of `up`: over plain HTTP, another user's listener then gets nothing */
     const char *ca_file;     /* PEM: authorities that are trusted beside those of the system; NULL: none; copied */
     const char *authority;   /* PEM text of an invitation: then nothing else is trusted; NULL: none; copied */
     const char *proxy;       /* MILLRACE_PROXY; NULL: none; copied, and its password is in no message */

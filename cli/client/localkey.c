@@ -12,8 +12,11 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "common/net/peer.h"
 #include "common/str.h"
 #include "common/textfile.h"
+
+#define FIRST_USER 1000 /* lower uids are root and the accounts of services */
 
 /* Returns the port (*len characters) if url names a single gateway on this machine, else NULL. */
 static const char *port_of(const char *url, size_t *len)
@@ -99,4 +102,18 @@ struct local_access local_access(const char *url)
     free(found.key);
     free(found.authority);
     return (struct local_access){0};
+}
+
+bool local_is_other_user(int fd, uid_t *uid)
+{
+    struct sockaddr_storage address = {};
+    struct sockaddr        *theirs = (struct sockaddr *)&address;
+
+    /* A connection has no owner until it is accepted. That may happen, and the listener may close, between two
+     * questions. If the third finds nobody, no process can read what is sent. */
+    bool is_known = peer_uid(fd, uid) ||
+                    (!getpeername(fd, theirs, &(socklen_t){sizeof address}) && listener_uid(theirs, uid)) ||
+                    peer_uid(fd, uid);
+
+    return is_known && *uid >= FIRST_USER && *uid != geteuid();
 }

@@ -91,6 +91,7 @@ class Executor(concurrent.futures.Executor):
                                 None if packages is None else requirements.read(packages),
                                 Variables({} if variables is None else variables), progress, _folder(collect))
         self._client = Client(url, key, patience=patience)
+        self._client._gateways.refuse_other_users()  # results are pickles, and loading one can run any code
         self._limit = max_workers
         self._connect()
 

@@ -15,6 +15,7 @@ from typing import NamedTuple, cast
 from urllib.parse import urlsplit
 
 from .body import Body
+from .listener import other_user
 from .settings import PORTS, Proxy
 from .silence import OnSilence, WatchedSocket, has_input, ignore, is_socket_timeout
 
@@ -50,10 +51,20 @@ class ProxyRefused(Lost):
                          else f"the proxy of MILLRACE_PROXY refuses to connect there ({status})")
 
 
+class OtherUser(Lost):
+    """Nothing was sent, because another user of this machine has the port; a retry would not help."""
+
+    def __init__(self, uid: int) -> None:
+        super().__init__(f"another user of this machine (uid {uid}) listens there, and gets neither your fleet's key "
+                         "nor your functions. Start your own fleet with `millrace up --port PORT`; to use theirs, ask "
+                         "them for `millrace invite`")
+
+
 class Connections:
     def __init__(self, url: str, connect_seconds: float, trust: ssl.SSLContext | None, proxy: Proxy | None) -> None:
         self.url = url
         self.proxy = proxy
+        self.refuses_other_users = False  # of this machine, over plain HTTP; set it before the first request
         self._parts = urlsplit(url)
         self._connect_seconds = connect_seconds
         self._trust = trust  # for https
@@ -130,6 +141,9 @@ class Connections:
         connection = self._new(seconds)
         try:
             connection.connect()
+            is_checked = self.refuses_other_users and self._parts.scheme == "http"
+            if is_checked and (uid := other_user(connection.sock)) is not None:
+                raise OtherUser(uid)
         except BaseException:
             connection.close()
             raise

@@ -18,7 +18,7 @@ from email.utils import mktime_tz, parsedate_tz
 from typing import Any, NamedTuple
 
 from ..errors import TEXTS_LIMIT, GatewayAway, Refused, refusal
-from .connections import Connections, Lost, NotSent, ProxyRefused, Request, read
+from .connections import Connections, Lost, NotSent, OtherUser, ProxyRefused, Request, read
 from .download import Receiver
 from .patience import Patience, Retries, raise_if_abandoned
 from .probe import NO_ANSWER, SILENT_SECONDS, USER_AGENT, Probe
@@ -56,7 +56,7 @@ class Gateways:
     """The gateways of one fleet. Thread-safe."""
 
     def __init__(self, access: Access, patience: float | None) -> None:
-        urls, key, trust, _ = self._access = access
+        urls, key, trust, *_ = self._access = access
         seconds = CONNECT_SECONDS if len(urls) == 1 else CONNECT_SOON_SECONDS
         self._gateways = [Connections(url, seconds, trust, http_proxy()) for url in urls]
         self._probes = [Probe(gateway) for gateway in self._gateways]
@@ -65,6 +65,13 @@ class Gateways:
         self._patience = Patience(patience)
         self._notice_at = 0.0
         self.make_room: Callable[[], None] = lambda: None  # called when the key's byte quota is full
+        if access.is_key_found:
+            self.refuse_other_users()
+
+    def refuse_other_users(self) -> None:
+        """Sends nothing over plain HTTP to a port of another user of this machine. Call it before any request."""
+        for gateway in self._gateways:
+            gateway.refuses_other_users = True
 
     def send(self, request: Request, into: Receiver | None = None,
              check: Callable[[Answer], Failure | None] | None = None) -> Answer:
@@ -140,7 +147,7 @@ class Attempt:
         except Lost as lost:
             fault = _away(self._gateway, lost, self._access)
             is_untrusted = isinstance(lost.__cause__, ssl.SSLCertVerificationError)
-            is_final = is_untrusted and not self._access.is_invited or isinstance(lost, ProxyRefused)
+            is_final = is_untrusted and not self._access.is_invited or isinstance(lost, (OtherUser, ProxyRefused))
             if is_final or not (request.is_repeatable or isinstance(lost, NotSent)):
                 raise fault from lost
             return Failure(fault, is_untrusted=is_untrusted)

@@ -42,6 +42,7 @@ class Access(NamedTuple):
     key: str
     trust: ssl.SSLContext | None
     is_invited: bool = False  # then the URLs are names of one gateway
+    is_key_found: bool = False  # in the file of `millrace up`, and not given by the user
 
 
 def find_access(url: str | None, key: str | None, ca_file: str | None) -> Access:
@@ -60,7 +61,8 @@ def find_access(url: str | None, key: str | None, ca_file: str | None) -> Access
     urls = _addresses(url or DEFAULT_URL)
     if _local_file(urls, "pem"):  # the fleet is shared
         urls = [urls[0].replace("http://", "https://")]
-    return Access(urls, text if key else _read_key(_key_of_this_machine(urls)), _trust(ca_file, urls))
+    found = "" if key else _read_key(_key_of_this_machine(urls))
+    return Access(urls, text or found, _trust(ca_file, urls), is_key_found=bool(found))
 
 
 def _addresses(text: str) -> list[str]:
