@@ -26,7 +26,6 @@ PREFIX = "millrace-invitation-"  # the clients recognise it, as they do a token
 NAME = "[A-Za-z0-9][A-Za-z0-9._@-]{0,63}"  # the characters of `millrace key new`
 LINE = re.compile(rf"^({NAME}) ({PREFIX}\w+) ?((?:[\w.-]+(?:,[\w.-]+)*)?)$", re.MULTILINE | re.ASCII)
 MARK = " # by millrace invite"  # ends our lines of the key file
-REVOKED = "# revoked by millrace invite: "  # api/auth/keyfile.c heeds it even if the user's lines have an error
 
 
 class Guest(NamedTuple):
@@ -75,7 +74,6 @@ class GuestKeys:
 
     def __init__(self, folder: Folder) -> None:
         self._folder, self._token = folder, token_of(folder)
-        self._issued: set[str] = set()  # the hashes that the gateway may know
         found = {} if ENVIRONMENTS in os.environ else self._token.environments  # an own list has its own "keys"
         self._granted = [name for name, entry in found.items()
                          if all(map(PLAIN_INDEX.fullmatch, entry.get("indexes", ())))]
@@ -85,13 +83,12 @@ class GuestKeys:
 
     def lines(self, guests: dict[str, Guest], key_file: str, notify: Callable[[str], None]) -> str:
         """What to append to the text of the key file."""
-        hashes = {name: hashlib.sha256(guest.key.encode()).hexdigest() for name, guest in guests.items()}
-        self._issued.update(hashes.values())
-        text = "".join(f"{REVOKED}{one}\n" for one in sorted(self._issued.difference(hashes.values())))
+        text = ""
         for name, guest in guests.items():
             if reason := conflict(name, self._token, key_file):
                 notify(f"warning: the invitation of {name} is suspended: {reason}")
                 continue
             granted = ",".join(filter(None, [*self._granted, guest.environments]))
-            text += f"{name}:{hashes[name]}:submit:commands=none{granted and ':environments='}{granted}{MARK}\n"
+            digest = hashlib.sha256(guest.key.encode()).hexdigest()
+            text += f"{name}:{digest}:submit:commands=none{granted and ':environments='}{granted}{MARK}\n"
         return text

@@ -9,7 +9,6 @@ import ssl
 import time
 from http import HTTPStatus
 
-from fleet import layout
 from fleet.access.token_file import Token
 from fleet.folder import Folder, Refused
 
@@ -49,8 +48,7 @@ class KeyCheck:
 
     def _pause(self, deadline: float) -> None:
         if time.monotonic() > deadline:
-            raise Refused(f"the gateway has not confirmed it within {RELOAD_SECONDS} s; see `millrace health`. A fleet "
-                          f"that an older Millrace has started needs `{layout.COMMAND} down` and `up` once")
+            raise Refused(f"the gateway has not confirmed it within {RELOAD_SECONDS} s; see `millrace health`")
         time.sleep(POLL_SECONDS)
 
     def _refusal(self) -> str | None:

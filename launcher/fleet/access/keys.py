@@ -11,6 +11,7 @@ import hashlib
 import os
 import re
 import secrets
+import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -18,6 +19,8 @@ from fleet import layout
 from fleet.access.invitations import Guest, GuestKeys
 from fleet.access.program_access import SENDER, write_private
 from fleet.folder import Refused
+
+REPLACING_SECONDS = 1  # an editor may move the old file away before it writes the new one
 
 
 class KeyMirror:
@@ -33,7 +36,9 @@ class KeyMirror:
         self._source = source.strip()  # as the daemons read their settings
         self._copied: tuple[bytes, dict[str, Guest]] | None = None
         self._notices: list[str] = []  # for the next `refresh`
+        self._read_at = time.monotonic()
         self._is_lost = self._has_failed = False  # reading the user's file; writing the copy
+        self._is_stream = not os.path.isfile(self._source)  # a pipe can be read only once
         if os.path.realpath(self._source) == os.path.realpath(path):
             raise Refused(f"MILLRACE_API_KEY_FILE: {layout.COMMAND} up writes {path} itself; "
                           "keep your keys in another file")
@@ -42,40 +47,36 @@ class KeyMirror:
         except OSError as error:
             raise Refused(f"MILLRACE_API_KEY_FILE: {error}") from None
         if _is_pinned(self._source):
-            self._notices.append(f"warning: {self._source} is mounted by itself or is a systemd credential, so a "
-                                 "removed key can stay valid until a restart; mount its folder, or name the original")
+            raise Refused(f"MILLRACE_API_KEY_FILE: {self._source} is mounted by itself or is a systemd credential, so "
+                          "a key that you remove would stay valid; mount its folder, or name the original")
         self._copy()
 
     def refresh(self, notify: Callable[[str], None]) -> None:
         """Copies what has changed. Invitations take effect even while the user's file cannot be read."""
-        if os.path.isfile(self._source) or not os.path.exists(self._source):  # a pipe can be read only once
-            self._read_source()
+        self._read_source()
         try:
             self._copy()
             self._has_failed = False
         except OSError as error:
             if not self._has_failed:
-                self._report(f"{self.path} cannot be updated: {error}")
+                self._notices.append(f"{self.path} cannot be updated: {error}; no key is valid until it can")
+            with contextlib.suppress(OSError):  # it may have a key that was revoked
+                os.unlink(self.path)
             self._has_failed, self._copied = True, None
         while self._notices:
             notify(self._notices.pop(0))
 
     def _read_source(self) -> None:
         try:
-            self._saved = Path(self._source).read_bytes()
+            if os.path.isfile(self._source) or not os.path.exists(self._source):
+                self._saved = Path(self._source).read_bytes()
+            elif not self._is_stream:
+                raise OSError(f"{self._source} is not a file")
+            self._read_at, self._is_lost = time.monotonic(), False
         except OSError as error:
-            if not self._is_lost:
-                self._report(f"MILLRACE_API_KEY_FILE: {error}")
-            self._is_lost = True
-            return
-        if self._is_lost:
-            self._is_lost, self._copied = False, None
-
-    def _report(self, problem: str) -> None:
-        """Removes the copy, so that the gateway logs it too."""
-        self._notices.append(f"{problem}; the previous keys stay valid")
-        with contextlib.suppress(OSError):
-            os.unlink(self.path)
+            if not self._is_lost and time.monotonic() - self._read_at >= REPLACING_SECONDS:
+                self._notices.append(f"MILLRACE_API_KEY_FILE: {error}; its keys are refused until it is back")
+                self._saved, self._is_lost = b"", True
 
     def _copy(self) -> None:
         guests = self._guests.read() if self._guests else {}
@@ -84,7 +85,8 @@ class KeyMirror:
         own = [("local-scaler", self.scaler_key, ":read"), ("local-worker", self.worker_key, ":worker"),
                (SENDER, self._owner_key, "")]  # without a role it keeps the Idempotency-Keys of an open fleet
         lines = [f"{name}:{hashlib.sha256(key.encode()).hexdigest()}{role}\n" for name, key, role in own if key]
-        text = f"{decode(self._saved)}\n{''.join(lines)}"
+        theirs = decode(self._saved).replace("\0", "\ufffd")  # for a NUL, the gateway would refuse our lines too
+        text = f"{theirs}\n{''.join(lines)}"
         warnings: list[str] = []
         write_private(self.path, text + (self._guests.lines(guests, text, warnings.append) if self._guests else ""))
         self._copied = self._saved, guests

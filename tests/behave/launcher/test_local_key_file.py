@@ -65,15 +65,30 @@ def test_the_last_key_is_revoked_and_the_scaler_keeps_its_own(local, keys):
                what="a worker that the scaler starts")
 
 
-def test_a_broken_or_missing_file_is_reported_and_keeps_the_keys(local, keys):
-    keys.write("# people", keys.line("ann", "boss"))
-    eventually(lambda: any("line 2: there is no role 'boss'" in reason for reason in refusals(local)))
-    keys.path.unlink()
-    eventually(lambda: any("No such file" in reason for reason in refusals(local)))
-    assert local.output().count("the previous keys stay valid") == 1
+@pytest.mark.parametrize("fault", ["cleo:typo", "\0\0\0"])
+def test_a_key_is_revoked_although_the_file_has_an_error(local, keys, fault):
+    keys.write(keys.line("ann", "submit"), keys.line("bob", "submit"))
+    await_status(local, "bob", 200)
+    keys.write("# people", fault, keys.line("ann", "submit"))
+    await_status(local, "bob", 401)
     assert call(local, "ann").status_code == 200
-    keys.write(keys.line("ann", "submit"), keys.line("cleo", "read"))
-    await_status(local, "cleo", 200)
+    assert "line 2: " in eventually(lambda: refusals(local))[-1]
+
+
+@pytest.mark.not_core(but=["deleted"])
+@pytest.mark.parametrize("is_folder", [False, True], ids=["deleted", "folder"])
+def test_without_the_file_its_keys_are_refused(local, keys, is_folder):
+    keys.write(keys.line("ann", "submit"))
+    await_status(local, "ann", 200)
+    keys.path.unlink()
+    if is_folder:
+        keys.path.mkdir()
+    await_status(local, "ann", 401)
+    assert "its keys are refused until it is back" in local.output()
+    if is_folder:
+        keys.path.rmdir()
+    keys.write(keys.line("ann", "submit"))
+    await_status(local, "ann", 200)
 
 
 def test_a_pipe_is_read_once(tmp_path):

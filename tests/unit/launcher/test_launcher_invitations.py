@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """What invitations add to the gateway's key file."""
 
-import hashlib
 import json
 import select
 import socket
@@ -13,7 +12,7 @@ from fleet import cli
 from fleet.access import invitations, token_file
 from fleet.access.authority import Authority
 from fleet.access.keys import KeyMirror
-from fleet.folder import Folder
+from fleet.folder import Folder, Refused
 from mounted_file import mounted_file
 
 KEY = invitations.PREFIX + "0" * 40
@@ -24,15 +23,6 @@ def invite_ann(data, environments, port=1, authority=""):
     (data / "token").write_text(token_file.encode(token))
     invitations.write(Folder(data), {"ann": invitations.Guest(KEY, "")})
     return KeyMirror("/dev/null", str(data / "copy"), guests=invitations.GuestKeys(Folder(data)))
-
-
-def test_a_revoked_key_is_named_to_the_gateway(tmp_path):
-    mirror = invite_ann(tmp_path, {})
-    assert "revoked" not in (tmp_path / "copy").read_text()
-    invitations.write(Folder(tmp_path), {})
-    mirror.refresh(pytest.fail)
-    line = f"# revoked by millrace invite: {hashlib.sha256(KEY.encode()).hexdigest()}"
-    assert (tmp_path / "copy").read_text().splitlines()[2:] == [line]
 
 
 @pytest.mark.parametrize(("index", "is_granted"), [
@@ -54,13 +44,12 @@ def test_a_gateway_that_is_no_longer_shared_is_not_asked(tmp_path, monkeypatch, 
         assert not select.select([gateway], [], [], 0)[0]
 
 
-def test_up_warns_of_a_key_file_that_would_go_stale(tmp_path, monkeypatch):
-    def warnings(path):
-        said = []
-        KeyMirror(str(path), str(tmp_path / "copy")).refresh(said.append)
-        return len(said)
-
+def test_up_refuses_a_key_file_that_would_go_stale(tmp_path, monkeypatch):
+    copy = str(tmp_path / "copy")
     with mounted_file(tmp_path, "") as (inside, _):
-        assert (warnings(inside), warnings(tmp_path / "outside"), warnings("/dev/null")) == (1, 0, 0)
+        KeyMirror(str(tmp_path / "outside"), copy)
+        with pytest.raises(Refused, match="mount its folder"):
+            KeyMirror(str(inside), copy)
     monkeypatch.setenv("CREDENTIALS_DIRECTORY", str(tmp_path))
-    assert warnings(tmp_path / "outside") == 1
+    with pytest.raises(Refused, match="name the original"):
+        KeyMirror(str(tmp_path / "outside"), copy)
