@@ -35,6 +35,15 @@ AS_USER = ["setpriv", f"--reuid={UID}", f"--regid={UID}", "--clear-groups"]
 INIT = ["unshare", "--pid", "--mount-proc", "--kill-child",
         "env", "--ignore-signal=CHLD", "sleep", "infinity"]  # the kernel reaps its orphans
 
+# Entry by entry, since the folder itself may be closed to the user, like one from mktemp.
+MOUNT_CHECKOUT = """
+mkdir "$2"
+cd "$1"
+for name in *; do
+    if [ -d "$name" ]; then mkdir "$2/$name"; else : >"$2/$name"; fi
+    mount --bind --read-only "$name" "$2/$name"
+done
+"""
 # The sources are relative, since one of these mounts may hide the host's folder.
 MOUNTS = f"""
 cd "$1"
@@ -91,6 +100,7 @@ class LabHost(Machine):
         for name, text in {"passwd": f"{Path('/etc/passwd').read_text()}{USER}:x:{UID}:{UID}::{HOME}:/bin/bash\n",
                            "group": f"{Path('/etc/group').read_text()}{USER}:x:{UID}:\n", "hosts": ""}.items():
             (self.root / "etc" / name).write_text(text)
+        self.run("sh", "-ec", MOUNT_CHECKOUT, "checkout", REPOSITORY, f"{self.root}{CHECKOUT}")
         for name, source in opt.items():
             self.run("mount", "--mkdir", "--bind", "--read-only", str(source), f"{self.root}/opt/{name}")
         self.run("sh", "-ec", MOUNTS, "mounts", self.folder, str(self.home))
@@ -148,7 +158,7 @@ def open_lab(names, folder, opt=None, homes=None):
     """
     if reason := why_not_here():
         pytest.skip(f"no network namespaces here: {reason}")
-    make_host = functools.partial(LabHost, opt={"checkout": REPOSITORY, **(opt or {})}, homes=homes or {})
+    make_host = functools.partial(LabHost, opt=opt or {}, homes=homes or {})
     lab = Network(names, folder, make_host)
     try:
         for host in lab.machines:  # as on Debian and Ubuntu, a host's own name is a loopback address
