@@ -7,7 +7,7 @@ import secrets
 from collections.abc import Sequence
 
 from fleet import layout, scaler, settings
-from fleet.access import buckets, in_place, invitations, lists, program_access, share
+from fleet.access import buckets, in_place, invitations, listening, lists, program_access, share
 from fleet.access.authority import FleetCertificates
 from fleet.access.keys import KeyMirror
 from fleet.folder import Folder
@@ -55,7 +55,8 @@ class Daemons:
             own_keys = [shared.worker_key, shared.owner_key]
         else:
             if self._options.tls:
-                self.certificates = FleetCertificates(self._folder, [f"IP:{self._host}"])
+                others = share.own_hosts() if listening.address() in (share.ALL_IPV4, share.ALL) else []
+                self.certificates = FleetCertificates(self._folder, share.certificate_names([self._host, *others]))
                 env["MILLRACE_TLS_CERT_FILE"], env["MILLRACE_TLS_KEY_FILE"] = self.certificates.gateway[:2]
             program_access.forget_shared(self._options.port, os.environ)
             self._offered = program_access.settings(self._folder, self._options.port, os.environ)

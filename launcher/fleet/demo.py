@@ -21,7 +21,7 @@ import sys
 import tempfile
 import time
 
-from fleet import demo_burst
+from fleet import demo_burst, sandbox
 from fleet.folder import Folder
 from fleet.layout import PROGRAMS, ROOT
 from fleet.process import die_with
@@ -187,6 +187,10 @@ def _map(url):
 
 def _send(url):
     """A script that nobody has listed, sent along with the files."""
+    if cause := sandbox.probe(os.path.join(PROGRAMS, "millrace-worker"))[0]:
+        print(f"\nThe demo sends no script, because this machine cannot sandbox it: {cause}.\n"
+              "With `./run up --one-owner` your own scripts run without a sandbox.")
+        return True
     script = os.path.join(PICTURES, "count.py")
     with open(script, "w", encoding="utf-8") as file:
         file.write(COUNT)

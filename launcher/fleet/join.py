@@ -9,6 +9,7 @@ import json
 import math
 import os
 import re
+import shlex
 import stat
 import subprocess
 import sys
@@ -93,7 +94,7 @@ def _wait_for_fleet(options: argparse.Namespace, program: str, deadline: float) 
     while True:
         try:
             if not path or path != STDIN and not Path(path).is_fifo():  # a restart may change it
-                known, path = _read_token(options.token, is_first=not path)
+                known, path = _read_token(options.token)
             return _connect(_at_url(known, options.url) if options.url else known, program), known, path
         except reach.UnreachableError as cause:
             if (left := deadline - time.monotonic()) <= 0:
@@ -104,7 +105,7 @@ def _wait_for_fleet(options: argparse.Namespace, program: str, deadline: float) 
             time.sleep(min(PAUSE_SECONDS, left))
 
 
-def _read_token(argument: str, is_first: bool) -> tuple[Token, str]:
+def _read_token(argument: str) -> tuple[Token, str]:
     """Also returns the path of its file."""
     is_stdin = argument in ("-", "@-")
     if not is_stdin and not argument.startswith("@"):
@@ -121,8 +122,10 @@ def _read_token(argument: str, is_first: bool) -> tuple[Token, str]:
         raise refusal(f"no token in {path}: {error.strerror}. `{layout.COMMAND} up --share` writes it on the fleet's "
                       "machine; copy it from there, and name it with --token @FILE") from None
     token = token_file.decode(saved, "the standard input" if is_stdin else path)
-    if is_first and stat.S_ISREG(mode) and mode & (stat.S_IRGRP | stat.S_IROTH):
-        warn(f"other users may be able to read the token: chmod 600 {os.path.realpath(path)}")
+    if stat.S_ISREG(mode) and mode & (stat.S_IRGRP | stat.S_IROTH):
+        raise Refused("other users can read the token, which gives full control of the fleet. Run "
+                      f"`chmod 600 {shlex.quote(os.path.realpath(path))}`; if somebody may have read it, restart the "
+                      "fleet with --new-token")
     return token, path
 
 

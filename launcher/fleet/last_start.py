@@ -1,22 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Tells the user of `up` how this start differs from the last one that became ready, and which line repeats that.
+"""Refuses a start of `up` that lacks keys, TLS, storage or the retention of the last one that became ready.
 
 It restores nothing itself, since flags such as --share and --in-place give access to the machine. Secrets in the
-daemons' settings are left out, and no hash is kept, so a new password is no difference.
+daemons' settings are left out.
 """
 
 import argparse
-import contextlib
 import os
 import re
 import shlex
-import sys
-import time
 from pathlib import Path
 from typing import Any
 
-from fleet import flags, layout, pools, process, settings
-from fleet.folder import Folder
+from fleet import flags, layout, pools, settings
+from fleet.folder import Refused
 from fleet.scaler import STABILISATION_SECONDS
 
 Start = dict[str, str]  # by "--flag" its value, which is "" if it takes none; by "MILLRACE_NAME" that of a setting
@@ -24,9 +21,18 @@ Start = dict[str, str]  # by "--flag" its value, which is "" if it takes none; b
 KEY = "last_start"  # in state.json
 HIDDEN = "***"
 SOURCES = ("", "environment", "file", "web-identity", "container", "instance", "none")  # of credentials
-NOT_KEPT = ("data", "detach", "new_token", "run")
+NOT_KEPT = ("data", "detach", "drop_settings", "new_token", "run")
 DEFAULTS = {"port": flags.DEFAULT_PORT, "memory": 0, "stabilise": STABILISATION_SECONDS, "pools": ""}
 KEPT_AS_FLAGS = ("MILLRACE_PORT", "MILLRACE_SLOTS", "MILLRACE_MEMORY_TOTAL", pools.SETTING)
+TLS = ("--share", "--tls", "MILLRACE_TLS_CERT_FILE")
+# What a start must not lose by mistake, besides TLS, and what may take its place.
+GUARDED = {
+    "--share": ("MILLRACE_API_KEY_FILE",),
+    "MILLRACE_API_KEY_FILE": (),
+    "MILLRACE_PROGRAM_KEY_FILE": ("MILLRACE_API_KEY_FILE",),
+    **dict.fromkeys(("MILLRACE_BUCKETS_FILE", "MILLRACE_BLOB_BUCKET", "MILLRACE_BLOB_DIR", "MILLRACE_AMQP_URL",
+                     "MILLRACE_REDIS_URL", "MILLRACE_RETENTION_SECONDS", "MILLRACE_UNFETCHED_SECONDS"), ()),
+}
 
 
 def of(options: argparse.Namespace) -> Start:
@@ -38,40 +44,36 @@ def of(options: argparse.Namespace) -> Start:
                     if name in os.environ and name not in KEPT_AS_FLAGS}
 
 
-def warn_of_changes(now: Start, options: argparse.Namespace) -> None:
-    """Also writes to the log, since nobody may watch this start, and the next one is compared with it."""
-    folder = Folder(options.data)
-    folder.refuse_planted()
-    state = folder.read()
-    pid, started = state.get("supervisor", (0, None))
-    is_running = started is not None and process.start_time_of(pid) == started
-    if is_running or state.get(KEY, now) == now:
+def refuse_dropped(last: Start, options: argparse.Namespace) -> None:
+    """options.start is this start."""
+    if options.drop_settings or not (dropped := _dropped(last, options.start)):
         return
-    text = describe(state[KEY], now, options)
-    print(text, file=sys.stderr, flush=True)
-    with contextlib.suppress(OSError), open(folder.open_log(), "ab") as log:
-        log.write(os.fsencode(f"{time.strftime('%Y-%m-%d %H:%M:%S')} {text}\n"))
-
-
-def describe(last: Start, now: Start, options: argparse.Namespace) -> str:
-    changed = [name for name in last | now if last.get(name) != now.get(name)]
-    lines = ["warning: this start differs from the last one."]
-    for title, start in ("only then", last), ("only now", now):
-        if words := [_word(name, start[name]) for name in changed if name in start]:
-            lines.append(f"    {title}: {' '.join(words)}")
     secret = [name for name, value in last.items() if HIDDEN in value]
     first = f", export {' and '.join(secret)} (passwords are not stored), and run" if secret else ""
-    return "\n".join([*lines, f"To restore the last start{first}:", f"    {_restoring_line(last, now, options)}"])
+    raise Refused(f"this start lacks what the last one had: {' '.join(_word(name, last[name]) for name in dropped)}\n"
+                  f"If you mean that, add --drop-settings once. To repeat the last start{first}:\n"
+                  f"    {_restoring_line(last, options)}")
 
 
-def _restoring_line(last: Start, now: Start, options: argparse.Namespace) -> str:
-    """For the user's present shell. If a secret is not exported there, it stops before `down`."""
+def _dropped(last: Start, now: Start) -> list[str]:
+    had, has = ({name for name, value in start.items() if value or name.startswith("--")} for start in (last, now))
+    lost = {name for name in had - has if name in GUARDED and has.isdisjoint(GUARDED[name])}
+    if has.isdisjoint(TLS):
+        lost |= had.intersection(TLS)
+    bucket = "MILLRACE_BLOB_BUCKET"
+    if bucket in had and last[bucket].rstrip("/") != now.get(bucket, "").rstrip("/"):  # the results are in that one
+        lost.add(bucket)
+    return sorted(lost)
+
+
+def _restoring_line(last: Start, options: argparse.Namespace) -> str:
+    """For the user's present shell. If a secret is not exported there, it starts nothing."""
     program = layout.COMMAND if layout.IS_RUN_SCRIPT or layout.IS_ON_PATH else shlex.quote(layout.program("millrace"))
     data = [] if options.data == layout.DEFAULT_DATA else [_word("--data", options.data)]
     checks = [f': "${{{name}:?}}" &&' for name, value in last.items() if HIDDEN in value]
-    unset = [f"-u {name}" for name in (*now, *KEPT_AS_FLAGS) if name in os.environ and name not in last]
+    unset = [f"-u {name}" for name in (*options.start, *KEPT_AS_FLAGS) if name in os.environ and name not in last]
     words = [_word(name, value) for name, value in last.items() if HIDDEN not in value]
-    return " ".join([*checks, program, "down", *data, "&&", *["env"] * bool(unset), *unset,
+    return " ".join([*checks, *["env"] * bool(unset), *unset,
                      *(word for word in words if not word.startswith("--")), program, "up", *data,
                      *(word for word in words if word.startswith("--")), *["--detach"] * options.detach])
 

@@ -6,6 +6,8 @@ import os
 import subprocess
 import sys
 
+from fleet import settings
+
 NO_SANDBOX = 1  # the exit status of `millrace-worker --sandbox`, which prints MODE: CAUSE
 PROBE_SECONDS = 60
 UNCONFINED = "can read and change all files of this user, including the fleet's passwords and token"
@@ -19,25 +21,24 @@ def add_argument(parser: argparse.ArgumentParser) -> None:
                         help="if this machine allows no sandbox, run sent programs without one")
 
 
-def _probe(worker: str | os.PathLike[str]) -> tuple[str, list[str]]:
+def probe(worker: str | os.PathLike[str]) -> tuple[str, list[str]]:
     """Why the program `worker` finds no sandbox here, or "" if it finds one; and its warnings."""
     try:
         answer = subprocess.run([worker, "--sandbox"], capture_output=True, text=True, timeout=PROBE_SECONDS,
                                 check=False, stdin=subprocess.DEVNULL)
     except (OSError, subprocess.TimeoutExpired):
         return "", []  # the caller reports a worker that does not start
-    if not answer.stdout:  # a release without this option
-        return "", []
     cause = answer.stdout.split(":", 1)[-1].strip() if answer.returncode == NO_SANDBOX else ""
     return cause, answer.stderr.splitlines()
 
 
 def worker_settings(worker: str | os.PathLike[str], one_owner: bool) -> dict[str, str]:
     """Warns on stderr of what this host lacks. The settings also hold if the host loses its sandbox later."""
-    cause, warnings = _probe(worker)
+    one_owner = one_owner or settings.is_on("MILLRACE_ONE_OWNER")
+    cause, warnings = probe(worker)
     for warning in warnings:
         print(warning, file=sys.stderr, flush=True)
     if cause:
         print(f"warning: this machine cannot sandbox programs: {cause}.\n{WITH_FLAG if one_owner else WITHOUT_FLAG}",
               file=sys.stderr, flush=True)
-    return {} if one_owner else {"MILLRACE_ONE_OWNER": "0"}
+    return {"MILLRACE_ONE_OWNER": "1"} if one_owner else {}

@@ -43,6 +43,10 @@ def inherited() -> dict[str, str]:
             if not name.startswith(("OPENBLAS_", "GOTO_", "OMP_")) and name not in dropped}
 
 
+def is_on(name: str) -> bool:
+    return os.environ.get(name, "").strip() == "1"
+
+
 def is_relaxed() -> bool:
     return os.environ.get("MILLRACE_DURABILITY", "").strip().lower() == "relaxed"
 

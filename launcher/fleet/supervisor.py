@@ -20,7 +20,7 @@ import ssl
 import time
 
 from fleet import broker_files, disk, last_start, layout, logs, pools, process, relocation, settings
-from fleet.access import in_place, invitations, share
+from fleet.access import in_place, invitations, listening, share
 from fleet.daemons import Daemons
 from fleet.folder import FIRST_START, Refused, free_port
 from fleet.hangs import HangWatch
@@ -98,6 +98,7 @@ class Supervisor:
     def _refuse_early(self):
         """Everything that can be known to fail, before anything is started."""
         settings.refuse_unknown()
+        last_start.refuse_dropped(self._folder.state.get(last_start.KEY, {}), self._options)
         if self._options.tls and os.environ.get("MILLRACE_TLS_CERT_FILE"):
             raise Refused("MILLRACE_TLS_CERT_FILE names a certificate: --tls would make another one")
         if self._options.new_token and "MILLRACE_AMQP_URL" in os.environ:
@@ -108,7 +109,10 @@ class Supervisor:
         if self._options.share is not None:
             self._share = share.Share(self._folder, self._options.share, port)
             self._options.port = self._share.port
-        elif port == 0:
+            return
+        listening.refuse_unprotected(self._is_secure)
+        share.refuse_readable_unshared(self._folder, port)
+        if port == 0:
             self._options.port = free_port()
         elif not process.port_is_free(port, os.environ.get("MILLRACE_LISTEN", "127.0.0.1")):
             raise Refused(f"port {port} is in use; choose another by --port (0: any free one)")
@@ -256,6 +260,9 @@ class Supervisor:
         """The document at path, or None. No proxy, no patience: supervision must go on."""
         connection = self._connection(seconds)
         try:
+            connection.connect()
+            if listening.other_user(connection.sock) is not None:  # who has taken the port while the gateway restarts
+                return None
             headers = {"Authorization": f"Bearer {self._daemons.keys.scaler_key}"} if self._daemons.keys else {}
             connection.request("GET", path, headers=headers)
             answer = connection.getresponse()

@@ -31,6 +31,8 @@ def add_parser(verbs: "argparse._SubParsersAction[argparse.ArgumentParser]") -> 
     up.add_argument("--tls", action="store_true",
                     help="the gateway speaks HTTPS, with a certificate of its own authority")
     up.add_argument("--detach", action="store_true", help="return once it is ready; ./run down stops it")
+    up.add_argument("--drop-settings", action="store_true",
+                    help="start without the keys, TLS, storage or retention that the last start had")
     share.add_arguments(up)
     sandbox.add_argument(up)
     in_place.add_argument(up)
@@ -40,15 +42,14 @@ def add_parser(verbs: "argparse._SubParsersAction[argparse.ArgumentParser]") -> 
 def _up(options: argparse.Namespace) -> int:
     options.data = os.path.abspath(options.data)
     options.start = last_start.of(options)
-    last_start.warn_of_changes(options.start, options)
     pools.declare(options)
     options.workers = options.workers or (1, machine.cpus() if layout.IS_RUN_SCRIPT else 1)
     options.slots = DEFAULT_SLOTS if options.slots is None else options.slots
     options.worker_settings = _worker_size(options)
     options.slots = int(options.worker_settings["MILLRACE_SLOTS"])
     if options.workers[1]:
-        one_owner = options.one_owner or layout.IS_RUN_SCRIPT and options.share is None
-        options.worker_settings |= sandbox.worker_settings(os.path.join(layout.PROGRAMS, "millrace-worker"), one_owner)
+        worker = os.path.join(layout.PROGRAMS, "millrace-worker")
+        options.worker_settings |= sandbox.worker_settings(worker, options.one_owner)
     if options.detach:
         return _up_detached(options)
 
@@ -90,8 +91,6 @@ def _tell_names(options: argparse.Namespace, url: str) -> None:
         authority = Folder(options.data).file("tls", "authority.pem")
         lines.append(f'MILLRACE_TLS_CA_FILE="{authority}"')
         print(f'any other: curl --cacert "{authority}" {url}/readyz', file=sys.stderr, flush=True)
-    if options.share is None and (line := share.describe_readable(Folder(options.data), int(url.rpartition(":")[2]))):
-        print(line, file=sys.stderr, flush=True)
     if line := program_access.describe_builder(Folder(options.data), os.environ):
         print(line, file=sys.stderr, flush=True)
     if options.workers[1] and not layout.IS_RUN_SCRIPT:

@@ -17,7 +17,7 @@
 
 #define NO_ROOMS "this host or its container allows neither namespaces nor Landlock"
 #define NO_EXECUTOR "the program of no kind can be run; the events kind-not-served say why"
-#define NOT_ALLOWED ", and MILLRACE_ONE_OWNER is 0, as without the flag --one-owner"
+#define NOT_ALLOWED "; to run one trusted owner's programs unsandboxed, use --one-owner or MILLRACE_ONE_OWNER=1"
 #define ONE_KEY "; to serve one trusted owner, name that key alone in \"keys\" of every environment"
 
 void programs_find(const struct settings *settings, struct programs *out)

@@ -24,7 +24,8 @@ def refuse_readable(secrets: Mapping[str, str], environments: Entries) -> None:
         for place in filter(os.path.exists, (real, *real.parents)):
             if any(map(place.samefile, readable)):
                 raise Refused(f"sent programs could read the fleet's secrets in {real}: their sandbox shows {place}, "
-                              f"as part of the system, of an interpreter or of an environment's folders; {remedy}")
+                              f"as part of the system, of an interpreter or of an environment's folders; {remedy}, or "
+                              "take that folder out of the environment")
 
 
 def readable_in_home(environments: Entries) -> list[str]:

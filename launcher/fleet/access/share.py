@@ -24,7 +24,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from fleet import disk, layout, process
-from fleet.access import authority, exposure, in_place, lists, program_access, token_file
+from fleet.access import authority, exposure, in_place, listening, lists, program_access, token_file
 from fleet.access.program_access import write_private
 from fleet.access.token_file import Token, ports_of
 from fleet.folder import Folder, Refused, free_port, reserve
@@ -49,7 +49,7 @@ FLEET_WIDE = [f"MILLRACE_{name}" for name in (
     "BACKOFF_CAP_SECONDS", "UNFIT_SECONDS", "MEMORY_MAX", "POOLS", "DURABILITY", "IN_PLACE_OWNER",
     "IN_PLACE_LEASE_SECONDS")]
 SECRETS = ("invitations", "password", "owner-key", "curlrc", "worker-key", "tls/authority.pem",
-           "rabbitmq/.erlang.cookie", "token")
+           "redis/password.conf", "rabbitmq/.erlang.cookie", "token")
 OWNER_PREFIX = "millrace-owner-"  # the clients recognise it, as they do a token
 HOST_NAME = re.compile(r"\w[\w-]{0,62}(\.[\w-]{1,63})*", re.ASCII)
 ALL_IPV4, ALL = "0.0.0.0", "::"  # noqa: S104 - the purpose of --share
@@ -88,7 +88,7 @@ def _is_address(host: str) -> bool:
     return "%" not in host
 
 
-def _own_hosts() -> list[str]:
+def own_hosts() -> list[str]:
     """The name is last: on other machines it may be unknown, or mean loopback."""
     found = []
     with socket.socket() as probe:
@@ -98,6 +98,10 @@ def _own_hosts() -> list[str]:
                 found.append(socket.inet_ntoa(request[20:24]))
     found += filter(HOST_NAME.fullmatch, [socket.gethostname()])
     return [host for host in found if not host.startswith("127.")]
+
+
+def certificate_names(hosts: list[str]) -> list[str]:
+    return [f"{'IP' if _is_address(host) else 'DNS'}:{host}" for host in hosts]
 
 
 def _recent_addresses(folder: Folder, hosts: list[str]) -> list[str]:
@@ -113,9 +117,10 @@ def forget_secrets(folder: Folder) -> None:
         Path(folder.file(name)).unlink(missing_ok=True)
 
 
-def _secret_places(folder: Folder, port: int) -> dict[str, str]:
+def _secret_places(folder: Folder, port: int | None) -> dict[str, str]:
+    """port: None if the fleet writes no key for the clients."""
     places = {folder.file(name): "move the data folder, and name it with --data" for name in SECRETS[::-1]}
-    if key := program_access.key_path(port, os.environ):
+    if port is not None and (key := program_access.key_path(port, os.environ)):
         places[key] = "set XDG_CONFIG_HOME to another folder"
     return places
 
@@ -124,15 +129,11 @@ def refuse_readable(folder: Folder, port: int, environments: token_file.Entries)
     exposure.refuse_readable(_secret_places(folder, port), environments)
 
 
-def describe_readable(folder: Folder, port: int) -> str | None:
-    """A warning for a running fleet that is not shared, if the user's own environments show one of its secrets."""
-    places = _secret_places(folder, port) | in_place.secret_places()
-    existing = {path: remedy for path, remedy in places.items() if os.path.exists(path)}
-    try:
-        exposure.refuse_readable(existing, lists.read(lists.ENVIRONMENTS, os.environ))
-    except (Refused, OSError) as problem:
-        return f"warning: {problem}"
-    return None
+def refuse_readable_unshared(folder: Folder, port: int) -> None:
+    """For the user's own list of environments."""
+    places = _secret_places(folder, port if program_access.is_automatic(os.environ) else None)
+    places |= {path: remedy for path, remedy in in_place.secret_places().items() if os.path.exists(path)}
+    exposure.refuse_readable(places, lists.read(lists.ENVIRONMENTS, os.environ))
 
 
 class Share:
@@ -144,10 +145,10 @@ class Share:
                 raise Refused(f"--share does not work with {name}: {reason}. Unset it, or set up the machines as in "
                               "docs/operate/machines.md")
         self._folder = folder
-        self._address = _listen_address() or (ALL if any(":" in host for host in hosts) else ALL_IPV4)
+        self._address = listening.address() or (ALL if any(":" in host for host in hosts) else ALL_IPV4)
         if not process.port_is_free(0, self._address):
             raise Refused(f"cannot listen on {self._address}; set MILLRACE_LISTEN to an address of this machine")
-        self._own = _own_hosts() if self._address in (ALL_IPV4, ALL) else [self._address]
+        self._own = own_hosts() if self._address in (ALL_IPV4, ALL) else [self._address]
         self._recent = _recent_addresses(folder, self._own)
         if not any(map(_is_address, self._own)):
             self._own += self._recent
@@ -181,7 +182,7 @@ class Share:
                       {name: os.environ[name] for name in FLEET_WIDE if name in os.environ},
                       self._environments, self._commands,
                       {name: lists.python_of(entry) for name, entry in self._environments.items()})
-        names = [f"{'IP' if _is_address(host) else 'DNS'}:{host}" for host in self._hosts + self._own + self._recent]
+        names = certificate_names(self._hosts + self._own + self._recent)
         self.certificates = authority.FleetCertificates(self._folder, [*names, f"URI:{token.settings_uri()}"])
         certificate = self.certificates.issue_for_servers()
         self._token = token_file.encode(token._replace(authority=Path(certificate.authority).read_text("ascii")))
@@ -207,16 +208,12 @@ class Share:
         return settings
 
 
-def _listen_address() -> str:
-    return os.environ.get("MILLRACE_LISTEN", "").strip().replace("localhost", "127.0.0.1")
-
-
 def describe(folder: Folder, url: str) -> tuple[str, list[str]]:
     """Returns what the owner should know, and the variables without which the clients would not find the key."""
     token = token_file.decode(Path(folder.file("token")).read_bytes(), folder.file("token"))
     path, key, curlrc, ca, browser_ca = (shlex.quote(folder.file(name)) for name in (
         "token", "owner-key", "curlrc", "tls/authority.pem", f"tls/{authority.FOR_BROWSERS}"))
-    is_found = (_listen_address() in ("", ALL_IPV4, ALL) and not os.environ.get("MILLRACE_PROXY")
+    is_found = (listening.address() in ("", ALL_IPV4, ALL) and not os.environ.get("MILLRACE_PROXY")
                 and os.path.exists(program_access.key_path(token.port, os.environ) or ""))
     is_overridden = os.environ.get("MILLRACE_API_KEY") and not os.environ.get("MILLRACE_API_KEY_FILE")
     variables = [f"MILLRACE_API_KEY=@{key}"] if is_overridden or not is_found else []

@@ -129,15 +129,13 @@ def test_up__takes_programs_from_its_user_alone(steady):
 
 
 @pytest.mark.not_core
-@pytest.mark.parametrize("shown, warnings", [("reference", 0), (".", 1)])
-def test_up__with_own_environments_keeps_the_key_and_warns_of_readable_secrets(make_local, tmp_path, shown, warnings):
+def test_up__with_own_environments_keeps_the_key(make_local, tmp_path):
     genome, listed = tmp_path / "reference" / "genome", tmp_path / "own.json"
     genome.parent.mkdir()
     genome.write_text("ACGT")
-    listed.write_text(json.dumps({"own": {"interpreter": "/bin/sh", "folders": [str(tmp_path / shown)]}}))
+    listed.write_text(json.dumps({"own": {"interpreter": "/bin/sh", "folders": [str(genome.parent)]}}))
     local = make_local("--workers", "1", MILLRACE_ENVIRONMENTS_FILE=str(listed)).up()
     exports = eventually(lambda: re.search(r"for this shell: (export .*)", local.output()))[1]
-    assert local.output().count("warning: sent programs could read the fleet's secrets") == warnings
     ended = subprocess.run(["sh", "-c", f"{exports}; millrace run -- cat {genome}"], input="", capture_output=True,
                            text=True, env={"PATH": "/usr/bin:/bin", "XDG_CONFIG_HOME": f"{local.data}.config"})
     assert (ended.stdout, ended.stderr) == ("ACGT", "")

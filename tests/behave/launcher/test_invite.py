@@ -123,11 +123,11 @@ def test_revoking_works_without_the_key_file_and_with_a_broken_one(lab):
     desk, laptop = lab.machines
     cy, di = invite(lab, "cy"), invite(lab, "di")
     desk.sh("mv keys good")
-    eventually(lambda: "keys-refused" in (desk.home / DATA / "log/gateway.log").read_text())
-    desk.sh("millrace invite cy --revoke && millrace ls --key @ci.key")
+    eventually(lambda: "401" in desk.try_sh("millrace ls --key @ci.key").stderr)
+    desk.sh("millrace invite cy --revoke && millrace ls")
     both_fail(laptop, "was revoked", **cy)
     desk.sh("echo nonsense > keys")
-    desk.sh("millrace invite di --revoke && millrace ls --key @ci.key")
+    desk.sh("millrace invite di --revoke && millrace ls")
     both_fail(laptop, "was revoked", **di)
     assert "mend yours" in failure(desk, "millrace invite eve")
     desk.sh("mv good keys")
@@ -154,7 +154,7 @@ def test_an_invitation_outlasts_a_restart_but_not_a_new_token(lab):
     desk.sh("millrace down && millrace invite gone --revoke")
     assert "no shared fleet runs" in failure(desk, "millrace invite eve")
     desk.write("own", json.dumps({"sh": {"interpreter": "/bin/sh", "keys": ["boss"]}}))
-    assert "boss is suspended" in desk.sh(UP, MILLRACE_ENVIRONMENTS_FILE=f"{HOME}/own")
+    assert "boss is suspended" in desk.sh(f"{UP} --drop-settings", MILLRACE_ENVIRONMENTS_FILE=f"{HOME}/own")
     for who in boss, gone:
         assert "401" in failure(laptop, "millrace ls", **who)
     sweep = "millrace sweep --detach -- echo {1} ::: 1"

@@ -282,6 +282,8 @@ def test_secrets_in_a_folder_that_jobs_can_read_are_refused(desk, node):
     ("millrace join --token $(cat token)", "never an argument"),
     ("millrace join $(cat token)", "never an argument"),
     ("millrace join", "no token in"),
+    ("install -m 640 token open; millrace join --token @open", f"chmod 600 {HOME}/open"),
+    ("install -m 604 token open; millrace join --token - < open", f"chmod 600 {HOME}/open"),
     (f"MILLRACE_LEASE_SECONDS=0 {JOIN}", "MILLRACE_LEASE_SECONDS"),
     ("MILLRACE_METRICS_PORT=9000 millrace up --share", "without TLS"),
     ("MILLRACE_REDIS_URL=redis://127.0.0.1:9 millrace up --share", "own RabbitMQ and Redis"),
@@ -343,15 +345,14 @@ def test_a_worker_leaves_when_idle_or_drained(desk, node):
 def test_a_worker_and_the_sweeps_outlast_restarts_with_and_without_share(desk, node):
     joined = node.start(JOIN).wait_for("joined")
     desk.sh("millrace sweep --name first -- echo ::: 1 2")
-    told = desk.sh(f"millrace down && {UP} 2>&1")
-    assert "only then: --share\n" in told
-    restoring = re.search("millrace down && .*", told)[0]
-    assert restoring in (desk.home / DATA / "log/supervisor.log").read_text()
+    told = refusal(desk, f"millrace down && {UP} >&2")
+    assert "what the last one had: --share\n" in told
+    desk.sh(f"{UP} --drop-settings")
     joined.wait_for("keeps trying")
     assert "0.0.0.0:808" not in desk.run("ss", "-Hltn")
     assert desk.sh("millrace results first") == "1\n2\n"
     desk.sh("millrace sweep --name second --detach -- echo ::: 3 4")
-    desk.sh(restoring)
+    desk.sh(f"millrace down && {told.splitlines()[-1]}")
     assert desk.sh("millrace wait second >&2; millrace results second") == "3\n4\n"
     joined.wait_for("connected again")
 

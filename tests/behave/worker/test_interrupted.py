@@ -123,7 +123,7 @@ def test_programs_are_handed_back_however_they_end(fleet, sandbox, terminate):
     jobs.append(fleet.submit("command", gateway=fleet.gateways[1], command="half"))
     worker = fleet.start_worker(MILLRACE_SLOTS=len(jobs), MILLRACE_KINDS="run,command", MILLRACE_GRACE_SECONDS=600,
                                 MILLRACE_COMMANDS_FILE=fleet.commands, MILLRACE_ENVIRONMENTS_FILE=environments,
-                                within=lacking(SANDBOXES[sandbox]) if SANDBOXES[sandbox] else ())
+                                within=lacking(SANDBOXES[sandbox]) if SANDBOXES[sandbox] else (), MILLRACE_ONE_OWNER=1)
     await_sleeps(worker, len(jobs))
     terminate(worker)
     assert_handed_back(fleet, worker, jobs)

@@ -62,7 +62,8 @@ def test_a_listed_command_is_not_repeated_for_its_text_alone(no_workers, start_w
 @pytest.mark.not_core
 def test_nor_is_a_sent_program_without_a_sandbox(no_workers, start_worker, tmp_path):
     (tmp_path / "listed").write_text(json.dumps({"sh": {"interpreter": "/bin/sh", "keys": ["ann"]}}))
-    start_worker(within=lacking("namespaces,landlock"), MILLRACE_ENVIRONMENTS_FILE=tmp_path / "listed")
+    start_worker(within=lacking("namespaces,landlock"), MILLRACE_ONE_OWNER=1,
+                 MILLRACE_ENVIRONMENTS_FILE=tmp_path / "listed")
     job = submit(no_workers, f"echo run >> {tmp_path}/log; {COMPLAIN}", env="sh")
     assert no_workers.wait_end(job)["state"] == "failed" and (tmp_path / "log").read_text() == "run\n"
 

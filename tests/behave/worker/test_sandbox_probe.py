@@ -42,13 +42,14 @@ def test_the_cause_is_named(cause):
     assert [one for one in CAUSES if one in done.stdout] == [cause]
 
 
-def test_only_the_flag_allows_one_owner(tmp_path, capsys):
-    forbidden = {"MILLRACE_ONE_OWNER": "0"}
-    assert sandbox.worker_settings(WORKER, False) == forbidden and capsys.readouterr().err == ""
+def test_one_owner_must_be_asked_for(tmp_path, capsys, monkeypatch):
+    assert sandbox.worker_settings(WORKER, False) == {} and capsys.readouterr().err == ""
     confined = tmp_path / "worker"
     confined.write_text(f'#!/bin/sh\nexec {shlex.join([*lacking("namespaces,landlock"), WORKER])} "$@"\n')
     confined.chmod(0o755)
-    for flag, settings, words in (False, forbidden, "With --one-owner"), (True, {}, "without a sandbox"):
+    allowed, refused = ({"MILLRACE_ONE_OWNER": "1"}, "without a sandbox"), ({}, "With --one-owner")
+    for flag, variable, (settings, words) in (False, "", refused), (True, "0", allowed), (False, "1", allowed):
+        monkeypatch.setenv("MILLRACE_ONE_OWNER", variable)
         assert sandbox.worker_settings(confined, flag) == settings
         warning = capsys.readouterr().err
         assert "seccomp filter" in warning and words in warning

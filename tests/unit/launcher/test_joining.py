@@ -120,6 +120,14 @@ def test_another_fleet_at_a_further_host_does_not_end_a_joined_worker(stand_in, 
         reach.Search(token, has_joined=True).wait()
 
 
+def test_a_token_that_others_can_read_is_refused(tmp_path):
+    path = tmp_path / "token"
+    path.write_text(token_file.encode(token_file.Token([], 1, "", "", "", {}, {}, {}, {})))
+    path.chmod(0o644)
+    with pytest.raises(Refused, match=f"chmod 600 {path}"):
+        join._read_token(f"@{path}")
+
+
 def test_join_waits_for_a_starting_fleet_but_not_with_an_old_or_misnamed_token(stand_in, tmp_path, monkeypatch, capfd):
     def wait(deadline=math.inf):
         options = types.SimpleNamespace(token=f"@{tmp_path}/token", url=None)
@@ -127,6 +135,7 @@ def test_join_waits_for_a_starting_fleet_but_not_with_an_old_or_misnamed_token(s
 
     def write_next(_seconds):
         (tmp_path / "token").write_text(token_file.encode(coming.pop(0)))
+        (tmp_path / "token").chmod(0o600)
 
     token = stand_in()
     coming = [token._replace(hosts=["127.0.1.1"]), token, token._replace(password="old")]
@@ -213,16 +222,17 @@ def test_a_shared_fleet_refuses_to_show_the_folder_of_vouchers_before_it_exists(
         in_place.refuse_readable({"own": {"interpreter": "/bin/sh", "folders": [str(tmp_path)]}})
 
 
-def test_a_fleet_that_is_not_shared_warns_of_readable_vouchers(tmp_path, monkeypatch):
+def test_a_fleet_that_is_not_shared_refuses_readable_vouchers(tmp_path, monkeypatch):
     shown, listed = tmp_path / "shown", tmp_path / "own.json"
     shown.mkdir()
     listed.write_text(json.dumps({"own": {"interpreter": "/bin/sh", "folders": [str(shown)]}}))
     monkeypatch.setenv("MILLRACE_EXEC_COMMAND", f"{BUILD}/millrace-exec-command")
     monkeypatch.setenv("MILLRACE_ENVIRONMENTS_FILE", str(listed))
     monkeypatch.setenv("MILLRACE_IN_PLACE_DIR", str(shown / "vouchers"))
-    assert share.describe_readable(Folder(tmp_path / "data"), 1) is None
+    share.refuse_readable_unshared(Folder(tmp_path / "data"), 1)
     (shown / "vouchers").mkdir()
-    assert "set MILLRACE_IN_PLACE_DIR" in share.describe_readable(Folder(tmp_path / "data"), 1)
+    with pytest.raises(Refused, match="set MILLRACE_IN_PLACE_DIR"):
+        share.refuse_readable_unshared(Folder(tmp_path / "data"), 1)
 
 
 @pytest.mark.parametrize(("seconds", "slurm", "expected"), [

@@ -137,7 +137,7 @@ def test_bytecode_that_python_renews_without_a_sandbox_is_no_damage(no_workers, 
     listed = tmp_path / "environments.json"
     listed.write_text(json.dumps({"python3": {"interpreter": sys.executable, "keys": ["ann"]}}))
     worker = start_worker(within=lacking("namespaces,landlock"), TMPDIR=scratch(tmp_path),
-                          MILLRACE_ENVIRONMENTS_FILE=listed)
+                          MILLRACE_ENVIRONMENTS_FILE=listed, MILLRACE_ONE_OWNER=1)
     files = {package_uploads.SITE + "pear.py": "print(1)",
              package_uploads.SITE + f"__pycache__/pear.{sys.implementation.cache_tag}.pyc": "outdated"}
     packages = package_uploads.upload(no_workers, package_uploads.archive(files))

@@ -281,7 +281,7 @@ def test_damaged_state_is_ignored(fleet, harm):
 def test_without_a_sandbox_the_files_to_collect_survive_a_killed_worker(servers, make_fleet, tmp_path):
     own, listed = start_gateway(servers, make_fleet, tmp_path), tmp_path / "ann.json"
     listed.write_text(json.dumps({"python3": {"interpreter": PYTHON, "keys": ["ann"]}}))
-    settings = {"within": lacking("namespaces,landlock"), "MILLRACE_KINDS": "run",
+    settings = {"within": lacking("namespaces,landlock"), "MILLRACE_KINDS": "run", "MILLRACE_ONE_OWNER": 1,
                 "MILLRACE_ENVIRONMENTS_FILE": listed}
     worker = own.start_worker(**settings)
     line = '[ -e "$MILLRACE_STATE/n" ] || { touch early "$MILLRACE_STATE/n"; sleep 3600; }; touch late'

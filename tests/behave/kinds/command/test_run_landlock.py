@@ -231,10 +231,10 @@ NEITHER = lacking("namespaces,landlock")
 
 @pytest.mark.not_core
 def test_without_landlock_a_worker_refuses_to_serve_several_senders(no_workers):
-    worker = no_workers.start_worker(within=NEITHER, MILLRACE_KINDS="")
+    worker = no_workers.start_worker(within=NEITHER, MILLRACE_KINDS="", MILLRACE_ONE_OWNER=1)
     assert '"keys"' in worker.events("no-rooms")[0]["reason"]
     worker.stop()
-    named = no_workers.start_worker(within=NEITHER, wait=False, MILLRACE_KINDS="run")
+    named = no_workers.start_worker(within=NEITHER, wait=False, MILLRACE_KINDS="run", MILLRACE_ONE_OWNER=1)
     assert named.wait() != 0
     assert "MILLRACE_KINDS names 'run'" in named.log() and "of every environment" in named.log()
 
@@ -244,7 +244,8 @@ def test_without_landlock_a_worker_serves_one_sender_and_logs_it(no_workers):
     def start(sender):
         path = fleet.folder / f"{sender}.json"
         path.write_text(json.dumps({"python3": {"interpreter": PYTHON, "keys": [sender]}}))
-        worker = fleet.start_worker(within=NEITHER, MILLRACE_KINDS="run", MILLRACE_ENVIRONMENTS_FILE=path)
+        worker = fleet.start_worker(within=NEITHER, MILLRACE_KINDS="run", MILLRACE_ENVIRONMENTS_FILE=path,
+                                    MILLRACE_ONE_OWNER=1)
         assert worker.events("one-owner")[0]["sender"] == sender
         return worker
 
@@ -261,10 +262,9 @@ def test_without_landlock_a_worker_serves_one_sender_and_logs_it(no_workers):
     anns_worker.stop()
 
 
-@pytest.mark.not_core
-def test_a_worker_that_may_not_serve_one_owner_runs_only_built_in_kinds(no_workers, tmp_path):
+def test_without_any_sandbox_a_worker_by_default_runs_only_built_in_kinds(no_workers, tmp_path):
     (tmp_path / "list").write_text(json.dumps({"python3": {"interpreter": PYTHON, "keys": ["ann"]}}))
-    worker = no_workers.start_worker(within=NEITHER, MILLRACE_ONE_OWNER=0, MILLRACE_ENVIRONMENTS_FILE=tmp_path / "list")
+    worker = no_workers.start_worker(within=NEITHER, MILLRACE_ENVIRONMENTS_FILE=tmp_path / "list")
     assert "--one-owner" in eventually(lambda: worker.events("no-rooms"))[0]["reason"]
     assert no_workers.wait_end(no_workers.submit_hash(b"abc", 2))["state"] == "completed"
     assert not worker.events("one-owner")
