@@ -10,7 +10,7 @@ so an older version cannot be recorded again.
 For each unfinished job, this version completes an identical one. Later versions must compute the same result.
 features.py has the steps for keys, bundles, lanes, delayed jobs, schedules, programs and checkpoints. user_steps.py has
 those for sweeps, Python, buckets, pools, data, collected files, spare copies and unfetched results; they need `garage`
-in PATH, and network namespaces.
+in PATH, and network namespaces. delivery_steps.py has those for large bundles, long jobs, waits and spawned calls.
 """
 
 import contextlib
@@ -36,6 +36,7 @@ from PIL import Image
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "support"))
 
 from harness import Fleet, Servers, eventually  # type: ignore  # noqa: E402 - first: it extends the path
+import delivery_steps  # noqa: E402
 import features  # noqa: E402
 import interface  # noqa: E402
 import recording  # noqa: E402
@@ -283,7 +284,7 @@ def fill_and_dump(recorder: Recorder) -> None:
     added.ask_with_each_key()
     outage_end_ms = added.leave_schedules()
     held = recorder.cut_power()
-    recording.dump_broker(recorder.servers, declared, held, recorder.draft)
+    recording.dump_broker(recorder.servers, declared, recorder.draft, held)
     eventually(lambda: time.time() * 1000 > outage_end_ms, 300, every=0.5)
     recording.dump_data(recorder.servers, recorder.fleet.blob_dir, recorder.draft)
 
@@ -294,7 +295,8 @@ def record_scenarios(recorder: Recorder, sources: str) -> None:
         record_bucket = functools.partial(user_steps.record_bucket, s3=s3)
         for step in (user_steps.record_sweep, user_steps.record_python, record_bucket, user_steps.record_data,
                      user_steps.record_files, user_steps.record_spares, user_steps.record_unfetched,
-                     user_steps.record_pools):
+                     user_steps.record_pools, delivery_steps.record_bundles, delivery_steps.record_long,
+                     delivery_steps.record_waits, delivery_steps.record_calls):
             recorder.kill_all()
             recorder.servers.clear()
             recorder.fleet = recorder.new_fleet(tempfile.mkdtemp(dir=recorder.folder))

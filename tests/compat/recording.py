@@ -10,17 +10,20 @@ Bytes are written as Latin-1 text, so that people can read and compare recording
 had stopped a moment ago: all its timestamps are shifted by the time since the recording. Nothing else changes.
 """
 
+import datetime
 import json
 import os
 import re
 import shutil
 import subprocess
 import time
+from pathlib import Path
 from typing import Any, Dict, List
 
 import pika  # type: ignore
 import redis
 
+import cloudpickle_copy
 from harness import eventually  # type: ignore
 
 # Times in records, messages and scores are ms since 1970. Scores in the ix: keys add 1 or 2 x 10^13
@@ -154,12 +157,17 @@ def _wait_unused(channel: Any, queue: str) -> None:
                what=f"no consumer of {queue}")
 
 
+def _taking_order(queue: str) -> tuple[bool, bool, str]:
+    """The queues whose messages move on come first. Those of long jobs keep theirs for only five seconds."""
+    return ".running." not in queue, not is_delay(queue), queue
+
+
 def take_messages(servers: Any, queues: Rows) -> Rows:
-    """Removes and returns all messages of these queues. Delay queues come first, because their messages move on."""
+    """Removes and returns all messages of these queues."""
     messages = []
     connection = servers.amqp()
     channel = connection.channel()
-    for queue in sorted((each["name"] for each in queues), key=lambda name: (not is_delay(name), name)):
+    for queue in sorted((each["name"] for each in queues), key=_taking_order):
         _wait_unused(channel, queue)
         method, properties, body = channel.basic_get(queue, auto_ack=True)
         while method:
@@ -167,6 +175,9 @@ def take_messages(servers: Any, queues: Rows) -> Rows:
             kept["headers"] = {name: value for name, value in (properties.headers or {}).items()
                                if not name.startswith("x-")}  # the broker adds these itself
             messages.append({"queue": queue, "key": method.routing_key, "properties": kept, "body": text_of(body)})
+            if queue == "millrace.dead" and "x-death" in properties.headers:  # GET /dead shows its reason and time
+                messages[-1]["deaths"] = [{**death, "time": death["time"].isoformat()}
+                                          for death in properties.headers["x-death"]]
             method, properties, body = channel.basic_get(queue, auto_ack=True)
     connection.close()
     return messages
@@ -180,6 +191,9 @@ def _publish(channel: Any, exchange: str, key: str, message: Dict[str, Any]) -> 
 def _shifted(message: Dict[str, Any], clock: Clock) -> Dict[str, Any]:
     """Shifts a message's timestamps. Only a bundle has some in its body; any other body is a job's input."""
     properties = {**message["properties"], "headers": clock.shift(message["properties"]["headers"])}
+    if "deaths" in message:
+        properties["headers"]["x-death"] = [{**death, "time": datetime.datetime.fromisoformat(death["time"])}
+                                            for death in message["deaths"]]
     is_bundle = properties.get("type", "").endswith(".bundles")
     return {"properties": properties, "body": clock.shift(message["body"]) if is_bundle else message["body"]}
 
@@ -233,11 +247,14 @@ def load_bucket(s3: Any, bucket: str, objects: Dict[str, str]) -> None:
 # ---- a whole recording
 
 
-def dump_broker(servers: Any, declared: Dict[str, Rows], unconfirmed: str, folder: str) -> None:
-    """Removes all messages from the broker and saves them. No program may be running. `declared` is from topology().
+def dump_broker(servers: Any, declared: Dict[str, Rows], folder: str, unconfirmed: str = "") -> None:
+    """Removes all messages from the broker and saves them. No program may be running. `declared` is an earlier answer
+    of topology(), which takes so long that messages would move on; the queues of long jobs may have been added since.
     The job `unconfirmed` is left out, so that only the outbox has it; the frozen broker received it when it resumed."""
-    messages = [each for each in take_messages(servers, declared["queues"])
-                if each["properties"].get("message_id") != unconfirmed]
+    messages = take_messages(servers, declared["queues"])
+    declared = topology(servers)
+    messages += take_messages(servers, declared["queues"])
+    messages = [each for each in messages if each["properties"].get("message_id") != unconfirmed]
     write_json(os.path.join(folder, "broker.json"), {**declared, "messages": messages})
 
 
@@ -249,6 +266,13 @@ def dump_data(servers: Any, blobs: str, folder: str) -> None:
             target = os.path.join(folder, "blobs", os.path.basename(path))
             os.makedirs(target, exist_ok=True)
             shutil.copyfile(os.path.join(path, name), os.path.join(target, name))
+    cloudpickle_copy.remove(os.path.join(folder, "blobs"))
+
+
+def replace_text(folder: str, old: str, new: str) -> None:
+    """Replaces a text in the JSON files of a recording. It must not be in a bundle, which has lengths."""
+    for path in Path(folder).glob("*.json"):
+        path.write_text(path.read_text().replace(old, new))
 
 
 def load(servers: Any, blobs: str, folder: str) -> None:
@@ -256,5 +280,6 @@ def load(servers: Any, blobs: str, folder: str) -> None:
     clock = Clock(read_json(os.path.join(folder, "about.json"))["made_ms"])
     if os.path.isdir(os.path.join(folder, "blobs")):
         shutil.copytree(os.path.join(folder, "blobs"), blobs, copy_function=shutil.copyfile)
+        cloudpickle_copy.restore(blobs)
     load_store(servers.redis_port, read_json(os.path.join(folder, "store.json")), clock)
     load_broker(servers, read_json(os.path.join(folder, "broker.json")), clock)

@@ -11,7 +11,8 @@ from PIL import Image
 
 import recording
 
-TIME = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:.]+Z")
+# A dead message without an id is listed by a checksum, which covers the time at which it died.
+TIME = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:.]+Z|^d-[0-9a-f]{32}$")
 RECORDED = "/recorded"  # replaces the path of the folder in which a run of map was recorded
 ENDED = ("completed", "failed", "cancelled")
 SCHEDULED = "scheduled"  # the label of jobs that a schedule creates after the recording was loaded

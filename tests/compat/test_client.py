@@ -10,6 +10,7 @@ import pytest
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
+import intended_changes  # noqa: E402
 import interface  # noqa: E402
 import recording  # noqa: E402
 import stored  # noqa: E402
@@ -18,15 +19,10 @@ from harness import BUILD, REPOSITORY, eventually  # noqa: E402
 
 WHAT_TO_DO = """
 
-Other people's programs rely on this. Keep the old form beside the new one, and give a new meaning a new name.
-docs/reference/compatibility.md has the rules."""
+Other people's programs may rely on this. If users gain by the change, list it in tests/compat/intended_changes.py, and
+give its upgrade step in CHANGELOG.md. docs/reference/compatibility.md has the rules."""
 
 KEY = "of-its-time"  # an admin key, listed in each version's client.keys
-
-# The reasons are under "Changed on purpose" in docs/reference/compatibility.md. PROGRAMS_ON_PURPOSE maps a program to
-# the text that it expects and the text that it now gets.
-ON_PURPOSE = ["setting MILLRACE_IDLE_SECONDS: its default was 60, is 75"]
-PROGRAMS_ON_PURPOSE = {"v1/client.sh": ("'millrace: 409 wrong-state: *'", "'millrace: 409 no-result: *'")}
 
 
 @pytest.fixture(params=versions.versions(), ids=lambda version: f"v{version.name}")
@@ -53,14 +49,15 @@ def fleet(make_fleet, standing_servers, version):
 
 def with_intended_changes(path, name, folder):
     """Returns the program's path, or that of a copy adapted to the intentional changes."""
-    if name not in PROGRAMS_ON_PURPOSE:
+    if name not in intended_changes.PROGRAMS:
         return path
-    old, new = PROGRAMS_ON_PURPOSE[name]
     with open(path, encoding="utf-8") as file:
         text = file.read()
-    assert text.count(old) == 1
+    for old, new in intended_changes.PROGRAMS[name].items():
+        assert text.count(old) == 1
+        text = text.replace(old, new)
     copy = folder / "program"
-    copy.write_text(text.replace(old, new), encoding="utf-8")
+    copy.write_text(text, encoding="utf-8")
     return str(copy)
 
 
@@ -173,7 +170,7 @@ def test_every_name_of_the_version_still_exists_with_the_same_meaning(fleet, ver
     old = recording.read_json(os.path.join(version.folder, "interface.json"))
     gateway = interface.Gateway(fleet.gateways[0].url, KEY)
     breaks = interface.breaks(old, interface.of(REPOSITORY, BUILD, gateway, old))
-    breaks = [each for each in breaks if each not in ON_PURPOSE]
+    breaks = [each for each in breaks if each not in intended_changes.INTERFACE]
     assert not breaks, f"Since version {version.name}:\n" + "\n".join(breaks) + WHAT_TO_DO
 
 

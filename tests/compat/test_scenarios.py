@@ -1,13 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The current programs continue a released version's scenarios (user_steps.py)."""
+"""The current programs continue a released version's scenarios (user_steps.py and delivery_steps.py)."""
 
 import hashlib
+import json
 import os
+import shutil
 from pathlib import Path
 
 import pytest
 
 import collected
+import delivery_steps
 import pool_fleet
 import recording
 import user_steps
@@ -15,7 +18,8 @@ import stored
 import versions
 from harness import REPOSITORY, eventually
 from lost_jobs import hurry
-from queue_tools import audit, purge
+from queue_tools import audit, dead, purge
+from receiver import Receiver
 
 RERUN = """
 import os, millrace
@@ -33,6 +37,20 @@ import millrace
 
 with millrace.Executor(collect="out") as fleet:
     print(*fleet.attach("calls"))
+"""
+READ_CALLS = delivery_steps.EXECUTOR + """
+def outcome(call):
+    try:
+        value = call.result(timeout=300)
+    except Exception as error:
+        value = type(error).__name__
+    return call.refresh().state, value, call.error
+
+print(json.dumps({name: outcome(fleet.call(id)) for name, id in json.loads(sys.argv[1]).items()}))
+"""
+REPEAT_CALLS = delivery_steps.EXECUTOR + """
+for key, *arguments in ("returned", 6, 2), ("raised", 1, 0), ("will return", 10, 2):
+    print(fleet.options(idempotency_key=key).spawn(tasks.divide, *arguments).id)
 """
 
 
@@ -55,9 +73,10 @@ def user(make_fleet, standing_servers, version, tmp_path):
     return user_steps.User(fleet, tmp_path, REPOSITORY)
 
 
-def assert_same_answers(fleet, version, scenario):
+def assert_same_answers(fleet, version, scenario, apart_from=()):
+    old = {path: answer for path, answer in read(version, scenario, "answers.json").items() if path not in apart_from}
     new = stored.answers(fleet, os.path.join(version.folder, scenario))
-    assert not list(stored.differences(read(version, scenario, "answers.json"), new))
+    assert not list(stored.differences(old, new))
 
 
 def need_recorded_python(about):
@@ -227,3 +246,124 @@ def test_only_what_is_past_its_regular_time_is_deleted_for_space(user, version):
     assert (len(failed("old")), len(failed("new"))) == (0, 1)
     assert len(stored.listed(fleet, "&state=completed")["jobs"]) == 6
     assert audit(fleet)["ok"]
+
+
+def assert_results(fleet, about):
+    for job, text in about["results"].items():
+        eventually(lambda job=job: fleet.job(job), 120, every=0.2)  # some get their records from a worker
+        assert fleet.wait_end(job, 120)["state"] == "completed"
+        assert fleet.result(job).text == text
+
+
+def assert_nothing_is_left(fleet):
+    eventually(lambda: not sum(fleet.assert_adds_up()[state] for state in ("pending", "in-progress", "retrying")), 60)
+    assert audit(fleet)["ok"]
+
+
+@since(6)
+def test_large_bundles_complete_and_dead_messages_are_replayed(user, version):
+    fleet, about = user.fleet, read(version, "bundles", "about.json")
+    load(fleet, version, "bundles")
+    stored.start_gateways(fleet, version.folder, **delivery_steps.LARGE_BUNDLES)
+    assert_same_answers(fleet, version, "bundles")
+    assert fleet.call("DELETE", f"/jobs/{about['named']['busy']}").ok
+    replays = [fleet.call("POST", f"/dead/{message['id']}/replay") for message in dead(fleet)["dead"]]
+    assert sorted(answer.status_code for answer in replays) == [202, 202, 409]
+    fleet.start_worker(MILLRACE_KINDS="hash,command", **delivery_steps.LARGE_BUNDLES)
+    assert_results(fleet, about)
+    assert fleet.call("GET", "/groups/large").json()["jobs"]["completed"] == len(delivery_steps.SIZES)
+    assert dead(fleet)["count"] == 1
+    assert_nothing_is_left(fleet)
+
+
+@since(6)
+@pytest.mark.not_core
+def test_a_worker_that_starts_before_the_gateways_runs_the_large_bundles(user, version):
+    fleet, about = user.fleet, read(version, "bundles", "about.json")
+    jobs = {job: about["results"][job] for message in read(version, "bundles", "broker.json")["messages"]
+            if ".bundles" in message["queue"] for job in about["results"] if job in message["body"]}
+    load(fleet, version, "bundles")
+    fleet.start_worker(MILLRACE_KINDS="hash", MILLRACE_SLOTS=2, **delivery_steps.LARGE_BUNDLES)
+    eventually(lambda: any("bundle" in line for line in fleet.events("job-completed")), 60)
+    stored.start_gateways(fleet, version.folder, **delivery_steps.LARGE_BUNDLES)
+    assert len(jobs) > 3 * len(delivery_steps.SIZES)
+    assert_results(fleet, {"results": jobs})
+
+
+@since(6)
+def test_long_jobs_whose_messages_have_moved_continue_from_their_checkpoints(user, version):
+    fleet, about = user.fleet, read(version, "long", "about.json")
+    load(fleet, version, "long")
+    stored.start_gateways(fleet, version.folder)
+    assert_same_answers(fleet, version, "long")
+    fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=2)
+    assert_results(fleet, about)
+    for record in map(fleet.job, about["named"].values()):
+        assert record["attempt"] == 2 and "resumed_from" in record, record
+    assert_nothing_is_left(fleet)
+
+
+@since(6)
+def test_jobs_start_when_their_waits_end_and_cancelled_ones_never(user, version):
+    fleet, about = user.fleet, read(version, "waits", "about.json")
+    named = about["named"]
+    load(fleet, version, "waits")
+    stored.start_gateways(fleet, version.folder)
+    # The text of this 404 tells whether Redis was restarted, and the recorder had not done that.
+    assert_same_answers(fleet, version, "waits", apart_from=[f"/jobs/{named['deleted']}/result"])
+    recording.end_delays(fleet.servers, os.path.join(version.folder, "waits"))  # too early for some: they wait again
+    fleet.start_worker(MILLRACE_SLOTS=2)
+    assert fleet.wait_end(named["retrying"], 120)["attempt"] == 2
+    fleet.wait_end(named["delayed"], 120)
+    waiting = ("retrying later", "far", "after far")
+    assert [fleet.job(named[name])["state"] for name in waiting] == ["retrying", "pending", "pending"]
+    for name in waiting[:2]:
+        assert fleet.call("DELETE", f"/jobs/{named[name]}").ok
+    assert fleet.wait_end(named["after far"], 120)["error"]["code"] == "after-failed"
+    assert_results(fleet, about)
+    assert (fleet.job(named["deleted"]), fleet.job(named["cancelled"])["state"]) == (None, "cancelled")
+    assert_nothing_is_left(fleet)
+
+
+@since(6)
+@pytest.mark.not_core
+def test_a_callback_that_was_refused_is_sent_again(user, version):
+    fleet, folder = user.fleet, shutil.copytree(Path(version.folder, "waits"), user.folder / "waits")
+    with Receiver() as receiver:
+        recording.replace_text(folder, delivery_steps.RECEIVER, receiver.url)
+        recording.load(fleet.servers, fleet.blob_dir, folder)
+        stored.start_gateways(fleet, version.folder, **delivery_steps.CALLBACKS)
+        _, body = eventually(lambda: receiver.requests, 60)[0]
+    record = json.loads(body)
+    assert (record["id"], record["state"]) == (read(version, "waits", "about.json")["named"]["called"], "completed")
+
+
+@since(6)
+@pytest.mark.not_core
+def test_the_gateway_answers_as_the_version_did_about_spawned_calls(user, version):
+    load(user.fleet, version, "calls")
+    stored.start_gateways(user.fleet, version.folder)
+    assert_same_answers(user.fleet, version, "calls")
+
+
+@since(6)
+def test_spawned_calls_keep_their_values_exceptions_and_keys_and_waiting_ones_run(user, version):
+    about = read(version, "calls", "about.json")
+    need_recorded_python(about)
+    load(user.fleet, version, "calls")
+    stored.start_gateways(user.fleet, version.folder)
+    (user.folder / "tasks.py").write_text(delivery_steps.TASKS)
+    repeated = [about["named"][name] for name in ("returned", "raised", "will return")]
+    assert user.python("-c", REPEAT_CALLS).split() == repeated
+    user.fleet.start_worker(MILLRACE_KINDS="run")
+    outcomes = json.loads(user.python("-c", READ_CALLS, json.dumps(about["named"])))
+    assert {name: (state, value) for name, (state, value, _) in outcomes.items()} == {
+        "returned": ("completed", 3), "after raised": ("completed", 4), "will return": ("completed", 5),
+        "waiting": ("completed", 6), "raised": ("failed", "ZeroDivisionError"),
+        "raised and read": ("failed", "ZeroDivisionError"), "own exception": ("failed", "Declined"),
+        "will raise": ("failed", "Declined"), "no file": ("failed", "FileNotFoundError"),
+        "no variable": ("failed", "KeyError"), "crashed": ("failed", "JobFailed"),
+        "cancelled": ("cancelled", "JobCancelled")}
+    *_, cause = outcomes["own exception"]
+    assert "Declined: 4242" in cause and "not-for-the-log" not in cause
+    assert_nothing_is_left(user.fleet)

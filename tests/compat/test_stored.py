@@ -58,7 +58,7 @@ def fleet(loaded, version):
 
 
 def with_intended_changes(old, new):
-    """Returns the old responses adapted to "Changed on purpose" in docs/reference/compatibility.md."""
+    """Returns the old responses with the code `no-result`, which 0.2.0 gave to failed and cancelled jobs."""
     def is_no_result(path):
         if not path.endswith("/result") or '"code":"wrong-state"' not in old[path]["body"]:
             return False
