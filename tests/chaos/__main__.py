@@ -27,7 +27,7 @@ from fleet.process import adopt_orphans  # noqa: E402
 from joining_faults import other_python  # noqa: E402
 from program_faults import previous_release  # noqa: E402
 from leftovers import Leftovers  # noqa: E402
-from loads import LOADS, removals  # noqa: E402
+from loads import LOADS  # noqa: E402
 from machine import Machine  # noqa: E402
 from object_loads import OBJECT_LOADS  # noqa: E402
 from plan import Seed  # noqa: E402
@@ -96,9 +96,7 @@ def read_options():
 
 
 def all_loads(options):
-    loads = LOADS + POOL_LOADS + (OBJECT_LOADS if "buckets" in options.modes else ())
-    # Programs of release 0.5.0 let removed jobs return.
-    return tuple(row for row in loads if row[0] is not removals or "last-release" not in options.modes)
+    return LOADS + POOL_LOADS + (OBJECT_LOADS if "buckets" in options.modes else ())
 
 
 def loads_of(options):
