@@ -54,6 +54,34 @@ void environment_merge(char **list)
     tdestroy(places, keep_place);
 }
 
+/* Both are lists with commas. CUDA takes -1 for no GPU. */
+static bool are_among(const char *wanted, const char *given)
+{
+    char *all = xprintf(",%s,-1,", given);
+    bool  is_found = true;
+
+    for (size_t len; is_found && *wanted; wanted += len + (wanted[len] == ',')) {
+        char *one;
+
+        len = strcspn(wanted, ",");
+        one = xprintf(",%.*s,", (int)len, wanted);
+        is_found = len && strstr(all, one);
+        free(one);
+    }
+    free(all);
+    return is_found;
+}
+
+char *environment_gpus(char *const *listed)
+{
+    const char *own = getenv(ENVIRONMENT_GPUS);
+
+    for (; own && listed && *listed; listed++)
+        if (starts_with(*listed, ENVIRONMENT_GPUS "=") && are_among(*listed + strlen(ENVIRONMENT_GPUS "="), own))
+            return NULL;
+    return own ? xprintf(ENVIRONMENT_GPUS "=%s", own) : NULL;
+}
+
 bool environment_is_allocation(const char *pair)
 {
     static const char *const others[] = {"SLURM_ARRAY_", "SLURM_SUBMIT_", "SLURM_JWT=", "SLURM_CONF"};
@@ -61,6 +89,6 @@ bool environment_is_allocation(const char *pair)
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
         if (starts_with(pair, others[i]))
             return false;
-    return starts_with(pair, "SLURM_") || starts_with(pair, "SLURMD_") || starts_with(pair, "CUDA_VISIBLE_DEVICES=") ||
+    return starts_with(pair, "SLURM_") || starts_with(pair, "SLURMD_") || starts_with(pair, ENVIRONMENT_GPUS "=") ||
            starts_with(pair, "ROCR_VISIBLE_DEVICES=");
 }

@@ -28,12 +28,15 @@ static void put_hostname(char ***list)
 char **in_place_variables(const struct task *task, char *const *client, bool has_hostname, const char *numbers)
 {
     bool        has_allocation = getenv("SLURM_JOB_ID") != NULL;
+    char       *gpus = environment_gpus(NULL); /* the client's value is about the client's host */
     const char *job = strrchr(numbers, '.');
     char      **list = xcalloc(strings_count(client) + 1, sizeof *list), **next = list;
 
     for (; *client; client++)
         if (applies_here(*client, has_allocation))
             *next++ = xstrdup(*client);
+    if (gpus)
+        environment_put(&list, gpus);
     if (has_hostname)
         put_hostname(&list);
     for (char **own = environ; has_allocation && *own; own++)

@@ -20,6 +20,7 @@
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/str.h"
+#include "common/sys/environment.h"
 #include "common/sys/ringbuf.h"
 #include "kinds/command/run/files/shared.h"
 #include "kinds/command/run/kept_copy.h"
@@ -85,13 +86,14 @@ static char *make_path(const struct run *r)
     return venv ? xprintf("PATH=%s/bin:%s", venv, path) : xprintf("PATH=%s", path);
 }
 
-/* The result is owned. Only PATH and LANG are inherited from the executor. */
+/* The result is owned. Only PATH, LANG and the GPUs are inherited from the executor. */
 static char **make_environment(const struct run *r, const char *home)
 {
     char *const *listed = r->command->environment;
     const char  *lang = getenv("LANG");
     size_t       count = strings_count(listed);
     int          threads = r->task->cores ? r->task->cores : 1;
+    char        *gpus = environment_gpus(listed);
     char       **environment, **at;
 
     at = environment = xcalloc(count + 9 + LANDLOCK_VARIABLES + THREAD_VARIABLES, sizeof *environment);
@@ -115,6 +117,8 @@ static char **make_environment(const struct run *r, const char *home)
     for (size_t i = 0; i < count; i++)
         if (!starts_with(listed[i], "PATH="))
             *at++ = xstrdup(listed[i]);
+    if (gpus)
+        environment_put(&environment, gpus);
     return environment;
 }
 

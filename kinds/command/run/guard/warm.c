@@ -17,6 +17,7 @@
 #include "common/buf.h"
 #include "common/str.h"
 #include "common/sys/compat.h"
+#include "common/sys/environment.h"
 #include "common/sys/reap.h"
 #include "kinds/command/run/sandbox/descriptors.h"
 #include "kinds/command/run/sandbox/sandbox.h"
@@ -58,12 +59,13 @@ static void stop(void)
     current.environment = NULL;
 }
 
-/* The interpreter inherits none of the executor's variables, because its forks could read them. */
+/* The interpreter inherits only the GPUs of the executor's variables, because its forks could read the others. */
 static _Noreturn void become_interpreter(const struct command *e, const struct language *language, int socket,
                                          pid_t executor)
 {
     size_t   variables = strings_count(e->environment);
     char   **argv = language_arguments(e, language->warm, e->modules), **envp = xcalloc(variables + 8, sizeof *envp);
+    char    *gpus = environment_gpus(e->environment);
     sigset_t none;
     int      null = open("/dev/null", O_RDWR | O_CLOEXEC);
 
@@ -74,9 +76,11 @@ static _Noreturn void become_interpreter(const struct command *e, const struct l
     envp[4] = "HOME=/nonexistent"; /* hides the packages that the worker's user has installed */
     envp[5] = "MKL_NUM_THREADS=1";
     for (size_t i = 0; i < variables; i++)
-        envp[6 + i] = e->environment[i];
+        envp[6 + i] = xstrdup(e->environment[i]);
     if (sandbox_mode_chosen() == SANDBOX_LANDLOCK)
         envp[6 + variables] = WARM_JOBLIB_PROCESSES "=0";
+    if (gpus) /* a module may read it on import */
+        environment_put(&envp, gpus);
     setsid();
     if (prctl(PR_SET_PDEATHSIG, SIGKILL) || getppid() != executor || chdir("/"))
         _exit(EXIT_FAILURE);

@@ -148,6 +148,13 @@ def test_the_allocation_is_the_workers(sh, fleet):
     assert sh(line).stdout.split() == ["SLURM_CPUS_PER_TASK=1", "SLURM_JOB_ID=2"]
 
 
+@pytest.mark.not_core
+@pytest.mark.parametrize("gpus", ["2,3", ""])
+def test_the_gpus_are_the_workers(sh, fleet, gpus):
+    start_willing(fleet, CUDA_VISIBLE_DEVICES=gpus)
+    assert sh("CUDA_VISIBLE_DEVICES=2 millrace run --in-place -- printenv CUDA_VISIBLE_DEVICES").stdout == f"{gpus}\n"
+
+
 @pytest.mark.not_core(but=["kill9"])
 @pytest.mark.parametrize("end", ["sigterm", "kill9"])
 def test_a_job_starts_again_when_its_run_is_known_to_have_ended(sh, fleet, end):
