@@ -22,7 +22,7 @@ const char *editable_below(const char *folder, const char *path);
 /* True for a file that a build writes and an import needs. It is sent although .gitignore lists it. */
 bool editable_is_built(const char *file);
 
-/* True for a hidden file that tools leave in packages. It is left out without a notice. */
+/* True for a hidden file that tools leave in any folder. It is left out without a notice. */
 bool editable_is_litter(const char *file);
 
 /* True for a path in the tree of links that setuptools makes in the folder `build` for its strict mode. */

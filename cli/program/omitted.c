@@ -12,7 +12,9 @@ static const struct {
 } labels[OMITTED_REASONS] = {
     [OMITTED_SECRET] = {"secret of a fleet, never sent", "secrets of a fleet, never sent"},
     [OMITTED_IGNORED] = {"by .gitignore", "by .gitignore"},
-    [OMITTED_HIDDEN] = {"hidden in an editable install", "hidden in editable installs"},
+    [OMITTED_HIDDEN] = {"hidden", "hidden"},
+    [OMITTED_GIT_FAILED] = {"hidden, for which `git ls-files` failed", "hidden, for which `git ls-files` failed"},
+    [OMITTED_HIDDEN_LINK] = {"link to a hidden file", "links to hidden files"},
     [OMITTED_FOLDER_LINK] = {"link to a folder", "links to folders"},
     [OMITTED_SPECIAL] = {"broken link or special file", "broken links or special files"},
 };
@@ -37,7 +39,7 @@ void omitted_print(struct omitted *o, bool (*is_sent)(const void *ctx, const cha
 {
     struct buf examples[OMITTED_REASONS] = {{0}};
     size_t     counts[OMITTED_REASONS] = {0};
-    bool       has_begun = false;
+    bool       has_begun = false, has_remedy = false;
 
     if (o->count)
         qsort(o->list, o->count, sizeof *o->list, by_name_and_reason);
@@ -55,9 +57,10 @@ void omitted_print(struct omitted *o, bool (*is_sent)(const void *ctx, const cha
                        counts[r] == 1 ? labels[r].one : labels[r].many, examples[r].data,
                        counts[r] > EXAMPLES_MAX ? ", ..." : "");
         has_begun |= counts[r] > 0;
+        has_remedy |= counts[r] && r != OMITTED_SECRET && r != OMITTED_SPECIAL;
         buf_free(&examples[r]);
     }
-    if (counts[OMITTED_IGNORED] || counts[OMITTED_HIDDEN] || counts[OMITTED_FOLDER_LINK])
+    if (has_remedy)
         buf_printf(line, "; to send one, name it with --with");
     if (counts[OMITTED_FOLDER_LINK])
         buf_printf(line, "; to write through a link to another disk, use `sweep --in-place`");

@@ -9,9 +9,12 @@
 #include "common/buf.h"
 
 enum omission_reason {
+    OMITTED_NOT,
     OMITTED_SECRET,
     OMITTED_IGNORED,
     OMITTED_HIDDEN,
+    OMITTED_GIT_FAILED,
+    OMITTED_HIDDEN_LINK,
     OMITTED_FOLDER_LINK,
     OMITTED_SPECIAL,
     OMITTED_REASONS

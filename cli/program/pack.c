@@ -34,11 +34,15 @@ struct packing {
     struct file_list  *list;
     size_t             file_count;
     struct ignore      ignore;
+    struct tracked     tracked;
     struct omitted     omitted;
     const char *const *paths, *const *skipped;
     size_t        skipped_count; /* times that a skipped folder was found */
     struct buf    walked;        /* the names of the folders that were read, each with a slash and a NUL */
     struct buf    import_list;   /* the contents of EDITABLE_LIST */
+    char         *top;           /* the real path of the current folder of --with */
+    int           hidden_depth;  /* how many of the folders that are being read below it are hidden */
+    bool          has_left_hidden;
     bool          is_venv_named; /* the current path of --with is in a .venv */
     bool          is_in_module;  /* the rules for editable installs apply */
     struct fault *why;
@@ -83,7 +87,7 @@ static bool is_skipped(const struct packing *p, const struct stat *s)
     return false;
 }
 
-/* Nobody misses an ignored .venv. uv ignores its contents, by a .gitignore inside. */
+/* Nobody misses a .venv that they have not named. */
 static bool is_in_venv(const char *name) { return starts_with(name, ".venv/") || strstr(name, "/.venv/"); }
 
 /* The name of a module's file may be one that --with does not take, so the notice has its path. */
@@ -92,10 +96,18 @@ static void omit(struct packing *p, const char *path, const char *name, bool is_
     const char *known = p->is_in_module ? path : name;
     char *full = is_folder ? join(name, "") : xstrdup(name), *shown = is_folder ? join(known, "") : xstrdup(known);
 
-    if (reason != OMITTED_IGNORED || !is_in_venv(full) || p->is_venv_named)
+    if (reason == OMITTED_SECRET || !is_in_venv(full) || p->is_venv_named)
         omitted_add(&p->omitted, full, shown, reason);
     free(full);
     free(shown);
+}
+
+static void omit_hidden(struct packing *p, const char *path, const char *name, bool is_folder,
+                        enum omission_reason reason)
+{
+    p->has_left_hidden = true;
+    if (!editable_is_litter(basename(path)))
+        omit(p, path, name, is_folder, reason);
 }
 
 static bool is_ignored(const struct packing *p, const char *from_top, bool is_folder)
@@ -105,18 +117,62 @@ static bool is_ignored(const struct packing *p, const char *from_top, bool is_fo
     return ignore_has(&p->ignore, from_top, is_folder);
 }
 
+/* Folders that the target shares with the named one do not count, as in ~/.cache/model. git-annex keeps the contents
+ * of tracked files in .git. */
+static bool is_hidden_target(const struct packing *p, const char *real)
+{
+    size_t shared = 0;
+
+    for (size_t i = 0; real[i]; i++) {
+        if (real[i] == '/' && (p->top[i] == '/' || !p->top[i]))
+            shared = i + 1;
+        if (real[i] != p->top[i])
+            break;
+    }
+    return collected_is_hidden(real + shared, true) && !(strstr(real, "/.git/") && strstr(real, "/annex/objects/"));
+}
+
+/* real is taken, and may be NULL. */
+static enum omission_reason unless_tracked(struct packing *p, char *real, enum omission_reason reason)
+{
+    enum tracking answer = real ? tracked_has(&p->tracked, real) : TRACKING_NO;
+
+    free(real);
+    return answer == TRACKING_YES ? OMITTED_NOT : answer == TRACKING_NO ? reason : OMITTED_GIT_FAILED;
+}
+
+/* Why an entry stays here for being hidden, or OMITTED_NOT. is_file: it is a regular file, or a link to one. */
+static enum omission_reason judge_hidden(struct packing *p, const char *path, bool is_file, bool is_link)
+{
+    enum omission_reason reason = OMITTED_NOT;
+    char                *real;
+
+    if (p->hidden_depth || collected_is_hidden(basename(path), is_file))
+        reason = p->is_in_module ? OMITTED_HIDDEN : unless_tracked(p, editable_locate(path), OMITTED_HIDDEN);
+    if (reason || p->is_in_module || !is_link || !is_file)
+        return reason;
+    real = realpath(path, NULL);
+    if (!real || is_hidden_target(p, real))
+        return unless_tracked(p, real, OMITTED_HIDDEN_LINK);
+    free(real);
+    return OMITTED_NOT;
+}
+
 static enum err add_folder(struct packing *p, const char *path, const char *name, const char *from_top, int depth);
 
 /* from_top: the folder's path as .gitignore rules see it. */
 static enum err add_entry(struct packing *p, const char *folder, const char *file, const char *name,
                           const char *from_top, int depth)
 {
-    char       *path = join(folder, file), *inner = join(name, file), *seen = join(from_top, file);
-    struct stat s, target;
-    bool        exists = lstat(path, &s) == 0, has_target = exists && stat(path, &target) == 0;
-    bool        leads_to_folder = has_target && S_ISDIR(target.st_mode);
-    enum err    e = ERR_OK;
+    char                *path = join(folder, file), *inner = join(name, file), *seen = join(from_top, file);
+    struct stat          s, target;
+    bool                 exists = lstat(path, &s) == 0, has_target = exists && stat(path, &target) == 0;
+    bool                 leads_to_folder = has_target && S_ISDIR(target.st_mode);
+    bool                 leads_to_file = has_target && S_ISREG(target.st_mode);
+    enum err             e = ERR_OK;
+    enum omission_reason hidden;
 
+    p->hidden_depth += leads_to_folder && *file == '.';
     if (!exists)
         e = io_error(p, path);
     else if (strcmp(file, ".git") == 0 || (S_ISDIR(s.st_mode) && strcmp(file, "__pycache__") == 0) ||
@@ -126,16 +182,17 @@ static enum err add_entry(struct packing *p, const char *folder, const char *fil
         p->skipped_count++;
     else if (is_ignored(p, seen, S_ISDIR(s.st_mode)))
         omit(p, path, inner, leads_to_folder, OMITTED_IGNORED);
-    else if (p->is_in_module && collected_is_hidden(file, has_target && S_ISREG(target.st_mode)))
-        omit(p, path, inner, leads_to_folder, OMITTED_HIDDEN);
     else if (has_target && is_fleet_secret(path, &target, !S_ISLNK(s.st_mode)))
         omit(p, path, inner, leads_to_folder, OMITTED_SECRET);
+    else if ((hidden = judge_hidden(p, path, leads_to_file, S_ISLNK(s.st_mode))))
+        omit_hidden(p, path, inner, leads_to_folder, hidden);
     else if (S_ISDIR(s.st_mode))
         e = add_folder(p, path, inner, seen, depth + 1);
-    else if (has_target && S_ISREG(target.st_mode))
+    else if (leads_to_file)
         e = add_file(p, path, inner, &target);
     else
         omit(p, path, inner, leads_to_folder, leads_to_folder ? OMITTED_FOLDER_LINK : OMITTED_SPECIAL);
+    p->hidden_depth -= leads_to_folder && *file == '.';
     free(path);
     free(inner);
     free(seen);
@@ -167,21 +224,6 @@ static enum err add_folder(struct packing *p, const char *path, const char *name
     free(ignored);
     free(base);
     return e;
-}
-
-/* Length of the prefix of the absolute path that is the repository's root; `otherwise` outside a repository. */
-static size_t root_length(const char *path, size_t otherwise)
-{
-    for (size_t len = strlen(path); len; len = (size_t)((const char *)memrchr(path, '/', len) - path)) {
-        char       *git = xprintf("%.*s/.git", (int)len, path);
-        struct stat s;
-        bool        exists = stat(git, &s) == 0;
-
-        free(git);
-        if (exists)
-            return len;
-    }
-    return otherwise;
 }
 
 /* Reads the .gitignore files above an absolute path, from the folder that its first `top` bytes name. *seen: the path
@@ -231,11 +273,14 @@ static bool is_dot(const char *path) { return *path == '.' && !path[strspn(path,
 
 static enum err add_named_folder(struct packing *p, const char *path, const char *name)
 {
-    char    *real = is_dot(path) ? realpath(".", NULL) : NULL, *from_top = NULL;
+    char    *real = realpath(path, NULL), *from_top = NULL;
     enum err e = ERR_OK;
 
+    if (!real)
+        return io_error(p, path);
     if (is_dot(path))
-        e = real ? read_above(p, real, root_length(real, strlen(real)), &from_top) : io_error(p, ".");
+        e = read_above(p, real, repository_root_length(real, strlen(real)), &from_top);
+    p->top = real;
     p->is_venv_named = strstr(name, ".venv");
     if (!e)
         e = add_folder(p, path, name, from_top ? from_top : "", 0);
@@ -350,7 +395,7 @@ static enum err add_module_files(struct packing *p, const struct module *m, cons
 {
     char    *seen;
     bool     is_folder = S_ISDIR(s->st_mode);
-    enum err e = read_above(p, m->real, root_length(m->real, 0), &seen);
+    enum err e = read_above(p, m->real, repository_root_length(m->real, 0), &seen);
 
     p->is_in_module = true;
     if (is_ignored(p, seen, is_folder) || (!editable_is_in_link_tree(m->real) && is_in_ignored_folder(p, seen)))
@@ -499,7 +544,7 @@ enum err pack_list(const char *const *paths, const char *const *modules, const c
     file_list_sort(list);
     if (!e)
         omitted_print(&p.omitted, is_sent, &p, notice);
-    if (!e && !p.file_count)
+    if (!e && !p.file_count && !p.has_left_hidden)
         e = fault_set(why, ERR_PARAM, "there is no file to send; %s",
                       notice->len ? "what .gitignore leaves out is not sent" : "leave out --with");
     for (size_t i = 0; i < list->count && !e; i++)
@@ -507,6 +552,7 @@ enum err pack_list(const char *const *paths, const char *const *modules, const c
     drop_repeated(list);
     buf_free(&p.walked);
     buf_free(&p.import_list);
+    tracked_free(&p.tracked);
     omitted_free(&p.omitted);
     return e;
 }

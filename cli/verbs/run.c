@@ -152,7 +152,8 @@ const struct verb verb_run = {
                 "millrace run --with . --packages requirements.txt --collect . -- python3 plot.py\n",
     .text =
         "--with names the files and folders that the program needs; they are sent if the fleet lacks them. A folder's\n"
-        "own .gitignore files apply, and for \".\" also those above it; one line counts what is left out.\n"
+        "own .gitignore files apply, and for \".\" also those above it. Hidden files are sent only if you name them\n"
+        "or Git tracks them. One line counts what is left out.\n"
         "{in} in an argument is the path of the input, {out} that for the result; in a shell line they are quoted.\n"
         "Without {in} the program reads the input from stdin, without {out} the result is what it prints.\n"
         "--collect . also brings back the files that it writes into its working directory.\n"

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/job/collected.h"
 #include "common/member.h"
 #include "common/str.h"
 #include "common/sys/paths.h"
@@ -64,7 +65,9 @@ static bool warn_of_path(const struct sent_program *program, const char *path)
         return true;
     if (*path == '/' || starts_with(path, "../") || starts_with(path, "./../"))
         return warn_of_outside(program, path);
-    if (*program->with)
+    if (collected_is_hidden(path, true))
+        complain("a job will not find %s, because it is hidden and not sent; add --with %s", path, path);
+    else if (*program->with)
         complain("a job will not find %s, because it is not sent; add --with %s, or --with and its folder", path, path);
     else
         complain("a job will not find %s, because no files are sent; add --with . or --with %s", path, path);

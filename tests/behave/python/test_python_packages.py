@@ -220,7 +220,7 @@ def test_the_notice_of_omitted_files_names_none_that_was_sent(venv, tmp_path, mo
     install_editable(venv, "pk", tmp_path / "project" / "src")
     monkeypatch.chdir(tmp_path / "project")
     with pytest.warns(UserWarning, match=r"left out of the program: 1 by .gitignore \(run.log\); to"):
-        with millrace.Executor(packages=venv, files=["."]) as executor:
+        with millrace.Executor(packages=venv, files=[".", "src/pk/.hidden"]) as executor:
             sent = ["pk/local_settings.py", "pk/generated/table.py", "src/pk/.hidden"]
             assert all(executor.map(os.path.exists, sent))
 

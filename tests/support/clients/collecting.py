@@ -26,6 +26,12 @@ MIXED = "/own/ mixes new files with older ones"
 ORDER = "daebc"
 DATE = "; ".join(f"touch -d @1600000000.{tenths} {name}" for tenths, name in enumerate(ORDER))
 IS_ORDERED = f'test "$(ls -tr ? | paste -sd "")" = {ORDER}'
+TRACK = "git init -q; git add ."
+
+
+def modes(names, wanted):
+    return f'test "$(stat -c %a {names} | xargs)" = "{wanted}"'
+
 
 CASES = {
     "new": Case([["mkdir -p a/b; echo 1 > a/b/x", "mkdir a; : > 'a/y z'"]], {"a/b/x": "1", "a/y z": ""}),
@@ -76,8 +82,10 @@ CASES = {
                             {"own": "-> own2/__pycache__", "own.run-1/x": "1"}, "own.run-1"),
     "removed": Case(["mkdir d; touch d/x d/y", ["rm d/x"] * 2], {"d/x": "", "d/y": ""}, "such as d/x."),
     "hidden": Case([["mkdir -p .a/d; touch .b .a/c .a/d/.zarray x"] * 2], {"x": ""}, ".a, .b"),
-    "hidden_and_sent": Case(["mkdir -p d/.a; touch d/.a/b d/.c", ["touch x"]], {"d/.a/b": "", "d/.c": "", "x": ""}),
-    "hidden_and_changed": Case(["mkdir d; touch d/.c", ["cd d; echo 1 > .c"]], {"d/.c": ""}, "d/.c"),
+    "hidden_and_sent": Case(["mkdir -p d/.a; touch d/.a/b d/.c", TRACK, ["cat d/.a/b d/.c > x"], "rm -rf .git"],
+                            {"d/.a/b": "", "d/.c": "", "x": ""}),
+    "hidden_and_changed": Case(["mkdir d; touch d/.c", TRACK, ["cd d; echo 1 >> .c"], "rm -rf .git"], {"d/.c": ""},
+                               "d/.c"),
     "caches": Case([["mkdir .cache __pycache__ .empty; touch .cache/c __pycache__/d x"]], {"x": ""}),
     "zarr": Case([["mkdir -p s/a; touch " + " ".join(ZARR)] * 2], dict.fromkeys(ZARR, "")),
     "zarr_rewritten": Case(["mkdir s; echo i8 > s/.zarray; echo 1 > s/0", ["echo f8 > s/.zarray; echo 1.0 > s/0"]],

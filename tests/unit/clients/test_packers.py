@@ -4,6 +4,7 @@ test_ignore.py compares their .gitignore rules with git's."""
 import gc
 import io
 import os
+import shutil
 import subprocess
 import sys
 import tarfile
@@ -101,7 +102,7 @@ PROJECT = ".git/HEAD fit.py top.csv data/a.csv data/deep/b.csv"
 CSV = {".": "*.csv\n"}
 LONG = "d" * 120
 CASES = {
-    "dot applies .gitignore": Case(PROJECT, CSV, ".", ".gitignore data/deep/ fit.py",
+    "dot applies .gitignore": Case(PROJECT, CSV, ".", "data/deep/ fit.py",
                                    "3 by .gitignore (data/a.csv, data/deep/b.csv, top.csv)" + REMEDY),
     "dot applies a parent's rules": Case(PROJECT + " data/x", CSV, "./", "deep/ x",
                                          "2 by .gitignore (a.csv, deep/b.csv)" + REMEDY, "data"),
@@ -113,16 +114,29 @@ CASES = {
     "down and up": Case("src/a top", {}, "src/..", "src/a top"),
     "upwards": Case(PROJECT, CSV, "../../data/deep ../../top.csv", "deep/b.csv top.csv", start="data/deep"),
     "parent": Case(PROJECT, CSV, "..", "a.csv deep/b.csv", start="data/deep"),
-    "own rules apply": Case(PROJECT, {"data": "/a.csv\n"}, "data", "data/.gitignore data/deep/b.csv",
+    "own rules apply": Case(PROJECT, {"data": "/a.csv\n"}, "data", "data/deep/b.csv",
                             "1 by .gitignore (data/a.csv)" + REMEDY),
-    "rules stay with their path": Case("a/x b/x", {"a": "x\n"}, "a b", "a/.gitignore b/x",
+    "rules stay with their path": Case("a/x b/x", {"a": "x\n"}, "a b", "a/ b/x",
                                        "1 by .gitignore (a/x)" + REMEDY),
     "named too, so not counted": Case(PROJECT, {".": "*.csv\ndata\n"}, ". data top.csv fit.py",
-                                      ".gitignore data/a.csv data/deep/b.csv fit.py top.csv"),
-    "counted once": Case("a/x a/y", {"a": "x"}, ". a", "a/.gitignore a/y", "1 by .gitignore (a/x)" + REMEDY),
-    "many": Case("a b c d/1 d/2", {".": "?"}, ".", ".gitignore", "4 by .gitignore (a, b, c, ...)" + REMEDY),
-    "utf-16": Case("a b", {".": "a\r\n".encode("utf-16")}, ".", ".gitignore b", "1 by .gitignore (a)" + REMEDY),
-    "hidden files": Case("d/.config d/.in/x d/.git/HEAD d/__pycache__/x", {}, "d", "d/.config d/.in/x"),
+                                      "data/a.csv data/deep/b.csv fit.py top.csv"),
+    "counted once": Case("a/x a/y", {"a": "x"}, ". a", "a/y", "1 by .gitignore (a/x)" + REMEDY),
+    "many": Case("a b c d/1 d/2 ee", {".": "?"}, ".", "ee", "4 by .gitignore (a, b, c, ...)" + REMEDY),
+    "utf-16": Case("a b", {".": "a\r\n".encode("utf-16")}, ".", "b", "1 by .gitignore (a)" + REMEDY),
+    "hidden files": Case("d/.env d/.ssh/id d/.ssh/.zarray d/.DS_Store d/__pycache__/x d/s/.zarray", {}, "d",
+                         "d/s/.zarray", "2 hidden (d/.env, d/.ssh/)" + REMEDY),
+    "hidden in a parent": Case(".env d/.env x", {}, "..", "d/ x", "2 hidden (.env, d/.env)" + REMEDY, "d"),
+    "only hidden files": Case(".a .b .c .d", {}, ".", "", "4 hidden (.a, .b, .c, ...)" + REMEDY),
+    "hidden and named": Case(".env .cfg/a .cfg/d/b .cfg/.key", {}, ". .env .cfg", ".cfg/a .cfg/d/b .env",
+                             "1 hidden (.cfg/.key)" + REMEDY),
+    "links to hidden files": Case(".ssh/id d/.env d/a@.env d/b@../.ssh/id d/c@b", {}, "d", "d/",
+                                  "1 hidden (d/.env), 3 links to hidden files (d/a, d/b, d/c)" + REMEDY),
+    "named link to a hidden file": Case(".env a@.env", {}, "a", "a"),
+    "links within a hidden folder": Case(".cache/blobs/1 .cache/model/a@../blobs/1", {}, "ROOT/.cache/model",
+                                         "model/a"),
+    "links of git-annex": Case(".git/annex/objects/1 a@.git/annex/objects/1", {}, ".", "a"),
+    "no usable repository": Case(".git/HEAD .env a", {}, ".", "a",
+                                 "1 hidden, for which `git ls-files` failed (.env)" + REMEDY),
     "modes": Case("tool* d/tool* d/text", {}, "tool d", "d/text d/tool* tool*"),
     "empty folders": Case(f"d/x d/out/ d/{LONG}/ e/", {}, "d e", f"d/{LONG}/ d/out/ d/x e/"),
     "same basename": Case("train/data test/data", {}, "train/data test/data", "test/data train/data"),
@@ -142,6 +156,71 @@ def test_the_archive_has_the_expected_files_and_the_notice_counts_the_omitted_on
     packed, notice = pack([path.replace("ROOT", str(tmp_path)) for path in case.paths.split()])
     assert listing(packed) == case.sent.split()
     assert notice == (case.notice and f"left out of the program: {case.notice}")
+
+
+def git(line):
+    subprocess.run(["git", "-c", "user.name=a", "-c", "user.email=a@b", "-c", "protocol.file.allow=always",
+                    *line.split()], check=True, capture_output=True)
+
+
+def commit(folder, tree):
+    make([f"{folder}/{name}" for name in tree.split()], {})
+    for line in "init", "add .", "commit -m one":
+        git(f"-C {folder} {line}")
+
+
+@pytest.mark.parametrize(("start", "path", "prefix"), [("p", ".", ""), ("p/d", "..", ""), (".", ".", "p/"),
+                                                       (".", "link", "link/")])
+def test_hidden_files_travel_if_git_tracks_them(pack, start, path, prefix):
+    commit("p", ".Rprofile .ci/a .ci-b .gitignore d/.é d/.env@../.env d/r@../.Rprofile")
+    make(["p/.env", "p/.ci/key", "p/.c/a", *["link@p"] * (path == "link")], {})
+    os.chdir(start)
+    packed, notice = pack([path])
+    assert listing(packed) == [prefix + name for name in ".Rprofile .ci-b .ci/a .gitignore d/.é d/r".split()]
+    assert notice == ("left out of the program: 3 hidden (X.c/, X.ci/key, X.env), 1 link to a hidden file (Xd/.env)"
+                      .replace("X", prefix) + REMEDY)
+
+
+def test_worktrees_submodules_and_clones_have_their_own_tracked_files(pack):
+    commit("lib", ".rc a")
+    commit("main", ".top")
+    git("-C main worktree add ../tree")
+    for place in "sub", ".vendor/sub":
+        git(f"-C tree submodule add {os.path.abspath('lib')} {place}")
+    for place in "clone", ".dotfiles":
+        git(f"clone lib tree/{place}")
+    make(["tree/sub/.env", "tree/.vendor/sub/key"], {})
+    os.chdir("tree")
+    packed, notice = pack(["."])
+    assert listing(packed) == ".gitmodules .top .vendor/sub/.rc .vendor/sub/a clone/.rc clone/a sub/.rc sub/a".split()
+    assert ": 3 hidden (.dotfiles/, .vendor/sub/key, sub/.env);" in notice
+
+
+def test_git_runs_no_command_of_the_repository_and_reads_no_other_index(pack, tmp_path, monkeypatch):
+    commit("other", ".env")
+    commit("p", ".rc")
+    make(["p/.env", "monitor*"], {})
+    Path("monitor").write_text(f"#!/bin/sh\ntouch {tmp_path}/ran\n")
+    git(f"-C p config core.fsmonitor {tmp_path}/monitor")
+    monkeypatch.setenv("GIT_DIR", f"{tmp_path}/other/.git")
+    monkeypatch.setenv("GIT_INDEX_FILE", f"{tmp_path}/other/.git/index")
+    assert listing(pack(["p"])[0]) == ["p/.rc"]
+    assert not os.path.exists("ran")
+
+
+def test_git_runs_once_and_only_for_hidden_files_and_may_be_missing(pack, tmp_path, monkeypatch):
+    commit("p", "plain/a plain/.zarray d/.a d/e/.b")
+    make(["bin/git*", f"bin/env@{shutil.which('env')}"], {})
+    Path("bin/git").write_text(f'#!/bin/sh\necho >> {tmp_path}/calls\nexec {shutil.which("git")} "$@"\n')
+    monkeypatch.setenv("PATH", f"{tmp_path}/bin")
+    pack(["p/plain"])
+    assert not os.path.exists("calls")
+    assert listing(pack(["p/d", "p/d/e"])[0]) == ["p/d/.a", "p/d/e/.b"]
+    assert Path("calls").read_text() == "\n"
+    os.remove("bin/git")
+    packed, notice = pack(["p"])
+    assert listing(packed) == ["p/d/e/", "p/plain/.zarray", "p/plain/a"]
+    assert "2 hidden, for which `git ls-files` failed (p/d/.a, " in notice
 
 
 def test_the_secrets_of_a_fleet_are_never_sent(pack):
@@ -197,7 +276,7 @@ def test_the_copy_of_millrace_in_an_archive_can_be_imported(tmp_path):
     subprocess.run([sys.executable, "-ESc", "from millrace import *"], cwd=tmp_path, check=True)
 
 
-def test_an_ignored_venv_is_counted_only_if_it_was_named(pack):
+def test_a_venv_is_counted_only_if_it_was_named(pack):
     make(["a", ".venv/bin/python", "b/.venv/pyvenv.cfg"], {".venv": "*", "b": ".venv"})
     assert pack(["."])[1] == ""
     assert ".venv/bin/" in pack(["a", ".venv"])[1]
@@ -387,7 +466,7 @@ def test_python__an_imported_package_keeps_what_git_ignores(tmp_path, monkeypatc
     monkeypatch.chdir(tmp_path)
     make(["model/_version.py", "model/tool*", "model/.env", "model/.table", "model/.zarray"],
          {"model": "_version.py\n.env"})
-    with pytest.warns(UserWarning, match=r"1 hidden in an imported package \(model/.env\); to send one"):
+    with pytest.warns(UserWarning, match=r"1 hidden \(model/.env\); to send one"):
         folder = unpacked(tmp_path, ["model/.table"], [tmp_path / "model"])
     assert sorted(os.listdir(folder / "model")) == [".table", ".zarray", "__pycache__", "_version.py", "tool"]
     assert os.access(folder / "model/tool", os.X_OK)

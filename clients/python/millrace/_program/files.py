@@ -17,6 +17,7 @@ from ..packer import ignore
 from ..packer.fleet_secrets import NEVER_SENT, is_fleet_secret
 from ..packer.hidden import hidden_part
 from .split import ENTRIES_MAX, PARTS_MAX
+from .tracked import Tracked
 
 FILES_MAX = (PARTS_MAX + 1) * ENTRIES_MAX
 SCHEME = "s3://"
@@ -25,7 +26,9 @@ EXAMPLES_MAX = 3
 Reason = tuple[str, str]
 SECRET = "secret of a fleet, never sent", "secrets of a fleet, never sent"
 IGNORED = "by .gitignore", "by .gitignore"
-HIDDEN = "hidden in an imported package", "hidden in imported packages"
+HIDDEN = "hidden", "hidden"
+GIT_FAILED = "hidden, for which `git ls-files` failed", "hidden, for which `git ls-files` failed"
+HIDDEN_LINK = "link to a hidden file", "links to hidden files"
 FOLDER_LINK = "link to a folder", "links to folders"
 SPECIAL = "broken link or special file", "broken links or special files"
 Omitted = dict[str, tuple[Reason, Path]]  # by the names that the files would have had
@@ -59,6 +62,8 @@ class Selection:
         self._omitted: Omitted = {}
         self._folders: set[Path] = set()  # whose contents were added
         self._objects: Mapping[str, str] = {}
+        self._tracked = Tracked()
+        self._top = Path()  # the real path of the current named folder
 
     def add_file(self, name: str, path: Path) -> None:
         """Adds a file or, if the name ends with a slash, an empty folder."""
@@ -87,7 +92,7 @@ class Selection:
             if is_fleet_secret(path, is_entry=False):
                 raise ValueError(f"{path} {NEVER_SENT}")
             if path.is_dir():
-                name = posixpath.join(name, "")
+                name, self._top = posixpath.join(name, ""), path.resolve()
                 rules = [] if path.parts else ignore.read_above(here := Path.cwd(), ignore.repository_of(here) or here)
                 for inner, found in self._walk(path, name, rules, self._omitted):
                     self.add_file(inner, found)
@@ -129,7 +134,7 @@ class Selection:
         """Returns one line that counts the omitted files, or "" if there are none."""
         missing = self._missing()
         counts = []
-        for reason in SECRET, IGNORED, HIDDEN, FOLDER_LINK, SPECIAL:
+        for reason in SECRET, IGNORED, HIDDEN, GIT_FAILED, HIDDEN_LINK, FOLDER_LINK, SPECIAL:
             if names := sorted(name for name in missing if missing[name] == reason):
                 examples = names[:EXAMPLES_MAX] + ["..."] * (len(names) > EXAMPLES_MAX)
                 counts.append(f"{len(names)} {reason[len(names) > 1]} ({', '.join(examples)})")
@@ -145,17 +150,32 @@ class Selection:
         added = {(real(path.parent), path.name) for path in (*self.entries.values(), *self._folders)}
         return {name: reason for name, (reason, path) in self._omitted.items()
                 if name in names and (real(path.parent), path.name) not in added
-                and not (reason == IGNORED and self._is_in_unnamed_venv(name))}
+                and not (reason != SECRET and self._is_in_unnamed_venv(name))}
 
     def _is_in_unnamed_venv(self, name: str) -> bool:
-        """Nobody misses an ignored .venv. uv ignores its contents, by a .gitignore inside."""
+        """Nobody misses a .venv that they have not named."""
         return "/.venv/" in f"/{name}" and not any(".venv" in named and name.startswith(named) for named in self._named)
 
-    def _walk(self, folder: Path, prefix: str, rules: list[ignore.Rule] | None,
-              omitted: Omitted) -> Iterator[tuple[str, Path]]:
+    def _judge_hidden(self, path: Path, is_in_hidden: bool, is_in_module: bool) -> Reason | None:
+        """Returns why an entry stays here for being hidden, if it does."""
+        if is_in_hidden or path.name.startswith(".") and hidden_part(path.name, path.is_file()):
+            if is_in_module:
+                return HIDDEN
+            if reason := self._unless_tracked(path, HIDDEN):
+                return reason
+        if not is_in_module and path.is_symlink() and path.is_file() and _is_hidden_target(path.resolve(), self._top):
+            return self._unless_tracked(path.resolve(), HIDDEN_LINK)
+        return None
+
+    def _unless_tracked(self, path: Path, reason: Reason) -> Reason | None:
+        return {True: None, False: reason, None: GIT_FAILED}[self._tracked.has(path)]
+
+    def _walk(self, folder: Path, prefix: str, rules: list[ignore.Rule] | None, omitted: Omitted,
+              is_hidden: bool = False) -> Iterator[tuple[str, Path]]:
         """Yields (name, path) for all files and empty folders below folder. Records the rest in omitted.
 
         rules: those of the parent folders; None in an imported package.
+        is_hidden: the folder is, or one between it and the named one.
         """
         self._folders.add(folder)
         if rules is not None:
@@ -166,19 +186,31 @@ class Selection:
             is_folder = name.endswith("/") and not path.is_symlink()
             if path.name in (ignore.LITTER if rules is None else [".git"]) or is_folder and path.name == "__pycache__":
                 continue
-            if rules is None and hidden_part(path.name, path.is_file()):
-                omitted[name] = HIDDEN, path
-            elif rules and ignore.is_ignored(rules, path, is_folder):
+            if rules and ignore.is_ignored(rules, path, is_folder):
                 omitted[name] = IGNORED, path
             elif is_fleet_secret(path, is_entry=not path.is_symlink()):
                 omitted[name] = SECRET, path
-            elif is_folder or path.is_file():
+            elif reason := self._judge_hidden(path, is_hidden, is_in_module=rules is None):
+                if path.name not in ignore.LITTER:
+                    omitted[name] = reason, path
+            elif is_folder:
                 is_empty = False
-                yield from self._walk(path, name, rules, omitted) if is_folder else [(name, path)]
+                yield from self._walk(path, name, rules, omitted, is_hidden or path.name.startswith("."))
+            elif path.is_file():
+                is_empty = False
+                yield name, path
             else:
                 omitted[name] = FOLDER_LINK if name.endswith("/") else SPECIAL, path
         if is_empty and prefix:
             yield prefix, folder
+
+
+def _is_hidden_target(real: Path, top: Path) -> bool:
+    """Folders that the target shares with the named one do not count, as in ~/.cache/model. git-annex keeps the
+    contents of tracked files in .git."""
+    shared = next((folder for folder in real.parents if top.is_relative_to(folder)), real.anchor)
+    is_annexed = ".git" in real.parts and "/annex/objects/" in real.as_posix()
+    return bool(hidden_part(real.relative_to(shared).as_posix(), is_file=True)) and not is_annexed
 
 
 def _clash(name: str, one: Path, other: Path) -> ValueError:

@@ -410,7 +410,7 @@ class TestEditableInstalls:
         assert ended.stdout == "__init__.py _version.py fast.abi3.so\n"
         assert ended.stderr == (
             f"millrace: left out of the program: 2 by .gitignore ({shown}local_top.py, {shown}pk/local_settings.py), "
-            f"1 hidden in an editable install ({shown}pk/.env); to send one, name it with --with\n")
+            f"1 hidden ({shown}pk/.env); to send one, name it with --with\n")
         assert self.run(ann, [], "find", ".", "-name", "local_*", "-o", "-name", "__init__.py").stdout.count("\n") == 1
         for start in shown, f"{project}/", f"{here}/{project}/":
             paths = [start + name for name in ("pk/.env", "pk/local_settings.py", "local_top.py")]
