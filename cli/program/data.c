@@ -265,6 +265,7 @@ enum outcome data_split(struct cli *cli, struct sent_program *program)
     parts = split_files(&program->files, limits);
     if (parts < 0)
         return refuse(&program->files, limits);
+    program->files.may_come_back = program->collects;
     pack_order_times(&program->files, program->collects, &notice);
     if (notice.len)
         complain("%s, or use run or sweep --in-place", notice.data);

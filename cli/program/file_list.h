@@ -22,13 +22,15 @@ struct sent_file {
     char             *contents; /* owned: stamp.size bytes of a file that is not on disk; else NULL */
     struct file_stamp stamp;    /* when it was listed */
     bool              is_executable;
-    uint32_t          mtime; /* in its archive */
+    mode_t            closed; /* tar_closed of its mode */
+    uint32_t          mtime;  /* in its archive */
     int               part;
 };
 
 struct file_list {
     struct sent_file *files; /* owned */
     size_t            count;
+    bool              may_come_back; /* the jobs collect, so private files are sent as private */
 };
 
 struct file_stamp file_stamp_of(const struct stat *s);

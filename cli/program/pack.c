@@ -20,6 +20,7 @@
 #include "common/job/object.h"
 #include "common/job/time_order.h"
 #include "common/str.h"
+#include "common/sys/tar.h"
 
 #define DEPTH_MAX 64
 #define FILES_MAX ((size_t)(SPLIT_PARTS_MAX + 1) * SPLIT_ENTRIES_MAX)
@@ -67,7 +68,8 @@ static enum err add_file(struct packing *p, const char *path, const char *name, 
     file_list_add(p->list, (struct sent_file){.name = xstrdup(name),
                                               .path = xstrdup(path),
                                               .stamp = file_stamp_of(s),
-                                              .is_executable = (s->st_mode & S_IXUSR) != 0});
+                                              .is_executable = (s->st_mode & S_IXUSR) != 0,
+                                              .closed = tar_closed(s->st_mode)});
     p->file_count++;
     return ERR_OK;
 }

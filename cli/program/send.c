@@ -145,7 +145,7 @@ static enum outcome make_tar(const struct file_list *files, struct buf *tar)
     struct fault why;
 
     if (file_list_tar_bytes(files, PART_PROGRAM) == TAR_END_BYTES)
-        (void)!tar_put_folder("./", tar_to_buf, tar);
+        (void)!tar_put_folder("./", 0, tar_to_buf, tar);
     return tar_stream_all(files, PART_PROGRAM, tar, &why) ? give_up(EXIT_LOCAL, "%s", why.detail) : EXIT_OK;
 }
 

@@ -20,6 +20,14 @@ static enum err fail(const struct sent_file *file, int error, struct fault *why)
                      file->path);
 }
 
+/* Data cannot change, so it never comes back. */
+static mode_t mode_of(const struct file_list *list, const struct sent_file *file)
+{
+    mode_t closed = list->may_come_back && file->part == PART_PROGRAM ? file->closed : 0;
+
+    return (file->is_executable ? 0755 : 0644) & ~closed;
+}
+
 static enum err begin_entry(struct tar_stream *s, struct fault *why)
 {
     const struct sent_file *file;
@@ -32,8 +40,9 @@ static enum err begin_entry(struct tar_stream *s, struct fault *why)
         return tar_end(tar_to_buf, &s->frame);
     file = &s->list->files[s->next++];
     if (sent_file_is_folder(file))
-        return tar_put_folder(file->name, tar_to_buf, &s->frame);
-    e = tar_begin_file(file->name, file->stamp.size, file->is_executable, file->mtime, tar_to_buf, &s->frame);
+        return tar_put_folder(file->name, 0, tar_to_buf, &s->frame);
+    e = tar_begin_exact_file(file->name, file->stamp.size, mode_of(s->list, file), file->mtime, 0, tar_to_buf,
+                             &s->frame);
     if (file->contents) {
         buf_append(&s->frame, file->contents, file->stamp.size);
         return e ? e : tar_end_file(file->stamp.size, tar_to_buf, &s->frame);

@@ -80,19 +80,18 @@ enum err tar_to_buf(void *ctx, const void *bytes, size_t len)
 
 enum err tar_begin_file(const char *path, uint64_t size, bool is_executable, uint32_t mtime, tar_put_fn *put, void *ctx)
 {
-    return tar_begin_exact_file(path, size, is_executable, mtime, 0, put, ctx);
+    return tar_begin_exact_file(path, size, is_executable ? 0755 : 0644, mtime, 0, put, ctx);
 }
 
-enum err tar_begin_exact_file(const char *path, uint64_t size, bool is_executable, uint32_t mtime, uint32_t mtime_ns,
+enum err tar_begin_exact_file(const char *path, uint64_t size, mode_t mode, uint32_t mtime, uint32_t mtime_ns,
                               tar_put_fn *put, void *ctx)
 {
-    struct header h = {.mode = "0000644", .type = '0'};
+    struct header h = {.type = '0'};
     enum err      e = put_long('L', path, put, ctx);
 
     if (mtime_ns)
         snprintf(h.mtime_ns, sizeof h.mtime_ns, "%011o", mtime_ns);
-    if (is_executable)
-        memcpy(h.mode, "0000755", 8);
+    snprintf(h.mode, sizeof h.mode, "%07o", tar_mode(mode));
     return e ? e : put_header(h, path, size, mtime, put, ctx);
 }
 
@@ -110,11 +109,13 @@ enum err tar_end_file(uint64_t size, tar_put_fn *put, void *ctx)
     return size % BLOCK ? put(ctx, zeros, BLOCK - size % BLOCK) : ERR_OK;
 }
 
-enum err tar_put_folder(const char *path, tar_put_fn *put, void *ctx)
+enum err tar_put_folder(const char *path, mode_t closed, tar_put_fn *put, void *ctx)
 {
-    enum err e = put_long('L', path, put, ctx);
+    struct header h = {.type = '5'};
+    enum err      e = put_long('L', path, put, ctx);
 
-    return e ? e : put_header((struct header){.mode = "0000755", .type = '5'}, path, 0, 0, put, ctx);
+    snprintf(h.mode, sizeof h.mode, "%07o", 0755 & ~closed);
+    return e ? e : put_header(h, path, 0, 0, put, ctx);
 }
 
 enum err tar_put_link(const char *path, const char *target, tar_put_fn *put, void *ctx)

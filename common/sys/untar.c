@@ -236,7 +236,10 @@ static enum err fill_entry(struct untar *u, const struct header *h, struct untar
     if (out->type == UNTAR_HARD_LINK && (!normalize_path(u->target) || !*u->target))
         return refuse(out->path, "a link that leads out of the folder", why);
     out->target = out->type == UNTAR_LINK || out->type == UNTAR_HARD_LINK ? u->target : NULL;
-    out->is_executable = read_number(h->mode, sizeof h->mode, &mode) && mode & 0111;
+    if (!read_number(h->mode, sizeof h->mode, &mode))
+        mode = 0644;
+    out->is_executable = mode & 0111;
+    out->closed = tar_closed((mode_t)mode);
     out->mtime = read_number(h->mtime, sizeof h->mtime, &mtime) && mtime <= UINT32_MAX ? (uint32_t)mtime : 0;
     out->mtime_ns = read_number(h->mtime_ns, sizeof h->mtime_ns, &ns) && ns < 1000000000 ? (uint32_t)ns : 0;
     return ERR_OK;

@@ -14,6 +14,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #include "common/err.h"
 
@@ -29,6 +30,7 @@ struct untar_entry {
     uint32_t        mtime;  /* seconds since 1970; 0 if missing or out of range */
     bool            is_executable;
     uint32_t        mtime_ns; /* its fraction, from tar_begin_exact_file; else 0 */
+    mode_t          closed;   /* tar_closed of its mode */
 };
 
 /* Each callback may be NULL. An error stops the parsing, and untar_feed returns it. */

@@ -21,6 +21,7 @@
 #include "common/str.h"
 #include "common/sys/io.h"
 #include "common/sys/paths.h"
+#include "common/sys/tar.h"
 #include "common/text.h"
 
 #define FILE_BITS 20      /* of place.writer; an archive has fewer entries */
@@ -160,6 +161,15 @@ static void enter_folder(struct place *p, const char *name)
     free(real);
 }
 
+/* Takes rights away, and never gives any. Not every file system has modes. */
+static void close_to_others(const char *path, mode_t closed)
+{
+    struct stat st;
+
+    if (closed && !lstat(path, &st) && !S_ISLNK(st.st_mode) && st.st_mode & closed)
+        (void)chmod(path, st.st_mode & ~closed);
+}
+
 static const char *base_name(const struct place *p)
 {
     const char *slash = strrchr(p->path, '/');
@@ -219,7 +229,7 @@ static void name_temporary(struct place *p)
 static void open_file(struct place *p)
 {
     char       *path = candidate(p, base_name(p), 0);
-    mode_t      mode = p->is_executable ? 0777 : 0666;
+    mode_t      mode = (p->is_executable ? 0777 : 0666) & ~p->closed;
     struct stat st;
 
     if (!lstat(path, &st)) /* the new version of a private file is private from its first byte */
@@ -325,9 +335,10 @@ static struct file_facts facts_of(const struct place *p, const struct attempt *a
     return f;
 }
 
-static int replace(const struct place *p, const char *path)
+/* replace_file would give the old mode to a link's target, or to a file that must be more private. */
+static int replace(const struct place *p, const char *path, mode_t old_mode)
 {
-    if (p->is_link) /* replace_file would change the mode of its target */
+    if (p->is_link || old_mode & p->closed)
         return rename(p->temporary, path) ? errno : 0;
     return replace_file(p->temporary, path);
 }
@@ -363,7 +374,8 @@ static void report_loss(struct place *p, enum verdict v)
  * earlier runs have made from it must stay newer. */
 static void touch_equal(struct place *p, const struct attempt *a, const struct file_facts *f, mode_t mode)
 {
-    bool is_chmod = f->sent == SENT_LOCAL && p->is_executable != ((mode & S_IXUSR) != 0);
+    bool is_chmod =
+        f->sent == SENT_LOCAL && (p->is_executable != ((mode & S_IXUSR) != 0) || p->closed != tar_closed(mode));
     bool is_recent = f->writer == BY_SAME_RUN || f->writer == BY_OTHER_RUN || f->writer == BY_NEWER_JOB;
 
     if (S_ISREG(mode) && f->is_writable && !is_chmod && !is_recent &&
@@ -392,14 +404,15 @@ static enum verdict take_existing(struct place *p, struct attempt *a)
     v = f.is_writable && !p->is_link && torn_is_part_of(a->path, local, p->temporary) ? REPLACE : verdict_of(&f);
     a->wanted.origin = (unsigned char)verdict_origin(&f, is_extension);
     if (verdict_replaces(v))
-        p->error = replace(p, a->path);
+        p->error = replace(p, a->path, st.st_mode);
     if (verdict_renames(v) || p->error)
         return v;
     report_loss(p, v);
     if (!verdict_replaces(v))
         touch_equal(p, a, &f, st.st_mode);
     if (p->is_executable && S_ISREG(st.st_mode) && !(st.st_mode & S_IXUSR))
-        (void)chmod(a->path, st.st_mode | (st.st_mode & 0444) >> 2); /* not every file system has modes */
+        (void)chmod(a->path, (st.st_mode | (st.st_mode & 0444) >> 2) & ~p->closed);
+    close_to_others(a->path, p->closed);
     return v;
 }
 
@@ -459,6 +472,7 @@ void place_begin(struct place *p, const char *path, const struct untar_entry *en
     p->worker_ns = entry->mtime * NS_PER_SECOND + entry->mtime_ns;
     p->is_executable = entry->type == UNTAR_FILE && entry->is_executable;
     p->is_link = entry->type == UNTAR_LINK;
+    p->closed = p->is_link ? 0 : entry->closed;
     p->is_from_out = starts_with(entry->path, COLLECTED_OUT);
     set_path(p, path);
     enter_parents(p);
@@ -470,6 +484,8 @@ void place_begin(struct place *p, const char *path, const struct untar_entry *en
         make_link(p, entry->target);
     else
         open_file(p);
+    if (entry->type == UNTAR_FOLDER && !p->error && *below_root(p, p->parent.data)) /* before its files come */
+        close_to_others(p->parent.data, p->closed);
 }
 
 void place_write(struct place *p, const char *bytes, size_t len)

@@ -39,6 +39,7 @@ struct place {
     struct sha256 *sum;       /* owned; not NULL while fd is open */
     int64_t        worker_ns; /* its mtime in the run */
     int            fd, error;
+    mode_t         closed; /* the rights that it must not give, as from tar_closed */
     bool           is_executable, is_link;
     bool           is_from_out; /* it was written in {out}, where the run had no sent file to append to */
     bool           is_renamed;  /* a conflict gave it, or a folder above it, another name */

@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -159,6 +160,23 @@ static enum err make_folder(struct run *r, const char *path)
     return ERR_OK;
 }
 
+/* A copy by `cp -r` has the same mode, and would be collected as private. The folder above them keeps others out. An
+ * earlier attempt may have made {out} a file or link. */
+static void open_folders(const struct run *r)
+{
+    static const char *const names[] = {FOLDER_IN, FOLDER_STATE, FOLDER_TMP, SANDBOX_WORK,
+                                        (FOLDER_OUT "/" LAUNCH_RESULT)};
+
+    for (size_t i = 0; i < countof(names); i++) {
+        int folder = openat(r->folder.fd, names[i], OPEN_FOLDER);
+
+        if (folder < 0)
+            continue;
+        (void)fchmod(folder, 0755);
+        close(folder);
+    }
+}
+
 static enum err approve_state(void *ctx) { return integrity_after(ctx, ERR_OK); }
 
 static enum err prepare_folder(struct run *r)
@@ -171,7 +189,11 @@ static enum err prepare_folder(struct run *r)
         e = state_restore(&r->state, r->task->checkpoint_files, &r->folder,
                           l->collects ? written : (struct state_extra){0}, &r->task->why);
     r->state.approval = (struct state_approval){approve_state, r};
-    return !e && l->makes_result_folder ? make_folder(r, FOLDER_OUT "/" LAUNCH_RESULT) : e;
+    if (!e && l->makes_result_folder)
+        e = make_folder(r, FOLDER_OUT "/" LAUNCH_RESULT);
+    if (!e && l->collects)
+        open_folders(r);
+    return e;
 }
 
 /* sandbox: that of the order. */

@@ -91,8 +91,11 @@ class Folder:
             entered = next(folder / one for one in _candidates(part, file.run) if self._make_folder(folder / one))
             folder, cause = entered.resolve(), cause if entered.name == part else LOCAL_FILE
         if not name:
+            if folder != self.path:
+                _close_to_others(folder, file.closed)
             return Placed(folder.relative_to(self.path).as_posix(), CREATE, cause)
-        new, mode = folder / f".millrace-{uuid.uuid4().hex}", 0o777 if file.is_executable else 0o666
+        new = folder / f".millrace-{uuid.uuid4().hex}"
+        mode = (0o777 if file.is_executable else 0o666) & ~file.closed
         with suppress(OSError):  # the new version of a private file is private from its first byte
             mode &= (folder / name).lstat().st_mode | stat.S_IRWXU
         try:
@@ -230,13 +233,22 @@ def _carry_out(action: str, file: Written, new: Path, path: Path, slot: Slot, en
         if has_modes and file.is_executable and not (mode := path.stat().st_mode) & stat.S_IXUSR:
             path.chmod(mode | (mode & 0o444) >> 2)
         if has_modes and action == REPLACE:
-            new.chmod(path.stat().st_mode & 0o777)
+            new.chmod(path.stat().st_mode & 0o777 & ~file.closed)
+    if has_modes and action == KEEP:
+        _close_to_others(path, file.closed)
     if action != KEEP:
         new.replace(path)
     elif old and (not file.target and path.lstat().st_size > file.size
                   or (old.digest, old.source) == (entry.digest, entry.source) and old.run < entry.run):
         return
     slot.entry = entry
+
+
+def _close_to_others(path: Path, closed: int) -> None:
+    """Takes rights away, and never gives any. Not every file system has modes."""
+    with suppress(OSError):
+        if closed and (mode := path.stat().st_mode) & closed:
+            path.chmod(mode & ~closed)
 
 
 def _is_allowed(part: str, is_file: bool = False) -> bool:

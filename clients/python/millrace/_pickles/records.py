@@ -161,6 +161,12 @@ class Written(NamedTuple):
     has_grown: bool = False  # later calls have appended
     target: str = ""  # of a link, which has no contents
     modified_ns: int = 0  # on the worker; 0 for a link, if only its mode has changed, and from 0.4.0
+    closed: int = 0  # closed_rights() of its mode
+
+
+def closed_rights(mode: int) -> int:
+    """The rights of the group and of others, each if the mode gives them none. As tar_closed of the C client."""
+    return sum(rights for rights in (0o070, 0o007) if not mode & rights)
 
 
 class Limits(NamedTuple):

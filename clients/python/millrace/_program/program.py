@@ -24,6 +24,7 @@ import warnings
 from collections.abc import Collection, Iterable
 from pathlib import Path
 
+from .._pickles.records import closed_rights
 from ..packer.fleet_secrets import refuse_secret_text
 from . import split
 from .data import Data
@@ -57,7 +58,7 @@ def archive(paths: Iterable[Path], modules: Iterable[Path] = (), data: Data | No
 
     What exceeds the limits of data is added to data instead. The same files give the same tar. Warns about omitted
     files. ValueError: two files would have the same name, or the files are too large.
-    collects: the calls collect their files, so the user's files keep the order of their times.
+    collects: the calls collect their files, so the user's files keep the order of their times, and stay private.
     """
     chosen, data = Selection(), data or Data()
     chosen.add_file(RUNNER, PACKAGE / "_worker/call.py")
@@ -83,7 +84,7 @@ def _divide(chosen: Selection, code: dict[str, bool], data: Data, collects: bool
                   for name, path in sorted(chosen.entries.items()) if name not in code and not name.endswith("/")]
     timed = [name for name in chosen.entries if collects and not code.get(name) and not name.endswith("/")]
     if split.may_fit(data.files, data.limits):
-        whole, entries = _tar(chosen, code, _times(chosen.entries, timed, ()), without=())
+        whole, entries = _tar(chosen, code, _times(chosen.entries, timed, ()), without=(), returning=timed)
         if len(whole) <= data.limits.program and entries <= split.ENTRIES_MAX:
             return whole
     data_names = {file.name for file in data.files}
@@ -96,7 +97,7 @@ def _divide(chosen: Selection, code: dict[str, bool], data: Data, collects: bool
         parts = split.split(data.files, data.limits, room)
         taken = {file.name for part in parts for file in part}
         mtimes = _times(chosen.entries, timed, taken)
-        rest, entries = _tar(chosen, code, mtimes, without=taken, with_bytecode=with_bytecode)
+        rest, entries = _tar(chosen, code, mtimes, without=taken, with_bytecode=with_bytecode, returning=timed)
         if len(taken) == len(data.files) or len(rest) <= data.limits.program and entries <= split.ENTRIES_MAX:
             data.archives = [DataArchive(part, mtimes) for part in parts]
             if collects:
@@ -106,14 +107,16 @@ def _divide(chosen: Selection, code: dict[str, bool], data: Data, collects: bool
 
 
 def _tar(chosen: Selection, code: dict[str, bool], mtimes: dict[str, int], without: Collection[str],
-         with_bytecode: bool = True) -> tuple[bytes, int]:
-    """Returns the tar and the number of its entries. Only code is compiled: a function may list a folder of data."""
-    packed = io.BytesIO()
+         with_bytecode: bool = True, returning: Iterable[str] = ()) -> tuple[bytes, int]:
+    """Returns the tar and the number of its entries. Only code is compiled: a function may list a folder of data.
+
+    returning: the names that may be collected."""
+    packed, returning = io.BytesIO(), set(returning)
     with tarfile.open(fileobj=packed, mode="w", format=tarfile.PAX_FORMAT) as tar:
         for name, path in sorted(chosen.entries.items()):
             if name not in without:
                 _add_path(tar, name, path, mtimes.get(name, 0), is_code=with_bytecode and name in code,
-                          is_runtime=code.get(name, False))
+                          is_runtime=code.get(name, False), may_return=name in returning)
         for alias, name in sorted(chosen.aliases().items()):
             if name not in without:
                 _add_alias(tar, alias, name)
@@ -234,13 +237,16 @@ def _warn_of_stale_data(untimed: dict[str, Path]) -> None:
                       "if it is out of date, make it again", stacklevel=2)
 
 
-def _add_path(tar: tarfile.TarFile, name: str, path: Path, mtime: int, *, is_code: bool, is_runtime: bool) -> None:
+def _add_path(tar: tarfile.TarFile, name: str, path: Path, mtime: int, *, is_code: bool, is_runtime: bool,
+              may_return: bool) -> None:
     if name.endswith("/"):
         _add_folder(tar, name)
         return
     data = path.read_bytes()
     refuse_secret_text(path, data)
-    _add(tar, name, data, 0o755 if path.stat().st_mode & stat.S_IXUSR else 0o644, mtime)
+    mode = path.stat().st_mode
+    closed = closed_rights(mode) if may_return else 0
+    _add(tar, name, data, (0o755 if mode & stat.S_IXUSR else 0o644) & ~closed, mtime)
     if is_code and name.endswith(".py") and (code := _compiled(data, name, path if is_runtime else None)):
         _add(tar, _cache_name(name), code, 0o644, mtime)
 

@@ -15,7 +15,7 @@ import time
 from collections.abc import Iterator
 from typing import IO, Any, NamedTuple
 
-from .._pickles.records import Run, Written
+from .._pickles.records import Run, Written, closed_rights
 from ..packer.hidden import hidden_part
 from .watching import EXAMPLES_MAX, REWRITTEN, Stamp, Watcher
 
@@ -86,7 +86,8 @@ class Gatherer:
             is_changed = before.get(name) != stamp
             if not is_changed and stamp.changed_ns < recent and name not in modes:
                 continue
-            new = Written(name, call, *run, next(self._versions), modes.get(name, ""), self._sent.get(name))
+            new = Written(name, call, *run, next(self._versions), modes.get(name, ""), self._sent.get(name),
+                          closed=closed_rights(stamp.mode))
             if hidden := hidden_part(name, stat.S_ISREG(stamp.mode)):
                 if not stat.S_ISDIR(stamp.mode) and not stamp.has_contents_of(before.get(name)):
                     self._hidden.add(hidden)
@@ -144,7 +145,8 @@ class Gatherer:
                 for block in blocks_of(source, old.size):
                     digest.update(block)
                 if digest.hexdigest() == old.digest:
-                    new = old._replace(call=new.call, has_grown=old.has_grown or stamp.size > old.size)
+                    new = old._replace(call=new.call, has_grown=old.has_grown or stamp.size > old.size,
+                                       closed=new.closed)
             if earlier := self._copies.get((new.name, new.version)):
                 new, spans = new._replace(call=earlier.file.call), earlier.spans
             else:

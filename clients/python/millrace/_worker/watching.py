@@ -103,15 +103,15 @@ class Watcher:
                 if (self._read_only.get(name) == entry.inode() or entry.name == "__pycache__" or name in RUNTIME
                         or not has_caches and entry.name in CACHES):
                     continue
-                if entry.is_dir(follow_symlinks=False):
-                    yield name, Stamp(stat.S_IFDIR)
-                    yield from self._scan(name + "/", has_caches, is_first)
-                    continue
                 try:
                     now = entry.stat(follow_symlinks=False)
                 except FileNotFoundError:  # a thread or child of a call has removed it
                     continue
-                yield name, Stamp(now.st_mode, now.st_ino, now.st_size, now.st_mtime_ns, now.st_ctime_ns)
+                if stat.S_ISDIR(now.st_mode):
+                    yield name, Stamp(now.st_mode)
+                    yield from self._scan(name + "/", has_caches, is_first)
+                else:
+                    yield name, Stamp(now.st_mode, now.st_ino, now.st_size, now.st_mtime_ns, now.st_ctime_ns)
 
     def take_modes(self) -> dict[str, str]:
         """Returns the names that Python has opened as REWRITTEN or APPENDED since the last time."""

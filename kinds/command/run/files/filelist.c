@@ -162,14 +162,15 @@ enum err filelist_copy(const struct filelist *f, int fd, const char *path, uint6
 
 static enum err archive_file(const struct filelist *f, int folder, const char *path, tar_put_fn *put, void *ctx)
 {
-    uint64_t size;
-    bool     is_executable;
-    int      fd;
-    enum err e = filelist_open(f, folder, path, &fd, &size, &is_executable);
+    struct stat s;
+    uint64_t    size;
+    bool        is_executable;
+    int         fd;
+    enum err    e = filelist_open(f, folder, path, &fd, &size, &is_executable);
 
     if (e || fd < 0)
         return e;
-    e = tar_begin_file(path, size, f->is_in_use && is_executable, 0, put, ctx);
+    e = tar_begin_exact_file(path, size, f->is_in_use && !fstat(fd, &s) ? s.st_mode : 0644, 0, 0, put, ctx);
     if (!e)
         e = filelist_copy(f, fd, path, size, put, ctx);
     if (!e)

@@ -45,6 +45,13 @@ static enum err refuse_excess(struct fault *why)
     return fault_set(why, ERR_BODY, "the archive has more files, folders or bytes than it announces");
 }
 
+/* Here and for files, the worker's umask must not count: what a program copies would be collected as private. Other
+ * users cannot enter the folder above the root. */
+static int make_folder(int at, const char *name, mode_t closed)
+{
+    return mkdirat(at, name, S_IRWXU) ? -1 : fchmodat(at, name, 0755 & ~closed, 0);
+}
+
 /* Opens or creates the parent folder of path without following symlinks; -1 with errno. *name: the basename. */
 static int open_parent(struct unpacking *u, const char *path, const char **name)
 {
@@ -52,7 +59,7 @@ static int open_parent(struct unpacking *u, const char *path, const char **name)
 
     for (const char *slash; at >= 0 && (slash = strchr(path, '/')); path = slash + 1) {
         char *part = strndup(path, (size_t)(slash - path));
-        bool  is_new = part && mkdirat(at, part, S_IRWXU) == 0;
+        bool  is_new = part && make_folder(at, part, 0) == 0;
         int   next = is_new || (part && errno == EEXIST) ? openat(at, part, OPEN_FOLDER) : -1;
 
         u->folders += is_new;
@@ -77,13 +84,13 @@ static int create_entry(struct unpacking *u, int parent, const char *name, const
         (errno == EISDIR && entry->type != UNTAR_FOLDER && !unlinkat(parent, name, AT_REMOVEDIR)))
         u->made--;
     if (entry->type == UNTAR_FOLDER)
-        return mkdirat(parent, name, S_IRWXU);
+        return make_folder(parent, name, entry->closed);
     if (entry->type == UNTAR_LINK)
         return symlinkat(entry->target, parent, name);
     if (entry->type == UNTAR_FILE) {
         u->mtime = entry->mtime;
-        u->file = openat(parent, name, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, mode);
-        return u->file < 0 ? -1 : 0;
+        u->file = openat(parent, name, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, S_IRUSR | S_IWUSR);
+        return u->file < 0 ? -1 : fchmod(u->file, mode & ~entry->closed);
     }
     other = open_parent(u, entry->target, &target_name);
     rc = other < 0 ? -1 : linkat(other, target_name, parent, name, 0);

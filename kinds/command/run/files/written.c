@@ -15,6 +15,7 @@
 
 #include "common/job/collected.h"
 #include "common/str.h"
+#include "common/sys/tar.h"
 #include "kinds/command/run/files/copy.h"
 #include "kinds/command/run/files/folder.h"
 #include "kinds/command/run/files/shared.h"
@@ -52,7 +53,7 @@ static bool is_untouched_file(const struct walk *w, const struct written_entry *
     copied = copy_mtime(&sent, w->origin->copy_times);
     if (now->st_size != sent.st_size || now->st_mtime != copied.tv_sec || now->st_mtim.tv_nsec != copied.tv_nsec)
         return false;
-    return !w->compares_bytes || (!((now->st_mode ^ sent.st_mode) & S_IXUSR) &&
+    return !w->compares_bytes || (tar_mode(now->st_mode) == tar_mode(sent.st_mode) &&
                                   copy_has_same_bytes(entry->folder, entry->sent, entry->name, now->st_size));
 }
 
@@ -97,7 +98,7 @@ static bool is_data_in_place(const struct walk *w, const struct stat *now)
 
 static enum err visit(struct walk *w, int folder, int sent, const char *name)
 {
-    struct written_entry entry = {WRITTEN_FILE, w->path, name, NULL, folder, sent};
+    struct written_entry entry = {WRITTEN_FILE, w->path, name, NULL, folder, sent, 0};
     struct stat          s;
 
     if (is_ignored(w))
@@ -112,6 +113,7 @@ static enum err visit(struct walk *w, int folder, int sent, const char *name)
         entry.type = WRITTEN_CLOSED_FOLDER;
         return w->fn(w->ctx, &entry);
     }
+    entry.closed = tar_closed(s.st_mode);
     if (S_ISDIR(s.st_mode))
         return visit_folder(w, entry, sent < 0 ? -1 : openat(sent, entry.name, OPEN_FOLDER));
     if (S_ISLNK(s.st_mode))
@@ -122,7 +124,7 @@ static enum err visit(struct walk *w, int folder, int sent, const char *name)
 static enum err stop_at_change(void *ctx, const struct written_entry *entry)
 {
     (void)ctx;
-    return entry->type == WRITTEN_EMPTY_FOLDER ? ERR_OK : ERR_COMMAND;
+    return entry->type == WRITTEN_FOLDER ? ERR_OK : ERR_COMMAND;
 }
 
 /* A hidden folder is reported once, however many files it has. */
@@ -136,7 +138,7 @@ static enum err visit_hidden(struct walk *w, int folder, int sent, const char *n
     has_changed = visit(w, folder, sent, name) != ERR_OK;
     w->hidden = HIDDEN_NAMED;
     w->fn = fn;
-    return has_changed ? fn(w->ctx, &(struct written_entry){WRITTEN_HIDDEN, w->path, name, NULL, folder, sent})
+    return has_changed ? fn(w->ctx, &(struct written_entry){WRITTEN_HIDDEN, w->path, name, NULL, folder, sent, 0})
                        : ERR_OK;
 }
 
@@ -160,7 +162,7 @@ static enum err visit_sent(struct walk *w, int sent, int folder, const char *nam
 {
     if (!fstatat(folder, name, &(struct stat){0}, AT_SYMLINK_NOFOLLOW) || errno != ENOENT)
         return ERR_OK;
-    return w->fn(w->ctx, &(struct written_entry){WRITTEN_REMOVED, w->path, name, NULL, folder, sent});
+    return w->fn(w->ctx, &(struct written_entry){WRITTEN_REMOVED, w->path, name, NULL, folder, sent, 0});
 }
 
 /* listed: the folder that has the name. other: its counterpart, among the program's files or the sent ones. */
@@ -219,8 +221,12 @@ static enum err visit_folder(struct walk *w, struct written_entry entry, int sen
     bool     is_gone = folder < 0 && errno == ENOENT, was_copied = sent >= 0 && w->origin->copy_times.start;
     bool     may_enter = folder >= 0 && w->depth < DEPTH_MAX && strlen(w->path) < FOLDER_PATH_MAX;
     enum err e = ERR_OK;
-    long     count = may_enter ? visit_entries(w, folder, sent, visit_present, &e) : -1;
+    long     count;
 
+    entry.type = WRITTEN_FOLDER;
+    if (may_enter && entry.closed)
+        e = w->fn(w->ctx, &entry);
+    count = may_enter ? visit_entries(w, folder, sent, visit_present, &e) : -1;
     if (count >= 0 && was_copied && w->compares_bytes && !has_all_entries(w, folder))
         (void)visit_entries(w, sent, folder, visit_sent, &e);
     if (count >= 0 && w->compares_bytes)
@@ -229,9 +235,9 @@ static enum err visit_folder(struct walk *w, struct written_entry entry, int sen
         close(folder);
     if (sent >= 0)
         close(sent);
-    if (e || is_gone || count > 0 || (!count && (was_copied || !w->depth)))
+    if (e || is_gone || count > 0 || (!count && (was_copied || !w->depth || entry.closed)))
         return e;
-    entry.type = count ? WRITTEN_CLOSED_FOLDER : WRITTEN_EMPTY_FOLDER;
+    entry.type = count ? WRITTEN_CLOSED_FOLDER : WRITTEN_FOLDER;
     return w->fn(w->ctx, &entry);
 }
 

@@ -8,6 +8,7 @@
 #define MILLRACE_COMMAND_WRITTEN_H
 
 #include <stdbool.h>
+#include <sys/types.h>
 
 #include "common/err.h"
 #include "kinds/command/run/files/cache.h"
@@ -17,7 +18,7 @@
 enum written_type {
     WRITTEN_FILE,
     WRITTEN_LINK,
-    WRITTEN_EMPTY_FOLDER,
+    WRITTEN_FOLDER,       /* one that is new and empty; or a private one, before its entries */
     WRITTEN_HIDDEN,       /* a hidden file or link, or a hidden folder with any change below it */
     WRITTEN_REMOVED,      /* a sent file or folder that is gone */
     WRITTEN_CLOSED_FOLDER /* unreadable, or nested too deeply; also a mount point of data that was moved */
@@ -36,7 +37,8 @@ struct written_entry {
     const char       *path, *name; /* from the top; in `folder` */
     const char       *target;      /* of a link */
     int               folder;
-    int               sent; /* the same folder among the sent files; -1: there is none */
+    int               sent;   /* the same folder among the sent files; -1: there is none */
+    mode_t            closed; /* of a folder: tar_closed of its mode */
 };
 
 /* What a folder had when the program started. Zeroed: nothing. */
@@ -56,7 +58,7 @@ struct written_origin {
 typedef enum err written_fn(void *ctx, const struct written_entry *entry);
 
 /* Calls fn for each new or changed entry below the folder `name` of `at`, in no order, and returns its first error.
- * compares_bytes: also finds a file that was replaced by one of the same size and mtime, or has another x bit,
+ * compares_bytes: also finds a file that was replaced by one of the same size and mtime, or has another tar_mode,
  * and what was removed. */
 enum err written_walk(int at, const char *name, const struct written_origin *origin, bool compares_bytes,
                       written_fn *fn, void *ctx);

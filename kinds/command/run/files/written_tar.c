@@ -81,7 +81,7 @@ static enum err put_file(const struct written_tar *t, const struct written_entry
     mtime = s.st_mtime > 0 && s.st_mtime <= UINT32_MAX ? (uint32_t)s.st_mtime : 0;
     e = put_digest(t, entry);
     if (!e)
-        e = tar_begin_exact_file(path, (uint64_t)s.st_size, s.st_mode & S_IXUSR, mtime,
+        e = tar_begin_exact_file(path, (uint64_t)s.st_size, s.st_mode, mtime,
                                  t->is_result ? (uint32_t)s.st_mtim.tv_nsec : 0, t->put, t->ctx);
     if (!e)
         e = filelist_copy(&(struct filelist){.what = "written files", .why = t->why}, fd, entry->path,
@@ -112,7 +112,7 @@ static enum err put_as(const struct written_tar *t, const struct written_entry *
     if (e)
         return e;
     return entry->type == WRITTEN_LINK ? tar_put_link(path, entry->target, t->put, t->ctx)
-                                       : tar_put_folder(path, t->put, t->ctx);
+                                       : tar_put_folder(path, entry->closed, t->put, t->ctx);
 }
 
 static enum err put_entry(void *ctx, const struct written_entry *entry)

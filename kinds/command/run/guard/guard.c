@@ -278,11 +278,14 @@ static enum err copy_blob(int fd, const struct guard_file *file, int lifeline, s
     return e;
 }
 
-static enum err write_file(int in, const struct guard_file *file, int lifeline, struct fault *why)
+/* mode: 0 leaves it private. */
+static enum err write_file(int in, const struct guard_file *file, mode_t mode, int lifeline, struct fault *why)
 {
     int      fd = openat(in, file->name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
     enum err e = fd < 0 ? refuse(why, "making the input in the private folder") : ERR_OK;
 
+    if (!e && mode)
+        (void)fchmod(fd, mode);
     if (!e)
         e = file->fd < 0 ? write_all(fd, file->bytes, (size_t)file->size, why) : copy_blob(fd, file, lifeline, why);
     close_end(&fd);
@@ -295,8 +298,8 @@ static enum err write_input(const struct guard_order *o, int lifeline, int *inpu
     int      in = openat(o->folder->fd, FOLDER_IN, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     enum err e = in < 0 ? refuse(why, "the private folder") : ERR_OK;
 
-    for (size_t i = 0; i < o->file_count && !e; i++)
-        e = write_file(in, &o->files[i], lifeline, why);
+    for (size_t i = 0; i < o->file_count && !e; i++) /* a copy of a private input would be collected as private */
+        e = write_file(in, &o->files[i], o->sandbox ? 0644 : 0, lifeline, why);
     if (!e) {
         *input =
             o->is_stdin ? openat(in, o->files->name, O_RDONLY | O_CLOEXEC) : open("/dev/null", O_RDONLY | O_CLOEXEC);

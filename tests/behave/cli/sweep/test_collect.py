@@ -68,7 +68,7 @@ def parallel(folder, *words):
 # ---- files
 
 
-@pytest.mark.not_core(but=["edited", "two_runs", "link_to_a_folder_outside", "hidden", "zarr_rewritten",
+@pytest.mark.not_core(but=["edited", "two_runs", "link_to_a_folder_outside", "hidden", "zarr_rewritten", "private",
                            "overlapping_appends", "new_link_to_a_hidden_name", "zarr_old_chunk"])
 @pytest.mark.parametrize("case", CASES)
 def test_rules(client, here, case):
