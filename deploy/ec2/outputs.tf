@@ -12,7 +12,7 @@ output "gateways" {
 }
 
 output "urls" {
-  description = "the value for MILLRACE_URL"
+  description = "the gateways; ./up changes http to https unless the fleet has --plain-http"
   value       = join(",", [for address in aws_eip.gateway[*].public_ip : "http://${address}:${local.port}"])
 }
 

@@ -105,7 +105,8 @@ def is_about_tls(line):
 def answer_about_tls(line):
     if "tls-names" in line:
         names = "".join(re.findall(r"millrace/tls-names: (\S+)", said("applied-millrace.yaml")))
-        return print(f"{names}:{'MILLRACE_TLS_CERT_FILE' if names or (STATE / 'own-tls').exists() else ''}", end="")
+        plain = "".join(re.findall(r"millrace/plain-http: (\S+)", said("applied-millrace.yaml")))
+        return print(names, plain, "MILLRACE_TLS_CERT_FILE" * bool(names or (STATE / "own-tls").exists()), sep=":", end="")
     if "validatingwebhook" in line:
         return print(said("webhooks"))
     if "cert-manager.yaml" in line:

@@ -33,7 +33,7 @@ def certified_names(cloud):
     return [name for one in cloud.applied() if one["kind"] == "Certificate" for name in one["spec"].get("dnsNames", ())]
 
 
-@pytest.mark.parametrize(("scheme", "options"), [("http", ()), ("https", ("--tls", "--python"))])
+@pytest.mark.parametrize(("scheme", "options"), [("http", ("--plain-http",)), ("https", ("--python",))])
 def test_a_blocked_account_gets_its_result_and_later_its_address(cloud, scheme, options):
     """A tunnel that outlived the script would hold its standard error, and so this test."""
     ended = cloud.up(*ALLOW, *options)

@@ -56,7 +56,7 @@ def test_up_makes_everything_in_this_order(made):
              ("kubectl apply", "millrace.yaml"), "rollout status deployment/millrace-api", "Ready scaledobject",
              ("curl", "matrix_multiplication"))
     said = made.ended.stdout
-    assert '{"C":[[19,22],[43,50]]}' in said and "MILLRACE_URL=http://mill.elb.test:8080" in said
+    assert '{"C":[[19,22],[43,50]]}' in said and "MILLRACE_URL=https://mill.elb.test:8080" in said
     assert not (made.own / "header").exists() and "the key" not in said + "\n".join(made.called)
 
 
@@ -238,7 +238,7 @@ def test_a_rollout_reaches_the_gateway_from_where_the_balancer_lets_nobody_in(ma
     calls = made.calls()
     in_order(calls, "aws eks update-kubeconfig", "kubectl kustomize", ("kubectl apply", "millrace.yaml"),
              "rollout status deployment/millrace-api", "port-forward service/millrace-api", ("curl", "matrix_multiplication"))
-    assert all("http://127.0.0.1:45678/" in call for call in calls if call.startswith("curl"))
+    assert all("https://localhost:45678/" in call for call in calls if call.startswith("curl"))
     assert "the key" not in "\n".join(calls) + ended.stdout
 
 
@@ -307,7 +307,8 @@ def test_python_brings_an_image_workers_and_the_lines_for_a_colleague(with_pytho
     in_order(with_python.called, "--target worker-python", ("kubectl apply", "millrace.yaml"), "/jobs/run?", "annotate pod")
     install, export = with_python.ended.stdout.splitlines()[-2:]
     address, _, key = export.partition(" MILLRACE_API_KEY=")
-    assert install.startswith("python3.11 ") and address == "export MILLRACE_URL=http://mill.elb.test:8080"
+    assert install.startswith("python3.11 ")
+    assert address == "export MILLRACE_URL=https://mill.elb.test:8080 MILLRACE_TLS_GATEWAY_CA_FILE=$PWD/authority.pem"
     lines = (with_python.state / "secrets/millrace/millrace-api-keys/keys").read_text().splitlines()
     assert lines[2] == f"colleague:{hashlib.sha256(key.encode()).hexdigest()}:submit"
     assert key not in "".join(with_python.called)

@@ -14,7 +14,7 @@ pytestmark = pytest.mark.usefixtures("loopback_only")
 ALLOW = ("--allow", "203.0.113.0/24", "--yes")
 SHARED, SEPARATE = {"builtin", "resident", "command"}, {"matrix", "hash", "spin", "image", "command"}
 OLD_FACTS = ("CLUSTER=mill\nREGION=eu-central-1\nFILE_SYSTEM=fs-0\nSOURCE_RANGES=203.0.113.0/24\nKUBERNETES=1.35\n"
-             "SPOT=false\n")
+             "SPOT=false\nTLS_NAMES=mill.elb.test\n")
 IMAGES = f"millrace-api ecr.test/mill/millrace-api@sha256:{0:064}\n"
 ON_DEMAND, SPOT = "L-1216C47A", "L-34B43A08"
 
@@ -48,7 +48,7 @@ def is_small(fleet):
 
 
 def test_small__makes_a_cluster_without_an_operator_and_keeps_its_size_on_another_machine(cloud):
-    ended = succeeded(cloud.up(*ALLOW, "--small", "--tls", "--python"))
+    ended = succeeded(cloud.up(*ALLOW, "--small", "--python"))
     calls, fleet = cloud.calls(), applied(cloud)
     assert is_small(fleet) and kinds(fleet) == SHARED | {"run"} and fleet.all("Certificate")
     assert int(re.search(r"with no job.* (\d+)\n", ended.stdout)[1]) <= 320
@@ -78,7 +78,7 @@ def test_small__is_refused_before_any_change(cloud, exists, more, cause):
     ended = (cloud.make() if exists else cloud).up(*ALLOW, "--small", *more)
     assert ended.returncode == 1 and cause in ended.stderr and "Run this without" in ended.stderr
     assert not any(" apply " in call for call in cloud.calls())
-    assert "3 system nodes" in succeeded(cloud.up("--check")).stdout
+    assert "3 system nodes" in succeeded(cloud.up("--check", "--tls")).stdout
 
 
 @pytest.mark.parametrize(("options", "files", "code", "said"), [
@@ -101,7 +101,7 @@ def test_up__tries_no_worker_node_that_the_quota_forbids(cloud):
 
 def test_up__keeps_the_workers_of_each_kind_until_it_is_told_to_merge_them(cloud):
     given(cloud.make(), deployments="millrace-worker-hash")
-    assert "--merge-workers" in succeeded(cloud.up("--yes")).stdout and kinds(applied(cloud)) == SEPARATE
+    assert "--merge-workers" in succeeded(cloud.up("--yes", "--tls")).stdout and kinds(applied(cloud)) == SEPARATE
     ended = given(cloud, sorted="b\na\n").up("--yes", "--merge-workers")
     assert kinds(applied(cloud)) == SHARED and ended.returncode and "not the sorted lines" in ended.stderr
 
@@ -113,7 +113,8 @@ def test_up__keeps_the_workers_of_each_kind_until_it_is_told_to_merge_them(cloud
     ({"deployments": "millrace-worker-builtin", "size": "small"}, "REDIS_NODES=3\n", SHARED),
 ], ids=["each kind", "during a restore", "interrupted move", "small"])
 def test_rollout__asks_the_cluster_and_not_the_facts(cloud, files, facts, wanted):
-    succeeded(roll_out(given(cloud.make(), **files), f"{OLD_FACTS}NODES_MAX=9\n{facts}", IMAGES))
+    given(cloud.make(), webhooks="cert-manager", **files)
+    succeeded(roll_out(cloud, f"{OLD_FACTS}NODES_MAX=9\n{facts}", IMAGES))
     assert kinds(applied(cloud)) == wanted and is_small(applied(cloud)) == ("size" in files)
 
 
@@ -142,5 +143,5 @@ def test_ec2__gives_a_new_fleet_shared_workers_without_a_resident(tmp_path, stan
     fleet = given(Ec2(tmp_path, stand_ins), deployments=existing)
     succeeded(fleet.up(*ALLOW, *options))
     components = yaml.safe_load((fleet.state / "applied.yaml").read_text()).get("components", [])
-    assert components == ["k8s/components/builtin"] * is_merged
+    assert components == ["tls"] + ["k8s/components/builtin"] * is_merged
     assert ("name: millrace-worker-builtin" in succeeded(fleet.up("--dry-run")).stdout) == is_merged

@@ -99,7 +99,7 @@ def test_ec2_needs_no_aws_cli(cloud):
 
 def test_an_existing_cluster_only_gets_a_warning_for_the_quota(cloud):
     arrange(cloud.make(), {ON_DEMAND: 5, "account-plan": "old"})
-    said = unchanged_by(cloud, "--check", status=0)
+    said = unchanged_by(cloud, "--check", "--tls", status=0)
     assert "warning: the quota" in said and "free plan" not in said and "did not finish" not in said
 
 
@@ -118,18 +118,26 @@ def test_pools_without_python_are_found_early(cloud):
     assert "with --python" in unchanged_by(cloud, status=1)
 
 
-def test_clear_text_gets_a_warning_until_tls_has_been_given_to_a_real_run(cloud):
-    assert "warning" not in unchanged_by(cloud, "--check", "--tls", status=0)
-    arrange(cloud, {ON_DEMAND: 5})
-    assert "warning: without --tls" in unchanged_by(cloud, status=1)
-    assert "without --tls" not in unchanged_by(cloud, "--tls", status=1) + unchanged_by(cloud, status=1)
+def test_a_new_fleet_needs_no_choice_of_tls_and_gets_no_warning(cloud):
+    assert "warning" not in unchanged_by(cloud, "--check", status=0)
+
+
+def test_an_existing_fleet_without_tls_is_refused_until_a_real_run_has_been_given_a_choice(cloud):
+    assert "will serve only HTTPS" in unchanged_by(cloud.make(), "--check", "--tls", status=0)
+    assert "warning" not in unchanged_by(cloud, "--check", "--plain-http", status=0)
+    assert "contradict" in unchanged_by(cloud, "--tls", "--plain-http", status=1)
+    arrange(cloud, {"changes": "~ max_size = 6 -> 7"})
+    for options in (["--check"], []):
+        assert re.search("--tls .* --plain-http ", unchanged_by(cloud, *options, status=1).splitlines()[-1])
+    assert "nobody is there" in cloud.up(*ALLOW[:2], "--plain-http").stderr
+    unchanged_by(cloud, "--check", status=0)
 
 
 @eks_only
-def test_an_existing_cluster_is_warned_before_its_tls_changes(cloud):
-    assert "will serve only HTTPS" in unchanged_by(cloud.make(), "--check", "--tls", status=0)
-    arrange(cloud, {"own-tls": ""})
-    assert "your own overlay" in unchanged_by(cloud, "--check", status=0)
+def test_the_tls_of_an_own_overlay_is_removed_only_on_request(cloud):
+    arrange(cloud.make(), {"own-tls": ""})
+    assert "--plain-http" in unchanged_by(cloud, status=1)
+    assert "your own overlay" in unchanged_by(cloud, "--check", "--plain-http", status=0)
 
 
 def test_the_warning_of_a_switch_to_tls_is_repeated_until_it_has_happened(cloud):
@@ -147,7 +155,7 @@ def test_a_private_network_gets_a_warning(cloud):
 
 def test_a_changed_address_stops_the_run_unless_the_plan_changes_the_networks(cloud):
     arrange(cloud.make(), {"address": "198.51.100.7/32", "changes": "~ max_size = 6 -> 7"})
-    said = unchanged_by(cloud, status=1)
+    said = unchanged_by(cloud, "--tls", status=1)
     assert "only 203.0.113.0/24, so this machine probably has another address" in said and ",ADDRESS/32" in said
     arrange(cloud, {"changes": "~ public_access_cidrs = [\n# aws_vpc_security_group_ingress_rule.a will be created"})
     assert "The plan may change that" in unchanged_by(cloud, "--check", status=0)

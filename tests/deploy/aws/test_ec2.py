@@ -161,7 +161,7 @@ UP = ("xx-test-1", "mill", "--allow", "192.0.2.0/24", "--yes")
 def test_one_command_makes_instances_hands_over_applies_and_multiplies(fleet):
     ended = fleet("up", *UP)
     assert not ended.returncode, ended.stderr
-    assert "export MILLRACE_URL=http://198.51.100.1:30080,http://198.51.100.2:30080\n" in ended.stdout
+    assert "export MILLRACE_URL=https://198.51.100.1:30080,https://198.51.100.2:30080\n" in ended.stdout
     assert '{"C":[[19,22],[43,50]]}' in ended.stdout
     said = calls(fleet)
     steps = [next(index for index, call in enumerate(said) if word in call) for word in (
@@ -262,7 +262,7 @@ def test_a_dry_run_shows_the_manifests_and_touches_nothing(fleet):
     assert not any(call.startswith(("ssh", "docker")) or " apply" in call for call in said)
     for name in ("made", "unchanged"):
         (fleet.state / name).touch()
-    assert "server: 10.64.0.10" in fleet("up", "xx-test-1", "mill", "--dry-run").stdout
+    assert "server: 10.64.0.10" in fleet("up", "xx-test-1", "mill", "--dry-run", "--tls").stdout
 
 
 @needs_keygen

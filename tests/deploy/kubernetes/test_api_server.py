@@ -27,7 +27,7 @@ CHANGES = {
     "eks": ("programs egress egress-programs pool buckets spot https pause cores calendar tolerance",
             "blob-bucket-switch disk-request cpu-hpa", "blob-bucket https-blobs redis-zones scaledjob no-formula"),
     "ec2": ("programs egress egress-programs buckets monitoring https-blobs calendar tolerance",
-            "cpu-hpa", "spot builtin", "scaledjob no-formula"),
+            "cpu-hpa", "spot plain-http builtin", "scaledjob no-formula"),
 }
 SMALL = "small blob-bucket python builtin resident"  # only for a new fleet
 BEFORE_SCALING_BY_WORK = "b798d2240208b5d62883d8f1c86262c2c9f2fe20"

@@ -117,7 +117,7 @@ def test_up_makes_pods_for_the_pools_of_terraform(tmp_path):
     cloud = Cloud(tmp_path).make()
     (cloud.state / "pools").write_text(POOL_PODS)
     assert "with --python" in cloud.up("--dry-run").stderr
-    ended = cloud.up("--python")
+    ended = cloud.up("--python", "--tls")
     assert not ended.returncode, ended.stderr
     cluster = Cluster("eks", yaml.safe_dump_all(cloud.applied()))
     assert declared(cluster) == "default:4x2560M,no,large-4:8x6297M"
