@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Millrace on one machine: docker compose up --build --scale worker=4
 # The gateway is at http://127.0.0.1:8080; two of them share that port. With --profile watch: Prometheus at 9091,
-# Grafana at 3000, with the dashboards that clusters have. Nothing but these ports leaves the network below, which is why the passwords in it are plain.
+# Grafana at 3000, with the dashboards that clusters have.
+# PROGRAM_KEYS_DIR, a folder with the key file `keys`, turns on programs, and keys for every call.
 name: millrace
 
 x-hardened: &hardened
@@ -12,28 +13,71 @@ x-hardened: &hardened
   restart: unless-stopped
 
 x-servers: &servers
-  MILLRACE_AMQP_URL: amqp://millrace:${MILLRACE_BROKER_PASSWORD:-inside-only}@broker:5672/%2F
-  MILLRACE_REDIS_URL: redis://store:6379/0
   MILLRACE_DURABILITY: # only if the shell has it
 
 # A file, not one of the configs below: Compose cannot write those into a read-only container.
 x-environments: &environments ./docker/environments.json:/etc/millrace/environments.json:ro
+
+x-secrets: &secrets secrets:/run/millrace:ro
+
+x-worker-entrypoint: &worker-entrypoint [sh, -c, '. /run/millrace/urls && exec "$$0" "$$@"', /usr/bin/millrace-worker]
 
 x-needs: &needs
   broker: {condition: service_healthy}
   store: {condition: service_healthy}
 
 services:
+  # Other users of this machine can reach the containers' addresses, so RabbitMQ and Redis get a random password.
+  secrets:
+    <<: *hardened
+    image: docker.io/library/redis:7.2-bookworm # for its shell
+    network_mode: none
+    restart: "no"
+    environment:
+      PROGRAM_KEYS_DIR: ${PROGRAM_KEYS_DIR:-}
+    volumes: ["secrets:/run/millrace"]
+    entrypoint:
+      - sh
+      - -euc
+      - |
+        fail() { echo "$$*" >&2 && exit 1; }
+        cd /run/millrace
+        umask 022 # the containers have different users; on the host, only root reaches a volume
+        if [ -n "$$PROGRAM_KEYS_DIR" ]; then
+          : >had-keys
+        elif [ -e had-keys ]; then
+          fail "This fleet has keys: set PROGRAM_KEYS_DIR again, best in the file .env. To open its jobs to all users" \
+            "of this machine instead: docker compose --profile '*' down && docker volume rm ${COMPOSE_PROJECT_NAME}_secrets"
+        fi
+        if [ -n "$${WORKER_KEY-}" ]; then echo "$$WORKER_KEY" >worker-key; fi
+        if [ -n "$${NEEDS_WORKER_KEY-}" ] && [ ! -s worker-key ]; then
+          fail "Workers need a key for the blobs:" \
+            "export WORKER_KEY=\$$(millrace key new worker --role worker --append $$PROGRAM_KEYS_DIR/keys)"
+        fi
+        [ ! -s password ] || exit 0
+        password=$$(head -c 24 /dev/urandom | od -An -v -tx1 | tr -d ' \n')
+        echo "requirepass $$password" >redis.conf
+        printf '{"redis://store:6379": "%s"}' "$$password" >exporter.json
+        cat >rabbitmq.json <<END
+        {"vhosts": [{"name": "/"}], "users": [{"name": "millrace", "password": "$$password", "tags": "administrator"}],
+         "permissions": [{"user": "millrace", "vhost": "/", "configure": ".*", "write": ".*", "read": ".*"}]}
+        END
+        cat >urls <<END
+        export MILLRACE_AMQP_URL="\$${MILLRACE_AMQP_URL:-amqp://millrace:$$password@broker:5672/%2F}"
+        export MILLRACE_REDIS_URL="\$${MILLRACE_REDIS_URL:-redis://:$$password@store:6379/0}"
+        END
+        sync ./*
+        echo "$$password" >password # last, since it marks the others as whole
+
   broker:
     image: docker.io/library/rabbitmq:4.2-management
     hostname: broker # its data belongs to this name
-    environment:
-      RABBITMQ_DEFAULT_USER: millrace
-      RABBITMQ_DEFAULT_PASS: ${MILLRACE_BROKER_PASSWORD:-inside-only}
     configs:
       - {source: broker, target: /etc/rabbitmq/conf.d/90-millrace.conf}
       - {source: broker-advanced, target: /etc/rabbitmq/advanced.config}
-    volumes: ["broker:/var/lib/rabbitmq"]
+    volumes: ["broker:/var/lib/rabbitmq", *secrets]
+    depends_on: &needs-secrets
+      secrets: {condition: service_completed_successfully}
     # its port is the last thing that it opens; rabbitmq-diagnostics would cost a second of CPU each time
     healthcheck: {test: [CMD, bash, -c, ": </dev/tcp/127.0.0.1/5672"], interval: 5s, timeout: 10s, retries: 20}
     restart: unless-stopped
@@ -42,11 +86,12 @@ services:
     image: docker.io/library/redis:7.2-bookworm
     environment:
       MILLRACE_DURABILITY:
-    entrypoint: # a power cut can tear the end of its file. An override may replace the image, command or volumes
+    entrypoint: # a power cut can tear the end of its file. An override may replace the image or command
       - sh
       - -c
       - |
         [ $$# -gt 0 ] || set -- redis-server
+        set -- "$$@" --include /run/millrace/redis.conf
         if echo "$$MILLRACE_DURABILITY" | grep -iqw relaxed; then set -- "$$@" --appendfsync everysec; fi
         if command -v docker-entrypoint.sh >/dev/null; then set -- docker-entrypoint.sh "$$@"; fi
         repair=/opt/millrace/redis-repair
@@ -55,8 +100,13 @@ services:
         exec "$$@"
       - entrypoint
     command: [redis-server, --appendonly, "yes", --appendfsync, always, --maxmemory-policy, noeviction, --hash-max-listpack-value, "2048"]
-    volumes: ["store:/data", "./launcher/fleet/redis-repair:/opt/millrace/redis-repair:ro"]
-    healthcheck: {test: [CMD, redis-cli, ping], interval: 2s, timeout: 2s, retries: 300} # a large file takes minutes to check
+    volumes: ["store:/data", "./launcher/fleet/redis-repair:/opt/millrace/redis-repair:ro", *secrets]
+    depends_on: *needs-secrets
+    healthcheck:
+      test: [CMD-SHELL, "REDISCLI_AUTH=$$(cat /run/millrace/password) redis-cli ping"]
+      interval: 2s
+      timeout: 2s
+      retries: 300 # a large file takes minutes to check
     restart: unless-stopped
 
   api:
@@ -64,33 +114,46 @@ services:
     image: millrace-api
     build: {context: ., dockerfile: docker/Dockerfile.api}
     deploy: {replicas: 2}
+    entrypoint:
+      - sh
+      - -c
+      - |
+        if [ -z "$$MILLRACE_API_KEY_FILE" ] &&
+          { [ -n "$$MILLRACE_ENVIRONMENTS_FILE$$MILLRACE_COMMANDS_FILE" ] || [ -e /run/millrace/had-keys ]; }; then
+          echo "This fleet runs programs or commands, so every call needs a key: set PROGRAM_KEYS_DIR" >&2
+          exit 1
+        fi
+        . /run/millrace/urls && exec "$$0" "$$@"
+      - /usr/bin/millrace-api
     environment:
       <<: *servers
-      MILLRACE_INSECURE: 1 # only the door below reaches it
+      MILLRACE_INSECURE: 1 # has no effect with a key file
+      MILLRACE_PLAIN_HTTP: 1 # the door's port is on loopback
       MILLRACE_METRICS_PORT: 9090
-      # Programs are accepted only with a key file. Set one of PROGRAM_KEYS_DIR, a folder with the file `keys`, and
-      # PROGRAM_KEYS, a single file, which stays the old one in the container when an editor replaces it.
-      MILLRACE_ENVIRONMENTS_FILE: ${PROGRAM_KEYS_DIR:+/etc/millrace/environments.json}${PROGRAM_KEYS:+/etc/millrace/environments.json}
-      MILLRACE_PROGRAM_KEY_FILE: ${PROGRAM_KEYS_DIR:+/etc/millrace/keys.d/keys}${PROGRAM_KEYS:+/etc/millrace/keys}
+      MILLRACE_ENVIRONMENTS_FILE: ${PROGRAM_KEYS_DIR:+/etc/millrace/environments.json}
+      MILLRACE_API_KEY_FILE: ${PROGRAM_KEYS_DIR:+/etc/millrace/keys.d/keys}
+    # Compose cannot refuse a variable, but it quotes an invalid value. Ignoring this one would open the fleet.
+    tty: ${PROGRAM_KEYS:+unset PROGRAM_KEYS, and set PROGRAM_KEYS_DIR to a folder that has that file as keys. }false
     stop_grace_period: 55s # for uploads, and requests that wait for Redis
     volumes:
       - blobs:/var/lib/millrace/blobs
       - *environments
-      - ${PROGRAM_KEYS_DIR:-/dev/null}:/etc/millrace/keys.d:ro
-      - ${PROGRAM_KEYS:-/dev/null}:/etc/millrace/keys:ro
+      - *secrets
+      - ${PROGRAM_KEYS_DIR:-/dev/null}:/etc/millrace/keys.d:ro # a folder, since a mounted file misses its replacement
     depends_on: *needs
 
   worker:
     <<: *hardened
     image: millrace-worker-image
     build: {context: ., dockerfile: docker/Dockerfile.worker, target: worker-image}
+    entrypoint: *worker-entrypoint
     environment:
       <<: *servers
       MILLRACE_SLOTS: 1
       MILLRACE_GRACE_SECONDS: 30
       MILLRACE_STAY_DRAINED: 1 # Docker would restart a worker that exits
     stop_grace_period: 45s
-    volumes: ["blobs:/var/lib/millrace/blobs"]
+    volumes: ["blobs:/var/lib/millrace/blobs", *secrets]
     depends_on: *needs
 
   # Kind run: the programs and Python functions that clients send.
@@ -99,16 +162,18 @@ services:
     profiles: [programs]
     image: millrace-worker-python
     build: {context: ., dockerfile: docker/Dockerfile.worker, target: worker-python}
+    entrypoint: *worker-entrypoint
     environment:
       <<: *servers
       MILLRACE_KINDS: run
+      MILLRACE_ONE_OWNER: # only if the shell has it
       TMPDIR: /var/tmp # unpacked packages can take several GB, and /tmp is in memory
       MILLRACE_ENVIRONMENTS_FILE: /etc/millrace/environments.json
       MILLRACE_SLOTS: 1
       MILLRACE_GRACE_SECONDS: 30
       MILLRACE_STAY_DRAINED: 1 # Docker would restart a worker that exits
     stop_grace_period: 45s
-    volumes: ["blobs:/var/lib/millrace/blobs", "programs:/var/tmp", *environments]
+    volumes: ["blobs:/var/lib/millrace/blobs", "programs:/var/tmp", *environments, *secrets]
     depends_on: *needs
 
   # One port for both gateways. TCP alone: bodies of gigabytes and long polls go through untouched.
@@ -124,7 +189,11 @@ services:
     <<: *hardened
     profiles: [watch]
     image: docker.io/oliver006/redis_exporter:v1.67.0
-    environment: {REDIS_ADDR: "redis://store:6379"}
+    environment:
+      REDIS_ADDR: redis://store:6379
+      REDIS_PASSWORD_FILE: /run/millrace/exporter.json
+      REDIS_EXPORTER_DISABLE_EXPORTING_KEY_VALUES: "true" # a caller of /scrape can name keys
+    volumes: [*secrets]
     depends_on: [store]
 
   machine-numbers:
@@ -157,6 +226,9 @@ services:
 configs:
   broker:
     content: |
+      # Read at each start, so they also replace an earlier password. With definitions there is no user guest.
+      definitions.import_backend = local_filesystem
+      definitions.local.path = /run/millrace/rabbitmq.json
       # Above the longest job that a fleet may be set to allow, or the broker takes it away.
       consumer_timeout = 604800000
       collect_statistics_interval = 2000
@@ -216,6 +288,7 @@ configs:
         - {name: millrace, type: file, options: {path: /var/lib/grafana/dashboards}}
 
 volumes:
+  secrets:
   broker:
   store:
   blobs:

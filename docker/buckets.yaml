@@ -1,18 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
 # Buckets for compose.yaml (docs/start/containers.md#buckets):
 #   BUCKETS_DIR=./settings docker compose -f compose.yaml -f docker/buckets.yaml up --build
-# That folder has the file buckets.json. BUCKETS_FILE names a single file instead, which goes stale when it is replaced.
+# That folder has the file buckets.json.
 # Paths are relative to compose.yaml. A variable without a value is passed on from the shell, if it is set there.
 services:
   api:
+    # An invalid value, as for PROGRAM_KEYS in compose.yaml
+    tty: ${BUCKETS_FILE:+unset BUCKETS_FILE, and set BUCKETS_DIR to a folder that has that file as buckets.json. }false
     environment:
-      MILLRACE_BUCKETS_FILE: ${BUCKETS_DIR:+/etc/millrace/buckets.d/buckets.json}${BUCKETS_FILE:+/etc/millrace/buckets.json}
+      MILLRACE_BUCKETS_FILE: ${BUCKETS_DIR:+/etc/millrace/buckets.d/buckets.json}
       AWS_ACCESS_KEY_ID:
       AWS_SECRET_ACCESS_KEY:
       AWS_SESSION_TOKEN:
     volumes:
       - ${BUCKETS_DIR:-/dev/null}:/etc/millrace/buckets.d:ro
-      - ${BUCKETS_FILE:-/dev/null}:/etc/millrace/buckets.json:ro
 
   worker:
     environment:

@@ -2,10 +2,7 @@
 """The list of environments that compose.yaml mounts is valid, and fits the image of its workers."""
 import hashlib
 import json
-import shutil
-import subprocess
 
-import pytest
 import yaml
 
 from manifests import ROOT
@@ -15,7 +12,7 @@ LIST = ROOT / yaml.safe_load((ROOT / "compose.yaml").read_text())["x-environment
 
 def test_a_gateway_with_the_list_offers_python_and_a_builder(make_fleet, servers, tmp_path):
     (tmp_path / "keys").write_text(f"me:{hashlib.sha256(b'secret').hexdigest()}:submit\n")
-    fleet = make_fleet(servers, MILLRACE_ENVIRONMENTS_FILE=LIST, MILLRACE_PROGRAM_KEY_FILE=tmp_path / "keys")
+    fleet = make_fleet(servers, MILLRACE_ENVIRONMENTS_FILE=LIST, MILLRACE_API_KEY_FILE=tmp_path / "keys")
     fleet.start_gateway()
     offered = fleet.call("GET", "/environments", headers={"Authorization": "Bearer secret"}).json()
     assert [one["name"] for one in offered["environments"]] == ["python3"]
@@ -27,16 +24,3 @@ def test_the_image_has_the_modules_and_the_uv_of_the_list():
     stage = (ROOT / "docker" / "Dockerfile.worker").read_text().split(" AS worker-python\n")[1].split("\nFROM ")[0]
     assert listed["builder"]["uv"] in stage.split()
     assert {f"python3-{name}" for name in listed["python3"]["modules"]} <= set(stage.split())
-
-
-@pytest.mark.skipif(not shutil.which("docker-compose"), reason="docker-compose is not installed")
-@pytest.mark.parametrize("variable, setting, name", [
-    ("PROGRAM_KEYS_DIR", "MILLRACE_PROGRAM_KEY_FILE", "/keys"), ("PROGRAM_KEYS", "MILLRACE_PROGRAM_KEY_FILE", ""),
-    ("BUCKETS_DIR", "MILLRACE_BUCKETS_FILE", "/buckets.json"), ("BUCKETS_FILE", "MILLRACE_BUCKETS_FILE", "")])
-def test_the_gateways_get_a_folder_or_a_single_file(variable, setting, name):
-    command = shutil.which("docker-compose"), "-f", "compose.yaml", "-f", "docker/buckets.yaml", "config"
-    api = yaml.safe_load(subprocess.check_output(command, cwd=ROOT, env={variable: "/srv/mine"}))["services"]["api"]
-    target, = (one["target"] for one in api["volumes"] if one["source"] == "/srv/mine")
-    files = {name: value for name, value in api["environment"].items() if name.endswith("_FILE") and value}
-    listed = {"MILLRACE_ENVIRONMENTS_FILE": "/etc/millrace/environments.json"} if "KEYS" in variable else {}
-    assert files == {setting: target + name, **listed}
