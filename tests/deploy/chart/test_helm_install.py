@@ -37,6 +37,8 @@ def versions(objects):
 def test_passwords_keys_and_volumes_survive_upgrade_rollback_and_reinstallation(release):
     release.install(PYTHON)
     assert len(release.server.admit_pods(release.namespace)) == 9
+    lines = release.secrets()["millrace-api-keys"]["keys"].splitlines()
+    assert [line.rpartition(":")[2] for line in lines] == ["admin", "worker"]
     release.kubectl("patch", "secret", "millrace-api-keys", "-p", json.dumps({"stringData": {"keys": "# revoked\n"}}))
     release.kubectl("scale", "deployment", "millrace-worker-run", "--replicas=3")  # as the HPA does
     secrets, data, pods = release.secrets(), versions(release.get("pvc,sts")), versions(release.get("deploy"))

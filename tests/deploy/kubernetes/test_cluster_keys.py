@@ -122,7 +122,7 @@ def test_keys_that_the_fleet_uses_are_replaced_but_not_revoked(keys):
     replaced = keys("replace", "millrace-worker")
     worker = replaced.stdout.strip()
     assert "rollout restart" in replaced.stderr
-    lines = f"client:{checksum(client)}\nmillrace-worker:{checksum(worker)}:worker\n"
+    lines = f"client:{checksum(client)}:admin\nmillrace-worker:{checksum(worker)}:worker\n"
     assert keys.fields() == {"client": client, "worker": worker, "keys": lines}
 
 
@@ -149,10 +149,15 @@ def test_a_change_that_could_not_work_is_refused(keys, text, verb, error):
     assert error in keys.refuses(verb, "ann")
 
 
-def test_a_role_that_would_stop_the_gateways_is_refused(keys):
-    keys.add_gateway("programs")
-    assert "only for programs" in keys.refuses("add", "ann", "--role", "read")
-    assert "only sending a program needs a key" in keys("add", "ann").stderr
+@pytest.mark.parametrize(("old", "name", "new"), [
+    ("ann lee:{}  ann.key # since May", "ann_lee", "ann lee:{}:admin # since May"),
+    ("{}  ann:read rate=5/s\r", "ann", "ann:{}:read:rate=5/s"),
+    ("{}  -", checksum("a")[:12], checksum("a")[:12] + ":{}:admin")], ids=["no role", "name last", "no name"])
+def test_a_replaced_key_has_its_role_in_its_line(keys, old, name, new):
+    other = f"root:{checksum('b')}\n"
+    keys.store(keys=other + old.format(checksum("a")))
+    key = keys("replace", name).stdout.strip()
+    assert keys.fields()["keys"] == f"{other}{new.format(checksum(key))}\n"
 
 
 def test_the_gateways_pods_are_told_of_a_change(keys):

@@ -56,7 +56,7 @@ stringData:
   client: {{ quote $client }}
   worker: {{ quote $worker }}
   keys: |
-    client:{{ sha256sum $client }}
+    client:{{ sha256sum $client }}:admin
     millrace-worker:{{ sha256sum $worker }}:worker
 {{- end }}
 {{- end }}
