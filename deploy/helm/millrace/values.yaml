@@ -27,7 +27,7 @@ gateway:
   resources:
     requests: {cpu: 50m, memory: 64Mi}
     limits: {cpu: "1", memory: 512Mi}
-  service: {type: ClusterIP, annotations: {}}
+  service: {type: ClusterIP, annotations: {}} # other types need TLS, as an ingress does (docs/reference/helm.md#tls)
 
 ingress:
   host: "" # empty: no Ingress

@@ -16,6 +16,9 @@ PYTHON = {"python": {"enabled": True}}
 OWN_SERVERS = {"rabbitmq": {"embedded": False, "existingSecret": "own-broker", "vhost": "jobs"},
                "redis": {"embedded": False, "existingSecret": "own-store"},
                "keys": {"existingSecret": "own-keys"}, "tls": {"caSecret": "own-ca"}}
+INGRESS = {"host": "jobs.example.com"}
+TLS_INGRESS = {**INGRESS, "tlsSecret": "jobs"}
+PROXIES = {"settings": {"MILLRACE_TRUSTED_PROXIES": "10.2.0.0/16"}}
 
 
 def refusal(values, **options):
@@ -35,8 +38,7 @@ def test_two_releases_share_no_object(namespace):
     def names(cluster):
         return {(one["kind"], one["metadata"].get("namespace"), one["metadata"]["name"]) for one in cluster.objects}
 
-    values = {**PYTHON, **OWN_SERVERS, "blobs": {"bucket": BLOB_BUCKET}, "ingress": {"host": "jobs.example.com"},
-              "workers": RESIDENT}
+    values = {**PYTHON, **OWN_SERVERS, "blobs": {"bucket": BLOB_BUCKET}, "ingress": TLS_INGRESS, "workers": RESIDENT}
     ours = chart(values, namespace)
     assert not names(ours) & names(chart(values))
     assert {place for _, place, _ in names(ours)} == {namespace, None}
@@ -271,6 +273,39 @@ def test_network_policies_follow_the_values():
 ])
 def test_wrong_values_are_refused(values, words):
     assert words in refusal(values)
+
+
+def service(kind, annotations=None):
+    return {"gateway": {"service": {"type": kind, "annotations": annotations or {}}}}
+
+
+def plain_http_of(values):
+    env = chart(values).pod("millrace-api").container["env"]
+    return [one["value"] for one in env if one["name"] == "MILLRACE_PLAIN_HTTP"]
+
+
+@pytest.mark.parametrize("values", [
+    {}, {"ingress": TLS_INGRESS}, service("NodePort") | PROXIES,
+    service("NodePort") | {"ingress": {**INGRESS, "annotations": {"alb.ingress.kubernetes.io/certificate-arn": "arn"}}},
+    service("LoadBalancer", {"service.beta.kubernetes.io/aws-load-balancer-ssl-cert": "arn"}),
+], ids=["inside", "ingress", "proxy", "cloud-ingress", "balancer"])
+def test_gateways_accept_plain_http_where_it_is_safe(values):
+    assert plain_http_of(values) == ["1"]
+
+
+@pytest.mark.parametrize(("values", "meant"), [
+    ({"ingress": INGRESS}, 1), ({"ingress": INGRESS} | PROXIES, "1"),
+    ({"ingress": {**INGRESS, "annotations": {"cert-manager.io/issuer": "ca", "traefik.io/router.tls": "false"}}}, True),
+    (service("NodePort") | {"settings": {"MILLRACE_PLAIN_HTTP": "0"}}, 1), (service("LoadBalancer"), 1),
+    (service("LoadBalancer") | {"ingress": TLS_INGRESS} | PROXIES, 1),
+], ids=["ingress", "proxy", "annotations", "node-port", "balancer", "balancer-beside-ingress"])
+def test_keys_in_clear_are_refused_unless_they_are_meant(values, meant):
+    assert re.search("in clear: .*ingress.tlsSecret.*settings.MILLRACE_PLAIN_HTTP=1", refusal(values))
+    assert plain_http_of(values | {"settings": {"MILLRACE_PLAIN_HTTP": meant}}) == ["1"]
+
+
+def test_images_that_are_held_at_0_6_get_no_setting_that_they_refuse():
+    assert not plain_http_of({"image": {"tag": "0.6.0"}, "settings": {"MILLRACE_PLAIN_HTTP": 1}})
 
 
 def test_the_schema_refuses_unknown_names_in_every_section_of_the_values():

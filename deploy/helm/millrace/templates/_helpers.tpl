@@ -107,7 +107,7 @@ since Kubernetes uses the first toleration that matches, and one without a key m
 {{- concat $added $own | toJson }}
 {{- end }}
 
-{{/* YAML: the settings that gateways and workers share, as strings. */}}
+{{/* YAML: the settings that gateways and workers share, as strings. gateway.yaml sets MILLRACE_PLAIN_HTTP. */}}
 {{- define "millrace.settings" }}
 {{- $defaults := dict
   "MILLRACE_LISTEN" "0.0.0.0"
@@ -115,7 +115,7 @@ since Kubernetes uses the first toleration that matches, and one without a key m
   "MILLRACE_BLOB_DIR" "/var/lib/millrace/blobs"
   "MILLRACE_TIMEOUT_SECONDS" .Values.timeLimitSeconds
   "MILLRACE_TIMEOUT_MAX_SECONDS" .Values.timeLimitSeconds }}
-{{- range $name, $value := mergeOverwrite $defaults .Values.settings }}
+{{- range $name, $value := omit (mergeOverwrite $defaults .Values.settings) "MILLRACE_PLAIN_HTTP" }}
 {{- /* Helm would print 1000000 as 1e+06, and the programs expect 1 for true. */}}
 {{ $name }}: {{ kindIs "string" $value | ternary $value (int64 $value) | quote }}
 {{- end }}

@@ -42,6 +42,12 @@ Renders nothing. It stops an installation or upgrade that cannot work, before an
   {{- fail (printf "the gateways of Millrace %s have no number to scale workers.builtin on: raise image.tag to 0.6.0 or later, or set workers.builtin.enabled=false" .Values.image.tag) }}
 {{- end }}
 
+{{- with include "millrace.clearRoute" . }}
+  {{- if not (has (toString $.Values.settings.MILLRACE_PLAIN_HTTP) (list "1" "true")) }}
+    {{- fail (print . ". If the network is private or something else adds TLS, set settings.MILLRACE_PLAIN_HTTP=1") }}
+  {{- end }}
+{{- end }}
+
 {{- /* Pools. The gateways place jobs by the declared sizes, so the pods must have room for them. */}}
 {{- with $pools := include "millrace.pools" . | fromYaml }}
   {{- if include "millrace.hasOldImages" $ }}
