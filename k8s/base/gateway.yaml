@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Two gateways, and no autoscaler: two are for the day one is away, not for more requests (hpa/README.md). An overlay
-# says who may reach them: without MILLRACE_API_KEY_FILE or MILLRACE_INSECURE they refuse to start.
+# says who may reach them: without MILLRACE_API_KEY_FILE or MILLRACE_INSECURE they refuse to start. MILLRACE_PLAIN_HTTP
+# is not set here, since an overlay may publish the Service. deploy/apply adds it where that is safe.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-# Workers for the programs that clients send (docs/reference/environments.md). It goes on top of an overlay, before any
-# component of hpa/:
+# Workers for the programs that clients send (docs/reference/environments.md), and keys for every call. It goes on top
+# of an overlay, before any component of hpa/:
 #
 #   resources: [../eks]
 #   components: [../../components/programs]
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
-components: [copy]
+components: [copy, ../keys]
 patches:
   - path: worker.yaml
   - path: gateway.yaml

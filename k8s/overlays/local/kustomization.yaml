@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# A small cluster, such as minikube or kind: small requests, one broker, an open gateway on a node port.
+# For minikube or kind: small requests, one broker, an open gateway on a node port.
 # ./deploy/local does all that this needs before it can be applied.
 #
 # It lives in the namespace default, where kubectl and `minikube service` look when nobody tells them. That one is shared,

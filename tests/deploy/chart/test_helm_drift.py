@@ -20,7 +20,7 @@ ALLOWED = {
     r"StatefulSet millrace-redis/.*/checksum/script$": "replaces the hash in the name of the script's ConfigMap",
     r"\w+ millrace-redis-.*/annotations/(helm.sh|argocd)": "kubectl apply keeps removed objects anyway",
     r"ValidatingAdmissionPolicyBinding .*/matchResources/": "each release has its own policy",
-    r"Deployment millrace-api/.*/(env/MILLRACE_(INSECURE|(API|PROGRAM)_KEY_FILE)|volume(s|Mounts)/keys)/":
+    r"Deployment millrace-api/.*/(env/MILLRACE_(INSECURE|API_KEY_FILE)|volume(s|Mounts)/keys)/":
         "the chart always requires keys",
     r".*/MILLRACE_SCALE_HORIZON_SECONDS(/|$)": "the chart gives it to the gateways, the overlay local to all pods",
     r"NetworkPolicy millrace-(nobody|names)/.*/values/4$": "the chart names the exporter only if it has one",
@@ -37,9 +37,10 @@ ALLOWED = {
 ALLOWED_IN_BASE = {
     r"NetworkPolicy millrace-(nobody|names)/spec/podSelector": "the chart's namespace may be shared",
     r"Service millrace-api/spec/type$": "ClusterIP is the default",
+    r"Deployment millrace-api/.*/env/MILLRACE_PLAIN_HTTP/": "deploy/apply adds it where it is safe",
 }
 ON_DISK = {"volume": {"mountedBy": "gateways"}}  # as in a new installation
-LAPTOP = {"gateway": {"service": {"type": "NodePort"}}, "blobs": ON_DISK}
+LAPTOP = {"gateway": {"service": {"type": "NodePort"}}, "blobs": ON_DISK, "settings": {"MILLRACE_PLAIN_HTTP": 1}}
 PYTHON = {"python": {"enabled": True}}
 MONITORING = {"monitoring": {"enabled": True}}
 # The values that correspond to the overlay `local` with these components.
@@ -48,7 +49,7 @@ MIRRORED = {
     ("programs",): PYTHON,
     ("monitoring",): MONITORING,
     ("monitoring", "redis-sentinel"): {**MONITORING, "redis": {"replicas": 3}},
-    ("relaxed",): {"settings": {"MILLRACE_DURABILITY": "relaxed"}},
+    ("relaxed",): {"settings": {**LAPTOP["settings"], "MILLRACE_DURABILITY": "relaxed"}},
     ("programs", "redis-sentinel"): {**PYTHON, "redis": {"replicas": 3}},
     ("blob-bucket", "programs"): {**PYTHON, "blobs": {"bucket": BLOB_BUCKET}},
     ("blob-bucket-switch",): {"blobs": {**ON_DISK, "bucket": {**BLOB_BUCKET, "keepVolume": True}}},

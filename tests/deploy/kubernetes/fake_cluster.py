@@ -13,6 +13,7 @@ from manifests import KINDS, ROOT, build
 
 WORKERS = {f"millrace-worker-{kind}" for kind, _ in KINDS}
 SCALERS = ("horizontalpodautoscaler", "scaledobject", "scaledjob")
+PLAIN_HTTP = ROOT / "k8s/components/plain-http"  # without it or TLS, deploy/apply refuses the overlay eks
 
 
 class Cluster:
@@ -48,7 +49,7 @@ class Cluster:
     def apply(self, *components, change=lambda text: text):
         """Applies the eks overlay with these components of hpa/. Returns the kubectl calls."""
         (self.state / "calls").unlink(missing_ok=True)
-        built = build("eks", components)
+        built = build("eks", (PLAIN_HTTP, *components))
         assert not built.returncode, built.stderr
         (self.folder / "made.yaml").write_text(change(built.stdout))
         ended = self.run("--server-side", self.folder / "made.yaml")
@@ -57,7 +58,7 @@ class Cluster:
 
     def apply_overlay(self, overlay, *components, **fields):
         """Runs deploy/apply on an operator's overlay. Returns its CompletedProcess."""
-        manifests.write_overlay(self.folder, overlay, components, **fields)
+        manifests.write_overlay(self.folder, overlay, (PLAIN_HTTP,) * (overlay == "eks") + components, **fields)
         return self.run(self.folder)
 
     def applied(self, namespace="millrace"):

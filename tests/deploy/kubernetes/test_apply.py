@@ -223,7 +223,7 @@ def test_a_copy_of_the_earlier_calendar_keeps_its_hours(cluster, earlier):
 
 
 def test_copies_of_the_earlier_programs_and_cores_scale_by_work(cluster, earlier):
-    lines = repairs(cluster.apply_overlay("local", earlier / "k8s/components/programs"))
+    lines = repairs(cluster.apply_overlay("local", earlier / "k8s/components/programs", ROOT / "k8s/components/keys"))
     assert len(lines) == 2 and "former component cores" in lines[0] and "valueLocation" in lines[1]
     check_scaling_by_work(cluster.applied("default"))
     assert "millrace-api-slots" in cluster.named("service") & cluster.named("networkpolicy")

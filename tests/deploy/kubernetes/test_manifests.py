@@ -351,6 +351,12 @@ def test_a_laptops_gateway_is_open_on_a_node_port():
     assert cluster.get("Service", "millrace-api")["spec"]["type"] == "NodePort"
 
 
+def test_with_programs_a_laptops_gateway_needs_a_key_for_every_call():
+    cluster = rendered("local-programs")
+    env = cluster.pod("millrace-api").env(cluster)
+    assert "MILLRACE_API_KEY_FILE" in env and "MILLRACE_INSECURE" not in env
+
+
 def test_a_clouds_gateway_wants_keys_and_says_who_may_come():
     cluster = rendered("eks")
     gateway = cluster.pod("millrace-api")

@@ -92,7 +92,7 @@ def test_helm_refuses_a_secret_that_does_not_fit_the_url_of_three_nodes(api_serv
 @pytest.mark.part("systems")
 def test_apply_goes_back_to_one_node_only_if_all_are_ready(api_server, tmp_path):
     def apply(*components, check=True):
-        write_overlay(tmp_path, "eks", [ROOT / "k8s/components" / name for name in components])
+        write_overlay(tmp_path, "eks", [ROOT / "k8s/components" / name for name in ("plain-http", *components)])
         return api_server.run(ROOT / "deploy/apply", "--server-side", tmp_path, check=check).stderr
 
     def count():

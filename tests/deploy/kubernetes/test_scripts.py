@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from manifests import KINDS, ROOT
+from manifests import KINDS, ROOT, Cluster, kubectl
 
 SCRIPTS = [ROOT / "deploy" / "secrets", ROOT / "deploy" / "local",
            *(ROOT / "deploy" / "package" / "debian" / name for name in ("postinst", "prerm", "postrm"))]
@@ -125,7 +125,7 @@ def test_secrets_agree_with_each_other(made_secrets):
     operator = made_secrets["millrace-rabbitmq-default-user"]
     assert (operator["username"], operator["password"]) == ("operator", users["operator"]["password"])
     assert operator["default_user.conf"] == f"default_user = operator\ndefault_pass = {operator['password']}\n"
-    assert keys["keys"].startswith(f"client:{hashlib.sha256(keys['client'].encode()).hexdigest()}\n")
+    assert keys["keys"].startswith(f"client:{hashlib.sha256(keys['client'].encode()).hexdigest()}:admin\n")
 
 
 def test_the_user_that_the_operator_has_made_gets_into_new_definitions(script):
@@ -226,6 +226,32 @@ def test_images_find_their_way_into_other_clusters(script, kind, arguments, want
     assert not script("local", *arguments).returncode
     assert any(call.startswith(wanted) for call in calls(script))
     assert not any(call.startswith("minikube") for call in calls(script))
+
+
+def gateway_of(script):
+    """The type of the gateways' Service, and their settings."""
+    cluster = Cluster("local", kubectl("kustomize", script.tree / "build/local").stdout)
+    return cluster.get("Service", "millrace-api")["spec"]["type"], cluster.pod("millrace-api").env(cluster)
+
+
+@pytest.mark.parametrize("kind, arguments, service, has_keys", [
+    ("minikube", (), "NodePort", False), ("kind", (), "NodePort", False), ("kind", ("--python",), "NodePort", True),
+    ("other", (), "ClusterIP", True), ("other", ("--python",), "ClusterIP", True)])
+def test_only_a_laptop_without_programs_is_open(script, kind, arguments, service, has_keys):
+    (script.state / "cluster").write_text(kind)
+    ended = script("local", *arguments)
+    assert not ended.returncode, ended.stderr
+    found, env = gateway_of(script)
+    assert (found, "MILLRACE_API_KEY_FILE" in env, "MILLRACE_INSECURE" not in env) == (service, has_keys, has_keys)
+    assert env["MILLRACE_PLAIN_HTTP"] == "1" and "--address" not in ended.stdout
+    assert ("need a key" in ended.stdout) == (script.state / "secrets/default/millrace-api-keys").exists() == has_keys
+    assert any("192.0.2.9" in call for call in calls(script)) == (service == "NodePort")
+
+
+def test_a_fleet_that_has_keys_is_not_opened(script):
+    assert not script("secrets", "--keys", "default").returncode and not script("local").returncode
+    _, env = gateway_of(script)
+    assert "MILLRACE_API_KEY_FILE" in env and "MILLRACE_INSECURE" not in env
 
 
 def test_images_that_are_there_are_left_alone(script):
