@@ -36,7 +36,7 @@ class Nobody:
 
     def __init__(self, home):
         self.home, self.scratch = home, home / "scratch"
-        self.workers = []
+        self.workers, self.gateways = [], []
         self.scratch.mkdir()
         for folder in self.home, self.scratch:
             os.chown(folder, NOBODY, NOBODY)
@@ -57,9 +57,11 @@ class Nobody:
                                                    TMPDIR=self.scratch, **env))
 
     def start_run_worker(self, fleet, environments_file, within=()):
-        """A worker for the kind run. It fetches blobs from the gateway."""
+        """A worker for the kind run. It fetches blobs from a gateway of its own, which admits every user."""
+        self.gateways.append(fleet.start_gateway(MILLRACE_INSECURE=1))
+        fleet.gateways.remove(self.gateways[-1])
         self.start_worker(fleet, within, MILLRACE_KINDS="run", MILLRACE_ENVIRONMENTS_FILE=self.copy(environments_file),
-                          MILLRACE_BLOB_DIR=self.home / "cache", MILLRACE_BLOB_URL=fleet.gateways[0].url)
+                          MILLRACE_BLOB_DIR=self.home / "cache", MILLRACE_BLOB_URL=self.gateways[-1].url)
 
 
 @contextlib.contextmanager
@@ -74,3 +76,5 @@ def as_nobody():
         finally:
             for worker in user.workers:
                 worker.stop_without_grace()
+            for gateway in user.gateways:
+                gateway.stop(5)
