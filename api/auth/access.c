@@ -76,7 +76,7 @@ void access_own_key(const struct caller *c, char key[IDEMPOTENCY_BYTES])
 {
     char digest[65];
 
-    if (!*key || c->is_plain)
+    if (!*key || c->shares_idempotency)
         return;
     digest_hex((struct digest_part[]){{c->name, strlen(c->name) + 1}, {key, strlen(key)}}, 2, digest);
     snprintf(key, IDEMPOTENCY_BYTES, "own:%s", digest);

@@ -54,7 +54,7 @@ const char *access_sole_sender(const struct caller *c);
 /* Makes an id for a group, schedule, bulk operation or upload. The id encodes the caller's name (auth.h). */
 void access_new_id(const struct request *r, char out[JOB_ID_BYTES]);
 
-/* Makes an Idempotency-Key private to the sender; "" stays. API keys without a role share one namespace. */
+/* Makes an Idempotency-Key private to the sender; "" stays. Callers with shares_idempotency have one namespace. */
 void access_own_key(const struct caller *c, char key[IDEMPOTENCY_BYTES]);
 
 /* True if the caller may use an id of access_new_id. */

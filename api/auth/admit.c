@@ -25,7 +25,7 @@ static struct caller find_caller(const struct request *r, const struct auth *key
 {
     const struct auth *all = keys ? keys : request_gateway(r)->senders;
     const struct key  *key = all ? auth_find(all, request_header(r, "Authorization")) : NULL;
-    struct caller      c = {.role = ROLE_ADMIN, .is_plain = true};
+    struct caller      c = {.role = ROLE_ADMIN, .shares_idempotency = true};
 
     if (!key && keys) {
         key = session_key(r, keys);
@@ -35,7 +35,7 @@ static struct caller find_caller(const struct request *r, const struct auth *key
     if (!key || c.has_expired)
         return c;
     c.name = xstrdup(key->name);
-    c.is_plain = key->is_plain;
+    c.shares_idempotency = key->shares_idempotency;
     if (keys || local_users_check(r, NULL)) { /* another user gets in by a key for programs, but only with its role */
         c.role = key->role;
         c.quota = key->quota;
@@ -164,10 +164,10 @@ bool caller_recall(const char *name, const struct gateway *gw, struct caller *ou
 
     if (keys && *name && !key)
         return false;
-    *out = (struct caller){.name = xstrdup(name), .role = ROLE_ADMIN, .is_plain = true, .is_recalled = true};
+    *out = (struct caller){.name = xstrdup(name), .role = ROLE_ADMIN, .shares_idempotency = true, .is_recalled = true};
     if (key && gw->auth) {
         out->role = key->role;
-        out->is_plain = key->is_plain;
+        out->shares_idempotency = key->shares_idempotency;
         out->quota = key->quota;
     }
     return true;

@@ -8,11 +8,11 @@
 struct gateway;
 
 struct caller {
-    char        *name;        /* of the key, owned; "": the key has no name. NULL: the request has no valid key */
-    enum role    role;        /* admin if the caller needs no key */
-    bool         is_plain;    /* the key's line has no role, or the request has no key */
-    bool         by_session;  /* the key came from a session cookie */
-    bool         has_expired; /* the key has, so name is NULL */
+    char        *name; /* of the key, owned; "": the key has no name. NULL: the request has no valid key */
+    enum role    role; /* admin if the caller needs no key */
+    bool         shares_idempotency; /* as the key does, or because the request has no key */
+    bool         by_session;         /* the key came from a session cookie */
+    bool         has_expired;        /* the key has, so name is NULL */
     bool         is_recalled; /* made by caller_recall: its programs were checked when the schedule was accepted */
     struct quota quota;
     int64_t      checked_ms;      /* mono: when request_has_lost_key last found the key */

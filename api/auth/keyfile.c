@@ -101,6 +101,12 @@ static bool read_commands(struct key *key, const char *value)
     return key->has_no_commands;
 }
 
+static bool read_idempotency(struct key *key, const char *value)
+{
+    key->shares_idempotency = !strcmp(value, "shared") && key->role == ROLE_ADMIN;
+    return key->shares_idempotency;
+}
+
 static const struct {
     const char *name;
     bool (*read)(struct key *key, const char *value);
@@ -115,6 +121,7 @@ static const struct {
     {"pools", read_pools, POOL_NAMES_WANTED},
     {"environments", read_environments, "names with commas between, such as python3,builder"},
     {"commands", read_commands, "only the value none"},
+    {"idempotency", read_idempotency, "only the value shared, and only with the role admin"},
 };
 #define FIRST_OPTIONS 6 /* of release 0.3.0. Older files may have the others in comments, such as "# pools=" */
 #define OPTION_COUNT (sizeof options / sizeof *options)
@@ -138,7 +145,7 @@ static enum err read_option(struct key *key, char *text, unsigned *seen, struct 
     }
     return fault_set(why, ERR_CONFIG,
                      "there is no option '%.40s': a role is followed by expires=, weight=, slots=, pools=, "
-                     "environments=, commands=, rate=, waiting= or bytes=",
+                     "environments=, commands=, idempotency=, rate=, waiting= or bytes=",
                      text);
 }
 
@@ -172,7 +179,7 @@ static enum err read_role(struct key *key, const char *text, struct fault *why)
     if (text_check("the key's name", key->name, (size_t)job_options[JOB_OPTION_sender].most, "", why))
         return why->err = ERR_CONFIG; /* jobs could not carry it as their sender */
     key->role = (enum role)role;
-    key->is_plain = false;
+    key->is_plain = key->shares_idempotency = false;
     return ERR_OK;
 }
 
@@ -290,7 +297,7 @@ static enum err read_line(struct key *key, char *line, struct fault *why)
         key->hash[i] = (char)(hash[i] >= 'A' && hash[i] <= 'F' ? hash[i] + 32 : hash[i]);
     key->name = xmemdup(line, name_len);
     key->role = ROLE_ADMIN;
-    key->is_plain = true;
+    key->is_plain = key->shares_idempotency = true;
     if (cut_comment(hash, why))
         return ERR_CONFIG;
     rest = hash + KEY_HASH_DIGITS;
@@ -355,7 +362,8 @@ static bool has_same_rights(const struct key *a, const struct key *b)
     if (a->is_plain || b->is_plain)
         return a->is_plain == b->is_plain;
     return !strcmp(a->name, b->name) && a->role == b->role && a->expires_ms == b->expires_ms &&
-           a->weight == b->weight && a->slots == b->slots && !memcmp(&a->quota, &b->quota, sizeof a->quota);
+           a->shares_idempotency == b->shares_idempotency && a->weight == b->weight && a->slots == b->slots &&
+           !memcmp(&a->quota, &b->quota, sizeof a->quota);
 }
 
 /* A request matches one line, so another line of the same key must not differ from it. Reorders the keys. *line: that

@@ -33,7 +33,7 @@ struct key {
     char         *name;                      /* owned; "": none */
     enum role     role;
     struct quota  quota;
-    bool          is_plain;   /* no role: an admin that shares Idempotency-Keys with other plain keys */
+    bool          is_plain;   /* the line has no role, and makes an admin that shares_idempotency */
     int64_t       expires_ms; /* wall; 0: never */
     int64_t       weight;     /* the sender's share of the slots */
     int64_t       slots;      /* that the sender's jobs may use at a time; 0: no limit */
@@ -44,6 +44,8 @@ struct key {
 
     char *environments;    /* owned: those that the sender may use whatever their "keys" are, with commas; or NULL */
     bool  has_no_commands; /* the sender may not run listed commands */
+
+    bool shares_idempotency; /* with other such keys, and with callers that need no key */
 };
 
 /* Returns the name as in the file; static. */

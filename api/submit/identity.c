@@ -24,7 +24,7 @@ static void put_reuse_options(const struct submit *s, struct buf *out)
         JOB_OPTION_result_of,  JOB_OPTION_after,   JOB_OPTION_after_any,      JOB_OPTION_delay,
         JOB_OPTION_not_before, JOB_OPTION_process, JOB_OPTION_input_versions, JOB_OPTION_output_object,
         JOB_OPTION_abi,        JOB_OPTION_pool};
-    const char *scope = s->kind_id == KIND_ID_run || !s->caller.is_plain ? s->sender : "";
+    const char *scope = s->kind_id == KIND_ID_run || !s->caller.shares_idempotency ? s->sender : "";
 
     buf_append(out, scope, strlen(scope) + 1);
     if (s->builds_toml) /* release 0.3.0 ignored a script's sources and a lock's own project: do not find its builds */

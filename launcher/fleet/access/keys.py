@@ -17,7 +17,7 @@ from pathlib import Path
 
 from fleet import layout
 from fleet.access.invitations import Guest, GuestKeys
-from fleet.access.program_access import SENDER, write_private
+from fleet.access.program_access import OWNER_RIGHTS, SENDER, write_private
 from fleet.folder import Refused
 
 REPLACING_SECONDS = 1  # an editor may move the old file away before it writes the new one
@@ -83,7 +83,7 @@ class KeyMirror:
         if (self._saved, guests) == self._copied:
             return
         own = [("local-scaler", self.scaler_key, ":read"), ("local-worker", self.worker_key, ":worker"),
-               (SENDER, self._owner_key, "")]  # without a role it keeps the Idempotency-Keys of an open fleet
+               (SENDER, self._owner_key, OWNER_RIGHTS)]
         lines = [f"{name}:{hashlib.sha256(key.encode()).hexdigest()}{role}\n" for name, key, role in own if key]
         theirs = decode(self._saved).replace("\0", "\ufffd")  # for a NUL, the gateway would refuse our lines too
         text = f"{theirs}\n{''.join(lines)}"

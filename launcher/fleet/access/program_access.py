@@ -27,6 +27,7 @@ from fleet.folder import Folder
 ENVIRONMENTS = "MILLRACE_ENVIRONMENTS_FILE"
 MODULES = ("numpy", "cloudpickle")  # preloaded for function calls, if they are installed
 SENDER = "local"  # with only one sender, programs also run on a host with neither namespaces nor Landlock
+OWNER_RIGHTS = ":admin:idempotency=shared"  # the owner also calls without a key, and must find the same jobs both ways
 PROBE_SECONDS = 20
 PROBE = ("import importlib.util, json, sys; "
          "print(json.dumps([sys.executable, [name for name in sys.argv[1:] if importlib.util.find_spec(name)]]))")
@@ -46,7 +47,7 @@ def settings(folder: Folder, port: int, environ: Mapping[str, str]) -> dict[str,
     found = {} if ENVIRONMENTS in environ else entries(environ)
     if not (own_list or found) or not offer_key(port, environ, key):
         return {}  # the fleet runs without sent programs
-    write_private(folder.file("program-keys"), f"{SENDER}:{hashlib.sha256(key.encode()).hexdigest()}\n")
+    write_private(folder.file("program-keys"), f"{SENDER}:{hashlib.sha256(key.encode()).hexdigest()}{OWNER_RIGHTS}\n")
     return {ENVIRONMENTS: own_list or write_entries(folder, found),
             "MILLRACE_PROGRAM_KEY_FILE": folder.file("program-keys")}
 

@@ -118,6 +118,20 @@ def test_a_revoked_key_for_programs_runs_no_schedule(start_fleet, keys):
     refused(fleet.call("POST", run), 409, "wrong-state", "no key")
 
 
+def test_an_admin_can_share_idempotency_keys_as_a_line_without_a_role_does(fleet, keys):
+    def submit():
+        headers = {"Authorization": "Bearer key-of-adam", "Idempotency-Key": "monday"}
+        return fleet.call("POST", "/jobs/spin?seconds=0&delay=600", headers=headers).json()["id"]
+
+    first = submit()
+    reload_keys(fleet, keys, keys.line("adam", "admin", "idempotency=shared"))
+    assert submit() == first
+    reload_keys(fleet, keys, keys.line("adam", "admin"))
+    assert submit() != first
+    keys.write(keys.line("adam", "submit", "idempotency=shared"))
+    assert "only with the role admin" in eventually(lambda: fleet.events("keys-refused"))[0]["reason"]
+
+
 def test_the_last_key_can_be_revoked(fleet, keys):
     reload_keys(fleet, keys, "# " + keys.line("ann", "submit"))
     refused(call(fleet, "ann"), 401, "no-key")
