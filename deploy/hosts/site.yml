@@ -23,6 +23,14 @@
   tasks:
     - ansible.builtin.import_role: {name: millrace, tasks_from: redis_inspect}
 
+- name: Whether the fleet has TLS
+  tags: always
+  hosts: &all_hosts [*redis_hosts, gateways, workers]
+  become: true
+  gather_facts: false
+  tasks:
+    - ansible.builtin.import_role: {name: millrace, tasks_from: tls_inspect}
+
 - name: From three Redis nodes to one
   tags: redis
   hosts: *redis_hosts
@@ -32,6 +40,15 @@
   tasks:
     - ansible.builtin.import_role: {name: millrace, tasks_from: redis_shrink}
       when: redis_step == 'shrink'
+
+- name: TLS is switched on or off
+  tags: always
+  hosts: *all_hosts
+  become: true
+  gather_facts: false
+  any_errors_fatal: true
+  tasks:
+    - ansible.builtin.import_role: {name: millrace, tasks_from: tls_switch}
 
 - name: RabbitMQ and Redis
   hosts: servers
@@ -74,7 +91,7 @@
 
 # Only now do all programs know the three addresses, and keep their jobs in a failover.
 - name: From one Redis node to three
-  hosts: [*redis_hosts, gateways, workers]
+  hosts: *all_hosts
   become: true
   gather_facts: false
   tasks:
@@ -91,9 +108,15 @@
 
 # A power cut leaves new files empty, and RabbitMQ does not start with an empty cookie.
 - name: Everything is on the disks
-  hosts: [*redis_hosts, gateways, workers]
+  hosts: *all_hosts
   become: true
   gather_facts: false
   tasks:
     - ansible.builtin.command: sync --file-system /etc /usr/local /var/lib
       changed_when: false
+
+- name: What clients need
+  hosts: gateways[0]
+  gather_facts: false
+  tasks:
+    - ansible.builtin.import_role: {name: millrace, tasks_from: clients}

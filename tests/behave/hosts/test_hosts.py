@@ -39,8 +39,9 @@ grace_seconds=20
 staging={staging}
 """
 COMMANDS = {"shout": {"argv": ["/usr/bin/tr", "a-z", "A-Z"], "input": "stdin", "output": "stdout"},
-            "peek": {"argv": ["/bin/sh", "-c", "cat /proc/[0-9]*/environ 2>&1; true"], "input": "stdin",
-                     "output": "stdout"}}
+            "peek": {"argv": ["/bin/sh", "-c", "cat /proc/[0-9]*/environ /etc/millrace/gateway/tls.pem 2>&1; true"],
+                     "input": "stdin", "output": "stdout"}}
+CLIENT = (f"MILLRACE_URL=https://{ADDRESS}:8080", "MILLRACE_TLS_GATEWAY_CA_FILE=/root/secrets/tls/authority.pem")
 
 
 @pytest.fixture(scope="module")
@@ -73,7 +74,7 @@ def play(machine, *options):
 
 def millrace(machine, *words):
     """The client on that host, with the key that the playbook made."""
-    return machine.run("env", f"MILLRACE_URL=http://{ADDRESS}:8080", "MILLRACE_API_KEY=@/root/secrets/client.key",
+    return machine.run("env", *CLIENT, "MILLRACE_API_KEY=@/root/secrets/client.key",
                        "millrace", *words, timeout=120).strip()
 
 
@@ -89,8 +90,28 @@ def is_ready(machine):
 def fleet(machine):
     # The host has no network, so refresh_packages=false must also hold for old package lists.
     machine.run("touch", "--no-create", "--date=@0", "/var/lib/apt/lists", "/var/lib/apt/periodic/update-success-stamp")
+    machine.run("redis-cli", "-n", "5", "set", "of-another-application", "kept")
+    machine.run("redis-cli", "config", "rewrite")  # stores that there is no password
     assert play(machine) > 10
     return machine
+
+
+def test_an_existing_redis_keeps_its_data(fleet):
+    password = fleet.run("cat", "/root/secrets/redis").strip()
+    assert fleet.run("env", f"REDISCLI_AUTH={password}", "redis-cli", *playbook.REDIS_TLS, "-n", "5", "get",
+                     "of-another-application") == "kept\n"
+
+
+def test_only_tls_is_offered_to_the_network(fleet):
+    for port in (5671, 6379, 8080):
+        fleet.run("openssl", "s_client", "-connect", f"{ADDRESS}:{port}", "-verify_return_error", "-verify_ip", ADDRESS,
+                  "-CAfile", "/root/secrets/tls/authority.pem", input="")
+    assert f"{ADDRESS}:5672" not in fleet.run("ss", "-Hltn")
+
+
+def test_the_workers_key_is_no_admin(fleet):
+    refused = fleet.try_run("env", *CLIENT, "MILLRACE_API_KEY=@/root/secrets/worker.key", "millrace", "stats")
+    assert refused.returncode and "403" in refused.stderr
 
 
 def test_the_playbook_changes_nothing_the_second_time(fleet):
@@ -137,12 +158,13 @@ def test_the_broker_tries_a_delayed_message_again_after_five_seconds(fleet):
 
 
 def test_nobody_comes_in_without_a_secret(fleet):
-    assert "NOAUTH" in fleet.run("redis-cli", "-h", ADDRESS, "ping")
+    assert "NOAUTH" in fleet.run("redis-cli", *playbook.REDIS_TLS, "-h", ADDRESS, "ping")
     assert fleet.try_run("rabbitmqctl", "authenticate_user", "guest", "guest").returncode
-    refused = fleet.try_run("env", f"MILLRACE_URL=http://{ADDRESS}:8080", "millrace", "stats")
+    refused = fleet.try_run("env", *CLIENT, "millrace", "stats")
     assert refused.returncode == 3 and "401" in refused.stderr
-    for name in ("common.env", "keys", "worker.key"):
-        assert fleet.run("stat", "-c", "%U %A", f"/etc/millrace/{name}").split()[1].endswith("---"), name
+    for name in ("millrace/common.env", "millrace/keys", "millrace/worker.key", "millrace/gateway/tls.pem",
+                 "rabbitmq/millrace.pem", "redis/millrace.pem"):
+        assert fleet.run("stat", "-c", "%U %A", f"/etc/{name}").split()[1].endswith("---"), name
     assert fleet.run("ps", "-o", "user=", "-p", main_pid(fleet, "millrace-worker")).strip() == "millrace"
 
 
@@ -152,6 +174,7 @@ def test_a_listed_program_sees_no_password(fleet):
     assert millrace(fleet, "wait", peek).endswith("completed")
     seen = millrace(fleet, "result", peek)
     assert "HOME=" in seen and "MILLRACE_AMQP_URL" not in seen and "MILLRACE_REDIS_URL" not in seen
+    assert "PRIVATE KEY" not in seen
 
 
 def test_a_stop_lets_the_running_job_finish(fleet):

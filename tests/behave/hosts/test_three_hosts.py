@@ -7,16 +7,15 @@ import concurrent.futures
 import contextlib
 import os
 import threading
-import types
 
 import pytest
 import requests
 
 import backup_page
 import host
-import network
 import playbook
 from harness import IS_SANITIZED, eventually
+from playbook import REDIS_TLS, assert_completed, assert_refused, call, submit
 
 pytestmark = pytest.mark.part("systems")
 
@@ -26,34 +25,16 @@ START_TIME = ("show", "--value", "--property=ExecMainStartTimestampMonotonic")
 GUARD = {"min-replicas-to-write": "1", "min-replicas-max-lag": "2", "appendfsync": "everysec"}
 
 
-def call(site, method, path, data=None):
-    head = site.hosts["head"]
-    with network.inside(types.SimpleNamespace(holder=head)), requests.Session() as session:
-        session.trust_env = False
-        return session.request(method, f"http://{head.address}:8080{path}", data=data, timeout=120,
-                               headers={"Authorization": f"Bearer {site.secret('client.key')}"})
-
-
-def submit(site, data=b"leaf"):
-    answer = call(site, "POST", "/jobs/hash?iterations=1", data)
-    assert answer.status_code == 202, answer.text
-    return answer.json()["id"]
-
-
-def assert_completed(site, *jobs):
-    for job in jobs:
-        eventually(lambda job=job: call(site, "GET", f"/jobs/{job}").json().get("state") == "completed",
-                   deadline=60, what=job)
-
-
 @contextlib.contextmanager
-def losing_nothing(site):
-    """Submits jobs during the block. All must be accepted and complete, and first_job must still be known."""
+def losing_nothing(site, tolerated=()):
+    """Submits jobs during the block. All must be accepted and complete, and first_job must still be known.
+    tolerated: exceptions of a submit that do not count."""
     jobs, ended = [site.first_job, submit(site)], threading.Event()
 
     def keep_submitting():
         while not ended.wait(0.25):
-            jobs.append(submit(site))
+            with contextlib.suppress(*tolerated):
+                jobs.append(submit(site))
 
     with concurrent.futures.ThreadPoolExecutor() as pool:
         load = pool.submit(keep_submitting)
@@ -67,7 +48,7 @@ def losing_nothing(site):
 
 def redis(site, name, *words):
     node, password = site.hosts[name], f"REDISCLI_AUTH={site.secret('redis')}"
-    return node.try_run("env", password, "redis-cli", "-h", node.address, *words).stdout.split()
+    return node.try_run("env", password, "redis-cli", *REDIS_TLS, "-h", node.address, *words).stdout.split()
 
 
 def settled_primary(site, names=NODES):
@@ -108,10 +89,6 @@ def reinstall_redis(site, name):
     site.hosts[name].run("sh", "-ec", """rm -rf /var/lib/redis/* /etc/systemd/system/redis-server.service.d
         sed -i '/BEGIN millrace/,/END millrace/d' /etc/redis/redis.conf; systemctl daemon-reload""")
     systemctl(site, name, "start")
-
-
-def assert_refused(played, message):
-    assert played.returncode and message in played.stdout and not playbook.changes(played), played.stdout[-4000:]
 
 
 def back_up_and_restore(site, names):
@@ -158,7 +135,8 @@ def grow(site):
     assert_completed(site, site.first_job)
     site.hosts["head"].run("tee", "/etc/host.conf", input="multi off\n")
     site.hosts["head"].run("install", "-D", "/etc/hosts", "/etc/cloud/templates/hosts.debian.tmpl")
-    site.play()
+    with losing_nothing(site, tolerated=[requests.ConnectionError]):  # the only gateway restarts
+        site.play()
 
 
 def test_a_single_redis_becomes_three_with_its_data_after_the_programs_restart(site):
@@ -173,7 +151,7 @@ def test_a_single_redis_becomes_three_with_its_data_after_the_programs_restart(s
         assert address in head.run("cat", "/etc/cloud/templates/hosts.debian.tmpl")
         assert redis(site, name, "-p", 26379, "sentinel", "ckquorum", "millrace")[:2] == ["OK", "3"]
         for port in (6379, 26379):
-            assert "NOAUTH" in head.run("redis-cli", "-h", address, "-p", port, "ping")
+            assert "NOAUTH" in head.run("redis-cli", *REDIS_TLS, "-h", address, "-p", port, "ping")
 
 
 def test_a_second_run_keeps_the_roles_and_changes_nothing(site):
@@ -234,6 +212,15 @@ def test_a_reinstalled_first_node_and_a_new_password_keep_the_data(site):
     (site.folder / "secrets" / "redis").unlink()
     site.play()
     assert settled_primary(site) != "head"
+    assert_completed(site, site.first_job, submit(site))
+
+
+def test_three_nodes_keep_their_data_when_tls_is_switched_off_and_on(site):
+    move_primary_from_head(site)
+    site.play("--extra-vars=tls=false")
+    assert "NOAUTH" in site.hosts["head"].run("redis-cli", "-h", playbook.ADDRESSES["left"], "-p", 26379, "ping")
+    site.play("--extra-vars=tls=true")
+    settled_primary(site)
     assert_completed(site, site.first_job, submit(site))
 
 

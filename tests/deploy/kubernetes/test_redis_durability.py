@@ -109,6 +109,8 @@ class TestTheSetting:
     def test_the_playbook(self, settings, expected, hosts):
         """Redis may still be single although the inventory has three nodes."""
         template = (ROOT / "deploy/hosts/roles/millrace/templates/redis.conf.j2").read_text()
-        lines = pytest.importorskip("jinja2").Template(template, trim_blocks=True).render(
+        jinja = pytest.importorskip("jinja2").Environment(trim_blocks=True)
+        jinja.filters["bool"] = bool
+        lines = jinja.from_string(template).render(
             millrace_settings=settings, redis_node_hosts=list(hosts), redis_replicas=3).splitlines()
         assert f"appendfsync {expected}" in lines

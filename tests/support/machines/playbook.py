@@ -6,11 +6,16 @@ import os
 import re
 import shlex
 import subprocess
+import types
+
+import requests
 
 import host
-from harness import BUILD, REPOSITORY
+import network
+from harness import BUILD, REPOSITORY, eventually
 
 ADDRESSES = {"head": "192.0.2.1", "left": "192.0.2.2", "right": "192.0.2.3"}
+REDIS_TLS = ("--tls", "--cacert", "/etc/ssl/millrace-authority.pem")
 
 
 def stage(folder):
@@ -21,7 +26,7 @@ def stage(folder):
 
 class Site:
     def __init__(self, folder):
-        self.folder, self.hosts = folder, {}
+        self.folder, self.hosts, self.scheme = folder, {}, "https"
         stage(folder / "staging")
 
     def boot(self, name):
@@ -37,9 +42,9 @@ class Site:
         ssh.write_text(f'#!/bin/sh\nshift $(($# - 1))\nexec {shlex.join(made.command("sh", "-c"))} "$1"\n')
         ssh.chmod(0o755)
 
-    def try_play(self, *options, nodes=tuple(ADDRESSES)):
+    def try_play(self, *options, nodes=tuple(ADDRESSES), workers=("head",)):
         """Returns the ended process. nodes: the group millrace_redis."""
-        groups = {"servers": ["head"], "gateways": ["head"], "workers": ["head"], "millrace_redis": nodes}
+        groups = {"servers": ["head"], "gateways": ["head"], "workers": workers, "millrace_redis": nodes}
         hosts = {name: {"address": address, "ansible_ssh_executable": f"{self.folder}/{name}/ssh"}
                  for name, address in ADDRESSES.items()}
         inventory = {group: {"hosts": {name: hosts[name] for name in names}}
@@ -72,3 +77,28 @@ class Site:
 
 def changes(played):
     return sum(map(int, re.findall(r" changed=(\d+)", played.stdout)))
+
+
+def assert_refused(played, message):
+    assert played.returncode and message in played.stdout and not changes(played), played.stdout[-4000:]
+
+
+def call(site, method, path, data=None):
+    head = site.hosts["head"]
+    with network.inside(types.SimpleNamespace(holder=head)), requests.Session() as session:
+        session.trust_env = False
+        return session.request(method, f"{site.scheme}://{head.address}:8080{path}", data=data, timeout=120,
+                               verify=f"{site.folder}/secrets/tls/authority.pem",
+                               headers={"Authorization": f"Bearer {site.secret('client.key')}"})
+
+
+def submit(site, data=b"leaf"):
+    answer = call(site, "POST", "/jobs/hash?iterations=1", data)
+    assert answer.status_code == 202, answer.text
+    return answer.json()["id"]
+
+
+def assert_completed(site, *jobs):
+    for job in jobs:
+        eventually(lambda job=job: call(site, "GET", f"/jobs/{job}").json().get("state") == "completed",
+                   deadline=60, what=job)

@@ -5,6 +5,10 @@
 server_address: "{{ hostvars[groups['servers'][0]].address | default(groups['servers'][0]) }}"
 gateway_address: "{{ hostvars[groups['gateways'][0]].address | default(groups['gateways'][0]) }}"
 gateway_port: 8080
+# For all hosts. false: keys and passwords travel in clear. A fleet that runs without TLS must say true or false.
+tls: true
+# Further names or addresses by which clients reach the gateways, separated by blanks.
+gateway_names: ""
 # Only with the group millrace_redis, and for all hosts: 1 turns its three nodes back into a single Redis.
 redis_replicas: 3
 

@@ -18,6 +18,12 @@
 - name: The user and the folder of settings
   ansible.builtin.shell: systemd-sysusers millrace.conf && systemd-tmpfiles --create millrace.conf
   changed_when: false
+- name: The folder for a gateway's key # on every host, because a worker's unit can hide only what exists at its start
+  ansible.builtin.file:
+    path: /etc/millrace/gateway
+    state: directory
+    mode: "0750"
+    group: millrace
 - name: Where the servers are
   ansible.builtin.template:
     src: common.env.j2

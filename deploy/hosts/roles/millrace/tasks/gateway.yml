@@ -1,6 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 # A gateway.
 
+- name: Its certificate # the gateway reads a changed file without a restart
+  ansible.builtin.copy:
+    content: "{{ gateway_pem }}"
+    dest: /etc/millrace/gateway/tls.pem
+    mode: "0640"
+    group: millrace
+  when: tls | bool
+  no_log: true
 - name: Settings
   ansible.builtin.template:
     src: api.env.j2
@@ -34,7 +42,8 @@
       {{ 'restarted' if must_restart or settings.changed or keys.changed or newer.stdout | default('') else 'started' }}
 - name: It accepts jobs
   ansible.builtin.uri:
-    url: "http://127.0.0.1:{{ gateway_port }}/readyz"
+    url: "{{ 'https' if tls | bool else 'http' }}://127.0.0.1:{{ gateway_port }}/readyz"
+    validate_certs: false # gateway_settings may name a certificate that is not for this address
   register: ready
   until: ready.status == 200
   retries: 30

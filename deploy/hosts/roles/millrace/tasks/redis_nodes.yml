@@ -8,6 +8,8 @@
     update_cache: "{{ refresh_packages }}"
     cache_valid_time: "{{ 86400 if refresh_packages | bool else 0 }}"
   when: inventory_hostname != redis_first_host and redis_found.stdout != 'node'
+- name: An existing Redis keeps its data
+  ansible.builtin.import_tasks: redis_append.yml
 - name: The folders for the script and the drop-in
   ansible.builtin.file:
     path: "{{ item }}"
@@ -36,10 +38,11 @@
   ansible.builtin.import_tasks: redis_settings.yml
 
 # Asks the running node, so that a run completes what an interrupted one began.
-- name: Whether the node must restart # absent: it is stopped, listens only on loopback, or has another password
+- name: Whether the node must restart # absent: it is stopped, listens only on loopback, or has another password or protocol
   ansible.builtin.shell:
     cmd: |
-      if REDISCLI_AUTH=$(cat) timeout 10 redis-cli -h {{ address }} ping 2>&1 | grep -Eq 'refused|WRONGPASS'; then echo absent
+      if REDISCLI_AUTH=$(cat) timeout 10 redis-cli -h {{ address }} {{ '--tls --cacert ' ~ authority_file if tls | bool else '' }} ping 2>&1 |
+          grep -Eq 'refused|WRONGPASS|SSL_connect|reset by peer'; then echo absent
       elif sha256sum --check --status /run/redis/started-with; then echo current
       else echo outdated
       fi

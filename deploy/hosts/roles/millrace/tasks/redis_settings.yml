@@ -1,6 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
 # The settings of a single Redis, which each of three nodes also has.
 
+- name: Redis's certificate
+  ansible.builtin.copy:
+    content: "{{ servers_pem }}"
+    dest: "{{ redis_certificate_file }}"
+    mode: "0640"
+    group: redis
+  when: tls | bool
+  notify: Restart Redis
+  no_log: true
+- name: No line overrides the password # CONFIG REWRITE writes one, which may say nopass
+  ansible.builtin.lineinfile:
+    path: /etc/redis/redis.conf
+    regexp: "^user default "
+    state: absent
+  notify: Restart Redis
+  no_log: true
 - name: Redis's settings
   ansible.builtin.blockinfile:
     path: /etc/redis/redis.conf

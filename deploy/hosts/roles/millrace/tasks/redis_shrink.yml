@@ -51,6 +51,7 @@
     set -e
     systemctl disable redis-server
     sed -i '/^# BEGIN millrace$/,/^# END millrace$/d' /etc/redis/redis.conf
+    rm -f {{ redis_certificate_file }}
     cd /var/lib/redis
     for data in appendonlydir dump.rdb; do
         [ ! -e $data ] || mv $data "$data.$(date +%s)"

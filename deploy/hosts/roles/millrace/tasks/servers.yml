@@ -12,6 +12,15 @@
     path: /etc/rabbitmq/conf.d
     state: directory
     mode: "0755"
+- name: RabbitMQ's certificate
+  ansible.builtin.copy:
+    content: "{{ servers_pem }}"
+    dest: /etc/rabbitmq/millrace.pem
+    mode: "0640"
+    group: rabbitmq
+  when: tls | bool
+  notify: Restart RabbitMQ
+  no_log: true
 - name: RabbitMQ's settings
   ansible.builtin.template:
     src: rabbitmq.conf.j2
@@ -27,6 +36,9 @@
     force: false
     mode: "0644"
   notify: Restart RabbitMQ
+- name: An existing Redis keeps its data
+  ansible.builtin.import_tasks: redis_append.yml
+  when: redis_is_single
 - name: A single Redis
   ansible.builtin.import_tasks: redis_settings.yml
   when: redis_is_single

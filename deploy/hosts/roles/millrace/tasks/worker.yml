@@ -25,6 +25,14 @@
     src: grace.conf.j2
     dest: /etc/systemd/system/millrace-worker.service.d/grace.conf
     mode: "0644"
+- name: Its commands cannot read the key of a gateway on this host, which has the same user
+  ansible.builtin.copy:
+    content: |
+      # Written by deploy/hosts/site.yml.
+      [Service]
+      InaccessiblePaths=-/etc/millrace/gateway
+    dest: /etc/systemd/system/millrace-worker.service.d/gateway-key.conf
+    mode: "0644"
 - name: The packages of the environments
   ansible.builtin.apt:
     name: "{{ environment_packages }}"
