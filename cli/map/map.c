@@ -34,6 +34,7 @@
 #include "common/clock.h"
 #include "common/job/object.h"
 #include "common/sys/quote.h"
+#include "common/sys/unquoted.h"
 #include "common/text.h"
 
 #define ANEW "To do all files again, choose another output folder or %.400s"
@@ -327,6 +328,29 @@ static enum outcome open_state(struct map *m)
     return state_open(output, home, o->is_dry, &m->state, &m->plan, &m->why) || check_state(m) ? refuse(m) : EXIT_OK;
 }
 
+/* A worker would refuse such a name too, but only while the other files run. */
+static enum outcome check_names(struct map *m)
+{
+    char   **words = NULL, *name_for_all = target_value(m->state.target, "name", 0);
+    enum err e = ERR_OK;
+
+    for (int i = 0; !i || words[i - 1]; i++) {
+        words = xrealloc(words, ((size_t)i + 1) * sizeof *words);
+        words[i] = target_value(m->state.target, "arg", i);
+    }
+    for (size_t i = 0; !e && !name_for_all && i < m->plan.count; i++)
+        if (plan_at(&m->plan, i)->state == PLAN_TO_DO && !plan_at(&m->plan, i)->is_gone) {
+            char *name = target_input_name(plan_name(&m->plan, i));
+
+            e = unquoted_check_input(words, name, &m->why);
+            free(name);
+        }
+    strings_free(words);
+    free(name_for_all);
+    return e ? give_up(EXIT_USAGE, "%s; or give all files one name, as with --param name=input", m->why.detail)
+             : EXIT_OK;
+}
+
 static enum outcome prepare(struct map *m)
 {
     enum outcome o;
@@ -338,6 +362,8 @@ static enum outcome prepare(struct map *m)
     o = make_plan(m);
     if (!o && !m->is_new)
         o = take_up(m);
+    if (!o && target_is_of_kind(m->state.target, "run"))
+        o = check_names(m);
     if (!o && !m->options.is_dry && (open_joblog(m) || begin_session(m)))
         o = refuse(m);
     return o;

@@ -7,6 +7,7 @@
 
 #include "common/job/job_options.h"
 #include "common/sys/quote.h"
+#include "common/sys/unquoted.h"
 #include "common/text.h"
 
 #define ARGUMENTS_MAX 4096 /* bytes; PARAMS_REST_BYTES of kinds/kind.h */
@@ -41,12 +42,14 @@ static enum err fill_word(const struct template *t, size_t i, int64_t number, st
         if (p->after.column == NO_COLUMN)
             break;
         value = placeholder_value(t->grid, &p->after, number);
-        if (!quote_value(out->words, i, &word, value, p[1].len || p[1].after.column == NO_COLUMN ? p[1].text : " "))
-            e = fault_set(
-                why, ERR_PARAM,
-                "the value '%.60s' cannot be quoted where it stands in '%.200s'; pass it as an argument of its "
-                "own, as in: sh -c 'echo \"$1\"' sh {1}",
-                value, t->words[i].text);
+        if (p->after.is_code)
+            buf_text(&word, value);
+        else if (!quote_value(out->words, i, &word, value,
+                              p[1].len || p[1].after.column == NO_COLUMN ? p[1].text : " "))
+            e = fault_set(why, ERR_PARAM,
+                          "the value '%.60s' cannot be quoted where it stands in '%.200s'; pass it as an argument of "
+                          "its own, as in: sh -c 'echo \"$1\"' sh {1}, or write %.*s" CODE_SUFFIX "} if it is code",
+                          value, t->words[i].text, (int)p->after.len - 1, p->after.at);
         free(value);
         if (out->sent)
             put_separated(&sent, word.len ? word.data + start : "", word.len - start, out->separator);

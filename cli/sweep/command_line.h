@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* command_line.h - the command line of one run of a sweep. A value stays one word, and is never expanded. */
+/* command_line.h - the command line of one run of a sweep. A value stays one word, unless it is code. */
 #ifndef MILLRACE_CLI_COMMAND_LINE_H
 #define MILLRACE_CLI_COMMAND_LINE_H
 

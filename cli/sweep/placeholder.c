@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "common/str.h"
+#include "common/sys/unquoted.h"
 
 static const char *const worker_placeholders[] = {"{in}", "{out}", "{state}"};
 
@@ -177,12 +178,14 @@ static enum err find_column(const struct grid *g, const char *braces, size_t len
 /* For braces that are empty or end with a suffix. */
 static enum err find_part(const struct grid *g, unsigned context, struct placeholder *p, struct fault *why)
 {
-    size_t len = p->len - 2;
+    size_t len = p->len - 2, suffix = strlen(CODE_SUFFIX);
     char  *whole;
 
+    p->is_code = len >= suffix && starts_with(p->at + 1 + len - suffix, CODE_SUFFIX);
+    len -= p->is_code ? suffix : 0;
     p->part = values_cut_suffix(p->at + 1, &len);
     p->is_bare = !len;
-    if (p->part == PART_WHOLE && !(p->is_bare && (context & TAKES_EMPTY)))
+    if (p->part == PART_WHOLE && !p->is_code && !(p->is_bare && (context & TAKES_EMPTY)))
         return ERR_OK;
     if (p->is_bare && g->column_count > 1)
         return placeholder_refuse(g, p->at, p->len, "does not say which value is meant", why);
@@ -217,7 +220,7 @@ enum err placeholder_resolve(const struct grid *g, const char *word, unsigned co
         return fault_set(why, ERR_PARAM, "%.*s may be a placeholder or Perl; give Perl other delimiters, as in s|/|_|",
                          (int)p->len, p->at);
     e = find_part(g, context, p, why);
-    p->may_be_code = p->column != NO_COLUMN && !p->is_bare && !is_reserved(p->at, p->len) &&
+    p->may_be_code = p->column != NO_COLUMN && !p->is_bare && !p->is_code && !is_reserved(p->at, p->len) &&
                      (is_perl || is_number_in_code(word, p->at, context) || is_tex_argument(word, p->at));
     if (p->may_be_code)
         p->column = NO_COLUMN;

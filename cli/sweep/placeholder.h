@@ -6,8 +6,8 @@
  *   {index}    the number of the range; without one, the number of the run
  *   {}         the only column
  *
- * Each may end with a suffix of values.h, as in {1/.}. {in}, {out} and {state} are left for the worker. Other braces,
- * and any after a $, are text. */
+ * Each may end with a suffix of values.h, as in {1/.}, and then with :code. {in}, {out} and {state} are left for the
+ * worker. Other braces, and any after a $, are text. */
 #ifndef MILLRACE_CLI_PLACEHOLDER_H
 #define MILLRACE_CLI_PLACEHOLDER_H
 
@@ -22,6 +22,7 @@ struct placeholder {
     int             column; /* NO_COLUMN: the braces are text */
     enum value_part part;
     bool            is_bare;     /* has no name or number */
+    bool            is_code;     /* the value is neither quoted nor checked */
     bool            may_be_code; /* text here, although it would be a placeholder elsewhere */
 };
 

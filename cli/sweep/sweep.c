@@ -131,8 +131,9 @@ static void report_detached(const struct sweep *s)
 
 static enum outcome check_run(struct sweep *s, int64_t number, const struct command_line *line)
 {
-    sweep_warn_of_unquoted(s, number, line);
-    return sweep_check_params(s, number, line);
+    enum outcome o = sweep_check_params(s, number, line);
+
+    return o ? o : sweep_check_values(s, number, line);
 }
 
 static enum outcome start(struct sweep *s)
@@ -164,6 +165,8 @@ static enum outcome run(struct cli *cli)
     enum outcome o = read_arguments(&s);
 
     s.program.is_dry = is_dry;
+    if (!o && is_dry)
+        o = sweep_each_run(&s, sweep_check_values);
     if (!o)
         o = is_dry ? sweep_each_run(&s, sweep_print_run) : start(&s);
     if (!o) {
@@ -196,7 +199,7 @@ const struct verb verb_sweep = {
     .text = "Each \":::\" starts a list of values, and every combination is a run. {1} in an argument stands for the\n"
             "value of the first list, {2} for that of the second.\n"
             "With --params, {NAME} stands for the column NAME. Without lists, --params and --array, each line of the\n"
-            "standard input is a run. A value stays one word, also in a shell line.\n"
+            "standard input is a run. A value stays one word, also in a shell line; {1:code} inserts it as code.\n"
             "As in GNU parallel, \":::: FILE\" is a list of lines, \":::+\" pairs a list with the one before, and\n"
             "{1.}, {1/}, {1//} and {1/.} are parts of a path. --param takes placeholders too.\n"
             "\n"

@@ -33,8 +33,7 @@ struct sweep {
     json_t               *params;  /* owned: those that all jobs have */
     json_t               *varying; /* owned: those that are filled for each run */
     bool                  has_varying_address;
-    bool                  has_named_unquoted; /* likewise about a value that may run as code */
-    json_t               *outputs;            /* owned: the number of the run that writes each object */
+    json_t               *outputs; /* owned: the number of the run that writes each object */
     struct sent_program   program;
     struct mentions       mentions;
     struct in_place       in_place;
@@ -95,8 +94,8 @@ void sweep_warn_of_text(const struct sweep *s, const struct placeholder *p, cons
 
 /* ---- unquoted.c ---- */
 
-/* In place, warns of the first value that a program may run as code. */
-void sweep_warn_of_unquoted(struct sweep *s, int64_t number, const struct command_line *line);
+/* Refuses a run with a value that a program may run as code. */
+run_fn sweep_check_values;
 
 /* ---- in_place.c ---- */
 

@@ -5,6 +5,8 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "common/str.h"
+
 #define ARGUMENT_MAX (128 << 10) /* bytes; the limit of execve */
 #define OUTERMOST ((struct level){0})
 
@@ -57,6 +59,14 @@ static bool is_listed(const char *list, const char *word, size_t len)
 {
     for (; *list; list += strcspn(list, " "), list += *list == ' ')
         if (strcspn(list, " ") == len && memcmp(list, word, len) == 0)
+            return true;
+    return false;
+}
+
+bool quote_is_listed(const char *list, const char *word)
+{
+    for (size_t len; (len = strcspn(list, " ")); list += len + (list[len] == ' '))
+        if (list[len - 1] == '*' ? !strncmp(list, word, len - 1) : span_is(list, len, word))
             return true;
     return false;
 }

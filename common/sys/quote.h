@@ -25,20 +25,6 @@ bool quote_path(char *const *words, size_t count, struct buf *arg, const char *p
  * is not quoted. Outside a string literal of Python and the like, only a number or a plain word can be inserted. */
 bool quote_value(char *const *words, size_t count, struct buf *arg, const char *value, const char *rest);
 
-/* Where a command gets a value. All is borrowed, and has the quotes of enclosing shell lines removed. */
-struct quote_place {
-    char *const *words; /* before the argument with the value; all of them if is_stdin */
-    size_t       count;
-    const char  *before;   /* the start of that argument or input */
-    bool         is_stdin; /* a here-document or here-string */
-    int          depth;    /* the number of enclosing program texts */
-};
-
-typedef void quote_visit_fn(void *ctx, const struct quote_place *place);
-
-/* Visits each command that would get a value after `before`: this one, and then those inside its program text. */
-void quote_trace(char *const *words, size_t count, const char *before, quote_visit_fn *visit, void *ctx);
-
 /* True if that word of a command is the TEXT of `sh -c TEXT`. */
 bool quote_is_shell_line(const char *const *words, size_t at);
 

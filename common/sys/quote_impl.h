@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* quote_impl.h - shared by quote.c, quote_shell.c and quote_code.c.
+/* quote_impl.h - shared by quote*.c and unquoted*.c.
  *
  * Each quote_in_* function quotes *path (or a value) for the position after the text `before`, and
  * returns false if that is impossible. */
@@ -9,6 +9,21 @@
 #include "common/sys/quote.h"
 
 #define QUOTE_DEPTH_MAX 6 /* each level can double the length */
+
+/* Where a command gets a value. All is borrowed, and has the quotes of enclosing shell lines removed. */
+struct quote_place {
+    char *const *words; /* before the argument with the value; all of them if is_stdin */
+    size_t       count;
+    const char  *before;   /* the start of that argument or input */
+    bool         is_stdin; /* a here-document or here-string */
+    int          depth;    /* the number of enclosing program texts */
+};
+
+typedef void quote_visit_fn(void *ctx, const struct quote_place *place);
+
+/* Visits each command that would get a value after `before`: this one, and then those inside its program text.
+ * A place in a shell line that is no argument, such as a redirection, has no words. */
+void quote_trace(char *const *words, size_t count, const char *before, quote_visit_fn *visit, void *ctx);
 
 struct level {
     int             depth; /* the number of enclosing program texts */
@@ -34,6 +49,9 @@ bool quote_in_argument(char *const *words, size_t count, const char *before, str
 bool quote_in_stdin(char *const *words, size_t count, const char *before, struct buf *path, struct level level);
 bool quote_in_shell(const char *before, struct buf *path, struct level level);
 bool quote_in_code(const struct literals *literals, const char *before, struct buf *path, struct level level);
+
+/* list: words with blanks between. A star at the end of one matches any rest. */
+bool quote_is_listed(const char *list, const char *word);
 
 /* Returns b's bytes as a NUL-terminated string, borrowed from b. */
 const char *quote_text(struct buf *b);

@@ -59,7 +59,7 @@ static bool ends_in(struct scan *s, struct words *w)
     else if (w && w->role == HERE_STRING)
         finish(s, quote_in_stdin(w->list, w->count, quote_text(&w->word), s->path, quote_deeper(s->level)));
     else
-        finish(s, true);
+        finish(s, quote_in_argument(NULL, 0, "", s->path, quote_deeper(s->level)));
     return true;
 }
 

@@ -76,24 +76,30 @@ static const char *keep_end(char *text, size_t most)
 
 /* The last part of a name, and "_" for what a terminal or an option parser would take amiss. That of a key may also be
  * too long for a file, "." or "..". */
-static void put_input_name(struct buf *out, const char *name)
+char *target_input_name(const char *name)
 {
     const char *slash = strrchr(name, '/');
     struct buf  fit = {0};
+    char       *kept;
 
     target_put_clean(slash ? slash + 1 : name, &fit);
     if (*fit.data == '-' || !strcmp(fit.data, ".") || !strcmp(fit.data, ".."))
         *fit.data = '_';
-    query_put(out, "name", keep_end(fit.data, NAME_MAX));
+    kept = xstrdup(keep_end(fit.data, NAME_MAX));
     buf_free(&fit);
+    return kept;
 }
 
 void target_put_file(const char *request, const char *group, const char *name, struct buf *out)
 {
     buf_text(out, request);
     query_put(out, "group", group);
-    if ((target_is_of_kind(request, "command") || target_is_of_kind(request, "run")) && !find_param(request, "name"))
-        put_input_name(out, name);
+    if ((target_is_of_kind(request, "command") || target_is_of_kind(request, "run")) && !find_param(request, "name")) {
+        char *input = target_input_name(name);
+
+        query_put(out, "name", input);
+        free(input);
+    }
 }
 
 /* option: "job.NAME". The prefix keeps it apart from a parameter that a listed command declares. */

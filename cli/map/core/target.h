@@ -25,6 +25,9 @@ struct try_limits {
 /* Appends the target with its limits: "hash?iterations=7&timeout=60". */
 void target_put(const char *target, const struct try_limits *limits, struct buf *out);
 
+/* Returns (owned) the name under which a command finds this file. */
+char *target_input_name(const char *name);
+
 /* Appends that request for one file, as a member of a group. A program goes by the extension of what it is given: a
  * command finds the file under the last part of its name, unless the target has a name for all. */
 void target_put_file(const char *request, const char *group, const char *name, struct buf *out);

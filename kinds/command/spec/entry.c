@@ -425,6 +425,8 @@ static enum err check_placeholders(struct reader *r)
             if (!piece.is_name)
                 continue;
             snprintf(name, sizeof name, "%.*s", (int)piece.len, piece.start);
+            if (piece.is_code && !command_param_find(c, name))
+                return refuse(r, "only a parameter can be code, and %s is not declared as one", name);
             if (strcmp(name, PLACEHOLDER_IN) == 0)
                 finds_in = true;
             else if (strcmp(name, PLACEHOLDER_OUT) == 0)

@@ -10,6 +10,7 @@
 #include "common/buf.h"
 #include "common/str.h"
 #include "common/sys/quote.h"
+#include "common/sys/unquoted.h"
 #include "kinds/command/spec/rows.h"
 #include "kinds/unknown.h"
 
@@ -24,16 +25,18 @@ int piece_next(const char **at, struct piece *out)
     if (!*text)
         return 0;
     if (len) {
-        *out = (struct piece){text, len, false};
+        *out = (struct piece){.start = text, .len = len};
         *at = text + len;
     } else if (text[1] == text[0]) {
-        *out = (struct piece){text, 1, false};
+        *out = (struct piece){.start = text, .len = 1};
         *at = text + 2;
     } else {
         len = strcspn(text + 1, "{}");
         if (text[0] != '{' || text[1 + len] != '}')
             return -1;
-        *out = (struct piece){text + 1, len, true};
+        *out = (struct piece){.start = text + 1, .len = len, .is_name = true};
+        out->is_code = len > strlen(CODE_SUFFIX) && starts_with(text + 1 + len - strlen(CODE_SUFFIX), CODE_SUFFIX);
+        out->len -= out->is_code ? strlen(CODE_SUFFIX) : 0;
         *at = text + len + 2;
     }
     return 1;
@@ -91,7 +94,7 @@ enum err command_check_name(const char *name, struct fault *why)
                      SHOWN_MAX, name);
 }
 
-static bool fill_all(const struct command *c, const struct args *args, const struct places *places, char ***out);
+static enum err check_quoting(const struct command *c, const struct args *args, struct fault *why);
 
 enum err command_refuse_name(const char *name, struct fault *why)
 {
@@ -99,17 +102,6 @@ enum err command_refuse_name(const char *name, struct fault *why)
                      "the name '%.*s' cannot be quoted where {in} stands in the text of the program; rename the file, "
                      "or pass {in} as an argument of its own",
                      SHOWN_MAX, name);
-}
-
-static enum err check_quoting(const struct command *c, const struct args *args, struct fault *why)
-{
-    char in[NAME_MAX + 2], **argv;
-    bool is_quoted;
-
-    snprintf(in, sizeof in, "/%s", c->input == INPUT_FILE ? command_input_name(args) : "");
-    is_quoted = fill_all(c, args, &(struct places){in, "/", "/"}, &argv);
-    strings_free(argv);
-    return is_quoted ? ERR_OK : command_refuse_name(in + 1, why);
 }
 
 enum err command_choose(const struct commands *list, const struct args *args, const struct command **out,
@@ -161,34 +153,91 @@ static const char *path_of(const struct places *places, const struct piece *piec
     return is_called(piece, PLACEHOLDER_OUT) ? places->out : places->state;
 }
 
-/* False: a path could not be quoted. *out is owned in either case. */
-static bool fill_all(const struct command *c, const struct args *args, const struct places *places, char ***out)
+/* rest: what follows the piece in its argument. */
+static enum err fill_piece(const struct command *c, const struct args *args, const struct places *places,
+                           const struct piece *piece, const char *rest, char *const *argv, struct buf *filled,
+                           struct fault *why)
 {
-    size_t count = strings_count(c->argv);
-    bool   is_quoted = true;
+    const char *value = value_of(c, args, piece);
+
+    if (!piece->is_name)
+        buf_append(filled, piece->start, piece->len);
+    else if (piece->is_code)
+        buf_text(filled, value);
+    else if (!value && !quote_path(argv, strings_count(argv), filled, path_of(places, piece)))
+        return command_refuse_name(command_input_name(args), why);
+    else if (value && !quote_value(argv, strings_count(argv), filled, value, rest))
+        return fault_set(why, ERR_PARAM,
+                         "the value '%.*s' cannot be quoted where {%.*s} stands in the command %s; the operator can "
+                         "pass it as an argument of its own, or write {%.*s" CODE_SUFFIX "} if it is code",
+                         SHOWN_MAX, value, (int)piece->len, piece->start, c->name, (int)piece->len, piece->start);
+    return ERR_OK;
+}
+
+/* *out is owned and complete, also after an error. why may be NULL. */
+static enum err fill_all(const struct command *c, const struct args *args, const struct places *places, char ***out,
+                         struct fault *why)
+{
+    size_t   count = strings_count(c->argv);
+    enum err e = ERR_OK;
 
     *out = xcalloc(count + 1, sizeof **out);
     for (size_t i = 0; i < count; i++) {
         struct buf   filled = {0};
         struct piece piece;
-        const char  *value;
 
-        for (const char *text = c->argv[i]; piece_next(&text, &piece) > 0;)
-            if (!piece.is_name)
-                buf_append(&filled, piece.start, piece.len);
-            else if ((value = value_of(c, args, &piece)))
-                buf_text(&filled, value);
-            else
-                is_quoted &= quote_path(*out, i, &filled, path_of(places, &piece));
+        for (const char *text = c->argv[i]; piece_next(&text, &piece) > 0;) {
+            enum err found = fill_piece(c, args, places, &piece, text, *out, &filled, e ? NULL : why);
+
+            e = e ? e : found;
+        }
         (*out)[i] = buf_detach(&filled);
     }
-    return is_quoted;
+    return e;
+}
+
+/* Checks each value, and the input's name, at its place in argument `at`. argv: filled. */
+static enum err check_unquoted(const struct command *c, const struct args *args, char *const *argv, size_t at,
+                               struct fault *why)
+{
+    struct buf   own = {0};
+    struct piece piece;
+    enum err     e = ERR_OK;
+
+    for (const char *rest = c->argv[at]; !e && piece_next(&rest, &piece) > 0;) {
+        const char *value = value_of(c, args, &piece);
+        char       *before = xmemdup(own.len ? own.data : "", own.len), *name = xmemdup(piece.start, piece.len);
+
+        if (value && !piece.is_code)
+            e = unquoted_check(&(struct unquoted_site){argv, at, before, rest, name, false, false}, value, why);
+        else if (is_called(&piece, PLACEHOLDER_IN) && c->input == INPUT_FILE)
+            e = unquoted_check(&(struct unquoted_site){argv, at, before, rest, NULL, true, false},
+                               command_input_name(args), why);
+        buf_text(&own, piece.is_code ? value : piece.is_name ? "x" : name);
+        free(before);
+        free(name);
+    }
+    buf_free(&own);
+    return e;
+}
+
+static enum err check_quoting(const struct command *c, const struct args *args, struct fault *why)
+{
+    char     in[NAME_MAX + 2], **argv;
+    enum err e;
+
+    snprintf(in, sizeof in, "/%s", c->input == INPUT_FILE ? command_input_name(args) : "");
+    e = fill_all(c, args, &(struct places){in, "/", "/"}, &argv, why);
+    for (size_t at = 0; !e && argv[at]; at++)
+        e = check_unquoted(c, args, argv, at, why);
+    strings_free(argv);
+    return e;
 }
 
 char **command_argv(const struct command *c, const struct args *args, const struct places *places)
 {
     char **argv;
 
-    (void)fill_all(c, args, places, &argv); /* command_choose has tried the name */
+    (void)fill_all(c, args, places, &argv, NULL); /* command_choose has tried the name and the values */
     return argv;
 }

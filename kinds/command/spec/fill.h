@@ -3,7 +3,8 @@
  *
  * An argument of argv may contain {in}, {out}, {state} and the {name} of a parameter, any number of them, and {{ and }}
  * for the braces themselves. Whatever is put there stays within that one argument: there is no shell, and nothing is
- * split. If the argument is itself the text of a program, paths are quoted for it (quote.h).
+ * split. If the argument is itself the text of a program, paths and values are quoted for it (quote.h), and one that may
+ * still run as code is refused (unquoted.h). Neither holds for {name:code}.
  */
 #ifndef MILLRACE_COMMAND_FILL_H
 #define MILLRACE_COMMAND_FILL_H
@@ -24,13 +25,14 @@ struct piece {
     const char *start; /* of the text, or of the placeholder's name */
     size_t      len;
     bool        is_name;
+    bool        is_code; /* the placeholder ends with :code, which len leaves out */
 };
 
 /* Takes the piece at *at off and moves on: 1; 0: the end; -1: a brace that belongs to no placeholder. */
 int piece_next(const char **at, struct piece *out);
 
 /* The command that args name, every parameter declared, given or with a default, and matching its pattern; the file
- * name fit to be one. ERR_PARAM; ERR_BODY as command_refuse_name. */
+ * name fit to be one. ERR_PARAM, also for a value that may run as code; ERR_BODY for such a name. */
 enum err command_choose(const struct commands *list, const struct args *args, const struct command **out,
                         struct fault *why) MUST_CHECK;
 

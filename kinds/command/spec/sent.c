@@ -18,6 +18,7 @@
 #include "kinds/command/spec/language.h"
 #include "kinds/command/spec/variables.h"
 #include "common/sys/quote.h"
+#include "common/sys/unquoted.h"
 #include "kinds/render.h"
 
 #define NAME_MAX_BYTES 255     /* of a file name, on most file systems */
@@ -158,6 +159,22 @@ char **sent_argv(const struct args *args, const struct places *places)
     return argv;
 }
 
+static enum err check_unquoted(const struct args *args, const char *name, struct fault *why)
+{
+    char      **words = NULL;
+    const char *arg;
+    enum err    e;
+
+    for (size_t at = 0, count = 0; (arg = args_next(args, "arg", &at)); count++) {
+        words = xrealloc(words, (count + 2) * sizeof *words);
+        words[count] = (char *)arg;
+        words[count + 1] = NULL;
+    }
+    e = words ? unquoted_check_input(words, name, why) : ERR_OK;
+    free(words);
+    return e;
+}
+
 enum err sent_check_quoting(const struct args *args, const struct sent *s, struct fault *why)
 {
     char in[NAME_MAX_BYTES + 2], **argv;
@@ -166,7 +183,7 @@ enum err sent_check_quoting(const struct args *args, const struct sent *s, struc
     snprintf(in, sizeof in, "/%s", s->is_folder ? "" : s->files->name);
     is_quoted = fill_all(args, &(struct places){in, "/", "/"}, &argv);
     strings_free(argv);
-    return is_quoted ? ERR_OK : command_refuse_name(in + 1, why);
+    return is_quoted ? check_unquoted(args, in + 1, why) : command_refuse_name(in + 1, why);
 }
 
 enum err sent_environment(const struct commands *environments, const struct args *args, const struct command **out,

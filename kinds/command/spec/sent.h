@@ -61,8 +61,8 @@ bool sent_has_state(const struct args *args);
 /* True if an argument contains `text`, which starts with a placeholder. */
 bool sent_mentions(const struct args *args, const char *text);
 
-/* Checks that sent_argv can quote the input's name. Only workers call this, because scanning a long line would block a
- * gateway's event loop. ERR_BODY. */
+/* Checks that sent_argv can quote the input's name, and that no program may run it as code. Only workers call this,
+ * because scanning a long line would block a gateway's event loop. ERR_BODY. */
 enum err sent_check_quoting(const struct args *args, const struct sent *s, struct fault *why) MUST_CHECK;
 
 /* Returns the NULL-terminated argv with paths substituted for the placeholders. Free it with strings_free. */

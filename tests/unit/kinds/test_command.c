@@ -179,6 +179,7 @@ static void list__placeholders_need_something_to_stand_for(void **state)
     expect_field_refusal("'/bin/true', 'p}'", "", "argv: 'p}' has a brace");
     expect_field_refusal("'/bin/true', '{p{q}}'", "", "has a brace");
     expect_field_refusal("'/bin/true', '{in}'", "", "argv: {in} is there if and only if");
+    expect_field_refusal("'/bin/true', '{in:code}'", "'input': 'file'", "argv: only a parameter can be code");
     expect_field_refusal("'/bin/true'", "'input': 'file'", "argv: {in} is there if and only if");
     expect_field_refusal("'/bin/true', '{out}'", "", "argv: {out} is there if and only if");
     expect_field_refusal("'/bin/true'", "'output': 'directory'", "argv: {out} is there if and only if");

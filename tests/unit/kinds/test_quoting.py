@@ -108,6 +108,15 @@ def test_a_raw_string_accepts_only_names_that_it_can_represent(tmp_path):
     assert "pass {in} as an argument of its own" in ended.stderr
 
 
+@pytest.mark.parametrize("line", [
+    ["flock", "lock", "-c", "SAY {in}"], ["nice", "sh", "-c", "{in} x"], ["sh", "-c", "echo SAY {in} | sh"]])
+def test_a_name_that_a_program_would_run_is_refused(tmp_path, line):
+    assert run(tmp_path, "plain.txt", line)[1].returncode != REFUSED
+    _, ended = run(tmp_path, "a;b", line)
+    assert ended.returncode == REFUSED
+    assert "may run a part of the name 'a;b' as code" in ended.stderr
+
+
 def test_a_too_deeply_nested_line_is_rejected(tmp_path):
     for line in "$(" * 1000 + "{in}", "eval " * 100 + "{in}":
         assert run(tmp_path, "a b", ["sh", "-c", line])[1].returncode == REFUSED

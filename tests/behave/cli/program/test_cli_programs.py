@@ -188,6 +188,18 @@ def test_file_name_cannot_inject_into_a_shell_command(fleet, here):
     assert "cannot be quoted" in errors and (here / "raw" / names[0]).exists()
 
 
+def test_file_name_that_a_program_would_run_is_refused_by_map_and_by_the_worker(fleet, here):
+    (here / "texts").mkdir()
+    for name in "a.txt", "b;echo ran":
+        (here / "texts" / name).write_text("one\n")
+    command, refusal = ("--", "flock", "lock", "-c", "cat {in}"), "flock may run a part of the name 'b;echo ran'"
+    assert refusal in millrace(fleet, here, "map", "texts", "out", *command, status=2)
+    assert not (here / "out/a.txt").exists()
+    assert refusal in millrace(fleet, here, "run", "--param", "name=b;echo ran", *command, status=1)
+    millrace(fleet, here, "map", "--param", "name=input", "texts", "out", *command)
+    assert (here / "out/b;echo ran").read_text() == "one\n"
+
+
 def test_map_warns_of_mixed_output_forms_and_output_tar_unifies_them(fleet, here):
     (here / "texts").mkdir()
     for name, text in ("one.txt", "1\n"), ("two.txt", "1\n2\n"):

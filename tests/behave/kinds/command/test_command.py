@@ -452,6 +452,25 @@ def test_a_value_stays_one_argument_whatever_is_in_it(fleet, tmp_path):
     assert not marker.exists()
 
 
+for _name, _words in {"quoted": ["/bin/sh", "-c", "printf '[%s]' {text}"],
+                      "options": ["/bin/sh", "-c", "printf '[%s]' {text:code}"],
+                      "string": ["/usr/bin/python3", "-c", "print(end='[{text}]')"],
+                      "number": ["/usr/bin/python3", "-c", "print({text})"],
+                      "locked": ["/usr/bin/flock", "lock", "-c", "printf '[%s]' {text}"]}.items():
+    COMMANDS[_name] = {"argv": _words, "parameters": {"text": {"pattern": ".*"}}}
+
+
+def test_a_value_in_program_text_is_quoted_or_refused_unless_it_is_listed_as_code(fleet):
+    text = "$(echo ran); ' + str(1) + '"
+    for command in "quoted", "string":
+        assert output(fleet, command, text=text).text == f"[{text}]"
+    for command in "number", "locked":
+        answer = fleet.call("POST", "/jobs/command", params={"command": command, "text": text}, data=b"x")
+        refused(answer, 400, "bad-parameter", "{text:code}")
+    assert output(fleet, "locked", text="plain").text == "[plain]"
+    assert output(fleet, "options", text="-a -b").text == "[-a][-b]"
+
+
 COMMANDS["c"] = {"argv": ["/bin/echo", "{size}", "{mode}"],
                  "parameters": {"size": {"pattern": "[0-9]{1,4}"}, "mode": {"pattern": "a|b", "default": "a"}}}
 

@@ -1,0 +1,538 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* unquoted.c - follows a value through each command that gets it.
+ *
+ * Two rules find most places: the value follows a program that joins its arguments, or its argument has blanks of its
+ * own. They cannot tell `flock l -c ./{}` from `gzip -c ./{}`, so there is also a table of options. */
+#include "common/sys/unquoted.h"
+
+#include <ctype.h>
+#include <stdcountof.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "common/str.h"
+#include "common/sys/quote_impl.h"
+#include "common/sys/unquoted_text.h"
+
+#define OPERATORS "`;&|<>\n"
+#define SYNTAX OPERATORS "$()'\"\\"
+#define SPLITTING " \t*?[{" /* often meant in a list of options, but not in a file's name */
+#define BETWEEN_WORDS " \t<>|"
+#define IDENTIFIER "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_0123456789"
+#define NESTING_MAX 4
+#define ANY 1000
+#define PROGRAM_BYTES 64
+
+/* Lists for quote_is_listed. */
+#define PLAIN_WRAPPERS "env time nice ionice nohup setsid timeout exec command builtin busybox"
+#define WRAPPERS                                                                                                       \
+    PLAIN_WRAPPERS " chrt stdbuf taskset numactl flock xargs srun mpirun mpiexec xvfb-run sshpass sudo doas conda "    \
+                   "mamba micromamba uv pixi strace unshare chroot"
+#define TEXT_OPTIONS                                                                                                   \
+    "-m --message* --title* --label* --name* --comment* --caption* --desc* --subject* --text* --prompt* --xlabel "     \
+    "--ylabel --out --output* -title -label -comment"
+
+/* Programs that run text which quote.h does not quote for. */
+static const struct runner {
+    const char *names;
+    const char *options;  /* before that text; NULL: it joins its arguments */
+    size_t      operands; /* how many may come before the text */
+} runners[] = {
+    {REMOTE_SHELLS " sg", nullptr, 1}, /* first, for check_wrapped_ssh */
+    {"watch parallel sem bsub qsub qrsh pdsh clush pssh parallel-ssh tmux hyperfine", nullptr, 0},
+    {"flock script", "-c --command", 1},
+    {"su runuser", "-c --command --session-command", ANY},
+    {"csh tcsh rbash yash posh rc nu xonsh elvish pwsh expect", "-c -Command", 0},
+    {"env", "-S --split-string", 0},
+    {"sbatch", "--wrap", ANY},
+    {"nix-shell", "--run --command", ANY},
+    {"julia lua* octave* gnuplot matlab emacs", "-e -E -r --eval -batch", 0},
+    {"psql mysql mariadb duckdb vim gdb", "-c -e -ex --command --execute", ANY},
+    {"tar split", "--to-command --use-compress-program --filter", ANY},
+};
+
+/* One value at one placeholder. */
+struct search {
+    const struct unquoted_site *site;
+    const char                 *value;
+    const char                 *before, *rest; /* the outermost argument's text around the value */
+    bool                        is_expanded;   /* it comes from a variable, so nothing has quoted it */
+    bool                        is_option;     /* a file's name, which the program takes for an option */
+    int                         nesting;
+    char                        suspect[PROGRAM_BYTES]; /* it runs the value, unless a shell line within quotes that */
+    char                        program[PROGRAM_BYTES]; /* the one that may run it, or "" */
+};
+
+static char *const shell[] = {"sh", "-c", nullptr};
+
+static quote_visit_fn inspect;
+
+/* ---- the value ---- */
+
+static bool exists(const char *path) { return !lstat(path, &(struct stat){}); }
+
+static bool names_file(const struct search *s) { return s->site->is_path || (s->site->is_local && exists(s->value)); }
+
+static bool has_syntax(const struct search *s)
+{
+    return strpbrk(s->value, SYNTAX) || (strpbrk(s->value, SPLITTING) && names_file(s));
+}
+
+static bool has_operator(const char *value) { return strpbrk(value, OPERATORS) || strstr(value, "$("); }
+
+static bool needs_quotes(char *const *words, size_t count, const char *before, const char *value)
+{
+    struct buf arg = {};
+    bool       is_changed;
+
+    buf_text(&arg, before);
+    is_changed = !quote_value(words, count, &arg, value, " ") || arg.len != strlen(before) + strlen(value);
+    buf_free(&arg);
+    return is_changed;
+}
+
+/* For an interpreter that quote.h knows. Every place in such a text changes or refuses this value, also a comment. */
+static bool is_program_text(char *const *words, size_t count, const char *before)
+{
+    return needs_quotes(words, count, *before ? before : " ", "\\\n");
+}
+
+static void blame(struct search *s, const char *program)
+{
+    if (!*s->program)
+        snprintf(s->program, sizeof s->program, "%s", basename(program));
+}
+
+static void follow(struct search *s, char *const *words, size_t count, const char *before)
+{
+    quote_trace(words, count, before, inspect, s);
+    if (!*s->program)
+        memcpy(s->program, s->suspect, sizeof s->program);
+}
+
+/* The program runs a line that has the value after `before`. Quotes in that line protect it from one shell only. */
+static void check_line(struct search *s, const char *program, const char *before)
+{
+    char *line = xprintf(" %s", before); /* so that it is not taken for an option */
+
+    if (has_syntax(s) && needs_quotes(shell, 2, line, s->value)) {
+        blame(s, program);
+    } else if (s->nesting < NESTING_MAX) {
+        s->nesting++;
+        follow(s, shell, 2, line);
+        s->nesting--;
+    }
+    free(line);
+}
+
+/* ---- the argument ---- */
+
+/* Returns how many bytes of s->rest belong to the argument with the value. */
+static size_t measure_tail(const struct search *s, const struct quote_place *p)
+{
+    size_t outer = strlen(s->before), inner = strlen(p->before);
+    char   opening = outer > inner ? s->before[outer - inner - 1] : ' ';
+
+    if (!p->depth)
+        return strlen(s->rest);
+    if (opening == '"' || opening == '\'')
+        return strcspn(s->rest, (char[]){opening, '\\', '\0'});
+    return strcspn(s->rest, p->is_stdin ? "\n" : OPERATORS " \t)'\"");
+}
+
+static bool is_whole_word(const struct search *s, const struct quote_place *p)
+{
+    return !*p->before && !measure_tail(s, p);
+}
+
+/* For a value at the start of a program's text. If it is all of that text, it is meant to run, unless it is a file's
+ * name. */
+static bool is_unasked_command(const struct search *s, const struct quote_place *p)
+{
+    return has_syntax(s) && (!is_whole_word(s, p) || names_file(s));
+}
+
+static bool has_several_words(const struct search *s, const struct quote_place *p)
+{
+    const char *slash = strrchr(p->before, '/');
+    char       *folder = xmemdup(p->before, slash ? (size_t)(slash - p->before) : 0);
+    bool        is_in_folder = s->site->is_local && slash && exists(folder) && !strpbrk(slash, " \t");
+
+    free(folder);
+    return (strpbrk(p->before, BETWEEN_WORDS) && !is_in_folder) || strcspn(s->rest, BETWEEN_WORDS) < measure_tail(s, p);
+}
+
+/* Returns the start of the text if the value is in that of one of these options, else NULL. */
+static const char *text_of_option(const struct quote_place *p, const char *options)
+{
+    const char *last = p->words[p->count - 1], *equals = strchr(p->before, '=');
+    bool        is_cluster = *last == '-' && last[1] && last[1] != '-';
+    char       *name = xmemdup(p->before, equals ? (size_t)(equals - p->before) : 0);
+    bool        is_attached = equals && quote_is_listed(options, name);
+
+    free(name);
+    if (is_attached)
+        return equals + 1;
+    if (*p->before == '-' && p->before[1] && quote_is_listed(options, (char[]){'-', p->before[1], 0}))
+        return p->before + 2;
+    if (quote_is_listed(options, last) ||
+        (is_cluster && quote_is_listed(options, (char[]){'-', last[strlen(last) - 1], 0})))
+        return p->before;
+    return nullptr;
+}
+
+/* ---- the command ---- */
+
+/* Also a duration, but not the address of a host. */
+static bool is_number(const char *word)
+{
+    char *end;
+
+    return isdigit((unsigned char)*word) && strtod(word, &end) >= 0 && (!*end || (!end[1] && strchr("smhd", *end)));
+}
+
+/* Returns the index of the program, after assignments and wrappers. It stops at a wrapper with options of its own. */
+static size_t find_program(const struct quote_place *p)
+{
+    size_t found = p->count - 1;
+
+    for (size_t at = 0, wrappers = 0; at < p->count; at++) {
+        const char *word = p->words[at];
+
+        if (word[strspn(word, IDENTIFIER)] == '=' || (wrappers && (is_number(word) || !strcmp(word, "-n"))))
+            continue;
+        if (wrappers && *word == '-')
+            break;
+        found = at;
+        if (!quote_is_listed(PLAIN_WRAPPERS, basename(word)))
+            break;
+        wrappers++;
+    }
+    return found;
+}
+
+/* Returns the index after the last word that may be the program. */
+static size_t end_of_programs(const struct quote_place *p)
+{
+    size_t first = find_program(p);
+
+    return quote_is_listed(WRAPPERS, basename(p->words[first])) ? p->count : first + 1;
+}
+
+/* Returns the index of one of these programs, or p->count. */
+static size_t find_among(const struct quote_place *p, const char *names)
+{
+    for (size_t at = find_program(p), end = end_of_programs(p); at < end; at++)
+        if (quote_is_listed(names, basename(p->words[at])))
+            return at;
+    return p->count;
+}
+
+static bool has_word(const struct quote_place *p, const char *list)
+{
+    for (size_t at = 0; at < p->count; at++)
+        if (quote_is_listed(list, p->words[at]))
+            return true;
+    return false;
+}
+
+/* After word `at`. A number is taken to be the value of an option. */
+static size_t count_operands(const struct quote_place *p, size_t at)
+{
+    size_t count = 0;
+
+    while (++at < p->count)
+        count += *p->words[at] != '-' && !is_number(p->words[at]);
+    return count;
+}
+
+/* The runner gets the words after word `at` as one line. */
+static void check_joined(struct search *s, const struct quote_place *p, size_t at, const char *runner)
+{
+    struct buf line = {};
+
+    for (size_t i = at + 1; i < p->count; i++)
+        buf_printf(&line, "%s ", p->words[i]);
+    buf_printf(&line, "%s", p->before);
+    if (!strstr(line.data, " ::: ")) /* GNU parallel quotes its own values */
+        check_line(s, runner, line.data);
+    buf_free(&line);
+}
+
+/* Returns false if the runner, which is word `at`, does not run the argument with the value. */
+static bool check_runner(struct search *s, const struct quote_place *p, size_t at, const struct runner *r)
+{
+    const char *text = r->options ? text_of_option(p, r->options) : p->before, *name = basename(p->words[at]);
+    size_t      operands = count_operands(p, at);
+    bool        is_first = operands <= r->operands;
+
+    if (p->is_stdin && is_first && (!r->options || quote_is_listed(SHELLS " " SUBMITTERS, name)))
+        check_line(s, name, p->before);
+    else if (p->is_stdin || !text || (r->options ? !is_first : operands < r->operands))
+        return false;
+    else if (r->options && (*text || measure_tail(s, p)))
+        check_line(s, name, text);
+    else if (!r->options && !(is_first && is_whole_word(s, p)))
+        check_joined(s, p, at, name);
+    else if (has_syntax(s) && names_file(s))
+        blame(s, name);
+    return true;
+}
+
+/* is_quoted: for an interpreter among the words. That is the shell of `su -s /bin/sh -c`, but not the one of ssh. */
+static bool check_runners(struct search *s, const struct quote_place *p, bool is_quoted)
+{
+    for (size_t at = find_program(p), end = end_of_programs(p); at < end; at++)
+        for (const struct runner *r = runners; r < runners + countof(runners); r++)
+            if (quote_is_listed(r->names, basename(p->words[at])) && !(is_quoted && r->options) &&
+                check_runner(s, p, at, r))
+                return true;
+    return false;
+}
+
+/* Any program may start ssh. It needs a host before the value, unlike in `fit --via ssh {}` and rsync -e. */
+static bool check_wrapped_ssh(struct search *s, const struct quote_place *p)
+{
+    if (find_among(p, "rsync") < p->count)
+        return false;
+    for (size_t at = 1; at < p->count; at++)
+        if (quote_is_listed(REMOTE_SHELLS, basename(p->words[at])) && count_operands(p, at) > 0)
+            return check_runner(s, p, at, runners);
+    return false;
+}
+
+/* Returns false if the value is not in a sed script. GNU sed runs commands with e, and writes files with w. */
+static bool check_sed(struct search *s, const struct quote_place *p)
+{
+    size_t      at = find_among(p, "sed gsed");
+    const char *script = at < p->count && !p->is_stdin ? text_of_option(p, "-e --expression") : nullptr;
+
+    if (at < p->count && !p->is_stdin && !script && *p->before != '-' && !count_operands(p, at) &&
+        !has_word(p, "-f* --file* -e* --expression*"))
+        script = p->before;
+    if (script && (is_whole_word(s, p) ? is_unasked_command(s, p) : unquoted_breaks_sed(script, s->value)))
+        blame(s, "sed");
+    return script;
+}
+
+/* Perl's <> and its open with two arguments run a file name that begins or ends with a bar. */
+static void check_perl(struct search *s, const struct quote_place *p)
+{
+    const char *bar = strrchr(s->value, '|');
+    bool        is_pipe = bar && (!bar[1 + strspn(bar + 1, " \t\n")] || s->value[strspn(s->value, " \t\n")] == '|');
+
+    if (find_among(p, "perl perl5*") < p->count &&
+        ((is_pipe && names_file(s)) || unquoted_breaks_substitution(p->before, s->value)))
+        blame(s, "perl");
+}
+
+/* A string of Python or the like is quoted for a shell only directly in a known call. Others may reach one too. */
+static bool may_reach_shell(const struct search *s, const struct quote_place *p)
+{
+    bool has_pipes = find_among(p, "awk gawk mawk nawk perl") < p->count;
+
+    return has_operator(s->value) &&
+           (unquoted_evaluates_text(p->before, has_pipes) || unquoted_evaluates_text(s->rest, has_pipes));
+}
+
+/* The argument is the text of an interpreter that quote.h knows. */
+static void check_interpreter(struct search *s, const struct quote_place *p, const char *program)
+{
+    size_t at = find_among(p, SHELLS);
+
+    for (size_t i = 0; i < p->count; i++)
+        if (quote_is_shell_line((const char *const *)p->words, i)) /* the words after it are only its arguments */
+            return;
+    if (s->is_expanded) {
+        if (!p->depth || at == p->count) /* the shell that expands it, or a script's own business */
+            return;
+        if (*p->before)
+            check_line(s, p->words[at], p->before);
+        else if (is_unasked_command(s, p))
+            blame(s, p->words[at]);
+    } else if (at < p->count && unquoted_runs_in_arithmetic(p->before, s->value, s->rest)) {
+        blame(s, p->words[at]);
+    } else if (*p->before ? may_reach_shell(s, p) : is_unasked_command(s, p)) {
+        snprintf(s->suspect, sizeof s->suspect, "%s", at < p->count ? basename(p->words[at]) : program);
+    }
+}
+
+/* The value is in a here-document or here-string. */
+static void check_stdin(struct search *s, const struct quote_place *p, const char *program)
+{
+    const char *document = strstr(s->before, "<<");
+
+    if (document && !strcmp(program, "cat") && unquoted_is_piped_to_shell(document))
+        check_line(s, "sh", p->before);
+    else if (!*p->before && quote_is_listed(SHELLS, program) && !count_operands(p, find_program(p)) &&
+             is_unasked_command(s, p))
+        blame(s, program);
+}
+
+/* Any program may pass an argument to an interpreter. One that has blanks or quotes of its own may be meant for that.
+ * These rules are guesses, so they leave "$1" as a way to pass any value. */
+static void check_unknown(struct search *s, const struct quote_place *p, const char *program)
+{
+    char *tail = xmemdup(s->rest, measure_tail(s, p));
+
+    if (*s->value == '-' && !*p->before && strpbrk(s->value, SYNTAX "= ") && names_file(s) && s->site->name &&
+        !has_word(p, "--") && !*s->program) {
+        s->is_option = true;
+        blame(s, program);
+    } else if (unquoted_closes_quote(p->before, s->value, tail)) {
+        blame(s, program);
+    } else if (has_operator(s->value) && has_several_words(s, p)) {
+        check_line(s, program, p->before);
+    }
+    free(tail);
+}
+
+static void inspect(void *ctx, const struct quote_place *p)
+{
+    struct search *s = ctx;
+    const char    *program;
+    bool           is_quoted;
+
+    *s->suspect = '\0';
+    if (!p->count || (s->nesting && !p->depth)) /* the latter is the shell of check_line */
+        return;
+    program = basename(p->words[find_program(p)]);
+    if (p->depth && !p->is_stdin && quote_is_listed(PRINTERS, program) && unquoted_is_piped_to_shell(s->rest))
+        check_joined(s, p, find_program(p), "sh");
+    if (!p->is_stdin && quote_is_listed(TAKE_TEXT, program))
+        return;
+    is_quoted = !p->is_stdin && is_program_text(p->words, p->count, p->before);
+    check_perl(s, p);
+    if (check_runners(s, p, is_quoted) || check_wrapped_ssh(s, p) || check_sed(s, p))
+        return;
+    if (!strcmp(program, "eval")) {
+        if (s->is_expanded || find_program(p)) /* quote.h knows eval only as the first word */
+            check_joined(s, p, find_program(p), program);
+    } else if (is_quoted) {
+        check_interpreter(s, p, program);
+    } else if (p->is_stdin) {
+        check_stdin(s, p, program);
+    } else if (find_among(p, "make gmake") < p->count &&
+               (strchr(p->before, '=') || (strchr(s->value, '=') && names_file(s) && *s->value != '-'))) {
+        check_line(s, "make", "");
+    } else if (!s->is_expanded && !text_of_option(p, TEXT_OPTIONS)) {
+        check_unknown(s, p, program);
+    }
+}
+
+/* ---- variables ---- */
+
+/* Follows the value to where the shell line in word `at` expands one of these variables. */
+static void follow_variables(struct search *s, size_t at, const char *names)
+{
+    const char *line = s->site->words[at];
+    char        quote = 0;
+
+    s->is_expanded = true;
+    for (const char *c = line; *c; c++)
+        if (*c == '\\' && c[1] && quote != '\'') {
+            c++;
+        } else if (strchr("'\"", *c) && (!quote || quote == *c)) {
+            quote = quote ? '\0' : *c;
+        } else if (*c == '$' && quote != '\'') {
+            const char *start = c + 1 + (c[1] == '{');
+            size_t      len = strspn(start, IDENTIFIER);
+            char       *name = xmemdup(start, len ? len : *start != '\0'), *before = xmemdup(line, (size_t)(c - line));
+            const char *end = start + strlen(name);
+
+            s->before = before;
+            s->rest = end + (c[1] == '{' && *end == '}');
+            if (quote_is_listed(names, *name == '*' ? "@" : name) && (c[1] != '{' || *end == '}'))
+                follow(s, s->site->words, at, before);
+            s->before = "";
+            free(before);
+            free(name);
+        }
+}
+
+/* Returns the NAME of a text that ends with NAME= or NAME=", else "". Owned. */
+static char *assigned_name(const char *before)
+{
+    const char *equals = strrchr(before, '='), *start = equals;
+
+    if (!equals || equals[1 + strspn(equals + 1, "'\"")])
+        return xstrdup("");
+    while (start > before && strchr(IDENTIFIER, start[-1]))
+        start--;
+    return xmemdup(start, (size_t)(equals - start));
+}
+
+/* For a value that becomes a variable, as in: sh -c 'eval "cat $1"' sh {}, or env F={} sh -c .. */
+static void follow_expansions(struct search *s)
+{
+    size_t at = s->site->at;
+
+    for (size_t i = 0; s->site->words[i]; i++)
+        if (quote_is_shell_line((const char *const *)s->site->words, i)) {
+            char *names =
+                i < at ? xprintf("%zu%s", at - i - 1, at > i + 1 ? " @" : "") : assigned_name(s->site->before);
+
+            follow_variables(s, i, names);
+            free(names);
+        }
+}
+
+/* ---- a placeholder ---- */
+
+static enum err refuse(const struct search *s, struct fault *why)
+{
+    const char *name = s->site->name;
+
+    if (!name)
+        return fault_set(why, ERR_BODY,
+                         "%s may run a part of the name '%.60s' as code, because {in} cannot be quoted for it; rename "
+                         "the file, or pass {in} as an argument of its own to a script that uses \"$1\"",
+                         s->program, s->value);
+    if (s->is_option)
+        return fault_set(why, ERR_PARAM,
+                         "%s would take the file name '%.60s' for an option, which may run code; write ./{%.60s}, or "
+                         "{%.60s" CODE_SUFFIX "} if it is meant as an option",
+                         s->program, s->value, name, name);
+    return fault_set(why, ERR_PARAM,
+                     "%s may run a part of the value '%.60s' as code, because it cannot be quoted there; pass it as an "
+                     "argument of its own to a script that uses \"$1\", or write {%.60s" CODE_SUFFIX
+                     "} if it is meant to be inserted as it is",
+                     s->program, s->value, name);
+}
+
+enum err unquoted_check(const struct unquoted_site *site, const char *value, struct fault *why)
+{
+    struct search s = {.site = site, .value = value, .before = site->before, .rest = site->rest};
+
+    if (!value[strspn(value, IDENTIFIER ".+-")])
+        return ERR_OK;
+    if (*site->before || !site->name) {
+        follow(&s, site->words, site->at, site->before);
+    } else if (*site->rest && is_program_text(site->words, site->at, "")) {
+        follow(&s, site->words, site->at, " "); /* as quote_value does */
+    } else {
+        inspect(&s, &(struct quote_place){.words = site->words, .count = site->at, .before = ""});
+        if (!*s.program)
+            memcpy(s.program, s.suspect, sizeof s.program);
+    }
+    follow_expansions(&s);
+    return *s.program ? refuse(&s, why) : ERR_OK;
+}
+
+enum err unquoted_check_input(char *const *words, const char *name, struct fault *why)
+{
+    enum err e = ERR_OK;
+
+    for (size_t at = 0; words[at]; at++)
+        for (const char *in = words[at]; !e && (in = strstr(in, "{in}")); in++)
+            if (in == words[at] || in[-1] != '$') {
+                char                *before = xmemdup(words[at], (size_t)(in - words[at]));
+                struct unquoted_site site = {words, at, before, in + strlen("{in}"), nullptr, true, false};
+
+                e = unquoted_check(&site, name, why);
+                free(before);
+            }
+    return e;
+}

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* unquoted_text.h - what unquoted.c reads from the text around a value. before and rest are its two sides. */
+#ifndef MILLRACE_UNQUOTED_TEXT_H
+#define MILLRACE_UNQUOTED_TEXT_H
+
+/* Lists for quote_is_listed. */
+#define SHELLS "sh bash dash ash ksh mksh zsh csh tcsh"
+#define REMOTE_SHELLS "ssh rsh autossh"
+#define SUBMITTERS "at batch sbatch qsub bsub" /* they read a shell script from stdin */
+#define PRINTERS "echo printf"
+#define TAKE_TEXT                                                                                                      \
+    PRINTERS " grep egrep fgrep zgrep rg cp mv ln rm ls mkdir touch cat tee head tail wc cmp diff stat test [ [[ "     \
+             "basename dirname export local gzip unzip curl wget convert magick ffmpeg logger notify-send"
+
+/* True if the value ends the pattern, replacement or address of a sed script that it stands in. */
+bool unquoted_breaks_sed(const char *before, const char *value);
+
+/* The same for Perl's s/../../, in which quotes protect nothing. */
+bool unquoted_breaks_substitution(const char *before, const char *value);
+
+/* True if the value has a quote like those around it. */
+bool unquoted_closes_quote(const char *before, const char *value, const char *rest);
+
+/* True if a shell may evaluate the value as arithmetic, which runs the $(..) of a[$(..)] in spite of quotes. */
+bool unquoted_runs_in_arithmetic(const char *before, const char *value, const char *rest);
+
+/* True if this code of Python or the like hands some text to a shell or to eval. has_pipes: as awk and Perl. */
+bool unquoted_evaluates_text(const char *code, bool has_pipes);
+
+/* True if a later command of the pipeline runs its input. rest: a shell line from within the first command on. */
+bool unquoted_is_piped_to_shell(const char *rest);
+
+#endif
