@@ -2,7 +2,6 @@
 k8s/base/redis.yaml and k8s/components/redis-sentinel give the reasons for these fields. */ -}}
 {{- if .Values.redis.embedded }}
 {{- $hasSentinel := include "millrace.hasSentinel" . }}
-{{- $isCurrent := not (include "millrace.keepsOldRedis" .) }}
 {{- $isRelaxed := get .Values.settings "MILLRACE_DURABILITY" | toString | trim | lower | eq "relaxed" }}
 {{- $fsync := ternary "always" "everysec" (not (or $hasSentinel $isRelaxed)) }}
 {{- $role := list "redis" "store" -}}
@@ -20,13 +19,11 @@ spec:
   template:
     metadata:
       labels: {{ include "millrace.labels" $role }}
-      {{- if $isCurrent }}
       annotations:
         checksum/settings: {{ sha256sum $fsync | quote }}
         {{- if $hasSentinel }}
         checksum/script: {{ .Files.Get "files/redis/redis-node" | sha256sum | quote }}
         {{- end }}
-      {{- end }}
     spec:
       {{- include "millrace.podDefaults" (list . 999) | nindent 6 }}
       priorityClassName: millrace-critical-{{ .Release.Namespace }}
@@ -55,13 +52,11 @@ spec:
           image: {{ quote .Values.redis.image }}
           {{- include "millrace.containerSecurity" . | nindent 10 }}
           command:
-            {{- if $isCurrent }}
             - sh
             - -c
             - $(REDIS_REPAIR)
             - redis-repair
             - /data
-            {{- end }}
             {{- if $hasSentinel }}
             - /etc/millrace/redis-node
             - run
@@ -74,15 +69,13 @@ spec:
             - --appendonly
             - "yes"
             - --appendfsync
-            - {{ ternary "$(REDIS_APPENDFSYNC)" "everysec" $isCurrent }}
+            - $(REDIS_APPENDFSYNC)
             - --save
             - ""
             - --auto-aof-rewrite-min-size
             - 256mb
-            {{- if $isCurrent }}
             - --hash-max-listpack-value # keeps the records of runs compact
             - "2048"
-            {{- end }}
             - --maxmemory-policy
             - noeviction
             - --maxmemory
@@ -105,14 +98,12 @@ spec:
             - {name: SENTINEL_BIND, value: "* -::*"}
             - {name: REDIS_DNS_SECONDS, value: "30"}
             {{- end }}
-          {{- if $isCurrent }}
             - name: REDIS_APPENDFSYNC
               valueFrom: {configMapKeyRef: {name: millrace-redis-start, key: REDIS_APPENDFSYNC}}
             - name: REDIS_REPAIR
               valueFrom: {configMapKeyRef: {name: millrace-redis-start, key: REDIS_REPAIR}}
           envFrom:
             - configMapRef: {name: millrace-redis-start}
-          {{- end }}
           ports:
             - {name: redis, containerPort: 6379}
             {{- if $hasSentinel }}
