@@ -147,6 +147,11 @@ def test_the_package_brings_no_servers_and_up_names_them(machine, package, as_us
 def fleet(machine, package):
     """A fleet installed as docs/start/install.md describes."""
     apt(machine, "install", package[0], "rabbitmq-server", "redis-server")
+    recipe, = blocks_below("Debian package")
+    for command in pages.commands(recipe):
+        if command.text.startswith("redis-cli"):
+            assert machine.run("sh", "-c", command.text) == "OK\n"
+    machine.run("systemctl", "restart", "redis-server")  # the settings must last
     machine.run("systemctl", "enable", "--now", *DAEMONS)
     return machine
 
@@ -275,6 +280,7 @@ def colleague(python_fleet):
     apt(python_fleet, "purge", "python3-mpmath")
     by_the_admin, by_the_colleague = blocks_below("A colleague's first function")
     follow(python_fleet, "admin", by_the_admin)
+    python_fleet.run("tee", "/etc/profile.d/millrace.sh", input=by_the_admin.lines[-1])  # the gateway's new URL
     python_fleet.run("sh", "-ec", "mv /home/admin/for-ann /home/ann; chown -R ann /home/ann")
     follow(python_fleet, "ann", by_the_colleague, "cd for-ann; export PIP_NO_INDEX=1 PIP_FIND_LINKS=~/index")
     return "ann"
@@ -303,11 +309,12 @@ def test_a_builder_works_within_the_limits_of_the_unit(python_fleet, colleague, 
     assert shell(python_fleet, colleague, script) == "[14.13, 21.02, 25.01]\n"
 
 
-def test_python_can_be_switched_off_again(python_fleet):
+def test_python_can_be_switched_off_again(python_fleet, colleague):
     python_fleet.run("rm", "/etc/millrace/python.env", f"{DROP_INS}/programs.conf")
     python_fleet.run("systemctl", "daemon-reload")
     python_fleet.run("systemctl", "restart", *DAEMONS)
-    assert is_python_off(python_fleet, "--key", "@/home/admin/me.key")
+    assert is_python_off(python_fleet, "--key", "@/home/admin/me.key", "--url", "https://127.0.0.1:8080",
+                         "--cacert", "/etc/millrace/gateway.pem")
 
 
 def test_an_upgrade_keeps_settings_and_restarts_only_running_daemons(fleet, package):
