@@ -104,7 +104,8 @@
                       VARIABLES, STATED_DIGEST),                                                                       \
     .errors = ERRORS(ERR_PARAM, ERR_JSON, ERR_SHAPE, ERR_BODY, ERR_REQUEST, ERR_NOT_FOUND, ERR_WRONG_STATE,            \
                      ERR_TOO_LARGE, ERR_MEDIA, ERR_KEY_REUSED, ERR_NO_BLOB, ERR_RESULT_LARGE, ERR_STORE_DOWN,          \
-                     ERR_STORE_FULL, ERR_BROKER_DOWN, ERR_UNKNOWN_OUTCOME, ERR_BUSY, ERR_DISK_FULL more)
+                     ERR_STORE_FULL, ERR_STORE_UNSAFE, ERR_BROKER_DOWN, ERR_UNKNOWN_OUTCOME, ERR_BUSY,                 \
+                     ERR_DISK_FULL more)
 /* For a route of one kind, to which MILLRACE_ACCEPTED_STATUS applies. */
 #define SUBMIT SUBMIT_WITH(), .answers = ANSWERS({202, "Accepted"}, {200, "Accepted"})
 
@@ -115,7 +116,7 @@
                        .help = "Makes a resend safe: with each job's number, it forms that job's key."},               \
                       {"traceparent", "text", .help = "W3C trace context, for the logs."}),                            \
     .body = CALL_LINES "JobLine", .answers = ANSWERS({200, CALL_LINES "JobAnswer"}),                                   \
-    .space = SPACE_BATCH, .errors = ERRORS(ERR_PARAM, ERR_REQUEST, __VA_ARGS__)
+    .space = SPACE_BATCH, .errors = ERRORS(ERR_PARAM, ERR_REQUEST, ERR_STORE_UNSAFE, __VA_ARGS__)
 #define OF_PROGRAMS , ERR_KEY, ERR_NO_PROGRAMS, ERR_NOT_ALLOWED, ERR_NO_RESULT, ERR_RESULT_GONE
 
 #define JOB "Id of a job."
@@ -142,7 +143,8 @@ const struct route gateway_routes[] = {
      .help = "Retries a failed job with its original input.",
      .segment = JOB,
      .answers = ANSWERS({202, "Job"}),
-     .errors = ERRORS(ERR_NOT_FOUND, ERR_WRONG_STATE, ERR_GONE, ERR_STORE_DOWN, ERR_STORE_FULL, ERR_NOT_ALLOWED)},
+     .errors = ERRORS(ERR_NOT_FOUND, ERR_WRONG_STATE, ERR_GONE, ERR_STORE_DOWN, ERR_STORE_FULL, ERR_STORE_UNSAFE,
+                      ERR_NOT_ALLOWED)},
     {"GET", "/jobs", &job_list_handler, NULL, NULL, ACCESS_LIST,
      .help = "Lists jobs, newest first. `next` is null on the last page.",
      .params = PARAMS(FILTER, {"short_id", "text", 8, 8, .help = "Only jobs whose id ends in these digits."}, PAGE),
@@ -181,7 +183,7 @@ const struct route gateway_routes[] = {
      .headers = PARAMS(VARIABLES),
      .answers = ANSWERS({200, "Act"}, {202, "Act"}),
      .errors = ERRORS(ERR_PARAM, ERR_STORE_DOWN, ERR_KEY, ERR_NO_PROGRAMS, ERR_NO_BLOB, ERR_BUCKET_UNLISTED,
-                      ERR_NO_OBJECT, ERR_BUCKET_DENIED, ERR_BUCKET_DOWN, ERR_NOT_ALLOWED)},
+                      ERR_NO_OBJECT, ERR_BUCKET_DENIED, ERR_BUCKET_DOWN, ERR_NOT_ALLOWED, ERR_STORE_UNSAFE)},
     {"DELETE", "/jobs", &jobs_cancel_handler, NULL, NULL, ACCESS_BULK,
      .help = "Cancels all matching jobs that have not ended.",
      .params = PARAMS(ACT),
@@ -267,7 +269,7 @@ const struct route gateway_routes[] = {
      .body = "NewSchedule",
      .answers = ANSWERS({201, "Schedule"}),
      .errors = ERRORS(ERR_PARAM, ERR_KEY_REUSED, ERR_JSON, ERR_TOO_LARGE, ERR_NOT_FOUND, ERR_WRONG_STATE, ERR_NO_BLOB,
-                      ERR_SCHEDULE_LIMIT, ERR_STORE_DOWN)},
+                      ERR_SCHEDULE_LIMIT, ERR_STORE_DOWN, ERR_STORE_UNSAFE)},
     {"GET", "/schedules", &schedule_list_handler, NULL, NULL, ACCESS_LIST,
      .help = "Lists all schedules, the next due first.",
      .answers = ANSWERS({200, "ScheduleList"}),
@@ -277,7 +279,8 @@ const struct route gateway_routes[] = {
      .segment = SCHEDULE,
      .headers = PARAMS(REPEATABLE),
      .answers = ANSWERS({202, "Accepted"}),
-     .errors = ERRORS(ERR_PARAM, ERR_REQUEST, ERR_NOT_FOUND, ERR_WRONG_STATE, ERR_STORE_DOWN, ERR_BROKER_DOWN)},
+     .errors = ERRORS(ERR_PARAM, ERR_REQUEST, ERR_NOT_FOUND, ERR_WRONG_STATE, ERR_STORE_DOWN, ERR_STORE_UNSAFE,
+                      ERR_BROKER_DOWN)},
     {"POST", "/schedules/*/pause", &schedule_pause_handler, NULL, NULL, ACCESS_CHANGE_SCHEDULE,
      .help = "Pauses a schedule until it is resumed.",
      .segment = SCHEDULE,
@@ -312,7 +315,8 @@ const struct route gateway_routes[] = {
      .headers = PARAMS(REPEATABLE),
      .body = "GroupName",
      .answers = ANSWERS({201, "Group"}),
-     .errors = ERRORS(ERR_PARAM, ERR_REQUEST, ERR_KEY_REUSED, ERR_JSON, ERR_TOO_LARGE, ERR_STORE_DOWN, ERR_STORE_FULL)},
+     .errors = ERRORS(ERR_PARAM, ERR_REQUEST, ERR_KEY_REUSED, ERR_JSON, ERR_TOO_LARGE, ERR_STORE_DOWN, ERR_STORE_FULL,
+                      ERR_STORE_UNSAFE)},
     {"GET", "/groups", &group_list_handler, NULL, NULL, ACCESS_LIST,
      .help = "Lists groups, newest first.",
      .params = PARAMS(PAGE, {"name", "text", .help = "Only groups with this name."}),
@@ -479,7 +483,7 @@ const struct route gateway_routes[] = {
      .segment = "Id of a dead message.",
      .answers = ANSWERS({202, "Replayed"}),
      .errors = ERRORS(ERR_PARAM, ERR_NOT_FOUND, ERR_WRONG_STATE, ERR_BROKER_AWAY, ERR_BUSY, ERR_STORE_DOWN,
-                      ERR_STORE_FULL, ERR_UNKNOWN_OUTCOME, ERR_NOT_ALLOWED)},
+                      ERR_STORE_FULL, ERR_STORE_UNSAFE, ERR_UNKNOWN_OUTCOME, ERR_NOT_ALLOWED)},
     {"GET", "/audit", &audit_handler, NULL, NULL, ACCESS_WATCH,
      .help = "Checks that every accepted job is accounted for.",
      .answers = ANSWERS({200, "Audit"}),

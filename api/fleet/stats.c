@@ -269,9 +269,7 @@ static void put_warnings(const struct gateway *gw, struct buf *out)
 {
     int               percent = store_percent_needed(gw->store);
     const char *const warnings[] = {store_is_holding(gw->store) ? "store-down" : NULL,
-                                    store_is_durable(gw->store) ? NULL : "store-not-durable",
-                                    store_is_guarded(gw->store) ? NULL : "store-not-guarded",
-                                    store_is_synced(gw->store) ? NULL : "store-not-synced",
+                                    store_risk(gw->store) ? "store-unsafe" : NULL,
                                     store_may_evict(gw->store) ? "store-evicts" : NULL,
                                     percent >= STORE_FULL_PERCENT  ? "store-full"
                                     : percent >= STORE_NEARLY_FULL ? "store-nearly-full"
@@ -286,8 +284,10 @@ static void put_warnings(const struct gateway *gw, struct buf *out)
     }
     if (*before == ',' && !before[1])
         buf_text(out, "]");
-    if (!store_is_guarded(gw->store))
-        buf_text(out, ",\"store_needs\":[\"min-replicas-to-write 1\",\"min-replicas-max-lag 2\"]");
+    if (store_risk(gw->store)) {
+        buf_text(out, ",\"refusal\":");
+        buf_json(out, store_risk(gw->store));
+    }
 }
 
 static void put_ready(const struct gateway *gw, const char *how, struct buf *out)

@@ -182,7 +182,8 @@ static void on_end(struct request *r)
     struct fault       why;
 
     if (query_only(r, &why) || read_given(r, c, &why) || read_group(r, c, &group, &why) ||
-        request_copy_header(r, "Idempotency-Key", key, sizeof key, &why)) {
+        request_copy_header(r, "Idempotency-Key", key, sizeof key, &why) ||
+        store_check_safe(request_gateway(r)->store, &why)) {
         request_fail_why(r, &why);
         return;
     }

@@ -201,7 +201,12 @@ static void check_change(struct request *r)
 
 static void retry_end(struct request *r)
 {
-    if (!replace_is_asked(r))
+    struct fault why;
+    int64_t      is_dry;
+
+    if (query_number(r, "dry_run", &is_dry, &why) || (is_dry != 1 && store_check_safe(request_gateway(r)->store, &why)))
+        request_fail_why(r, &why);
+    else if (!replace_is_asked(r))
         begin(r, "retry", "failed", NULL);
     else if (store_percent_needed(request_gateway(r)->store) >= STORE_NEARLY_FULL) /* its steps ignore the limit */
         answer_store_error(r, STORE_FULL);

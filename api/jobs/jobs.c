@@ -162,9 +162,12 @@ static void on_retried(void *ctx, const struct store_reply *reply)
 
 static void job_retry_end(struct request *r)
 {
-    const char *id = request_job_id(r);
+    const char  *id = request_job_id(r);
+    struct fault why;
 
-    if (id && program_auth_is_owner(r))
+    if (id && store_check_safe(request_gateway(r)->store, &why))
+        request_fail_why(r, &why);
+    else if (id && program_auth_is_owner(r))
         store_retry(store_held_until_sent(request_gateway(r)->store), id, on_retried, r);
     else if (id)
         store_retry_unless_in_place(store_held_until_sent(request_gateway(r)->store), id, on_retried, r);

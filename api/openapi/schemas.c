@@ -501,8 +501,7 @@ const struct schema gateway_schemas[] = {
             {"no_worker_for?", "Kind[]", "Kinds with jobs that no worker takes; for `run`, in the pool `default`."},
             {"no_worker_for_pools?", "text[]", "Pools with waiting jobs and no worker."},
             {"warnings?", "text[]",
-             "`store-down` (requests are held), `store-not-durable`, `store-not-guarded`, `store-not-synced`, "
-             "`store-evicts`, `store-nearly-full`, `store-full`."},
-            {"store_needs?", "text[]", "With `store-not-guarded`: the settings for Redis."})},
+             "`store-down` (requests are held), `store-unsafe`, `store-evicts`, `store-nearly-full`, `store-full`."},
+            {"refusal?", "text", "With `store-unsafe`: why new jobs are refused, and the remedy."})},
     {0},
 };

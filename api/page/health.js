@@ -16,15 +16,6 @@ export const deadCount = async () =>
         : 0;
 
 const WARNINGS = {
-    "store-not-durable": ["Redis may lose jobs when it crashes.", "Switch its append-only file on: appendonly yes."],
-    "store-not-guarded": [
-        "A failover of Redis may lose jobs.",
-        "Run two replicas, and set min-replicas-to-write 1 and min-replicas-max-lag 2 on all its nodes.",
-    ],
-    "store-not-synced": [
-        "Redis may lose the latest jobs when its machine stops.",
-        "Set appendfsync always; with replicas, allow the command WAIT. The gateway's log has the details.",
-    ],
     "store-evicts": ["Redis deletes jobs and results when it is full.", "Set maxmemory-policy noeviction."],
     "store-nearly-full": ["Redis is nearly full.", "Give it more memory, or remove results that nobody needs."],
     "store-full": ["Redis is full.", "Give it more memory, or remove results that nobody needs."],
@@ -62,7 +53,11 @@ export const noWorkerNotices = (ready, pools) => [
 
 export const healthNotices = (ready, pools) => [
     ...noWorkerNotices(ready, pools),
-    ...(ready.warnings ?? []).map((name) => notice("warn", "warn", ...(WARNINGS[name] ?? [name, ""]))),
+    ...(ready.warnings ?? []).map((name) =>
+        name === "store-unsafe"
+            ? notice("bad", "warn", "Redis is not safe.", withCode(`${ready.refusal}.`))
+            : notice("warn", "warn", ...(WARNINGS[name] ?? [name, ""])),
+    ),
 ];
 
 const UNMENDED = "state=failed&replaced=0";

@@ -18,7 +18,7 @@ function sentence(stats, ready) {
     const waiting = stats.jobs.pending,
         isRunning = stats.jobs["in-progress"] > 0,
         busy = Math.max(stats.workers.busy, isRunning ? 1 : 0); /* workers report only once a second */
-    if (!ready.ready) return "No new job is accepted.";
+    if (!ready.ready || ready.refusal) return "No new job is accepted.";
     if (ready.accepts_by === "outbox") return "RabbitMQ is away. Jobs are accepted and wait.";
     if (!stats.workers.count)
         return waiting ? `${plural(waiting, "job")} waiting, and no worker is running.` : "No worker is running.";
@@ -30,6 +30,7 @@ function detail(stats, ready) {
     const oldest = Math.max(...Object.values(stats.queues).map((q) => q.oldest_seconds));
     const outbox = `${plural(stats.outbox.count, "job")} (${bytes(stats.outbox.bytes)}) ${stats.outbox.count === 1 ? "is" : "are"} kept in Redis`;
     if (!ready.ready) return `${capitalize(ready.detail)}.`;
+    if (ready.refusal) return "Running jobs go on, and results can be read.";
     if (ready.accepts_by === "outbox") return `${outbox} and will be sent when RabbitMQ is back. Running jobs go on.`;
     return `${oldest >= 1 ? `The oldest has waited ${duration(oldest)}. ` : ""}RabbitMQ and Redis are healthy.`;
 }

@@ -144,6 +144,7 @@ static void on_timer(void *ctx)
     struct relay *r = ctx;
 
     broker_probe(r->gw->broker);
+    store_check_guard(r->gw->store);
     if (!r->is_busy)
         round_start(r);
     if (mono_ms() >= r->overdue_at_ms && store_is_up(r->gw->store)) {
@@ -161,6 +162,7 @@ void relay_start(struct gateway *gw)
     gethostname(r->leader, 64);
     len = strnlen(r->leader, 63);
     snprintf(r->leader + len, sizeof r->leader - len, "-%d", (int)getpid());
+    store_start_guard(gw->store, gw->replica);
     ticker_init(&r->ticker, gw->loop, r);
     ticker_every(&r->ticker, ROUND_MS, ROUND_MS, on_timer);
 }

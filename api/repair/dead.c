@@ -334,7 +334,7 @@ static void dead_replay_end(struct request *r)
     struct replay *p;
     struct fault   why;
 
-    if (query_only(r, &why)) {
+    if (query_only(r, &why) || store_check_safe(request_gateway(r)->store, &why)) {
         request_fail_why(r, &why);
         return;
     }

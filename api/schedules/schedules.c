@@ -228,7 +228,7 @@ static void post_end(struct request *r)
     struct post *p = request_state(r);
     struct fault why;
 
-    if (read_post(r, p, &why))
+    if (read_post(r, p, &why) || store_check_safe(request_gateway(r)->store, &why))
         request_fail_why(r, &why);
     else if (*p->key)
         store_schedule(store_held(request_gateway(r)->store),

@@ -318,7 +318,7 @@ static enum err read_head(struct batch *b, struct request *r, struct fault *why)
         e = request_copy_header(r, "Idempotency-Key", b->key, sizeof b->key, why);
     if (!e && !store_is_up(b->gw->store) && !store_is_holding(b->gw->store))
         e = fault_set(why, ERR_STORE_DOWN, NO_STORE);
-    return e;
+    return e ? e : store_check_safe(b->gw->store, why);
 }
 
 static void on_start(struct request *r)

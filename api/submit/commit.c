@@ -280,6 +280,10 @@ void commit_record(struct submit *s)
         refuse(s, STORE_DOWN);
         return;
     }
+    if (!s->has_record && store_risk(s->gw->store)) { /* it may have appeared since the request began */
+        submit_fail(s, ERR_STORE_UNSAFE, store_risk(s->gw->store));
+        return;
+    }
     if (!s->has_record) { /* the first time in this step */
         m->epoch = store_epoch(s->gw->store);
         placement_mark(s->gw, m); /* after the digest, which must not depend on the key's pools */

@@ -251,7 +251,7 @@ static void on_start(struct request *r)
 
     request_set_state(r, s);
     s->client = &s->request;
-    if (message_read_head(s, &why))
+    if (message_read_head(s, &why) || store_check_safe(s->gw->store, &why))
         request_fail_why(r, &why);
 }
 

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* health.c - millrace health: whether the gateway accepts jobs. */
+#include "cli/client/jobs.h"
 #include "cli/client/listing.h"
+#include "cli/messages.h"
 
 static const struct column fields[] = {
     {"ready", "ready", cell_flag},
@@ -9,24 +11,32 @@ static const struct column fields[] = {
     {"no worker for", "no_worker_for", cell_text},
     {"no worker in", "no_worker_for_pools", cell_text},
     {"warnings", "warnings", cell_text},
-    {"Redis needs", "store_needs", cell_text},
     {0},
 };
 
-static void view(const struct line *line, const json_t *answer)
+static enum outcome run(struct cli *cli)
 {
-    (void)line;
-    listing_fields(fields, answer);
-}
+    json_auto_t *answer = NULL;
+    enum outcome o = call_get(cli, &answer, "/readyz");
+    const char  *refusal;
 
-static enum outcome run(struct cli *cli) { return listing_show(cli, "/readyz", view); }
+    if (o)
+        return o;
+    if (cli->is_json)
+        print_json(answer);
+    else
+        listing_fields(fields, answer);
+    refusal = text_of(answer, "refusal");
+    return *refusal ? give_up(EXIT_AWAY, "new jobs are refused: %s", refusal) : EXIT_OK;
+}
 
 const struct verb verb_health = {
     .name = "health",
     .operands = "",
     .summary = "Check that the gateway accepts jobs",
     .examples = "millrace health --patience 1m\n",
-    .text = "It needs no key. The exit status is 4 if the gateway is not ready within --patience.\n"
+    .text = "It needs no key. The exit status is 4 if the gateway is not ready within --patience, or if it\n"
+            "refuses jobs because Redis is unsafe.\n"
             "While it holds requests in a short outage of Redis, it is ready, with the warning store-down.\n",
     .run = run,
 };

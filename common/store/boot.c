@@ -2,7 +2,7 @@
 /* boot.c - before anything else on a connection: log in, look at the server,
  * load the scripts, learn the epoch, replay the ring unless a replay has ended in this epoch.
  *
- *   AUTH, SELECT, INFO, SCRIPT EXISTS --answers--> SCRIPT LOAD ..., boot.lua --epoch--> replay --> up
+ *   AUTH, SELECT, INFO, guard.c, SCRIPT EXISTS --answers--> SCRIPT LOAD ..., boot.lua --epoch--> replay --> up
  */
 #include <limits.h>
 #include <malloc.h>
@@ -126,12 +126,10 @@ static void read_fullness(struct store *s, const char *info)
 /* CONFIG SET changes these at any time. A Redis that now evicts stays in use, so that results can still be read. */
 static void read_changed_settings(struct store *s, const char *info)
 {
-    bool was_durable = s->is_durable, did_evict = s->may_evict;
+    bool did_evict = s->may_evict;
 
     s->is_durable = writes_file(info);
     s->may_evict = evicts(info);
-    if (was_durable && !s->is_durable)
-        log_event(EVENT_STORE_NOT_DURABLE, LOG_TEXT("host", s->url.host), LOG_INT("port", s->url.port));
     if (s->may_evict && !did_evict)
         log_event(EVENT_STORE_EVICTS, LOG_TEXT("host", s->url.host), LOG_INT("port", s->url.port));
 }
@@ -145,8 +143,6 @@ static void on_measured(redisAsyncContext *ac, void *reply, void *data)
         return;
     read_fullness(data, r->str);
     read_changed_settings(data, r->str);
-    wait_read_info(data, r->str);
-    guard_check(data, r->str);
 }
 
 void boot_measure(struct store *s)
@@ -154,7 +150,7 @@ void boot_measure(struct store *s)
     if (s->phase != PHASE_UP)
         return;
     store_expect(s);
-    redisAsyncCommand(link_context(s->link), on_measured, s, "INFO memory persistence replication");
+    redisAsyncCommand(link_context(s->link), on_measured, s, "INFO memory persistence");
 }
 
 /* A replica that hears nothing tells what was true when it last did. */
@@ -315,6 +311,7 @@ void boot_start(struct store *s)
     /* redis-node adds replicas only when no unnamed (older) program is left. An ACL may forbid the command. */
     redisAsyncCommand(ac, NULL, NULL, "CLIENT SETNAME millrace");
     redisAsyncCommand(ac, on_info, s, "INFO"); /* Redis 6 takes one section at most: ask for all */
+    guard_ask(s);
     for (int i = 0; i < SCRIPT_COUNT; i++)
         exists[2 + i] = scripts[i].sha;
     redisAsyncCommandArgv(ac, on_scripts, s, 2 + SCRIPT_COUNT, exists, NULL);

@@ -222,16 +222,24 @@ void wait_before_send(const struct call *c);
 /* Takes c if it returns true. reply: what was read from r. */
 bool wait_keep(struct call *c, const redisReply *r, const struct store_reply *reply);
 
+/* Whether this error of WAIT comes from an ACL, or from a disabled command. */
+bool wait_is_forbidden(const char *error);
+
 /* The connection is lost or closed: ends all withheld calls. */
 void wait_abort(struct store *s);
 
 /* ---- guard.c ------------------------------------------------------------- */
 
-/* Why Redis may confirm writes that the loss of its machine would undo. */
-enum risk { RISK_NONE, RISK_NO_SYNC, RISK_NO_CONFIG, RISK_NO_WAIT };
+struct guard {
+    const char *risk;         /* as store_risk returns it */
+    uint64_t    unguarded_ms; /* loop time since which a synced primary lacks the guard; 0: it does not */
+    int         replicas;     /* that have synchronised */
+    int         readers;      /* so many of them serve only reads, and need no guard */
+    bool        is_on, is_primary, refuses_config, refuses_wait, has_skipped_wait;
+};
 
-/* info: the text of INFO, with the section replication. */
-void guard_check(struct store *s, const char *info);
+/* Asks for the settings on which the risk depends. Needs a connection. */
+void guard_ask(struct store *s);
 
 /* WAIT has succeeded, or is forbidden. */
 void guard_on_wait(struct store *s, bool is_forbidden);
@@ -315,7 +323,7 @@ void boot_start(struct store *s);
 /* A script met another epoch: boot again on this connection. */
 void boot_again(struct store *s);
 
-/* If it is up, asks how much of its memory is taken, and whether it is guarded. */
+/* If it is up, asks how much of its memory is taken. */
 void boot_measure(struct store *s);
 
 /* Of a replica that is up: asks whether it still follows its primary, and gives the connection up if not. */
@@ -356,6 +364,7 @@ struct store {
     void               *ctx;
 
     enum phase       phase;
+    int              percent_full; /* of its maxmemory, when last asked; 0 without */
     struct link     *link;
     uv_getaddrinfo_t resolving;
     struct addrinfo *addresses, *address; /* of the name, owned, and the one being tried; NULL once it is up */
@@ -363,9 +372,6 @@ struct store {
     bool             follows_nobody; /* the server of a replica's url */
     bool             may_evict;      /* its maxmemory-policy has changed since the connect */
     bool             is_durable;     /* it writes each change to a file */
-    bool             is_guarded, is_lag_unknown;
-    enum risk        risk;
-    int              percent_full;   /* of its maxmemory, when last asked; 0 without */
     int64_t          memory_max;     /* that maxmemory */
     int64_t          memory_used;    /* bytes */
     int64_t          memory_evictable;
@@ -385,6 +391,7 @@ struct store {
     bool                 lacks_report; /* the server did not know that script when merge.c last called it */
     struct held          held;
     struct wait          wait;
+    struct guard         guard;
     struct ring          ring;
     struct subscription *subscription; /* NULL when nobody listens */
     struct reservation  *reservations;

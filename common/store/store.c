@@ -207,8 +207,6 @@ void store_set_up(struct store *s)
         log_event(s->config.is_replica ? EVENT_REPLICA_UP : EVENT_STORE_UP, LOG_TEXT("host", s->url.host),
                   LOG_TEXT("ip", s->ip), LOG_INT("port", s->url.port), LOG_TEXT("epoch", s->epoch_text));
         s->trouble[0] = 0;
-        if (!s->is_durable && !s->config.is_replica)
-            log_event(EVENT_STORE_NOT_DURABLE, LOG_TEXT("host", s->url.host), LOG_INT("port", s->url.port));
     }
     held_on_up(s);
     if (waiting.first) {
@@ -342,7 +340,7 @@ enum err store_open(uv_loop_t *loop, const struct store_config *config, const st
     if (events)
         s->events = *events;
     s->ctx = ctx;
-    s->is_durable = s->is_guarded = true;
+    s->is_durable = true;
     call_list_init(&s->sent);
     call_list_init(&s->waiting);
     call_list_init(&s->full);

@@ -183,7 +183,7 @@ struct store_config {
     int64_t     fetched_max; /* bytes of all results that are marked as fetched */
     int64_t     slot_bytes;  /* memory of one slot of this worker */
     int64_t     hold_ms;     /* the longest outage for store_held */
-    bool        is_relaxed;  /* no answer waits for a replica, and there is no warning of unsynced writes */
+    bool        is_relaxed;  /* no answer waits for a replica, and no setting of Redis is a risk */
     bool        is_replica;  /* only for store_read; up while it follows its primary, whose epoch it reports */
 
     struct tls_files tls; /* for rediss, borrowed */
@@ -208,11 +208,16 @@ int64_t store_epoch(const struct store *s);               /* 0 before the first 
 /* Whether an outage has ended less than STORE_RECONNECT_MS ago. Always false without hold_ms. */
 bool store_has_just_reconnected(const struct store *s);
 
-/* False if, at the last store_overdue, Redis had replicas and would have kept accepting writes without them. */
-bool store_is_guarded(const struct store *s);
+/* For a gateway, before its loop runs: from now on each connect, and each store_check_guard, judges Redis's settings.
+ * has_reader: one replica is there to serve reads. */
+void store_start_guard(struct store *s, bool has_reader);
+void store_check_guard(struct store *s);
 
-/* False if answers are known to come before the write is on a disk or a replica, unless one of the above says so. */
-bool store_is_synced(const struct store *s);
+/* How Redis's settings can lose jobs, with the remedy; a static text. NULL if they are safe or unknown, or is_relaxed. */
+const char *store_risk(const struct store *s);
+
+/* The same as ERR_STORE_UNSAFE, for a call that would accept work. */
+enum err store_check_safe(const struct store *s, struct fault *why) MUST_CHECK;
 
 /* Marks the next call, for which a client waits, and returns s: store_get(store_held(s), ..). While store_is_holding,
  * that call does not answer DOWN: it is sent when Redis is back, even if it was sent before. Unmarked calls overtake

@@ -161,8 +161,8 @@ static void on_touched(redisAsyncContext *ac, void *reply, void *data)
         store_lose(s, "it lost data before a replica had confirmed it");
 }
 
-/* By an ACL, or because the command is disabled. The other errors of WAIT mean that the server is now a replica. */
-static bool is_forbidden(const char *error)
+/* The other errors of WAIT mean that the server is now a replica. */
+bool wait_is_forbidden(const char *error)
 {
     return starts_with(error, "NOPERM") || (starts_with(error, "ERR ") && !strstr(error, "replica"));
 }
@@ -179,7 +179,7 @@ static void on_waited(redisAsyncContext *ac, void *reply, void *data)
     if (!r)
         return;
     s->heard_ms = uv_now(s->loop);
-    if (is_error && !is_forbidden(r->str)) {
+    if (is_error && !wait_is_forbidden(r->str)) {
         store_lose(s, r->str);
     } else if (!is_error && r->integer < 1) {
         store_lose(s, "no replica confirmed a write within 2.5 s; check the replicas and their network");

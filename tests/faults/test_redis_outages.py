@@ -25,9 +25,9 @@ def nodes(tmp_path):
 
 
 @pytest.fixture
-def gateway(nodes, make_fleet):
+def gateway(nodes, make_fleet, request):
     with contextlib.closing(Servers()) as servers:  # the shared broker is outside the nodes' network
-        fleet = make_fleet(servers, MILLRACE_REDIS_URL=nodes.url)
+        fleet = make_fleet(servers, MILLRACE_REDIS_URL=nodes.url, MILLRACE_DURABILITY=getattr(request, "param", "safe"))
         yield start_programs(fleet, nodes.within)
         fleet.stop()
 
@@ -56,9 +56,10 @@ def test_a_failover_only_delays_submits(nodes, gateway, event):
 
 
 @pytest.mark.part("long")
+@pytest.mark.parametrize("gateway", ["relaxed"], indirect=True)
 def test_a_primary_without_the_guard_loses_jobs_when_it_is_cut_off(nodes, gateway, monkeypatch):
     """Shows that the cut is real, and that the load notices a loss."""
     monkeypatch.setattr(outages, "QUIET_SECONDS", 1)
     nodes.wait_healthy().client().config_set("min-replicas-max-lag", 0)  # turns the guard off, and with it the waiting
     outcome, = outages.under_load(outages.primary_cut_off, nodes, [gateway], PER_SECOND)
-    assert outcome.lost and gateway.events("store-not-guarded")
+    assert outcome.lost

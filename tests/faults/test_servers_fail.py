@@ -403,7 +403,7 @@ def test_a_failover_of_redis_under_load_loses_nothing(servers, make_fleet, tmp_p
     proxy, replica = Proxy(servers.redis_port), Replica(servers, tmp_path)
     try:
         fleet = make_fleet(servers, MILLRACE_REDIS_URL=proxy.url(servers.redis_url), **HURRY)
-        fleet.start_gateway()
+        fleet.start_gateway(MILLRACE_DURABILITY="relaxed")
         fleet.start_worker()
         fleet.start_worker()
         loads = [Load(fleet, f"failover-{i}") for i in range(4)]

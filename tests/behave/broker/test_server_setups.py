@@ -51,24 +51,6 @@ def test_redis_user_without_channels_gets_an_error_that_names_the_missing_permis
 
 
 @pytest.mark.not_core
-@pytest.mark.parametrize("is_running", [False, True])
-def test_redis_without_persistence_causes_a_warning(fleet, standing_servers, is_running):
-    store = standing_servers.store()
-    if is_running:
-        fleet.start_gateway()
-    store.config_set("appendonly", "no")
-    try:
-        gateway = fleet.gateways[0] if is_running else fleet.start_gateway()
-        eventually(lambda: gateway.events("store-not-durable"), deadline=30)
-        assert readyz(fleet) == {"ready": True, "accepts_by": "broker", "warnings": ["store-not-durable"]}
-        assert fleet.stats()["store"] == {"durable": False}
-    finally:
-        store.config_set("appendonly", "yes")
-    eventually(lambda: fleet.stats()["store"] == {"durable": True}, deadline=30)
-    assert len(gateway.events("store-not-durable")) == 1
-
-
-@pytest.mark.not_core
 def test_redis_that_begins_to_evict_causes_a_warning_and_gets_no_job_when_nearly_full(fleet, standing_servers):
     store, gateway = standing_servers.store(), fleet.start_gateway()
     try:

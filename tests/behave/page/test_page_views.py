@@ -15,7 +15,6 @@ from PIL import Image
 from browser import CHROMIUM, Browser
 from harness import eventually
 from npm import install
-from replica import Replica
 
 pytestmark = pytest.mark.skipif(not CHROMIUM, reason="chromium is not installed")
 
@@ -133,13 +132,16 @@ def test_page_reports_a_lost_gateway_and_recovers(fleet, browser):
     browser.console[:] = [text for text in browser.console if "ERR_" not in text]  # logged by the browser itself
 
 
-def test_page_names_the_settings_that_guard_a_failover(private_servers, make_fleet, browser, tmp_path):
-    with contextlib.closing(Replica(private_servers, tmp_path)):
-        gateway = make_fleet(private_servers).start_gateway()
-        eventually(lambda: gateway.events("store-not-guarded"), deadline=30)
-        browser.open(gateway.url)
-        browser.sees("min-replicas-to-write 1 and min-replicas-max-lag 2")
-        browser.open("about:blank")
+def test_page_names_the_remedy_for_an_unsafe_redis(private_servers, make_fleet, browser):
+    private_servers.store().config_set("appendfsync", "everysec")
+    try:
+        browser.open(make_fleet(private_servers).start_gateway().url)
+        browser.sees("No new job is accepted.")
+        browser.sees("CONFIG SET appendonly yes appendfsync always")
+    finally:
+        private_servers.store().config_set("appendfsync", "always")
+    browser.sees("RabbitMQ and Redis are healthy.")
+    browser.open("about:blank")
 
 
 def test_page_names_the_server_that_is_down(private_servers, make_fleet, browser):

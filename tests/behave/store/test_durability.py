@@ -1,9 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""No promise, ack or deletion comes before the write is on a replica or on the disk; otherwise there is a warning."""
+"""No promise, ack or deletion comes before the write is on a replica or on the disk."""
 
 import contextlib
-import os
-import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -28,7 +26,7 @@ def fleet(pair, servers, make_fleet):
 def single(servers, tmp_path):
     node = Node(servers, tmp_path / "single",
                 {"LD_PRELOAD": f"{BUILD}/libslow_sync.so", "SLOW_SYNC": str(tmp_path / "slow")})
-    node.client.config_set("appendonly", "yes")
+    node.client.config_set("appendonly", "yes", "appendfsync", "always")
     eventually(lambda: not node.client.info()["aof_rewrite_in_progress"])
     yield node
     node.kill9()
@@ -40,10 +38,6 @@ def timeouts(program):
 
 def calls_of(node, command):
     return node.client.info("commandstats").get(f"cmdstat_{command}", {"calls": 0})["calls"]
-
-
-def warnings(fleet):
-    return fleet.call("GET", "/readyz").json().get("warnings", [])
 
 
 def messages_left(servers, kind):
@@ -77,7 +71,7 @@ def test_a_client_is_answered_when_the_replica_has_all_earlier_writes(pair, flee
     ask("POST", f"/groups/{group}/close", 200)
     ask("DELETE", f"/groups/{group}", 202)
     ask("POST", "/kinds/spin/pause", 200)
-    assert not fleet.events("store-not-synced", "store-down")
+    assert not fleet.events("store-unsafe", "store-down")
 
 
 @pytest.mark.not_core
@@ -174,35 +168,14 @@ def test_relaxed_programs_wait_for_no_replica(pair, fleet):
 
 
 @pytest.mark.not_core
-def test_a_lag_that_cannot_be_read_is_logged_once(pair, fleet):
-    pair.primary.client.execute_command("ACL SETUSER default -config")
-    gateway = fleet.start_gateway()
-
-    def refusals():
-        return pair.primary.client.info("commandstats").get("cmdstat_config|get", {}).get("rejected_calls", 0)
-
-    eventually(lambda: gateway.events("store-not-guarded"), 30)
-    before = refusals()
-    eventually(lambda: refusals() > before, 30)
-    assert "store-not-guarded" not in warnings(fleet) and fleet.submit_hash(b"x")
-    line, = gateway.events("store-not-guarded")
-    assert "min-replicas-max-lag is unknown" in line["reason"] and "+config|get" in line["remedy"]
-
-
-@pytest.mark.not_core
-def test_a_user_that_may_not_wait_gets_one_warning_and_works(pair, fleet):
-    pair.primary.client.execute_command("ACL SETUSER default -wait -config -script|exists")
-    programs = fleet.start_gateway(), fleet.start_worker()
+def test_a_user_that_may_neither_wait_nor_read_the_settings_is_logged_once_and_works(pair, fleet):
+    pair.primary.client.execute_command("ACL SETUSER fleet -wait -script|exists")
+    gateway, worker = fleet.start_gateway(), fleet.start_worker()
     for _ in range(2):
         job = fleet.submit_hash(b"x")
         eventually(lambda job=job: fleet.events("job-completed", job_id=job))
-    for program in programs:
-        line, = program.events("store-not-synced")
-        assert "+wait" in line["remedy"]
-    assert "store-not-synced" in warnings(fleet)
-    pair.primary.client.execute_command("ACL SETUSER default +wait")
-    fleet.submit_hash(b"x")
-    assert "store-not-synced" not in warnings(fleet)
+    assert [line["command"] for line in gateway.events("store-unchecked")] == ["CONFIG GET", "WAIT"]
+    assert [line["command"] for line in worker.events("store-unchecked")] == ["WAIT"]
 
 
 @pytest.mark.not_core
@@ -233,37 +206,7 @@ def test_a_write_that_is_lost_before_its_wait_is_not_confirmed_but_replayed(pair
     fleet.wait_state(job, "cancelled")
 
 
-@pytest.mark.not_core
-def test_a_single_redis_without_always_gets_one_warning_and_works(single, servers, make_fleet):
-    fleet = make_fleet(servers, MILLRACE_REDIS_URL=single.url)
-    gateway = fleet.start_gateway()
-    fleet.start_gateway(MILLRACE_DURABILITY="relaxed")
-    fleet.start_worker()
-    eventually(lambda: warnings(fleet) == ["store-not-synced"])
-    assert fleet.wait_end(fleet.submit_hash(b"x"))["state"] == "completed"
-    health = subprocess.run([f"{BUILD}/millrace", "health"], env={**os.environ, "MILLRACE_URL": gateway.url},
-                            capture_output=True, text=True, check=True)
-    assert "store-not-synced" in health.stdout
-    single.client.config_set("appendfsync", "always")
-    eventually(lambda: warnings(fleet) == [], 30)
-    line, = fleet.events("store-not-synced")
-    assert "appendfsync always" in line["remedy"]
-
-
-@pytest.mark.not_core
-@pytest.mark.parametrize("command, remedy, shown", [
-    ("ACL SETUSER default -config", "+config|get", []),
-    ("CONFIG SET no-appendfsync-on-rewrite yes", "no-appendfsync-on-rewrite no", ["store-not-synced"])])
-def test_always_that_is_hidden_or_suspended_gets_a_warning(single, servers, make_fleet, command, remedy, shown):
-    single.client.config_set("appendfsync", "always")
-    single.client.execute_command(command)
-    fleet = make_fleet(servers, MILLRACE_REDIS_URL=single.url)
-    fleet.start_gateway()
-    assert remedy in eventually(lambda: fleet.events("store-not-synced"))[0]["remedy"]
-    assert warnings(fleet) == shown and fleet.submit_hash(b"x")
-
-
-def test_a_redis_that_was_loading_during_the_handshake_gets_no_warning(single, servers, make_fleet):
+def test_a_redis_that_was_loading_during_the_handshake_counts_as_durable(single, servers, make_fleet):
     def edit_first_info(data):
         if b"\nloading:0" in data:
             proxy.edit = lambda later: later
@@ -273,12 +216,11 @@ def test_a_redis_that_was_loading_during_the_handshake_gets_no_warning(single, s
         proxy.edit = edit_first_info
         fleet = make_fleet(servers, MILLRACE_REDIS_URL=proxy.url(single.url))
         fleet.start_gateway()
-        assert proxy.edit is not edit_first_info and "store-not-durable" not in warnings(fleet)
+        assert proxy.edit is not edit_first_info and fleet.stats()["store"] == {"durable": True}
 
 
 @pytest.mark.not_core
 def test_a_sync_that_counts_as_an_outage_only_delays_jobs(single, servers, make_fleet, tmp_path):
-    single.client.config_set("appendfsync", "always")
     fleet = make_fleet(servers, MILLRACE_REDIS_URL=single.url, MILLRACE_HOLD_SECONDS=45)
     programs = fleet.start_gateway(), fleet.start_worker()
     running, loads = fleet.submit("spin", seconds=1), calls_of(single, "script|load")

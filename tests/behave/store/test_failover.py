@@ -139,25 +139,8 @@ def test_a_primary_that_accepts_writes_again_is_used_again(servers, linked, flee
     assert not gateway.events("store-epoch")
 
 
-@pytest.mark.not_core
-def test_a_primary_with_replicas_and_without_the_guard_gets_a_warning(servers, fleet, tmp_path):
-    store, gateway = servers.store(), fleet.start_gateway()
-
-    def await_warnings(*warnings):
-        eventually(lambda: fleet.call("GET", "/readyz").json().get("warnings", []) == list(warnings), deadline=30)
-
-    with configured(store, "repl-diskless-sync-delay", 0), contextlib.closing(Replica(servers, tmp_path)):
-        await_warnings("store-not-guarded")
-        needs = fleet.call("GET", "/readyz").json()["store_needs"]
-        assert all(setting in gateway.events("store-not-guarded")[0]["remedy"] for setting in needs)
-        with configured(store, *needs[0].split()):
-            with configured(store, *needs[1].split()):
-                await_warnings()
-            await_warnings("store-not-guarded")  # Redis' default lag of 10 s is too long
-
-
 def test_the_audit_names_the_time_of_writes_that_a_failover_has_lost(servers, link, linked, fleet, tmp_path):
-    gateway = fleet.start_gateway(**linked)
+    gateway = fleet.start_gateway(MILLRACE_DURABILITY="relaxed", **linked)
     assert fleet.call("GET", "/audit").json()["unchecked"] == []
     with (configured(servers.store(), "repl-diskless-sync-delay", 0),
           contextlib.closing(Replica(servers, tmp_path)) as replica):

@@ -300,7 +300,8 @@ def test_after_a_failover_requests_wait_for_the_replays_of_other_programs(server
     store = servers.store()
     outage.start_gateway()
     linked = {"MILLRACE_REDIS_URL": outage.link.url(servers.redis_url)}
-    programs = {"gateway": fleet.start_gateway(**linked), "worker": fleet.start_worker(**linked)}
+    programs = {"gateway": fleet.start_gateway(MILLRACE_DURABILITY="relaxed", **linked),
+                "worker": fleet.start_worker(**linked)}
     eventually(lambda: store.zcard("workers"))
     with contextlib.closing(Replica(servers, tmp_path)) as replica:
         replica.hold_up()

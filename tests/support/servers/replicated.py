@@ -20,7 +20,7 @@ class Node(Server):
         self.client = redis.Redis("127.0.0.1", self.port, decode_responses=True)
         argv = [servers.redis.program.argv[0], "--port", str(self.port), "--bind", "127.0.0.1", "--dir", str(folder),
                 "--save", "", "--repl-diskless-sync-delay", "0", "--repl-diskless-load", "swapdb",
-                "--min-replicas-max-lag", "600"]
+                "--min-replicas-max-lag", "600", "--user", "fleet", "on", "nopass", "~*", "&*", "+@all", "-config"]
         super().__init__(Program(folder.name, argv, env or {}, f"{folder}/log"), self._answers)
         self.wait_ready()
 
@@ -30,13 +30,15 @@ class Node(Server):
 
 
 class Replicated:
-    """Programs connect to `url`, which follows the primary. `stream` is the proxy that carries the replication."""
+    """Programs connect to `url`, which follows the primary. `stream` is the proxy that carries the replication.
+
+    Their user `fleet` may not read the settings, or gateways would refuse the long lag and the lack of files."""
 
     def __init__(self, servers, folder, count):
         self.nodes = [Node(servers, folder / f"redis-{number}") for number in range(count)]
         self.primary = self.nodes[0]
         self.stream, self.entrance = Proxy(self.primary.port), Proxy(self.primary.port)
-        self.url = self.entrance.url(self.primary.url)
+        self.url = self.entrance.url(self.primary.url).replace("//", "//fleet:any@")
         self._promote(self.primary)
 
     @property
