@@ -56,12 +56,12 @@ class Nobody:
             self.workers.append(fleet.start_worker(within=[*within, *switch], wait=False, MILLRACE_READY_FILE="",
                                                    TMPDIR=self.scratch, **env))
 
-    def start_run_worker(self, fleet, environments_file, within=()):
+    def start_run_worker(self, fleet, environments_file, within=(), **env):
         """A worker for the kind run. It fetches blobs from a gateway of its own, which admits every user."""
         self.gateways.append(fleet.start_gateway(MILLRACE_INSECURE=1))
         fleet.gateways.remove(self.gateways[-1])
         self.start_worker(fleet, within, MILLRACE_KINDS="run", MILLRACE_ENVIRONMENTS_FILE=self.copy(environments_file),
-                          MILLRACE_BLOB_DIR=self.home / "cache", MILLRACE_BLOB_URL=self.gateways[-1].url)
+                          MILLRACE_BLOB_DIR=self.home / "cache", MILLRACE_BLOB_URL=self.gateways[-1].url, **env)
 
 
 @contextlib.contextmanager

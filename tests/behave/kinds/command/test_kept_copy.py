@@ -128,9 +128,7 @@ def test_bytes_beyond_the_end_of_a_mapped_file_do_not_stay(no_workers, tmpfs, st
 @pytest.mark.not_core
 def test_no_change_reaches_the_next_job_of_a_worker_that_is_not_root(no_workers):
     with as_nobody() as user:
-        user.start_worker(no_workers, MILLRACE_KINDS="run", MILLRACE_SLOTS=1, MILLRACE_BLOB_DIR=user.home / "cache",
-                          MILLRACE_ENVIRONMENTS_FILE=user.copy(no_workers.folder / "environments.json"),
-                          MILLRACE_BLOB_URL=no_workers.gateways[0].url)
+        user.start_run_worker(no_workers, no_workers.folder / "environments.json", MILLRACE_SLOTS=1)
         check_all_changes(no_workers)
         eventually(lambda: not list(user.scratch.glob("millrace-run-*")), 30)
 
