@@ -254,7 +254,7 @@ def test_a_client_sends_no_secret_of_the_real_data_folder(desk, node):
     node.start(JOIN).wait_for("joined")
     done = desk.try_sh(f"""set -e; mkdir project; cp -r .config project; cp {DATA}/token project/lab.token
         tar -c --exclude blobs --exclude data --exclude appendonlydir --exclude log {DATA} | tar -x -C project
-        cd project; millrace run --with . -- grep -rah '' .""")
+        cd project; millrace run --with . --with .config --with .millrace -- grep -rah '' .""")
     assert "secrets of a fleet, never sent" in done.stderr
     assert "BEGIN CERTIFICATE" in done.stdout
     assert not [secret for secret in secrets_of(desk) if secret in done.stdout]

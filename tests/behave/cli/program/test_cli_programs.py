@@ -99,6 +99,7 @@ def test_files_in_gitignore_are_not_sent(fleet, here):
     inner.mkdir(parents=True)
     (here / ".gitignore").write_text("*.log\n!kept.log\n/top\nbuild/\na/**/deep\n# x\n")
     (inner / ".gitignore").write_text("own\n")
+    subprocess.run(["git", "add", "."], cwd=here, check=True)
     for path in "x.log", "kept.log", "top", "a/top", "a/build/x", "build", "a/b/own", "a/b/deep", "a/b/x.log", "a/own":
         if path != "build":
             (here / path).parent.mkdir(exist_ok=True, parents=True)
@@ -172,7 +173,7 @@ def test_python_sends_named_files_as_they_are_and_no_hidden_file_of_a_package(fl
     ended = subprocess.run([sys.executable, "-c", script], cwd=here, env=os.environ | {"PYTHONPATH": PACKAGE},
                            capture_output=True, text=True, check=False)
     assert ended.stdout.split() == ["#train/data", "#test/data", "__init__.py", "__pycache__"], ended.stderr
-    assert "1 hidden in an imported package (model/.env)" in ended.stderr
+    assert "1 hidden (model/.env)" in ended.stderr
 
 
 def test_file_name_cannot_inject_into_a_shell_command(fleet, here):
