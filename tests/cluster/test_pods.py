@@ -74,7 +74,7 @@ def tree_of(version, tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def oldest_tree(tmp_path_factory):
-    """Of 0.3.0, the first version with a chart. Its Redis must not restart in the first upgrade."""
+    """Of 0.3.0, the first version with a chart."""
     return tree_of(versions.numbered(3), tmp_path_factory)
 
 
@@ -256,9 +256,6 @@ class TestOlderInstallation:
         if fleet.values != THREE_REDIS:
             fleet.roll_out(ONE_REDIS)
             fleet.roll_out(THREE_REDIS)
-
-    def test_an_upgrade_under_load_replaces_the_programs_and_not_redis(self, fleet):
-        check_upgrade(fleet)
 
     def test_one_redis_becomes_three_under_load(self, fleet):
         fleet.roll_out(ONE_REDIS)

@@ -22,7 +22,7 @@ OVERLAYS = {
 # For each overlay, lists of components that are applied one after the other to the same fleet.
 CHANGES = {
     "local": ("python egress egress-programs buckets monitoring pause cores calendar tolerance",
-              "python relaxed cpu-hpa-programs", "shared-volume builtin resident",
+              "python relaxed cpu-hpa-programs", "keys shared-volume builtin resident",
               "redis-sentinel scaledjob no-formula"),
     "eks": ("programs egress egress-programs pool buckets spot https pause cores calendar tolerance",
             "blob-bucket-switch disk-request cpu-hpa", "blob-bucket https-blobs redis-zones scaledjob no-formula"),
@@ -48,6 +48,8 @@ class Fleet:
 
     def apply(self, names="", root=ROOT):
         """Applies the overlay of the sources in `root` with the named components."""
+        if root == ROOT and self._overlay != "local" and not {"https", "https-blobs", "plain-http"} & {*names.split()}:
+            names += " plain-http"  # else deploy/apply refuses
         (self._folder / "kustomization.yaml").write_text(yaml.safe_dump({
             "resources": [os.path.relpath(root / "k8s" / "overlays" / self._overlay, self._folder)],
             "components": [os.path.relpath(components(root)[name], self._folder) for name in names.split()]}))

@@ -66,7 +66,8 @@ def start_in_compose(folder, repair, command, settings):
 def test_compose_starts_redis_without_the_script_and_the_command(tmp_path, repair):
     """Docker mounts an empty folder in place of a missing file."""
     done = start_in_compose(tmp_path, repair, [], {})
-    assert done.stdout == "redis-server\n" and "may not start after a power cut" in done.stderr
+    assert done.stdout == "redis-server --include /run/millrace/redis.conf\n"
+    assert "may not start after a power cut" in done.stderr
 
 
 def test_the_gateways_of_the_chart_prefer_different_nodes():

@@ -214,12 +214,3 @@ resources:
 {{- include "millrace.bytes" $text }}
 {{- end }}
 {{- end }}
-
-{{- /* Gateways of 0.3.0 refuse jobs while a single Redis restarts, so the upgrade that replaces them leaves it as it is.
-Only they read millrace-settings. */}}
-{{- define "millrace.keepsOldRedis" -}}
-{{- if and .Values.redis.embedded (not (include "millrace.hasSentinel" .)) }}
-  {{- $gateways := lookup "apps/v1" "Deployment" .Release.Namespace "millrace-api" }}
-  {{- if contains "millrace-settings" (toJson $gateways.spec) }}true{{ end }}
-{{- end }}
-{{- end }}
