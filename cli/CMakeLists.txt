@@ -67,7 +67,11 @@ install(DIRECTORY ${PROJECT_SOURCE_DIR}/clients/python/millrace DESTINATION shar
     PATTERN __pycache__ EXCLUDE)
 install(FILES ${PROJECT_SOURCE_DIR}/common/settings.def DESTINATION share/millrace)
 # In the build folder they follow links: to the source, and to the interpreter of a conda environment with the servers.
-file(CREATE_LINK ${PROJECT_SOURCE_DIR}/launcher/fleet ${PROJECT_BINARY_DIR}/launcher SYMBOLIC)
+# The first is relative, so that it also holds where the checkout is mounted at another path.
+file(REAL_PATH ${PROJECT_SOURCE_DIR}/launcher/fleet launcher)
+file(REAL_PATH ${PROJECT_BINARY_DIR} build_folder)
+cmake_path(RELATIVE_PATH launcher BASE_DIRECTORY ${build_folder})
+file(CREATE_LINK ${launcher} ${PROJECT_BINARY_DIR}/launcher SYMBOLIC)
 cmake_path(GET Python3_EXECUTABLE PARENT_PATH python_folder)
 if(EXISTS ${python_folder}/../lib/rabbitmq/sbin)
     file(CREATE_LINK ${Python3_EXECUTABLE} ${PROJECT_BINARY_DIR}/launcher-python SYMBOLIC)
