@@ -662,6 +662,8 @@ static enum verdict judge_answer(struct exchange *x, CURLcode code, const char *
     is_told = read_problem(x, url);
     if (status == 429)
         return VERDICT_LATER;
+    if (is_told && t->error == ERR_STORE_UNSAFE) /* it lasts until a person acts */
+        return VERDICT_END;
     if (status == 502 || status == 503 || status == 504)
         return VERDICT_AGAIN;
     return code != CURLE_OK && !is_told && is_repeatable(t) ? VERDICT_AGAIN : VERDICT_END; /* the reason was lost */

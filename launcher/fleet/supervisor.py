@@ -156,6 +156,8 @@ class Supervisor:
         self._wait_until(self._is_ready, READY_SECONDS, "the gateway and the workers")
         self._wait_until(self._is_settled, SETTLE_SECONDS, None)
         pools.warn_of_removed(self._get("/stats", SETTLE_SECONDS) or {}, self._say)
+        if refusal := (self._get("/readyz", SETTLE_SECONDS) or {}).get("refusal"):
+            self._say(f"warning: new jobs are refused: {refusal}")
 
     def _is_ready(self):
         return self._are_workers_ready() and self._get("/readyz") is not None

@@ -5,11 +5,13 @@ import contextlib
 import json
 import os
 import re
+import subprocess
+import sys
 
 import pytest
 import redis
 
-from harness import Program, Server, eventually, free_port, refused
+from harness import BUILD, REPOSITORY, Program, Server, eventually, free_port, refused
 from replica import Replica
 
 SYNCED = ("appendonly yes", "appendfsync always")
@@ -161,3 +163,18 @@ def test_a_new_replica_needs_the_guard_after_a_while_unless_it_serves_reads(star
         reading = fleet.start_gateway(MILLRACE_REDIS_READ_URL=f"redis://127.0.0.1:{replica.port}/0")
         eventually(lambda: refusal(fleet), 60)
         assert fleet.submit_hash(b"x", gateway=reading) and not reading.events("store-unsafe", "store-down")
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize("words", [
+    ["millrace", "health"], ["millrace", "hash", "input"], ["millrace", "submit", "--jobs", "jobs"],
+    [sys.executable, "-c", "import millrace; millrace.Client().submit('spin', seconds=0)"]])
+def test_a_client_shows_the_remedy_and_does_not_repeat_its_call(start, tmp_path, words):
+    _, fleet = start()
+    gateway = fleet.start_gateway()
+    (tmp_path / "input").write_text("x")
+    (tmp_path / "jobs").write_text(json.dumps(SCHEDULE["job"]) + "\n")
+    env = {"PATH": BUILD, "PYTHONPATH": f"{REPOSITORY}/clients/python", "MILLRACE_URL": gateway.url}
+    done = subprocess.run(words, env=env, cwd=tmp_path, capture_output=True, text=True, check=False, timeout=120)
+    assert done.returncode and re.search("CONFIG SET appendonly yes.*CONFIG REWRITE.*accepts the risk", done.stderr)
+    assert re.search(r'refused_total{error="store-unsafe"} [01]\n', fleet.call("GET", "/metrics").text)

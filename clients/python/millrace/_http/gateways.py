@@ -157,7 +157,7 @@ class Attempt:
         if self._access.is_invited and refused.subject == "bearer":
             raise Refused(refused.status, refused.code, "the invitation was revoked or is suspended; ask the fleet's "
                           "owner for a new one.", refused.subject)
-        if answer.status not in AGAIN:
+        if answer.status not in AGAIN or refused.code == "store-unsafe":  # which lasts until a person acts
             raise refused
         return Failure(GatewayAway(str(refused)), _retry_after(answer.headers))
 
