@@ -165,9 +165,10 @@ bool caller_recall(const char *name, const struct gateway *gw, struct caller *ou
     if (keys && *name && !key)
         return false;
     *out = (struct caller){.name = xstrdup(name), .role = ROLE_ADMIN, .shares_idempotency = true, .is_recalled = true};
-    if (key && gw->auth) {
-        out->role = key->role;
+    if (key)
         out->shares_idempotency = key->shares_idempotency;
+    if (key && gw->auth) { /* else the owner may have made the schedule, whatever the role of the key */
+        out->role = key->role;
         out->quota = key->quota;
     }
     return true;

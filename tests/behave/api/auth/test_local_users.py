@@ -49,7 +49,8 @@ def test_another_user_can_neither_read_nor_change_jobs(start_fleet):
 def test_a_caller_that_has_closed_its_socket_is_not_taken_for_root(start_fleet):
     fleet = start_fleet()
     gateway = fleet.gateways[0]
-    line = f"printf 'POST /kinds/spin/pause HTTP/1.1\\r\\nHost: localhost\\r\\n\\r\\n' >/dev/tcp/127.0.0.1/{port_of(gateway)}"
+    request = r"POST /kinds/spin/pause HTTP/1.1\r\nHost: localhost\r\n\r\n"
+    line = f"printf '{request}' >/dev/tcp/127.0.0.1/{port_of(gateway)}"
     os.kill(gateway.pid, signal.SIGSTOP)
     try:
         subprocess.run([*AS_NOBODY, "bash", "-c", line], check=True, cwd="/")
@@ -81,6 +82,23 @@ def test_a_key_for_programs_admits_another_user_with_its_role(start_fleet, tmp_p
     anns = json.loads(as_nobody(url + "/jobs/spin?seconds=0&delay=600", "-X", "POST", *ann)[1])["id"]
     assert [as_nobody(f"{url}/jobs/{owners}", *key)[0] for key in (ann, adam, eve)] == [404, 200, 401]
     assert as_nobody(f"{url}/jobs/{anns}", *ann)[0] == 200
+
+
+@needs_root
+@pytest.mark.not_core
+def test_a_schedule_of_another_user_does_not_reuse_the_owners_job(start_fleet, tmp_path):
+    keys = KeyFile(tmp_path / "keys")
+    keys.write(keys.line("ann", "submit"))
+    fleet = start_fleet(MILLRACE_PROGRAM_KEY_FILE=keys.path)
+
+    def made_by_ann(path, *options):
+        key = "Authorization: Bearer key-of-ann"
+        return json.loads(as_nobody(fleet.gateways[0].url + path, "-X", "POST", "-H", key, *options)[1])["id"]
+
+    job = {"kind": "spin", "params": {"seconds": 0, "reuse": 1}}
+    owners = fleet.call("POST", "/jobs/spin", params=job["params"]).json()["id"]
+    schedule = made_by_ann("/schedules", "--json", json.dumps({"cron": "0 0 1 1 *", "job": job}))
+    assert made_by_ann(f"/schedules/{schedule}/run") != owners
 
 
 @needs_root
