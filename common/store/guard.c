@@ -7,6 +7,7 @@
  *
  * The questions are part of each boot, so the answer is known before the first call.
  */
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -30,10 +31,12 @@
 static const char not_synced[] =
     "Redis answers before a write is on its disk, so a crash would lose jobs. In redis-cli, run "
     "`CONFIG SET appendonly yes appendfsync always no-appendfsync-on-rewrite no`" THEN_REWRITE OR_RELAX;
-static const char                                                                              not_guarded[] =
+
+static const char not_guarded[] =
     "A failover or restart of Redis could lose jobs. Run two replicas, and in redis-cli on each node "
     "`CONFIG SET appendonly yes min-replicas-to-write 1 min-replicas-max-lag 2`" THEN_REWRITE OR_RELAX;
-static const char                                                                             no_wait[] =
+
+static const char no_wait[] =
     "Redis refuses WAIT, so a failover could lose jobs. In redis-cli on each node, run `ACL SETUSER its-name +wait`, "
     "then `ACL SAVE` or `CONFIG REWRITE`." OR_RELAX;
 
@@ -114,14 +117,18 @@ static void judge(struct store *s, const struct redis_settings *has)
 
 /* ---- the questions ---- */
 
-/* A replica that is still loading its copy has the offset 0. */
-static int count_replicas(const char *info)
+/* Leaves out a replica that is still loading its copy, which has the offset 0, and one that has been silent for longer
+ * than lag_max_s. */
+static int count_replicas(const char *info, long lag_max_s)
 {
-    static const char online[] = ",state=online,offset=";
+    static const char online[] = ",state=online,offset=", lag[] = ",lag=";
     int               count = 0;
 
-    for (const char *p = strstr(info, online); p; p = strstr(p + 1, online))
-        count += p[sizeof online - 1] != '0';
+    for (const char *p = strstr(info, online); p; p = strstr(p + 1, online)) {
+        const char *silence = strstr(p, lag);
+
+        count += p[sizeof online - 1] != '0' && (!silence || strtol(silence + strlen(lag), NULL, 10) <= lag_max_s);
+    }
     return count;
 }
 
@@ -133,7 +140,9 @@ static void on_replication(redisAsyncContext *, void *reply, void *data)
     s->guard.is_primary = r && r->type == REDIS_REPLY_STRING && strstr(r->str, "\nrole:master");
     if (!s->guard.is_primary)
         return;
-    s->guard.replicas = count_replicas(r->str);
+    /* Redis lists a dead replica for a minute, also beside its successor. But silence ends no refusal: that replica may
+     * just have been promoted. */
+    s->guard.replicas = count_replicas(r->str, s->guard.risk ? LONG_MAX : LAG_MAX_S);
     wait_read_info(s, r->str);
 }
 
@@ -146,8 +155,7 @@ static void on_trial_wait(redisAsyncContext *, void *reply, void *data)
         s->guard.refuses_wait = r->type == REDIS_REPLY_ERROR && wait_is_forbidden(r->str);
 }
 
-/* Managed services refuse CONFIG. Some keep the data in their own way, so not even INFO's aof_enabled:0 proves a risk.
- */
+/* Managed services refuse CONFIG. Some keep the data in their own way, so aof_enabled:0 in INFO is no proof. */
 static void on_settings(redisAsyncContext *, void *reply, void *data)
 {
     struct store         *s = data;

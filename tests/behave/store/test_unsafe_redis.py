@@ -48,9 +48,9 @@ def start(servers, make_fleet, tmp_path):
 
 
 @contextlib.contextmanager
-def replica_of(own):
-    (own.folder / "replica").mkdir()
-    with contextlib.closing(Replica(own, own.folder / "replica")) as replica:
+def replica_of(own, name="replica"):
+    (own.folder / name).mkdir()
+    with contextlib.closing(Replica(own, own.folder / name)) as replica:
         eventually(lambda: own.client.incr("heard") and own.client.wait(1, 100))
         yield replica
 
@@ -163,6 +163,20 @@ def test_a_new_replica_needs_the_guard_after_a_while_unless_it_serves_reads(star
         reading = fleet.start_gateway(MILLRACE_REDIS_READ_URL=f"redis://127.0.0.1:{replica.port}/0")
         eventually(lambda: refusal(fleet), 60)
         assert fleet.submit_hash(b"x", gateway=reading) and not reading.events("store-unsafe", "store-down")
+
+
+@pytest.mark.not_core
+def test_a_replica_for_reads_is_replaced_while_redis_still_lists_the_dead_one(start):
+    own, fleet = start(*SYNCED, "repl-timeout 600")
+    with replica_of(own) as dead:
+        gateway = fleet.start_gateway(MILLRACE_REDIS_READ_URL=f"redis://127.0.0.1:{dead.port}/0")
+        dead.hold_up()
+        with replica_of(own, "successor"):
+            def silence():
+                return own.client.info("replication")["slave0"]["lag"]
+            grace_end = silence() + 13
+            eventually(lambda: silence() > grace_end, 60)
+            assert fleet.call("POST", SPIN).status_code == 202 and not gateway.events("store-unsafe")
 
 
 @pytest.mark.not_core
