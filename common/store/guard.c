@@ -20,9 +20,8 @@
 
 /* The guard can be switched on only after the first replica has synchronised: until then it would refuse all writes. A
  * synced primary has this long for that. A gateway that starts meanwhile cannot know how much of it is left, so it
- * waits for the guard instead, as long as redis-node needs. */
+ * accepts nothing until the guard is there or that time has passed. */
 #define GRACE_MS 10000
-#define START_MS 3000
 
 #define THEN_REWRITE                                                                                                   \
     ", then `CONFIG REWRITE`. Do not switch appendonly on by an edit and a restart: that empties Redis."
@@ -109,7 +108,7 @@ static void judge(struct store *s, const struct redis_settings *has)
     }
     if (!g->unguarded_ms)
         g->unguarded_ms = now;
-    if (now - g->unguarded_ms >= (s->epoch ? GRACE_MS : START_MS))
+    if (now - g->unguarded_ms >= GRACE_MS)
         set_risk(s, risk);
     else if (!s->epoch)
         store_lose(s, "it has replicas, and may be about to get min-replicas-to-write");

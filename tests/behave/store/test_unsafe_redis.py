@@ -7,6 +7,7 @@ import os
 import re
 import subprocess
 import sys
+from datetime import datetime
 
 import pytest
 import redis
@@ -163,6 +164,16 @@ def test_a_new_replica_needs_the_guard_after_a_while_unless_it_serves_reads(star
         reading = fleet.start_gateway(MILLRACE_REDIS_READ_URL=f"redis://127.0.0.1:{replica.port}/0")
         eventually(lambda: refusal(fleet), 60)
         assert fleet.submit_hash(b"x", gateway=reading) and not reading.events("store-unsafe", "store-down")
+
+
+@pytest.mark.not_core
+def test_a_gateway_that_starts_beside_a_new_replica_gives_the_guard_as_long_as_a_running_one(start):
+    own, fleet = start(*SYNCED)
+    with replica_of(own):
+        gateway = fleet.start_gateway()
+        waiting, refusing = (datetime.fromisoformat(gateway.events(name)[0]["time"])
+                             for name in ("store-down", "store-unsafe"))
+        assert (refusing - waiting).total_seconds() > 8
 
 
 @pytest.mark.not_core
