@@ -23,6 +23,13 @@ check_open_gateways() {
         fail "these gateways accept programs or listed commands, so every call needs a key. Run deploy/secrets --keys \
 $namespace, and then deploy/local, or add the component keys to your overlay. Nothing was changed"
     fi
+    secret=$(fleet get secret millrace-api-keys --ignore-not-found -o name)
+    [ -n "$secret" ] || return 0
+    running=$(fleet get deployment millrace-api --ignore-not-found -o 'jsonpath={.spec.template.spec.containers[*].env[*].name}')
+    case $running in
+    *MILLRACE_API_KEY_FILE*) fail "the fleet has keys, and these manifests would open its jobs and results to everyone. Add the \
+component keys, or python to keep those workers. To open it, first delete the secret millrace-api-keys. Nothing was changed" ;;
+    esac
 }
 
 # Prints an Ingress or Service through which keys would reach the gateways in clear.

@@ -70,12 +70,13 @@ def get(objects, words, options):
         gateway = found.get("deployment/millrace-api")
         sources = gateway["spec"]["template"]["spec"]["containers"][0]["envFrom"] if gateway else []
         return print(*(one["configMapRef"]["name"] for one in sources if "configMapRef" in one), end="")
+    if "env[*].name" in " ".join(options):
+        name = words[1] if words[1:] else "millrace-worker"
+        return print(*(variable["name"] for key, one in found.items() if name in key
+                       for variable in one["spec"]["template"]["spec"]["containers"][0]["env"]))
     if words == ["deployment", "millrace-api"]:
         metadata = found.get("deployment/millrace-api", {}).get("metadata")
         return metadata and print(f"millrace-api:{metadata.get('annotations', {}).get('millrace/mounted-by', '')}")
-    if "env[*].name" in " ".join(options):
-        return print(*(variable["name"] for key, one in found.items() if "millrace-worker" in key
-                       for variable in one["spec"]["template"]["spec"]["containers"][0]["env"]))
     if kinds == ["deployment"]:
         workers = {key: one for key, one in found.items() if "millrace-worker" in key}
         return print("".join(f"{one['metadata']['name']} {one['spec']['replicas']}\n" for one in workers.values()),

@@ -96,3 +96,14 @@ def test_commands_of_your_own_need_keys(cluster):
     assert "add the component keys" in refused.stderr
     assert not cluster.objects
     assert not cluster.apply_overlay("local", KEYS, configMapGenerator=[commands]).returncode
+
+
+def test_a_fleet_with_keys_is_opened_only_after_its_secret_is_deleted(cluster):
+    assert not cluster.apply_overlay("local", KEYS).returncode
+    without_secret = cluster.objects
+    cluster.add("secret/millrace-api-keys")
+    before = cluster.objects
+    assert "the fleet has keys" in cluster.apply_overlay("local").stderr
+    assert cluster.objects == before
+    cluster.write(without_secret)
+    assert not cluster.apply_overlay("local").returncode
