@@ -3,6 +3,7 @@
 
 import json
 import os
+import re
 
 import pytest
 import yaml
@@ -107,3 +108,17 @@ def test_a_fleet_with_keys_is_opened_only_after_its_secret_is_deleted(cluster):
     assert cluster.objects == before
     cluster.write(without_secret)
     assert not cluster.apply_overlay("local").returncode
+
+
+@pytest.mark.parametrize("page", ["k8s/README.md", "docs/operate/builder.md", "docs/reference/environments.md"])
+def test_the_overlays_of_the_manual_are_accepted(cluster, page):
+    overlays = re.findall(r"^resources: \[\.\./eks\]$.*?(?=^```)", (ROOT / page).read_text(), re.MULTILINE | re.DOTALL)
+    assert overlays
+    k8s = os.path.relpath(ROOT / "k8s", cluster.folder)
+    (cluster.folder / "environments.json").write_text("{}")
+    for overlay in overlays:
+        moved = overlay.replace("../../", f"{k8s}/").replace("../eks", f"{k8s}/overlays/eks")
+        (cluster.folder / "kustomization.yaml").write_text(moved)
+        cluster.write({})
+        ended = cluster.run(cluster.folder)
+        assert not ended.returncode, overlay + ended.stderr
