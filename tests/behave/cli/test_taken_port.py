@@ -2,6 +2,8 @@
 """Another user listens on the port of a fleet that was killed. Both clients send it neither the key nor a function."""
 
 import contextlib
+import os
+import pwd
 import subprocess
 import sys
 
@@ -14,7 +16,7 @@ from users import IS_ROOT
 
 pytestmark = pytest.mark.skipif(not IS_ROOT, reason="only root can switch to another user")
 
-COLLEAGUE, SERVICE = 4243, 999
+COLLEAGUE, SERVICE, IMAGE = 4243, 999, 10001
 # Prints its port, and then what it receives. With "never", it accepts no connection.
 LISTENER = """
 import os, signal, socket, sys
@@ -89,3 +91,14 @@ def test_no_pickle_is_asked_of_another_user(listen):
     with pytest.raises(millrace.GatewayAway, match="another user"), millrace.Executor(listener.url, "given") as pool:
         pool.submit(pow, 2, 3).result()
     assert not listener.received()
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize("has_account", [False, True])
+def test_a_container_of_our_image_is_asked_unless_a_user_has_its_uid(listen, monkeypatch, has_account):
+    accounts = {IMAGE: pwd.struct_passwd(("ann", "x", IMAGE, IMAGE, "", "/", ""))} if has_account else {}
+    monkeypatch.setattr(pwd, "getpwuid", {os.geteuid(): pwd.getpwuid(os.geteuid()), **accounts}.__getitem__)
+    listener = listen(IMAGE)
+    with pytest.raises(millrace.MillraceError), millrace.Executor(listener.url, "given") as pool:
+        pool.submit(pow, 2, 3).result()
+    assert ("Bearer given" in listener.received()) != has_account

@@ -12,6 +12,7 @@ import struct
 from typing import Any
 
 FIRST_USER = 1000  # lower uids are root and the accounts of services
+IMAGE_USER = 10001  # of Millrace's images; a container on the host's network listens as that uid
 NETLINK_SOCK_DIAG, SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST = 4, 20, 1
 LOOPBACK_INDEX, NO_COOKIE, TCP_LISTEN = 1, b"\xff" * 8, 10
 QUESTION = struct.Struct("=IHH8x BB6x 2s2s16s16sI8s")  # nlmsghdr, and inet_diag_req_v2 with its inet_diag_sockid
@@ -32,10 +33,22 @@ def other_user(connection: socket.socket) -> int | None:
     for remote in ours, None, ours:
         found = _find(family, theirs, remote)
         if found and found[1]:
-            return found[0] if found[0] >= FIRST_USER and found[0] != os.geteuid() else None
+            return found[0] if _is_other_user(found[0]) else None
     if found:  # its owner may have sent an answer before closing it
         raise ConnectionResetError(errno.ECONNRESET, os.strerror(errno.ECONNRESET))
     return None
+
+
+def _is_other_user(uid: int) -> bool:
+    """Only root can start a process as IMAGE_USER, unless an account has that uid. Users' own ranges begin higher."""
+    if uid != IMAGE_USER:
+        return uid >= FIRST_USER and uid != os.geteuid()
+    import pwd  # Windows lacks it
+
+    try:
+        return pwd.getpwuid(uid).pw_uid != os.geteuid()
+    except KeyError:
+        return False
 
 
 def _find(family: int, local: Any, remote: Any) -> tuple[int, int] | None:
