@@ -152,7 +152,9 @@ def check_three_nodes(fleet):
         return int(re.search(r"eventloop_cycles_per_sec:(\d+)", stats)[1]) < IDLE_CYCLES_MAX
 
     assert sorted(fleet.redis_roles()) == ["master", "slave", "slave"]
-    eventually(lambda: "store-not-guarded" not in fleet.client.call("GET", "/readyz").text, what="the guard is on")
+    guard = fleet.redis_cli(fleet.redis_primary(), "config", "get", "min-replicas-to-write")
+    assert guard.split() == ["min-replicas-to-write", "1"]
+    eventually(lambda: "refusal" not in fleet.client.call("GET", "/readyz").json(), what="the gateways accept jobs")
     eventually(lambda: all(map(is_idle, fleet.pods("store"))), deadline=60, every=2, what="no Sentinel spins")
 
 

@@ -199,7 +199,7 @@ def test_a_cluster_of_release_4_keeps_its_subnets_and_nodes_whatever_aws_offers(
 def test_up_creates_the_resources_and_down_leaves_only_the_logs(cloud, account):
     before = account.contents()
 
-    ended = cloud.up("--allow", "203.0.113.0/24", "--yes")
+    ended = cloud.up("--allow", "203.0.113.0/24", "--tls", "--yes")  # to the mock of the CLI, the cluster exists
     assert not ended.returncode, ended.stdout[-5000:] + ended.stderr[-5000:]
     assert "public address" not in ended.stderr, "the networks were not found in the real plan"
     facts = dict(line.split("=", 1) for line in (cloud.own / "facts").read_text().splitlines())

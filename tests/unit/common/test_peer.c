@@ -3,6 +3,8 @@
 #include <netinet/in.h>
 #include <unistd.h>
 
+#include <linux/netlink.h>
+
 #include "common/net/address.h"
 #include "common/net/peer.h"
 #include "tests/unit/check.h"
@@ -17,7 +19,11 @@ static struct pair connect_pair(const char *host)
     struct pair  p;
     struct fault why;
     socklen_t    bytes = sizeof p.address;
+    int          diag = socket(AF_NETLINK, SOCK_DGRAM, NETLINK_SOCK_DIAG);
 
+    if (diag < 0) /* qemu-user lacks the protocol */
+        skip();
+    close(diag);
     assert_int_equal(address_read(host, 0, &p.address, &why), ERR_OK);
     p.listener = socket(p.address.ss_family, SOCK_STREAM, 0);
     p.client = socket(p.address.ss_family, SOCK_STREAM, 0);
