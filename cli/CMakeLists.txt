@@ -12,7 +12,7 @@ add_library(place_core STATIC place/quantity.c place/cluster.c place/batch.c pla
 target_link_libraries(place_core PUBLIC ground PkgConfig::jansson)
 # Likewise the packer behind --with.
 add_library(pack_core STATIC program/pack.c program/editable.c program/ignore.c program/omitted.c program/file_list.c
-    program/secrets.c program/split.c program/tar_stream.c)
+    program/secrets.c program/split.c program/tar_stream.c program/tracked.c)
 target_link_libraries(pack_core PUBLIC ground)
 # Likewise how `millrace sweep` turns its arguments into command lines.
 add_library(sweep_core STATIC sweep/command_line.c sweep/csv.c sweep/grid.c sweep/placeholder.c sweep/template.c

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* ignore.h - which files Git ignores, by the rules of gitignore(5), and which it tracks.
+/* ignore.h - the rules of .gitignore files, as specified in gitignore(5).
  *
- * The paths of rules are relative to the repository's root or, outside one, to the folder being packed. */
+ * Paths are relative to the root of the repository or, outside a repository, to the folder being packed. */
 #ifndef MILLRACE_CLI_IGNORE_H
 #define MILLRACE_CLI_IGNORE_H
 
@@ -31,22 +31,5 @@ void ignore_add(struct ignore *i, const char *line, const char *base);
 bool ignore_has(const struct ignore *i, const char *path, bool is_folder);
 
 void ignore_free(struct ignore *i);
-
-/* Length of the prefix of the absolute path that is the repository's root; `otherwise` outside a repository. */
-size_t repository_root_length(const char *path, size_t otherwise);
-
-/* The answers of `git ls-files`, which runs once for each repository that is asked about. Start with zeros. */
-struct tracked {
-    struct repository *repositories; /* owned */
-    size_t             count;
-};
-
-enum tracking { TRACKING_NO, TRACKING_YES, TRACKING_GIT_FAILED };
-
-/* Whether the innermost repository above the path tracks it, or a file below it. path: absolute, and only its last part
- * may be a link. */
-enum tracking tracked_has(struct tracked *t, const char *path);
-
-void tracked_free(struct tracked *t);
 
 #endif

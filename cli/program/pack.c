@@ -16,6 +16,7 @@
 #include "cli/program/omitted.h"
 #include "cli/program/secrets.h"
 #include "cli/program/split.h"
+#include "cli/program/tracked.h"
 #include "common/job/collected.h"
 #include "common/job/object.h"
 #include "common/job/time_order.h"

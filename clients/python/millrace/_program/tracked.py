@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Asks git which files it tracks. cli/program/ignore.c is the C counterpart."""
+"""Asks git which files it tracks. cli/program/tracked.c is the C counterpart."""
 from __future__ import annotations
 
 import bisect
