@@ -5,8 +5,6 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "common/str.h"
-
 #define ARGUMENT_MAX (128 << 10) /* bytes; the limit of execve */
 #define OUTERMOST ((struct level){0})
 
@@ -57,19 +55,16 @@ void quote_each(struct buf *path, const char *characters, const char *front, con
 
 static bool is_listed(const char *list, const char *word, size_t len)
 {
-    for (; *list; list += strcspn(list, " "), list += *list == ' ')
-        if (strcspn(list, " ") == len && memcmp(list, word, len) == 0)
+    for (size_t own; (own = strcspn(list, " ")); list += own + (list[own] == ' ')) {
+        bool is_start = list[own - 1] == '*';
+
+        if ((is_start ? own - 1 <= len : own == len) && !memcmp(list, word, own - is_start))
             return true;
+    }
     return false;
 }
 
-bool quote_is_listed(const char *list, const char *word)
-{
-    for (size_t len; (len = strcspn(list, " ")); list += len + (list[len] == ' '))
-        if (list[len - 1] == '*' ? !strncmp(list, word, len - 1) : span_is(list, len, word))
-            return true;
-    return false;
-}
+bool quote_is_listed(const char *list, const char *word) { return is_listed(list, word, strlen(word)); }
 
 static const struct interpreter *find_interpreter(const char *word)
 {
