@@ -6,6 +6,7 @@
 #include "common/sys/unquoted.h"
 
 #include <ctype.h>
+#include <fnmatch.h>
 #include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,6 +22,7 @@
 #define SPLITTING " \t*?[{" /* often meant in a list of options, but not in a file's name */
 #define BETWEEN_WORDS " \t<>|"
 #define IDENTIFIER "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_0123456789"
+#define SCRIPTS "@(./*|*.py|*.sh|python*|Rscript)"
 #define NESTING_MAX 4
 #define ANY 1000
 #define PROGRAM_BYTES 64
@@ -213,12 +215,27 @@ static size_t find_program(const struct quote_place *p)
     return found;
 }
 
-/* Returns the index after the last word that may be the program. */
+static bool has_word(const struct quote_place *p, const char *list)
+{
+    for (size_t at = 0; at < p->count; at++)
+        if (quote_is_listed(list, p->words[at]))
+            return true;
+    return false;
+}
+
+/* Returns the index after the last word that may be the program. After a wrapper, that is the user's own script. */
 static size_t end_of_programs(const struct quote_place *p)
 {
-    size_t first = find_program(p);
+    size_t at = find_program(p);
 
-    return quote_is_listed(WRAPPERS, basename(p->words[first])) ? p->count : first + 1;
+    if (!quote_is_listed(WRAPPERS, basename(p->words[at])))
+        return at + 1;
+    if (has_word(p, "flock")) /* its lock may have any name */
+        return p->count;
+    while (++at < p->count)
+        if (!fnmatch(SCRIPTS, p->words[at], FNM_EXTMATCH) && (*p->words[at - 1] != '-' || strchr(p->words[at - 1], '=')))
+            return at + 1;
+    return p->count;
 }
 
 /* Returns the index of one of these programs, or p->count. */
@@ -228,14 +245,6 @@ static size_t find_among(const struct quote_place *p, const char *names)
         if (quote_is_listed(names, basename(p->words[at])))
             return at;
     return p->count;
-}
-
-static bool has_word(const struct quote_place *p, const char *list)
-{
-    for (size_t at = 0; at < p->count; at++)
-        if (quote_is_listed(list, p->words[at]))
-            return true;
-    return false;
 }
 
 /* After word `at`. A number is taken to be the value of an option. */
@@ -307,10 +316,14 @@ static bool check_wrapped_ssh(struct search *s, const struct quote_place *p)
 static bool check_sed(struct search *s, const struct quote_place *p)
 {
     size_t      at = find_among(p, "sed gsed");
-    const char *script = at < p->count && !p->is_stdin ? text_of_option(p, "-e --expression") : nullptr;
+    const char *script;
 
-    if (at < p->count && !p->is_stdin && !script && *p->before != '-' && !count_operands(p, at) &&
-        !has_word(p, "-f* --file* -e* --expression*"))
+    if (at == p->count || p->is_stdin)
+        return false;
+    script = text_of_option(p, "-e --expression");
+    while (++at < p->count && *p->words[at] == '-') /* count_operands would take the script 1d for a duration */
+        continue;
+    if (!script && *p->before != '-' && at == p->count && !has_word(p, "-f* --file* -e* --expression*"))
         script = p->before;
     if (script && (is_whole_word(s, p) ? is_unasked_command(s, p) : unquoted_breaks_sed(script, s->value)))
         blame(s, "sed");
@@ -383,7 +396,7 @@ static void check_unknown(struct search *s, const struct quote_place *p, const c
         blame(s, program);
     } else if (unquoted_closes_quote(p->before, s->value, tail)) {
         blame(s, program);
-    } else if (has_operator(s->value) && has_several_words(s, p)) {
+    } else if (has_operator(s->value) && has_several_words(s, p) && !unquoted_is_file_name(p->before, tail)) {
         check_line(s, program, p->before);
     }
     free(tail);

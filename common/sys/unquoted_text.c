@@ -2,6 +2,7 @@
 /* unquoted_text.c - see the header. */
 #include "common/sys/unquoted_text.h"
 
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -69,6 +70,12 @@ bool unquoted_closes_quote(const char *before, const char *value, const char *re
     return false;
 }
 
+bool unquoted_is_file_name(const char *before, const char *rest)
+{
+    return !*before && !strpbrk(rest, "<>|;&$`") && !strstr(rest, " -") &&
+           !fnmatch("*.+([[:alnum:]])", rest, FNM_EXTMATCH);
+}
+
 bool unquoted_runs_in_arithmetic(const char *before, const char *value, const char *rest)
 {
     static const char *const substitutions[] = {"$(", "`", nullptr};
@@ -93,7 +100,8 @@ bool unquoted_evaluates_text(const char *code, bool has_pipes)
 /* command: one of a pipeline, which is cut into words here. */
 static bool runs_input(char *command)
 {
-    bool        fills_text = (strstr(command, " -I") || strstr(command, " -i")) && strstr(command, " -c ");
+    bool fills_text = (strstr(command, " -I") || strstr(command, " -i")) && strstr(command, "sh -c ") &&
+                      !strstr(command, "\"$1");
     char       *next;
     const char *first = strtok_r(command, " \t", &next), *last = first;
     int         operands = 0;

@@ -10,7 +10,7 @@
 #define PRINTERS "echo printf"
 #define TAKE_TEXT                                                                                                      \
     PRINTERS " grep egrep fgrep zgrep rg cp mv ln rm ls mkdir touch cat tee head tail wc cmp diff stat test [ [[ "     \
-             "basename dirname export local gzip unzip curl wget convert magick ffmpeg logger notify-send"
+             "basename dirname cd export local gzip unzip curl wget convert magick ffmpeg logger notify-send"
 
 /* True if the value ends the pattern, replacement or address of a sed script that it stands in. */
 bool unquoted_breaks_sed(const char *before, const char *value);
@@ -20,6 +20,9 @@ bool unquoted_breaks_substitution(const char *before, const char *value);
 
 /* True if the value has a quote like those around it. */
 bool unquoted_closes_quote(const char *before, const char *value, const char *rest);
+
+/* True for an argument like '{} backup.tgz'. As a command line, it would have the value as its program. */
+bool unquoted_is_file_name(const char *before, const char *rest);
 
 /* True if a shell may evaluate the value as arithmetic, which runs the $(..) of a[$(..)] in spite of quotes. */
 bool unquoted_runs_in_arithmetic(const char *before, const char *value, const char *rest);

@@ -69,7 +69,8 @@ def runs_code(commands, folder):
         ("perl -pe 's/x/\"{}\"/' text", "/;system q(touch marker);#"), ("perl -ne print {}", "touch marker|"),
         ("make IN={}", "`touch marker`"), ("bash -c 'time eval cat {}'", CODE), ("sh wrap 'cat<{}'", CODE),
         ("bash -c '[[ {} -gt 1 ]]'", "a[$(touch marker)]"),
-        ("bash -c \"(( '{}' ))\"", CODE),
+        ("bash -c \"(( '{}' ))\"", CODE), ("sh wrap '{} -i x.txt'", CODE), ("sh wrap 'cat {} x.txt'", CODE),
+        ("flock ./lock make IN={}", "`touch marker`"),
         ("tar cf t.tar --checkpoint=1 text {}", "--checkpoint-action=exec=touch marker"))]])
 def test_a_line_that_would_run_a_value_is_refused_until_it_says_code(client, tmp_path, line, value):
     if "/" not in value:
@@ -90,7 +91,10 @@ def test_a_line_that_would_run_a_value_is_refused_until_it_says_code(client, tmp
     "env F={} sh -c \"flock lock -c 'cat \\\"$F\\\"'\"", "sh -c 'f={}; cat \"$f\"; eval \"echo $g\"'",
     "bash -c 'flock lock -c \"cat ${1@Q}\"' bash {}", "true 'my data/{}'", "true --via ssh {}",
     "sh -c 'echo {} | xargs -d , -I@ echo @'", "sed s/a/b/ {}", "sed -n -e p ./{}", "perl -pe s/a/b/ {}",
-    "bash -c '[[ -f {} ]] && echo $((1 + 1))'", "timeout 1m echo 'done with {}'", "env true --mode parallel {}")]])
+    "bash -c '[[ -f {} ]] && echo $((1 + 1))'", "timeout 1m echo 'done with {}'", "env true --mode parallel {}",
+    "sed 1d {}", "sed -i 2d {}", "stdbuf -o 0 ./absent --mode parallel {}", "tar cf '{} backup.tar' {}",
+    "sh -c 'cd \"new folder/{}\"'", "sh -c 'echo {} | xargs -d , -I@ gzip -c @'",
+    "sh -c 'echo {} | xargs -d , -I@ sh -c '\\''cat \"$1\"'\\'' sh @'")]])
 def test_a_safe_line_takes_any_name(client, tmp_path, line):
     assert not runs_code(plan(client, shlex.split(line), *ODD_NAMES), tmp_path)
 
