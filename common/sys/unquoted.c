@@ -42,7 +42,7 @@ static const struct runner {
     const char *options;  /* before that text; NULL: it joins its arguments */
     size_t      operands; /* how many may come before the text */
 } runners[] = {
-    {REMOTE_SHELLS " sg", nullptr, 1}, /* first, for check_wrapped_ssh */
+    {REMOTE_SHELLS " sg", nullptr, 1},
     {"watch parallel sem bsub qsub qrsh pdsh clush pssh parallel-ssh tmux hyperfine", nullptr, 0},
     {"flock script", "-c --command", 1},
     {"su runuser", "-c --command --session-command", ANY},
@@ -60,9 +60,11 @@ struct search {
     const struct unquoted_site *site;
     const char                 *value;
     const char                 *before, *rest; /* the outermost argument's text around the value */
-    bool                        is_expanded;   /* it comes from a variable, so nothing has quoted it */
+    bool                        is_expanded;   /* it comes from an expansion, so nothing has quoted it */
     bool                        is_option;     /* a file's name, which the program takes for an option */
+    bool                        has_text;      /* a variable gets other words before the value */
     int                         nesting;
+    struct buf                  variables; /* the names of those that get the value, each with a blank after it */
     char                        suspect[PROGRAM_BYTES]; /* it runs the value, unless a shell line within quotes that */
     char                        program[PROGRAM_BYTES]; /* the one that may run it, or "" */
 };
@@ -146,7 +148,7 @@ static size_t measure_tail(const struct search *s, const struct quote_place *p)
 
 static bool is_whole_word(const struct search *s, const struct quote_place *p)
 {
-    return !*p->before && !measure_tail(s, p);
+    return !*p->before && !measure_tail(s, p) && !(s->is_expanded && s->has_text);
 }
 
 /* For a value at the start of a program's text. If it is all of that text, it is meant to run, unless it is a file's
@@ -233,7 +235,8 @@ static size_t end_of_programs(const struct quote_place *p)
     if (has_word(p, "flock")) /* its lock may have any name */
         return p->count;
     while (++at < p->count)
-        if (!fnmatch(SCRIPTS, p->words[at], FNM_EXTMATCH) && (*p->words[at - 1] != '-' || strchr(p->words[at - 1], '=')))
+        if (!fnmatch(SCRIPTS, p->words[at], FNM_EXTMATCH) &&
+            (*p->words[at - 1] != '-' || strchr(p->words[at - 1], '=')))
             return at + 1;
     return p->count;
 }
@@ -290,25 +293,23 @@ static bool check_runner(struct search *s, const struct quote_place *p, size_t a
     return true;
 }
 
+/* Any program may start these. ssh needs a host before the value, unlike in `fit --via ssh {}` and rsync -e. */
+static bool is_wrapped_runner(const struct quote_place *p, size_t at)
+{
+    const char *name = basename(p->words[at]);
+
+    return quote_is_listed("flock su runuser sbatch csh tcsh", name) ||
+           (quote_is_listed(REMOTE_SHELLS, name) && count_operands(p, at) && find_among(p, "rsync") == p->count);
+}
+
 /* is_quoted: for an interpreter among the words. That is the shell of `su -s /bin/sh -c`, but not the one of ssh. */
 static bool check_runners(struct search *s, const struct quote_place *p, bool is_quoted)
 {
-    for (size_t at = find_program(p), end = end_of_programs(p); at < end; at++)
+    for (size_t at = find_program(p), end = end_of_programs(p); at < p->count; at++)
         for (const struct runner *r = runners; r < runners + countof(runners); r++)
-            if (quote_is_listed(r->names, basename(p->words[at])) && !(is_quoted && r->options) &&
-                check_runner(s, p, at, r))
+            if ((at < end || is_wrapped_runner(p, at)) && quote_is_listed(r->names, basename(p->words[at])) &&
+                !(is_quoted && r->options) && check_runner(s, p, at, r))
                 return true;
-    return false;
-}
-
-/* Any program may start ssh. It needs a host before the value, unlike in `fit --via ssh {}` and rsync -e. */
-static bool check_wrapped_ssh(struct search *s, const struct quote_place *p)
-{
-    if (find_among(p, "rsync") < p->count)
-        return false;
-    for (size_t at = 1; at < p->count; at++)
-        if (quote_is_listed(REMOTE_SHELLS, basename(p->words[at])) && count_operands(p, at) > 0)
-            return check_runner(s, p, at, runners);
     return false;
 }
 
@@ -345,9 +346,12 @@ static void check_perl(struct search *s, const struct quote_place *p)
 static bool may_reach_shell(const struct search *s, const struct quote_place *p)
 {
     bool has_pipes = find_among(p, "awk gawk mawk nawk perl") < p->count;
+    bool evaluates = unquoted_evaluates_text(p->before, has_pipes) || unquoted_evaluates_text(s->rest, has_pipes);
 
-    return has_operator(s->value) &&
-           (unquoted_evaluates_text(p->before, has_pipes) || unquoted_evaluates_text(s->rest, has_pipes));
+    if (!p->depth && !strcmp(p->words[p->count - 1], "-v")) /* awk's code comes after its variables */
+        for (char *const *word = s->site->words + s->site->at + 1; *word; word++)
+            evaluates |= unquoted_evaluates_text(*word, false);
+    return evaluates && has_operator(s->value);
 }
 
 /* The argument is the text of an interpreter that quote.h knows. */
@@ -402,6 +406,28 @@ static void check_unknown(struct search *s, const struct quote_place *p, const c
     free(tail);
 }
 
+static void add_variable(struct search *s, const char *name, size_t len)
+{
+    char *copy = xmemdup(name, len);
+
+    if (len && !quote_is_listed(quote_text(&s->variables), copy))
+        buf_printf(&s->variables, "%s ", copy);
+    free(copy);
+}
+
+/* NAME=.. and `for NAME in ..` */
+static void note_assignment(struct search *s, const struct quote_place *p)
+{
+    size_t len = strspn(p->before, IDENTIFIER);
+
+    if (p->before[len] == '=') {
+        add_variable(s, p->before, len);
+        s->has_text |= strpbrk(p->before, BETWEEN_WORDS) != nullptr;
+    } else if (p->count > 2 && !strcmp(*p->words, "for")) {
+        add_variable(s, p->words[1], strspn(p->words[1], IDENTIFIER));
+    }
+}
+
 static void inspect(void *ctx, const struct quote_place *p)
 {
     struct search *s = ctx;
@@ -409,16 +435,18 @@ static void inspect(void *ctx, const struct quote_place *p)
     bool           is_quoted;
 
     *s->suspect = '\0';
+    if (!s->nesting && !is_program_text(p->words, p->count, p->before))
+        note_assignment(s, p);
     if (!p->count || (s->nesting && !p->depth)) /* the latter is the shell of check_line */
         return;
     program = basename(p->words[find_program(p)]);
-    if (p->depth && !p->is_stdin && quote_is_listed(PRINTERS, program) && unquoted_is_piped_to_shell(s->rest))
+    if (p->depth && !p->is_stdin && quote_is_listed(PRINT_NAMES, program) && unquoted_is_piped_to_shell(s->rest))
         check_joined(s, p, find_program(p), "sh");
     if (!p->is_stdin && quote_is_listed(TAKE_TEXT, program))
         return;
     is_quoted = !p->is_stdin && is_program_text(p->words, p->count, p->before);
     check_perl(s, p);
-    if (check_runners(s, p, is_quoted) || check_wrapped_ssh(s, p) || check_sed(s, p))
+    if (check_runners(s, p, is_quoted) || check_sed(s, p))
         return;
     if (!strcmp(program, "eval")) {
         if (s->is_expanded || find_program(p)) /* quote.h knows eval only as the first word */
@@ -435,61 +463,75 @@ static void inspect(void *ctx, const struct quote_place *p)
     }
 }
 
-/* ---- variables ---- */
+/* ---- expansions ---- */
 
-/* Follows the value to where the shell line in word `at` expands one of these variables. */
-static void follow_variables(struct search *s, size_t at, const char *names)
+static void follow_output(struct search *s, size_t at, const char *before, const char *rest);
+
+/* The shell line in word `at` expands something to the value, after the first len bytes of `line`. */
+static void follow_expanded(struct search *s, size_t at, const char *line, size_t len, const char *rest)
+{
+    char *before = xmemdup(line, len);
+
+    s->is_expanded = true;
+    s->before = before;
+    s->rest = rest;
+    follow(s, s->site->words, at, before);
+    s->before = "";
+    follow_output(s, at, before, rest);
+    free(before);
+}
+
+/* For a value in $(basename ..) and the like. Only a part of it may be left, so a slash or blank does not count. */
+static void follow_output(struct search *s, size_t at, const char *before, const char *rest)
+{
+    const char *open = unquoted_find_printing_substitution(before), *close = strpbrk(rest, ")`");
+
+    if (open && close && has_operator(s->value) && !*s->program)
+        follow_expanded(s, at, before, (size_t)(open - before), close + 1);
+}
+
+/* Follows the value to where the shell line in word `at` expands this variable, unless as ${1@Q} or ${1//x/y}. */
+static void follow_variable(struct search *s, size_t at, const char *name)
 {
     const char *line = s->site->words[at];
     char        quote = 0;
 
-    s->is_expanded = true;
-    for (const char *c = line; *c; c++)
+    for (const char *c = line; *c && !*s->program; c++)
         if (*c == '\\' && c[1] && quote != '\'') {
             c++;
         } else if (strchr("'\"", *c) && (!quote || quote == *c)) {
             quote = quote ? '\0' : *c;
         } else if (*c == '$' && quote != '\'') {
-            const char *start = c + 1 + (c[1] == '{');
-            size_t      len = strspn(start, IDENTIFIER);
-            char       *name = xmemdup(start, len ? len : *start != '\0'), *before = xmemdup(line, (size_t)(c - line));
-            const char *end = start + strlen(name);
+            const char *start = c + 1 + (c[1] == '{'), *end = start + strspn(start, IDENTIFIER);
+            const char *close = c[1] == '{' ? strchr(start, '}') : nullptr;
 
-            s->before = before;
-            s->rest = end + (c[1] == '{' && *end == '}');
-            if (quote_is_listed(names, *name == '*' ? "@" : name) && (c[1] != '{' || *end == '}'))
-                follow(s, s->site->words, at, before);
-            s->before = "";
-            free(before);
-            free(name);
+            end += end == start && *start;
+            if (span_is(*start == '*' ? "@" : start, (size_t)(end - start), name) &&
+                (!close || close == end || (strchr("%#:", *end) && has_operator(s->value))))
+                follow_expanded(s, at, line, (size_t)(c - line), close ? close + 1 : end);
         }
 }
 
-/* Returns the NAME of a text that ends with NAME= or NAME=", else "". Owned. */
-static char *assigned_name(const char *before)
-{
-    const char *equals = strrchr(before, '='), *start = equals;
-
-    if (!equals || equals[1 + strspn(equals + 1, "'\"")])
-        return xstrdup("");
-    while (start > before && strchr(IDENTIFIER, start[-1]))
-        start--;
-    return xmemdup(start, (size_t)(equals - start));
-}
-
-/* For a value that becomes a variable, as in: sh -c 'eval "cat $1"' sh {}, or env F={} sh -c .. */
+/* For a value that a shell line gets by an expansion, as in: sh -c 'eval "cat $1"' sh {}, or env F={} sh -c .. */
 static void follow_expansions(struct search *s)
 {
     size_t at = s->site->at;
 
-    for (size_t i = 0; s->site->words[i]; i++)
-        if (quote_is_shell_line((const char *const *)s->site->words, i)) {
-            char *names =
-                i < at ? xprintf("%zu%s", at - i - 1, at > i + 1 ? " @" : "") : assigned_name(s->site->before);
+    for (size_t i = 0; s->site->words[i]; i++) {
+        if (!quote_is_shell_line((const char *const *)s->site->words, i))
+            continue;
+        if (i < at)
+            buf_printf(&s->variables, "%zu %s", at - i - 1, at > i + 1 ? "@ " : "");
+        else if (i == at)
+            follow_output(s, at, s->site->before, s->site->rest);
+        for (size_t next = 0; next < s->variables.len;) { /* the list grows, as by f=$1 */
+            char *name = xmemdup(s->variables.data + next, strcspn(s->variables.data + next, " "));
 
-            follow_variables(s, i, names);
-            free(names);
+            follow_variable(s, i, name);
+            next += strlen(name) + 1;
+            free(name);
         }
+    }
 }
 
 /* ---- a placeholder ---- */
@@ -531,6 +573,7 @@ enum err unquoted_check(const struct unquoted_site *site, const char *value, str
             memcpy(s.program, s.suspect, sizeof s.program);
     }
     follow_expansions(&s);
+    buf_free(&s.variables);
     return *s.program ? refuse(&s, why) : ERR_OK;
 }
 

@@ -97,11 +97,33 @@ bool unquoted_evaluates_text(const char *code, bool has_pipes)
     return has_any(code, calls) || (has_pipes && has_any(code, pipes));
 }
 
+const char *unquoted_find_printing_substitution(const char *before)
+{
+    const char *open = nullptr, *start;
+    char       *program;
+    bool        prints;
+
+    for (const char *c = before; *c; c++)
+        if (*c == ')' || (*c == '`' && open && *open == '`'))
+            open = nullptr;
+        else if (*c == '`' || (*c == '$' && c[1] == '('))
+            open = c;
+    if (!open || strstr(open, "%q"))
+        return nullptr;
+    start = open + strspn(open, "$(` ");
+    program = xmemdup(start, strcspn(start, " "));
+    prints = quote_is_listed(PRINT_NAMES, program);
+    free(program);
+    return prints ? open : nullptr;
+}
+
 /* command: one of a pipeline, which is cut into words here. */
 static bool runs_input(char *command)
 {
-    bool fills_text = (strstr(command, " -I") || strstr(command, " -i")) && strstr(command, "sh -c ") &&
-                      !strstr(command, "\"$1");
+    bool        has_marker = strstr(command, " -I") || strstr(command, " -i");
+    bool        fills_shell = has_marker && strstr(command, "sh -c ") && !strstr(command, "\"$1");
+    bool        fills_text = fills_shell || strstr(command, " ssh ");
+    bool        has_s = strstr(command, "sh -s ");
     char       *next;
     const char *first = strtok_r(command, " \t", &next), *last = first;
     int         operands = 0;
@@ -115,11 +137,11 @@ static bool runs_input(char *command)
         }
     first = basename(first);
     return quote_is_listed(SUBMITTERS, first) || (fills_text && !strcmp(first, "xargs")) ||
-           (quote_is_listed(REMOTE_SHELLS, first) && operands == 1) ||
+           (quote_is_listed(REMOTE_SHELLS, first) && operands == 1) || (has_s && quote_is_listed(SHELLS, first)) ||
            (quote_is_listed(SHELLS " parallel", basename(last)) && !quote_is_listed(TAKE_TEXT, first));
 }
 
-bool unquoted_is_piped_to_shell(const char *rest)
+static bool is_pipeline_run(const char *rest)
 {
     bool is_run = false;
 
@@ -132,4 +154,11 @@ bool unquoted_is_piped_to_shell(const char *rest)
         free(command);
     }
     return is_run;
+}
+
+bool unquoted_is_piped_to_shell(const char *rest)
+{
+    const char *group = strstr(rest, "; } |"), *loop = strstr(rest, "done |");
+
+    return is_pipeline_run(rest) || (group && is_pipeline_run(group + 1)) || (loop && is_pipeline_run(loop));
 }

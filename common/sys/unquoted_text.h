@@ -8,6 +8,7 @@
 #define REMOTE_SHELLS "ssh rsh autossh"
 #define SUBMITTERS "at batch sbatch qsub bsub" /* they read a shell script from stdin */
 #define PRINTERS "echo printf"
+#define PRINT_NAMES PRINTERS " ls find basename dirname realpath readlink"
 #define TAKE_TEXT                                                                                                      \
     PRINTERS " grep egrep fgrep zgrep rg cp mv ln rm ls mkdir touch cat tee head tail wc cmp diff stat test [ [[ "     \
              "basename dirname cd export local gzip unzip curl wget convert magick ffmpeg logger notify-send"
@@ -29,6 +30,10 @@ bool unquoted_runs_in_arithmetic(const char *before, const char *value, const ch
 
 /* True if this code of Python or the like hands some text to a shell or to eval. has_pipes: as awk and Perl. */
 bool unquoted_evaluates_text(const char *code, bool has_pipes);
+
+/* Returns the start of the $(..) or `..` that is open at the end of a shell line, if its output has its arguments in it
+ * without quotes. Else NULL. */
+const char *unquoted_find_printing_substitution(const char *before);
 
 /* True if a later command of the pipeline runs its input. rest: a shell line from within the first command on. */
 bool unquoted_is_piped_to_shell(const char *rest);

@@ -61,7 +61,12 @@ def runs_code(commands, folder):
         "python3 -c 'import os; c = \"cat {}\"; os.system(c)'", "python3 -c 'import os; os.system(\"cat \" + \"{}\")'",
         "sh -c \"python3 -c 'import os; c = \\\"cat {}\\\"; os.system(c)'\"",
         "python3 -c 'import os; os.system(\"flock lock -c \\\"cat {}\\\"\")'",
-        "awk 'BEGIN { \"cat {}\" | getline }'")],
+        "awk 'BEGIN { \"cat {}\" | getline }'", "sh -c 'eval \"$(echo cat {})\"'", "sh -c 'eval cat `basename {}`'",
+        "sh -c 'f=$(basename \"$1\"); flock lock -c \"cat $f\"' sh {}", "sh -c 'c=\"cat {}\"; sh -c \"$c\"'",
+        "sh -c 'f=./{}; eval cat $f'", "sh -c 'for f in {}; do eval cat $f; done'", "sh -c 'eval cat ${1%.txt}' sh {}",
+        "sh -c '{ echo cat {}; echo true; } | sh'", "sh -c 'for i in 1; do echo cat {}; done | sh'",
+        "sh -c 'ls \"$1\" | xargs -I@ sh -c \"cat @\"' sh {}", "prlimit flock lock -c ./{}",
+        "sh -c 'echo cat {} | sh -s x'", "awk -v f={} 'BEGIN { system(\"cat \" f) }'")],
     *[pytest.param(*case, marks=pytest.mark.not_core) for case in (
         ("flock lock -c 'cat {}'", "x\ntouch marker"), ("flock lock -c \"cat '{}'\"", "'`touch marker`'"),
         ("sed s/x/{}/ text", "touch marker/e;#"), ("sed -e 's|y|z|i;s|x|{}|' text", "touch marker|e;#"),
@@ -92,6 +97,8 @@ def test_a_line_that_would_run_a_value_is_refused_until_it_says_code(client, tmp
     "bash -c 'flock lock -c \"cat ${1@Q}\"' bash {}", "true 'my data/{}'", "true --via ssh {}",
     "sh -c 'echo {} | xargs -d , -I@ echo @'", "sed s/a/b/ {}", "sed -n -e p ./{}", "perl -pe s/a/b/ {}",
     "bash -c '[[ -f {} ]] && echo $((1 + 1))'", "timeout 1m echo 'done with {}'", "env true --mode parallel {}",
+    "bash -c 'eval cat \"$(printf %q {})\"'", "sh -c 'n=$(wc -l < {}); eval echo $n'",
+    "sh -c 'f=$(basename {} .txt); g=$f; f=$g; for h in \"$f\"; do cat \"${h%.dat}\"; done'",
     "sed 1d {}", "sed -i 2d {}", "stdbuf -o 0 ./absent --mode parallel {}", "tar cf '{} backup.tar' {}",
     "sh -c 'cd \"new folder/{}\"'", "sh -c 'echo {} | xargs -d , -I@ gzip -c @'",
     "sh -c 'echo {} | xargs -d , -I@ sh -c '\\''cat \"$1\"'\\'' sh @'")]])
@@ -131,7 +138,8 @@ def test_examples_of_gnu_parallel_take_any_name(client, line):
         "ssh host 'cat {}'", "ssh -p 22 host cat {}", "env A=1 ssh host cat d/{}", "sh -c 'A=1 ssh host cat {}'",
         "sh -c 'ssh host cat \"$1\"' sh {}", "sh -c 'ssh host <<E\ncat {}\nE'", "tcsh -fc 'cat {}'", "watch cat {}",
         "./wrap ssh host cat {}", "find . -exec ssh host cat {} ';'", "ssh host sh -c 'cat {}'", "ssh host cat {/.}",
-        "ssh 127.0.0.1 ./{}", "sh -c 'echo cat {} | ssh -p 22 host'",
+        "ssh 127.0.0.1 ./{}", "sh -c 'echo cat {} | ssh -p 22 host'", "sh -c 'echo {} | xargs ssh host cat'",
+        "sh -c 'c=\"cat {}\"; ssh host \"$c\"'",
         "su ann -c 'cat {}'", "sbatch -p big --wrap 'cat {}'", "sbatch --wrap=./{}", "sh -c 'sbatch <<E\ncat {}\nE'")],
     ("julia -e 'f(\"{}\")'", 'x");run("', True), ("root 'fit.C(\"{}\")'", 'x",f("', True),
     ("ssh host \"cat '{}'\"", "it's", True), ("ssh host cat {}", "c d.txt", True),
@@ -140,6 +148,8 @@ def test_examples_of_gnu_parallel_take_any_name(client, line):
     ("sh -c {}", "ls | wc", False), ("sbatch job.sh {}", CODE, False), ("fit 'model {}'", "e (1).txt", False),
     ("sh -c 'parallel gzip ::: {}'", CODE, False), ("fit {}", "--rate=1", False), ("sed s/x/{}/", r"a\/b", False),
     ("sh -c {/}", "d/x;y", True), ("rsync -e ssh src {}", CODE, False), ("sh -c 'echo {} | ssh host wc'", CODE, False),
+    ("sh -c 'sed \"s/x/$(basename {})/\"'", "d/e (1).txt", False),
+    ("sh -c 'sed \"s/x/${1##*/}/\"' sh {}", "d/e (1).txt", False),
     ("sed -n {}p", "1,5", False), ("sed {} text", "s/a/b/;p", False)])
 def test_lines_that_are_only_planned(client, line, value, is_refused):
     assert (plan(client, shlex.split(line), value) is None) == is_refused
