@@ -68,7 +68,7 @@ def apt(machine, *words):
 def traces(machine):
     """The files, users and groups that the package, its scripts or the daemons have created."""
     found = machine.run("find", "/etc", "/usr", "/var", "/run", "-name", "*millrace*", "-not", "-path", "/var/log/*")
-    users = machine.run("sh", "-c", "getent passwd millrace; getent group millrace; true")
+    users = machine.run("sh", "-c", "getent passwd millrace; getent group millrace millrace-admin; true")
     return sorted(found.split()) + users.split()
 
 
@@ -147,12 +147,10 @@ def test_the_package_brings_no_servers_and_up_names_them(machine, package, as_us
 def fleet(machine, package):
     """A fleet installed as docs/start/install.md describes."""
     apt(machine, "install", package[0], "rabbitmq-server", "redis-server")
-    recipe, = blocks_below("Debian package")
-    for command in pages.commands(recipe):
-        if command.text.startswith("redis-cli"):
-            assert machine.run("sh", "-c", command.text) == "OK\n"
+    machine.run("useradd", "--create-home", "--shell", "/bin/bash", "admin")
+    machine.run("tee", "/etc/sudoers.d/admin", input="admin ALL=NOPASSWD: ALL\n")
+    follow(machine, "admin", blocks_below("Debian package")[1])
     machine.run("systemctl", "restart", "redis-server")  # the settings must last
-    machine.run("systemctl", "enable", "--now", *DAEMONS)
     return machine
 
 
@@ -173,6 +171,13 @@ def test_the_installed_fleet_multiplies(fleet):
         process = f"/proc/{main_pid(fleet, unit)}"
         assert fleet.run("readlink", f"{process}/exe").strip() == f"/usr/bin/{unit}"
         assert fleet.run("stat", "-c", "%U", process).strip() == "millrace"
+
+
+def test_only_the_group_uses_the_installed_fleet_or_its_servers(fleet, as_user):
+    assert "completed" in shell(fleet, "admin", 'millrace wait "$(millrace submit spin seconds=0)"')
+    assert "usermod -aG millrace-admin" in as_user("millrace ls").stderr
+    assert "NOAUTH" in as_user("redis-cli ping").stdout
+    assert fleet.try_run("rabbitmqctl", "authenticate_user", "guest", "guest").returncode
 
 
 def test_an_ordinary_user_starts_a_fleet_beside_that_of_the_system(fleet, as_user):
@@ -239,8 +244,6 @@ def follow(machine, user, block, before=""):
 @pytest.fixture(scope="module")
 def python_fleet(fleet):
     """The fleet after the user `admin` has followed the section "Switch on Python"."""
-    fleet.run("useradd", "--create-home", "--shell", "/bin/bash", "admin")
-    fleet.run("tee", "/etc/sudoers.d/admin", input="admin ALL=NOPASSWD: ALL\n")
     block, = blocks_below("Switch on Python")
     follow(fleet, "admin", block)
     return fleet
