@@ -152,7 +152,8 @@ def test_a_change_that_could_not_work_is_refused(keys, text, verb, error):
 @pytest.mark.parametrize(("old", "name", "new"), [
     ("ann lee:{}  ann.key # since May", "ann_lee", "ann lee:{}:admin:idempotency=shared # since May"),
     ("{}  ann:read rate=5/s\r", "ann", "ann:{}:read:rate=5/s"),
-    ("{}  -", checksum("a")[:12], checksum("a")[:12] + ":{}:admin:idempotency=shared")], ids=["no role", "name last", "no name"])
+    ("{}  -", checksum("a")[:12], checksum("a")[:12] + ":{}:admin:idempotency=shared")],
+    ids=["no role", "name last", "no name"])
 def test_a_replaced_key_has_its_role_in_its_line(keys, old, name, new):
     other = f"root:{checksum('b')}\n"
     keys.store(keys=other + old.format(checksum("a")))

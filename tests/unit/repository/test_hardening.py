@@ -10,7 +10,8 @@ import pytest
 from harness import BUILD, IS_SANITIZED
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
-PROGRAMS = ["millrace", "millrace-api", "millrace-worker", "millrace-exec", "millrace-exec-command", "millrace-exec-image"]
+PROGRAMS = ["millrace", "millrace-api", "millrace-worker", "millrace-exec", "millrace-exec-command",
+            "millrace-exec-image"]
 
 
 def output(*words, **more):
@@ -32,9 +33,11 @@ def test_a_program_is_hardened(program):
 
 @pytest.mark.not_core
 def test_a_library_in_a_folder_of_its_own_adds_no_empty_entry_to_the_rpath(tmp_path):
+    installed = output("pkg-config", "--variable=libdir", "jansson").strip()
     (tmp_path / "lib").mkdir()
-    (tmp_path / "lib/libjansson.so").symlink_to(output("pkg-config", "--variable=libdir", "jansson").strip() + "/libjansson.so")
-    (tmp_path / "jansson.pc").write_text(f"Name: jansson\nDescription: moved\nVersion: 2.14\nLibs: -L{tmp_path}/lib -ljansson\n")
+    (tmp_path / "lib/libjansson.so").symlink_to(f"{installed}/libjansson.so")
+    (tmp_path / "jansson.pc").write_text(
+        f"Name: jansson\nDescription: moved\nVersion: 2.14\nLibs: -L{tmp_path}/lib -ljansson\n")
     output("cmake", "-G", "Ninja", "-S", ROOT, "-B", tmp_path / "build", "-DBUILD_TESTING=OFF",
            env=os.environ | {"PKG_CONFIG_PATH": str(tmp_path)})
     rpaths = re.findall(r"-Wl,-rpath,(\S*)", (tmp_path / "build/build.ninja").read_text())

@@ -50,6 +50,7 @@ def test_a_caller_that_has_closed_its_socket_is_not_taken_for_root(start_fleet):
     fleet = start_fleet()
     gateway = fleet.gateways[0]
     request = r"POST /kinds/spin/pause HTTP/1.1\r\nHost: localhost\r\n\r\n"
+    request = r"POST /kinds/spin/pause HTTP/1.1\r\nHost: localhost\r\n\r\n"
     line = f"printf '{request}' >/dev/tcp/127.0.0.1/{port_of(gateway)}"
     os.kill(gateway.pid, signal.SIGSTOP)
     try:
