@@ -42,7 +42,7 @@ struct packing {
     size_t        skipped_count; /* times that a skipped folder was found */
     struct buf    walked;        /* the names of the folders that were read, each with a slash and a NUL */
     struct buf    import_list;   /* the contents of EDITABLE_LIST */
-    char         *top;           /* the real path of the current folder of --with */
+    const char   *top;           /* the real path of the current folder of --with, or module */
     int           hidden_depth;  /* how many of the folders that are being read below it are hidden */
     bool          has_left_hidden;
     bool          is_venv_named; /* the current path of --with is in a .venv */
@@ -152,13 +152,14 @@ static enum omission_reason judge_hidden(struct packing *p, const char *path, bo
 
     if (p->hidden_depth || collected_is_hidden(basename(path), is_file))
         reason = p->is_in_module ? OMITTED_HIDDEN : unless_tracked(p, editable_locate(path), OMITTED_HIDDEN);
-    if (reason || p->is_in_module || !is_link || !is_file)
+    if (reason || !is_link || !is_file)
         return reason;
     real = realpath(path, NULL);
-    if (!real || is_hidden_target(p, real))
-        return unless_tracked(p, real, OMITTED_HIDDEN_LINK);
+    reason = !real || is_hidden_target(p, real) ? OMITTED_HIDDEN_LINK : OMITTED_NOT;
+    if (reason && !p->is_in_module)
+        return unless_tracked(p, real, reason);
     free(real);
-    return OMITTED_NOT;
+    return reason;
 }
 
 static enum err add_folder(struct packing *p, const char *path, const char *name, const char *from_top, int depth);
@@ -401,6 +402,7 @@ static enum err add_module_files(struct packing *p, const struct module *m, cons
     enum err e = read_above(p, m->real, repository_root_length(m->real, 0), &seen);
 
     p->is_in_module = true;
+    p->top = m->real;
     if (is_ignored(p, seen, is_folder) || (!editable_is_in_link_tree(m->real) && is_in_ignored_folder(p, seen)))
         omit(p, m->path, m->name, is_folder, OMITTED_IGNORED);
     else if (!e)

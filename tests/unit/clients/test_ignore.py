@@ -96,6 +96,12 @@ def files_argument():
     return [name for name in chosen.entries if not name.endswith("/")]
 
 
+def imported_package():
+    chosen = Selection()
+    chosen.add_module(Path.cwd(), is_quiet=False)
+    return [name.removeprefix("lib/") for name in chosen.entries]
+
+
 def editable_in_packages():
     omitted, top, sent = Omitted(), os.getcwd(), []
     for folder, folders, files in os.walk(top, followlinks=True):
@@ -140,6 +146,21 @@ def test_an_editable_install_keeps_built_files_but_no_ignored_link_or_clone(lib,
 def test_the_rules_hold_in_a_clone_within_the_folder(lib, send):
     write(lib, {"../.gitignore": "*.key", "clone/.git/HEAD": "", "clone/k.key": "", "clone/b.py": ""})
     assert sorted(send()) == ["a.py", "clone/b.py"]
+
+
+@pytest.mark.parametrize("send", [editable_in_program, editable_in_packages, imported_package])
+def test_a_link_in_a_package_is_not_followed_to_a_hidden_file(lib, send):
+    write(lib, dict.fromkeys([".env", "../.ssh/id", "../shared.txt"], ""))
+    for name, target in {"env": ".env", "id": "../.ssh/id", "keys": "../.ssh", "shared": "../shared.txt"}.items():
+        (lib / name).symlink_to(target)
+    assert sorted(send()) == ["a.py", "shared"]
+
+
+def test_an_imported_package_may_consist_of_links_into_a_cache(lib):
+    write(lib, {"../.cache/lib/__init__.py": "", "../.cache/lib/b.py": ""})
+    for name in "__init__.py", "b.py":
+        (lib / name).symlink_to(f"../.cache/lib/{name}")
+    assert sorted(imported_package()) == ["__init__.py", "a.py", "b.py"]
 
 
 def test_the_c_client_does_not_report_what_python_takes_for_litter(lib):

@@ -15,7 +15,7 @@ from pathlib import Path, PurePath
 
 from ..packer import ignore
 from ..packer.fleet_secrets import NEVER_SENT, is_fleet_secret
-from ..packer.hidden import hidden_part
+from ..packer.hidden import hidden_part, is_hidden_target
 from .split import ENTRIES_MAX, PARTS_MAX
 from .tracked import Tracked
 
@@ -63,7 +63,7 @@ class Selection:
         self._folders: set[Path] = set()  # whose contents were added
         self._objects: Mapping[str, str] = {}
         self._tracked = Tracked()
-        self._top = Path()  # the real path of the current named folder
+        self._top = Path()  # the real path of the current named folder or package
 
     def add_file(self, name: str, path: Path) -> None:
         """Adds a file or, if the name ends with a slash, an empty folder."""
@@ -80,6 +80,7 @@ class Selection:
         is_quiet: omitted files are not reported.
         """
         omitted = {} if is_quiet else self._omitted
+        self._top = (path / "__init__.py").resolve().parent  # uv can install each file as a link into ~/.cache
         walked = self._walk(path, path.name + "/", None, omitted) if path.is_dir() else [(path.name, path)]
         for name, found in walked:
             if name not in self.entries:  # as in an import, the first one wins
@@ -163,8 +164,8 @@ class Selection:
                 return HIDDEN
             if reason := self._unless_tracked(path, HIDDEN):
                 return reason
-        if not is_in_module and path.is_symlink() and path.is_file() and _is_hidden_target(path.resolve(), self._top):
-            return self._unless_tracked(path.resolve(), HIDDEN_LINK)
+        if path.is_symlink() and path.is_file() and is_hidden_target(path.resolve(), self._top):
+            return HIDDEN_LINK if is_in_module else self._unless_tracked(path.resolve(), HIDDEN_LINK)
         return None
 
     def _unless_tracked(self, path: Path, reason: Reason) -> Reason | None:
@@ -203,14 +204,6 @@ class Selection:
                 omitted[name] = FOLDER_LINK if name.endswith("/") else SPECIAL, path
         if is_empty and prefix:
             yield prefix, folder
-
-
-def _is_hidden_target(real: Path, top: Path) -> bool:
-    """Folders that the target shares with the named one do not count, as in ~/.cache/model. git-annex keeps the
-    contents of tracked files in .git."""
-    shared = next((folder for folder in real.parents if top.is_relative_to(folder)), real.anchor)
-    is_annexed = ".git" in real.parts and "/annex/objects/" in real.as_posix()
-    return bool(hidden_part(real.relative_to(shared).as_posix(), is_file=True)) and not is_annexed
 
 
 def _clash(name: str, one: Path, other: Path) -> ValueError:

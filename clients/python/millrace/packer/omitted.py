@@ -11,7 +11,7 @@ import re
 from pathlib import Path
 
 from . import Refusal, ignore
-from .hidden import hidden_part
+from .hidden import hidden_part, is_hidden_target
 
 BUILT = re.compile(r".*\.so(\.\d.*)?|_?version\.py|__version__\.py")  # an import needs them, so they are sent
 EXAMPLES_MAX = 3
@@ -30,7 +30,9 @@ class Omitted:
         if file in ignore.LITTER:
             return True
         is_built = BUILT.fullmatch(file) and os.path.isfile(path)
-        is_left_out = bool(hidden_part(file, os.path.isfile(path))) or not is_built and self._is_ignored(path, module)
+        is_hidden = bool(hidden_part(file, os.path.isfile(path))) or os.path.islink(path) and is_hidden_target(
+            Path(os.path.realpath(path)), Path(os.path.realpath(module)))
+        is_left_out = is_hidden or not is_built and self._is_ignored(path, module)
         if is_left_out:
             self._paths.add(path)
         return is_left_out
