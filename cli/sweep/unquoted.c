@@ -26,14 +26,14 @@ static char *own_text(const struct grid *g, const struct piece *from, const stru
 }
 
 static enum err check_piece(const struct template *t, char *const *words, size_t at, const struct piece *p,
-                            int64_t number, struct fault *why)
+                            int64_t number, size_t *work, struct fault *why)
 {
     const struct word *w = &t->words[at];
     char              *value = placeholder_value(t->grid, &p->after, number);
     char              *before = own_text(t->grid, w->pieces, p, number);
     char              *rest = own_text(t->grid, p + 1, w->pieces + w->count - 1, number);
     char *name = p->after.at ? xmemdup(p->after.at + 1, p->after.len - 2) : xprintf("%d", p->after.column + 1);
-    struct unquoted_site site = {words, at, before, rest, name, p->after.part != PART_WHOLE, true};
+    struct unquoted_site site = {words, at, before, rest, name, p->after.part != PART_WHOLE, true, work};
     enum err             e = unquoted_check(&site, value, why);
 
     free(value);
@@ -59,10 +59,11 @@ enum outcome sweep_check_values(struct sweep *s, int64_t number, const struct co
 {
     const struct template *t = &s->template;
     struct fault           why;
+    size_t                 work = 0;
 
     for (size_t at = 0; at < t->count; at++)
         for (const struct piece *p = t->words[at].pieces; p->after.column != NO_COLUMN; p++)
-            if (!p->after.is_code && check_piece(t, line->words, at, p, number, &why))
+            if (!p->after.is_code && check_piece(t, line->words, at, p, number, &work, &why))
                 return sweep_refuse_run(s, number, &why);
     return check_input_name(s, number, line, &why) ? sweep_refuse_run(s, number, &why) : EXIT_OK;
 }

@@ -17,13 +17,13 @@
 #include "common/sys/quote_impl.h"
 #include "common/sys/unquoted_text.h"
 
-#define OPERATORS "`;&|<>\n"
 #define SYNTAX OPERATORS "$()'\"\\"
-#define SPLITTING " \t*?[{" /* often meant in a list of options, but not in a file's name */
+#define SPLITTING " \t*?[{"
 #define BETWEEN_WORDS " \t<>|"
 #define IDENTIFIER "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_0123456789"
 #define SCRIPTS "@(./*|*.py|*.sh|python*|Rscript)"
 #define NESTING_MAX 4
+#define WORK_MAX (8 << 20) /* bytes read for one command, which take less than a second */
 #define ANY 1000
 #define PROGRAM_BYTES 64
 
@@ -35,6 +35,8 @@
 #define TEXT_OPTIONS                                                                                                   \
     "-m --message* --title* --label* --name* --comment* --caption* --desc* --subject* --text* --prompt* --xlabel "     \
     "--ylabel --out --output* -title -label -comment"
+#define COMMAND_OPTIONS "shell -c --cmd --command --exec --run"
+#define BSUB_OPTIONS "-i -is -o -oo -e -eo -cwd -outdir -J -q -n -m -M -P -R -W -G -g -u -w -gpu" /* with a value */
 
 /* Programs that run text which quote.h does not quote for. */
 static const struct runner {
@@ -55,15 +57,18 @@ static const struct runner {
     {"tar split", "--to-command --use-compress-program --filter", ANY},
 };
 
+enum finding { FOUND_CODE, FOUND_GUESS, FOUND_OPTION, FOUND_SED, FOUND_TOO_LONG };
+
 /* One value at one placeholder. */
 struct search {
     const struct unquoted_site *site;
     const char                 *value;
     const char                 *before, *rest; /* the outermost argument's text around the value */
     bool                        is_expanded;   /* it comes from an expansion, so nothing has quoted it */
-    bool                        is_option;     /* a file's name, which the program takes for an option */
     bool                        has_text;      /* a variable gets other words before the value */
     int                         nesting;
+    size_t                      command_cost; /* of reading the command once */
+    enum finding                finding;
     struct buf                  variables; /* the names of those that get the value, each with a blank after it */
     char                        suspect[PROGRAM_BYTES]; /* it runs the value, unless a shell line within quotes that */
     char                        program[PROGRAM_BYTES]; /* the one that may run it, or "" */
@@ -79,10 +84,7 @@ static bool exists(const char *path) { return !lstat(path, &(struct stat){}); }
 
 static bool names_file(const struct search *s) { return s->site->is_path || (s->site->is_local && exists(s->value)); }
 
-static bool has_syntax(const struct search *s)
-{
-    return strpbrk(s->value, SYNTAX) || (strpbrk(s->value, SPLITTING) && names_file(s));
-}
+static bool has_syntax(const struct search *s) { return strpbrk(s->value, SYNTAX SPLITTING); }
 
 static bool has_operator(const char *value) { return strpbrk(value, OPERATORS) || strstr(value, "$("); }
 
@@ -107,6 +109,13 @@ static void blame(struct search *s, const char *program)
 {
     if (!*s->program)
         snprintf(s->program, sizeof s->program, "%s", basename(program));
+}
+
+static void blame_for(struct search *s, const char *program, enum finding finding)
+{
+    if (!*s->program)
+        s->finding = finding;
+    blame(s, program);
 }
 
 static void follow(struct search *s, char *const *words, size_t count, const char *before)
@@ -273,6 +282,16 @@ static void check_joined(struct search *s, const struct quote_place *p, size_t a
     buf_free(&line);
 }
 
+/* qsub starts a script, unless it has -b. And bsub does not run the values of its own options. */
+static bool is_submitted_as_data(const struct quote_place *p, size_t at, const char *name)
+{
+    if (strcmp(name, "bsub") != 0)
+        return !strcmp(name, "qsub") && !has_word(p, "-b");
+    while (++at < p->count && *p->words[at] == '-')
+        at += quote_is_listed(BSUB_OPTIONS, p->words[at]);
+    return at > p->count;
+}
+
 /* Returns false if the runner, which is word `at`, does not run the argument with the value. */
 static bool check_runner(struct search *s, const struct quote_place *p, size_t at, const struct runner *r)
 {
@@ -282,7 +301,8 @@ static bool check_runner(struct search *s, const struct quote_place *p, size_t a
 
     if (p->is_stdin && is_first && (!r->options || quote_is_listed(SHELLS " " SUBMITTERS, name)))
         check_line(s, name, p->before);
-    else if (p->is_stdin || !text || (r->options ? !is_first : operands < r->operands))
+    else if (p->is_stdin || !text || (r->options ? !is_first : operands < r->operands) ||
+             is_submitted_as_data(p, at, name))
         return false;
     else if (r->options && (*text || measure_tail(s, p)))
         check_line(s, name, text);
@@ -326,8 +346,10 @@ static bool check_sed(struct search *s, const struct quote_place *p)
         continue;
     if (!script && *p->before != '-' && at == p->count && !has_word(p, "-f* --file* -e* --expression*"))
         script = p->before;
-    if (script && (is_whole_word(s, p) ? is_unasked_command(s, p) : unquoted_breaks_sed(script, s->value)))
-        blame(s, "sed");
+    if (script &&
+        (is_whole_word(s, p) ? is_unasked_command(s, p)
+                             : unquoted_breaks_sed(script, s->value, has_word(p, "-E* -r* -nE -nr --regexp*"))))
+        blame_for(s, "sed", FOUND_SED);
     return script;
 }
 
@@ -395,13 +417,16 @@ static void check_unknown(struct search *s, const struct quote_place *p, const c
     char *tail = xmemdup(s->rest, measure_tail(s, p));
 
     if (*s->value == '-' && !*p->before && strpbrk(s->value, SYNTAX "= ") && names_file(s) && s->site->name &&
-        !has_word(p, "--") && !*s->program) {
-        s->is_option = true;
-        blame(s, program);
+        !has_word(p, "--")) {
+        blame_for(s, program, FOUND_OPTION);
     } else if (unquoted_closes_quote(p->before, s->value, tail)) {
-        blame(s, program);
-    } else if (has_operator(s->value) && has_several_words(s, p) && !unquoted_is_file_name(p->before, tail)) {
+        blame_for(s, program, FOUND_GUESS);
+    } else if (has_operator(s->value) && has_several_words(s, p) && !unquoted_is_file_name(p->before, tail) &&
+               (text_of_option(p, COMMAND_OPTIONS) ||
+                !unquoted_is_prose(p->before, s->value, tail, s->site->is_local))) {
         check_line(s, program, p->before);
+        if (!strcmp(s->program, program))
+            s->finding = FOUND_GUESS;
     }
     free(tail);
 }
@@ -435,6 +460,11 @@ static void inspect(void *ctx, const struct quote_place *p)
     bool           is_quoted;
 
     *s->suspect = '\0';
+    *s->site->work += s->command_cost + p->count * p->count;
+    if (*s->site->work > WORK_MAX)
+        blame_for(s, "sh", FOUND_TOO_LONG);
+    if (*s->program)
+        return;
     if (!s->nesting && !is_program_text(p->words, p->count, p->before))
         note_assignment(s, p);
     if (!p->count || (s->nesting && !p->depth)) /* the latter is the shell of check_line */
@@ -457,7 +487,8 @@ static void inspect(void *ctx, const struct quote_place *p)
         check_stdin(s, p, program);
     } else if (find_among(p, "make gmake") < p->count &&
                (strchr(p->before, '=') || (strchr(s->value, '=') && names_file(s) && *s->value != '-'))) {
-        check_line(s, "make", "");
+        if (strpbrk(s->value, SYNTAX) || names_file(s)) /* CFLAGS='-O2 -g' is one word for make */
+            check_line(s, "make", "");
     } else if (!s->is_expanded && !text_of_option(p, TEXT_OPTIONS)) {
         check_unknown(s, p, program);
     }
@@ -517,7 +548,7 @@ static void follow_expansions(struct search *s)
 {
     size_t at = s->site->at;
 
-    for (size_t i = 0; s->site->words[i]; i++) {
+    for (size_t i = 0; s->site->words[i] && !*s->program; i++) {
         if (!quote_is_shell_line((const char *const *)s->site->words, i))
             continue;
         if (i < at)
@@ -538,23 +569,38 @@ static void follow_expansions(struct search *s)
 
 static enum err refuse(const struct search *s, struct fault *why)
 {
-    const char *name = s->site->name;
+    const char *name = s->site->name, *noun = name ? "value" : "name";
+    const char *remedy = "write sh -c '... \"$1\"' sh ";
+    char       *cause;
+    enum err    e;
 
-    if (!name)
-        return fault_set(why, ERR_BODY,
-                         "%s may run a part of the name '%.60s' as code, because {in} cannot be quoted for it; rename "
-                         "the file, or pass {in} as an argument of its own to a script that uses \"$1\"",
-                         s->program, s->value);
-    if (s->is_option)
+    if (s->finding == FOUND_OPTION)
         return fault_set(why, ERR_PARAM,
                          "%s would take the file name '%.60s' for an option, which may run code; write ./{%.60s}, or "
                          "{%.60s" CODE_SUFFIX "} if it is meant as an option",
                          s->program, s->value, name, name);
-    return fault_set(why, ERR_PARAM,
-                     "%s may run a part of the value '%.60s' as code, because it cannot be quoted there; pass it as an "
-                     "argument of its own to a script that uses \"$1\", or write {%.60s" CODE_SUFFIX
-                     "} if it is meant to be inserted as it is",
-                     s->program, s->value, name);
+    if (s->finding == FOUND_TOO_LONG) {
+        cause = xprintf("the command is too long to check each use of the %s '%.60s'", noun, s->value);
+        remedy = "put it into a script, and write sh FILE ";
+    } else if (s->finding == FOUND_SED) {
+        cause = xprintf("sed would read a part of the %s '%.60s' as syntax", noun, s->value);
+        remedy = "use a program that takes it as text, as in awk -v text=";
+    } else if (s->finding == FOUND_GUESS) {
+        cause = xprintf("if %s runs that argument, a part of the %s '%.60s' becomes code", s->program, noun, s->value);
+    } else {
+        cause = xprintf(strpbrk(s->value, SYNTAX) ? "%s may run a part of the %s '%.60s' as code"
+                                                  : "%s may split or expand the %s '%.60s'",
+                        s->program, noun, s->value);
+        if (quote_is_listed(REMOTE_SHELLS " watch parallel bsub", s->program)) /* a second shell reads the line */
+            remedy = "write bash -c '... \"${1@Q}\"' bash ";
+    }
+    if (name)
+        e = fault_set(why, ERR_PARAM, "%s; %s{%.60s}, or {%.60s" CODE_SUFFIX "} if it is meant to be inserted as it is",
+                      cause, remedy, name, name);
+    else
+        e = fault_set(why, ERR_BODY, "%s; %s{in}, or rename the file", cause, remedy);
+    free(cause);
+    return e;
 }
 
 enum err unquoted_check(const struct unquoted_site *site, const char *value, struct fault *why)
@@ -563,6 +609,8 @@ enum err unquoted_check(const struct unquoted_site *site, const char *value, str
 
     if (!value[strspn(value, IDENTIFIER ".+-")])
         return ERR_OK;
+    for (size_t i = 0; site->words[i]; i++) /* the search for a shell line compares each word with those before it */
+        s.command_cost += strlen(site->words[i]) + i;
     if (*site->before || !site->name) {
         follow(&s, site->words, site->at, site->before);
     } else if (*site->rest && is_program_text(site->words, site->at, "")) {
@@ -580,12 +628,13 @@ enum err unquoted_check(const struct unquoted_site *site, const char *value, str
 enum err unquoted_check_input(char *const *words, const char *name, struct fault *why)
 {
     enum err e = ERR_OK;
+    size_t   work = 0;
 
     for (size_t at = 0; words[at]; at++)
         for (const char *in = words[at]; !e && (in = strstr(in, "{in}")); in++)
             if (in == words[at] || in[-1] != '$') {
                 char                *before = xmemdup(words[at], (size_t)(in - words[at]));
-                struct unquoted_site site = {words, at, before, in + strlen("{in}"), nullptr, true, false};
+                struct unquoted_site site = {words, at, before, in + strlen("{in}"), nullptr, true, false, &work};
 
                 e = unquoted_check(&site, name, why);
                 free(before);

@@ -19,7 +19,8 @@ struct unquoted_site {
     const char  *before, *rest; /* that word's own text on both sides, without the characters of other values */
     const char  *name;          /* between the braces; NULL for {in} */
     bool         is_path;       /* the value is known to be a part of a path */
-    bool         is_local;      /* the value may name a file on this machine */
+    bool         is_local;      /* the value may name a file or program on this machine */
+    size_t      *work;          /* starts at 0 for each command, and limits the time for all its placeholders */
 };
 
 /* ERR_PARAM, or ERR_BODY for {in}. The detail names the value, the program and the remedy. */

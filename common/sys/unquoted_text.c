@@ -2,24 +2,39 @@
 /* unquoted_text.c - see the header. */
 #include "common/sys/unquoted_text.h"
 
+#include <ctype.h>
 #include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
+#include "common/str.h"
 #include "common/sys/quote_impl.h"
 
-/* parts: NULL after the last. */
+#define SHELL_WORDS                                                                                                    \
+    ". : ! alias builtin case cd command compgen coproc declare enable eval exec exit export for function "            \
+    "hash if jobs kill let local mapfile pushd read readarray readonly select set source time trap typeset ulimit "    \
+    "umask unset until wait while"
+
+/* parts: NULL after the last. A call without arguments, such as platform.system(), does not count. */
 static bool has_any(const char *text, const char *const *parts)
 {
-    while (*parts && !strstr(text, *parts))
-        parts++;
-    return *parts;
+    for (; *parts; parts++)
+        for (const char *c = text; (c = strstr(c, *parts)); c++)
+            if (strncmp(c + strlen(*parts) - 1, "()", 2) != 0)
+                return true;
+    return false;
 }
 
-/* Returns the character that would end the part of a sed command in which the script ends; 0 between such parts. */
-static char open_delimiter(const char *script)
+/* The part of a sed command in which a script ends. */
+struct sed_part {
+    char delimiter; /* it would end the part; 0 between parts */
+    bool is_pattern, is_replacement;
+};
+
+static struct sed_part open_part(const char *script)
 {
-    char delimiter = 0;
+    char delimiter = 0, command = 0;
     int  parts = 0;
 
     for (const char *c = script; *c; c++)
@@ -30,34 +45,32 @@ static char open_delimiter(const char *script)
             c += parts || delimiter == '\n' ? 0 : strspn(c + 1, "gpiImM0123456789"); /* the flag i is no command */
         } else if (strchr("sy\\", *c) && c[1]) {
             parts = *c == '\\' ? 1 : 2;
+            command = *c;
             delimiter = *++c;
         } else if (strchr("/aicrRwW#", *c)) {
             parts = 1;
+            command = *c;
             delimiter = *c == '/' ? '/' : '\n';
         }
-    return parts ? delimiter : '\0';
+    return (struct sed_part){parts ? delimiter : '\0', command == 's' ? parts == 2 : command == '/' || command == '\\',
+                             command == 's' && parts == 1};
 }
 
-static bool ends_part(const char *value, char delimiter)
+bool unquoted_breaks_sed(const char *before, const char *value, bool is_extended)
 {
-    for (const char *c = value; *c; c++)
-        if (*c == delimiter || *c == '\n' || (*c == '\\' && !*++c))
-            return true;
-    return false;
-}
+    struct sed_part part = open_part(before);
 
-bool unquoted_breaks_sed(const char *before, const char *value)
-{
-    char delimiter = open_delimiter(before);
-
-    return delimiter ? ends_part(value, delimiter) : value[strspn(value, "0123456789,$~+gpI")] != '\0';
+    if (!part.delimiter)
+        return value[strspn(value, "0123456789,$~+gpI")];
+    return strpbrk(value, (char[]){part.delimiter, '\n', '\\', part.is_replacement ? '&' : '\0', '\0'}) ||
+           (part.is_pattern && strpbrk(value, is_extended ? "*[^$(){|?" : "*[^$"));
 }
 
 bool unquoted_breaks_substitution(const char *before, const char *value)
 {
     for (const char *s = before; (s = strchr(s, 's')); s++)
-        if ((s == before || strchr(" \n;{(~", s[-1])) && s[1] && strchr("/|#!", s[1]) && open_delimiter(s) == s[1] &&
-            strchr(value, s[1]))
+        if ((s == before || strchr(" \n;{(~", s[-1])) && s[1] && strchr("/|#!", s[1]) && strchr(value, s[1]) &&
+            open_part(s).delimiter == s[1])
             return true;
     return false;
 }
@@ -74,6 +87,53 @@ bool unquoted_is_file_name(const char *before, const char *rest)
 {
     return !*before && !strpbrk(rest, "<>|;&$`") && !strstr(rest, " -") &&
            !fnmatch("*.+([[:alnum:]])", rest, FNM_EXTMATCH);
+}
+
+static bool is_executable(const char *path)
+{
+    struct stat s;
+
+    return !stat(path, &s) && S_ISREG(s.st_mode) && s.st_mode & S_IXUSR;
+}
+
+static bool is_installed(const char *name)
+{
+    bool is_found = strchr(name, '/') && is_executable(name);
+
+    for (const char *folder = getenv("PATH"); folder && *folder && !is_found; folder += *folder == ':') {
+        size_t len = strcspn(folder, ":");
+        char  *path = xprintf("%.*s/%s", (int)len, folder, name);
+
+        is_found = is_executable(path);
+        folder += len;
+        free(path);
+    }
+    return is_found;
+}
+
+static bool starts_with_program(const char *text, bool is_local)
+{
+    const char *start = text + strspn(text, " \t");
+    char       *word = xmemdup(start, strcspn(start, " \t&"));
+    bool        is_name = isupper((unsigned char)*word) && !strchr(word, '/') && !quote_is_listed("R Rscript", word);
+    bool        is_program = !*word || strpbrk(word, "=\\\"'(*?[{~") || quote_is_listed(SHELL_WORDS, word) ||
+                      (is_local ? is_installed(word) : !is_name);
+
+    free(word);
+    return is_program;
+}
+
+bool unquoted_is_prose(const char *before, const char *value, const char *rest, bool is_local)
+{
+    char *own = xprintf("%s%s", before, rest), *text = xprintf("%s%s%s", before, value, rest);
+    bool  is_prose = !strpbrk(own, OPERATORS "$") && fnmatch("* -[-a-z]*", own, 0) && !strpbrk(value, "`;|<>\n$\"\\") &&
+                    strchr(value, '\'') == strrchr(value, '\'') && !starts_with_program(text, is_local);
+
+    for (const char *c = text; is_prose && (c = strchr(c, '&'));)
+        is_prose = !starts_with_program(++c, is_local);
+    free(own);
+    free(text);
+    return is_prose;
 }
 
 bool unquoted_runs_in_arithmetic(const char *before, const char *value, const char *rest)

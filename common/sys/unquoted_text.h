@@ -3,6 +3,8 @@
 #ifndef MILLRACE_UNQUOTED_TEXT_H
 #define MILLRACE_UNQUOTED_TEXT_H
 
+#define OPERATORS "`;&|<>\n"
+
 /* Lists for quote_is_listed. */
 #define SHELLS "sh bash dash ash ksh mksh zsh csh tcsh"
 #define REMOTE_SHELLS "ssh rsh autossh"
@@ -13,10 +15,10 @@
     PRINTERS " grep egrep fgrep zgrep rg cp mv ln rm ls mkdir touch cat tee head tail wc cmp diff stat test [ [[ "     \
              "basename dirname cd export local gzip unzip curl wget convert magick ffmpeg logger notify-send"
 
-/* True if the value ends the pattern, replacement or address of a sed script that it stands in. */
-bool unquoted_breaks_sed(const char *before, const char *value);
+/* True if the value would be syntax at its place in a sed script, apart from a dot or plus. is_extended: sed -E. */
+bool unquoted_breaks_sed(const char *before, const char *value, bool is_extended);
 
-/* The same for Perl's s/../../, in which quotes protect nothing. */
+/* True if the value ends a part of Perl's s/../../, in which quotes protect nothing. */
 bool unquoted_breaks_substitution(const char *before, const char *value);
 
 /* True if the value has a quote like those around it. */
@@ -24,6 +26,11 @@ bool unquoted_closes_quote(const char *before, const char *value, const char *re
 
 /* True for an argument like '{} backup.tgz'. As a command line, it would have the value as its program. */
 bool unquoted_is_file_name(const char *before, const char *rest);
+
+/* True for an argument like 'Sales of R&D': its only operator is an & of the value, and no program's name starts it
+ * or follows that. Only is_local searches PATH. Otherwise any word that is not capitalized may be a program, so that
+ * client, gateway and worker agree. */
+bool unquoted_is_prose(const char *before, const char *value, const char *rest, bool is_local);
 
 /* True if a shell may evaluate the value as arithmetic, which runs the $(..) of a[$(..)] in spite of quotes. */
 bool unquoted_runs_in_arithmetic(const char *before, const char *value, const char *rest);

@@ -25,7 +25,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         words[count++] = xstrdup(input.data + at);
     if (count >= 2) {
         const char          *before = words[count - 1];
-        struct unquoted_site site = {words + 1, count - 2, before, before, "1", true, false};
+        struct unquoted_site site = {words + 1, count - 2, before, before, "1", true, false, &(size_t){0}};
         struct fault         why;
 
         buf_text(&arg, before);

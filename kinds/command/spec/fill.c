@@ -198,7 +198,7 @@ static enum err fill_all(const struct command *c, const struct args *args, const
 
 /* Checks each value, and the input's name, at its place in argument `at`. argv: filled. */
 static enum err check_unquoted(const struct command *c, const struct args *args, char *const *argv, size_t at,
-                               struct fault *why)
+                               size_t *work, struct fault *why)
 {
     struct buf   own = {0};
     struct piece piece;
@@ -209,9 +209,9 @@ static enum err check_unquoted(const struct command *c, const struct args *args,
         char       *before = xmemdup(own.len ? own.data : "", own.len), *name = xmemdup(piece.start, piece.len);
 
         if (value && !piece.is_code)
-            e = unquoted_check(&(struct unquoted_site){argv, at, before, rest, name, false, false}, value, why);
+            e = unquoted_check(&(struct unquoted_site){argv, at, before, rest, name, false, false, work}, value, why);
         else if (is_called(&piece, PLACEHOLDER_IN) && c->input == INPUT_FILE)
-            e = unquoted_check(&(struct unquoted_site){argv, at, before, rest, NULL, true, false},
+            e = unquoted_check(&(struct unquoted_site){argv, at, before, rest, NULL, true, false, work},
                                command_input_name(args), why);
         buf_text(&own, piece.is_code ? value : piece.is_name ? "x" : name);
         free(before);
@@ -224,12 +224,13 @@ static enum err check_unquoted(const struct command *c, const struct args *args,
 static enum err check_quoting(const struct command *c, const struct args *args, struct fault *why)
 {
     char     in[NAME_MAX + 2], **argv;
+    size_t   work = 0;
     enum err e;
 
     snprintf(in, sizeof in, "/%s", c->input == INPUT_FILE ? command_input_name(args) : "");
     e = fill_all(c, args, &(struct places){in, "/", "/"}, &argv, why);
     for (size_t at = 0; !e && argv[at]; at++)
-        e = check_unquoted(c, args, argv, at, why);
+        e = check_unquoted(c, args, argv, at, &work, why);
     strings_free(argv);
     return e;
 }

@@ -117,6 +117,17 @@ def test_a_name_that_a_program_would_run_is_refused(tmp_path, line):
     assert "may run a part of the name 'a;b' as code" in ended.stderr
 
 
+def test_a_name_in_text_is_judged_without_the_programs_of_this_machine(tmp_path):
+    assert run(tmp_path, "R&D (old).dat", ["true", "Fit of {in}"])[1].returncode == 0
+    for name, *line in ("R&D", "true", "absent {in}"), ("a&b", "true", "Fit of {in}"), ("R&D", "sed", "s|x|{in}|"):
+        assert run(tmp_path, name, line)[1].returncode == REFUSED
+
+
+def test_a_line_with_too_many_uses_of_a_name_is_refused(tmp_path):
+    _, ended = run(tmp_path, "a b", ["sh", "-c", "f={in};" * 250 + ":" + " $f" * 700])
+    assert ended.returncode == REFUSED and "too long to check" in ended.stderr
+
+
 def test_a_too_deeply_nested_line_is_rejected(tmp_path):
     for line in "$(" * 1000 + "{in}", "eval " * 100 + "{in}":
         assert run(tmp_path, "a b", ["sh", "-c", line])[1].returncode == REFUSED

@@ -75,6 +75,8 @@ def runs_code(commands, folder):
         ("make IN={}", "`touch marker`"), ("bash -c 'time eval cat {}'", CODE), ("sh wrap 'cat<{}'", CODE),
         ("bash -c '[[ {} -gt 1 ]]'", "a[$(touch marker)]"),
         ("bash -c \"(( '{}' ))\"", CODE), ("sh wrap '{} -i x.txt'", CODE), ("sh wrap 'cat {} x.txt'", CODE),
+        ("sh wrap 'absent {}'", "a&touch marker"), ("sh wrap 'absent {}'", CODE), ("sh wrap '{} x'", "touch marker&b"),
+        ("sh wrap 'absent {}'", "a&t'ouc'h marker"),
         ("flock ./lock make IN={}", "`touch marker`"),
         ("tar cf t.tar --checkpoint=1 text {}", "--checkpoint-action=exec=touch marker"))]])
 def test_a_line_that_would_run_a_value_is_refused_until_it_says_code(client, tmp_path, line, value):
@@ -109,7 +111,7 @@ def test_a_safe_line_takes_any_name(client, tmp_path, line):
 @pytest.mark.not_core
 @pytest.mark.parametrize("line", [
     "python3 -c 'print(\"file {}\")'", "python3 -c 'import os; os.system(\"cat {}\")'", "sed '1i{}' text",
-    "python3 -c 'import os; os.system(\"true > {}\")'", "sed 's|x|{}|' text", "awk -v f={} 'BEGIN { print f }'",
+    "python3 -c 'import os; os.system(\"true > {}\")'", "awk -v f={} 'BEGIN { print f }'",
     "python3 -c 'print(\" | \".join(open(\"{}\")))'"])
 def test_a_safe_line_takes_any_name_of_one_line(client, tmp_path, line):
     assert not runs_code(plan(client, shlex.split(line), *[name for name in ODD_NAMES if "\n" not in name]), tmp_path)
@@ -143,16 +145,78 @@ def test_examples_of_gnu_parallel_take_any_name(client, line):
         "su ann -c 'cat {}'", "sbatch -p big --wrap 'cat {}'", "sbatch --wrap=./{}", "sh -c 'sbatch <<E\ncat {}\nE'")],
     ("julia -e 'f(\"{}\")'", 'x");run("', True), ("root 'fit.C(\"{}\")'", 'x",f("', True),
     ("ssh host \"cat '{}'\"", "it's", True), ("ssh host cat {}", "c d.txt", True),
-    ("ssh host \"cat '{}'\"", CODE, False), ("ssh host 'fit {}'", "-a 1", False), ("ssh host {}", "ls | wc", False),
+    ("ssh host \"cat '{}'\"", CODE, False), ("ssh host 'fit {}'", "-a 1", True), ("ssh host {}", "ls | wc", False),
     ("ssh -i {} host true", "c d.txt", False), ("ssh host cat {/}", "a;b/c", False), ("ssh host cat {.}", "a.;", False),
     ("sh -c {}", "ls | wc", False), ("sbatch job.sh {}", CODE, False), ("fit 'model {}'", "e (1).txt", False),
-    ("sh -c 'parallel gzip ::: {}'", CODE, False), ("fit {}", "--rate=1", False), ("sed s/x/{}/", r"a\/b", False),
+    ("sh -c 'parallel gzip ::: {}'", CODE, False), ("fit {}", "--rate=1", False), ("sed s/x/{}/", r"a\/b", True),
     ("sh -c {/}", "d/x;y", True), ("rsync -e ssh src {}", CODE, False), ("sh -c 'echo {} | ssh host wc'", CODE, False),
     ("sh -c 'sed \"s/x/$(basename {})/\"'", "d/e (1).txt", False),
     ("sh -c 'sed \"s/x/${1##*/}/\"' sh {}", "d/e (1).txt", False),
     ("sed -n {}p", "1,5", False), ("sed {} text", "s/a/b/;p", False)])
 def test_lines_that_are_only_planned(client, line, value, is_refused):
     assert (plan(client, shlex.split(line), value) is None) == is_refused
+
+
+@pytest.mark.parametrize("line", ["python3 fit.py --note 'Fit of {}' {}", *[
+    pytest.param(line, marks=pytest.mark.not_core) for line in (
+        "sort -o '{.} sorted.txt' {}", "pandoc {} -o '{.} final.pdf'", "python3 fit.py -o 'new results/{.}.csv' {}",
+        "Rscript plot.R {} 'Sales of {.}'", 'samtools sort -o "sorted {/}" {}', 'mail -s "Result for {}" me',
+        "sh -c 'python3 fit.py -o \"{.} fitted.csv\" {}'", "sh -c 'plot \"Sales of {.}\"'",
+        "python3 -c 'import platform; print(platform.system(), \"{}\")'", "qsub job.sh {}", "bsub -i {}",
+        "bsub -q long -o {.}.log -i {} fit")]])
+def test_text_that_is_no_command_takes_ordinary_names(client, line):
+    assert plan(client, shlex.split(line), *ORDINARY, "salt & pepper.txt")
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize("line", [
+    "mywrap 'gzip {}'", "adb shell 'cat {}'", "adb shell 'absent {}'", "mywrap 'absent -x {}'",
+    "mywrap 'A=1 absent {}'", "mywrap 'absent {} | wc'", "mywrap '/bin/cat {}'", "mywrap 'source {}'",
+    "qsub -b y gzip {}", "bsub -K gzip -i {}", "bsub -E {} fit",
+    "python3 -c 'import os; c = \"cat {}\"; os.system(c); platform.system()'"])
+def test_text_like_a_command_is_refused_for_an_ampersand(client, line):
+    assert plan(client, shlex.split(line), "R&D (old).dat") is None
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize(("line", "value", "message"), [
+    ("mywrap 'gzip {}'", "R&D", """if mywrap runs that argument, a part of the value 'R&D' becomes code; """
+                                """write sh -c '... "$1"' sh {}, or {:code}"""),
+    ("ssh lab rm {}", "remote notes.txt", """ssh may split or expand the value 'remote notes.txt'; """
+                                          """write bash -c '... "${1@Q}"' bash {}, or {:code}"""),
+    ("sed s/NAME/{}/", "R&D", "sed would read a part of the value 'R&D' as syntax")])
+def test_the_refusal_names_cause_and_remedy(client, line, value, message):
+    assert message in client.run("sweep", "--", *shlex.split(line), ":::", value, input="", status=USAGE).stderr
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize(("line", "value", "is_refused"), [
+    ("sed s/x/{}/ text", "R&D (old).dat", True), ("sed s/x/{}/ text", r"a\tb", True), ("sed '1c{}' text", r"a\b", True),
+    ("sh -c 'sed \"s/x/$1/\" text' sh {}", "R&D", True), ("sed s/x/{}/ text", "e [1]* (2).txt", False),
+    ("sed '1c{}' text", "R&D", False), ("sed 's/x/{}/;s/{}/&/' text", "e (1).txt", False),
+    ("sh -c 'echo {} | sed -n \"/{}/p\"'", "R&D (old).dat", False),
+    ("sh -c 'echo {} | sed -n \"/{}/p\"'", "e[1]", True),
+    ("sh -c 'echo {} | sed -nE \"/{}/p\"'", "e (1)", True)])
+def test_a_value_is_refused_if_sed_would_not_take_it_as_text(client, line, value, is_refused):
+    assert (plan(client, shlex.split(line), value) is None) == is_refused
+    words = [word.replace("echo {}", f"echo '{value}'").replace("{}", value) for word in shlex.split(line)]
+    assert (subprocess.check_output(words, text=True) != value + "\n") == is_refused
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize("value", ["only there.txt", "*.txt"])
+def test_a_value_stays_one_word_although_it_names_no_file_here(client, value):
+    for line in "flock lock -c 'rm in/{}'", "ssh lab rm {}", "sh -c 'eval rm $1' sh {}":
+        assert plan(client, shlex.split(line), value) is None
+    for line in "flock lock -c 'rm \"in/{}\"'", "ssh lab rm {:code}", "make CFLAGS={}", "ssh lab {}":
+        assert plan(client, shlex.split(line), value)
+
+
+@pytest.mark.not_core
+def test_the_work_for_one_command_is_limited(client):
+    assert plan(client, ["sh", "-c", "f={}; " * 5 + 'cat "$f"; ' * 100], "c d.txt")
+    words = "sh", "-c", "f={};" * 200 + "cat" + " $f" * 700
+    assert "too long to check" in client.run("sweep", "--", *words, ":::", "c d", input="", status=USAGE).stderr
 
 
 def test_code_is_inserted_as_it_is_beside_a_quoted_value(client):

@@ -456,6 +456,7 @@ for _name, _words in {"quoted": ["/bin/sh", "-c", "printf '[%s]' {text}"],
                       "options": ["/bin/sh", "-c", "printf '[%s]' {text:code}"],
                       "string": ["/usr/bin/python3", "-c", "print(end='[{text}]')"],
                       "number": ["/usr/bin/python3", "-c", "print({text})"],
+                      "replace": ["/bin/sed", "s/x/{text}/"],
                       "locked": ["/usr/bin/flock", "lock", "-c", "printf '[%s]' {text}"]}.items():
     COMMANDS[_name] = {"argv": _words, "parameters": {"text": {"pattern": ".*"}}}
 
@@ -465,6 +466,9 @@ def test_a_value_in_program_text_is_quoted_or_refused_unless_it_is_listed_as_cod
     for command in "quoted", "string":
         assert output(fleet, command, text=text).text == f"[{text}]"
     for command in "number", "locked":
+        answer = fleet.call("POST", "/jobs/command", params={"command": command, "text": text}, data=b"x")
+        refused(answer, 400, "bad-parameter", "{text:code}")
+    for command, text in ("replace", "R&D"), ("locked", "a b"):
         answer = fleet.call("POST", "/jobs/command", params={"command": command, "text": text}, data=b"x")
         refused(answer, 400, "bad-parameter", "{text:code}")
     assert output(fleet, "locked", text="plain").text == "[plain]"
