@@ -479,7 +479,9 @@ static void inspect(void *ctx, const struct quote_place *p)
     if (check_runners(s, p, is_quoted) || check_sed(s, p))
         return;
     if (!strcmp(program, "eval")) {
-        if (s->is_expanded || find_program(p)) /* quote.h knows eval only as the first word */
+        bool is_asked = find_program(p) + 1 == p->count && is_whole_word(s, p) && !names_file(s); /* as in sh -c {} */
+
+        if (!is_asked && (s->is_expanded || find_program(p))) /* quote.h knows eval only as the first word */
             check_joined(s, p, find_program(p), program);
     } else if (is_quoted) {
         check_interpreter(s, p, program);
