@@ -14,6 +14,7 @@ from certificates import Authority
 from harness import eventually
 
 GIVING_UP_SECONDS = 0.5  # the gateway takes a close within 0.2 s of the request for a part of it
+ADMITS_ALL = {"MILLRACE_INSECURE": 1}  # a socket that is closed before its accept has no owner, and would get 401
 
 
 def complete_two(fleet):
@@ -42,7 +43,7 @@ def await_refused_pulls(fleet, count, gateway=None):
 
 
 def test_a_pull_that_waits_after_a_restart_of_redis_takes_nothing_once_its_client_has_left(servers, fleet):
-    gateway = fleet.start_gateway(MILLRACE_HOLD_SECONDS=45)
+    gateway = fleet.start_gateway(MILLRACE_HOLD_SECONDS=45, **ADMITS_ALL)
     jobs = complete_two(fleet)
     servers.store().set("settling", 1, ex=600)
     for headers in "", "Idempotency-Key: never-repeated\r\n":
@@ -55,7 +56,7 @@ def test_a_pull_that_waits_after_a_restart_of_redis_takes_nothing_once_its_clien
 
 
 def test_a_gateway_that_stood_still_tells_a_client_that_gave_up_from_one_that_closed_its_side(fleet):
-    gateway = fleet.start_gateway()
+    gateway = fleet.start_gateway(**ADMITS_ALL)
     jobs = complete_two(fleet)
     gateway.sigstop()
     with connect(gateway) as reading:
@@ -75,7 +76,7 @@ def test_a_pull_takes_nothing_for_a_client_that_has_left_over_tls(servers, fleet
     certificate = authority.issue("gateway")
     monkeypatch.setenv("REQUESTS_CA_BUNDLE", authority.path)
     gateway = fleet.start_gateway(MILLRACE_TLS_CERT_FILE=certificate.path, MILLRACE_TLS_KEY_FILE=certificate.key,
-                                  MILLRACE_HOLD_SECONDS=45)
+                                  MILLRACE_HOLD_SECONDS=45, **ADMITS_ALL)
     jobs = complete_two(fleet)
     trust = ssl.create_default_context(cafile=authority.path)
 
