@@ -81,7 +81,7 @@ with open("metrics.txt", "a+") as metrics:
 os.symlink(f"epoch{epoch}.pkl", "latest.pkl")
 """}),
     "R: a bootstrap": Study("Rscript boot.R ::: 11 12", {
-        "R/helpers.R": "slope <- function(d) coef(lm(dist ~ speed, d))[[2]]\n",
+        "R/helpers.R": "slope <- function(d) cov(d$speed, d$dist) / var(d$speed)\n",
         "boot.R": """
 source("R/helpers.R")
 seed <- as.integer(commandArgs(TRUE)[1])
