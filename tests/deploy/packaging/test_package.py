@@ -252,7 +252,8 @@ def python_fleet(fleet):
 def test_after_one_step_programs_run_in_namespaces_and_need_the_key(python_fleet):
     assert shell(python_fleet, "admin", "millrace --key @me.key run -- pwd </dev/null") == "/job/work\n"
     assert "no-key" in python_fleet.try_run("millrace", "run", "--", "pwd", input="").stderr
-    assert python_fleet.run("dpkg", "--verify", "millrace") == ""  # so the next upgrade asks no question
+    changed = [line.split()[-1] for line in python_fleet.run("dpkg", "--verify", "millrace").splitlines()]
+    assert changed == ["/etc/millrace/common.env"]  # by the passwords; an upgrade may ask about each changed file
 
 
 def test_an_upgrade_leaves_python_on(python_fleet, package):
@@ -308,7 +309,7 @@ def test_a_builder_works_within_the_limits_of_the_unit(python_fleet, colleague, 
     python_fleet.run("tee", "/etc/millrace/environments.json", input=json.dumps(listed))
     python_fleet.run("systemctl", "restart", *DAEMONS)
     script = """cd for-ann; sed -i 's/packages="local"/packages=["mpmath"]/' zeros.py; grep -qF '["mpmath"]' zeros.py
-                MILLRACE_API_KEY=@ann.key venv/bin/python3 zeros.py"""
+                MILLRACE_API_KEY=@ann.key MILLRACE_TLS_GATEWAY_CA_FILE=gateway.pem venv/bin/python3 zeros.py"""
     assert shell(python_fleet, colleague, script) == "[14.13, 21.02, 25.01]\n"
 
 
