@@ -122,7 +122,7 @@ def test_keys_that_the_fleet_uses_are_replaced_but_not_revoked(keys):
     replaced = keys("replace", "millrace-worker")
     worker = replaced.stdout.strip()
     assert "rollout restart" in replaced.stderr
-    lines = f"client:{checksum(client)}:admin\nmillrace-worker:{checksum(worker)}:worker\n"
+    lines = f"client:{checksum(client)}:admin:idempotency=shared\nmillrace-worker:{checksum(worker)}:worker\n"
     assert keys.fields() == {"client": client, "worker": worker, "keys": lines}
 
 
