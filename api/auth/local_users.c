@@ -34,6 +34,7 @@ enum err local_users_open(struct gateway *gw, struct fault *why)
 
     if (gw->auth || gw->settings.insecure)
         return ERR_OK;
+    /* cppcheck-suppress getgrnamCalled ; only the loop's thread looks up groups */
     group = *name ? getgrnam(name) : nullptr;
     if (*name && !group)
         return fault_set(why, ERR_CONFIG, "MILLRACE_ADMIN_GROUP is %s, but there is no such group: create it", name);
@@ -48,6 +49,7 @@ void local_users_free(struct gateway *gw) { free(gw->local_users); }
 /* By the user database, not by the groups of the calling process: a new member need not log in again. */
 static bool look_up_member(uid_t uid, gid_t group)
 {
+    /* cppcheck-suppress getpwuidCalled ; only the loop's thread looks up users */
     const struct passwd *user = getpwuid(uid);
     int                  count = user ? (int)sysconf(_SC_NGROUPS_MAX) : 0;
     gid_t               *groups = xmalloc((size_t)(count + 1) * sizeof *groups);

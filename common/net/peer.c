@@ -18,11 +18,17 @@
 static void put_address(const struct sockaddr *from, __be32 host[static 4], __be16 *port)
 {
     if (from->sa_family == AF_INET6) {
-        memcpy(host, &((const struct sockaddr_in6 *)from)->sin6_addr, sizeof(struct in6_addr));
-        *port = ((const struct sockaddr_in6 *)from)->sin6_port;
+        struct sockaddr_in6 v6;
+
+        memcpy(&v6, from, sizeof v6);
+        memcpy(host, &v6.sin6_addr, sizeof v6.sin6_addr);
+        *port = v6.sin6_port;
     } else {
-        *host = ((const struct sockaddr_in *)from)->sin_addr.s_addr;
-        *port = ((const struct sockaddr_in *)from)->sin_port;
+        struct sockaddr_in v4;
+
+        memcpy(&v4, from, sizeof v4);
+        *host = v4.sin_addr.s_addr;
+        *port = v4.sin_port;
     }
 }
 
