@@ -284,7 +284,7 @@ def colleague(python_fleet):
     apt(python_fleet, "purge", "python3-mpmath")
     by_the_admin, by_the_colleague = blocks_below("A colleague's first function")
     follow(python_fleet, "admin", by_the_admin)
-    python_fleet.run("tee", "/etc/profile.d/millrace.sh", input=by_the_admin.lines[-1])  # the gateway's new URL
+    python_fleet.run("tee", "/etc/profile.d/gateway.sh", input=by_the_admin.lines[-1])  # the gateway's new URL
     python_fleet.run("sh", "-ec", "mv /home/admin/for-ann /home/ann; chown -R ann /home/ann")
     follow(python_fleet, "ann", by_the_colleague, "cd for-ann; export PIP_NO_INDEX=1 PIP_FIND_LINKS=~/index")
     return "ann"
