@@ -5,6 +5,7 @@ import contextlib
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 from datetime import datetime
@@ -28,7 +29,7 @@ class Own(Server):
         self.client = redis.Redis(port=self.redis_port, decode_responses=True)
         (folder / "redis.conf").write_text("\n".join([
             "bind 127.0.0.1", f"port {self.redis_port}", f"dir {folder}", "repl-diskless-sync-delay 0", *lines, ""]))
-        argv = ["redis-server", str(folder / "redis.conf")]
+        argv = [shutil.which("redis-server"), str(folder / "redis.conf")]  # Replica runs the same, with another PATH
         super().__init__(Program("redis", argv, {"PATH": os.environ["PATH"]}, f"{folder}/log"), self._answers)
         self.wait_ready()
 
