@@ -16,7 +16,7 @@ add_library(pack_core STATIC program/pack.c program/editable.c program/ignore.c 
 target_link_libraries(pack_core PUBLIC ground)
 # Likewise how `millrace sweep` turns its arguments into command lines.
 add_library(sweep_core STATIC sweep/command_line.c sweep/csv.c sweep/grid.c sweep/placeholder.c sweep/template.c
-    ranges.c values.c)
+    sweep/numbers.c ranges.c values.c)
 target_link_libraries(sweep_core PUBLIC scratch ground PkgConfig::jansson)
 # Likewise the scanners of commands and scripts.
 file(GLOB scanners CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} program/preflight/scan_*.c)
@@ -40,7 +40,7 @@ add_executable(millrace main.c line.c help.c interrupt.c messages.c patience.c $
 target_link_libraries(millrace PRIVATE map_core place_core pack_core scan_core sweep_core ground sha256 voucher
     PkgConfig::libcurl)
 target_sources(millrace PRIVATE sweep/params.c sweep/runs.c sweep/sources.c sweep/submit.c sweep/sweep.c
-    sweep/braces.c sweep/unquoted.c sweep/warnings.c program/habits.c)
+    sweep/braces.c sweep/rows.c sweep/unquoted.c sweep/uses.c sweep/warnings.c program/habits.c)
 
 install_manual(millrace 1 man)
 # The program prints its own shell completion scripts.

@@ -15,25 +15,27 @@ static bool skip(const char **at, char mark)
     return true;
 }
 
-static bool read_number(const char **at, struct ranges *r, int64_t *number)
+/* Sets *padded_width to the digits of a number with leading zeros. */
+static bool read_number(const char **at, int *padded_width, int64_t *number)
 {
     size_t len = strspn(*at, "0123456789");
 
     if (len > 1 && **at == '0')
-        r->padded_width = (int)len;
+        *padded_width = (int)len;
     *number = strtoll(*at, NULL, 10); /* an overflow gives INT64_MAX */
     *at += len;
     return len && *number <= ARRAY_MAX;
 }
 
-static bool read_range(const char **at, struct ranges *r)
+static bool read_range(const char **at, struct ranges *r, int *padded_width)
 {
     struct range range = {.step = 1};
 
-    if (!read_number(at, r, &range.from))
+    if (!read_number(at, padded_width, &range.from))
         return false;
     range.to = range.from;
-    if (skip(at, '-') && (!read_number(at, r, &range.to) || (skip(at, ':') && !read_number(at, r, &range.step))))
+    if (skip(at, '-') &&
+        (!read_number(at, padded_width, &range.to) || (skip(at, ':') && !read_number(at, padded_width, &range.step))))
         return false;
     r->list = xrealloc(r->list, (r->count + 1) * sizeof *r->list);
     r->list[r->count++] = range;
@@ -44,10 +46,11 @@ enum err ranges_read(const char *text, struct ranges *out, struct fault *why)
 {
     const char *at = text;
     bool        is_valid;
+    int         padded_width = 0;
 
     *out = (struct ranges){0};
     do
-        is_valid = read_range(&at, out);
+        is_valid = read_range(&at, out, &padded_width);
     while (is_valid && skip(&at, ','));
     if (is_valid && *at == '%')
         return fault_set(why, ERR_PARAM,
@@ -58,6 +61,12 @@ enum err ranges_read(const char *text, struct ranges *out, struct fault *why)
         return fault_set(why, ERR_PARAM,
                          "'%.60s' is not a range such as 1-1000, 0-10:5 or 1,3,5; the largest number is %d", text,
                          ARRAY_MAX);
+    if (padded_width)
+        return fault_set(why, ERR_PARAM,
+                         "{index} would lose the leading zeros of %.60s; leave them out, or use {1} in a sweep over a "
+                         "list such as `::: $(seq -w %0*lld %lld %lld)`",
+                         text, padded_width, (long long)out->list->from, (long long)out->list->step,
+                         (long long)out->list->to);
     return ERR_OK;
 }
 

@@ -14,7 +14,6 @@ struct range {
 struct ranges {
     struct range *list; /* owned */
     size_t        count;
-    int           padded_width; /* the digits of a number with leading zeros; 0: there is none */
 };
 
 /* ERR_PARAM. Call ranges_free in any case. */

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "common/str.h"
 
@@ -92,12 +93,31 @@ static const json_t *find_list(const struct job_values *job, long number)
     return NULL;
 }
 
+/* Returns NULL unless exactly one value has the name in some case. */
+static const json_t *find_in_any_case(const json_t *values, const char *name)
+{
+    const char   *key;
+    const json_t *value, *found = NULL;
+    int           count = 0;
+
+    json_object_foreach((json_t *)values, key, value)
+    {
+        if (!strcasecmp(key, name)) {
+            found = value;
+            count++;
+        }
+    }
+    return count == 1 ? found : NULL;
+}
+
 /* The result is owned, or NULL. */
 static char *find_value(const struct job_values *job, const char *name, size_t len)
 {
     char         *key = xmemdup(name, len);
     const json_t *value = json_object_get(job->values, key);
 
+    if (!value && strcmp(key, "index") != 0)
+        value = find_in_any_case(job->values, key);
     free(key);
     if (!value && strspn(name, DIGITS) == len && (len || json_object_size(job->values) == 1))
         value = find_list(job, len ? strtol(name, NULL, 10) : 1);

@@ -2,6 +2,7 @@
 /* batch_parser.c - splits a body into lines, and expands each line into job specs. */
 #include "api/submit/batch_parser.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdlib.h>
@@ -197,6 +198,14 @@ static size_t memory_of(json_t *value) /* NOLINT(misc-no-recursion): Jansson lim
     return bytes;
 }
 
+/* range: A-B, valid. */
+static bool has_leading_zeros(const char *range)
+{
+    const char *last = strchr(range, '-') + 1;
+
+    return (*range == '0' && isdigit((unsigned char)range[1])) || (*last == '0' && last[1]);
+}
+
 static enum err read_line(struct batch_parser *p, struct fault *why)
 {
     const char  *text = p->text.data + p->at, *range;
@@ -212,7 +221,7 @@ static enum err read_line(struct batch_parser *p, struct fault *why)
     if (!p->line && json_error_code(&error) == json_error_invalid_utf8)
         return fault_set(why, ERR_JSON, "the line is not UTF-8 (%.120s); save the file as UTF-8", error.text);
     if (!json_is_object(p->line))
-        return fault_set(why, ERR_JSON, "the line is not a JSON object: %.120s",
+        return fault_set(why, ERR_JSON, "the line is not a JSON object: %.120s; write one object per line",
                          p->line ? "it begins with another value" : error.text);
     e = check_members(p->line, why);
     range = json_string_value(json_object_get(p->line, "array"));
@@ -222,6 +231,10 @@ static enum err read_line(struct batch_parser *p, struct fault *why)
         buf_append(&p->source, text + mark, p->line_len - mark);
     if (!e && range && !amount_read_range(range, &p->index, &p->last))
         e = fault_set(why, ERR_PARAM, "array is '%.60s'; use a range such as 1-1000, up to %d", range, ARRAY_MAX);
+    if (!e && range && has_leading_zeros(range))
+        e = fault_set(why, ERR_PARAM,
+                      INDEX " would lose the leading zeros of %.60s; leave them out, or send a line for each job",
+                      range);
     if (e)
         p->index = p->last = 0;
     return e;

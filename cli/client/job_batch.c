@@ -259,10 +259,6 @@ bool job_batch_ranges(const char *text, struct ranges *ranges)
         complain("%s", why.detail);
         return false;
     }
-    if (ranges->padded_width)
-        complain("{index} has no leading zeros, although %.60s has; to keep them, use {1} in a sweep over a list such "
-                 "as `::: $(seq -w %0*" PRId64 " %" PRId64 " %" PRId64 ")`",
-                 text, ranges->padded_width, ranges->list->from, ranges->list->step, ranges->list->to);
     return true;
 }
 

@@ -49,7 +49,7 @@ enum outcome job_batch_end(struct job_batch *b);
  * false if it is malformed. */
 bool job_batch_put_param(json_t *params, const char *text);
 
-/* ranges_read, which prints its error and warns of leading zeros. Call ranges_free in any case. */
+/* ranges_read, which prints its error. Call ranges_free in any case. */
 bool job_batch_ranges(const char *text, struct ranges *ranges);
 
 #endif

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* braces.c - warns of braces that stay text although they look like a placeholder.
+/* braces.c - refuses braces that would stay text although they look like a placeholder.
  *
- * They may be code, a pattern or a template of the program's own, so these rules are guesses and never refuse. */
+ * Braces may also be code, a pattern or a template of the program's own. Those that look so pass. */
 #include <ctype.h>
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -41,11 +40,13 @@ static bool is_misspelt(const struct grid *g, const char *inside)
     return is_near;
 }
 
-/* Tells out_{3} and x{3}.csv from the regular expression a{3}. */
+/* Tells out_{3} and x{3}.csv from the regular expressions a{3} and [0-9]{3}.csv. */
 static bool is_in_file_name(const char *word, const struct placeholder *p)
 {
     const char *after = p->at + p->len;
 
+    if (p->at > word && strchr("])", p->at[-1]))
+        return false;
     return p->at == word || strchr("_/=>\"'", p->at[-1]) || (p->at[-1] == ' ' && strchr(" ;", *after)) ||
            (p->at[-1] == '-' && p->at > word + 1 && isalpha((unsigned char)p->at[-2])) ||
            (*after == '.' && isalpha((unsigned char)after[1]));
@@ -61,8 +62,17 @@ static bool is_literal(const char *word, const char *braces)
     return before > word && strchr(before < braces ? ":=,)" : ":([", before[-1]);
 }
 
-static bool is_suspect(const struct sweep *s, const char *word, const struct placeholder *p)
+/* An unquoted {name} as a word of a shell line, or as the value of an option there. */
+static bool is_shell_argument(const char *line, const struct placeholder *p)
 {
+    return p->at > line && strchr(" =", p->at[-1]) && strchr(" ;|&)\n", p->at[p->len]) &&
+           strspn(p->at + 1, NAME_CHARACTERS) == p->len - 2 && !placeholder_is_in_string(line, p->at) &&
+           !strstr(line, "<<");
+}
+
+static bool is_suspect(const struct sweep *s, const struct word *w, const struct placeholder *p)
+{
+    const char *word = w->text;
     const char *inside = p->at + 1, *number = inside + (*inside == '-'), *rest = number + strspn(number, DIGITS);
 
     if (placeholder_is_perl_operand(word, p->at) || strstr(p->at, ".format("))
@@ -76,7 +86,8 @@ static bool is_suspect(const struct sweep *s, const char *word, const struct pla
     /* A format, or one of GNU parallel's: {3/.}, {..}, {+/}, {%.txt}. Not the shell's {1..9}. */
     if (rest[strspn(rest, "./+#%")] == '}' || strchr(rest > number ? ":%#" : "%#", *rest))
         return true;
-    return is_misspelt(&s->grid, inside);
+    return is_misspelt(&s->grid, inside) ||
+           (w->is_shell_line && is_shell_argument(word, p) && !habits_has_own_braces(s->cli->line.program));
 }
 
 static bool is_replaced(const struct word *w, const char *braces)
@@ -102,35 +113,21 @@ static bool has_perl_expression(const struct sweep *s)
     return false;
 }
 
-void sweep_warn_of_text(const struct sweep *s, const struct placeholder *p, const char *place)
+enum outcome sweep_check_braces(const struct sweep *s)
 {
-    char        *problem = xprintf("in %s is not replaced", place);
     struct fault why;
 
-    placeholder_refuse(&s->grid, p->at, p->len, problem, &why);
-    complain("%s", why.detail);
-    free(problem);
-}
-
-void sweep_warn_of_braces(const struct sweep *s)
-{
     if (has_perl_expression(s))
-        complain("GNU parallel's {= ... =} is not replaced; give the changed values as a second list, after :::+");
-    for (size_t i = 0; i < s->word_count; i++) {
-        const struct word *w = &s->template.words[i];
-
-        if (w->code.at) {
-            complain("%.*s may be code where it stands, and is not replaced; for the value, pass it as an argument of "
-                     "its own",
-                     (int)w->code.len, w->code.at);
-            return;
-        }
+        return give_up(EXIT_USAGE,
+                       "GNU parallel's {= ... =} is not replaced; give the changed values as a second list, "
+                       "after :::+. To keep the braces, write {= ... =" LITERAL_SUFFIX "} in one argument");
+    for (const struct word *w = s->template.words; w < s->template.words + s->word_count; w++) {
         if (strpbrk(w->text, CODE_CHARACTERS) && !w->is_shell_line)
             continue;
-        for (struct placeholder p = {0}; placeholder_next_braces(w->text, &p);)
-            if (!is_replaced(w, p.at) && is_suspect(s, w->text, &p)) {
-                sweep_warn_of_text(s, &p, "the command");
-                return;
-            }
+        for (struct placeholder p = {}; placeholder_next_braces(w->text, &p);)
+            if (!is_replaced(w, p.at) && is_suspect(s, w, &p) &&
+                placeholder_refuse_braces(&s->grid, &p, "in the command stands for nothing", &why))
+                return give_up(EXIT_USAGE, "%s", why.detail);
     }
+    return EXIT_OK;
 }

@@ -105,6 +105,14 @@ static void put_other_values(const struct grid *g, struct buf *label)
             buf_printf(label, "%s ", c->value);
 }
 
+static bool has_value(const struct word *w)
+{
+    for (size_t i = 0; i < w->count; i++)
+        if (placeholder_has_value(&w->pieces[i].after))
+            return true;
+    return false;
+}
+
 /* Of a word that is a whole script, only the values are shown. */
 static void put_label(const struct template *t, int64_t number, struct command_line *out)
 {
@@ -113,14 +121,15 @@ static void put_label(const struct template *t, int64_t number, struct command_l
 
     for (size_t i = 0; i < t->count; i++) {
         const struct word *w = &t->words[i];
-        const char        *option = w->count > 1 ? template_option_before(t, w) : NULL;
+        const char        *option = has_value(w) ? template_option_before(t, w) : NULL;
 
-        if (w->count > 1 && !strchr(w->text, ' '))
+        if (has_value(w) && !strchr(w->text, ' '))
             buf_printf(label, "%s%s%s ", option ? option : "", option ? " " : "", out->words[i]);
         for (size_t k = 0; k + 1 < w->count && strchr(w->text, ' '); k++) {
             char *value = placeholder_value(t->grid, &w->pieces[k].after, number);
 
-            buf_printf(label, "%s ", value);
+            if (placeholder_has_value(&w->pieces[k].after))
+                buf_printf(label, "%s ", value);
             free(value);
         }
     }

@@ -139,7 +139,7 @@ static bool ends_cell(const struct csv *c, int byte)
 
 static bool is_blank(const struct csv *c, int byte)
 {
-    return c->form == CSV_TABLE && (byte == ' ' || byte == '\t') && byte != c->separator;
+    return c->form != CSV_NULL && (byte == ' ' || byte == '\t') && byte != c->separator;
 }
 
 static int skip_blanks(struct csv *c, int byte)
@@ -192,7 +192,7 @@ static enum err check_encoding(const struct csv *c, struct fault *why)
 enum err csv_next(struct csv *c, struct fault *why)
 {
     enum err e = ERR_OK;
-    bool     skips_empty = c->form == CSV_TABLE || c->form == CSV_LINES;
+    int64_t  next_line = c->lines + 1;
     int      byte;
 
     do {
@@ -203,9 +203,11 @@ enum err csv_next(struct csv *c, struct fault *why)
             buf_append(&c->cells, "", 1);
             c->count++;
         } while (!e && byte != EOF && byte != row_end(c));
-    } while (!e && byte != EOF && skips_empty && c->cells.len == c->count);
+    } while (!e && byte != EOF && c->form != CSV_NULL && c->cells.len == c->count);
     if (byte == EOF && c->cells.len == c->count) /* no cell has text */
         c->count = 0;
+    if (c->count && !c->gap && c->line > next_line)
+        c->gap = next_line;
     if (!e && ferror(c->file))
         e = fault_set(why, ERR_IO, SCRATCH_ERROR, strerror(errno));
     return e ? e : check_encoding(c, why);

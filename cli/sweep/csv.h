@@ -14,9 +14,8 @@
 
 enum csv_form {
     CSV_TABLE,
-    CSV_LINES,     /* a row is a line as it stands */
-    CSV_ALL_LINES, /* the same, and empty ones count */
-    CSV_NULL,      /* a row is any UTF-8 up to a NUL, and may be empty */
+    CSV_LINES, /* a row is a line, in which quotes and separators are text */
+    CSV_NULL,  /* a row is exactly the UTF-8 up to a NUL, and may be empty */
 };
 
 struct csv {
@@ -26,6 +25,7 @@ struct csv {
     int           separator; /* EOF: each line is one cell */
     int64_t       lines;     /* that were read */
     int64_t       line;      /* on which the current row starts */
+    int64_t       gap;       /* the first empty line that was skipped before a row, or 0 */
     struct buf    cells;     /* of the current row, each with a NUL */
     size_t        count;     /* of those; 0: the file has ended */
 };

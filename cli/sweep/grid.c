@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define DIGITS "0123456789"
+#include "cli/sweep/numbers.h"
 
 struct source {
     enum source_kind     kind;
@@ -57,16 +57,22 @@ void grid_add_range(struct grid *g, const struct ranges *ranges)
     add_source(g, (struct source){.kind = SOURCE_RANGE, .width = 1, .count = ranges_size(ranges), .ranges = ranges});
 }
 
-int64_t grid_link(struct grid *g)
+enum err grid_link(struct grid *g, struct fault *why)
 {
-    struct source *s = &g->sources[g->source_count - 1];
-    int64_t        unused = llabs(s->count - s[-1].count), count = s->count < s[-1].count ? s->count : s[-1].count;
+    const struct source *last = &g->sources[g->source_count - 1];
 
-    g->columns[s->column].is_linked = true;
-    for (; is_linked(g, s); s--)
-        s->count = s[-1].count = count;
+    for (const struct source *s = last - 1; s <= last; s++)
+        if (s->kind == SOURCE_LIST && s->file && s->file->gap)
+            return fault_set(why, ERR_PARAM,
+                             "%s, line %lld is blank, which would shift the pairs of +; fill it in or remove it",
+                             s->file->name, (long long)s->file->gap);
+    if (last->count != last[-1].count)
+        return fault_set(why, ERR_PARAM,
+                         "the lists that + pairs differ in length, with %lld and %lld values; make them equally long",
+                         (long long)last[-1].count, (long long)last->count);
+    g->columns[last->column].is_linked = true;
     count_runs(g);
-    return unused;
+    return ERR_OK;
 }
 
 int grid_nth_column(const struct grid *g, enum source_kind kind, long n)
@@ -89,16 +95,8 @@ static size_t count_filled(const struct csv *c)
     return count;
 }
 
-static void note_decimal_comma(struct grid *g, const char *cell)
-{
-    const char *comma = cell + (*cell == '-') + strspn(cell + (*cell == '-'), DIGITS);
-
-    if (g->csv.separator != ',' && comma > cell && *comma == ',' && comma[1] && !comma[1 + strspn(comma + 1, DIGITS)])
-        snprintf(g->decimal_comma, sizeof g->decimal_comma, "%s", cell);
-}
-
 /* names: the columns of the table. */
-static enum err check_row(struct grid *g, const struct column *names, size_t width, struct fault *why)
+static enum err check_row(const struct grid *g, const struct column *names, size_t width, struct fault *why)
 {
     const struct csv *c = &g->csv;
     const char       *cell = c->cells.data;
@@ -110,10 +108,8 @@ static enum err check_row(struct grid *g, const struct column *names, size_t wid
             "%s, line %lld: the row has %zu cells, but the first row names %zu columns. Quote a value that "
             "contains the separator, and remove any lines above the names",
             c->name, (long long)c->line, c->count < width ? c->count : count_filled(c), width);
-    for (size_t i = 0; i < width; i++, cell += strlen(cell) + 1) {
+    for (size_t i = 0; i < width; i++, cell += strlen(cell) + 1)
         repeated += strcmp(cell, names[i].name) == 0;
-        note_decimal_comma(g, cell);
-    }
     if (repeated == width)
         return fault_set(why, ERR_BODY, "%s, line %lld repeats the names of the columns; remove it", c->name,
                          (long long)c->line);
@@ -151,7 +147,7 @@ enum err grid_add_file(struct grid *g, enum source_kind kind, enum csv_form form
     }
     if (!e && !source.count)
         e = fault_set(why, ERR_BODY, "%s has no %s", name,
-                      kind == SOURCE_TABLE ? "row below the names of its columns" : "line");
+                      kind == SOURCE_TABLE ? "row below the names of its columns" : "line with a value");
     add_source(g, source); /* also after an error, so that grid_free closes the file */
     return e;
 }
@@ -160,8 +156,8 @@ enum err grid_add_file(struct grid *g, enum source_kind kind, enum csv_form form
 
 static enum err read_entry(struct grid *g, const struct source *s, struct fault *why)
 {
-    enum err    e = ERR_OK;
-    const char *cell;
+    enum err e = ERR_OK;
+    char    *cell;
 
     if (s->at == 0) {
         csv_rewind(s->file);
@@ -170,8 +166,11 @@ static enum err read_entry(struct grid *g, const struct source *s, struct fault 
     if (!e)
         e = csv_next(s->file, why);
     cell = s->file->cells.data;
-    for (size_t i = 0; i < s->width && !e; i++, cell += strlen(cell) + 1)
+    for (size_t i = 0; i < s->width && !e; i++, cell += strlen(cell) + 1) {
+        if (s->kind == SOURCE_TABLE && g->has_decimal_commas)
+            numbers_make_point(cell);
         g->columns[s->column + i].value = cell;
+    }
     return e;
 }
 

@@ -11,7 +11,7 @@
 
 enum source_kind { SOURCE_LIST, SOURCE_RANGE, SOURCE_LINES, SOURCE_TABLE };
 
-enum { NO_COLUMN = -1, RUN_NUMBER = -2 };
+enum { NO_COLUMN = -1, RUN_NUMBER = -2, LITERAL_BRACES = -3 };
 
 /* Where a placeholder stands for a column. */
 enum { USED_IN_COMMAND = 1, USED_IN_INPUT = 2, USED_IN_OUTPUT = 4, USED_IN_PARAM = 8 };
@@ -19,20 +19,21 @@ enum { USED_IN_COMMAND = 1, USED_IN_INPUT = 2, USED_IN_OUTPUT = 4, USED_IN_PARAM
 /* A table has a column for each cell of its first row; any other source is one column. */
 struct column {
     enum source_kind kind;
-    char            *name;      /* owned: of a table's column, or "" */
-    const char      *value;     /* of the current run; borrowed */
-    unsigned         uses;      /* USED_IN_... */
-    bool             is_linked; /* changes together with the column before it */
+    char            *name;       /* owned: of a table's column, or "" */
+    const char      *value;      /* of the current run; borrowed */
+    unsigned         uses;       /* USED_IN_... */
+    bool             is_linked;  /* changes together with the column before it */
+    bool             keeps_case; /* its name in another case is no placeholder */
 };
 
 struct grid {
     struct source *sources;
     struct column *columns;
     size_t         source_count, column_count;
-    int64_t        runs;              /* INT64_MAX if there are more */
-    struct csv     csv;               /* of the one source that is a table or lines */
-    char           number[24];        /* the value of the one range */
-    char           decimal_comma[24]; /* a value such as 0,5 in a table, or "" */
+    int64_t        runs;               /* INT64_MAX if there are more */
+    struct csv     csv;                /* of the one source that is a table or lines */
+    char           number[24];         /* the value of the one range */
+    bool           has_decimal_commas; /* the table's 0,5 is read as 0.5 */
 };
 
 /* values and ranges are borrowed. */
@@ -43,8 +44,8 @@ void grid_add_range(struct grid *g, const struct ranges *ranges);
 enum err grid_add_file(struct grid *g, enum source_kind kind, enum csv_form form, int fd, const char *name,
                        struct fault *why) MUST_CHECK;
 
-/* Pairs the entries of the last source with those of the one before. Returns how many of the longer one are unused. */
-int64_t grid_link(struct grid *g);
+/* Pairs the entries of the last source with those of the one before. ERR_PARAM if they do not match. */
+enum err grid_link(struct grid *g, struct fault *why) MUST_CHECK;
 
 /* Returns the nth column of this kind, counted from 1, or NO_COLUMN. */
 int grid_nth_column(const struct grid *g, enum source_kind kind, long n);

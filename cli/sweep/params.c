@@ -29,7 +29,7 @@ static enum outcome read_given(struct sweep *s)
         if (json_object_get(s->params, own[i]))
             return give_up(EXIT_USAGE, "sweep sets the parameter %s itself", own[i]);
     if (json_object_get(s->params, "env") && strcmp(text_of(s->params, "env"), s->program.environment) != 0)
-        complain("the environment is given more than once, and only %s counts; give it once", s->program.environment);
+        return give_up(EXIT_USAGE, "the environment is given more than once; give it once");
     if (s->program.environment)
         json_object_set_new(s->params, "env", json_string(s->program.environment));
     return EXIT_OK;
@@ -58,28 +58,36 @@ static const char *advice_for_text(const char *name)
     return strcmp(name, "callback") ? NULL : "the receiver finds the run's values in the body";
 }
 
-/* Marks the columns that the text uses, and warns of other braces. Returns true if it has a placeholder. */
-static bool mark_uses(struct sweep *s, const char *name, const char *text)
+static enum outcome refuse_braces(const struct sweep *s, const struct placeholder *p, const char *name)
+{
+    char        *problem = xprintf("in %s stands for nothing", name);
+    struct fault why;
+
+    placeholder_refuse_braces(&s->grid, p, problem, &why);
+    free(problem);
+    return give_up(EXIT_USAGE, "%s", why.detail);
+}
+
+/* Marks the columns that the text uses. Sets *is_filled if it has anything to replace. */
+static enum outcome mark_uses(struct sweep *s, const char *name, const char *text, bool *is_filled)
 {
     const char *advice = advice_for_text(without_prefix(name));
-    bool        has_any = false;
 
     for (struct placeholder p = {0}; placeholder_next_in_param(&s->grid, text, &p);) {
-        if (advice && p.column != NO_COLUMN) {
-            complain("%.*s in %s is not replaced; %s", (int)p.len, p.at, name, advice);
-            return false;
-        }
-        has_any |= p.column != NO_COLUMN;
+        if (advice && placeholder_has_value(&p))
+            return give_up(EXIT_USAGE, "%s takes no placeholder such as %.*s; %s", name, (int)p.len, p.at, advice);
+        if (p.column == NO_COLUMN && !advice && !memchr(p.at, '"', p.len))
+            return refuse_braces(s, &p, name);
+        *is_filled |= p.column != NO_COLUMN;
+        s->has_varying_address |= use_of(name) != USED_IN_PARAM && placeholder_has_value(&p);
         if (p.column >= 0)
             s->grid.columns[p.column].uses |= use_of(name);
-        if (p.column == NO_COLUMN && !advice && !memchr(p.at, '"', p.len))
-            sweep_warn_of_text(s, &p, name);
     }
-    return has_any;
+    return EXIT_OK;
 }
 
 /* Moves addresses, and parameters with placeholders, from s->params to s->varying. */
-static void take_varying(struct sweep *s)
+static enum outcome take_varying(struct sweep *s)
 {
     const char *name, *text;
     json_t     *value;
@@ -87,31 +95,31 @@ static void take_varying(struct sweep *s)
 
     json_object_foreach_safe(s->params, next, name, value)
     {
-        bool has_placeholder = false, is_address = use_of(name) != USED_IN_PARAM;
+        bool is_filled = use_of(name) != USED_IN_PARAM;
 
         for (size_t i = 0; strcmp(name, "set") != 0 && (text = text_at(value, i)); i++)
-            has_placeholder |= mark_uses(s, name, text);
-        s->has_varying_address |= is_address && has_placeholder;
-        if (is_address || has_placeholder) {
+            if (mark_uses(s, name, text, &is_filled))
+                return EXIT_USAGE;
+        if (is_filled) {
             json_object_set(s->varying, name, value);
             json_object_del(s->params, name);
         }
     }
+    return EXIT_OK;
 }
 
-/* Reports a placeholder in NAME=VALUE. Returns true unless it has a suffix, as {.} has, which may be meant as text. */
-static bool report_variable(const struct sweep *s, const char *given)
+/* given: NAME=VALUE or NAME. */
+static enum outcome check_variable(const struct sweep *s, const char *given)
 {
     int name = (int)strcspn(given, "=");
 
     for (struct placeholder p = {0}; given[name] && placeholder_next_in_param(&s->grid, given + name + 1, &p);)
-        if (p.column != NO_COLUMN) {
-            complain("--set gives all runs the same value, and does not replace %.*s. Start the command with "
-                     "`-- env %.*s=%.*s ...`; or, to keep the braces, export the variable and give --set %.*s",
-                     (int)p.len, p.at, name, given, (int)p.len, p.at, name, given);
-            return p.part == PART_WHOLE;
-        }
-    return false;
+        if (placeholder_has_value(&p))
+            return give_up(EXIT_USAGE,
+                           "--set gives all runs the same value, and does not replace %.*s. Start the command with "
+                           "`-- env %.*s=%.*s ...`; or, to keep the braces, export the variable and give --set %.*s",
+                           (int)p.len, p.at, name, given, (int)p.len, p.at, name, given);
+    return EXIT_OK;
 }
 
 enum outcome sweep_read_params(struct sweep *s)
@@ -120,12 +128,10 @@ enum outcome sweep_read_params(struct sweep *s)
     enum outcome o = read_given(s);
 
     for (int at = 0; !o && (given = line_next(&s->cli->line, PROGRAM + PROGRAM_SET, &at));)
-        o = report_variable(s, given) ? EXIT_USAGE : EXIT_OK;
+        o = check_variable(s, given);
     for (size_t i = 0; !o && (given = text_at(json_object_get(s->params, "set"), i)); i++)
-        report_variable(s, given);
-    if (!o)
-        take_varying(s);
-    return o;
+        o = check_variable(s, given);
+    return o ? o : take_varying(s);
 }
 
 /* ---- one run ---- */
@@ -176,24 +182,18 @@ static enum err check_value(const char *name, const char *value, struct fault *w
                          value, use_of(name) == USED_IN_INPUT ? "--with" : "--out");
     if ((!strcmp(name, "timeout") || !strcmp(name, "deadline")) && !amount_read(value, UNIT_SECONDS, &number))
         return fault_set(why, ERR_PARAM, "%s must be a duration such as 90, 5m or 1h30m, not '%.60s'", name, value);
+    if (!strcmp(name, "name") && (!*value || *value == '-' || strchr(value, '/') || strlen(value) > NAME_MAX))
+        return fault_set(
+            why, ERR_PARAM,
+            "name must be a file name without a slash or leading dash, not '%.200s'; {1/} is the last part "
+            "of {1}",
+            value);
     if (option == JOB_OPTION_COUNT)
         return ERR_OK;
     copy = xstrdup(value);
     e = job_option_read(option, &copy, why);
     free(copy);
     return e;
-}
-
-/* Most programs work with any name of their input, so an unusable one does not stop the sweep. name may be NULL. */
-static void keep_name_if_unusable(struct sweep *s, const char *name)
-{
-    if (!name || (*name && *name != '-' && !strchr(name, '/') && strlen(name) <= NAME_MAX))
-        return;
-    complain("the placeholders in name are not replaced, because '%.200s' is not a file name without a slash or "
-             "leading dash; {1/} is the last part of {1}",
-             name);
-    json_object_set(s->params, "name", json_object_get(s->varying, "name"));
-    json_object_del(s->varying, "name");
 }
 
 /* Returns the bytes of this parameter of a run; 0 if it is absent or malformed. */
@@ -240,7 +240,6 @@ static enum outcome check_filled(struct sweep *s, int64_t number, json_t *params
         sweep_refuse_run(s, number, &why);
         return EXIT_REFUSED;
     }
-    keep_name_if_unusable(s, text_at(json_object_get(params, "name"), 0));
     return EXIT_OK;
 }
 

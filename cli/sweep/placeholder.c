@@ -10,6 +10,8 @@
 #include "common/str.h"
 #include "common/sys/unquoted.h"
 
+#define NO_NAMES "add a row of names, or give a plain list after :::: in place of --params"
+
 static const char *const worker_placeholders[] = {"{in}", "{out}", "{state}"};
 
 static bool is_among(const char *braces, size_t len, const char *const *texts, size_t count)
@@ -34,12 +36,43 @@ static int find_numbered(const struct grid *g, long n)
     return NO_COLUMN;
 }
 
-static enum err find_named(const struct grid *g, const char *braces, size_t len, int *column, struct fault *why)
+static bool is_named_in(const char *const *words, size_t count, const char *name)
+{
+    for (size_t i = 0; i < count && *name; i++)
+        for (struct placeholder p = {}; placeholder_next_braces(words[i], &p);)
+            if (starts_with(p.at + 1, name) && strspn(p.at + 1 + strlen(name), "}./:"))
+                return true;
+    return false;
+}
+
+void placeholder_note_case(struct grid *g, const char *const *words, size_t count)
+{
+    bool has_capitals = false;
+
+    for (struct column *c = g->columns; c < g->columns + g->column_count; c++) {
+        c->keeps_case = is_named_in(words, count, c->name);
+        has_capitals |= c->keeps_case && strpbrk(c->name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ");
+    }
+    for (struct column *c = g->columns; c < g->columns + g->column_count; c++)
+        c->keeps_case |= has_capitals;
+}
+
+static bool is_called(const struct column *c, const char *name, size_t len, bool in_any_case)
+{
+    return len && strlen(c->name) == len &&
+           !(in_any_case && !c->keeps_case ? strncasecmp : strncmp)(name, c->name, len);
+}
+
+static enum err find_named(const struct grid *g, const char *braces, size_t len, bool in_any_case, int *column,
+                           struct fault *why)
 {
     *column = NO_COLUMN;
     for (size_t i = 0; i < g->column_count; i++) {
-        if (len == 2 || !span_is(braces + 1, len - 2, g->columns[i].name))
+        if (!is_called(&g->columns[i], braces + 1, len - 2, in_any_case))
             continue;
+        if (strspn(braces + 1, "0123456789.") == len - 2)
+            return fault_set(why, ERR_PARAM, "the first row of %s has the number %.60s in place of a name; " NO_NAMES,
+                             g->csv.name, g->columns[i].name);
         if (placeholder_is_for_worker(braces, len) || span_is(braces, len, "{index}"))
             return fault_set(why, ERR_PARAM,
                              "%.*s has a meaning of its own, and %s has a column of that name too; rename the column, "
@@ -73,6 +106,16 @@ enum err placeholder_refuse(const struct grid *g, const char *subject, size_t le
     fault_set(why, ERR_PARAM, "%.*s %s; the placeholders of this sweep are %s", (int)len, subject, problem, known.data);
     buf_free(&known);
     return ERR_PARAM;
+}
+
+enum err placeholder_refuse_braces(const struct grid *g, const struct placeholder *p, const char *problem,
+                                   struct fault *why)
+{
+    struct fault start;
+
+    placeholder_refuse(g, p->at, p->len, problem, &start);
+    return fault_set(why, ERR_PARAM, "%s. To keep the braces, write %.*s" LITERAL_SUFFIX "}", start.detail,
+                     (int)p->len - 1, p->at);
 }
 
 /* These are never text. */
@@ -119,7 +162,7 @@ bool placeholder_is_perl_operand(const char *word, const char *braces)
     return start && is_among(start, (size_t)(first - start), operators, sizeof operators / sizeof *operators);
 }
 
-static bool is_in_string(const char *word, const char *braces)
+bool placeholder_is_in_string(const char *word, const char *braces)
 {
     const char *quote = NULL;
 
@@ -138,7 +181,7 @@ static bool is_number_in_code(const char *word, const char *braces, unsigned con
 
     if (!digits || !starts_with(dot, ".}") || braces < word + 2)
         return false;
-    if (!(context & IS_SHELL_LINE) && strpbrk(word, "([;") && !is_in_string(word, braces))
+    if (!(context & IS_SHELL_LINE) && strpbrk(word, "([;") && !placeholder_is_in_string(word, braces))
         return !strchr("/_", braces[-1]) && (!dot[2] || !strchr("./_", dot[2]));
     return strchr("),;]", dot[2]) && (strchr("([", braces[-1]) || starts_with(braces - 2, "= ") ||
                                       (starts_with(braces - 2, ", ") && dot[2] == ')'));
@@ -163,9 +206,11 @@ static bool is_tex_argument(const char *word, const char *braces)
 /* braces: around a name or number, without a suffix. */
 static enum err find_column(const struct grid *g, const char *braces, size_t len, int *column, struct fault *why)
 {
-    enum err e = find_named(g, braces, len, column, why);
+    enum err e = find_named(g, braces, len, false, column, why);
     int      range = grid_nth_column(g, SOURCE_RANGE, 1);
 
+    if (!e && *column == NO_COLUMN)
+        e = find_named(g, braces, len, true, column, why);
     if (e || *column != NO_COLUMN)
         return e;
     if (span_is(braces, len, "{index}"))
@@ -175,20 +220,30 @@ static enum err find_column(const struct grid *g, const char *braces, size_t len
     return ERR_OK;
 }
 
+static bool ends_with_suffix(const struct placeholder *p, const char *suffix)
+{
+    return p->len - 2 >= strlen(suffix) && starts_with(p->at + p->len - 1 - strlen(suffix), suffix);
+}
+
 /* For braces that are empty or end with a suffix. */
 static enum err find_part(const struct grid *g, unsigned context, struct placeholder *p, struct fault *why)
 {
-    size_t len = p->len - 2, suffix = strlen(CODE_SUFFIX);
+    size_t len = p->len - 2;
     char  *whole;
 
-    p->is_code = len >= suffix && starts_with(p->at + 1 + len - suffix, CODE_SUFFIX);
-    len -= p->is_code ? suffix : 0;
+    p->is_code = ends_with_suffix(p, CODE_SUFFIX);
+    len -= p->is_code ? strlen(CODE_SUFFIX) : 0;
     p->part = values_cut_suffix(p->at + 1, &len);
     p->is_bare = !len;
     if (p->part == PART_WHOLE && !p->is_code && !(p->is_bare && (context & TAKES_EMPTY)))
         return ERR_OK;
     if (p->is_bare && g->column_count > 1)
-        return placeholder_refuse(g, p->at, p->len, "does not say which value is meant", why);
+        return placeholder_refuse_braces(g, p, "does not say which value is meant", why);
+    if (p->is_bare && g->columns->kind == SOURCE_TABLE) /* it would work with a first row of values too */
+        return fault_set(why, ERR_PARAM,
+                         "%.*s names no column; write {%.60s%.*s if that is its name in the first row of %s. "
+                         "Otherwise " NO_NAMES,
+                         (int)p->len, p->at, g->columns->name, (int)p->len - 1, p->at + 1, g->csv.name);
     whole = xprintf("{%.*s}", (int)len, p->at + 1);
     if (p->is_bare)
         p->column = 0;
@@ -197,6 +252,8 @@ static enum err find_part(const struct grid *g, unsigned context, struct placeho
     free(whole);
     return ERR_OK;
 }
+
+bool placeholder_has_value(const struct placeholder *p) { return p->column >= 0 || p->column == RUN_NUMBER; }
 
 bool placeholder_next_braces(const char *text, struct placeholder *p)
 {
@@ -212,23 +269,31 @@ enum err placeholder_resolve(const struct grid *g, const char *word, unsigned co
                              struct fault *why)
 {
     bool     is_perl = (context & MAY_BE_PERL) && p->len > 2 && placeholder_is_perl_operand(word, p->at);
-    enum err e = find_column(g, p->at, p->len, &p->column, why); /* a column "a." wins over a part of "a" */
+    enum err e;
 
+    if (ends_with_suffix(p, LITERAL_SUFFIX)) {
+        p->column = LITERAL_BRACES;
+        p->is_code = true;
+        return ERR_OK;
+    }
+    e = find_column(g, p->at, p->len, &p->column, why); /* a column "a." wins over a part of "a" */
     if (e || p->column != NO_COLUMN)
         return e;
     if (is_perl && is_reserved(p->at, p->len))
         return fault_set(why, ERR_PARAM, "%.*s may be a placeholder or Perl; give Perl other delimiters, as in s|/|_|",
                          (int)p->len, p->at);
     e = find_part(g, context, p, why);
-    p->may_be_code = p->column != NO_COLUMN && !p->is_bare && !p->is_code && !is_reserved(p->at, p->len) &&
-                     (is_perl || is_number_in_code(word, p->at, context) || is_tex_argument(word, p->at));
-    if (p->may_be_code)
-        p->column = NO_COLUMN;
+    if (p->column != NO_COLUMN && !p->is_bare && !p->is_code && !is_reserved(p->at, p->len) &&
+        (is_perl || is_number_in_code(word, p->at, context) || is_tex_argument(word, p->at)))
+        return fault_set(why, ERR_PARAM,
+                         "%.*s may be a placeholder or code; for the value, pass it as an argument of its own. To keep "
+                         "the braces, write %.*s" LITERAL_SUFFIX "}",
+                         (int)p->len, p->at, (int)p->len - 1, p->at);
     if (e || p->column != NO_COLUMN ||
         !(is_mistake(word, p->at, p->len) || resembles_placeholder(g, word, p->at, p->len)))
         return e;
-    return placeholder_refuse(g, p->at, p->len,
-                              starts_with(p->at, "{#}") ? "is written {index} here" : "stands for nothing", why);
+    return placeholder_refuse_braces(g, p, starts_with(p->at, "{#}") ? "is written {index} here" : "stands for nothing",
+                                     why);
 }
 
 /* Within a longer text, {} may be JSON. */
@@ -247,6 +312,8 @@ char *placeholder_value(const struct grid *g, const struct placeholder *p, int64
 {
     char digits[24];
 
+    if (p->column == LITERAL_BRACES)
+        return xprintf("%.*s}", (int)(p->len - 1 - strlen(LITERAL_SUFFIX)), p->at);
     if (p->column != RUN_NUMBER)
         return values_part(g->columns[p->column].value, p->part);
     snprintf(digits, sizeof digits, "%lld", (long long)number);

@@ -16,14 +16,11 @@ static const struct mark {
     bool        names_files, is_linked;
 } marks[] = {{":::", false, false}, {":::+", false, true}, {"::::", true, false}, {"::::+", true, true}, {0}};
 
-/* An empty line of a list counts, as in GNU parallel. Skipping it would shift the pairs of linked lists. */
 static enum csv_form form_of(const struct sweep *s, enum source_kind kind)
 {
     if (kind == SOURCE_TABLE)
         return CSV_TABLE;
-    if (line_has(&s->cli->line, NULL_ENDS))
-        return CSV_NULL;
-    return kind == SOURCE_LIST ? CSV_ALL_LINES : CSV_LINES;
+    return line_has(&s->cli->line, NULL_ENDS) ? CSV_NULL : CSV_LINES;
 }
 
 static enum outcome add_file(struct sweep *s, enum source_kind kind, const char *path)
@@ -42,8 +39,6 @@ static enum outcome add_file(struct sweep *s, enum source_kind kind, const char 
     e = grid_add_file(&s->grid, kind, form_of(s, kind), fd, is_stdin ? "the standard input" : path, &why);
     if (!is_stdin)
         close(fd);
-    if (!e && kind == SOURCE_TABLE && *s->grid.decimal_comma)
-        complain("%s has numbers such as %s; the program gets them with the comma", path, s->grid.decimal_comma);
     return interrupt_count() ? EXIT_INTERRUPTED : e ? give_up(EXIT_LOCAL, "%s", why.detail) : EXIT_OK;
 }
 
@@ -56,10 +51,19 @@ size_t sweep_count_until_list(const char *const *words)
     return count;
 }
 
-/* The words are one list, or each names a file that is one. *unused grows by the values without a partner. */
-static enum outcome add_marked(struct sweep *s, const struct mark *mark, const char *const *words, size_t count,
-                               int64_t *unused)
+static bool is_own_option(const char *word)
 {
+    const struct option *option = verb_sweep.options;
+
+    while (option->name && (strncmp(word, "--", 2) != 0 || strcmp(word + 2, option->name) != 0))
+        option++;
+    return option->name;
+}
+
+/* The words are one list, or each names a file that is one. */
+static enum outcome add_marked(struct sweep *s, const struct mark *mark, const char *const *words, size_t count)
+{
+    struct fault why;
     enum outcome o = EXIT_OK;
 
     if (!count)
@@ -67,13 +71,19 @@ static enum outcome add_marked(struct sweep *s, const struct mark *mark, const c
     if (mark->is_linked && !s->grid.source_count)
         return give_up(EXIT_USAGE, "%s pairs its values with those before it, and there are none; leave out the +",
                        mark->word);
+    for (size_t i = 0; i < count; i++)
+        if (is_own_option(words[i]))
+            return give_up(EXIT_USAGE,
+                           "%s stands among the values; the options of sweep come before the \"--\". If it is a value, "
+                           "put the list into a file, and give that after ::::",
+                           words[i]);
     for (size_t i = 0; !o && i < (mark->names_files ? count : 1); i++) {
         if (mark->names_files)
             o = add_file(s, SOURCE_LIST, words[i]);
         else
             grid_add_list(&s->grid, words, (int64_t)count);
-        if (!o && mark->is_linked)
-            *unused += grid_link(&s->grid);
+        if (!o && mark->is_linked && grid_link(&s->grid, &why))
+            o = give_up(EXIT_USAGE, "%s", why.detail);
     }
     return o;
 }
@@ -81,7 +91,6 @@ static enum outcome add_marked(struct sweep *s, const struct mark *mark, const c
 /* words: from the first mark on. */
 static enum outcome add_lists(struct sweep *s, const char *const *words)
 {
-    int64_t      unused = 0;
     enum outcome o = EXIT_OK;
 
     for (size_t count; *words && !o; words += 1 + count) {
@@ -92,12 +101,19 @@ static enum outcome add_lists(struct sweep *s, const char *const *words)
         if (!mark->word)
             return give_up(EXIT_USAGE, "'%.20s' is not :::, :::+, :::: or ::::+; put a blank after the mark", *words);
         count = sweep_count_until_list(words + 1);
-        o = add_marked(s, mark, words + 1, count, &unused);
+        o = add_marked(s, mark, words + 1, count);
     }
-    if (!o && unused)
-        complain("the lists that + pairs differ in length, so no run gets the last values of the longer ones; make "
-                 "them equally long");
     return o;
+}
+
+static bool has_several(const struct line *line, int option)
+{
+    const char *value;
+
+    for (int at = 0; (value = line_next(line, option, &at));)
+        if (strcmp(value, line_text(line, option, "")) != 0)
+            return true;
+    return false;
 }
 
 enum outcome sweep_read_sources(struct sweep *s)
@@ -106,6 +122,9 @@ enum outcome sweep_read_sources(struct sweep *s)
     const char        *table = line_text(line, TABLE, NULL), *range = line_text(line, ARRAY, NULL);
     enum outcome       o = table ? add_file(s, SOURCE_TABLE, table) : EXIT_OK;
 
+    if (!o && (has_several(line, TABLE) || has_several(line, ARRAY)))
+        o = give_up(EXIT_USAGE,
+                    "a sweep takes one --params and one --array; join the tables, or the ranges with commas");
     if (!o && range && !job_batch_ranges(range, &s->ranges))
         o = EXIT_USAGE;
     if (!o && range)

@@ -5,6 +5,7 @@
 
 #include "cli/client/group_status.h"
 #include "cli/client/groups.h"
+#include "cli/program/habits.h"
 #include "cli/results/collect.h"
 #include "cli/sweep/sweep.h"
 #include "common/amount.h"
@@ -19,6 +20,10 @@ static const struct option options[] = {
               0, NULL},
     PROGRAM_ROWS(PROGRAM),
     [TABLE] = {"params", 0, OPTION_FILE, "FILE", "a CSV or TSV file with a run in each row; - for stdin", 0, 0, NULL},
+    [NUMBERS] = {"numbers", 0, OPTION_TEXT, "FORM",
+                 NUMBERS_COMMA ": 0,5 in the table becomes 0.5; " NUMBERS_TEXT ": it stays as it is", 0, 0,
+                 NUMBERS_COMMA " " NUMBERS_TEXT},
+    [ALLOW_EMPTY] = {"allow-empty", 0, OPTION_FLAG, NULL, "an empty cell of the table is an empty value", 0, 0, NULL},
     [ARRAY] = {"array", 0, OPTION_TEXT, "A-B", "a run for each number, which {index} stands for; also A-B:STEP, A,B", 0,
                0, NULL},
     [NULL_ENDS] = {"null", '0', OPTION_FLAG, NULL, "NUL ends each value on stdin and in the files of ::::", 0, 0, NULL},
@@ -39,10 +44,28 @@ static bool needs_values(const struct sweep *s)
     return !s->has_varying_address && !(s->program.is_in_place && s->ranges.count && s->grid.source_count == 1);
 }
 
+static enum outcome read_command(struct sweep *s)
+{
+    const char *const *words = s->cli->line.program;
+    struct fault       why;
+    enum outcome       o;
+
+    placeholder_note_case(&s->grid, words, s->word_count);
+    o = sweep_read_params(s);
+    if (!o && template_parse(&s->template, words, s->word_count, &s->grid, needs_values(s), &why))
+        o = give_up(EXIT_USAGE, "%s", why.detail);
+    if (!o)
+        o = sweep_check_braces(s);
+    if (!o)
+        o = sweep_check_uses(s);
+    if (!o)
+        habits_shell_syntax(words, s->word_count);
+    return o;
+}
+
 static enum outcome read_arguments(struct sweep *s)
 {
     const struct line *line = &s->cli->line;
-    struct fault       why;
     enum outcome       o;
 
     s->word_count = line->program && !line->operand_count ? sweep_count_until_list(line->program) : 0;
@@ -57,12 +80,8 @@ static enum outcome read_arguments(struct sweep *s)
     if (!o)
         o = sweep_read_sources(s);
     if (!o)
-        o = sweep_read_params(s);
-    if (!o && template_parse(&s->template, line->program, s->word_count, &s->grid, needs_values(s), &why))
-        o = give_up(EXIT_USAGE, "%s", why.detail);
-    if (!o)
-        sweep_warn(s);
-    return o;
+        o = read_command(s);
+    return o ? o : sweep_check_rows(s);
 }
 
 /* All runs have the same placeholders, so only the first is checked. */
@@ -200,6 +219,7 @@ const struct verb verb_sweep = {
             "value of the first list, {2} for that of the second.\n"
             "With --params, {NAME} stands for the column NAME. Without lists, --params and --array, each line of the\n"
             "standard input is a run. A value stays one word, also in a shell line; {1:code} inserts it as code.\n"
+            "To keep braces as text, write {TEXT:literal}.\n"
             "As in GNU parallel, \":::: FILE\" is a list of lines, \":::+\" pairs a list with the one before, and\n"
             "{1.}, {1/}, {1//} and {1/.} are parts of a path. --param takes placeholders too.\n"
             "\n"

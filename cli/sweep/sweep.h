@@ -13,6 +13,8 @@ enum {
     NAME = OUTPUT_COUNT,
     PROGRAM,
     TABLE = PROGRAM + PROGRAM_COUNT,
+    NUMBERS,
+    ALLOW_EMPTY,
     ARRAY,
     NULL_ENDS,
     DETACH,
@@ -21,6 +23,10 @@ enum {
     YES,
     IN_PLACE
 };
+
+/* The values of --numbers. */
+#define NUMBERS_COMMA "decimal-comma"
+#define NUMBERS_TEXT "text"
 
 struct sweep {
     struct cli   *cli;
@@ -39,7 +45,7 @@ struct sweep {
     struct in_place       in_place;
     int64_t               array_id; /* SLURM_ARRAY_JOB_ID, or 0 */
     struct output_options output;
-    json_t               *group; /* owned */
+    json_t               *group;    /* owned */
     struct job_batch      batch;
     struct buf            job;       /* a line of the batch */
     size_t                job_start; /* bytes of it that are the same for all jobs */
@@ -78,19 +84,18 @@ json_t *sweep_fill_params(const struct sweep *s, int64_t number);
 
 /* ---- warnings.c ---- */
 
-void sweep_warn(struct sweep *s);
 void sweep_warn_of_unread_input(const struct sweep *s);
 
 /* Adds what the run names to s->mentions. */
 void sweep_inspect_run(struct sweep *s, int64_t number, const struct command_line *line);
 
-/* ---- braces.c ---- */
+/* ---- braces.c, uses.c, rows.c: these need the template ---- */
 
-/* Warns of the first braces of the command that are text but look like a placeholder. */
-void sweep_warn_of_braces(const struct sweep *s);
+enum outcome sweep_check_braces(const struct sweep *s);
+enum outcome sweep_check_uses(const struct sweep *s);
 
-/* place: "the command", or the name of a parameter. */
-void sweep_warn_of_text(const struct sweep *s, const struct placeholder *p, const char *place);
+/* Also applies --numbers to the grid. */
+enum outcome sweep_check_rows(struct sweep *s);
 
 /* ---- unquoted.c ---- */
 

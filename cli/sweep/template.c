@@ -31,8 +31,6 @@ static enum err split_word(const struct grid *g, struct word *w, unsigned contex
     for (struct placeholder p = {0}; placeholder_next_braces(w->text, &p);) {
         if (placeholder_resolve(g, w->text, context | (w->is_shell_line ? IS_SHELL_LINE : 0), &p, why))
             return ERR_PARAM;
-        if (p.may_be_code)
-            w->code = p;
         if (p.column != NO_COLUMN) {
             add_piece(w, rest, (size_t)(p.at - rest), p);
             rest = p.at + p.len;
@@ -64,7 +62,7 @@ static const struct word *find_use(const struct template *t, int column, const s
     return NULL;
 }
 
-bool template_names_column(const struct template *t)
+static bool names_column(const struct template *t)
 {
     for (const struct word *w = t->words; w < t->words + t->count; w++)
         for (const struct piece *p = w->pieces; p < w->pieces + w->count; p++)
@@ -80,7 +78,7 @@ static bool mark_uses(const struct template *t, struct grid *grid)
 
     for (const struct word *w = t->words; w < t->words + t->count; w++)
         for (const struct piece *p = w->pieces; p->after.column != NO_COLUMN; p++) {
-            has_any = true;
+            has_any |= placeholder_has_value(&p->after);
             if (p->after.column >= 0)
                 grid->columns[p->after.column].uses |= USED_IN_COMMAND;
         }
@@ -168,7 +166,7 @@ enum err template_parse(struct template *t, const char *const *words, size_t cou
     for (size_t i = 0; i < count; i++)
         t->words[i] = (struct word){.text = words[i], .is_shell_line = quote_is_shell_line(words, i)};
     e = split_all(t, 0, why);
-    if (!e && !template_names_column(t))
+    if (!e && !names_column(t))
         e = split_all(t, TAKES_EMPTY, why);
     if (!e && !mark_uses(t, grid) && needs_values && !has_table)
         append_columns(t, grid);

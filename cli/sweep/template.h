@@ -16,11 +16,10 @@ struct piece {
 };
 
 struct word {
-    const char        *text;
-    struct piece      *pieces; /* owned */
-    size_t             count;
-    bool               is_shell_line;
-    struct placeholder code; /* the last braces with may_be_code, or zeroed */
+    const char   *text;
+    struct piece *pieces; /* owned */
+    size_t        count;
+    bool          is_shell_line;
 };
 
 struct template
@@ -36,9 +35,6 @@ struct template
 enum err template_parse(struct template *t, const char *const *words, size_t count, struct grid *grid,
                         bool needs_values, struct fault *why) MUST_CHECK;
 void     template_free(struct template *t);
-
-/* True if a placeholder has the name or number of a column. */
-bool template_names_column(const struct template *t);
 
 /* Returns the option whose value the word is, as --seed for `--seed {1}`, or NULL. */
 const char *template_option_before(const struct template *t, const struct word *w);

@@ -77,7 +77,7 @@ def _line(job: Mapping[str, Any]) -> bytes:
 
 def _array(job: Mapping[str, Any]) -> Array | None:
     """Also returns None for a malformed range, so that the gateway reports the error."""
-    ends = re.fullmatch(r"([0-9]+)-([0-9]+)", str(job["array"])) if "array" in job else None
+    ends = re.fullmatch(r"(0|[1-9][0-9]*)-(0|[1-9][0-9]*)", str(job["array"])) if "array" in job else None
     return Array(job, int(ends[1]), int(ends[2])) if ends and int(ends[1]) <= int(ends[2]) <= ARRAY_MAX else None
 
 

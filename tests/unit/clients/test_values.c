@@ -15,6 +15,7 @@ static void placeholders__get_their_value_or_are_refused(void **state)
         {"{\"n\":\"1\",\"n_\":\"2\"}", "f -n '{1}' -n '{2}'", "{2}", NULL},
         {"{\"a\":\"1\",\"b\":\"2\"}", "", "{}", NULL},
         {"{\"seed\":\"1\"}", "", "{sed}", NULL},
+        {"{\"SEED\":\"1\",\"n\":\"2\",\"N\":\"3\"}", "", "{seed}{n}{N}", "123"},
     };
 
     (void)state;

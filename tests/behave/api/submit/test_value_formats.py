@@ -171,6 +171,14 @@ def test_a_range_beyond_the_limit_is_refused_as_a_whole(fleet, client, array):
         python.submit_many([line])
 
 
+@pytest.mark.parametrize("array", ["008-010", "0-09"])
+def test_a_range_with_leading_zeros_is_refused(fleet, array):
+    line = {"kind": "hash", "params": {"iterations": 1}, "input": "{index}", "array": array}
+    assert "leading zeros" in answers(fleet, json.dumps(line))[0]["error"]["detail"]
+    with millrace.Client(fleet.gateways[0].url) as python, pytest.raises(millrace.Refused, match="leading zeros"):
+        python.submit_many([line])
+
+
 def test_the_help_of_hash_names_its_limit(client, tmp_path):
     with open(tmp_path / "large", "wb") as file:
         file.truncate((16 << 20) + 1)

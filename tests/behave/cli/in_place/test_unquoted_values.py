@@ -251,10 +251,12 @@ def test_random_names_in_random_nestings_are_refused_or_never_run(client, tmp_pa
 def test_the_last_of_many_values_is_refused_before_any_request(gateway, tmp_path, before, after, status):  # noqa: F811
     text = "name\n" + "plain\n" * 12000 + CODE + "\n"
     (tmp_path / "list").write_text(text)
+    name = "name" if "--params" in before else ""
+    command = f"cat {{{name}}}"
     ended = Client(f"http://127.0.0.1:{gateway.server_port}", XDG_STATE_HOME=tmp_path).run(
-        "sweep", *before, "--", "flock", "lock", "-c", "cat {}", *after, input=text, status=status)
-    assert f"12002: flock may run a part of the value '{CODE}' as code" in ended.stderr and "{:code}" in ended.stderr
-    assert not gateway.calls
+        "sweep", *before, "--", "flock", "lock", "-c", command, *after, input=text, status=status)
+    assert f"12002: flock may run a part of the value '{CODE}' as code" in ended.stderr
+    assert f"{{{name}:code}}" in ended.stderr and not gateway.calls
 
 
 def test_a_value_that_names_the_input_is_checked_at_in(client):

@@ -142,11 +142,10 @@ def test_parameters__are_filled_for_each_run(client, ann, name):
         (64 << 20, 120, 1), (128 << 20, 180, 1)]
 
 
-def test_label_and_unusable_name__keep_their_braces(client, ann, name):
-    ended = client.run("sweep", "--name", name, "-p", "name={1}", "-p", "label=x{1}", "--", "basename", "{in}",
-                       ":::", "a", "d/b", "d/c")
-    assert ended.stdout == "{1}\n" * 3 and ended.stderr.count("{1/} is the last part") == 1
-    assert {job["label"] for job in ann("GET", f"/jobs?group={name}").json()["jobs"]} == {"x{1}"}
+def test_literal_braces__reach_the_program_and_the_label(client, ann, name):
+    ended = client.run("sweep", "--name", name, "-p", "label=x{1:literal}", "--", "echo", "{out:literal}", ":::", "a")
+    assert ended.stdout == "{out} a\n"
+    assert [job["label"] for job in ann("GET", f"/jobs?group={name}").json()["jobs"]] == ["x{1}"]
 
 
 def test_path_of_the_system_that_ends_like_a_sent_file__gets_no_warning(client, tmp_path):
@@ -194,9 +193,9 @@ def test_other_verbs__warn_of_operators_and_unsent_files_too(client, tmp_path, v
 
 
 def test_array_of_submit__takes_slurms_ranges_and_warns_like_a_sweep(client, name):
-    told = client.run("submit", "--name", name, "--array", "01-2,4-9:4", "--", "sh", "-c",
+    told = client.run("submit", "--name", name, "--array", "1-2,4-9:4", "--", "sh", "-c",
                       "echo {index}$SLURM_ARRAY_TASK_ID", "{1}", input="a\n").stderr
-    for warning in "leading zeros", "env SLURM_ARRAY_TASK_ID={index}", "here, write {index}", "input is ignored":
+    for warning in "env SLURM_ARRAY_TASK_ID={index}", "here, write {index}", "input is ignored":
         assert warning in told
     assert client.out("results", name, "--wait").split() == list("1248")
     jobs = client.out("submit", "--array", "0,2-3,7", "--", "echo", "{index}").split()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Lines as users of shells, GNU parallel and Slurm write them: their meaning, their warnings, and the remedies."""
+"""Lines as users of shells, GNU parallel and Slurm write them: their meaning, or the refusal and its remedy."""
 
 import json
 import os
@@ -13,6 +13,7 @@ from cli import AWAY, LOCAL, PROGRAM, REFUSED, USAGE, peak_memory
 from sweeps import lines, offline_client
 
 FILES = {"seeds": "1\n2\n", "names": "ann\nbob\n", "runs": "seed\n7\n", "dots": "a,a.,dir\nx.y,z,d\n", "old.csv": "",
+         "gaps": "a\n\nb\n", "ends": "a \n\tb\n \n\n", "caps": "SEED,N\n7,2\n",
          "nul": "first value\0second\0", "job.sh": 'echo "${SLURM_ARRAY_TASK_ID:-0}"\n'}
 
 
@@ -43,7 +44,12 @@ def dry(client, line, stdin=""):
     ("-- sh -c 'f {1} > old.csv; g ./old.csv' ::: a", "sh -c f a > old.csv; g ./old.csv"),
     ("-- sh -c 'f ${SGE_TASK_ID:-$1}' sh ::: 1", "sh -c f ${SGE_TASK_ID:-$1} sh 1"),
     ("-- sh -c 'f ${1:-$SGE_TASK_ID}' sh ::: 1", "sh -c f ${1:-$SGE_TASK_ID} sh 1"),
-    ("--params runs -- f {}", "f 7"),
+    ("-- f :::: gaps", "f a, f b"),
+    ("-- f :::: ends ::::+ names", "f a ann, f b bob"),
+    ("--params caps -p cores={n} -- sh -c 'f {seed} o{seed.}'", "sh -c f 7 o7"),
+    ("--params caps -- python3 -c 'n = {N}; f(f\"{n} {seed}\")'", 'python3 -c n = 2; f(f"{n} {seed}")'),
+    ("-- f {:literal} '{1:literal}{= a =:literal}' ::: a", "f {} {1}{= a =} a"),
+    ("-p input=s3://b/{1:literal} -- f ::: a", "f a"),
     ("--collect {2} -- f {1} ::: a :::+ b", "f a"),
     ("-p name={1} -p label={x} -- f ::: a", "f a"),
     ("-p memory={2} -- f {1} ::: a ::: 1G", "f a"),
@@ -63,15 +69,20 @@ CODE = [
     "f --to ckpt_{epoch}.pt {1}", "f '{\"a\":{}}' {1}", "grep -c '>' {1}", "cut -d '|' {1}", "tr '|' {1}",
     "perl -pe 's{x}{}' {1}", "sed -E 's/ {3}/x/' {1}", "f --format {:.2f} {1}",
     "expr {1} '<' 2", "f --sep ';' {1} '>=5' '<b>'", "f {1} -o old.csv --output=old.csv", "sh -c 'f {1} > old.csv'",
-    "sh -c 'f {1} \"{0}\".format()'"]
+    "sh -c 'f {1} \"{0}\".format()'", "sh -c 'ls {1} | grep -E \"[0-9]{4}.csv\"'", "sh -c 'jq \". | {name} \" {1}'",
+    "sh -c 'ls {1} | xargs -I {f} wc {f}'", "sh -c 'f {1} --to ckpt_{epoch}.pt'"]
 
 
 @pytest.mark.parametrize("code", [
     "g({2.})", "for x in {2.}: print(x)", "double x{2.};", r"\input{dir/}", r"\graphicspath{{img/}{dir/}}",
     r"\href[x]{y}{dir.}", "s{dir/}{}"])
-def test_part_that_may_be_code__stays_text_but_works_as_an_argument(client, code):
-    runs, [told] = dry(client, f"--params dots -- perl '{code}' {{1}} {{2.}} {{dir/}} ::: a ::: b.c")
-    assert runs == f"perl {code} a b d" and "an argument of its own" in told
+def test_part_that_may_be_code__is_refused_unless_it_is_literal_or_an_argument(client, code):
+    line = "--params dots -- perl '%s' {1} {2.} {dir/} ::: a ::: b.c"
+    told = client.run("sweep", *shlex.split(line % code), status=USAGE).stderr
+    assert "an argument of its own" in told
+    literal = told.split()[-1]
+    mended = code.replace(literal.replace(":literal", ""), literal)
+    assert dry(client, line % mended) == (f"perl {code} a b d", [])
 
 
 @pytest.mark.parametrize("command", CODE)
@@ -80,42 +91,58 @@ def test_braces_and_operators_of_other_programs__stay_text_without_a_warning(cli
     assert dry(client, f"--params dots -- {command} {{dir}} ::: 5") == (expected, [])
 
 
-@pytest.mark.parametrize(("line", "runs", "warning", "remedy", "mended"), [
-    ("-p output=s3://b/{1} -- f ::: a b", "f, f", "has no {1}", ("f", "f {1}"), "f a, f b"),
-    ("-p output=s3://b/{1}{2} -- f {1} ::: a ::: b", "f a", "has no {2}", ("f", "f {2}"), "f b a"),
-    ("-p output=s3://b/{index} --array 3 -- f", "f", "has no {index}", ("f", "f {index}"), "f 3"),
-    ("-p output=s3://b/{seed} --params runs -- f", "f", "has no {seed}", ("f", "f {seed}"), "f 7"),
-    ("-p label={1} -- f ::: a", "f a", "without label=", ("-p label={1}", ""), "f a"),
-    ("-p job.callback=http://h/{1} -- f ::: a", "f a", "in the body", ("{1}", ""), "f a"),
-    ("--params names -- f {}", "f bob", "name in the braces", ("{}", "{ann}"), "f bob"),
-    ("-p name={dir} --params dots -- f", "f", "has no {a}", ("f", "f {a}"), "f x.y"),
-    ("-p input=s3://b/{1} -- f ::: a ::: b", "f", "has no {2}", ("f", "f {2}"), "f b"),
-    ("-p output=s3://b/{sed} --params runs -- f {seed}", "f 7", "{sed} in output", ("sed", "seed"), "f 7"),
-    ("-p input=s3://b/{1:03d} -- f {1} ::: 1", "f 1", "{1:03d} in input", (":03d", ""), "f 1"),
-    ("-p name={}.csv -- f ::: 1", "f 1", "{} in name", ("{}", "{1}"), "f 1"),
-    ("--set A={.} -- f ::: a.b", "f a.b", "env A={.}", ("--set A={.} --", "-- env A={.}"), "env A=a f"),
-    ("-p set=A={1} -- f ::: a", "f a", "env A={1}", ("-p set=A={1} --", "-- env A={1}"), "env A=a f"),
-    ("--params seeds -- f {1}", "f 2", "`:::: seeds`", ("--params seeds -- f {1}", "-- f {1} :::: seeds"), "f 1, f 2"),
-    ("--params names -- f {}", "f bob", "'ann' gets no run", ("names", "runs"), "f 7"),
-    ("-- f {} o{1} ::: a b", "f {} oa, f {} ob", "{} in the command", ("{}", "{1}"), "f a oa, f b ob"),
-    ("-- sh -c 'f \"{}\" {1}' ::: a", 'sh -c f "{}" a', "{} in the", ("{}", "{1}"), 'sh -c f "a" a'),
-    ("-- f {1} x{-1} ::: a", "f a x{-1}", "{-1} in the", ("-1", "1"), "f a xa"),
-    ("-- f {1} {2/.} ::: a", "f a {2/.}", "{2/.} in the", ("2", "1"), "f a a"),
-    ("-- f {1} out_{2} ::: a", "f a out_{2}", "{2} in the", ("2", "1"), "f a out_a"),
-    ("-- f {..} ::: a.b", "f {..} a.b", "{..} in the", ("..", "."), "f a"),
-    ("--params runs -- f {seed} o_{sede}", "f 7 o_{sede}", "{sede} in the", ("sede", "seed"), "f 7 o_7"),
-    ("-- f {= s/a/b/ =} ::: a", "f {= s/a/b/ =} a", ":::+", ("{= s/a/b/ =} ::: a", "::: a :::+ b"), "f a b"),
-    ("-- f {} '|' g ::: a", "f a | g", "sh -c", ("f {} '|' g", "sh -c 'f {} | g'"), "sh -c f a | g"),
-    ("-- f '>{}.txt' ::: a", "f >a.txt", "sh -c", ("f '", "sh -c 'f "), "sh -c f >a.txt"),
-    ("-- 'f {}' ::: a", "f a", "sh -c", ("--", "-- sh -c"), "sh -c f a"),
-    ("-- f ::: 1 2 :::+ a", "f 1 a", "differ in length", ("a", "a b"), "f 1 a, f 2 b"),
-    ("-- f ::: a --yes", "f a, f --yes", "come before", ("-- f ::: a --yes", "--yes -- f ::: a"), "f a"),
-    ("--array 1 --array 2 -- f", "f 2", "so 1 is ignored", (" --array ", ","), "f 1, f 2"),
-    ("-e a -p env=b -- f ::: 1", "f 1", "only a counts", ("-e a", ""), "f 1"),
+@pytest.mark.parametrize(("line", "error", "remedy", "mended"), [
+    ("-- f {1} ::: a ::: 1 2", "`env RUN={2}`", ("f", "env RUN={2} f"), "env RUN=1 f a, env RUN=2 f a"),
+    ("-p output=s3://b/{1} -- f ::: a b", "has no {1}", ("f", "f {1}"), "f a, f b"),
+    ("-p output=s3://b/{1}{2} -- f {1} ::: a ::: b", "has no {2}", ("f", "f {2}"), "f b a"),
+    ("-p output=s3://b/{index} --array 3 -- f", "has no {index}", ("f", "f {index}"), "f 3"),
+    ("-p output=s3://b/{seed} --params runs -- f", "has no {seed}", ("f", "f {seed}"), "f 7"),
+    ("-p label={1} -- f ::: a", "without label=", ("-p label={1}", ""), "f a"),
+    ("-p job.callback=http://h/{1} -- f ::: a", "in the body", ("{1}", ""), "f a"),
+    ("-p name={dir} --params dots -- f", "has no {a}", ("f", "f {a}"), "f x.y"),
+    ("-p input=s3://b/{1} -- f ::: a ::: b", "has no {2}", ("f", "f {2}"), "f b"),
+    ("-p output=s3://b/{sed} --params runs -- f {seed}", "{sed} in output", ("sed", "seed"), "f 7"),
+    ("-p input=s3://b/{1:03d} -- f {1} ::: 1", "{1:03d} in input", (":03d", ""), "f 1"),
+    ("-p name={}.csv -- f ::: 1", "{} in name", ("{}", "{1}"), "f 1"),
+    ("--set A={.} -- f ::: a.b", "env A={.}", ("--set A={.} --", "-- env A={.}"), "env A=a f"),
+    ("-p set=A={1} -- f ::: a", "env A={1}", ("-p set=A={1} --", "-- env A={1}"), "env A=a f"),
+    ("--params seeds -- f {1}", "after ::::", ("--params seeds -- f {1}", "-- f {1} :::: seeds"), "f 1, f 2"),
+    ("--params names -- f {}", "after ::::", ("--params names -- f {}", "-- f {} :::: names"), "f ann, f bob"),
+    ("--params runs -- f {.}", "write {seed.}", ("{.}", "{seed.}"), "f 7"),
+    ("-- f {} o{1} ::: a b", "{} in the command", ("{}", "{1}"), "f a oa, f b ob"),
+    ("-- f {} o{1} ::: a", "write {:literal}", ("{}", "{:literal}"), "f {} oa"),
+    ("-- sh -c 'f \"{}\" {1}' ::: a", "{} in the", ("{}", "{1}"), 'sh -c f "a" a'),
+    ("-- f {1} x{-1} ::: a", "{-1} in the", ("-1", "1"), "f a xa"),
+    ("-- f {1} {2/.} ::: a", "{2/.} in the", ("2", "1"), "f a a"),
+    ("-- f {1} out_{2} ::: a", "{2} in the", ("2", "1"), "f a out_a"),
+    ("-- f {..} ::: a.b", "{..} in the", ("..", "."), "f a"),
+    ("--params runs -- f {seed} o_{sede}", "{sede} in the", ("sede", "seed"), "f 7 o_7"),
+    ("--params runs -- sh -c 'f {seed} >o_{sede}'", "{sede:literal}", ("de}", "de:literal}"), "sh -c f 7 >o_{sede}"),
+    ("--params runs -- sh -c 'f {seed} --rng={rng}'", "{rng} in the", ("{rng}", "{seed}"), "sh -c f 7 --rng=7"),
+    ("-- f {= s/a/b/ =} ::: a", ":::+", ("{= s/a/b/ =} ::: a", "::: a :::+ b"), "f a b"),
+    ("-- f ::: 1 2 :::+ a", "with 2 and 1 values", ("a", "a b"), "f 1 a, f 2 b"),
+    ("--array 1 -- f ::::+ names", "with 1 and 2 values", ("1", "1-2"), "f 1 ann, f 2 bob"),
+    ("-- f :::: gaps :::+ 1 2", "gaps, line 2 is blank", ("gaps", "ends"), "f a 1, f b 2"),
+    ("-- f ::: 1 2 ::::+ gaps", "gaps, line 2 is blank", ("gaps", "ends"), "f 1 a, f 2 b"),
+    ("-- f ::: a --yes", "come before", ("-- f ::: a --yes", "--yes -- f ::: a"), "f a"),
+    ("--array 1 --array 2 -- f", "with commas", (" --array ", ","), "f 1, f 2"),
+    ("-e a -p env=b -- f ::: 1", "give it once", ("-e a", ""), "f 1"),
+    ("--allow-empty -- f :::: gaps", "only to the table", ("--allow-empty", ""), "f a, f b"),
+    ("--numbers de --params runs -- f {seed}", "decimal-comma or text", ("de ", "text "), "f 7"),
 ])
-def test_doubtful_line__keeps_its_meaning_and_gets_a_remedy_that_works(client, line, runs, warning, remedy, mended):
+def test_doubtful_line__is_refused_with_a_remedy_that_works(client, line, error, remedy, mended):
+    ended = client.run("sweep", "--dry-run", *shlex.split(line), input="", status=USAGE)
+    assert error in ended.stderr and not ended.stdout
+    assert dry(client, line.replace(*remedy)) == (mended, [])
+
+
+@pytest.mark.parametrize(("line", "runs", "remedy", "mended"), [
+    ("-- f {} '|' g ::: a", "f a | g", ("f {} '|' g", "sh -c 'f {} | g'"), "sh -c f a | g"),
+    ("-- f '>{}.txt' ::: a", "f >a.txt", ("f '", "sh -c 'f "), "sh -c f >a.txt"),
+    ("-- 'f {}' ::: a", "f a", ("--", "-- sh -c"), "sh -c f a")])
+def test_shell_syntax_without_a_shell__is_passed_on_with_a_remedy_that_works(client, line, runs, remedy, mended):
     got, [told] = dry(client, line)
-    assert got == runs and warning in told
+    assert got == runs and "sh -c" in told
     assert dry(client, line.replace(*remedy)) == (mended, [])
 
 
@@ -124,10 +151,11 @@ def test_doubtful_line__keeps_its_meaning_and_gets_a_remedy_that_works(client, l
     ("-- f :::+ a", USAGE, "leave out the +", ("+", "")),
     ("-- f :::a", USAGE, "put a blank", (":a", ": a")),
     ("-- f :::: nul", LOCAL, "add -0", ("--", "-0 --")),
-    ("-- f {#} ::: a", USAGE, "{index}", ("#", "index")),
+    ("-- f {#} {1} ::: a", USAGE, "{index}", ("#", "index")),
     ("-- perl -pe 's{/}{_}' ::: a", USAGE, "s|/|_|", ("{/}{_}", "|/|_|")),
     ("-- sh -c 'echo $(({1}))' ::: 'a b'", USAGE, "of its own", ("$(({1}))'", "\"$1\"' sh {1}")),
     ("-p memory={1} -- f ::: 1G 2X", REFUSED, "run 2: memory", ("X", "G")),
+    ("-p name={1} -- f ::: a d/b", REFUSED, "run 2: name must be a file name", ("{1}", "{1/}")),
     ("-p timeout={1} -- f ::: 1 1:30", REFUSED, "such as 90, 5m or 1h30m", ("1:30", "1h30m")),
     ("-p input=s3://{seed} --params runs -- f", REFUSED, "runs, line 2", ("//", "//b/")),
     ("-- f {} ::: a ::: b", USAGE, "are {1}, {2}", ("{}", "{1} {2}")),
@@ -147,9 +175,9 @@ def test_malformed_range__is_refused(client, array):
     assert "is not a range" in client.run("sweep", "--array", array, "--", "f", status=USAGE).stderr
 
 
-def test_leading_zeros__get_a_list_that_keeps_them(client):
-    runs, [told] = dry(client, "--array 008-012:2 -- f")
-    assert runs == "f 8, f 10, f 12"
+@pytest.mark.parametrize("verb", ["sweep", "submit"])
+def test_leading_zeros__are_refused_with_a_list_that_keeps_them(client, verb):
+    told = client.run(verb, "--array", "008-012:2", "--", "f", status=USAGE).stderr
     assert subprocess.check_output(re.search(r"\$\((.*)\)", told)[1].split()) == b"008\n010\n012\n"
 
 

@@ -38,8 +38,10 @@ def test_table_range_and_list__combine_with_the_table_slowest(client):
     assert got == [["f", "".join(values)] for values in itertools.product("xy", "78", "ab")]
 
 
-def test_lines_of_stdin__are_taken_as_they_are_without_empty_ones(client):
-    assert lines(client, "--", "f", "{}", input=' a, "b" \r\n\nlast') == [["f", ' a, "b" '], ["f", "last"]]
+@pytest.mark.parametrize("source", [[], ["::::", "-"]])
+def test_lines__are_trimmed_and_blank_ones_skipped_unless_nul_ends_them(client, source):
+    assert lines(client, "--", "f", *source, input=' a, "b" \r\n\n \t\nlast\n\n') == [["f", 'a, "b"'], ["f", "last"]]
+    assert lines(client, "-0", "--", "f", *source, input=" a \0\0") == [["f", " a "], ["f", ""]]
 
 
 def test_command_without_placeholders__gets_the_values_as_arguments(client):
@@ -83,20 +85,17 @@ def test_more_than_a_million_runs__need_yes(client):
 
 
 @pytest.mark.parametrize(("words", "remedy"), [
-    (["{Learning Rate}"], "{Learning Rate} stands for nothing"), (["s_{SEED}"], "{SEED} stands for nothing"),
+    (["{learning_rate}"], "{learning_rate} stands for nothing"), (["s_{SEED}"], "{SEED} stands for nothing"),
     (["{seed:.2f}"], "{seed:.2f} stands for nothing"), (["{learning", "rate}"], "put it in quotes")])
 def test_placeholder_that_is_almost_right__is_refused(client, words, remedy):
     line = "sweep", "--params", "-", "--", "f", "{seed}", *words
     assert remedy in client.run(*line, input="seed,learning rate\n1,2\n", status=USAGE).stderr
 
 
-@pytest.mark.parametrize(("words", "warning"), [
-    (["f", "{1}", ":::", "a", ":::", "b"], "the command has no {2}"),
-    (["f", ":::", "a", "--csv"], "--csv is taken as a value"),
-    (["python3", "fit.py", ":::", "a"], "add --with . or --with fit.py")])
-def test_likely_slip__gets_a_warning(client, tmp_path, words, warning):
+def test_script_that_is_not_sent__gets_a_warning(client, tmp_path):
     (tmp_path / "fit.py").touch()
-    assert warning in client.run("sweep", "--dry-run", "--", *words, cwd=tmp_path).stderr
+    told = client.run("sweep", "--dry-run", "--", "python3", "fit.py", ":::", "a", cwd=tmp_path).stderr
+    assert "add --with . or --with fit.py" in told
     assert not client.run("sweep", "--dry-run", "--with", ".", "--", "f", "fit.py", ":::", "-v", cwd=tmp_path).stderr
 
 
@@ -138,9 +137,10 @@ def test_printed_lines__run_in_a_shell_as_the_jobs_would(client, tmp_path):
 # ---- tables
 
 
-def table_values(client, tmp_path, content, *command):
+def table_values(client, tmp_path, content, *command, options=()):
     (tmp_path / "runs.csv").write_bytes(content)
-    return [run["values"] for run in planned(client, "--params", tmp_path / "runs.csv", "--", "f", *command)]
+    runs = planned(client, *options, "--params", tmp_path / "runs.csv", "--", "f", *command)
+    return [run["values"] for run in runs]
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
@@ -156,7 +156,7 @@ def test_table_that_python_wrote__has_the_same_values(client, tmp_path, encoding
     writer.writeheader()
     writer.writerows(rows)
     content = text.getvalue().replace("\n", line_end).encode(encoding)
-    assert table_values(client, tmp_path, content, "{seed}", "{learning rate}") == rows
+    assert table_values(client, tmp_path, content, "{seed}", "{learning rate}", options=["--numbers", "text"]) == rows
 
 
 @pytest.mark.parametrize("content", [
@@ -179,12 +179,42 @@ def test_table_of_pandas__keeps_its_unnamed_first_column(client, tmp_path):
     (b'a,b\n1,"2\n', "line 2: a quote is opened and never closed"),
     (b'a,b\n"1"x,2\n', "text follows a closing quote"),
     (b"a,b\n1,2\na,b\n", "line 3 repeats the names"),
+    (b"a,b\n1,2\n,2\n", "line 3: {a} is '', an empty cell"),
+    (b"a;b\n0,5;2\n", "line 2: {a} is '0,5'"),
+    (b'a,b\n"-1,5E-3",2\n', "add --numbers decimal-comma"),
+    (b'a,b\n"1,250.75",2\n', "without marks between thousands"),
+    (b"a;b\n1 250,75;2\n", "without marks between thousands"),
+    (b"a;b\n900;1\n1.250;2\n", "line 3: in a table with semicolons"),
+    (b"a,b\nname,kg\noak,2\n", "line 2 has units"),
+    (b"a,b\n-,-\n1,2\n", "line 2 has units"),
+    (b"a,b\noak,0.1\nelm,0.2\nTotal,0.3\n", "line 4 has the totals"),
     (b"a,b\ngr\xf6\xdfe,2\n", "save the file as UTF-8"),
     (b"PK\x03\x04\x14\x00\x06\x00\x08\x00\x00\x00!\x00", "save it as CSV"),
 ])
 def test_damaged_table__is_refused_with_its_line(client, tmp_path, content, problem):
     (tmp_path / "runs.csv").write_bytes(content)
     assert problem in client.run("sweep", "--params", tmp_path / "runs.csv", "--", "f", "{a}", status=LOCAL).stderr
+
+
+@pytest.mark.parametrize(("options", "table", "values"), [
+    ("--numbers decimal-comma", "a;b\n0,5;1\n-1,250;1\nx,5;1", ["0.5", "-1.250", "x,5"]),
+    ("--numbers text", 'a\n0,5\n"64,128,256"', ["0,5", "64,128,256"]),
+    ("--allow-empty", "a,b\n,1", [""]),
+    ("", "a;b;c\n1;0,5;", ["1"]),
+    ("", "a;b\n1,2,3;1\n192.168.100.200;1", ["1,2,3", "192.168.100.200"]),
+    ("", "a;b\n1.250;1\n0.125;1", ["1.250", "0.125"]),
+    ("", "a,b\nNone,auto\n5,1.250", ["None", "5"]),
+    ("", "a,b\n1/3,n/a\n0.5,1", ["1/3", "0.5"]),
+    ("", "a,b\nbase,-\nnew,1", ["base", "new"]),
+    ("", "a,b\nnorth,2020\nsouth,2020\nTotal,2020", ["north", "south", "Total"]),
+    ("", "a,b\nmin,1\nmax,2\nsum,3", ["min", "max", "sum"])])
+def test_cells_that_are_clear_or_explained__are_passed(client, options, table, values):
+    assert lines(client, *options.split(), "--params", "-", "--", "f", "{a}", input=table) == [["f", a] for a in values]
+
+
+def test_point_beside_decimal_commas__is_refused(client):
+    line = "sweep", "--numbers", "decimal-comma", "--params", "-", "--", "f", "{a}"
+    assert "line 3: {a} is '1.250'" in client.run(*line, input="a\n0,5\n1.250", status=LOCAL).stderr
 
 
 @pytest.mark.parametrize("name", ["in", "out", "state", "index"])

@@ -48,10 +48,10 @@ def test_parts_by_number_and_by_column(compare):
 
 
 @pytest.mark.parametrize("line", [
-    "::: 1 2 3 :::+ a b", "::: 1 2 :::+ a b c :::+ x y z ::: p q", "::: p q ::: 1 2 :::+ a b", ":::: gaps",
-    "{2} {1} :::: two gaps", "::: 1 2 3 ::::+ gaps two", ":::: two two :::+ 1 2", "::: 1 2 :::: -"])
+    "::: 1 2 :::+ a b :::+ x y ::: p q", "::: p q ::: 1 2 :::+ a b", ":::: words", "{2} {1} :::: two words",
+    "::: 1 2 ::::+ words two", ":::: two two :::+ 1 2", "::: 1 2 :::: -"])
 def test_lists_from_files_and_in_pairs(compare, tmp_path, line):
-    (tmp_path / "gaps").write_text(" a b \n\nc\n")
+    (tmp_path / "words").write_text("a b\nc\n")
     (tmp_path / "two").write_text("x\ny")
     compare(line.split(), stdin="i\nj\n")
 
