@@ -67,6 +67,19 @@ static enum outcome add_job(struct job_batch *b, const json_t *job)
 
 /* ---- a file of jobs ---- */
 
+static bool has_no_job(const struct job_batch *b) { return b->number == 1 && !b->count; }
+
+/* In a JSON array or an indented object, single lines could pass for jobs. */
+static enum outcome check_first_line(const char *text, size_t len)
+{
+    if (memchr(text, 0, len))
+        return give_up(EXIT_LOCAL, "the first line of jobs has a NUL byte; save the file as UTF-8 or UTF-16");
+    if (text[strspn(text, " \t\r")] == '{' && text[len - 1] == '}')
+        return EXIT_OK;
+    return give_up(EXIT_LOCAL, "the first line of jobs is not a whole JSON object; write one object per line, as "
+                               "`jq -c '.[]'` does for an array and `jq -c .` for indented objects");
+}
+
 /* A line with an array is cut into calls as one of the command line is. */
 static enum outcome submit_line(struct job_batch *b, const char *text, size_t len)
 {
@@ -76,9 +89,8 @@ static enum outcome submit_line(struct job_batch *b, const char *text, size_t le
     struct ranges ranges = {0};
     enum outcome  o;
 
-    if (b->number == 1 && !b->count && memchr(text, 0, len))
-        o = give_up(EXIT_LOCAL, "the first line of jobs has a NUL byte; save the file as UTF-8 or UTF-16");
-    else if (range && (!job_batch_ranges(range, &ranges) || job_check_array_output(job, ranges_size(&ranges))))
+    if ((has_no_job(b) && check_first_line(text, len)) ||
+        (range && (!job_batch_ranges(range, &ranges) || job_check_array_output(job, ranges_size(&ranges)))))
         o = EXIT_LOCAL;
     else
         o = range ? job_batch_array(b, job, &ranges) : job_batch_add(b, text, len);
@@ -142,6 +154,9 @@ static enum outcome submit_file(const char *name, struct job_batch *b)
 
     if (fd > STDIN_FILENO)
         close(fd);
+    if (!o && has_no_job(b))
+        o = give_up(EXIT_LOCAL, "%s has no job; write one JSON object per line",
+                    fd == STDIN_FILENO ? "the standard input" : name);
     return o;
 }
 

@@ -223,6 +223,15 @@ def test_array_in_a_file_of_jobs__may_not_write_one_tar(client):
     assert "put {index}" in client.run("submit", "--jobs", "-", input=json.dumps(job), status=LOCAL).stderr
 
 
+@pytest.mark.parametrize(("text", "error"), [
+    ("", "has no job"), (" \r\n\n", "has no job"), ('[{"kind": "spin"}]', "one object per line"),
+    ('[\n{"kind": "spin"},\n{"kind": "spin"}\n]', "one object per line"),
+    ('{\n  "kind": "spin"\n}', "one object per line"), ('{"kind": "spin", "array": "08-10"}', "leading zeros")])
+def test_file_of_jobs_in_another_form__is_refused_once_before_anything_is_sent(client, text, error):
+    [told] = client.run("submit", "--jobs", "-", input=text, status=LOCAL).stderr.splitlines()
+    assert error in told
+
+
 @pytest.mark.parametrize("use", ["$A", "a{}=$A\n", "cat /{}$A\n"])
 def test_a_script_that_repeats_a_long_variable_takes_little_memory(client, tmp_path, use):
     def peak(value):
