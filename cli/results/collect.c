@@ -370,7 +370,9 @@ enum outcome collect_results(struct cli *cli, const json_t *group, const char *t
     cli->patience.progress = &c.progress;
     c.ahead.http = cli->http;
     c.error = open_spools(&c);
-    o = c.error ? give_up(EXIT_LOCAL, SCRATCH_ERROR, strerror(c.error)) : read_all(&c);
+    o = c.error ? give_up(EXIT_LOCAL, SCRATCH_ERROR, strerror(c.error)) : numbered_check_folder(&c.output.numbered);
+    if (!o)
+        o = read_all(&c);
     ahead_fini(&c.ahead);
     progress_wipe(&c.progress);
     cli->patience.progress = NULL;

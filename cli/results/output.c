@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include "cli/client/job_objects.h"
-#include "cli/replace.h"
 #include "cli/results/writer.h"
 #include "common/base64.h"
 #include "common/sys/paths.h"
@@ -48,10 +47,7 @@ void output_init(struct output *out, struct cli *cli, const struct output_option
 {
     *out = (struct output){.cli = cli, .options = *options, .group = json_deep_copy(group)};
     out->is_terminal = isatty(STDOUT_FILENO);
-    out->numbered = (struct numbered){.patience = &cli->patience,
-                                      .folder = options->folder,
-                                      .command = text_of(out->group, "description"),
-                                      .digits = snprintf(NULL, 0, "%lld", (long long)count)};
+    numbered_init(&out->numbered, &cli->patience, options->folder, text_of(out->group, "description"), count);
     unpack_init(&out->unpack, cli, options->collect, text_of(out->group, "id"), text_of(out->group, "description"));
 }
 
@@ -243,6 +239,7 @@ struct delivery {
     const struct buf *downloaded; /* the result that the line leaves out; or NULL */
     struct writer    *writer;     /* or NULL */
     struct buf       *kept;       /* gets them up to CELL_MAX; or NULL */
+    struct sha256    *sum;        /* or NULL */
     int64_t           size;
 };
 
@@ -253,6 +250,8 @@ static bool take(void *ctx, const char *bytes, size_t len)
     d->size += (int64_t)len;
     if (d->kept && len && d->size <= CELL_MAX)
         buf_append(d->kept, bytes, len);
+    if (d->sum)
+        sha256_add(d->sum, bytes, len);
     return !d->writer || writer_take(d->writer, bytes, len);
 }
 
@@ -267,7 +266,7 @@ static enum outcome read_result(struct output *out, int64_t number, const json_t
         return give_up(EXIT_AWAY, "the gateway sent a damaged result (job %s)", text_of(line, "id"));
     if (unpack_is_archive(line))
         return unpack_job(&out->unpack, line, number, left_out ? NULL : bytes, &sink);
-    if (left_out && (d->writer || (d->kept && left_out <= CELL_MAX)))
+    if (left_out && (d->writer || d->sum || (d->kept && left_out <= CELL_MAX)))
         return job_stream_result(out->cli, text_of(line, "id"), &sink);
     d->size = left_out;
     (void)take(d, bytes->data, bytes->len);
@@ -319,18 +318,32 @@ static enum outcome write_result(struct output *out, int64_t number, const json_
     return o;
 }
 
+/* The ledger does not know a folder that was moved, or filled on another machine. */
+static enum outcome accept_if_equal(struct output *out, int64_t number, const json_t *line, struct delivery *d)
+{
+    char         local[SHA256_HEX_BYTES], fetched[SHA256_HEX_BYTES];
+    enum outcome o;
+
+    d->sum = sha256_new();
+    o = read_result(out, number, line, d);
+    sha256_hex(d->sum, fetched);
+    sha256_free(d->sum);
+    d->sum = NULL;
+    ledger_digest(out->numbered.path.data, local);
+    return o || !strcmp(local, fetched) ? o : numbered_refuse(&out->numbered);
+}
+
 static enum outcome deliver(struct output *out, int64_t number, const json_t *line, struct delivery *d)
 {
-    const char  *path;
     enum outcome o;
 
     if (!out->options.folder)
         return out->options.is_csv || out->cli->is_json ? read_result(out, number, line, d)
                                                         : write_result(out, number, line, NULL, d);
-    path = numbered_begin(&out->numbered, number, line);
-    if (replace_is_foreign_link(path))
-        return give_up(EXIT_LOCAL, "%s " FOREIGN_LINK, path);
-    o = write_result(out, number, line, path, d);
+    o = numbered_begin(&out->numbered, number, line);
+    if (!o)
+        o = out->numbered.is_taken ? accept_if_equal(out, number, line, d)
+                                   : write_result(out, number, line, out->numbered.path.data, d);
     if (!o)
         numbered_end(&out->numbered);
     if (!o && !out->options.is_csv)
@@ -417,7 +430,7 @@ enum outcome output_write(struct output *out, int64_t number, const json_t *line
 
 void output_advise(const struct output *out)
 {
-    numbered_warn_of_others(&out->numbered);
+    numbered_report_stale(&out->numbered);
     if (out->binary)
         fprintf(stderr, "%lld results are too large or no UTF-8 text, so their cells are empty; add --out FOLDER.\n",
                 (long long)out->binary);

@@ -155,6 +155,33 @@ static enum outcome check_run(struct sweep *s, int64_t number, const struct comm
     return o ? o : sweep_check_values(s, number, line);
 }
 
+static enum outcome check_file(struct sweep *s, int64_t number, const struct command_line *line)
+{
+    json_t      *result = json_pack("{s:o}", "values", json_loadb(line->values.data, line->values.len, 0, NULL));
+    enum outcome o = numbered_begin(s->numbered, number, result);
+
+    json_decref(result);
+    return !o && s->numbered->is_taken ? numbered_refuse(s->numbered) : o;
+}
+
+/* Refuses the folder of --out now, and not when the runs have started. */
+static enum outcome check_folder(struct sweep *s)
+{
+    char           *command = group_describe(s->cli->line.program, s->word_count);
+    struct numbered files;
+    enum outcome    o;
+
+    numbered_init(&files, &s->cli->patience, s->output.folder, command, s->grid.runs);
+    s->numbered = &files;
+    o = numbered_check_folder(&files);
+    if (!o)
+        o = sweep_each_run(s, check_file);
+    s->numbered = NULL;
+    numbered_fini(&files);
+    free(command);
+    return o;
+}
+
 static enum outcome start(struct sweep *s)
 {
     enum outcome o = check_size(s);
@@ -166,6 +193,8 @@ static enum outcome start(struct sweep *s)
         o = sweep_each_run(s, read_collect);
     if (!o && !line_has(&s->cli->line, DETACH))
         o = output_read_options(s->cli, &s->output);
+    if (!o && s->output.folder)
+        o = check_folder(s);
     if (!o)
         o = s->program.is_in_place ? sweep_vouch(s) : send_program(s);
     if (!o)

@@ -45,6 +45,7 @@ struct sweep {
     struct in_place       in_place;
     int64_t               array_id; /* SLURM_ARRAY_JOB_ID, or 0 */
     struct output_options output;
+    struct numbered      *numbered; /* while the folder of --out is checked */
     json_t               *group;    /* owned */
     struct job_batch      batch;
     struct buf            job;       /* a line of the batch */

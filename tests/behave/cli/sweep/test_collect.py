@@ -347,8 +347,3 @@ def test_numbered_files__warn_if_they_are_not_named_by_index(client, here):
     assert tree(here) == {"a/1": "0", "a/2": "1"}
     assert not told("1-2", "--out", "b") + told("0-1", "--out", "c", "--csv")
     assert "d/2 has the result for 1" in sweep(client, "--out d", "echo $1", 0, 1).stderr
-
-
-def test_numbered_files__warn_if_they_replace_those_of_other_values(client):
-    for values, count in ("ab", 0), ("ab", 0), ("cd", 1):
-        assert sweep(client, "--out got", "od -N8 /dev/urandom", *values).stderr.count("now replaced") == count

@@ -93,11 +93,37 @@ def test_large_and_binary_results__are_written_whole_and_in_order(client, name, 
     assert "is not a folder" in client.run("results", name, "--out", "fit.py", status=LOCAL).stderr
 
 
-def test_folder_with_results_of_another_sweep__gets_a_warning(client):
-    line = "sweep", "--out", "all", "--", "test", "{1}", "-lt", "5", ":::"
-    for _ in range(2):
-        assert "were there before" not in client.run(*line, 1, 2, 3).stderr
-    assert "2 of the numbered files in all were there before" in client.run(*line, 1, 9, status=JOB).stderr
+def test_folder_with_results_of_another_sweep__is_refused_before_a_run_starts(client, name, tmp_path):
+    line = "sweep", "--name", name, "--out", "all", "--", "sh", "-c", "echo {1}\nod -N8 /dev/urandom", ":::"
+    client.run(*line, "a")
+    assert client.run(*line, "a", "ä").stderr == "2 of 2 done.\n"
+    before = {path: path.read_bytes() for path in tmp_path.glob("all/*")}
+    assert "all/2 would look like one of these results" in client.run(*line, "a", status=LOCAL).stderr
+    assert "all/2 is not known as a result" in client.run(*line, "a", "c", status=LOCAL).stderr
+    assert client.out("status", name) == "2 of 2 done."
+    assert {path: path.read_bytes() for path in tmp_path.glob("all/*")} == before
+
+
+@pytest.mark.not_core
+def test_results__take_a_moved_folder_only_if_it_has_the_same_results(client, name, tmp_path):
+    client.run("sweep", "--name", name, "--out", "first", "--", "seq", ":::", 1, 100_000)
+    (tmp_path / "first").rename("moved")
+    client.run("results", name, "--out", "moved")
+    (tmp_path / "moved").rename("other")
+    (tmp_path / "other/2").write_text("mine")
+    assert "other/2 is not known" in client.run("results", name, "--out", "other", status=LOCAL).stderr
+    assert (tmp_path / "other/2").read_text() == "mine"
+    (tmp_path / "other/2").rename("other/02")
+    assert "other/02 would look like" in client.run("results", name, "--out", "other", status=LOCAL).stderr
+
+
+@pytest.mark.not_core
+def test_repeated_sweep_whose_run_fails__names_the_earlier_file(client, tmp_path):
+    line = "sweep", "--with", "fit.py", "--out", "all", "--", "python3", "-S", "fit.py", "--seed", ":::", 5
+    (tmp_path / "fit.py").write_text(FIXED)
+    client.run(*line)
+    (tmp_path / "fit.py").write_text(DIVIDE)
+    assert "1 of the numbered files in all were there before" in client.run(*line, status=JOB).stderr
 
 
 def test_completed_job_that_was_replaced__gives_way_to_the_new_one(client, ann, name):
