@@ -50,15 +50,23 @@ const char *numtext_scan_list(const char *text, const char *end, double *out, si
     return text;
 }
 
-size_t numtext_print(double value, char out[NUMTEXT_BYTES])
+// The shortest form would be 1e+05 for a round integer, and from 2^53 on a row of digits that only looks exact.
+template <typename Real> static size_t print(Real value, char *out)
 {
-    return static_cast<size_t>(std::to_chars(out, out + NUMTEXT_BYTES, value).ptr - out);
+    char *end = out + NUMTEXT_BYTES;
+
+    if (!(std::abs(value) < Real{0x1p53}))
+        return static_cast<size_t>(std::to_chars(out, end, value, std::chars_format::scientific).ptr - out);
+    auto whole = static_cast<int64_t>(value);
+
+    if (whole && static_cast<Real>(whole) == value) // zero keeps its sign
+        return numtext_print_int(whole, out);
+    return static_cast<size_t>(std::to_chars(out, end, value).ptr - out);
 }
 
-size_t numtext_print_f32(float value, char out[NUMTEXT_BYTES])
-{
-    return static_cast<size_t>(std::to_chars(out, out + NUMTEXT_BYTES, value).ptr - out);
-}
+size_t numtext_print(double value, char out[NUMTEXT_BYTES]) { return print(value, out); }
+
+size_t numtext_print_f32(float value, char out[NUMTEXT_BYTES]) { return print(value, out); }
 
 size_t numtext_print_int(int64_t value, char out[NUMTEXT_BYTES])
 {

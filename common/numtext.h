@@ -30,7 +30,8 @@ const char *numtext_scan(const char *text, const char *end, double *out);
  * where it stops: in front of the first one that it leaves alone. */
 const char *numtext_scan_list(const char *text, const char *end, double *out, size_t max, size_t *count);
 
-/* Prints the shortest text that reads back as the same finite number; returns its length, no NUL. */
+/* Prints a text that reads back as the same finite number: digits for a whole number below 2^53, an exponent from there
+ * on, and otherwise the shortest. Returns its length, no NUL. */
 size_t numtext_print(double value, char out[NUMTEXT_BYTES]);
 size_t numtext_print_f32(float value, char out[NUMTEXT_BYTES]); /* as the same float32 */
 size_t numtext_print_int(int64_t value, char out[NUMTEXT_BYTES]);

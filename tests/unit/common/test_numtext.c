@@ -116,6 +116,28 @@ static void numtext__prints_the_shortest_text_that_reads_back(void **state)
     assert_memory_equal(text, "0.1", 3);
 }
 
+static void numtext__prints_whole_numbers_as_digits_below_2_to_the_53(void **state)
+{
+    static const struct {
+        double      value;
+        const char *text;
+    } cases[] = {{100000, "100000"},
+                 {-9e15, "-9000000000000000"},
+                 {0x1p53 - 1, "9007199254740991"},
+                 {0x1p53, "9.007199254740992e+15"},
+                 {-0.0, "-0"},
+                 {1e-5, "1e-05"}};
+    char text[NUMTEXT_BYTES + 1];
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        text[numtext_print(cases[i].value, text)] = 0;
+        assert_string_equal(text, cases[i].text);
+    }
+    text[numtext_print_f32(2e6F, text)] = 0;
+    assert_string_equal(text, "2000000");
+}
+
 static void numtext__random_bits_survive_the_round_trip(void **state)
 {
     uint64_t bits = 88172645463325252u;
@@ -146,6 +168,7 @@ int main(void)
         cmocka_unit_test(numtext__all_of_the_text_must_be_a_number),
         cmocka_unit_test(numtext__scan_stops_where_the_number_does),
         cmocka_unit_test(numtext__prints_the_shortest_text_that_reads_back),
+        cmocka_unit_test(numtext__prints_whole_numbers_as_digits_below_2_to_the_53),
         cmocka_unit_test(numtext__random_bits_survive_the_round_trip),
     };
 
