@@ -46,6 +46,13 @@ export function duration(seconds) {
         : `${Math.round(s / 86400)}${NO_BREAK}d`;
 }
 
+/** How long something is kept: 30 d, 36 h, 1 h 30 min. It never rounds up. */
+export function period(seconds) {
+    const minutes = Math.floor(seconds / 60);
+    if (minutes < 60) return minutes ? pair(minutes, "min", seconds % 60, "s") : `${seconds}${NO_BREAK}s`;
+    return minutes % 1440 ? pair(Math.floor(minutes / 60), "h", minutes % 60, "min") : `${minutes / 1440}${NO_BREAK}d`;
+}
+
 const pair = (a, unit, b, small) => `${a}${NO_BREAK}${unit}${b ? `${NO_BREAK}${b}${NO_BREAK}${small}` : ""}`;
 
 /** 512 B, 1.5 KiB, 30 MiB */

@@ -11,7 +11,7 @@ import { code, empty, h, head, icon, notice, panel, record, setChildren, state, 
 import { groupName, senderLink } from "./names.js";
 import { outlook } from "./outlook.js";
 import { mayChange } from "./roles.js";
-import { ago, bytes, duration, plural, number, timeOfDay } from "./format.js";
+import { ago, bytes, duration, period, plural, number, timeOfDay } from "./format.js";
 
 const countLive = (jobs) => jobs.pending + jobs["in-progress"] + jobs.retrying;
 
@@ -65,8 +65,8 @@ const peaks = ({ median, max }) => `median ${bytes(median)}, largest ${bytes(max
 /** cli/client/group_status.c has the same rules. */
 function retention({ retain_seconds: retain, kept_seconds: kept, unfetched_seconds: unfetched }) {
     const start = retain ? "its end" : "each job's end";
-    if (!unfetched) return kept > 0 && `for ${duration(kept)} after ${start}`;
-    return `for ${duration(unfetched)} after ${start}; ${duration(kept)} if fetched, or if space runs short`;
+    if (!unfetched) return kept > 0 && `for ${period(kept)} after ${start}`;
+    return `for ${period(unfetched)} after ${start}; ${period(kept)} if fetched, or if space runs short`;
 }
 
 const facts = (found) =>

@@ -205,6 +205,11 @@ def test_group_and_job_say_how_long_an_unfetched_result_is_kept(visit, ann):
     visit(f"jobs/{job}", "ann").sees("unless fetched or space runs short", "aside")
 
 
+def test_time_that_a_group_is_kept_is_not_rounded_up(visit, ann):
+    group = ann("POST", "/groups", json={"name": "retained", "retain": 36 * 3600})["id"]
+    visit(f"groups/{group}", "ann").sees("for 36 h after its end", "aside")
+
+
 def test_rows_of_a_sweep_show_their_values_at_1280_pixels(visit, ann):
     label = "data=/scratch/study/measurements/2026/all.csv seed=17"
     ann.run("python3", "fit.py", "--data", "d" * 200, "--seed", "17", label=label, values='{"seed":17}', delay=600)
